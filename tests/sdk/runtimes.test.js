@@ -62,7 +62,8 @@ test("a rejection is no error while it may be awaited later, and is logged once 
 });
 
 test("a rejection of the rest of the program still ends it", async (t) => {
-  const code = `worker.workflow("Idle", async () => {}); process.on("SIGUSR2", () => Promise.reject(new Error("mine")));`;
+  const code = `worker.workflow("Idle", async () => {}); process.on("SIGUSR2", () => Promise.reject(new Error("mine")));
+    worker.run = () => void worker.serve(); // Bun does not end a program during an await at the top level.`;
   const child = spawnWorker(t, node, code);
   await child.connected;
   child.kill("SIGUSR2");

@@ -12,11 +12,12 @@ import type { Run } from "./code/run.js";
 import { ClusterdError, describe, NonRetryableError, type Description } from "./errors.js";
 import type { FileValue } from "./files.js";
 import { through, type Middleware } from "./middleware.js";
-import { openStream, Outbox, type Stream } from "./outbox.js";
+import { openStream, Outbox, type Stream, type Uplink } from "./outbox.js";
 import { clearTimeout, setTimeout, steadyNow } from "./timers.js";
 import { checkSize, encode, encodeExact, encodePlain, restore, sendableText } from "./values.js";
 
 const LINE_CHARACTERS = 1 << 16;
+const UNSENT_LOG_CHARACTERS = 1 << 20;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 const LINGER_MS = 2000; // The time that a function has to react to its signal.
 
@@ -124,6 +125,7 @@ export class Attempt implements Call {
   onCall?: () => void;
   #timeoutMs = Infinity;
   #ended = false;
+  #unsentLog = "";
   #lastWarning = "";
   #began = false;
   #deadline = Infinity;
@@ -137,7 +139,7 @@ export class Attempt implements Call {
   constructor(
     place: Omit<Assignment, "call" | "input">,
     client: Client | undefined,
-    public writeLog: (text: string) => void,
+    private writeLog?: (text: string) => void,
   ) {
     ({ process: this.process, instance: this.instance, ref: this.ref, attempt: this.attempt } = place);
     this.origin = { traceparent: place.traceparent, started_ms: place.started_ms };
@@ -182,7 +184,23 @@ export class Attempt implements Call {
     this.#expire?.();
   }
 
-  log = (...values: unknown[]) => this.writeLog(logLine(values));
+  log = (...values: unknown[]) => {
+    if (this.writeLog) this.writeLog(logLine(values));
+    else if (this.#unsentLog.length < UNSENT_LOG_CHARACTERS) this.#unsentLog += logLine(values);
+  };
+
+  /** Passes on what a run has logged before it was recorded, and all later lines. */
+  logTo(write: (text: string) => void): void {
+    this.writeLog = write;
+    if (this.#unsentLog) write(this.#unsentLog);
+  }
+
+  /** Tells a run that its call has arrived. */
+  connect(uplink: Uplink, call: CallId, source: Source): void {
+    this.outbox.connect(uplink, call);
+    this.source = source;
+    this.onCall?.();
+  }
 
   stream = <T>(name: string): Stream<T> =>
     openStream(

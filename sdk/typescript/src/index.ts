@@ -7,17 +7,7 @@ export { Client } from "./client.js";
 export type { ClientOptions } from "./client.js";
 export type { Mismatch } from "./code/check.js";
 export type { Context } from "./code/context.js";
-export type {
-  AskOptions,
-  Child,
-  ChildOptions,
-  Operation,
-  Racer,
-  Request,
-  RunOptions,
-  SendOptions,
-  SignalWaitOptions,
-} from "./code/handles.js";
+export * from "./code/handles.js";
 export { registerConverter } from "./converters.js";
 export type { Converted, Converter } from "./converters.js";
 export type { RetryOptions, Schema, Step, StepSettings, Workflow } from "./definitions.js";
@@ -51,20 +41,7 @@ export type {
   WaitOptions,
 } from "./options.js";
 export type { Stream } from "./outbox.js";
-export type {
-  Allocation,
-  CallRecord,
-  Chunk,
-  Definition,
-  Diagnostic,
-  Entry,
-  HistoryEvent,
-  Instance,
-  Job,
-  LogRecord,
-  WaitingCall,
-  WorkerRecord,
-} from "./records.js";
+export * from "./records.js";
 export type { Json } from "./values.js";
 export { Worker } from "./worker.js";
 export type { ProcessOptions, WorkerOptions } from "./worker.js";

@@ -156,16 +156,8 @@ export function optionalDuration(name: string, ms: number | undefined): string |
   return ms === undefined ? undefined : duration(wholeNumber(name, ms)!);
 }
 
-export function startQuery({
-  key = "",
-  version,
-  priority,
-  queue,
-  at,
-  delayMs,
-  labels,
-  deadlineMs,
-}: StartOptions): Query {
+export function startQuery(options: StartOptions): Query {
+  const { key = "", version, priority, queue, at, delayMs, labels, deadlineMs } = options;
   const delay = delayMs === undefined ? undefined : duration(delayMs);
   const deadline = optionalDuration("deadlineMs", deadlineMs);
   return { key, version, priority, queue, at: at?.valueOf(), delay, labels: labelsParameter(labels), deadline };

@@ -9,15 +9,8 @@
 import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
-import {
-  failed,
-  resultMembers,
-  type Assignment,
-  type CallId,
-  type Finish,
-  type Release,
-  type Result,
-} from "./calls.js";
+import { failed, resultMembers } from "./calls.js";
+import type { Assignment, CallId, Finish, Release, Result } from "./calls.js";
 import { ApiError, ClusterdError } from "./errors.js";
 import { clearTimeout, setImmediate, setTimeout, steadyNow } from "./timers.js";
 import {
@@ -58,17 +51,6 @@ export interface Service {
   concurrency(): number;
 }
 
-/** What a call needs from the poller. */
-export interface Session {
-  readonly worker: string;
-  readonly stopping: boolean;
-  /** 0 for a node from before release 0.3, and otherwise what the node has said, or 1. */
-  readonly protocol: number;
-  log(call: CallId, text: string, ref?: number): void;
-  /** Sends a request to the node that the worker is polling. */
-  read: Transport["request"];
-}
-
 interface Held {
   release?: Release;
   /** The time between heartbeats, or 0 for none, and the time of the next one. */
@@ -103,7 +85,7 @@ function newController(): AbortController {
   return controller;
 }
 
-export class Poller implements Session {
+export class Poller {
   readonly worker = randomUUID();
   readonly #host = hostname();
   readonly #allocation = Number(process.env.CLUSTERD_ALLOCATION) || undefined; // Set in the task of a job.
@@ -118,7 +100,7 @@ export class Poller implements Session {
   readonly #dropped = new Set<CallId>();
   #warnings = new Set<string>();
   readonly #stoppingCalls = new Set<CallId>(); // Cancelled, but their code still runs.
-  protocol = 1; // A node refuses the members of later protocols.
+  protocol = 1; // What the node has said, or 0 before release 0.3. A node refuses the members of later protocols.
   #responded?: Pinned; // The node of the last response, which the watchdog would poll.
   #giveUpAt?: number;
   #uploading = false; // The poll with a large result is open. It does not count in #open.
@@ -150,7 +132,7 @@ export class Poller implements Session {
     return this.protocol === 0;
   }
 
-  /** Sends a poll soon, because the free slots have changed. */
+  /** Sends a poll soon, because the worker's offer has changed. */
   offerAgain(): void {
     this.#offerChanged = true;
     this.#schedule();
@@ -175,6 +157,7 @@ export class Poller implements Session {
     this.#schedule();
   }
 
+  /** Sends a request to the node that the worker is polling. */
   read = <T>(request: Request): Promise<T> =>
     this.#transport.retry(async () => {
       if (!this.#finish) throw new ClusterdError("the worker has stopped");
@@ -217,15 +200,13 @@ export class Poller implements Session {
     if (signal.aborted) return;
     if (!left) return this.#transport.failOver(leader);
     this.#target = leader;
-    this.#offerChanged = true;
-    this.#schedule();
+    this.offerAgain();
   }
 
   /** The first call lets running calls finish. The second abandons them. */
   stop(): void {
     this.#stops++;
-    this.#offerChanged = true;
-    this.#schedule();
+    this.offerAgain();
   }
 
   #finished(call: CallId, held: Held, result: Result): void {
@@ -386,7 +367,7 @@ export class Poller implements Session {
       if (signal.aborted || !this.#finish) return;
       if (isTemporary(error)) this.#recover(node, error);
       else if (!plain && error instanceof ApiError && error.message.startsWith('unknown member "host"'))
-        this.#bePlain();
+        this.#startOver(0);
       else if (!this.#isolate(batch, error)) this.#finish(error);
     } finally {
       if (large) this.#uploading = false;
@@ -400,13 +381,13 @@ export class Poller implements Session {
     this.#target = undefined;
     if (!target || target !== this.#transport.leader) return;
     void this.#leave(this.#node);
-    this.#pinned = new Pinned(this.#transport, target);
-    this.protocol = 1;
-    this.#sendResultsAgain();
+    this.#startOver(1, target);
   }
 
-  #bePlain(): void {
-    this.protocol = 0;
+  /** Continues with a node that may not have the results, or has refused the protocol. */
+  #startOver(protocol: number, node?: Node): void {
+    if (node) this.#pinned = new Pinned(this.#transport, node);
+    this.protocol = protocol;
     this.#sendResultsAgain();
   }
 
@@ -474,9 +455,8 @@ export class Poller implements Session {
       this.#transport.failOver(node);
       this.#polls.abort();
       this.#polls = newController();
-      this.#pinned = new Pinned(this.#transport, this.#transport.node);
       this.#target = undefined;
-      this.protocol = 1;
+      this.#startOver(1, this.#transport.node);
     }
     this.#drained = this.#stops > 0; // A node that fails or refuses must not keep it from stopping.
     this.#sendResultsAgain();

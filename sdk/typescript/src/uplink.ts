@@ -3,7 +3,7 @@ import { AsyncResource } from "node:async_hooks";
 import type { CallId } from "./calls.js";
 import { ApiError, describe, UnavailableError } from "./errors.js";
 import type { Batch, Outbox, Refusal, Uplink } from "./outbox.js";
-import type { Session } from "./poller.js";
+import type { Poller } from "./poller.js";
 import { setImmediate, sleep } from "./timers.js";
 import { backoff } from "./transport.js";
 import { encode } from "./values.js";
@@ -32,7 +32,7 @@ export class HttpUplink implements Uplink {
   readonly #drainSoon = AsyncResource.bind(() => void setImmediate(() => void this.#drain()));
   #isActive = false;
 
-  constructor(private readonly session: Session) {}
+  constructor(private readonly session: Poller) {}
 
   async link(call: CallId, members: object): Promise<string> {
     const body = encode({ worker: this.session.worker, call, ...members });

@@ -339,10 +339,14 @@ export class Worker {
       if (isPool) return await servePool(handlers, new Slots(this.#concurrency, this.functions.middleware));
       const { signal } = (this.#starting = new AbortController());
       await watch();
-      const declared = await this.#tryToDeclare(signal, true);
+      const isDeclared = await this.#tryToDeclare(signal, true);
       if (signal.aborted) return;
       let refusal: unknown;
-      if (!declared) this.#declareAfterUpgrade(signal).catch((error) => ((refusal = error), this.#poller?.stop()));
+      const declareAfterUpgrade = async () => {
+        do await sleep(UPGRADE_CHECK_MS, undefined, { signal }).catch(() => {});
+        while (!(await this.#tryToDeclare(signal, false)));
+      };
+      if (!isDeclared) declareAfterUpgrade().catch((error) => ((refusal = error), this.#poller?.stop()));
       await this.#poll();
       if (refusal) throw refusal;
     } finally {
@@ -350,11 +354,6 @@ export class Worker {
       this.#serving = false;
       this.#poller = undefined;
     }
-  }
-
-  async #declareAfterUpgrade(signal: AbortSignal): Promise<void> {
-    do await sleep(UPGRADE_CHECK_MS, undefined, { signal }).catch(() => {});
-    while (!(await this.#tryToDeclare(signal, false)));
   }
 
   /** Waits for a node, or until the worker is stopped. Returns false if the cluster is too old for declarations. */

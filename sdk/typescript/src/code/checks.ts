@@ -1,7 +1,7 @@
 // Checks that guess. They only warn, and run only under `clusterctl dev` and in tests.
 import { inspect } from "node:util";
 import { hasInspector } from "../runtime.js";
-import { localScopes, type AnyFunction } from "./variables.js";
+import { look, type AnyFunction } from "./variables.js";
 
 const PATH = /(?<![\w$]|[^.]\.)[\p{L}_$][\p{L}\w$]*(?:\??\.[\p{L}\w$]+)*/gu;
 const AFTER_AWAIT = /(?:\bawait\b[^;\n]*[;\n]|\.then\()(.*)/s;
@@ -29,7 +29,7 @@ export function watchData(closure: AnyFunction, args: readonly unknown[], afterA
   if (source === undefined) return () => [];
   const read = () => {
     const data = new Map(args.map((value, index) => [`args[${index}]`, describeData(value)]));
-    const scopes = hasInspector() ? localScopes(closure) : [];
+    const scopes = hasInspector() ? look(closure).scopes : [];
     for (const path of source.match(PATH) ?? []) {
       const [name, ...keys] = path.split(/\??\./) as [string, ...string[]];
       const value = scopes.find(({ object }) => Object.hasOwn(object, name))?.object[name];

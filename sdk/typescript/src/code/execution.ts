@@ -388,9 +388,7 @@ export class Execution {
       const lost = this.trial ? lostMember(given, kept, output) : undefined;
       if (lost) this.#block("error", `the schema of ${what} no longer has the recorded field ${lost.slice(1)}`);
       if (failure) {
-        this.#warnAfterReplay(
-          `new fields may be missing, because the schema now finds ${describe(failure.error).message}`,
-        );
+        this.warn(`new fields may be missing, because the schema now finds ${describe(failure.error).message}`, false);
       } else if (addNewMembers(kept, output)) {
         this.#hasNewFields = true;
         accepted(kept);
@@ -431,19 +429,14 @@ export class Execution {
     [this.#hasNewDefaults, this.#hasNewFields] = [true, false];
   }
 
-  /** Warns of something that only a replay can find. */
-  #warnAfterReplay(message: string): void {
-    if (this.isNewWarning(message)) this.logged += `warning: ${sendableText(message, 16000)}\n`;
-  }
-
   isNewWarning(text: string): boolean {
     const warnings = (this.#warnings ??= new Set());
     return !warnings.has(text) && warnings.size < WARNINGS_MAX && Boolean(warnings.add(text));
   }
 
   /** Adds a warning to the log, unless it has been given, in this execution or before the replay. */
-  readonly warn = (message: string): void => {
-    if (this.isNewWarning(message) && !this.#replaying) this.logged += `warning: ${sendableText(message, 16000)}\n`;
+  readonly warn = (message: string, isOld = this.#replaying): void => {
+    if (this.isNewWarning(message) && !isOld) this.logged += `warning: ${sendableText(message, 16000)}\n`;
   };
 
   /** The failure of an operation may well be awaited later, so it is reported only at the end. Any other is a bug. */
@@ -471,15 +464,13 @@ export class Execution {
     const error = thrown instanceof StepError ? sendableText(thrown.summary, 4000) : message;
     if (this.trial && this.#replaying) return this.#block("error", `the function throws ${type}: ${error}`);
     const compensated = wasCreatedBefore(thrown, this.#issued);
-    const command = {
-      op: "fail",
-      error,
-      type,
-      traceback: hasStack ? traceback : "",
-      settled: this.#settled,
-      compensated,
-    };
-    this.#end(JSON.stringify(command), `throws ${type}: ${error}`, { state: "failed", error }, extras);
+    const command = { op: "fail", error, type, traceback: hasStack ? traceback : "", settled: this.#settled };
+    this.#end(
+      JSON.stringify({ ...command, compensated }),
+      `throws ${type}: ${error}`,
+      { state: "failed", error },
+      extras,
+    );
   }
 
   /** False if the function is over, or has been resumed by something other than an outcome. It then gets no effect. */
@@ -529,7 +520,8 @@ export class Execution {
    * its command, as JSON with a leading comma.
    */
   issue(open: Omit<Open, "branch" | "run" | "position">, members: string, run?: Run, needs?: string): number {
-    const hasEnded = this.#endedBy || (this.#endLater && !ancestry(scopes.getStore()).some((one) => one.isShield));
+    const [branch, position] = [scopes.getStore(), this.position];
+    const hasEnded = this.#endedBy || (this.#endLater && !ancestry(branch).some((one) => one.isShield));
     if (hasEnded && (isStep(open) || isMessage(open)) && currentPlayer() === this)
       this.warn(
         `the step ${open.name} does not run, because the function has already ended; await the task that calls it`,
@@ -546,21 +538,12 @@ export class Execution {
       this.#differ(ref, `${difference} ${sourceLine()}`);
       return 0;
     }
-    this.#open.set(ref, {
-      op,
-      name,
-      instance,
-      resolve,
-      reject,
-      run,
-      branch: scopes.getStore(),
-      position: this.position,
-    });
-    this.#issues?.set(ref, { op, name, position: this.position, isCancelled: false });
+    this.#open.set(ref, { op, name, instance, resolve, reject, run, branch, position });
+    this.#issues?.set(ref, { op, name, position, isCancelled: false });
     this.#settled = Math.ceil(this.position);
     errorClock.now = ++this.#issued;
     // The clean-up of a race's loser must not overtake the attempts that were cancelled with it.
-    const isCleanUp = isStep(open) && ancestry(scopes.getStore()).some((one) => one.cancellation && !one.isShield);
+    const isCleanUp = isStep(open) && ancestry(branch).some((one) => one.cancellation && !one.isShield);
     const trace = isMessage(open) && this.outgoingTrace ? `,"traceparent":"${this.outgoingTrace}"` : "";
     const extras = (isCleanUp ? ',"cleanup":true' : trace) + (draws > 0 ? `,"draws":${draws}` : "");
     if (!recorded) this.commands.push({ text: `{"op":"${op}","ref":${ref}${members}}`, extras, run, ref, needs });

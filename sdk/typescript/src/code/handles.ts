@@ -1,6 +1,6 @@
 // The types of what the operations of `ctx` take and return.
 import type { RetryOptions, Schema } from "../definitions.js";
-import type { Start } from "../options.js";
+import type { Start, StartOptions } from "../options.js";
 
 /** The promise of a durable operation. The operation has begun, whether or not the function awaits it. */
 export interface Operation<T> extends Promise<T> {
@@ -22,21 +22,13 @@ export interface Child<T> extends Operation<T> {
   id(): Operation<number>;
 }
 
-export interface ChildOptions {
+export interface ChildOptions extends Pick<StartOptions, "queue" | "delayMs" | "priority" | "deadlineMs"> {
   /** If an instance with this key exists, it is awaited instead of a new one, and is never cancelled. */
   key?: string;
-  /** Instances in the same queue run one at a time, in order. */
-  queue?: string;
-  /** Begin after this time. */
-  delayMs?: number;
-  /** From -1000 to 1000. */
-  priority?: number;
   /** The child goes on when its parent ends or is cancelled. */
   detached?: boolean;
   /** Names and values by which a client finds the child. It inherits none. */
   labels?: Record<string, string>;
-  /** Cancel the child if it has not ended after this time. */
-  deadlineMs?: number;
 }
 
 export interface RunOptions extends RetryOptions {

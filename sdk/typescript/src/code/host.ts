@@ -9,7 +9,7 @@ import type { WorkflowCode } from "../definitions.js";
 import { describe } from "../errors.js";
 import { ENDED } from "../middleware.js";
 import type { Outbox, Uplink } from "../outbox.js";
-import type { Session } from "../poller.js";
+import type { Poller } from "../poller.js";
 import { clearTimeout, queueMicrotask, setTimeout } from "../timers.js";
 import { encode, sendableText } from "../values.js";
 import { ANSWER_COMMANDS, extend, replay, takeAnswer } from "./answer.js";
@@ -25,7 +25,6 @@ import { hasTimeLeft } from "./turns.js";
 const QUICK_MS = 20; // The result of a run that ends within this time travels with its command.
 const ADOPTION_MS = 30000;
 const REPLAYER_MS = 30000; // How long an unused replayer keeps its journal.
-const EARLY_LOG_CHARACTERS = 1 << 20;
 const STALLED_MAX = 1000;
 
 interface Activation {
@@ -44,9 +43,9 @@ interface Activation {
 interface Serving {
   assignment: Assignment;
   until: number;
+  protocol: number;
   finish: Finish;
   released: boolean;
-  protocol: number;
   /** The chunks of the function. */
   outbox?: Outbox;
   /** The function, if the answer ends its instance. */
@@ -67,17 +66,15 @@ interface Early {
   attempt: Attempt;
   result: Result | Promise<Result>;
   ended?: Result;
-  logged: string;
   expiry?: NodeJS.Timeout;
-}
-
-interface Begun {
-  command: Command;
-  early: Early;
 }
 
 function blocked(reason: string, message: string): string {
   return encode({ blocked: { reason, message: sendableText(message, 4000) } });
+}
+
+function unreadable(error: unknown): string {
+  return blocked("error", `the worker cannot read the journal: ${describe(error).message}`);
 }
 
 /** Whether the answer can have its result. That of a run with chunks has to follow them, and they need its call. */
@@ -86,15 +83,15 @@ function isComplete({ ended, attempt }: Early): boolean {
 }
 
 /** Waits for the results of these runs, but only for a moment, and not while a chunk waits to be sent. */
-function quickly(begun: Begun[]): Promise<void> {
+function quickly(begun: Early[]): Promise<void> {
   return new Promise((resolve) => {
     const timer = setTimeout(resolve, QUICK_MS);
     const stop = () => (clearTimeout(timer), resolve());
-    for (const { early } of begun) {
-      if (early.attempt.outbox.isUsed) stop();
-      early.attempt.outbox.onWrite = stop;
+    for (const { attempt } of begun) {
+      if (attempt.outbox.isUsed) stop();
+      attempt.outbox.onWrite = stop;
     }
-    void Promise.all(begun.map(({ early }) => early.result)).then(stop);
+    void Promise.all(begun.map(({ result }) => result)).then(stop);
   });
 }
 
@@ -104,7 +101,7 @@ function reportEnd({ code, workflow, instance, origin, ending }: Execution): voi
 
 export class Host {
   readonly #cache = new Map<number, Cached>(); // The least recently used comes first.
-  readonly #early = new Map<number, Map<number, Early>>(); // By instance and ref.
+  readonly #early = new Map<string, Early>(); // By "instance/ref".
   readonly #replayers = new Map<number, { replayer: Replayer; expiry: NodeJS.Timeout }>();
   readonly #abandoned = new Map<number, Promise<void>>(); // The end of cancelled attempts that never got their call.
   readonly #stalled = new Map<number, string>(); // The same code would hold up the worker again.
@@ -117,7 +114,7 @@ export class Host {
     private readonly cacheSize: number,
     private readonly slots: Slots,
     private readonly client: Client,
-    private readonly session: Session,
+    private readonly session: Poller,
     private readonly uplink: Uplink,
   ) {}
 
@@ -128,12 +125,12 @@ export class Host {
 
   /** Whether one of those runs has neither ended nor timed out. */
   get isBusy(): boolean {
-    return [...this.#early.values()].some((runs) => [...runs.values()].some(({ ended }) => ended === undefined));
+    return [...this.#early.values()].some(({ ended }) => ended === undefined);
   }
 
   close(): void {
-    for (const instance of this.#early.keys()) this.#abandonAll(instance);
-    for (const instance of this.#replayers.keys()) this.#dropReplayer(instance);
+    for (const { attempt } of this.#early.values()) this.#abandon(attempt.instance, attempt.ref);
+    this.#replayers.clear();
     this.#cache.clear();
   }
 
@@ -143,20 +140,25 @@ export class Host {
     const serving: Serving = {
       assignment,
       until: activation.until,
+      protocol: this.session.protocol,
       finish,
       released: false,
-      protocol: this.session.protocol,
       begun: new Map(),
     };
-    const stalled = this.#stalled.get(assignment.instance);
+    const { instance } = assignment;
+    const stalled = this.#stalled.get(instance);
     if (stalled) finish(blocked("stalled", stalled));
-    else if (activation.check) void this.#try(assignment, activation).then(finish);
+    else if (activation.check) void this.#try(assignment, activation).catch(unreadable).then(finish);
     else this.#catchUp(serving, activation);
     return (isTaken) => {
       serving.released = true;
       serving.outbox?.refuse({ reason: "stale", message: "the activation was cancelled" });
       if (isTaken && serving.ended) reportEnd(serving.ended);
-      for (const ref of serving.begun.keys()) this.#expireLater(assignment.instance, ref);
+      for (const [ref, early] of this.#early.size > 0 ? serving.begun : []) {
+        clearTimeout(early.expiry);
+        if (this.#early.has(`${instance}/${ref}`))
+          early.expiry = setTimeout(() => this.#abandon(instance, ref), ADOPTION_MS);
+      }
     };
   }
 
@@ -201,14 +203,10 @@ export class Host {
   /** Replays an instance of another build without any effect, and returns the answer. */
   async #try(assignment: Assignment, { after, until, forced = false }: Activation): Promise<string> {
     const execution = this.#newExecution(assignment).fresh();
-    try {
-      const journal = { ...(await this.#read(assignment)), answered: after };
-      execution.trial = new Comparison(journal, forced);
-      const { blocked: why } = await replay(execution, journal, until);
-      return why ? blocked(why.reason, why.message) : '{"token":"trial","commands":[]}';
-    } catch (error) {
-      return blocked("error", `the worker cannot read the journal: ${describe(error).message}`);
-    }
+    const journal = { ...(await this.#read(assignment)), answered: after };
+    execution.trial = new Comparison(journal, forced);
+    const { blocked: why } = await replay(execution, journal, until);
+    return why ? blocked(why.reason, why.message) : '{"token":"trial","commands":[]}';
   }
 
   /** Gives the function its outcomes, and then goes on with #activate. */
@@ -232,50 +230,36 @@ export class Host {
     const caughtUp: Promise<unknown> = known
       ? this.#readNew(assignment, execution, known.until).then(({ outcomes }) => execution.deliver(outcomes, until))
       : this.#read(assignment).then((journal) => replay(execution, { ...journal, answered: after }, until));
-    caughtUp.then(activate, (error: unknown) =>
-      serving.finish(blocked("error", `the worker cannot read the journal: ${describe(error).message}`)),
-    );
+    caughtUp.then(activate, (error) => serving.finish(unreadable(error)));
   }
 
   #activate(serving: Serving, execution: Execution): void {
     const { assignment } = serving;
     const { instance } = assignment;
     execution.onRun = undefined;
-    if (execution.blocked) return this.#block(serving, execution.blocked);
+    if (execution.blocked) return this.#block(serving, execution.blocked.reason, execution.blocked.message);
     if (serving.released) return;
     const needs = serving.protocol < 2 && execution.commands.find((command) => command.needs)?.needs;
     if (needs)
-      return this.#block(serving, {
-        reason: "error",
-        message: `${needs} needs a cluster in which all servers run release 0.4 or later`,
-      });
+      return this.#block(serving, "error", `${needs} needs a cluster in which all servers run release 0.4 or later`);
     if (execution.outbox?.batches.length)
       (serving.outbox = execution.outbox.split()).connect(this.uplink, assignment.call);
     if (execution.logged) this.session.log(assignment.call, execution.logged);
     execution.logged = "";
     for (const ref of execution.cancelledRuns.splice(0)) this.#abandon(instance, ref);
-    if (execution.over) this.#abandonAll(instance);
-    if (execution.over) this.#dropReplayer(instance);
-    const begun: Begun[] = [];
-    for (const command of execution.commands) {
-      const early = command.run && serving.begun.get(command.run.ref);
-      if (early && (execution.isOpen(early.attempt.ref) || isComplete(early))) begun.push({ command, early });
-    }
+    if (execution.over) this.#forget(instance);
+    const running = [...serving.begun.values()].filter((one) => !isComplete(one) && execution.isOpen(one.attempt.ref));
     const { outbox } = serving;
     const answer = () => {
-      if (outbox?.refusal && outbox.refusal.reason !== "stale")
-        this.#block(serving, { reason: "error", message: outbox.refusal.message });
-      else this.#answer(serving, execution, begun);
+      if (outbox?.refusal && outbox.refusal.reason !== "stale") this.#block(serving, "error", outbox.refusal.message);
+      else this.#answer(serving, execution);
     };
     const afterChunks = outbox ? () => outbox.whenStored(answer) : answer;
-    if (begun.every(({ early }) => isComplete(early))) afterChunks();
-    else void quickly(begun).then(afterChunks);
+    if (running.length === 0) afterChunks();
+    else void quickly(running).then(afterChunks);
   }
 
-  #block(
-    { assignment: { instance }, begun, finish }: Serving,
-    { reason, message }: NonNullable<Execution["blocked"]>,
-  ): void {
+  #block({ assignment: { instance }, begun, finish }: Serving, reason: string, message: string): void {
     this.#drop(instance);
     for (const ref of begun.keys()) this.#abandon(instance, ref);
     // The microtasks of these attempts were discarded with those of the function.
@@ -284,8 +268,12 @@ export class Host {
     finish(blocked(reason, message));
   }
 
-  #answer(serving: Serving, execution: Execution, begun: Begun[]): void {
-    for (const { command, early } of begun) this.#report(serving.assignment, command, early);
+  #answer(serving: Serving, execution: Execution): void {
+    for (const command of execution.commands) {
+      const early = command.run && serving.begun.get(command.run.ref);
+      if (early && isComplete(early)) this.#report(serving, command, early);
+      else if (early && execution.isOpen(early.attempt.ref)) extend(command, '"started":true');
+    }
     const token = `${this.#tokenPrefix}-${++this.#answers}`;
     const answer = takeAnswer(execution, token, serving.protocol);
     if (execution.ending && execution.commands.length === 0) serving.ended = execution;
@@ -298,20 +286,18 @@ export class Host {
     if (released) return false;
     // It has begun already if an earlier answer was not recorded. It may also have crashed the worker of an earlier
     // attempt, and recording it first lets its retries limit that.
-    const early = this.#early.get(instance)?.get(run.ref) ?? (attempt === 1 && this.#begin(assignment, run));
+    const early = this.#early.get(`${instance}/${run.ref}`) ?? (attempt === 1 && this.#begin(assignment, run));
     if (!early) return false;
     clearTimeout(early.expiry);
     begun.set(run.ref, early);
     return true;
   }
 
-  /** Notes in the command of a run how far it has got. */
-  #report({ call, instance }: Assignment, command: Command, early: Early): void {
-    if (!isComplete(early)) return extend(command, '"started":true');
-    this.#takeEarly(instance, early.attempt.ref);
-    early.attempt.writeLog = (text) => this.session.log(call, text, early.attempt.ref);
-    if (early.logged) early.attempt.writeLog(early.logged);
-    extend(command, resultMembers(early.ended!, this.session.protocol));
+  /** Puts the result of a run into its command. */
+  #report({ assignment, protocol }: Serving, command: Command, { attempt, ended }: Early): void {
+    this.#takeEarly(attempt.instance, attempt.ref);
+    attempt.logTo((text) => this.session.log(assignment.call, text, attempt.ref));
+    extend(command, resultMembers(ended!, protocol));
   }
 
   // --- runs
@@ -319,22 +305,17 @@ export class Host {
   #begin({ instance, traceparent, started_ms }: Assignment, run: Run): Early | undefined {
     if (!this.slots.hasFree || this.session.stopping) return undefined;
     const place = { process: run.name, instance, ref: run.ref, attempt: 1, traceparent, started_ms };
-    const attempt = new Attempt(place, this.client, (text) => {
-      if (early.logged.length < EARLY_LOG_CHARACTERS) early.logged += text;
-    });
-    const early: Early = { attempt, result: "", ended: undefined, logged: "" };
-    const result = this.slots.run(attempt, run);
-    early.result = result instanceof Promise ? result.then((ended) => (early.ended = ended)) : (early.ended = result);
-    if (isComplete(early)) return early;
-    this.#early.set(instance, (this.#early.get(instance) ?? new Map<number, Early>()).set(run.ref, early));
+    const attempt = new Attempt(place, this.client);
+    const early: Early = { attempt, result: this.slots.run(attempt, run), ended: undefined };
+    if (early.result instanceof Promise) early.result = early.result.then((ended) => (early.ended = ended));
+    else early.ended = early.result;
+    if (!isComplete(early)) this.#early.set(`${instance}/${run.ref}`, early);
     return early;
   }
 
   #takeEarly(instance: number, ref: number): Early | undefined {
-    const runs = this.#early.get(instance);
-    const early = runs?.get(ref);
-    runs?.delete(ref);
-    if (runs?.size === 0) this.#early.delete(instance);
+    const early = this.#early.size > 0 ? this.#early.get(`${instance}/${ref}`) : undefined;
+    if (early) this.#early.delete(`${instance}/${ref}`);
     clearTimeout(early?.expiry);
     return early;
   }
@@ -349,28 +330,23 @@ export class Host {
     this.#abandoned.set(instance, ended);
   }
 
-  #abandonAll(instance: number): void {
-    for (const ref of this.#early.get(instance)?.keys() ?? []) this.#abandon(instance, ref);
-  }
-
-  #expireLater(instance: number, ref: number): void {
-    const early = this.#early.get(instance)?.get(ref);
-    clearTimeout(early?.expiry);
-    if (early) early.expiry = setTimeout(() => this.#abandon(instance, ref), ADOPTION_MS);
+  /** Gives up what it keeps for the runs of a function that is over. */
+  #forget(instance: number): void {
+    for (const { attempt } of this.#early.values())
+      if (attempt.instance === instance) this.#abandon(instance, attempt.ref);
+    clearTimeout(this.#replayers.get(instance)?.expiry);
+    this.#replayers.delete(instance);
   }
 
   #startRun(assignment: Assignment, finish: Finish): Release {
     const { instance, call, ref, input } = assignment;
     const { name } = (input as { run: { name: string } }).run;
-    const writeLog = (text: string) => this.session.log(call, text);
     const early = this.#takeEarly(instance, ref);
-    const attempt = early?.attempt ?? new Attempt({ ...assignment, process: name }, this.client, writeLog);
-    if (early?.logged) writeLog(early.logged);
-    attempt.writeLog = writeLog;
-    attempt.outbox.connect(this.uplink, call);
-    attempt.source = { replayer: () => this.#replayer(assignment), read: () => this.#read(assignment) };
-    attempt.onCall?.();
-    return finishWith(attempt, early?.result ?? this.#runRecorded(attempt, attempt.source), finish);
+    const attempt = early?.attempt ?? new Attempt({ ...assignment, process: name }, this.client);
+    const source = { replayer: () => this.#replayer(assignment), read: () => this.#read(assignment) };
+    attempt.logTo((text) => this.session.log(call, text));
+    attempt.connect(this.uplink, call, source);
+    return finishWith(attempt, early?.result ?? this.#runRecorded(attempt, source), finish);
   }
 
   async #runRecorded(attempt: Attempt, source: Source): Promise<Result> {
@@ -396,10 +372,5 @@ export class Host {
     kept.expiry.refresh();
     this.#replayers.set(instance, kept);
     return kept.replayer;
-  }
-
-  #dropReplayer(instance: number): void {
-    clearTimeout(this.#replayers.get(instance)?.expiry);
-    this.#replayers.delete(instance);
   }
 }

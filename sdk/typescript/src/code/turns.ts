@@ -43,10 +43,7 @@ interface Request {
 /** The number of the current turn, or 0, and its instance. The watchdog's thread reads them. */
 export const turnState = new Float64Array(new SharedArrayBuffer(2 * 8));
 
-// The requests of this round and of the next. A Set would keep deleted entries from the young generation's collector.
-let round: Request[] = [];
-let position = 0;
-let waiting: Request[] = [];
+const waiting: Request[] = []; // A Set would keep deleted entries from the young generation's collector.
 const finished: Request[] = [];
 const created: Promise<unknown>[] = [];
 let current: Request | undefined;
@@ -139,7 +136,7 @@ function endSlice(): void {
   unhook?.();
   unhook = undefined;
   for (const request of finished.splice(0)) request.done();
-  active = position < round.length || waiting.length > 0;
+  active = waiting.length > 0;
   if (active) setImmediate(beginSlice);
 }
 
@@ -148,18 +145,13 @@ function nextTurnWhenIdle(): void {
   nextTick(nextTurn);
 }
 
-function takeRequest(): Request | undefined {
-  if (position === round.length) [round, waiting, position] = [waiting, [], 0];
-  return position < round.length ? round[position++] : undefined;
-}
-
 function nextTurn(): void {
   const hasNewHandlers = created.length > 0;
   if (current) waiting.push(current);
   endTurn();
   // The handlers report to their function before it is asked whether it has more to do.
   if (hasNewHandlers) return queueMicrotask(nextTurnWhenIdle);
-  for (let request; steadyNow() < sliceEnd && (request = takeRequest());) {
+  for (let request; steadyNow() < sliceEnd && (request = waiting.shift());) {
     setCurrent(request);
     if (request.resume()) return queueMicrotask(nextTurnWhenIdle);
     setCurrent(undefined);

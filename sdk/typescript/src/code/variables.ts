@@ -12,16 +12,19 @@ export interface Scope {
   object: Record<string, unknown>;
 }
 
-/** The scopes around a function, the innermost first, without those that all instances share. */
-export function localScopes(closure: AnyFunction, hidden = hiddenProperties(closure)): Scope[] {
-  const scopes = Array.from((hidden["[[Scopes]]"] ?? []) as Scope[]);
-  return scopes.filter(({ description }) => !/^(Global|Module|Script)/.test(description));
-}
-
-/** The last scope before the global one, if it has no name. This is how the top level of a CommonJS module looks. */
-function topLevel(hidden: Record<string, unknown>): Scope | undefined {
-  const scope = Array.from((hidden["[[Scopes]]"] ?? []) as Scope[]).at(-2);
-  return scope?.description === "Closure" ? scope : undefined;
+/**
+ * Returns the scopes around a function, the innermost first and without those that all instances share, and the values that
+ * it is bound to. `top` is the outermost if that has no name, which is how the top level of a CommonJS module looks.
+ */
+export function look(closure: AnyFunction): { scopes: Scope[]; top?: Scope; bound: unknown[] } {
+  const { "[[Scopes]]": list = [], ...bound } = hiddenProperties(closure);
+  const all = Array.from(list as Scope[]);
+  const scopes = all.filter(({ description }) => !/^(Global|Module|Script)/.test(description));
+  return {
+    scopes,
+    top: all.at(-2)?.description === "Closure" ? all.at(-2) : undefined,
+    bound: Object.values(bound).flat(),
+  };
 }
 
 function isIdentical({ object: left }: Scope, other: Scope | undefined): boolean {
@@ -35,24 +38,21 @@ function isIdentical({ object: left }: Scope, other: Scope | undefined): boolean
  */
 export function readVariables(values: readonly unknown[], workflow: AnyFunction): (() => boolean) | undefined {
   if (!hasInspector()) return undefined;
-  const isFunction = (value: unknown) => typeof value === "function";
-  const functions = new Set(values.filter(isFunction) as AnyFunction[]);
+  const isFunction = (value: unknown): value is AnyFunction => typeof value === "function";
+  const functions = new Set(values.filter(isFunction));
   const read = new Map<AnyFunction, Scope[]>();
   for (const closure of functions) {
     if (functions.size > FUNCTIONS_MAX) return undefined;
-    const hidden = hiddenProperties(closure);
-    const scopes = localScopes(closure, hidden);
+    const { scopes, top, bound } = look(closure);
     if (scopes.length > 0) read.set(closure, scopes);
-    const inner = scopes.filter((scope) => scope !== topLevel(hidden)).flatMap(({ object }) => Object.values(object));
-    for (const value of [...inner, ...Object.values(hidden).flat()])
-      if (isFunction(value)) functions.add(value as AnyFunction);
+    const inner = scopes.flatMap((scope) => (scope === top ? [] : Object.values(scope.object)));
+    for (const value of [...inner, ...bound]) if (isFunction(value)) functions.add(value);
   }
-  const isShared = (scope: Scope) => isIdentical(scope, topLevel(hiddenProperties(workflow)));
   return () =>
     [...read].every(([closure, before]) => {
-      const hidden = hiddenProperties(closure);
-      return localScopes(closure, hidden).every(
-        (scope, index) => isIdentical(scope, before[index]) || (scope === topLevel(hidden) && isShared(scope)),
+      const { scopes, top } = look(closure);
+      return scopes.every(
+        (one, at) => isIdentical(one, before[at]) || (one === top && isIdentical(one, look(workflow).top)),
       );
     });
 }

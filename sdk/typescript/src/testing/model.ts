@@ -7,11 +7,12 @@ import { Execution } from "../code/execution.js";
 import { toJournal, type Failure, type Journal, type Outcome, type Recorded } from "../code/journal.js";
 import { Replayer } from "../code/replayer.js";
 import type { Run } from "../code/run.js";
-import type { RetryOptions, WorkflowCode } from "../definitions.js";
+import type { WorkflowCode } from "../definitions.js";
 import { ClusterdError, NondeterminismError, type SentCause } from "../errors.js";
 import type { Outbox, Uplink } from "../outbox.js";
 import type { Chunk } from "../records.js";
 import { decode, encodePlain, restore } from "../values.js";
+import type { World } from "./world.js";
 
 /** The members of all commands. Each has only some. */
 interface Command {
@@ -68,38 +69,6 @@ interface Begun {
   result: Result | Promise<Result>;
 }
 
-export interface Placement {
-  key?: string;
-  queue?: string;
-  delayMs?: number;
-  labels?: Record<string, string>;
-  deadlineMs?: number;
-  /** Start a new instance if the one with this key has ended. */
-  reuseKey?: boolean;
-}
-
-/** What an instance needs from the cluster around it. */
-export interface World {
-  readonly now: number;
-  readonly replay: boolean;
-  /** Runs `action` after this much virtual time. */
-  later(ms: number, action: () => unknown): void;
-  /** Asks for an activation. */
-  wake(instance: Model): void;
-  /** Returns undefined if there is no such workflow. `existed` means that the key was in use. */
-  start(workflow: string, args: unknown, placement: Placement): { model: Model; existed: boolean } | undefined;
-  /** The virtual time until a worker is there. */
-  absence(): number;
-  instance(idOrKey: number | string): Model | undefined;
-  /** The function of a step, or of a run if the test has replaced it. */
-  step(
-    name: string,
-    isRun: boolean,
-  ): { handler: (args: never, call: Attempt) => unknown; settings: RetryOptions } | undefined;
-  /** Notes an attempt, and returns the virtual time that it takes. */
-  attempted(name: string, attempt: Attempt): number;
-}
-
 function isDefaults({ text, run }: { text: string; run?: Run }): boolean {
   return !run && text.startsWith('{"op":"run"');
 }
@@ -150,7 +119,7 @@ export class Model {
   #record(outcome: object): void {
     const seq = ++this.#seq;
     this.#outcomes.push({ seq, text: encodePlain({ seq, time_ms: this.world.now, ...outcome }) });
-    this.world.wake(this);
+    this.world.awake.add(this);
   }
 
   begin(args: unknown): void {
@@ -253,11 +222,11 @@ export class Model {
     // A cancellation that has arrived keeps new runs from starting, as in a cluster, where it comes with these outcomes.
     execution.onRun = (run) => {
       if (this.#cancel === "asked" || !execution.mayStart(run)) return run.keepVariables();
-      this.#begun.set(run.ref, this.#attempt(run.name, run.ref, 1, this.#workOf(run.name, run), true));
+      this.#begun.set(run.ref, this.#attempt(run.name, run.ref, 1, this.#workOf(run.name, run)!, true));
     };
     await execution.deliver(outcomes);
     if (execution.blocked) throw new ClusterdError(execution.blocked.message);
-    if (this.world.replay) await this.#compareWithReplay(execution);
+    if (this.world.options.replay !== false) await this.#compareWithReplay(execution);
     this.#answered = this.#seq;
     this.logged += execution.logged;
     execution.logged = "";
@@ -373,11 +342,11 @@ export class Model {
   }
 
   /** What an attempt runs: the function of the step or run, or the test's replacement. */
-  #workOf(name: string, run: Run | undefined, args = "{}"): Work {
-    const step = this.world.step(name, run !== undefined);
-    if (!step) return run!;
+  #workOf(name: string, run: Run | undefined, args = "{}"): Work | undefined {
+    const handler = this.world.replaced.get(name) ?? (run ? undefined : this.world.functions.handlers.get(name));
+    if (!handler) return run;
     const { exact, timeoutMs, context } = run ?? {};
-    return { exact, timeoutMs, context, work: (call) => step.handler(restore(decode(args)) as never, call as Attempt) };
+    return { exact, timeoutMs, context, work: (call) => handler(restore(decode(args)) as never, call) };
   }
 
   #attempt(name: string, ref: number, number: number, work: Work, isEarly = false): Begun {
@@ -388,19 +357,17 @@ export class Model {
   }
 
   #connect(call: Attempt): void {
-    call.outbox.connect(this.#uplink(call.ref, call.attempt), call.ref);
-    call.source = { replayer: () => this.#replayer!, read: async () => this.#journal() };
-    call.onCall?.();
+    const source = { replayer: () => this.#replayer!, read: async () => this.#journal() };
+    call.connect(this.#uplink(call.ref, call.attempt), call.ref, source);
   }
 
   #startStep(command: Command, run: Run | undefined): void {
     const { ref, name } = command;
-    const step = this.world.step(name, run !== undefined);
-    if (!run && !step)
+    if (!this.#workOf(name, run))
       return this.#reject(ref, { cause: "not_found", message: `there is no step ${name}; add it to \`steps\`` });
     const args = encodePlain(command.args ?? {});
     const { retries, backoff_ms: backoffMs, backoff_max_ms: backoffMaxMs } = command;
-    const settings = run ? { retries, backoffMs, backoffMaxMs } : step!.settings;
+    const settings = run ? { retries, backoffMs, backoffMaxMs } : (this.world.functions.settings.get(name) ?? {});
     const attempt = async (number: number): Promise<void> => {
       const begun = this.#begun.get(ref);
       this.#begun.delete(ref);
@@ -411,8 +378,9 @@ export class Model {
       const stoppedAt = this.#cancel === "recorded" || command.cleanup ? this.#stoppedAt : 0;
       if (stoppedAt > this.world.now) return this.world.later(stoppedAt - this.world.now, () => attempt(number));
       if (!begun && this.world.absence() > 0) return this.world.later(this.world.absence(), () => attempt(number));
-      const { call, result } = begun ?? this.#attempt(name, ref, number, this.#workOf(name, run, args));
-      const ms = this.world.attempted(name, call);
+      const { call, result } = begun ?? this.#attempt(name, ref, number, this.#workOf(name, run, args)!);
+      this.world.attempts.push(name);
+      const ms = this.world.options.stepMs?.(name, call) ?? 0;
       if (!this.#open.has(ref)) return call.cancel();
       this.#attempted.set(ref, name);
       if (run && !command.interruptible) this.#running.add(ref);
@@ -422,7 +390,7 @@ export class Model {
     };
     const finish = (number: number, result: Result) => {
       this.#endsAt.delete(ref);
-      if (this.#running.delete(ref)) this.world.wake(this);
+      if (this.#running.delete(ref)) this.world.awake.add(this);
       if (typeof result === "string") return this.#resolve(ref, decode(result));
       const { type, message, traceback, retry, timedOut, extras = "" } = result;
       const failure = { cause: timedOut ? "timeout" : "error", type, message, traceback };
@@ -436,13 +404,8 @@ export class Model {
   }
 
   #startChild({ ref, name, args, key, queue, delay_ms, detached, labels, deadline_ms }: Command): void {
-    const started = this.world.start(name, args, {
-      key: key as string | undefined,
-      queue,
-      delayMs: delay_ms,
-      labels,
-      deadlineMs: deadline_ms,
-    });
+    const placement = { key: key as string | undefined, queue, delayMs: delay_ms, labels, deadlineMs: deadline_ms };
+    const started = this.world.start(name, args, placement);
     if (!started) return this.#reject(ref, { cause: "not_found", message: `there is no workflow ${name}` });
     const { model, existed } = started;
     this.#await(ref, model, !existed && !detached);

@@ -1,0 +1,95 @@
+// What the instances of a TestCluster share: virtual time with its events, keys and queues, and the functions of steps.
+import type { Call } from "../calls.js";
+import { checks } from "../code/checks.js";
+import { checkLabels, type StartOptions } from "../options.js";
+import { loadInspector } from "../runtime.js";
+import { catchStrayErrors } from "../strays.js";
+import type { Functions } from "../worker.js";
+import type { TestClusterOptions } from "./cluster.js";
+import { Model } from "./model.js";
+
+export type TestStartOptions = Pick<StartOptions, "key" | "queue" | "delayMs" | "labels" | "deadlineMs">;
+type Placement = TestStartOptions & { reuseKey?: boolean };
+
+export class World {
+  now: number;
+  readonly attempts: string[] = [];
+  /** The instances that need an activation. */
+  readonly awake = new Set<Model>();
+  readonly replaced: Map<string, (args: never, call: Call) => unknown>;
+  readonly absences: [from: number, until: number][] = [];
+  readonly #events: { at: number; action: () => unknown }[] = []; // The next one comes last.
+  readonly #keys = new Map<string, Model>();
+  readonly #queues = new Map<string, Model>(); // The last instance of each.
+  readonly #instances: Model[] = [];
+  #busy: Promise<unknown> = loadInspector();
+
+  constructor(
+    readonly functions: Functions,
+    readonly options: TestClusterOptions,
+  ) {
+    this.now = +(options.now ?? Date.now());
+    this.replaced = new Map(Object.entries(options.steps ?? {}));
+    checks.enabled = true;
+    catchStrayErrors();
+  }
+
+  instance(id: number | string): Model | undefined {
+    return typeof id === "string" ? this.#keys.get(id) : this.#instances[id - 1];
+  }
+
+  /** The time until a worker is there. */
+  absence(): number {
+    return Math.max(0, ...this.absences.map(([from, until]) => (from <= this.now ? until - this.now : 0)));
+  }
+
+  /** Runs `action` after this much virtual time. */
+  later(ms: number, action: () => unknown): void {
+    const at = this.now + Math.max(ms, 0);
+    let index = this.#events.length;
+    while (index > 0 && this.#events[index - 1]!.at <= at) index--;
+    this.#events.splice(index, 0, { at, action });
+  }
+
+  /** Returns undefined if there is no such workflow. `existed` means that the key was in use. */
+  start(workflow: string, args: unknown, placement: Placement): { model: Model; existed: boolean } | undefined {
+    const { key, queue, delayMs, labels, deadlineMs, reuseKey } = placement;
+    const existing = key ? this.#keys.get(key) : undefined;
+    if (existing && (existing.state === "running" || !reuseKey)) return { model: existing, existed: true };
+    const code = this.functions.workflows.get(workflow);
+    if (!code) return undefined;
+    const model = new Model(this, this.#instances.length + 1, workflow, code);
+    this.#instances.push(model);
+    if (key) this.#keys.set(key, model);
+    for (const [name, value] of Object.entries<string>(checkLabels(labels) ?? {})) model.labels.set(name, value);
+    const enqueue = () => {
+      if (deadlineMs) this.later(deadlineMs, () => model.cancel("deadline exceeded"));
+      const before = queue ? this.#queues.get(queue) : undefined;
+      if (queue) this.#queues.set(queue, model);
+      if (before?.state === "running") before.whenEnded.push(() => model.begin(args));
+      else model.begin(args);
+    };
+    if (delayMs) this.later(delayMs, enqueue);
+    else enqueue();
+    return { model, existed: false };
+  }
+
+  /** Handles events up to a time, until `done` is true. Events of the same time share an activation. */
+  proceed(until: number, done: () => boolean): Promise<void> {
+    const proceed = async () => {
+      for (;;) {
+        for (const model of this.absence() > 0 ? [] : this.awake) {
+          this.awake.delete(model);
+          await model.activate();
+        }
+        const at = this.#events.at(-1)?.at;
+        if (done() || at === undefined || at > until) return;
+        this.now = at;
+        while (this.#events.at(-1)?.at === at) await this.#events.pop()!.action();
+      }
+    };
+    const result = this.#busy.then(proceed);
+    this.#busy = result.catch(() => {});
+    return result;
+  }
+}
