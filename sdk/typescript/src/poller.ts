@@ -11,6 +11,7 @@ import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
 import { failed, resultMembers } from "./calls.js";
 import type { Assignment, CallId, Finish, Release, Result } from "./calls.js";
+import { isInSlice } from "./code/turns.js";
 import { ApiError, ClusterdError } from "./errors.js";
 import { clearTimeout, setImmediate, setTimeout, steadyNow } from "./timers.js";
 import {
@@ -250,6 +251,7 @@ export class Poller {
     this.#scheduled = true;
     setImmediate(() => {
       this.#scheduled = false;
+      if (isInSlice()) return this.#schedule(); // Answers follow at once.
       if (this.#isDone()) return this.#finish?.();
       const { leader } = this.#transport;
       const settled = this.#finish && !this.#target && !this.#preparing;

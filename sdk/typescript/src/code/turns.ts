@@ -109,8 +109,9 @@ export function isHandled(promise: Tracked): boolean {
   return Boolean(promise[HANDLERS]);
 }
 
-export function noteHandled(promise: Tracked): void {
-  promise[HANDLERS] = 1;
+/** Deno passes the error before the promise. */
+export function noteHandled(...values: unknown[]): void {
+  (values.at(-1) as Tracked)[HANDLERS] = 1;
 }
 
 /** Ends the current turn, before Node.js looks for unhandled rejections. */
