@@ -10,9 +10,11 @@ import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
 import { failed, resultMembers } from "./calls.js";
-import type { Assignment, CallId, Finish, Release, Result } from "./calls.js";
+import type { Assignment, CallId, Release, Result } from "./calls.js";
+import type { Host } from "./code/host.js";
 import { isInSlice } from "./code/turns.js";
 import { ApiError, ClusterdError } from "./errors.js";
+import { isDebugged } from "./runtime.js";
 import { clearTimeout, setImmediate, setTimeout, steadyNow } from "./timers.js";
 import {
   backoff,
@@ -25,7 +27,7 @@ import {
   type Transport,
 } from "./transport.js";
 import { decode } from "./values.js";
-import { countPauses, mayBePaused, setStandIn } from "./watchdog.js";
+import { countPauses, setStandIn } from "./watchdog.js";
 
 const WAIT_MS = 4000;
 const TIMEOUT_MS = 7000;
@@ -41,22 +43,10 @@ export interface Offered {
   parameters?: { name: string; optional: boolean }[];
 }
 
-/** What the poller needs from the worker. */
-export interface Service {
-  start(assignment: Assignment, finish: Finish): Release;
-  /** True while the worker must not stop, although it may hold no call. */
-  expectsCalls(): boolean;
-  /** True while code runs for such a call. */
-  isBusy(): boolean;
-  /** The number of calls that it can run at a time now. */
-  concurrency(): number;
-}
-
 interface Held {
   release?: Release;
-  /** The time between heartbeats, or 0 for none, and the time of the next one. */
+  /** The longest time between heartbeats, or 0 for none. */
   beatMs: number;
-  beatAt: number;
   result?: Result;
   /** A batch with this result was refused, so it is now sent by itself. */
   alone?: boolean;
@@ -92,10 +82,10 @@ export class Poller {
   readonly #allocation = Number(process.env.CLUSTERD_ALLOCATION) || undefined; // Set in the task of a job.
   readonly #transport: Transport;
   readonly #processes: Offered[];
-  #service!: Service;
+  #service!: Host;
   readonly #held = new Map<CallId, Held>();
   readonly #unsent = new Set<CallId>();
-  readonly #heartbeats = new Set<CallId>();
+  #heartbeats: CallId[] = [];
   #logs: { call: CallId; ref?: number; text: string }[] = [];
   #logCharacters = 0;
   readonly #dropped = new Set<CallId>();
@@ -165,7 +155,7 @@ export class Poller {
       return readJson<T>(await this.#transport.open(this.#node, request, this.#polls.signal));
     });
 
-  async serve(service: Service): Promise<void> {
+  async serve(service: Host): Promise<void> {
     this.#service = service;
     try {
       await new Promise<void>((resolve, reject) => {
@@ -222,7 +212,6 @@ export class Poller {
     const held = this.#held.get(call);
     this.#held.delete(call);
     this.#unsent.delete(call);
-    this.#heartbeats.delete(call);
     const running = held?.release?.(isTaken);
     if (running) {
       this.#stoppingCalls.add(call);
@@ -236,8 +225,8 @@ export class Poller {
   #isDone(): boolean {
     if (this.#stops > 1) return true;
     if (!this.#drained || this.#stoppingCalls.size > 0) return false;
-    if (this.#held.size === 0 && !this.#service.expectsCalls()) return true;
-    const isBusy = this.#service.isBusy() || [...this.#held.values()].some(({ result }) => result === undefined);
+    if (this.#held.size === 0 && !this.#service.expectsCalls) return true;
+    const isBusy = this.#service.isBusy || [...this.#held.values()].some(({ result }) => result === undefined);
     if (isBusy || this.#failures === 0) return ((this.#giveUpAt = undefined), false);
     if (steadyNow() < (this.#giveUpAt ??= steadyNow() + GIVE_UP_MS)) return false;
     if (this.#finish)
@@ -261,7 +250,7 @@ export class Poller {
       if (large) void this.#poll(large, true);
       if (this.#open >= 2) return;
       const batch = this.#takeBatch();
-      const reports = batch.size + this.#heartbeats.size + this.#logs.length;
+      const reports = batch.size + this.#heartbeats.length + this.#logs.length;
       if (this.#open === 0 || reports > 0 || this.#offerChanged) void this.#poll(batch, false);
     });
   }
@@ -310,7 +299,7 @@ export class Poller {
   /** Tells the watchdog how to poll while the event loop is blocked. */
   #updateStandIn({ calls }: PollResponse): void {
     const pinned = this.#pinned;
-    const heartbeats = mayBePaused() ? [...this.#held.keys(), ...calls.map(({ call }) => call)] : undefined;
+    const heartbeats = isDebugged() ? [...this.#held.keys(), ...calls.map(({ call }) => call)] : undefined;
     this.#responded = pinned;
     const poll = {
       url: `${pinned.node.url.href.replace(/\/$/, "")}/v1/workers/poll`,
@@ -332,10 +321,9 @@ export class Poller {
       wait: duration(waitMs),
       held: [...this.#held.keys()].filter((call) => !batch.has(call)), // A result says so too.
       stopping: this.protocol >= 2 ? [...this.#stoppingCalls] : undefined,
-      heartbeats: large ? undefined : [...this.#heartbeats],
+      heartbeats: large ? undefined : this.#heartbeats.splice(0).filter((call) => this.#held.has(call)),
       logs: plain || this.#logs.length === 0 ? undefined : this.#logs,
     });
-    if (!large) this.#heartbeats.clear();
     this.#offerChanged &&= large;
     [this.#logs, this.#logCharacters] = [[], 0];
     this.#dropped.clear();
@@ -409,14 +397,14 @@ export class Poller {
       const offered = this.#processes.find(({ name }) => name === process);
       if (offered?.signature === "") offered.signature = signature;
     }
-    if (response.signatures || this.#responded !== this.#pinned || mayBePaused()) this.#updateStandIn(response);
+    if (response.signatures || this.#responded !== this.#pinned || isDebugged()) this.#updateStandIn(response);
     const now = steadyNow();
     for (const assignment of response.calls) {
       const { call, heartbeat_ms: every } = assignment;
       if (this.#held.has(call)) continue;
       const beatMs = Math.min(every / 3, 60000);
-      const held: Held = { release: undefined, beatMs, beatAt: now + beatMs, result: undefined };
-      if (beatMs) this.#beatBy(held.beatAt);
+      const held: Held = { release: undefined, beatMs, result: undefined };
+      if (beatMs) this.#beatBy(now + beatMs);
       this.#held.set(call, held);
       held.release = this.#service.start(assignment, (result) => this.#finished(call, held, result));
     }
@@ -428,18 +416,12 @@ export class Poller {
     this.#beat = { at, timer: setTimeout(() => this.#sendHeartbeats(), Math.max(at - steadyNow(), 1)) };
   }
 
-  /** Heartbeats that are nearly due go along with those that are. */
+  /** When one heartbeat is due, all go along. */
   #sendHeartbeats(): void {
-    const now = steadyNow();
+    const beating = [...this.#held].filter(([, { beatMs }]) => beatMs > 0);
     this.#beat = undefined;
-    for (const [call, held] of this.#held) {
-      if (!held.beatMs) continue;
-      if (held.beatAt <= now + held.beatMs / 2) {
-        this.#heartbeats.add(call);
-        held.beatAt = now + held.beatMs;
-      }
-      this.#beatBy(held.beatAt);
-    }
+    this.#heartbeats = beating.map(([call]) => call);
+    for (const [, { beatMs }] of beating) this.#beatBy(steadyNow() + beatMs);
     this.#schedule();
   }
 

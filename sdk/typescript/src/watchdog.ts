@@ -184,11 +184,6 @@ export function setStandIn(worker: string, poll?: StandIn, receive?: (response: 
   else receivers.delete(worker);
 }
 
-/** Whether a debugger was enabled at the last tick. */
-export function mayBePaused(): boolean {
-  return ticks[1] === 1;
-}
-
 function tick(): void {
   ticks[0]!++;
   ticks[1] = Number(isDebugged());

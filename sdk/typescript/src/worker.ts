@@ -1,16 +1,6 @@
 // The worker: JavaScript functions that serve processes, steps and workflows.
-import { AsyncResource } from "node:async_hooks";
 import { isDeepStrictEqual } from "node:util";
-import {
-  Attempt,
-  finishWith,
-  Slots,
-  startStep,
-  type Assignment,
-  type Call,
-  type Finish,
-  type Handler,
-} from "./calls.js";
+import { Slots, type Call, type Handler } from "./calls.js";
 import { Client } from "./client.js";
 import { check, type Mismatch } from "./code/check.js";
 import { checks } from "./code/checks.js";
@@ -35,7 +25,6 @@ import type { Definition } from "./records.js";
 import { catchStrayErrors } from "./strays.js";
 import { setTimeout, sleep } from "./timers.js";
 import { backoff, readJson } from "./transport.js";
-import { HttpUplink } from "./uplink.js";
 import { encode } from "./values.js";
 import { watch } from "./watchdog.js";
 
@@ -378,33 +367,12 @@ export class Worker {
   }
 
   async #poll(): Promise<void> {
-    const { handlers, workflows } = this.functions;
     const client = this.#connect();
     const slots = new Slots(this.#concurrency, this.functions.middleware);
-    const poller = new Poller([...this.#offered.values()], client.transport);
-    const uplink = new HttpUplink(poller);
-    const host = new Host(workflows, this.#cache, slots, client, poller, uplink);
-    this.#poller = poller;
-    slots.onFreed = () => poller.offerAgain();
-    const start = (assignment: Assignment, finish: Finish) => {
-      if (workflows.has(assignment.process)) return host.start(assignment, finish);
-      const attempt = new Attempt(assignment, client, (text) => poller.log(assignment.call, text));
-      attempt.outbox.connect(uplink, assignment.call);
-      const options = {
-        plain: !this.functions.settings.has(assignment.process),
-        timeoutMs: assignment.timeout_ms || undefined,
-      };
-      return finishWith(attempt, startStep(handlers, slots, attempt, assignment.input, options), finish);
-    };
-    // A poll inherits the async context of the step that caused it. Every call starts from this one instead.
-    const context = new AsyncResource("clusterd.worker");
+    this.#poller = new Poller([...this.#offered.values()], client.transport);
+    const host = new Host(this.functions, this.#cache, slots, client, this.#poller);
     try {
-      await poller.serve({
-        expectsCalls: () => host.expectsCalls,
-        isBusy: () => host.isBusy,
-        concurrency: () => (slots.admit(), slots.offered),
-        start: (assignment, finish) => context.runInAsyncScope(start, undefined, assignment, finish),
-      });
+      await this.#poller.serve(host);
     } finally {
       host.close();
       this.#leavesFunctions = slots.hasTimedOut || slots.lingering() > 0;

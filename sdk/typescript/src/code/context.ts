@@ -36,6 +36,7 @@ import { Run } from "./run.js";
 import { currentPlayer } from "./turns.js";
 import { DEFAULTS } from "./verdicts.js";
 
+const WITHOUT_RESULT = ["sleep", "send", "stop"];
 const RUN_TIMEOUT_MS = 3_600_000;
 const TRACEPARENT = /^00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$/;
 
@@ -93,8 +94,6 @@ interface IssueOptions {
   /** The id of the instance that it asks, if that is known. */
   instance?: number;
 }
-
-const TO_NOTHING = () => undefined;
 
 /**
  * The durable operations of a workflow function. The function is replayed from its journal when a worker does not have
@@ -173,7 +172,7 @@ export class Context<Args = object> {
     const reject = (error: unknown) => scopes.run({ player: execution }, fail, error); // For strays.ts.
     const resolve = (outcome: Success) => {
       if (op === "signal") operation.taken = name;
-      settle(convert(outcome.value, outcome));
+      settle(WITHOUT_RESULT.includes(op) ? undefined : convert(outcome.value, outcome));
     };
     const ref = execution.issue({ op, name, resolve, reject, instance }, members, run, needs);
     operation[REF] = ref;
@@ -258,13 +257,13 @@ export class Context<Args = object> {
     const needs = options.labels || options.deadlineMs ? "a child's label or deadline" : undefined;
     const operation = this.#issue("start", name, members, { needs });
     const child = member("child", operation[REF]);
-    const stop = () => this.#issue<void>("stop", "stop", child, { convert: TO_NOTHING });
+    const stop = () => this.#issue<void>("stop", "stop", child);
     return Object.assign(operation, {
       stop,
       cancel: () => void stop().catch(() => {}), // The child's own outcome tells if it could not be started.
       id: () => this.#issue<number>("identify", "identify", child),
       signal: (signal: string, value?: unknown, options: { key?: unknown } = {}) =>
-        this.#message<void>("send", child, signal, value, options, { convert: TO_NOTHING }),
+        this.#message<void>("send", child, signal, value, options),
       ask: <Reply>(request: string, value?: unknown, options: AskOptions = {}) => {
         checkOptions("ask()", options, ["key", "timeoutMs"]);
         return this.#message<Reply>("ask", child, request, value, options, { needs: "ask()" });
@@ -272,16 +271,9 @@ export class Context<Args = object> {
     });
   }
 
-  #message<T>(
-    op: string,
-    target: string,
-    name: string,
-    value: unknown = null,
-    { key, timeoutMs }: AskOptions,
-    how: IssueOptions,
-  ): Operation<T> {
-    const rest = `,"name":${encodeName(name)}${member("key", key)}${member("value", value)}`;
-    return this.#issue(op, name, target + rest + member("timeout_ms", wholeNumber("timeoutMs", timeoutMs)), how);
+  #message<T>(op: string, to: string, name: string, value: unknown, options: AskOptions, how?: IssueOptions) {
+    const rest = `,"name":${encodeName(name)}${member("key", options.key)}${member("value", value ?? null)}`;
+    return this.#issue<T>(op, name, to + rest + member("timeout_ms", wholeNumber("timeoutMs", options.timeoutMs)), how);
   }
 
   /**
@@ -291,10 +283,7 @@ export class Context<Args = object> {
   send(instance: InstanceId, name: string, value?: unknown, options: SendOptions = {}): Operation<void> {
     checkOptions("ctx.send()", options, ["key", "start", "redeliver"]);
     const needs = typeof instance === "object" ? "ctx.send() to a key" : undefined;
-    return this.#message("send", targetMembers(instance, options), name, value, options, {
-      convert: TO_NOTHING,
-      needs,
-    });
+    return this.#message("send", targetMembers(instance, options), name, value, options, { needs });
   }
 
   /**
@@ -319,14 +308,12 @@ export class Context<Args = object> {
 
   /** Waits for `ms` milliseconds. The timer is in the cluster, and needs no worker meanwhile. */
   sleep(ms: number): Operation<void> {
-    return this.#issue("sleep", "sleep", member("ms", wholeNumber("ms", ms < 0 ? 0 : (ms ?? NaN))), {
-      convert: TO_NOTHING,
-    });
+    return this.#issue("sleep", "sleep", member("ms", wholeNumber("ms", ms < 0 ? 0 : (ms ?? NaN))));
   }
 
   /** Waits until a time, given as a Date or in milliseconds since 1970. */
   sleepUntil(time: Date | number): Operation<void> {
-    return this.#issue("sleep", "sleep", member("until_ms", wholeNumber("time", +time)), { convert: TO_NOTHING });
+    return this.#issue("sleep", "sleep", member("until_ms", wholeNumber("time", +time)));
   }
 
   /**

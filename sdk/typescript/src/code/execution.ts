@@ -17,14 +17,13 @@ import {
 import { RECEIVED, through } from "../middleware.js";
 import { Outbox } from "../outbox.js";
 import { checkSize, encode, encodeExact, restore, restoreExact, sendableText } from "../values.js";
-import type { Comparison } from "./comparison.js";
+import { lostMember, renamedMember, type Comparison } from "./comparison.js";
 import { Context } from "./context.js";
 import { outline } from "./defaults.js";
 import { Draws } from "./draws.js";
 import type { Journal, Outcome, Recorded } from "./journal.js";
 import { ancestry, errorOf, holdBack, isMessage, isOptional, isStep, label, sourceLine } from "./operations.js";
 import type { Command, Issue, Open, Origin } from "./operations.js";
-import { lostMember, renamedMember } from "./renames.js";
 import type { Run } from "./run.js";
 import { currentPlayer, isHandled, takeTurns } from "./turns.js";
 import { addNewMembers, DEFAULTS, fieldsOf, fromPart, isUnchanged, toPart, type Verdict } from "./verdicts.js";
@@ -32,6 +31,7 @@ import { addNewMembers, DEFAULTS, fieldsOf, fromPart, isUnchanged, toPart, type 
 const WARNINGS_MAX = 100;
 const REJECTIONS_MAX = 1000;
 const COMMANDS_MAX = 200_000; // Twice the operations of a journal, so only an endless loop gets here.
+const LOST_VERDICT = "a replay may get another value, because the output of a schema was not recorded: ";
 const NOT_DURABLE =
   "the function awaits something that is not durable, such as a timer, a file or fetch(); use ctx.sleep() to wait, " +
   "and put I/O inside ctx.run()";
@@ -239,7 +239,7 @@ export class Execution {
     this.#recordVerdicts();
     if ("ref" in outcome && this.#defaultRefs?.has(outcome.ref)) {
       if (outcome.ref === this.#nextRef) this.#nextRef++;
-      if (outcome.type === "failure") this.#warnOfLostVerdict(outcome.error.message);
+      if (outcome.type === "failure") this.warn(LOST_VERDICT + outcome.error.message);
       return;
     }
     this.timeMs = outcome.time_ms;
@@ -405,13 +405,9 @@ export class Execution {
     try {
       this.#unrecorded.push(checkSize(encodeExact(verdict()), "the output of a schema"));
     } catch (error) {
-      this.#warnOfLostVerdict(describe(error).message);
+      this.warn(LOST_VERDICT + describe(error).message);
     }
     this.#recordVerdicts();
-  }
-
-  #warnOfLostVerdict(reason: string): void {
-    this.warn(`a replay may get another value, because the output of a schema was not recorded: ${reason}`);
   }
 
   #recordVerdicts(): void {

@@ -1,17 +1,18 @@
-// Serves the activations and runs of a worker's workflow functions. It keeps suspended functions in a bounded cache,
-// and replays the journal of any other. Dropping a function from the cache only leaves its promises pending for ever.
+// Serves the calls of a worker: steps, and the activations and runs of workflow functions. It keeps suspended functions in
+// a bounded cache, and replays the journal of any other. Dropping one from the cache only leaves its promises pending.
 import { AsyncResource } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
-import { Attempt, failed, finishWith, resultMembers } from "../calls.js";
+import { Attempt, failed, finishWith, resultMembers, startStep } from "../calls.js";
 import type { Assignment, Finish, Release, Result, Slots } from "../calls.js";
 import type { Client } from "../client.js";
-import type { WorkflowCode } from "../definitions.js";
 import { describe } from "../errors.js";
 import { ENDED } from "../middleware.js";
-import type { Outbox, Uplink } from "../outbox.js";
+import type { Outbox } from "../outbox.js";
 import type { Poller } from "../poller.js";
 import { clearTimeout, queueMicrotask, setTimeout } from "../timers.js";
+import { HttpUplink } from "../uplink.js";
 import { encode, sendableText } from "../values.js";
+import type { Functions } from "../worker.js";
 import { ANSWER_COMMANDS, extend, replay, takeAnswer } from "./answer.js";
 import { delayedCancel, placeCancel } from "./cancellation.js";
 import { Comparison } from "./comparison.js";
@@ -107,16 +108,25 @@ export class Host {
   readonly #stalled = new Map<number, string>(); // The same code would hold up the worker again.
   readonly #tokenPrefix = randomUUID().slice(-12);
   readonly #context = new AsyncResource("clusterd.host");
+  readonly #uplink: HttpUplink;
   #answers = 0;
 
   constructor(
-    private readonly workflows: ReadonlyMap<string, WorkflowCode>,
+    private readonly functions: Functions,
     private readonly cacheSize: number,
     private readonly slots: Slots,
     private readonly client: Client,
     private readonly session: Poller,
-    private readonly uplink: Uplink,
-  ) {}
+  ) {
+    this.#uplink = new HttpUplink(session);
+    slots.onFreed = () => session.offerAgain();
+  }
+
+  /** The number of calls that it can run at a time now. */
+  concurrency(): number {
+    this.slots.admit();
+    return this.slots.offered;
+  }
 
   /** Whether the cluster is about to send the call of a run that this worker has started. */
   get expectsCalls(): boolean {
@@ -134,8 +144,21 @@ export class Host {
     this.#cache.clear();
   }
 
+  /** A poll inherits the async context of the step that caused it. Every call starts from that of the worker instead. */
   start(assignment: Assignment, finish: Finish): Release {
-    const { activation } = assignment.input as { activation?: Activation };
+    return this.#context.runInAsyncScope(this.#start, this, assignment, finish);
+  }
+
+  #start(assignment: Assignment, finish: Finish): Release {
+    const { call, instance, process, input, timeout_ms } = assignment;
+    const { workflows, handlers, settings } = this.functions;
+    if (!workflows.has(process)) {
+      const attempt = new Attempt(assignment, this.client, (text) => this.session.log(call, text));
+      attempt.outbox.connect(this.#uplink, call);
+      const options = { plain: !settings.has(process), timeoutMs: timeout_ms || undefined };
+      return finishWith(attempt, startStep(handlers, this.slots, attempt, input, options), finish);
+    }
+    const { activation } = input as { activation?: Activation };
     if (!activation) return this.#startRun(assignment, finish);
     const serving: Serving = {
       assignment,
@@ -145,7 +168,6 @@ export class Host {
       released: false,
       begun: new Map(),
     };
-    const { instance } = assignment;
     const stalled = this.#stalled.get(instance);
     if (stalled) finish(blocked("stalled", stalled));
     else if (activation.check) void this.#try(assignment, activation).catch(unreadable).then(finish);
@@ -163,7 +185,7 @@ export class Host {
   }
 
   #newExecution({ process, instance, traceparent, started_ms }: Assignment): Execution {
-    const execution = new Execution(process, instance, this.workflows.get(process)!);
+    const execution = new Execution(process, instance, this.functions.workflows.get(process)!);
     execution.origin = { traceparent, started_ms };
     // The cluster may have sent the next activation already, if it has given up this one meanwhile.
     execution.onStall = (message) => {
@@ -243,7 +265,7 @@ export class Host {
     if (needs)
       return this.#block(serving, "error", `${needs} needs a cluster in which all servers run release 0.4 or later`);
     if (execution.outbox?.batches.length)
-      (serving.outbox = execution.outbox.split()).connect(this.uplink, assignment.call);
+      (serving.outbox = execution.outbox.split()).connect(this.#uplink, assignment.call);
     if (execution.logged) this.session.log(assignment.call, execution.logged);
     execution.logged = "";
     for (const ref of execution.cancelledRuns.splice(0)) this.#abandon(instance, ref);
@@ -294,10 +316,10 @@ export class Host {
   }
 
   /** Puts the result of a run into its command. */
-  #report({ assignment, protocol }: Serving, command: Command, { attempt, ended }: Early): void {
+  #report({ assignment }: Serving, command: Command, { attempt, ended }: Early): void {
     this.#takeEarly(attempt.instance, attempt.ref);
     attempt.logTo((text) => this.session.log(assignment.call, text, attempt.ref));
-    extend(command, resultMembers(ended!, protocol));
+    extend(command, resultMembers(ended!, this.session.protocol));
   }
 
   // --- runs
@@ -345,7 +367,7 @@ export class Host {
     const attempt = early?.attempt ?? new Attempt({ ...assignment, process: name }, this.client);
     const source = { replayer: () => this.#replayer(assignment), read: () => this.#read(assignment) };
     attempt.logTo((text) => this.session.log(call, text));
-    attempt.connect(this.uplink, call, source);
+    attempt.connect(this.#uplink, call, source);
     return finishWith(attempt, early?.result ?? this.#runRecorded(attempt, source), finish);
   }
 

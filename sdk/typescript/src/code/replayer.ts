@@ -31,15 +31,6 @@ interface Wanted {
   fail(error: Error): void;
 }
 
-/** A function may change the values that it gets, so each replay has its own. */
-function copyOf(journal: Journal): Journal {
-  const outcomes = journal.outcomes.map((outcome) => {
-    const value = outcome.type === "start" ? outcome.args : outcome.type === "result" ? outcome.value : outcome;
-    return typeof value === "object" && value !== null ? structuredClone(outcome) : outcome;
-  });
-  return { ...journal, outcomes };
-}
-
 export class Replayer {
   readonly #runs = new Map<number, Run>(); // Those that replays have passed.
   readonly #wanted = new Map<number, Wanted>();
@@ -103,7 +94,8 @@ export class Replayer {
         this.#runs.set(run.ref, run);
       }
     };
-    await execution.replay(copyOf(this.#journal!), Infinity, () => due.size === 0);
+    const outcomes = structuredClone(this.#journal!.outcomes); // A function may change the values that it gets.
+    await execution.replay({ ...this.#journal!, outcomes }, Infinity, () => due.size === 0);
     execution.onRun = undefined;
     for (const [ref, wanted] of due) {
       const message = `the code of ${execution.workflow} does not reach the run ${wanted.name} (ref ${ref})`;
