@@ -187,7 +187,8 @@ static void stop(struct supervisor *supervisor)
 /* The kernel drops a signal to process 1 unless that has a handler for it. */
 static void end_grace(struct supervisor *supervisor)
 {
-	if (supervisor->has_image && supervisor->stop_grace > 0 && isolation_runs_process_one(supervisor->pid))
+	if (supervisor->has_image && supervisor->stop_grace > 0 && supervisor->pid > 0 &&
+	    isolation_runs_process_one(supervisor->pid))
 		snprintf(supervisor->exit.text, sizeof supervisor->exit.text,
 		         "killed after stop_grace; if its program does not handle the stop signal, set `init = true`");
 	end_all(supervisor);
@@ -269,9 +270,16 @@ static int time_left(const struct supervisor *supervisor)
 	return left <= 0 ? 0 : left < 3600000 ? (int)left : 3600000;
 }
 
+/* Each process that got the stop signal has the grace period, even if a wrapper such as npm exits at once. */
+static bool is_running(const struct supervisor *supervisor)
+{
+	return supervisor->pid > 0 || (supervisor->stopping && !supervisor->stop_alone && !supervisor->killed &&
+	                               kill(-supervisor->first_pid, 0) == 0);
+}
+
 static void watch_over(struct supervisor *supervisor)
 {
-	while (supervisor->pid > 0) {
+	while (is_running(supervisor)) {
 		struct pollfd ready[WATCHED] = {
 			[SIGNALS] = {.fd = supervisor->signals, .events = POLLIN},
 			[CONNECTION] = {.fd = supervisor->connection, .events = POLLIN},
@@ -284,7 +292,7 @@ static void watch_over(struct supervisor *supervisor)
 			continue;
 		if (ready[SIGNALS].revents != 0)
 			take_signals(supervisor);
-		if (supervisor->pid > 0 && is_past_deadline(supervisor))
+		if (is_running(supervisor) && is_past_deadline(supervisor))
 			fence(supervisor);
 		for (int i = 0; i < OUTPUTS; i++) {
 			if (ready[PIPES + i].revents != 0)

@@ -205,6 +205,7 @@ void task_isolate(const struct task *task, const struct allocation_order *order,
 	request->program = order->program.path;
 	request->memory = facts->memory;
 	request->signal_alone = order->stop_alone;
+	request->is_task = true;
 	request->new_volumes = ~order->created_volumes;
 	if (request->image.size != 0)
 		describe_container(task, request, arena);

@@ -133,7 +133,7 @@ static void pass_signal(const struct keeper *keeper)
 	if (recv(MONITOR, &number, sizeof number, 0) != (ssize_t)sizeof number)
 		_exit(1);
 	if (keeper->plan->process_one)
-		kill(keeper->plan->signal_alone ? keeper->container : -keeper->container, number);
+		kill(keeper->plan->signal_alone ? keeper->container : -keeper->container, number & ~INIT_SIGNAL_STOPS);
 	else
 		send(keeper->init, &number, sizeof number, MSG_NOSIGNAL | MSG_DONTWAIT);
 }

@@ -354,6 +354,8 @@ static bool take_signal(const struct monitor *monitor)
 	int number = (int)info.ssi_signo;
 	if (number == SIGTERM && monitor->isolated->plan.stop_signal != 0)
 		number = monitor->isolated->plan.stop_signal;
+	if (monitor->isolated->request.is_task && (pid_t)info.ssi_pid == getppid())
+		number |= INIT_SIGNAL_STOPS;
 	if (info.ssi_signo != SIGCHLD)
 		send(monitor->channel, &number, sizeof number, MSG_NOSIGNAL | MSG_DONTWAIT);
 	return waitid(P_PID, (id_t)monitor->child, &child, WEXITED | WNOHANG | WNOWAIT) == 0 && child.si_pid == 0;

@@ -37,6 +37,7 @@ struct init {
 	int user_watch;     /* reports changes of user and owner; -1: none */
 	bool needed_others; /* the command has tried to use another user */
 	pid_t command;      /* 0: it has ended */
+	pid_t stopping;     /* the process group that has got the stop signal; 0: none */
 	int status;
 };
 
@@ -142,7 +143,16 @@ static void note_end(void *context, pid_t pid, int status)
 	init->status = status;
 }
 
-/* Returns when the command has ended or the monitor has gone. */
+static void pass_signal(struct init *init, int number)
+{
+	if (init->command <= 0)
+		return;
+	if ((number & INIT_SIGNAL_STOPS) != 0 && !init->order->signal_alone)
+		init->stopping = init->command;
+	kill(init->order->signal_alone ? init->command : -init->command, number & ~INIT_SIGNAL_STOPS);
+}
+
+/* Returns when the monitor has gone, or the command has ended and so have all that got the stop signal with it. */
 static void watch(struct init *init, int signals)
 {
 	struct pollfd ready[] = {{.fd = CHANNEL, .events = POLLIN},
@@ -150,13 +160,13 @@ static void watch(struct init *init, int signals)
 	                         {.fd = init->user_watch, .events = POLLIN}};
 	struct signalfd_siginfo info;
 	int number;
-	while (init->command > 0) {
+	while (init->command > 0 || (init->stopping > 0 && kill(-init->stopping, 0) == 0)) {
 		if (poll(ready, 3, -1) < 0)
 			continue;
 		if (ready[0].revents != 0) {
 			if (recv(CHANNEL, &number, sizeof number, 0) != (ssize_t)sizeof number)
 				return;
-			kill(init->order->signal_alone ? init->command : -init->command, number);
+			pass_signal(init, number);
 		}
 		if (ready[2].revents != 0 && filter_take_change(init->user_watch))
 			init->needed_others = true;

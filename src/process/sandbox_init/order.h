@@ -53,4 +53,7 @@ int account_become(const struct account *account);
 /* The same, and removes all other capabilities and prevents any gain of privileges. */
 int account_confine(const struct account *account);
 
+/* Added to the number of a signal on the channel if it stops a task, whose supervisor kills it after its grace period. */
+#define INIT_SIGNAL_STOPS 0x100
+
 #endif
