@@ -13,6 +13,7 @@ static const char *const tables[] = {
 	"SELECT * FROM setting ORDER BY name",
 	"SELECT * FROM unit ORDER BY id",
 	"SELECT hash, executable, content FROM file ORDER BY hash",
+	"SELECT * FROM private_file ORDER BY hash",
 	"SELECT * FROM process ORDER BY name, version",
 	"SELECT * FROM pi_instance ORDER BY id",
 	"SELECT * FROM pi_call ORDER BY instance, ref",

@@ -75,6 +75,8 @@ static int authorize(void *context, int action, const char *first, const char *s
 	(void)trigger;
 	switch (action) {
 	case SQLITE_READ:
+		if (first != NULL && second != NULL && strcmp(first, "private_file") == 0 && strcmp(second, "content") == 0)
+			return SQLITE_DENY;
 		return listed(hidden, sizeof hidden / sizeof hidden[0], first) ? SQLITE_DENY : SQLITE_OK;
 	case SQLITE_SELECT:
 	case SQLITE_RECURSIVE:

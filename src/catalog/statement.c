@@ -48,7 +48,8 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_UNIT_READ] = "SELECT files, attachments FROM unit WHERE ?1 > 0 ORDER BY id LIMIT 1 OFFSET ?1 - 1",
 	[STATEMENT_FILE_INSERT] = "INSERT INTO file (hash, executable, content) VALUES (?1, ?2, ?3)"
 				  " ON CONFLICT (hash) DO NOTHING",
-	[STATEMENT_FILE_READ] = "SELECT executable, content FROM file WHERE hash = ?1",
+	[STATEMENT_FILE_READ] = "SELECT executable, content FROM file WHERE hash = ?1"
+				" UNION ALL SELECT 0, content FROM private_file WHERE hash = ?1",
 	[STATEMENT_PROCESS_INSERT] = "INSERT INTO process (name, version, kind, signature, source, registered_ms, unit)"
 				     " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
 	/* OR FAIL spares SQLite the journal with which it could undo a part of the statement. */

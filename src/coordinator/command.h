@@ -281,6 +281,7 @@ struct command {
 			size_t attachment_count;
 			bool check_build; /* RUN_JOBS: only check the new builds of worker jobs */
 			struct slice commit; /* RUN_JOBS, since version 6: of those builds; empty: unknown */
+			bool private_files;
 		} registering;
 		struct {
 			struct slice process;

@@ -199,7 +199,8 @@ static void download(struct exchange *exchange)
 	struct transfer *transfer = transfer_create(exchange);
 	if (transfer == NULL)
 		return;
-	if (!auth_is_scoped(exchange)) {
+	const struct credential *credential = node_credential(exchange->http->node, exchange->identity);
+	if (credential == NULL || !node_needs_file_proof(exchange->http->node, credential->role)) {
 		find_file(exchange, NULL, SLICE(""));
 		return;
 	}

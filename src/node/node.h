@@ -348,6 +348,8 @@ void node_unseal_links(const struct node *node, char *data, size_t size, uint64_
 /* The proof that the scoped token with this identity may use the file. */
 void node_prove_file(const struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE], const char *hash,
                      struct buffer *out);
+/* Whether a download with this role must begin with OpenFile on this node. */
+bool node_needs_file_proof(const struct node *node, enum token_role role);
 void node_request_cancelled(struct node *node, uint64_t connection, uint32_t stream);
 void node_connection_closed(struct node *node, uint64_t connection);
 /* What the host has to answer (query, save_snapshot): to the connection, or to the node that has forwarded the request. */

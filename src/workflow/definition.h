@@ -3,6 +3,7 @@
 #define CLUSTERD_WORKFLOW_DEFINITION_H
 
 #include "base/time.h"
+#include "workflow/file_link.h"
 #include "workflow/isolation.h"
 #include "workflow/program.h"
 #include "workflow/secret_use.h"
@@ -43,6 +44,12 @@ struct process_file {
 static inline bool process_file_is_stored(const struct process_file *file)
 {
 	return file->hash.size != 0 && memchr(file->hash.data, ':', file->hash.size) != NULL;
+}
+
+/* It is neither stored nor a symbolic link. */
+static inline bool process_file_is_in_catalog(const struct process_file *file)
+{
+	return !process_file_is_stored(file) && !file_hash_is_link(file->hash);
 }
 
 struct process_variable {

@@ -13,6 +13,7 @@
 #include "workflow/latest.h"
 #include "base/suggest.h"
 #include "workflow/overrides.h"
+#include "workflow/released.h"
 #include "workflow/unit.h"
 
 #include <assert.h>
@@ -44,11 +45,14 @@ struct derived {
 struct registry {
 	struct named *names;
 	struct unit *units; /* the last one first */
+	struct unit *released; /* owns the released builds, and nothing else */
+	uint32_t since;
 };
 
 int registry_create(struct registry **ret_registry)
 {
 	*ret_registry = mem_zero(sizeof **ret_registry);
+	(*ret_registry)->released = unit_create(NULL, 0);
 	return 0;
 }
 
@@ -83,6 +87,7 @@ void registry_destroy(struct registry *registry)
 		registry->units = unit->next;
 		unit_destroy(unit);
 	}
+	unit_destroy(registry->released);
 	mem_free(registry);
 }
 
@@ -159,7 +164,7 @@ const struct definition *registry_resolve_call(const struct registry *registry, 
 
 uint32_t registry_since(const struct registry *registry)
 {
-	return registry->units != NULL ? registry->units->since : 0;
+	return registry->since;
 }
 
 struct slice registry_nearest(const struct registry *registry, struct slice name)
@@ -350,6 +355,7 @@ static void keep_unit(struct registry *registry, struct unit *take_unit, bool dr
 	}
 	take_unit->next = registry->units;
 	registry->units = take_unit;
+	registry->since = take_unit->since;
 	for (uint32_t i = 0; i < registration->count; i++)
 		if (registration->entries[i].is_new)
 			add_definition(registry, registration->entries[i].definition);
@@ -370,7 +376,7 @@ static int check_unit(struct registry *registry, uint64_t version, struct unit *
 		return result;
 	}
 	checker_init(&checker, unit, registry, &found);
-	unit->since = registry->units != NULL ? registry->units->since : 0;
+	unit->since = registry->since;
 	checker.version = version;
 	checker.attachments = attachments;
 	checker.attachment_count = attachment_count;
@@ -477,6 +483,66 @@ static int declare_unit(struct registry *registry, uint64_t version, struct unit
 	return 0;
 }
 
+/* Released builds. */
+
+static bool unit_has_job(const struct unit *unit, const struct definition *job)
+{
+	for (size_t i = 0; i < unit->job_count; i++) {
+		if (unit->jobs[i] == job)
+			return true;
+	}
+	return false;
+}
+
+void registry_release_unit(struct registry *registry, const struct definition *job)
+{
+	struct unit *released = registry->released;
+	struct unit **link = &registry->units;
+	while (!unit_has_job(*link, job))
+		link = &(*link)->next;
+	struct unit *unit = *link;
+	assert(unit->overrides == NULL);
+	*link = unit->next;
+	for (size_t i = 0; i < unit->job_count; i++) {
+		if (unit->jobs[i]->version == 0)
+			continue; /* The unit has only repeated it. */
+		released_reset(unit->jobs[i]);
+		mem_grow(released->jobs, released->job_capacity, released->job_count + 1);
+		released->jobs[released->job_count++] = unit->jobs[i];
+		unit->jobs[i] = NULL;
+	}
+	unit_destroy(unit);
+}
+
+static bool is_released_source(const struct source_file *file)
+{
+	struct slice text = file->text;
+	struct slice name;
+	uint64_t fingerprint;
+	bool valid = slice_is(file->path, RELEASED_PATH) && text.size != 0;
+	while (valid && text.size != 0)
+		valid = released_read_line(&text, &name, &fingerprint);
+	return valid;
+}
+
+bool registry_load_released(struct registry *registry, const struct source_file *files, size_t file_count)
+{
+	struct slice name;
+	uint64_t fingerprint;
+	if (file_count != 1 || !is_released_source(&files[0]))
+		return false;
+	registry->since = registry->since > FEATURE_BUILDS ? registry->since : FEATURE_BUILDS;
+	for (struct slice text = files[0].text; released_read_line(&text, &name, &fingerprint);) {
+		const struct definition *newest = registry_find(registry, name, 0);
+		struct definition *definition = unit_add_definition(registry->released, DEFINITION_JOB, name);
+		definition->version = newest != NULL ? newest->version + 1 : 1;
+		definition->fingerprint = fingerprint;
+		released_reset(definition);
+		add_definition(registry, definition);
+	}
+	return true;
+}
+
 int registry_register(struct registry *registry, const struct source_file *files, size_t file_count,
                       const struct attachment *attachments, size_t attachment_count, bool dry_run,
                       struct registration *ret_registration, struct buffer *diagnostics, struct error *error)
@@ -493,6 +559,8 @@ int registry_register_at(struct registry *registry, uint64_t version, const stru
 	int result = check_size(files, file_count, error);
 	if (result < 0)
 		return result;
+	if (version >= FEATURE_RELEASED_FILES && file_count == 1 && is_released_source(&files[0]))
+		return error_set(error, ERR_INVALID, "the name " RELEASED_PATH " is reserved; give the file another one");
 	struct unit *unit = unit_create(files, file_count);
 	/* No .flow file starts with a brace, so this does not change what older versions accepted. */
 	if (file_count == 1 && slice_is(files[0].path, DECLARATION_PATH) && is_object(files[0].text))

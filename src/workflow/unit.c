@@ -47,9 +47,28 @@ void unit_destroy(struct unit *unit)
 		text_release(entry->text);
 		mem_free(entry);
 	}
+	for (size_t i = 0; i < unit->job_count; i++)
+		mem_free(unit->jobs[i]);
+	mem_free(unit->jobs);
 	mem_free(unit->sources);
 	arena_finish(&unit->arena);
 	mem_free(unit);
+}
+
+struct definition *unit_add_definition(struct unit *unit, enum definition_kind kind, struct slice name)
+{
+	struct definition *definition;
+	if (kind == DEFINITION_JOB) {
+		definition = mem_zero(sizeof *definition + name.size + 1);
+		definition->name = (struct slice){memcpy(definition + 1, name.data, name.size), name.size};
+		mem_grow(unit->jobs, unit->job_capacity, unit->job_count + 1);
+		unit->jobs[unit->job_count++] = definition;
+	} else {
+		definition = arena_alloc(&unit->arena, sizeof *definition);
+		definition->name = unit_keep(unit, name);
+	}
+	definition->kind = kind;
+	return definition;
 }
 
 struct slice unit_keep(struct unit *unit, struct slice slice)

@@ -10,13 +10,16 @@
 #define BUSY_TIMEOUT_MS 5000
 
 /* A new table is searched unless it is listed here, because missing a reference would lose a file. */
-static const char tables_sql[] =
-	"SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND "
-	"name NOT IN ('kv', 'kv_change', 'file', 'unit', 'process', 'pi_history', 'session', 'allocation')";
+static const char tables_sql[] = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND "
+				 "name NOT IN ('kv', 'kv_change', 'file', 'private_file', 'unit', 'process', "
+                                 "'pi_history', 'session', 'allocation')";
 
 /* A backup of an earlier release has no builds. */
 static const char has_builds_sql[] = "SELECT 1 FROM sqlite_schema WHERE name = 'build'";
 static const char build_roots_sql[] = "UNION SELECT job, build FROM build WHERE state <> 'released'";
+
+static const char has_private_files_sql[] = "SELECT 1 FROM sqlite_schema WHERE name = 'private_file'";
+static const char private_files_sql[] = "UNION ALL SELECT hash FROM private_file WHERE released_ms IS NULL";
 
 static const char has_archives_sql[] = "SELECT 1 FROM unit WHERE instr(attachments, '-archive:') LIMIT 1";
 
@@ -42,7 +45,7 @@ static const char needed_attachments_sql[] =
 	"    (SELECT 1 FROM process AS q WHERE q.name = p.name AND q.version = p.version + 1 AND q.unit <= n.unit))),"
 	" attached(unit, path, hash) AS (SELECT u.id, json_extract(a.value, '$.path'), json_extract(a.value, '$.hash')"
 	"  FROM unit AS u, json_each(u.attachments) AS a)"
-	"SELECT hash FROM attached AS a WHERE hash GLOB '*:*' AND hash IN (SELECT hash FROM file) AND"
+	"SELECT hash FROM attached AS a WHERE hash GLOB '*:*' AND hash IN (SELECT hash FROM file %s) AND"
 	" (NOT (path GLOB 'oci-archive:*' OR path GLOB 'docker-archive:*') OR EXISTS"
 	"  (SELECT 1 FROM needed AS n WHERE n.unit = a.unit AND "
 	"   (instr(n.source, substr(a.path, 1, instr(a.path || '//', '//') - 1)) OR instr(n.source, '\\'))))";
@@ -152,24 +155,33 @@ static int stop_at_row(const struct search *search, sqlite3_stmt *row)
 	return SQLITE_ROW;
 }
 
-static int search_needed_attachments(const struct search *search)
+/* Sets `ret_found` if the query has a row. */
+static int probe(const struct search *search, const char *sql, bool *ret_found)
 {
-	int code = each_row(search, has_builds_sql, stop_at_row);
-	if (code != SQLITE_OK && code != SQLITE_ROW)
-		return code;
-	char *sql = sqlite3_mprintf(needed_attachments_sql, code == SQLITE_ROW ? build_roots_sql : "");
-	code = sql != NULL ? each_row(search, sql, take_attachment) : SQLITE_NOMEM;
-	sqlite3_free(sql);
-	return code;
+	int code = each_row(search, sql, stop_at_row);
+	*ret_found = code == SQLITE_ROW;
+	return code == SQLITE_ROW ? SQLITE_OK : code;
 }
 
 static int search_attachments(const struct search *search)
 {
-	int code = each_row(search, has_archives_sql, stop_at_row);
-	if (code == SQLITE_ROW)
-		return search_needed_attachments(search);
-	return code == SQLITE_OK ? each_row(search, "SELECT hash FROM file WHERE hash GLOB '*:*'", take_attachment)
-	                         : code;
+	bool has_archives;
+	bool has_builds = false;
+	bool has_private_files = false;
+	int code = probe(search, has_archives_sql, &has_archives);
+	if (code == SQLITE_OK)
+		code = probe(search, has_builds_sql, &has_builds);
+	if (code == SQLITE_OK)
+		code = probe(search, has_private_files_sql, &has_private_files);
+	if (code != SQLITE_OK)
+		return code;
+	const char *more_files = has_private_files ? private_files_sql : "";
+	char *sql = has_archives
+	                    ? sqlite3_mprintf(needed_attachments_sql, has_builds ? build_roots_sql : "", more_files)
+	                    : sqlite3_mprintf("SELECT hash FROM file WHERE hash GLOB '*:*' %s", more_files);
+	code = sql != NULL ? each_row(search, sql, take_attachment) : SQLITE_NOMEM;
+	sqlite3_free(sql);
+	return code;
 }
 
 int catalog_file_references(const char *path, file_reference_found *found, void *context, struct error *error)

@@ -2,6 +2,7 @@
  * declares. The job is started and updated in the same way as a schedule that a client creates. */
 #include "coordinator/state/internal.h"
 
+#include "coordinator/state/job_files.h"
 #include "workflow/code/schedule.h"
 
 static int start_or_update(struct machine *machine, const struct definition *job, struct buffer *warnings)
@@ -58,6 +59,23 @@ int declared_schedules_follow(struct machine *machine, const struct registration
 			continue;
 		code = definition->schedule != NULL ? start_or_update(machine, definition->schedule, warnings)
 		                                    : retire(machine, definition->name);
+	}
+	return code;
+}
+
+/* Starting the job again registers its declaration, which starts them anew. */
+int declared_schedules_stop(struct machine *machine, const struct job *job)
+{
+	int code = 0;
+	if (machine->version < FEATURE_SCHEDULE_STOPS || job_kind(job) != JOB_WORKER || job->state == JOB_STOPPING)
+		return 0;
+	const struct build *build = machine_current_build(machine, job->definition->name);
+	if (build == NULL)
+		return 0;
+	for (const struct build_name *name = build->declaration->names; name != NULL && code == 0;
+	     name = name->hh.next) {
+		if (name->declared->schedule != NULL && machine_name_owner(machine, name->declared->name) == name)
+			code = retire(machine, name->declared->name);
 	}
 	return code;
 }

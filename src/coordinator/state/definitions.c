@@ -3,7 +3,9 @@
 #include "base/arena.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "coordinator/state/job_files.h"
 #include "coordinator/state/service_settings.h"
+#include "workflow/released.h"
 
 #include <inttypes.h>
 
@@ -73,10 +75,8 @@ static int store_unit(struct machine *machine, const struct command *command, co
 	attachments_print(command, registration, &attachments);
 	code = catalog_unit_insert(machine->catalog, unit, buffer_slice(text), buffer_slice(&attachments), machine->now);
 	buffer_finish(&attachments);
-	for (size_t i = 0; i < command->registering.attachment_count && code == 0; i++) {
-		const struct command_attachment *file = &command->registering.attachments[i];
-		code = catalog_file_insert(machine->catalog, file->hash, file->executable, file->content);
-	}
+	if (code == 0)
+		code = attachments_store(machine, command);
 	for (uint32_t i = 0; i < registration->count && code == 0; i++) {
 		const struct definition *definition = registration->entries[i].definition;
 		struct catalog_process row = {
@@ -195,6 +195,10 @@ static int unit_loaded(void *context, uint64_t id, struct slice files_json, stru
 		attachments[i].path.data = member_text(&arena, row, "path", &attachments[i].path.size);
 		attachments[i].hash.data = member_text(&arena, row, "hash", &attachments[i].hash.size);
 		attachments[i].content.data = member_text(&arena, row, "text", &attachments[i].content.size);
+	}
+	if (registry_load_released(loading->machine->registry, files, file_count)) {
+		arena_finish(&arena);
+		return 0;
 	}
 	bool old = !machine_unit_is_new(loading->machine, id);
 	int code = registry_register_at(loading->machine->registry, old ? FEATURE_CONTAINERS - 1 : MACHINE_VERSION, files,

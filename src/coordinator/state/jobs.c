@@ -3,6 +3,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "catalog/tables/jobs/builds.h"
+#include "coordinator/state/job_files.h"
 #include "workflow/types/file_value.h"
 #include "catalog/tables/jobs/job_rollouts.h"
 #include "catalog/tables/jobs/job_schedules.h"
@@ -416,6 +417,7 @@ int job_end_if_done(struct machine *machine, struct job *job)
 int job_stop(struct machine *machine, struct job *job, struct text *take_reason)
 {
 	assert(!job_is_over(job->state));
+	int code = declared_schedules_stop(machine, job);
 	if (job_kind(job) == JOB_PERIODIC && job->state != JOB_STOPPING) { /* a problem with its schedule is no failure */
 		text_release(job->error);
 		job->error = NULL;
@@ -434,7 +436,7 @@ int job_stop(struct machine *machine, struct job *job, struct text *take_reason)
 	job->state = JOB_STOPPING;
 	job->next_ms = 0;
 	job_changed(machine, job);
-	int code = forget_waiting(machine, job, 0);
+	code = code != 0 ? code : forget_waiting(machine, job, 0);
 	bool over = code == 0 && LIST_EMPTY(&job->runs);
 	if (code == 0 && !over)
 		code = job_runs_stop(machine, job); /* the last of them ends this one, too */

@@ -188,16 +188,25 @@ static void usage_run(struct job *job)
 	task_usage_measure(&((struct errand *)job)->bytes);
 }
 
-static int read_usage(struct desk *desk, uint64_t connection, uint32_t stream, uint64_t job)
+static void prepared_run(struct job *job)
 {
+	task_prepared_measure(&((struct errand *)job)->bytes);
+}
+
+static int read_usage(struct desk *desk, uint64_t connection, uint32_t stream, const Clusterd__Wire__ReadOutput *body)
+{
+	bool of_tasks = body->usage_of_job != 0;
 	if (desk->meter == NULL) {
 		if (jobs_create("meter", &desk->meter) != 0)
 			return ERR_BUSY;
 		desk->meter_watch = loop_watch_create(desk->loop, jobs_descriptor(desk->meter), jobs_ready, desk);
 		loop_watch_set(desk->meter_watch, true, false);
 	}
-	struct errand *errand = errand_create(desk, connection, stream, usage_run, output_done);
-	task_usage_prepare(desk->allocations, job, &errand->bytes);
+	struct errand *errand = errand_create(desk, connection, stream, of_tasks ? usage_run : prepared_run, output_done);
+	if (of_tasks)
+		task_usage_prepare(desk->allocations, body->usage_of_job, &errand->bytes);
+	else
+		task_prepared_locate(desk->allocations, body->prepared_of_job, &errand->bytes);
 	desk->waiting++;
 	jobs_give(desk->meter, &errand->job);
 	return 0;
@@ -225,8 +234,9 @@ int desk_ask(struct desk *desk, uint64_t connection, uint32_t stream, const Clus
 	if (desk->waiting >= DESK_QUEUE_MAX)
 		return ERR_BUSY;
 	if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_READ_OUTPUT) {
-		if (request->read_output->allocation == 0 && request->read_output->usage_of_job != 0)
-			return read_usage(desk, connection, stream, request->read_output->usage_of_job);
+		const Clusterd__Wire__ReadOutput *body = request->read_output;
+		if (body->allocation == 0 && (body->usage_of_job != 0 || body->prepared_of_job[0] != '\0'))
+			return read_usage(desk, connection, stream, body);
 		read_output(desk, connection, stream, request->read_output);
 		return 0;
 	}

@@ -186,6 +186,29 @@ static int copy(int from, int to, uint64_t size)
 	return 0;
 }
 
+/* Follows no link on the way, since the depth of the link is what keeps its target in the working directory. */
+static int place_link(const struct process_file *file, char *path, int directory, struct error *error)
+{
+	char target[FILE_LINK_TARGET_MAX + 1];
+	if (!file_link_read(file->path, file->hash, target))
+		return error_set(error, ERR_INVALID, "the link %s does not stay in the working directory", path);
+	int parent = fcntl(directory, F_DUPFD_CLOEXEC, 0);
+	char *name = path;
+	for (char *slash; parent >= 0 && (slash = strchr(name, '/')) != NULL; name = slash + 1) {
+		*slash = '\0';
+		int inner = mkdirat(parent, name, 0777) == 0 || errno == EEXIST
+		                    ? openat(parent, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
+		                    : -1;
+		*slash = '/';
+		close(parent);
+		parent = inner;
+	}
+	int result = parent >= 0 && symlinkat(target, parent, name) == 0 ? 0 : io_error(error, "make the link", path);
+	if (parent >= 0)
+		close(parent);
+	return result;
+}
+
 static int place(struct attachments *attachments, const struct process_file *file, int directory, struct error *error)
 {
 	char path[PATH_MAX];
@@ -196,6 +219,8 @@ static int place(struct attachments *attachments, const struct process_file *fil
 		return error_set(error, ERR_INVALID, "an attachment's path must be a normalized relative path: %.*s",
 		                 SLICE_ARGS(file->path));
 	snprintf(path, sizeof path, "%.*s", SLICE_ARGS(file->path));
+	if (file_hash_is_link(file->hash))
+		return place_link(file, path, directory, error);
 	int result = open_kept(attachments, file->hash, &attachment, &kept, error);
 	if (result != 0)
 		return result;

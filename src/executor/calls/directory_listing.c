@@ -17,6 +17,8 @@
 struct listing {
 	const char *base;
 	const char *other;
+	bool (*leaves_out)(void *context, const char *path); /* may be NULL */
+	void *context;
 	struct error *error;
 	uint32_t entry_count;
 	int count;
@@ -55,6 +57,17 @@ static int compare_names(const void *left, const void *right)
 	return strcmp(*(char *const *)left, *(char *const *)right);
 }
 
+static bool is_left_out(struct listing *listing, const char *name)
+{
+	size_t size = listing->path.size;
+	if (listing->leaves_out == NULL)
+		return false;
+	buffer_format(&listing->path, "/%s", name);
+	bool left_out = listing->leaves_out(listing->context, buffer_string(&listing->path));
+	listing->path.size = size;
+	return left_out;
+}
+
 /* Appends the names as pointers into the arena. */
 static int read_names(struct listing *listing, struct arena *arena, struct buffer *names)
 {
@@ -64,7 +77,8 @@ static int read_names(struct listing *listing, struct arena *arena, struct buffe
 	if (directory == NULL)
 		return refuse(listing, ERR_NOT_FOUND, strerror(errno));
 	while (code == 0 && (entry = readdir(directory)) != NULL) {
-		if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
+		if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
+		    is_left_out(listing, entry->d_name))
 			continue;
 		char *name = arena_string(arena, slice_of(entry->d_name));
 		buffer_append(names, &name, sizeof name);
@@ -168,13 +182,24 @@ static int list_value(void *context, struct slice value, struct buffer *out)
 	return code;
 }
 
-int directories_list(struct slice shape, struct slice json, const char *base, const char *other, struct buffer *out,
-                     struct error *error)
+static int list_all(struct listing listing, struct slice shape, struct slice json, struct buffer *out)
 {
-	struct listing listing = {.base = base, .other = other, .error = error};
 	int code = stored_values_map(shape, json, NULL, list_value, &listing, out);
 	buffer_finish(&listing.path);
 	buffer_finish(&listing.files);
 	buffer_finish(&listing.empty);
 	return code != 0 ? code : listing.count;
+}
+
+int directories_list(struct slice shape, struct slice json, const char *base, const char *other, struct buffer *out,
+                     struct error *error)
+{
+	return list_all((struct listing){.base = base, .other = other, .error = error}, shape, json, out);
+}
+
+int directories_list_except(struct slice shape, struct slice json, bool (*leaves_out)(void *context, const char *path),
+                            void *context, struct buffer *out, struct error *error)
+{
+	return list_all((struct listing){.leaves_out = leaves_out, .context = context, .error = error}, shape, json,
+	                out);
 }

@@ -11,5 +11,8 @@
  * another error. */
 int directories_list(struct slice shape, struct slice json, const char *base, const char *other, struct buffer *out,
                      struct error *error);
+/* The same without a base, and without the entries for whose path `leaves_out` is true. */
+int directories_list_except(struct slice shape, struct slice json, bool (*leaves_out)(void *context, const char *path),
+                            void *context, struct buffer *out, struct error *error);
 
 #endif

@@ -6,9 +6,11 @@
  * and similar tools record absolute paths. */
 #include "executor/tasks/allocations_internal.h"
 
+#include "base/json_writer.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "executor/calls/workdir.h"
+#include "executor/tasks/task_usage.h"
 #include "executor/tasks/volume_files.h"
 
 #include <dirent.h>
@@ -110,6 +112,39 @@ static void remove_unneeded(struct allocations *allocations, const struct alloca
 		         now - status.st_mtime > UNUSED_SECONDS && !is_in_use(allocations, entry->d_name, NULL))
 			discard(allocations, mem_format("%s/%s", root, entry->d_name));
 	}
+	if (directory != NULL)
+		closedir(directory);
+	mem_free(root);
+}
+
+/* --- measuring --- */
+
+void task_prepared_locate(const struct allocations *allocations, const char *job, struct buffer *builds)
+{
+	if (job[0] != '.' && strchr(job, '/') == NULL && allocations->options.volume_directory != NULL)
+		buffer_format(builds, "%s/" ROOT "/%s", allocations->options.volume_directory, job);
+}
+
+void task_prepared_measure(struct buffer *builds)
+{
+	char *root = mem_string(buffer_string(builds));
+	struct json_writer json = {.out = builds};
+	DIR *directory = opendir(root);
+	buffer_clear(builds);
+	json_begin_array(&json, NULL);
+	for (const struct dirent *entry; directory != NULL && (entry = readdir(directory)) != NULL;) {
+		char *path = mem_format("%s/%s", root, entry->d_name);
+		struct error ignored;
+		uint64_t bytes;
+		if (entry->d_name[0] != '.' && volume_measure(path, &bytes, &ignored) == 0) {
+			json_begin_array(&json, NULL);
+			json_write_uint(&json, NULL, strtoul(entry->d_name, NULL, 10));
+			json_write_uint(&json, NULL, bytes);
+			json_end_array(&json);
+		}
+		mem_free(path);
+	}
+	json_end_array(&json);
 	if (directory != NULL)
 		closedir(directory);
 	mem_free(root);

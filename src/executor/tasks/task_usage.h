@@ -11,4 +11,8 @@ void task_usage_prepare(const struct allocations *allocations, uint64_t job, str
 /* Replaces that by the JSON of ReadOutput.usage_of_job. It blocks for a quarter of a second, on any thread. */
 void task_usage_measure(struct buffer *tasks);
 
+/* task_prepare.c. The same two steps for ReadOutput.prepared_of_job; the second reads whole directories. */
+void task_prepared_locate(const struct allocations *allocations, const char *job, struct buffer *builds);
+void task_prepared_measure(struct buffer *builds);
+
 #endif

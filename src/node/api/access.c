@@ -158,7 +158,7 @@ bool access_check(const struct request *request)
 		code = token_role_check(name, role, PERMISSION_WRITE, "an idempotency key", &error);
 	if (code != 0)
 		request_refuse(request, code, "%s", error.text);
-	return code == 0;
+	return code == 0 && (role != TOKEN_ROLE_READ || reader_check_file(request));
 }
 
 static int scoped_worker_offer(struct node *node, uint64_t connection, const struct credential *credential,

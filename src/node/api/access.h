@@ -35,8 +35,9 @@ void scope_mark(struct identified *storage);
 bool scope_check(const struct request *request);  /* on every node that a scoped request passes */
 bool scope_admits(const struct request *request); /* before the handler of any request */
 
-/* scope_files.c. Both return false if they have refused the request. */
+/* scope_files.c. They return false if they have refused the request. */
 bool scope_check_file_proof(const struct request *request); /* of a request to find or read a file */
+bool reader_check_file(const struct request *request);      /* the same for the role `read` */
 /* Whether the scope may use the Files in the request's values. */
 bool scope_admits_files(const struct request *request, struct slice scope);
 

@@ -146,6 +146,9 @@ static bool check_contents(const struct request *request)
 		if (from->content.len == 0 && versions_current(request->node) >= FEATURE_FILES &&
 		    file_id_parse(slice_of(from->hash), &stored))
 			continue;
+		if (from->content.len == 0 && versions_current(request->node) >= FEATURE_FILE_LINKS &&
+		    file_hash_is_link(slice_of(from->hash)))
+			continue;
 		content_hash((struct slice){(const char *)from->content.data, from->content.len}, hash);
 		if (strcmp(hash, from->hash) != 0) {
 			request_refuse(request, ERR_INVALID,
@@ -199,6 +202,7 @@ void request_register(const struct request *request)
 	command.registering.check_build = body->run_jobs && body->check_build;
 	if (body->run_jobs && versions_current(request->node) >= FEATURE_BUILD_REPAIRS)
 		command.registering.commit = slice_of(body->commit);
+	command.registering.private_files = body->private_files && versions_current(request->node) >= FEATURE_PRIVATE_FILES;
 	struct buffer names = BUFFER_EMPTY;
 	if (check_commit(request) && check_contents(request) && check_registration(request, &command, &names) && !body->check_only && !body->plan &&
 	    request_attachments_ready(request)) {

@@ -1,9 +1,12 @@
 /* Confines scoped tokens to their own files. The servers know which those are (coordinator/state/file_owners.c), but any
  * node may store a file. A proof connects the two: a server gives one for a file that the token may read, and a node
- * gives one for a file whose content the token has uploaded. */
+ * gives one for a file whose content the token has uploaded.
+ *
+ * The role `read` may download any file but the private uploads. A server looks that up, and an agent needs a proof. */
 #include "node/api/access.h"
 
 #include "base/hex.h"
+#include "catalog/tables/jobs/uploads.h"
 #include "coordinator/state/file_owners.h"
 #include "node/api/handlers.h"
 #include "wire/bytes.h"
@@ -67,6 +70,40 @@ bool scope_check_file_proof(const struct request *request)
 	}
 }
 
+/* --- private uploads --- */
+
+static bool check_not_private(const struct request *request, const char *hash)
+{
+	int found = catalog_file_is_private(request->node->catalog, slice_of(hash));
+	if (found < 0)
+		request_catalog_fails(request);
+	else if (found == 1)
+		request_refuse(request, ERR_DENIED,
+		               "permission denied: token \"%s\" has the role read, but the files of `deploy` and "
+		               "Compose need write or admin",
+		               request->message->caller->name);
+	return found == 0;
+}
+
+bool reader_check_file(const struct request *request)
+{
+	const Clusterd__Wire__Request *message = request->message;
+	if (message->body_case != BODY(FIND_FILE) && message->body_case != BODY(READ_PROGRAM))
+		return true;
+	if (!request->node->agent)
+		return check_not_private(request, message->body_case == BODY(FIND_FILE) ? message->find_file->hash
+		                                                                        : message->read_program->hash);
+	bool is_forwarded = (request->connection & NODE_PEER_CONNECTION) != 0; /* The first node has checked it. */
+	return is_forwarded || !node_needs_file_proof(request->node, TOKEN_ROLE_READ) ||
+	       scope_check_file_proof(request);
+}
+
+bool node_needs_file_proof(const struct node *node, enum token_role role)
+{
+	return token_role_is_scoped(role) || (role == TOKEN_ROLE_READ && node->agent &&
+	                                      !versions_is_older(node, node_leader(node), FEATURE_PRIVATE_FILES));
+}
+
 /* --- requests --- */
 
 /* Tokens with the same workflows share their uploads. Returns false if it has refused the request. */
@@ -100,9 +137,10 @@ void request_open_file(const struct request *request)
 	const char *hash = request->message->open_file->hash;
 	struct buffer proof = BUFFER_EMPTY;
 	char owner[SCOPE_WORKFLOWS_MAX + 1];
-	if (!read_owner(request, hash, owner))
+	bool is_reader = request->message->caller != NULL && request->message->caller->role == TOKEN_ROLE_READ;
+	if (is_reader ? !check_not_private(request, hash) : !read_owner(request, hash, owner))
 		return;
-	int found = file_in_scope(request->node->machine, slice_of(hash), slice_of(owner));
+	int found = is_reader ? 1 : file_in_scope(request->node->machine, slice_of(hash), slice_of(owner));
 	if (found < 0) {
 		request_catalog_fails(request);
 	} else if (found == 0) {

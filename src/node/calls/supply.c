@@ -119,7 +119,7 @@ bool supply_is_complete(struct node *node, const struct definition *process, str
 	if (supplied != NULL)
 		return true;
 	for (uint32_t i = 0; i < process->settings.file_count; i++) {
-		if (!process_file_is_stored(&process->settings.files[i]) && !supply_has_file(node, process->settings.files[i].hash)) {
+		if (process_file_is_in_catalog(&process->settings.files[i]) && !supply_has_file(node, process->settings.files[i].hash)) {
 			*ret_missing = process->settings.files[i].hash;
 			return false;
 		}

@@ -23,7 +23,7 @@ static size_t first_missing(struct node *node, const Clusterd__Wire__TaskOrder *
 {
 	for (; from < packed->n_files; from++) {
 		const struct process_file file = {.hash = to_slice(packed->files[from]->hash)};
-		if (!process_file_is_stored(&file) && (node->installing || !supply_has_file(node, file.hash)))
+		if (process_file_is_in_catalog(&file) && (node->installing || !supply_has_file(node, file.hash)))
 			break;
 	}
 	return from;

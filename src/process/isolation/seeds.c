@@ -7,6 +7,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -20,8 +21,8 @@
 #define DIRECTORY_MODE 0755
 #define DEPTH_MAX 512 /* no path in `files` is as deep */
 
-/* Covers the names, modes and contents of files, in any order. Directories do not count, because mounts create them.
- * Instead, a new seed keeps those that are empty or have another mode. */
+/* Covers the names, modes and contents of files and links, in any order. Directories do not count, because mounts
+ * create them. Instead, a new seed keeps those that are empty or have another mode. */
 struct summary {
 	uint64_t hash;
 	uint64_t size; /* the bytes, and one for each file */
@@ -93,6 +94,9 @@ static void summarize(const struct seeding *seeding, int directory, const char *
 			          depth + 1, summary);
 	} else {
 		uint64_t hash = XXH3_64bits_withSeed(inner, strlen(inner), file >= 0 ? status.st_mode : 0);
+		ssize_t target_size = file < 0 ? readlinkat(directory, name, bytes, sizeof bytes) : 0;
+		if (target_size > 0)
+			hash = XXH3_64bits_withSeed(bytes, (size_t)target_size, hash);
 		summary->size++;
 		for (ssize_t size; summary->size <= seeding->limit && (size = read(file, bytes, sizeof bytes)) > 0;) {
 			hash = XXH3_64bits_withSeed(bytes, (size_t)size, hash);
@@ -147,11 +151,30 @@ static void hand_over(const struct seeding *seeding, int file, mode_t mode)
 	check(seeding, fchmod(file, mode) == 0);
 }
 
+/* Returns false if the entry is not a symbolic link. */
+static bool copy_link(const struct seeding *seeding, int from, const char *source, int to, const char *name)
+{
+	static char target[PATH_MAX];
+	ssize_t size = readlinkat(from, source, target, sizeof target - 1);
+	if (size < 0)
+		return false;
+	target[size] = '\0';
+	if (faccessat(to, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
+		remove_entry(seeding, to, name, false);
+	check(seeding, symlinkat(target, to, name) == 0);
+	const struct account *account = &seeding->isolated->account;
+	if (account->switches && seeding->writes)
+		check(seeding, fchownat(to, name, account->uid, account->gid, AT_SYMLINK_NOFOLLOW) == 0);
+	return true;
+}
+
 /* NOLINTNEXTLINE(misc-no-recursion): the length of a path in `files` limits the depth */
 static void copy_entry(const struct seeding *seeding, int from, const char *source, int to, const char *name)
 {
 	struct stat status = {0};
 	ssize_t size = 0;
+	if (from != AT_FDCWD && copy_link(seeding, from, source, to, name))
+		return;
 	int original = openat(from, source, NO_LINK);
 	check(seeding, original >= 0 && fstat(original, &status) == 0);
 	bool directory = S_ISDIR(status.st_mode);

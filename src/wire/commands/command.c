@@ -8,6 +8,7 @@
 #include "wire/commands/command_jobs.h"
 #include "wire/commands/command_keys.h"
 #include "wire/commands/command_problems.h"
+#include "wire/commands/command_register.h"
 #include "wire/commands/command_secrets.h"
 #include "wire/commands/command_topics.h"
 #include "wire/message.h"
@@ -23,36 +24,6 @@ struct encoder {
 	struct arena *arena;
 	Clusterd__Log__Entry entry;
 };
-
-static void encode_register(struct encoder *encoder, const struct command *command)
-{
-	struct arena *arena = encoder->arena;
-	Clusterd__Log__Register *message = arena_alloc(arena, sizeof *message);
-	clusterd__log__register__init(message);
-	message->n_files = command->registering.file_count;
-	message->files = arena_alloc(arena, message->n_files * sizeof *message->files);
-	for (size_t i = 0; i < message->n_files; i++) {
-		Clusterd__Log__SourceFile *file = message->files[i] = arena_alloc(arena, sizeof *file);
-		clusterd__log__source_file__init(file);
-		file->path = to_bytes(command->registering.files[i].path);
-		file->text = to_bytes(command->registering.files[i].text);
-	}
-	message->n_attachments = command->registering.attachment_count;
-	message->attachments = arena_alloc(arena, message->n_attachments * sizeof *message->attachments);
-	for (size_t i = 0; i < message->n_attachments; i++) {
-		const struct command_attachment *from = &command->registering.attachments[i];
-		Clusterd__Log__Attachment *to = message->attachments[i] = arena_alloc(arena, sizeof *to);
-		clusterd__log__attachment__init(to);
-		to->path = to_bytes(from->path);
-		to->hash = to_bytes(from->hash);
-		to->executable = from->executable;
-		to->content = to_bytes(from->content);
-	}
-	message->run_jobs = command->kind == COMMAND_RUN_JOBS;
-	message->check_build = command->registering.check_build;
-	message->commit = to_bytes(command->registering.commit);
-	encoder->entry.register_ = message;
-}
 
 static void encode_start(struct encoder *encoder, const struct command *command)
 {
@@ -304,7 +275,7 @@ void command_encode(const struct command *command, struct arena *scratch, struct
 	switch (command->kind) {
 	case COMMAND_REGISTER:
 	case COMMAND_RUN_JOBS:
-		encode_register(&encoder, command);
+		command_register_encode(command, encoder.arena, &encoder.entry);
 		break;
 	case COMMAND_START:
 		encode_start(&encoder, command);
@@ -368,26 +339,6 @@ void command_encode(const struct command *command, struct arena *scratch, struct
 }
 
 /* --- decoding ------------------------------------------------------------------------------------------------------ */
-
-static void decode_register(const Clusterd__Log__Register *message, struct arena *arena, struct command *command)
-{
-	struct command_file *files = arena_alloc(arena, message->n_files * sizeof *files);
-	for (size_t i = 0; i < message->n_files; i++)
-		files[i] = (struct command_file){to_slice(message->files[i]->path), to_slice(message->files[i]->text)};
-	struct command_attachment *attachments = arena_alloc(arena, message->n_attachments * sizeof *attachments);
-	for (size_t i = 0; i < message->n_attachments; i++) {
-		const Clusterd__Log__Attachment *from = message->attachments[i];
-		attachments[i] = (struct command_attachment){to_slice(from->path), to_slice(from->hash),
-		                                             from->executable != 0, to_slice(from->content)};
-	}
-	command->kind = message->run_jobs ? COMMAND_RUN_JOBS : COMMAND_REGISTER;
-	command->registering.files = files;
-	command->registering.file_count = message->n_files;
-	command->registering.attachments = attachments;
-	command->registering.attachment_count = message->n_attachments;
-	command->registering.check_build = message->check_build != 0;
-	command->registering.commit = to_slice(message->commit);
-}
 
 static int decode_results(const Clusterd__Log__Results *message, struct arena *arena, struct command *command,
                           struct error *error)
@@ -545,7 +496,7 @@ static int decode_body(const Clusterd__Log__Entry *entry, struct arena *arena, s
 		command->close_session.count = entry->close_session->n_sessions;
 		return 0;
 	case CLUSTERD__LOG__ENTRY__COMMAND_REGISTER:
-		decode_register(entry->register_, arena, command);
+		command_register_decode(entry->register_, arena, command);
 		return 0;
 	case CLUSTERD__LOG__ENTRY__COMMAND_START:
 		decode_start(entry->start, command);

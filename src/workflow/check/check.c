@@ -54,9 +54,7 @@ static void declare(struct checker *checker, const struct syntax_declaration *sy
 		return;
 	}
 	struct declared *declared = &checker->declared[checker->declared_count];
-	struct definition *definition = arena_alloc(&checker->unit->arena, sizeof *definition);
-	definition->kind = kind_of(syntax);
-	definition->name = unit_keep(checker->unit, name);
+	struct definition *definition = unit_add_definition(checker->unit, kind_of(syntax), name);
 	definition->source = span_text(syntax->span);
 	declared->syntax = syntax;
 	declared->index = checker->declared_count++;

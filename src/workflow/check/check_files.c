@@ -3,6 +3,8 @@
 #include "workflow/check/check_settings.h"
 #include "workflow/types/file_value.h"
 
+#include <stdlib.h>
+
 #define DIRECTORY_FILES_MAX 200000U /* entries that directories add to all `files` of one registration */
 
 static void check_import(struct checker *checker, const struct syntax_file *file, struct span import,
@@ -51,8 +53,41 @@ struct file_list {
 	struct process_file *all;
 	size_t count;
 	size_t capacity;
-	unsigned char *use; /* of each attachment */
+	unsigned char *use;               /* of each attachment */
+	const struct attachment **sorted; /* by path, and then by position */
 };
+
+static int compare_attachments(const void *left, const void *right)
+{
+	const struct attachment *one = *(const struct attachment *const *)left;
+	const struct attachment *other = *(const struct attachment *const *)right;
+	int order = slice_compare(one->path, other->path);
+	return order != 0 ? order : (one > other) - (one < other);
+}
+
+/* The first one with this path, or NULL. */
+static const struct attachment *find_attachment(const struct checker *checker, const struct file_list *list,
+                                                struct slice path)
+{
+	size_t low = 0;
+	for (size_t high = checker->attachment_count; low < high;) {
+		size_t middle = low + (high - low) / 2;
+		if (slice_compare(list->sorted[middle]->path, path) < 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low < checker->attachment_count && slice_equal(list->sorted[low]->path, path) ? list->sorted[low] : NULL;
+}
+
+static void check_target(struct checker *checker, const struct process_file *file, struct span span)
+{
+	char target[FILE_LINK_TARGET_MAX + 1];
+	check_needs_version(checker, FEATURE_FILE_LINKS, span, "a symbolic link in `files`");
+	if (!file_link_read(file->path, file->hash, target))
+		diagnostics_error(checker->diagnostics, span, "the link `%.*s` does not stay in the working directory",
+		                  SLICE_ARGS(file->path));
+}
 
 static void add_file(struct checker *checker, struct file_list *list, size_t index, struct span span)
 {
@@ -67,6 +102,8 @@ static void add_file(struct checker *checker, struct file_list *list, size_t ind
 	file->hash = (struct slice){arena_string(&checker->unit->arena, attachment->hash), attachment->hash.size};
 	if (process_file_is_stored(file))
 		check_needs_version(checker, FEATURE_FILES, span, "a large file in `files`");
+	if (file_hash_is_link(file->hash))
+		check_target(checker, file, span);
 }
 
 /* False: no attachment is in this directory. */
@@ -111,9 +148,9 @@ static void add_entry(const struct setting_context *context, const struct syntax
 		diagnostics_error(checker->diagnostics, value->span, "this path %s", fault);
 		return;
 	}
-	for (size_t i = 0; i < checker->attachment_count; i++) {
-		if (!slice_equal(checker->attachments[i].path, path))
-			continue;
+	const struct attachment *found = find_attachment(checker, list, path);
+	if (found != NULL) {
+		size_t i = (size_t)(found - checker->attachments);
 		if (list->use[i] == NAMED)
 			diagnostics_error(checker->diagnostics, value->span, "`%.*s` appears twice", SLICE_ARGS(path));
 		add_file(checker, list, i, value->span);
@@ -133,7 +170,11 @@ void setting_files(const struct setting_context *context, const struct syntax_se
 		setting_refuse(context, &setting->key, value, "a list of paths");
 		return;
 	}
-	struct file_list list = {.use = mem_zero(context->checker->attachment_count + 1)};
+	size_t count = context->checker->attachment_count;
+	struct file_list list = {.use = mem_zero(count + 1), .sorted = mem_array(count + 1, sizeof(void *))};
+	for (size_t i = 0; i < count; i++)
+		list.sorted[i] = &context->checker->attachments[i];
+	qsort(list.sorted, count, sizeof(void *), compare_attachments);
 	for (uint32_t i = 0; i < value->item_count; i++)
 		add_entry(context, &setting->key, value->items[i], &list);
 	*ret_files = arena_alloc(&context->checker->unit->arena, (list.count + 1) * sizeof **ret_files);
@@ -142,4 +183,5 @@ void setting_files(const struct setting_context *context, const struct syntax_se
 	*ret_count = (uint32_t)list.count;
 	mem_free(list.all);
 	mem_free(list.use);
+	mem_free(list.sorted);
 }

@@ -230,6 +230,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO unit VALUES (1, '[]', '[]', 5)",
 		"INSERT INTO file VALUES ('a', 0, x'00')",
 		"INSERT INTO file VALUES ('b', 0, x'')",
+		"INSERT INTO private_file VALUES ('a', 1, NULL, x'00')",
 		"INSERT INTO process VALUES ('p', 1, 'process', 's', 't', 1, 1)",
 		("INSERT INTO pi_instance VALUES (1, NULL, 'p', 1, 'running', '', NULL, NULL, 1, NULL, 0, 0, 0, 0, NULL, NULL, NULL,"
 		 " NULL, NULL, NULL, NULL)"),
@@ -312,7 +313,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	}
 	/* A table that is added needs a line above. */
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'";
-	assert_int_equal(outside_number(fixture, tables), 59);
+	assert_int_equal(outside_number(fixture, tables), 60);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "registry_fixture.h"
+#include "workflow/released.h"
 
 #define HASH_A SLICE("00112233445566778899aabbccddeeff")
 #define HASH_B SLICE("ffeeddccbbaa99887766554433221100")
@@ -390,6 +391,55 @@ static void wrong_arguments_are_named(void **state)
 	assert_string_equal(accept_args(fixture.registration.entries[1].definition, "{}"), "{}");
 }
 
+#define WORKER(word) "job shop { type = worker exec = [\"" word "\"] }\n"
+
+/* A later unit that repeats the job must not make a new version of it after a restart. */
+static void released_unit_keeps_versions_as_they_were(void **state)
+{
+	(void)state;
+	struct buffer line = BUFFER_EMPTY;
+	versions(WORKER("a"));
+	const struct definition *first = fixture.registration.entries[0].definition;
+	assert_string_equal(versions(WORKER("a") "process P() -> X"), "shop@1 same, P@1 new");
+	assert_string_equal(versions(WORKER("b")), "shop@2 new");
+	released_write_line(first, &line);
+	registry_release_unit(fixture.registry, first);
+	assert_ptr_equal(registry_find(fixture.registry, SLICE("shop"), 1), first);
+	assert_true(slice_is(first->name, "shop") && first->source.size == 0 && first->newer->version == 2);
+	assert_string_equal(versions(buffer_string(&line)), "shop@3 new"); /* as an agent of release 0.4 reads it */
+
+	registry_fixture_finish(&fixture);
+	registry_fixture_init(&fixture);
+	const struct source_file released = {SLICE(RELEASED_PATH), buffer_slice(&line)};
+	struct registration refused;
+	assert_int_equal(registry_register(fixture.registry, &released, 1, NULL, 0, true, &refused, NULL, NULL), ERR_INVALID);
+	assert_true(registry_load_released(fixture.registry, &released, 1));
+	assert_string_equal(versions(WORKER("a") "process P() -> X"), "shop@1 same, P@1 new");
+	assert_string_equal(versions(WORKER("b")), "shop@2 new");
+	buffer_finish(&line);
+}
+
+static bool accepts_link(const char *target)
+{
+	struct buffer hash = BUFFER_EMPTY;
+	file_link_write(slice_of(target), &hash);
+	fixture.attachments = &(struct attachment){SLICE("a/b/link"), buffer_slice(&hash), SLICE("")};
+	fixture.attachment_count = 1;
+	int code = registry_fixture_register(&fixture, "job j { files = [\"a\"] exec = [\"x\"] }", false);
+	buffer_finish(&hash);
+	return code == 0;
+}
+
+static void link_must_stay_in_the_working_directory(void **state)
+{
+	(void)state;
+	static const char *const refused[] = {"", "/etc", "../../../x", "../..", "x/../y", "./x", "../../x/../.."};
+	assert_true(accepts_link("x") && accepts_link("../../x/y:z"));
+	assert_int_equal(registry_find(fixture.registry, SLICE("j"), 0)->version, 2);
+	for (size_t i = 0; i < sizeof refused / sizeof *refused; i++)
+		assert_false(accepts_link(refused[i]));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -404,6 +454,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(type_inside_of_a_body_counts, begin, end),
 		cmocka_unit_test_setup_teardown(workflows_that_call_one_another_change_together, begin, end),
 		cmocka_unit_test_setup_teardown(content_of_attachments_makes_a_version, begin, end),
+		cmocka_unit_test_setup_teardown(released_unit_keeps_versions_as_they_were, begin, end),
+		cmocka_unit_test_setup_teardown(link_must_stay_in_the_working_directory, begin, end),
 		cmocka_unit_test_setup_teardown(variant_is_a_definition_of_its_own, begin, end),
 		cmocka_unit_test_setup_teardown(settings_have_their_defaults, begin, end),
 		cmocka_unit_test_setup_teardown(settings_are_taken, begin, end),

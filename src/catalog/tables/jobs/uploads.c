@@ -1,0 +1,92 @@
+/* See uploads.h. */
+#include "catalog/tables/jobs/uploads.h"
+
+#include "catalog/statement.h"
+
+int catalog_private_file_insert(struct catalog *catalog, struct slice hash, struct slice content)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_PRIVATE_FILE_INSERT, &statement);
+	if (result != 0)
+		return result;
+	bind_name(statement, 1, hash);
+	bind_bytes(statement, 2, content);
+	return statement_run(catalog, statement);
+}
+
+int catalog_file_is_private(struct catalog *catalog, struct slice sha256)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_PRIVATE_FILE_FIND, &statement);
+	if (result != 0)
+		return result;
+	bind_name(statement, 1, sha256);
+	result = statement_row(catalog, statement);
+	statement_end(statement);
+	return result;
+}
+
+static int run_with_number(struct catalog *catalog, enum statement_id id, uint64_t number)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, id, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, number);
+	return statement_run(catalog, statement);
+}
+
+int catalog_private_files_release(struct catalog *catalog, struct slice name, uint32_t version, msec now, msec kept)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_PRIVATE_FILES_RELEASE, &statement);
+	if (result != 0)
+		return result;
+	bind_name(statement, 1, name);
+	bind_number(statement, 2, version);
+	bind_number(statement, 3, (uint64_t)now);
+	result = statement_run(catalog, statement);
+	if (result != 0)
+		return result;
+	return run_with_number(catalog, STATEMENT_PRIVATE_FILES_EXPIRE, now > kept ? (uint64_t)(now - kept) : 0);
+}
+
+int catalog_released_units(struct catalog *catalog, struct slice name, void (*each)(void *context, uint64_t unit),
+                           void *context)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_RELEASED_UNITS, &statement);
+	if (result != 0)
+		return result;
+	bind_name(statement, 1, name);
+	while ((result = statement_row(catalog, statement)) == 1)
+		each(context, column_number(statement, 0));
+	statement_end(statement);
+	return result;
+}
+
+int catalog_unit_versions(struct catalog *catalog, uint64_t unit,
+                          void (*each)(void *context, struct slice name, uint32_t version), void *context)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_UNIT_VERSIONS, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, unit);
+	while ((result = statement_row(catalog, statement)) == 1)
+		each(context, column_text(statement, 0), (uint32_t)column_number(statement, 1));
+	statement_end(statement);
+	return result;
+}
+
+int catalog_unit_replace(struct catalog *catalog, uint64_t unit, struct slice files)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_UNIT_REPLACE, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, unit);
+	bind_name(statement, 2, files);
+	result = statement_run(catalog, statement);
+	return result != 0 ? result : run_with_number(catalog, STATEMENT_UNIT_SOURCES_DELETE, unit);
+}
