@@ -86,11 +86,18 @@ class Files(unittest.TestCase):
         write(self.top, {".gitignore": "my-shop"})
         self.assertIn("a.py", self.sent())
 
+    def test_exclude(self) -> None:
+        write(self.project, dict.fromkeys(["a.log", "data/x", "sub/b.log", "sub/data/y", "sub/z"], ""))
+        self.assertEqual(self.sent("--exclude", "*.log", "--exclude", "./data/"), ["sub/data/y", "sub/z"])
+        self.assertEqual(self.sent("--exclude", "data", "--exclude", "sub/*", "--include", "sub/data/y"),
+                         ["a.log", "sub/data/y"])
+
     def test_bad_options_are_refused(self) -> None:
         write(self.project, {"a.py": ""})
         for options, cause in (
             (["--count", "1 } job x {"], "--count"), (["--name", "a b"], "--name"), (["--idle", "soon"], "--idle"),
             (["--env", "A"], "VARIABLE=VALUE"), (["--include", "../x"], "within"), (["--include", "b"], "No such file"),
+            (["--no-files", "--exclude", "a.py"], "no effect"), (["--workflows", "A B"], "--workflows must"),
             (["--no-files", "--include", "a.py"], "no effect"), (["--image", "a b"], "--image must"),
             (["--image", "oci-archive:/no/such.tar"], "cannot read /no/such.tar"),
         ):
@@ -103,9 +110,9 @@ class Files(unittest.TestCase):
         links = {"here": ".", "up": "..", "root": "/", "a/b": "../b", "b/a": "../a", "lib": "../shared"}
         for name, target in links.items():
             (self.project / name).symlink_to(target)
-        self.assertEqual(self.sent(), ["a/b/y.py", "a/x.py", "b/a/x.py", "b/y.py", "lib/s.py"])
+        self.assertEqual(self.sent(), ["a/b", "a/x.py", "b/a", "b/y.py", "lib/s.py"])
         printed = deploy(self.project, "--print", "--", "run")
-        self.assertIn("Leaving out: a/b/a, b/a/b, here, root, up\n", printed.stderr)
+        self.assertIn("Leaving out: here, root, up\n", printed.stderr)
 
     def test_the_archive_of_the_image_is_not_one_of_the_files(self) -> None:
         write(self.project, {"a.py": "", "out/web.tar": ""})

@@ -41,6 +41,7 @@ struct arguments {
 
 struct context {
 	struct client *client;        /* opened by need_client */
+	const struct arguments *arguments; /* of the command that was typed */
 	const char *address;
 	bool address_is_default;      /* no option or environment variable chose it */
 	const char *data_dir;         /* as given; NULL: not */
@@ -146,9 +147,6 @@ int register_files(struct context *context, const char *const *paths, int count,
 /* The same for a text that is in no file. The paths in its `files` are relative to the directory of `path`. */
 int register_text(struct context *context, const char *path, struct slice text, enum registration_mode mode,
                   struct buffer *ret_json);
-/* The same in the working directory. Unless `archive` is NULL, the image that the text names is read from that file. */
-int register_text_with_image(struct context *context, const char *path, struct slice text, const char *archive,
-                             const char *commit, enum registration_mode mode, struct buffer *ret_json);
 void print_warnings(struct slice json);
 /* progress.c: waits for an instance's end, showing what runs when stderr is a terminal; prints the result. */
 int await_end(struct context *context, uint64_t id);

@@ -580,7 +580,10 @@ static int run_command(const struct command_line *command, struct typed *typed, 
 		        command->usage[0] != '\0' ? " " : "", command->usage, command->words);
 		return EXIT_USAGE;
 	}
-	return command->run(context, &arguments);
+	context->arguments = &arguments;
+	int code = command->run(context, &arguments);
+	context->arguments = NULL;
+	return code;
 }
 
 /* `help job stop` and `job help` mean the same as --help. */

@@ -1,5 +1,6 @@
 /* The commands listed under "Compose". Help, completion, the manual page and the reference are generated from this table. */
 #include "command.h"
+#include "pack/exclude_flag.h"
 
 /* clang-format off */
 #define PROJECT_FLAGS(file_letter) \
@@ -11,7 +12,8 @@
 	{"--json", NULL, "FILE", "read the output of `docker compose config --format json` instead; - is standard input"}
 #define BUILD_FLAGS \
 	{"--builder", NULL, "PROGRAM", "docker, podman or buildah (default: the first of them that works)"}, \
-	{"--no-build", NULL, NULL, "pull the `image` of a service that also has a `build`"}
+	{"--no-build", NULL, NULL, "pull the `image` of a service that also has a `build`"}, \
+	EXCLUDE_FLAG
 /* clang-format on */
 
 static const struct flag project_flags[] = {PROJECT_FLAGS("-f"), {NULL, NULL, NULL, NULL}};

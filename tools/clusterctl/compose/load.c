@@ -1,5 +1,6 @@
 /* Gets a project's JSON from Docker Compose or from a file, and answers the translator's questions about this machine. */
 #include "compose.h"
+#include "stage.h"
 
 #include "base/json.h"
 #include "executor/files/file_io.h"
@@ -156,38 +157,6 @@ static struct compose_words find_unfit(struct arena *arena, const char *source, 
 	if (walk != NULL)
 		fts_close(walk);
 	return found;
-}
-
-static int compare_names(const FTSENT **one, const FTSENT **other)
-{
-	return strcmp((*one)->fts_name, (*other)->fts_name);
-}
-
-static struct compose_entries list(void *context, struct arena *arena, const char *source,
-                                   const struct compose_words *omitted)
-{
-	const struct compose *compose = context;
-	struct buffer found = BUFFER_EMPTY;
-	FTS *walk = fts_open((char *const[]){(char *)(uintptr_t)source, NULL}, FTS_LOGICAL | FTS_NOCHDIR,
-	                     compare_names);
-	for (FTSENT *entry; walk != NULL && (entry = fts_read(walk)) != NULL;) {
-		if (compose_words_have(omitted, entry->fts_path) ||
-		    (compose->stage != NULL && strcmp(compose->stage, entry->fts_path) == 0)) {
-			fts_set(walk, entry, FTS_SKIP);
-		} else if (entry->fts_info == FTS_F || entry->fts_info == FTS_D) {
-			const struct compose_entry one = {arena_string(arena, slice_of(entry->fts_path)),
-			                                  entry->fts_statp->st_mode, entry->fts_statp->st_uid,
-			                                  entry->fts_info == FTS_D};
-			buffer_append(&found, &one, sizeof one);
-		}
-	}
-	if (walk != NULL)
-		fts_close(walk);
-	struct compose_entries entries = {arena_alloc(arena, found.size + 1), found.size / sizeof *entries.all};
-	if (found.size > 0)
-		memcpy(entries.all, found.data, found.size);
-	buffer_finish(&found);
-	return entries;
 }
 
 static bool read_secret(void *context, const char *path, struct buffer *ret_content)
@@ -373,8 +342,8 @@ int compose_load(struct compose *compose)
 	if (code == EXIT_DONE)
 		code = path != NULL ? read_given(compose, path, &json) : read_from_compose(compose, &json);
 	compose->input.json = keep(compose, &json);
-	compose->input.world = (struct compose_world){compose,        inspect,    read_secret, read_variable,
-	                                              describe_image, find_unfit, list};
+	compose->input.world = (struct compose_world){compose,        inspect,    read_secret,      read_variable,
+	                                              describe_image, find_unfit, compose_list_sent};
 	return code == EXIT_DONE ? compose_retranslate(compose) : code;
 }
 

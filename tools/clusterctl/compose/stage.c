@@ -1,6 +1,9 @@
 /* The stage is the directory in which the generated .flow text finds its files. It has a link to each entry of the
  * project's directory, and COMPOSE_GENERATED, so nothing is ever written into the project. */
+#include "stage.h"
+
 #include "compose.h"
+#include "pack/pack.h"
 
 #include "executor/files/file_io.h"
 
@@ -90,6 +93,93 @@ static int create(struct compose *compose, const char *directory)
 	                                   : fail(generated);
 }
 
+/* --- the sources of mounts --- */
+
+/* Names are relative to the project's directory, for --exclude. */
+static int select_source(const struct compose *compose, const char *source, const struct compose_words *omitted,
+                         struct pack *pack, struct error *error)
+{
+	const char *directory = compose->input.directory;
+	struct pack_paths paths = {0};
+	for (size_t i = 0; i < omitted->count; i++)
+		pack_paths_add(&paths, slice_of(omitted->all[i]));
+	if (compose->stage != NULL) /* It may lie within the source. */
+		pack_paths_add(&paths, slice_of(compose->stage));
+	const char *name = compose_path_within(source, directory) ? source + strlen(directory) : strrchr(source, '/');
+	int code = pack_select(pack, &(struct pack_rules){.context = compose->context, .omitted = &paths}, source,
+	                       name + (name[0] == '/'), error);
+	pack_paths_finish(&paths);
+	return code;
+}
+
+/* An error is left to the registration, because the service may not be selected. */
+struct compose_entries compose_list_sent(void *context, struct arena *arena, const char *source,
+                                         const struct compose_words *omitted)
+{
+	struct pack pack = {0};
+	struct error ignored;
+	select_source(context, source, omitted, &pack, &ignored);
+	struct compose_entries entries = {arena_alloc(arena, pack.count * sizeof *entries.all), 0};
+	for (size_t i = 0; i < pack.count; i++) {
+		const struct pack_entry *entry = pack.entries[i];
+		if (entry->kind == PACK_FILE || entry->kind == PACK_DIRECTORY)
+			entries.all[entries.count++] = (struct compose_entry){
+				arena_string(arena, slice_of(entry->path)), entry->status.st_mode, entry->status.st_uid,
+				entry->kind == PACK_DIRECTORY};
+	}
+	pack_finish(&pack);
+	return entries;
+}
+
+/* Makes a directory for each one that is sent, and a link to each file. */
+static int mirror(struct compose *compose, const struct pack *pack, const char *path)
+{
+	for (size_t i = 0; i < pack->count; i++) {
+		const struct pack_entry *entry = pack->entries[i];
+		if (entry->kind == PACK_LEFT_OUT)
+			continue;
+		const char *copy = compose_format(&compose->arena, "%s%s", path,
+		                                  entry->path + strlen(pack->entries[0]->path));
+		if (entry->kind == PACK_DIRECTORY
+		            ? mkdir(copy, 0755) != 0
+		            : symlink(entry->kind == PACK_LINK ? entry->target : entry->path, copy) != 0)
+			return fail(copy);
+	}
+	return EXIT_DONE;
+}
+
+static bool is_needed(const struct compose *compose, const struct compose_file *file)
+{
+	const struct compose_project *project = &compose->project;
+	for (const struct compose_job *job = project->jobs; job < project->jobs + project->job_count; job++) {
+		if (compose_is_selected(compose, job) && strstr(job->text, file->name) != NULL)
+			return true;
+	}
+	return false;
+}
+
+static int stage_source(struct compose *compose, const struct compose_file *file, const char *path)
+{
+	struct pack pack = {0};
+	struct error error;
+	int code = EXIT_DONE;
+	bool is_whole = file->omitted.count == 0 && !compose_path_within(compose->stage, file->source);
+	if (select_source(compose, file->source, &file->omitted, &pack, &error) == 0) {
+		for (size_t i = 0; i < pack.count; i++)
+			is_whole = is_whole && pack.entries[i]->kind != PACK_LEFT_OUT;
+		if (is_needed(compose, file))
+			pack_print_remarks(&pack);
+		code = !is_whole                          ? mirror(compose, &pack, path)
+		       : symlink(file->source, path) == 0 ? EXIT_DONE
+		                                          : fail(path);
+	} else if (is_needed(compose, file)) {
+		fprintf(stderr, "clusterctl: %s\n", error.text);
+		code = EXIT_FAILED;
+	}
+	pack_finish(&pack);
+	return code;
+}
+
 int compose_stage(struct compose *compose, const char *directory)
 {
 	const struct compose_project *project = &compose->project;
@@ -98,14 +188,9 @@ int compose_stage(struct compose *compose, const char *directory)
 		const struct compose_file *file = &project->files[i];
 		const char *path = compose_format(&compose->arena, "%s/" COMPOSE_GENERATED "/%s", compose->stage,
 		                                  file->name);
-		struct compose_words omitted = {0};
-		if (faccessat(AT_FDCWD, path, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
-			continue;
-		compose_words_add(&omitted, &compose->arena, compose->stage); /* it may lie within the source */
-		for (size_t k = 0; k < file->omitted.count; k++)
-			compose_words_add(&omitted, &compose->arena, file->omitted.all[k]);
-		code = file->content != NULL ? compose_write_file(path, file->content)
-		                             : link_without(compose, file->source, path, &omitted);
+		if (faccessat(AT_FDCWD, path, F_OK, AT_SYMLINK_NOFOLLOW) != 0)
+			code = file->content != NULL ? compose_write_file(path, file->content)
+			                             : stage_source(compose, file, path);
 	}
 	return code;
 }

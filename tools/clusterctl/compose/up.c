@@ -2,6 +2,8 @@
  * refused is checked before the first change. */
 #include "compose.h"
 
+#include "workflows/registration.h"
+
 #include "base/json.h"
 #include "client/client.h"
 
@@ -22,8 +24,8 @@ int compose_register(struct compose *compose, struct slice text, enum registrati
 {
 	struct context *context = compose->context;
 	buffer_clear(ret_json);
-	int code = register_text(context, compose_format(&compose->arena, "%s/" COMPOSE_FLOW, compose->stage), text,
-	                         mode, ret_json);
+	int code = register_project(context, compose_format(&compose->arena, "%s/" COMPOSE_FLOW, compose->stage), text,
+	                            (struct project_files){0}, mode, ret_json);
 	client_set_timeout(context->client, context->timeout);
 	return code == 0 ? EXIT_DONE : report(context);
 }

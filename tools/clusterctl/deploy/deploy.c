@@ -1,17 +1,23 @@
 /* `clusterctl deploy`: sends the working directory as a worker job, and follows its rollout or its check. It is a
  * shorthand for writing a .flow file, `job run` and `job rollout --wait`. */
 #include "job_text.h"
-#include "file_set.h"
+#include "outcome.h"
+#include "steps_token.h"
 
 #include "interrupt.h"
 #include "jobs/job_query.h"
+#include "workflows/registration.h"
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "base/path.h"
 #include "process/program.h"
+#include "workflow/version.h"
 
+#include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define SOURCE_PATH "deploy.flow" /* for messages; the paths in `files` are relative to its directory */
 #define POLL_MS 200
@@ -19,12 +25,13 @@
 /* --- files --- */
 
 /* The usual cause is build output that .gitignore excludes. `prepare` may create it. */
-static void warn_of_missing_files(const struct arguments *arguments, const struct file_set *set)
+static void warn_of_missing_files(const struct arguments *arguments, const struct pack *pack)
 {
 	for (int i = 0; i < arguments->rest_count && flag_value(arguments, "--prepare") == NULL; i++) {
 		struct stat status;
-		char *path = mem_format("%.*s", SLICE_ARGS(file_set_trim(arguments->rest[i])));
-		if (path[0] != '/' && stat(path, &status) == 0 && S_ISREG(status.st_mode) && !file_set_has(set, path))
+		char *path = mem_format("%.*s", SLICE_ARGS(pack_trim(arguments->rest[i])));
+		if (path[0] != '/' && stat(path, &status) == 0 && S_ISREG(status.st_mode) &&
+		    pack_find(pack, path) == NULL)
 			fprintf(stderr,
 			        "warning: the command names %s, which is not sent; add it with --include, or create it "
 			        "with "
@@ -34,22 +41,69 @@ static void warn_of_missing_files(const struct arguments *arguments, const struc
 	}
 }
 
-static int select_files(struct context *context, const struct arguments *arguments, struct file_set *set)
+static int read_included(const struct arguments *arguments, struct pack_paths *included, struct error *error)
 {
-	struct buffer included = BUFFER_EMPTY;
 	for (const struct given_flag *each = arguments->given; each < arguments->given + arguments->given_count;
 	     each++) {
-		if (strcmp(each->flag->name, "--include") == 0) {
-			buffer_append_slice(&included, file_set_trim(each->value));
-			buffer_append_char(&included, '\0');
-		}
+		if (strcmp(each->flag->name, "--include") != 0)
+			continue;
+		if (!path_stays_inside(pack_trim(each->value)))
+			return error_set(error, ERR_INVALID,
+			                 "--include %.200s: the path must be within the working directory",
+			                 each->value);
+		if (access(each->value, R_OK) != 0)
+			return error_set(error, ERR_IO, "--include %.200s: %s", each->value, strerror(errno));
+		pack_paths_add(included, pack_trim(each->value));
 	}
-	int code = file_set_make(set, buffer_slice(&included), job_text_archive(arguments), &context->error);
-	buffer_finish(&included);
-	if (code != 0)
-		return report(context);
-	file_set_describe(set);
-	warn_of_missing_files(arguments, set);
+	return 0;
+}
+
+static const struct pack_entry *first_link(const struct pack *pack)
+{
+	for (size_t i = 0; i < pack->count; i++) {
+		if (pack->entries[i]->kind == PACK_LINK)
+			return pack->entries[i];
+	}
+	return NULL;
+}
+
+/* A cluster that is being upgraded gets copies. */
+static int adapt_links(struct context *context, const struct arguments *arguments, struct pack_rules *rules,
+                       struct pack *pack)
+{
+	if (flag_value(arguments, "--print") != NULL) {
+		fprintf(stderr,
+		        "warning: `job run` sends a copy for a link that `files` names, such as %s; to keep it, name a "
+		        "directory with the link and its target instead\n",
+		        first_link(pack)->name);
+		return EXIT_DONE;
+	}
+	int code = need_client(context);
+	int known = code == EXIT_DONE ? cluster_has_feature(context, FEATURE_FILE_LINKS) : 1;
+	if (known != 0)
+		return known < 0 ? report(context) : code;
+	rules->follows_links = true;
+	pack_finish(pack);
+	return pack_select(pack, rules, ".", "", &context->error) == 0 ? EXIT_DONE : report(context);
+}
+
+static int select_files(struct context *context, const struct arguments *arguments, struct pack *pack)
+{
+	struct pack_paths included = {0};
+	struct pack_rules rules = {
+		.context = context, .named = &included, .is_project = true, .image = job_text_archive(arguments)};
+	int code = EXIT_DONE;
+	if (read_included(arguments, &included, &context->error) != 0 ||
+	    pack_select(pack, &rules, ".", "", &context->error) != 0)
+		code = report(context);
+	else if (first_link(pack) != NULL)
+		code = adapt_links(context, arguments, &rules, pack);
+	pack_paths_finish(&included);
+	if (code != EXIT_DONE)
+		return code;
+	pack_print_summary(pack);
+	pack_print_remarks(pack);
+	warn_of_missing_files(arguments, pack);
 	return EXIT_DONE;
 }
 
@@ -140,6 +194,7 @@ static int follow_check(struct context *context, const char *name, struct slice 
 	} else if (code == EXIT_DONE && strcmp(row_text(&row, 0, &text), "done") != 0) {
 		fprintf(stderr, "clusterctl: build %s did not start: %s\n", build,
 		        text_in(buffer_slice(&result), "error", &text));
+		outcome_print_failure(context, name, number_in(job, "version"));
 		code = EXIT_FAILED;
 	} else if (code == EXIT_DONE && context->form == OUTPUT_TABLE) {
 		print_check(name, number_in(job, "version"), buffer_slice(&result));
@@ -171,7 +226,7 @@ static int confirm_build(struct context *context, const char *name, struct slice
 	return code;
 }
 
-static int follow_rollout(struct context *context, const char *name, struct slice job)
+static int follow_rollout(struct context *context, const char *name, struct slice job, const char *before)
 {
 	struct job_ref ref = {.id = (uint64_t)number_in(job, "id")};
 	struct buffer change = BUFFER_EMPTY;
@@ -181,8 +236,12 @@ static int follow_rollout(struct context *context, const char *name, struct slic
 	buffer_finish(&change);
 	int code = show_rollout(context, &ref, true);
 	if (code == EXIT_FAILED)
-		fprintf(stderr, "See: clusterctl job logs %s\n", name);
-	return code == EXIT_DONE ? confirm_build(context, name, job) : code;
+		outcome_print_failure(context, name, number_in(job, "version"));
+	if (code == EXIT_DONE && (code = confirm_build(context, name, job)) == EXIT_DONE) {
+		fflush(stdout);
+		outcome_print_changes(context, name, before);
+	}
+	return code;
 }
 
 /* It is empty without git, outside a repository, and before the first commit. */
@@ -199,29 +258,36 @@ static const char *find_commit(const struct arguments *arguments, struct buffer 
 	return buffer_string(head);
 }
 
-static int send_job(struct context *context, const struct arguments *arguments, const char *name, struct slice text)
+static int send_job(struct context *context, const struct arguments *arguments, const char *name, struct slice text,
+                    const struct pack *pack)
 {
+	struct buffer before = BUFFER_EMPTY;
 	bool check = flag_value(arguments, "--check") != NULL;
 	struct buffer json = BUFFER_EMPTY;
 	struct buffer head = BUFFER_EMPTY;
+	const struct project_files files = {pack, job_text_archive(arguments), find_commit(arguments, &head)};
 	struct slice jobs = SLICE("[{}]");
 	struct json_iterator items;
 	struct slice key;
 	struct slice job;
 	int code = need_client(context);
-	if (code == EXIT_DONE &&
-	    register_text_with_image(context, SOURCE_PATH, text, job_text_archive(arguments),
-	                             find_commit(arguments, &head), check ? REGISTRATION_CHECK_BUILD : REGISTRATION_RUN,
-	                             &json) != 0)
+	if (code == EXIT_DONE && flag_value(arguments, "--token-env") != NULL)
+		code = steps_token_provide(context, name, flag_value(arguments, "--workflows"));
+	if (code == EXIT_DONE && !check)
+		outcome_read_workflows(context, name, &before);
+	if (code == EXIT_DONE && register_project(context, SOURCE_PATH, text, files,
+	                                          check ? REGISTRATION_CHECK_BUILD : REGISTRATION_RUN, &json) != 0)
 		code = report(context);
 	if (code == EXIT_DONE) {
 		print_warnings(buffer_slice(&json));
 		json_member(buffer_slice(&json), SLICE("jobs"), &jobs);
 		json_iterate(&items, jobs);
 		json_next(&items, &key, &job);
-		code = check ? follow_check(context, name, job) : follow_rollout(context, name, job);
+		code = check ? follow_check(context, name, job)
+		             : follow_rollout(context, name, job, buffer_string(&before));
 	}
 	buffer_finish(&head);
+	buffer_finish(&before);
 	buffer_finish(&json);
 	return code;
 }
@@ -233,6 +299,8 @@ static const char *usage_fault(const struct arguments *arguments, bool sends_fil
 		       "--image";
 	if (!sends_files && flag_value(arguments, "--include") != NULL)
 		return "--include has no effect with --no-files, or without a command";
+	if (!sends_files && flag_value(arguments, "--exclude") != NULL)
+		return "--exclude has no effect with --no-files, or without a command";
 	if (flag_value(arguments, "--check") != NULL && flag_value(arguments, "--print") != NULL)
 		return "--check and --print cannot be combined";
 	return NULL;
@@ -240,7 +308,7 @@ static const char *usage_fault(const struct arguments *arguments, bool sends_fil
 
 int run_deploy(struct context *context, const struct arguments *arguments)
 {
-	struct file_set set = {0};
+	struct pack pack = {0};
 	struct buffer name = BUFFER_EMPTY;
 	struct buffer text = BUFFER_EMPTY;
 	bool sends_files = arguments->rest_count > 0 && flag_value(arguments, "--no-files") == NULL;
@@ -249,14 +317,14 @@ int run_deploy(struct context *context, const struct arguments *arguments)
 		fprintf(stderr, "clusterctl: %s\n", fault);
 	int code = fault == NULL && job_text_name(arguments, &name) ? EXIT_DONE : EXIT_USAGE;
 	if (code == EXIT_DONE && sends_files)
-		code = select_files(context, arguments, &set);
-	if (code == EXIT_DONE && !job_text_write(arguments, buffer_string(&name), buffer_slice(&set.files), &text))
+		code = select_files(context, arguments, &pack);
+	if (code == EXIT_DONE && !job_text_write(arguments, buffer_string(&name), &pack, &text))
 		code = EXIT_USAGE;
 	if (code == EXIT_DONE && flag_value(arguments, "--print") != NULL)
 		fputs(buffer_string(&text), stdout);
 	else if (code == EXIT_DONE)
-		code = send_job(context, arguments, buffer_string(&name), buffer_slice(&text));
-	file_set_finish(&set);
+		code = send_job(context, arguments, buffer_string(&name), buffer_slice(&text), &pack);
+	pack_finish(&pack);
 	buffer_finish(&text);
 	buffer_finish(&name);
 	return code;

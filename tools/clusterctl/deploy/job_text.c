@@ -2,8 +2,11 @@
  * option can add a setting. */
 #include "job_text.h"
 
+#include "steps_token.h"
+
 #include "base/duration.h"
 #include "base/json.h"
+#include "base/name_patterns.h"
 #include "workflow/image.h"
 
 #include <errno.h>
@@ -126,9 +129,54 @@ static bool write_move(const char *move, struct buffer *out)
 	return true;
 }
 
-static bool write_pairs(const struct arguments *arguments, const char *option, const char *setting, struct buffer *out)
+static bool write_scope(const char *patterns, struct buffer *out)
 {
-	size_t count = 0;
+	struct slice rest = slice_of(patterns);
+	struct slice pattern;
+	if (patterns[0] != '\0' && !name_patterns_valid(rest)) {
+		fprintf(stderr, "clusterctl: --workflows must be names or patterns with commas between them, such as "
+		                "'Mail,Cart*'\n");
+		return false;
+	}
+	buffer_append_string(out, "  workflows = [");
+	for (size_t i = 0; patterns[0] != '\0' && name_patterns_next(&rest, &pattern); i++) {
+		buffer_append_string(out, i > 0 ? ", " : "");
+		json_quote(out, pattern);
+	}
+	buffer_append_string(out, "]\n");
+	return true;
+}
+
+/* Appends the entry of `secrets` for --token-env. */
+static bool write_token(const struct arguments *arguments, const char *job, struct buffer *out)
+{
+	const char *variable = flag_value(arguments, "--token-env");
+	const char *patterns = flag_value(arguments, "--workflows");
+	char secret[TOKEN_NAME_MAX + 1];
+	if (variable == NULL)
+		return true;
+	const char *fault = patterns == NULL || patterns[0] == '\0'
+	                            ? "needs --workflows, which says what the token can start"
+	                    : !is_name(slice_of(variable)) ? "must have only letters, digits and _"
+	                    : strcmp(variable, "CLUSTERD_TOKEN") == 0
+	                            ? "cannot be CLUSTERD_TOKEN, which the worker itself needs; choose another variable"
+	                            : NULL;
+	if (fault != NULL) {
+		fprintf(stderr, "clusterctl: --token-env %s\n", fault);
+		return false;
+	}
+	steps_token_name(job, patterns, secret);
+	buffer_format(out, "\"%s\": \"%s\"", variable, secret);
+	return true;
+}
+
+/* `first` is an entry that precedes those of the option, or empty. */
+static bool write_pairs(const struct arguments *arguments, const char *option, const char *setting, struct slice first,
+                        struct buffer *out)
+{
+	size_t count = first.size != 0;
+	if (count != 0)
+		buffer_format(out, "  %s = {%.*s", setting, SLICE_ARGS(first));
 	for (const struct given_flag *each = arguments->given; each < arguments->given + arguments->given_count;
 	     each++) {
 		if (strcmp(each->flag->name, option) != 0)
@@ -160,19 +208,22 @@ static bool write_command(const struct arguments *arguments, struct buffer *out)
 	return true;
 }
 
-static bool write_files(struct slice files, struct buffer *out)
+static void write_files(const struct pack *files, struct buffer *out)
 {
-	for (size_t at = 0; at < files.size; at += strlen(files.data + at) + 1) {
-		buffer_append_string(out, at == 0 ? "  files = [\n    " : ",\n    ");
-		if (!write_text(out, files.data + at, "the name of a file"))
-			return false;
+	size_t count = 0;
+	for (size_t i = 0; i < files->count; i++) {
+		if (files->entries[i]->kind != PACK_FILE && files->entries[i]->kind != PACK_LINK)
+			continue;
+		buffer_append_string(out, count++ == 0 ? "  files = [\n    " : ",\n    ");
+		json_quote(out, slice_of(files->entries[i]->name));
 	}
-	buffer_append_string(out, files.size > 0 ? "\n  ]\n" : "");
-	return true;
+	buffer_append_string(out, count > 0 ? "\n  ]\n" : "");
 }
 
-bool job_text_write(const struct arguments *arguments, const char *name, struct slice files, struct buffer *out)
+bool job_text_write(const struct arguments *arguments, const char *name, const struct pack *files, struct buffer *out)
 {
+	struct buffer token = BUFFER_EMPTY;
+	const char *scope = flag_value(arguments, "--workflows");
 	const char *count = flag_value(arguments, "--count");
 	const char *idle = flag_value(arguments, "--idle");
 	buffer_format(out, "job %s {\n  type = worker\n", name);
@@ -180,8 +231,11 @@ bool job_text_write(const struct arguments *arguments, const char *name, struct 
 		return false;
 	bool valid = write_image(arguments, out) && write_command(arguments, out) &&
 	             write_option(arguments, "--prepare", out) && (count == NULL || write_count(count, out)) &&
-	             (idle == NULL || write_idle(idle, out)) && write_pairs(arguments, "--env", "env", out) &&
-	             write_pairs(arguments, "--secret", "secrets", out) && write_files(files, out);
+	             (idle == NULL || write_idle(idle, out)) && (scope == NULL || write_scope(scope, out)) &&
+	             write_pairs(arguments, "--env", "env", SLICE(""), out) && write_token(arguments, name, &token) &&
+	             write_pairs(arguments, "--secret", "secrets", buffer_slice(&token), out);
+	write_files(files, out);
 	buffer_append_string(out, "}\n");
+	buffer_finish(&token);
 	return valid;
 }

@@ -2,12 +2,11 @@
 #ifndef CLUSTERCTL_DEPLOY_JOB_TEXT_H
 #define CLUSTERCTL_DEPLOY_JOB_TEXT_H
 
-#include "command.h"
+#include "pack/pack.h"
 
 /* These two print an error and return false if an option is invalid. */
 bool job_text_name(const struct arguments *arguments, struct buffer *ret_name);
-/* `files` has paths that are each followed by NUL. */
-bool job_text_write(const struct arguments *arguments, const char *name, struct slice files, struct buffer *out);
+bool job_text_write(const struct arguments *arguments, const char *name, const struct pack *files, struct buffer *out);
 /* The path in an --image that names an archive, or NULL. */
 const char *job_text_archive(const struct arguments *arguments);
 

@@ -1,5 +1,6 @@
 /* The commands listed under "Development". Help, completion, the manual page and the reference are generated from this table. */
 #include "command.h"
+#include "pack/exclude_flag.h"
 
 static const struct command_line commands[] = {
 	{
@@ -38,6 +39,12 @@ static const struct command_line commands[] = {
                                  "set one to the value of a secret; may be repeated"},
 				{"--include", NULL, "PATH",
                                  "send this file or directory even if it would be left out; may be repeated"},
+				EXCLUDE_FLAG,
+				{"--workflows", NULL, "PATTERNS",
+                                 "what its functions may use besides its own names, such as 'Mail,Cart*' (default: "
+                                 "all)"},
+				{"--token-env", NULL, "VARIABLE",
+                                 "give its steps a token in this variable that can start the --workflows"},
 				{"--no-files", NULL, NULL, "send no files, as for code that is in the image"},
 				{"--check", NULL, NULL,
                                  "start the build without giving it work, and report which instances could move to it"},

@@ -1,5 +1,6 @@
 /* The commands listed under "Jobs". Help, completion, the manual page and the reference are generated from this table. */
 #include "command.h"
+#include "pack/exclude_flag.h"
 
 static const struct command_line commands[] = {
 	{
@@ -30,6 +31,7 @@ static const struct command_line commands[] = {
 		.example = "clusterctl job check backup.flow",
 		.values_min = 1,
 		.values_max = -1,
+		.flags = {EXCLUDE_FLAG},
 		.run = run_job_check,
 	},
 	{
@@ -42,6 +44,7 @@ static const struct command_line commands[] = {
 		.flags =
 			{
 				{"--wait", NULL, NULL, "wait for the jobs to finish"},
+				EXCLUDE_FLAG,
 			},
 		.run = run_job_run,
 	},
@@ -52,6 +55,7 @@ static const struct command_line commands[] = {
 		.example = "clusterctl job plan web.flow",
 		.values_min = 1,
 		.values_max = -1,
+		.flags = {EXCLUDE_FLAG},
 		.run = run_job_plan,
 	},
 	{

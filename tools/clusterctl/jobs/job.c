@@ -1,6 +1,7 @@
 #include "files.h"
 #include "memory_limits.h"
 #include "interrupt.h"
+#include "build_space.h"
 #include "job_query.h"
 
 #include "base/json.h"
@@ -419,6 +420,8 @@ int run_job_status(struct context *context, const struct arguments *arguments)
 		return code;
 	print_rollout_summary(context, &job);
 	code = print_builds(context, &job);
+	if (code == EXIT_DONE)
+		code = print_build_space(context, &job);
 	if (code == EXIT_DONE)
 		code = print_counts(context, parameters);
 	if (code == EXIT_DONE)

@@ -1,4 +1,5 @@
 #include "interrupt.h"
+#include "pack/pack.h"
 #include "submit_options.h"
 
 #include "base/json.h"
@@ -87,6 +88,7 @@ static int look_at_file(struct submission *submission)
 		return says("%s is too large: %lld bytes (the limit is %u)", submission->path, (long long)status.st_size,
 		            JOB_PROGRAM_SIZE_MAX);
 	submission->size = (uint64_t)status.st_size;
+	pack_warn_of_file(submission->context, submission->path);
 	struct digest *digest = digest_create();
 	int code = 0;
 	for (uint64_t at = 0; at < submission->size && code == 0; at += piece.size) {

@@ -1,5 +1,6 @@
 /* The commands listed under "Workflows". Help, completion, the manual page and the reference are generated from this table. */
 #include "command.h"
+#include "pack/exclude_flag.h"
 
 #define PRIORITY_FLAG                                                                                             \
 	{                                                                                                         \
@@ -63,6 +64,7 @@ static const struct command_line commands[] = {
 				PRIORITY_FLAG,
 				ARGS_FLAG,
 				START_FLAGS,
+				EXCLUDE_FLAG,
 			},
 		.run = run_run,
 	},
@@ -76,6 +78,7 @@ static const struct command_line commands[] = {
 		.flags =
 			{
 				{"--check", NULL, NULL, "check the files without registering them"},
+				EXCLUDE_FLAG,
 			},
 		.run = run_register,
 	},

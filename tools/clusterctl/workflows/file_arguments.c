@@ -5,6 +5,7 @@
 #include "wire/instance_statements.h"
 #include "executor/calls/directory_listing.h"
 #include "files.h"
+#include "pack/pack.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -55,6 +56,7 @@ static int upload_path(struct context *context, const char *path, struct buffer 
 	struct stat status;
 	const char *slash = strrchr(path, '/');
 	struct slice name = slice_of(slash != NULL ? slash + 1 : path);
+	pack_warn_of_file(context, path);
 	int code = upload_file(context, path, false, &file);
 	if (code == 0)
 		file_value_write_mode(out, name, &file,
@@ -76,10 +78,15 @@ static int upload_value(void *context, struct slice value, struct buffer *out)
 	return code;
 }
 
+static bool leaves_out(void *context, const char *path)
+{
+	return pack_leaves_out(context, path);
+}
+
 static int upload_json(struct context *context, struct slice shape, struct slice json, struct buffer *out)
 {
 	struct buffer listed = BUFFER_EMPTY;
-	int code = directories_list(shape, json, NULL, NULL, &listed, &context->error);
+	int code = directories_list_except(shape, json, leaves_out, context, &listed, &context->error);
 	if (code >= 0)
 		code = file_values_map(shape, buffer_slice(&listed), upload_value, context, out);
 	buffer_finish(&listed);

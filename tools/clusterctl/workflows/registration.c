@@ -1,25 +1,35 @@
+#include "registration.h"
+
 #include "files.h"
-#include "link_cycles.h"
+#include "jobs/job_query.h"
 
 #include "base/json.h"
 #include "base/memory.h"
-#include "base/utf8.h"
 #include "wire/content.h"
 #include "workflow/registry.h"
 
 #include <assert.h>
-#include <dirent.h>
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #define CONTENT_MAX (3u << 20) /* of the attachments together: they travel in one frame; more is uploaded */
-#define ATTACHMENTS_MAX 5000u
+#define ATTACHMENTS_MAX ((unsigned)PACK_FILES_MAX)
 #define INLINE_MEMBERS_MAX 64u /* files found in directories that travel in the frame */
 #define REGISTRY_TIMEOUT_MS 120000 /* the leader asks registries for digests, and says so if one does not answer */
-#define PATH_SIZE_MAX 1024u
+
+/* A file, link or image that is to be sent. */
+struct item {
+	const char *name;
+	const char *path;
+	const char *target; /* of a link */
+	uint64_t size;
+	bool executable;
+	bool is_named; /* itself, and not by its directory */
+	bool may_travel_inline;
+	UT_hash_handle hh;
+};
 
 /* Everything that is sent, with the memory that it lives in. */
 struct parcel {
@@ -28,8 +38,9 @@ struct parcel {
 	struct source_file *sources;
 	size_t content_size; /* of the attachments in the message */
 	size_t members;      /* files and directories found in directories */
-	size_t top_size;     /* of the path of the directory that `files` names */
-	const char *archive; /* the file of the image, if the source does not have its path */
+	struct project_files project;
+	struct pack_rules rules;
+	struct item *items; /* by name, in the order in which they were found */
 	bool uploaded;
 	Clusterd__Wire__Register message;
 };
@@ -56,16 +67,17 @@ static int add_source(struct parcel *parcel, const char *path, struct error *err
 	return code;
 }
 
-/* The content travels in the message while it fits. Otherwise it is uploaded to the store. */
-static int take_content(struct parcel *parcel, const char *path, const struct stat *status, bool is_member,
-                        Clusterd__Wire__Attachment *attachment)
+/* The content travels in the message while it fits. Otherwise it is uploaded to the store. The two have different hashes,
+ * so a change of this rule would make a new version of every job that it affects. */
+static int take_content(struct parcel *parcel, const struct item *item, Clusterd__Wire__Attachment *attachment)
 {
+	const char *path = item->path;
 	struct context *context = parcel->context;
 	struct buffer content = BUFFER_EMPTY;
 	struct file_id file;
 	char hash[FILE_HASH_SIZE + 24];
 	int code;
-	if ((uint64_t)status->st_size > CONTENT_MAX - parcel->content_size || (is_member && parcel->members > INLINE_MEMBERS_MAX)) {
+	if (item->size > CONTENT_MAX - parcel->content_size || !item->may_travel_inline) {
 		code = upload_file(context, path, parcel->message.check_only || parcel->message.plan, &file);
 		if (code != 0)
 			return code;
@@ -115,107 +127,136 @@ static int add_image(struct parcel *parcel, const char *name, const char *path)
 	return 0;
 }
 
-static int add_file(struct parcel *parcel, const char *name, const char *path, const struct stat *status, bool is_member)
+static int add_item(struct parcel *parcel, const struct item *item)
 {
-	for (size_t i = 0; i < parcel->message.n_attachments; i++) {
-		if (strcmp(parcel->message.attachments[i]->path, name) == 0)
-			return 0;
-	}
-	if (image_archive_path(slice_of(name)).data != NULL)
-		return add_image(parcel, name, path);
+	if (image_archive_path(slice_of(item->name)).data != NULL)
+		return add_image(parcel, item->name, item->path);
 	if (parcel->message.n_attachments == ATTACHMENTS_MAX)
-		return error_set(&parcel->context->error, ERR_LIMIT, "`files` names more than %u files; send an archive instead",
+		return error_set(&parcel->context->error, ERR_LIMIT, "`files` and the layers of images are more than %u files",
 		                 ATTACHMENTS_MAX);
 	Clusterd__Wire__Attachment *attachment = arena_alloc(&parcel->arena, sizeof *attachment);
 	clusterd__wire__attachment__init(attachment);
-	attachment->path = arena_string(&parcel->arena, slice_of(name));
-	attachment->executable = (status->st_mode & 0100) != 0;
-	int code = take_content(parcel, path, status, is_member, attachment);
+	attachment->path = arena_string(&parcel->arena, slice_of(item->name));
+	attachment->executable = item->executable;
+	int code = 0;
+	if (item->target != NULL) {
+		struct buffer hash = BUFFER_EMPTY;
+		file_link_write(slice_of(item->target), &hash);
+		attachment->hash = arena_string(&parcel->arena, buffer_slice(&hash));
+		buffer_finish(&hash);
+	} else {
+		code = take_content(parcel, item, attachment);
+	}
 	if (code == 0)
 		parcel->message.attachments[parcel->message.n_attachments++] = attachment;
 	return code;
 }
 
-static int add_entry(struct parcel *parcel, const char *name, const char *path, bool is_member);
-
-/* In the order of the names, so that an unchanged directory gives an unchanged version. */
-static int add_directory(struct parcel *parcel, const char *name, const char *path)
+/* If a named file is unusable, the node says where it is named, with all else that is wrong. It cannot notice half a
+ * directory. */
+static int leave_to_node(const struct parcel *parcel, bool is_named_file, int code)
 {
-	struct dirent **entries;
-	int code = 0;
-	int count = scandir(path, &entries, NULL, alphasort);
-	if (count < 0)
-		return error_set(&parcel->context->error, ERR_IO, "cannot read %s: %s", path, strerror(errno));
-	for (int i = 0; i < count; i++) {
-		const char *entry = entries[i]->d_name;
-		char *inner_name = mem_format("%s/%s", name, entry);
-		char *inner_path = mem_format("%s/%s", path, entry);
-		if (code == 0 && strcmp(entry, ".") != 0 && strcmp(entry, "..") != 0)
-			code = add_entry(parcel, inner_name, inner_path, true);
-		mem_free(inner_name);
-		mem_free(inner_path);
-		free(entries[i]);
-	}
-	free(entries);
+	if (!is_named_file || (code != ERR_IO && code != ERR_INVALID))
+		return code;
+	fprintf(stderr, "clusterctl: %s\n", parcel->context->error.text);
+	return 0;
+}
+
+/* --- choosing, which ends before anything is uploaded --- */
+
+int cluster_has_feature(struct context *context, int feature)
+{
+	struct buffer row = BUFFER_EMPTY;
+	int code = query_row(context, "SELECT value FROM meta WHERE key = 'machine_version'", NULL, 0, &row);
+	code = code != 0 ? code : row_number(&row, 0) >= feature;
+	buffer_finish(&row);
 	return code;
 }
 
-/* Symbolic links are followed. */
-static int add_entry(struct parcel *parcel, const char *name, const char *path, bool is_member)
+static void choose_entry(struct parcel *parcel, const struct pack_entry *entry, bool is_named)
 {
-	struct error *error = &parcel->context->error;
-	struct stat status;
-	if (is_member && ++parcel->members > 2 * ATTACHMENTS_MAX)
-		return error_set(error, ERR_LIMIT, "`files` names more than %u files; send an archive instead", ATTACHMENTS_MAX);
-	if (strlen(name) > PATH_SIZE_MAX || !utf8_is_text(slice_of(name)))
-		return error_set(error, ERR_INVALID, "the path %.200s is not UTF-8 or longer than %u bytes", path, PATH_SIZE_MAX);
-	if (stat(path, &status) != 0)
-		return error_set(error, ERR_IO, "cannot read %s: %s", path, strerror(errno));
-	if (!is_member)
-		parcel->top_size = strlen(path);
-	if (is_member && link_leads_back(path, parcel->top_size)) {
-		fprintf(stderr, "clusterctl: leaving out %s, which links to a directory that contains it\n", path);
-		return 0;
-	}
-	if (S_ISDIR(status.st_mode))
-		return add_directory(parcel, name, path);
-	if (!S_ISREG(status.st_mode))
-		return error_set(error, ERR_INVALID, "%s is not a regular file", path);
-	return add_file(parcel, name, path, &status, is_member);
+	struct item *item;
+	HASH_FIND_STR(parcel->items, entry->name, item);
+	if (item != NULL || (entry->kind != PACK_FILE && entry->kind != PACK_LINK))
+		return;
+	item = arena_alloc(&parcel->arena, sizeof *item);
+	*item = (struct item){
+		.name = arena_string(&parcel->arena, slice_of(entry->name)),
+		.path = arena_string(&parcel->arena, slice_of(entry->path)),
+		.target = entry->kind == PACK_LINK ? arena_string(&parcel->arena, slice_of(entry->target)) : NULL,
+		.size = (uint64_t)entry->status.st_size,
+		.executable = (entry->status.st_mode & 0100) != 0,
+		.is_named = is_named,
+		.may_travel_inline = is_named || parcel->members <= INLINE_MEMBERS_MAX,
+	};
+	HASH_ADD_KEYPTR(hh, parcel->items, item->name, strlen(item->name), item);
 }
 
-/* `name` as a process's `files` has it, relative to the directory of one of the sources: the first where it exists. If it
- * is unusable, the node says where it is named, with all else that is wrong; but it cannot notice half a directory. */
-static int add_attachment(struct parcel *parcel, const char *name)
+/* The cluster is only asked whether it knows links if there is one. */
+static int select_files(struct parcel *parcel, const char *name, const char *path, struct pack *pack)
 {
-	struct stat status = {0};
+	bool has_link = false;
+	int code = pack_select(pack, &parcel->rules, path, name, &parcel->context->error);
+	for (size_t i = 0; i < pack->count; i++)
+		has_link = has_link || pack->entries[i]->kind == PACK_LINK;
+	if (code != 0 || !has_link || (code = cluster_has_feature(parcel->context, FEATURE_FILE_LINKS)) != 0)
+		return code < 0 ? code : 0;
+	parcel->rules.follows_links = true;
+	pack_finish(pack);
+	return pack_select(pack, &parcel->rules, path, name, &parcel->context->error);
+}
+
+/* `file` is relative to the directory of one of the sources: the first where it exists. */
+static char *find_file(const struct parcel *parcel, const char *file, struct stat *ret_status)
+{
 	char *path = NULL;
-	size_t before = parcel->members;
-	const char *archive = image_archive_path(slice_of(name)).data;
-	const char *file = archive == NULL ? name : parcel->archive != NULL ? parcel->archive : archive;
 	assert(parcel->message.n_files > 0);
 	for (size_t i = 0; i < parcel->message.n_files; i++) {
 		const char *source = parcel->message.files[i]->path;
 		const char *slash = strrchr(source, '/');
 		mem_free(path);
 		path = slash != NULL ? mem_format("%.*s/%s", (int)(slash - source), source, file) : mem_string(file);
-		if (stat(path, &status) == 0)
+		if (stat(path, ret_status) == 0)
 			break;
 	}
-	if (archive != NULL && S_ISDIR(status.st_mode)) {
-		mem_free(path);
-		return error_set(&parcel->context->error, ERR_INVALID, "the image %s is a directory, not a tar file", name);
-	}
-	int code = add_entry(parcel, name, path, false);
-	if (S_ISDIR(status.st_mode) && code == 0 && parcel->members == before) {
-		fprintf(stderr, "clusterctl: the directory %s is empty\n", path);
-	} else if (!S_ISDIR(status.st_mode) && (code == ERR_IO || code == ERR_INVALID)) {
-		fprintf(stderr, "clusterctl: %s\n", parcel->context->error.text);
-		code = 0;
-	}
-	mem_free(path);
-	return code;
+	return path;
 }
+
+/* `name` is an entry of `files`, a template or the archive of an image. */
+static int choose(struct parcel *parcel, const char *name)
+{
+	struct error *error = &parcel->context->error;
+	const struct pack_entry *chosen = parcel->project.chosen != NULL ? pack_find(parcel->project.chosen, name) : NULL;
+	if (chosen != NULL) {
+		choose_entry(parcel, chosen, true);
+		return 0;
+	}
+	struct pack pack = {0};
+	struct stat status = {0};
+	const char *archive = image_archive_path(slice_of(name)).data;
+	char *path = find_file(parcel, archive == NULL ? name : parcel->project.archive != NULL ? parcel->project.archive : archive,
+	                       &status);
+	int code = archive != NULL && S_ISDIR(status.st_mode)
+	                   ? error_set(error, ERR_INVALID, "the image %s is a directory, not a tar file", name)
+	                   : select_files(parcel, name, path, &pack);
+	for (size_t i = 0; i < pack.count && code == 0; i++) {
+		parcel->members += i > 0;
+		choose_entry(parcel, pack.entries[i], i == 0);
+	}
+	if (code == 0)
+		pack_print_remarks(&pack);
+	if (code == 0 && S_ISDIR(status.st_mode) && pack.file_count == 0)
+		fprintf(stderr, "clusterctl: the directory %s %s\n", path, pack.count == 1 ? "is empty" : "has no files to send");
+	if (code == 0 && HASH_COUNT(parcel->items) > ATTACHMENTS_MAX)
+		code = error_set(error, ERR_LIMIT,
+		                 "with %.200s, `files` names more than %u files; leave some out with --exclude, or send an archive instead",
+		                 path, ATTACHMENTS_MAX);
+	pack_finish(&pack);
+	mem_free(path);
+	return leave_to_node(parcel, !S_ISDIR(status.st_mode), code);
+}
+
+/* --- sending --- */
 
 /* What is wrong with the sources, as the parser here and the node say it. */
 static int refuse_sources(const char *diagnostics, int code, struct error *error)
@@ -232,8 +273,20 @@ static int add_attachments(struct parcel *parcel, struct error *error)
 	if (code != 0 && diagnostics.size != 0)
 		refuse_sources(buffer_string(&diagnostics), code, error);
 	parcel->message.attachments = arena_alloc(&parcel->arena, ATTACHMENTS_MAX * sizeof *parcel->message.attachments);
+	struct pack_paths named = {0};
+	parcel->rules = (struct pack_rules){.context = parcel->context, .named = &named};
+	for (size_t at = 0; at < names.size; at += strlen(names.data + at) + 1)
+		pack_paths_add(&named, slice_of(names.data + at));
 	for (size_t at = 0; code == 0 && at < names.size; at += strlen(names.data + at) + 1)
-		code = add_attachment(parcel, names.data + at);
+		code = choose(parcel, names.data + at);
+	if (code == 0 && parcel->message.private_files && parcel->message.run_jobs && parcel->items != NULL &&
+	    cluster_has_feature(parcel->context, FEATURE_PRIVATE_FILES) == 0)
+		fprintf(stderr, "warning: until all servers run release 0.5, tokens with the role read can read these files\n");
+	for (const struct item *item = parcel->items; item != NULL && code == 0; item = item->hh.next)
+		code = leave_to_node(parcel, item->is_named, add_item(parcel, item));
+	HASH_CLEAR(hh, parcel->items);
+	parcel->rules.named = NULL;
+	pack_paths_finish(&named);
 	buffer_finish(&diagnostics);
 	buffer_finish(&names);
 	return code;
@@ -297,26 +350,34 @@ int register_files(struct context *context, const char *const *paths, int count,
 	return code;
 }
 
-int register_text(struct context *context, const char *path, struct slice text, enum registration_mode mode,
-                  struct buffer *ret_json)
-{
-	return register_text_with_image(context, path, text, NULL, "", mode, ret_json);
-}
-
-int register_text_with_image(struct context *context, const char *path, struct slice text, const char *archive,
-                             const char *commit, enum registration_mode mode, struct buffer *ret_json)
+static int register_source(struct context *context, const char *path, struct slice text, const struct project_files *project,
+                           enum registration_mode mode, struct buffer *ret_json)
 {
 	struct parcel parcel;
-	assert(archive == NULL || strchr(path, '/') == NULL);
 	parcel_init(&parcel, context, 1, mode);
-	parcel.archive = archive;
-	parcel.message.commit = (char *)(uintptr_t)commit;
+	parcel.project = project != NULL ? *project : (struct project_files){0};
+	parcel.message.private_files = project != NULL;
+	if (parcel.project.commit != NULL)
+		parcel.message.commit = (char *)(uintptr_t)parcel.project.commit;
 	add_text(&parcel, path, text);
 	int code = add_attachments(&parcel, &context->error);
 	if (code == 0)
 		code = send_parcel(context, &parcel, ret_json);
 	arena_finish(&parcel.arena);
 	return code;
+}
+
+int register_text(struct context *context, const char *path, struct slice text, enum registration_mode mode,
+                  struct buffer *ret_json)
+{
+	return register_source(context, path, text, NULL, mode, ret_json);
+}
+
+int register_project(struct context *context, const char *path, struct slice text, struct project_files files,
+                     enum registration_mode mode, struct buffer *ret_json)
+{
+	assert((files.archive == NULL && files.chosen == NULL) || strchr(path, '/') == NULL);
+	return register_source(context, path, text, &files, mode, ret_json);
 }
 
 /* --- commands ------------------------------------------------------------------------------------------------------ */

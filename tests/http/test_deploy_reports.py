@@ -1,0 +1,139 @@
+"""What `deploy` reports, what stops with its job, the token of its steps, and what its old builds cost."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+import unittest
+
+from harness import Node, NodeTest, until
+from test_deploy import SDK, deploy, write
+
+START = "import os, time, clusterd\nworker = clusterd.Worker()\n"
+WAITS = "@worker.workflow{options}\nasync def {name}(ctx) -> None:\n    await ctx.signal('go')\n"
+STARTS = """
+def start(name):
+    try:
+        return clusterd.Client(token=os.environ["STEPS"]).run(name)
+    except clusterd.APIError as error:
+        return str(error)
+
+@worker.workflow
+async def starts(ctx, name: str):
+    return await ctx.run("start", lambda: start(name))
+"""
+
+
+def waiting(name: str, cron: str = "") -> str:
+    return WAITS.format(name=name, options=f"(schedule='{cron}', pinned=True)" if cron else "(pinned=True)")
+
+
+class Deployments(NodeTest):
+    node: Node
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.node = cls.start("a")
+        cls.node.await_ready()
+
+    def deploy(self, job: str, code: str, *options: str) -> subprocess.CompletedProcess[str]:
+        self.addCleanup(self.node.ctl, "job", "stop", job)
+        write(self.root / job, {"w.py": START + code + "worker.run()\n"})
+        return deploy(self.root / job, "--data-dir", str(self.node.directory), "--env", f"PYTHONPATH={SDK}", *options,
+                      "--", sys.executable, "-B", "w.py")
+
+    def changes(self, job: str, code: str, *options: str) -> list[str]:
+        done = self.deploy(job, code, *options)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        lines = [line.removeprefix(f"{job}: ") for line in done.stderr.splitlines()]
+        return [line for line in lines if line.startswith(("added", "removed")) or "unfinished" in line]
+
+    def schedules(self) -> list[str]:
+        return [name for [name] in self.node.sql("SELECT name FROM job WHERE type = 'periodic' AND state = 'running'")]
+
+    def test_changes_disk_space_and_the_end_of_schedules(self) -> None:
+        write(self.root / "shop", {"data": "x" * 300 * 1024})
+        first = waiting("invoice", "0 3 * * *") + waiting("order")
+        self.assertEqual(self.changes("shop", first, "--prepare", "head -c 2097152 /dev/urandom >made"),
+                         ["added the workflow Invoice", "added the workflow Order",
+                          "added the schedule of Invoice (0 3 * * *)"])
+        instance = self.node.post("/v1/workflows/Order/start")["id"]
+        until(lambda: self.node.sql(f"SELECT 1 FROM pi_call WHERE instance = {instance} AND kind = 'signal'"))
+        (self.root / "shop/data").unlink()
+        second = waiting("order", "0 4 * * *")
+        self.assertEqual(self.changes("shop", second),
+                         ["removed the workflow Invoice", "removed the schedule of Invoice (0 3 * * *)",
+                          "added the schedule of Order (0 4 * * *)", "1 unfinished instance stays on build 1"])
+        self.assertRegex(self.node.ctl("job", "status", "shop").stdout,
+                         r"Disk space of old builds\nbuild +files +prepared\n +1 +300\.\d KiB +2\.3 MiB\n")
+
+        self.assertEqual(self.schedules(), ["Order.schedule"])
+        self.node.ctl("job", "stop", "shop")
+        self.assertEqual(self.schedules(), [])
+        self.assertIn("added the schedule of Order (0 4 * * *)", self.changes("shop", second))
+        self.assertEqual(self.schedules(), ["Order.schedule"])
+
+    def test_a_failure_shows_the_error_above_a_long_trace(self) -> None:
+        done = self.deploy("broken", "raise SystemExit('no DATABASE_URL' + '\\n    at somewhere' * 200)\n")
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("  no DATABASE_URL\n", done.stderr)
+        hint = done.stderr.splitlines()[-1].removeprefix("See: clusterctl ")
+        self.assertIn("no DATABASE_URL", self.node.ctl(*hint.split()).stdout)
+
+    def test_steps_get_a_token_for_the_scope(self) -> None:
+        source = 'workflow Mail() -> Text { "sent" }\nworkflow Payout() -> Text { "paid" }'
+        self.node.post("/v1/definitions", {"files": [{"path": "w.flow", "text": source}]})
+        options = "--workflows", "Mail,Cart*", "--token-env", "STEPS"
+        self.assertIn("created the token scoped.", self.deploy("scoped", STARTS, *options).stderr)
+        allowed, denied = (self.node.post("/v1/workflows/Starts/start?wait=60s", {"name": name})
+                           for name in ("Mail", "Payout"))
+        self.assertEqual(allowed.get("result"), "sent", allowed)
+        self.assertIn("permission denied", denied.get("result", ""), denied)
+        self.assertIn('workflows = ["Mail", "Cart*"]', self.deploy("scoped", STARTS, *options, "--print").stdout)
+        again = self.deploy("scoped", STARTS, *options).stderr
+        self.assertIn("nothing has changed", again)
+        self.assertNotIn("created", again)
+        self.assertIn("needs --workflows", self.deploy("scoped", STARTS, "--token-env", "STEPS").stderr)
+
+    def test_the_whole_process_group_has_the_stop_grace(self) -> None:
+        inner = "trap 'sleep 0.5; echo finished; exit' TERM; echo ready; while :; do sleep 0.1; done"
+        for job, setting in (("plain", ""), ("boxed", "sandbox = true")):
+            text = f'job {job} {{ type = service  {setting}  exec = ["sh", "-c", "sh -c \\"$0\\"; :", "{inner}"] }}'
+            self.node.post("/v1/jobs", text)
+            until(lambda: self.node.ctl("job", "logs", job).stdout == "ready\n")
+            self.node.ctl("job", "stop", job)
+            until(lambda: self.node.sql(f"SELECT 1 FROM job WHERE name = '{job}' AND state = 'stopped'"))
+            self.assertEqual(self.node.ctl("job", "logs", job).stdout, "ready\nfinished\n")
+
+
+class Released(NodeTest):
+    def test_a_released_build_leaves_no_list_of_files(self) -> None:
+        node = self.start("a")
+        node.await_ready()
+        project = self.root / "shop"
+        options = "--data-dir", str(node.directory), "--env", f"PYTHONPATH={SDK}", "--"
+        write(project, {"w.py": START + waiting("order") + "worker.run()\n"})
+        self.assertEqual(deploy(project, *options, sys.executable, "-B", "w.py").returncode, 0)
+        write(project, {"large": "x" * 4000000})
+        for build in (2, 3, 4):
+            write(project, {f"only_from_{build}": str(build)})
+            self.assertEqual(deploy(project, *options, "false").returncode, 1)
+            until(lambda: node.sql(f"SELECT 1 FROM build WHERE build = {build} AND state = 'released'"))
+        lists = "SELECT version FROM process JOIN unit ON id = unit WHERE instr(files || attachments, 'only_from')"
+        self.assertEqual(node.sql(lists), [[4]])  # The newest version can still be registered again.
+        self.assertEqual(node.sql("SELECT version FROM process WHERE instr(source, 'only_from')"), [[4]])
+        self.assertEqual(node.sql("SELECT size, released_ms > 0 FROM private_file WHERE size IN (1, 4000000)"),
+                         [[4000000, 1]])
+
+        node.process.terminate()
+        node.process.wait()
+        node = self.start("a")
+        until(lambda: node.ctl("status", "--wait").returncode == 0)
+        self.assertIn("have been released", node.ctl("job", "revert", "shop", "2").stderr)
+        self.assertIn("rollout of version 5 completed", deploy(project, *options, sys.executable, "-B", "w.py").stdout)
+        node.ctl("job", "stop", "shop")
+
+
+if __name__ == "__main__":
+    unittest.main()

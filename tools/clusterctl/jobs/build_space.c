@@ -1,0 +1,153 @@
+/* See build_space.h. The catalog has the sizes of the files, and each node measures its prepared directories. */
+#include "build_space.h"
+
+#include "base/json.h"
+#include "base/json_writer.h"
+#include "base/memory.h"
+#include "workflow/version.h"
+#include "workflows/registration.h"
+
+#define NODE_WAIT_MS 5000
+
+/* clang-format off */
+#define BUILDS "FROM build AS b WHERE b.job = (SELECT name FROM job WHERE id = CAST(?1 AS INTEGER))"
+#define SIZE_OF_HASH "iif(instr(hash, ':'), CAST(substr(hash, 66) AS INTEGER), coalesce(" \
+	"(SELECT size FROM private_file WHERE hash = h.hash), (SELECT length(content) FROM file WHERE hash = h.hash)))"
+
+/* A file counts for the newest build that has it, so the sizes add up to what the old builds hold together. */
+static const char files_sql[] =
+	"WITH kept AS MATERIALIZED (SELECT job, build, state " BUILDS " AND state <> 'released'),"
+	" h AS MATERIALIZED (SELECT json_extract(a.value, '$.hash') AS hash, max(iif(k.state = 'old', k.build, 1e18)) AS build"
+	"  FROM kept AS k JOIN process AS p ON p.name = k.job AND p.version = k.build JOIN unit AS u ON u.id = p.unit,"
+	"  json_each(u.attachments) AS a GROUP BY 1),"
+	" sizes AS MATERIALIZED (SELECT build, sum(" SIZE_OF_HASH ") AS bytes FROM h WHERE build < 1e18 GROUP BY build)"
+	" SELECT build, coalesce(bytes, 0), job FROM kept LEFT JOIN sizes USING (build) WHERE state = 'old'"
+	" ORDER BY build DESC LIMIT 200";
+
+/* Only a job with `prepare` has such directories. */
+static const char nodes_sql[] =
+	"SELECT id, name FROM node WHERE state <> 'left' AND EXISTS (SELECT 1 " BUILDS " AND state = 'old' AND EXISTS"
+	" (SELECT 1 FROM process WHERE name = b.job AND version = b.build AND instr(source, 'prepare'))) ORDER BY name";
+/* clang-format on */
+
+struct space {
+	long long build;
+	long long files;
+	long long prepared;
+};
+
+static void take_row(struct slice row, struct buffer *ret_row)
+{
+	buffer_clear(ret_row);
+	buffer_append_slice(ret_row, row);
+}
+
+static int add_prepared(struct context *context, uint64_t node, const char *job, struct space *all, size_t count)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__ReadOutput body = CLUSTERD__WIRE__READ_OUTPUT__INIT;
+	struct buffer row = BUFFER_EMPTY;
+	struct json_iterator rows;
+	struct slice key;
+	struct slice value;
+	struct reply reply;
+	body.node = node;
+	body.prepared_of_job = (char *)(uintptr_t)job;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_READ_OUTPUT;
+	request.read_output = &body;
+	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	if (code != 0)
+		return code;
+	for (json_iterate(&rows, reply.payload); json_next(&rows, &key, &value);) {
+		take_row(value, &row);
+		for (size_t i = 0; i < count; i++)
+			all[i].prepared += all[i].build == row_number(&row, 0) ? row_number(&row, 1) : 0;
+	}
+	buffer_finish(&row);
+	reply_finish(&reply);
+	return 0;
+}
+
+static int ask_nodes(struct context *context, const struct job_ref *job, const char *name, struct space *all,
+                     size_t count)
+{
+	struct buffer row = BUFFER_EMPTY;
+	struct buffer node = BUFFER_EMPTY;
+	struct json_iterator rows;
+	struct slice key;
+	struct slice value;
+	struct reply reply;
+	int code = ask_query(context, nodes_sql, (const char *[]){job->text}, 1, &reply);
+	if (code != 0)
+		return code;
+	client_set_timeout(context->client, msec_earlier(context->timeout, NODE_WAIT_MS));
+	for (json_iterate(&rows, reply.payload); json_next(&rows, &key, &value);) {
+		take_row(value, &row);
+		if (add_prepared(context, (uint64_t)row_number(&row, 0), name, all, count) != 0)
+			fprintf(stderr, "warning: the prepared directories on %s are not counted: %s\n",
+			        row_text(&row, 1, &node), context->error.text);
+	}
+	client_set_timeout(context->client, context->timeout);
+	reply_finish(&reply);
+	buffer_finish(&node);
+	buffer_finish(&row);
+	return EXIT_DONE;
+}
+
+static void write_size(struct json_writer *json, const char *key, long long bytes)
+{
+	static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
+	char text[32];
+	double size = (double)bytes;
+	size_t unit = 0;
+	for (; size >= 1024 && unit + 1 < sizeof units / sizeof *units; unit++)
+		size /= 1024;
+	snprintf(text, sizeof text, "%.*f %s", unit > 0 ? 1 : 0, size, units[unit]);
+	json_write_string(json, key, text);
+}
+
+static void print_table(const struct context *context, const struct space *all, size_t count)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer json = {.out = &text};
+	json_begin_array(&json, NULL);
+	for (size_t i = 0; i < count; i++) {
+		json_begin_object(&json, NULL);
+		json_write_int(&json, "build", all[i].build);
+		write_size(&json, "files", all[i].files);
+		write_size(&json, "prepared", all[i].prepared);
+		json_end_object(&json);
+	}
+	json_end_array(&json);
+	puts("\nDisk space of old builds");
+	output_objects(context->form, buffer_slice(&text), stdout);
+	buffer_finish(&text);
+}
+
+int print_build_space(struct context *context, const struct job_ref *job)
+{
+	struct buffer row = BUFFER_EMPTY;
+	struct buffer name = BUFFER_EMPTY;
+	struct json_iterator rows;
+	struct slice key;
+	struct slice value;
+	struct reply reply;
+	size_t count = 0;
+	int code = cluster_has_feature(context, FEATURE_PRIVATE_FILES);
+	if (code != 1)
+		return code < 0 ? report(context) : EXIT_DONE;
+	if ((code = ask_query(context, files_sql, (const char *[]){job->text}, 1, &reply)) != 0)
+		return code;
+	struct space *all = mem_array(json_count(reply.payload) + 1, sizeof *all);
+	for (json_iterate(&rows, reply.payload); json_next(&rows, &key, &value);) {
+		take_row(value, &row);
+		all[count++] = (struct space){row_number(&row, 0), row_number(&row, 1), 0};
+	}
+	reply_finish(&reply);
+	if (count > 0 && (code = ask_nodes(context, job, row_text(&row, 2, &name), all, count)) == EXIT_DONE)
+		print_table(context, all, count);
+	mem_free(all);
+	buffer_finish(&name);
+	buffer_finish(&row);
+	return code;
+}

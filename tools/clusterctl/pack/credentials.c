@@ -1,0 +1,240 @@
+/* See credentials.h. */
+#include "credentials.h"
+
+#include "base/memory.h"
+#include "executor/files/file_io.h"
+#include "net/secret_file.h"
+#include "wire/crypto/credential.h"
+#include "wire/crypto/keyring.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define INSPECTED_SIZE_MAX 65536 /* A list of secrets is shorter. */
+#define TOKEN_DIGITS 64
+#define TOKEN_SIZE_MIN 16 /* A shorter value is a placeholder, which could occur in any file. */
+#define DEFAULT_DATA_NAME "clusterd-data"
+#define VOLUMES_SUFFIX "-volumes"
+#define BLANKS " \t\r\n"
+#define NODE_DATA "is a node's data"
+
+/* What this client holds. It is read once. */
+static struct {
+	bool known;
+	struct buffer tokens; /* each followed by NUL */
+	struct stat secret_files[2];
+	size_t secret_file_count;
+} held;
+
+/* --- a node's data --- */
+
+static bool contains(struct slice directory, const char *name)
+{
+	char *path = mem_format("%.*s/%s", SLICE_ARGS(directory), name);
+	bool found = access(path, F_OK) == 0;
+	mem_free(path);
+	return found;
+}
+
+static bool is_data_directory(struct slice path)
+{
+	return contains(path, "catalog.db") && contains(path, "lock");
+}
+
+static bool ends_with(const char *text, const char *end)
+{
+	return strlen(text) >= strlen(end) && strcmp(text + strlen(text) - strlen(end), end) == 0;
+}
+
+static const char *last_name(const char *path)
+{
+	const char *slash = strrchr(path, '/');
+	return slash != NULL ? slash + 1 : path;
+}
+
+/* The volumes of the node in DIR are in DIR-volumes. */
+static bool belongs_to_node(const char *path)
+{
+	const char *name = last_name(path);
+	return is_data_directory(slice_of(path)) || strcmp(name, DEFAULT_DATA_NAME) == 0 ||
+	       strcmp(name, DEFAULT_DATA_NAME VOLUMES_SUFFIX) == 0 ||
+	       (ends_with(name, VOLUMES_SUFFIX) &&
+	        is_data_directory((struct slice){path, strlen(path) - strlen(VOLUMES_SUFFIX)}));
+}
+
+const char *credentials_inspect_place(const char *path)
+{
+	char real[PATH_MAX];
+	char here[PATH_MAX];
+	if (realpath(path, real) == NULL || realpath(".", here) == NULL)
+		return NULL;
+	for (char *end = real + strlen(real); end != NULL && end > real; end = strrchr(real, '/')) {
+		size_t size = (size_t)(end - real);
+		*end = '\0';
+		if (strncmp(here, real, size) == 0 && (here[size] == '/' || here[size] == '\0'))
+			break;
+		if (belongs_to_node(real))
+			return NODE_DATA;
+	}
+	return NULL;
+}
+
+/* --- what the client holds --- */
+
+static bool read_small_file(const char *path, struct buffer *ret_content)
+{
+	int file = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	if (file < 0)
+		return false;
+	ssize_t size = file_read_all(file, buffer_reserve(ret_content, INSPECTED_SIZE_MAX), INSPECTED_SIZE_MAX);
+	close(file);
+	ret_content->size = size > 0 ? (size_t)size : 0;
+	return size > 0;
+}
+
+static void hold_token(const char *token)
+{
+	if (token != NULL && strlen(token) >= TOKEN_SIZE_MIN)
+		buffer_append(&held.tokens, token, strlen(token) + 1);
+}
+
+/* The tokens that would derive from this content if it were a secret file. Returns their number. */
+static size_t derive_tokens(struct slice content, char ret_tokens[2 * SECRET_KEYS_MAX][SECRET_TOKEN_SIZE])
+{
+	struct secret *secret = NULL;
+	size_t count = keyring_secret(content, &secret, NULL) == 0 ? secret_tokens(secret, ret_tokens) : 0;
+	secret_destroy(secret);
+	return count;
+}
+
+static void hold_secret_file(const char *path)
+{
+	char tokens[2 * SECRET_KEYS_MAX][SECRET_TOKEN_SIZE];
+	struct buffer content = BUFFER_EMPTY;
+	if (path == NULL || stat(path, &held.secret_files[held.secret_file_count]) != 0)
+		return;
+	held.secret_file_count++;
+	size_t count = read_small_file(path, &content) ? derive_tokens(buffer_slice(&content), tokens) : 0;
+	for (size_t i = 0; i < count; i++)
+		hold_token(tokens[i]);
+	secret_file_forget(&content);
+}
+
+static void hold_token_beside(const char *socket)
+{
+	char *token = socket != NULL ? token_beside_socket(socket) : NULL;
+	hold_token(token);
+	mem_free(token);
+}
+
+static void find_held(const struct context *context)
+{
+	char *own = secret_file_own();
+	const char *directory = context->data_dir != NULL ? context->data_dir : getenv("CLUSTERD_DATA_DIR");
+	char *in_directory = directory != NULL ? mem_format("%s/", directory) : NULL;
+	held.known = true;
+	hold_token(context->token);
+	hold_token(getenv("CLUSTERD_TOKEN"));
+	hold_token_beside(context->address);
+	hold_token_beside(in_directory);
+	hold_secret_file(getenv("CLUSTERD_SECRET_FILE"));
+	hold_secret_file(own);
+	mem_free(in_directory);
+	mem_free(own);
+}
+
+static bool is_held(struct slice token)
+{
+	for (size_t at = 0; at < held.tokens.size; at += strlen(held.tokens.data + at) + 1) {
+		if (slice_is(token, held.tokens.data + at))
+			return true;
+	}
+	return false;
+}
+
+static bool derives_held_token(struct slice content)
+{
+	char tokens[2 * SECRET_KEYS_MAX][SECRET_TOKEN_SIZE];
+	size_t count = held.tokens.size != 0 ? derive_tokens(content, tokens) : 0;
+	for (size_t i = 0; i < count; i++) {
+		if (is_held(slice_of(tokens[i])))
+			return true;
+	}
+	return false;
+}
+
+static bool is_secret_file(const struct stat *status)
+{
+	for (size_t i = 0; i < held.secret_file_count; i++) {
+		if (held.secret_files[i].st_dev == status->st_dev && held.secret_files[i].st_ino == status->st_ino)
+			return true;
+	}
+	return false;
+}
+
+/* Without a byte order mark and the blanks around it. `text` is followed by NUL. */
+static struct slice trim(struct slice text)
+{
+	const char *start = text.data + (secret_has_byte_order_mark(text) ? strlen("\xEF\xBB\xBF") : 0);
+	const char *end = text.data + text.size;
+	start += strspn(start, BLANKS);
+	while (end > start && end[-1] != '\0' && strchr(BLANKS, end[-1]) != NULL)
+		end--;
+	return (struct slice){start, (size_t)(end - start)};
+}
+
+/* --- likeness, which only ever causes a warning --- */
+
+static bool has_named_token(const char *text)
+{
+	for (const char *at = text; (at = strstr(at, TOKEN_PREFIX)) != NULL; at++) {
+		if (strspn(at + strlen(TOKEN_PREFIX), "0123456789abcdef") == TOKEN_DIGITS)
+			return true;
+	}
+	return false;
+}
+
+static const char *likeness_of(const char *name, struct slice content)
+{
+	const char *text = content.data;
+	for (size_t at = 0; at < held.tokens.size; at += strlen(held.tokens.data + at) + 1) {
+		if (memmem(text, content.size, held.tokens.data + at, strlen(held.tokens.data + at)) != NULL)
+			return "contains a token of the cluster";
+	}
+	if (has_named_token(text))
+		return "seems to contain a token";
+	if (strncmp(text, "-----BEGIN ", strlen("-----BEGIN ")) == 0 &&
+	    memmem(text, strcspn(text, "\n"), "PRIVATE KEY", strlen("PRIVATE KEY")) != NULL)
+		return "looks like a private key";
+	bool has_name = strcmp(name, "token") == 0 || strcmp(name, "secret") == 0 || strcmp(name, ".env") == 0 ||
+	                ends_with(name, ".token") || ends_with(name, ".secret");
+	bool is_list = strncmp(text, "#clusterd-keys\n", strlen("#clusterd-keys\n")) == 0;
+	return has_name || is_list ? "looks like a credential" : NULL;
+}
+
+const char *credentials_inspect(const struct context *context, const char *path, const struct stat *status,
+                                const char **ret_likeness)
+{
+	static const char is_secret[] = "is the cluster secret";
+	struct buffer buffer = BUFFER_EMPTY;
+	const char *remark = NULL;
+	*ret_likeness = NULL;
+	if (S_ISDIR(status->st_mode))
+		return belongs_to_node(path) ? NODE_DATA : NULL;
+	if (!held.known)
+		find_held(context);
+	if (is_secret_file(status))
+		return is_secret;
+	if (S_ISREG(status->st_mode) && status->st_size <= INSPECTED_SIZE_MAX && read_small_file(path, &buffer)) {
+		const char *text = buffer_string(&buffer);
+		const struct slice content = {text, buffer.size};
+		remark = is_held(trim(content))        ? "is a token of the cluster"
+		         : derives_held_token(content) ? is_secret
+		                                       : NULL;
+		*ret_likeness = remark == NULL ? likeness_of(last_name(path), content) : NULL;
+	}
+	buffer_finish(&buffer);
+	return remark;
+}

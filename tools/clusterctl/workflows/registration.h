@@ -1,0 +1,20 @@
+/* Registering for `deploy` and Compose. command.h has the plain forms. */
+#ifndef CLUSTERCTL_WORKFLOWS_REGISTRATION_H
+#define CLUSTERCTL_WORKFLOWS_REGISTRATION_H
+
+#include "pack/pack.h"
+
+/* Each member may be NULL. The first two are for a text whose path is in the working directory. */
+struct project_files {
+	const struct pack *chosen; /* what the entries of `files` stand for */
+	const char *archive;       /* the file from which the image that the text names is read */
+	const char *commit;        /* what a new build records */
+};
+
+/* As register_text, but the files stay out of the table `file`, and the role `read` cannot download them. */
+int register_project(struct context *context, const char *path, struct slice text, struct project_files files,
+                     enum registration_mode mode, struct buffer *ret_json);
+/* Whether all servers are new enough for a feature of workflow/version.h. Returns 1, 0, or an ERR_ code. */
+int cluster_has_feature(struct context *context, int feature);
+
+#endif
