@@ -12,12 +12,23 @@
 	"iif(state IN ('ready', 'backoff') OR state = 'running' AND kind NOT IN ('process', 'run', 'child'), " \
 	"'waiting', state)"
 #define PARENT_COLUMN "(SELECT parent FROM instance_parent WHERE instance = pi_instance.id AND started)"
+/* The exception that has failed a function. Its checkpoint is a JSON array, which code_state.c writes. That has the sizes
+ * of "TYPE" and of "TYPE: MESSAGE" in the instance's error, and ends with an object if there are details or a cause. */
+#define FAILURE_COLUMN                                                                                            \
+	"(SELECT json_set(iif(json_type(saved, '$[#-1]') = 'object', saved -> '$[#-1]', '{}'),"                   \
+	" '$.type', CAST(substr(bytes, 1, type_size) AS TEXT), '$.message',"                                      \
+	" CAST(substr(substr(bytes, 1, summary_size), iif(type_size, type_size + 3, 1)) AS TEXT)) FROM"           \
+	" (SELECT saved, CAST(pi_instance.error AS BLOB) AS bytes, saved ->> 20 AS type_size, saved ->> 21 AS"    \
+	" summary_size FROM (SELECT iif(json_valid(CAST(own.state AS TEXT)), CAST(own.state AS TEXT), '[]') AS"   \
+	" saved FROM pi_checkpoint AS own WHERE own.instance = pi_instance.id AND pi_instance.state = 'failed'))" \
+	" WHERE summary_size > 0)"
 #define INSTANCE_SHAPE                                                                               \
 	"Instance{id:integer,key:string?,process:string,version:integer,state:" INSTANCE_STATE_SHAPE \
 	",args:any,result:any,error:string?,"                                                        \
 	"started_ms:integer,finished_ms:integer?,priority:integer,queue:string?,phase:" PHASE_SHAPE  \
 	"?,due_ms:integer?,"                                                                         \
-	"parent:integer?,labels:{*:string},deadline_ms:integer?,forked_from:integer?,build:string?,not_moved:string?}"
+	"parent:integer?,labels:{*:string},deadline_ms:integer?,forked_from:integer?,"               \
+	"build:string?,not_moved:string?,failure?:{type:string,message:string,details?:any,caused_by?:any}?}"
 #define CALL_SHAPE                                                                                          \
 	"Call{ref:integer,instance:integer,process:string,state:" CALL_STATE_SHAPE                          \
 	",args:any,result:any,error:string?,"                                                               \
@@ -208,6 +219,9 @@ static const char *instance_columns(struct exchange *exchange)
 	                      ", worker_job || '@' || build AS build, refusal AS not_moved"
 	                                          : "'{}' AS labels, NULL AS deadline_ms, NULL AS forked_from,"
 	                                            " NULL AS build, NULL AS not_moved");
+	if (!parameter_number(exchange, "brief"))
+		buffer_format(&text, ", %s AS \"$failure\"",
+		              node_has_functions(exchange->http->node) ? FAILURE_COLUMN : "NULL");
 	const char *columns = arena_string(&exchange->arena, buffer_slice(&text));
 	buffer_finish(&text);
 	return columns;
