@@ -19,11 +19,11 @@ def test_the_service_is_used_when_nothing_else_is_given(tmp_path, monkeypatch, c
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(clusterd.local, "SERVICE_DIRECTORY", tmp_path / "service")
     with pytest.raises(clusterd.Error, match="clusterd-data"):
-        clusterd.Client()
+        clusterd.Client().workers()
     write_node("service", "http://service.invalid")
     assert clusterd.Client().transport.node.url == "http://service.invalid"
     with pytest.raises(clusterd.Error, match="elsewhere"):
-        clusterd.Client(data_dir="elsewhere")
+        clusterd.Client(data_dir="elsewhere").workers()
     assert not caplog.text
     (tmp_path / "clusterd-data").mkdir()
     assert clusterd.Client().transport.node.url == "http://service.invalid"

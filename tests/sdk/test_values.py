@@ -3,17 +3,22 @@
 import dataclasses
 import datetime
 import decimal
+import pathlib
 import random
 import threading
 import uuid
 import zoneinfo
-from typing import Annotated, Any, Dict, Generic, List, NamedTuple, NewType, Optional, Set, Tuple, TypeVar, Union
+from typing import (
+    Annotated, Any, Dict, Generic, List, NamedTuple, NewType, Optional, Set, Tuple, TypeVar,
+    Union,
+)
 
 import clusterd
 import pydantic
 import pytest
 import sqlalchemy
 import sqlalchemy.orm
+from clusterd import verdicts
 from clusterd.testing import Simulation
 from support import Journal
 
@@ -185,6 +190,19 @@ def test_a_run_keeps_attributes_that_are_not_fields_and_which_fields_were_set():
     (stamped, loose, order), _ = through_run([stamped, loose, Order(payment=Payment(cents=1))])
     assert (stamped.path, stamped._lock.locked(), loose._cache) == ("/moved", False, 5)
     assert (order.model_dump if V2 else order.dict)(exclude_unset=True) == {"payment": {"cents": 1}}
+
+
+@pytest.mark.parametrize("text", ["page\0one", "\0\0", "\udc80 é \ud83d\ude00", "\\u0000"])
+def test_a_run_keeps_any_text(text):
+    for value in text, [{text: text}], {text}, Cat(text), Loose(anything=text), pathlib.Path(text), {"a": (text,)}:
+        assert through_run(value) == (value, "")
+
+
+def test_without_the_private_names_of_pydantic_a_model_is_assumed_to_validate(monkeypatch):
+    model = pydantic.create_model("Plain", size=(int, 0))
+    assert not verdicts.has_validators([model])
+    monkeypatch.setattr(model, "__pydantic_decorators__" if V2 else "__validators__", None)
+    assert verdicts.has_validators([model])
 
 
 @pytest.mark.parametrize("value, hint, message", [

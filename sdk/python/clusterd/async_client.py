@@ -6,16 +6,14 @@ import datetime
 import functools
 import itertools
 import ssl
-import time
 from typing import (
-    TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence, TypeVar, cast,
-    overload,
+    TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence, TypeVar, overload,
 )
 
 from .client import Client
 from .clients.applications import chunk_of, is_answered, reply_of
-from .clients.base import POLL_SECONDS, StrPath, deadline_after, once
-from .clients.starts import is_finished, result_of
+from .clients.base import StrPath, once
+from .clients.starts import Starting, is_finished, result_of
 from .definitions import Arguments
 from .following import follow_async
 from .lock import Lock
@@ -23,7 +21,8 @@ from .middleware import Middleware, around_client
 from .streams import Chunk
 from .targets import Instance, Key, Signal, Start
 from .threads import in_thread
-from .transport import Seconds
+from .transport import Seconds, poll_seconds, time_limit
+from .unset import without_marks
 
 if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec
@@ -61,7 +60,7 @@ def _iterated(
     return iterate
 
 
-class AsyncClient:
+class AsyncClient(Starting[Coroutine[Any, Any, int]]):
     """Has the arguments and methods of Client, as coroutines and async iterators.
 
     It belongs to no event loop, so it can be created when a module is imported. Each request in progress uses a thread,
@@ -126,64 +125,8 @@ class AsyncClient:
     jobs = _iterated(Client.jobs)
     allocations = _iterated(Client.allocations)
     entries = _iterated(Client.entries)
-
-    @overload
-    async def start(
-        self, workflow: Callable[[Context], Awaitable[T]], /, *, key: str = ..., version: int | None = ...,
-        priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> int:
-        ...
-
-    @overload
-    async def start(
-        self, workflow: Callable[[Context, A], Awaitable[T]], a: A, /, *, key: str = ..., version: int | None = ...,
-        priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> int:
-        ...
-
-    @overload
-    async def start(
-        self, workflow: Callable[[Context, A, B], Awaitable[T]], a: A, b: B, /, *, key: str = ...,
-        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> int:
-        ...
-
-    @overload
-    async def start(
-        self, workflow: Callable[[Context, A, B, C], Awaitable[T]], a: A, b: B, c: C, /, *, key: str = ...,
-        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> int:
-        ...
-
-    @overload
-    async def start(
-        self, workflow: Callable[..., Awaitable[T]], /, *, named: Arguments, key: str = ..., version: int | None = ...,
-        priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> int:
-        ...
-
-    @overload
-    async def start(
-        self, workflow: str, args: Arguments | None = None, *, key: str = ..., version: int | None = ...,
-        priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> int:
-        ...
-
-    async def start(self, workflow: Any, args: Any = ..., *more: Any, **options: Any) -> int:
-        """See Client.start."""
-        return cast(int, await in_thread(lambda: self.blocking.start(workflow, args, *more, **options)))
+    if not TYPE_CHECKING:
+        start = _awaited(Client.start)
 
     @overload
     async def run(
@@ -191,8 +134,7 @@ class AsyncClient:
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> T:
-        ...
+    ) -> T: ...
 
     @overload
     async def run(
@@ -200,38 +142,31 @@ class AsyncClient:
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> T:
-        ...
+    ) -> T: ...
 
     @overload
     async def run(
         self, workflow: Callable[[Context, A, B], Awaitable[T]], a: A, b: B, /, *, timeout: float | None = ...,
         key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
         delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
-        signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> T:
-        ...
+        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+    ) -> T: ...
 
     @overload
     async def run(
         self, workflow: Callable[[Context, A, B, C], Awaitable[T]], a: A, b: B, c: C, /, *, timeout: float | None = ...,
         key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
         delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
-        signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> T:
-        ...
+        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+    ) -> T: ...
 
     @overload
     async def run(
         self, workflow: Callable[..., Awaitable[T]], /, *, named: Arguments, timeout: float | None = ...,
-        key: str = ...,
-        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> T:
-        ...
+        key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
+        delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
+        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+    ) -> T: ...
 
     @overload
     async def run(
@@ -239,23 +174,22 @@ class AsyncClient:
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> Any:
-        ...
+    ) -> Any: ...
 
     async def run(
         self, workflow: Any, args: Any = ..., *more: Any, timeout: float | None = None, **options: Any
     ) -> Any:
         """See Client.run. Cancelling this ends the wait, but not the workflow."""
-        deadline = deadline_after(timeout)
-        wait = min(POLL_SECONDS, deadline - time.monotonic())
-        row, hint = await in_thread(lambda: self.blocking._start(workflow, (args, *more), wait, **options))
-        return await self._result(row, deadline, hint)
+        with time_limit(timeout) as deadline:
+            wait = poll_seconds(deadline)
+            row, hint = await in_thread(lambda: self.blocking._start(workflow, (args, *more), wait, **options))
+            return await self._result(row, deadline, hint)
 
     async def wait(self, instance: Instance, timeout: float | None = None, *, type: Any = Any) -> Any:
         """See Client.wait. Cancelling this ends the wait, but not the workflow."""
-        deadline = deadline_after(timeout)
-        row = await in_thread(lambda: self.blocking._poll(self.blocking._id(instance), deadline))
-        return await self._result(row, deadline, type)
+        with time_limit(timeout) as deadline:
+            row = await in_thread(lambda: self.blocking._poll(self.blocking._id(instance), deadline))
+            return await self._result(row, deadline, type)
 
     async def _result(self, row: dict[str, Any], deadline: float, hint: Any) -> Any:
         while not is_finished(row, deadline):
@@ -264,20 +198,19 @@ class AsyncClient:
 
     async def wait_job(self, job: int | str, timeout: float | None = None) -> dict[str, Any]:
         """See Client.wait_job."""
-        deadline = deadline_after(timeout)
-        while True:
-            row = await in_thread(functools.partial(self.blocking._poll_job, job, deadline))
-            if row["finished_ms"] is not None:
-                return row
-            job = row["id"]
+        with time_limit(timeout) as deadline:
+            row = await in_thread(lambda: self.blocking._poll_job(job, deadline))
+            while row["finished_ms"] is None:
+                row = await in_thread(functools.partial(self.blocking._poll_job, row["id"], deadline))
+            return row
 
     async def request(
         self, instance: Instance, name: str, value: Any = None, *, timeout: float | None = None, key: Any = None,
         idempotency_key: str | None = None, start: Start | None = None, type: Any = Any,
     ) -> Any:
         """See Client.request. Cancelling this ends the wait, but the request stays."""
-        deadline, client = deadline_after(timeout), self.blocking
-        with around_client(client._middleware, "request", name) as headers:
+        client = self.blocking
+        with time_limit(timeout) as deadline, around_client(client._middleware, "request", name) as headers:
             headers = {**headers, **once(idempotency_key)}
             row = await in_thread(lambda: client._ask(instance, name, value, key, start, headers, deadline))
             while not is_answered(row, deadline):
@@ -302,7 +235,7 @@ class AsyncClient:
         events = follow_async(self.blocking.transport, feed)
         try:
             async for event in events:
-                yield event
+                yield without_marks(event)
         finally:
             await events.aclose()
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import os
 import ssl
 from pathlib import Path
@@ -14,6 +15,7 @@ from .clients.instances import Instances
 from .clients.jobs import Jobs
 from .clients.starts import Started, Starts
 from .clients.storage import PART_BYTES, Entry, File
+from .errors import Error
 from .local import default_directory, read_line
 from .logs import log
 from .middleware import Middleware, checked
@@ -23,11 +25,34 @@ from .transport import Transport
 __all__ = ["PART_BYTES", "Client", "Entry", "File", "Instance", "Key", "Signal", "Started", "StrPath"]
 
 
+def _find_cluster(
+    urls: str | Sequence[str] | None, token: str | None, data_dir: Path | None, retry_for: float,
+    ssl_context: ssl.SSLContext | None,
+) -> Transport:
+    environment = {} if data_dir else dict(os.environ)
+    urls = urls or environment.get("CLUSTERD_URL")
+    if not urls and environment.get("CLUSTERD_ADDRESS"):
+        log.warning(
+            "CLUSTERD_ADDRESS is ignored, because it is not an HTTP address; using a node on this machine. "
+            "Set CLUSTERD_URL to choose a cluster"
+        )
+    token = token or environment.get("CLUSTERD_TOKEN")
+    local = None
+    if not (urls and token):
+        directory = Path(data_dir or environment.get("CLUSTERD_DATA_DIR") or default_directory()).absolute()
+        local = None if urls else directory
+        urls = urls or read_line(directory / "http-endpoint")
+        token = token or read_line(directory / "token")
+    addresses = [url.strip() for url in (urls.split(",") if isinstance(urls, str) else urls) if url.strip()]
+    return Transport(addresses, token.strip(), retry_for, ssl_context, local)
+
+
 class Client(Starts, Instances, Applications, Groups, Jobs):
     """A client of one cluster. Threads may share it, and it can be used after a fork and be pickled.
 
     Every method that sends a request raises APIError if the cluster refuses it, for example with the code "not_found",
     and UnavailableError if no node is available. A write that is repeated after a failure takes effect once.
+    A `timeout` bounds the whole call, with one more second for the last response. Only requests need a cluster.
 
     A forked or unpickled copy opens its own connections, and neither holds nor releases the original's locks. A client
     with an `ssl_context` cannot be pickled.
@@ -39,42 +64,28 @@ class Client(Starts, Instances, Applications, Groups, Jobs):
         retry_for: For how many seconds a request is retried while no node is available.
         ssl_context: For HTTPS with your own certificate authority.
         middleware: Runs around every call that starts a workflow, or sends a signal or a request.
-
-    Raises:
-        Error: There is no address or token, and the data directory cannot be read.
     """
 
     def __init__(
-        self,
-        urls: str | Sequence[str] | None = None,
-        token: str | None = None,
-        *,
-        data_dir: StrPath | None = None,
-        retry_for: float = 30.0,
-        ssl_context: ssl.SSLContext | None = None,
-        middleware: Sequence[Middleware] = (),
+        self, urls: str | Sequence[str] | None = None, token: str | None = None, *, data_dir: StrPath | None = None,
+        retry_for: float = 30.0, ssl_context: ssl.SSLContext | None = None, middleware: Sequence[Middleware] = (),
     ) -> None:
-        environment = {} if data_dir else dict(os.environ)
-        urls = urls or environment.get("CLUSTERD_URL")
-        if not urls and environment.get("CLUSTERD_ADDRESS"):
-            log.warning(
-                "CLUSTERD_ADDRESS is ignored, because it is not an HTTP address; using a node on this machine. "
-                "Set CLUSTERD_URL to choose a cluster"
-            )
-        token = token or environment.get("CLUSTERD_TOKEN")
         self._middleware = checked(middleware)
-        local = None
-        if not (urls and token):
-            directory = Path(data_dir or environment.get("CLUSTERD_DATA_DIR") or default_directory()).absolute()
-            local = None if urls else directory
-            urls = urls or read_line(directory / "http-endpoint")
-            token = token or read_line(directory / "token")
-        addresses = [url.strip() for url in (urls.split(",") if isinstance(urls, str) else urls) if url.strip()]
-        self.transport = Transport(addresses, token.strip(), retry_for, ssl_context, local)
+        directory = Path(data_dir).absolute() if data_dir else None
+        find = functools.partial(_find_cluster, urls, token, directory, retry_for, ssl_context)
+        try:
+            self.transport = find()
+        except Error:  # A module that has a client must be importable without a cluster.
+            self._find = find
+
+    @functools.cached_property
+    def transport(self) -> Transport:  # type: ignore[override]
+        return self._find()
 
     def close(self) -> None:
         """Closes idle connections. The client remains usable."""
-        self.transport.close()
+        if "transport" in vars(self):
+            self.transport.close()
 
     def __enter__(self) -> Client:
         return self

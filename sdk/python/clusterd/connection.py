@@ -11,6 +11,7 @@ import re
 import select
 import socket
 import ssl
+import time
 from typing import Mapping
 
 READ_BYTES = 1 << 16
@@ -48,8 +49,10 @@ class Connection:
         return not events.poll(0)
 
     def request(
-        self, method: str, target: str, body: bytes | None, headers: Mapping[str, str], timeout: float
+        self, method: str, target: str, body: bytes | None, headers: Mapping[str, str], timeout: float,
+        end: float = float("inf"),
     ) -> Response:
+        """`timeout` is the longest silence, and `end` the monotonic time by which the response must have been read."""
         if _BAD_TARGET.search(target):
             raise http.client.InvalidURL(f"a URL cannot contain spaces or control characters: {target!r}")
         lines = [f"{name}: {value}" for name, value in headers.items()]
@@ -64,23 +67,32 @@ class Connection:
         if body is not None or method in ("POST", "PUT", "PATCH"):
             lines.append(f"Content-Length: {len(body or b'')}")
         head = f"{method} {target} HTTP/1.1\r\n".encode("ascii") + "\r\n".join([*lines, "\r\n"]).encode("latin-1")
-        if self.sock.gettimeout() != timeout:
-            self.sock.settimeout(timeout)
+        self._timeout, self._end = timeout, end
         try:
             if body and len(body) > READ_BYTES:
-                self.sock.sendall(head)
-                self.sock.sendall(body)
+                self._limited().sendall(head)
+                self._limited().sendall(body)
             else:
-                self.sock.sendall(head + (body or b""))
+                self._limited().sendall(head + (body or b""))
         except (BrokenPipeError, ConnectionResetError):
             pass  # A node that refuses a large body closes the connection, and its response gives the reason.
-        return Response(self.sock, method)
+        return Response(self, method)
+
+    def recv(self, size: int) -> bytes:
+        return self._limited().recv(size)
+
+    def _limited(self) -> socket.socket:
+        if (timeout := min(self._timeout, self._end - time.monotonic())) <= 0:
+            raise socket.timeout("timed out")
+        if self.sock.gettimeout() != timeout:
+            self.sock.settimeout(timeout)
+        return self.sock
 
 
 class Response:
     """Creating it reads the status and the headers."""
 
-    def __init__(self, sock: socket.socket, method: str) -> None:
+    def __init__(self, sock: Connection, method: str) -> None:
         self._sock = sock
         self._buffer = b""
         self.status = 100

@@ -12,6 +12,7 @@ from . import records
 from .records import ATOMS, Path
 from .roundtrip import is_same, to_checked_tags
 from .transport import encode_value
+from .unset import without_marks
 from .values import from_tagged
 
 RUN_NAME = "clusterd:defaults"
@@ -25,7 +26,7 @@ def filled_in(
     if type(value) in ATOMS or not any(records.is_record(part) for _, part in records.walk(value)):
         return []
     found = []
-    for path, name, part, varies in _search(value, decode(data), data, ()):
+    for path, name, part, varies in _search(value, decode(without_marks(data)), data, ()):
         try:
             entry = [list(path), name, to_checked_tags(part, scope, name, lambda _: None)]
             found.append((entry, len(encode_value(entry)), varies))
@@ -49,7 +50,8 @@ def _search(value: Any, again: Any, data: Any, path: Path) -> Iterator[tuple[Pat
                 yield from _search(part, others.get(key), given.get(key), (*path, key))
         return
     data = data if isinstance(data, dict) else parts
-    present = records.given_fields(value) if records.is_model(type(value)) else data
+    sent = again if type(again) is type(value) else value  # It counts all fields of the JSON as set.
+    present = records.given_fields(sent) if records.is_model(type(value)) else data
     absent = [name for name in parts if name not in present]
     for name, part in parts.items():
         inner = [] if name in absent else list(_search(part, others.get(name), data.get(name), (*path, name)))

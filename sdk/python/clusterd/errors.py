@@ -39,13 +39,22 @@ class UnavailableError(Error):
     """No node served the request in time. A write may or may not have taken effect."""
 
 
+class UnavailableInTime(UnavailableError, TimeoutError):
+    """The `timeout` of a client's call has passed without a response."""
+
+
 class WorkflowError(Error):
-    """A workflow finished without a result. `state` tells how, for example "failed" or "cancelled"."""
+    """A workflow finished without a result. `state` tells how, for example "failed" or "cancelled".
+
+    If a function has raised, `type`, `message`, `details` and `__cause__` describe its exception, as in a StepError.
+    """
 
     def __init__(self, instance: int, state: str, message: str | None) -> None:
         super().__init__(f"workflow {instance} {state}" + (f": {message}" if message else ""))
         self.instance = instance
         self.state = state
+        self.type, self.message = "", message or ""
+        self.details: Any = None
 
 
 class StepError(Error):

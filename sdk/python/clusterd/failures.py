@@ -5,12 +5,11 @@ from __future__ import annotations
 import contextlib
 from typing import Any, Callable, Mapping
 
-from .errors import RequestError, StepError, message_of, storable
+from .errors import RequestError, StepError, WorkflowError, message_of, storable
 from .logs import warn
 from .masking import mask_json
-from .roundtrip import to_checked_json, to_checked_tags
+from .roundtrip import from_sent_json, from_sent_tags, to_checked_json, to_checked_tags
 from .transport import encode_value
-from .values import from_tagged
 
 MEMBERS = ("details", "caused_by")  # Only a cluster with protocol 2 takes them.
 MEMBER_BYTES = 16 << 10
@@ -66,14 +65,23 @@ def for_old_cluster(members: Mapping[str, Any], write: Callable[[str], None]) ->
 
 def request_error(state: str, error: Mapping[str, Any], instance: int | None = None) -> RequestError:
     reason = "refused" if state == "refused" else "ended"
-    return RequestError(reason, error["message"], error.get("details"), error.get("type"), instance)
+    return RequestError(reason, error["message"], from_sent_json(error.get("details")), error.get("type"), instance)
+
+
+def workflow_error(instance: int, state: str, text: str | None, failure: Mapping[str, Any] | None) -> WorkflowError:
+    """`failure` describes the exception that has ended the function, if one has."""
+    error = WorkflowError(instance, state, text)
+    if failure:
+        found = step_error(f"workflow {instance}", failure, None)
+        error.type, error.message, error.details = failure["type"], found.message, found.details
+        error.__cause__ = found.__cause__
+    return error
 
 
 def step_error(step: str, failure: Mapping[str, Any], scope: Scope | None) -> StepError:
     details, cause = failure.get("details"), failure.get("cause", "error")
-    if scope is not None:
-        with contextlib.suppress(Exception):  # Their class is gone. The error matters more.
-            details = from_tagged(details, scope)
+    with contextlib.suppress(Exception):  # Their class is gone. The error matters more.
+        details = from_sent_json(details) if scope is None else from_sent_tags(details, scope)
     error = StepError(step, failure.get("type") or cause, failure["message"], failure.get("traceback"), cause, details)
     if failure.get("caused_by"):
         error.__cause__ = step_error(step, failure["caused_by"], scope)

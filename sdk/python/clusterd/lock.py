@@ -11,9 +11,10 @@ from typing import Any
 
 from .errors import Error
 from .threads import in_thread
-from .transport import FAILURES, Transport, backoff, duration, encode, is_temporary, quote, read_json, with_query
-
-POLL_SECONDS = 20.0
+from .transport import (
+    FAILURES, Transport, backoff, duration, encode, is_temporary, poll_seconds, quote, read_json, time_limit,
+    with_query,
+)
 
 
 class Lock:
@@ -44,16 +45,19 @@ class Lock:
         """Blocks until the lock is held.
 
         Raises:
-            TimeoutError: Another client still holds it after the lock's `timeout`.
+            TimeoutError: Another client still holds it after the lock's `timeout`, or no node has responded.
             Error: This object has acquired it already.
         """
         if self._lease is not None and self._lease.process == os.getpid():
             raise Error(f"lock {self.name} is already acquired")
-        deadline = time.monotonic() + (float("inf") if self._timeout is None else self._timeout)
+        with time_limit(self._timeout) as deadline:
+            self._acquire(deadline)
+
+    def _acquire(self, deadline: float) -> None:
         lease = _Lease(self._transport, self._ttl)
         try:
             while True:
-                wait = max(min(POLL_SECONDS, deadline - time.monotonic()), 0)
+                wait = poll_seconds(deadline)
                 path = with_query(f"/v1/locks/{quote(self.name)}/acquire", wait=duration(wait))
                 response = self._transport.request("POST", path, encode({"lease": lease.id}), wait=wait)
                 if response["held"]:

@@ -6,6 +6,8 @@ import decimal
 import json
 from typing import Any
 
+from . import unset
+
 
 def _integer(digits: str) -> int | decimal.Decimal:
     try:
@@ -16,6 +18,9 @@ def _integer(digits: str) -> int | decimal.Decimal:
 
 def parse_json(text: bytes | str) -> Any:
     """An integer with more digits than Python converts to an int, by default 4,300, becomes a Decimal."""
+    text = text if isinstance(text, str) else text.decode()
+    if unset.MARK in text:
+        return unset.read(text, parse_int=_integer)
     try:
         return json.loads(text)
     except ValueError:

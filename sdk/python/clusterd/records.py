@@ -1,4 +1,7 @@
-"""Reads and writes the attributes of dataclasses and of pydantic 1 and 2 models, without importing pydantic."""
+"""Reads and writes the attributes of dataclasses and of pydantic 1 and 2 models, without importing pydantic.
+
+No other module uses a private name of pydantic.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +14,10 @@ from typing import Any, Iterator, Mapping, Tuple
 Path = Tuple[Any, ...]  # The attribute names and positions that lead from a value to one of its parts.
 
 ATOMS = frozenset([type(None), str, int, bool, float])
+HOOKS = ("__post_init__", "model_post_init", "__get_validators__", "__get_pydantic_core_schema__")
+LISTS = ("__validators__", "__pre_root_validators__", "__post_root_validators__")  # In pydantic 1.
+DECORATORS = ("validators", "field_validators", "root_validators", "model_validators")  # In pydantic 2.
+CLOCK_TYPES = ("FutureDate", "FutureDatetime", "PastDate", "PastDatetime")
 
 
 @functools.lru_cache(maxsize=1024)
@@ -35,6 +42,41 @@ def model_fields(kind: Any) -> Mapping[str, Any]:
     return found
 
 
+def field_hint(field: Any) -> Any:
+    return getattr(field, "outer_type_", None) or getattr(field, "annotation", Any)
+
+
+def without_root(value: Any) -> Any:
+    """The JSON of a root model is that of its only field."""
+    kind = type(value)
+    if is_model(kind) and ("__root__" in model_fields(kind) or any(b.__name__ == "RootModel" for b in kind.__mro__)):
+        return without_root(*field_values(value).values())
+    return value
+
+
+def names_in_json(record: Any) -> dict[str, list[str]]:
+    """The names that each field may have in JSON."""
+    if not is_model(type(record)):
+        return {name: [name] for name in field_values(record)}
+    return {
+        name: [name, *(each for each in (field.alias, getattr(field, "validation_alias", None),
+                                         getattr(field, "serialization_alias", None)) if isinstance(each, str))]
+        for name, field in model_fields(type(record)).items()
+    }
+
+
+def validates(kind: type) -> bool:
+    """Whether the program's code or the clock may refuse a value. If pydantic does not tell, that is assumed."""
+    if kind.__module__.startswith("pydantic") and not is_model(kind):
+        return kind.__name__ in CLOCK_TYPES or kind.__name__.endswith("Validator")
+    decorators = getattr(kind, "__pydantic_decorators__", None)
+    found = [getattr(kind, name, None) for name in LISTS], [getattr(decorators, name, None) for name in DECORATORS]
+    if any(map(any, found)) or (is_model(kind) and all(None in each for each in found)):
+        return True
+    hooks = [getattr(kind, name, None) for name in (*HOOKS, *["__init__"] * is_model(kind))]
+    return any(not (getattr(hook, "__module__", None) or "pydantic").startswith("pydantic") for hook in hooks)
+
+
 def given_fields(model: Any) -> set[str]:
     """The fields that did not get their default. Changing the set changes the model."""
     found: set[str] = model.model_fields_set if hasattr(model, "model_construct") else model.__fields_set__
@@ -53,7 +95,7 @@ def field_values(record: Any) -> dict[str, Any]:
         return {field.name: getattr(record, field.name) for field in dataclasses.fields(kind)}
     known = model_fields(kind)
     found = {name: value for name, value in vars(record).items() if name in known or name in given_fields(record)}
-    return {**found, **(getattr(record, "__pydantic_extra__", None) or {})}
+    return {**found, **(getattr(record, "model_extra", None) or {})}
 
 
 def other_attributes(record: Any, fields: Mapping[str, Any]) -> dict[str, Any]:
@@ -80,7 +122,7 @@ def assign(record: Any, name: str, value: Any) -> None:
 def blank_model(kind: Any, fields: Mapping[str, Any]) -> Any:
     """Builds a model without its validators. Fields that the class has gained since get their defaults."""
     model = (getattr(kind, "model_construct", None) or kind.construct)()
-    extra = getattr(model, "__pydantic_extra__", None)
+    extra = getattr(model, "model_extra", None)
     known = model_fields(kind)
     defaults = {name: vars(model).pop(name) for name in known if name in vars(model)}
     vars(model).update({name: fields.get(name, defaults.get(name)) for name in known if name in {**defaults, **fields}})
@@ -91,14 +133,11 @@ def blank_model(kind: Any, fields: Mapping[str, Any]) -> Any:
 
 def generic_parts(kind: Any) -> tuple[Any, tuple[Any, ...]]:
     """Splits a model such as Page[Item] into Page and (Item,). Any other class has no arguments."""
-    metadata = getattr(kind, "__pydantic_generic_metadata__", None)
-    if metadata and metadata["origin"]:
-        return metadata["origin"], metadata["args"]
+    if "[" not in kind.__name__:
+        return kind, ()
     assigned = getattr(sys.modules.get("pydantic.generics"), "__dict__", {}).get("_assigned_parameters", {})
-    if kind in assigned:
-        origin = next(base for base in kind.__mro__ if base not in assigned)
-        return origin, tuple(assigned[kind].values())
-    return kind, ()
+    arguments = getattr(kind, "__pydantic_generic_metadata__", {}).get("args") or assigned.get(kind, {}).values()
+    return next(base for base in kind.__mro__ if "[" not in base.__name__), tuple(arguments)
 
 
 def parts_of(value: Any) -> Mapping[Any, Any]:

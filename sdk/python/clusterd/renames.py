@@ -45,14 +45,8 @@ def renamed_field(data: Any, value: Any, defaulted: Collection[str]) -> str:
 
 def _names_in_json(value: Any) -> Mapping[str, list[str]] | None:
     """The names that each field of a record may have in JSON. Returns None for any other value."""
-    if records.is_model(type(value)):
-        return {
-            name: [name, *(each for each in (field.alias, getattr(field, "validation_alias", None),
-                                             getattr(field, "serialization_alias", None)) if isinstance(each, str))]
-            for name, field in records.model_fields(type(value)).items()
-        }
     if records.is_record(value):
-        return {name: [name] for name in records.field_values(value)}
+        return records.names_in_json(value)
     names = getattr(value, "_fields", None) if isinstance(value, tuple) else None
     return {name: [name] for name in names} if names else None
 

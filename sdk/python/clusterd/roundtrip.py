@@ -1,6 +1,8 @@
-"""Checks that a value will arrive as it was sent, by decoding it on the sender's side and comparing the two.
+"""The one path of the program's values: arguments, signals, requests, replies, results, chunks and details of errors.
 
-A value whose data would change is refused. One that only changes its class gets a warning.
+A value leaves through `to_checked_json`, and arrives through `from_sent_json`. What only its own function reads, such
+as the result of `ctx.run`, takes `to_checked_tags` and `from_sent_tags`. The sender decodes the value itself, and
+compares the two. A value whose data would change is refused. One that only changes its class gets a warning.
 """
 
 from __future__ import annotations
@@ -67,6 +69,14 @@ def to_checked_json(value: Any, hint: Any, where: str, refuses: Callable[[], boo
     return data
 
 
+def from_sent_json(data: Any, hint: Any = Any, where: str = "the value") -> Any:
+    return from_json(data, hint, where)
+
+
+def from_sent_tags(data: Any, scope: Mapping[str, Any]) -> Any:
+    return from_tagged(data, scope)
+
+
 def _plain_changes(data: Any, hint: Any, path: Path) -> Iterator[Difference]:
     """Plain JSON changes only if a record lacks one of its members, or a union prefers another type for it."""
     if hint is Any or hint is object or data is None or hint is type(data):
@@ -108,7 +118,7 @@ def dropped_member(data: Any, value: Any) -> str:
 
 def to_checked_tags(value: Any, scope: Mapping[str, Any], where: str, warning: Callable[[str], None] = warn) -> Any:
     """Returns JSON for from_tagged, or raises TypeError. It prefers the form that release 0.3 can read too."""
-    if is_plain(value):
+    if is_plain(value) and not values.has_unstorable(value):
         return value
     data, found = _try(value, scope, TAGGED)
     if found:
@@ -130,7 +140,8 @@ def to_exact_tags(value: Any, scope: Mapping[str, Any]) -> Any:
 
 def _try(value: Any, scope: Mapping[str, Any], form: int) -> tuple[Any, Difference | None]:
     try:
-        data = to_json(value, form)
+        if values.has_unstorable(data := to_json(value, form)):
+            raise ValueError("a model that writes itself has text with NUL; use bytes")
     except (TypeError, ValueError) as error:
         return None, Difference((), f": {error}", True)
     try:
@@ -265,8 +276,7 @@ def _field_hint(kind: Any, name: str, hint: Any) -> Any:
     if hint is SAME:
         return SAME
     if records.is_model(kind):
-        field = records.model_fields(kind).get(name)
-        return getattr(field, "outer_type_", None) or getattr(field, "annotation", Any)
+        return records.field_hint(records.model_fields(kind).get(name))
     variables = dict(zip(getattr(kind, "__parameters__", ()), _type_arguments(kind, hint)))
     return values.substitute((values.fields(kind) or {}).get(name, (Any,))[0], variables)
 

@@ -24,6 +24,7 @@ from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapProp
 from .calls import Call
 from .context import Context
 from .errors import describe
+from .logs import warn
 from .middleware import ClientCall, Middleware
 
 _W3C = TraceContextTextMapPropagator()
@@ -169,6 +170,9 @@ class Tracing(Middleware):
             f"workflow {ctx.workflow}", context=parent, start_time=started_ms * NANOSECONDS_PER_MS,
             attributes={"clusterd.instance": ctx.instance, "clusterd.state": state},
         )
+        has_own_id = span.get_span_context().span_id == place.generate_span_id()
+        if parent is place.parent and span.is_recording() and not has_own_id:
+            warn("this version of OpenTelemetry gives a workflow's span another id than its steps have as their parent")
         if state == "failed":
             _mark_failed(span, end["type"], end["error"], end["traceback"])
         span.end()

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import contextvars
 import datetime
 import http.client
 import json
+import math
 import os
 import queue
 import random
@@ -19,8 +21,9 @@ import weakref
 from pathlib import Path
 from typing import Any, Callable, ContextManager, Iterator, Mapping, Sequence, TypeVar, Union
 
+from . import unset
 from .connection import Connection, Response
-from .errors import APIError, UnavailableError
+from .errors import APIError, UnavailableError, UnavailableInTime
 from .local import current_url
 from .logs import warn
 from .loop import in_workflow
@@ -30,12 +33,14 @@ from .values import to_json
 T = TypeVar("T")
 Seconds = Union[float, datetime.timedelta]
 
+POLL_SECONDS = 20.0
 CONNECT_SECONDS = 3.0
 RESPONSE_SECONDS = 15.0  # A node waits up to 10 s for a leader before it responds.
+GRACE_SECONDS = 1.0  # For the response to a wait that ends with the timeout of its call.
 IDLE_SECONDS = 30.0  # A node closes idle connections after 60 s.
 IDLE_CONNECTIONS = 64
 VALUE_BYTES = (8 << 20) + 1024  # The largest value_max, and the command around the value.
-VALUE_DEPTH = 100
+VALUE_DEPTH = 120  # A node accepts 128 levels, including those of the request.
 CHECK_SECONDS = 1.0  # How often an active client checks who leads, and how long a node may take to say it.
 NODE_HEADER = "Clusterd-Node"
 MISDIRECTED_MAX = 64  # Responses from other nodes in a row, after which a node is taken to have left its load balancer.
@@ -44,10 +49,11 @@ FAILURES = (OSError, http.client.HTTPException, APIError)
 _encoder = json.JSONEncoder(allow_nan=False, ensure_ascii=False, separators=(",", ":"), default=to_json)
 _jitter = random.SystemRandom()  # Leaves the program's own random sequence alone.
 _transports: weakref.WeakSet[Transport] = weakref.WeakSet()
+_deadline = contextvars.ContextVar("clusterd_deadline", default=math.inf)
 
 
 def encode(value: Any) -> bytes:
-    return _encoder.encode(value).encode()
+    return unset.write(value, _encoder.encode).encode()
 
 
 def encode_value(value: Any) -> bytes:
@@ -118,6 +124,20 @@ def timestamp(time: datetime.datetime) -> int:
     if time.utcoffset() is None:
         raise ValueError(f"the time {time} has no time zone; give it one, such as timezone.utc")
     return round(time.timestamp() * 1000)
+
+
+@contextlib.contextmanager
+def time_limit(timeout: float | None) -> Iterator[float]:
+    """Bounds all requests in the block, with their retries. Yields the deadline on the monotonic clock."""
+    token = _deadline.set(min(_deadline.get(), math.inf if timeout is None else time.monotonic() + max(timeout, 0)))
+    try:
+        yield _deadline.get()
+    finally:
+        _deadline.reset(token)
+
+
+def poll_seconds(deadline: float) -> float:
+    return max(min(POLL_SECONDS, deadline - time.monotonic()), 0)
 
 
 def is_temporary(error: Exception) -> bool:
@@ -329,35 +349,24 @@ class Transport:
             return identity
 
     def open(
-        self,
-        node: Node,
-        method: str,
-        path: str,
-        body: bytes | None = None,
-        headers: Mapping[str, str] | None = None,
-        timeout: float = RESPONSE_SECONDS,
+        self, node: Node, method: str, path: str, body: bytes | None = None, headers: Mapping[str, str] | None = None,
+        timeout: float = RESPONSE_SECONDS, end: float = math.inf,
     ) -> ContextManager[Response]:
-        """Makes one attempt, and yields a successful response."""
+        """Makes one attempt, and yields a successful response. `timeout` and `end` are as for Connection.request."""
         self._note_use()
-        return self._attempt(node, method, path, body, headers, timeout)
+        return self._attempt(node, method, path, body, headers, timeout, end)
 
     @contextlib.contextmanager
     def _attempt(
-        self,
-        node: Node,
-        method: str,
-        path: str,
-        body: bytes | None,
-        headers: Mapping[str, str] | None,
-        timeout: float,
-        any_status: bool = False,
+        self, node: Node, method: str, path: str, body: bytes | None, headers: Mapping[str, str] | None,
+        timeout: float, end: float = math.inf, any_status: bool = False,
     ) -> Iterator[Response]:
-        connection = node.connect(min(timeout, CONNECT_SECONDS))
+        connection = node.connect(min(timeout, CONNECT_SECONDS, max(end - time.monotonic(), 0.001)))
         busy = connection.sock
         node.busy.add(busy)
         try:
             all_headers = {"Authorization": f"Bearer {self.token}", **(headers or {})}
-            response = connection.request(method, node.prefix + protect_path(path), body, all_headers, timeout)
+            response = connection.request(method, node.prefix + protect_path(path), body, all_headers, timeout, end)
             if response.status != 200 and not any_status:
                 raise refusal(response.status, response.read())
             yield response
@@ -382,29 +391,20 @@ class Transport:
                 time.sleep(outage.note(node, error))
 
     def request(
-        self,
-        method: str,
-        path: str,
-        body: bytes | None = None,
-        headers: Mapping[str, str] | None = None,
-        *,
-        wait: float = 0.0,
-        read: Callable[[Response], Any] = read_json,
+        self, method: str, path: str, body: bytes | None = None, headers: Mapping[str, str] | None = None, *,
+        wait: float = 0.0, read: Callable[[Response], Any] = read_json,
     ) -> Any:
         """Sends a request that is safe to repeat. `wait` is the time for which it asks the node to block."""
+        end = _deadline.get() + GRACE_SECONDS
 
         def attempt(node: Node) -> Any:
-            with self.open(node, method, path, body, headers, wait + RESPONSE_SECONDS) as response:
+            with self.open(node, method, path, body, headers, wait + RESPONSE_SECONDS, end) as response:
                 return read(response)
 
         return self.retry(attempt)
 
     def write(
-        self,
-        method: str,
-        path: str,
-        body: bytes | None = None,
-        headers: Mapping[str, str] | None = None,
+        self, method: str, path: str, body: bytes | None = None, headers: Mapping[str, str] | None = None,
         wait: float = 0.0,
     ) -> Any:
         """Sends a request that changes something. Its idempotency key makes it take effect once."""
@@ -427,9 +427,12 @@ class Outage:
         self._transport.fail_over(node)
         self._deadline = self._deadline or time.monotonic() + self._transport.retry_for
         self._failures += 1
+        left = _deadline.get() - time.monotonic()
+        if left <= (0 if self._failures >= nodes else -GRACE_SECONDS):
+            raise UnavailableInTime(f"no node responded in time; the last one tried was {node.url}: {error}") from error
         if time.monotonic() >= self._deadline and self._failures >= nodes:
             raise UnavailableError(f"no node is available; the last one tried was {node.url}: {error}") from error
-        return backoff(self._failures // nodes)
+        return min(backoff(self._failures // nodes), max(left, 0))
 
 
 class Pinned:

@@ -19,6 +19,7 @@ import functools
 import json
 import math
 import pathlib
+import re
 import sys
 import types
 import typing
@@ -26,12 +27,13 @@ import uuid
 import zoneinfo
 from typing import Any, Callable, Iterator, Mapping
 
-from . import records
+from . import records, unset
 from .converters import converter_for, converter_named
 from .records import ATOMS, is_model
 
 TAG = "$python"
 TAGGED, EXACT = 1, 2
+UNSTORABLE = re.compile("([\0\ud800-\udfff])")  # The characters that a cluster refuses.
 NONE = type(None)
 MILLISECOND = datetime.timedelta(milliseconds=1)
 UNIONS = (typing.Union, getattr(types, "UnionType", typing.Union))
@@ -104,6 +106,9 @@ def fields(kind: Any) -> dict[str, tuple[Any, bool]] | None:
 def to_json(value: Any, tagged: int = 0) -> Any:
     """Raises TypeError or ValueError for a value that has no JSON form."""
     kind = type(value)
+    if tagged and kind is str and UNSTORABLE.search(value):
+        parts = enumerate(UNSTORABLE.split(value))
+        return {TAG: "text", "value": [ord(part) if index % 2 else part for index, part in parts if part]}
     if value is None or kind is str or kind is int or kind is bool:
         return value
     if kind is float:
@@ -112,13 +117,21 @@ def to_json(value: Any, tagged: int = 0) -> Any:
         return value
     if kind is list:
         return [to_json(item, tagged) for item in value]
-    if kind is dict and all(type(key) is str for key in value) and not (tagged and TAG in value):
-        return {key: to_json(item, tagged) for key, item in value.items()}
+    if kind is dict and all(type(key) is str for key in value):
+        if not (tagged and (TAG in value or UNSTORABLE.search("".join(value)))):
+            return {key: to_json(item, tagged) for key, item in value.items()}
     name, content = _convert(value, tagged)
     if not (tagged and name):
         return content
-    unset = _unset_fields(value) if is_model(kind) and name != "converted" else None
-    return {TAG: name, "value": content, **({"unset": unset} if unset else {})}
+    absent = _unset_fields(value) if is_model(kind) and name != "converted" else None
+    return {TAG: name, "value": content, **({"unset": absent} if absent else {})}
+
+
+def has_unstorable(data: Any) -> bool:
+    if type(data) is str:
+        return "\0" in data if data.isascii() else bool(UNSTORABLE.search(data))
+    parts = [*data, *data.values()] if type(data) is dict else data if type(data) is list else ()
+    return any(map(has_unstorable, parts))
 
 
 def _unset_fields(model: Any) -> list[Any]:
@@ -162,7 +175,7 @@ def _convert(value: Any, tagged: int) -> tuple[str, Any]:
             return "zoned", [value.isoformat(), value.tzinfo.key, value.fold]
     for base, (write, _) in TEXTS.items():
         if isinstance(value, base):
-            return base.__name__, write(value)
+            return base.__name__, to_json(write(value), tagged)
     if isinstance(value, datetime.timedelta):
         whole, rest = divmod(value, MILLISECOND)
         return "timedelta", value / MILLISECOND if rest else whole
@@ -178,7 +191,9 @@ def _convert(value: Any, tagged: int) -> tuple[str, Any]:
         return name, sorted((to_json(item, tagged) for item in value), key=repr)
     if isinstance(value, (tuple, list)):
         return "tuple" if isinstance(value, tuple) else "", [to_json(item, tagged) for item in value]
-    if isinstance(value, (str, int, float)):
+    if isinstance(value, str):
+        return "", to_json(str.__str__(value), tagged)
+    if isinstance(value, (int, float)):
         return "", json.loads(json.dumps(value, allow_nan=False))
     raise TypeError(
         f"a value of type {kind.__qualname__} has no JSON form; use a dataclass, plain data or register_converter"
@@ -255,7 +270,9 @@ def _build(kind: Any, members: dict[str, Any]) -> Any:
 
 
 def _load_model(kind: Any, data: Any) -> Any:
-    return (getattr(kind, "model_validate_json", None) or kind.parse_raw)(json.dumps(data))
+    model = (getattr(kind, "model_validate_json", None) or kind.parse_raw)(json.dumps(data))
+    unset.restore(model, data)
+    return model
 
 
 def from_tagged(data: Any, scope: Mapping[str, Any]) -> Any:
@@ -267,6 +284,8 @@ def from_tagged(data: Any, scope: Mapping[str, Any]) -> Any:
     if TAG not in data:
         return {key: from_tagged(item, scope) for key, item in data.items()}
     name, content = data[TAG], data["value"]
+    if name == "text":
+        return "".join(part if isinstance(part, str) else chr(part) for part in content)
     if name in DICTIONARIES:
         return DICTIONARIES[name](dict(from_tagged(content, scope)))
     if name == "defaultdict":
@@ -278,7 +297,7 @@ def from_tagged(data: Any, scope: Mapping[str, Any]) -> Any:
         return COLLECTIONS[name](from_tagged(content, scope))
     for base in (*TEXTS, datetime.timedelta):
         if name == base.__name__:
-            return from_json(content, base)
+            return from_json(from_tagged(content, scope), base)
     if name == "converted":
         return converter_named(content[0]).decode(from_tagged(content[1], scope))
     if name == "attributes":
@@ -318,8 +337,10 @@ def _wrong(data: Any, hint: Any, where: str) -> TypeError:
 
 def from_json(data: Any, hint: Any, where: str = "the value") -> Any:
     """Builds a value of the annotated type. Raises TypeError, with the place of the mistake, if `data` does not fit."""
-    if hint is Any or (type(data) is hint and hint in ATOMS) or hint is object or isinstance(hint, typing.TypeVar):
+    if type(data) is hint and hint in ATOMS:
         return data
+    if hint is Any or hint is object or isinstance(hint, typing.TypeVar):
+        return unset.without_marks(data)
     if hasattr(hint, "__supertype__") or hasattr(hint, "__value__"):  # A NewType, or a `type` statement.
         return from_json(data, getattr(hint, "__supertype__", None) or hint.__value__, where)
     kind, parts = typing.get_origin(hint) or hint, typing.get_args(hint)
@@ -327,7 +348,7 @@ def from_json(data: Any, hint: Any, where: str = "the value") -> Any:
         return from_json(data, parts[0], where)
     if converter := converter_for(kind):
         try:
-            return converter.decode(data)
+            return converter.decode(unset.without_marks(data))
         except Exception as error:
             raise TypeError(f"{_wrong(data, kind, where)}: its converter raised {error!r}") from error
     if kind in UNIONS:
@@ -349,7 +370,7 @@ def from_json(data: Any, hint: Any, where: str = "the value") -> Any:
     elif kind in MAPPINGS:
         key, item = parts or (Any, Any)
         if isinstance(data, dict):
-            return {_from_key(k, key, where): from_json(v, item, f"{where}[{k!r}]") for k, v in data.items()}
+            return {_from_key(str(k), key, where): from_json(v, item, f"{where}[{k!r}]") for k, v in data.items()}
     elif kind in SEQUENCES or kind in COLLECTIONS.values():
         fixed = kind is tuple and bool(parts) and parts[-1] is not Ellipsis
         if kind is list and type(data) is list and parts and parts[0] in (str, int, float, bool):
@@ -401,7 +422,7 @@ def _from_record(data: Any, kind: Any, variables: Mapping[Any, Any], where: str)
         data = dict(zip(known, data))
     if not isinstance(data, dict):
         raise _wrong(data, kind, where)
-    members = dict(data)
+    members = dict(unset.without_marks(data))
     for name, (hint, required) in known.items():
         if name in data:
             members[name] = from_json(data[name], substitute(hint, variables), f"{where}.{name}")

@@ -11,11 +11,6 @@ from .defaults import RECORD_BYTES
 from .roundtrip import to_exact_tags
 from .transport import encode_value
 
-HOOKS = ("__post_init__", "model_post_init", "__get_validators__", "__get_pydantic_core_schema__")
-LISTS = ("__validators__", "__pre_root_validators__", "__post_root_validators__")  # In pydantic 1.
-DECORATORS = ("validators", "field_validators", "root_validators", "model_validators")  # In pydantic 2.
-CLOCK_TYPES = ("FutureDate", "FutureDatetime", "PastDate", "PastDatetime")
-
 
 def field_hints(kind: Any) -> dict[str, list[Any]]:
     if not records.is_model(kind):
@@ -24,7 +19,7 @@ def field_hints(kind: Any) -> dict[str, list[Any]]:
         except (TypeError, NameError):  # Decoding reports an annotation that cannot be evaluated.
             return {}
     return {
-        name: [getattr(field, "outer_type_", None) or field.annotation, *getattr(field, "metadata", ())]
+        name: [records.field_hint(field), *getattr(field, "metadata", ())]
         for name, field in records.model_fields(kind).items()
     }
 
@@ -43,22 +38,9 @@ def _parts(hints: Iterable[Any]) -> list[Any]:
     return list(found.values())
 
 
-def _validates(part: Any) -> bool:
-    kind = part if isinstance(part, type) else type(part)
-    if kind.__module__.startswith("pydantic") and not records.is_model(kind):
-        return kind.__name__ in CLOCK_TYPES or kind.__name__.endswith("Validator")
-    decorators = getattr(kind, "__pydantic_decorators__", None)
-    hooks = [getattr(kind, name, None) for name in (*HOOKS, *["__init__"] * records.is_model(kind))]
-    return (
-        any(getattr(kind, name, None) for name in LISTS)
-        or any(getattr(decorators, name, None) for name in DECORATORS)
-        or any(not (getattr(hook, "__module__", None) or "pydantic").startswith("pydantic") for hook in hooks)
-    )
-
-
 def has_validators(hints: Iterable[Any]) -> bool:
     others = [hint for hint in hints if not (type(hint) is type and hint in records.ATOMS)]
-    return bool(others) and any(map(_validates, _parts(others)))
+    return any(records.validates(each if isinstance(each, type) else type(each)) for each in _parts(others))
 
 
 def _shape(hints: Iterable[Any]) -> str:

@@ -9,12 +9,12 @@ from ..definitions import definition_of
 from ..failures import request_error
 from ..following import Feed, follow
 from ..middleware import around_client
-from ..roundtrip import to_checked_json
+from ..roundtrip import from_sent_json, to_checked_json
 from ..streams import Chunk
 from ..targets import Instance, Start, key_for_start, link_members
-from ..transport import Seconds, duration, encode, quote, with_query
-from ..values import from_json, to_json
-from .base import Base, deadline_after, needs_new_release, once, pass_on_warning, poll_seconds
+from ..transport import Seconds, duration, encode, encode_value, poll_seconds, quote, time_limit, with_query
+from ..values import to_json
+from .base import Base, needs_new_release, once, pass_on_warning
 from .starts import prepare_start
 
 
@@ -29,11 +29,11 @@ def is_answered(row: Mapping[str, Any], deadline: float) -> bool:
 def reply_of(row: Mapping[str, Any], hint: Any) -> Any:
     if row["state"] != "replied":
         raise request_error(row["state"], row["error"], row["instance"])
-    return from_json(row.get("value"), hint, "the reply")
+    return from_sent_json(row.get("value"), hint, "the reply")
 
 
 def chunk_of(item: Mapping[str, Any], hint: Any) -> Chunk:
-    return Chunk(from_json(item["value"], hint, "the chunk"), item["position"], item["ref"], item["attempt"])
+    return Chunk(from_sent_json(item["value"], hint, "the chunk"), item["position"], item["ref"], item["attempt"])
 
 
 def _name_of(workflow: str | Callable[..., Awaitable[Any]]) -> str:
@@ -60,8 +60,7 @@ class Applications(Base):
             TimeoutError: There is no reply after `timeout`. The request stays, and may still take effect.
             APIError: There is no such instance, or it has finished.
         """
-        deadline = deadline_after(timeout)
-        with around_client(self._middleware, "request", name) as headers:
+        with time_limit(timeout) as deadline, around_client(self._middleware, "request", name) as headers:
             row = self._ask(instance, name, value, key, start, {**headers, **once(idempotency_key)}, deadline)
             while not is_answered(row, deadline):
                 row = self._await(f"/v1/requests/{row['id']}", deadline)
@@ -72,17 +71,17 @@ class Applications(Base):
         self, instance: Instance, name: str, value: Any, key: Any, start: Start | None, headers: Mapping[str, str],
         deadline: float,
     ) -> dict[str, Any]:
-        body = to_checked_json(value, Any, f"the request {name}")
+        body = encode_value(to_checked_json(value, Any, f"the request {name}"))
         signal_key = None if key is None else encode(to_json(key))
         if start is None:
             path, query = self._path(instance, f"/requests/{quote(name)}"), {"key": signal_key}
         else:
             target, query = prepare_start(start.workflow, start.args, key=key_for_start(instance), **start.options)
             path, query["signal_key"] = f"/v1/workflows/{quote(target.name)}/requests/{quote(name)}", signal_key
-            body = {"args": target.arguments, "value": body}
+            body = b'{"args":%b,"value":%b}' % (encode_value(target.arguments), body)
         wait = poll_seconds(deadline)
         path = with_query(path, **query, wait=duration(wait))
-        return dict(pass_on_warning(self.transport.write("POST", path, encode(body), headers, wait)))
+        return dict(pass_on_warning(self.transport.write("POST", path, body, headers, wait)))
 
     def stream(self, instance: Instance, name: str, *, after: int = 0, type: Any = Any) -> Iterator[Chunk]:
         """Yields the chunks of a stream in order, each once and across node failures, until the instance has ended.

@@ -6,7 +6,6 @@ import base64
 import contextlib
 import functools
 import os
-import time
 import warnings
 from pathlib import Path
 from typing import Any, Callable, Iterator, Mapping, Sequence, TypeVar, Union, cast
@@ -15,21 +14,13 @@ from ..errors import APIError, DefinitionWarning, Error
 from ..logs import log
 from ..middleware import Middleware, around_client
 from ..targets import Instance, Key
-from ..transport import Transport, duration, quote, with_query
+from ..transport import Transport, duration, poll_seconds, quote, with_query
+from ..unset import without_marks
 
 Method = TypeVar("Method", bound=Callable[..., Any])
 StrPath = Union[str, "os.PathLike[str]"]
 
-POLL_SECONDS = 20.0
 MACHINE_VERSION = 5  # That of release 0.4.
-
-
-def deadline_after(timeout: float | None) -> float:
-    return time.monotonic() + (float("inf") if timeout is None else timeout)
-
-
-def poll_seconds(deadline: float) -> float:
-    return max(min(POLL_SECONDS, deadline - time.monotonic()), 0)
 
 
 def warn_about(response: Mapping[str, Any]) -> None:
@@ -45,8 +36,16 @@ def pass_on_warning(response: Any) -> Any:
     return response
 
 
+def as_text(name: str, value: Any) -> Any:
+    """Takes a Key, a number, or an object with a `__str__` such as a UUID. Refuses what would be sent as its repr."""
+    value = value.key if isinstance(value, Key) else value
+    if not isinstance(value, (int, float, type(None))) and cast(Any, type(value)).__str__ is object.__str__:
+        raise TypeError(f"{name} must be text, but is {value!r:.100}")
+    return value
+
+
 def once(idempotency_key: str | None) -> dict[str, str]:
-    return {} if idempotency_key is None else {"Idempotency-Key": idempotency_key}
+    return {} if idempotency_key is None else {"Idempotency-Key": as_text("idempotency_key", idempotency_key)}
 
 
 def attachments(files: Mapping[str, StrPath]) -> list[dict[str, Any]]:
@@ -98,7 +97,7 @@ class Base:
         left = float("inf") if limit is None else limit
         while left > 0:
             page = self.transport.request("GET", with_query(path, **filters, after=after, limit=min(left, 1000)))
-            yield from page["items"]
+            yield from without_marks(page["items"])
             left -= len(page["items"])
             after = page["next"]
             if after is None:

@@ -7,9 +7,10 @@ from typing import Any, Iterator, Sequence
 
 from ..errors import APIError
 from ..following import Feed, follow
-from ..roundtrip import to_checked_json
+from ..roundtrip import from_sent_json, to_checked_json
 from ..targets import Instance
-from ..transport import encode, quote, with_query
+from ..transport import encode, encode_value, quote, with_query
+from ..unset import without_marks
 from ..values import to_json
 from .base import needs_new_release, pass_on_warning
 from .storage import Storage
@@ -21,8 +22,8 @@ def fork_members(from_ref: int | None, force: bool) -> dict[str, Any]:
 
 class Instances(Storage):
     def instance(self, instance: Instance) -> dict[str, Any]:
-        """Returns an instance's `id`, `key`, `process`, `state`, `args`, `result`, `error` and times."""
-        return self._poll(instance, 0)
+        """Returns an instance's `id`, `key`, `process`, `state`, `args`, `result`, `error`, `failure` and times."""
+        return dict(without_marks(self._poll(instance, 0)))
 
     def history(self, instance: Instance) -> Iterator[dict[str, Any]]:
         """Yields an instance's events so far. Unlike `events`, it does not wait for more."""
@@ -57,7 +58,7 @@ class Instances(Storage):
         path, after, values = self._path(self._id(instance), "/published"), None, {}
         while True:
             page = self.transport.request("GET", with_query(path, after=after))
-            values.update({item["name"]: item["value"] for item in page["items"]})
+            values.update({item["name"]: from_sent_json(item["value"]) for item in page["items"]})
             if (after := page.get("next")) is None:
                 return values
 
@@ -77,7 +78,7 @@ class Instances(Storage):
         """
         path = self._path(instance, f"/signals/{quote(name)}")
         path = with_query(path, key=None if key is None else encode(to_json(key)))
-        body = encode(to_checked_json(value, Any, f"the signal {name}"))
+        body = encode_value(to_checked_json(value, Any, f"the signal {name}"))
         self._post("signal", name, path, body, idempotency_key)
 
     def cancel(self, instance: Instance) -> None:
@@ -140,7 +141,7 @@ class Instances(Storage):
         Yields:
             Events, each with `seq`, `instance`, `time_ms`, `kind`, `ref`, `process`, `args`, `result` and `error`.
         """
-        yield from follow(self.transport, self._event_feed(instance, after, types))
+        yield from map(without_marks, follow(self.transport, self._event_feed(instance, after, types)))
 
     def _last_seq(self) -> int | None:
         """A token with a scope cannot use SQL. But the nodes that accept such tokens say where their stream begins."""

@@ -5,10 +5,9 @@ from __future__ import annotations
 import time
 from typing import Any, Iterator, Mapping
 
-from ..definitions import Arguments
-from ..transport import encode, quote, with_query
-from ..values import to_json
-from .base import Base, StrPath, attachments, deadline_after, warn_about
+from ..definitions import Arguments, target_of
+from ..transport import encode, encode_value, quote, time_limit, with_query
+from .base import Base, StrPath, as_text, attachments, warn_about
 
 
 class Jobs(Base):
@@ -32,8 +31,9 @@ class Jobs(Base):
         self, name: str, args: Arguments | None = None, *, key: str = "", version: int | None = None
     ) -> int:
         """Runs a registered batch job with arguments, and returns its id. `key` and `version` are as for `start`."""
-        path = with_query(f"/v1/jobs/{quote(name)}/dispatch", key=key, version=version)
-        return int(self.transport.write("POST", path, encode(to_json(dict(args or {}))))["id"])
+        path = with_query(f"/v1/jobs/{quote(name)}/dispatch", key=as_text("key", key), version=version)
+        body = encode_value(target_of(name, "job", [dict(args or {})], None).arguments)
+        return int(self.transport.write("POST", path, body)["id"])
 
     def job(self, job: int | str) -> dict[str, Any]:
         """Returns a job's `id`, `name`, `type`, `state`, `error`, times and numbers of tasks."""
@@ -48,10 +48,10 @@ class Jobs(Base):
         Raises:
             TimeoutError: It has not finished after `timeout` seconds.
         """
-        deadline = deadline_after(timeout)
-        row = self._poll_job(job, deadline)
-        while row["finished_ms"] is None:
-            row = self._poll_job(row["id"], deadline)
+        with time_limit(timeout) as deadline:
+            row = self._poll_job(job, deadline)
+            while row["finished_ms"] is None:
+                row = self._poll_job(row["id"], deadline)
         return row
 
     def _poll_job(self, job: int | str, deadline: float) -> dict[str, Any]:

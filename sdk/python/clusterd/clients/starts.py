@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+import contextlib
 import datetime
 import time
-from typing import TYPE_CHECKING, Any, Awaitable, Callable, Mapping, NamedTuple, Sequence, TypeVar, overload
+from typing import (
+    TYPE_CHECKING, Any, Awaitable, Callable, Generic, Mapping, NamedTuple, Sequence, TypeVar, cast, overload,
+)
 
 from ..definitions import Arguments, Target, target_of
-from ..errors import WorkflowError
-from ..roundtrip import to_checked_json
+from ..errors import Error
+from ..failures import workflow_error
+from ..roundtrip import from_sent_json, to_checked_json
 from ..targets import Instance, Signal, checked_labels
-from ..transport import Seconds, duration, encode, quote, timestamp, with_query
-from ..values import from_json, to_json
-from .base import POLL_SECONDS, Base, StrPath, attachments, deadline_after, warn_about
+from ..transport import Seconds, duration, encode, encode_value, poll_seconds, quote, time_limit, timestamp, with_query
+from ..values import to_json
+from .base import Base, StrPath, as_text, attachments, warn_about
 
 if TYPE_CHECKING:
     from ..context import Context
@@ -20,6 +24,7 @@ if TYPE_CHECKING:
 A = TypeVar("A")
 B = TypeVar("B")
 C = TypeVar("C")
+R = TypeVar("R")
 T = TypeVar("T")
 
 
@@ -40,8 +45,8 @@ def is_finished(row: Mapping[str, Any], deadline: float) -> bool:
 
 def result_of(row: Mapping[str, Any], hint: Any) -> Any:
     if row["state"] != "completed":
-        raise WorkflowError(row["id"], row["state"], row.get("error"))
-    return from_json(row["result"], hint, "the result")
+        raise workflow_error(row["id"], row["state"], row.get("error"), row.get("failure"))
+    return from_sent_json(row["result"], hint, "the result")
 
 
 def prepare_start(
@@ -51,7 +56,7 @@ def prepare_start(
 ) -> tuple[Target, dict[str, Any]]:
     """Also returns the query parameters that all routes which start an instance take."""
     return target_of(workflow, "workflow", values, named), {
-        "key": key, "version": version, "priority": priority, "queue": queue,
+        "key": as_text("key", key), "version": version, "priority": priority, "queue": as_text("queue", queue),
         "delay": None if delay is None else duration(delay),
         "at": None if at is None else timestamp(at),
         "labels": encode(checked_labels(labels)) if labels else None,
@@ -59,7 +64,92 @@ def prepare_start(
     }
 
 
-class Starts(Base):
+class Starting(Generic[R]):
+    """The signatures of `start`, which Client and AsyncClient share."""
+
+    _start: Callable[..., tuple[dict[str, Any], Any]]
+
+    @overload
+    def start(
+        self, workflow: Callable[[Context], Awaitable[T]], /, *, key: str = ..., version: int | None = ...,
+        priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
+        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
+        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+    ) -> R: ...
+
+    @overload
+    def start(
+        self, workflow: Callable[[Context, A], Awaitable[T]], a: A, /, *, key: str = ..., version: int | None = ...,
+        priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
+        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
+        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+    ) -> R: ...
+
+    @overload
+    def start(
+        self, workflow: Callable[[Context, A, B], Awaitable[T]], a: A, b: B, /, *, key: str = ...,
+        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
+        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
+        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+    ) -> R: ...
+
+    @overload
+    def start(
+        self, workflow: Callable[[Context, A, B, C], Awaitable[T]], a: A, b: B, c: C, /, *, key: str = ...,
+        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
+        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
+        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+    ) -> R: ...
+
+    @overload
+    def start(
+        self, workflow: Callable[..., Awaitable[T]], /, *, named: Arguments, key: str = ..., version: int | None = ...,
+        priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
+        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
+        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+    ) -> R: ...
+
+    @overload
+    def start(
+        self, workflow: str, args: Arguments | None = None, *, key: str = ..., version: int | None = ...,
+        priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
+        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
+        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+    ) -> R: ...
+
+    def start(
+        self, workflow: Any, args: Any = ..., *more: Any, key: str = "", version: int | None = None,
+        priority: int | None = None, **options: Any,
+    ) -> R:
+        """Starts a workflow: `start(checkout, order)` or `start("Checkout", {"order": order})`.
+
+        Args:
+            workflow: A workflow function followed by its arguments, or a name followed by a dictionary of them.
+            named: Arguments of a workflow function by name.
+            key: A unique name for the instance. If an instance has it already, nothing is started.
+            version: The version of the workflow. Default: the newest.
+            priority: From -1000 to 1000. The steps of higher ones run first.
+            queue: Instances with the same queue run in the order of their starts, one at a time unless `set_queue`
+                says otherwise.
+            delay: Seconds, or a timedelta, to wait before running.
+            at: The time at which to run, with a time zone.
+            reuse_key: Start a new instance if the one with this key has finished.
+            signal: A Signal for the unfinished instance with this key. If there is none, one is started with it.
+            labels: Text by which `instances` finds it, such as {"customer": "4711"}.
+            deadline: Seconds, or a timedelta, after which the instance is cancelled. A delay does not count.
+
+        Returns:
+            The id of the new instance, or of the one that has the key.
+
+        Raises:
+            TypeError: An argument is missing, unknown, or has no JSON form.
+            APIError: There is no such workflow, or an argument does not have its declared type.
+        """
+        options.update(key=key, version=version, priority=priority)
+        return cast(R, self._start(workflow, (args, *more), 0, **options)[0]["id"])
+
+
+class Starts(Base, Starting[int]):
     def register(
         self, source: str, *, path: str = "main.flow", files: Mapping[str, StrPath] | None = None
     ) -> list[dict[str, Any]]:
@@ -94,15 +184,20 @@ class Starts(Base):
             query.update(wait=duration(wait) if wait > 0 else None, reuse_key="true" if reuse_key else None)
             path = with_query(f"/v1/workflows/{quote(name)}/start", **query)
             with self._needing_new_release(is_new):
-                return self._post("start", name, path, encode(arguments), idempotency_key, max(wait, 0)), hint
+                row = self._post("start", name, path, encode_value(arguments), idempotency_key, wait)
+            if wait > 0 and row["state"] == "failed":
+                with contextlib.suppress(Error):  # Only an instance's row has its exception. The failure matters more.
+                    row["failure"] = self._poll(row["id"], 0).get("failure")
+            return row, hint
         if not query["key"]:
             raise ValueError("a start with a signal needs a key")
         query["signal_key"] = None if signal.key is None else encode(to_json(signal.key)).decode()
         query["redeliver"] = "true" if redeliver else None
         path = with_query(f"/v1/workflows/{quote(name)}/signals/{quote(signal.name)}", **query)
-        body = {"args": arguments, "value": to_checked_json(signal.value, Any, f"the signal {signal.name}")}
+        value = to_checked_json(signal.value, Any, f"the signal {signal.name}")
+        body = b'{"args":%b,"value":%b}' % (encode_value(arguments), encode_value(value))
         with self._needing_new_release(is_new):
-            return {**self._post("signal", signal.name, path, encode(body), idempotency_key), "state": "running"}, hint
+            return {**self._post("signal", signal.name, path, body, idempotency_key), "state": "running"}, hint
 
     def signal_with_start(
         self, /, workflow: str | Callable[..., Awaitable[Any]], *args: Any, key: str, signal: Signal,
@@ -121,98 +216,12 @@ class Starts(Base):
         return Started(row["id"], row["started"])
 
     @overload
-    def start(
-        self, workflow: Callable[[Context], Awaitable[T]], /, *, key: str = ..., version: int | None = ...,
-        priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> int:
-        ...
-
-    @overload
-    def start(
-        self, workflow: Callable[[Context, A], Awaitable[T]], a: A, /, *, key: str = ..., version: int | None = ...,
-        priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> int:
-        ...
-
-    @overload
-    def start(
-        self, workflow: Callable[[Context, A, B], Awaitable[T]], a: A, b: B, /, *, key: str = ...,
-        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> int:
-        ...
-
-    @overload
-    def start(
-        self, workflow: Callable[[Context, A, B, C], Awaitable[T]], a: A, b: B, c: C, /, *, key: str = ...,
-        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> int:
-        ...
-
-    @overload
-    def start(
-        self, workflow: Callable[..., Awaitable[T]], /, *, named: Arguments, key: str = ..., version: int | None = ...,
-        priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> int:
-        ...
-
-    @overload
-    def start(
-        self, workflow: str, args: Arguments | None = None, *, key: str = ..., version: int | None = ...,
-        priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> int:
-        ...
-
-    def start(
-        self, workflow: Any, args: Any = ..., *more: Any, key: str = "", version: int | None = None,
-        priority: int | None = None, **options: Any,
-    ) -> int:
-        """Starts a workflow: `start(checkout, order)` or `start("Checkout", {"order": order})`.
-
-        Args:
-            workflow: A workflow function followed by its arguments, or a name followed by a dictionary of them.
-            named: Arguments of a workflow function by name.
-            key: A unique name for the instance. If an instance has it already, nothing is started.
-            version: The version of the workflow. Default: the newest.
-            priority: From -1000 to 1000. The steps of higher ones run first.
-            queue: Instances with the same queue run in the order of their starts, one at a time unless `set_queue`
-                says otherwise.
-            delay: Seconds, or a timedelta, to wait before running.
-            at: The time at which to run, with a time zone.
-            reuse_key: Start a new instance if the one with this key has finished.
-            signal: A Signal for the unfinished instance with this key. If there is none, one is started with it.
-            labels: Text by which `instances` finds it, such as {"customer": "4711"}.
-            deadline: Seconds, or a timedelta, after which the instance is cancelled. A delay does not count.
-
-        Returns:
-            The id of the new instance, or of the one that has the key.
-
-        Raises:
-            TypeError: An argument is missing, unknown, or has no JSON form.
-            APIError: There is no such workflow, or an argument does not have its declared type.
-        """
-        options.update(key=key, version=version, priority=priority)
-        return int(self._start(workflow, (args, *more), 0, **options)[0]["id"])
-
-    @overload
     def run(
         self, workflow: Callable[[Context], Awaitable[T]], /, *, timeout: float | None = ..., key: str = ...,
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> T:
-        ...
+    ) -> T: ...
 
     @overload
     def run(
@@ -220,38 +229,31 @@ class Starts(Base):
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> T:
-        ...
+    ) -> T: ...
 
     @overload
     def run(
         self, workflow: Callable[[Context, A, B], Awaitable[T]], a: A, b: B, /, *, timeout: float | None = ...,
         key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
         delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
-        signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> T:
-        ...
+        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+    ) -> T: ...
 
     @overload
     def run(
         self, workflow: Callable[[Context, A, B, C], Awaitable[T]], a: A, b: B, c: C, /, *, timeout: float | None = ...,
         key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
         delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
-        signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> T:
-        ...
+        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+    ) -> T: ...
 
     @overload
     def run(
         self, workflow: Callable[..., Awaitable[T]], /, *, named: Arguments, timeout: float | None = ...,
-        key: str = ...,
-        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> T:
-        ...
+        key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
+        delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
+        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+    ) -> T: ...
 
     @overload
     def run(
@@ -259,8 +261,7 @@ class Starts(Base):
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
-    ) -> Any:
-        ...
+    ) -> Any: ...
 
     def run(
         self, workflow: Any, args: Any = ..., *more: Any, key: str = "", timeout: float | None = None, **options: Any
@@ -272,13 +273,12 @@ class Starts(Base):
 
         Raises:
             WorkflowError: It failed or was cancelled.
-            TimeoutError: It is still running after `timeout` seconds, and goes on running.
+            TimeoutError: There is no result after `timeout` seconds. If it has started, it goes on running.
         """
-        deadline = deadline_after(timeout)
-        wait = min(POLL_SECONDS, deadline - time.monotonic())
-        row, hint = self._start(workflow, (args, *more), wait, key=key, **options)
-        while not is_finished(row, deadline):
-            row = self._poll(row["id"], deadline)
+        with time_limit(timeout) as deadline:
+            row, hint = self._start(workflow, (args, *more), poll_seconds(deadline), key=key, **options)
+            while not is_finished(row, deadline):
+                row = self._poll(row["id"], deadline)
         return result_of(row, hint)
 
     def wait(self, instance: Instance, timeout: float | None = None, *, type: Any = Any) -> Any:
@@ -296,8 +296,8 @@ class Starts(Base):
             WorkflowError: It failed or was cancelled.
             TimeoutError: It is still running after `timeout`, and goes on running.
         """
-        deadline = deadline_after(timeout)
-        row = self._poll(self._id(instance), deadline)
-        while not is_finished(row, deadline):
-            row = self._poll(row["id"], deadline)
+        with time_limit(timeout) as deadline:
+            row = self._poll(self._id(instance), deadline)
+            while not is_finished(row, deadline):
+                row = self._poll(row["id"], deadline)
         return result_of(row, type)

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Any, Callable, Generic, TypeVar, cast
 
 from ..errors import Error, WorkflowError
 from ..execution import Entry, Execution
-from ..failures import request_error
+from ..failures import request_error, workflow_error
 from ..logs import Log, log
-from ..roundtrip import to_checked_json
+from ..roundtrip import from_sent_json, to_checked_json
 from ..streams import Chunk, Output
 from ..transport import Seconds, milliseconds
-from ..values import from_json, to_json
+from ..values import to_json
 
 if TYPE_CHECKING:
     from .simulation import Simulation
@@ -143,7 +143,7 @@ class TestInstance(Generic[T]):
             raise Error(f"the request {name} never gets a reply; the function waits for: {self._waits()}")
         if "error" in answers[0]:
             raise request_error(answers[0]["error"]["cause"], answers[0]["error"], self.id)
-        return from_json(answers[0]["value"], type, "the reply")
+        return from_sent_json(answers[0]["value"], type, "the reply")
 
     def stream(self, name: str) -> list[Chunk]:
         """Returns the chunks that have been written to a stream so far."""
@@ -165,6 +165,11 @@ class TestInstance(Generic[T]):
         if instance.end["op"] == "cancelled":
             raise WorkflowError(instance.id, "cancelled", instance.reason)
         if instance.end["op"] == "fail":
-            error = WorkflowError(instance.id, "failed", f"{instance.end['type']}: {instance.end['error']}")
-            raise error from Error(instance.end["traceback"])
-        return cast(T, from_json(instance.end["value"], definition.result, "the result"))
+            failure = {**instance.end, "message": instance.end["error"]}
+            error = workflow_error(instance.id, "failed", f"{failure['type']}: {failure['error']}", failure)
+            last: BaseException = error
+            while last.__cause__:
+                last = last.__cause__
+            last.__context__, last.__suppress_context__ = Error(failure["traceback"]), False  # For the test's report.
+            raise error
+        return cast(T, from_sent_json(instance.end["value"], definition.result, "the result"))

@@ -1,0 +1,87 @@
+"""Tells the receiver of a pydantic model which of its fields were not set, without changing the model's JSON.
+
+The JSON has all fields. The name of one that was not set is followed by two spaces: {"name":"Ann","mail"  :null}. The
+cluster passes a value on as it was written, and other readers ignore white space. In memory, such a name is an Unset.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from typing import Any, Callable
+
+from . import records
+from .converters import converter_for
+
+MARK = '"  :'
+_STRING = re.compile(r'("[^"\\]*(?:\\.[^"\\]*)*)(?:("  :(?!\s))|"?)')
+
+
+class Unset(str):
+    exists = False  # Until the first one is made, no data needs to be searched.
+
+    def __init__(self, _: str) -> None:
+        Unset.exists = True
+
+
+def has_marks(data: Any) -> bool:
+    if not Unset.exists or type(data) not in (list, dict):
+        return False
+    return any(map(has_marks, data)) if type(data) is list else Unset in map(type, data) or has_marks([*data.values()])
+
+
+def without_marks(data: Any) -> Any:
+    """The program must get ordinary strings."""
+    if not has_marks(data):
+        return data
+    return [*map(without_marks, data)] if type(data) is list else {str(k): without_marks(v) for k, v in data.items()}
+
+
+def write(data: Any, encode: Callable[[Any], str]) -> str:
+    if not has_marks(data):
+        return encode(data)
+    if type(data) is list:
+        return "[" + ",".join(write(item, encode) for item in data) + "]"
+    members = (encode(key) + ("  :" if type(key) is Unset else ":") + write(item, encode) for key, item in data.items())
+    return "{" + ",".join(members) + "}"
+
+
+def read(text: str, **options: Any) -> Any:
+    """On the way, a marked name ends in NUL, which no text in a cluster has."""
+    text = _STRING.sub(lambda found: found[1] + '\\u0000":' if found[2] else found[0], text)
+    return json.loads(text, **options, object_pairs_hook=lambda pairs: {
+        Unset(key[:-1]) if key.endswith("\0") else key: item for key, item in pairs
+    })
+
+
+def _parts(value: Any, data: Any) -> dict[Any, tuple[Any, str]]:
+    """For each name or position in `data`, the part of `value` that it stands for, and the name of that field."""
+    parts = records.parts_of(value)
+    if records.is_record(value) and type(data) is dict:
+        known = records.names_in_json(value)
+        names = {**dict(zip(known, known)), **{alias: name for name, keys in known.items() for alias in keys[1:]}}
+        return {key: (parts[names[key]], names[key]) for key in data if names.get(key) in parts}
+    keys = data if type(data) is dict else range(len(data))
+    return {key: (part, "") for key, part in zip(keys, parts.values())} if len(parts) == len(data) else {}
+
+
+def mark(value: Any, data: Any) -> Any:
+    """Returns `data`, which is the JSON of `value`, with marks for the models in it."""
+    if type(data) not in (list, dict) or converter_for(type(value)):
+        return data
+    value = records.without_root(value)
+    parts = _parts(value, data)
+    if type(data) is list:
+        return [mark(part, data[index]) for index, (part, _) in parts.items()] or data
+    given = records.given_fields(value) if records.is_model(type(value)) else None
+    unset = {key for key, (_, name) in parts.items() if given is not None and name not in given}
+    return {Unset(k) if k in unset else k: mark(parts[k][0], v) if k in parts else v for k, v in data.items()}
+
+
+def restore(value: Any, data: Any) -> None:
+    """Changes the models in `value`, which was decoded from `data`, as the marks say."""
+    value = records.without_root(value)
+    for key, (part, name) in _parts(value, data).items() if has_marks(data) else ():
+        if type(key) is Unset and records.is_model(type(value)):
+            records.given_fields(value).discard(name)
+        restore(part, data[key])

@@ -1,0 +1,187 @@
+"""The client against a real node: timeouts, the errors of workflows, keys, and the set fields of models."""
+
+import asyncio
+import concurrent.futures
+import contextlib
+import os
+import pickle
+import signal
+import socket
+import threading
+import time
+import uuid
+from typing import Any, Optional
+
+import clusterd
+import pydantic
+import pytest
+from clusterd.testing import Node
+
+worker = clusterd.Worker()
+
+
+class Patch(pydantic.BaseModel):
+    name: Optional[str] = None
+    mail: Optional[str] = None
+
+
+class Declined(Exception):
+    details = {"code": 51, "retry": None}
+
+
+def given(patch):
+    return sorted((getattr(patch, "model_dump", None) or patch.dict)(exclude_unset=True))
+
+
+@worker.workflow
+async def pay(ctx, late: bool):
+    if late:
+        await ctx.signal("go")
+    raise Declined("zu spät:\nnein") from clusterd.NonRetryableError("the bank", details=[1])
+
+
+@worker.step
+def echo(patch: Patch) -> Patch:
+    return patch
+
+
+@worker.workflow
+async def child(ctx, patch: Patch) -> Patch:
+    return patch
+
+
+@worker.workflow
+async def update(ctx, patch: Patch, untyped: Any):
+    signalled, plain = await ctx.signal("typed", Patch), await ctx.signal("plain")
+    request = await ctx.request("patch", Patch)
+    request.reply(request.value)
+    typed_run = await ctx.run("typed", lambda: patch, type=Patch)
+    ways = [patch, signalled, request.value, await ctx.call(echo, patch), await ctx.start(child, patch), typed_run]
+    return {"given": [given(each) for each in ways], "ordinary": all(type(key) is str for key in [*untyped, *plain])}
+
+
+@pytest.fixture(scope="module")
+def client():
+    with Node() as node:
+        node.serve(worker)
+        yield node.client
+
+
+def test_json_from_another_sender_has_all_its_fields_set(client):
+    body = b'{"patch": {"name"  : "Ann", "mail" :null}}'
+    instance = client.transport.write("POST", "/v1/workflows/Child/start", body)["id"]
+    assert given(client.wait(instance, 60, type=Patch)) == ["mail", "name"]
+
+
+def test_a_failed_workflow_gives_its_exception(client):
+    token = client.transport.request("POST", "/v1/tokens", b'{"name":"shop","role":"app","workflows":"Pay"}')["token"]
+    app = clusterd.AsyncClient(client.transport.node.url, token)
+    late = client.start(pay, True)
+    client.signal(late, "go")
+    for call in lambda: client.run(pay, False), lambda: client.wait(late), lambda: asyncio.run(app.run(pay, False)):
+        with pytest.raises(clusterd.WorkflowError, match="Traceback") as raised:
+            call()
+        error, cause = pickle.loads(pickle.dumps(raised.value)), raised.value.__cause__
+        assert (error.type, error.message, error.details) == ("Declined", "zu spät:\nnein", Declined.details)
+        assert (cause.type, cause.message, cause.details) == ("NonRetryableError", "the bank", [1])
+
+
+def test_other_endings_have_no_exception(client):
+    client.register('workflow Broken() -> () { fail "broken" }')
+    terminated = client.start(pay, True)
+    client.terminate(terminated)
+    for instance in terminated, client.start("Broken"):
+        with pytest.raises(clusterd.WorkflowError) as raised:
+            client.wait(instance, 60)
+        assert (raised.value.type, raised.value.details, client.instance(instance)["failure"]) == ("", None, None)
+
+
+def test_a_key_is_stored_as_text_or_refused(client):
+    for key, stored in (clusterd.Key("order-17"), "order-17"), (17, "17"), (uuid.UUID(int=1), str(uuid.UUID(int=1))):
+        assert client.instance(client.start(child, Patch(), key=key))["key"] == stored
+    for options in {"key": ("order", 17)}, {"key": object()}, {"queue": {"name": "a"}}:
+        with pytest.raises(TypeError, match="must be text"):
+            client.start(child, Patch(), **options)
+    with pytest.raises(TypeError, match="must be text"):
+        client.dispatch_job("any", key=["a"])
+
+
+def test_every_value_gets_the_same_checks(client):
+    for send in (
+        lambda value: client.start("Child", {"patch": value}), lambda value: client.signal(1, "a", value),
+        lambda value: client.request(1, "a", value), lambda value: client.dispatch_job("any", {"a": value}),
+        lambda value: client.start("Child", key="a", signal=clusterd.Signal("a", value)),
+        lambda value: client.bulk("signal", key="a", signal=clusterd.Signal("a", value)),
+    ):
+        with pytest.raises(ValueError, match="NUL"):
+            send("a\0")
+        with pytest.raises(TypeError, match="is a secret"):
+            send(pydantic.create_model("Login", password=(pydantic.SecretStr, ...))(password="a"))
+
+
+def test_only_a_request_needs_a_cluster(client, tmp_path):
+    with clusterd.Client(data_dir=tmp_path / "later") as early:
+        with pytest.raises(clusterd.Error, match="start a node there"):
+            early.workers()
+    copy = pickle.loads(pickle.dumps(early))
+    (tmp_path / "later").symlink_to(client.transport.node.directory)
+    assert early.sql("SELECT 1 AS n") == copy.sql("SELECT 1 AS n") == [{"n": 1}]
+
+
+def assert_timeouts_hold(**options):
+    """Without a bound, each of these calls takes at least 30 s."""
+    def timed(call):
+        began = time.monotonic()
+        with pytest.raises(TimeoutError, match="no node responded in time") as raised:
+            if asyncio.iscoroutine(result := call()):
+                asyncio.run(result)
+        assert isinstance(pickle.loads(pickle.dumps(raised.value)), clusterd.UnavailableError)
+        return time.monotonic() - began
+
+    blocking, key = clusterd.Client(**options), clusterd.Key("a")
+    calls = [blocking.lock("a", timeout=0.5).acquire, clusterd.AsyncClient(**options).lock("a", timeout=0.5).__aenter__]
+    for each in blocking, clusterd.AsyncClient(**options):
+        calls += [
+            lambda each=each: each.run("Pay", timeout=0.5), lambda each=each: each.wait(key, 0.5),
+            lambda each=each: each.request(key, "a", timeout=0.5), lambda each=each: each.wait_job("a", 0.5),
+        ]
+    with concurrent.futures.ThreadPoolExecutor(len(calls)) as pool:
+        assert all(0.5 <= seconds < 10 for seconds in pool.map(timed, calls))
+
+
+def test_a_timeout_holds_while_the_node_is_frozen_or_down():
+    with Node() as node:
+        process = int((node.directory / "lock").read_text().split()[0])
+        os.kill(process, signal.SIGSTOP)
+        try:
+            assert_timeouts_hold(data_dir=node.directory)
+        finally:
+            os.kill(process, signal.SIGKILL)
+        assert_timeouts_hold(data_dir=node.directory)
+
+
+def test_a_timeout_holds_while_a_response_trickles():
+    def trickle(connection):
+        with connection, contextlib.suppress(OSError):
+            connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 300\r\n\r\n")
+            for _ in range(300):
+                connection.sendall(b" ")
+                time.sleep(0.1)
+
+    def accept():
+        with contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=trickle, args=server.accept()[:1], daemon=True).start()
+
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        threading.Thread(target=accept, daemon=True).start()
+        assert_timeouts_hold(urls=f"127.0.0.1:{server.getsockname()[1]}", token="a")
+
+
+def test_a_timeout_of_zero_still_asks_every_node(client):
+    instance = client.start(child, Patch())
+    result = client.wait(instance, 60)
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        urls = [f"127.0.0.1:{closed.getsockname()[1]}", client.transport.node.url]
+        assert clusterd.Client(urls, client.transport.token).wait(instance, 0) == result
