@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { checkOptions } from "./definitions.js";
 import { checkFilter, filterQuery, idempotency, type ListOptions } from "./options.js";
 import { route, withQuery, type Transport } from "./transport.js";
-import { encode } from "./values.js";
+import { pack, type Warn } from "./values.js";
 
 export type BulkAction = "retry" | "cancel" | "terminate" | "pause" | "resume" | "signal" | "fork" | "delete" | "move";
 
@@ -49,6 +49,7 @@ export async function bulk(
   action: BulkAction,
   filter: ListOptions,
   options: BulkOptions,
+  warn: Warn,
 ): Promise<BulkResult> {
   checkOptions(`bulk("${action}")`, options, ["progress", "everything", ...(OPTIONS[action] ?? [])]);
   checkFilter("bulk()", filter);
@@ -56,7 +57,7 @@ export async function bulk(
   if (!options.everything && Object.values(query).every((value) => value === undefined))
     throw new TypeError("bulk() needs a filter, or the option everything");
   if (action === "signal" && !options.signal) throw new TypeError('bulk("signal") needs the option signal');
-  const body = encode({ ...options.signal, from: options.fromRef, force: options.force }, "the signal");
+  const body = pack({ ...options.signal, from: options.fromRef, force: options.force }, "the signal", warn);
   const headers = idempotency(action === "signal" ? (options.idempotencyKey ?? randomUUID()) : undefined);
   const result: BulkResult = { done: [], skipped: [], refused: {}, forks: {} };
   // With this cursor, a first page that has to be repeated leaves out what it has started itself.

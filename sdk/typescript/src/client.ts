@@ -48,8 +48,8 @@ import type {
   WorkerRecord,
 } from "./records.js";
 import { sendRequest } from "./requests.js";
-import { duration, nextWait, readBytes, route, Transport, withQuery, type Request } from "./transport.js";
-import { encode, restore, type Json } from "./values.js";
+import { readBytes, route, Transport, waiting, withQuery, type Cluster, type Request } from "./transport.js";
+import { encode, pack, unpack, type Json } from "./values.js";
 
 export interface ClientOptions {
   /** The nodes. The default is CLUSTERD_URL (comma-separated), or else the node in `dataDir`. */
@@ -67,7 +67,7 @@ export interface ClientOptions {
 }
 
 type Headers = Record<string, string>;
-type Progress = Pick<Instance, "id" | "state" | "result" | "error">;
+type Progress = Pick<Instance, "id" | "state" | "result" | "error" | "failure">;
 type StoredKey = { key: string; version: number; value?: string; base64?: string };
 type LogPage = { items: LogRecord[]; next: string; more: boolean; unavailable: string[] };
 
@@ -98,6 +98,30 @@ function warnOnce(warning: string): void {
   warned.add(warning);
 }
 
+function withArguments(args: unknown, value: string): string {
+  return `{"args":${pack(args ?? {}, "the arguments", warnOnce)},"value":${value}}`;
+}
+
+function findCluster(options: ClientOptions): Cluster {
+  const environment = options.dataDir ? {} : process.env;
+  let urls = options.urls || environment.CLUSTERD_URL;
+  let token = options.token || environment.CLUSTERD_TOKEN;
+  let local: string | undefined;
+  if (!urls || !token) {
+    const directory = resolve(options.dataDir || environment.CLUSTERD_DATA_DIR || defaultDirectory());
+    if (!urls) local = directory;
+    if (!urls && environment.CLUSTERD_ADDRESS)
+      warnOnce(
+        `CLUSTERD_ADDRESS is only for clusterctl, so this program uses the node in ${directory}; ` +
+          "set CLUSTERD_URL to the HTTP address of the cluster",
+      );
+    urls ||= readLine(directory, "http-endpoint");
+    token ||= readLine(directory, "token");
+  }
+  const addresses = (typeof urls === "string" ? urls.split(",") : urls).map((url) => url.trim()).filter(Boolean);
+  return { urls: addresses, token: token.trim(), directory: local };
+}
+
 function precondition(version: number | undefined): Record<string, string> {
   if (version === undefined) return {};
   return version ? { "if-match": `"${version}"` } : { "if-none-match": "*" };
@@ -106,7 +130,7 @@ function precondition(version: number | undefined): Record<string, string> {
 /**
  * A client of one cluster. Besides the errors that they list, all methods throw ApiError when a node refuses the request
  * (for example "not_found" or "forbidden"), UnavailableError when no node responds for `retryForMs`, and TypeError for
- * a value that JSON cannot hold.
+ * a value that JSON cannot hold. A `timeoutMs` bounds the whole call, with one more second for the last response.
  *
  * @example
  * const client = new Client();
@@ -121,26 +145,11 @@ export class Client {
   readonly jobs: Jobs;
   readonly #middleware: readonly Middleware[];
 
-  /** @throws ClusterdError if neither the options, the environment nor a data directory name a cluster. */
+  /** Needs no cluster. If neither the options, the environment nor a data directory name one, requests throw. */
   constructor(options: ClientOptions = {}) {
     this.#middleware = checkMiddleware(options.middleware ?? []);
-    const environment = options.dataDir ? {} : process.env;
-    let urls = options.urls || environment.CLUSTERD_URL;
-    let token = options.token || environment.CLUSTERD_TOKEN;
-    let local: string | undefined;
-    if (!urls || !token) {
-      const directory = resolve(options.dataDir || environment.CLUSTERD_DATA_DIR || defaultDirectory());
-      if (!urls) local = directory;
-      if (!urls && environment.CLUSTERD_ADDRESS)
-        warnOnce(
-          `CLUSTERD_ADDRESS is only for clusterctl, so this program uses the node in ${directory}; ` +
-            "set CLUSTERD_URL to the HTTP address of the cluster",
-        );
-      urls ||= readLine(directory, "http-endpoint");
-      token ||= readLine(directory, "token");
-    }
-    const addresses = (typeof urls === "string" ? urls.split(",") : urls).map((url) => url.trim()).filter(Boolean);
-    this.transport = new Transport(addresses, token.trim(), options.retryForMs ?? 30000, options.tls, local);
+    const fixed = { ...options, dataDir: options.dataDir && resolve(options.dataDir) };
+    this.transport = new Transport(() => findCluster(fixed), options.retryForMs ?? 30000, options.tls);
     this.jobs = new Jobs(this.transport);
   }
 
@@ -170,13 +179,14 @@ export class Client {
     return through(this.#middleware, "client", call, () => send(call.headers)) as Promise<T>;
   }
 
-  #start(workflow: string | Workflow<never>, args: unknown, options: StartOptions, waitMs: number): Promise<Progress> {
-    const wait = waitMs ? duration(waitMs) : undefined;
-    const query = { ...startQuery(options), reuse_key: options.reuseKey ? "true" : undefined, wait };
-    const path = withQuery(route`/v1/workflows/${nameOf(workflow)}/start`, query);
-    const body = encode(args, "the arguments", warnOnce);
+  /** With a deadline, the request also waits for the end of the instance. */
+  #start(workflow: string | Workflow<never>, args: unknown, options: StartOptions, end?: number): Promise<Progress> {
+    const query = { ...startQuery(options), reuse_key: options.reuseKey ? "true" : undefined };
+    const path = route`/v1/workflows/${nameOf(workflow)}/start`;
+    const target = end === undefined ? { path: withQuery(path, query) } : waiting(path, end, query);
+    const body = pack(args, "the arguments", warnOnce);
     return this.#wrap("start", nameOf(workflow), (headers) =>
-      this.#write({ method: "POST", path, body, headers, waitMs, isNew: hasNewParameter(query) }),
+      this.#write({ method: "POST", ...target, body, headers, isNew: hasNewParameter(query) }),
     );
   }
 
@@ -190,7 +200,7 @@ export class Client {
   start<Args>(workflow: Workflow<Args>, ...rest: Arguments<Args, StartOptions>): Promise<number>;
   start(workflow: string, args?: object, options?: StartOptions): Promise<number>;
   async start(workflow: string | Workflow<never>, args: unknown = {}, options: StartOptions = {}): Promise<number> {
-    return (await this.#start(workflow, args, options, 0)).id;
+    return (await this.#start(workflow, args, options)).id;
   }
 
   /**
@@ -209,7 +219,7 @@ export class Client {
     options: StartOptions & WaitOptions = {},
   ): Promise<unknown> {
     const deadline = performance.now() + (options.timeoutMs ?? Infinity);
-    return this.#result(await this.#start(workflow, args, options, nextWait(deadline)), deadline);
+    return this.#result(await this.#start(workflow, args, options, deadline), deadline);
   }
 
   /**
@@ -233,7 +243,7 @@ export class Client {
       redeliver: options.redeliver ? "true" : undefined,
     };
     const path = withQuery(route`/v1/workflows/${nameOf(workflow)}/signals/${options.signal}`, query);
-    const body = encode({ args, value: options.value }, "the value", warnOnce);
+    const body = withArguments(args, pack(options.value, "the signal", warnOnce));
     return this.#signal<{ id: number; started: boolean }>(
       options.signal,
       { path, body, isNew: hasNewParameter(query) },
@@ -254,26 +264,31 @@ export class Client {
    */
   async wait<T = unknown>(instance: InstanceId, options: WaitOptions = {}): Promise<T> {
     const deadline = performance.now() + (options.timeoutMs ?? Infinity);
-    return this.#result(await this.#poll(await this.#resolve(instance), nextWait(deadline)), deadline);
+    const id = typeof instance === "object" ? (await this.#poll(instance, 0, deadline)).id : instance;
+    return this.#result(await this.#poll(id, deadline), deadline);
   }
 
-  #poll(instance: InstanceId, waitMs: number): Promise<Instance> {
-    const path = withQuery(route`/v1/instances/${idOf(instance)}`, { wait: duration(waitMs) });
-    return this.transport.request({ method: "GET", path, waitMs });
+  #poll(instance: InstanceId, until: number, deadline = until): Promise<Instance> {
+    const poll = waiting(route`/v1/instances/${idOf(instance)}`, until);
+    return this.transport.request({ method: "GET", ...poll, deadline });
   }
 
   async #result<T>(progress: Progress, deadline: number): Promise<T> {
     while (progress.state === "running" || progress.state === "paused") {
       if (performance.now() >= deadline) throw new TimeoutError(`workflow ${progress.id} is still ${progress.state}`);
-      progress = await this.#poll(progress.id, nextWait(deadline));
+      progress = await this.#poll(progress.id, deadline);
     }
-    if (progress.state !== "completed") throw new WorkflowError(progress.id, progress.state, progress.error);
-    return restore(progress.result) as T;
+    const { id, state, error } = progress;
+    if (state === "completed") return unpack(progress.result) as T;
+    // The response to a start does not describe the error. If the instance cannot be read, its failure matters more.
+    if (state === "failed" && !("failure" in progress))
+      progress = await this.#poll(id, 0, deadline).catch(() => progress);
+    throw new WorkflowError(id, state, error, progress.failure);
   }
 
   /** Returns the state, arguments, result and times of an instance. */
   async instance(instance: InstanceId): Promise<Instance> {
-    return this.#poll(instance, 0);
+    return this.#poll(instance, 0, Infinity);
   }
 
   /** Yields the instances that match every given filter, newest first. */
@@ -295,7 +310,7 @@ export class Client {
    * @example await client.bulk("fork", { workflow: "Checkout", error: "connection refused" });
    */
   bulk(action: BulkAction, filter: ListOptions, options: BulkOptions = {}): Promise<BulkResult> {
-    return bulk(this.transport, action, filter, options);
+    return bulk(this.transport, action, filter, options, warnOnce);
   }
 
   /** The same as `list`. */
@@ -344,7 +359,7 @@ export class Client {
     const path = route`/v1/instances/${await this.#resolve(instance)}/published`;
     const entries: [string, unknown][] = [];
     for await (const { name, value } of this.transport.list<{ name: string; value: unknown }>(path))
-      entries.push([name, restore(value)]);
+      entries.push([name, unpack(value)]);
     return Object.fromEntries(entries) as Partial<T>;
   }
 
@@ -359,7 +374,7 @@ export class Client {
    * @throws ApiError "conflict" if the instance has finished.
    */
   async signal(instance: InstanceId, name: string, value: unknown = null, options: SignalOptions = {}): Promise<void> {
-    const body = encode(value, "the signal", warnOnce);
+    const body = pack(value, "the signal", warnOnce);
     const path = withQuery(route`/v1/instances/${idOf(instance)}/signals/${name}`, {
       key: signalKey(options.key),
     });
@@ -385,7 +400,8 @@ export class Client {
     const query = start
       ? { ...startQuery({ ...start, key: keyToStart(instance, start) }), signal_key: signalKey(key) }
       : { key: signalKey(key) };
-    const body = encode(start ? { args: start.args, value } : value, "the request", warnOnce);
+    const sent = pack(value, "the request", warnOnce);
+    const body = start ? withArguments(start.args, sent) : sent;
     return this.#wrap("request", name, (headers) =>
       sendRequest<T>(
         this.transport,
@@ -407,7 +423,7 @@ export class Client {
     checkOptions("stream()", options, ["after", "signal"]);
     const path = route`/v1/instances/${await this.#resolve(instance)}/streams/${name}`;
     for await (const chunk of follow<Chunk>(this.transport, path, {}, { ...options, isNew: true }))
-      yield { ...chunk, value: restore(chunk.value) as T };
+      yield { ...chunk, value: unpack(chunk.value) as T };
   }
 
   /** Returns an id, because a key may pass to another instance between two requests. */
@@ -500,7 +516,7 @@ export class Client {
     const request = {
       method: "PUT",
       path: route`/v1/schedules/${name}`,
-      body: encode(members, "the arguments", warnOnce),
+      body: pack(members, "the arguments", warnOnce),
       isNew: true,
     };
     return (await this.#write<{ jobs: JobChange[] }>(request)).jobs[0]!.id!;

@@ -1,7 +1,7 @@
 // The errors of this package, and how anything that was thrown is described to the cluster.
 import { inspect, types } from "node:util";
 import { maskJson } from "./secrets.js";
-import { encode, restore, sendableText } from "./values.js";
+import { encode, pack, sendableText, unpack } from "./values.js";
 
 const MESSAGE_CHARACTERS = 4000;
 const TRACEBACK_CHARACTERS = 12000;
@@ -40,17 +40,27 @@ export class ApiError extends ClusterdError {
 /** No node served the request in time. A write may or may not have taken effect. */
 export class UnavailableError extends ClusterdError {}
 
-/** The `timeoutMs` of a wait has passed. */
+/** The `timeoutMs` of a call has passed. If no node has responded, its `cause` is an UnavailableError. */
 export class TimeoutError extends ClusterdError {}
 
 /** A workflow finished without a result. `state` tells how, for example "failed" or "cancelled". */
 export class WorkflowError extends ClusterdError {
+  /** The name of the error that the function has thrown, or "" if there is none. */
+  readonly type: string;
+  /** The member `details` of that error. */
+  declare readonly details?: unknown;
+  /** Its `cause`. For a StepError, that is the error of the step. */
+  declare readonly causedBy?: Cause;
+
   constructor(
     readonly instance: number,
     readonly state: string,
     message?: string | null,
+    failure?: Partial<SentCause> | null,
   ) {
     super(`workflow ${instance} ${state}${message ? `: ${message}` : ""}`);
+    this.type = failure?.type ?? "";
+    Object.assign(this, extrasOf(failure ?? {}, unpackIfPossible));
   }
 }
 
@@ -87,6 +97,23 @@ export interface SentCause {
   message: string;
   details?: unknown;
   caused_by?: SentCause;
+}
+
+/** A client without the converter of some details gets their JSON, because the error matters more. */
+function unpackIfPossible(details: unknown): unknown {
+  try {
+    return unpack(details);
+  } catch {
+    return details;
+  }
+}
+
+export function extrasOf(sent: Partial<SentCause>, read = unpack): Pick<Cause, "details" | "causedBy"> {
+  const { details, caused_by: cause } = sent;
+  return {
+    ...(details !== undefined && { details: read(details) }),
+    ...(cause && { causedBy: { type: cause.type, message: cause.message, ...extrasOf(cause, read) } }),
+  };
 }
 
 /** Thrown in a workflow function when a step has used up its retries, or a child has no result. */
@@ -135,7 +162,7 @@ export class RequestError extends ClusterdError {
     super(error.message);
     this.reason = state === "refused" ? "refused" : "ended";
     this.type = error.type ?? "";
-    this.details = restore(error.details);
+    this.details = unpack(error.details);
     this.instance = instance;
   }
 }
@@ -204,7 +231,7 @@ function detailsMember(source: unknown, bytesMax: number, notes: string[]): stri
   const { details } = Object(source) as { details?: unknown };
   if (details === undefined) return "";
   try {
-    const text = maskJson(encode(details, "the error's details", (warning) => notes.push(warning)));
+    const text = maskJson(pack(details, "the error's details", (warning) => notes.push(warning)));
     if (Buffer.byteLength(text) <= bytesMax) return `,"details":${text}`;
     notes.push(`the error's details are left out, because they exceed ${DETAILS_BYTES} bytes`);
   } catch (error) {

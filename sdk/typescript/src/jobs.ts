@@ -2,7 +2,7 @@
 import { sendBundle, type RegisterOptions } from "./bundle.js";
 import { TimeoutError } from "./errors.js";
 import type { Allocation, Job } from "./records.js";
-import { duration, nextWait, route, withQuery, type Transport } from "./transport.js";
+import { route, waiting, withQuery, type Transport } from "./transport.js";
 import { encodePlain } from "./values.js";
 
 /** The id of a job, or a name, which means the newest job of that name. */
@@ -48,7 +48,7 @@ export class Jobs {
   }
 
   /** Returns the state of a job and the counts of its tasks. */
-  get(job: JobId): Promise<Job> {
+  async get(job: JobId): Promise<Job> {
     return this.#transport.request({ method: "GET", path: route`/v1/jobs/${job}` });
   }
 
@@ -61,9 +61,8 @@ export class Jobs {
     const deadline = performance.now() + (options.timeoutMs ?? Infinity);
     for (;;) {
       // A name may mean a newer job when a broken request is repeated, so only an id is used to wait.
-      const waitMs = typeof job === "string" ? 0 : nextWait(deadline);
-      const path = withQuery(route`/v1/jobs/${job}`, { wait: duration(waitMs) });
-      const found = await this.#transport.request<Job>({ method: "GET", path, waitMs });
+      const poll = waiting(route`/v1/jobs/${job}`, typeof job === "string" ? 0 : deadline);
+      const found = await this.#transport.request<Job>({ method: "GET", ...poll, deadline });
       if (found.finished_ms !== null) return found;
       if (performance.now() >= deadline) throw new TimeoutError(`job ${found.id} is still ${found.state}`);
       job = found.id;

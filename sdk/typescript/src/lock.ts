@@ -1,7 +1,7 @@
 // Cluster-wide locks. Each acquisition has its own lease, which is renewed in the background.
 import { ClusterdError, TimeoutError } from "./errors.js";
 import { clearTimeout, setTimeout, sleep } from "./timers.js";
-import { backoff, duration, isTemporary, nextWait, readJson, route, withQuery, type Transport } from "./transport.js";
+import { backoff, duration, isTemporary, readJson, route, waiting, type Transport } from "./transport.js";
 import { encode } from "./values.js";
 
 export interface LockOptions {
@@ -60,19 +60,20 @@ export async function withLock<T>(
   { ttlMs = 10000, timeoutMs = Infinity }: LockOptions,
 ): Promise<T> {
   const since = performance.now();
+  let deadline = since + timeoutMs;
   const body = encode({ ttl: duration(ttlMs) });
-  const { id } = await transport.write<{ id: number }>({ method: "POST", path: "/v1/leases", body });
+  const { id } = await transport.write<{ id: number }>({ method: "POST", path: "/v1/leases", body, deadline });
   const lost = new AbortController();
   const done = new AbortController();
   void renew(transport, id, ttlMs, since, lost, done.signal);
   try {
     for (;;) {
-      const waitMs = nextWait(since + timeoutMs);
-      const path = withQuery(route`/v1/locks/${name}/acquire`, { wait: duration(waitMs) });
-      const request = { method: "POST", path, body: encode({ lease: id }), waitMs };
+      const poll = waiting(route`/v1/locks/${name}/acquire`, deadline);
+      const request = { method: "POST", ...poll, body: encode({ lease: id }) };
       const { held, token } = await transport.request<{ held: boolean; token: number }>(request);
       lost.signal.throwIfAborted();
-      if (held)
+      if (held) {
+        deadline = Infinity; // The timeout does not apply to the release.
         return await work({
           token,
           signal: lost.signal,
@@ -80,11 +81,12 @@ export async function withLock<T>(
             return !lost.signal.aborted && !done.signal.aborted;
           },
         });
-      if (performance.now() >= since + timeoutMs) throw new TimeoutError(`lock ${name} is held by another client`);
+      }
+      if (performance.now() >= deadline) throw new TimeoutError(`lock ${name} is held by another client`);
     }
   } finally {
     done.abort();
     // If this fails, the lease has expired or soon will.
-    await transport.write({ method: "DELETE", path: route`/v1/leases/${id}` }).catch(() => {});
+    await transport.write({ method: "DELETE", path: route`/v1/leases/${id}`, deadline }).catch(() => {});
   }
 }

@@ -1,4 +1,5 @@
 // The objects that the HTTP API returns. Their members have the names of the catalog's columns.
+import type { SentCause } from "./errors.js";
 
 /** A version of a process, workflow or job. */
 export interface Definition {
@@ -40,6 +41,8 @@ export interface Instance {
   deadline_ms: number | null;
   /** The instance that it is a fork of. */
   forked_from: number | null;
+  /** The error that has failed its function. Nodes before release 0.5 leave it out. */
+  failure?: { type: string; message: string; details?: unknown; caused_by?: SentCause } | null;
 }
 
 /** A value of a stream. For one `ref`, the chunks of a higher `attempt` replace those of the lower ones. */

@@ -30,6 +30,7 @@ interface SdkTracer extends Tracer {
 }
 
 const RECORD_AND_SAMPLED = 2;
+let hasWarned = false;
 
 /** Returns the flags of a trace that an instance begins. A sampler by ratio gives every worker the same. */
 function sample({ _sampler }: SdkTracer, traceId: string): TraceFlags {
@@ -127,6 +128,12 @@ export function tracing(provider: TracerProvider = trace.getTracerProvider()): M
         options,
         caller ? trace.setSpanContext(ROOT_CONTEXT, caller) : ROOT_CONTEXT,
       );
+      if (!origin.retried && span.isRecording() && span.spanContext().spanId !== own.spanId && !hasWarned) {
+        hasWarned = true;
+        console.error(
+          "warning: this version of OpenTelemetry gives a workflow's span another id than its steps expect",
+        );
+      }
       if (state === "failed") span.setStatus({ code: SpanStatusCode.ERROR, message: maskLinks(error ?? "") });
       span.end(Date.now());
     },

@@ -4,13 +4,14 @@ import http from "node:http";
 import https from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runningFunction } from "./code/turns.js";
-import { ApiError, ClusterdError, UnavailableError } from "./errors.js";
+import { ApiError, ClusterdError, TimeoutError, UnavailableError } from "./errors.js";
 import { currentUrl } from "./local.js";
 import { decode } from "./values.js";
 
 const POLL_MS = 20000;
 const CONNECT_MS = 3000;
 const RESPONSE_MS = 15000; // A node waits up to 10 s for a leader before it responds.
+const GRACE_MS = 1000; // For the response to a wait that ends with the timeout of its call.
 const CHECK_MS = 1000; // How often an active client checks who leads, and how long a node may take to say it.
 const TEMPORARY_STATUSES = [408, 421, 429, 502, 503, 504]; // A proxy responds with 502 or 504 when its node is down.
 const NODE_HEADER = "clusterd-node";
@@ -29,11 +30,20 @@ export interface Request {
   waitMs?: number;
   /** The longest silence to accept, instead of the default. */
   timeoutMs?: number;
+  /** When the timeout of the whole call ends, as a time of `performance.now()`. */
+  deadline?: number;
   /** Set if a node from before release 0.4 does not know its route or one of its parameters. */
   isNew?: boolean;
 }
 
 export type Query = Record<string, string | number | undefined>;
+
+export interface Cluster {
+  urls: string[];
+  token: string;
+  /** The data directory in which each new connection looks up the address. */
+  directory?: string;
+}
 
 export interface Node {
   url: URL;
@@ -42,6 +52,8 @@ export interface Node {
 
 /** A template tag that percent-encodes the values of a path. */
 export function route(parts: TemplateStringsArray, ...values: (string | number)[]): string {
+  const object = values.find((value) => value?.toString === Object.prototype.toString);
+  if (object) throw new TypeError(`a key or a name must be a string, but is ${JSON.stringify(object)}`);
   return String.raw(parts, ...values.map((value) => encodeURIComponent(value)));
 }
 
@@ -70,9 +82,10 @@ export function duration(ms: number): string {
   return `${Math.max(Math.round(ms), 0)}ms`;
 }
 
-/** How long the next request may block, on the way to a deadline of `performance.now()`. */
-export function nextWait(deadline: number): number {
-  return Math.max(Math.min(POLL_MS, deadline - performance.now()), 0);
+/** The members of a request that blocks for a while, on the way to a deadline of `performance.now()`. */
+export function waiting(path: string, deadline: number, query?: Query): Pick<Request, "path" | "waitMs" | "deadline"> {
+  const waitMs = Math.max(Math.min(POLL_MS, deadline - performance.now()), 0);
+  return { path: withQuery(path, { ...query, wait: duration(waitMs) }), waitMs, deadline };
 }
 
 export function isTemporary(error: unknown): error is Error {
@@ -131,30 +144,43 @@ function hasIdleConnection(node: Node): boolean {
 
 /** Requests go to one node until it fails or another is found to lead. */
 export class Transport {
-  node: Node;
   /** The node that led at the last check, unless it has failed since. */
   leader?: Node;
   #used = false;
   #denied = false; // This token may not read the status.
   #check?: NodeJS.Timeout;
-  readonly #nodes: Node[];
-  readonly #authorization: string;
+  #node?: Node;
+  #nodes: Node[] = [];
+  #authorization = "";
+  #directory?: string;
+  readonly #find: () => Cluster;
   readonly #tls: https.AgentOptions;
-  readonly #directory?: string; // The data directory in which each new connection looks up the address.
 
+  /** While `find` throws ClusterdError, so does each request. A module that has a client can thus always be imported. */
   constructor(
-    urls: string[],
-    token: string,
+    find: () => Cluster,
     readonly retryForMs: number,
-    tls?: https.AgentOptions,
-    directory?: string,
+    tls: https.AgentOptions = {},
   ) {
-    this.#directory = directory;
-    this.#nodes = urls.map((url) => createNode(url, tls));
+    this.#find = find;
+    this.#tls = tls;
+    try {
+      this.#connect();
+    } catch (error) {
+      if (!(error instanceof ClusterdError)) throw error;
+    }
+  }
+
+  get node(): Node {
+    return this.#node ?? this.#connect();
+  }
+
+  #connect(): Node {
+    const { urls, token, directory } = this.#find();
+    this.#nodes = urls.map((url) => createNode(url, this.#tls));
     if (!this.#nodes[0]) throw new TypeError("at least one URL is required");
-    this.node = this.#nodes[0];
-    this.#authorization = `Bearer ${token}`;
-    this.#tls = tls ?? {};
+    [this.#authorization, this.#directory] = [`Bearer ${token}`, directory];
+    return (this.#node = this.#nodes[0]);
   }
 
   /** The options of a POST request from another thread, which can take neither an agent nor a function. */
@@ -172,7 +198,7 @@ export class Transport {
 
   failOver(failed: Node): void {
     if (this.leader === failed) this.leader = undefined;
-    if (this.node === failed) this.node = this.#nodes[(this.#nodes.indexOf(failed) + 1) % this.#nodes.length]!;
+    if (this.node === failed) this.#node = this.#nodes[(this.#nodes.indexOf(failed) + 1) % this.#nodes.length]!;
   }
 
   /** Checks run in the background while the client is in use, so that no request waits for one. */
@@ -197,7 +223,7 @@ export class Transport {
     const others = this.#nodes.filter((node) => node !== current);
     const leader = leads ? current : await Promise.any(others.map(ask)).catch(() => undefined);
     if (!leader) return;
-    this.node = this.leader = leader;
+    this.#node = this.leader = leader;
     if (leads === undefined) current.agent.destroy(); // Its requests fail, and are repeated on the leader.
   }
 
@@ -234,15 +260,16 @@ export class Transport {
       throw new ApiError(421, { code: "misdirected", detail: "the request reached another node at this address" });
     }
     const problem = await readJson<Record<string, unknown> | null>(response).catch(() => null);
-    const release = request.isNew && [400, 404].includes(response.statusCode!) && (await this.#releaseOf(node));
+    const release =
+      request.isNew && [400, 404].includes(response.statusCode!) && (await this.#releaseOf(node, request));
     if (problem && release && /^0\.[1-3]\./.test(release))
       problem.detail = `this needs release 0.4 or later, but the node runs ${release}; upgrade the cluster (${problem.detail})`;
     throw new ApiError(response.statusCode ?? 0, problem ?? {});
   }
 
   /** Returns undefined if the node does not respond, or the token may not ask. */
-  #releaseOf(node: Node): Promise<string | undefined> {
-    return this.#send(node, { method: "GET", path: "/v1/status", timeoutMs: CHECK_MS })
+  #releaseOf(node: Node, { deadline }: Request): Promise<string | undefined> {
+    return this.#send(node, { method: "GET", path: "/v1/status", timeoutMs: CHECK_MS, deadline })
       .then((response) => readJson<{ version?: string }>(response))
       .then(({ version }) => version)
       .catch(() => undefined);
@@ -281,6 +308,12 @@ export class Transport {
           else socket?.once("timeout", () => outgoing.emit("timeout"));
         });
       });
+      const leftMs = (request.deadline ?? Infinity) + GRACE_MS - performance.now();
+      if (leftMs < 2 ** 31) {
+        const expire = () => setImmediate(() => outgoing.destroy(new Error("the node did not respond")));
+        const timer = setTimeout(expire, Math.max(leftMs, 0)).unref();
+        outgoing.on("close", () => clearTimeout(timer));
+      }
       outgoing.on("response", resolve);
       outgoing.on("error", (error: NodeJS.ErrnoException) => {
         reject(CERTIFICATE_PROBLEM.test(error.code ?? "") ? error : new NetworkError(error.message, { cause: error }));
@@ -289,9 +322,9 @@ export class Transport {
     });
   }
 
-  /** Calls `attempt` until it succeeds or fails permanently, or for `retryForMs` after its first failure. */
-  async retry<T>(attempt: (node: Node) => Promise<T>): Promise<T> {
-    let deadline: number | undefined;
+  /** Calls `attempt` until it succeeds or fails permanently, for `retryForMs` after its first failure, or to `deadline`. */
+  async retry<T>(attempt: (node: Node) => Promise<T>, deadline = Infinity): Promise<T> {
+    let patience: number | undefined;
     for (let failures = 1; ; failures++) {
       const node = this.node;
       try {
@@ -299,19 +332,22 @@ export class Transport {
       } catch (error) {
         if (!isTemporary(error)) throw error;
         this.failOver(node);
-        deadline ??= performance.now() + this.retryForMs;
-        if (performance.now() >= deadline && failures >= this.#nodes.length) {
-          const message = `no node is available; the last one tried was ${node.url.origin}: ${error.message}`;
-          throw new UnavailableError(message, { cause: error });
+        const [now, triedAll] = [performance.now(), failures >= this.#nodes.length];
+        patience ??= now + this.retryForMs;
+        const isLate = now >= deadline + (triedAll ? 0 : GRACE_MS);
+        if (isLate || (now >= patience && triedAll)) {
+          const last = `the last one tried was ${node.url.origin}: ${error.message}`;
+          const cause = new UnavailableError(`no node is available; ${last}`, { cause: error });
+          throw isLate ? new TimeoutError(`no node responded in time; ${last}`, { cause }) : cause;
         }
-        await sleep(backoff(Math.floor(failures / this.#nodes.length)));
+        await sleep(Math.min(backoff(Math.floor(failures / this.#nodes.length)), Math.max(deadline - now, 0)));
       }
     }
   }
 
   /** Sends a request that is safe to repeat. */
   request<T>(request: Request): Promise<T> {
-    return this.retry(async (node) => readJson<T>(await this.open(node, request)));
+    return this.retry(async (node) => readJson<T>(await this.open(node, request)), request.deadline);
   }
 
   /** Yields the items of all pages of a list. */

@@ -1,5 +1,8 @@
 // Converts values to and from JSON. A value that JSON cannot hold is refused, never changed.
 //
+// The program's values leave through `pack` and arrive through `unpack`, and the results of `ctx.run` through
+// `packExact` and `unpackExact`. The other functions serve them, and the SDK's own messages.
+//
 // Arguments, results and signals are plain JSON, which any language can read. The result of `ctx.run` is read only by
 // the function that made it, so it is stored exactly: a Date, Map or the like becomes an object with one member, whose
 // name starts with "$". In both forms, an instance of a class with a converter is written as that converter says.
@@ -411,3 +414,14 @@ export function checkSize(text: string, what: string): string {
     `the size of ${what} is ${Buffer.byteLength(text)} bytes, but value_max is at most ${VALUE_BYTES_MAX}; use a File`,
   );
 }
+
+/** Encodes and checks an argument, a signal, a request, a reply, a result, a chunk or the details of an error. */
+export function pack(value: unknown, what: string, warn?: Warn): string {
+  return checkSize(encode(value, what, warn), what);
+}
+
+export function packExact(value: unknown, what: string, warn?: Warn): string {
+  return checkSize(encodeExact(value, what, warn), what);
+}
+
+export { restore as unpack, restoreExact as unpackExact };

@@ -1,7 +1,6 @@
 // The records that an execution keeps of a function's operations, and the functions that describe and classify them.
 import type { Scope } from "../ambient.js";
-import { RequestError, StepError, TimeoutError, type Cause, type SentCause } from "../errors.js";
-import { restore } from "../values.js";
+import { extrasOf, RequestError, StepError, TimeoutError } from "../errors.js";
 import type { Failure, Recorded, Success } from "./journal.js";
 import type { Run } from "./run.js";
 import { DEFAULTS } from "./verdicts.js";
@@ -86,13 +85,6 @@ export function holdBack(inside: Scope[], message: string): Scope | undefined {
   const shield = inside.filter(({ isShield }) => isShield).pop();
   if (shield) shield.cancellation = message;
   return shield;
-}
-
-function extrasOf({ details, caused_by: cause }: Partial<SentCause>): Pick<Cause, "details" | "causedBy"> {
-  return {
-    ...(details !== undefined && { details: restore(details) }),
-    ...(cause && { causedBy: { type: cause.type, message: cause.message, ...extrasOf(cause) } }),
-  };
 }
 
 export function errorOf({ op, name, instance }: Open, failure: Failure): Error {

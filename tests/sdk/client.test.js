@@ -1,0 +1,101 @@
+// The client against a real node: timeouts, the errors of workflows, keys, and what it needs at its creation.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, symlinkSync } from "node:fs";
+import { createServer } from "node:http";
+import { after, before, test } from "node:test";
+import { Client, NonRetryableError, TimeoutError, UnavailableError, Worker } from "clusterd";
+import { startNode } from "clusterd/testing";
+
+const details = { code: 51, retry: null };
+const worker = new Worker();
+worker.workflow("Pay", async (ctx, { late }) => {
+  if (late) await ctx.signal("go");
+  const cause = new NonRetryableError("the bank", { details: [1] });
+  throw Object.assign(new Error("zu spät", { cause }), { name: "Declined", details });
+});
+
+let node, client;
+before(async () => {
+  ({ client } = node = await startNode());
+  await node.serve(worker);
+});
+after(() => node.stop());
+
+test("a failed workflow gives its error's type, details and cause", async () => {
+  const causedBy = { type: "NonRetryableError", message: "the bank", details: [1] };
+  const expected = { name: "WorkflowError", message: /Declined: zu spät/, type: "Declined", details, causedBy };
+  await assert.rejects(client.run("Pay"), expected);
+  const late = await client.start("Pay", { late: true });
+  await client.signal(late, "go");
+  await assert.rejects(client.wait(late), expected);
+  const terminated = await client.start("Pay", { late: true });
+  await client.terminate(terminated);
+  await assert.rejects(client.wait(terminated), { state: "cancelled", type: "" });
+});
+
+test("an object is refused as a key", async () => {
+  await assert.rejects(client.start("Pay", {}, { key: { key: "order-17" } }), /must be a string/);
+  await assert.rejects(client.jobs.dispatch("any", {}, { key: {} }), /must be a string/);
+});
+
+test("every value gets the same checks", async () => {
+  for (const send of [
+    (value) => client.start("Pay", { value }),
+    (value) => client.signal(1, "a", value),
+    (value) => client.request({ key: "a" }, "a", value, { start: { workflow: "Pay" } }),
+    (value) => client.signalWithStart("Pay", {}, { key: "a", signal: "a", value }),
+    (value) => client.bulk("signal", { key: "a" }, { signal: { name: "a", value } }),
+  ]) {
+    await assert.rejects(send("a\0"), /NUL/);
+    await assert.rejects(send("a".repeat(9 << 20)), { name: "RangeError" });
+  }
+});
+
+test("only a request needs a cluster", async () => {
+  const dataDir = `${mkdtempSync("client-")}/later`;
+  const early = new Client({ dataDir });
+  new Worker({ client: early });
+  await assert.rejects(early.jobs.get(1), /start a node there/);
+  early.close();
+  symlinkSync(node.dataDir, dataDir);
+  assert.deepEqual(await early.sql("SELECT 1 AS n"), [{ n: 1 }]);
+});
+
+/** Without a bound, each of these calls takes at least 30 s. */
+async function assertTimeoutsHold(options) {
+  const [own, limit, began] = [new Client(options), { timeoutMs: 500 }, performance.now()];
+  const calls = [
+    own.run("Pay", {}, limit),
+    own.wait({ key: "a" }, limit),
+    own.request(1, "a", null, limit),
+    own.jobs.wait("a", limit),
+    own.lock("a", () => {}, limit),
+  ];
+  const isLate = (error) => error instanceof TimeoutError && error.cause instanceof UnavailableError;
+  await Promise.all(calls.map((call) => assert.rejects(call, isLate)));
+  const ms = performance.now() - began;
+  assert.ok(ms >= 500 && ms < 10_000, `${ms} ms`);
+}
+
+test("a timeout holds while the node is frozen or down", async () => {
+  const { dataDir, stop } = await startNode();
+  const pid = parseInt(readFileSync(`${dataDir}/lock`, "utf8"));
+  process.kill(pid, "SIGSTOP");
+  try {
+    await assertTimeoutsHold({ dataDir }).finally(() => process.kill(pid, "SIGKILL"));
+    await assertTimeoutsHold({ dataDir });
+  } finally {
+    await stop();
+  }
+});
+
+test("a timeout holds while a response trickles", async () => {
+  const server = createServer((_, response) => {
+    const timer = setInterval(() => response.write(" "), 100);
+    response.on("close", () => clearInterval(timer)).socket.unref();
+    setTimeout(() => response.end(), 30_000).unref();
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  await assertTimeoutsHold({ urls: `127.0.0.1:${server.address().port}`, token: "a" }).finally(() => server.close());
+});
