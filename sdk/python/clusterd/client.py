@@ -6,7 +6,7 @@ import functools
 import os
 import ssl
 from pathlib import Path
-from typing import Sequence
+from typing import TYPE_CHECKING, Any, Sequence
 
 from .clients.applications import Applications
 from .clients.base import StrPath
@@ -78,9 +78,9 @@ class Client(Starts, Instances, Applications, Groups, Jobs):
         except Error:  # A module that has a client must be importable without a cluster.
             self._find = find
 
-    @functools.cached_property
-    def transport(self) -> Transport:  # type: ignore[override]
-        return self._find()
+    if not TYPE_CHECKING:
+        def __getattr__(self, name: str) -> Any:
+            return vars(self).setdefault(name, self._find()) if name == "transport" else super().__getattribute__(name)
 
     def close(self) -> None:
         """Closes idle connections. The client remains usable."""

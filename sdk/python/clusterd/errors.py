@@ -53,7 +53,8 @@ class WorkflowError(Error):
         super().__init__(f"workflow {instance} {state}" + (f": {message}" if message else ""))
         self.instance = instance
         self.state = state
-        self.type, self.message = "", message or ""
+        self.type = ""
+        self.message = message or ""
         self.details: Any = None
 
 
