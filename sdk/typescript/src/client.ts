@@ -48,6 +48,7 @@ import type {
   WorkerRecord,
 } from "./records.js";
 import { sendRequest } from "./requests.js";
+import { steadyNow } from "./timers.js";
 import { readBytes, route, Transport, waiting, withQuery, type Cluster, type Request } from "./transport.js";
 import { encode, pack, unpack, type Json } from "./values.js";
 
@@ -218,7 +219,7 @@ export class Client {
     args: unknown = {},
     options: StartOptions & WaitOptions = {},
   ): Promise<unknown> {
-    const deadline = performance.now() + (options.timeoutMs ?? Infinity);
+    const deadline = steadyNow() + (options.timeoutMs ?? Infinity);
     return this.#result(await this.#start(workflow, args, options, deadline), deadline);
   }
 
@@ -263,7 +264,7 @@ export class Client {
    * @throws WorkflowError if it fails or is cancelled, and TimeoutError if it is still running after `timeoutMs`.
    */
   async wait<T = unknown>(instance: InstanceId, options: WaitOptions = {}): Promise<T> {
-    const deadline = performance.now() + (options.timeoutMs ?? Infinity);
+    const deadline = steadyNow() + (options.timeoutMs ?? Infinity);
     const id = typeof instance === "object" ? (await this.#poll(instance, 0, deadline)).id : instance;
     return this.#result(await this.#poll(id, deadline), deadline);
   }
@@ -275,7 +276,7 @@ export class Client {
 
   async #result<T>(progress: Progress, deadline: number): Promise<T> {
     while (progress.state === "running" || progress.state === "paused") {
-      if (performance.now() >= deadline) throw new TimeoutError(`workflow ${progress.id} is still ${progress.state}`);
+      if (steadyNow() >= deadline) throw new TimeoutError(`workflow ${progress.id} is still ${progress.state}`);
       progress = await this.#poll(progress.id, deadline);
     }
     const { id, state, error } = progress;

@@ -1,6 +1,6 @@
 // Follows a server-sent event stream of the cluster, and resumes it on another node after a failure.
 import type { IncomingMessage } from "node:http";
-import { setTimeout as sleep } from "node:timers/promises";
+import { sleep } from "./timers.js";
 import { backoff, chunks, isTemporary, withQuery, type Query, type Transport } from "./transport.js";
 import { decode } from "./values.js";
 

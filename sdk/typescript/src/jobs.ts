@@ -2,6 +2,7 @@
 import { sendBundle, type RegisterOptions } from "./bundle.js";
 import { TimeoutError } from "./errors.js";
 import type { Allocation, Job } from "./records.js";
+import { steadyNow } from "./timers.js";
 import { route, waiting, withQuery, type Transport } from "./transport.js";
 import { encodePlain } from "./values.js";
 
@@ -58,13 +59,13 @@ export class Jobs {
    * @throws TimeoutError if it is still active after `timeoutMs`.
    */
   async wait(job: JobId, options: { timeoutMs?: number } = {}): Promise<Job> {
-    const deadline = performance.now() + (options.timeoutMs ?? Infinity);
+    const deadline = steadyNow() + (options.timeoutMs ?? Infinity);
     for (;;) {
       // A name may mean a newer job when a broken request is repeated, so only an id is used to wait.
       const poll = waiting(route`/v1/jobs/${job}`, typeof job === "string" ? 0 : deadline);
       const found = await this.#transport.request<Job>({ method: "GET", ...poll, deadline });
       if (found.finished_ms !== null) return found;
-      if (performance.now() >= deadline) throw new TimeoutError(`job ${found.id} is still ${found.state}`);
+      if (steadyNow() >= deadline) throw new TimeoutError(`job ${found.id} is still ${found.state}`);
       job = found.id;
     }
   }

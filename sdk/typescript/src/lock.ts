@@ -1,6 +1,6 @@
 // Cluster-wide locks. Each acquisition has its own lease, which is renewed in the background.
 import { ClusterdError, TimeoutError } from "./errors.js";
-import { clearTimeout, setTimeout, sleep } from "./timers.js";
+import { clearTimeout, setTimeout, sleep, steadyNow } from "./timers.js";
 import { backoff, duration, isTemporary, readJson, route, waiting, type Transport } from "./transport.js";
 import { encode } from "./values.js";
 
@@ -31,18 +31,18 @@ async function renew(
 ) {
   const expire = () => lost.abort(new ClusterdError("the lock's lease could not be renewed"));
   // The cluster counts from the arrival of a request, so counting from its sending is safe.
-  let timer = setTimeout(expire, since + ttlMs - performance.now());
+  let timer = setTimeout(expire, since + ttlMs - steadyNow());
   for (let failures = 0; !done.aborted;) {
     const node = transport.node;
     try {
-      const delay = failures ? backoff(failures) : since + ttlMs / 3 - performance.now();
+      const delay = failures ? backoff(failures) : since + ttlMs / 3 - steadyNow();
       await sleep(Math.max(delay, 0), undefined, { signal: done });
-      const sent = performance.now();
+      const sent = steadyNow();
       const request = { method: "POST", path: route`/v1/leases/${id}/renew`, timeoutMs: ttlMs / 4 };
       await readJson(await transport.open(node, request));
       [since, failures] = [sent, 0];
       clearTimeout(timer);
-      timer = setTimeout(expire, since + ttlMs - performance.now());
+      timer = setTimeout(expire, since + ttlMs - steadyNow());
     } catch (error) {
       if (!isTemporary(error)) break;
       transport.failOver(node);
@@ -59,7 +59,7 @@ export async function withLock<T>(
   work: (lock: Lock) => T | Promise<T>,
   { ttlMs = 10000, timeoutMs = Infinity }: LockOptions,
 ): Promise<T> {
-  const since = performance.now();
+  const since = steadyNow();
   let deadline = since + timeoutMs;
   const body = encode({ ttl: duration(ttlMs) });
   const { id } = await transport.write<{ id: number }>({ method: "POST", path: "/v1/leases", body, deadline });
@@ -82,7 +82,7 @@ export async function withLock<T>(
           },
         });
       }
-      if (performance.now() >= deadline) throw new TimeoutError(`lock ${name} is held by another client`);
+      if (steadyNow() >= deadline) throw new TimeoutError(`lock ${name} is held by another client`);
     }
   } finally {
     done.abort();

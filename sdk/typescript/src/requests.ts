@@ -1,6 +1,7 @@
 // Sends a request to an instance, and waits for its reply across node failures.
 import { wholeNumber } from "./definitions.js";
 import { RequestError, TimeoutError } from "./errors.js";
+import { steadyNow } from "./timers.js";
 import { route, waiting, type Query, type Transport } from "./transport.js";
 import { unpack } from "./values.js";
 
@@ -18,11 +19,11 @@ export async function sendRequest<T>(
   timeoutMs: number | undefined,
 ): Promise<T> {
   const deadline =
-    performance.now() + (timeoutMs === Infinity ? Infinity : (wholeNumber("timeoutMs", timeoutMs) ?? Infinity));
+    steadyNow() + (timeoutMs === Infinity ? Infinity : (wholeNumber("timeoutMs", timeoutMs) ?? Infinity));
   const first = { method: "POST", ...waiting(path, deadline, query), ...rest, isNew: true };
   let progress = await transport.write<Progress>(first);
   while (progress.state === "pending") {
-    if (performance.now() >= deadline)
+    if (steadyNow() >= deadline)
       throw new TimeoutError(`workflow ${progress.instance} has not yet replied to request ${progress.id}`);
     progress = await transport.request({ method: "GET", ...waiting(route`/v1/requests/${progress.id}`, deadline) });
   }

@@ -2,10 +2,10 @@
 import { randomUUID } from "node:crypto";
 import http from "node:http";
 import https from "node:https";
-import { setTimeout as sleep } from "node:timers/promises";
 import { runningFunction } from "./code/turns.js";
 import { ApiError, ClusterdError, TimeoutError, UnavailableError } from "./errors.js";
 import { currentUrl } from "./local.js";
+import { clearTimeout, setImmediate, setTimeout, sleep, steadyNow } from "./timers.js";
 import { decode } from "./values.js";
 
 const POLL_MS = 20000;
@@ -30,7 +30,7 @@ export interface Request {
   waitMs?: number;
   /** The longest silence to accept, instead of the default. */
   timeoutMs?: number;
-  /** When the timeout of the whole call ends, as a time of `performance.now()`. */
+  /** When the timeout of the whole call ends, as a time of `steadyNow()`. */
   deadline?: number;
   /** Set if a node from before release 0.4 does not know its route or one of its parameters. */
   isNew?: boolean;
@@ -82,9 +82,9 @@ export function duration(ms: number): string {
   return `${Math.max(Math.round(ms), 0)}ms`;
 }
 
-/** The members of a request that blocks for a while, on the way to a deadline of `performance.now()`. */
+/** The members of a request that blocks for a while, on the way to a deadline of `steadyNow()`. */
 export function waiting(path: string, deadline: number, query?: Query): Pick<Request, "path" | "waitMs" | "deadline"> {
-  const waitMs = Math.max(Math.min(POLL_MS, deadline - performance.now()), 0);
+  const waitMs = Math.max(Math.min(POLL_MS, deadline - steadyNow()), 0);
   return { path: withQuery(path, { ...query, wait: duration(waitMs) }), waitMs, deadline };
 }
 
@@ -308,7 +308,7 @@ export class Transport {
           else socket?.once("timeout", () => outgoing.emit("timeout"));
         });
       });
-      const leftMs = (request.deadline ?? Infinity) + GRACE_MS - performance.now();
+      const leftMs = (request.deadline ?? Infinity) + GRACE_MS - steadyNow();
       if (leftMs < 2 ** 31) {
         const expire = () => setImmediate(() => outgoing.destroy(new Error("the node did not respond")));
         const timer = setTimeout(expire, Math.max(leftMs, 0)).unref();
@@ -332,7 +332,7 @@ export class Transport {
       } catch (error) {
         if (!isTemporary(error)) throw error;
         this.failOver(node);
-        const [now, triedAll] = [performance.now(), failures >= this.#nodes.length];
+        const [now, triedAll] = [steadyNow(), failures >= this.#nodes.length];
         patience ??= now + this.retryForMs;
         const isLate = now >= deadline + (triedAll ? 0 : GRACE_MS);
         if (isLate || (now >= patience && triedAll)) {
