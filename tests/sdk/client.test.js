@@ -1,11 +1,12 @@
 // The client against a real node: timeouts, the errors of workflows, keys, and what it needs at its creation.
 import assert from "node:assert/strict";
+import { AsyncLocalStorage } from "node:async_hooks";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, symlinkSync } from "node:fs";
 import { createServer } from "node:http";
 import { after, before, test } from "node:test";
 import { Client, NonRetryableError, TimeoutError, UnavailableError, Worker } from "clusterd";
-import { startNode } from "clusterd/testing";
+import { startNode, TestCluster } from "clusterd/testing";
 
 const details = { code: 51, retry: null };
 const worker = new Worker();
@@ -29,9 +30,25 @@ test("a failed workflow gives its error's type, details and cause", async () => 
   const late = await client.start("Pay", { late: true });
   await client.signal(late, "go");
   await assert.rejects(client.wait(late), expected);
+  await assert.rejects(new TestCluster(worker).run("Pay"), expected);
   const terminated = await client.start("Pay", { late: true });
   await client.terminate(terminated);
   await assert.rejects(client.wait(terminated), { state: "cancelled", type: "" });
+});
+
+test("a step sees the program's AsyncLocalStorage, whichever way it is called", async () => {
+  const [own, tenant] = [new Worker(), new AsyncLocalStorage()];
+  const look = () => tenant.getStore() ?? "none";
+  const step = own.step("Look", look);
+  const retried = (call) => (call.attempt > 1 ? look() : Promise.reject("first attempt"));
+  own.workflow("Compute", async (ctx) => [
+    await ctx.call(step),
+    await ctx.run("plain", look),
+    await ctx.run("retried", retried, { backoffMs: 1 }),
+  ]);
+  await tenant.run("shop", () => node.serve(own));
+  assert.deepEqual(await client.run("Compute"), ["shop", "shop", "shop"]);
+  assert.deepEqual(await tenant.run("shop", () => new TestCluster(own).run("Compute")), ["shop", "shop", "shop"]);
 });
 
 test("an object is refused as a key", async () => {

@@ -14,7 +14,7 @@ import type { FileValue } from "./files.js";
 import { through, type Middleware } from "./middleware.js";
 import { openStream, Outbox, type Stream, type Uplink } from "./outbox.js";
 import { clearTimeout, setTimeout, steadyNow } from "./timers.js";
-import { checkSize, encode, encodeExact, encodePlain, restore, sendableText } from "./values.js";
+import { checkSize, encode, encodePlain, pack, packExact, sendableText, unpack } from "./values.js";
 
 const LINE_CHARACTERS = 1 << 16;
 const UNSENT_LOG_CHARACTERS = 1 << 20;
@@ -284,7 +284,7 @@ export class Attempt implements Call {
     try {
       if (plain) return checkSize(encodePlain(output, "the result"), "the result");
       const warn = (warning: string) => this.log(`warning: ${warning}`);
-      return checkSize((exact ? encodeExact : encode)(output, "the result", warn), "the result");
+      return (exact ? packExact : pack)(output, "the result", warn);
     } catch (error) {
       return { ...describe(error), traceback: "", retry: false };
     }
@@ -426,7 +426,7 @@ export function startStep(
   const work = (call: Call) => {
     const handler = handlers.get(call.process);
     if (!handler) throw new NonRetryableError(`this program has no function for ${call.process}`);
-    return handler(restore(input) as never, call);
+    return handler(unpack(input) as never, call);
   };
   return slots.run(attempt, { work, ...options });
 }

@@ -1,7 +1,7 @@
 // Keeps the chunks that an attempt or a workflow function has written, until the cluster has stored them.
 import type { CallId } from "./calls.js";
 import { NonRetryableError } from "./errors.js";
-import { encode, type Warn } from "./values.js";
+import { encode, pack, type Warn } from "./values.js";
 
 const NAME_BYTES = 128;
 const CHUNK_BYTES = 256 << 10;
@@ -49,7 +49,7 @@ export function openStream<T>(name: string, warn: Warn, write: (text: string) =>
   encode(name, "the name of the stream");
   return {
     write(value) {
-      const text = encode(value, "the chunk", warn);
+      const text = pack(value, "the chunk", warn);
       const bytes = Buffer.byteLength(text);
       if (bytes > CHUNK_BYTES)
         throw new NonRetryableError(`a chunk has at most ${CHUNK_BYTES} bytes, but this one has ${bytes}`);

@@ -7,7 +7,7 @@ import { CancelledError, describe } from "../errors.js";
 import { ORIGIN } from "../middleware.js";
 import { checkLabel, linkMembers, type InstanceId, type LinkOptions } from "../options.js";
 import { openStream, type Stream } from "../outbox.js";
-import { decode, restore, restoreExact, type Json } from "../values.js";
+import { decode, unpack, unpackExact, type Json } from "../values.js";
 import type { Execution } from "./execution.js";
 import type {
   AskOptions,
@@ -163,7 +163,7 @@ export class Context<Args = object> {
     op: string,
     name: string,
     members: string,
-    { convert = restore, run, needs, instance }: IssueOptions = {},
+    { convert = unpack, run, needs, instance }: IssueOptions = {},
   ): Issued<T> {
     const execution = this.#durable;
     let settle!: (value: unknown) => void;
@@ -214,7 +214,7 @@ export class Context<Args = object> {
     const isLimited = options?.concurrency !== undefined || typeof options?.rate === "string";
     run.waitsForCall = isLimited || options?.retries === 0; // A crash must not repeat a run that has no retry.
     const needs = isLimited ? "a limit of ctx.run()" : options?.interruptible ? "an interruptible run" : undefined;
-    return this.#issue("run", name, members, { convert: restoreExact, run, needs });
+    return this.#issue("run", name, members, { convert: unpackExact, run, needs });
   }
 
   /**
@@ -228,7 +228,7 @@ export class Context<Args = object> {
     const args = [encodeValue(linkMembers(name, options), "the key")];
     const run = new Run(this.#execution, "link", createLink, args, RUN_TIMEOUT_MS);
     run.waitsForCall = true;
-    return this.#issue("run", "link", ',"name":"link"', { convert: restoreExact, run, needs: "ctx.link()" });
+    return this.#issue("run", "link", ',"name":"link"', { convert: unpackExact, run, needs: "ctx.link()" });
   }
 
   /**

@@ -16,7 +16,7 @@ import {
 } from "../errors.js";
 import { RECEIVED, through } from "../middleware.js";
 import { Outbox } from "../outbox.js";
-import { checkSize, encode, encodeExact, restore, restoreExact, sendableText } from "../values.js";
+import { pack, packExact, sendableText, unpack, unpackExact } from "../values.js";
 import { lostMember, renamedMember, type Comparison } from "./comparison.js";
 import { Context } from "./context.js";
 import { outline } from "./defaults.js";
@@ -247,7 +247,7 @@ export class Execution {
     errorClock.now = this.#issued;
     if (outcome.type === "start") {
       this.#firstRef = this.#nextRef = outcome.first_ref;
-      const args = restore(outcome.args);
+      const args = unpack(outcome.args);
       void this.#context.runInAsyncScope(() => scopes.run({ player: this }, () => this.#main(args)));
     } else if (outcome.type === "cancel") {
       this.#cancelled = true;
@@ -288,7 +288,7 @@ export class Execution {
       const checked = async () => body(ctx, (await this.validate(schema!, args, "arguments", "start")) as never);
       const result = await through(middleware, "workflow", ctx, schema ? checked : () => body(ctx, args as never));
       if (!this.#isAlive()) return;
-      const value = checkSize(encode(result, "the workflow's result", this.warn), "the workflow's result");
+      const value = pack(result, "the workflow's result", this.warn);
       end = () => this.#end(`{"op":"return","value":${value}}`, "returns", { state: "completed" });
     } catch (error) {
       if (!this.#isAlive()) return;
@@ -381,7 +381,7 @@ export class Execution {
     }
     if (recorded.ref === this.#nextRef) this.#nextRef++;
     try {
-      const verdict = restoreExact(recorded.value) as Verdict;
+      const verdict = unpackExact(recorded.value) as Verdict;
       if (verdict.error !== undefined) throw new TypeError(verdict.error);
       const kept = verdict.output ? fromPart(verdict.output, output) : outline(given);
       if (isUnchanged(kept, output) || verdict.fields === fields()) return kept as T;
@@ -403,7 +403,7 @@ export class Execution {
   #record(verdict: () => Verdict): void {
     if (this.#replaying && this.#hasRefusedVerdict) return; // Every refusal would cause another replay.
     try {
-      this.#unrecorded.push(checkSize(encodeExact(verdict()), "the output of a schema"));
+      this.#unrecorded.push(packExact(verdict(), "the output of a schema"));
     } catch (error) {
       this.warn(LOST_VERDICT + describe(error).message);
     }

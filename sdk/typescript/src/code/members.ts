@@ -1,7 +1,7 @@
 // Checks the arguments of operations, and writes them as the members of commands. Each member begins with a comma.
 import { checkOptions, integerIn, nameOf, ofType, wholeNumber } from "../definitions.js";
 import { checkLabels, idOf, keyToStart, type InstanceId } from "../options.js";
-import { checkSize, encode } from "../values.js";
+import { encode, pack } from "../values.js";
 import type { ChildOptions, RunOptions, SendOptions } from "./handles.js";
 import { runningFunction } from "./turns.js";
 
@@ -28,7 +28,7 @@ export function encodeName(name: string): string {
 }
 
 export function encodeValue(value: unknown, what: string): string {
-  return checkSize(encode(value, what, runningFunction()?.warn), what);
+  return pack(value, what, runningFunction()?.warn);
 }
 
 export function encodeArguments(args: unknown): string {

@@ -2,7 +2,7 @@
 import { checkOutsideRun } from "../ambient.js";
 import { ClusterdError, describe } from "../errors.js";
 import { maskJson } from "../secrets.js";
-import { encode, restore, sendableText } from "../values.js";
+import { encode, sendableText, unpack } from "../values.js";
 import type { Execution } from "./execution.js";
 import type { Request } from "./handles.js";
 import type { Success } from "./journal.js";
@@ -18,7 +18,7 @@ export class Received<T> implements Request<T> {
   #hasReply = false;
 
   constructor(outcome: Success, execution: Execution) {
-    this.value = restore(outcome.value) as T;
+    this.value = unpack(outcome.value) as T;
     this.traceparent = outcome.traceparent;
     this.strict = outcome.strict === true;
     this.#id = outcome.request;

@@ -3,7 +3,7 @@ import type { Call } from "../calls.js";
 import { nameOf, type Arguments, type Step, type Workflow } from "../definitions.js";
 import { ClusterdError, RequestError, WorkflowError } from "../errors.js";
 import type { Chunk } from "../records.js";
-import { decode, encode, restore, type Json } from "../values.js";
+import { decode, pack, unpack, type Json } from "../values.js";
 import type { Worker } from "../worker.js";
 import type { Model, Reply } from "./model.js";
 import { World, type TestStartOptions } from "./world.js";
@@ -117,7 +117,7 @@ export class TestCluster {
         return model.state;
       },
       get published() {
-        return restore(Object.fromEntries(model.published)) as Record<string, unknown>;
+        return unpack(Object.fromEntries(model.published)) as Record<string, unknown>;
       },
       get labels() {
         return Object.fromEntries(model.labels);
@@ -131,14 +131,14 @@ export class TestCluster {
       },
       request: (name, value = null, { key } = {}) => this.#request(model, name, key, value),
       stream: <T>(name: string) =>
-        (model.streams.get(name) ?? []).map((chunk) => ({ ...chunk, value: restore(chunk.value) as T })),
+        (model.streams.get(name) ?? []).map((chunk) => ({ ...chunk, value: unpack(chunk.value) as T })),
       cancel: ({ delayMs = 0 } = {}) => this.#world.later(delayMs, () => model.cancel()),
       result: () => this.#result(model),
     };
   }
 
   async #request<T>(model: Model, name: string, key: unknown, value: unknown): Promise<T> {
-    const copy = decode(encode(value, "the request"));
+    const copy = decode(pack(value, "the request"));
     let reply: Reply | undefined;
     this.#world.later(0, () => {
       if (model.state === "running") model.signal(name, key, copy, { respond: (given) => (reply = given) });
@@ -147,18 +147,19 @@ export class TestCluster {
     await this.#world.proceed(Infinity, () => reply !== undefined);
     if (!reply) throw new ClusterdError(`${model.workflow} waits without replying to the request ${name}`);
     if ("error" in reply) throw new RequestError(reply.error.cause, reply.error, model.id);
-    return restore(reply.value) as T;
+    return unpack(reply.value) as T;
   }
 
   async #result(model: Model): Promise<unknown> {
     await this.#world.proceed(Infinity, () => model.state !== "running");
-    if (model.state === "completed") return restore(model.result);
+    if (model.state === "completed") return unpack(model.result);
     if (model.state === "running")
       throw new ClusterdError(`${model.workflow} waits for a signal that nothing will send`);
     const error = new WorkflowError(
       model.id,
       model.state,
       model.failure ? `${model.failure.type}: ${model.failure.message}` : model.cancellation,
+      model.failure,
     );
     if (model.failure?.traceback) error.stack += `\nCaused by ${model.failure.traceback}`;
     throw error;

@@ -11,7 +11,7 @@ import type { WorkflowCode } from "../definitions.js";
 import { ClusterdError, NondeterminismError, type SentCause } from "../errors.js";
 import type { Outbox, Uplink } from "../outbox.js";
 import type { Chunk } from "../records.js";
-import { decode, encodePlain, restore } from "../values.js";
+import { decode, encodePlain, unpack } from "../values.js";
 import type { World } from "./world.js";
 
 /** The members of all commands. Each has only some. */
@@ -346,7 +346,7 @@ export class Model {
     const handler = this.world.replaced.get(name) ?? (run ? undefined : this.world.functions.handlers.get(name));
     if (!handler) return run;
     const { exact, timeoutMs, context } = run ?? {};
-    return { exact, timeoutMs, context, work: (call) => handler(restore(decode(args)) as never, call) };
+    return { exact, timeoutMs, context, work: (call) => handler(unpack(decode(args)) as never, call) };
   }
 
   #attempt(name: string, ref: number, number: number, work: Work, isEarly = false): Begun {
