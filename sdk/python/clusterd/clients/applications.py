@@ -12,7 +12,7 @@ from ..middleware import around_client
 from ..roundtrip import from_sent_json, to_checked_json
 from ..streams import Chunk
 from ..targets import Instance, Start, key_for_start, link_members
-from ..transport import Seconds, duration, encode, encode_value, poll_seconds, quote, time_limit, with_query
+from ..transport import Seconds, duration, encode, poll_seconds, quote, time_limit, with_query
 from ..values import to_json
 from .base import Base, needs_new_release, once, pass_on_warning
 from .starts import prepare_start
@@ -71,17 +71,17 @@ class Applications(Base):
         self, instance: Instance, name: str, value: Any, key: Any, start: Start | None, headers: Mapping[str, str],
         deadline: float,
     ) -> dict[str, Any]:
-        body = encode_value(to_checked_json(value, Any, f"the request {name}"))
+        body = to_checked_json(value, Any, f"the request {name}")
         signal_key = None if key is None else encode(to_json(key))
         if start is None:
             path, query = self._path(instance, f"/requests/{quote(name)}"), {"key": signal_key}
         else:
             target, query = prepare_start(start.workflow, start.args, key=key_for_start(instance), **start.options)
             path, query["signal_key"] = f"/v1/workflows/{quote(target.name)}/requests/{quote(name)}", signal_key
-            body = b'{"args":%b,"value":%b}' % (encode_value(target.arguments), body)
+            body = {"args": target.arguments, "value": body}
         wait = poll_seconds(deadline)
         path = with_query(path, **query, wait=duration(wait))
-        return dict(pass_on_warning(self.transport.write("POST", path, body, headers, wait)))
+        return dict(pass_on_warning(self.transport.write("POST", path, encode(body), headers, wait)))
 
     def stream(self, instance: Instance, name: str, *, after: int = 0, type: Any = Any) -> Iterator[Chunk]:
         """Yields the chunks of a stream in order, each once and across node failures, until the instance has ended.

@@ -11,7 +11,7 @@ from ..definitions import Arguments, Schedule, definition_of, target_of
 from ..errors import Error
 from ..roundtrip import to_checked_json
 from ..targets import Key, Signal, checked_labels
-from ..transport import encode, encode_value, quote, timestamp, with_query
+from ..transport import encode, quote, timestamp, with_query
 from ..values import to_json
 from .base import Base, needs_new_release, once, pass_on_warning, warn_about
 from .instances import fork_members
@@ -136,7 +136,7 @@ class Groups(Base):
         parameters = _parameters(filter)
         if not parameters and not everything:
             raise TypeError(f"this would {action} every instance; give a filter, or everything=True")
-        body = encode_value(_bulk_body(action, signal, from_ref, force))
+        body = encode(_bulk_body(action, signal, from_ref, force))
         headers = once(idempotency_key or (uuid.uuid4().hex if signal else None))
         # With this cursor, a first page that has to be repeated leaves out what it has started itself.
         after = self.transport.request("GET", with_query("/v1/instance-counts", **parameters, action=action))["cursor"]
@@ -184,7 +184,7 @@ class Groups(Base):
         """
         target = target_of(workflow, "workflow", args, named)
         times = Schedule(cron, timezone, overlap, catch_up)._members()
-        body = encode_value({**times, "workflow": target.name, "args": target.arguments})
+        body = encode({**times, "workflow": target.name, "args": target.arguments})
         response = self.transport.write("PUT", f"/v1/schedules/{quote(name)}", body)
         warn_about(response)
         return int(response["jobs"][0]["id"])

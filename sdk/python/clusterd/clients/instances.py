@@ -9,7 +9,7 @@ from ..errors import APIError
 from ..following import Feed, follow
 from ..roundtrip import from_sent_json, to_checked_json
 from ..targets import Instance
-from ..transport import encode, encode_value, quote, with_query
+from ..transport import encode, quote, with_query
 from ..unset import without_marks
 from ..values import to_json
 from .base import needs_new_release, pass_on_warning
@@ -78,7 +78,7 @@ class Instances(Storage):
         """
         path = self._path(instance, f"/signals/{quote(name)}")
         path = with_query(path, key=None if key is None else encode(to_json(key)))
-        body = encode_value(to_checked_json(value, Any, f"the signal {name}"))
+        body = encode(to_checked_json(value, Any, f"the signal {name}"))
         self._post("signal", name, path, body, idempotency_key)
 
     def cancel(self, instance: Instance) -> None:

@@ -6,7 +6,7 @@ import time
 from typing import Any, Iterator, Mapping
 
 from ..definitions import Arguments, target_of
-from ..transport import encode, encode_value, quote, time_limit, with_query
+from ..transport import encode, quote, time_limit, with_query
 from .base import Base, StrPath, as_text, attachments, warn_about
 
 
@@ -32,7 +32,7 @@ class Jobs(Base):
     ) -> int:
         """Runs a registered batch job with arguments, and returns its id. `key` and `version` are as for `start`."""
         path = with_query(f"/v1/jobs/{quote(name)}/dispatch", key=as_text("key", key), version=version)
-        body = encode_value(target_of(name, "job", [dict(args or {})], None).arguments)
+        body = encode(target_of(name, "job", [dict(args or {})], None).arguments)
         return int(self.transport.write("POST", path, body)["id"])
 
     def job(self, job: int | str) -> dict[str, Any]:

@@ -14,7 +14,7 @@ from ..errors import Error
 from ..failures import workflow_error
 from ..roundtrip import from_sent_json, to_checked_json
 from ..targets import Instance, Signal, checked_labels
-from ..transport import Seconds, duration, encode, encode_value, poll_seconds, quote, time_limit, timestamp, with_query
+from ..transport import Seconds, duration, encode, poll_seconds, quote, time_limit, timestamp, with_query
 from ..values import to_json
 from .base import Base, StrPath, as_text, attachments, warn_about
 
@@ -184,7 +184,7 @@ class Starts(Base, Starting[int]):
             query.update(wait=duration(wait) if wait > 0 else None, reuse_key="true" if reuse_key else None)
             path = with_query(f"/v1/workflows/{quote(name)}/start", **query)
             with self._needing_new_release(is_new):
-                row = self._post("start", name, path, encode_value(arguments), idempotency_key, wait)
+                row = self._post("start", name, path, encode(arguments), idempotency_key, wait)
             if wait > 0 and row["state"] == "failed":
                 with contextlib.suppress(Error):  # Only an instance's row has its exception. The failure matters more.
                     row["failure"] = self._poll(row["id"], 0).get("failure")
@@ -194,10 +194,9 @@ class Starts(Base, Starting[int]):
         query["signal_key"] = None if signal.key is None else encode(to_json(signal.key)).decode()
         query["redeliver"] = "true" if redeliver else None
         path = with_query(f"/v1/workflows/{quote(name)}/signals/{quote(signal.name)}", **query)
-        value = to_checked_json(signal.value, Any, f"the signal {signal.name}")
-        body = b'{"args":%b,"value":%b}' % (encode_value(arguments), encode_value(value))
+        body = {"args": arguments, "value": to_checked_json(signal.value, Any, f"the signal {signal.name}")}
         with self._needing_new_release(is_new):
-            return {**self._post("signal", signal.name, path, body, idempotency_key), "state": "running"}, hint
+            return {**self._post("signal", signal.name, path, encode(body), idempotency_key), "state": "running"}, hint
 
     def signal_with_start(
         self, /, workflow: str | Callable[..., Awaitable[Any]], *args: Any, key: str, signal: Signal,
