@@ -3,6 +3,9 @@
 import asyncio
 import concurrent.futures
 import contextlib
+import contextvars
+import decimal
+import json
 import os
 import pickle
 import signal
@@ -15,7 +18,7 @@ from typing import Any, Optional
 import clusterd
 import pydantic
 import pytest
-from clusterd.testing import Node
+from clusterd.testing import Node, Simulation
 
 worker = clusterd.Worker()
 
@@ -67,10 +70,68 @@ def client():
         yield node.client
 
 
+def test_the_set_fields_of_a_model_arrive_and_its_json_stays(client):
+    patch = Patch(name='Ann"  :')
+    instance = client.start(update, patch, patch)
+    client.signal(instance, "typed", patch)
+    client.signal(instance, "plain", patch)
+    assert given(client.request(instance, "patch", patch, type=Patch, timeout=60)) == ["name"]
+    assert client.wait(instance, 60) == {"given": [["name"]] * 6, "ordinary": True}
+    assert given(client.run(child, Patch(mail=None), timeout=60)) == ["mail"]
+    stored = client.sql("SELECT args FROM pi_instance WHERE id = ?1", instance)[0]["args"]
+    for shown in json.loads(stored), client.instance(instance)["args"], client.run("Child", {"patch": patch}):
+        shown = shown.get("patch", shown)
+        assert shown == {"name": patch.name, "mail": None} and set(map(type, shown)) == {str}
+    assert "clusterd:defaults" not in [call["process"] for call in client.calls(instance)]
+
+
 def test_json_from_another_sender_has_all_its_fields_set(client):
     body = b'{"patch": {"name"  : "Ann", "mail" :null}}'
     instance = client.transport.write("POST", "/v1/workflows/Child/start", body)["id"]
     assert given(client.wait(instance, 60, type=Patch)) == ["mail", "name"]
+
+
+TENANT = contextvars.ContextVar("tenant", default="none")
+
+
+def test_a_step_sees_the_settings_of_the_program():
+    own = clusterd.Worker()
+
+    @own.step
+    def look():
+        return [decimal.getcontext().prec, TENANT.get()]
+
+    @own.workflow
+    async def compute(ctx):
+        third = str(decimal.Decimal(1) / 3)
+        seen = [await ctx.call(look), await ctx.run("plain", look)]
+        with decimal.localcontext():
+            seen.append(await ctx.run("local", look))
+        decimal.getcontext().prec = 9
+        return [len(third), *seen, await ctx.run("changed", look)]
+
+    def program():
+        decimal.setcontext(decimal.Context(prec=5))
+        TENANT.set("shop")
+        with Node() as node:
+            node.serve(own)
+            return node.client.run(compute, timeout=60), Simulation().run(compute)
+
+    for result in contextvars.Context().run(program):
+        assert result == [30, [5, "shop"], [5, "shop"], [28, "shop"], [9, "shop"]]
+
+
+def test_the_simulation_keeps_set_fields_and_gives_the_exception():
+    test, patch = Simulation(worker), Patch(name="Ann")
+    instance = test.start(update, patch, patch)
+    instance.signal("typed", patch)
+    instance.signal("plain", patch)
+    assert given(instance.request("patch", patch, type=Patch)) == ["name"]
+    assert instance.result() == {"given": [["name"]] * 6, "ordinary": True}
+    with pytest.raises(clusterd.WorkflowError) as raised:
+        test.run(pay, False)
+    error = raised.value
+    assert (error.type, error.details, error.__cause__.details) == ("Declined", Declined.details, [1])
 
 
 def test_a_failed_workflow_gives_its_exception(client):
@@ -113,7 +174,7 @@ def test_every_value_gets_the_same_checks(client):
         lambda value: client.start("Child", key="a", signal=clusterd.Signal("a", value)),
         lambda value: client.bulk("signal", key="a", signal=clusterd.Signal("a", value)),
     ):
-        with pytest.raises(ValueError, match="NUL"):
+        with pytest.raises(clusterd.APIError, match="u0000"):
             send("a\0")
         with pytest.raises(TypeError, match="is a secret"):
             send(pydantic.create_model("Login", password=(pydantic.SecretStr, ...))(password="a"))

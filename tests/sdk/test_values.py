@@ -3,13 +3,14 @@
 import dataclasses
 import datetime
 import decimal
+import json
 import pathlib
 import random
 import threading
 import uuid
 import zoneinfo
 from typing import (
-    Annotated, Any, Dict, Generic, List, NamedTuple, NewType, Optional, Set, Tuple, TypeVar,
+    Annotated, Any, Dict, FrozenSet, Generic, List, NamedTuple, NewType, Optional, Set, Tuple, TypedDict, TypeVar,
     Union,
 )
 
@@ -18,8 +19,12 @@ import pydantic
 import pytest
 import sqlalchemy
 import sqlalchemy.orm
-from clusterd import verdicts
+from clusterd import records, verdicts
+from clusterd.parsing import parse_json
+from clusterd.roundtrip import from_sent_json, to_checked_json
 from clusterd.testing import Simulation
+from clusterd.transport import encode_value
+from clusterd.values import to_json
 from support import Journal
 
 T = TypeVar("T")
@@ -196,6 +201,48 @@ def test_a_run_keeps_attributes_that_are_not_fields_and_which_fields_were_set():
 def test_a_run_keeps_any_text(text):
     for value in text, [{text: text}], {text}, Cat(text), Loose(anything=text), pathlib.Path(text), {"a": (text,)}:
         assert through_run(value) == (value, "")
+
+
+class Frozen(pydantic.BaseModel, frozen=True):
+    size: int = 0
+
+
+class Wrapped(TypedDict):
+    payment: Payment
+
+
+class Nested(pydantic.BaseModel):
+    by_name: Dict[str, List[Payment]] = pydantic.Field({}, alias="byName")
+    box: Optional[Page[Payment]] = None
+    ticket: Ticket = pydantic.Field(default_factory=Ticket)
+
+
+if V2:
+    Payments = pydantic.RootModel[List[Payment]]
+else:
+    Payments = pydantic.create_model("Payments", __root__=(List[Payment], ...))
+
+
+def set_fields(value):
+    return {path: records.given_fields(part) for path, part in records.walk(value) if records.is_model(type(part))}
+
+
+@pytest.mark.parametrize("value, hint", [
+    ([Payment(cents=1), Payment(cents=2, note=None)], List[Payment]), ({5: Ticket()}, Dict[int, Optional[Ticket]]),
+    (Box((1, Payment(cents=1))), Box[Tuple[int, Payment]]), ({"payment": Payment(cents=1)}, Wrapped),
+    (Nested(byName={"a": [Payment(cents=1)]}, box=Page[Payment](items=[Payment(cents=2)])), Nested),
+    (Nested(), Union[int, Nested]), (Payments(**{"root" if V2 else "__root__": [Payment(cents=1)]}), Payments),
+])
+def test_set_fields_travel_beside_the_json(value, hint, caplog):
+    text = encode_value(to_checked_json(value, hint, "it"))
+    got = from_sent_json(parse_json(text), hint)
+    assert (got, set_fields(got), caplog.text) == (value, set_fields(value), "")
+    assert json.loads(text) == to_json(value)
+    assert encode_value(from_sent_json(parse_json(text))) == encode_value(to_json(value))
+
+
+def test_set_fields_that_cannot_travel_give_a_warning():
+    assert "would all arrive as set" in through_run(frozenset([Frozen()]), type=FrozenSet[Frozen])[1]
 
 
 def test_without_the_private_names_of_pydantic_a_model_is_assumed_to_validate(monkeypatch):

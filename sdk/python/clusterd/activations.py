@@ -26,11 +26,10 @@ from .execution import Blocked, Command, Entry, Execution, replay
 from .logs import Log, log, warn
 from .middleware import around_step
 from .operations import Operation
-from .roundtrip import is_plain, to_checked_json, to_checked_tags
+from .roundtrip import to_checked_result, to_checked_tags
 from .streams import Output, Written
 from .threads import SerialThread, in_thread
 from .transport import encode, encode_value, with_query
-from .values import from_json
 from .worker_loop import Job, resumption
 
 INLINE_SECONDS = 0.02
@@ -70,9 +69,7 @@ def prepare_run(execution: Execution, operation: Operation[Any], call: Call) -> 
     def convert(value: Any) -> bytes:
         if operation.hint is Any:
             return encode_value(to_checked_tags(value, scope, "the result", warn_once))
-        if is_plain(value):
-            from_json(value, operation.hint, "the result")
-        return encode_value(to_checked_json(value, operation.hint, "the result"))
+        return encode_value(to_checked_result(value, operation.hint))
 
     return convert
 

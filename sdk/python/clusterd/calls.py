@@ -27,13 +27,13 @@ from .logs import Log, Outbox, current_log, log, step_logger
 from .middleware import around_step
 from .pauses import Pauses
 from .records import ATOMS
-from .roundtrip import is_plain, to_checked_json
+from .roundtrip import to_checked_json, to_checked_result
+from .settings import is_initial
 from .signals import may_be_ctrl_c
 from .step_loop import StepLoop
 from .streams import Output, Sender, Stream
 from .threads import ParallelThreads
-from .transport import VALUE_BYTES, encode
-from .values import from_json
+from .transport import VALUE_BYTES, encode, encode_value
 from .worker_loop import Job
 
 if TYPE_CHECKING:
@@ -141,7 +141,8 @@ class Call:
 
     def enter(self) -> None:
         for variable, value in self._variables.items():
-            variable.set(value)
+            if not is_initial(value):
+                variable.set(value)
         running_call.set(self)
         current_log.set(self.log)
 
@@ -191,9 +192,8 @@ def convert_output(convert: Callable[[Any], bytes], output: Any) -> Result:
 def encode_step_result(definition: Definition | None, output: Any) -> bytes:
     hint = definition.hints.get("return", object) if definition else Any
     is_simple = hint in (str, bool, float, type(None)) or (hint is int and type(output) is not float)
-    if not is_simple and is_plain(output):
-        from_json(output, hint, "the result")  # The cluster checks the simplest types.
-    return encode(to_checked_json(output, hint, "the result"))
+    # The cluster checks the simplest types, and reports a mismatch with the cause "type".
+    return encode_value(to_checked_json(output, hint, "the result") if is_simple else to_checked_result(output, hint))
 
 
 class Attempt(asyncio.Future[Result]):

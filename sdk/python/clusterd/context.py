@@ -18,10 +18,11 @@ from .definitions import Arguments, Target, target_of
 from .loop import end_of, pass_on
 from .operations import Child, Pending, Wait, ask
 from .requests import Request
+from .roundtrip import from_sent_tags, to_checked_json
 from .streams import Stream
 from .targets import Instance, Key, Start, checked_labels, key_for_start, link_members
 from .transport import Seconds, milliseconds, timestamp
-from .values import MILLISECOND, from_tagged, to_json
+from .values import MILLISECOND, to_json
 
 if TYPE_CHECKING:
     from typing_extensions import ParamSpec
@@ -253,7 +254,7 @@ class Context:
         if capture.assigned or execution.definition.guesses:
             execution.mistakes.watch(operation, execution.definition.guesses)
         if type is Any:
-            operation.convert = functools.partial(from_tagged, scope=execution.definition.scope)
+            operation.convert = functools.partial(from_sent_tags, scope=execution.definition.scope)
         return operation
 
     @overload
@@ -528,7 +529,8 @@ class Context:
         if not isinstance(name, str) or not 1 <= len(name.encode()) <= 256:
             raise ValueError(f"a published name must be text of 1 to 256 bytes, but is {name!r:.300}")
         self._execution.check_caller()
-        self._execution.tell("publish", {"name": name, "value": to_json(value)})
+        data = to_checked_json(value, Any, f"the published value {name}", lambda: False)  # It is for people.
+        self._execution.tell("publish", {"name": name, "value": data})
 
     def stream(self, name: str) -> Stream:
         """Returns the instance's stream with this name. A replay does not repeat what the function writes to it."""

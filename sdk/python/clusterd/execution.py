@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import contextvars
+import decimal
 import functools
 import hashlib
 import json
@@ -34,6 +35,7 @@ from .operations import Operation, Wait, encode_command
 from .renames import renamed_field
 from .requests import Request
 from .roundtrip import dropped_member, to_checked_json
+from .settings import InitialDecimals
 from .streams import FunctionChunks
 from .transport import encode, encode_value, milliseconds
 from .watchdog import Interrupted, Watch
@@ -380,6 +382,7 @@ class Execution:
             self._fail(error)
             return
         context = contextvars.Context()
+        context.run(decimal.setcontext, InitialDecimals())
         context.run(current_log.set, self)
         self._main = context.run(self.loop.start, self._call(arguments))
 

@@ -14,7 +14,7 @@ import json
 import typing
 from typing import Any, Callable, Iterator, Mapping, NamedTuple
 
-from . import records, values
+from . import records, unset, values
 from .converters import converter_for
 from .logs import warn
 from .records import ATOMS, Path, is_record, is_secret
@@ -58,6 +58,7 @@ def to_checked_json(value: Any, hint: Any, where: str, refuses: Callable[[], boo
     """
     data = to_json(value)
     if not is_plain(value):
+        data = unset.mark(value, data)
         try:
             found = _worst(_compare(value, from_json(data, hint, where), hint, (), hint is not Any))
         except Exception as error:
@@ -67,6 +68,13 @@ def to_checked_json(value: Any, hint: Any, where: str, refuses: Callable[[], boo
     elif found := next(_plain_changes(data, hint, ()), None):
         warn(found.describe(where))
     return data
+
+
+def to_checked_result(value: Any, hint: Any) -> Any:
+    """The result of a step or a run must fit its annotation, because the function could not continue otherwise."""
+    if type(value) is not hint and is_plain(value):
+        from_json(value, hint, "the result")
+    return to_checked_json(value, hint, "the result")
 
 
 def from_sent_json(data: Any, hint: Any = Any, where: str = "the value") -> Any:
@@ -295,6 +303,9 @@ def _compare_records(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Dif
             yield Difference((*path, name), " would be lost", True)
         elif type(value) not in ATOMS or type(arrived[name]) not in ATOMS or value != arrived[name]:
             yield from _compare(value, arrived[name], _field_hint(type(got), name, hint), (*path, name), True)
+    if hint is not SAME and records.is_model(type(sent)) and records.is_model(type(got)):
+        for name in sorted((records.given_fields(got) ^ records.given_fields(sent)) & fields.keys()):
+            yield Difference((*path, name), " would change between set and unset", False)
     if others := records.other_attributes(sent, fields):
         rebuilt = records.other_attributes(got, arrived)
         for name, value in others.items():
@@ -324,6 +335,8 @@ def _compare_items(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Diffe
     elif isinstance(sent, (set, frozenset)) or isinstance(got, (set, frozenset)):
         if type(sent) is type(got) and sent != got:
             yield Difference(path, " would arrive with other items", to_json(sent) != to_json(got))
+        elif any(unset.has_marks(unset.mark(item, to_json(item))) for item in sent if is_record(item)):
+            yield Difference(path, " is a set, so the fields of its models would all arrive as set", False)
     else:
         for index, (value, other) in enumerate(zip(sent, got)):
             yield from _compare(value, other, parts[min(index, len(parts) - 1)], (*path, [index]), True)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import contextvars
 import os
 import shutil
 import subprocess
@@ -71,7 +72,7 @@ class Node:
         copy = Worker(self.client, concurrency=worker._concurrency, cache=worker._cache)
         copy.definitions = {name: each.for_tests() for name, each in worker.definitions.items()}
         copy.register()
-        thread = threading.Thread(target=copy.run, name="clusterd-worker", daemon=True)
+        thread = threading.Thread(None, contextvars.copy_context().run, "clusterd-worker", [copy.run], daemon=True)
         thread.start()
         self._stack.callback(thread.join)
         self._stack.callback(copy.stop)  # The second request abandons the running calls.

@@ -12,7 +12,6 @@ import functools
 import heapq
 import inspect
 import itertools
-import json
 import random
 import weakref
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, TypeVar, cast
@@ -27,6 +26,8 @@ from ..errors import Error, NondeterminismError
 from ..execution import Blocked, Entry, Execution, replay
 from ..logs import collecting
 from ..middleware import around_step
+from ..parsing import parse_json
+from ..roundtrip import from_sent_json
 from ..transport import Seconds, milliseconds, timestamp
 from ..values import MILLISECOND, to_json
 from ..worker import Worker
@@ -265,7 +266,7 @@ class Simulation:
     def _apply(self, instance: State, command: Entry) -> None:
         op, ref = command["op"], command.get("ref", 0)
         if op == "publish":
-            instance.published[command["name"]] = command["value"]
+            instance.published[command["name"]] = from_sent_json(command["value"])
         elif op == "label":
             instance.labels[command["name"]] = command["value"]
             if command["value"] is None:
@@ -454,7 +455,7 @@ class Simulation:
             if not command.get("interruptible"):
                 instance.running.add(ref)
         elif name in self._replaced and name not in self._known and name not in instance.execution.invoked:
-            function = functools.partial(self._replaced[name], **command["args"])
+            function = functools.partial(self._replaced[name], **from_sent_json(command["args"]))
         else:
             definition = self._definition(instance, name)
             arguments = definition.decode(copy.deepcopy(_with_defaults(definition, command["args"])))
@@ -471,7 +472,7 @@ class Simulation:
         def report() -> None:
             instance.running.discard(ref)
             if isinstance(result, bytes):
-                self._finish(instance, ref, {"value": json.loads(result)})
+                self._finish(instance, ref, {"value": parse_json(result)})
             elif result["retry"] and number <= settings.get("retries", 0 if command["op"] == "start" else 2):
                 delay = min(settings.get("backoff_ms", 1000) << (number - 1), settings.get("backoff_max_ms", 60_000))
                 self._later(delay, lambda: self._attempt(instance, command, number + 1))
@@ -537,7 +538,7 @@ def _commands(execution: Execution, outcomes: Any) -> list[Entry]:
     except Blocked as error:
         kind = NondeterminismError if error.reason == "mismatch" else Error
         raise kind(f"{execution.definition.name} cannot continue: {error}") from error.__cause__
-    return [json.loads(command.text) for command in execution.commands]
+    return [parse_json(command.text) for command in execution.commands]
 
 
 def _compare(first: list[Entry], again: list[Entry]) -> None:
