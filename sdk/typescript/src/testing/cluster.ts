@@ -109,7 +109,7 @@ export class TestCluster {
   ): TestInstance<Json<Result>>;
   start<T = unknown>(workflow: string, args?: object, options?: TestStartOptions): TestInstance<T>;
   start(workflow: string | Workflow<never>, args: unknown = {}, options: TestStartOptions = {}): TestInstance<unknown> {
-    const model = this.#world.start(nameOf(workflow), decode(encode(args, "the arguments")), options)?.model;
+    const model = this.#world.start(nameOf(workflow), decode(pack(args, "the arguments")), options)?.model;
     if (!model) throw new ClusterdError(`the worker has no workflow ${nameOf(workflow)}`);
     return {
       id: model.id,
@@ -126,7 +126,7 @@ export class TestCluster {
         return model.logged;
       },
       signal: (name, value = null, { key, delayMs = 0 } = {}) => {
-        const copy = decode(encode(value, "the signal"));
+        const copy = decode(pack(value, "the signal"));
         this.#world.later(delayMs, () => model.signal(name, key, copy));
       },
       request: (name, value = null, { key } = {}) => this.#request(model, name, key, value),
