@@ -271,6 +271,7 @@ static void point_environment_at(const char *data_dir)
 	}
 	setenv("CLUSTERD_DATA_DIR", data_dir, 1);
 	setenv("CLUSTERD_DECLARE_NEWEST", "1", 0); /* An edit that is undone must take effect, too. */
+	setenv("CLUSTERD_DEV", "1", 0);            /* The SDKs then also warn of likely mistakes. */
 }
 
 int run_dev(struct context *context, const struct arguments *arguments)
