@@ -60,6 +60,50 @@ describe("a worker", { concurrency: true, timeout: 120000 }, () => {
     });
   }
 
+  test("stops a function only once, although the cluster has given up its activation meanwhile", async (t) => {
+    const node = await nodeFor(t);
+    // Each round of the event loop is slow, so the next activation arrives before the first has been answered.
+    const code = `
+      const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+      worker.workflow("Bad", async () => {
+        console.log("spinning");
+        for (;;) block(10);
+      });
+      setInterval(() => block(300), 1);`;
+    const child = spawnWorker(t, node, code);
+    await child.connected;
+    const id = await node.client.start("Bad");
+    await until(() => child.printed.includes("spinning"));
+    await sleep(4000);
+    child.kill("SIGSTOP");
+    await sleep(7000);
+    child.kill("SIGCONT");
+    await until(async () => (await node.client.waiting(id)).find(({ reason }) => reason === "stalled"));
+    assert.equal(child.printed.match(/has not yielded/g).length, 1);
+  });
+
+  test("keeps its calls at a breakpoint, in a function and in its step", async (t) => {
+    const node = await nodeFor(t);
+    const holder = `
+      const session = new (require("node:inspector").Session)();
+      session.connectToMainThread();
+      session.on("Debugger.paused", () => setTimeout(() => session.post("Debugger.resume"), 18000));
+      session.post("Debugger.enable", () => require("node:worker_threads").parentPort.postMessage("attached"));
+      setInterval(() => {}, 1000);`;
+    const code = `
+      (await import("node:inspector")).open(0, "127.0.0.1");
+      const { Worker: Thread } = await import("node:worker_threads");
+      await new Promise((attached) => new Thread(${JSON.stringify(holder)}, { eval: true, execArgv: [] }).once("message", attached));
+      let begun = 0;
+      worker.workflow("Held", async (ctx) => {
+        begun++;
+        debugger;
+        return [await ctx.run("charge", () => { debugger; return "paid"; }, { retries: 0 }), begun];
+      });`;
+    await spawnWorker(t, node, code).connected;
+    assert.deepEqual(await node.client.run("Held"), ["paid", 1]);
+  });
+
   test("keeps its calls while a step blocks the event loop, and names that step", async (t) => {
     const code = `
       const { execSync } = await import("node:child_process");
