@@ -13,3 +13,7 @@ set_tests_properties(cluster/web_many PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77
 add_test(NAME cluster/web_projects
   COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> projects)
 set_tests_properties(cluster/web_projects PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 2)
+# Finding and repairing a crashing build of a worker job.
+add_test(NAME cluster/web_builds
+  COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> builds)
+set_tests_properties(cluster/web_builds PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 2)

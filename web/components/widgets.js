@@ -28,11 +28,13 @@ const TONES = [
       "refused",
       "unanswered",
       "deadline_exceeded",
+      "crashing",
+      "stranded",
     ],
   ],
   ["active", ["running", "start", "call"]],
   ["waiting", ["ready", "backoff", "pending", "placed", "stopping", "paused", "suspect", "draining", "waiting"]],
-  ["waiting", ["reverting", "reverted", "attempt_lost", "queued", "delayed", "cancelling", "blocked"]],
+  ["waiting", ["reverting", "reverted", "attempt_lost", "queued", "delayed", "cancelling", "blocked", "waking"]],
 ];
 
 /** The color and icon for a state of any kind of row. @param {string} state @returns {Tone} */

@@ -9,6 +9,7 @@ import { drawGraph, loadGraph } from "../components/graph.js";
 import { addressed, dependent, live, once } from "../components/live.js";
 import { table } from "../components/table.js";
 import * as ui from "../components/widgets.js";
+import { loadInstances } from "./instance_build.js";
 import { instancesTable } from "./instances.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
@@ -92,7 +93,7 @@ function recentInstances(view, name) {
   const all = ui.link(href(["workflows"], { process: name }), "Show all");
   return live(
     view,
-    () => getPage("instances", { process: name, limit: 5, brief: true }, ["args"]),
+    () => loadInstances({ process: name, limit: 5 }),
     ({ items }) => items.length > 0 && ui.card("Recent instances", instancesTable(items), all),
   );
 }

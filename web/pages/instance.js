@@ -11,6 +11,15 @@ import { cursorPager, table } from "../components/table.js";
 import * as ui from "../components/widgets.js";
 import { loadDefinition } from "./definitions.js";
 import { actions, control, explain, signalDialog } from "./instance_actions.js";
+import {
+  addBuilds,
+  buildFacts,
+  buildNotices,
+  isBuildAtFault,
+  loadInstances,
+  loadMoves,
+  moveButton,
+} from "./instance_build.js";
 import { callPanel } from "./instance_call.js";
 import { labelChips } from "./instance_filter.js";
 import { instanceGraph } from "./instance_graph.js";
@@ -43,7 +52,7 @@ export const loadInstance = (id, brief) =>
 async function load(id, inCode, values) {
   const instance = await loadInstance(id, true);
   const unfinished = instance.finished_ms === null;
-  const [{ args, result }, calls, waits, signals, explanation, forks] = await Promise.all([
+  const [{ args, result }, calls, waits, signals, explanation, forks, moves] = await Promise.all([
     // A function that restarts itself gets new arguments.
     values(`${instance.finished_ms} ${instance.args}`),
     getPage(`instances/${id}/progress`),
@@ -51,10 +60,12 @@ async function load(id, inCode, values) {
     getPage(`instances/${id}/signals`, { limit: SIGNALS_SHOWN }, ["key", "value"]),
     instance.state === "failed" || (inCode && unfinished) ? explain(id) : null,
     optional(getPage("instances", { forked_from: id, brief: true, limit: FORKS_SHOWN })),
+    loadMoves(instance),
+    addBuilds([instance]),
   ]);
   Object.assign(instance, { args, result });
   const distinct = new Map(waits?.items.map((call) => [`${call.process} ${call.args}`, call]));
-  return { instance, calls: calls.items, waits: [...distinct.values()], signals, explanation, forks };
+  return { instance, calls: calls.items, waits: [...distinct.values()], signals, explanation, forks, moves };
 }
 
 /** @param {Row[]} calls The number of calls in each state. */
@@ -101,7 +112,8 @@ function failure(view, { instance: { state, error }, calls, explanation }, inCod
 }
 
 /** Why the instance as a whole makes no progress. @param {View} view @param {Awaited<ReturnType<typeof load>>} data */
-function obstacle(view, { instance: { id, phase, queue, due_ms }, explanation }) {
+function obstacle(view, { instance, explanation }) {
+  const { id, phase, queue, due_ms } = instance;
   if (phase === "delayed") return ui.notice("waiting", `Delayed until ${timestamp(due_ms).slice(0, 19)}`);
   if (phase === "queued" && queue === null)
     return ui.notice("waiting", "Waiting for the previous workflow with its key, or for another run of its schedule");
@@ -114,7 +126,7 @@ function obstacle(view, { instance: { id, phase, queue, due_ms }, explanation })
     );
   const own = explanation?.reasons.get(0);
   if (!own || own.reason === "dispatching") return null;
-  if (!BLOCKED.includes(own.reason)) return ui.notice("waiting", capitalize(own.message));
+  if (!BLOCKED.includes(own.reason)) return !isBuildAtFault(instance) && ui.notice("waiting", capitalize(own.message));
   const again = ui.changeButton(
     "Try now",
     "retry",
@@ -166,17 +178,19 @@ const forkLinks = (id, forks) =>
 
 /** @param {View} view @param {Awaited<ReturnType<typeof load>>} data @param {boolean} inCode */
 function summary(view, data, inCode) {
-  const { instance, calls, waits, signals, explanation, forks } = data;
+  const { instance, calls, waits, signals, explanation, forks, moves } = data;
+  const reasons = [...(explanation?.reasons.values() ?? [])];
   const { labels, deadline_ms, forked_from } = instance;
   const { id, key, process, version, state, phase, queue, parent, args, result, started_ms, finished_ms } = instance;
   return [
     ui.pageHeader(`${process} #${id}`, {
       parent: ["Workflows", href(["workflows"])],
-      beside: [ui.badge(state), phase !== null && ui.badge(phase)],
-      actions: actions(view, instance, waits[0], explanation?.retriable),
+      beside: [ui.badge(state), phase !== null && ui.badge(phase), instance.stranded && ui.badge("stranded")],
+      actions: [moveButton(view, instance), actions(view, instance, waits[0], explanation?.retriable)],
     }),
     ui.facts([
       ["Definition", ui.link(href(["definitions", process], { version }), `${process}@${version}`)],
+      ...buildFacts(instance, moves),
       ["Key", key !== null && h("code", {}, key)],
       ["Parent", parent !== null && ui.link(href(["workflows", parent], { tab: "children" }), `#${parent}`)],
       ["Queue", queue !== null && ui.link(href(["workflows"], { queue }), h("code", {}, queue))],
@@ -190,6 +204,10 @@ function summary(view, data, inCode) {
       ["Progress", progress(calls)],
     ]),
     failure(view, data, inCode),
+    buildNotices(
+      instance,
+      reasons.find(({ reason }) => reason === "secret_missing"),
+    ),
     obstacle(view, data),
     waits.map((call) => awaitedSignal(view, instance, call)),
     h(
@@ -277,7 +295,7 @@ function history(view, id) {
 const children = (view, id) =>
   live(
     view,
-    () => getPage("instances", { parent: id, brief: true, after: view.get("after"), limit: 50 }, ["args"]),
+    () => loadInstances({ parent: id, after: view.get("after"), limit: 50 }),
     ({ items, next }) => [
       ui.card(null, items.length > 0 ? instancesTable(items) : ui.empty("workflow", "This instance has no children")),
       cursorPager(view, next),

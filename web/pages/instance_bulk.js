@@ -7,6 +7,7 @@ import { checkJson, jsonField } from "../components/fields.js";
 import { live } from "../components/live.js";
 import * as ui from "../components/widgets.js";
 import { CANCEL_TEXT, DELETE_TEXT, FORK_TEXT, PAUSE_TEXT, RETRY_TEXT, forkFields } from "./instance_actions.js";
+import { MOVE_TEXT } from "./instance_build.js";
 import { filterOf } from "./instance_filter.js";
 
 /** @typedef {import("../lib/api.js").Query} Query */
@@ -47,6 +48,7 @@ const ACTIONS = [
   { name: "pause", done: "Paused", text: PAUSE_TEXT },
   { name: "resume", done: "Resumed", text: "Steps start again." },
   { name: "signal", done: "Signalled", text: "Each unfinished workflow gets the signal once.", options: signalFields },
+  { name: "move", done: "Asked to move", text: `${MOVE_TEXT} It applies to unfinished workflows on old builds.` },
   { name: "cancel", done: "Cancelled", text: CANCEL_TEXT },
   { name: "terminate", done: "Terminated", text: "The workflows end immediately, without running undo steps." },
   { name: "delete", done: "Deleted", text: DELETE_TEXT },
@@ -157,6 +159,7 @@ function bulkDialog(view) {
   const select = h("select", { "aria-label": "Action" }, choices);
   const slot = h("div", { class: "stack" });
   if (filter.state === "paused") select.value = "resume";
+  else if (filter.build && filter.state !== "failed") select.value = "move";
   else if (filter.state === "running" || filter.phase || filter.waiting) select.value = "pause";
   else if (filter.state && filter.state !== "failed") select.value = "fork";
   openDialog("Act on all that match", (close) => {

@@ -19,6 +19,7 @@ export const FILTERS = [
   "error",
   "waiting",
   "queue",
+  "build",
   "forked_from",
   "within",
 ];
@@ -64,6 +65,7 @@ export function filterOf(view) {
     error: view.get("error"),
     waiting: view.get("waiting"),
     queue: view.get("queue"),
+    build: view.get("build"),
     key_prefix: view.get("key").trim(),
     argument: view.get("argument").trim(),
     forked_from: view.get("forked_from"),

@@ -7,6 +7,7 @@ import { href } from "../lib/view.js";
 import { addressed, live, once } from "../components/live.js";
 import { cursorPager, table } from "../components/table.js";
 import * as ui from "../components/widgets.js";
+import { addBuilds } from "./instance_build.js";
 import { matches } from "./instance_bulk.js";
 import { FILTERS, PHASES, STATES, filterOf, labelChips } from "./instance_filter.js";
 import { Selection } from "./instance_selection.js";
@@ -55,7 +56,8 @@ function summary({ args, error }) {
 export const instanceName = ({ id, process }) => [ui.clip(process), ui.muted(` #${id}`)];
 
 /** @param {Row} instance */
-export const instanceState = ({ state, phase }) => ui.badge(state === "running" ? (phase ?? state) : state);
+export const instanceState = ({ state, phase, stranded }) =>
+  ui.badge(state !== "running" ? state : stranded ? "stranded" : (phase ?? state));
 
 /** @param {Row[]} instances With `args` as JSON text. @param {import("../components/table.js").Column} [before] */
 export const instancesTable = (instances, before) =>
@@ -85,6 +87,7 @@ async function load(view) {
     id === undefined ? undefined : optional(getRow("", `instances/${id}`, { brief: true }, ["args"])),
   ]);
   if (numbered) page.items = [numbered, ...page.items.filter((row) => row.id !== numbered.id)];
+  await addBuilds(page.items);
   return page;
 }
 
@@ -140,7 +143,11 @@ export function instancesPage(view) {
       processBox(view),
       ui.selectBox(view, "waiting", "Reason for waiting", REASONS, ["after"]),
       ui.selectBox(view, "within", "Started", PERIODS, ["after"]),
-      addressed(view, () => [removable("queue", "Queue "), removable("forked_from", "Forks of #")]),
+      addressed(view, () => [
+        removable("queue", "Queue "),
+        removable("build", "Build "),
+        removable("forked_from", "Forks of #"),
+      ]),
     ),
     matches(view),
     live(view, loadPage, ({ items, next }) => [

@@ -10,7 +10,7 @@ import { addressed, dependent, live, once } from "../components/live.js";
 import * as ui from "../components/widgets.js";
 import { cursorPager } from "../components/table.js";
 import { loadDefinition } from "./definitions.js";
-import { builds } from "./job_builds.js";
+import { buildNotices, buildPanel, builds, loadBuilds } from "./job_builds.js";
 import { taskPanel, tasks } from "./job_tasks.js";
 import { jobsTable, loadJobs, taskProgress } from "./jobs.js";
 import { loadSchedule, scheduleButtons, skippedTimes } from "./schedules.js";
@@ -29,14 +29,15 @@ async function load(id) {
   const job = await loadJob(id);
   const active = job.finished_ms === null;
   const short = active && job.type !== "periodic" && job.running + job.completed < job.count;
-  const [rollout, schedule, waiting] = await Promise.all([
+  const [rollout, schedule, waiting, buildRows] = await Promise.all([
     active && ["service", "system", "worker"].includes(job.type)
       ? optional(getRow("", `jobs/${id}/rollout`))
       : undefined,
     active && job.type === "periodic" ? loadSchedule(job) : undefined,
     short && hasLeader() ? optional(get(`jobs/${id}/explain`)) : undefined,
+    loadBuilds(job),
   ]);
-  return { job, rollout, schedule, waiting };
+  return { job, rollout, schedule, waiting, buildRows };
 }
 
 /** @param {View} view @param {Row} job */
@@ -55,21 +56,33 @@ function scaleDialog(view, { id, name, count: current }) {
   });
 }
 
-/** @param {View} view @param {Row} job @param {Row} rollout */
-function revertDialog(view, { id, name, version }, { previous_version }) {
-  const suggested = previous_version !== null && previous_version !== version ? previous_version : version - 1;
+/** @param {View} view @param {Row} job @param {Row} rollout @param {Row[]} buildRows */
+function revertDialog(view, { id, name, version }, { previous_version }, buildRows) {
+  const current = buildRows.find(({ state, build }) => state === "current" && build === version);
+  const good = buildRows.filter(({ state, reverted }) => state === "old" && !reverted);
+  const lastGood = current && good.sort((a, b) => b.promoted_ms - a.promoted_ms)[0]?.build;
+  const suggested =
+    lastGood ?? (previous_version !== null && previous_version !== version ? previous_version : version - 1);
   const input = h("input", { type: "number", min: 1, step: 1, required: true, value: suggested });
   confirmAction(view, {
     title: `Revert ${name}`,
-    body: field("Version", input, `It is at version ${version} now. Tasks are replaced as in any update.`),
+    body: [
+      field("Version", input, `It is at version ${version} now. Tasks are replaced as in any update.`),
+      current?.move === "never" &&
+        h(
+          "p",
+          {},
+          `Build ${version} keeps its ${plural(current.instances, "unfinished workflow")} until you move them.`,
+        ),
+    ],
     label: "Revert job",
     success: `Reverting ${name}`,
     action: () => post(`jobs/${id}/revert`, JSON.stringify({ version: input.valueAsNumber })),
   });
 }
 
-/** @param {View} view @param {Row} job @param {Row | undefined} rollout @param {Row | undefined} schedule */
-function actions(view, job, rollout, schedule) {
+/** @param {View} view @param {Awaited<ReturnType<typeof load>>} data */
+function actions(view, { job, rollout, schedule, buildRows }) {
   const { id, name, type, version, state, finished_ms } = job;
   if (finished_ms !== null || state === "stopping") return null;
   /** @param {string} verb @param {string} text @param {string} success */
@@ -97,7 +110,7 @@ function actions(view, job, rollout, schedule) {
       ui.changeButton("Restart", "retry", ask("restart", "Its tasks are replaced as in an update.", "Restarting")),
     rollout &&
       (version > 1 || rollout.previous_version !== null) &&
-      ui.changeButton("Revert", "revert", () => revertDialog(view, job, rollout)),
+      ui.changeButton("Revert", "revert", () => revertDialog(view, job, rollout, buildRows)),
     ui.changeButton("Stop", "stop", ask("stop", stopText, "Stopping"), "danger"),
   ];
 }
@@ -135,7 +148,8 @@ function rolloutCard(
 }
 
 /** @param {View} view @param {Awaited<ReturnType<typeof load>>} data */
-function summary(view, { job, rollout, schedule, waiting }) {
+function summary(view, data) {
+  const { job, rollout, schedule, waiting, buildRows } = data;
   const { id, name, version, type, state, error, parent, instance, ref, submitted_ms, started_ms, finished_ms } = job;
   const periodic = type === "periodic";
   const settings = settingsOf(job.source ?? "");
@@ -145,7 +159,7 @@ function summary(view, { job, rollout, schedule, waiting }) {
     ui.pageHeader(`${name} #${id}`, {
       parent: list,
       beside: ui.badge(schedule?.paused ? "paused" : state),
-      actions: actions(view, job, rollout, schedule),
+      actions: actions(view, data),
     }),
     ui.facts([
       ["Definition", ui.link(href(["definitions", name], { version }), `${name}@${version}`)],
@@ -168,6 +182,7 @@ function summary(view, { job, rollout, schedule, waiting }) {
         state === "failed" ? "The job failed" : "The job has a problem",
         h("code", {}, shorten(error, 2000)),
       ),
+    buildNotices(view, buildRows),
     waiting?.waiting > 0 &&
       ui.notice("waiting", `${plural(waiting?.waiting, "task")} waiting`, capitalize(waiting?.why ?? "")),
     rollout && !(rollout.kind === "start" && rollout.state === "completed") && rolloutCard(job, rollout),
@@ -219,12 +234,17 @@ export function jobPage(view, id) {
           (data) => summary(view, data),
           ({ job }) => (job.finished_ms === null ? 1000 : 30_000),
         ),
-        addressed(view, () => ui.choiceLinks(view, "tabs", "tab", tabs, ["after", "task"])),
+        addressed(view, () => ui.choiceLinks(view, "tabs", "tab", tabs, ["after", "task", "build", "stream"])),
         dependent(view, ["tab"], (child) => tab(child, job)),
         dependent(
           view,
           ["task"],
           (child) => child.number("task") > 0 && taskPanel(child, job.id, child.number("task")),
+        ),
+        dependent(
+          view,
+          ["build"],
+          (child) => child.number("build") > 0 && buildPanel(child, job.id, child.number("build")),
         ),
       ];
     },
