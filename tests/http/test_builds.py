@@ -103,6 +103,16 @@ class Builds(NodeTest):
         shop.ctl("job", "revert", "policy", "2", "--wait")
         self.assertEqual(shop.finish(stays), ["one"] * 3)
 
+    def test_the_option_of_a_workflow_overrides_the_policy(self) -> None:
+        shop = self.shop("option")
+        shop.deploy("one")
+        moves, stays = shop.start_waiting(name="moves"), shop.start_waiting(name="stays")
+        shop.deploy("two", option="automatic")
+        self.assertEqual(shop.finish(moves), ["one", "one", "two"])
+        shop.move = "automatic"
+        shop.deploy("three", option="never")
+        self.assertEqual(shop.finish(stays), ["one"] * 3)
+
     def test_a_revert_reaches_five_good_builds_and_says_what_stays(self) -> None:
         shop = self.shop("reverts", SLEEPY)
         for number in range(1, 8):

@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { test } from "node:test";
+import { Worker } from "clusterd";
 import { startNode } from "clusterd/testing";
 import { collect, until } from "./helpers.js";
 
@@ -28,6 +29,7 @@ const program = (effects) => `
   const first = (ctx) => ctx.run("first", () => {});
   define("Same", first);
   define("Pinned", first, { pinned: true });
+  define("Never", first, { move: "never" });
   define("Renamed", (ctx) => ctx.run("first " + build, () => {}));
   define("Throws", (ctx) => first(ctx).then(() => build > 1 && null.member));
   define("Arguments", first, { schema: z.object({ n: build > 1 ? z.string() : z.number() }) });
@@ -56,8 +58,13 @@ const program = (effects) => `
 
 const EXPECTED = {
   ...{ Same: 2, Pinned: 1, Renamed: 1, Throws: 1, Arguments: 1, Signal: 1, Field: 1, Added: 2 },
-  ...{ Calls: 2, Swapped: 1, Member: 1, Draws: 1 },
+  ...{ Calls: 2, Swapped: 1, Member: 1, Draws: 1, Never: 1 },
 };
+
+test("the option move of a workflow is checked", () => {
+  for (const options of [{ move: true }, { move: "always" }, { move: "automatic", pinned: true }])
+    assert.throws(() => new Worker().workflow("Order", async () => {}, options), /move must be/);
+});
 
 test("an instance moves to a new build only if that can continue it", { timeout: 120000 }, async (t) => {
   const node = await startNode();

@@ -212,6 +212,12 @@ JOB = """job shop {
 }""" % (json.dumps(sys.executable), json.dumps(os.environ["PYTHONPATH"]))
 
 
+@pytest.mark.parametrize("options", [{"move": True}, {"move": "always"}, {"move": "automatic", "pinned": True}])
+def test_the_option_move_is_checked(options):
+    with pytest.raises(ValueError, match="move must be"):
+        clusterd.Worker().workflow(**options)
+
+
 def test_instances_move_to_a_new_build_unless_they_are_pinned_or_do_not_match(tmp_path):
     def deploy(build):
         (tmp_path / "shop.py").write_text(f"BUILD = {build}{SHOP}")

@@ -143,7 +143,7 @@ class Definition:
         if not self.is_open:
             declared["parameters"] = self._members()
         if self.kind == "workflow":
-            declared.update({name: value for name, value in self.settings.items() if name != "pinned"})
+            declared.update({name: value for name, value in self.settings.items() if name not in ("pinned", "move")})
         elif self.settings:
             declared["settings"] = self.settings
         return declared

@@ -7,7 +7,7 @@ import contextlib
 import functools
 import multiprocessing
 import os
-from typing import Any, Awaitable, Callable, NamedTuple, Sequence, TypeVar, overload
+from typing import Any, Awaitable, Callable, Literal, NamedTuple, Sequence, TypeVar, overload
 
 from . import logs, signals
 from .activations import read_journal
@@ -107,11 +107,15 @@ class Worker:
 
     @overload
     def workflow(
-        self, name: str | None = None, /, *, schedule: str | Schedule | None = ..., pinned: bool = ...
+        self, name: str | None = None, /, *, schedule: str | Schedule | None = ..., pinned: bool = ...,
+        move: Literal["automatic", "never"] | None = ...,
     ) -> Callable[[Workflow], Workflow]:
         ...
 
-    def workflow(self, target: Any = None, /, *, schedule: str | Schedule | None = None, pinned: bool = False) -> Any:
+    def workflow(
+        self, target: Any = None, /, *, schedule: str | Schedule | None = None, pinned: bool = False,
+        move: Literal["automatic", "never"] | None = None,
+    ) -> Any:
         """A decorator that makes an async function a workflow. Its first parameter is the Context.
 
         Its other parameters and their annotations are the workflow's signature. Without a name, `place_order` becomes
@@ -125,14 +129,18 @@ class Worker:
         Args:
             schedule: A cron expression or a Schedule, which becomes the periodic job `NAME.schedule`. The parameters
                 then need defaults, except `scheduled: str`, which receives the time.
-            pinned: In a worker job, an instance stays on its build until it ends or restarts.
+            pinned: In a worker job, not even a retry or `workflow move` takes an instance off its build.
+            move: Whether the instances of older builds move to this one if it can replay them. It overrides the job's
+                setting. With "automatic", this code must understand the results that the older code recorded.
 
         Raises:
             TypeError: The function is not async, or has parameters without names.
-            ValueError: The name is invalid or in use.
+            ValueError: The name is invalid or in use, or `move` is invalid.
         """
+        if move not in (None, "automatic", "never") or (pinned and move == "automatic"):
+            raise ValueError(f'move must be "never", or "automatic" for a workflow that is not pinned, not {move!r}')
         times = Schedule(schedule) if isinstance(schedule, str) else schedule
-        settings = {"schedule": None if times is None else times._members(), "pinned": pinned or None}
+        settings = {"schedule": None if times is None else times._members(), "pinned": pinned or None, "move": move}
         return self._decorate("workflow", target, settings)
 
     @overload
@@ -211,6 +219,9 @@ class Worker:
         }
         if _in_build():
             body["pinned"] = [each.name for each in self.definitions.values() if each.settings.get("pinned")]
+            moves = {each.name: each.settings["move"] for each in self.definitions.values() if each.settings.get("move")}
+            if moves:  # A node of release 0.4 refuses this member.
+                body["move"] = moves
             declared = [each for each in self.definitions.values() if each.kind != "process"]
             body["results"] = {each.name: digest(each.result) for each in declared}
         elif not any(body.values()):

@@ -67,8 +67,13 @@ interface WorkflowOptions {
   parameters?: { name: string; type?: "json" | "text" | "number" | "bool"; default?: unknown }[];
   /** Starts the workflow without arguments at these times: a cron expression such as "0 3 * * *", or one with settings. */
   schedule?: string | Schedule;
-  /** In a worker job, an instance stays on its build until it ends or restarts. */
+  /** In a worker job, not even a retry or `workflow move` takes an instance off its build. */
   pinned?: boolean;
+  /**
+   * Whether the instances of older builds move to this one if it can replay them. It overrides the job's setting. With
+   * "automatic", this code must understand the results that the older code recorded.
+   */
+  move?: "automatic" | "never";
 }
 
 /** The functions of a worker. */
@@ -128,6 +133,7 @@ export class Worker {
   readonly #offered = new Map<string, Offered>();
   readonly #declarations: { name: string; parameters?: object; schedule?: object }[] = []; // Those of the workflows.
   readonly #pinned: string[] = [];
+  readonly #moves = new Map<string, string>();
   readonly #concurrency: number;
   readonly #cache: number;
   #client?: Client;
@@ -225,12 +231,16 @@ export class Worker {
     body: WorkflowFunction<unknown, unknown>,
     options: WorkflowOptions & { schema?: Schema } = {},
   ): Workflow {
-    checkOptions("worker.workflow()", options, ["schema", "parameters", "schedule", "pinned"]);
+    checkOptions("worker.workflow()", options, ["schema", "parameters", "schedule", "pinned", "move"]);
+    const { move } = options;
+    if (![undefined, "automatic", "never"].includes(move) || (options.pinned && move === "automatic"))
+      throw new TypeError(`move must be "never", or "automatic" for a workflow that is not pinned, not ${move}`);
     const schedule = options.schedule === undefined ? undefined : scheduleMembers(options.schedule);
     this.#offer({ name, workflow: true }, body);
     this.functions.workflows.set(name, { body, schema: options.schema, middleware: this.functions.middleware });
     this.#declarations.push({ name, parameters: options.parameters, schedule });
     if (options.pinned) this.#pinned.push(name);
+    if (move) this.#moves.set(name, move);
     return { kind: "workflow", name };
   }
 
@@ -266,11 +276,12 @@ export class Worker {
     const workflows = this.#declarations;
     if (steps.length + workflows.length === 0 && !isBuild()) return [];
     const pinned = isBuild() ? this.#pinned : undefined;
+    const move = isBuild() && this.#moves.size > 0 ? Object.fromEntries(this.#moves) : undefined; // 0.4 refuses it.
     const newest = process.env.CLUSTERD_DECLARE_NEWEST === "1" ? { newest: true } : {};
     const request = {
       method: "POST",
       path: "/v1/declarations",
-      body: encode({ steps, workflows, pinned, ...newest }),
+      body: encode({ steps, workflows, pinned, move, ...newest }),
       isNew: workflows.some(({ schedule }) => schedule),
     };
     type Response = { processes: Definition[]; diagnostics?: { message: string }[] };
