@@ -101,6 +101,7 @@ test("an instance moves to a new build only if that can continue it", { timeout:
   await deploy(2);
   await client.move(ids.Same);
   await until(async () => (await client.sql("SELECT 1 FROM pi_instance WHERE id = ?1 AND build = 2", ids.Same)).length);
+  assert.equal(await client.count({ build: "shop@2" }), 1);
   for (const [name, build] of Object.entries(EXPECTED)) {
     await client.signal(ids[name], "go", 7);
     assert.equal(await client.wait(ids[name]), build, name);

@@ -238,6 +238,7 @@ def test_instances_move_to_a_new_build_unless_they_are_pinned_or_do_not_match(tm
             assert client.wait(failed, 60) == 2
             client.move(instances[0])
             until(lambda: client.sql("SELECT 1 FROM pi_instance WHERE id = ?1 AND build = 2", instances[0]))
+            assert [row["id"] for row in client.instances(build="shop@2", state="running")] == instances[:1]
             for instance in instances:
                 client.signal(instance, "go")
             assert [client.wait(instance, 60) for instance in instances] == [2, 2, 1, 1, 1, 1, [1, 1, 1], 2]

@@ -15,6 +15,7 @@ const FILTERS = [
   "phase",
   "parent",
   "forkedFrom",
+  "build",
   "since",
   "until",
   "labels",
@@ -119,6 +120,8 @@ export interface ListOptions {
   waiting?: string;
   /** Only the forks of this instance. */
   forkedFrom?: number;
+  /** Only instances on this build of a worker job, such as "shop@3". */
+  build?: string;
 }
 
 export interface WaitOptions {
@@ -187,6 +190,7 @@ export function filterQuery(filter: ListOptions): Query {
     process: workflow && nameOf(workflow),
     key_prefix: filter.keyPrefix,
     forked_from: filter.forkedFrom,
+    build: filter.build,
     since: since?.valueOf(),
     until: until?.valueOf(),
     labels: labelsParameter(filter.labels),

@@ -43,6 +43,8 @@ export interface Instance {
   forked_from: number | null;
   /** The error that has failed its function. Nodes before release 0.5 leave it out. */
   failure?: { type: string; message: string; details?: unknown; caused_by?: SentCause } | null;
+  /** Its build of a worker job, such as "shop@3". A node of release 0.4 leaves it out. */
+  build?: string | null;
 }
 
 /** A value of a stream. For one `ref`, the chunks of a higher `attempt` replace those of the lower ones. */

@@ -18,9 +18,9 @@ from .instances import fork_members
 
 FILTERS = (
     "workflow", "state", "labels", "since", "until", "error", "waiting", "queue", "parent", "key", "key_prefix",
-    "phase", "forked_from",
+    "phase", "forked_from", "build",
 )
-TEXT_FILTERS = ("workflow", "state", "error", "waiting", "queue", "key", "key_prefix", "phase")
+TEXT_FILTERS = ("workflow", "state", "error", "waiting", "queue", "key", "key_prefix", "phase", "build")
 
 
 @dataclasses.dataclass
@@ -81,7 +81,7 @@ class Groups(Base):
         until: datetime.datetime | None = None, limit: int | None = None, key: str | Key | None = None,
         phase: str | None = None,
         labels: Mapping[str, str] | None = None, error: str | None = None, waiting: str | None = None,
-        key_prefix: str | None = None, forked_from: int | None = None,
+        key_prefix: str | None = None, forked_from: int | None = None, build: str | None = None,
     ) -> Iterator[dict[str, Any]]:
         """Lists instances, newest first. `count` and `bulk` take the same filter.
 
@@ -100,6 +100,7 @@ class Groups(Base):
             waiting: Only those that wait for this reason, such as "signal:approve" or "no_worker".
             key_prefix: Only those whose key begins with this.
             forked_from: Only the forks of the instance with this id.
+            build: Only those on this build of a worker job, such as "shop@3".
 
         Yields:
             The same rows as `instance`.
