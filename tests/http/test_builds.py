@@ -157,6 +157,14 @@ class Builds(NodeTest):
         self.assertEqual(shop.result(instance), ["one"] * 3)
         self.assertEqual(shop.column("env"), {1: '{"OTHER":"x"}', 2: None})
 
+    def test_the_logs_of_a_crashing_build_are_those_of_its_last_crash(self) -> None:
+        shop = self.shop("again")
+        script = f"[ -s {shop.journal} ] && exec sleep 60; echo crashed | tee {shop.journal}; exit 1"
+        self.node.post("/v1/jobs", f'job again {{ type = worker  exec = ["sh", "-c", "{script}"]  backoff = 10ms }}')
+        states = "SELECT a.state FROM allocation AS a JOIN job ON job.id = a.job WHERE name = 'again' ORDER BY a.id"
+        until(lambda: self.node.sql(states) == [["failed"], ["running"]])
+        self.assertEqual(shop.ctl("job", "logs", "again", "--build", "1"), "crashed\n")
+
     def test_a_correction_replaces_healthy_tasks(self) -> None:
         shop = self.shop("healthy")
         shop.deploy("one")

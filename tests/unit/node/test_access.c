@@ -506,6 +506,7 @@ static void only_known_statements_are_accepted(void **state)
 		                   : given % 7 == 1 ? "no_worker"
 		                                    : NULL,
 			.waiting_ids = given % 7 == 1 ? "[1]" : NULL,
+			.build = given % 13 < 2 ? "shop@1" : NULL,
 			.forked_from = given & 144,
 			.after_id = given & 160,
 			.only = given % 16,

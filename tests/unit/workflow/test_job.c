@@ -315,6 +315,8 @@ static void worker_settings_are_checked(void **state)
 		{"type = worker volumes = {data: \"data\"}", "a worker job cannot have `volumes`"},
 		{"type = worker placement = pinned", "a worker job cannot have this placement"},
 		{"type = worker env = {CLUSTERD_URL: \"x\"}", "cannot have its own CLUSTERD_URL"},
+		{"type = worker move = always", "`move` takes automatic or never"},
+		{"type = service move = never", "only a worker job has `move`"},
 		{"type = service idle = 1m", "only a worker job has `idle`"},
 	};
 	ASSERT_REFUSED(rows);

@@ -225,6 +225,10 @@ static int control(struct context *context, const struct arguments *arguments, e
 		fprintf(stderr, "Nothing to do: %s.\n", context->error.text);
 		return EXIT_DONE;
 	}
+	if (code == ERR_INVALID && action == ACTION_CORRECT &&
+	    strcmp(context->error.text, "unknown rollout action 4") == 0)
+		error_set(&context->error, ERR_UNSUPPORTED,
+		          "`job env` needs release 0.5 on every server; upgrade all servers first");
 	if (code != 0)
 		return report(context);
 	reply_finish(&reply);

@@ -162,6 +162,19 @@ static int find_task(struct source *source, const char *job, const char *task)
 	return EXIT_FAILED;
 }
 
+/* While the tasks of a build keep failing, the newest has often not written its error yet. */
+static int find_crash(struct source *source, const char *job)
+{
+	uint64_t *numbers[] = {&source->allocation, &source->node};
+	int found = find_row(source->context,
+	                     "SELECT id, node FROM allocation WHERE id = (SELECT max(id) FROM allocation"
+	                     " WHERE job = CAST(?1 AS INTEGER) AND finished_ms IS NOT NULL) AND state IN ('failed', 'completed')"
+	                     " AND NOT EXISTS (SELECT 1 FROM allocation WHERE job = CAST(?1 AS INTEGER)"
+	                     " AND finished_ms IS NULL AND healthy)",
+	                     &job, 1, numbers, 2);
+	return found < 0 ? -found : 0;
+}
+
 int find_allocation(struct context *context, const char *id, uint64_t *ret_allocation, uint64_t *ret_node)
 {
 	uint64_t *numbers[] = {ret_allocation, ret_node};
@@ -209,6 +222,8 @@ int run_job_logs(struct context *context, const struct arguments *arguments)
 		                         arguments->flags[2] != NULL, arguments->flags[3]);
 	if (code == 0)
 		code = find_task(&source, job.text, task != NULL ? task : "");
+	if (code == 0 && flag_value(arguments, "--build") != NULL && task == NULL && flag_value(arguments, "--follow") == NULL)
+		code = find_crash(&source, job.text);
 	return code != 0 ? code : print_output(&source, arguments->flags[2], arguments->flags[3]);
 }
 
