@@ -277,7 +277,7 @@ static void end_line(struct program *program)
 		buffer_append_slice(&safe, terminal_next(&rest));
 	if (safe.size > 0) {
 		program_cause_add(&program->cause, buffer_string(&safe));
-		if (program->call.message != NULL)
+		if (program->call.message != NULL && !program_cause_is_debugging(buffer_string(&safe)))
 			program->call.message(program->call.context, buffer_string(&safe));
 	}
 	buffer_finish(&safe);
@@ -419,6 +419,13 @@ int program_finish(struct program *take_program, bool *ret_temporary, struct err
 		code = error_set(error, program->stop.code, "%s", program->stop.text);
 	else if (code == 0 && program->status != 0)
 		code = explain(program, &temporary, error);
+	else if (code == 0 && program->call.check != NULL) {
+		struct error failure = {0};
+		code = program->call.check(program->call.context, &failure);
+		temporary = code == ERR_BUSY;
+		if (code != 0)
+			error_set(error, code, "%s", failure.text);
+	}
 	if (ret_temporary != NULL)
 		*ret_temporary = temporary;
 	program_destroy(program);
@@ -448,6 +455,7 @@ int program_run(const struct program_call *call, struct error *error)
 	assert(call->retries == 0 || (call->input_file == 0 && call->output_file == 0));
 	const size_t output_size = call->output != NULL ? call->output->size : 0;
 	msec delay = call->retry_delay != 0 ? call->retry_delay : RETRY_DELAY_MS;
+	bool may_hang = !call->hang_is_final;
 	for (unsigned attempt = 1;; attempt++) {
 		struct program *program = NULL;
 		struct error failure = {0};
@@ -457,6 +465,8 @@ int program_run(const struct program_call *call, struct error *error)
 			code = program_finish(program, &temporary, &failure);
 		if (code == 0)
 			return 0;
+		temporary = temporary && (code != ERR_TIMEOUT || may_hang);
+		may_hang = may_hang && code != ERR_TIMEOUT;
 		if (!temporary || attempt > call->retries)
 			return attempt == 1 ? error_set(error, code, "%s", failure.text)
 			                    : error_set(error, code, "%s (%u attempts)", failure.text, attempt);

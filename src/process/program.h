@@ -24,7 +24,7 @@ struct program_rule {
 	int code;            /* the ERR_ code to return */
 	bool temporary;      /* another attempt may succeed */
 	bool stops;          /* the program is ended at once, because it would keep trying */
-	const char *meaning; /* put before the program's own words; may be NULL */
+	const char *meaning; /* put before that message, which is then the only one reported; may be NULL */
 };
 
 /* Only `argv` is required. The call is copied, but what it points to must last until the program is finished. */
@@ -48,12 +48,15 @@ struct program_call {
 	msec silence_limit; /* without progress, which is more `output` or a higher result of `progress`; 0: none */
 	unsigned retries;   /* further attempts after a temporary error or a hang; the program must be idempotent */
 	msec retry_delay;   /* before the first of them, and doubled for each other; 0: half a second */
+	bool hang_is_final; /* otherwise one hang is retried */
 	const struct program_rule *rules; /* may be NULL */
 
 	/* Gets each line of standard error, without its line break, and a line about each retry. */
 	void (*message)(void *context, const char *line);
 	/* Called about 20 times a second. Returns any measure of the work done, or an ERR_ code to end the program. */
 	int64_t (*progress)(void *context, struct error *error);
+	/* Judges an attempt that has exited with 0. Returns 0, ERR_BUSY for a temporary error, or another ERR_ code. */
+	int (*check)(void *context, struct error *error);
 	/* Runs in a forked copy of this process instead of argv[0], which only names it. Returns the exit code. */
 	int (*function)(void *context);
 	void *context;
@@ -69,6 +72,9 @@ int program_run(const struct program_call *call, struct error *error);
 char *program_find(const char *name);
 /* A `message` function that prints the line on standard error. */
 void program_print_message(void *context, const char *line);
+
+/* Appends a message in at most `room` bytes, which should be 100 or more. A longer one keeps its start and its cause. */
+void program_shorten(const char *text, size_t room, struct buffer *out);
 
 /* ---- One attempt, step by step ---- */
 

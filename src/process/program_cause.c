@@ -51,13 +51,19 @@ static char *plain_text(const char *line)
 	return text;
 }
 
-static void match_rules(struct program_cause *cause, const char *text)
+bool program_cause_is_debugging(const char *line)
+{
+	return strncmp(line, "time=\"", 6) == 0 && strstr(line, "\" level=debug ") != NULL;
+}
+
+static void match_rules(struct program_cause *cause, const char *text, bool only_stopping)
 {
 	const struct program_rule *const lists[] = {cause->rules, common_rules};
 	size_t rank = 0;
 	for (size_t i = 0; i < 2; i++) {
 		for (const struct program_rule *rule = lists[i]; rule != NULL && rule->text != NULL; rule++, rank++) {
-			if ((cause->rule != NULL && rank > cause->rank) || strcasestr(text, rule->text) == NULL)
+			if ((cause->rule != NULL && rank > cause->rank) || (only_stopping && !rule->stops) ||
+			    strcasestr(text, rule->text) == NULL)
 				continue;
 			mem_free(cause->ruled);
 			cause->ruled = mem_string(text);
@@ -110,13 +116,14 @@ void program_cause_add(struct program_cause *cause, const char *line)
 		return;
 	}
 	char *text = plain_text(line + strspn(line, " "));
-	match_rules(cause, text);
-	if (!cause->announced && announces_error(line)) {
+	bool debugging = program_cause_is_debugging(line);
+	match_rules(cause, text, debugging);
+	if (!debugging && !cause->announced && announces_error(line)) {
 		cause->announced = true;
 		while (cause->count > 0)
 			drop_line(cause, 0);
 	}
-	if (has_line(cause, text)) {
+	if (debugging || has_line(cause, text)) {
 		mem_free(text);
 		return;
 	}
@@ -127,14 +134,14 @@ void program_cause_add(struct program_cause *cause, const char *line)
 }
 
 /* A long message names the operation first and the cause last, so the middle goes: whole clauses, or else whole words. */
-static void write_shortened(const char *text, size_t room, struct buffer *out)
+void program_shorten(const char *text, size_t room, struct buffer *out)
 {
 	size_t size = strlen(text);
 	if (size <= room || room < 4 * sizeof GAP) {
 		buffer_append(out, text, size <= room ? size : 0);
 		return;
 	}
-	struct slice head = utf8_cut(slice_of(text), room / 4);
+	struct slice head = utf8_cut(slice_of(text), room / 3);
 	const char *space = memrchr(head.data, ' ', head.size);
 	head.size = space != NULL ? (size_t)(space - text) : head.size;
 	const char *tail = text + size - (room - head.size - strlen(GAP));
@@ -153,6 +160,10 @@ void program_cause_write(const struct program_cause *cause, size_t room, struct 
 	if (cause->count == 0 && cause->ruled == NULL)
 		return;
 	const char *chief = cause->ruled != NULL ? cause->ruled : cause->lines[cause->announced ? 0 : cause->count - 1];
+	if (cause->rule != NULL && cause->rule->meaning != NULL) {
+		program_shorten(chief, room, out);
+		return;
+	}
 	bool chosen[CAUSE_LINES] = {false};
 	size_t used = strlen(chief);
 	for (size_t i = 0; i < cause->count; i++) {
@@ -164,12 +175,12 @@ void program_cause_write(const struct program_cause *cause, size_t room, struct 
 	}
 	size_t start = out->size;
 	if (!has_line(cause, chief))
-		write_shortened(chief, room, out);
+		program_shorten(chief, room, out);
 	for (size_t i = 0; i < cause->count; i++) {
 		if (chosen[i] && out->size > start)
 			buffer_append_string(out, SEPARATOR);
 		if (chosen[i])
-			write_shortened(cause->lines[i], room, out);
+			program_shorten(cause->lines[i], room, out);
 	}
 }
 

@@ -18,6 +18,8 @@ struct program_cause {
 	bool kept_last; /* the previous line is the last of `lines` */
 };
 
+/* Whether logrus has marked the line as one for debugging. Only a rule that stops the program can match it. */
+bool program_cause_is_debugging(const char *line);
 void program_cause_add(struct program_cause *cause, const char *line);
 /* Appends at most `room` bytes, on one line. Appends nothing if there was no message. */
 void program_cause_write(const struct program_cause *cause, size_t room, struct buffer *out);
