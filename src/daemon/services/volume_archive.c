@@ -3,15 +3,13 @@
 
 #include "base/memory.h"
 #include "executor/tasks/volume_files.h"
+#include "process/program.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
-#include <signal.h>
-#include <spawn.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define PIECE_SIZE (1U << 20)
@@ -29,49 +27,47 @@ struct volume_archive {
 	char *path;
 	char *staging; /* NULL: an export */
 	bool live;
-	pid_t pid;    /* 0: tar has exited */
-	int stream;   /* a socket, so that writing to it raises no SIGPIPE */
-	int messages; /* tar's stderr */
+	struct program *tar; /* NULL: it has exited */
+	int exit_code;
+	int stream;           /* a socket, so that writing to it raises no SIGPIPE */
+	char *lost_attribute; /* tar's first warning about one */
 	uint64_t offset;
 	uint64_t zeros; /* at the end of what has arrived */
 	struct buffer withheld;
 };
 
-static int spawn(struct volume_archive *archive, const char *const *argv, int theirs)
+/* tar only warns when it cannot set an extended attribute, so its exit code does not tell. */
+static void note_message(void *context, const char *line)
 {
-	posix_spawn_file_actions_t actions;
-	posix_spawnattr_t attributes;
-	sigset_t none;
-	char *const env[] = {NULL}; /* TAR_OPTIONS must not apply */
-	sigemptyset(&none);
-	posix_spawnattr_init(&attributes);
-	posix_spawnattr_setsigmask(&attributes, &none);
-	posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
-	posix_spawn_file_actions_init(&actions);
-	posix_spawn_file_actions_adddup2(&actions, theirs, archive->staging != NULL ? STDIN_FILENO : STDOUT_FILENO);
-	posix_spawn_file_actions_adddup2(&actions, archive->messages, STDERR_FILENO);
-	int failure = posix_spawnp(&archive->pid, argv[0], &actions, &attributes, (char *const *)(uintptr_t)argv, env);
-	posix_spawn_file_actions_destroy(&actions);
-	posix_spawnattr_destroy(&attributes);
-	if (failure != 0)
-		archive->pid = 0;
-	return failure;
+	struct volume_archive *archive = context;
+	const char *found = strstr(line, "Cannot set");
+	if (found != NULL && archive->lost_attribute == NULL)
+		archive->lost_attribute = mem_string(found);
 }
 
 static int start(struct volume_archive wanted, const char *const *argv, struct volume_archive **ret_archive,
                  struct error *error)
 {
+	static const char *const env[] = {NULL}; /* TAR_OPTIONS must not apply */
 	struct volume_archive *archive = mem_copy(&wanted, sizeof wanted);
 	int ends[2] = {-1, -1};
-	archive->messages = memfd_create("tar", MFD_CLOEXEC);
-	bool opened = archive->messages >= 0 && socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == 0;
-	int failure = opened ? spawn(archive, argv, ends[1]) : errno;
+	bool opened = socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == 0;
+	const struct program_call call = {.argv = argv,
+	                                  .env = env,
+	                                  .input_file = archive->staging != NULL ? ends[1] : 0,
+	                                  .output_file = archive->staging != NULL ? 0 : ends[1],
+	                                  .message = note_message,
+	                                  .context = archive,
+	                                  .ret_exit_code = &archive->exit_code};
+	int code = opened ? program_start(&call, &archive->tar, error)
+	                  : error_set(error, ERR_IO, "%s", strerror(errno));
 	archive->stream = ends[0];
 	if (opened)
 		close(ends[1]);
-	if (failure != 0) {
+	if (code != 0) {
 		volume_archive_destroy(archive);
-		return error_set(error, ERR_IO, "the node cannot run tar: %s", strerror(failure));
+		error_prefix(error, "the node cannot run tar");
+		return error->code = ERR_IO;
 	}
 	*ret_archive = archive;
 	return 0;
@@ -107,23 +103,20 @@ int volume_archive_import(const char *path, const char *staging, struct volume_a
 
 static int await_exit(struct volume_archive *archive, struct error *error)
 {
-	char text[300] = "";
-	int status = -1;
+	struct error failure;
+	assert(archive->tar != NULL);
 	shutdown(archive->stream, SHUT_RDWR);
-	while (waitpid(archive->pid, &status, 0) < 0 && errno == EINTR)
-		continue;
-	archive->pid = 0;
-	if (status == 0 || (archive->live && WIFEXITED(status) && WEXITSTATUS(status) == TAR_FILES_CHANGED))
+	int code = program_finish(archive->tar, NULL, &failure);
+	archive->tar = NULL;
+	if (code == 0 || (archive->live && archive->exit_code == TAR_FILES_CHANGED))
 		return 0;
-	if (pread(archive->messages, text, sizeof text - 1, 0) <= 0)
-		return error_set(error, ERR_IO, "tar has failed without a message");
-	return error_set(error, ERR_IO, "%.*s", (int)strcspn(text, "\n"), text);
+	return error_set(error, ERR_IO, "%s", failure.text);
 }
 
 static int read_piece(struct volume_archive *archive, struct buffer *data, struct error *error)
 {
 	buffer_clear(data);
-	if (archive->pid == 0)
+	if (archive->tar == NULL)
 		return 0;
 	buffer_append_slice(data, buffer_slice(&archive->withheld));
 	for (size_t wanted = READ_SIZE; wanted > 0;) {
@@ -139,17 +132,6 @@ static int read_piece(struct volume_archive *archive, struct buffer *data, struc
 	buffer_clear(&archive->withheld);
 	buffer_append(&archive->withheld, data->data + data->size, WITHHELD_SIZE);
 	return 0;
-}
-
-/* tar only warns when it cannot set an extended attribute, so its exit code does not tell. */
-static int check_attributes(const struct volume_archive *archive, struct error *error)
-{
-	char text[1024] = "";
-	const char *found = pread(archive->messages, text, sizeof text - 1, 0) > 0 ? strstr(text, "Cannot set") : NULL;
-	if (found == NULL)
-		return 0;
-	return error_set(error, ERR_IO, "the node's user or file system cannot keep an attribute of a file: %.*s",
-	                 (int)strcspn(found, "\n"), found);
 }
 
 static int write_piece(struct volume_archive *archive, struct slice data, struct error *error)
@@ -169,8 +151,9 @@ static int write_piece(struct volume_archive *archive, struct slice data, struct
 	if (archive->zeros < END_MARK_SIZE) /* tar even accepts an archive that ends between two files */
 		return error_set(error, ERR_INVALID,
 		                 "the archive is incomplete, or is not an uncompressed tar archive");
-	if (code == 0)
-		code = check_attributes(archive, error);
+	if (code == 0 && archive->lost_attribute != NULL)
+		code = error_set(error, ERR_IO, "the node's user or file system cannot keep an attribute of a file: %s",
+		                 archive->lost_attribute);
 	return code == 0 ? volume_install(archive->staging, archive->path, error) : code;
 }
 
@@ -194,14 +177,10 @@ void volume_archive_destroy(struct volume_archive *archive)
 {
 	if (archive == NULL)
 		return;
-	if (archive->pid != 0) {
-		kill(archive->pid, SIGKILL);
-		await_exit(archive, NULL);
-	}
+	program_destroy(archive->tar);
 	if (archive->stream >= 0)
 		close(archive->stream);
-	if (archive->messages >= 0)
-		close(archive->messages);
+	mem_free(archive->lost_attribute);
 	if (archive->staging != NULL)
 		volume_remove(archive->staging, NULL);
 	buffer_finish(&archive->withheld);

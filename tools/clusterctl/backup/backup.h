@@ -43,6 +43,7 @@ struct backup {
 	const struct arguments *arguments;
 	struct arena arena;
 	const char *stage;   /* a temporary directory; NULL until backup_need_stage */
+	struct program *reader; /* of the pipeline that is running; its messages are shown while it is fed */
 	int silence_seconds; /* for the backup commands of jobs; see struct backup_call */
 };
 
@@ -56,6 +57,7 @@ struct backup_call {
 	const char *const *rest;    /* what follows the command's "--"; may be NULL */
 	const char *directory;      /* NULL: the current one */
 	const char *purpose;        /* completes "cannot …" in the error message */
+	void (*message)(void *context, const char *line); /* gets a program's messages; NULL: they are printed */
 	bool is_archive;            /* its output must be a whole tar archive */
 	unsigned long uid, gid;     /* of the volume of that archive */
 	int silence_seconds;        /* it is killed if it prints nothing for so long; 0: no limit */
@@ -66,9 +68,11 @@ struct backup_call {
 pid_t backup_fork(struct backup *backup, int input, int output, int errors);
 /* Runs a command in this process. */
 int backup_command(struct backup *backup, struct backup_call call);
-/* Runs a child. Its standard error is only shown if it fails. `ret_output` may be NULL. */
+/* Runs a child. The messages of a program are shown as they come, and those of a command if it fails. `ret_output` may be NULL. */
 int backup_call(struct backup *backup, struct backup_call call, const char **ret_output);
-/* The same, with its output going to a file. */
+/* The same, but a failure is not printed: it returns an ERR_ code, with the cause in `error`. */
+int backup_try(struct backup *backup, struct backup_call call, struct error *error);
+/* As backup_call, with the output going to a file. */
 int backup_call_into(struct backup *backup, struct backup_call call, int output);
 /* Feeds `reader` the output of each writer in turn. It only sees the end of its input if all of them have succeeded. */
 int backup_pipe(struct backup *backup, const struct backup_call *writers, size_t count, struct backup_call reader,
@@ -91,7 +95,7 @@ int backup_with(struct context *context, const struct arguments *arguments, int 
 int backup_need_stage(struct backup *backup, const char *parent);
 const char *backup_format(struct backup *backup, const char *format, ...) __attribute__((format(printf, 2, 3)));
 int backup_fail(const char *format, ...) __attribute__((format(printf, 1, 2))); /* returns EXIT_FAILED */
-/* Prints the start of the first message of backup_fail again, since a failed task's last line is shown as its cause. */
+/* Prints the first message of backup_fail again, shortened, since a failed task's last line is shown as its cause. */
 void backup_repeat_first_failure(void);
 /* A JSON string without its quotes, or the text of a number. null is "". */
 const char *backup_text(struct backup *backup, struct slice value);

@@ -2,6 +2,7 @@
 #include "backup.h"
 
 #include "executor/files/file_io.h"
+#include "process/program.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -9,22 +10,19 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define BLOCK_SIZE 65536
-#define MESSAGE_SIZE_MAX 400
 #define DESCRIPTORS_MAX 256 /* more than clusterctl ever has open */
 #define TAR_MAGIC_OFFSET 257
 #define TAR_END_MARK_SIZE 1024 /* zeros that end an archive */
-#define EXIT_NOT_RUN 127
-#define EXIT_POLL_MS 20
+#define MESSAGES_EVERY_MS 200
+#define COMMAND_NAME "the process"
 
 struct child_process {
-	pid_t pid;
-	int errors; /* a file with its standard error */
+	struct program *program; /* NULL: it has not started, and `error` says why */
+	struct error error;
 	const char *purpose;
 	int stall_seconds;
 };
@@ -55,6 +53,14 @@ int backup_command(struct backup *backup, struct backup_call call)
 	                                                         .rest_count = count_words(call.rest)});
 }
 
+static void leave_parent(struct backup *backup)
+{
+	for (int i = 3; i < DESCRIPTORS_MAX; i++)
+		close(i);
+	backup->context->client = NULL;
+	backup->context->form = OUTPUT_JSON;
+}
+
 pid_t backup_fork(struct backup *backup, int input, int output, int errors)
 {
 	const int wanted[] = {input, output, errors};
@@ -70,137 +76,124 @@ pid_t backup_fork(struct backup *backup, int input, int output, int errors)
 		if (dup2(wanted[i] >= 0 ? wanted[i] : null, i) < 0)
 			_exit(EXIT_FAILED);
 	}
-	for (int i = 3; i < DESCRIPTORS_MAX; i++)
-		close(i);
-	backup->context->client = NULL;
-	backup->context->form = OUTPUT_JSON;
+	leave_parent(backup);
 	return 0;
 }
 
-static int run_in_child(struct backup *backup, struct backup_call call)
+struct forked_command {
+	struct backup *backup;
+	struct backup_call call;
+};
+
+static int run_in_child(void *context)
 {
-	signal(SIGPIPE, SIG_DFL);
-	if (call.directory != NULL && chdir(call.directory) != 0)
-		return backup_fail("cannot enter %s: %s", call.directory, strerror(errno));
-	if (call.command != NULL) {
-		int code = backup_command(backup, call);
-		client_close(backup->context->client);
-		return fflush(stdout) == 0 ? code : EXIT_FAILED;
-	}
-	unsetenv("TAR_OPTIONS");
-	execvp(call.words[0], (char *const *)(uintptr_t)call.words);
-	fprintf(stderr, "cannot run %s: %s; install it on this machine\n", call.words[0], strerror(errno));
-	return EXIT_NOT_RUN;
+	const struct forked_command *forked = context;
+	leave_parent(forked->backup);
+	int code = backup_command(forked->backup, forked->call);
+	client_close(forked->backup->context->client);
+	return fflush(stdout) == 0 ? code : EXIT_FAILED;
 }
 
-static struct child_process start(struct backup *backup, struct backup_call call, int input, int output)
+/* `ends` says where its input and its output are. */
+static struct child_process start(struct backup *backup, struct backup_call call, struct program_call ends)
 {
-	struct child_process child = {.errors = memfd_create("errors", MFD_CLOEXEC),
-	                              .purpose = call.purpose,
-	                              .stall_seconds = call.stall_seconds};
-	child.pid = backup_fork(backup, input, output, child.errors);
-	if (child.pid == 0)
-		_exit(run_in_child(backup, call));
-	if (child.pid < 0)
-		dprintf(child.errors, "cannot start a process: %s", strerror(errno));
+	static const char *const command_name[] = {COMMAND_NAME, NULL};
+	struct child_process child = {.purpose = call.purpose, .stall_seconds = call.stall_seconds};
+	struct forked_command forked = {backup, call};
+	ends.argv = call.command != NULL ? command_name : call.words;
+	ends.function = call.command != NULL ? run_in_child : NULL;
+	ends.message = call.command != NULL ? NULL : call.message != NULL ? call.message : program_print_message;
+	ends.context = call.command != NULL ? &forked : NULL;
+	ends.directory = call.directory;
+	ends.in_foreground = true; /* ssh may ask for a password */
+	ends.output_max = SIZE_MAX;
+	unsetenv("TAR_OPTIONS");
+	program_start(&ends, &child.program, &child.error);
 	return child;
 }
 
-/* Returns the content of a file from `offset` on, and closes it. */
-static char *take_content(struct backup *backup, int file, off_t offset)
-{
-	off_t end = lseek(file, 0, SEEK_END);
-	size_t size = end > offset ? (size_t)(end - offset) : 0;
-	char *text = arena_alloc(&backup->arena, size + 1);
-	if (pread(file, text, size, offset) < 0)
-		text[0] = '\0';
-	close(file);
-	return text;
-}
-
-/* The end of a child's messages, on one line, because the last line of a failed task is shown as its cause. */
-static const char *take_messages(struct backup *backup, int file)
-{
-	off_t size = lseek(file, 0, SEEK_END);
-	off_t offset = size > MESSAGE_SIZE_MAX ? size - MESSAGE_SIZE_MAX : 0;
-	char *text = take_content(backup, file, offset);
-	size_t end = strlen(text);
-	while (end > 0 && text[end - 1] == '\n')
-		text[--end] = '\0';
-	if (offset > 0 && strchr(text, '\n') != NULL)
-		text = strchr(text, '\n') + 1;
-	for (char *at = strchr(text, '\n'); at != NULL; at = strchr(at, '\n'))
-		*at = ' ';
-	return text + (strncmp(text, "clusterctl: ", strlen("clusterctl: ")) == 0 ? strlen("clusterctl: ") : 0);
-}
-
-static bool exits_in_time(struct child_process child)
-{
-	for (int waited = 0; waited < child.stall_seconds * 1000; waited += EXIT_POLL_MS) {
-		siginfo_t exited = {0};
-		if (waitid(P_PID, (id_t)child.pid, &exited, WEXITED | WNOHANG | WNOWAIT) != 0 || exited.si_pid != 0)
-			return true;
-		poll(NULL, 0, EXIT_POLL_MS);
-	}
-	return false;
-}
-
 /* restic repeats a refused upload for many minutes, during which a service may be stopped. */
-static int give_up(struct backup *backup, struct child_process child)
+static void give_up(struct backup *backup, struct child_process child)
 {
-	if (child.pid > 0 && kill(child.pid, SIGKILL) == 0)
-		waitpid(child.pid, NULL, 0);
-	const char *messages = take_messages(backup, child.errors);
-	return backup_fail("cannot %s: no progress for %d s, so it may be full or unreachable%s%s", child.purpose,
-	                   child.stall_seconds, messages[0] != '\0' ? ": " : "", messages);
+	program_stop(child.program, ERR_TIMEOUT,
+	             backup_format(backup, "made no progress for %d s, so the repository may be full or unreachable",
+	                           child.stall_seconds));
+}
+
+static int finish(struct backup *backup, struct child_process child, struct error *error)
+{
+	if (child.program == NULL)
+		return error_set(error, child.error.code, "%s", child.error.text);
+	if (child.stall_seconds > 0 && !program_wait(child.program, (msec)child.stall_seconds * 1000))
+		give_up(backup, child);
+	return program_finish(child.program, NULL, error);
+}
+
+static const char *without(const char *text, const char *prefix)
+{
+	return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : text;
 }
 
 static int await(struct backup *backup, struct child_process child)
 {
-	int status = -1;
-	if (child.pid > 0 && child.stall_seconds > 0 && !exits_in_time(child))
-		return give_up(backup, child);
-	while (child.pid > 0 && waitpid(child.pid, &status, 0) < 0 && errno == EINTR)
-		continue;
-	const char *messages = take_messages(backup, child.errors);
-	if (status == 0)
+	struct error error;
+	if (finish(backup, child, &error) == 0)
 		return EXIT_DONE;
-	if (child.pid > 0 && WIFSIGNALED(status))
-		messages = backup_format(backup, "the process was killed by signal %d", WTERMSIG(status));
-	else if (messages[0] == '\0')
-		messages = backup_format(backup, "the process exited with code %d", WEXITSTATUS(status));
-	return backup_fail("cannot %s: %s", child.purpose, messages);
+	return backup_fail("cannot %s: %s", child.purpose,
+	                   without(without(error.text, COMMAND_NAME ": "), "clusterctl: "));
 }
 
 static void discard(struct child_process child)
 {
-	if (child.pid > 0 && kill(child.pid, SIGKILL) == 0)
-		waitpid(child.pid, NULL, 0);
-	close(child.errors);
+	program_destroy(child.program);
+}
+
+static const char *take_output(struct backup *backup, struct buffer *output)
+{
+	const char *kept = arena_string(&backup->arena, slice_of(buffer_string(output)));
+	buffer_finish(output);
+	return kept;
 }
 
 int backup_call(struct backup *backup, struct backup_call call, const char **ret_output)
 {
-	int output = ret_output != NULL ? memfd_create("output", MFD_CLOEXEC) : -1;
-	int code = await(backup, start(backup, call, -1, output));
+	struct buffer output = BUFFER_EMPTY;
+	int code = await(backup,
+	                 start(backup, call, (struct program_call){.output = ret_output != NULL ? &output : NULL}));
 	if (ret_output != NULL)
-		*ret_output = take_content(backup, output, 0);
+		*ret_output = take_output(backup, &output);
 	return code;
+}
+
+int backup_try(struct backup *backup, struct backup_call call, struct error *error)
+{
+	return finish(backup, start(backup, call, (struct program_call){0}), error);
+}
+
+/* Returns false if the descriptor has not become ready in time. 0 seconds are no limit. */
+static bool await_descriptor(struct backup *backup, int file, short events, int seconds)
+{
+	for (msec waited = 0; seconds == 0 || waited < (msec)seconds * 1000; waited += MESSAGES_EVERY_MS) {
+		if (poll(&(struct pollfd){.fd = file, .events = events}, 1, MESSAGES_EVERY_MS) != 0)
+			return true;
+		if (backup->reader != NULL)
+			program_wait(backup->reader, 0);
+	}
+	return false;
 }
 
 enum feed_result { FEED_DONE, FEED_WRITER_FAILED, FEED_READER_GONE, FEED_READER_STALLED };
 
 /* `reader` does not block. */
-static enum feed_result write_block(int reader, struct slice block, int stall_seconds)
+static enum feed_result write_block(struct backup *backup, int reader, struct slice block, int stall_seconds)
 {
 	while (block.size > 0) {
-		struct pollfd wanted = {.fd = reader, .events = POLLOUT};
 		ssize_t size = write(reader, block.data, block.size);
 		if (size >= 0)
 			block = (struct slice){block.data + size, block.size - (size_t)size};
 		else if (errno != EAGAIN && errno != EINTR)
 			return FEED_READER_GONE;
-		else if (poll(&wanted, 1, stall_seconds > 0 ? stall_seconds * 1000 : -1) == 0)
+		else if (!await_descriptor(backup, reader, POLLOUT, stall_seconds))
 			return FEED_READER_STALLED;
 	}
 	return FEED_DONE;
@@ -218,11 +211,14 @@ static struct archive_check begin_check(struct backup *backup, const char *purpo
 {
 	int ends[2] = {-1, -1};
 	struct backup_call call = {.words = BACKUP_LIST_ARCHIVE, .purpose = purpose};
-	struct archive_check check = {.tar = {.pid = -1, .errors = -1, .purpose = purpose}, .input = -1};
+	struct archive_check check = {.tar = {.purpose = purpose}, .input = -1};
 	check.listing = fopen(backup_format(backup, "%s/listing", backup->stage), "w+e");
-	if (check.listing == NULL || pipe2(ends, O_CLOEXEC) != 0)
+	if (check.listing == NULL || pipe2(ends, O_CLOEXEC) != 0) {
+		error_set(&check.tar.error, ERR_IO, "it cannot be checked: %s", strerror(errno));
 		return check;
-	check.tar = start(backup, call, ends[0], fileno(check.listing));
+	}
+	check.tar = start(backup, call,
+	                  (struct program_call){.input_file = ends[0], .output_file = fileno(check.listing)});
 	check.input = ends[1];
 	close(ends[0]);
 	return check;
@@ -258,15 +254,14 @@ static enum feed_result end_check(struct backup *backup, struct archive_check ch
 }
 
 /* Fills the block unless the output ends. Returns its size, or -1 with errno, which is ETIMEDOUT after a silence. */
-static ssize_t read_block(int writer, char *block, int silence_seconds)
+static ssize_t read_block(struct backup *backup, int writer, char *block, int silence_seconds)
 {
 	ssize_t filled = 0;
 	while (filled < BLOCK_SIZE) {
-		struct pollfd wanted = {.fd = writer, .events = POLLIN};
-		int ready = poll(&wanted, 1, silence_seconds > 0 ? silence_seconds * 1000 : -1);
-		if (ready == 0)
+		bool ready = await_descriptor(backup, writer, POLLIN, silence_seconds);
+		if (!ready)
 			errno = ETIMEDOUT;
-		ssize_t size = ready > 0 ? read(writer, block + filled, (size_t)(BLOCK_SIZE - filled)) : -1;
+		ssize_t size = ready ? read(writer, block + filled, (size_t)(BLOCK_SIZE - filled)) : -1;
 		if (size == 0)
 			break;
 		if (size < 0 && errno != EINTR)
@@ -286,18 +281,19 @@ static enum feed_result copy_output(struct backup *backup, struct backup_call ca
 		backup_fail("cannot %s: %s", call.purpose, strerror(errno));
 		return FEED_WRITER_FAILED;
 	}
-	struct child_process writer = start(backup, call, -1, ends[1]);
+	struct child_process writer = start(backup, call, (struct program_call){.output_file = ends[1]});
 	close(ends[1]);
-	ssize_t size = read_block(ends[0], block, call.silence_seconds);
+	ssize_t size = read_block(backup, ends[0], block, call.silence_seconds);
 	bool fits = !call.is_archive ||
 	            (size > TAR_MAGIC_OFFSET + 5 && memcmp(block + TAR_MAGIC_OFFSET, "ustar", 5) == 0);
 	bool ended = size < BLOCK_SIZE;
 	enum feed_result result = FEED_DONE;
 	while (fits && size > 0 &&
-	       (result = write_block(reader, (struct slice){block, (size_t)size}, stall_seconds)) == FEED_DONE) {
+	       (result = write_block(backup, reader, (struct slice){block, (size_t)size}, stall_seconds)) ==
+	               FEED_DONE) {
 		if (check != NULL)
 			check_block(check, (struct slice){block, (size_t)size});
-		size = read_block(ends[0], block, call.silence_seconds);
+		size = read_block(backup, ends[0], block, call.silence_seconds);
 	}
 	bool silent = size < 0 && errno == ETIMEDOUT;
 	close(ends[0]);
@@ -351,20 +347,23 @@ int backup_pipe(struct backup *backup, const struct backup_call *writers, size_t
 	if (pipe2(ends, O_CLOEXEC) != 0)
 		return backup_fail("cannot %s: %s", reader.purpose, strerror(errno));
 	signal(SIGPIPE, SIG_IGN);
-	int output = memfd_create("output", MFD_CLOEXEC);
-	struct child_process child = start(backup, reader, ends[0], output);
+	struct buffer output = BUFFER_EMPTY;
+	struct child_process child = start(backup, reader,
+	                                   (struct program_call){.input_file = ends[0], .output = &output});
 	close(ends[0]);
 	fcntl(ends[1], F_SETFL, O_NONBLOCK);
+	backup->reader = child.program;
 	for (size_t i = 0; i < count && result == FEED_DONE; i++)
 		result = feed(backup, writers[i], ends[1], reader.stall_seconds);
+	backup->reader = NULL;
 	if (result == FEED_WRITER_FAILED)
 		discard(child);
 	else if (result == FEED_READER_STALLED)
 		give_up(backup, child);
 	close(ends[1]);
-	int code = result == FEED_DONE || result == FEED_READER_GONE ? await(backup, child) : EXIT_FAILED;
-	if (code == EXIT_DONE && result == FEED_READER_GONE)
+	int code = result != FEED_WRITER_FAILED ? await(backup, child) : EXIT_FAILED;
+	if (code == EXIT_DONE && result != FEED_DONE)
 		code = backup_fail("cannot %s: the process did not read all of its input", reader.purpose);
-	*ret_output = take_content(backup, output, 0);
+	*ret_output = take_output(backup, &output);
 	return code;
 }

@@ -3,6 +3,7 @@
 #include "backup.h"
 
 #include "base/json.h"
+#include "process/program.h"
 
 #include <limits.h>
 #include <stdlib.h>
@@ -164,21 +165,29 @@ static int check_location(struct backup *backup)
 	return EXIT_DONE;
 }
 
+/* That the repository exists already is no news. */
+static void print_unless_fatal(void *context, const char *line)
+{
+	if (after(line, "Fatal:") == NULL)
+		program_print_message(context, line);
+}
+
 /* restic does not tell a missing repository from other failures, but it never initializes an existing one again. */
 int backup_open_repository(struct backup *backup)
 {
-	const char *made = "";
-	int code = check_location(backup);
-	if (code == EXIT_DONE)
-		code = restic(backup, "create the repository",
-		              WORDS("sh", "-c", "if restic init >/dev/null 2>init.log; then echo made; fi"), &made);
-	if (code == EXIT_DONE && made[0] != '\0')
+	struct backup_call call = {.words = WORDS("restic", "init"), .message = print_unless_fatal};
+	struct error creating;
+	struct error opening;
+	if (check_location(backup) != EXIT_DONE)
+		return EXIT_FAILED;
+	if (backup_try(backup, call, &creating) == 0) {
 		fprintf(stderr, "created the repository\n");
-	if (code != EXIT_DONE || made[0] != '\0')
-		return code;
-	return restic(backup, "create or open the repository",
-	              WORDS("sh", "-c", "restic cat config 2>open.log || { cat init.log open.log >&2; exit 1; }"),
-	              NULL);
+		return EXIT_DONE;
+	}
+	call.words = WORDS("restic", "cat", "config");
+	if (backup_try(backup, call, &opening) == 0)
+		return EXIT_DONE;
+	return backup_fail("cannot create or open the repository: %s; %s", creating.text, opening.text);
 }
 
 /* A run that was killed has left its lock. Without --no-lock, `list` writes a new one. */

@@ -2,6 +2,7 @@
 #include "backup.h"
 
 #include "base/json.h"
+#include "process/program.h"
 #include "base/memory.h"
 #include "jobs/job_query.h"
 
@@ -12,7 +13,7 @@
 
 #define CAUSE_SIZE 160 /* fits into the error of a task */
 
-static char first_failure[CAUSE_SIZE];
+static struct buffer first_failure;
 
 static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *walk)
 {
@@ -58,9 +59,9 @@ const char *backup_format(struct backup *backup, const char *format, ...)
 int backup_fail(const char *format, ...)
 {
 	va_list arguments;
-	if (first_failure[0] == '\0') {
+	if (first_failure.size == 0) {
 		va_start(arguments, format);
-		vsnprintf(first_failure, sizeof first_failure, format, arguments);
+		buffer_formatv(&first_failure, format, arguments);
 		va_end(arguments);
 	}
 	va_start(arguments, format);
@@ -73,11 +74,10 @@ int backup_fail(const char *format, ...)
 
 void backup_repeat_first_failure(void)
 {
-	size_t size = strlen(first_failure);
-	bool cut = size == CAUSE_SIZE - 1;
-	while (cut && size > 0 && (unsigned char)first_failure[size - 1] >= 0x80) /* it may be part of a character */
-		size--;
-	fprintf(stderr, "clusterctl: %.*s%s\n", (int)size, first_failure, cut ? "…" : "");
+	struct buffer cause = BUFFER_EMPTY;
+	program_shorten(buffer_string(&first_failure), CAUSE_SIZE, &cause);
+	fprintf(stderr, "clusterctl: %s\n", buffer_string(&cause));
+	buffer_finish(&cause);
 }
 
 const char *backup_text(struct backup *backup, struct slice value)
