@@ -55,7 +55,7 @@ set(CPACK_INSTALL_PREFIX /usr)
 set(CPACK_STRIP_FILES ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION admin)
-set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "bubblewrap (>= 0.8.0-2+deb12u1), skopeo, passt, runc, slirp4netns, iproute2, nftables, \
+set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "bubblewrap (>= 0.8.0-2+deb12u1), skopeo, curl, passt, runc, slirp4netns, iproute2, nftables, \
 conntrack, wireguard-tools, sqlite3, tzdata")
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS librdkafka1)
 set(CPACK_PROJECT_CONFIG_FILE ${CMAKE_CURRENT_SOURCE_DIR}/cpack_options.cmake)

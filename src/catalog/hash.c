@@ -35,6 +35,7 @@ static const char *const tables[] = {
 	"SELECT * FROM rate_window ORDER BY process, time_ms",
 	"SELECT * FROM rate_value_window ORDER BY process, time_ms, value",
 	"SELECT * FROM secret ORDER BY name",
+	"SELECT * FROM image ORDER BY name",
 	"SELECT * FROM session ORDER BY id",
 	"SELECT * FROM idempotency_key ORDER BY id",
 	"SELECT * FROM token ORDER BY name",

@@ -144,6 +144,9 @@ static const char *const texts[STATEMENT_COUNT] = {
 					" ORDER BY time_ms, value LIMIT 2)",
 	[STATEMENT_VALUE_RATE_STARTS] = "SELECT time_ms, starts, value FROM rate_value_window WHERE process = ?1 AND time_ms > ?2"
 					" ORDER BY time_ms, value",
+	[STATEMENT_IMAGE_PUT] = "INSERT OR REPLACE INTO image (name, manifests, description, stored_ms) VALUES (?1, ?2, ?3, ?4)",
+	[STATEMENT_IMAGE_DELETE] = "DELETE FROM image WHERE name = ?1",
+	[STATEMENT_IMAGES] = "SELECT name, manifests, description, stored_ms FROM image ORDER BY name",
 	[STATEMENT_SECRET_PUT] = "INSERT INTO secret (name, version, created_ms, updated_ms, envelope) VALUES (?1, 1, ?2, ?2, ?3)"
 				 " ON CONFLICT (name) DO UPDATE SET version = version + 1, updated_ms = ?2, envelope = ?3",
 	[STATEMENT_SECRET_DELETE] = "DELETE FROM secret WHERE name = ?1",

@@ -36,6 +36,7 @@ enum command_kind {
 	COMMAND_PUT_SECRET,    /* these three since version 3 */
 	COMMAND_DELETE_SECRET,
 	COMMAND_REENCRYPT,     /* replaces a stored envelope after a rotation, unless it has changed */
+	COMMAND_IMAGE,         /* remembers what a registry has said about a digest; since version 6 */
 	COMMAND_NODE,
 	COMMAND_CONFIGURATION, /* who is in the group: Raft's, and written down by the state machine */
 	COMMAND_PUT,
@@ -356,6 +357,9 @@ struct command {
 			struct slice table;    /* REENCRYPT: "secret" or "token" */
 			struct slice previous; /* REENCRYPT: the first ENVELOPE_OVERHEAD bytes of the old envelope */
 		} secret;
+		struct {
+			struct slice name, manifests, description;
+		} image;
 		struct {
 			uint64_t id;
 			struct slice name, role, address, datacenter, state, tags;

@@ -12,9 +12,24 @@ static void on_report(void *context, struct slice pin, enum image_state state, c
 	node_image_report(((struct host *)context)->node, pin, state, text);
 }
 
-static void on_resolved(void *context, uint64_t token, const char *digest, const struct error *failure)
+static void on_resolved(void *context, uint64_t token, const struct image_record *record, const struct error *failure)
 {
-	node_image_resolved(((struct host *)context)->node, token, digest, failure);
+	node_image_resolved(((struct host *)context)->node, token, record, failure);
+}
+
+static bool is_known(void *context, struct slice name, struct slice digest, struct image_record *ret_record)
+{
+	return node_image_known(((struct host *)context)->node, name, digest, ret_record);
+}
+
+static void remember(void *context, struct slice name, const struct image_record *record)
+{
+	node_image_remember(((struct host *)context)->node, name, record);
+}
+
+static bool ask(void *context, const struct image_settings *image)
+{
+	return node_image_ask(((struct host *)context)->node, image);
 }
 
 void host_open_images(struct host *host)
@@ -28,6 +43,9 @@ void host_open_images(struct host *host)
 		.timeout = host->config->image_timeout,
 		.report = on_report,
 		.resolved = on_resolved,
+		.is_known = is_known,
+		.remember = remember,
+		.ask = ask,
 		.context = host,
 	};
 	host->isolation.images = images_create(host->loop, &options);
@@ -35,13 +53,29 @@ void host_open_images(struct host *host)
 	free(root);
 }
 
-void host_resolve_image(void *context, uint64_t token, struct slice name, struct slice secrets, bool describe)
+/* Without a login that cannot be decrypted, a public image can still be pulled. For another, the refusal is reported. */
+static struct secret_values *open_login(const struct host *host, struct slice secrets)
+{
+	struct secret_values *values = NULL;
+	struct error error;
+	if (secret_values_open(network_secret(host->network), secrets, &values, &error) != 0)
+		log_write(LOG_WARNING, "images", "going on without the registry's login: %s", error.text);
+	return values;
+}
+
+void host_resolve_image(void *context, uint64_t token, const struct image_query *query, struct slice secrets)
 {
 	struct host *host = context;
-	struct secret_values *values = NULL;
-	/* The node has checked that it can decrypt them. Without them, the registry's refusal is reported. */
-	secret_values_open(network_secret(host->network), secrets, &values, &(struct error){0});
-	images_resolve(host->isolation.images, token, name, values, describe);
+	struct secret_values *values = open_login(host, secrets);
+	images_resolve(host->isolation.images, token, query, values);
+	secret_values_release(values);
+}
+
+void host_image_answered(void *context, struct slice pin, struct slice manifests, struct slice secrets)
+{
+	struct host *host = context;
+	struct secret_values *values = open_login(host, secrets);
+	images_answered(host->isolation.images, pin, manifests, values);
 	secret_values_release(values);
 }
 

@@ -148,7 +148,8 @@ const char *host_set_network(void *context, struct slice map, uint16_t *ret_port
 
 /* host_images.c */
 void host_open_images(struct host *host);
-void host_resolve_image(void *context, uint64_t token, struct slice name, struct slice secrets, bool describe);
+void host_resolve_image(void *context, uint64_t token, const struct image_query *query, struct slice secrets);
+void host_image_answered(void *context, struct slice pin, struct slice manifests, struct slice secrets);
 void host_pull_image(void *context, const struct image_settings *image, struct slice secrets);
 enum isolation_level host_isolation_level(const struct host *host); /* tries the programs, and logs what is missing */
 

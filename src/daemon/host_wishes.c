@@ -432,6 +432,7 @@ const struct node_host host_wishes = {
 	.calls.not_compiled = host_not_compiled,
 	.images.resolve = host_resolve_image,
 	.images.pull = host_pull_image,
+	.images.answered = host_image_answered,
 	.tasks.start = host_task_start,
 	.tasks.stop = host_task_stop,
 	.tasks.extend = host_task_extend,

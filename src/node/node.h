@@ -195,12 +195,14 @@ struct node_host {
 		const char *(*set_network)(void *context, struct slice map, uint16_t *ret_port);
 	} tasks;
 
-	/* Container images; both may be NULL. `secrets` is a bundle with the registry's credentials, or empty. */
+	/* Container images; all may be NULL. `secrets` is a bundle with the registry's credentials, or empty. */
 	struct {
-		/* Then node_image_resolved, with the digest or, for `describe`, the payload of a DescribeImage. */
-		void (*resolve)(void *context, uint64_t token, struct slice name, struct slice secrets, bool describe);
+		/* Then node_image_resolved. */
+		void (*resolve)(void *context, uint64_t token, const struct image_query *query, struct slice secrets);
 		void (*pull)(void *context, const struct image_settings *image,
 		             struct slice secrets); /* then node_image_report */
+		/* The leader's answer to node_image_ask. */
+		void (*answered)(void *context, struct slice pin, struct slice manifests, struct slice secrets);
 	} images;
 
 	struct {
@@ -389,7 +391,12 @@ void node_call_pool_credit(struct node *node, struct call_id call, uint32_t pool
 void node_call_requeue(struct node *node, struct call_id call, uint32_t pool_calls);
 void node_call_heartbeat(struct node *node, struct call_id call);
 void node_files_replicated(struct node *node, uint64_t token, const struct error *failure); /* NULL: all are */
-void node_image_resolved(struct node *node, uint64_t token, const char *digest, const struct error *failure);
+void node_image_resolved(struct node *node, uint64_t token, const struct image_record *record, const struct error *failure);
+/* Whether the cluster knows this digest of the image. The record is always set, and is valid until the next call. */
+bool node_image_known(const struct node *node, struct slice name, struct slice digest, struct image_record *ret_record);
+void node_image_remember(struct node *node, struct slice name, const struct image_record *record);
+/* Asks the leader for the manifests and the login of a pull. The question may get lost. False: it is too old to answer. */
+bool node_image_ask(struct node *node, const struct image_settings *image);
 void node_image_report(struct node *node, struct slice pin, enum image_state state, const char *text);
 void node_call_renew(struct node *node, struct call_id call);
 void node_call_timed_out(struct node *node, struct call_id call, struct slice message);

@@ -29,6 +29,27 @@ struct image_settings {
 	bool own_stop_signal; /* the job sets `stop_signal` */
 };
 
+/* What a registry has said about a digest. */
+struct image_record {
+	struct slice digest;
+	/* A JSON array of strings: the manifest with this digest and, if that is an index, the one for the leader's platform.
+	 * Empty: they are not known. */
+	struct slice manifests;
+	struct slice description; /* the JSON object that answers a DescribeImage, without the digest; may be empty */
+};
+
+#define IMAGE_MANIFESTS_SIZE_MAX 65536 /* larger ones are not remembered */
+
+/* What the leader wants to know about an image in a registry. */
+struct image_query {
+	struct slice name;
+	struct slice digest; /* empty: the one that the tag has now */
+	bool describes;
+};
+
+/* When a tag is looked up in its registry. Sent in a DescribeImage message. */
+enum pull_policy { PULL_ALWAYS, PULL_MISSING, PULL_NEVER };
+
 enum image_state { IMAGE_PULLING, IMAGE_READY, IMAGE_FAILED }; /* sent in a PullReport message */
 
 /* The file that an "oci-archive:" or "docker-archive:" name refers to; `data` is NULL for any other name. */

@@ -2,8 +2,15 @@
 #ifndef CLUSTERD_CATALOG_SCHEMA7_IMAGES_H
 #define CLUSTERD_CATALOG_SCHEMA7_IMAGES_H
 
+/* The columns are those of struct image_record in workflow/image.h. */
 /* clang-format off */
-#define SCHEMA_7_IMAGES ""
+#define SCHEMA_7_IMAGES \
+	"CREATE TABLE image (" \
+	"  name TEXT PRIMARY KEY," /* REPOSITORY@DIGEST */ \
+	"  manifests TEXT NOT NULL," \
+	"  description TEXT NOT NULL," \
+	"  stored_ms INTEGER NOT NULL" \
+	") STRICT;"
 /* clang-format on */
 
 #endif

@@ -7,6 +7,7 @@
 #include "coordinator/state/cleanup.h"
 #include "coordinator/state/fork.h"
 #include "coordinator/state/queues.h"
+#include "coordinator/state/images.h"
 #include "coordinator/state/secrets.h"
 
 #include <assert.h>
@@ -200,6 +201,9 @@ int command_execute(struct machine *machine, const struct command *command, stru
 	case COMMAND_DELETE_SECRET:
 	case COMMAND_REENCRYPT:
 		code = apply_secrets(machine, command, ret_answer);
+		break;
+	case COMMAND_IMAGE:
+		code = apply_image(machine, command);
 		break;
 	case COMMAND_PUBLISH:
 	case COMMAND_UNPUBLISH:

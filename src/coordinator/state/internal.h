@@ -77,6 +77,7 @@ struct machine {
 	struct session *sessions;
 	struct lease *leases;
 	struct stored_secret *secrets;
+	struct known_image *images;
 	struct key_changes changes;
 	struct job *jobs;
 	struct job *jobs_by_name;

@@ -8,6 +8,7 @@
 #include "coordinator/state/cleanup.h"
 #include "coordinator/state/idempotency.h"
 #include "coordinator/state/networks.h"
+#include "coordinator/state/images.h"
 #include "coordinator/state/secrets.h"
 #include "coordinator/state/setting_text.h"
 
@@ -271,6 +272,8 @@ int machine_create(struct catalog *catalog, struct machine **ret_machine, struct
 	if (code == 0)
 		code = secrets_load(machine, error);
 	if (code == 0)
+		code = images_load(machine, error);
+	if (code == 0)
 		code = jobs_load(machine, error);
 	if (code == 0)
 		code = topics_load(machine, error);
@@ -303,6 +306,7 @@ void machine_destroy(struct machine *machine)
 	sessions_release(machine);
 	leases_release(machine);
 	secrets_release(machine);
+	images_release(machine);
 	jobs_release(machine);
 	topics_release(machine);
 	registry_destroy(machine->registry);

@@ -1,7 +1,11 @@
 /* See images.h. All who want the same image wait for one pull. A pull goes on when nobody waits any more, since a task
- * that was stopped is usually followed by another. */
+ * that was stopped is usually followed by another. It begins by asking the leader for the image's manifests.
+ *
+ * A lookup has up to two steps, each with a child: it finds the digest of a tag, and then whatever the cluster does not know
+ * about that digest. All lookups that need the same second step wait for one. */
 #include "executor/images/internal.h"
 
+#include "base/json.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "executor/calls/output.h"
@@ -24,14 +28,22 @@
 #define SWEEP_MS 2000   /* for removed images to free their space */
 #define LOG_EVERY_MS 10000
 #define COMPLAINT_SIZE 600
+#define ASK_EVERY_MS 1000
+#define QUESTIONS_MAX 15 /* then a pull goes on without the leader */
 
-/* A pull, or the lookup of a digest. */
+/* A pull, or a lookup. */
 struct pull {
 	struct images *images;
-	struct image_settings image; /* a lookup has no pin */
+	struct image_settings image; /* the lookup of a tag has no pin during its first step */
 	uint64_t token;
 	struct secret_values *secrets;
+	bool is_lookup;
 	bool describes;
+	bool is_known;      /* a lookup: the cluster knows the digest, but not all that is wanted */
+	bool is_answered;   /* a lookup: another one has filled in `found` */
+	unsigned questions; /* a pull: how often the leader may still be asked */
+	struct slice manifests;
+	struct image_record found; /* what the child of a lookup has printed */
 	bool started;
 	bool made_room;
 	msec not_before;
@@ -39,7 +51,6 @@ struct pull {
 	char *directory;
 	struct transfer *archive;
 	struct piped *child;
-	char line[PULL_LINE_SIZE]; /* the last one that the child has printed */
 	struct transfer **waiting;
 	size_t waiting_count;
 	size_t waiting_capacity;
@@ -58,9 +69,9 @@ struct images {
 	TAILQ_HEAD(, pull) pulls;
 };
 
-static bool is_lookup(const struct pull *pull)
+static struct slice keep(struct pull *pull, struct slice text)
 {
-	return pull->image.pin.size == 0;
+	return (struct slice){arena_string(&pull->arena, text), text.size};
 }
 
 struct slice images_path(const struct images *images, const struct image_settings *image, struct arena *arena)
@@ -114,6 +125,18 @@ static void continue_transfer(const struct images *images, struct transfer *tran
 		transfer_finish(transfer, NULL);
 }
 
+/* The cause must fit into an error, so a long name loses its digest and then its start. */
+static struct slice name_beside(struct slice name, const char *cause)
+{
+	const size_t used = strlen(cause) + 64; /* with the words around it, and the name of the node */
+	const char *mark = memchr(name.data, '@', name.size);
+	if (used + name.size > ERROR_TEXT_SIZE && mark != NULL)
+		name.size = (size_t)(mark - name.data);
+	while (used + name.size > ERROR_TEXT_SIZE && (mark = memchr(name.data, '/', name.size)) != NULL)
+		name = (struct slice){mark + 1, name.size - (size_t)(mark + 1 - name.data)};
+	return name;
+}
+
 /* `cause` is NULL on success. */
 static void finish(struct pull *pull, int code, const char *cause)
 {
@@ -121,13 +144,13 @@ static void finish(struct pull *pull, int code, const char *cause)
 	const struct images_options *options = &images->options;
 	struct error error = {0};
 	if (cause != NULL)
-		error_set(&error, code, "cannot %s image %.*s: %s", is_lookup(pull) ? "find" : "pull",
-		          SLICE_ARGS(pull->image.name), cause);
+		error_set(&error, code, "cannot %s image %.*s: %s", pull->is_lookup ? "find" : "pull",
+		          SLICE_ARGS(name_beside(pull->image.name, cause)), cause);
 	TAILQ_REMOVE(&images->pulls, pull, link);
 	clean_up(pull);
 	loop_timer_set(images->turn, loop_now(images->loop));
-	if (is_lookup(pull)) {
-		options->resolved(options->context, pull->token, pull->line, cause != NULL ? &error : NULL);
+	if (pull->is_lookup) {
+		options->resolved(options->context, pull->token, &pull->found, cause != NULL ? &error : NULL);
 	} else {
 		if (cause != NULL)
 			log_write(LOG_WARNING, "images", "%s", error.text);
@@ -154,12 +177,47 @@ static bool retry_with_room(struct pull *pull)
 	return true;
 }
 
+static bool wants_the_same(const struct pull *one, const struct pull *other)
+{
+	return one != other && one->is_lookup && other->is_lookup && one->image.pin.size != 0 &&
+	       slice_equal(one->image.pin, other->image.pin) && slice_equal(one->image.name, other->image.name) &&
+	       one->describes == other->describes;
+}
+
+static void end_step(struct pull *pull)
+{
+	struct images *images = pull->images;
+	const struct image_record *found = &pull->found;
+	if (image_hash(&(struct image_settings){.pin = found->digest}).size == 0) {
+		finish(pull, ERR_IO, "the lookup has printed no result");
+	} else if (pull->image.pin.size == 0) {
+		pull->image.pin = found->digest;
+		clean_up(pull);
+		loop_timer_set(images->turn, loop_now(images->loop));
+	} else {
+		struct pull *other;
+		images->options.remember(images->options.context, pull->image.name, found);
+		TAILQ_FOREACH (other, &images->pulls, link) {
+			if (!wants_the_same(other, pull) || other->started)
+				continue;
+			other->found = (struct image_record){other->image.pin, SLICE(""),
+			                                     keep(other, found->description)};
+			other->is_answered = true;
+		}
+		finish(pull, 0, NULL);
+	}
+}
+
 static void on_ended(void *context, const struct child_exit *how)
 {
 	struct pull *pull = context;
 	struct buffer cause = BUFFER_EMPTY;
 	if (how->code == PULL_NO_SPACE && retry_with_room(pull))
 		return;
+	if (how->code == 0 && pull->is_lookup) {
+		end_step(pull);
+		return;
+	}
 	if (how->code > 0 && piped_complaints(pull->child).size != 0)
 		output_plain(&cause, piped_complaints(pull->child));
 	else
@@ -170,21 +228,54 @@ static void on_ended(void *context, const struct child_exit *how)
 
 /* ---- The child ---- */
 
-static void on_printed(void *context, struct buffer *input)
+static struct slice text_member(struct pull *pull, struct slice object, const char *name)
 {
-	struct pull *pull = context;
+	struct buffer text = BUFFER_EMPTY;
+	struct slice value;
+	if (json_member(object, slice_of(name), &value))
+		json_unquote(&text, value);
+	struct slice kept = keep(pull, slice_of(buffer_string(&text)));
+	buffer_finish(&text);
+	return kept;
+}
+
+/* Every message of a program is logged, and progress now and then. */
+static void take_line(struct pull *pull, const char *line)
+{
 	struct images *images = pull->images;
-	for (const char *end; input->size != 0 && (end = memchr(input->data, '\n', input->size)) != NULL;) {
-		snprintf(pull->line, sizeof pull->line, "%.*s", (int)(end - input->data), input->data);
-		buffer_consume(input, (size_t)(end - input->data) + 1);
-	}
-	if (is_lookup(pull))
+	struct slice text = slice_of(line);
+	bool is_message = line[0] == PULL_MESSAGE_MARK;
+	if (pull->is_lookup && line[0] == '{' && json_check(text, NULL) == 0) {
+		pull->found = (struct image_record){text_member(pull, text, "digest"),
+		                                    text_member(pull, text, "manifests"),
+		                                    text_member(pull, text, "description")};
 		return;
-	images->options.report(images->options.context, pull->image.pin, IMAGE_PULLING, pull->line);
-	if (loop_now(images->loop) < pull->logged + LOG_EVERY_MS)
+	}
+	if (!pull->is_lookup)
+		images->options.report(images->options.context, pull->image.pin, IMAGE_PULLING, line + is_message);
+	if (!is_message && loop_now(images->loop) < pull->logged + LOG_EVERY_MS)
 		return;
 	pull->logged = loop_now(images->loop);
-	log_write(LOG_INFO, "images", "pulling %.*s: %s", SLICE_ARGS(pull->image.name), pull->line);
+	log_write(LOG_INFO, "images", "%s %.*s: %s", pull->is_lookup ? "looking up" : "pulling",
+	          SLICE_ARGS(pull->image.name), line + is_message);
+}
+
+static void on_printed(void *context, struct buffer *input)
+{
+	for (char *end; input->size != 0 && (end = memchr(input->data, '\n', input->size)) != NULL;) {
+		*end = '\0';
+		take_line(context, input->data);
+		buffer_consume(input, (size_t)(end - input->data) + 1);
+	}
+}
+
+static const char *login_of(const struct secret_values *values, struct arena *arena)
+{
+	static const char *const none[] = {NULL};
+	const char *const *secrets = secret_values_environment(values, none, arena);
+	while (*secrets != NULL && strncmp(*secrets, IMAGE_SECRET_VARIABLE "=", sizeof IMAGE_SECRET_VARIABLE) != 0)
+		secrets++;
+	return *secrets;
 }
 
 /* The child gets the daemon's settings for proxies and certificates, and no secret but the registry's. */
@@ -201,12 +292,7 @@ static const char *const *environment_of(struct pull *pull)
 			*next = strncmp(*variable, passed[i], strlen(passed[i])) == 0 ? *variable : NULL;
 		next += *next != NULL;
 	}
-	const char *const *secrets = secret_values_environment(pull->secrets, (const char *const[]){NULL},
-	                                                       &pull->arena);
-	for (; *secrets != NULL; secrets++) {
-		if (strncmp(*secrets, IMAGE_SECRET_VARIABLE "=", sizeof IMAGE_SECRET_VARIABLE) == 0)
-			*next = *secrets;
-	}
+	*next = login_of(pull->secrets, &pull->arena);
 	return env;
 }
 
@@ -217,13 +303,17 @@ static void start_child(struct pull *pull)
 	struct error error;
 	char timeout[24];
 	snprintf(timeout, sizeof timeout, "%" PRId64, images->options.timeout);
-	const char *argv[PULL_ARGUMENTS + 1] = {"/proc/self/exe", PULL_MARK, pull->image.name.data, timeout};
-	if (pull->describes)
-		argv[1] = DESCRIBE_MARK;
-	if (!is_lookup(pull)) {
-		argv[PULL_PIN] = pull->image.pin.data;
-		argv[PULL_TARGET] = images_path(images, &pull->image, &pull->arena).data;
-	}
+	const char *task = !pull->is_lookup   ? PULL_TASK_PULL
+	                   : !pull->describes ? PULL_TASK_FIND
+	                   : pull->is_known   ? PULL_TASK_DESCRIBE_KNOWN
+	                                      : PULL_TASK_DESCRIBE;
+	const char *const argv[PULL_ARGUMENTS + 1] = {"/proc/self/exe",
+	                                              PULL_MARK,
+	                                              task,
+	                                              pull->image.name.data,
+	                                              timeout,
+	                                              pull->image.pin.data,
+	                                              images_path(images, &pull->image, &pull->arena).data};
 	const struct child_options options = {
 		.argv = argv, .env = environment_of(pull), .directory = pull->directory, .no_core_dumps = true};
 	int code = piped_start(images->loop, images->children, &options, COMPLAINT_SIZE, &handler, pull, &pull->child,
@@ -233,6 +323,8 @@ static void start_child(struct pull *pull)
 		return;
 	}
 	piped_mask(pull->child, secret_values_mask(pull->secrets), false);
+	if (pull->manifests.size != 0)
+		piped_write(pull->child, &pull->manifests, 1);
 	piped_finish(pull->child);
 }
 
@@ -308,24 +400,63 @@ static void start(struct pull *pull)
 	}
 }
 
-/* Starts one in each turn, because a start that fails changes the list. */
+/* Whether a lookup needs no further child. If it does, this notes what the cluster knows. */
+static bool is_settled(struct pull *pull)
+{
+	const struct images_options *options = &pull->images->options;
+	struct image_record record;
+	if (!pull->is_lookup || pull->image.pin.size == 0 || pull->is_answered)
+		return pull->is_answered;
+	pull->is_known = options->is_known(options->context, pull->image.name, pull->image.pin, &record);
+	if (pull->manifests.size == 0 && record.manifests.size != 0)
+		pull->manifests = keep(pull, record.manifests);
+	if (!pull->is_known || (pull->describes && record.description.size == 0))
+		return false;
+	pull->found = (struct image_record){pull->image.pin, SLICE(""), keep(pull, record.description)};
+	return true;
+}
+
+static bool must_queue(const struct pull *pull)
+{
+	const struct pull *other;
+	size_t running = 0;
+	TAILQ_FOREACH (other, &pull->images->pulls, link) {
+		if (other->started && wants_the_same(other, pull))
+			return true;
+		running += other->started && other->is_lookup == pull->is_lookup;
+	}
+	return running >= PULLS_AT_ONCE;
+}
+
+static void ask_leader(struct pull *pull)
+{
+	struct images *images = pull->images;
+	pull->not_before = loop_now(images->loop) + ASK_EVERY_MS;
+	pull->questions--;
+	if (!images->options.ask(images->options.context, &pull->image))
+		images_answered(images, pull->image.pin, SLICE(""), NULL);
+}
+
+/* Moves one on in each turn, because that may change the list. */
 static void on_turn(void *context)
 {
 	struct images *images = context;
 	struct pull *pull;
-	size_t running[2] = {0};
+	bool settled = false;
 	msec next = MSEC_NEVER;
-	TAILQ_FOREACH (pull, &images->pulls, link)
-		running[is_lookup(pull)] += pull->started;
 	TAILQ_FOREACH (pull, &images->pulls, link) {
-		if (pull->started || running[is_lookup(pull)] == PULLS_AT_ONCE)
+		if (pull->started || (!(settled = is_settled(pull)) && must_queue(pull)))
 			continue;
 		next = msec_earlier(next, pull->not_before);
 		if (next <= loop_now(images->loop))
 			break;
 	}
 	loop_timer_set(images->turn, pull != NULL ? loop_now(images->loop) : next);
-	if (pull != NULL)
+	if (pull != NULL && settled)
+		finish(pull, 0, NULL);
+	else if (pull != NULL && pull->questions > 0)
+		ask_leader(pull);
+	else if (pull != NULL)
 		start(pull);
 }
 
@@ -335,24 +466,49 @@ static struct pull *add(struct images *images, struct slice name, struct slice p
 {
 	struct pull *pull = mem_zero(sizeof *pull);
 	pull->images = images;
-	pull->image.name = slice_of(arena_string(&pull->arena, name));
-	pull->image.pin = slice_of(arena_string(&pull->arena, pin));
+	pull->image.name = keep(pull, name);
+	pull->image.pin = keep(pull, pin);
 	pull->secrets = secret_values_hold(secrets);
 	TAILQ_INSERT_TAIL(&images->pulls, pull, link);
 	loop_timer_set(images->turn, loop_now(images->loop));
 	return pull;
 }
 
-static struct pull *find_or_add(struct images *images, const struct image_settings *image,
-                                struct secret_values *secrets)
+static struct pull *find(const struct images *images, struct slice pin)
 {
 	struct pull *pull;
 	TAILQ_FOREACH (pull, &images->pulls, link) {
-		if (slice_equal(pull->image.pin, image->pin))
-			return pull;
+		if (!pull->is_lookup && slice_equal(pull->image.pin, pin))
+			break;
 	}
+	return pull;
+}
+
+static struct pull *find_or_add(struct images *images, const struct image_settings *image,
+                                struct secret_values *secrets)
+{
+	struct pull *pull = find(images, image->pin);
+	if (pull != NULL)
+		return pull;
 	log_write(LOG_INFO, "images", "pulling %.*s (%.12s)", SLICE_ARGS(image->name), image_hash(image).data);
-	return add(images, image->name, image->pin, secrets);
+	pull = add(images, image->name, image->pin, secrets);
+	pull->questions = image_archive_path(image->name).data == NULL ? QUESTIONS_MAX : 0;
+	return pull;
+}
+
+void images_answered(struct images *images, struct slice pin, struct slice manifests, struct secret_values *login)
+{
+	struct pull *pull = find(images, pin);
+	if (pull == NULL || pull->started || pull->made_room)
+		return;
+	pull->questions = 0;
+	pull->not_before = 0;
+	pull->manifests = keep(pull, manifests);
+	if (login_of(pull->secrets, &pull->arena) == NULL) {
+		secret_values_release(pull->secrets);
+		pull->secrets = secret_values_hold(login);
+	}
+	loop_timer_set(images->turn, loop_now(images->loop));
 }
 
 struct transfer *images_start_transfer(struct images *images, const struct image_settings *image,
@@ -376,12 +532,13 @@ void images_prepare(struct images *images, const struct image_settings *image, s
 		find_or_add(images, image, secrets);
 }
 
-void images_resolve(struct images *images, uint64_t token, struct slice name, struct secret_values *secrets,
-                    bool describe)
+void images_resolve(struct images *images, uint64_t token, const struct image_query *query,
+                    struct secret_values *secrets)
 {
-	struct pull *pull = add(images, name, SLICE(""), secrets);
+	struct pull *pull = add(images, query->name, query->digest, secrets);
+	pull->is_lookup = true;
 	pull->token = token;
-	pull->describes = describe;
+	pull->describes = query->describes;
 }
 
 static void on_review(void *context)

@@ -20,7 +20,12 @@ struct images_options {
 	/* A pull has made progress or has ended. */
 	void (*report)(void *context, struct slice pin, enum image_state state, const char *text);
 	/* The result of images_resolve. `failure` is NULL on success. */
-	void (*resolved)(void *context, uint64_t token, const char *digest, const struct error *failure);
+	void (*resolved)(void *context, uint64_t token, const struct image_record *record, const struct error *failure);
+	/* The cluster's memory of registries, on the leader. As node_image_known and node_image_remember. */
+	bool (*is_known)(void *context, struct slice name, struct slice digest, struct image_record *ret_record);
+	void (*remember)(void *context, struct slice name, const struct image_record *record);
+	/* Asks the leader about a pull. Returns whether images_answered can be expected, possibly from inside this call. */
+	bool (*ask)(void *context, const struct image_settings *image);
 	void *context;
 };
 
@@ -34,10 +39,11 @@ struct transfer *images_start_transfer(struct images *images, const struct image
                                        const struct file_store *store);
 /* Pulls an image ahead of its use. `report` is called, from inside this call if the image is here. */
 void images_prepare(struct images *images, const struct image_settings *image, struct secret_values *secrets);
-/* Asks the registry for the digest of `name`, or with `describe` for a part of its configuration, as JSON. `resolved`
- * is called later, never from inside this call. */
-void images_resolve(struct images *images, uint64_t token, struct slice name, struct secret_values *secrets,
-                    bool describe);
+/* The manifests of an image that is about to be pulled, and the login to use unless its work has an `image_secret`. */
+void images_answered(struct images *images, struct slice pin, struct slice manifests, struct secret_values *login);
+/* Asks the registry for what the cluster does not know. `resolved` is called later, never from inside this call. */
+void images_resolve(struct images *images, uint64_t token, const struct image_query *query,
+                    struct secret_values *secrets);
 /* The directory that has the image after its pull. */
 struct slice images_path(const struct images *images, const struct image_settings *image, struct arena *arena);
 

@@ -5,14 +5,18 @@
 #include "executor/calls/workdir.h"
 #include "executor/images/images.h"
 
-/* The command line of the child: this program, PULL_MARK, the image's name, the timeout in milliseconds, its pin, and
- * the directory to create. Without the last two, the child prints the name's digest. It works in an empty directory,
- * apart from the file PULL_ARCHIVE and its parts. It prints lines of progress on stdout, and the cause of a failure on stderr. */
+/* The command line of the child: this program, PULL_MARK, its task, the image's name, the timeout in milliseconds, its pin, and
+ * its directory. Standard input has the manifests that the cluster knows. The child works in an empty directory, apart from the
+ * file PULL_ARCHIVE and its parts. It prints lines of progress and messages on stdout, and the cause of a failure on stderr.
+ * A lookup ends with a line that has a struct image_record as a JSON object of strings. Without a pin, it finds only the digest. */
 #define PULL_MARK "--pull-image"
-#define DESCRIBE_MARK "--describe-image" /* in its place: the child prints a description instead of the digest */
-#define PULL_LINE_SIZE 16384
+#define PULL_TASK_PULL "pull"
+#define PULL_TASK_FIND "find"         /* the manifests */
+#define PULL_TASK_DESCRIBE "describe" /* and the description */
+#define PULL_TASK_DESCRIBE_KNOWN "describe-known" /* the description, from this node's copy of the image if it has one */
+#define PULL_MESSAGE_MARK '!'
 #define PULL_ARCHIVE "archive.tar"
-enum { PULL_NAME = 2, PULL_TIMEOUT, PULL_PIN, PULL_TARGET, PULL_ARGUMENTS };
+enum { PULL_TASK = 2, PULL_NAME, PULL_TIMEOUT, PULL_PIN, PULL_TARGET, PULL_ARGUMENTS };
 enum { PULL_FAILED = 1, PULL_NO_SPACE = 3, PULL_TIMED_OUT = 4 }; /* exit codes */
 
 /* ---- removal.c ---- */

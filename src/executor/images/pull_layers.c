@@ -10,11 +10,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
-#include <sys/wait.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #define OVERLAY_OPTIONS_SIZE 3400 /* of the page that a mount takes, what is left for the paths of the layers */
@@ -62,7 +61,7 @@ static void take_digests(struct slice object, const char *name, const char *memb
 static _Noreturn void fail_to_store(void)
 {
 	if (errno == ENOSPC || errno == EDQUOT)
-		pull_fail(PULL_NO_SPACE, "it does not fit on the node's disk");
+		pull_fail(PULL_NO_SPACE, PULL_NO_ROOM);
 	pull_fail(PULL_FAILED, "cannot store it: %s", strerror(errno));
 }
 
@@ -142,12 +141,21 @@ static bool is_needed(const char *content)
 	return false;
 }
 
+bool pull_layers_need(size_t index)
+{
+	for (const struct stored *one = plan; one < plan + plan_count; one++) {
+		if (index >= one->first && index < one->end)
+			return !one->known;
+	}
+	return false;
+}
+
 /* After its name, the file of a stored layer has a line with the hash of each blob that it was made from. */
-void pull_layers_skip_known(void)
+void pull_layers_prepare(bool skips)
 {
 	if (mkdir(PULL_LAYOUT, 0700) != 0 || mkdir(PULL_LAYOUT "/blobs", 0700) != 0 || mkdir(PULL_BLOBS, 0700) != 0)
 		fail_to_store();
-	for (size_t i = 0; i < plan_count; i++) {
+	for (size_t i = 0; skips && i < plan_count; i++) {
 		int file = plan[i].known ? open(claim_path(i), O_RDONLY | O_CLOEXEC) : -1;
 		for (size_t k = plan[i].first; file >= 0 && k < plan[i].end; k++) {
 			char blob[DIGEST_SIZE] = "";
@@ -160,47 +168,63 @@ void pull_layers_skip_known(void)
 	}
 }
 
-/* gzip passes on a blob that is not compressed. A damaged one shows in the hash, so its messages are not needed. */
-static FILE *decompress(const char *blob, pid_t *ret_pid)
+static void note_unpacking(void)
 {
-	const char *const argv[] = {"gzip", "-dcf", NULL};
-	posix_spawn_file_actions_t actions;
+	pull_note_progress(PULL_UNPACKING);
+}
+
+/* gzip passes on a blob that is not compressed. Its output comes through a socket, because a read from that can time out. */
+static FILE *decompress(const char *blob, struct program **ret_gzip)
+{
+	static const char *const argv[] = {"gzip", "-dcf", NULL};
+	const msec limit = pull_order.timeout * PULL_DISK_PATIENCE;
+	const struct timeval patience = {.tv_sec = limit / 1000, .tv_usec = limit % 1000 * 1000};
+	struct error error;
 	int ends[2];
-	if (pipe2(ends, O_CLOEXEC) != 0)
-		pull_fail(PULL_FAILED, "cannot create a descriptor: %s", strerror(errno));
-	posix_spawn_file_actions_init(&actions);
-	posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, path_join(&arena, PULL_BLOBS, blob), O_RDONLY, 0);
-	posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-	posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
-	int failure = posix_spawnp(ret_pid, argv[0], &actions, NULL, (char *const *)argv, environ);
-	posix_spawn_file_actions_destroy(&actions);
+	int input = open(path_join(&arena, PULL_BLOBS, blob), O_RDONLY | O_CLOEXEC);
+	if (input < 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0 ||
+	    setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience) != 0)
+		pull_fail(PULL_FAILED, "cannot read a layer: %s", strerror(errno));
+	const struct program_call call = {
+		.argv = argv, .input_file = input, .output_file = ends[1], .message = pull_note_message};
+	if (program_start(&call, ret_gzip, &error) != 0)
+		pull_fail_with(&error);
+	close(input);
 	close(ends[1]);
-	FILE *output = failure == 0 ? fdopen(ends[0], "r") : NULL;
+	FILE *output = fdopen(ends[0], "r");
 	if (output == NULL)
-		pull_fail(PULL_FAILED, "cannot run gzip on a layer: %s", strerror(failure != 0 ? failure : errno));
+		pull_fail(PULL_FAILED, "cannot read a layer: %s", strerror(errno));
 	return output;
 }
 
-/* Other images will trust the stored layer, so it must be what the configuration says. */
+/* Other images will trust the stored layer, so it must be what the configuration says. If it is, gzip's result does not matter.
+ * If its output has ended too early, gzip knows the cause. */
 static void unpack(const struct layers *layers, size_t index, const char *blob)
 {
 	struct error error;
 	char found[DIGEST_SIZE];
-	pid_t pid;
-	struct tar_reader reader = {.input = decompress(blob, &pid), .digest = digest_create()};
-	int code = layer_unpack(layers, &reader, pull_note_unpacking, &error);
-	if (code == ERR_NO_SPACE)
-		pull_fail(PULL_NO_SPACE, "it does not fit on the node's disk");
-	if (code != 0)
-		pull_fail(PULL_FAILED, "layer %zu: %s", index + 1, error.text);
-	tar_finish(&reader);
+	struct program *gzip;
+	struct tar_reader reader = {.input = decompress(blob, &gzip), .digest = digest_create()};
+	int code = layer_unpack(layers, &reader, note_unpacking, &error);
+	if (code == 0 && !ferror(reader.input))
+		tar_finish(&reader);
 	digest_end(reader.digest, found);
+	if (code == 0 && strcmp(found, contents.all[index]) != 0)
+		code = error_set(&error, ERR_CORRUPT,
+		                 "it does not have the digest that the image's configuration states");
+	if (code != 0 && (ferror(reader.input) || feof(reader.input))) {
+		if (ferror(reader.input) || !program_wait(gzip, pull_order.timeout * PULL_DISK_PATIENCE))
+			program_stop(gzip, ERR_TIMEOUT, "made no progress; see the node option image-timeout");
+		program_finish(gzip, NULL, &error);
+	} else {
+		program_destroy(gzip);
+	}
 	digest_destroy(reader.digest);
 	fclose(reader.input);
-	waitpid(pid, NULL, 0);
-	if (strcmp(found, contents.all[index]) != 0)
-		pull_fail(PULL_FAILED, "layer %zu does not have the digest that the image's configuration states",
-		          index + 1);
+	if (code != 0) {
+		error_prefix(&error, "layer %zu", index + 1);
+		pull_fail_with(&error);
+	}
 }
 
 static void make_layer(struct layers *layers, size_t index, const struct words *blobs)

@@ -1,32 +1,100 @@
 /* Pins the images of a registration before it is proposed (workflow/image.h). The request waits while the host asks a
  * registry for one digest, and is then handled again from the start with the pin as a further attachment.
- * A request for the description of an image waits in the same way. */
+ * A request for the description of an image waits in the same way. The host asks the registry only for what the cluster
+ * does not remember (coordinator/state/images.h), so a known digest needs no registry, and a tag one HEAD request. */
+#include "base/json.h"
+#include "base/json_writer.h"
 #include "base/memory.h"
+#include "coordinator/state/images.h"
 #include "node/api/handlers.h"
 #include "node/api/request.h"
 #include "node/calls/calls.h"
 #include "wire/content.h"
+#include "workflow/image_name.h"
 
 #define PINS_MAX 64 /* each costs a check of the whole registration */
 
-static void resume(struct node *node, const struct file_wait *wait, const struct error *failure)
+bool node_image_known(const struct node *node, struct slice name, struct slice digest, struct image_record *ret_record)
 {
+	return machine_image(node->machine, name, digest, ret_record);
+}
+
+void node_image_remember(struct node *node, struct slice name, const struct image_record *record)
+{
+	if (node->failed || !node_leads(node) || versions_current(node) < FEATURE_KNOWN_IMAGES)
+		return;
+	char *pinned = image_name_pinned(name, record->digest);
+	struct command command = {.kind = COMMAND_IMAGE,
+	                          .image = {slice_of(pinned), record->manifests, record->description}};
+	node_propose(node, &command, true);
+	mem_free(pinned);
+}
+
+/* If the cluster has a digest for the tag that could not be looked up, the response says how to go on with that. */
+static void respond_failure(struct node *node, const struct file_wait *wait, const struct error *failure,
+                            struct slice name, const Clusterd__Wire__DescribeImage *describing)
+{
+	struct buffer text = BUFFER_EMPTY;
+	bool follows = memchr(name.data, '@', name.size) == NULL &&
+	               (describing == NULL || describing->policy == PULL_ALWAYS);
+	struct slice digest = follows ? machine_image_in_use(node->machine, name, NULL, 0) : SLICE("");
+	buffer_append_string(&text, failure->text);
+	if (digest.size != 0 && describing != NULL)
+		buffer_append_string(&text, "\nTo go on with the image that the cluster has, pass `--pull missing` "
+		                            "or set `pull_policy: missing`.");
+	else if (digest.size != 0)
+		buffer_format(&text, "; to go on with the image that the cluster has, add @%.*s to its name",
+		              SLICE_ARGS(digest));
+	respond_error(node, wait->connection, wait->stream, failure->code, buffer_slice(&text));
+	buffer_finish(&text);
+}
+
+static void resume_registration(const struct request *request, const struct file_wait *wait,
+                                const struct error *failure)
+{
+	const Clusterd__Wire__Register *body = request->message->register_;
+	Clusterd__Wire__Attachment *pin = body->attachments[body->n_attachments - 1];
+	char *start = pin->path;
 	if (failure != NULL) {
-		respond_error(node, wait->connection, wait->stream, failure->code, slice_of(failure->text));
+		const char *name = start + strlen(IMAGE_PIN_PREFIX);
+		respond_failure(request->node, wait, failure, (struct slice){name, strlen(name) - 1}, NULL);
 		return;
 	}
+	pin->path = mem_format("%s%.*s", start, SLICE_ARGS(wait->image->digest));
+	request_resume(request);
+	mem_free(pin->path);
+	pin->path = start;
+}
+
+static void send_description(const struct request *request, const struct file_wait *wait, const struct error *failure)
+{
+	const Clusterd__Wire__DescribeImage *body = request->message->describe_image;
+	struct buffer text = BUFFER_EMPTY;
+	if (failure != NULL) {
+		respond_failure(request->node, wait, failure, slice_of(body->name), body);
+		return;
+	}
+	struct json_writer json = {.out = &text, .comma = json_count(wait->image->description) > 0};
+	buffer_append(&text, wait->image->description.data, wait->image->description.size - 1);
+	json_write_slice(&json, "Digest", wait->image->digest);
+	json_end_object(&json);
+	respond_text(request, buffer_slice(&text));
+	buffer_finish(&text);
+}
+
+static void resume(struct node *node, const struct file_wait *wait, const struct error *failure)
+{
 	Clusterd__Wire__Request *message = clusterd__wire__request__unpack(NULL, wait->message->size,
 	                                                                   (const uint8_t *)wait->message->data);
+	const struct request request = {node, wait->connection, wait->stream, message, text_slice(wait->payload)};
 	if (message == NULL) {
 		respond_error(node, wait->connection, wait->stream, ERR_BUSY, SLICE("the node is out of memory"));
 		return;
 	}
-	Clusterd__Wire__Attachment *pin = message->register_->attachments[message->register_->n_attachments - 1];
-	char *start = pin->path;
-	pin->path = mem_format("%s%s", start, wait->digest);
-	request_resume(&(struct request){node, wait->connection, wait->stream, message, text_slice(wait->payload)});
-	mem_free(pin->path);
-	pin->path = start;
+	if (message->body_case == CLUSTERD__WIRE__REQUEST__BODY_DESCRIBE_IMAGE)
+		send_description(&request, wait, failure);
+	else
+		resume_registration(&request, wait, failure);
 	clusterd__wire__request__free_unpacked(message, NULL);
 }
 
@@ -63,18 +131,9 @@ static size_t count_pins(const Clusterd__Wire__Register *body)
 	return count;
 }
 
-static void send_description(struct node *node, const struct file_wait *wait, const struct error *failure)
-{
-	if (failure != NULL)
-		respond_error(node, wait->connection, wait->stream, failure->code, slice_of(failure->text));
-	else
-		respond_text(&(struct request){.node = node, .connection = wait->connection, .stream = wait->stream},
-		             slice_of(wait->digest));
-}
-
 static uint64_t hold_for_description(const struct request *request)
 {
-	const struct file_wait wait = {.resume = send_description,
+	const struct file_wait wait = {.resume = resume,
 	                               .connection = request->connection,
 	                               .stream = request->stream,
 	                               .message = request_pack(request->message),
@@ -82,9 +141,11 @@ static uint64_t hold_for_description(const struct request *request)
 	return files_add_wait(request->node, &wait);
 }
 
+/* `image->pin` is the digest to use for a tag; empty: the registry is asked for it. */
 static void resolve(const struct request *request, const struct image_settings *image, bool describe)
 {
 	struct node *node = request->node;
+	struct image_name name;
 	const struct secret_use use = {SLICE(IMAGE_SECRET_VARIABLE), image->secret};
 	const struct secret_uses uses = {&use, image->secret.size != 0};
 	struct buffer text = BUFFER_EMPTY;
@@ -103,24 +164,48 @@ static void resolve(const struct request *request, const struct image_settings *
 		request_refuse(request, ERR_NOT_FOUND, "cannot find image %.*s: %s", SLICE_ARGS(image->name),
 		               buffer_string(&text));
 	} else {
-		secrets_bundle(node, uses, &text);
+		image_name_parse(image->name, &name);
+		const struct image_query query = {
+			image->name, name.digest[0] != '\0' ? slice_of(name.digest) : image->pin, describe};
+		secrets_bundle_for_image(node, image, &text);
 		uint64_t token = describe ? hold_for_description(request) : hold(request, image->name);
-		node->host->images.resolve(node->context, token, image->name, buffer_slice(&text), describe);
+		node->host->images.resolve(node->context, token, &query, buffer_slice(&text));
 	}
 	buffer_finish(&text);
+}
+
+static void describe(const struct request *request, struct image_settings *image)
+{
+	const Clusterd__Wire__DescribeImage *body = request->message->describe_image;
+	const struct machine *machine = request->node->machine;
+	const char *at = strchr(body->name, '@');
+	struct image_record record;
+	if (at == NULL && body->policy != PULL_ALWAYS)
+		image->pin = machine_image_in_use(machine, image->name, body->jobs, body->n_jobs);
+	if (body->policy == PULL_NEVER && image->pin.size == 0 &&
+	    (at == NULL || !machine_image(machine, image->name, slice_of(at + 1), &record)))
+		request_refuse(request, ERR_NOT_FOUND,
+		               "the cluster does not have the image %s, and its pull policy is `never`; pass "
+		               "`--pull missing` to pull it",
+		               body->name);
+	else
+		resolve(request, image, true);
 }
 
 void request_describe_image(const struct request *request)
 {
 	const Clusterd__Wire__DescribeImage *body = request->message->describe_image;
-	const struct image_settings image = {.name = slice_of(body->name), .secret = slice_of(body->secret)};
+	struct image_settings image = {
+		.name = slice_of(body->name), .pin = SLICE(""), .secret = slice_of(body->secret)};
 	if (!image_name_is_valid(image.name) || image_archive_path(image.name).data != NULL)
 		request_refuse(request, ERR_INVALID, "\"%.200s\" is not the name of an image in a registry",
 		               body->name);
 	else if (image.secret.size != 0 && !user_secret_name_is_valid(image.secret))
 		request_refuse(request, ERR_INVALID, "`image_secret` is not the name of a secret");
+	else if (body->policy > PULL_NEVER)
+		request_refuse(request, ERR_INVALID, "this node does not know the pull policy %u", body->policy);
 	else
-		resolve(request, &image, true);
+		describe(request, &image);
 }
 
 bool request_images_ready(const struct request *request, const struct registration *registration)

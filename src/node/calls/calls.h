@@ -100,7 +100,7 @@ struct file_wait {
 	struct call_id call;
 	struct text *message;
 	struct text *payload;
-	const char *digest; /* during `resume`, if it has waited for the digest of an image instead */
+	const struct image_record *image; /* during `resume`, if it has waited for a registry instead */
 };
 /* Whether a value with these files must wait. It never does from inside `resume`. */
 bool files_needed(const struct node *node, const struct file_ids *files);
@@ -124,6 +124,8 @@ void runner_tags_changed(struct node *node);
 /* secrets.c, on the leader */
 /* Appends the bundle (wire/crypto/user_secret.h) for a call or task. */
 void secrets_bundle(const struct node *node, struct secret_uses uses, struct buffer *bundle);
+/* The same for an image: with its `image_secret`, or else with the cluster's login for its registry, if there is one. */
+void secrets_bundle_for_image(const struct node *node, const struct image_settings *image, struct buffer *bundle);
 /* Returns NULL if the member can get these secrets. Otherwise returns the code of the reason, and appends its message to
  * `why` unless that is NULL. */
 const char *secrets_obstacle(const struct node *node, struct secret_uses uses, uint64_t member, struct buffer *why);

@@ -67,14 +67,15 @@ void node_files_replicated(struct node *node, uint64_t token, const struct error
 	release(node, held);
 }
 
-void node_image_resolved(struct node *node, uint64_t token, const char *digest, const struct error *failure)
+void node_image_resolved(struct node *node, uint64_t token, const struct image_record *record,
+                         const struct error *failure)
 {
 	struct held *held;
 	HASH_FIND(hh, node->calls->held, &token, sizeof token, held);
 	if (held == NULL)
 		return;
 	HASH_DELETE(hh, node->calls->held, held);
-	held->wait.digest = digest;
+	held->wait.image = record;
 	if (!node->failed)
 		held->wait.resume(node, &held->wait, failure);
 	release(node, held);

@@ -1,8 +1,10 @@
 /* The leader's part in delivering secrets. Every node reports the ids of its keys, so the leader can tell which nodes
  * can decrypt a secret without decrypting it. It sends envelopes only along with the work that needs them. */
+#include "base/memory.h"
 #include "coordinator/state/secrets.h"
 #include "node/calls/internal.h"
 #include "wire/crypto/user_secret.h"
+#include "workflow/image_name.h"
 #include "workflow/job.h"
 
 struct key_ids secrets_own_keys(const struct node *node)
@@ -26,6 +28,20 @@ void secrets_bundle(const struct node *node, struct secret_uses uses, struct buf
 {
 	for (uint32_t i = 0; i < uses.count; i++)
 		bundle_add(bundle, uses.items[i], machine_secret(node->machine, uses.items[i].name));
+}
+
+void secrets_bundle_for_image(const struct node *node, const struct image_settings *image, struct buffer *bundle)
+{
+	struct image_name name;
+	if (image_archive_path(image->name).data != NULL)
+		return;
+	image_name_parse(image->name, &name);
+	char *login = image_login_secret(name.registry);
+	const struct secret_use use = {SLICE(IMAGE_SECRET_VARIABLE),
+	                               image->secret.size != 0 ? image->secret : slice_of(login)};
+	if (image->secret.size != 0 || machine_secret(node->machine, use.name).size != 0)
+		secrets_bundle(node, (struct secret_uses){&use, 1}, bundle);
+	mem_free(login);
 }
 
 /* Returns the code of the reason why a node with these keys cannot get the secrets, or NULL. `why` may be NULL. */

@@ -246,6 +246,7 @@ int task_image_unpack(const Clusterd__Wire__TaskIsolation *packed, struct arena 
 void task_image_pull(struct node *node, const Clusterd__Wire__ImagePull *pull);
 
 /* tasks.c */
+uint64_t tasks_leader(const struct node *node); /* that this node reports to; 0: none */
 void tasks_tell_leader(struct node *node, Clusterd__Wire__TaskReports *message); /* it may get lost */
 
 /* losses.c */

@@ -1,9 +1,12 @@
 /* What the leader knows about the images on its nodes. Nodes report their pulls as they go, which explains why a task
  * has not started. Before a task is stopped to be replaced, the leader has every node that may get the replacement
- * pull its image. This is soft state: the leader asks again until it has a recent answer. */
+ * pull its image. This is soft state: the leader asks again until it has a recent answer. Before any pull, a node asks the
+ * leader for the image's manifests, which registries ration, and for the registry's login. */
 #include "node/jobs/placing_internal.h"
 
 #include "base/memory.h"
+#include "base/terminal.h"
+#include "coordinator/state/images.h"
 #include "wire/bytes.h"
 
 #include <stdio.h>
@@ -46,18 +49,47 @@ static struct known_pull *find_or_add(struct tenant *tenant, struct slice pin, m
 	return pull;
 }
 
+/* A login is only sent for an image that the cluster uses. */
+static void answer(struct node *node, uint64_t member, const struct image_settings *image)
+{
+	Clusterd__Wire__Tasks message = CLUSTERD__WIRE__TASKS__INIT;
+	Clusterd__Wire__ImagePull pull = CLUSTERD__WIRE__IMAGE_PULL__INIT;
+	struct buffer secrets = BUFFER_EMPTY;
+	struct image_record record;
+	if (!image_name_is_valid(image->name) || image_hash(image).size == 0)
+		return;
+	if (machine_image(node->machine, image->name, image->pin, &record))
+		secrets_bundle_for_image(node, image, &secrets);
+	pull.is_answer = true;
+	pull.name = to_bytes(image->name);
+	pull.pin = to_bytes(image->pin);
+	pull.manifests = to_bytes(record.manifests);
+	pull.secrets = to_bytes(buffer_slice(&secrets));
+	message.pull = &pull;
+	tenant_send(node, tenant_of(node->placing, member), &message);
+	buffer_finish(&secrets);
+}
+
 void pulls_reported(struct node *node, uint64_t member, const Clusterd__Wire__PullReport *report)
 {
 	msec now = node->host->clock.now(node->context);
 	if (report->pin.len == 0 || report->pin.len >= IMAGE_PIN_SIZE || report->state > IMAGE_FAILED)
 		return;
+	if (report->asks.len != 0) {
+		answer(node, member,
+		       &(struct image_settings){.name = to_slice(report->asks), .pin = to_slice(report->pin)});
+		return;
+	}
 	struct known_pull *pull = find_or_add(tenant_of(node->placing, member), to_slice(report->pin), now);
 	pull->state = (enum image_state)report->state;
 	pull->heard = now;
-	size_t size = report->text.len < sizeof pull->text ? report->text.len : sizeof pull->text - 1;
-	for (size_t i = 0; i < size; i++) /* it may end up in the log, which takes only whole characters */
-		pull->text[i] = (char)(report->text.data[i] >= ' ' && report->text.data[i] <= '~' ? report->text.data[i]
-		                                                                                  : '?');
+	size_t size = 0; /* The text may end up in the log, which takes only whole characters. */
+	for (struct slice rest = to_slice(report->text); rest.size > 0 && size + 4 < sizeof pull->text;) {
+		struct slice character = terminal_next(&rest);
+		memcpy(pull->text + size, (unsigned char)character.data[0] < ' ' ? " " : character.data,
+		       character.size);
+		size += character.size;
+	}
 	pull->text[size] = '\0';
 }
 

@@ -139,10 +139,26 @@ int task_image_unpack(const Clusterd__Wire__TaskIsolation *packed, struct arena 
 void task_image_pull(struct node *node, const Clusterd__Wire__ImagePull *pull)
 {
 	const struct image_settings image = {.name = to_slice(pull->name), .pin = to_slice(pull->pin)};
-	if (is_valid(&image) && node->host->images.pull != NULL)
-		node->host->images.pull(node->context, &image, to_slice(pull->secrets));
-	else
+	if (!is_valid(&image) || node->host->images.pull == NULL)
 		node->counts.messages_refused++;
+	else if (pull->is_answer)
+		node->host->images.answered(node->context, image.pin, to_slice(pull->manifests),
+		                            to_slice(pull->secrets));
+	else
+		node->host->images.pull(node->context, &image, to_slice(pull->secrets));
+}
+
+bool node_image_ask(struct node *node, const struct image_settings *image)
+{
+	Clusterd__Wire__TaskReports message = CLUSTERD__WIRE__TASK_REPORTS__INIT;
+	Clusterd__Wire__PullReport report = CLUSTERD__WIRE__PULL_REPORT__INIT;
+	if (versions_is_older(node, tasks_leader(node), FEATURE_KNOWN_IMAGES))
+		return false;
+	report.pin = to_bytes(image->pin);
+	report.asks = to_bytes(image->name);
+	message.pull = &report;
+	tasks_tell_leader(node, &message);
+	return true;
 }
 
 void node_image_report(struct node *node, struct slice pin, enum image_state state, const char *text)

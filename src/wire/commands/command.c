@@ -4,6 +4,7 @@
 #include "wire/bytes.h"
 #include "wire/commands/command_access.h"
 #include "wire/commands/command_chunks.h"
+#include "wire/commands/command_images.h"
 #include "wire/commands/command_instances.h"
 #include "wire/commands/command_jobs.h"
 #include "wire/commands/command_keys.h"
@@ -226,6 +227,7 @@ static const Clusterd__Log__Entry__CommandCase cases[] = {
 	[COMMAND_PUT_SECRET] = CLUSTERD__LOG__ENTRY__COMMAND_PUT_SECRET,
 	[COMMAND_DELETE_SECRET] = CLUSTERD__LOG__ENTRY__COMMAND_DELETE_SECRET,
 	[COMMAND_REENCRYPT] = CLUSTERD__LOG__ENTRY__COMMAND_REENCRYPT,
+	[COMMAND_IMAGE] = CLUSTERD__LOG__ENTRY__COMMAND_IMAGE,
 	[COMMAND_NODE] = CLUSTERD__LOG__ENTRY__COMMAND_NODE,
 	[COMMAND_CONFIGURATION] = CLUSTERD__LOG__ENTRY__COMMAND_CONFIGURATION,
 	[COMMAND_PUT] = CLUSTERD__LOG__ENTRY__COMMAND_PUT,
@@ -323,6 +325,9 @@ void command_encode(const struct command *command, struct arena *scratch, struct
 	case COMMAND_DELETE_SECRET:
 	case COMMAND_REENCRYPT:
 		command_secrets_encode(command, scratch, &encoder.entry);
+		break;
+	case COMMAND_IMAGE:
+		command_image_encode(command, scratch, &encoder.entry);
 		break;
 	case COMMAND_PUBLISH:
 	case COMMAND_UNPUBLISH:
@@ -464,6 +469,8 @@ static int decode_by_topic(const Clusterd__Log__Entry *entry, struct arena *aren
 {
 	if (entry->command_case == CLUSTERD__LOG__ENTRY__COMMAND_PROBLEMS)
 		return command_problems_decode(entry->problems, arena, command, error);
+	if (entry->command_case == CLUSTERD__LOG__ENTRY__COMMAND_IMAGE)
+		return command_image_decode(entry->image, command, error);
 	if (command_secrets_has(entry))
 		return command_secrets_decode(entry, command, error);
 	if (command_instances_has(entry))

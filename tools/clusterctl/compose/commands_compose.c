@@ -37,6 +37,9 @@ static const struct command_line commands[] = {
 				{"--build", NULL, NULL,
                                  "accepted as in Compose; `up` always builds, with the builder's cache"},
 				{"--wait", NULL, NULL, "accepted as in Compose; this is the default"},
+				{"--pull", NULL, "POLICY",
+                                 "always, missing or never, for all services (default: each one's pull_policy, or "
+                                 "always)"},
 			},
 		.run = run_compose_up,
 	},
@@ -111,6 +114,8 @@ static const struct command_line commands[] = {
                                  "pass standard input or the terminal on; the image needs `sleep`"},
 				{"--no-tty", "-T", NULL, "give the command no terminal, even if this is one"},
 				{"--rm", NULL, NULL, "accepted as in Compose; the task is always removed"},
+				{"--pull", NULL, "POLICY",
+                                 "always, missing or never (default: missing, or a service's `never`)"},
 			},
 		.run = run_compose_run,
 		.command_follows = true,

@@ -5,6 +5,7 @@
 #define CLUSTERCTL_COMPOSE_COMPOSE_H
 
 #include "command.h"
+#include "process/program.h"
 #include "translate/translate.h"
 
 #define COMPOSE_POLL_MS 50
@@ -25,6 +26,9 @@ struct compose {
 	const char *name;
 	struct compose_words program;      /* Docker Compose, with its options; empty until it is found */
 	struct compose_words descriptions; /* pairs of a service and its image's configuration */
+	struct compose_words pins;         /* pairs of an image and the digest that its description is of */
+	bool has_pull_policy;              /* --pull has replaced that of each service */
+	enum pull_policy pull_policy;
 	struct compose_words selected;     /* the services that are to run */
 	bool all_profiles;
 	const char *stage; /* the directory that stands for the project's; NULL: there is none yet */
@@ -33,16 +37,9 @@ struct compose {
 
 /* ---- program.c ---- */
 
-struct compose_call {
-	const char *const *argv;
-	const char *directory; /* NULL: this one */
-	struct buffer *output; /* NULL: it goes to standard error */
-	bool quiet;            /* standard error is discarded */
-};
-/* Returns the program's exit code, or -1 with errno set if it cannot be run. It prints nothing itself. */
-int compose_run_program(struct compose_call call);
-/* The same, with this descriptor as its standard input. */
-int compose_run_with_input(struct compose_call call, int input);
+/* program_run as all `compose` commands need it: Ctrl-C reaches the program, and its output is limited to COMPOSE_SIZE_MAX.
+ * Returns an ERR_ code, with the message in the context, and prints nothing itself. */
+int compose_run_program(struct compose *compose, struct program_call call);
 /* Runs another command of clusterctl. `flag` may be NULL. */
 int compose_run_command(struct compose *compose, const char *words, struct compose_words values, const char *flag,
                         const char *flag_text, struct compose_words rest);
@@ -78,6 +75,7 @@ void compose_unstage(struct compose *compose);
 
 /* ---- images.c ---- */
 
+int compose_read_pull_option(struct compose *compose);
 /* Learns the configurations of the selected services' images and the cluster's volumes, and translates again. */
 int compose_learn_images(struct compose *compose, bool asks_cluster, bool builds);
 

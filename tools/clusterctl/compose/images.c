@@ -4,24 +4,22 @@
 
 #include "base/json.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #define REGISTRY_TIMEOUT_MS 120000
+#define PROBE_MS 60000
 
 static const char *find_builder(struct compose *compose)
 {
 	static const char *const builders[] = {"docker", "podman", "buildah"};
 	const char *found = flag_value(compose->arguments, "--builder");
-	struct buffer output = BUFFER_EMPTY;
 	for (size_t i = 0; i < sizeof builders / sizeof *builders && found == NULL; i++) {
 		/* `docker version` fails without an engine. */
-		if (compose_run_program((struct compose_call){(const char *const[]){builders[i], "version", NULL}, NULL,
-		                                              &output, true}) == 0)
+		const struct program_call call = {.argv = PROGRAM_ARGV(builders[i], "version"), .time_limit = PROBE_MS};
+		if (compose_run_program(compose, call) == 0)
 			found = builders[i];
 	}
-	buffer_finish(&output);
 	if (found == NULL)
 		fprintf(stderr,
 		        "clusterctl: `build` needs docker with a running engine, podman or buildah on this machine\n");
@@ -35,10 +33,14 @@ static bool is_program(const char *path, const char *name)
 
 static int run_step(struct compose *compose, const struct compose_job *job, const char *const *argv)
 {
-	int code = compose_run_program((struct compose_call){argv, compose->stage, NULL, false});
+	const struct program_call call = {.argv = argv,
+	                                  .directory = compose->stage,
+	                                  .output_is_messages = true,
+	                                  .message = program_print_message};
+	int code = compose_run_program(compose, call);
 	if (code != 0)
-		fprintf(stderr, "clusterctl: services.%s.build: `%s %s` has failed%s%s, and nothing has changed\n",
-		        job->service, argv[0], argv[1], code < 0 ? ": " : "", code < 0 ? strerror(errno) : "");
+		fprintf(stderr, "clusterctl: services.%s.build: `%s %s` has failed, and nothing has changed: %s\n",
+		        job->service, argv[0], argv[1], compose->context->error.text);
 	return code == 0 ? EXIT_DONE : EXIT_FAILED;
 }
 
@@ -65,12 +67,12 @@ static int build(struct compose *compose, const char *builder, const struct comp
 }
 
 /* Returns a member of the archive as JSON, or else null. */
-static struct slice read_member(const char *archive, const char *name, struct buffer *text)
+static struct slice read_member(struct compose *compose, const char *archive, const char *name, struct buffer *text)
 {
 	buffer_clear(text);
 	const char *const argv[] = {"tar", "--extract", "--to-stdout", "--file", archive, "--", name, NULL};
-	bool valid = compose_run_program((struct compose_call){argv, NULL, text, false}) == 0 &&
-	             json_check(buffer_slice(text), NULL) == 0;
+	const struct program_call call = {.argv = argv, .output = text, .message = program_print_message};
+	bool valid = compose_run_program(compose, call) == 0 && json_check(buffer_slice(text), NULL) == 0;
 	return valid ? json_trim(buffer_slice(text)) : SLICE("null");
 }
 
@@ -80,13 +82,13 @@ static int describe_archive(struct compose *compose, const char *archive, const 
 	struct buffer name = BUFFER_EMPTY;
 	struct json_iterator images;
 	struct slice key;
-	struct slice value = read_member(archive, "manifest.json", &text);
+	struct slice value = read_member(compose, archive, "manifest.json", &text);
 	json_iterate(&images, json_kind(value) == JSON_ARRAY ? value : SLICE("[]"));
 	bool found = json_next(&images, &key, &value) && json_kind(value) == JSON_OBJECT &&
 	             json_member(value, SLICE("Config"), &value) && json_kind(value) == JSON_STRING;
 	if (found) {
 		json_unquote(&name, value);
-		value = read_member(archive, buffer_string(&name), &text);
+		value = read_member(compose, archive, buffer_string(&name), &text);
 		found = json_kind(value) == JSON_OBJECT && json_member(value, SLICE("config"), &value);
 	}
 	if (found)
@@ -113,6 +115,51 @@ static int describe_built(struct compose *compose, const struct compose_job *job
 	return code == EXIT_DONE ? describe_archive(compose, archive, ret_description) : code;
 }
 
+int compose_read_pull_option(struct compose *compose)
+{
+	static const char *const names[] = {
+		[PULL_ALWAYS] = "always", [PULL_MISSING] = "missing", [PULL_NEVER] = "never"};
+	const char *word = flag_value(compose->arguments, "--pull");
+	for (size_t i = 0; word != NULL && i < sizeof names / sizeof *names; i++) {
+		compose->has_pull_policy |= strcmp(word, names[i]) == 0;
+		compose->pull_policy = strcmp(word, names[i]) == 0 ? (enum pull_policy)i : compose->pull_policy;
+	}
+	if (word == NULL || compose->has_pull_policy || strcmp(word, "policy") == 0)
+		return EXIT_DONE;
+	fprintf(stderr, "clusterctl: --pull takes always, missing or never\n");
+	return EXIT_USAGE;
+}
+
+/* A registration has one digest for each name, so of the services with this image, the one that pulls most decides. */
+static void add_policy(struct compose *compose, Clusterd__Wire__DescribeImage *body)
+{
+	const struct compose_project *project = &compose->project;
+	body->policy = PULL_NEVER;
+	body->jobs = arena_alloc(&compose->arena, project->job_count * sizeof *body->jobs);
+	for (const struct compose_job *job = project->jobs; job < project->jobs + project->job_count; job++) {
+		if (job->image == NULL || strcmp(job->image, body->name) != 0 || !compose_is_selected(compose, job))
+			continue;
+		body->jobs[body->n_jobs++] = (char *)(uintptr_t)job->name;
+		body->policy = job->pull_policy < body->policy ? job->pull_policy : body->policy;
+	}
+	if (compose->has_pull_policy)
+		body->policy = compose->pull_policy;
+	else if (compose->input.one_off != NULL && body->policy == PULL_ALWAYS)
+		body->policy = PULL_MISSING;
+}
+
+/* The jobs get the digest that was described, so a tag is looked up once. A node of release 0.4 names none. */
+static void add_pin(struct compose *compose, const char *image, struct slice description)
+{
+	struct slice digest;
+	if (json_kind(description) != JSON_OBJECT || !json_member(description, SLICE("Digest"), &digest) ||
+	    json_kind(digest) != JSON_STRING)
+		return;
+	compose_words_add(&compose->pins, &compose->arena, arena_string(&compose->arena, slice_of(image)));
+	compose_words_add(&compose->pins, &compose->arena,
+	                  arena_string(&compose->arena, (struct slice){digest.data + 1, digest.size - 2}));
+}
+
 static int describe_pulled(struct compose *compose, const struct compose_job *job, const char **ret_description)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
@@ -128,16 +175,24 @@ static int describe_pulled(struct compose *compose, const struct compose_job *jo
 	}
 	body.name = (char *)(uintptr_t)job->image;
 	body.secret = (char *)(uintptr_t)job->image_secret;
+	add_policy(compose, &body);
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_DESCRIBE_IMAGE;
 	request.describe_image = &body;
 	client_set_timeout(context->client, context->timeout_given ? context->timeout : REGISTRY_TIMEOUT_MS);
 	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
 	client_set_timeout(context->client, context->timeout);
 	if (code != 0) {
+		const char *text = client_whole_text(context->client, &context->error);
+		const char *remedy = arena_string(&compose->arena, slice_of(text + strcspn(text, "\n")));
+		context->error.text[strcspn(context->error.text, "\n")] = '\0';
 		error_prefix(&context->error, "services.%s.image", job->service);
-		return report(context);
+		code = report(context);
+		if (remedy[0] != '\0')
+			fprintf(stderr, "%s\n", remedy + 1);
+		return code;
 	}
 	*ret_description = json_check(reply.payload, NULL) == 0 ? arena_string(&compose->arena, reply.payload) : "{}";
+	add_pin(compose, job->image, slice_of(*ret_description));
 	reply_finish(&reply);
 	return EXIT_DONE;
 }

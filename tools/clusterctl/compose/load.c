@@ -11,7 +11,6 @@
 #include <fts.h>
 #include <limits.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -29,13 +28,11 @@ static bool find_program(struct compose *compose)
 {
 	static const char *const candidates[][5] = {{"docker", "compose", "version", NULL},
 	                                            {"docker-compose", "version", NULL}};
-	struct buffer output = BUFFER_EMPTY;
 	for (size_t i = 0; i < 2 && compose->program.count == 0; i++) {
-		bool works = compose_run_program((struct compose_call){candidates[i], NULL, &output, true}) == 0;
+		bool works = compose_run_program(compose, (struct program_call){.argv = candidates[i]}) == 0;
 		for (size_t k = 0; works && strcmp(candidates[i][k], "version") != 0; k++)
 			add(compose, &compose->program, candidates[i][k]);
 	}
-	buffer_finish(&output);
 	return compose->program.count > 0;
 }
 
@@ -72,7 +69,9 @@ static const char *const *config_command(struct compose *compose, const char *fi
 static int run_config(struct compose *compose, const char *file, const char *option, bool quiet,
                       struct buffer *ret_json)
 {
-	return compose_run_program((struct compose_call){config_command(compose, file, option), NULL, ret_json, quiet});
+	return compose_run_program(compose, (struct program_call){.argv = config_command(compose, file, option),
+	                                                          .output = ret_json,
+	                                                          .message = quiet ? NULL : program_print_message});
 }
 
 /* Compose's JSON has a service's x-clusterd only with --no-interpolate. Its YAML has it with the variables replaced, so
@@ -82,15 +81,11 @@ static bool read_extensions(struct compose *compose, struct buffer *ret_json)
 	struct buffer yaml = BUFFER_EMPTY;
 	bool done = run_config(compose, NULL, "--format=yaml", true, &yaml) == 0;
 	if (done && strstr(buffer_string(&yaml), "x-clusterd") != NULL) {
-		const struct compose_call call = {config_command(compose, "-", "--no-interpolate"), NULL, ret_json,
-		                                  true};
-		int input = memfd_create("compose", MFD_CLOEXEC);
-		done = input >= 0 && file_write_all(input, buffer_slice(&yaml)) == 0 &&
-		       lseek(input, 0, SEEK_SET) == 0 && compose_run_with_input(call, input) == 0 &&
-		       json_check(buffer_slice(ret_json), NULL) == 0 &&
+		const struct program_call call = {.argv = config_command(compose, "-", "--no-interpolate"),
+		                                  .input = buffer_slice(&yaml),
+		                                  .output = ret_json};
+		done = compose_run_program(compose, call) == 0 && json_check(buffer_slice(ret_json), NULL) == 0 &&
 		       strstr(buffer_string(ret_json), "x-clusterd") != NULL;
-		if (input >= 0)
-			close(input);
 	}
 	buffer_finish(&yaml);
 	return done;
@@ -286,13 +281,16 @@ static int read_from_compose(struct compose *compose, struct buffer *ret_json)
 		                "json` with --json.\n");
 		return EXIT_FAILED;
 	}
-	if (run_config(compose, NULL, NULL, false, ret_json) != 0) {
-		if (ret_json->size > COMPOSE_SIZE_MAX)
+	int code = run_config(compose, NULL, NULL, false, ret_json);
+	if (code != 0) {
+		if (code == ERR_LIMIT)
 			fprintf(stderr, "clusterctl: the project has more than %u MiB of JSON\n",
 			        COMPOSE_SIZE_MAX >> 20);
 		else
-			fprintf(stderr, "clusterctl: Docker Compose could not read the project; it must be version 2 "
-			                "or later\n");
+			fprintf(stderr,
+			        "clusterctl: Docker Compose could not read the project (it must be version 2 "
+			        "or later): %s\n",
+			        compose->context->error.text);
 		return EXIT_FAILED;
 	}
 	bool has_binds = strstr(buffer_string(ret_json), "\"bind\"") != NULL;

@@ -4,51 +4,15 @@
 #include "base/json.h"
 
 #include <assert.h>
-#include <errno.h>
-#include <fcntl.h>
-#include <spawn.h>
+#include <signal.h>
 #include <stdlib.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
-#define PIECE 65536
-
-int compose_run_with_input(struct compose_call call, int input)
+int compose_run_program(struct compose *compose, struct program_call call)
 {
-	posix_spawn_file_actions_t actions;
-	int ends[2];
-	int status = 0;
-	pid_t pid;
-	if (pipe2(ends, O_CLOEXEC) != 0)
-		return -1;
-	fflush(NULL);
-	posix_spawn_file_actions_init(&actions);
-	posix_spawn_file_actions_adddup2(&actions, call.output != NULL ? ends[1] : STDERR_FILENO, STDOUT_FILENO);
-	if (call.quiet)
-		posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
-	if (input >= 0)
-		posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO);
-	else
-		posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-	if (call.directory != NULL)
-		posix_spawn_file_actions_addchdir_np(&actions, call.directory);
-	int failure = posix_spawnp(&pid, call.argv[0], &actions, NULL, (char *const *)(uintptr_t)call.argv, environ);
-	posix_spawn_file_actions_destroy(&actions);
-	close(ends[1]);
-	for (ssize_t size = 1; call.output != NULL && call.output->size <= COMPOSE_SIZE_MAX && size > 0;) {
-		size = read(ends[0], buffer_reserve(call.output, PIECE), PIECE);
-		call.output->size += size > 0 ? (size_t)size : 0;
-	}
-	close(ends[0]);
-	errno = failure;
-	if (failure != 0 || waitpid(pid, &status, 0) != pid)
-		return -1;
-	return WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_SIGNAL + WTERMSIG(status);
-}
-
-int compose_run_program(struct compose_call call)
-{
-	return compose_run_with_input(call, -1);
+	call.in_foreground = true;
+	call.orphan_signal = SIGTERM; /* a builder can then clean up */
+	call.output_max = COMPOSE_SIZE_MAX;
+	return program_run(&call, &compose->context->error);
 }
 
 int compose_run_command(struct compose *compose, const char *words, struct compose_words values, const char *flag,

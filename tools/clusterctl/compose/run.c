@@ -334,6 +334,8 @@ static int run_once(struct compose *compose)
 	compose->input.one_off = one_off;
 	int code = describe(compose, one_off);
 	if (code == EXIT_DONE)
+		code = compose_read_pull_option(compose);
+	if (code == EXIT_DONE)
 		code = compose_select(compose, &one_off->service, 1);
 	if (code == EXIT_DONE)
 		code = compose_judge(compose, false);

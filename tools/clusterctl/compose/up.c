@@ -25,7 +25,8 @@ int compose_register(struct compose *compose, struct slice text, enum registrati
 	struct context *context = compose->context;
 	buffer_clear(ret_json);
 	int code = register_project(context, compose_format(&compose->arena, "%s/" COMPOSE_FLOW, compose->stage), text,
-	                            (struct project_files){0}, mode, ret_json);
+	                            (struct project_files){.pins = compose->pins.all, .pin_words = compose->pins.count},
+	                            mode, ret_json);
 	client_set_timeout(context->client, context->timeout);
 	return code == 0 ? EXIT_DONE : report(context);
 }
@@ -349,7 +350,9 @@ int compose_apply(struct compose *compose, bool waits)
 static int up(struct compose *compose)
 {
 	const struct arguments *arguments = compose->arguments;
-	int code = compose_select(compose, arguments->values, arguments->value_count);
+	int code = compose_read_pull_option(compose);
+	if (code == EXIT_DONE)
+		code = compose_select(compose, arguments->values, arguments->value_count);
 	if (code == EXIT_DONE)
 		code = compose_judge(compose, false);
 	if (code == EXIT_DONE)

@@ -28,6 +28,28 @@ static const struct command_line commands[] = {
 		.values_max = 1,
 		.run = run_secret_delete,
 	},
+	{
+		.words = "registry login",
+		.usage = "[HOST]",
+		.summary = "store the cluster's login for a registry of images (default: docker.io); reads the "
+                           "password from stdin",
+		.example = "clusterctl registry login ghcr.io --username robot <token.txt",
+		.values_max = 1,
+		.flags =
+			{
+				{"--username", "-u", "NAME", "the user; required"},
+				{"--password-stdin", NULL, NULL, "accepted as in Docker; this is the default"},
+			},
+		.run = run_registry_login,
+	},
+	{
+		.words = "registry logout",
+		.usage = "[HOST]",
+		.summary = "delete the cluster's login for a registry (default: docker.io)",
+		.example = "clusterctl registry logout ghcr.io",
+		.values_max = 1,
+		.run = run_registry_logout,
+	},
 };
 
 const struct command_topic commands_secrets = {"Secrets", commands, sizeof commands / sizeof commands[0]};

@@ -41,7 +41,7 @@ static int read_stdin(bool one_line, struct buffer *value, struct error *error)
 
 /* Reads one line without echo. Further lines that were pasted with it are discarded, so that the shell does not run
  * them. */
-static int prompt(const char *name, struct buffer *value, struct error *error)
+static int prompt(const char *name, const char *user, struct buffer *value, struct error *error)
 {
 	static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT};
 	const struct sigaction restore = {.sa_handler = restore_and_raise, .sa_flags = (int)SA_RESETHAND};
@@ -52,7 +52,7 @@ static int prompt(const char *name, struct buffer *value, struct error *error)
 	for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++)
 		sigaction(signals[i], &restore, &saved[i]);
 	tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent);
-	fprintf(stderr, "Value of secret %s: ", name);
+	fprintf(stderr, "%s %s: ", user != NULL ? "Password of" : "Value of secret", user != NULL ? user : name);
 	int code = read_stdin(true, value, error);
 	silent.c_lflag &= ~(tcflag_t)ICANON; /* An incomplete line counts too. */
 	tcsetattr(STDIN_FILENO, TCSANOW, &silent);
@@ -69,16 +69,23 @@ static int prompt(const char *name, struct buffer *value, struct error *error)
 	return code;
 }
 
-static int read_value(const char *name, struct buffer *value, struct error *error)
+static int read_value(const char *name, const char *user, struct buffer *value, struct error *error)
 {
 	bool terminal = tcgetattr(STDIN_FILENO, &saved_terminal) == 0;
-	int code = terminal ? prompt(name, value, error) : read_stdin(false, value, error);
+	int code = terminal ? prompt(name, user, value, error) : read_stdin(false, value, error);
 	if (code != 0)
 		return code;
 	if (value->size >= 3 && memcmp(value->data, BYTE_ORDER_MARK, 3) == 0)
 		buffer_consume(value, 3);
 	if (value->size > 0 && value->data[value->size - 1] == '\n')
 		value->size -= value->size > 1 && value->data[value->size - 2] == '\r' ? 2 : 1;
+	if (user != NULL && value->size > 0) {
+		struct buffer password = *value;
+		*value = BUFFER_EMPTY;
+		buffer_format(value, "%s:", user);
+		buffer_append_slice(value, buffer_slice(&password));
+		buffer_finish(&password);
+	}
 	return user_secret_check_value(buffer_slice(value), error);
 }
 
@@ -91,14 +98,14 @@ static bool check_name(const char *name)
 	return false;
 }
 
-int run_secret_put(struct context *context, const struct arguments *arguments)
+int put_secret_from_input(struct context *context, const char *name, const char *user)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__PutSecret body = CLUSTERD__WIRE__PUT_SECRET__INIT;
 	struct buffer value = BUFFER_EMPTY;
-	if (!check_name(arguments->values[0]))
+	if (!check_name(name))
 		return EXIT_USAGE;
-	body.name = (char *)(uintptr_t)arguments->values[0];
+	body.name = (char *)(uintptr_t)name;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_PUT_SECRET;
 	request.put_secret = &body;
 	int code = need_client(context);
@@ -109,11 +116,16 @@ int run_secret_put(struct context *context, const struct arguments *arguments)
 		        "clusterctl: a secret is never sent without TLS; omit --plaintext and CLUSTERD_PLAINTEXT\n");
 		return EXIT_USAGE;
 	}
-	code = read_value(body.name, &value, &context->error) != 0
+	code = read_value(name, user, &value, &context->error) != 0
 	               ? report(context)
 	               : ask_simple(context, &request, buffer_slice(&value));
 	buffer_finish(&value);
 	return code;
+}
+
+int run_secret_put(struct context *context, const struct arguments *arguments)
+{
+	return put_secret_from_input(context, arguments->values[0], NULL);
 }
 
 int run_secret_delete(struct context *context, const struct arguments *arguments)

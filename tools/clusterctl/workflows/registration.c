@@ -350,6 +350,25 @@ int register_files(struct context *context, const char *const *paths, int count,
 	return code;
 }
 
+static int add_pins(struct parcel *parcel, struct error *error)
+{
+	const struct project_files *project = &parcel->project;
+	char *hash = arena_alloc(&parcel->arena, CONTENT_HASH_SIZE);
+	content_hash(SLICE(""), hash);
+	if (parcel->message.n_attachments + project->pin_words / 2 > ATTACHMENTS_MAX)
+		return error_set(error, ERR_LIMIT, "`files` and the images are more than %u", ATTACHMENTS_MAX);
+	for (size_t i = 0; i < project->pin_words; i += 2) {
+		Clusterd__Wire__Attachment *pin = arena_alloc(&parcel->arena, sizeof *pin);
+		char *pinned = mem_format(IMAGE_PIN_PREFIX "%s %s", project->pins[i], project->pins[i + 1]);
+		clusterd__wire__attachment__init(pin);
+		pin->path = arena_string(&parcel->arena, slice_of(pinned));
+		pin->hash = hash;
+		parcel->message.attachments[parcel->message.n_attachments++] = pin;
+		mem_free(pinned);
+	}
+	return 0;
+}
+
 static int register_source(struct context *context, const char *path, struct slice text, const struct project_files *project,
                            enum registration_mode mode, struct buffer *ret_json)
 {
@@ -361,6 +380,8 @@ static int register_source(struct context *context, const char *path, struct sli
 		parcel.message.commit = (char *)(uintptr_t)parcel.project.commit;
 	add_text(&parcel, path, text);
 	int code = add_attachments(&parcel, &context->error);
+	if (code == 0)
+		code = add_pins(&parcel, &context->error);
 	if (code == 0)
 		code = send_parcel(context, &parcel, ret_json);
 	arena_finish(&parcel.arena);

@@ -109,6 +109,17 @@ static const struct service *builder_of(const struct service *service, const cha
 	return NULL;
 }
 
+/* The other policies are left for a warning. With a `build`, nothing is pulled. */
+static void translate_pull_policy(struct service *service, bool builds)
+{
+	const char *policy = value_peek(service->value, "pull_policy")->text;
+	bool never = strcmp(policy, "never") == 0;
+	bool missing = strcmp(policy, "missing") == 0 || strcmp(policy, "if_not_present") == 0;
+	if (never || (builds ? strcmp(policy, "build") == 0 : missing || strcmp(policy, "always") == 0))
+		value_get(service->value, "pull_policy");
+	service->job->pull_policy = never ? PULL_NEVER : missing ? PULL_MISSING : PULL_ALWAYS;
+}
+
 void translate_image(struct service *service)
 {
 	struct translator *translator = service->translator;
@@ -124,6 +135,7 @@ void translate_image(struct service *service)
 	if (builder == NULL && build->kind == JSON_OBJECT && !translator->input->no_build)
 		warn(translator, build, "%s does not exist, so `image` is pulled instead",
 		     recipe_of(translator, build));
+	translate_pull_policy(service, builder != NULL);
 	if (builder == NULL) {
 		value_accept(build);
 		job->image = image;

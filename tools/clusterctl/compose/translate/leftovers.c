@@ -28,7 +28,7 @@ static const struct rule {
 	{"services/-/logging", true, "the node keeps the output, and `clusterctl compose logs` prints it"},
 	{"services/-/stdin_open", true, NO_TERMINAL},
 	{"services/-/tty", true, NO_TERMINAL},
-	{"services/-/pull_*", true, "every `up` looks up the image's tag"},
+	{"services/-/pull_*", true, "every `up` looks up the image's tag, or builds the image"},
 	{"services/-/platform", true, "each node takes the image of its own platform"},
 	{"services/-/dns*", true, "other names are resolved by the node's name servers"},
 	{"services/-/cpu*", true, NO_CPU_LIMIT},

@@ -10,6 +10,7 @@
 #include "base/buffer.h"
 #include "base/error.h"
 #include "base/time.h"
+#include "workflow/image.h"
 
 #define COMPOSE_SIZE_MAX (4U << 20) /* of the JSON */
 #define COMPOSE_SERVICES_MAX 200U
@@ -105,6 +106,7 @@ struct compose_job {
 	const char *text;  /* its declaration; empty if the service has no replica */
 	const char *image; /* in a registry; NULL: it is `archive` */
 	const char *image_secret;
+	enum pull_policy pull_policy;
 	const char *archive;            /* the file in COMPOSE_GENERATED for an image that is built */
 	struct compose_words build;     /* the arguments that build it; empty if another service does */
 	struct compose_words needs;     /* services */
