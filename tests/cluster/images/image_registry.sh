@@ -60,7 +60,7 @@ version outside '' file:etc/../../outside
 refused "a path outside the root" "oci-archive:outside.tar" "outside its root"
 until_true "failed pulls leave nothing" no_partial_image
 
-# --- A registry that stalls. This one passes on everything but the blobs.
+# --- A registry that stalls. This one passes on everything but the blobs, and lacks HEAD.
 mkdir slow
 echo slow >slow/file
 version slow '' slow
@@ -78,8 +78,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.send_header("Content-Type", answer.headers["Content-Type"])
             self.end_headers()
             self.wfile.write(answer.read())
+    def do_HEAD(self):
+        self.send_error(405)
     def handle(self):
-        if self.connection.recv(1, socket.MSG_PEEK) == b"G":  # not TLS
+        if self.connection.recv(1, socket.MSG_PEEK) in b"GH":  # not TLS
             super().handle()
 server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
 print(f"127.0.0.1:{server.server_port}", flush=True)
@@ -89,12 +91,12 @@ until_true "a stalling registry listens" test -s stalling
 stalling=$(cat stalling)
 service late "image = \"$stalling/slow:1\"" >/dev/null
 until_true "the status shows a pull's progress" eval 'ctl job status late 2>&1 | grep -q "is pulling.*MiB downloaded"'
-old=$(processes skopeo)
+old=$(processes curl)
 kill -9 "$(processes clusterd-pull)"
-until_true "a killed pull is started again" eval '[ ! -e "/proc/$old/exe" ] && [ -n "$(processes skopeo)" ]'
+until_true "a killed pull is started again" eval '[ ! -e "/proc/$old/exe" ] && [ -n "$(processes curl)" ]'
 ctl job stop late >/dev/null
 kill_node
-until_true "a pull ends with the daemon" eval '[ -z "$(processes skopeo)$(processes clusterd-pull)" ]'
+until_true "a pull ends with the daemon" eval '[ -z "$(processes curl)$(processes clusterd-pull)" ]'
 start_node --image-timeout 3s --program-kept 1s
 until_true "and the next one removes its files" no_partial_image
 refused "a download that stalls" "$stalling/slow:1" "has sent nothing for 3 s"

@@ -15,7 +15,7 @@ for program in skopeo docker-registry busybox python3; do
 	command -v $program >/dev/null || skip "$program is not installed"
 done
 ! ldd "$(command -v busybox)" >/dev/null 2>&1 || skip "busybox is not static"
-unset HTTP_PROXY HTTPS_PROXY http_proxy https_proxy
+unset HTTP_PROXY HTTPS_PROXY http_proxy https_proxy SSL_CERT_DIR
 as_daemon=() back_end=bwrap
 [ "${mode:-root}" != root ] || ! command -v runc >/dev/null || back_end=runc
 if [ "${mode:-root}" = bubblewrap ]; then
@@ -73,6 +73,14 @@ start_registry() {
 	docker-registry serve "$1.yml" >"$1.out" 2>&1 &
 	registry_pid=$!
 	until_true "the registry $1 listens" eval "(: </dev/tcp/127.0.0.1/$port) 2>/dev/null"
+}
+# start_proxy NAME [CERTIFICATE]: in front of `registry`, with the directory NAME; see registry_proxy.py. Sets `proxy` and `proxy_pid`.
+start_proxy() {
+	mkdir "$1"
+	python3 "$images_here/registry_proxy.py" "$registry" "$work/$1" "${@:2}" >"$1/address" 2>"$1/errors" &
+	proxy_pid=$!
+	until_true "the proxy $1 listens" test -s "$1/address"
+	proxy=$(cat "$1/address")
 }
 # push ARCHIVE NAME [OPTION...]
 push() {

@@ -1,4 +1,4 @@
-foreach(test machine machine_clock machine_versions scopes instance_checkpoints reducer ending group keys secrets topics job_tasks job_calls job_runs job_rollouts backup_stops)
+foreach(test machine machine_clock machine_versions scopes instance_checkpoints reducer ending group keys secrets known_images topics job_tasks job_calls job_runs job_rollouts backup_stops)
   clusterd_unit_test(${test} clusterd_coordinator)
   target_sources(test_${test} PRIVATE ${support}/machine_fixture.c)
   target_link_libraries(test_${test} PRIVATE PkgConfig::SQLITE)

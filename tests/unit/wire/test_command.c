@@ -213,6 +213,14 @@ static void assignments_signals_settings_and_nodes_come_back(void **state)
 	command.revoke_links.target = SLICE("instance 7");
 	assert_true(slice_is(there_and_back(&command, &arena).revoke_links.target, "instance 7"));
 
+	command = command_of(COMMAND_IMAGE);
+	command.image.name = SLICE("host/app@sha256:1");
+	command.image.manifests = SLICE("[]");
+	command.image.description = SLICE("{}");
+	decoded = there_and_back(&command, &arena);
+	assert_true(slice_equal(decoded.image.name, command.image.name) && slice_is(decoded.image.manifests, "[]") &&
+	            slice_is(decoded.image.description, "{}"));
+
 	command = command_of(COMMAND_CLAIM_FILE);
 	command.claim_file.hash = SLICE("0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef");
 	command.claim_file.owner = SLICE("Cart*");

@@ -1,0 +1,89 @@
+#!/bin/bash
+# The cluster's logins, credential helpers, mirrors and TLS.
+#   image_logins.sh CLUSTERD CLUSTERCTL
+# shellcheck disable=SC2016,SC2034,SC2154 # commands for the tasks; variables of the sourced file
+CLUSTERD=$1 CLUSTERCTL=$2 mode=unprivileged
+# shellcheck source=/dev/null
+. "$(dirname "$0")/images_lib.sh"
+
+serial=0
+fresh() {
+	serial=$((serial + 1))
+	make_image new.tar '{}' base "file:mark-$serial"
+	push new.tar "$registry/library/app:$serial"
+}
+in_image() { step "image = \"$1:$serial\" ${2:-}" 'ls /mark-*; env | grep SECRET; true'; }
+configure() { printf '%s\n' "$@" >.config/containers/registries.conf; }
+mkdir -p helpers .config/containers
+start_registry registry
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=test -keyout key.pem -out cert.pem \
+	-addext subjectAltName=DNS:registry.test 2>/dev/null || fail "cannot make a certificate"
+cat cert.pem key.pem >both.pem
+start_proxy secure "$work/both.pem"
+secure=$proxy
+start_proxy front
+PATH=$work/helpers:$PATH SSL_CERT_DIR=/etc/ssl/certs HTTPS_PROXY=http://$secure SSL_CERT_FILE=$work/cert.pem start_node
+app=$proxy/library/app
+
+# --- One login for a registry
+password='se"same\ open:1'
+printf robot:%s "$password" >front/login
+fresh
+has "a refusal names the remedy" "$(in_image "$app")" "clusterctl registry login"
+has "a login needs a host" "$(ctl registry login https://x.test -u robot 2>&1 </dev/null)" "is not a registry"
+has "and a user" "$(ctl registry login "$proxy" 2>&1 </dev/null)" "needs --username"
+ctl registry login "$proxy" --username robot <<<"$password" >/dev/null || fail "cannot log in"
+same "a step uses the login, and does not get it" "$(in_image "$app")" "/mark-$serial"
+fresh
+same "so does a job" "$(task "image = \"$app:$serial\" exec = [\"sh\", \"-c\", \"ls /mark-*; env | grep SECRET; true\"]")" "/mark-$serial"
+same "it is not on disk" "$(grep -rlasF "$password" "$data" node.log)" ""
+printf robot:mistaken | ctl secret put other >/dev/null
+has "image_secret replaces it" "$(in_image "$app" 'image_secret = "other"')" "denies access"
+ctl registry logout "$proxy" || fail "cannot log out"
+has "a logout ends it" "$(in_image "$app")" "denies access"
+ctl registry login -u me <<<"$password" >/dev/null
+has "the default is the registry of short names" "$(ctl secret list)" "clusterd.registry.docker.io"
+
+# --- Credential helpers
+helper() { printf '#!/bin/sh\n%s\n' "$2" >"helpers/docker-credential-$1" && chmod +x "helpers/docker-credential-$1"; }
+configure 'credential-helpers = [ "containers-auth.json", # the logins' '"none", "cloud" ]'
+helper none 'echo credentials not found in native keychain; exit 1'
+has "a missing helper is named" "$(in_image "$app")" "docker-credential-cloud is not installed"
+helper cloud 'echo the role has expired; exit 1'
+has "so is its failure" "$(in_image "$app")" "docker-credential-cloud: the role has expired"
+for user in robot '<token>'; do
+	printf '%s:for-%s' "$user" "$proxy" >front/login
+	helper cloud "printf '{\"Username\": \"$user\", \"Secret\": \"for-%s\"}' \"\$(cat)\""
+	fresh
+	same "a helper gives the login of $user" "$(in_image "$app")" "/mark-$serial"
+done
+rm front/login
+
+# --- TLS. The proxy answers for every host itself.
+configure ''
+fresh
+same "a registry with TLS is reached through HTTPS_PROXY" "$(in_image registry.test/library/app)" "/mark-$serial"
+has "its certificate must fit" "$(in_image other.test/library/app)" "does not trust the registry's certificate"
+
+# --- Mirrors
+configure '[[registry]]' 'prefix = "registry.test/team"' 'location = "registry.test/library"' \
+	'[[registry.mirror]]' "location = \"$proxy/empty\"" '[[registry.mirror]]' "location = '$proxy/library'"
+fresh
+: >secure/requests
+same "the first mirror that has an image is used" "$(in_image registry.test/team/app)$(cat secure/requests)" "/mark-$serial"
+fresh
+echo layer 404 99 >front/fault
+same "and the registry for what it lacks" "$(in_image registry.test/team/app)" "/mark-$serial"
+same "which was one layer" "$(grep -E 'tag|manifest|config|layer' secure/requests)" "GET layer"
+rm front/fault
+
+# --- What only skopeo implements still holds
+configure '[[registry]]' "location = \"$proxy\"" 'blocked = true'
+has "a registry can be blocked" "$(in_image "$app")" "is blocked"
+configure ''
+echo "{\"default\": [{\"type\": \"insecureAcceptAnything\"}], \"transports\": {\"docker\": {\"$app\": [{\"type\": \"reject\"}]}}}" \
+	>.config/containers/policy.json
+fresh
+has "a signature policy applies" "$(in_image "$app")" "rejected by policy"
+stop_node
+finish

@@ -1,0 +1,79 @@
+#!/bin/bash
+# What three nodes ask of a registry for a Compose project, and what works while the registry is down.
+#   image_requests.sh CLUSTERD CLUSTERCTL
+# shellcheck disable=SC2016,SC2034,SC2154 # commands for the tasks; variables of the sourced file
+CLUSTERD=$1 CLUSTERCTL=$2
+# shellcheck source=/dev/null
+. "$(dirname "$0")/images_lib.sh"
+
+release() { # NAME VERSION
+	make_image new.tar "{\"platforms\": [\"s390x\", \"own\"], \"Cmd\": [\"sleep\", \"600\"], \"StopSignal\": \"KILL\", \"Env\": [\"V=$2\"]}" \
+		base "file:$1-$2"
+	push new.tar "$registry/$1:latest"
+}
+# project SETTINGS: the service `web` runs on every node, and has these too.
+project() {
+	local common='"network_mode": "host", "restart": "always", "x-clusterd": {"update": {"min_healthy": "0s"}}'
+	echo "{\"name\": \"shop\", \"services\": {\"db\": {\"image\": \"$proxy/db\", \"pull_policy\": \"missing\", $common},
+		\"web\": {\"image\": \"$proxy/web\", \"deploy\": {\"mode\": \"global\"}, ${1:+$1,} $common}}}" >shop.json
+}
+compose() { ctl compose "$1" --json shop.json "${@:2}" 2>&1 </dev/null; }
+up() { said=$(compose up "$@") || fail "up has failed: $said"; }
+asked() { grep -cE "$1" front/requests; }
+start_agent() {
+	HOME=$work bin/clusterd --data-dir "$work/$1" --listen 127.0.0.1:0 --name "$1" --role agent --join "$address" >>"$1.log" 2>&1 &
+}
+has_nodes() { [ "$(value "SELECT count(*) FROM node WHERE state = 'alive' AND cpu > 0")" = "$1" ]; }
+start_registry registry
+start_proxy front
+release web 1
+release db 1
+start_node
+start_agent b
+start_agent c
+patience=60 until_true "three nodes are ready" has_nodes 3
+printf robot:sesame-open >front/login
+ctl registry login "$proxy" -u robot <<<sesame-open >/dev/null || fail "cannot log in"
+
+project
+up
+same "every node runs the image" "$(running shop_web node | sort -u | wc -l)" 3
+same "a first up gets two manifests for each image" "$(asked 'GET index') $(asked 'GET manifest')" "2 2"
+same "pull_policy gets no warning" "$(grep -c pull_policy <<<"$said")" 0
+stop_node
+start_node
+: >front/requests
+up
+has "a second up changes nothing" "$said" "web: unchanged"
+same "and only checks the tag that it follows, even after a restart" "$(grep -vE 'ping|token' front/requests)" "HEAD tag"
+
+release web 2
+release db 2
+: >front/requests
+up
+same "a tag that has moved is an update" "$(ctl compose exec -p shop web sh -c 'echo $V' </dev/null)" 2
+has "but not with pull_policy: missing" "$said" "db: unchanged"
+same "it costs two manifests" "$(asked 'GET (index|manifest)')" 2
+up --pull always
+has "--pull replaces the policy" "$said" "db: updating"
+
+# --- Without the registry
+kill "$proxy_pid"
+said=$(compose up) && fail "up has not checked its tag"
+has "up names the cause" "$said" "the registry cannot be reached"
+has "and the remedy" "$said" 'pass `--pull missing` or set `pull_policy: missing`'
+up --pull missing
+has "which works" "$said" "web: unchanged"
+has "so does run" "$(compose run web sh -c 'echo version $V')" "version 2"
+project '"pull_policy": "never", "environment": {"LEVEL": "debug"}'
+up
+has "and a change with pull_policy: never" "$said" "web: updating"
+sed -i 's|/web"|/web:other"|' shop.json
+has "which refuses an unknown tag" "$(compose up)" "the cluster does not have the image $proxy/web:other"
+has "a wrong policy is refused" "$(compose up --pull sometimes)" "--pull takes always, missing or never"
+said=$(service pinned "image = \"$proxy/web\"")
+digest=$(grep -o '@sha256:[0-9a-f]*' <<<"$said") || fail "job run names no digest: $said"
+same "the digest that job run names needs no registry" "$(step "image = \"$proxy/web$digest\"" 'echo $V')" 2
+compose down >/dev/null
+stop_node
+finish
