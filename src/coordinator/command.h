@@ -141,7 +141,14 @@ struct command_assignment {
 	bool after_refusal; /* the previous attempt was refused, so it never started */
 };
 
-enum control_action { CONTROL_PAUSE, CONTROL_RESUME, CONTROL_TERMINATE, CONTROL_DELETE, CONTROL_END };
+enum control_action {
+	CONTROL_PAUSE,
+	CONTROL_RESUME,
+	CONTROL_TERMINATE,
+	CONTROL_DELETE,
+	CONTROL_CANCEL_UNSEEN, /* completes the cancellation of a function that no worker was given; since version 6 */
+	CONTROL_END
+};
 
 /* What a key must be like. */
 struct command_condition {

@@ -479,6 +479,12 @@ bool dispatch_knows(const struct dispatch *dispatch, uint64_t instance, uint32_t
 	return work != NULL;
 }
 
+bool dispatch_is_new(const struct dispatch *dispatch, uint64_t instance, uint32_t ref)
+{
+	const struct work *work = work_find(dispatch, instance, ref);
+	return work != NULL && work->place == NULL && work->options.is_new;
+}
+
 struct place *dispatch_close(struct dispatch *dispatch, struct call_id call)
 {
 	struct work *work = work_find(dispatch, call.instance, call.ref);

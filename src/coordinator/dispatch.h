@@ -102,6 +102,7 @@ struct ready_options {
 	uint64_t worker;                 /* for activations and runs; see dispatch_duties.c */
 	uint32_t turn;
 	const void *group;               /* see dispatch_groups.c; NULL: none */
+	bool is_new;                     /* it has just become ready, so no earlier leader has handed it out since */
 };
 /* A call is ready. `attempt` is the number its next attempt will have. Known ones are ignored. */
 void dispatch_ready(struct dispatch *dispatch, msec now, struct call_id call, const struct definition *process,
@@ -150,6 +151,7 @@ enum dispatch_obstacle dispatch_obstacle(const struct dispatch *dispatch, msec n
 
 /* Whether the call waits or runs, in whatever attempt; its attempt. */
 bool dispatch_knows(const struct dispatch *dispatch, uint64_t instance, uint32_t ref, uint64_t *ret_attempt);
+bool dispatch_is_new(const struct dispatch *dispatch, uint64_t instance, uint32_t ref); /* and it still waits */
 /* The attempt is over (its result was committed, or it is no longer wanted), or the call no longer waits. Returns the place
  * where it ran, NULL when it did not run. */
 struct place *dispatch_close(struct dispatch *dispatch, struct call_id call);

@@ -44,6 +44,8 @@ static inline bool running_may_clean_up(const struct running *running)
 /* Whether the step must not start until the function has answered its cancellation, which may cancel the step. */
 bool code_call_awaits_answer(const struct call *call);
 bool code_cancel_is_unanswered(const struct running *running);
+/* The open activation of a function for which no operation, answer or failed attempt is recorded, or else NULL. */
+const struct call *code_first_activation(const struct running *running);
 
 /* Which worker should get an activation or a run. */
 struct code_affinity {

@@ -179,6 +179,24 @@ int code_cancel(struct machine *machine, struct running *running, struct error *
 	return code_catalog_error(machine, code != 0 ? code : code_continue(machine, running), error);
 }
 
+const struct call *code_first_activation(const struct running *running)
+{
+	const struct code_state *state = running->code;
+	if (state == NULL || state->activation == NULL || state->is.activations > 1 || state->is.next_ref != 1)
+		return NULL;
+	return state->activation->attempt == 0 ? state->activation : NULL;
+}
+
+int code_cancel_unseen(struct machine *machine, struct running *running)
+{
+	if (code_first_activation(running) == NULL)
+		return 0;
+	/* The request to cancel it may have been refused, for example because its session had expired. */
+	if (running->code->is.cancel == CANCEL_NONE)
+		return activation_offer(machine, running->code->activation);
+	return end_cancelled(machine, running);
+}
+
 /* A cancellation waits for the result of a running run. Repeating the attempt gives the function that result, so that it
  * knows what to clean up. */
 int code_attempt_lost(struct machine *machine, struct call *run)

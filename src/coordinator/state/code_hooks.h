@@ -39,6 +39,8 @@ int code_take_answer(struct machine *machine, struct call *activation, const str
                      struct error *error);
 int code_fire(struct machine *machine, struct call *call, msec due); /* one of its timers, which has been deleted */
 int code_cancel(struct machine *machine, struct running *running, struct error *error);
+/* The leader has withdrawn the first activation before any worker was given it. */
+int code_cancel_unseen(struct machine *machine, struct running *running);
 void code_unpaused(struct machine *machine, struct running *running);
 /* For a run in backoff whose worker has not reported the end of its attempt. */
 int code_attempt_lost(struct machine *machine, struct call *run);

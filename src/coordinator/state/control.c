@@ -92,6 +92,8 @@ int apply_control(struct machine *machine, const struct command *command, struct
 		return code;
 	if (running == NULL)
 		code = refuse_finished(machine, command->control.instance, ret_answer);
+	else if (command->control.action == CONTROL_CANCEL_UNSEEN)
+		code = code_cancel_unseen(machine, running);
 	else if (command->control.action == CONTROL_TERMINATE)
 		code = running_finish(machine, running, "cancelled", "terminated", NULL,
 		                      text_create(SLICE("terminated")));

@@ -118,7 +118,7 @@ static void give_up(struct node *node, struct call_id call)
 	add_failure(node, call, CAUSE_TIMEOUT, true, "it was lost where it ran, and does not begin again: its workflow has failed");
 }
 
-static void offer_attempt(struct node *node, const struct call *call, struct call_id id, bool refused)
+static void offer_attempt(struct node *node, const struct call *call, struct call_id id, enum offer_cause cause)
 {
 	if (call_is_unwanted(call)) {
 		give_up(node, id);
@@ -130,16 +130,25 @@ static void offer_attempt(struct node *node, const struct call *call, struct cal
 	struct code_affinity affinity = code_affinity_of(call);
 	struct build_route route = builds_route(node, call);
 	bool paused = route.held || call_is_paused(call) || stops_hold(node, call);
-	struct ready_options options = {sites_before(node, call), call->owner->priority, paused, refused,
-	                                affinity.worker,          affinity.turn,         route.build};
+	struct ready_options options = {sites_before(node, call), call->owner->priority, paused, cause == OFFER_REFUSED,
+	                                affinity.worker,          affinity.turn,         route.build, cause == OFFER_READY};
 	dispatch_ready(node->calls->dispatch, node->host->clock.now(node->context), id, call->process, options);
+}
+
+void node_calls_offer_after(struct node *node, const struct call *call, uint64_t last, enum offer_cause cause)
+{
+	offer_attempt(node, call, (struct call_id){call->owner->id, call->ref, attempt_after(last, raft_term(node->raft))}, cause);
+}
+
+uint64_t node_calls_last_attempt(const struct node *node, const struct call *call)
+{
+	const struct unrecorded *latest = unrecorded_find(node, call->owner->id, call->ref);
+	return latest != NULL && latest->attempt > call->attempt ? latest->attempt : call->attempt;
 }
 
 void node_calls_offer(struct node *node, const struct call *call, bool refused)
 {
-	const struct unrecorded *latest = unrecorded_find(node, call->owner->id, call->ref);
-	uint64_t last = latest != NULL && latest->attempt > call->attempt ? latest->attempt : call->attempt;
-	offer_attempt(node, call, (struct call_id){call->owner->id, call->ref, attempt_after(last, raft_term(node->raft))}, refused);
+	node_calls_offer_after(node, call, node_calls_last_attempt(node, call), refused ? OFFER_REFUSED : OFFER_AGAIN);
 }
 
 void node_calls_review(struct node *node, const struct call *call)
@@ -157,6 +166,8 @@ void node_calls_review(struct node *node, const struct call *call)
 void node_calls_pause_changed(struct node *node, uint64_t instance)
 {
 	const struct running *running = machine_find(node->machine, instance);
+	if (running != NULL && running->phase == PHASE_CANCELLING && node_calls_withdraw_unseen(node, instance))
+		node_calls_cancel_unseen(node, instance);
 	for (const struct call *call = running != NULL ? running->calls : NULL; call != NULL; call = call->next)
 		node_calls_review(node, call);
 }
@@ -165,7 +176,7 @@ void node_calls_ready(struct node *node, uint64_t instance, uint32_t ref)
 {
 	const struct call *call = machine_call(node->machine, instance, ref);
 	if (call != NULL && call->state == CALL_READY && call->process->settings.job == NULL)
-		node_calls_offer(node, call, false);
+		node_calls_offer_after(node, call, node_calls_last_attempt(node, call), OFFER_READY);
 }
 
 void node_calls_failing(struct node *node, uint64_t instance)
@@ -489,7 +500,7 @@ static void take_pool_credit(struct node *node, uint64_t member, const struct ca
 	dispatch_close(dispatch, result->call);
 	const struct call *call = node_calls_open(node, result->call.instance, result->call.ref);
 	if (call != NULL && (call->state == CALL_READY || call->state == CALL_RUNNING))
-		offer_attempt(node, call, result->call, true);
+		offer_attempt(node, call, result->call, OFFER_REFUSED);
 }
 
 void node_calls_result(struct node *node, uint64_t member, const struct call_result *result)

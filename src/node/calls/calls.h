@@ -77,7 +77,11 @@ bool calls_all_proposed(const struct node *node);
 bool calls_scanning(const struct node *node); /* a new leader is still loading the open instances */
 msec calls_deadline(const struct node *node, msec now);
 
-/* cancellation.c: on the leader, appends a warning if no worker can replay the instance now, and nothing otherwise. */
+/* cancellation.c: if the instance is a function that no worker was given, keeps it from them and returns true. The
+ * second function must then follow. It ends the instance if that has been cancelled, and else offers it again. */
+bool node_calls_withdraw_unseen(struct node *node, uint64_t instance);
+void node_calls_cancel_unseen(struct node *node, uint64_t instance);
+/* On the leader, appends a warning if no worker can replay the instance now, and nothing otherwise. */
 void node_calls_cancel_warning(const struct node *node, const struct running *running, struct buffer *out);
 /* Likewise for a new instance, if the current build of no worker job has its workflow. */
 void node_calls_start_warning(const struct node *node, const struct definition *workflow, struct buffer *out);

@@ -1,9 +1,30 @@
 /* A workflow function ends only when a worker has replayed it and raised the cancellation in it. The leader knows the
- * workers, so it decides whether the client has to be warned. The same goes for the start of such a workflow. */
+ * workers, so it decides whether the client has to be warned. The same goes for the start of such a workflow.
+ *
+ * The exception is a function that no worker was given: it has nothing to clean up, and would run its first step before
+ * it saw the cancellation. The log does not say who was given an activation, since that would cost every instance a
+ * sync. Only the leader under which the function began knows it, and tells the state machine. */
 #include "node/calls/internal.h"
 #include "workflow/code/signature.h"
 
 #include <inttypes.h>
+
+bool node_calls_withdraw_unseen(struct node *node, uint64_t instance)
+{
+	const struct running *running = machine_find(node->machine, instance);
+	const struct call *activation = running != NULL ? code_first_activation(running) : NULL;
+	if (activation == NULL || versions_current(node) < FEATURE_EARLY_CANCEL ||
+	    !dispatch_is_new(node->calls->dispatch, instance, activation->ref))
+		return false;
+	dispatch_withdraw(node->calls->dispatch, instance, activation->ref);
+	return true;
+}
+
+void node_calls_cancel_unseen(struct node *node, uint64_t instance)
+{
+	node_propose(node, &(struct command){.kind = COMMAND_CONTROL, .control = {instance, CONTROL_CANCEL_UNSEEN}},
+	             true);
+}
 
 static bool offers(const struct site_worker *worker, const struct definition *workflow)
 {

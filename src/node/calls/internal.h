@@ -92,6 +92,10 @@ void node_calls_heartbeat(struct node *node, struct call_id call);
 const struct call *node_calls_open(struct node *node, uint64_t instance, uint32_t ref);
 /* The call waits to be handed out, with an attempt above all that it has had. `refused`: its last attempt never started. */
 void node_calls_offer(struct node *node, const struct call *call, bool refused);
+/* The same with the attempt that follows `last`. */
+enum offer_cause { OFFER_READY, OFFER_AGAIN, OFFER_REFUSED };
+void node_calls_offer_after(struct node *node, const struct call *call, uint64_t last, enum offer_cause cause);
+uint64_t node_calls_last_attempt(const struct node *node, const struct call *call); /* recorded or not */
 /* Decides again whether a call that the dispatcher has may start, and which build gets it. */
 void node_calls_review(struct node *node, const struct call *call);
 /* Counts an attempt that an earlier leader started, but did not record, against the rate of its process. */
