@@ -55,6 +55,7 @@ struct place *duty_place(const struct work *work)
 {
 	const struct waiting *queue = work->queue;
 	struct place *best = NULL;
+	struct place *own = NULL; /* of the worker that has begun the run */
 	uint32_t best_room = 0;
 	if (work->options.turn != 0)
 		return place_in_turn(work);
@@ -63,12 +64,15 @@ struct place *duty_place(const struct work *work)
 		struct place *place = queue->places[(work->key.instance + i) % queue->place_count];
 		uint32_t room = place_room(place, queue->process);
 		bool preferred = work->options.worker != 0 && place->worker == work->options.worker;
-		if (preferred && (room > 0 || queue->process->duty == DUTY_STARTED))
+		if (preferred && room > 0)
 			return place;
+		/* A worker that has moved also has a place without credit at its former node, for a while. */
+		if (preferred && queue->process->duty == DUTY_STARTED && (own == NULL || place->credit > own->credit))
+			own = place;
 		if (room > best_room) {
 			best = place;
 			best_room = room;
 		}
 	}
-	return best;
+	return own != NULL ? own : best;
 }

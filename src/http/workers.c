@@ -115,6 +115,20 @@ static void call_remove(struct worker *worker, struct worker_call *call)
 	mem_free(call);
 }
 
+/* Returns the calls that no response has contained to the node, because the worker is going away. */
+static void return_undelivered(struct worker *worker)
+{
+	struct worker_call *call;
+	struct worker_call *next;
+	HASH_ITER (hh, worker->calls, call, next) {
+		struct call_id id = {call->name.instance, (uint32_t)call->name.ref, call->name.attempt};
+		if (call->deliver_at != 0)
+			continue;
+		call_remove(worker, call);
+		node_worker_missed(worker->http->node, worker->connection, id);
+	}
+}
+
 /* --- responding --------------------------------------------------------------------------------------------------- */
 
 static void write_list(struct json_writer *json, const char *key, struct buffer *list)
@@ -174,6 +188,7 @@ static msec response_due(const struct worker *worker)
 static void worker_destroy(struct worker *worker)
 {
 	struct http_workers *workers = worker->http->workers;
+	return_undelivered(worker);
 	HASH_DEL(workers->by_id, worker);
 	HASH_DELETE(by_connection, workers->by_connection, worker);
 	if (worker->changed)
@@ -515,6 +530,7 @@ static void handle_poll(struct exchange *exchange)
 	exchange->state = worker;
 	exchange->cleanup = poll_abandoned;
 	if (parameter_number(exchange, "leave")) {
+		return_undelivered(worker);
 		respond(worker);
 		worker_destroy(worker);
 	}

@@ -362,6 +362,8 @@ int node_worker_offer(struct node *node, uint64_t connection, const Clusterd__Wi
 int node_worker_result(struct node *node, uint64_t connection, const Clusterd__Wire__Result *result,
                        struct slice payload, struct error *error);
 void node_worker_heartbeat(struct node *node, uint64_t connection, const Clusterd__Wire__Heartbeat *heartbeat);
+/* The worker never received this call, so the attempt does not count. */
+void node_worker_missed(struct node *node, uint64_t connection, struct call_id call);
 /* The worker is stopping a call, of which this node may not know. */
 void node_worker_is_stopping(struct node *node, uint64_t connection, struct call_id call, uint64_t receipt);
 /* Of the worker's abandoned calls, all have ended but these. Returns whether the node waits for any of them to end. */

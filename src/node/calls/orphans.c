@@ -57,6 +57,16 @@ struct orphan *orphan_add(struct node *node, struct orphan_list *list, struct ca
 	return orphan;
 }
 
+/* An attempt that never reached its worker keeps its number. The worker may have begun a run as attempt 1 within an
+ * activation, and must get the call with that number. */
+static void offer_refused(struct node *node, const struct call *call, uint64_t attempt)
+{
+	uint64_t last = node_calls_last_attempt(node, call);
+	bool for_worker = call->process->settings.exec_count == 0 && call->process->settings.pool_count == 0;
+	bool unused = attempt == last && (call->state == CALL_RUNNING || attempt > call->attempt);
+	node_calls_offer_after(node, call, for_worker && unused ? last - 1 : last, OFFER_REFUSED);
+}
+
 void orphan_offer(struct node *node, struct orphan *orphan)
 {
 	uint64_t instance = orphan->key.instance;
@@ -69,8 +79,12 @@ void orphan_offer(struct node *node, struct orphan *orphan)
 		return;
 	}
 	const struct call *call = node_calls_open(node, instance, ref);
-	if (call != NULL && (call->state == CALL_READY || call->state == CALL_RUNNING))
-		node_calls_offer(node, call, refused);
+	if (call == NULL || (call->state != CALL_READY && call->state != CALL_RUNNING))
+		return;
+	if (refused)
+		offer_refused(node, call, id.attempt);
+	else
+		node_calls_offer(node, call, false);
 }
 
 void orphans_offer(struct node *node, struct orphan_list *list)
@@ -91,8 +105,11 @@ void sites_forget(struct node *node, struct call_id call)
 
 void sites_refused(struct node *node, struct call_id call)
 {
-	if (dispatch_close(node->calls->dispatch, call) == NULL)
+	struct orphan *orphan = orphan_find(node, call.instance, call.ref);
+	if (orphan != NULL && orphan->attempt == call.attempt) /* Its worker left while the call was on its way. */
+		orphan_remove(node, orphan);
+	else if (dispatch_close(node->calls->dispatch, call) == NULL)
 		return;
-	struct orphan *orphan = orphan_add(node, &node->calls->sites.refused, call);
+	orphan = orphan_add(node, &node->calls->sites.refused, call);
 	orphan->until = node->host->clock.now(node->context) + SITE_REFUSED_MS;
 }

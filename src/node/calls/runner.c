@@ -426,6 +426,16 @@ void node_call_requeue(struct node *node, struct call_id call, uint32_t pool_cal
 	tell_result(node, &(struct call_result){.call = call, .failed = true, .refused = true, .pool_calls = pool_calls});
 }
 
+void node_worker_missed(struct node *node, uint64_t connection, struct call_id call)
+{
+	struct runner *runner = &node->calls->runner;
+	struct run *run = run_find(runner, call);
+	if (run == NULL || run->state != RUN_RUNS || run->worker == NULL || run->worker->connection != connection)
+		return;
+	run_forget(runner, run);
+	refuse(node, call);
+}
+
 void node_call_timed_out(struct node *node, struct call_id call, struct slice message)
 {
 	struct run *run = run_find(&node->calls->runner, call);

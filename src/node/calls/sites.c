@@ -232,6 +232,9 @@ static void take_place(struct node *node, struct site *site, const struct place_
 	struct site_worker *worker;
 	HASH_FIND(hh, site->workers, &report->place, sizeof report->place, worker);
 	if (report->gone) {
+		/* The node has yet to refuse the calls that were on their way to the worker. */
+		if (worker != NULL && TAILQ_EMPTY(&site->worker_orphans.head))
+			site->worker_wait_until = node->host->clock.now(node->context) + WORKER_BACK_MS;
 		if (worker != NULL)
 			worker_lose(node, site, worker);
 		return;
