@@ -141,10 +141,17 @@ static void acted(struct exchange *exchange, const Clusterd__Wire__Response *res
 	struct bulk *bulk = exchange->state;
 	struct outcome *outcome = &bulk->page[bulk->handled++];
 	struct slice warning;
-	if (response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED)
+	struct buffer quoted = BUFFER_EMPTY;
+	if (response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED) {
 		outcome->fork = response->started->instance;
-	if (payload.size != 0 && json_member(payload, SLICE("warning"), &warning))
-		outcome->warning = slice_of(arena_string(&exchange->arena, warning));
+		if (response->started->warning[0] != '\0')
+			json_quote(&quoted, slice_of(response->started->warning));
+	} else if (payload.size != 0 && json_member(payload, SLICE("warning"), &warning)) {
+		buffer_append_slice(&quoted, warning);
+	}
+	if (quoted.size != 0)
+		outcome->warning = slice_of(arena_string(&exchange->arena, buffer_slice(&quoted)));
+	buffer_finish(&quoted);
 	exchange_defer(exchange, act_on_next);
 }
 

@@ -373,6 +373,8 @@ static void forked(struct exchange *exchange, const Clusterd__Wire__Response *re
 	(void)payload;
 	json_begin_object(&exchange->json, NULL);
 	json_write_uint(&exchange->json, "id", response->started->instance);
+	if (response->started->warning[0] != '\0')
+		json_write_string(&exchange->json, "warning", response->started->warning);
 	json_end_object(&exchange->json);
 	reply_json(exchange);
 }
@@ -471,7 +473,7 @@ const struct route workflow_routes[] = {
 	 .request = BODY(EXPLAIN_INSTANCE), .response = "{calls:[{ref:integer,reason:string,message:string}],no_retry?:string}",
 	 .parameters = PARAMETERS(INSTANCE)},
 	{"POST", "/v1/instances/{id}/fork", "forkInstance", "Start a new instance with the arguments of this one", fork_instance,
-	 .request = BODY(FORK), .response = "{id:integer}",
+	 .request = BODY(FORK), .response = "{id:integer,warning?:string}",
 	 .parameters = PARAMETERS(INSTANCE,
 		MEMBER("from", AS_NUMBER, "Reuse the results before the operation with this ref", .field = "from_ref"),
 		MEMBER("force", AS_BOOL, "Reuse them even if they may have been undone", .field = "force"))},

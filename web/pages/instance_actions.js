@@ -143,7 +143,11 @@ export function forkDialog(view, id, ref) {
     body: [h("p", {}, FORK_TEXT), options.element],
     label: "Fork workflow",
     success: "Workflow forked",
-    action: () => post(`instances/${id}/fork`, options.read()).then((fork) => navigate(href(["workflows", fork.id]))),
+    action: async () => {
+      const fork = await post(`instances/${id}/fork`, options.read());
+      navigate(href(["workflows", fork.id]));
+      return fork;
+    },
   });
 }
 

@@ -249,7 +249,7 @@ static int create(struct fork *fork, struct slice args, struct error *error)
 	int code = insert(fork, args, &running);
 	if (code != 0)
 		return code_catalog_error(machine, code, error);
-	*fork->answer = (struct answer){.number = running->id};
+	*fork->answer = (struct answer){.number = running->id, .text = fork_warn_of_links(fork, running->id)};
 	if (fork->from == 0)
 		return code_catalog_error(machine, running_begin_or_wait(machine, running), error);
 	code = instance_load_build(machine, running, fork->origin.id);

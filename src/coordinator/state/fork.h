@@ -8,6 +8,7 @@
  *   fork_flow.c      the calls of a .flow instance
  *   fork_function.c  the journal of a function
  *   fork_streams.c   the chunks that go with the results
+ *   fork_links.c     the warning about links in the results
  *
  * The functions without a `struct error` return the catalog's code. A refusal is put into the fork's answer. */
 #ifndef CLUSTERD_COORDINATOR_STATE_FORK_H
@@ -20,7 +21,7 @@ int apply_fork(struct machine *machine, const struct command *command, struct an
 /* Refuses the retry of an instance whose work another has taken over after a fork. */
 int fork_check_retry(struct machine *machine, uint64_t id, struct answer *ret_answer);
 
-/* --- for the four files above --- */
+/* --- for the files above --- */
 
 struct fork_call {
 	struct catalog_call row;
@@ -65,5 +66,7 @@ uint64_t fork_function_seq(const struct fork *fork, uint64_t seq);
 /* These follow the plan and the copy of the calls. */
 int fork_plan_streams(struct fork *fork);
 int fork_copy_streams(struct fork *fork, const struct running *running);
+/* After the plan: a warning if the fork with this id gets a link to an instance, or else NULL. */
+struct text *fork_warn_of_links(const struct fork *fork, uint64_t id);
 
 #endif

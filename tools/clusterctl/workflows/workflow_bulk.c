@@ -29,13 +29,18 @@ static void clear_progress(struct run *run)
 	run->shows_progress = false;
 }
 
-static void print_warning_of(const struct run *run, uint64_t id, struct slice payload)
+static void print_warning_of(const struct run *run, uint64_t id, const struct reply *reply)
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct slice warning;
-	if (payload.size == 0 || !json_member(payload, SLICE("warning"), &warning))
+	if (reply->response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED)
+		buffer_append_string(&text, reply->response->started->warning);
+	else if (reply->payload.size != 0 && json_member(reply->payload, SLICE("warning"), &warning))
+		json_unquote(&text, warning);
+	if (text.size == 0) {
+		buffer_finish(&text);
 		return;
-	json_unquote(&text, warning);
+	}
 	if (run->options.is_bulk || run->action->request == CLUSTERD__WIRE__REQUEST__BODY_RETRY)
 		fprintf(stderr, "clusterctl: warning: workflow %" PRIu64 ": %s\n", id, buffer_string(&text));
 	else
@@ -57,7 +62,7 @@ static int ask_action(struct run *run, uint64_t id, uint64_t *ret_started)
 		return code;
 	bool started = reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED;
 	*ret_started = started ? reply.response->started->instance : 0;
-	print_warning_of(run, id, reply.payload);
+	print_warning_of(run, id, &reply);
 	reply_finish(&reply);
 	return 0;
 }
