@@ -352,6 +352,8 @@ static const char begin_cluster[] =
 	" FROM meta AS i, meta AS t WHERE i.key = 'applied_index' AND t.key = 'applied_term';"
 	"INSERT OR REPLACE INTO meta (key, value) SELECT 'raft_configuration',"
 	" '{\"index\":' || value || ',\"members\":[{\"id\":' || ?3 || ',\"voter\":true}]}' FROM meta WHERE key = 'applied_index';"
+	/* See catalog/tables/lineage.h. */
+	"INSERT OR IGNORE INTO meta (key, value) SELECT 'lineage_id', value FROM meta WHERE key = 'cluster_id';"
 	"INSERT OR REPLACE INTO meta (key, value) VALUES ('cluster_id', ?4);"
 	"INSERT OR REPLACE INTO meta (key, value) SELECT 'kv_compacted', value FROM meta WHERE key = 'applied_index';"
 	/* See coordinator/state/awaited_nodes.h. The copy may be of a cluster that was still waiting itself. */
