@@ -6,6 +6,7 @@
 #include "base/json.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
+#include "base/name_patterns.h"
 #include "base/utf8.h"
 #include "workflow/code/declaration.h"
 
@@ -243,6 +244,22 @@ void build_disown_names(struct machine *machine, struct build *build)
 	}
 }
 
+/* A job with a scope may declare new names, but may take over only existing ones that its scope has. */
+static bool takes_over_outside_scope(const struct machine *machine, const struct build *build,
+                                     const struct definition *declared)
+{
+	struct slice scope = build->definition->job->worker.workflows;
+	if (machine->version < FEATURE_LINK_OWNERS || scope.data == NULL || build->promoted != 0 ||
+	    declared->kind == DEFINITION_JOB || name_patterns_match(scope, declared->name))
+		return false;
+	for (const struct build_name *owner = latest_owner(machine, declared->name); owner != NULL;
+	     owner = owner->older) {
+		if (slice_equal(owner->build->definition->name, build->definition->name))
+			return false;
+	}
+	return registry_find(machine->registry, declared->name, 0) != NULL;
+}
+
 static int check_owners(const struct machine *machine, const struct build *build,
                         const struct build_declaration *declaration, struct error *error)
 {
@@ -254,6 +271,12 @@ static int check_owners(const struct machine *machine, const struct build *build
 				"permission denied: %.*s belongs to the worker job %.*s; choose another name, or "
 				"stop that job",
 				SLICE_ARGS(name->declared->name), SLICE_ARGS(owner->build->definition->name));
+		if (takes_over_outside_scope(machine, build, name->declared))
+			return error_set(
+				error, ERR_DENIED,
+				"permission denied: %.*s already exists, and is outside the scope of job %.*s; "
+				"choose another name, or add it to the setting `workflows` to take it over",
+				SLICE_ARGS(name->declared->name), SLICE_ARGS(build->definition->name));
 	}
 	return 0;
 }
