@@ -350,6 +350,7 @@ struct command {
 			struct slice name;
 			struct slice key;
 			struct slice value;
+			bool by_link;
 		} signal;
 		struct {
 			struct slice name;

@@ -1,4 +1,4 @@
-/* The statements of tables/link_revocations.c and tables/file_owners.c, for statement.h and statement.c. */
+/* The statements about links and the owners of files, for statement.h and statement.c. */
 #ifndef CLUSTERD_CATALOG_ACCESS_STATEMENTS_H
 #define CLUSTERD_CATALOG_ACCESS_STATEMENTS_H
 
@@ -9,6 +9,8 @@
 	X(STATEMENT_REVOCATION_PUT, "INSERT INTO link_revocation (target, revoked_ms) VALUES (?1, ?2)" \
 	  " ON CONFLICT (target) DO UPDATE SET revoked_ms = max(revoked_ms + 1, ?2)") \
 	X(STATEMENT_REVOCATIONS_DELETE, "DELETE FROM link_revocation WHERE target <> ?1 AND revoked_ms <= ?2") \
+	X(STATEMENT_SIGNAL_SIZES, "SELECT length(CAST(value AS BLOB)) FROM signal" \
+	  " WHERE instance = ?1 AND name = ?2 AND key = ?3") \
 	X(STATEMENT_FILE_OWNER_PUT, "INSERT OR IGNORE INTO file_owner (hash, name, instance) VALUES (?1, ?2, ?3)") \
 	X(STATEMENT_FILE_OWNER_NEXT, "SELECT name FROM file_owner WHERE hash = ?1 AND name > ?2 ORDER BY name LIMIT 1") \
 	X(STATEMENT_FILE_OWNERS_DELETE, "DELETE FROM file_owner WHERE (hash, name, instance) IN" \

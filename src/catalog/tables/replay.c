@@ -103,6 +103,26 @@ int catalog_expire_old_history(struct catalog *catalog, msec before, uint32_t ro
 	return result;
 }
 
+int catalog_signals_exceed(struct catalog *catalog, uint64_t instance, struct slice name, struct slice key,
+                           uint64_t count, uint64_t bytes)
+{
+	sqlite3_stmt *statement;
+	uint64_t rows = 0;
+	uint64_t total = 0;
+	int result = statement_get(catalog, STATEMENT_SIGNAL_SIZES, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, instance);
+	bind_name(statement, 2, name);
+	bind_name(statement, 3, key);
+	while (rows <= count && total <= bytes && (result = statement_row(catalog, statement)) == 1) {
+		rows++;
+		total += column_number(statement, 0);
+	}
+	statement_end(statement);
+	return result;
+}
+
 int catalog_signal_peek(struct catalog *catalog, uint64_t instance, struct slice name, struct slice key,
                         uint64_t *ret_seq)
 {

@@ -25,6 +25,9 @@ int catalog_has_old_history(struct catalog *catalog, msec before);
  * event of an instance stays. */
 int catalog_expire_old_history(struct catalog *catalog, msec before, uint32_t rows);
 
+/* Returns 1 if more than `count` such signals are queued, or if their values have more than `bytes`. */
+int catalog_signals_exceed(struct catalog *catalog, uint64_t instance, struct slice name, struct slice key,
+                           uint64_t count, uint64_t bytes);
 /* The seq of the signal that catalog_signal_pop would take; 0 if none is queued. */
 int catalog_signal_peek(struct catalog *catalog, uint64_t instance, struct slice name, struct slice key,
                         uint64_t *ret_seq);

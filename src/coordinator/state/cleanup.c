@@ -5,6 +5,7 @@
 #include "coordinator/state/cleanup.h"
 
 #include "coordinator/state/code_internal.h"
+#include "coordinator/state/signals.h"
 #include "workflow/engine/cleanup.h"
 
 #include <inttypes.h>
@@ -46,6 +47,10 @@ int apply_signal_or_warn(struct machine *machine, const struct command *command,
 	int code = machine_load(machine, command->signal.instance, &running, error);
 	if (code != 0)
 		return code;
+	if (running != NULL && (code = signal_check_room(machine, command, ret_answer)) != 0)
+		return code_catalog_error(machine, code, error);
+	if (ret_answer->code != 0)
+		return 0;
 	bool ending = running != NULL && running_is_ending(machine, running, command->signal.name);
 	code = apply_signal(machine, command, ret_answer, error);
 	if (code != 0 || !ending || ret_answer->code != 0)

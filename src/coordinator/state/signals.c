@@ -94,6 +94,25 @@ int signal_accept(const struct machine *machine, const struct definition *workfl
 	return code != 0 ? error_prefix(error, "signal \"%.*s\"", SLICE_ARGS(name)) : 0;
 }
 
+int signal_check_room(struct machine *machine, const struct command *command, struct answer *ret_answer)
+{
+	struct buffer own = BUFFER_EMPTY;
+	size_t size = command->signal.value.size;
+	if (!command->signal.by_link)
+		return 0;
+	int full = catalog_signals_exceed(machine->catalog, command->signal.instance, command->signal.name,
+	                                  signal_key(machine, command->signal.key, &own), LINK_SIGNALS_MAX - 1,
+	                                  size < LINK_SIGNAL_BYTES_MAX ? LINK_SIGNAL_BYTES_MAX - size : 0);
+	buffer_finish(&own);
+	if (full == 1)
+		*ret_answer = answer_error(
+			ERR_LIMIT,
+			"a link can queue at most %d signals and %u MiB; send this signal again when "
+			"the workflow has received the earlier ones",
+			LINK_SIGNALS_MAX, LINK_SIGNAL_BYTES_MAX >> 20);
+	return full < 0 ? full : 0;
+}
+
 /* --- matching --- */
 
 static struct slice string_key(struct slice json, struct buffer *own)

@@ -4,6 +4,10 @@
 
 #include "coordinator/state/machine.h"
 
+/* What may be queued under one name and key after a link has sent its signal. Any single value fits. */
+#define LINK_SIGNALS_MAX 1000
+#define LINK_SIGNAL_BYTES_MAX (8u << 20)
+
 /* Returns NULL if the workflow never waits for a signal of this name. */
 const struct signal_type *signal_find(const struct definition *workflow, struct slice name);
 
@@ -11,6 +15,9 @@ const struct signal_type *signal_find(const struct definition *workflow, struct 
  * read as the type that the workflow's waits have, so 1042 becomes "1042" if they use a Text. */
 int signal_accept(const struct machine *machine, const struct definition *workflow, struct slice name, struct slice key,
                   struct slice value, struct buffer *out_key, struct buffer *out_value, struct error *error);
+
+/* Refuses the command in `ret_answer` if it comes from a link, and would exceed those limits. Returns the catalog's code. */
+int signal_check_room(struct machine *machine, const struct command *command, struct answer *ret_answer);
 
 /* The form of a key that is the same for equal values. The result may point into `own`. */
 struct slice signal_key(const struct machine *machine, struct slice json, struct buffer *own);

@@ -48,6 +48,8 @@ bool request_link(const struct request *request, struct link_claims *ret_link);
 /* As scope_check and scope_admits, for a request that was. */
 bool link_check(const struct request *request);
 bool link_admits(const struct request *request, const struct link_claims *link);
+/* Marks the signal if the request was made with a link. Returns false if it has refused it for lack of room. */
+bool link_admits_signal(const struct request *request, struct command *command);
 
 /* audit.c */
 /* Adds the audit record to the command of an audited write. An object that is already set is kept. */

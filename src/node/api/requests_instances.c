@@ -204,7 +204,8 @@ void request_signal_instance(const struct request *request, uint64_t id)
 		command.signal.name = slice_of(body->name);
 		command.signal.key = buffer_slice(&key);
 		command.signal.value = buffer_slice(&value);
-		request_propose(request, &command);
+		if (link_admits_signal(request, &command))
+			request_propose(request, &command);
 	}
 	buffer_finish(&key);
 	buffer_finish(&value);

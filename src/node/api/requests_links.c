@@ -164,6 +164,22 @@ bool link_admits(const struct request *request, const struct link_claims *link)
 	return revoked == 0 && scope_admits_files(request, SLICE(NO_FILES));
 }
 
+/* The state machine checks the room again. This check keeps what is refused anyway out of the log. */
+bool link_admits_signal(const struct request *request, struct command *command)
+{
+	struct link_claims link;
+	struct answer answer = {0};
+	command->signal.by_link = request_link(request, &link) &&
+	                          versions_current(request->node) >= FEATURE_LINK_OWNERS;
+	int code = signal_check_room(request->node->machine, command, &answer);
+	if (code != 0)
+		request_catalog_fails(request);
+	else if (answer.code != 0)
+		request_refuse(request, answer.code, "%s", answer.text->data);
+	text_release(answer.text);
+	return code == 0 && answer.code == 0;
+}
+
 void request_check_link(const struct request *request)
 {
 	respond_text(request, SLICE("")); /* link_admits has done the work. */

@@ -171,6 +171,7 @@ static void encode_small(struct encoder *encoder, const struct command *command)
 		entry->signal->name = to_bytes(command->signal.name);
 		entry->signal->key = to_bytes(command->signal.key);
 		entry->signal->value = to_bytes(command->signal.value);
+		entry->signal->by_link = command->signal.by_link;
 		break;
 	case COMMAND_CONTROL:
 		clusterd__log__control__init(entry->control = arena_alloc(arena, sizeof *entry->control));
@@ -435,6 +436,7 @@ static void decode_signal(const Clusterd__Log__Signal *message, struct command *
 	command->signal.name = to_slice(message->name);
 	command->signal.key = to_slice(message->key);
 	command->signal.value = to_slice(message->value);
+	command->signal.by_link = message->by_link != 0;
 }
 
 static int decode_control(const Clusterd__Log__Control *message, struct command *command, struct error *error)
