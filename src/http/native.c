@@ -164,6 +164,8 @@ static bool check(struct native *native)
 	struct buffer packed = BUFFER_EMPTY;
 	struct error error = {0};
 	const char *key = exchange_header(exchange, "Idempotency-Key");
+	if (key == NULL && exchange->link_claims != NULL && parameter_find(exchange, "idempotency_key") != NULL)
+		key = parameter_text(exchange, "idempotency_key"); /* from the form of a signal link */
 	if (native->message.body_case == BODY(CLAIM_FILE))
 		key = NULL; /* It can be repeated as it is, and the parts of an upload may share a key. */
 	if (native->message.body_case == BODY(CREATE_TOKEN))

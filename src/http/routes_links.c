@@ -2,6 +2,7 @@
  * handler of the latter runs, and has put its instance into exchange->id. No GET request changes anything. */
 #include "http/workers.h"
 
+#include "base/hex.h"
 #include "base/utf8.h"
 
 #include <ctype.h>
@@ -10,6 +11,7 @@
 #include <openssl/evp.h>
 #include <stdio.h>
 #include <strings.h>
+#include <sys/random.h>
 
 #define BODY_MAX (8u << 20) /* the largest value_max */
 #define HEADERS_MAX 100
@@ -90,6 +92,22 @@ static void append_html(struct buffer *out, const char *text)
 	}
 }
 
+/* A browser cannot send the header Idempotency-Key, so each form has a key in its URL. Returns false without random bytes. */
+static bool append_form(struct exchange *exchange, struct buffer *page)
+{
+	unsigned char key[16];
+	if (getrandom(key, sizeof key, 0) != sizeof key)
+		return false;
+	buffer_append_string(page, "<form method=\"post\" action=\"?idempotency_key=");
+	hex_append(page, key, sizeof key);
+	if (parameter_find(exchange, "value") != NULL)
+		buffer_append_string(page, "&amp;value=");
+	for (const char *at = parameter_text(exchange, "value"); *at != '\0'; at++)
+		buffer_format(page, isalnum((unsigned char)*at) ? "%c" : "%%%02X", (unsigned char)*at);
+	buffer_append_string(page, "\"><button>Confirm</button></form>\n");
+	return true;
+}
+
 /* For a person who follows a signal link from a mail. Mail scanners follow it too, so only the button sends the signal. */
 static void reply_page(struct exchange *exchange, bool sent)
 {
@@ -100,8 +118,12 @@ static void reply_page(struct exchange *exchange, bool sent)
 	append_html(page, exchange->link_claims->name);
 	buffer_append_string(page, "</h1>\n<p>");
 	append_html(page, parameter_text(exchange, "value"));
-	buffer_append_string(page, sent ? "</p>\n<p>Your answer has been sent.</p>\n"
-	                                : "</p>\n<form method=\"post\"><button>Confirm</button></form>\n");
+	buffer_append_string(page, sent ? "</p>\n<p>Your answer has been sent.</p>\n" : "</p>\n");
+	if (!sent && !append_form(exchange, page)) {
+		buffer_clear(page);
+		reply_error(exchange, ERR_IO, "cannot get random numbers from the system");
+		return;
+	}
 	exchange_set_header(exchange, "Content-Security-Policy",
 	                    "default-src 'none'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'");
 	exchange_set_header(exchange, "Referrer-Policy", "same-origin");
@@ -290,6 +312,7 @@ static void use_link(struct exchange *exchange)
 #define SIGNAL_KEY MEMBER("key", AS_JSON, "The key of the signal")
 #define LINK PATH("link", AS_TEXT, "The link, which starts with cdl_")
 #define VALUE QUERY("value", AS_TEXT, "For a signal link: the value as JSON, if the body is empty")
+#define FORM_KEY QUERY("idempotency_key", AS_TEXT, "For a signal link: used if there is no header Idempotency-Key")
 #define READ (1u << LINK_READ)
 #define POSTED (1u << LINK_SIGNAL | 1u << LINK_START)
 
@@ -320,7 +343,7 @@ const struct route link_routes[] = {
 	 .response = "{kind:(read|signal|start),expires_ms:integer,name?:string,id?:integer,process?:string,state?:string,"
 	             "result?:any}"},
 	{"POST", "/v1/links/{link}", "useLink", "Send the signal of a link, or start its workflow", use_link,
-	 .links = POSTED, .body = "*/*", .parameters = PARAMETERS(LINK, VALUE), .other_response = "text/html",
+	 .links = POSTED, .body = "*/*", .parameters = PARAMETERS(LINK, VALUE, FORM_KEY), .other_response = "text/html",
 	 .response = "{id?:integer,warning?:string}"},
 	{"GET", "/v1/links/{link}/published", "listPublishedByLink", "List the values that the instance has published",
 	 get_published, .links = READ, .response = PUBLISHED_LIST,
