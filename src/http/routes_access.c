@@ -118,8 +118,8 @@ const struct route access_routes[] = {
 	 .response = LIST_OF("Token{name:string,role:" ROLE_SHAPE ",state:(active|expired|unusable),"
 	                     "created_ms:integer,expires_ms:integer?,workflows?:string?,keys?:string?}"),
 	 .parameters = PARAMETERS(CONSISTENCY)},
-	{"DELETE", "/v1/tokens/{name}", "revokeToken", "Revoke a token and close its connections", handle_native,
-	 .request = BODY(REVOKE_TOKEN), .response = "{unconfirmed:[string]}",
+	{"DELETE", "/v1/tokens/{name}", "revokeToken", "Revoke a token and close its connections; its links keep working",
+	 handle_native, .request = BODY(REVOKE_TOKEN), .response = "{unconfirmed:[string]}",
 	 .parameters = PARAMETERS(PATH("name", AS_TEXT, "The name of the token", .field = "name"))},
 	{"GET", "/v1/audit", "listAudit", "List administrative and definition changes, oldest first", list_audit,
 	 .request = BODY(QUERY),

@@ -1,9 +1,10 @@
 /* Creates and revokes links, and confines the requests that are made with one. The HTTP server checks the signature and
- * the expiry. The server that handles a request then looks for a revocation. */
+ * the expiry. The server that handles a request then checks that the link is of this cluster, and is not revoked. */
 #include "node/api/access.h"
 
 #include "base/json.h"
 #include "base/json_writer.h"
+#include "catalog/tables/lineage.h"
 #include "catalog/tables/link_revocations.h"
 #include "coordinator/state/access.h"
 #include "coordinator/state/signals.h"
@@ -11,8 +12,10 @@
 #include "node/api/link_rules.h"
 #include "wire/bytes.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define DAY_MS (24 * 3600 * 1000LL)
@@ -20,6 +23,8 @@
 #define NO_FILES "-" /* a scope that matches no name */
 /* What a start link passes, for the check that a workflow accepts it. */
 #define SAMPLE_ARGS "{\"request\":{\"body\":\"\",\"base64\":false,\"headers\":{},\"query\":\"\"}}"
+
+static_assert(LINK_ISSUER_MAX >= TOKEN_NAME_MAX, "a link has room for the name of any token");
 
 bool node_verify_link(const struct node *node, struct slice text, struct link_claims *ret_claims)
 {
@@ -31,22 +36,41 @@ void node_unseal_links(const struct node *node, char *data, size_t size, uint64_
 	links_unseal(node->secret, data, size, instance);
 }
 
+/* The lineage as a link has it. Returns the catalog's code. */
+static int read_lineage(struct node *node, uint64_t *ret_lineage)
+{
+	struct buffer id = BUFFER_EMPTY;
+	char digest[SECRET_TOKEN_SIZE];
+	int code = catalog_lineage(node->catalog, &id);
+	secret_digest(buffer_slice(&id), digest);
+	buffer_finish(&id);
+	digest[2 * sizeof *ret_lineage] = '\0';
+	if (code == 0)
+		*ret_lineage = strtoull(digest, NULL, 16);
+	return code;
+}
+
 /* --- revocations --- */
 
-/* The latest revocation that covers the link's instance or workflow. */
+/* The latest revocation that covers the link's issuer, or its instance or workflow. */
 static int group_revoked_at(struct node *node, const struct link_claims *link, msec *ret_time)
 {
-	char target[TARGET_SIZE];
-	msec all = 0;
+	char targets[3][TARGET_SIZE] = {ALL_LINKS};
+	snprintf(targets[1], TARGET_SIZE, "issuer %s", link->issuer);
 	if (link->kind == LINK_START)
-		snprintf(target, sizeof target, "workflow %s", link->name);
+		snprintf(targets[2], TARGET_SIZE, "workflow %s", link->name);
 	else
-		snprintf(target, sizeof target, "instance %" PRIu64, link->instance);
-	int code = catalog_revocation_read(node->catalog, SLICE(ALL_LINKS), &all);
-	if (code == 0 && (code = catalog_revocation_read(node->catalog, slice_of(target), ret_time)) == 0 &&
-	    all > *ret_time)
-		*ret_time = all;
-	return code;
+		snprintf(targets[2], TARGET_SIZE, "instance %" PRIu64, link->instance);
+	msec latest = 0;
+	for (size_t i = 0; i < sizeof targets / sizeof targets[0]; i++) {
+		msec time = 0;
+		int code = catalog_revocation_read(node->catalog, slice_of(targets[i]), &time);
+		if (code != 0)
+			return code;
+		latest = time > latest ? time : latest;
+	}
+	*ret_time = latest;
+	return 0;
 }
 
 /* Returns 1, 0 or the catalog's code. */
@@ -77,11 +101,18 @@ static int read_target(struct node *node, const Clusterd__Wire__RevokeLinks *bod
 {
 	struct link_claims link;
 	char id[LINK_ID_DIGITS + 1];
-	if ((body->link[0] != '\0') + (body->instance != 0) + (body->workflow[0] != '\0') + (body->all != 0) != 1)
+	int texts = (body->link[0] != '\0') + (body->workflow[0] != '\0') + (body->issuer[0] != '\0');
+	if (texts + (body->instance != 0) + (body->all != 0) != 1)
 		return error_set(error, ERR_INVALID,
-		                 "name exactly one of a link, an instance, a workflow, or all links");
+		                 "name exactly one of a link, an instance, a workflow, an issuer, or all links");
 	if (body->all) {
 		snprintf(ret_target, TARGET_SIZE, ALL_LINKS);
+	} else if (body->issuer[0] != '\0') {
+		/* Its token need not exist any more. */
+		if (strlen(body->issuer) > LINK_ISSUER_MAX)
+			return error_set(error, ERR_INVALID, "the name of an issuer has at most %d bytes",
+			                 LINK_ISSUER_MAX);
+		snprintf(ret_target, TARGET_SIZE, "issuer %s", body->issuer);
 	} else if (body->instance != 0) {
 		struct catalog_instance row;
 		if (catalog_instance_read(node->catalog, body->instance, &row) == ERR_NOT_FOUND)
@@ -108,7 +139,9 @@ void request_revoke_links(const struct request *request)
 	struct command command = {.kind = COMMAND_REVOKE_LINKS};
 	char target[TARGET_SIZE];
 	struct error error;
-	if (!request_supported(request, FEATURE_LINKS, "revoking links"))
+	if (!request_supported(request, FEATURE_LINKS, "revoking links") ||
+	    (request->message->revoke_links->issuer[0] != '\0' &&
+	     !request_supported(request, FEATURE_LINK_OWNERS, "revoking the links of a token")))
 		return;
 	if (read_target(request->node, request->message->revoke_links, target, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
@@ -156,7 +189,13 @@ bool link_check(const struct request *request)
 
 bool link_admits(const struct request *request, const struct link_claims *link)
 {
-	int revoked = is_revoked(request->node, link);
+	uint64_t lineage = 0;
+	int code = link->issuer[0] != '\0' ? read_lineage(request->node, &lineage) : 0;
+	if (code == 0 && lineage != link->lineage) {
+		request_refuse(request, ERR_DENIED, "the link was created by another cluster");
+		return false;
+	}
+	int revoked = code != 0 ? code : is_revoked(request->node, link);
 	if (revoked < 0)
 		request_catalog_fails(request);
 	else if (revoked == 1)
@@ -240,9 +279,30 @@ static int check_options(const Clusterd__Wire__CreateLink *body, struct error *e
 	return 0;
 }
 
-static int make_claims(struct node *node, const Clusterd__Wire__CreateLink *body, struct link_claims *link,
-                       struct error *error)
+/* A node of release 0.4 could neither serve a link with an owner, nor unseal it for its workers. */
+static bool all_know_owners(const struct node *node)
 {
+	struct gossip_member member;
+	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
+		if (gossip_is_live(&member) && !member.self && versions_of_member(&member) < FEATURE_LINK_OWNERS)
+			return false;
+	}
+	return versions_current(node) >= FEATURE_LINK_OWNERS;
+}
+
+static int set_owner(const struct request *request, struct link_claims *link)
+{
+	const Clusterd__Wire__Caller *caller = request->message->caller;
+	if (!all_know_owners(request->node))
+		return 0;
+	snprintf(link->issuer, sizeof link->issuer, "%s", caller != NULL ? caller->name : CLUSTER_TOKEN_NAME);
+	return read_lineage(request->node, &link->lineage);
+}
+
+static int make_claims(const struct request *request, struct link_claims *link, struct error *error)
+{
+	const Clusterd__Wire__CreateLink *body = request->message->create_link;
+	struct node *node = request->node;
 	bool starts = body->workflow[0] != '\0';
 	msec started = 0;
 	msec revoked = 0;
@@ -255,7 +315,7 @@ static int make_claims(struct node *node, const Clusterd__Wire__CreateLink *body
 	link->kind = starts ? LINK_START : body->signal[0] != '\0' ? LINK_SIGNAL : LINK_READ;
 	snprintf(link->name, sizeof link->name, "%s", starts ? body->workflow : body->signal);
 	snprintf(link->key, sizeof link->key, "%s", body->key);
-	if ((code = group_revoked_at(node, link, &revoked)) != 0)
+	if ((code = set_owner(request, link)) != 0 || (code = group_revoked_at(node, link, &revoked)) != 0)
 		return error_set(error, code, "cannot read the catalog: %s", catalog_error(node->catalog));
 	msec now = node_time(node);
 	link->expires = now + (body->ttl_ms != 0 ? (msec)body->ttl_ms : starts ? 365 * DAY_MS : DAY_MS);
@@ -289,7 +349,7 @@ void request_create_link(const struct request *request)
 	if (!request_supported(request, FEATURE_LINKS, "a link") ||
 	    (request->message->body_case == BODY(CREATE_CALL_LINK) && !check_receipt(request, body)))
 		return;
-	int code = request->node->secret != NULL ? make_claims(request->node, body, &link, &error)
+	int code = request->node->secret != NULL ? make_claims(request, &link, &error)
 	                                         : error_set(&error, ERR_UNSUPPORTED, "links need a cluster secret");
 	if (code != 0) {
 		request_refuse(request, code, "%s", error.text);

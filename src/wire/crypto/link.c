@@ -33,36 +33,66 @@ static uint64_t get_number(const unsigned char *at, size_t size)
 	return number;
 }
 
+/* The bytes between the head and the name. If the head says that there are any, the first of them must be readable. */
+static size_t owner_size(const unsigned char *head)
+{
+	return (head[0] & LINK_OWNED) != 0 ? (size_t)LINK_OWNER_SIZE + head[LINK_HEAD_SIZE] : 0;
+}
+
 size_t link_claims_pack(const struct link_claims *claims, unsigned char ret_bytes[LINK_CLAIMS_MAX])
 {
 	size_t name_size = strlen(claims->name);
 	size_t key_size = strlen(claims->key);
-	assert(name_size <= LINK_TEXT_MAX && key_size <= LINK_TEXT_MAX);
-	ret_bytes[0] = (unsigned char)claims->kind;
+	size_t issuer_size = strlen(claims->issuer);
+	assert(name_size <= LINK_TEXT_MAX && key_size <= LINK_TEXT_MAX && issuer_size <= LINK_ISSUER_MAX);
+	ret_bytes[0] = (unsigned char)(claims->kind | (issuer_size != 0 ? LINK_OWNED : 0));
 	ret_bytes[1] = claims->credentials;
 	ret_bytes[2] = (unsigned char)name_size;
 	ret_bytes[3] = (unsigned char)key_size;
 	put_number(ret_bytes + 4, 6, (uint64_t)claims->created);
 	put_number(ret_bytes + 10, 6, (uint64_t)claims->expires);
 	put_number(ret_bytes + 16, 8, claims->instance);
-	memcpy(ret_bytes + LINK_HEAD_SIZE, claims->name, name_size);
-	memcpy(ret_bytes + LINK_HEAD_SIZE + name_size, claims->key, key_size);
-	return LINK_HEAD_SIZE + name_size + key_size;
+	if (issuer_size != 0) {
+		ret_bytes[LINK_HEAD_SIZE] = (unsigned char)issuer_size;
+		put_number(ret_bytes + LINK_HEAD_SIZE + 1, 8, claims->lineage);
+		memcpy(ret_bytes + LINK_HEAD_SIZE + LINK_OWNER_SIZE, claims->issuer, issuer_size);
+	}
+	size_t name_at = LINK_HEAD_SIZE + owner_size(ret_bytes);
+	memcpy(ret_bytes + name_at, claims->name, name_size);
+	memcpy(ret_bytes + name_at + name_size, claims->key, key_size);
+	return name_at + name_size + key_size;
+}
+
+/* The size of the claims that begin with this head and, if they have an owner, one more byte. 0: they are invalid. */
+static size_t claims_size(const unsigned char *head)
+{
+	if (owner_size(head) > LINK_OWNER_SIZE + LINK_ISSUER_MAX)
+		return 0;
+	return LINK_HEAD_SIZE + owner_size(head) + head[2] + head[3];
 }
 
 bool link_claims_unpack(struct slice bytes, struct link_claims *ret_claims)
 {
 	const unsigned char *at = (const unsigned char *)bytes.data;
-	if (bytes.size < LINK_HEAD_SIZE || at[0] < LINK_READ || at[0] > LINK_START ||
-	    bytes.size != (size_t)LINK_HEAD_SIZE + at[2] + at[3])
+	if (bytes.size < LINK_HEAD_SIZE)
 		return false;
-	*ret_claims = (struct link_claims){.kind = (enum link_kind)at[0],
+	bool owned = (at[0] & LINK_OWNED) != 0;
+	int kind = at[0] & ~LINK_OWNED;
+	if (kind < LINK_READ || kind > LINK_START ||
+	    (owned && (bytes.size == LINK_HEAD_SIZE || at[LINK_HEAD_SIZE] == 0)) || bytes.size != claims_size(at))
+		return false;
+	*ret_claims = (struct link_claims){.kind = (enum link_kind)kind,
 	                                   .credentials = at[1] != 0,
 	                                   .created = (msec)get_number(at + 4, 6),
 	                                   .expires = (msec)get_number(at + 10, 6),
 	                                   .instance = get_number(at + 16, 8)};
-	memcpy(ret_claims->name, at + LINK_HEAD_SIZE, at[2]);
-	memcpy(ret_claims->key, at + LINK_HEAD_SIZE + at[2], at[3]);
+	if (owned) {
+		ret_claims->lineage = get_number(at + LINK_HEAD_SIZE + 1, 8);
+		memcpy(ret_claims->issuer, at + LINK_HEAD_SIZE + LINK_OWNER_SIZE, at[LINK_HEAD_SIZE]);
+	}
+	const unsigned char *name = at + LINK_HEAD_SIZE + owner_size(at);
+	memcpy(ret_claims->name, name, at[2]);
+	memcpy(ret_claims->key, name + at[2], at[3]);
 	return true;
 }
 
@@ -128,10 +158,10 @@ static bool read_link(struct slice text, size_t at, struct found *found)
 	found->form = (char)next_character(text, found);
 	found->form_at = found->end - 1;
 	if ((found->form != USABLE && found->form != SEALED && found->form != QUOTED) ||
-	    next_character(text, found) != LINK_PREFIX[3] || !read_bytes(text, found, 0, LINK_HEAD_SIZE))
+	    next_character(text, found) != LINK_PREFIX[3] || !read_bytes(text, found, 0, LINK_HEAD_SIZE + 1))
 		return false;
-	found->claims_size = (size_t)LINK_HEAD_SIZE + found->bytes[2] + found->bytes[3];
-	return read_bytes(text, found, LINK_HEAD_SIZE, found->claims_size + PROOF_SIZE);
+	found->claims_size = claims_size(found->bytes);
+	return found->claims_size != 0 && read_bytes(text, found, LINK_HEAD_SIZE + 1, found->claims_size + PROOF_SIZE);
 }
 
 /* Finds the next link at or after `*at`. Something that only looks like one may overlap a real one, so it moves `*at` by

@@ -2,15 +2,20 @@
  * "cdl_" and these bytes in hexadecimal, with numbers in big-endian order:
  *
  *   offset  size
- *        0     1  kind
+ *        0     1  kind, plus LINK_OWNED
  *        1     1  1 if a start link passes on credentials, else 0
  *        2     1  size of the name
  *        3     1  size of the key
  *        4     6  time of creation, in milliseconds since 1970
  *       10     6  time of expiry
  *       16     8  instance
- *       24        name of the signal or workflow, and key of the signal
+ *       24     1  size of the issuer
+ *       25     8  digest of the cluster's lineage (catalog/tables/lineage.h)
+ *       33        issuer: the name of the token that created the link
+ *                 name of the signal or workflow, and key of the signal
  *                 16 bytes of an HMAC of all this (the claims) under the cluster secret
+ *
+ * A link of release 0.4 lacks LINK_OWNED, the lineage and the issuer with its size.
  *
  * Workflows pass links around in their values, and anybody with the role `read` sees those. The leader therefore seals
  * every link in a log entry: it becomes "cds_" with a different HMAC, and cannot be used. Nodes unseal values for the
@@ -26,7 +31,8 @@
 #include "wire/crypto/secret.h"
 
 #define LINK_TEXT_MAX 255 /* bytes of the name, and of the key */
-#define LINK_CLAIMS_MAX (LINK_HEAD_SIZE + 2 * LINK_TEXT_MAX)
+#define LINK_CLAIMS_MAX (LINK_HEAD_SIZE + LINK_OWNER_SIZE + LINK_ISSUER_MAX + 2 * LINK_TEXT_MAX)
+#define LINK_ISSUER_MAX 64
 #define LINK_ID_DIGITS 16
 #define LINK_TTL_MAX (3650LL * 24 * 3600 * 1000)
 #define LINKS_OF_ALL UINT64_MAX /* in place of an instance */
@@ -40,7 +46,9 @@ struct link_claims {
 	msec expires;
 	uint64_t instance; /* 0 for a start link */
 	char name[LINK_TEXT_MAX + 1];
-	char key[LINK_TEXT_MAX + 1]; /* JSON, or empty */
+	char key[LINK_TEXT_MAX + 1];      /* JSON, or empty */
+	char issuer[LINK_ISSUER_MAX + 1]; /* empty: the link has the form of release 0.4, and no lineage */
+	uint64_t lineage;
 };
 
 const char *link_kind_name(enum link_kind kind);

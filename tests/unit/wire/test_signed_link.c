@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-static const struct link_claims claims = {
+static struct link_claims claims = {
 	.kind = LINK_SIGNAL, .created = 1000, .expires = 2000, .instance = 7, .name = "paid", .key = "\"k\""};
 static struct secret *secret;
 static struct buffer usable;
@@ -47,6 +47,8 @@ static void any_change_invalidates_a_link(void **state)
 	assert_true(found.kind == LINK_SIGNAL && found.created == 1000 && found.expires == 2000 && found.instance == 7);
 	assert_string_equal(found.name, claims.name);
 	assert_string_equal(found.key, claims.key);
+	assert_string_equal(found.issuer, claims.issuer);
+	assert_true(found.lineage == claims.lineage);
 	for (size_t i = 0; i < text.size; i++) {
 		text.data[i] = text.data[i] == '0' ? '1' : '0';
 		assert_false(works());
@@ -90,7 +92,7 @@ static void a_sealed_link_from_outside_stays_sealed(void **state)
 		assert_memory_equal(text.data, "cds_", 4);
 	}
 	struct buffer escaped = BUFFER_EMPTY;
-	buffer_format(&escaped, "\\u0063d\\u0073_\\u0030%s", buffer_string(&text) + 5);
+	buffer_format(&escaped, "\\u0063d\\u0073_\\u003%s", buffer_string(&text) + 4);
 	links_seal(secret, escaped.data, escaped.size);
 	assert_memory_equal(escaped.data, "\\u0063d\\u0071_", 14);
 	buffer_finish(&escaped);
@@ -125,10 +127,40 @@ static void a_log_has_no_signature_however_it_is_split(void **state)
 			&log, link_mask_apply(&mask, (struct slice){text.data + split, text.size - split}, &own[1]));
 		assert_int_equal(log.size, text.size);
 		assert_non_null(strstr(buffer_string(&log), "******************************** and abc"));
+		size_t hidden = 32 + 2 * (strlen(claims.name) + strlen(claims.key));
+		assert_memory_equal(log.data, text.data, text.size - strlen(" and abc") - hidden);
+		assert_int_equal(strspn(strchr(log.data, '*'), "*"), hidden);
 		buffer_finish(&own[0]);
 		buffer_finish(&own[1]);
 		buffer_finish(&log);
 	}
+}
+
+static void a_link_without_an_issuer_has_the_form_of_release_0_4(void **state)
+{
+	(void)state;
+	struct link_claims old = claims;
+	old.issuer[0] = '\0';
+	buffer_clear(&text);
+	link_make(secret, &old, &text);
+	assert_string_equal(buffer_string(&text), "cdl_020004030000000003e80000000007d0000000000000000770616964226b22"
+	                                          "7230965f2de3eb6e84ca509a2f84db94");
+}
+
+static void the_longest_link_fits_and_a_longer_issuer_is_invalid(void **state)
+{
+	(void)state;
+	struct link_claims longest = {.kind = LINK_START};
+	struct link_claims found;
+	memset(longest.name, 'n', LINK_TEXT_MAX);
+	memset(longest.key, 'k', LINK_TEXT_MAX);
+	memset(longest.issuer, 'i', LINK_ISSUER_MAX);
+	buffer_clear(&text);
+	link_make(secret, &longest, &text);
+	assert_true(works());
+	text.data[strlen(LINK_PREFIX) + 2 * LINK_HEAD_SIZE + 1]++;
+	buffer_append_string(&text, "00");
+	assert_false(link_find(buffer_slice(&text), &found));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -142,6 +174,11 @@ int main(void)
 		TEST(a_sealed_link_from_outside_stays_sealed),
 		TEST(only_real_links_are_changed),
 		TEST(a_log_has_no_signature_however_it_is_split),
+		TEST(a_link_without_an_issuer_has_the_form_of_release_0_4),
+		TEST(the_longest_link_fits_and_a_longer_issuer_is_invalid),
 	};
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	int failed = cmocka_run_group_tests_name("without an owner", tests, NULL, NULL);
+	strcpy(claims.issuer, "the-token-of-the-shop");
+	claims.lineage = 0xF123456789ABCDEFu;
+	return failed + cmocka_run_group_tests_name("with an owner", tests, NULL, NULL);
 }

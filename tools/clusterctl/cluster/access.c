@@ -148,6 +148,27 @@ int run_token_list(struct context *context, const struct arguments *arguments)
 	return EXIT_DONE;
 }
 
+/* This follows the revocation of the token, so that the token cannot create another link in between. */
+static int revoke_links_of(struct context *context, char *name)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__RevokeLinks body = CLUSTERD__WIRE__REVOKE_LINKS__INIT;
+	struct reply reply;
+	body.issuer = name;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_REVOKE_LINKS;
+	request.revoke_links = &body;
+	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0) {
+		error_prefix(&context->error, "token %s is revoked, but its links may still work", name);
+		return report(context);
+	}
+	reply_finish(&reply);
+	fprintf(stderr,
+	        "clusterctl: revoked the links of token %s. Links from before release 0.5 have no issuer; only "
+	        "`clusterctl link revoke --all` covers all of those\n",
+	        name);
+	return EXIT_DONE;
+}
+
 int run_token_revoke(struct context *context, const struct arguments *arguments)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
@@ -165,6 +186,12 @@ int run_token_revoke(struct context *context, const struct arguments *arguments)
 	if (context->form != OUTPUT_TABLE)
 		output_json(reply.payload, stdout);
 	reply_finish(&reply);
+	if (flag_value(arguments, "--links") != NULL)
+		return revoke_links_of(context, body.name);
+	fprintf(stderr,
+	        "clusterctl: any links that token %s has created still work; to end them, run `clusterctl link revoke "
+	        "--issuer %s`\n",
+	        body.name, body.name);
 	return EXIT_DONE;
 }
 

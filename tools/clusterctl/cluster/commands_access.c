@@ -33,6 +33,7 @@ static const struct command_line commands[] = {
 		.example = "clusterctl token revoke prometheus",
 		.values_min = 1,
 		.values_max = 1,
+		.flags = {{"--links", NULL, NULL, "also revoke the links that it has created"}},
 		.run = run_token_revoke,
 	},
 	{
@@ -53,6 +54,15 @@ static const struct command_line commands[] = {
 		.run = run_link_create,
 	},
 	{
+		.words = "link show",
+		.usage = "URL",
+		.summary = "print what a link says it allows and who created it, without checking that it is valid",
+		.example = "clusterctl link show \"$url\"",
+		.values_min = 1,
+		.values_max = 1,
+		.run = run_link_show,
+	},
+	{
 		.words = "link revoke",
 		.usage = "[URL]",
 		.summary = "revoke a link by its URL or id, or a group of the links created so far",
@@ -63,6 +73,7 @@ static const struct command_line commands[] = {
 				{"--instance", NULL, "ID", "the links that read or signal this instance"},
 				{"--start", NULL, "WORKFLOW", "the links that start this workflow"},
 				{"--all", NULL, NULL, "all links"},
+				{"--issuer", NULL, "NAME", "the links that the token with this name has created"},
 			},
 		.run = run_link_revoke,
 	},

@@ -11,6 +11,7 @@ int run_token_create(struct context *context, const struct arguments *arguments)
 int run_token_list(struct context *context, const struct arguments *arguments);
 int run_token_revoke(struct context *context, const struct arguments *arguments);
 int run_link_create(struct context *context, const struct arguments *arguments);
+int run_link_show(struct context *context, const struct arguments *arguments);
 int run_link_revoke(struct context *context, const struct arguments *arguments);
 int run_audit(struct context *context, const struct arguments *arguments);
 

@@ -1,4 +1,4 @@
-/* `clusterctl link`: creates and revokes links. The leader signs a link, and the node that was asked supplies its URL. */
+/* `clusterctl link`: creates, shows and revokes links. The leader signs a link, and the node that was asked supplies its URL. */
 #include "command.h"
 
 #include "base/duration.h"
@@ -93,19 +93,56 @@ int run_link_create(struct context *context, const struct arguments *arguments)
 	return code;
 }
 
+static void write_optional(struct json_writer *json, const char *key, const char *text)
+{
+	if (text[0] != '\0')
+		json_write_string(json, key, text);
+	else
+		json_write_null(json, key);
+}
+
+int run_link_show(struct context *context, const struct arguments *arguments)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer json = {.out = &text};
+	struct link_claims link;
+	char id[LINK_ID_DIGITS + 1];
+	if (!link_find(slice_of(arguments->values[0]), &link)) {
+		fputs("clusterctl: that is not the URL of a link, or a part of it is missing\n", stderr);
+		return EXIT_USAGE;
+	}
+	link_id(&link, id);
+	json_begin_object(&json, NULL);
+	json_write_string(&json, "id", id);
+	json_write_string(&json, "kind", link_kind_name(link.kind));
+	if (link.kind != LINK_START)
+		json_write_uint(&json, "instance", link.instance);
+	if (link.kind != LINK_READ)
+		json_write_string(&json, "name", link.name);
+	write_optional(&json, "issuer", link.issuer);
+	json_write_int(&json, "created_ms", link.created);
+	json_write_int(&json, "expires_ms", link.expires);
+	json_end_object(&json);
+	output_object(context->form, buffer_slice(&text), stdout);
+	buffer_finish(&text);
+	return EXIT_DONE;
+}
+
 int run_link_revoke(struct context *context, const struct arguments *arguments)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__RevokeLinks body = CLUSTERD__WIRE__REVOKE_LINKS__INIT;
 	const char *instance = flag_value(arguments, "--instance");
 	body.all = flag_value(arguments, "--all") != NULL;
-	if (arguments->value_count + (instance != NULL) + (flag_value(arguments, "--start") != NULL) + body.all != 1) {
-		fputs("clusterctl: give exactly one of a URL, --instance, --start and --all\n", stderr);
+	int named = (flag_value(arguments, "--start") != NULL) + (flag_value(arguments, "--issuer") != NULL);
+	if (arguments->value_count + (instance != NULL) + named + (body.all != 0) != 1) {
+		fputs("clusterctl: give exactly one of a URL, --instance, --start, --issuer and --all\n", stderr);
 		return EXIT_USAGE;
 	}
 	if (arguments->value_count == 1)
 		body.link = (char *)(uintptr_t)arguments->values[0];
-	if (!read_text(arguments, "--start", &body.workflow) || !check_text(body.link, "the URL"))
+	if (!read_text(arguments, "--start", &body.workflow) || !read_text(arguments, "--issuer", &body.issuer) ||
+	    !check_text(body.link, "the URL"))
 		return EXIT_USAGE;
 	int code = instance != NULL ? find_instance(context, instance, &body.instance) : 0;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_REVOKE_LINKS;
