@@ -16,8 +16,10 @@ class Cleanup(CodeTest):
         cls.node.await_ready()
 
     def test_a_cancellation_without_a_worker_names_terminate(self) -> None:
-        name = self.declare()
-        instance = self.node.post(f"/v1/workflows/{name}/start", {})["id"]
+        worker, _ = self.begin()
+        name, instance = self.name, self.instance
+        worker.turn(op("signal", 1, "go"))
+        worker.leave()
         expected = f"stays pending .* no worker serves {name}.* terminate {instance}"
         self.assertRegex(self.node.post(f"/v1/instances/{instance}/cancel")["warning"], expected)
         self.assertRegex(self.node.ctl("workflow", "cancel", str(instance)).stderr, f"warning: .*{expected}")
@@ -47,6 +49,7 @@ class Cleanup(CodeTest):
         name = self.declare()
         start = f"/v1/workflows/{name}/start?key={name}&reuse_key=true"
         first = self.node.post(start, {})["id"]
+        self.worker(name).turn(op("signal", 1, "go"))
         self.node.post(f"/v1/instances/{first}/cancel")
         parameter = {"name": "n", "default": 1}
         self.node.post("/v1/declarations", {"workflows": [{"name": name, "parameters": [parameter]}]})

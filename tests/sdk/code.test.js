@@ -38,7 +38,10 @@ function semantics(cache) {
       const cancelAt = pick(2 * SIGNALS);
       for (let number = 0; number < SIGNALS; number++) {
         await sleep(pick(30));
-        if (number === cancelAt) await client.cancel(id);
+        if (number === cancelAt) {
+          await until(async () => (await collect(client.calls(id))).length > 0); // Or else it would end at once.
+          await client.cancel(id);
+        }
         await client.signal(id, "number", number);
       }
       assert.deepEqual((await client.wait(id)).received, [0, 1, 2, 3], `seed ${seed}`);
