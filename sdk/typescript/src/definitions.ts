@@ -117,23 +117,10 @@ export function ofType<T>(name: string, value: T, type: "string" | "boolean"): T
   throw new TypeError(`${name} must be a ${type}, but is ${inspect(value)}`);
 }
 
-function describeIssue({ message, path = [] }: Issue): string {
-  const keys = path.map((part) => String(typeof part === "object" ? part.key : part));
-  return keys.length > 0 ? `${keys.join(".")}: ${message}` : message;
-}
-
-/** Returns the output of the schema, after `finish`, or throws `ErrorClass` with its issues. */
-export async function validate<Output>(
-  schema: Schema<unknown, Output>,
-  value: unknown,
-  what: string,
-  ErrorClass: new (message: string) => Error = TypeError,
-): Promise<Output> {
-  const result = await schema["~standard"].validate(value);
-  if (result.issues) throw new ErrorClass(describeIssues(what, result.issues));
-  return result.value;
-}
-
-export function describeIssues(what: string, issues: readonly Parameters<typeof describeIssue>[0][]): string {
-  return `invalid ${what}: ${issues.map(describeIssue).join("; ")}`;
+export function describeIssues(what: string, issues: readonly Issue[]): string {
+  const texts = issues.map(({ message, path = [] }) => {
+    const keys = path.map((part) => String(typeof part === "object" ? part.key : part));
+    return keys.length > 0 ? `${keys.join(".")}: ${message}` : message;
+  });
+  return `invalid ${what}: ${texts.join("; ")}`;
 }

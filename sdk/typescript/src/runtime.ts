@@ -34,8 +34,8 @@ export function expose(name: string, value: object): string {
 export function loadInspector(): Promise<void> {
   return (loading ??= import("node:inspector")
     .then((loaded) => {
-      inspector = loaded;
       (session = new loaded.Session()).connect();
+      inspector = loaded;
       holderId = post("Runtime.evaluate", { expression: expose("clusterd.holder", holder) }).result.objectId;
     })
     .catch(() => {}));
@@ -47,7 +47,8 @@ export function hasInspector(): boolean {
 
 /** Whether a debugger may hold this process at a breakpoint. */
 export function isDebugged(): boolean {
-  return hasInspector() ? inspector!.url() !== undefined : process.execArgv.some((one) => one.startsWith("--inspect"));
+  if (process.versions.bun) return process.execArgv.some((one) => one.startsWith("--inspect"));
+  return inspector?.url() !== undefined;
 }
 
 /** The properties of a function that only a debugger sees: copies of its scopes, and what it is bound to. */

@@ -6,7 +6,7 @@ import { check, type Mismatch } from "./code/check.js";
 import { checks } from "./code/checks.js";
 import { findFilled, outline } from "./code/defaults.js";
 import { Host } from "./code/host.js";
-import { checkOptions, validate, wholeNumber } from "./definitions.js";
+import { checkOptions, describeIssues, wholeNumber } from "./definitions.js";
 import type {
   Schema,
   Step,
@@ -99,17 +99,18 @@ function declaredSettings(settings: StepSettings): object {
 
 /** Nothing records what a step's schema fills in, so a default that varies would differ between attempts. */
 async function validateForStep(schema: Schema, args: unknown, call: Call): Promise<unknown> {
-  if (!checks.enabled) return validate(schema, args, "arguments", NonRetryableError);
-  const given = outline(args);
-  const output = await validate(schema, args, "arguments", NonRetryableError);
-  const filled = findFilled(given, output);
-  if (filled.length === 0) return output;
-  const again = findFilled(given, await validate(schema, outline(given), "arguments").catch(() => output));
+  const given = checks.enabled ? outline(args) : undefined;
+  const result = await schema["~standard"].validate(args);
+  if (result.issues) throw new NonRetryableError(describeIssues("arguments", result.issues));
+  const filled = checks.enabled ? findFilled(given, result.value) : [];
+  if (filled.length === 0) return result.value;
+  const second = await schema["~standard"].validate(outline(given));
+  const again = second.issues ? filled : findFilled(given, second.value);
   for (const [index, [path, value]] of filled.entries()) {
     if (!isDeepStrictEqual(value, again[index]?.[1]))
       call.log(`warning: the default of ${path.join(".")} differs in every attempt; let the caller pass that argument`);
   }
-  return output;
+  return result.value;
 }
 
 /**

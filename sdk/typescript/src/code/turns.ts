@@ -51,6 +51,7 @@ let turns = 0;
 let active = false;
 let unhook: (() => void) | undefined;
 let sliceEnd = 0;
+let spareEnd = 0;
 
 /** Whose turn it is. */
 export function currentPlayer(): Player | undefined {
@@ -67,9 +68,9 @@ export function isInSlice(): boolean {
   return sliceEnd > 0;
 }
 
-/** False if the current turn has become too long for work that only saves time later. */
+/** False when the current turn has spent too long on work that only saves time later. */
 export function hasTimeLeft(): boolean {
-  return steadyNow() < sliceEnd + SPARE_MS;
+  return steadyNow() < (spareEnd ||= steadyNow() + SPARE_MS);
 }
 
 /** Whether other code listens for unhandled rejections. */
@@ -79,7 +80,7 @@ export function hasRejectionListener(): boolean {
 
 function setCurrent(request: Request | undefined): void {
   current = request;
-  errorClock.now = 0;
+  errorClock.now = spareEnd = 0;
   turnState[0] = request ? ++turns : 0;
   if (request) turnState[1] = request.player.instance;
 }
