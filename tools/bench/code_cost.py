@@ -55,6 +55,12 @@ async def parent(ctx, count: int):
 
 
 @worker.workflow
+async def closures(ctx, count: int):
+    rate = 2
+    return sum(await asyncio.gather(*[ctx.run("step", lambda: n * rate) for n in range(count)]))
+
+
+@worker.workflow
 async def echo(ctx):
     while True:
         request = await ctx.request("echo")
@@ -106,12 +112,28 @@ def length(program, count):
     return f"time of {count} steps ({long:.2f} s) / time of {count // 10} ({short:.2f} s)", long / short, 12
 
 
+def cpu_seconds(pid):
+    stat = Path(f"/proc/{pid}/stat").read_text()
+    return sum(map(int, stat.rpartition(")")[2].split()[11:13])) / os.sysconf("SC_CLK_TCK")
+
+
+def runs(program, count):
+    def seconds(closures_in_run):
+        before = cpu_seconds(pid)
+        if client.run(closures, closures_in_run) != closures_in_run * (closures_in_run - 1):
+            sys.exit("a closure has seen the wrong value")
+        return cpu_seconds(pid) - before
+
+    with cluster(program) as (client, pid):
+        few, many = statistics.median(seconds(count // 10) for _ in range(3)), seconds(count)
+    return f"worker CPU for {count} closures ({many:.2f} s) / for {count // 10} ({few:.2f} s)", many / few, 12
+
+
 def fan_out(program, count):
     def seconds(children):
         with cluster(program) as (client, _):
             client.run(parent, children)
-            stat = Path(f"/proc/{node_pid()}/stat").read_text()
-        return sum(map(int, stat.rpartition(")")[2].split()[11:13])) / os.sysconf("SC_CLK_TCK")
+            return cpu_seconds(node_pid())
 
     few, many = statistics.median(seconds(count // 10) for _ in range(3)), seconds(count)
     return f"server CPU for {count} children ({many:.2f} s) / for {count // 10} ({few:.2f} s)", many / few, 12
@@ -150,12 +172,13 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("clusterd", help="the daemon")
     defaults = {"turns": 500, "steps": 10_000, "children": 10_000, "waiting": 100_000, "requests": 2000}
+    defaults["closures"] = 10_000
     for name, default in defaults.items():
         parser.add_argument(f"--{name}", type=int, default=default, help=f"default {default}; 0 skips it")
     options = parser.parse_args()
     over = False
     sizes = {storage: options.turns, length: options.steps, fan_out: options.children, memory: options.waiting}
-    sizes[requests] = options.requests
+    sizes.update({requests: options.requests, runs: options.closures})
     for measure, size in sizes.items():
         if size > 0:
             what, figure, limit = measure(options.clusterd, size)

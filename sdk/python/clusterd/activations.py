@@ -16,7 +16,7 @@ import uuid
 from typing import Any, Callable, Mapping
 
 from . import failures
-from .calls import Attempt, Call, Result, Runner, failure, origin_of
+from .calls import Attempt, Call, Job, Result, Runner, failure, origin_of, resumption
 from .cancellation import is_delayed
 from .client import Client
 from .comparison import Comparison
@@ -30,7 +30,6 @@ from .roundtrip import to_checked_result, to_checked_tags
 from .streams import Output, Written
 from .threads import SerialThread, in_thread
 from .transport import encode, encode_value, with_query
-from .worker_loop import Job, resumption
 
 INLINE_SECONDS = 0.02
 UNCLAIMED_SECONDS = 30.0
@@ -41,37 +40,44 @@ STALL_CHECK_SECONDS = 1.0
 JournalReader = Callable[[Mapping[str, Any], int], Any]
 
 
-class _Activation(Job):
-    """Serves one call of a workflow function."""
+class _Turns(Job):
+    """Serves one call of a workflow function, whose code takes turns with that of others in the functions' thread."""
 
-    awaited_runs: set[Call | None]  # Those that it has started, and for which its answer still waits.
-    started: tuple[tuple[int, int], ...] = ()  # The keys of all that it has started.
-    is_waiting = False
+    execution: Execution
+    started: tuple[Attempt, ...] = ()  # The runs that it has started.
+    awaited = 0  # The number of them for which its answer waits.
 
-    def report(self, call: Call | None) -> None:
+    def work(self, outcomes: list[Entry], last: Callable[[], None] | None) -> None:
+        for outcome in outcomes:
+            self.execution.deliver(outcome)
+        if last:
+            last()
+
+    def report(self, run: Attempt | None) -> None:
         """A run has ended, or has written chunks, which cannot be sent before the answer. None ends the wait."""
-        self.awaited_runs.discard(call)
-        if self.is_waiting and not (call and self.awaited_runs):
-            self.is_waiting = False
-            self.resume()
+        if run:
+            run.on_end = run.call._chunks.on_write = None
+        if self.awaited:
+            self.awaited = self.awaited - 1 if run else 0
+            if not self.awaited:
+                self.resume()
 
 
 def prepare_run(execution: Execution, operation: Operation[Any], call: Call) -> Callable[[Any], bytes]:
-    """Gives the call the context of its `ctx.run`, until `execution.release(call)`. Returns its result's encoder."""
+    """Gives the call the context of its `ctx.run`, until it is closed. Returns the function that encodes its result."""
     execution.users.append(call)
-    call._run, call._variables, call._draws = operation, operation.variables, itertools.count(1)
-    call._scope = scope = execution.definition.scope
+    call._run, call._draws = operation, itertools.count(1)
+    return functools.partial(_encode_result, execution, operation)
 
+
+def _encode_result(execution: Execution, operation: Operation[Any], value: Any) -> bytes:
     def warn_once(text: str) -> None:
         if execution.is_new_warning(f"{operation.name} {text}"):
             warn(text)
 
-    def convert(value: Any) -> bytes:
-        if operation.hint is Any:
-            return encode_value(to_checked_tags(value, scope, "the result", warn_once))
-        return encode_value(to_checked_result(value, operation.hint))
-
-    return convert
+    if operation.hint is Any:
+        return encode_value(to_checked_tags(value, execution.definition.scope, "the result", warn_once))
+    return encode_value(to_checked_result(value, operation.hint))
 
 
 class Workflows:
@@ -88,7 +94,7 @@ class Workflows:
         self.endings: dict[str, tuple[Entry, list[Callable[[Entry], None]]]] = {}  # By the call of the activation.
         self._busy: dict[int, asyncio.Event | None] = {}  # It has an event if another call waits for the instance.
         self._loop = asyncio.get_running_loop()
-        self._turns: dict[Job, Execution] = {}  # Those that have work in the functions' thread.
+        self._turns: set[_Turns] = set()  # Those that have work in the functions' thread.
         self._stall_check: asyncio.TimerHandle | None = None
         self._expiries: dict[tuple[int, int], asyncio.TimerHandle] = {}
         self._tokens = (f"{prefix}-{n}" for prefix in [uuid.uuid4().hex[:16]] for n in itertools.count())
@@ -109,9 +115,9 @@ class Workflows:
                 log.exception("cannot report the end of a workflow")
 
     def serve(self, definition: Definition, assignment: Mapping[str, Any], call: Call) -> Job:
-        job, given = _Activation(loop=self._loop), assignment["input"]
+        job, given = _Turns(loop=self._loop), assignment["input"]
         serve = self._serve_run if "run" in given else self._try if given["activation"].get("check") else self._activate
-        return job.start(serve(job, definition, assignment, call))
+        return job.start(call, serve(job, definition, assignment, call))
 
     async def _wait_for(self, instance: int) -> None:
         while instance in self._busy:
@@ -128,52 +134,44 @@ class Workflows:
         while len(self._cache) > max(self._capacity, bool(execution.token and execution.commands)):
             self._cache.popitem(last=False)[1].drop()
 
-    async def _deliver(self, job: Job, execution: Execution, outcomes: list[Entry], last: Callable[[], None]) -> None:
+    async def _deliver(
+        self, job: _Turns, execution: Execution, outcomes: list[Entry], last: Callable[[], None]
+    ) -> None:
         """Other instances get a turn between the parts of a long replay.
 
         Raises Blocked, and leaves the thread behind, if the watchdog cannot interrupt the function.
         """
-        def deliver(first: int) -> None:
-            for outcome in outcomes[first:first + OUTCOMES_PER_TURN]:
-                execution.deliver(outcome)
-            if first + OUTCOMES_PER_TURN >= len(outcomes):
-                last()
-
-        def ended(error: BaseException | None) -> None:
-            del self._turns[job]
-            self._stuck.pop(execution.instance, None)
-            execution.release(job)
-            job.resume(error)
-
-        execution.schedule, execution.takes_details = self._thread.call, self.takes_details
+        job.execution, execution.schedule, execution.takes_details = execution, self._thread.call, self.takes_details
         for first in range(0, len(outcomes) or 1, OUTCOMES_PER_TURN):
             if execution.instance in self._stuck:
                 raise Blocked("stalled", self._stuck[execution.instance])
-            self._turns[job] = execution
+            self._turns.add(job)
             self._stall_check = self._stall_check or self._loop.call_later(STALL_CHECK_SECONDS, self._check_stalls, [])
             execution.users.append(job)
-            self._thread.call(functools.partial(deliver, first), ended)
+            end = first + OUTCOMES_PER_TURN
+            work = functools.partial(job.work, outcomes[first:end], last if end >= len(outcomes) else None)
+            self._thread.call(work, functools.partial(self._end_turn, job))
             if error := await resumption():
                 raise error if isinstance(error, Exception) else Blocked("error", f"the function raised {error!r}")
 
-    def _check_stalls(self, suspects: list[Job]) -> None:
+    def _end_turn(self, job: _Turns, error: BaseException | None) -> None:
+        self._turns.remove(job)
+        self._stuck.pop(job.execution.instance, None)
+        job.execution.release(job)
+        job.resume(error)
+
+    def _check_stalls(self, suspects: list[_Turns]) -> None:
         """Gives up the functions that the watchdog had interrupted at the last check, and that still run."""
-        interrupted = []
-        for job, execution in list(self._turns.items()):
-            if (watch := execution.stretch) and watch.stack:
-                interrupted.append(job)
-                if job in suspects:
-                    self._stuck[execution.instance] = watch.describe()
-                    job.resume(Blocked("stalled", watch.describe()))
-        self._stall_check = None
-        if self._turns:
-            self._stall_check = self._loop.call_later(STALL_CHECK_SECONDS, self._check_stalls, interrupted)
+        interrupted = {job: watch for job in self._turns if (watch := job.execution.stretch) and watch.stack}
+        for job in interrupted.keys() & suspects:
+            self._stuck[job.execution.instance] = interrupted[job].describe()
+            job.resume(Blocked("stalled", interrupted[job].describe()))
+        again = functools.partial(self._check_stalls, list(interrupted))
+        self._stall_check = self._loop.call_later(STALL_CHECK_SECONDS, again) if self._turns else None
 
     # Activations
 
-    async def _activate(
-        self, job: _Activation, definition: Definition, assignment: Mapping[str, Any], call: Call
-    ) -> bytes:
+    async def _activate(self, job: _Turns, definition: Definition, assignment: Entry, call: Call) -> bytes:
         instance, activation = call.instance, assignment["input"]["activation"]
         token, after, outcomes = activation.get("token"), activation["after"], activation.get("entries")
         if instance in self._busy:
@@ -211,12 +209,12 @@ class Workflows:
         finally:
             if execution is not None:
                 execution.drop()
-            for key in job.started:
-                if key in self.unclaimed:
+            for run in job.started:
+                if self.unclaimed.get(key := (instance, run.call.ref)) is run:
                     self._expiries[key] = self._loop.call_later(UNCLAIMED_SECONDS, self._give_up, key)
             self._unlock(instance)
 
-    async def _try(self, job: _Activation, definition: Definition, assignment: Mapping[str, Any], call: Call) -> bytes:
+    async def _try(self, job: _Turns, definition: Definition, assignment: Mapping[str, Any], call: Call) -> bytes:
         """Finds out, without any effect, whether an instance could move to this build."""
         activation, execution = assignment["input"]["activation"], None
         try:
@@ -247,9 +245,9 @@ class Workflows:
     async def _journal(self, assignment: Mapping[str, Any], after: int) -> tuple[list[Entry], int]:
         return await in_thread(functools.partial(self._read_journal, assignment, after))
 
-    async def _start_runs(self, job: _Activation, execution: Execution, commands: list[Command], attempt: int) -> None:
+    async def _start_runs(self, job: _Turns, execution: Execution, commands: list[Command], attempt: int) -> None:
         """A run may have crashed the worker of an earlier attempt. Recording it first lets its retries limit that."""
-        job.awaited_runs, may_start = set(), attempt == 1 and execution.may_start
+        may_start = attempt == 1 and execution.may_start
         for command in commands:
             key = execution.instance, command.ref
             if command.op == "cancel":
@@ -261,10 +259,9 @@ class Workflows:
                 if key not in self.unclaimed and may_start and not operation.awaits_call:
                     may_start = self._runner.take_slot() or not job.started and await self._runner.wait_for_slot(True)
                     if may_start:
-                        job.started += (key,)
                         self._start(job, execution, operation)
-        if job.awaited_runs:
-            limit, job.is_waiting = self._loop.call_later(INLINE_SECONDS, job.report, None), True
+        if job.started:
+            limit, job.awaited = self._loop.call_later(INLINE_SECONDS, job.report, None), len(job.started)
             try:
                 await resumption()
             finally:
@@ -299,25 +296,16 @@ class Workflows:
 
     # Runs
 
-    def _start(self, job: _Activation, execution: Execution, operation: Operation[Any]) -> None:
+    def _start(self, job: _Turns, execution: Execution, operation: Operation[Any]) -> None:
         described = {"process": operation.name, "instance": execution.instance, "ref": operation.ref, "attempt": 1}
         call = Call({**described, **execution.origin}, self._client, Log(self._runner.outbox))
         attempt = self.unclaimed[call.instance, call.ref] = self._attempt(execution, operation, call, has_slot=True)
-
-        def ended() -> None:
-            execution.release(call)
-            call._chunks.on_write = None
-            job.report(call)
-
-        job.awaited_runs.add(call)
-        attempt.on_end, call._chunks.on_write = ended, functools.partial(job.report, call)
+        attempt.on_end, call._chunks.on_write = job.report, functools.partial(job.report, attempt)
+        job.started += (attempt,)
 
     def _attempt(self, execution: Execution, operation: Operation[Any], call: Call, has_slot: bool) -> Attempt:
-        convert = prepare_run(execution, operation, call)
         function = around_step(execution.definition.middleware, call, operation.capture.function)
-        attempt = self._runner.attempt(call, function, convert, operation.timeout, has_slot)
-        attempt.on_end = functools.partial(execution.release, call)
-        return attempt
+        return self._runner.attempt(call, function, prepare_run(execution, operation, call), has_slot)
 
     def _claim(self, key: tuple[int, int]) -> Attempt:
         if key in self._expiries:
@@ -328,9 +316,7 @@ class Workflows:
         if key in self.unclaimed:
             self._claim(key).cancel()
 
-    async def _serve_run(
-        self, job: _Activation, definition: Definition, assignment: Mapping[str, Any], call: Call
-    ) -> Result:
+    async def _serve_run(self, job: _Turns, definition: Definition, assignment: Entry, call: Call) -> Result:
         key, call.process = (call.instance, call.ref), assignment["input"]["run"]["name"]
         if key in self.unclaimed and self.unclaimed[key].call.process == call.process:
             attempt = self._claim(key)
@@ -347,7 +333,7 @@ class Workflows:
             self._unlock(call.instance)
         return await attempt.outcome()
 
-    async def _find_run(self, job: Job, definition: Definition, assignment: Mapping[str, Any], call: Call) -> Attempt:
+    async def _find_run(self, job: _Turns, definition: Definition, assignment: Entry, call: Call) -> Attempt:
         def find(execution: Execution | None) -> Operation[Any] | None:
             operation = execution.open.get(call.ref) if execution else None
             return operation if operation and (operation.op, operation.name) == ("run", call.process) else None

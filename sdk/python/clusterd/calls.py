@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import collections
+import contextlib
 import contextvars
 import functools
 import inspect
@@ -15,7 +16,7 @@ import threading
 import time
 import types
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Awaitable, Callable, Iterator, Mapping, Union
+from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Generator, Iterator, Mapping, Union
 
 from . import failures
 from .client import Client, File, StrPath
@@ -34,7 +35,6 @@ from .step_loop import StepLoop
 from .streams import Output, Sender, Stream
 from .threads import ParallelThreads
 from .transport import VALUE_BYTES, encode, encode_value
-from .worker_loop import Job
 
 if TYPE_CHECKING:
     from .operations import Operation
@@ -68,10 +68,8 @@ class Call:
     _is_cancelled = False
     _chunks = Output(None)
     # Only a run has these:
-    _run: Operation[Any]
+    _run: Operation[Any] | None = None
     _draws: Iterator[int]  # Numbers its random values.
-    _variables: Mapping[contextvars.ContextVar[Any], Any] = {}  # The context variables of its `ctx.run`.
-    _scope: Mapping[str, Any] | None = None  # The globals of its workflow function.
 
     def __init__(self, assignment: Mapping[str, Any], client: Client | None, output: Log | None = None) -> None:
         self.log = output or Log(None)
@@ -93,6 +91,7 @@ class Call:
 
     def _cancel(self) -> None:
         self._is_cancelled = True
+        self._chunks.close(abandoned=True)
         self.cancelled.set()
 
     @property
@@ -140,15 +139,20 @@ class Call:
         return f"the step {self.process} of workflow {self.instance}"
 
     def enter(self) -> None:
-        for variable, value in self._variables.items():
+        for variable, value in self._run.variables.items() if self._run else ():
             if not is_initial(value):
                 variable.set(value)
         running_call.set(self)
         current_log.set(self.log)
 
     def close(self) -> None:
-        if self._scratch is not None:
-            self._scratch.cleanup()
+        if self._run:
+            self._run._execution.release(self)
+        try:
+            if self._scratch is not None:
+                self._scratch.cleanup()
+        except OSError as error:
+            log.warning("cannot delete the directory of %s: %s", self._describe(), error)
 
 
 def current_call() -> Call:
@@ -162,8 +166,8 @@ def failure(message: str, retry: bool = True) -> dict[str, Any]:
     return {"error": storable(message, MESSAGE_CHARACTERS), "retry": retry}
 
 
-def failure_of(error: BaseException, scope: Mapping[str, Any] | None = None) -> dict[str, Any]:
-    found = describe(error)
+def failure_of(error: BaseException, call: Call | None = None) -> dict[str, Any]:
+    found, scope = describe(error), call._run._execution.definition.scope if call and call._run else None
     final = any(isinstance(leaf, (NonRetryableError, NondeterminismError)) for leaf in leaves(error))
     described = {"error": found["message"], "type": found["type"], "traceback": found["traceback"], "retry": not final}
     return {**described, **failures.members_of(error, scope)}
@@ -196,30 +200,68 @@ def encode_step_result(definition: Definition | None, output: Any) -> bytes:
     return encode_value(to_checked_json(output, hint, "the result") if is_simple else to_checked_result(output, hint))
 
 
-class Attempt(asyncio.Future[Result]):
-    """The result of a step. Cancelling it gives a failure at once, and the code keeps its slot until it returns.
+@types.coroutine
+def resumption() -> Generator[None, Any, Any]:
+    """Suspends a Job until its `resume` is called, and returns the argument of that."""
+    return (yield)
 
-    `on_end` is called as soon as it has a result, which is cheaper than a callback of the future.
+
+class Job(asyncio.Future[Result]):
+    """Serves a call by driving a coroutine directly. Unlike a task, it needs no turn of the loop to continue.
+
+    The coroutine may await futures and `resumption()`, and must not await anything after it has been cancelled. An
+    exception and a cancellation become failures. `on_end` gets the job as soon as it has a result.
     """
 
-    on_end: Callable[[], None] | None = None
-    waiting: Job | None = None  # It waits for a slot, or for a node after a pause.
-    timer: asyncio.TimerHandle | None = None
-    is_running = False  # Its code is.
+    call: Call
+    on_end: Callable[[Any], None] | None = None
+    _awaited: asyncio.Future[Any] | None = None
 
-    def __init__(
-        self, runner: Runner, call: Call, function: Callable[[], Any], convert: Callable[[Any], bytes],
-        timeout: float | None, has_slot: bool,
-    ) -> None:
-        super().__init__(loop=runner.loop)
-        self.call, self.function, self.convert = call, function, convert
-        self.timeout, self.has_slot = timeout, has_slot
-        self._runner = runner
+    def start(self, call: Call, coroutine: Coroutine[Any, Any, Result]) -> Job:
+        self.call, self._coroutine = call, coroutine
+        self.resume()
+        return self
+
+    def resume(self, value: Any = None) -> None:
+        try:
+            self._awaited = self._coroutine.send(value)
+            if self._awaited is not None:
+                self._awaited.add_done_callback(lambda _: self.resume())
+        except StopIteration as end:
+            self.finish(end.value)
+        except Exception as error:
+            if not self.done():  # Otherwise the coroutine has ended already.
+                log.exception("cannot serve %s in workflow %d", self.call.process, self.call.instance)
+                self.finish(failure_of(error))
+
+    def finish(self, result: Result) -> None:
+        if not self.done():
+            self.set_result(result)
+            if self.on_end:
+                self.on_end(self)
 
     def cancel(self, msg: Any = None) -> bool:
         if self.done():
             return False
-        self._runner.abandon(self, failure(CANCELLED))
+        if self._awaited is not None:
+            self._awaited.cancel()
+        with contextlib.suppress(asyncio.CancelledError):
+            self._coroutine.throw(asyncio.CancelledError())
+        self.finish(failure(CANCELLED))
+        return True
+
+
+class Attempt(Job):
+    """Runs a step. Cancelling it gives a failure at once, and the code keeps its slot until it returns."""
+
+    function: Callable[[], Any]
+    convert: Callable[[Any], bytes]
+    abandon: Callable[[Attempt, Result], None] | None = None  # Is set while the code runs.
+
+    def cancel(self, msg: Any = None) -> bool:
+        if self.done() or not self.abandon:
+            return super().cancel()
+        self.abandon(self, failure(CANCELLED))
         return True
 
     def work(self) -> Any:
@@ -246,7 +288,7 @@ class Attempt(asyncio.Future[Result]):
     def _failed(self, error: BaseException) -> Result:
         if not isinstance(error, NonRetryableError):
             log.error("%s failed in workflow %d", self.call.process, self.call.instance, exc_info=error)
-        return failure_of(error, self.call._scope)
+        return failure_of(error, self.call)
 
     async def outcome(self) -> Result:
         """Returns the result when the cluster has the chunks."""
@@ -297,35 +339,27 @@ class Runner:
         call_id = assignment["call"]
         call = Call(assignment, self._client, Log(self.outbox, {"call": call_id}))
         definition = self._definitions.get(call.process)
-        if definition is None:
-            self._finished(call_id, failure(f"this program has no function for {call.process}", retry=False))
-            return
-        if definition.kind == "workflow":
+        if definition is not None and definition.kind == "workflow":
             job = self.serve_workflow(definition, assignment, call)
         else:
-            job = Job(loop=self.loop).start(self._serve_step(definition, assignment, call))
-        self.running[call_id], job.on_end = job, functools.partial(self._report, call_id, call)
+            job = Job(loop=self.loop).start(call, self._serve_step(definition, call))
+        self.running[call_id], job.on_end = job, self._report
         if job.done():
-            self._report(call_id, call, job)
+            self._report(job)
 
-    def _report(self, call_id: Any, call: Call, job: Job) -> None:
-        del self.running[call_id]
-        try:
-            result = job.result()
-        except asyncio.CancelledError:
-            result = failure(CANCELLED)
-        except Exception as error:
-            log.exception("cannot serve %s in workflow %d", call.process, call.instance)
-            result = failure_of(error)
-        self._finished(call_id, result)
+    def _report(self, job: Job) -> None:
+        call_id = job.call._assignment["call"]
+        self._finished(call_id, self.running.pop(call_id).result())
 
     def cancel(self, call_id: Any) -> None:
         if call_id in self.running:
             self.running[call_id].cancel()
 
-    async def _serve_step(self, definition: Definition, assignment: Mapping[str, Any], call: Call) -> Result:
+    async def _serve_step(self, definition: Definition | None, call: Call) -> Result:
+        if definition is None:
+            return failure(f"this program has no function for {call.process}", retry=False)
         try:
-            function = functools.partial(definition.function, **definition.decode(assignment["input"]))
+            function = functools.partial(definition.function, **definition.decode(call._assignment["input"]))
         except Exception as error:
             return {**failure_of(error), "retry": False}
         convert: Callable[[Any], bytes] = functools.partial(encode_step_result, definition)
@@ -349,7 +383,7 @@ class Runner:
         granted = self.loop.create_future()
         try:
             self._queue[granted] = None
-            self._grant()
+            self._add_slots(0)
             for _ in range(SLOT_WAITS if briefly and self.slots else 0):
                 enough = self._releases + self._concurrency
                 await asyncio.wait([granted], timeout=SLOT_WAIT_SECONDS)
@@ -365,9 +399,10 @@ class Runner:
             raise
         finally:
             self._queue.pop(granted, None)
-            self._grant()
+            self._add_slots(0)
 
-    def _grant(self) -> None:
+    def _add_slots(self, count: int) -> None:
+        self._vacant += count
         while self._vacant and self._queue:
             self._vacant -= 1
             self._queue.popitem(last=False)[0].set_result(None)
@@ -378,97 +413,61 @@ class Runner:
         return max(self._concurrency + self._spare - len(self.abandoned), 0)
 
     def attempt(
-        self, call: Call, function: Callable[[], Any], convert: Callable[[Any], bytes], timeout: float | None = None,
-        has_slot: bool = False,
+        self, call: Call, function: Callable[[], Any], convert: Callable[[Any], bytes], has_slot: bool = False
     ) -> Attempt:
         call._worker, call._chunks = self._worker, Output(self.sender, call._assignment.get("call"))
-        attempt = Attempt(self, call, function, convert, timeout, has_slot or self.take_slot())
-        if attempt.has_slot:
-            self._begin(attempt)
-        else:
-            attempt.waiting = Job(loop=self.loop).start(self._wait_and_begin(attempt))
+        attempt = Attempt(loop=self.loop)
+        attempt.function, attempt.convert = function, convert
+        attempt.start(call, self._run(attempt, call, has_slot))
         return attempt
 
-    async def _wait_and_begin(self, attempt: Attempt) -> None:
-        attempt.has_slot = await self.wait_for_slot(briefly=False)
-        self._begin(attempt)
+    async def _run(self, attempt: Attempt, call: Call, has_slot: bool) -> Result:
+        timer, output = None, None
+        try:
+            has_slot = has_slot or self.take_slot() or await self.wait_for_slot(briefly=False)
+            seconds = call._run.timeout if call._run else call._assignment.get("timeout_ms", 0) / 1000 or math.inf
+            timer = call._run and self.loop.call_later(seconds, self._expire, attempt, seconds)
+            self.deadlines[call], attempt.abandon = time.monotonic() + seconds, self._abandon
+            if not _is_async(attempt.function):
+                self._threads.call(functools.partial(self._context.copy().run, attempt.work), attempt.resume)
+                output = await resumption()
+            if not isinstance(output, (bytes, dict, BaseException)) and not attempt.done():
+                work = functools.partial(attempt.work_async, output)
+                self._steps.start(call, self._context.copy(), work, attempt.resume)
+                output = await resumption()
+            if isinstance(output, BaseException):
+                raise RuntimeError(f"cannot run the step: {output!r}")
+            return output if isinstance(output, (bytes, dict)) else failure(CANCELLED)
+        finally:
+            if timer:
+                timer.cancel()
+            self._free(call, has_slot)
 
-    def _begin(self, attempt: Attempt) -> None:
-        seconds = attempt.timeout
-        if seconds is None:
-            seconds = attempt.call._assignment.get("timeout_ms", 0) / 1000 or math.inf
-        else:
-            attempt.timer = self.loop.call_later(seconds, self._expire, attempt)
-        self.deadlines[attempt.call] = time.monotonic() + seconds
-        attempt.is_running = True
-        if _is_async(attempt.function):
-            self._begin_async(attempt, None)
-        else:
-            work = functools.partial(self._context.copy().run, attempt.work)
-            self._threads.call(work, functools.partial(self._code_ended, attempt))
+    def _expire(self, attempt: Attempt, seconds: float) -> None:
+        why = f", while the event loop was blocked by {self._steps.blocked_by}" if self._steps.blocked_by else ""
+        if not attempt.done():
+            self._abandon(attempt, {**failure(f"the attempt took longer than {seconds:g} s{why}"), "timed_out": True})
 
-    def _begin_async(self, attempt: Attempt, awaitable: Awaitable[Any] | None) -> None:
-        work, ended = functools.partial(attempt.work_async, awaitable), functools.partial(self._code_ended, attempt)
-        cancelled: Result = {"error": CANCELLED, "retry": True}
-        self._steps.start(attempt.call, self._context.copy(), work, ended, cancelled)
-
-    def _code_ended(self, attempt: Attempt, output: Any) -> None:
-        if not attempt.done() and not isinstance(output, (bytes, dict, BaseException)):
-            self._begin_async(attempt, output)
-            return
-        attempt.is_running = False
-        if attempt.done():
-            self._free(attempt)
-        else:
-            self._end(attempt, output)
-
-    def _expire(self, attempt: Attempt) -> None:
-        blocked = self._steps.blocked_by
-        why = f", while the event loop was blocked by {blocked}" if blocked else ""
-        message = f"the attempt took longer than {attempt.timeout:g} s{why}"
-        self.abandon(attempt, {**failure(message), "timed_out": True})
-
-    def abandon(self, attempt: Attempt, result: Result) -> None:
+    def _abandon(self, attempt: Attempt, result: Result) -> None:
         attempt.call._cancel()
-        if attempt.waiting:
-            attempt.waiting.cancel()
-        if attempt.is_running:
-            self._steps.cancel(attempt.call)
-            self.abandoned.add(attempt.call)
-            self.loop.call_later(STUCK_SECONDS, self._check_stuck, attempt.call)
-        self._end(attempt, result)
+        self._steps.cancel(attempt.call)
+        self.abandoned.add(attempt.call)
+        self.loop.call_later(STUCK_SECONDS, self._check_stuck, attempt.call)
+        attempt.finish(result)
 
-    def _end(self, attempt: Attempt, outcome: Result | BaseException) -> None:
-        if attempt.timer:
-            attempt.timer.cancel()
-        if isinstance(outcome, BaseException):
-            attempt.set_exception(RuntimeError(f"cannot run the step: {outcome!r}"))
-        else:
-            attempt.set_result(outcome)
-        attempt.call._chunks.close(abandoned=attempt.call._is_cancelled)
-        if not attempt.is_running:
-            self._free(attempt)
-        on_end, attempt.on_end = attempt.on_end, None
-        if on_end:
-            on_end()
-
-    def _free(self, attempt: Attempt) -> None:
-        call = attempt.call
+    def _free(self, call: Call, has_slot: bool) -> None:
         if call in self._stuck and self._spare:
             self._spare -= 1
-        elif attempt.has_slot:
+        elif has_slot:
             self._releases += 1
-            self._vacant += 1
-            self._grant()
+            self._add_slots(1)
         self.deadlines.pop(call, None)
         if call in self.abandoned:
             self._stuck.discard(call)
             self.abandoned.remove(call)
             self.on_change()
-        try:
-            call.close()
-        except OSError as error:
-            log.warning("cannot delete the directory of %s: %s", call._describe(), error)
+        call._chunks.close()
+        call.close()
 
     def _check_stuck(self, call: Call) -> None:
         """One slot always remains. A worker without any would get no activations either, and stop every instance."""
@@ -476,8 +475,7 @@ class Runner:
             self._stuck.add(call)
             if len(self._stuck) >= self._concurrency + self._spare:
                 self._spare += 1
-                self._vacant += 1
-                self._grant()
+                self._add_slots(1)
                 self.on_change()
             text = (
                 f"{call._describe()} has timed out or was cancelled, but its code still runs; this worker has "

@@ -87,14 +87,14 @@ class Context:
     def interrupted(self) -> list[str]:
         """The names of the steps that were cancelled or timed out without a result. They may have taken effect."""
         step = self._step()
-        return self._execution.interrupted[:step._run.interruptions if step else None]
+        return self._execution.interrupted[:step._run.interruptions if step and step._run else None]
 
     def _step(self) -> Call | None:
         """Returns the attempt that is calling, or None for the function itself."""
         if running_loop() is self._execution.loop:
             return None
         if call := running_call.get():
-            return call if hasattr(call, "_run") and call._run._execution is self._execution else None
+            return call if call._run and call._run._execution is self._execution else None
         attempts = [each for each in self._execution.users if isinstance(each, Call)]
         return attempts[0] if len(attempts) == 1 else None  # A thread that a step starts lacks its context variables.
 
@@ -252,7 +252,7 @@ class Context:
         operation.awaits_call, operation.interruptions = is_limited or retries == 0, len(execution.interrupted)
         operation.capture, operation.variables, operation.timeout = capture, contextvars.copy_context(), seconds
         if capture.assigned or execution.definition.guesses:
-            execution.mistakes.watch(operation, execution.definition.guesses)
+            execution.mistakes.watch(operation)
         if type is Any:
             operation.convert = functools.partial(from_sent_tags, scope=execution.definition.scope)
         return operation
@@ -514,7 +514,7 @@ class Context:
     def now(self) -> datetime.datetime:
         """Returns the time, in UTC, at which the cluster recorded the latest outcome that the function has received."""
         step = self._step_for("ctx.now")
-        return EPOCH + (step._run.issued_ms if step else self._execution.time_ms) * MILLISECOND
+        return EPOCH + (step._run.issued_ms if step and step._run else self._execution.time_ms) * MILLISECOND
 
     def random(self) -> float:
         """Returns a number from 0 up to but excluding 1, which is the same in every replay. It is not a secret."""

@@ -34,7 +34,7 @@ from .mistakes import Mistakes
 from .operations import Operation, Wait, encode_command
 from .renames import renamed_field
 from .requests import Request
-from .roundtrip import dropped_member, to_checked_json
+from .roundtrip import dropped_member, is_plain, to_checked_json
 from .settings import InitialDecimals
 from .streams import FunctionChunks
 from .transport import encode, encode_value, milliseconds
@@ -117,15 +117,15 @@ class Execution:
         self._optional: set[int] = set()
         self._defaults: dict[str, Entry] = {}
         self._cancellation: Cancellation | None = None
-        for position, entry in enumerate(journal):
+        for entry in journal:
             if entry["type"] == "operation":
                 self._recorded[entry["ref"]] = entry
                 self._optional.update([entry["ref"]] if _is_optional(entry) else [])
-            elif entry["type"] == "cancel" and "since" in entry and not self._cancellation:
-                self._cancellation = Cancellation(journal[:position], entry, self._optional)
-        for entry in journal:
+        for position, entry in enumerate(journal):
             if entry["type"] == "result" and entry["ref"] in self._optional:
                 self._defaults[entry["value"]["for"]] = entry["value"]
+            elif entry["type"] == "cancel" and "since" in entry and not self._cancellation:
+                self._cancellation = Cancellation(journal[:position], entry, self._optional)
         self._has_journal = bool(journal)
         self._cancel_comes = self._cancellation is not None
         self._stopped_seq = 0  # The last outcome in which the function has cancelled work that may have begun.
@@ -320,7 +320,7 @@ class Execution:
         scope, validates = self.definition.scope, verdicts.has_validators(hints)
         try:
             value = decode(data)
-            filled = defaults.filled_in(value, data, decode, scope, self.warn)
+            filled = [] if is_plain(value) else defaults.filled_in(value, data, decode, scope, self.warn)
         except Exception as error:
             if validates and self._source != "start":  # Refused arguments end the instance.
                 self._record_defaults([], refused=storable(str(error), 1000))

@@ -74,7 +74,7 @@ def end_of(future: Any) -> float:
 def pass_on(future: Any, outer: asyncio.Future[Any] | None) -> BaseException | None:
     """Returns the exception of a future, which counts as noticed only when that of `outer` does."""
     error = asyncio_private.peek_exception(future)
-    if error is None or not isinstance(future, _Watched):
+    if error is None or not isinstance(future, Watched):
         return asyncio.Future.exception(future)
     if outer is not None and not outer.done():
         future.outers += (outer,)
@@ -85,7 +85,7 @@ def is_unnoticed(future: Any) -> bool:
     return asyncio_private.has_unretrieved_exception(future) and all(map(is_unnoticed, getattr(future, "outers", ())))
 
 
-class _Watched(asyncio.Future[T]):
+class Watched(asyncio.Future[T]):
     """Keeps gather, shield, wait and a late `cancel` from marking an exception as retrieved.
 
     asyncio keeps futures in sets. Hashing by age instead of address makes their order repeatable.
@@ -93,6 +93,11 @@ class _Watched(asyncio.Future[T]):
 
     outers: tuple[asyncio.Future[Any], ...] = ()
     _age: int
+    _end = math.inf
+
+    def __init__(self, *coroutine: Any, loop: Loop, **options: Any) -> None:
+        self._age = next(loop.ages)
+        super().__init__(*coroutine, loop=loop, **options)
 
     def __hash__(self) -> int:
         return self._age
@@ -107,11 +112,7 @@ class _Watched(asyncio.Future[T]):
         return not asyncio.Future.done(self) and super().cancel(msg)
 
 
-class Future(_Watched[T]):
-    def __init__(self, loop: Loop) -> None:
-        self._age = next(loop.ages)
-        super().__init__(loop=loop)
-
+class Future(Watched[T]):
     def set_result(self, result: T) -> None:
         super().set_result(result)
         self._end = next(_ends)
@@ -121,15 +122,9 @@ class Future(_Watched[T]):
         self._end = next(_ends)
 
 
-class Task(_Watched[T], asyncio.Task[T]):
+class Task(Watched[T], asyncio.Task[T]):
     handling = False, False
     signal: str | None = None  # The name of the last signal that it has received.
-    _end = math.inf
-
-    def __init__(self, coroutine: Any, loop: Loop, **options: Any) -> None:
-        self._age = next(loop.ages)
-        super().__init__(coroutine, loop=loop, **options)
-        asyncio_private.silence_destruction(self)
 
 
 def _not_durable(what: str) -> Callable[..., NoReturn]:
@@ -226,7 +221,7 @@ class Loop(BareLoop):
         handle = Handle(callback, args, context, self.seconds + delay)
         if delay != math.inf:
             timer = self._start_timer(max(delay, 0))
-            timer.add_done_callback(lambda _: None if timer.cancelled() else self._run(handle))
+            timer.add_done_callback(lambda _: None if timer.cancelled() else self._ready.appendleft(handle))
             handle.on_cancel = lambda _: timer.cancel()
         return handle
 
@@ -236,7 +231,7 @@ class Loop(BareLoop):
         return self.call_later(when - self.seconds, callback, *args, context=context)
 
     def create_future(self) -> asyncio.Future[Any]:
-        return Future(self)
+        return Future(loop=self)
 
     def create_task(self, coroutine: Any, **options: Any) -> asyncio.Task[Any]:
         given = asyncio_private.as_completed_argument(sys._getframe(1))
@@ -261,7 +256,8 @@ class Loop(BareLoop):
         return task
 
     def start(self, coroutine: Any, **options: Any) -> Task[Any]:
-        task: Task[Any] = Task(coroutine, self, **options)
+        task: Task[Any] = Task(coroutine, loop=self, **options)
+        asyncio_private.silence_destruction(task)
         self._tasks[task] = None
         task.add_done_callback(self._forget)
         return task

@@ -23,7 +23,7 @@ class Mistakes:
         self.outlasting: list[Operation[Any]] = []  # The work that was open at the cancellation.
         self._execution: Execution = weakref.proxy(execution)
         self._open = execution.open
-        self._snapshots: dict[Any, tuple[Operation[Any], Shared]] = {}
+        self._snapshots: list[tuple[Operation[Any], Shared]] = []
         self._failed: list[Operation[Any]] = []
 
     def _warn(self, text: str) -> None:
@@ -32,13 +32,14 @@ class Mistakes:
     def note_failure(self, operation: Operation[Any]) -> None:
         self._failed = [each for each in self._failed[-FAILURES_KEPT:] if is_unnoticed(each)] + [operation]
 
-    def watch(self, run: Operation[Any], guesses: bool) -> None:
+    def watch(self, run: Operation[Any]) -> None:
         for name, _ in run.capture.assigned.values():
             self._warn(f"the step {run.name} assigns the variable {name}, so it shares it with the function, and a "
                        "replay, which skips the step, loses the assignment; return the value instead")
-        if not guesses or self._execution.replaying:
+        definition = self._execution.definition
+        if not definition.guesses or self._execution.replaying:
             return
-        shared, definition = self._take_snapshot(run), self._execution.definition
+        self._snapshots.append((run, shared := Shared(run.capture.function)))
         for name in shared.uncaptured(definition.function, definition.scope):
             self._warn(f"{name} is global or thread-local, so the step {run.name} may not see the value that it has "
                        "now; pass it as an argument, or use a ContextVar")
@@ -46,22 +47,13 @@ class Mistakes:
             self._warn(f"{name} of the step {run.name} is an iterator, which is read late and only once, so a retry "
                        "gets only the rest; pass a list")
 
-    def _take_snapshot(self, run: Operation[Any]) -> Shared:
-        shared = Shared(run.capture.function)
-        key = run.name, *[id(value) for _, value in shared.objects]  # One serves a whole fan-out.
-        if shared.objects and key not in self._snapshots:
-            self._snapshots[key] = run, shared
-            shared.take_snapshot()
-        return shared
-
     def watch_latest_runs(self) -> None:
-        for operation in itertools.islice(reversed(self._open.values()), WATCHED_RUNS):
-            if operation.op == "run":
-                self._take_snapshot(operation)
+        latest = itertools.islice(reversed(self._open.values()), WATCHED_RUNS)
+        self._snapshots = [(run, Shared(run.capture.function)) for run in latest if run.op == "run"]
 
     def check_snapshots(self) -> None:
-        snapshots, self._snapshots = self._snapshots, {}
-        for run, shared in snapshots.values():
+        snapshots, self._snapshots = self._snapshots, []
+        for run, shared in snapshots:
             if not run.done() and (name := shared.changed()):
                 self._warn(f"{name} was changed after ctx.run(\"{run.name}\", ...) was called, and the step may see "
                            "the change; give it a copy, as in ctx.run(name, function, list(items))")

@@ -71,7 +71,7 @@ class Operation(Future[T]):
     members: Mapping[str, Any]
 
     def __init__(self, execution: Execution, op: str, name: str) -> None:
-        super().__init__(execution.loop)
+        super().__init__(loop=execution.loop)
         self.op: str = op
         self.name: str = name
         self.convert: Callable[[Any], Any] = from_sent_json

@@ -12,128 +12,83 @@ import contextlib
 import functools
 import io
 import itertools
-import operator
 import threading
 import types
-from typing import Any, Mapping
+from typing import Any, Iterator, Mapping
 
 from .closures import CONTAINERS, assigned_by, is_local
 from .records import ATOMS, is_record
 
-WATCHED_OBJECTS = 16
+WATCHED_OBJECTS = 32
 WATCHED_ITEMS = 64
-WATCHED_FUNCTIONS = 32
-CACHED = type(functools.cache(int))
 
 
 class Shared:
     """The objects that a step's function can reach, with the names of their variables, and their present contents."""
 
     def __init__(self, function: Any) -> None:
-        self.objects: list[tuple[str, Any]] = []
-        self._attributes: set[str] = set()  # Those that the code mentions.
-        self._seen: list[tuple[str, Any, int, list[Any]]] = []
-        functions: set[Any] = set()
-        waiting, step = [("the function", function)], getattr(function, "func", function)
-        for name, value in waiting:
-            if type(value) is functools.partial:
-                labelled = [*enumerate(value.args, 1), *value.keywords.items()]
-                waiting += [(name, value.func), *[(f"argument {label}", each) for label, each in labelled]]
-            elif issubclass(type(value), types.MethodType):
-                self._add("self", value.__self__, value)
-            elif not _is_function(value):
-                self._add(name, value, vars(type(value)).get("__call__"))
-            elif (value is step or is_local(value)) and value not in functions:
-                functions.add(value)
-                self._attributes.update(value.__code__.co_names)
-                waiting += _variables(value)
+        self._objects = [("the function", function)]
+        self._mentioned = {"__wrapped__"}  # The attributes and global variables that the code names.
+        self._contents: list[dict[Any, Any]] = []
+        for name, value in itertools.islice(self._objects, WATCHED_OBJECTS):
+            is_code = issubclass(type(value), (types.FunctionType, types.MethodType, functools.partial))
+            code = getattr(value if is_code else vars(type(value)).get("__call__"), "__code__", None)
+            self._mentioned.update(code.co_names if code else ())
+            self._contents.append(parts := self._parts(value))
+            self._objects += [(key if is_code else name, one) for key, one in parts.items() if type(one) not in ATOMS]
 
-    def _add(self, name: str, value: Any, method: Any) -> None:
-        """The methods of a local class and a cached function cannot be copied, so their variables stay shared."""
-        if type(value) not in ATOMS:
-            self._attributes.update(getattr(getattr(method, "__code__", None), "co_names", ()))
-            self.objects.append((name, value))
-            kind = value if issubclass(type(value), type) else type(value)
-            members = vars(value) if type(value) is CACHED else vars(kind) if "<locals>" in kind.__qualname__ else {}
-            for member in members.values():
-                function = member.__func__ if type(member) in (staticmethod, classmethod) else member
-                if is_local(function) and function.__closure__:
-                    self.objects.append((f"a variable of {function.__name__}", function))
+    def _parts(self, value: Any) -> dict[Any, Any]:
+        kind = type(value)
+        parts: dict[Any, Any] = {}
+        with contextlib.suppress(Exception):  # A step may be changing it, or it is a proxy that cannot be used here.
+            if kind is functools.partial:
+                named = [*enumerate(value.args, 1), *value.keywords.items()]
+                return {"the function": value.func, **{f"argument {key}": item for key, item in named}}
+            if issubclass(kind, types.MethodType):
+                return {"self": value.__self__, "a variable of the method": value.__func__}
+            if issubclass(kind, (*CONTAINERS, tuple, collections.deque)):
+                items = itertools.chain.from_iterable(dict.items(value)) if issubclass(kind, dict) else value
+                return {"size": len(value), **dict(enumerate(itertools.islice(items, WATCHED_ITEMS)))}
+            if kind in (io.StringIO, io.BytesIO):
+                return {"size": value.tell()}
+            if is_local(value):
+                parts.update(zip(value.__code__.co_varnames[:value.__code__.co_argcount][::-1],
+                                 (value.__defaults__ or ())[::-1]))
+                for name, cell in zip(value.__code__.co_freevars, value.__closure__ or ()):
+                    parts[name] = cell.cell_contents
+            elif not issubclass(kind, types.ModuleType):
+                for owner in [value] if issubclass(kind, type) else [*kind.__mro__[-2::-1], value]:
+                    for name, item in vars(owner).items() if type(owner).__dictoffset__ else ():
+                        if name in self._mentioned or (owner is value and is_record(value)):
+                            is_slot = issubclass(type(item), types.MemberDescriptorType)
+                            parts[name] = getattr(value, name, None) if is_slot else item
+        return parts
+
+    def changed(self) -> str | None:
+        """Names a variable whose object has changed."""
+        for (name, value), then in zip(self._objects, self._contents):
+            now = self._parts(value)
+            if any(now.get(key) != item if key == "size" and type(item) is int else now.get(key) is not item
+                   for key, item in then.items()):
+                return name
+        return None
 
     def iterators(self) -> list[str]:
         """Names what an attempt would use up. An open file is usually there to be written, or can be rewound."""
         return [
-            name for name, value in self.objects
+            name for name, value in self._objects
             if issubclass(type(value), (collections.abc.Iterator, collections.abc.AsyncIterator))
             and not issubclass(type(value), (io.IOBase, itertools.count))
         ]
 
-    def uncaptured(self, workflow: Any, scope: Mapping[str, Any]) -> list[str]:
+    def uncaptured(self, workflow: Any, scope: Mapping[str, Any]) -> Iterator[str]:
         """Names the global and thread-local variables that the workflow sets, and this function or a helper names."""
-        code = getattr(workflow, "__code__", None)
-        assigned = assigned_by(code, "GLOBAL") if code else ()
-        helpers: set[Any] = set()
-        found, waiting = set(), [(scope, sorted(self._attributes))]
-        for names, mentioned in waiting:
+        assigned = assigned_by(workflow.__code__, "GLOBAL") if hasattr(workflow, "__code__") else ()
+        waiting = [(scope, sorted(self._mentioned))]
+        for names, mentioned in itertools.islice(waiting, WATCHED_OBJECTS):
             for name in mentioned:
                 value: Any = names.get(name)
                 if (names is scope and name in assigned) or (issubclass(type(value), threading.local) and vars(value)):
-                    found.add(name)
-                elif _is_function(value) and value not in helpers and len(helpers) < WATCHED_FUNCTIONS:
-                    helpers.add(value)
+                    yield name
+                elif issubclass(type(value), types.FunctionType):
                     waiting.append((value.__globals__, list(value.__code__.co_names)))
-        return sorted(found)
-
-    def take_snapshot(self) -> None:
-        self._seen, waiting = [], list(self.objects)
-        for name, value in itertools.islice(waiting, WATCHED_OBJECTS):
-            size, items = self._contents(value)
-            self._seen.append((name, value, size, items))
-            if len(waiting) < WATCHED_OBJECTS:
-                waiting += [(name, item) for item in items if type(item) not in ATOMS]
-
-    def changed(self) -> str | None:
-        """Names a variable whose object has changed since the snapshot."""
-        for name, value, size, items in self._seen:
-            size_now, items_now = self._contents(value)
-            if size_now != size or not all(map(operator.is_, items, items_now)):
-                return name
-        return None
-
-    def _contents(self, value: Any) -> tuple[int, list[Any]]:
-        try:
-            if issubclass(type(value), dict):
-                return len(value), list(itertools.chain(*itertools.islice(dict.items(value), WATCHED_ITEMS)))
-            if issubclass(type(value), (*CONTAINERS, tuple, collections.deque)):
-                return len(value), list(itertools.islice(value, WATCHED_ITEMS))
-            if type(value) in (io.StringIO, io.BytesIO):
-                return value.tell(), []
-            if is_local(value):  # It is inside an object, so it was not copied.
-                return 0, [each for _, each in _variables(value)]
-            return 0, [item for name, item in _members(value).items() if name in self._attributes or is_record(value)]
-        except Exception:  # A step is changing it at this moment, or it is a proxy that cannot be used here.
-            return 0, []
-
-
-def _is_function(value: Any) -> bool:
-    return issubclass(type(value), types.FunctionType)
-
-
-def _variables(function: Any) -> list[tuple[str, Any]]:
-    code = function.__code__
-    found = list(zip(reversed(code.co_varnames[:code.co_argcount]), reversed(function.__defaults__ or ())))
-    for name, cell in zip(code.co_freevars, function.__closure__ or ()) if is_local(function) else ():
-        with contextlib.suppress(ValueError):  # It has no value yet.
-            found.append((name, cell.cell_contents))
-    return found
-
-
-def _members(value: Any) -> dict[str, Any]:
-    found = getattr(value, "__dict__", None) if type(value).__dictoffset__ else None
-    members = dict(found) if type(found) is dict else {}
-    for base in type(value).__mro__:
-        for name, slot in vars(base).items() if "__slots__" in vars(base) else ():
-            if issubclass(type(slot), types.MemberDescriptorType):
-                with contextlib.suppress(AttributeError):  # It has no value yet.
-                    members[name] = slot.__get__(value)
-    return members

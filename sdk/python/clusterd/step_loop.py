@@ -7,7 +7,6 @@ functions and steps in threads go on, and the worker can say which step is the c
 from __future__ import annotations
 
 import asyncio
-import collections.abc
 import contextlib
 import contextvars
 import functools
@@ -33,37 +32,15 @@ BLOCKED_TICKS = 4
 _in_step = contextvars.ContextVar("clusterd_in_step", default=False)
 
 
-class _WithoutExit(collections.abc.Coroutine):  # type: ignore[type-arg]
-    """A coroutine whose own SystemExit or KeyboardInterrupt becomes an ordinary error."""
-
-    def __init__(self, coroutine: Any) -> None:
-        self._coroutine = coroutine
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._coroutine, name)
-
-    def __await__(self) -> Any:
-        return self._coroutine.__await__()
-
-    def send(self, value: Any) -> Any:
-        return self._resume(self._coroutine.send, value)
-
-    def close(self) -> None:
-        self._coroutine.close()
-
-    def throw(self, *error: Any) -> Any:
-        return self._resume(self._coroutine.throw, *error)
-
-    @staticmethod
-    def _resume(method: Callable[..., Any], *arguments: Any) -> Any:
-        try:
-            return method(*arguments)
-        except SystemExit as error:
-            raise RuntimeError(f"a task of the step called sys.exit({error.code!r})") from error
-        except KeyboardInterrupt as error:
-            if may_be_ctrl_c(error):
-                raise
-            raise RuntimeError("a task of the step raised KeyboardInterrupt") from error
+async def _without_exit(coroutine: Coroutine[Any, Any, T]) -> T:
+    try:
+        return await coroutine
+    except SystemExit as error:
+        raise RuntimeError(f"a task of the step called sys.exit({error.code!r})") from error
+    except KeyboardInterrupt as error:
+        if may_be_ctrl_c(error):
+            raise
+        raise RuntimeError("a task of the step raised KeyboardInterrupt") from error
 
 
 class _TaskFactory:
@@ -72,11 +49,12 @@ class _TaskFactory:
         self.users = 0
 
     def __call__(self, loop: asyncio.AbstractEventLoop, coroutine: Any, **options: Any) -> Any:
-        if _in_step.get() and asyncio.iscoroutine(coroutine):
-            coroutine = _WithoutExit(coroutine)
-        if self.previous:
-            return self.previous(loop, coroutine, **options)
-        return asyncio.Task(coroutine, loop=loop, **options)
+        create = self.previous or (lambda loop, given, **options: asyncio.Task(given, loop=loop, **options))
+        if not (_in_step.get() and asyncio.iscoroutine(coroutine)):
+            return create(loop, coroutine, **options)
+        task = create(loop, _without_exit(coroutine), **options)
+        task.add_done_callback(lambda _: coroutine.close())  # It may have been cancelled before it began.
+        return task
 
 
 @contextlib.contextmanager
@@ -109,17 +87,16 @@ class StepLoop:
 
     def start(
         self, call: Call, context: contextvars.Context, work: Callable[[], Coroutine[Any, Any, T]],
-        ended: Callable[[T], None], cancelled: T,
+        ended: Callable[[T | None], None],
     ) -> None:
-        """`ended` is called on the worker's loop when the step's code has ended, with its result or `cancelled`."""
+        """`ended` is called on the worker's loop when the step's code has ended, with None if that was cancelled."""
 
         async def run() -> None:
-            result = cancelled
+            result = None
             try:
                 self._tasks[call] = asyncio.current_task()
-                if not call._is_cancelled:
-                    with containing_exits():
-                        result = await work()
+                with containing_exits():
+                    result = None if call._is_cancelled else await work()
             finally:
                 del self._tasks[call]
                 self._to_worker.send(ended, result)

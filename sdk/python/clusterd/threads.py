@@ -14,47 +14,48 @@ import functools
 import os
 import queue
 import threading
-from typing import Any, Callable, Optional, TypeVar
+from typing import Any, Callable, Tuple, TypeVar
 
 from .loop import in_workflow, nondeterminism
 from .worker_loop import WorkerLoop
 
 T = TypeVar("T")
-Job = Callable[[], Callable[[], None]]  # Does the work, and returns a function that reports its outcome.
-Ended = Callable[[Optional[BaseException]], None]
+Work = Tuple[Callable[[], None], "Mailbox"]
+Ended = Callable[[Any], None]  # Is called on the event loop, with a function's result or exception.
 
 IDLE_SECONDS = 10.0
 PATIENCE_SECONDS = 0.25
-_idle: list[queue.SimpleQueue[Job]] = []
-_idle_serial: list[queue.SimpleQueue[Job]] = []  # Kept apart, so that no step sees a function's thread-local data.
+_idle: list[queue.SimpleQueue[Work]] = []
+_idle_serial: list[queue.SimpleQueue[Work]] = []  # Kept apart, so that no step sees a function's thread-local data.
 
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_idle.clear)
     os.register_at_fork(after_in_child=_idle_serial.clear)
 
 
-def _work(inbox: queue.SimpleQueue[Job], idle: list[queue.SimpleQueue[Job]]) -> None:
+def _work(inbox: queue.SimpleQueue[Work], idle: list[queue.SimpleQueue[Work]]) -> None:
     while True:
         try:
-            report = inbox.get(timeout=IDLE_SECONDS)()
+            work, mailbox = inbox.get(timeout=IDLE_SECONDS)
         except queue.Empty:
             try:
                 idle.remove(inbox)
                 return
             except ValueError:  # Somebody has just chosen this thread.
                 continue
-        idle.append(inbox)
-        report()
-        del report
+        work()
+        idle.append(inbox)  # The callbacks may have the next work for this thread.
+        mailbox.flush()
+        del work, mailbox
 
 
-def _start(job: Job, idle: list[queue.SimpleQueue[Job]]) -> None:
+def _start(work: Callable[[], None], mailbox: Mailbox, idle: list[queue.SimpleQueue[Work]]) -> None:
     try:
         inbox = idle.pop()
     except IndexError:
         inbox = queue.SimpleQueue()
         threading.Thread(target=_work, args=(inbox, idle), name="clusterd", daemon=True).start()
-    inbox.put(job)
+    inbox.put((work, mailbox))
 
 
 def notify(loop: asyncio.AbstractEventLoop, callback: Callable[..., object], *args: Any) -> None:
@@ -63,37 +64,40 @@ def notify(loop: asyncio.AbstractEventLoop, callback: Callable[..., object], *ar
         loop.call_soon_threadsafe(callback, *args)
 
 
-def hand_over(loop: asyncio.AbstractEventLoop, callback: Callable[[], object]) -> None:
-    """Like `notify`, for a thread that has nothing else to do. It saves a worker's loop from being woken."""
-    if isinstance(loop, WorkerLoop):
-        loop.call_here(callback)
-    else:
-        notify(loop, callback)
-
-
 class Mailbox:
     """Takes callbacks from other threads to an event loop in batches."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
-        self.callbacks: collections.deque[Callable[[], object]] = collections.deque()
+        self._posted: collections.deque[tuple[Any, ...]] = collections.deque()
+        self.post = self._posted.append  # Takes a callback and its arguments, which then wait for `flush`.
         self._loop = loop
         self._woken = False
 
-    def send(self, callback: Callable[..., object], *args: Any) -> None:
-        self.callbacks.append(functools.partial(callback, *args))
+    def send(self, *callback_and_args: Any) -> None:
+        self.post(callback_and_args)
         if not self._woken:
             self._woken = True
             notify(self._loop, self._receive)
 
     def flush(self) -> None:
-        """Hands over what was appended to `callbacks`."""
-        if self.callbacks:
-            hand_over(self._loop, self._receive)
+        """For a thread that holds no lock, and can run the callbacks of a worker's loop instead of waking it."""
+        if self._posted and isinstance(self._loop, WorkerLoop):
+            self._loop.call_here(self._receive)
+        elif self._posted:
+            notify(self._loop, self._receive)
 
     def _receive(self) -> None:
         self._woken = False
-        while self.callbacks:
-            self.callbacks.popleft()()
+        while self._posted:
+            callback, *args = self._posted.popleft()
+            callback(*args)
+
+
+def _outcome_of(function: Callable[[], Any]) -> Any:
+    try:
+        return function()
+    except BaseException as error:
+        return error
 
 
 def in_thread(function: Callable[[], T]) -> asyncio.Future[T]:
@@ -104,20 +108,20 @@ def in_thread(function: Callable[[], T]) -> asyncio.Future[T]:
         )
     loop = asyncio.get_running_loop()
     future: asyncio.Future[T] = loop.create_future()
-    context = contextvars.copy_context()
+    context, mailbox = contextvars.copy_context(), Mailbox(loop)
 
-    def run() -> Callable[[], None]:
-        outcome: tuple[Callable[[Any], None], Any]
-        try:
-            outcome = future.set_result, context.run(function)
-        except BaseException as error:
-            outcome = future.set_exception, error
-            if not isinstance(error, Exception) or isinstance(error, StopIteration):  # A future cannot carry these.
-                outcome = future.set_exception, RuntimeError(repr(error))
-                outcome[1].__cause__ = error
-        return lambda: hand_over(loop, lambda: None if future.done() else outcome[0](outcome[1]))
+    def settle(outcome: Any) -> None:
+        if future.done():
+            return
+        if not isinstance(outcome, BaseException):
+            future.set_result(outcome[0])
+        elif isinstance(outcome, Exception) and not isinstance(outcome, StopIteration):
+            future.set_exception(outcome)
+        else:  # A future cannot carry these.
+            future.set_exception(error := RuntimeError(repr(outcome)))
+            error.__cause__ = outcome
 
-    _start(run, _idle)
+    _start(lambda: mailbox.post((settle, _outcome_of(lambda: [context.run(function)]))), mailbox, _idle)
     return future
 
 
@@ -130,14 +134,14 @@ class ParallelThreads:
     """
 
     def __init__(self) -> None:
-        self._mailbox = Mailbox(asyncio.get_running_loop())
-        self._jobs: collections.deque[tuple[Callable[[], Any], Callable[[Any], None]]] = collections.deque()
+        self._loop = asyncio.get_running_loop()
+        self._mailbox = Mailbox(self._loop)
+        self._jobs: collections.deque[tuple[Callable[[], Any], Ended]] = collections.deque()
         self._lock = threading.Lock()
         self._coming = 0  # Threads that were woken, and have not looked for a job yet.
         self._finished = 0
 
-    def call(self, function: Callable[[], T], ended: Callable[[T | BaseException], None]) -> None:
-        """`ended` is called on the event loop, with the function's result or exception."""
+    def call(self, function: Callable[[], Any], ended: Ended) -> None:
         self._jobs.append((function, ended))
         if not self._coming:
             self._wake(1, None)
@@ -149,20 +153,20 @@ class ParallelThreads:
                     return
                 self._coming += 1
             try:
-                _start(functools.partial(self._work, finished), _idle)
+                _start(functools.partial(self._work, finished), self._mailbox, _idle)
             except RuntimeError as error:  # The system allows no more threads.
                 with self._lock:
                     self._coming -= 1
                 if job := self._take():
                     self._mailbox.send(job[1], error)
 
-    def _take(self) -> tuple[Callable[[], Any], Callable[[Any], None]] | None:
+    def _take(self) -> tuple[Callable[[], Any], Ended] | None:
         try:
             return self._jobs.popleft()
         except IndexError:
             return None
 
-    def _work(self, finished: int | None) -> Callable[[], None]:
+    def _work(self, finished: int | None) -> None:
         with self._lock:
             self._coming -= 1
         while job := self._take():
@@ -170,65 +174,48 @@ class ParallelThreads:
                 self._wake(len(self._jobs) if finished == self._finished else 1, self._finished)
             if not self._coming:
                 self._mailbox.flush()
-            try:
-                outcome = job[0]()
-            except BaseException as error:
-                outcome = error
+            self._mailbox.post((job[1], _outcome_of(job[0])))
             self._finished, finished = self._finished + 1, None
-            self._mailbox.callbacks.append(functools.partial(job[1], outcome))
-        return self._mailbox.flush
 
 
-class SerialThread:
+class SerialThread(ParallelThreads):
     """Calls functions one after another in one thread. If one takes long, the rest continue in a new thread.
 
     On any other loop than a WorkerLoop, threads are greenlets, and it calls the functions on that loop instead.
     """
 
-    def __init__(self) -> None:
-        self._loop = asyncio.get_running_loop()
-        self._mailbox = Mailbox(self._loop)
-        self._jobs: collections.deque[tuple[Callable[[], None], Ended]] = collections.deque()
-        self._lock = threading.Lock()
-        self._owner: object = None  # Identifies the thread that may take the next job.
-        self._taken = 0
-        self._timer: asyncio.TimerHandle | None = None
+    _owner: object = None  # Identifies the thread that may take the next job.
+    _timer: asyncio.TimerHandle | None = None
 
-    def call(self, function: Callable[[], None], ended: Ended = lambda _: None) -> None:
-        """`ended` is called on the event loop, with the function's exception or None."""
+    def call(self, function: Callable[[], Any], ended: Ended = lambda _: None) -> None:
         with self._lock:
             self._jobs.append((function, ended))
             if self._owner is None:
                 self._owner = object()
                 self._loop.call_soon(self._begin)  # The functions of one response then share one wake-up.
-        self._timer = self._timer or self._loop.call_later(PATIENCE_SECONDS, self._check, self._taken)
+                self._timer = self._timer or self._loop.call_later(PATIENCE_SECONDS, self._check, self._finished)
 
     def _begin(self) -> None:
-        with self._lock:
-            self._owner = owner = object()
+        self._owner = owner = object()
         if isinstance(self._loop, WorkerLoop):
-            _start(functools.partial(self._work, owner), _idle_serial)
+            _start(functools.partial(self._work_as, owner), self._mailbox, _idle_serial)
         else:
-            self._work(owner)()
+            self._work_as(owner)
+            self._mailbox.flush()
 
-    def _work(self, owner: object) -> Callable[[], None]:
+    def _work_as(self, owner: object) -> None:
         while True:
             with self._lock:
                 if self._owner is owner and not self._jobs:
                     self._owner = None
                 if self._owner is not owner:
-                    return self._mailbox.flush
+                    return
                 function, ended = self._jobs.popleft()
-                self._taken += 1
-            outcome = None
-            try:
-                function()
-            except BaseException as error:
-                outcome = error
-            self._mailbox.callbacks.append(functools.partial(ended, outcome))
+            self._mailbox.post((ended, _outcome_of(function)))
+            self._finished += 1
 
-    def _check(self, taken: int) -> None:
+    def _check(self, finished: int) -> None:
         self._mailbox.flush()
-        if self._jobs and self._taken == taken:
+        if self._jobs and self._finished == finished:
             self._begin()
-        self._timer = self._loop.call_later(PATIENCE_SECONDS, self._check, self._taken) if self._owner else None
+        self._timer = self._loop.call_later(PATIENCE_SECONDS, self._check, self._finished) if self._owner else None

@@ -1,4 +1,4 @@
-"""The worker's own event loop, and the jobs that it runs.
+"""The worker's own event loop.
 
 A call passes through three threads: one reads the poll's response, one runs the function, and one runs the step. A loop
 that belongs to a fourth would have to be woken between each two. This loop has no sockets, so the thread that has just
@@ -16,8 +16,7 @@ import os
 import queue
 import threading
 import time
-import types
-from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generator, TypeVar
+from typing import TYPE_CHECKING, Any, Callable, Coroutine, TypeVar
 
 from .asyncio_private import run_as
 from .logs import log
@@ -68,16 +67,14 @@ class BareLoop(_Base):  # type: ignore[misc]
 
     def _run_ready(self) -> None:
         while self._ready and not self.halted:
-            self._run(self._ready.popleft())
-
-    def _run(self, handle: Handle) -> None:
-        try:
-            if handle.callback is not None:
-                handle.context.run(handle.callback, *handle.args)
-        except (SystemExit, KeyboardInterrupt):
-            raise
-        except BaseException as error:
-            self.call_exception_handler({"message": "a callback failed", "exception": error, "handle": handle})
+            handle = self._ready.popleft()
+            try:
+                if handle.callback is not None:
+                    handle.context.run(handle.callback, *handle.args)
+            except (SystemExit, KeyboardInterrupt):
+                raise
+            except BaseException as error:
+                self.call_exception_handler({"message": "a callback failed", "exception": error, "handle": handle})
 
     def get_debug(self) -> bool:
         return False
@@ -152,52 +149,3 @@ class WorkerLoop(BareLoop):
             run_as(self, self._run_ready)
             self.halted = True
         main.result()
-
-
-@types.coroutine
-def resumption() -> Generator[None, Any, Any]:
-    """Suspends a Job until its `resume` is called, and returns the argument of that."""
-    return (yield)
-
-
-class Job(asyncio.Future[Any]):
-    """Drives a coroutine directly. Unlike a task, it needs no turn of the loop to begin, to continue or to report.
-
-    The coroutine may await futures and `resumption()`, and must not await anything after it has been cancelled.
-    `on_end` gets the job as soon as it has a result.
-    """
-
-    on_end: Callable[[Job], None] | None = None
-    _awaited: asyncio.Future[Any] | None = None
-
-    def start(self, coroutine: Coroutine[Any, Any, Any]) -> Job:
-        self._coroutine = coroutine
-        self.resume()
-        return self
-
-    def resume(self, value: Any = None) -> None:
-        if self.done():
-            return
-        try:
-            self._awaited = self._coroutine.send(value)
-        except StopIteration as end:
-            self.set_result(end.value)
-        except Exception as error:
-            self.set_exception(error)
-        else:
-            if self._awaited is not None:
-                self._awaited.add_done_callback(lambda _: self.resume())
-            return
-        if self.on_end:
-            self.on_end(self)
-
-    def cancel(self, msg: Any = None) -> bool:
-        if not super().cancel(msg):
-            return False
-        if self._awaited is not None:
-            self._awaited.cancel()
-        with contextlib.suppress(asyncio.CancelledError):
-            self._coroutine.throw(asyncio.CancelledError())
-        if self.on_end:
-            self.on_end(self)
-        return True

@@ -28,7 +28,7 @@ def run_async(step: Awaitable[Any]) -> Any:
         thread, loop = concurrent.futures.ThreadPoolExecutor(1), asyncio.new_event_loop()
         atexit.register(loop.close)
     try:
-        task = loop.create_task(wait())
+        task: asyncio.Task[object] = loop.create_task(wait())
         return thread.submit(lambda: loop.run_until_complete(task)).result()
     finally:
         idle.append((thread, loop))

@@ -466,8 +466,6 @@ class Simulation:
         if command["op"] != "start":
             instance.attempted.add(ref)
         result = contextvars.copy_context().run(_invoke, call, around_step(middleware, call, function), convert)
-        if command["op"] == "run":
-            instance.execution.release(call)
 
         def report() -> None:
             instance.running.discard(ref)
@@ -524,7 +522,7 @@ def _invoke(call: Call, function: Callable[[], Any], convert: Callable[[Any], by
         output = run_async(output) if inspect.isawaitable(output) else output
         return convert_output(convert, output)
     except (Exception, SystemExit, asyncio.CancelledError) as error:
-        return failure_of(error, call._scope)
+        return failure_of(error, call)
     finally:
         call.close()
 
