@@ -9,6 +9,7 @@
 #include "executor/calls/executor.h"
 #include "executor/tasks/allocations.h"
 #include "lang/parser.h"
+#include "network/map.h"
 #include "node/node.h"
 #include "discovery/discovery.h"
 #include "workflow/types/quantity.h"
@@ -123,6 +124,8 @@ static const struct option options[] = {
          "default disk limit for a task's working directory; 0 means unlimited (default 0)"},
 	{"network-port", OPTION_NUMBER, offsetof(struct config, network_port), 1, 65535, "PORT",
          "UDP port of the WireGuard tunnel for jobs with `network` (default: the node's own port plus 2, normally 9191)"},
+	{"network-mtu", OPTION_NUMBER, offsetof(struct config, network_mtu), MAP_MTU_MIN, MAP_MTU_MAX, "BYTES",
+         "MTU of tasks with `network` (default: that of the default route or of the routes to other nodes, less 80, and at most 1420)"},
 	{"volume-dir", OPTION_TEXT, offsetof(struct config, volume_dir), 0, 0, "DIR",
          "directory for the volumes of jobs (default: the data directory's path followed by -volumes)"},
 	{"log-tail", OPTION_NUMBER, offsetof(struct config, log_tail), 0, 1000000000, "N",

@@ -66,6 +66,7 @@ struct config {
 	long long task_processes;
 	long long task_disk; /* bytes */
 	long long network_port; /* 0: the default */
+	long long network_mtu;  /* 0: it follows the routes */
 	long long log_tail;
 	long long backup_count; /* 0: no snapshots are taken */
 	msec backup_every;

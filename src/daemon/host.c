@@ -145,7 +145,7 @@ static void asked_to_reload(void *context)
 		          host->config->config_file);
 	log_set_level(host->config->log_level);
 	node_set_isolation_level(host->node, host_isolation_level(host));
-	host_review_router(host);
+	doctor_review(host->doctor);
 	network_check_secret(host->network);
 	http_reload_certificate(host->http);
 	notify_service_manager("READY=1");
@@ -220,7 +220,7 @@ static enum ending live(struct daemon_state *state, struct error *error)
 		let_in_again(&host, &state->socket);
 		host_watch(&host);
 		node_start(host.node);
-		host_review_router(&host);
+		doctor_start(host.doctor);
 		discovery_start(host.discovery);
 		extensions_start(host.extensions, buffer_slice(&config->extensions), buffer_slice(&config->extension_options));
 		notify_service_manager("READY=1"); /* it can be asked; a leader may take until others are started */

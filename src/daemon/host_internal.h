@@ -14,6 +14,7 @@
 #include "daemon/services/desk.h"
 #include "daemon/services/volume_service.h"
 #include "daemon/dns/dns.h"
+#include "daemon/doctor/doctor.h"
 #include "executor/calls/executor.h"
 #include "daemon/services/file_keeper.h"
 #include "daemon/services/guests.h"
@@ -59,6 +60,7 @@ struct host {
 	struct http *http; /* NULL with --http off */
 	struct dns *dns; /* NULL without --dns */
 	struct router_control *router;
+	struct doctor *doctor;
 	struct zones *zones;
 	struct extensions *extensions;
 	struct node *node;
@@ -140,10 +142,10 @@ host_request_handler host_serve_extensions;
 host_request_handler host_serve_exec;
 host_request_handler host_serve_output;
 host_request_handler host_serve_volumes;
+host_request_handler host_serve_doctor;
 
 /* host_router.c */
 void host_open_router(struct host *host); /* after the HTTP and DNS servers */
-void host_review_router(struct host *host); /* tells the node whether it can run one; after node_start */
 const char *host_set_network(void *context, struct slice map, uint16_t *ret_port);
 
 /* host_images.c */

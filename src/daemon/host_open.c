@@ -79,6 +79,7 @@ static int open_step_services(struct host *host, struct error *error)
 	const struct log_service_options options = {
 		host->node, host->config->name, executor_logs(host->executor), host->allocations, host_answer, host};
 	allocations_watch_tokens(host->allocations, host_task_token_changed);
+	host->doctor = doctor_create(host->loop, &(struct doctor_options){host->node, host->config, host_answer, host});
 	int code = log_service_create(host->loop, &options, &host->logs, error);
 	if (code == 0 && !host->config->agent)
 		code = file_keeper_create(host->loop, host->node, host->programs, host->catalog_path, host->config->program_kept,
@@ -269,6 +270,8 @@ void host_close(struct host *host)
 	file_keeper_destroy(host->file_keeper);
 	log_service_destroy(host->logs);
 	host->logs = NULL;
+	doctor_destroy(host->doctor);
+	host->doctor = NULL;
 	executor_destroy(host->executor);
 	guests_destroy(host->guests);
 	host->guests = NULL;

@@ -18,6 +18,15 @@ void host_serve_logs(void *context, uint64_t connection, uint32_t stream, const 
 		host_refuse_busy(host, connection, stream);
 }
 
+void host_serve_doctor(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
+                       struct slice payload)
+{
+	struct host *host = context;
+	(void)payload;
+	if (doctor_request(host->doctor, connection, stream, request->diagnose) != 0)
+		host_refuse_busy(host, connection, stream);
+}
+
 void host_serve_login(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
                       struct slice payload)
 {

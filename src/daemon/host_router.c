@@ -2,7 +2,6 @@
 #include "daemon/host_internal.h"
 
 #include "base/memory.h"
-#include "router/router.h"
 
 static void on_report(void *context, const char *state)
 {
@@ -18,6 +17,7 @@ void host_open_router(struct host *host)
 		.http = host->http != NULL ? http_url(host->http) : NULL,
 		.dns = dns_address(host->dns),
 		.port = (uint16_t)host->config->network_port,
+		.mtu = (uint32_t)host->config->network_mtu,
 		.report = on_report,
 		.context = host,
 	};
@@ -25,11 +25,6 @@ void host_open_router(struct host *host)
 	if (host->task_http_port != 0)
 		router_control_add_endpoint(host->router, host->task_http_port);
 	mem_free(directory);
-}
-
-void host_review_router(struct host *host)
-{
-	node_set_network_obstacle(host->node, router_obstacle());
 }
 
 const char *host_set_network(void *context, struct slice map, uint16_t *ret_port)

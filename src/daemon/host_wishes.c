@@ -81,6 +81,8 @@ void host_answer(void *context, uint64_t connection, uint32_t stream, const Clus
 		http_respond(host->http, stream, response, payload);
 	else if (connection == DNS_CONNECTION)
 		dns_answered(host->dns, stream, response, payload);
+	else if (connection == DOCTOR_CONNECTION)
+		doctor_answered(host->doctor, stream, response, payload);
 	else if (connection == LOG_SERVICE_CONNECTION)
 		log_service_answered(host->logs, stream, response, payload);
 	else if ((connection & NODE_PEER_CONNECTION) != 0)
@@ -416,6 +418,7 @@ const struct node_host host_wishes = {
 	.clients.save_snapshot = host_save_snapshot,
 	.clients.credential_ended = host_credential_ended,
 	.clients.local[HOST_FILES] = host_serve_files,
+	.clients.local[HOST_DOCTOR] = host_serve_doctor,
 	.clients.local[HOST_LOGS] = host_serve_logs,
 	.clients.local[HOST_LOGIN] = host_serve_login,
 	.clients.local[HOST_EXTENSIONS] = host_serve_extensions,

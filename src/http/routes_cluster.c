@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #define DRAIN_DEADLINE_MS (3600 * 1000)
+#define DIAGNOSIS_MS 40000 /* longer than the node waits for the other nodes */
 #define SNAPSHOT_CHUNK (256u << 10)
 
 static void get_health(struct exchange *exchange)
@@ -100,6 +101,12 @@ static void reply_members(struct exchange *exchange, const Clusterd__Wire__Respo
 	json_write_raw(&exchange->json, "next", has_more ? last : SLICE("null"));
 	json_end_object(&exchange->json);
 	reply_json(exchange);
+}
+
+static void diagnose(struct exchange *exchange)
+{
+	native_bind(exchange);
+	native_wait(&exchange->native, SLICE(""), reply_payload, loop_now(exchange->http->loop) + DIAGNOSIS_MS, NULL);
 }
 
 static void list_members(struct exchange *exchange)
@@ -292,6 +299,15 @@ const struct route cluster_routes[] = {
 	                     "drain_until_ms:integer?,cpu:integer?,memory:integer?,eligible:integer,"
 	                     "drain:string?,tasks:integer}"),
 	 .parameters = PARAMETERS(PAGE(AS_NUMBER))},
+	{"GET", "/v1/doctor", "diagnoseNodes", "Show each node's programs and kernel features, and what therefore works",
+	 diagnose, .request = BODY(DIAGNOSE),
+	 .response = "{nodes:[Diagnosis{id:integer,name:string,problem:string?,system?:string,kernel?:string,"
+	             "architecture?:string,root?:boolean,"
+	             "programs?:[{name:string,path:string?,version:string?,package:string?,problem:string?}],"
+	             "kernel_features?:[{name:string,available:boolean?}],"
+	             "features?:[{name:string,works:boolean,reason:string?,packages:[string]}],"
+	             "install?:{manager:string?,packages:[string],command:string?}}]}",
+	 .parameters = PARAMETERS(QUERY("node", AS_TEXT, "Only the node with this name or id", .field = "member"))},
 	{"POST", "/v1/members/{name}/drain", "drainMember", "Move all tasks off a node, or cancel that", drain,
 	 .request = BODY(DRAIN_NODE),
 	 .parameters = PARAMETERS(MEMBER_NAME,

@@ -122,6 +122,12 @@ static void parse_unaddressed(struct network_map *map, struct line *line)
 	table_put(&map->addresses, take_number(line, INT64_MAX), 0);
 }
 
+static void parse_mtu(struct network_map *map, struct line *line)
+{
+	map->mtu = (uint32_t)take_number(line, MAP_MTU_MAX);
+	line->failed = line->failed || map->mtu < MAP_MTU_MIN;
+}
+
 static void parse_daemon(struct network_map *map, struct line *line)
 {
 	map->tunnel_port = take_port(line);
@@ -138,7 +144,7 @@ static const struct {
 	{"port", parse_port},         {"peer", parse_peer},
 	{"range", parse_range},       {"self", parse_self},
 	{"endpoint", parse_endpoint}, {"unaddressed", parse_unaddressed},
-	{"daemon", parse_daemon},
+	{"daemon", parse_daemon},     {"mtu", parse_mtu},
 };
 
 /* Room for every line that starts with `kind`. */

@@ -10,6 +10,7 @@
  *   port ID OUTER INNER ADDRESS         a task of this node publishes a port; 0.0.0.0: on the default address
  *   endpoint PORT ADDRESS               tasks may connect to this port of the host's loopback interface
  *   unaddressed ID                      the range had no address left for a task of this node
+ *   mtu BYTES                           the option network-mtu
  *   daemon PORT ADDRESS DNS             the port of the tunnel, the default address of ports, and HOST:PORT or -
  *
  * A router ignores other lines and additional words, which a newer daemon may write. */
@@ -22,6 +23,8 @@
 #include "network/ipv4.h"
 
 #define TUNNEL_KEY_SIZE 44 /* a WireGuard key in base64 */
+#define MAP_MTU_MIN 576
+#define MAP_MTU_MAX 8920
 
 /* A service's address leads to those of its tasks that have the highest rank. */
 enum task_rank {
@@ -70,6 +73,7 @@ struct network_map {
 	uint32_t host;
 	uint32_t router;
 	uint16_t tunnel_port;
+	uint32_t mtu; /* 0: it follows the routes */
 	uint32_t default_address;
 	const char *dns; /* NULL: the node has no DNS server */
 	struct map_peer *peers;

@@ -29,4 +29,8 @@ struct router_reply {
 	char reason[200];
 };
 
+/* A member of the status. A router of release 0.4 has none. */
+#define ROUTER_GENERATION_KEY "network_router_generation"
+#define ROUTER_GENERATION 2
+
 #endif

@@ -1,4 +1,7 @@
-/* See rules.h. Only numbers of the map enter a script, never its names. */
+/* See rules.h. Only numbers of the map enter a script, never its names.
+ *
+ * New releases of nft reserve new words, and a name cannot be quoted. So every variable, set, map and chain has a name
+ * that starts with "clusterd_". A table is called "clusterd", or is named after an interface whose name has a hash. */
 #include "network/rules.h"
 
 #include "base/memory.h"
@@ -7,6 +10,8 @@
 #include <stdlib.h>
 
 #define TRANSPORT "meta l4proto { tcp, udp }"
+/* Makes a TCP connection use packets that fit its routes, even if no ICMP message reaches the other end. */
+#define CLAMP_SEGMENTS "tcp flags syn tcp option maxseg size set rt mtu"
 #define FROM_HOST "iifname \"" RULES_HOST_LINK "\""
 #define TO_HOST "oifname \"" RULES_HOST_LINK "\""
 
@@ -116,7 +121,7 @@ static void write_networks(const struct network_map *map, struct buffer *out)
 			buffer_format(&members, " " IPV4_FORMAT ",", IPV4_ARGS(map->tasks[k].address));
 		if (i + 1 < map->service_count && service[1].network == service->network)
 			continue;
-		buffer_format(out, "\tset network%zu", service->network);
+		buffer_format(out, "\tset clusterd_network%zu", service->network);
 		write_set(out, "", "type ipv4_addr", &members);
 	}
 }
@@ -138,12 +143,12 @@ static void write_tasks(const struct network_map *map, struct buffer *out)
 		/* Most tasks are in one network. Each of the others gets a chain of its own. */
 		size_t chain = end - first == 1 ? tasks[first].network : map->service_count + first;
 		if (table_add(&chains, chain, 1) == 1) {
-			buffer_format(out, "\tchain guard%zu {", chain);
+			buffer_format(out, "\tchain clusterd_guard%zu {", chain);
 			for (size_t i = first; i < end; i++)
-				buffer_format(out, " ip saddr @network%zu accept;", tasks[i].network);
-			buffer_append_string(out, " goto refuse; }\n");
+				buffer_format(out, " ip saddr @clusterd_network%zu accept;", tasks[i].network);
+			buffer_append_string(out, " goto clusterd_refuse; }\n");
 		}
-		buffer_format(&guards, " " IPV4_FORMAT " : goto guard%zu,", IPV4_ARGS(address), chain);
+		buffer_format(&guards, " " IPV4_FORMAT " : goto clusterd_guard%zu,", IPV4_ARGS(address), chain);
 		if (tasks[first].router != map->router) {
 			buffer_format(&remote, " " IPV4_FORMAT ",", IPV4_ARGS(address));
 			continue;
@@ -151,15 +156,18 @@ static void write_tasks(const struct network_map *map, struct buffer *out)
 		buffer_format(&local, " " IPV4_FORMAT ",", IPV4_ARGS(address));
 		buffer_format(&own, " " IPV4_FORMAT " . " IPV4_FORMAT ",", IPV4_ARGS(address), IPV4_ARGS(address));
 	}
-	write_set(out, "map guards", "type ipv4_addr : verdict", &guards);
-	write_set(out, "set local_tasks", "type ipv4_addr", &local);
-	write_set(out, "set remote_tasks", "type ipv4_addr", &remote);
-	write_set(out, "set to_itself", "type ipv4_addr . ipv4_addr", &own);
+	write_set(out, "map clusterd_guards", "type ipv4_addr : verdict", &guards);
+	write_set(out, "set clusterd_local_tasks", "type ipv4_addr", &local);
+	write_set(out, "set clusterd_remote_tasks", "type ipv4_addr", &remote);
+	write_set(out, "set clusterd_to_itself", "type ipv4_addr . ipv4_addr", &own);
 	table_finish(&chains);
 	mem_free(tasks);
 }
 
-/* A service without a backend has no rule. Its address is then refused like any other that is not in use. */
+/* A service without a backend has no rule. Its address is then refused like any other that is not in use.
+ *
+ * The random number goes through the packet's mark, which the kernel clears when the packet leaves the namespace. A map
+ * whose key has the type of numgen would need no mark, but nft 1.1.7 stores its keys in the wrong byte order. */
 static void write_services(const struct network_view *view, struct buffer *out)
 {
 	const struct network_map *map = &view->map;
@@ -172,17 +180,19 @@ static void write_services(const struct network_view *view, struct buffer *out)
 		size_t count = choose_backends(view, &map->services[i], addresses);
 		if (count == 0)
 			continue;
-		buffer_format(&services, " " IPV4_FORMAT " : goto service%zu,", IPV4_ARGS(map->services[i].address), i);
+		buffer_format(&services, " " IPV4_FORMAT " : goto clusterd_service%zu,",
+		              IPV4_ARGS(map->services[i].address), i);
 		buffer_format(&chains,
-		              "\tchain service%zu { ip saddr @network%zu dnat to numgen random mod %zu offset %zu map "
-		              "@backends; }\n",
+		              "\tchain clusterd_service%zu { ip saddr @clusterd_network%zu meta mark set numgen random "
+		              "mod %zu "
+		              "offset %zu dnat to meta mark map @clusterd_backends; }\n",
 		              i, map->services[i].network, count, offset);
 		for (size_t k = 0; k < count; k++)
 			buffer_format(&backends, " %zu : " IPV4_FORMAT ",", offset++, IPV4_ARGS(addresses[k]));
 	}
-	write_set(out, "map backends", "typeof numgen random mod 2 : ip daddr", &backends);
+	write_set(out, "map clusterd_backends", "type mark : ipv4_addr", &backends);
 	buffer_append_slice(out, buffer_slice(&chains));
-	write_set(out, "map services", "type ipv4_addr : verdict", &services);
+	write_set(out, "map clusterd_services", "type ipv4_addr : verdict", &services);
 	buffer_finish(&chains);
 	mem_free(addresses);
 }
@@ -199,8 +209,8 @@ static void write_ports(const struct network_view *view, struct buffer *out)
 			buffer_format(&ports[ipv4_is_loopback(map_port_address(map, port))],
 			              " %u : " IPV4_FORMAT " . %u,", port->outer, IPV4_ARGS(task), port->inner);
 	}
-	write_set(out, "map ports", "type inet_service : ipv4_addr . inet_service", &ports[0]);
-	write_set(out, "map loopback_ports", "type inet_service : ipv4_addr . inet_service", &ports[1]);
+	write_set(out, "map clusterd_ports", "type inet_service : ipv4_addr . inet_service", &ports[0]);
+	write_set(out, "map clusterd_loopback_ports", "type inet_service : ipv4_addr . inet_service", &ports[1]);
 }
 
 /* The reverse path filter has already dropped packets with a false source. No chain relies on its policy, because a new
@@ -208,57 +218,59 @@ static void write_ports(const struct network_view *view, struct buffer *out)
 void rules_for_router(const struct network_view *view, const char *tunnel, struct buffer *out)
 {
 	const struct network_map *map = &view->map;
-	buffer_format(out, "define range = " IPV4_FORMAT "/%u\n", IPV4_ARGS(map->range.first), map->range.prefix);
-	buffer_format(out, "define host = " IPV4_FORMAT "\n", IPV4_ARGS(map->host));
-	buffer_format(out, "define router = " IPV4_FORMAT "\n", IPV4_ARGS(map->router));
-	buffer_format(out, "define tunnel = \"%s\"\ndefine probes = %d\n", tunnel, RULES_PROBE_PORT);
-	begin_table(out, "clusterd");
-	buffer_append_string(out, "\tchain refuse { meta l4proto tcp reject with tcp reset; reject; }\n");
+	buffer_format(out, "define clusterd_range = " IPV4_FORMAT "/%u\n", IPV4_ARGS(map->range.first),
+	              map->range.prefix);
+	buffer_format(out, "define clusterd_host = " IPV4_FORMAT "\n", IPV4_ARGS(map->host));
+	buffer_format(out, "define clusterd_router = " IPV4_FORMAT "\n", IPV4_ARGS(map->router));
+	buffer_format(out, "define clusterd_tunnel = \"%s\"\ndefine clusterd_probes = %d\n", tunnel, RULES_PROBE_PORT);
+	begin_table(out, RULES_TABLE);
+	buffer_append_string(out, "\tchain clusterd_refuse { meta l4proto tcp reject with tcp reset; reject; }\n");
 	write_networks(map, out);
 	write_tasks(map, out);
 	write_services(view, out);
 	write_ports(view, out);
-	buffer_append_string(out,
-	                     "\tchain from_host {\n"
-	                     "\t\tip daddr != $router accept\n"
-	                     "\t\t" TRANSPORT " dnat ip to th dport map @ports\n"
-	                     "\t\tip saddr $host " TRANSPORT " dnat ip to th dport map @loopback_ports\n"
-	                     "\t}\n"
-	                     "\tchain prerouting {\n"
-	                     "\t\ttype nat hook prerouting priority -100;\n"
-	                     "\t\t" FROM_HOST " goto from_host\n"
-	                     "\t\tiifname $tunnel accept\n"
-	                     "\t\tip daddr " ROUTER_HOST " dnat to $host\n"
-	                     "\t\tip daddr vmap @services\n"
-	                     "\t}\n"
-	                     "\tchain postrouting {\n"
-	                     "\t\ttype nat hook postrouting priority 100;\n"
-	                     "\t\t" TO_HOST " snat to $router\n"
-	                     "\t\tip saddr . ip daddr @to_itself snat to $router\n"
-	                     "\t}\n"
-	                     "\tchain forward {\n"
-	                     "\t\ttype filter hook forward priority 0;\n"
-	                     "\t\t" TO_HOST " ip daddr $range ip daddr != $host goto refuse\n"
-	                     "\t\tiifname $tunnel oifname $tunnel goto refuse\n"
-	                     "\t\toifname $tunnel ip daddr != @remote_tasks goto refuse\n"
-	                     "\t\toifname $tunnel tcp flags syn tcp option maxseg size set rt mtu\n"
-	                     "\t\tct state established,related accept\n"
-	                     "\t\tct state invalid drop\n"
-	                     "\t\t" FROM_HOST " ct status dnat accept\n"
-	                     "\t\t" FROM_HOST " drop\n"
-	                     "\t\tip daddr vmap @guards\n"
-	                     "\t\tip saddr @local_tasks " TO_HOST " accept\n"
-	                     "\t\tgoto refuse\n"
-	                     "\t}\n"
-	                     "\tchain input {\n"
-	                     "\t\ttype filter hook input priority 0;\n"
-	                     "\t\tct state established,related accept\n"
-	                     "\t\tip saddr @local_tasks ip daddr " ROUTER_GATEWAY " " TRANSPORT " th dport 53 accept\n"
-	                     "\t\tip saddr @local_tasks icmp type echo-request accept\n"
-	                     "\t\tiifname $tunnel ip saddr != @remote_tasks udp dport $probes accept\n"
-	                     "\t\tgoto refuse\n"
-	                     "\t}\n"
-	                     "}\n");
+	buffer_append_string(
+		out,
+		"\tchain clusterd_from_host {\n"
+		"\t\tip daddr != $clusterd_router accept\n"
+		"\t\t" TRANSPORT " dnat ip to th dport map @clusterd_ports\n"
+		"\t\tip saddr $clusterd_host " TRANSPORT " dnat ip to th dport map @clusterd_loopback_ports\n"
+		"\t}\n"
+		"\tchain clusterd_prerouting {\n"
+		"\t\ttype nat hook prerouting priority -100;\n"
+		"\t\t" FROM_HOST " goto clusterd_from_host\n"
+		"\t\tiifname $clusterd_tunnel accept\n"
+		"\t\tip daddr " ROUTER_HOST " dnat to $clusterd_host\n"
+		"\t\tip daddr vmap @clusterd_services\n"
+		"\t}\n"
+		"\tchain clusterd_postrouting {\n"
+		"\t\ttype nat hook postrouting priority 100;\n"
+		"\t\t" TO_HOST " snat to $clusterd_router\n"
+		"\t\tip saddr . ip daddr @clusterd_to_itself snat to $clusterd_router\n"
+		"\t}\n"
+		"\tchain clusterd_forward {\n"
+		"\t\ttype filter hook forward priority 0;\n"
+		"\t\t" TO_HOST " ip daddr $clusterd_range ip daddr != $clusterd_host goto clusterd_refuse\n"
+		"\t\tiifname $clusterd_tunnel oifname $clusterd_tunnel goto clusterd_refuse\n"
+		"\t\toifname $clusterd_tunnel ip daddr != @clusterd_remote_tasks goto clusterd_refuse\n"
+		"\t\t" CLAMP_SEGMENTS "\n"
+		"\t\tct state established,related accept\n"
+		"\t\tct state invalid drop\n"
+		"\t\t" FROM_HOST " ct status dnat accept\n"
+		"\t\t" FROM_HOST " drop\n"
+		"\t\tip daddr vmap @clusterd_guards\n"
+		"\t\tip saddr @clusterd_local_tasks " TO_HOST " accept\n"
+		"\t\tgoto clusterd_refuse\n"
+		"\t}\n"
+		"\tchain clusterd_input {\n"
+		"\t\ttype filter hook input priority 0;\n"
+		"\t\tct state established,related accept\n"
+		"\t\tip saddr @clusterd_local_tasks ip daddr " ROUTER_GATEWAY " " TRANSPORT " th dport 53 accept\n"
+		"\t\tip saddr @clusterd_local_tasks icmp type echo-request accept\n"
+		"\t\tiifname $clusterd_tunnel ip saddr != @clusterd_remote_tasks udp dport $clusterd_probes accept\n"
+		"\t\tgoto clusterd_refuse\n"
+		"\t}\n"
+		"}\n");
 }
 
 /* --- The host --- */
@@ -286,43 +298,60 @@ static void write_host_sets(const struct network_view *view, struct buffer *out)
 		if (table_add(&seen, port->outer, 1) == 1)
 			buffer_format(&endpoints, " %u : " IPV4_FORMAT ",", port->outer, IPV4_ARGS(port->address));
 	}
-	write_set(out, "set everywhere", "type inet_service", &everywhere);
-	write_set(out, "set bound", "type ipv4_addr . inet_service", &bound);
-	write_set(out, "map endpoints", "type inet_service : ipv4_addr", &endpoints);
+	write_set(out, "set clusterd_everywhere", "type inet_service", &everywhere);
+	write_set(out, "set clusterd_bound", "type ipv4_addr . inet_service", &bound);
+	write_set(out, "map clusterd_endpoints", "type inet_service : ipv4_addr", &endpoints);
 	table_finish(&seen);
 }
 
 void rules_for_host(const struct network_view *view, const char *link, struct buffer *out)
 {
-	buffer_format(out, "define host = " IPV4_FORMAT "\n", IPV4_ARGS(view->map.host));
-	buffer_format(out, "define router = " IPV4_FORMAT "\n", IPV4_ARGS(view->map.router));
-	buffer_format(out, "define link = \"%s\"\n", link);
+	buffer_format(out, "define clusterd_host_end = " IPV4_FORMAT "\n", IPV4_ARGS(view->map.host));
+	buffer_format(out, "define clusterd_router_end = " IPV4_FORMAT "\n", IPV4_ARGS(view->map.router));
+	buffer_format(out, "define clusterd_link = \"%s\"\n", link);
 	begin_table(out, link);
 	write_host_sets(view, out);
-	buffer_append_string(out, "\tchain publish {\n"
-	                          "\t\t" TRANSPORT " th dport @everywhere dnat to $router\n"
-	                          "\t\t" TRANSPORT " ip daddr . th dport @bound dnat to $router\n"
-	                          "\t}\n"
-	                          "\tchain prerouting {\n"
-	                          "\t\ttype nat hook prerouting priority -100;\n"
-	                          "\t\tip daddr 127.0.0.0/8 accept\n"
-	                          "\t\tip daddr $host iifname != $link accept\n"
-	                          "\t\tfib daddr type local jump publish\n"
-	                          "\t\tip daddr $host " TRANSPORT " dnat to th dport map @endpoints\n"
-	                          "\t}\n"
-	                          "\tchain output {\n"
+	buffer_append_string(
+		out,
+		"\tchain clusterd_publish {\n"
+		"\t\t" TRANSPORT " th dport @clusterd_everywhere dnat to $clusterd_router_end\n"
+		"\t\t" TRANSPORT " ip daddr . th dport @clusterd_bound dnat to $clusterd_router_end\n"
+		"\t}\n"
+		"\tchain clusterd_prerouting {\n"
+		"\t\ttype nat hook prerouting priority -100;\n"
+		"\t\tip daddr 127.0.0.0/8 accept\n"
+		"\t\tip daddr $clusterd_host_end iifname != $clusterd_link accept\n"
+		"\t\tfib daddr type local jump clusterd_publish\n"
+		"\t\tip daddr $clusterd_host_end " TRANSPORT " dnat to th dport map @clusterd_endpoints\n"
+		"\t}\n"
+		"\tchain clusterd_output {\n"
+		"\t\ttype nat hook output priority -100;\n"
+		"\t\tfib daddr type local jump clusterd_publish\n"
+		"\t}\n"
+		"\tchain clusterd_postrouting {\n"
+		"\t\ttype nat hook postrouting priority 100;\n"
+		"\t\toifname $clusterd_link ip saddr { 127.0.0.0/8, $clusterd_router_end } snat to $clusterd_host_end\n"
+		"\t\tip saddr $clusterd_router_end masquerade\n"
+		"\t}\n"
+		"\tchain clusterd_forward {\n"
+		"\t\ttype filter hook forward priority 0;\n"
+		"\t\toifname $clusterd_link ct state new ct status & dnat == 0 drop\n"
+		"\t\tiifname $clusterd_link ct state invalid drop\n"
+		"\t\tiifname $clusterd_link " CLAMP_SEGMENTS "\n"
+		"\t\toifname $clusterd_link " CLAMP_SEGMENTS "\n"
+		"\t}\n"
+		"}\n");
+}
+
+/* --- A task --- */
+
+void rules_for_task(const char *table, struct buffer *out)
+{
+	begin_table(out, table);
+	buffer_append_string(out, "\tchain clusterd_output {\n"
 	                          "\t\ttype nat hook output priority -100;\n"
-	                          "\t\tfib daddr type local jump publish\n"
-	                          "\t}\n"
-	                          "\tchain postrouting {\n"
-	                          "\t\ttype nat hook postrouting priority 100;\n"
-	                          "\t\toifname $link ip saddr { 127.0.0.0/8, $router } snat to $host\n"
-	                          "\t\tip saddr $router masquerade\n"
-	                          "\t}\n"
-	                          "\tchain forward {\n"
-	                          "\t\ttype filter hook forward priority 0;\n"
-	                          "\t\toifname $link ct state new ct status & dnat == 0 drop\n"
-	                          "\t\tiifname $link ct state invalid drop\n"
+	                          "\t\tip daddr " RULES_DOCKER_NAME_SERVER " " TRANSPORT
+	                          " th dport 53 dnat to " ROUTER_GATEWAY "\n"
 	                          "\t}\n"
 	                          "}\n");
 }

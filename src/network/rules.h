@@ -14,6 +14,8 @@
 
 #define RULES_HOST_LINK "host" /* the router's end of the link to the host */
 #define RULES_PROBE_PORT 7     /* UDP, on the address of each router */
+#define RULES_TABLE "clusterd" /* in the namespaces of the router and of each task */
+#define RULES_DOCKER_NAME_SERVER "127.0.0.11"
 
 /* The map, and what a node knows earlier than the leader, or without one. */
 struct network_view {
@@ -32,6 +34,8 @@ void rules_destinations(const struct network_view *view, struct table *addresses
 /* These scripts replace their table in one transaction. `link` is the host's end of the link, and names its table. */
 void rules_for_router(const struct network_view *view, const char *tunnel, struct buffer *out);
 void rules_for_host(const struct network_view *view, const char *link, struct buffer *out);
+/* For a task's own namespace: sends the queries for Docker's name server to the router's. */
+void rules_for_task(const char *table, struct buffer *out);
 /* For `wg syncconf`. `endpoints` has IP:PORT for each peer, or NULL if its host name could not be resolved. */
 void rules_for_tunnel(const struct network_map *map, const char *private_key, const char *const *endpoints,
                       struct buffer *out);

@@ -70,7 +70,7 @@ static inline bool node_tag_is_member(uint64_t tag)
 
 /* The parts of the host that serve requests themselves. A request's row in api/handlers.c names one of them. */
 enum host_service { HOST_NONE, HOST_OUTPUT, HOST_LOGS, HOST_FILES, HOST_EXEC, HOST_EXTENSIONS, HOST_LOGIN,
-                    HOST_VOLUMES, HOST_SERVICE_COUNT };
+                    HOST_VOLUMES, HOST_DOCTOR, HOST_SERVICE_COUNT };
 typedef void host_request_handler(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
                                   struct slice payload);
 

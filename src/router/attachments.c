@@ -51,10 +51,17 @@ static void destroy(struct attachment *attachment)
 	router_changed(router);
 }
 
+/* A reason that does not fit loses whole clauses at its end, where a program repeats its input, or else whole words. */
 static void refuse(struct attachment *attachment, const char *reason)
 {
+	static const char more[] = " …";
 	struct router_reply reply = {0};
-	snprintf(reply.reason, sizeof reply.reason, "%.*s", (int)sizeof reply.reason - 1, reason);
+	size_t size = strlen(reason);
+	const size_t room = sizeof reply.reason - sizeof more;
+	const char *end = size > room ? memrchr(reason, ';', room) : reason + size;
+	end = end != NULL ? end : memrchr(reason, ' ', room);
+	snprintf(reply.reason, sizeof reply.reason, "%.*s%s", (int)(end != NULL ? (size_t)(end - reason) : room),
+	         reason, size > room ? more : "");
 	send(attachment->socket, &reply, sizeof reply, MSG_NOSIGNAL);
 	destroy(attachment);
 }

@@ -3,22 +3,17 @@
 #include "router/router.h"
 
 #include "base/memory.h"
-#include "base/root_daemon.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/capability.h>
 #include <sched.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/mman.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-#define ADMINISTRATOR_PATH "/usr/local/sbin:/usr/sbin:/sbin:/usr/bin:/bin"
-#define RUN_SECONDS 60
+#define TIME_LIMIT_MS 10000
+#define INPUT_BYTES_PER_MS 10 /* a large script gets more time */
+#define RETRY_DELAY_MS 50
 #define CHUNK 4096
 
 void namespace_enter(int namespace)
@@ -27,73 +22,113 @@ void namespace_enter(int namespace)
 		abort(); /* going on would change the wrong network */
 }
 
-char *command_find(const char *name)
+const char *router_package_of(const char *program)
 {
-	const char *own = getenv("PATH");
-	char *directories = mem_format("%s:" ADMINISTRATOR_PATH, own != NULL ? own : "");
-	char *found = NULL;
-	for (char *rest = directories, *directory; found == NULL && (directory = strsep(&rest, ":")) != NULL;) {
-		found = mem_format("%s/%s", directory, name);
-		if (directory[0] != '/' || access(found, X_OK) != 0) {
-			mem_free(found);
-			found = NULL;
-		}
+	static const char *const packages[][2] = {{"ip", "iproute2"}, {"nft", "nftables"}, {"wg", "wireguard-tools"}};
+	for (size_t i = 0; i < sizeof packages / sizeof *packages; i++) {
+		if (strcmp(program, packages[i][0]) == 0)
+			return packages[i][1];
 	}
-	mem_free(directories);
-	return found;
+	return program;
 }
 
-const char *router_obstacle(void)
+bool command_exists(const char *name)
 {
-	static const char *const programs[][2] = {
-		{"ip", "ip is missing; install iproute2"},
-		{"nft", "nft is missing; install nftables"},
-		{"conntrack", "conntrack is missing; install that package"},
-	};
-	if (geteuid() != 0)
-		return "the daemon does not run as root" ROOT_DAEMON_HINT;
-	if (prctl(PR_CAPBSET_READ, CAP_NET_ADMIN) != 1 || prctl(PR_CAPBSET_READ, CAP_SYS_ADMIN) != 1)
-		return "the daemon lacks CAP_NET_ADMIN or CAP_SYS_ADMIN";
-	for (size_t i = 0; i < sizeof programs / sizeof *programs; i++) {
-		char *path = command_find(programs[i][0]);
-		if (path == NULL)
-			return programs[i][1];
-		mem_free(path);
-	}
-	return "";
-}
-
-/* An alarm survives exec, and ends a program that hangs. */
-static pid_t start(int namespace, const char *const *argv, const int descriptors[3], unsigned seconds,
-                   struct error *error)
-{
-	char *path = command_find(argv[0]);
-	if (path == NULL) {
-		error_set(error, ERR_NOT_FOUND, "%s is not installed", argv[0]);
-		return -1;
-	}
-	pid_t pid = fork();
-	if (pid == 0) {
-		sigset_t none;
-		sigemptyset(&none);
-		sigprocmask(SIG_SETMASK, &none, NULL);
-		for (int i = 0; i <= STDERR_FILENO; i++)
-			dup2(descriptors[i], i);
-		prctl(PR_SET_PDEATHSIG, SIGTERM);
-		alarm(seconds);
-		if (setns(namespace, CLONE_NEWNET) == 0)
-			execv(path, (char *const *)(uintptr_t)argv);
-		_exit(127);
-	}
-	if (pid < 0)
-		error_set(error, ERR_IO, "cannot start %s: %s", argv[0], strerror(errno));
+	char *path = program_find(name);
+	bool exists = path != NULL;
 	mem_free(path);
-	return pid;
+	return exists;
 }
 
-pid_t command_start(int namespace, const char *const *argv, int input, int output, int errors, struct error *error)
+/* The programs are quick, so every error is worth another attempt unless it is one of these answers. */
+static const struct program_rule answers[] = {
+	{.text = "flow entries have been deleted", .code = ERR_EXPIRED}, /* conntrack has found none */
+	{.text = "unknown device type", .code = ERR_UNSUPPORTED},
+	{.text = "not supported", .code = ERR_UNSUPPORTED},
+	{.text = "is incompatible", .code = ERR_UNSUPPORTED}, /* iptables cannot read what nft has written */
+	{.text = "can't initialize", .code = ERR_UNSUPPORTED},
+	{.text = "", .code = ERR_IO, .temporary = true},
+	{0},
+};
+
+struct program_call command_call(int namespace, const char *const *argv, struct slice input)
 {
-	return start(namespace, argv, (const int[]){input, output, errors}, 0, error);
+	return (struct program_call){
+		.argv = argv,
+		.network_namespace = namespace,
+		.package = router_package_of(argv[0]),
+		.input = input,
+		.time_limit = TIME_LIMIT_MS + (msec)(input.size / INPUT_BYTES_PER_MS),
+		.retries = COMMAND_ATTEMPTS - 1,
+		.retry_delay = RETRY_DELAY_MS,
+		.rules = answers,
+	};
+}
+
+int command_run(int namespace, const char *const *argv, struct slice input, struct buffer *output, struct error *error)
+{
+	struct program_call call = command_call(namespace, argv, input);
+	call.output = output;
+	return program_run(&call, error);
+}
+
+__attribute__((format(printf, 3, 0))) static int run_ip(int namespace, struct error *error, const char *format,
+                                                        va_list args)
+{
+	struct buffer commands = BUFFER_EMPTY;
+	buffer_formatv(&commands, format, args);
+	int code = command_run(namespace, PROGRAM_ARGV("ip", "-batch", "-"), buffer_slice(&commands), NULL, error);
+	buffer_finish(&commands);
+	return code;
+}
+
+int command_ip(int namespace, struct error *error, const char *format, ...)
+{
+	va_list args;
+	va_start(args, format);
+	int code = run_ip(namespace, error, format, args);
+	va_end(args);
+	return code;
+}
+
+static bool link_exists(const struct kernel *kernel, int namespace, const char *link)
+{
+	namespace_enter(namespace);
+	bool exists = if_nametoindex(link) != 0;
+	namespace_enter(kernel->namespaces.host);
+	return exists;
+}
+
+/* An attempt that fails may still have had its effect, and then the next one fails too. So the kernel is asked. */
+int command_link(const struct kernel *kernel, int namespace, const char *link, bool wanted, struct error *error,
+                 const char *format, ...)
+{
+	struct error failure = {0};
+	va_list args;
+	if (link_exists(kernel, namespace, link) == wanted)
+		return 0;
+	va_start(args, format);
+	int code = run_ip(namespace, &failure, format, args);
+	va_end(args);
+	if (code == 0 || link_exists(kernel, namespace, link) == wanted)
+		return 0;
+	return error_set(error, code, "%s", failure.text);
+}
+
+int command_delete_link(const struct kernel *kernel, int namespace, const char *link, struct error *error)
+{
+	return command_link(kernel, namespace, link, false, error, "link delete %s\n", link);
+}
+
+void command_forget_flows(int namespace, const char *option, const char *value, struct error *problem)
+{
+	struct error failure = {0};
+	if (problem->code != 0)
+		return;
+	int code = command_run(namespace, PROGRAM_ARGV("conntrack", "-D", "-p", "udp", option, value), SLICE(""), NULL,
+	                       &failure);
+	if (code != 0 && code != ERR_EXPIRED)
+		error_set(problem, code, "UDP flows may still lead to former tasks: %s", failure.text);
 }
 
 static bool read_rest(int file, struct buffer *out)
@@ -102,56 +137,6 @@ static bool read_rest(int file, struct buffer *out)
 	while ((size = read(file, buffer_reserve(out, CHUNK), CHUNK)) > 0)
 		out->size += (size_t)size;
 	return size == 0;
-}
-
-static int await(pid_t pid, const char *name, int errors, struct error *error)
-{
-	char text[200] = "";
-	int status = 0;
-	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-		continue;
-	if (status == 0)
-		return 0;
-	if (pread(errors, text, sizeof text - 1, 0) > 0)
-		return error_set(error, ERR_IO, "%s has failed: %.*s", name, (int)strcspn(text, "\n"), text);
-	if (WIFSIGNALED(status))
-		return error_set(error, ERR_IO, "%s was ended by signal %d", name, WTERMSIG(status));
-	return error_set(error, ERR_IO, "%s has failed with exit code %d", name, WEXITSTATUS(status));
-}
-
-int command_run(int namespace, const char *const *argv, struct slice input, struct buffer *output, struct error *error)
-{
-	int files[3];
-	int code = ERR_IO;
-	pid_t pid = -1;
-	for (int i = 0; i <= STDERR_FILENO; i++)
-		files[i] = memfd_create(argv[0], MFD_CLOEXEC);
-	if (files[0] < 0 || files[1] < 0 || files[2] < 0 ||
-	    pwrite(files[0], input.data, input.size, 0) != (ssize_t)input.size)
-		error_set(error, ERR_IO, "cannot prepare the input of %s: %s", argv[0], strerror(errno));
-	else
-		pid = start(namespace, argv, files, RUN_SECONDS, error);
-	if (pid > 0)
-		code = await(pid, argv[0], files[STDERR_FILENO], error);
-	if (code == 0 && output != NULL && lseek(files[STDOUT_FILENO], 0, SEEK_SET) == 0)
-		read_rest(files[STDOUT_FILENO], output);
-	for (int i = 0; i <= STDERR_FILENO; i++) {
-		if (files[i] >= 0)
-			close(files[i]);
-	}
-	return code;
-}
-
-int command_ip(int namespace, struct error *error, const char *format, ...)
-{
-	struct buffer commands = BUFFER_EMPTY;
-	va_list args;
-	va_start(args, format);
-	buffer_formatv(&commands, format, args);
-	va_end(args);
-	int code = command_run(namespace, ARGV("ip", "-batch", "-"), buffer_slice(&commands), NULL, error);
-	buffer_finish(&commands);
-	return code;
 }
 
 static bool close_after(int file, bool done)

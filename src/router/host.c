@@ -2,12 +2,11 @@
  * the FORWARD chain of iptables if that chain could drop its packets. All are named after the interface. */
 #include "router/kernel.h"
 
-#include "base/memory.h"
-
 #include <arpa/inet.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #define BROADEST_PREFIX 8 /* a broader route stands for the Internet, as the two /1 routes of a VPN do */
@@ -15,36 +14,77 @@
 
 /* --- The link --- */
 
-/* A line has the interface, the destination, five other columns and the mask. */
-static int check_route(char *line, struct ipv4_range range, struct error *error)
+struct route {
+	const char *interface;
+	struct ipv4_range range;
+};
+
+/* Takes the next route from the text of /proc/net/route. A line has the interface, the destination, five other columns
+ * and the mask. */
+static bool next_route(char **rest, struct route *ret_route)
 {
-	const char *columns[8];
-	char *rest = NULL;
-	for (size_t i = 0; i < sizeof columns / sizeof *columns; i++) {
-		if ((columns[i] = strtok_r(i == 0 ? line : NULL, "\t ", &rest)) == NULL)
-			return 0;
+	for (char *line; (line = strsep(rest, "\n")) != NULL;) {
+		const char *columns[8];
+		char *words = NULL;
+		size_t count = 0;
+		while (count < 8 && (columns[count] = strtok_r(count == 0 ? line : NULL, "\t ", &words)) != NULL)
+			count++;
+		if (count < 8 || strcmp(columns[1], "Destination") == 0)
+			continue;
+		*ret_route = (struct route){columns[0],
+		                            {ntohl((uint32_t)strtoul(columns[1], NULL, 16)),
+		                             (uint32_t)__builtin_popcountl(strtoul(columns[7], NULL, 16))}};
+		return true;
 	}
-	const struct ipv4_range route = {ntohl((uint32_t)strtoul(columns[1], NULL, 16)),
-	                                 (uint32_t)__builtin_popcountl(strtoul(columns[7], NULL, 16))};
-	if (route.prefix < BROADEST_PREFIX || strncmp(columns[0], LINK_PREFIX, strlen(LINK_PREFIX)) == 0 ||
-	    !ipv4_ranges_overlap(route, range))
-		return 0;
-	return error_set(error, ERR_CONFLICT,
-	                 "network_range " IPV4_FORMAT "/%u overlaps the route to " IPV4_FORMAT
-	                 "/%u on %s; stop the jobs in networks, and choose another with `clusterctl setting set`",
-	                 IPV4_ARGS(range.first), range.prefix, IPV4_ARGS(route.first), route.prefix, columns[0]);
+	return false;
+}
+
+static char *read_routes(struct buffer *out)
+{
+	file_read("/proc/thread-self/net/route", out);
+	buffer_string(out);
+	return out->data;
 }
 
 static int check_routes(struct ipv4_range range, struct error *error)
 {
 	struct buffer routes = BUFFER_EMPTY;
+	struct route route;
 	int code = 0;
-	file_read("/proc/thread-self/net/route", &routes);
-	buffer_string(&routes);
-	for (char *rest = routes.data, *line; code == 0 && (line = strsep(&rest, "\n")) != NULL;)
-		code = check_route(line, range, error);
+	for (char *rest = read_routes(&routes); code == 0 && next_route(&rest, &route);) {
+		if (route.range.prefix < BROADEST_PREFIX || !ipv4_ranges_overlap(route.range, range) ||
+		    strncmp(route.interface, LINK_PREFIX, strlen(LINK_PREFIX)) == 0)
+			continue;
+		code = error_set(
+			error, ERR_CONFLICT,
+			"network_range " IPV4_FORMAT "/%u overlaps the route to " IPV4_FORMAT
+			"/%u on %s; stop the jobs in networks, and choose another with `clusterctl setting set`",
+			IPV4_ARGS(range.first), range.prefix, IPV4_ARGS(route.range.first), route.range.prefix,
+			route.interface);
+	}
 	buffer_finish(&routes);
 	return code;
+}
+
+/* There is room for the tunnel even without a peer, because a task keeps its MTU when another node joins its network. */
+uint32_t host_task_mtu(const struct network_map *map)
+{
+	struct buffer routes = BUFFER_EMPTY;
+	struct route route;
+	uint32_t mtu = PLAIN_MTU - TUNNEL_OVERHEAD;
+	if (map->mtu != 0)
+		return map->mtu;
+	int any = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	for (char *rest = read_routes(&routes); any >= 0 && next_route(&rest, &route);) {
+		struct ifreq request = {0};
+		snprintf(request.ifr_name, sizeof request.ifr_name, "%s", route.interface);
+		if (route.range.prefix < BROADEST_PREFIX && ioctl(any, SIOCGIFMTU, &request) == 0)
+			tunnel_fit_mtu((uint32_t)request.ifr_mtu, &mtu);
+	}
+	if (any >= 0)
+		close(any);
+	buffer_finish(&routes);
+	return mtu;
 }
 
 /* Another program may come to depend on forwarding, so it is never turned off again. */
@@ -71,11 +111,10 @@ static int configure_link(const char *link, struct error *error)
 	return enable_forwarding(error);
 }
 
-static void remove_link(struct kernel *kernel)
+static int remove_link(struct kernel *kernel, struct error *error)
 {
-	if (if_nametoindex(kernel->host.link) != 0)
-		command_ip(kernel->namespaces.host, NULL, "link delete %s\n", kernel->host.link);
-	kernel->host.address = kernel->host.router = 0;
+	kernel->host.address = kernel->host.router = kernel->host.mtu = 0;
+	return command_delete_link(kernel, kernel->namespaces.host, kernel->host.link, error);
 }
 
 /* The fixed hardware address keeps udev from assigning another one later. */
@@ -85,23 +124,26 @@ int host_link_apply(struct kernel *kernel, const struct network_map *map, struct
 	const char *link = host->link;
 	if (host->address == map->host && host->router == map->router && if_nametoindex(link) != 0)
 		return 0;
-	remove_link(kernel);
-	int code = check_routes(map->range, error);
+	int code = remove_link(kernel, error);
+	if (code == 0)
+		code = check_routes(map->range, error);
+	if (code == 0)
+		code = command_link(kernel, kernel->namespaces.host, link, true, error,
+		                    "link add %s address 02:00:00:00:00:02 type veth peer name " RULES_HOST_LINK
+		                    " netns /proc/%d/fd/%d\n",
+		                    link, (int)getpid(), kernel->namespaces.router);
 	if (code == 0)
 		code = command_ip(kernel->namespaces.host, error,
-		                  "link add %s address 02:00:00:00:00:02 type veth peer name " RULES_HOST_LINK
-		                  " netns /proc/%d/fd/%d\n"
-		                  "address add " IPV4_FORMAT " peer " IPV4_FORMAT " dev %s\nlink set %s up\n",
-		                  link, (int)getpid(), kernel->namespaces.router, IPV4_ARGS(map->host),
-		                  IPV4_ARGS(map->router), link, link);
+		                  "address replace " IPV4_FORMAT " peer " IPV4_FORMAT " dev %s\nlink set %s up\n",
+		                  IPV4_ARGS(map->host), IPV4_ARGS(map->router), link, link);
 	if (code == 0)
 		code = configure_link(link, error);
 	if (code == 0)
 		code = command_ip(kernel->namespaces.router, error,
 		                  "link set lo up\naddress replace " ROUTER_GATEWAY "/32 dev lo\n"
-		                  "address add " IPV4_FORMAT " peer " IPV4_FORMAT " dev " RULES_HOST_LINK "\n"
-		                  "link set " RULES_HOST_LINK " up\nroute replace default via " IPV4_FORMAT "\n",
-		                  IPV4_ARGS(map->router), IPV4_ARGS(map->host), IPV4_ARGS(map->host));
+		                  "address replace " IPV4_FORMAT " peer " IPV4_FORMAT " dev " RULES_HOST_LINK "\n"
+		                  "link set " RULES_HOST_LINK " up\n",
+		                  IPV4_ARGS(map->router), IPV4_ARGS(map->host));
 	if (code != 0)
 		return code;
 	host->address = map->host;
@@ -109,59 +151,96 @@ int host_link_apply(struct kernel *kernel, const struct network_map *map, struct
 	return 0;
 }
 
+/* Through this route, a lower MTU also reaches the tasks that are already attached. */
+int host_route_apply(struct kernel *kernel, struct error *error)
+{
+	struct host_side *host = &kernel->host;
+	uint32_t mtu = kernel->mtu < PLAIN_MTU ? kernel->mtu : PLAIN_MTU;
+	int code = mtu == host->mtu ? 0
+	                            : command_ip(kernel->namespaces.router, error,
+	                                         "route replace default via " IPV4_FORMAT " mtu %u\n",
+	                                         IPV4_ARGS(host->address), mtu);
+	host->mtu = code == 0 ? mtu : 0;
+	return code;
+}
+
 /* --- iptables --- */
+
+/* Changes the rules that `chain`, a listing, has wrong. */
+static int change_forward_chain(const struct kernel *kernel, const char *program, const char *chain, bool wanted,
+                                struct error *error)
+{
+	static const char *const directions[] = {"-i", "-o"};
+	const char *link = kernel->host.link;
+	char rule[64];
+	for (size_t i = 0; i < 2; i++) {
+		const char *const argv[] = {program,  "-w", wanted ? "-I" : "-D", "FORWARD", directions[i], link, "-j",
+		                            "ACCEPT", NULL};
+		struct program_call call = command_call(kernel->namespaces.host, argv, SLICE(""));
+		snprintf(rule, sizeof rule, "-A FORWARD %s %s -j ACCEPT\n", directions[i], link);
+		if ((strstr(chain, rule) != NULL) == wanted)
+			continue;
+		call.retries = 0; /* it is not idempotent, so the caller lists the chain again first */
+		int code = program_run(&call, error);
+		if (code != 0)
+			return code;
+	}
+	return 0;
+}
 
 /* Docker and ufw make this chain drop by default, and no other table can overrule it. A chain that accepts everything
  * is left alone, because using it would create tables that could not be removed again. */
 static int adjust_forward_chain(const struct kernel *kernel, const char *program, bool wanted, struct error *error)
 {
-	static const char *const directions[] = {"-i", "-o"};
-	const int namespace = kernel->namespaces.host;
 	struct buffer chain = BUFFER_EMPTY;
-	char rule[64];
-	int code = 0;
-	if (command_run(namespace, ARGV(program, "-w", "-S", "FORWARD"), SLICE(""), &chain, NULL) != 0 ||
-	    strcmp(buffer_string(&chain), "-P FORWARD ACCEPT\n") == 0)
+	struct error failure = {0};
+	int code = command_exists(program) ? ERR_IO : 0;
+	/* There are two rules, each of which may need its own attempts. */
+	for (int attempt = 0; code < 0 && attempt < COMMAND_ATTEMPTS + 1; attempt++) {
 		buffer_clear(&chain);
-	for (size_t i = 0; i < 2 && chain.size != 0 && code == 0; i++) {
-		snprintf(rule, sizeof rule, "-A FORWARD %s %s -j ACCEPT\n", directions[i], kernel->host.link);
-		if ((strstr(chain.data, rule) != NULL) != wanted)
-			code = command_run(namespace,
-			                   ARGV(program, "-w", wanted ? "-I" : "-D", "FORWARD", directions[i],
-			                        kernel->host.link, "-j", "ACCEPT"),
-			                   SLICE(""), NULL, error);
+		code = command_run(kernel->namespaces.host, PROGRAM_ARGV(program, "-w", "-S", "FORWARD"), SLICE(""),
+		                   &chain, &failure);
+		if (code != 0) {
+			code = code == ERR_UNSUPPORTED ? 0 : code; /* the chain is not one of iptables */
+			break;
+		}
+		if (chain.size != 0 && strcmp(buffer_string(&chain), "-P FORWARD ACCEPT\n") != 0)
+			code = change_forward_chain(kernel, program, chain.data, wanted, &failure);
 	}
 	buffer_finish(&chain);
-	return code;
+	return code == 0 ? 0 : error_set(error, code, "cannot adjust the FORWARD chain: %s", failure.text);
 }
 
 /* A host can have the chain in nftables and in the older interface of the kernel. Asking the older one would load it. */
 static int adjust_forward_chains(const struct kernel *kernel, bool wanted, struct error *error)
 {
 	struct buffer tables = BUFFER_EMPTY;
-	char *modern = command_find("iptables-nft");
-	int code = adjust_forward_chain(kernel, modern != NULL ? "iptables-nft" : "iptables", wanted, error);
+	const char *program = command_exists("iptables-nft") ? "iptables-nft" : "iptables";
+	int code = adjust_forward_chain(kernel, program, wanted, error);
 	if (code == 0 && file_read("/proc/thread-self/net/ip_tables_names", &tables) &&
 	    strstr(buffer_string(&tables), "filter") != NULL)
 		code = adjust_forward_chain(kernel, "iptables-legacy", wanted, error);
 	buffer_finish(&tables);
-	mem_free(modern);
 	return code;
 }
 
 /* --- The table --- */
 
-static void list_table(const struct kernel *kernel, struct buffer *out)
+static int list_table(const struct kernel *kernel, struct buffer *out, struct error *error)
 {
 	buffer_clear(out);
-	command_run(kernel->namespaces.host, ARGV("nft", "-s", "list", "table", "ip", kernel->host.link), SLICE(""),
-	            out, NULL);
+	int code = command_run(kernel->namespaces.host,
+	                       PROGRAM_ARGV("nft", "-s", "list", "table", "ip", kernel->host.link), SLICE(""), out,
+	                       error);
+	if (code != 0)
+		buffer_clear(out);
+	return code;
 }
 
 static bool table_is_intact(const struct kernel *kernel)
 {
 	struct buffer listing = BUFFER_EMPTY;
-	list_table(kernel, &listing);
+	list_table(kernel, &listing, NULL);
 	bool intact = listing.size != 0 && slice_equal(buffer_slice(&listing), buffer_slice(&kernel->host.listing));
 	buffer_finish(&listing);
 	return intact;
@@ -177,7 +256,8 @@ static void add_open_ports(const struct network_view *view, struct table *ports)
 
 /* A UDP flow keeps the translation of its first packet for as long as it sends. This forgets the flows to the ports of
  * `view` that `other` does not have. */
-static void forget_flows(const struct kernel *kernel, const struct network_view *view, const struct network_view *other)
+static void forget_flows(const struct kernel *kernel, const struct network_view *view, const struct network_view *other,
+                         struct error *problem)
 {
 	struct table others = {0};
 	char number[8];
@@ -186,58 +266,72 @@ static void forget_flows(const struct kernel *kernel, const struct network_view 
 		if (!rules_port_is_open(view, port) || table_get(&others, port->outer, 0) != 0)
 			continue;
 		snprintf(number, sizeof number, "%u", port->outer);
-		command_run(kernel->namespaces.host, ARGV("conntrack", "-D", "-p", "udp", "--orig-port-dst", number),
-		            SLICE(""), NULL, NULL);
+		command_forget_flows(kernel->namespaces.host, "--orig-port-dst", number, problem);
 	}
 	table_finish(&others);
 }
 
-/* Without the table, flows from tasks were not masqueraded, and those to their ports not translated. */
-static void forget_untranslated(const struct kernel *kernel, const struct network_view *view)
+/* These are the flows that were translated, and those that should have been while the table was missing. */
+void host_forget_flows(struct kernel *kernel, const struct network_view *view)
 {
 	char router[16];
 	snprintf(router, sizeof router, IPV4_FORMAT, IPV4_ARGS(kernel->host.router));
-	command_run(kernel->namespaces.host, ARGV("conntrack", "-D", "-p", "udp", "--reply-dst", router), SLICE(""),
-	            NULL, NULL);
-	forget_flows(kernel, view, &(const struct network_view){0});
+	command_forget_flows(kernel->namespaces.host, "--reply-src", router, &kernel->stale_flows);
+	command_forget_flows(kernel->namespaces.host, "--reply-dst", router, &kernel->stale_flows);
+	forget_flows(kernel, view, &(const struct network_view){0}, &kernel->stale_flows);
 }
 
-int host_rules_apply(struct kernel *kernel, const struct network_view *view, bool verify, struct error *error)
+static int load_table(struct kernel *kernel, struct kernel_round *round)
 {
+	const struct network_view *view = &round->view;
 	struct host_side *host = &kernel->host;
 	struct buffer rules = BUFFER_EMPTY;
-	bool first = host->rules.size == 0;
-	bool lost = !first && verify && !table_is_intact(kernel);
+	bool lost = host->rules.size != 0 && round->verify && !table_is_intact(kernel);
 	int code = 0;
 	rules_for_host(view, host->link, &rules);
 	if (lost || !slice_equal(buffer_slice(&rules), buffer_slice(&host->rules))) {
 		buffer_clear(&host->rules);
-		code = command_run(kernel->namespaces.host, ARGV("nft", "-f", "-"), buffer_slice(&rules), NULL, error);
-		if (code == 0) {
+		code = command_run(kernel->namespaces.host, PROGRAM_ARGV("nft", "-f", "-"), buffer_slice(&rules), NULL,
+		                   &round->failure);
+		/* Without a listing, every verification would take the table for lost. */
+		if (code == 0)
+			code = list_table(kernel, &host->listing, &round->failure);
+		if (code == 0)
 			buffer_append_slice(&host->rules, buffer_slice(&rules));
-			list_table(kernel, &host->listing);
-		}
 		if (lost)
-			forget_untranslated(kernel, view);
+			host_forget_flows(kernel, view);
 		else
-			forget_flows(kernel, view, &kernel->applied);
-		forget_flows(kernel, &kernel->applied, view);
+			forget_flows(kernel, view, &kernel->applied, &kernel->stale_flows);
+		forget_flows(kernel, &kernel->applied, view, &kernel->stale_flows);
 	}
 	buffer_finish(&rules);
-	if (code == 0 && (first || verify))
-		code = adjust_forward_chains(kernel, true, error);
-	if (code == 0 && verify)
-		code = enable_forwarding(error);
-	return code == 0 && verify ? check_routes(view->map.range, error) : code;
+	return code;
 }
 
-void host_remove(struct kernel *kernel)
+/* No task is attached until its ports and its connections to other machines have worked once. */
+void host_rules_apply(struct kernel *kernel, struct kernel_round *round)
 {
-	remove_link(kernel);
-	command_run(kernel->namespaces.host, ARGV("nft", "delete", "table", "ip", kernel->host.link), SLICE(""), NULL,
-	            NULL);
-	adjust_forward_chains(kernel, false, NULL);
-	forget_flows(kernel, &kernel->applied, &(const struct network_view){0});
+	struct host_side *host = &kernel->host;
+	int code = load_table(kernel, round);
+	if (code == 0 && (!host->forwards || round->verify))
+		code = adjust_forward_chains(kernel, true, host->forwards ? &round->problem : &round->failure);
+	host->forwards = host->forwards || code == 0;
+	if (code == 0 && round->verify && enable_forwarding(&round->problem) == 0)
+		check_routes(round->view.map.range, &round->problem);
+}
+
+/* Adding the table first makes deleting it idempotent. */
+int host_remove(struct kernel *kernel, struct error *error)
+{
+	struct error failure = {0};
+	char script[96];
+	snprintf(script, sizeof script, "table ip %s\ndelete table ip %s\n", kernel->host.link, kernel->host.link);
+	remove_link(kernel, &failure);
+	command_run(kernel->namespaces.host, PROGRAM_ARGV("nft", "-f", "-"), slice_of(script), NULL, &failure);
+	adjust_forward_chains(kernel, false, &failure);
+	forget_flows(kernel, &kernel->applied, &(const struct network_view){0},
+	             &(struct error){0}); /* they also expire */
 	buffer_finish(&kernel->host.rules);
 	buffer_finish(&kernel->host.listing);
+	return failure.code == 0 ? 0 : error_set(error, failure.code, "cannot clean up the host: %s", failure.text);
 }

@@ -44,7 +44,7 @@ int kernel_init(struct kernel *kernel, const char *directory, struct error *erro
 	uint64_t hash = 0;
 	for (const char *at = directory; *at != '\0'; at++)
 		hash = table_mix(hash + (unsigned char)*at);
-	*kernel = (struct kernel){.tunnel.mtu = PLAIN_MTU - TUNNEL_OVERHEAD};
+	*kernel = (struct kernel){.mtu = PLAIN_MTU - TUNNEL_OVERHEAD};
 	snprintf(kernel->host.link, sizeof kernel->host.link, LINK_PREFIX "%08x", (uint32_t)hash);
 	snprintf(kernel->tunnel.name, sizeof kernel->tunnel.name, "cdw%08x", (uint32_t)hash);
 	kernel->namespaces.host = open(OWN_NAMESPACE, O_RDONLY | O_CLOEXEC);
@@ -56,12 +56,13 @@ int kernel_init(struct kernel *kernel, const char *directory, struct error *erro
 	return code;
 }
 
-void kernel_finish(struct kernel *kernel)
+int kernel_finish(struct kernel *kernel, struct error *error)
 {
-	tunnel_remove(kernel);
-	host_remove(kernel);
+	int code = tunnel_remove(kernel, error);
+	int other = host_remove(kernel, error);
 	network_view_finish(&kernel->applied);
 	buffer_finish(&kernel->rules);
+	return other != 0 ? other : code;
 }
 
 static int load_rules(struct kernel *kernel, const struct network_view *view, struct error *error)
@@ -70,69 +71,70 @@ static int load_rules(struct kernel *kernel, const struct network_view *view, st
 	int code = 0;
 	rules_for_router(view, kernel->tunnel.name, &rules);
 	if (!slice_equal(buffer_slice(&rules), buffer_slice(&kernel->rules)))
-		code = command_run(kernel->namespaces.router, ARGV("nft", "-f", "-"), buffer_slice(&rules), NULL,
-		                   error);
-	if (code == 0) {
-		buffer_clear(&kernel->rules);
+		code = command_run(kernel->namespaces.router, PROGRAM_ARGV("nft", "-f", "-"), buffer_slice(&rules),
+		                   NULL, error);
+	buffer_clear(&kernel->rules); /* a failed call may have loaded them all the same */
+	if (code == 0)
 		buffer_append_slice(&kernel->rules, buffer_slice(&rules));
-	}
 	buffer_finish(&rules);
 	return code;
 }
 
-/* A task that was attached to a killed router may still have its interface. */
-static void remove_old_interface(const struct kernel *kernel, const struct new_task *task)
+/* The neighbours are permanent, because the kernel's limit of 1,024 others is for all namespaces together. Nothing
+ * removes the interface: it goes with the task's namespace. A task that was attached to a killed router may still have
+ * one. */
+static int create_interface(struct kernel *kernel, struct new_task *task)
 {
-	namespace_enter(task->namespace);
-	bool exists = if_nametoindex(ROUTER_TASK_INTERFACE) != 0;
-	namespace_enter(kernel->namespaces.host);
-	if (exists)
-		command_ip(task->namespace, NULL, "link delete " ROUTER_TASK_INTERFACE "\n");
+	const int router = kernel->namespaces.router;
+	char hardware[24];
+	char link[IFNAMSIZ];
+	snprintf(link, sizeof link, "task%u", ++kernel->links);
+	snprintf(hardware, sizeof hardware, "02:01:%02x:%02x:%02x:%02x", IPV4_ARGS(task->address));
+	int code = command_delete_link(kernel, task->namespace, ROUTER_TASK_INTERFACE, &task->failure);
+	if (code == 0)
+		code = command_link(kernel, router, link, true, &task->failure,
+		                    "link add %s address " GATEWAY_HARDWARE
+		                    " mtu %u up type veth peer name " ROUTER_TASK_INTERFACE
+		                    " address %s mtu %u netns /proc/%d/fd/%d\n",
+		                    link, kernel->mtu, hardware, kernel->mtu, (int)getpid(), task->namespace);
+	if (code != 0)
+		return code;
+	return command_ip(router, &task->failure,
+	                  "route replace " IPV4_FORMAT "/32 dev %s\n"
+	                  "neighbour replace " IPV4_FORMAT " lladdr %s dev %s nud permanent\n",
+	                  IPV4_ARGS(task->address), link, IPV4_ARGS(task->address), hardware, link);
 }
 
 /* Configurations that were written for Docker name its name server. The route gives such a query the task's own source
  * address, so the rule can send it to ours without route_localnet. */
-#define DOCKER_NAME_SERVER "127.0.0.11"
-static const char name_server_rules[] = "table ip clusterd\ndelete table ip clusterd\ntable ip clusterd {\n"
-					"\tchain output {\n\t\ttype nat hook output priority -100\n"
-					"\t\tip daddr " DOCKER_NAME_SERVER
-					" meta l4proto { tcp, udp } th dport 53 dnat to " ROUTER_GATEWAY "\n\t}\n}\n";
-
-/* The neighbours are permanent, because the kernel's limit of 1,024 others is for all namespaces together. Nothing
- * removes the interface: it goes with the task's namespace. */
 static void attach(struct kernel *kernel, struct new_task *task)
 {
-	char hardware[24];
-	uint32_t link = ++kernel->links;
-	uint32_t mtu = kernel->tunnel.mtu;
-	snprintf(hardware, sizeof hardware, "02:01:%02x:%02x:%02x:%02x", IPV4_ARGS(task->address));
-	remove_old_interface(kernel, task);
-	int code = command_ip(kernel->namespaces.router, &task->failure,
-	                      "link add task%u address " GATEWAY_HARDWARE
-	                      " mtu %u up type veth peer name " ROUTER_TASK_INTERFACE
-	                      " address %s mtu %u netns /proc/%d/fd/%d\n"
-	                      "route replace " IPV4_FORMAT "/32 dev task%u\n"
-	                      "neighbour replace " IPV4_FORMAT " lladdr %s dev task%u nud permanent\n",
-	                      link, mtu, hardware, mtu, (int)getpid(), task->namespace, IPV4_ARGS(task->address), link,
-	                      IPV4_ARGS(task->address), hardware, link);
-	if (code != 0)
-		return;
-	code = command_ip(task->namespace, &task->failure,
-	                  "address add " IPV4_FORMAT "/32 dev " ROUTER_TASK_INTERFACE "\n"
-	                  "link set " ROUTER_TASK_INTERFACE " addrgenmode none up\n"
-	                  "neighbour replace " ROUTER_GATEWAY " lladdr " GATEWAY_HARDWARE " dev " ROUTER_TASK_INTERFACE
-	                  " nud permanent\n"
-	                  "route replace default via " ROUTER_GATEWAY " dev " ROUTER_TASK_INTERFACE " onlink\n"
-	                  "route replace table local " DOCKER_NAME_SERVER " via " ROUTER_GATEWAY
-	                  " dev " ROUTER_TASK_INTERFACE " onlink src " IPV4_FORMAT "\n",
-	                  IPV4_ARGS(task->address), IPV4_ARGS(task->address));
+	struct buffer rules = BUFFER_EMPTY;
+	int code = create_interface(kernel, task);
+	/* The interface gets no link-local address. It has no such setting without IPv6, as with an MTU below 1280. */
+	namespace_enter(task->namespace);
+	file_overwrite("/proc/sys/net/ipv6/conf/" ROUTER_TASK_INTERFACE "/addr_gen_mode", SLICE("1"));
+	namespace_enter(kernel->namespaces.host);
 	if (code == 0)
-		command_run(task->namespace, ARGV("nft", "-f", "-"), slice_of(name_server_rules), NULL, &task->failure);
+		code = command_ip(task->namespace, &task->failure,
+		                  "address replace " IPV4_FORMAT "/32 dev " ROUTER_TASK_INTERFACE "\n"
+		                  "link set " ROUTER_TASK_INTERFACE " up\n"
+		                  "neighbour replace " ROUTER_GATEWAY " lladdr " GATEWAY_HARDWARE
+		                  " dev " ROUTER_TASK_INTERFACE " nud permanent\n"
+		                  "route replace default via " ROUTER_GATEWAY " dev " ROUTER_TASK_INTERFACE " onlink\n"
+		                  "route replace table local " RULES_DOCKER_NAME_SERVER " via " ROUTER_GATEWAY
+		                  " dev " ROUTER_TASK_INTERFACE " onlink src " IPV4_FORMAT "\n",
+		                  IPV4_ARGS(task->address), IPV4_ARGS(task->address));
+	rules_for_task(RULES_TABLE, &rules);
+	if (code == 0)
+		command_run(task->namespace, PROGRAM_ARGV("nft", "-f", "-"), buffer_slice(&rules), NULL,
+		            &task->failure);
+	buffer_finish(&rules);
 }
 
 /* A UDP flow keeps its backend for as long as it sends, so those to former backends are forgotten. Each deletion reads
  * the kernel's whole table; for many of them, all translated flows are forgotten at once. */
-static void forget_flows(const struct kernel *kernel, const struct network_view *view)
+static void forget_flows(const struct kernel *kernel, const struct network_view *view, struct error *problem)
 {
 	const int router = kernel->namespaces.router;
 	struct table before = {0};
@@ -147,12 +149,21 @@ static void forget_flows(const struct kernel *kernel, const struct network_view 
 			snprintf(gone[count - 1], sizeof *gone, IPV4_FORMAT, IPV4_ARGS(address));
 	}
 	if (count > SINGLE_DELETIONS_MAX)
-		command_run(router, ARGV("conntrack", "-D", "-p", "udp", "--dst-nat"), SLICE(""), NULL, NULL);
+		command_forget_flows(router, "--dst-nat", NULL, problem);
 	for (size_t i = 0; i < count && count <= SINGLE_DELETIONS_MAX; i++)
-		command_run(router, ARGV("conntrack", "-D", "-p", "udp", "--reply-src", gone[i]), SLICE(""), NULL,
-		            NULL);
+		command_forget_flows(router, "--reply-src", gone[i], problem);
 	table_finish(&before);
 	table_finish(&now);
+}
+
+static void forget_all_flows(struct kernel *kernel, struct kernel_round *round)
+{
+	kernel->stale_flows = (struct error){0};
+	command_forget_flows(kernel->namespaces.router, "--dst-nat", NULL, &kernel->stale_flows);
+	if (kernel->stale_flows.code == 0)
+		host_forget_flows(kernel, &round->view);
+	if (round->problem.code == 0)
+		round->problem = kernel->stale_flows;
 }
 
 /* Without a map, the tasks that are still attached are about to stop. They keep the link, but can open no connection. */
@@ -165,24 +176,30 @@ static int apply_map(struct kernel *kernel, struct kernel_round *round)
 		map->host = kernel->applied.map.host;
 		map->router = kernel->applied.map.router;
 		map->tunnel_port = kernel->applied.map.tunnel_port;
+		map->mtu = kernel->applied.map.mtu;
 	}
 	if (map->router == 0 || map->host == 0)
 		return 0;
 	/* The tunnel's route goes with the router's address, which is on the link to the host. */
 	if (map->router != kernel->host.router || if_nametoindex(kernel->host.link) == 0 ||
 	    map->tunnel_port != kernel->applied.map.tunnel_port)
-		tunnel_remove(kernel);
+		tunnel_remove(kernel, &round->problem);
 	int code = load_rules(kernel, view, &round->failure);
 	if (code == 0)
 		code = host_link_apply(kernel, map, &round->failure);
 	if (code != 0)
 		return code;
+	kernel->mtu = host_task_mtu(map);
 	round->peers_changed = tunnel_apply(kernel, map, &round->problem) == 1;
+	code = host_route_apply(kernel, &round->failure);
+	if (code != 0)
+		return code;
 	for (size_t i = 0; i < round->task_count; i++)
 		attach(kernel, &round->tasks[i]);
-	forget_flows(kernel, view);
-	bool first = kernel->host.rules.size == 0;
-	host_rules_apply(kernel, view, round->verify, first ? &round->failure : &round->problem);
+	forget_flows(kernel, view, &kernel->stale_flows);
+	host_rules_apply(kernel, round);
+	if (kernel->stale_flows.code != 0)
+		forget_all_flows(kernel, round);
 	return 0;
 }
 
@@ -195,6 +212,6 @@ void kernel_apply(struct kernel *kernel, struct kernel_round *round)
 		network_view_finish(&round->view);
 	}
 	round->view = (struct network_view){0};
-	round->mtu = kernel->tunnel.mtu;
-	round->tunnel = !kernel->tunnel.exists ? "none" : kernel->tunnel.process != 0 ? "wireguard-go" : "kernel";
+	round->mtu = kernel->mtu;
+	round->tunnel = !kernel->tunnel.exists ? "none" : kernel->tunnel.process != NULL ? "wireguard-go" : "kernel";
 }

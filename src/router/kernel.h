@@ -4,6 +4,7 @@
 
 #include "network/protocol.h"
 #include "network/rules.h"
+#include "process/program.h"
 
 #include <net/if.h>
 #include <sys/types.h>
@@ -11,6 +12,7 @@
 #define LINK_PREFIX "cdn" /* of the host's end of a link to any router */
 #define PLAIN_MTU 1500
 #define TUNNEL_OVERHEAD 80 /* of WireGuard over IPv6 */
+#define COMMAND_ATTEMPTS 3
 
 /* Descriptors of the host's network namespace and the router's. */
 struct namespaces {
@@ -43,7 +45,8 @@ struct kernel_round {
 struct tunnel {
 	char name[IFNAMSIZ];
 	bool exists;
-	pid_t process; /* wireguard-go; 0: the kernel has the device */
+	struct program *process; /* wireguard-go; NULL: the kernel has the device */
+	const char *argv[4];     /* of that process */
 	uint32_t mtu;
 	struct buffer configuration;
 };
@@ -52,6 +55,8 @@ struct host_side {
 	char link[IFNAMSIZ];
 	uint32_t address; /* of the link's two ends; 0: there is no link */
 	uint32_t router;
+	uint32_t mtu;          /* of the router's default route */
+	bool forwards;         /* the chains of iptables have been adjusted */
 	struct buffer rules;   /* as they were loaded */
 	struct buffer listing; /* and as nft printed them then */
 };
@@ -62,7 +67,9 @@ struct kernel {
 	struct buffer rules;
 	struct host_side host;
 	struct tunnel tunnel;
-	uint32_t links; /* the number of tasks' interfaces so far */
+	uint32_t mtu;             /* of the tasks */
+	struct error stale_flows; /* why some UDP flows could not be forgotten; each round tries again */
+	uint32_t links;           /* the number of tasks' interfaces so far */
 };
 
 /* ---- kernel.c ---- */
@@ -71,35 +78,50 @@ struct kernel {
 int kernel_init(struct kernel *kernel, const char *directory, struct error *error);
 void kernel_apply(struct kernel *kernel, struct kernel_round *round);
 /* Removes everything from the host, including what a killed router has left. */
-void kernel_finish(struct kernel *kernel);
+int kernel_finish(struct kernel *kernel, struct error *error);
 
 /* ---- host.c ---- */
 
 /* Makes the link unless it is there. ERR_CONFLICT: the range overlaps a route of the host. */
 int host_link_apply(struct kernel *kernel, const struct network_map *map, struct error *error);
-int host_rules_apply(struct kernel *kernel, const struct network_view *view, bool verify, struct error *error);
-void host_remove(struct kernel *kernel);
+/* The MTU of tasks, as far as the map's option and the host's default routes decide it. */
+uint32_t host_task_mtu(const struct network_map *map);
+/* Gives the router its default route, with the MTU of the tasks. */
+int host_route_apply(struct kernel *kernel, struct error *error);
+void host_rules_apply(struct kernel *kernel, struct kernel_round *round);
+/* Forgets every UDP flow of the host that has to do with the tasks. */
+void host_forget_flows(struct kernel *kernel, const struct network_view *view);
+int host_remove(struct kernel *kernel, struct error *error);
 
 /* ---- tunnel.c ---- */
 
-/* Creates the tunnel when the map first has a peer. Returns 1 if its configuration has changed, 0 if not, or an error. */
+/* Lowers `mtu`, that of the tasks, so that their packets pass a route of this MTU even within the tunnel. */
+void tunnel_fit_mtu(uint32_t route_mtu, uint32_t *mtu);
+/* Creates the tunnel when the map first has a peer, and lowers the kernel's `mtu` to fit the routes to the peers. Returns 1
+ * if its configuration has changed, 0 if not, or an error. */
 int tunnel_apply(struct kernel *kernel, const struct network_map *map, struct error *error);
-void tunnel_remove(struct kernel *kernel);
+int tunnel_remove(struct kernel *kernel, struct error *error);
 bool tunnel_has_died(const struct tunnel *tunnel); /* its process has exited, so the next round has to replace it */
 
 /* ---- commands.c ---- */
 
 /* Moves the calling thread. */
 void namespace_enter(int namespace);
-/* Looks in PATH and in the directories for administrators. The caller frees the result; NULL: it is not installed. */
-char *command_find(const char *name);
-/* Starts a program that ends with this thread. All three of its standard descriptors are given. Returns -1 on failure. */
-pid_t command_start(int namespace, const char *const *argv, int input, int output, int errors, struct error *error);
-/* Runs a program to its end. `output` may be NULL. The error has the first line of its complaint. */
+bool command_exists(const char *name);
+/* How the router calls a program: with a time limit, and again after a failure or a hang. The error code is
+ * ERR_UNSUPPORTED if the kernel lacks something. */
+struct program_call command_call(int namespace, const char *const *argv, struct slice input);
+/* Runs such a call, which must be idempotent. `output` may be NULL. */
 int command_run(int namespace, const char *const *argv, struct slice input, struct buffer *output, struct error *error);
-/* Gives these commands to `ip`, one on each line. */
+/* Gives these idempotent commands to `ip`, one on each line. */
 int command_ip(int namespace, struct error *error, const char *format, ...) __attribute__((format(printf, 3, 4)));
-#define ARGV(...) ((const char *const[]){__VA_ARGS__, NULL})
+/* Gives `ip` one command that makes `link` appear in the namespace or disappear from it, unless that has happened. */
+int command_link(const struct kernel *kernel, int namespace, const char *link, bool wanted, struct error *error,
+                 const char *format, ...) __attribute__((format(printf, 6, 7)));
+int command_delete_link(const struct kernel *kernel, int namespace, const char *link, struct error *error);
+/* Forgets the UDP flows that an option of conntrack selects. `value` may be NULL. It does nothing if `problem`
+ * is already set, so that a conntrack that hangs costs its time limit only once. */
+void command_forget_flows(int namespace, const char *option, const char *value, struct error *problem);
 
 /* Any thread may use these. They return false with errno set. */
 bool file_read(const char *path, struct buffer *out);

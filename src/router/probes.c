@@ -59,7 +59,7 @@ static void on_datagram(void *context, bool readable, bool writable)
 	struct router *router = context;
 	struct sockaddr_in from = {0};
 	socklen_t from_size = sizeof from;
-	char bytes[PLAIN_MTU];
+	char bytes[MAP_MTU_MAX];
 	ssize_t size = recvfrom(router->probes->socket, bytes, sizeof bytes, 0, (void *)&from, &from_size);
 	struct peer *peer = size > 0 ? find_peer(router->probes, ntohl(from.sin_addr.s_addr)) : NULL;
 	if (peer != NULL && bytes[0] == ASK) {
@@ -77,7 +77,7 @@ static void on_datagram(void *context, bool readable, bool writable)
 
 static void on_timer(void *context)
 {
-	static const char bytes[PLAIN_MTU] = {ASK};
+	static const char bytes[MAP_MTU_MAX] = {ASK};
 	struct router *router = context;
 	struct probes *probes = router->probes;
 	bool early = false;
@@ -152,9 +152,10 @@ size_t probes_summarize(const struct router *router, struct error *problem)
 			          "node %s does not answer through the tunnel; is UDP port %u of %s open?", known->name,
 			          known->port, known->host);
 		else if (peer->loses_large)
-			error_set(problem, ERR_IO,
-			          "packets of %u bytes do not reach node %s; lower the MTU of the route to %s",
-			          router->probes->mtu + TUNNEL_OVERHEAD, known->name, known->host);
+			error_set(
+				problem, ERR_IO,
+				"packets of %u bytes do not reach node %s at %s; set a lower network-mtu on both nodes",
+				router->probes->mtu + TUNNEL_OVERHEAD, known->name, known->host);
 	}
 	return count;
 }

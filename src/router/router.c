@@ -54,6 +54,7 @@ static void write_status(const struct error *fatal)
 	                                                      : state.last.problem;
 	json_begin_object(&json, NULL);
 	if (fatal == NULL) {
+		json_write_uint(&json, ROUTER_GENERATION_KEY, ROUTER_GENERATION);
 		json_write_uint(&json, "network_tasks", attachments_count(&state.router));
 		json_write_string(&json, "network_tunnel", state.last.tunnel);
 		json_write_uint(&json, "network_mtu", state.last.mtu);
@@ -127,9 +128,11 @@ static bool is_needed(void)
 static void on_soon(void *context)
 {
 	struct router *router = context;
-	if (!state.busy && !is_needed())
+	if (!state.busy && !is_needed()) {
 		loop_stop(router->loop);
-	else if (!state.busy && state.changed)
+		return;
+	}
+	if (!state.busy && state.changed)
 		begin_round();
 	write_status(NULL);
 }
@@ -250,7 +253,8 @@ static int open_events(struct router *router, struct error *error)
 	return 0;
 }
 
-/* The status of a router that could not start stays, for the daemon and the monitors to report. */
+/* The status of a router that could not start stays, for the daemon and the monitors to report. So does that of one that
+ * could not clean up, which makes the daemon start another. */
 static int run(const char *directory)
 {
 	struct router *router = &state.router;
@@ -276,7 +280,10 @@ static int run(const char *directory)
 	on_verify(router);
 	loop_run(router->loop);
 	attachments_close(router);
-	kernel_finish(&state.kernel);
+	if (kernel_finish(&state.kernel, &error) != 0) {
+		write_status(&error);
+		return 1;
+	}
 	unlink(ROUTER_STATUS);
 	return 0;
 }

@@ -6,22 +6,18 @@
 #include "net/address.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <netinet/in.h>
 #include <signal.h>
 #include <stdio.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define START_MS 10000
 #define LOOK_MS 5
-#define MTU_MIN 576
+#define SOCKET_PATH "/var/run/wireguard/%s.sock"
 
 bool tunnel_has_died(const struct tunnel *tunnel)
 {
-	siginfo_t child = {0};
-	return tunnel->process != 0 && waitid(P_PID, (id_t)tunnel->process, &child, WEXITED | WNOHANG | WNOWAIT) == 0 &&
-	       child.si_pid != 0;
+	return tunnel->process != NULL && program_wait(tunnel->process, 0);
 }
 
 /* wireguard-go has created its device when its control socket appears. */
@@ -29,57 +25,65 @@ static int start_process(struct kernel *kernel, struct error *error)
 {
 	struct tunnel *tunnel = &kernel->tunnel;
 	char socket_path[64];
-	snprintf(socket_path, sizeof socket_path, "/var/run/wireguard/%s.sock", tunnel->name);
+	snprintf(socket_path, sizeof socket_path, SOCKET_PATH, tunnel->name);
 	unlink(socket_path);
-	int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
-	pid_t pid = command_start(kernel->namespaces.host, ARGV("wireguard-go", "-f", tunnel->name), nothing, nothing,
-	                          nothing, error);
-	close(nothing);
-	if (pid < 0)
-		return error_prefix(error, "the kernel has no WireGuard");
-	tunnel->process = pid;
-	for (int waited = 0; waited < START_MS && !tunnel_has_died(tunnel); waited += LOOK_MS) {
+	memcpy(tunnel->argv, (const char *[]){"wireguard-go", "-f", tunnel->name, NULL}, sizeof tunnel->argv);
+	const struct program_call call = {.argv = tunnel->argv, .output_is_messages = true, .orphan_signal = SIGTERM};
+	int code = program_start(&call, &tunnel->process, error);
+	if (code != 0)
+		return code;
+	for (int waited = 0; waited < START_MS && !program_wait(tunnel->process, LOOK_MS); waited += LOOK_MS) {
 		if (access(socket_path, F_OK) == 0)
 			return 0;
-		usleep(LOOK_MS * 1000);
 	}
-	return error_set(error, ERR_IO,
-	                 "the kernel has no WireGuard, and wireguard-go does not start; it needs "
-	                 "/dev/net/tun and /var/run/wireguard");
+	program_stop(tunnel->process, ERR_TIMEOUT, "did not create its device within 10 s");
+	code = program_finish(tunnel->process, NULL, error);
+	tunnel->process = NULL;
+	return code != 0 ? code : error_set(error, ERR_IO, "wireguard-go exited at once");
 }
 
-void tunnel_remove(struct kernel *kernel)
+/* A device that could not be deleted still counts as existing, so that the next configuration replaces its peers. */
+int tunnel_remove(struct kernel *kernel, struct error *error)
 {
 	struct tunnel *tunnel = &kernel->tunnel;
-	if (tunnel->process != 0) {
-		kill(tunnel->process, SIGTERM);
-		waitpid(tunnel->process, NULL, 0);
-	} else if (tunnel->exists) {
-		command_ip(kernel->namespaces.router, NULL, "link delete %s\n", tunnel->name);
-	}
-	if (if_nametoindex(tunnel->name) != 0)
-		command_ip(kernel->namespaces.host, NULL, "link delete %s\n", tunnel->name);
-	tunnel->exists = false;
-	tunnel->process = 0;
+	char socket_path[64];
+	program_destroy(tunnel->process);
+	tunnel->process = NULL;
+	snprintf(socket_path, sizeof socket_path, SOCKET_PATH, tunnel->name);
+	unlink(socket_path);
 	buffer_finish(&tunnel->configuration);
+	int code = command_delete_link(kernel, kernel->namespaces.router, tunnel->name, error);
+	tunnel->exists = code != 0;
+	return code != 0 ? code : command_delete_link(kernel, kernel->namespaces.host, tunnel->name, error);
 }
 
 static int create(struct kernel *kernel, struct error *error)
 {
 	struct tunnel *tunnel = &kernel->tunnel;
 	const int host = kernel->namespaces.host;
-	char *wg = command_find("wg");
-	if (wg == NULL)
+	struct error refusal = {0};
+	if (!command_exists("wg"))
 		return error_set(error, ERR_NOT_FOUND, "wg is missing; install wireguard-tools");
-	mem_free(wg);
-	int code = command_ip(host, NULL, "link add %s type wireguard\n", tunnel->name);
+	int code = command_link(kernel, host, tunnel->name, true, &refusal, "link add %s type wireguard\n",
+	                        tunnel->name);
+	struct error failure = {0};
+	for (int attempt = 0; code != 0 && attempt < COMMAND_ATTEMPTS; attempt++)
+		code = start_process(kernel, &failure);
 	if (code != 0)
-		code = start_process(kernel, error);
-	if (code == 0)
-		code = command_ip(host, error, "link set %s netns /proc/%d/fd/%d\n", tunnel->name, (int)getpid(),
-		                  kernel->namespaces.router);
+		return error_set(error, code, "%s, and %s",
+		                 refusal.code == ERR_UNSUPPORTED ? "the kernel has no WireGuard" : refusal.text,
+		                 failure.text);
+	code = command_link(kernel, host, tunnel->name, false, error, "link set %s netns /proc/%d/fd/%d\n",
+	                    tunnel->name, (int)getpid(), kernel->namespaces.router);
 	tunnel->exists = code == 0;
 	return code;
+}
+
+void tunnel_fit_mtu(uint32_t route_mtu, uint32_t *mtu)
+{
+	uint32_t inner = route_mtu > MAP_MTU_MIN + TUNNEL_OVERHEAD ? route_mtu - TUNNEL_OVERHEAD : MAP_MTU_MIN;
+	if (route_mtu != 0 && inner < *mtu)
+		*mtu = inner;
 }
 
 /* Connecting a datagram socket sends nothing, but looks up the route. Returns 0 if there is none. */
@@ -107,23 +111,22 @@ static const char *find_endpoint(const struct map_peer *peer, struct arena *aren
 	mem_free(name);
 	if (code != 0)
 		return NULL;
-	uint32_t outer = route_mtu(&choices[0]);
-	if (outer >= MTU_MIN + TUNNEL_OVERHEAD && outer - TUNNEL_OVERHEAD < *mtu)
-		*mtu = outer - TUNNEL_OVERHEAD;
+	tunnel_fit_mtu(route_mtu(&choices[0]), mtu);
 	char *text = arena_alloc(arena, ADDRESS_TEXT_SIZE);
 	address_format(&choices[0], text);
 	return text;
 }
 
-static int describe(const struct network_map *map, struct buffer *out, uint32_t *ret_mtu, struct error *error)
+static int describe(const struct network_map *map, struct buffer *out, uint32_t *mtu, struct error *error)
 {
 	struct buffer key = BUFFER_EMPTY;
 	struct arena arena = {0};
 	const char **endpoints = arena_alloc(&arena, (map->peer_count + 1) * sizeof *endpoints);
 	int code = 0;
-	*ret_mtu = PLAIN_MTU - TUNNEL_OVERHEAD;
 	for (size_t i = 0; i < map->peer_count; i++)
-		endpoints[i] = find_endpoint(&map->peers[i], &arena, ret_mtu);
+		endpoints[i] = find_endpoint(&map->peers[i], &arena, mtu);
+	if (map->mtu != 0)
+		*mtu = map->mtu;
 	if (file_read(ROUTER_KEY, &key) && tunnel_key_is_valid(buffer_slice(&key)))
 		rules_for_tunnel(map, buffer_string(&key), endpoints, out);
 	else
@@ -146,7 +149,8 @@ static int configure(struct kernel *kernel, const struct network_map *map, struc
 	if (failure != 0)
 		return error_set(error, ERR_EXISTS, "cannot use UDP port %u (see the option network-port): %s",
 		                 map->tunnel_port, strerror(failure));
-	int code = command_run(router, ARGV("wg", "syncconf", tunnel->name, "/dev/stdin"), configuration, NULL, error);
+	int code = command_run(router, PROGRAM_ARGV("wg", "syncconf", tunnel->name, "/dev/stdin"), configuration, NULL,
+	                       error);
 	if (code != 0 || (!first && mtu == tunnel->mtu))
 		return code;
 	return command_ip(router, error,
@@ -159,12 +163,12 @@ int tunnel_apply(struct kernel *kernel, const struct network_map *map, struct er
 {
 	struct tunnel *tunnel = &kernel->tunnel;
 	struct buffer configuration = BUFFER_EMPTY;
-	uint32_t mtu = 0;
 	if (tunnel_has_died(tunnel))
-		tunnel_remove(kernel);
+		tunnel_remove(kernel, NULL);
 	if (!tunnel->exists && map->peer_count == 0)
 		return 0;
-	int code = describe(map, &configuration, &mtu, error);
+	int code = describe(map, &configuration, &kernel->mtu, error);
+	const uint32_t mtu = kernel->mtu;
 	if (code == 0 && tunnel->exists && mtu == tunnel->mtu &&
 	    slice_equal(buffer_slice(&configuration), buffer_slice(&tunnel->configuration))) {
 		buffer_finish(&configuration);
@@ -177,7 +181,7 @@ int tunnel_apply(struct kernel *kernel, const struct network_map *map, struct er
 	buffer_finish(&tunnel->configuration);
 	tunnel->configuration = configuration;
 	if (code != 0) { /* a peer that should have lost access must not keep it */
-		tunnel_remove(kernel);
+		tunnel_remove(kernel, NULL);
 		return error_prefix(error, "tasks on other nodes are unreachable");
 	}
 	tunnel->mtu = mtu;

@@ -106,6 +106,7 @@ static const struct request_type types[] = {
 	/* The cluster */
 	[BODY(STATUS)]           = {"status",         REQUEST_READ,    ROUTE_THIS_NODE,  status_blocks,  PERMISSION_READ_OR_WORK},
 	[BODY(MEMBERS)]          = {"members",        REQUEST_READ,    ROUTE_THIS_NODE,  members_blocks, PERMISSION_READ},
+	[BODY(DIAGNOSE)]         = {"diagnose",       REQUEST_READ,    ROUTE_NAMED_NODE, never,          PERMISSION_READ},
 	[BODY(CREATE_LOGIN_CODE)] = {"create_login_code", REQUEST_CONTROL, ROUTE_THIS_NODE, never,       PERMISSION_READ},
 	[BODY(LIST_SECRET_KEYS)] = {"list_secret_keys", REQUEST_READ,  ROUTE_THIS_NODE,  never,          PERMISSION_READ},
 	[BODY(LEAVE)]            = {"leave",          REQUEST_CONTROL, ROUTE_THIS_NODE,  never,          PERMISSION_ADMIN},

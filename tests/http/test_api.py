@@ -71,6 +71,9 @@ class Api(NodeTest):
         self.assertEqual((info["state"], info["primaries"], info["secondaries"]), ("primary", ["solo"], []))
         self.assertEqual(self.node.get("/v1/status")["cluster"], info["cluster_id"])
         self.assertEqual([member["id"] for member in self.node.get("/v1/members")["items"]], [info["id"]])
+        (report,) = self.node.get("/v1/doctor?node=solo")["nodes"]
+        self.assertEqual((report["id"], report["problem"]), (info["id"], None))
+        self.assertIn({"name": "time_zones", "works": True, "reason": None, "packages": []}, report["features"])
         self.node.post("/v1/members/solo/eligibility", {"eligible": False})
         self.assertEqual(self.node.get("/v1/nodes")["items"][0]["eligible"], 0)
         self.node.post("/v1/members/solo/drain", {"deadline": "1m"})

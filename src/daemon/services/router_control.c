@@ -13,18 +13,23 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/random.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define CHECK_MS 1000
 #define LEAVING_CHECK_MS 50 /* a router that is cleaning up does not take the next map */
 #define PORT_OFFSET 2       /* of the tunnel's default port from the node's */
+#define STOP_MS 2000
 #define SEED_FILE "key-seed"
 #define STATUS_SIZE 2048
 
@@ -38,6 +43,7 @@ struct router_control {
 	int lock;
 	struct buffer own_lines; /* of each map */
 	uint16_t port;
+	uint32_t mtu;
 	uint32_t loopback; /* the node's address, if it is one of those; otherwise 0 */
 	char public_key[TUNNEL_KEY_TEXT_SIZE];
 	struct jobs *thread;
@@ -54,6 +60,7 @@ struct router_control {
 		struct error failure;
 		bool needed;
 		bool leaving;
+		const char *replaced; /* why it has stopped an old router; NULL: it has not */
 	} work;
 };
 
@@ -142,10 +149,47 @@ static void start_router(struct router_control *control)
 	mem_free(env[0]);
 }
 
+/* A router outlives an upgrade, so that no connection breaks. But one of release 0.4 ignores the option network-mtu, and
+ * newer versions of nft refuse its rules. */
+static const char *why_replace(const struct router_control *control)
+{
+	char text[STATUS_SIZE];
+	struct slice status = read_status(control, text);
+	struct slice value;
+	long long mtu = 0;
+	if (json_member(status, SLICE(ROUTER_GENERATION_KEY), &value) ||
+	    !json_member(status, SLICE("network_mtu"), &value) || json_integer(value, 0, UINT32_MAX, &mtu) != 0)
+		return NULL;
+	if (control->mtu != 0 && control->mtu != mtu)
+		return "it does not know the option network-mtu";
+	return router_old_names_are_refused() ? "this version of nft refuses its rules" : NULL;
+}
+
+/* It cleans up and exits. The monitors then attach their tasks to the next one. */
+static void stop_router(const struct router_control *control)
+{
+	struct sockaddr_un address = {.sun_family = AF_UNIX};
+	struct ucred router = {0};
+	snprintf(address.sun_path, sizeof address.sun_path, "/proc/self/fd/%d/" ROUTER_SOCKET, control->directory);
+	int connection = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	if (connection < 0)
+		return;
+	if (connect(connection, (const void *)&address, sizeof address) == 0 &&
+	    getsockopt(connection, SOL_SOCKET, SO_PEERCRED, &router, &(socklen_t){sizeof router}) == 0 &&
+	    router.pid > 0 && kill(router.pid, SIGTERM) == 0) {
+		/* It must not refuse a task of the new map first. It closes the connection when it exits. */
+		poll(&(struct pollfd){.fd = connection, .events = POLLIN}, 1, STOP_MS);
+	}
+	close(connection);
+}
+
 /* A status without a router is that of one that was killed. The next one removes what it has left on the host. */
 static void run_work(struct job *job)
 {
 	struct router_control *control = (struct router_control *)job;
+	control->work.replaced = control->work.map.size != 0 && router_runs(control) ? why_replace(control) : NULL;
+	if (control->work.replaced != NULL)
+		stop_router(control);
 	if (control->work.write && control->work.map.size == 0)
 		unlinkat(control->directory, ROUTER_MAP, 0);
 	else if (control->work.write && !replace_file(control, ROUTER_MAP, buffer_slice(&control->work.map)))
@@ -204,6 +248,10 @@ static void end_work(struct job *job)
 	control->busy = false;
 	control->failure = control->work.failure;
 	buffer_finish(&control->work.map);
+	if (control->work.replaced != NULL)
+		log_write(LOG_WARNING, "network",
+		          "replacing the router of release 0.4, because %s; connections may break",
+		          control->work.replaced);
 	report_status(control);
 	if (control->unwritten)
 		loop_timer_set(control->timer, now);
@@ -343,6 +391,9 @@ struct router_control *router_control_create(struct loop *loop, const struct rou
 	control->directory = control->lock = -1;
 	control->port = options->port != 0 ? options->port : (uint16_t)((node_port + PORT_OFFSET - 1) % UINT16_MAX + 1);
 	control->timer = loop_timer_create(loop, begin_work, control);
+	control->mtu = options->mtu;
+	if (options->mtu != 0)
+		buffer_format(&control->own_lines, "mtu %u\n", options->mtu);
 	control->loopback = add_endpoint(control, options->node);
 	add_endpoint(control, options->http);
 	add_endpoint(control, options->dns);

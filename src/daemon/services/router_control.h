@@ -15,6 +15,7 @@ struct router_options {
 	const char *http;                                 /* a URL; NULL: it has none */
 	const char *dns;                                  /* NULL: likewise */
 	uint16_t port;                                    /* of the tunnel; 0: the default */
+	uint32_t mtu;                                     /* of the tasks; 0: it follows the routes */
 	void (*report)(void *context, const char *state); /* from the loop; a few words, or "" without a router */
 	void *context;
 };

@@ -69,6 +69,7 @@ static const struct request_handler handlers[] = {
 	[BODY(STATUS)] = {.handle = request_status, .via = request_read},
 	[BODY(LIST_SECRET_KEYS)] = {.handle = request_list_secret_keys},
 	[BODY(MEMBERS)] = {.handle = request_members, .intercept = request_members_forwarded},
+	[BODY(DIAGNOSE)] = {.handle = request_local, .service = HOST_DOCTOR},
 	[BODY(CREATE_LOGIN_CODE)] = {.handle = request_local, .service = HOST_LOGIN},
 	[BODY(LEAVE)] = {.handle = request_leave, .audit = {"member leave", NULL}},
 	[BODY(REMOVE)] = {.handle = request_remove, .audit = {"member remove", "member"}},

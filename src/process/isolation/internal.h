@@ -110,7 +110,6 @@ bool bwrap_lacks(const char *bwrap, const char *option);
 #define BWRAP_TOO_OLD \
 	"bubblewrap is too old: it has no --bind-fd; install its security updates, or version 0.10 or later"
 
-bool runtime_fits_kernel(void);
 #define RUNTIME_MISSING "the program of the option image-runtime is not installed, or Linux is older than 5.12"
 
 /* ---- attachment.c: for network.c, in a cluster network ---- */

@@ -141,6 +141,10 @@ const char *isolation_sandbox_obstacle(void);
 const char *isolation_image_obstacle(const struct isolation_runtime *runtime);
 bool isolation_has_runtime(
 	const struct isolation_runtime *runtime); /* on this process's PATH, and Linux is new enough */
+bool runtime_fits_kernel(void);
+/* Why a sandbox with a network of its own cannot reach other machines reliably; NULL if it can. `ret_package` gets the
+ * package that would help, or NULL. */
+const char *isolation_uplink_obstacle(const char **ret_package);
 /* What the sandboxes of this process lack; NULL if nothing. */
 const char *isolation_sandbox_limitation(void);
 

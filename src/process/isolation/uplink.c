@@ -97,6 +97,17 @@ struct uplink uplink_choose(struct isolated *isolated)
 	return (struct uplink){needed ? UPLINK_PASTA : UPLINK_NONE, pasta};
 }
 
+const char *isolation_uplink_obstacle(const char **ret_package)
+{
+	*ret_package = NULL;
+	if (!(launch_finds("pasta") && is_reliable("pasta")) &&
+	    !(launch_finds("slirp4netns") && has_socket("slirp4netns"))) {
+		*ret_package = "slirp4netns";
+		return "it needs slirp4netns 1.2, or a pasta of " RELIABLE_PASTA_YEAR " or later, on the daemon's PATH";
+	}
+	return access(TUN_DEVICE, R_OK | W_OK) != 0 ? "the daemon has no access to " TUN_DEVICE : NULL;
+}
+
 /* ---- In the sandbox's network ---- */
 
 static struct sockaddr parsed(const char *text)

@@ -7,6 +7,8 @@
 
 #include "network/rules.h"
 
+#include <stdio.h>
+
 #define KEY "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
 #define HEAD "range 10.9.0.0/24\nself 10.9.0.200 10.9.0.201\npeer 10.9.0.211 " KEY " 9191 b.example node b\n"
 #define HERE " 10.9.0.201 "
@@ -56,7 +58,7 @@ static void assert_has(const char *script, const char *part)
 static void assert_backends(const char *elements)
 {
 	const char *script = router_rules();
-	assert_has(strstr(script, "map backends"), elements);
+	assert_has(strstr(script, "map clusterd_backends"), elements);
 }
 
 static void addresses_and_ranges_are_strict(void **state)
@@ -93,7 +95,7 @@ static void service_leads_to_its_best_tasks(void **state)
 	(void)state;
 	has_map(WEB "task 1 10.9.0.1" HERE "0 3\ntask 2 10.9.0.2" THERE "1 2\ntask 3 10.9.0.3" THERE "2 3\n");
 	assert_backends("{ 0 : 10.9.0.1, 1 : 10.9.0.3, }");
-	assert_has(text.data, "ip saddr @network0 dnat to numgen random mod 2 offset 0");
+	assert_has(text.data, "ip saddr @clusterd_network0 meta mark set numgen random mod 2 offset 0");
 	has_map(WEB "task 1 10.9.0.1" HERE "0 1\ntask 2 10.9.0.2" THERE "1 2\n");
 	assert_backends("{ 0 : 10.9.0.2, }");
 	has_map(WEB "task 1 10.9.0.1" HERE "0 1\ntask 2 10.9.0.2" THERE "1 0\n");
@@ -124,12 +126,14 @@ static void task_accepts_only_members_of_its_networks(void **state)
 	const char *script = router_rules();
 	assert_has(script, "elements = { 10.9.0.1, 10.9.0.2, }");
 	assert_has(script, "elements = { 10.9.0.3, 10.9.0.2, }");
-	assert_has(script, "{ 10.9.0.1 : goto guard0, 10.9.0.2 : goto guard5, 10.9.0.3 : goto guard1, }");
-	assert_has(script, "chain guard1 { ip saddr @network1 accept; goto refuse; }");
-	assert_has(script, "iifname $tunnel oifname $tunnel goto refuse");
-	assert_has(script, "chain guard0 { ip saddr @network0 accept; goto refuse; }");
-	assert_has(script, "chain guard5 { ip saddr @network0 accept; ip saddr @network1 accept; goto refuse; }");
-	assert_has(script, "set remote_tasks { type ipv4_addr; elements = { 10.9.0.3, }");
+	assert_has(script, "{ 10.9.0.1 : goto clusterd_guard0, 10.9.0.2 : goto clusterd_guard5, 10.9.0.3 : goto "
+	                   "clusterd_guard1, }");
+	assert_has(script, "chain clusterd_guard1 { ip saddr @clusterd_network1 accept; goto clusterd_refuse; }");
+	assert_has(script, "iifname $clusterd_tunnel oifname $clusterd_tunnel goto clusterd_refuse");
+	assert_has(script, "chain clusterd_guard0 { ip saddr @clusterd_network0 accept; goto clusterd_refuse; }");
+	assert_has(script, "chain clusterd_guard5 { ip saddr @clusterd_network0 accept; ip saddr @clusterd_network1 "
+	                   "accept; goto clusterd_refuse; }");
+	assert_has(script, "set clusterd_remote_tasks { type ipv4_addr; elements = { 10.9.0.3, }");
 }
 
 #define PORTS \
@@ -140,8 +144,8 @@ static void ports_are_published_while_their_task_is_attached(void **state)
 	(void)state;
 	has_map(PORTS);
 	assert_has(router_rules(), "{ 8080 : 10.9.0.1 . 80, 8082 : 10.9.0.1 . 82, }");
-	assert_has(strstr(text.data, "map loopback_ports"), "{ 8081 : 10.9.0.1 . 81, }");
-	assert_has(host_rules(), "set everywhere { type inet_service; elements = { 8080, }");
+	assert_has(strstr(text.data, "map clusterd_loopback_ports"), "{ 8081 : 10.9.0.1 . 81, }");
+	assert_has(host_rules(), "set clusterd_everywhere { type inet_service; elements = { 8080, }");
 	assert_has(text.data, "{ 127.0.0.1 . 8081, 192.0.2.1 . 8082, }");
 	assert_null(strstr(text.data, "10.9.0.1 "));
 	table_remove(&view.attached, 1);
@@ -153,7 +157,7 @@ static void node_on_loopback_publishes_only_there(void **state)
 {
 	(void)state;
 	has_map("daemon 9191 127.0.0.1 -\nendpoint 9189 127.0.0.1\nendpoint 9189 127.0.0.2\n" PORTS);
-	assert_has(host_rules(), "set everywhere { type inet_service; }");
+	assert_has(host_rules(), "set clusterd_everywhere { type inet_service; }");
 	assert_has(text.data, "{ 127.0.0.1 . 8080, 10.9.0.200 . 8080, 127.0.0.1 . 8081, 192.0.2.1 . 8082, }");
 	assert_has(text.data, "elements = { 9189 : 127.0.0.1, }");
 }
@@ -169,6 +173,48 @@ static void peer_may_send_only_for_its_own_tasks(void **state)
 	                                          "AllowedIPs = 10.9.0.211/32\nAllowedIPs = 10.9.0.2/32\n");
 }
 
+static bool is_one_of(const char *word, const char *list)
+{
+	char padded[64];
+	snprintf(padded, sizeof padded, " %s ", word);
+	return strstr(list, padded) != NULL;
+}
+
+/* A word names something if it has a sigil, or if it follows one of these keywords. */
+static void no_name_can_become_a_reserved_word(void **state)
+{
+	(void)state;
+	size_t names = 0;
+	has_map("endpoint 9189 127.0.0.1\n" PORTS "task 2 10.9.0.2" THERE "1 3\n");
+	rules_for_router(&view, "wg", &text);
+	rules_for_host(&view, "clusterd_link", &text);
+	rules_for_task(RULES_TABLE, &text);
+	buffer_string(&text);
+	const char *before = "";
+	const char *last = "";
+	for (char *rest = NULL, *word = strtok_r(text.data, " \t\n;,{}", &rest); word != NULL;
+	     before = last, last = word, word = strtok_r(NULL, " \t\n;,{}", &rest)) {
+		bool has_sigil = word[0] == '$' || word[0] == '@';
+		bool is_operand = is_one_of(last, " define set map chain goto jump counter flowtable ") &&
+		                  !(strcmp(last, "set") == 0 && is_one_of(before, " size mark "));
+		if (!has_sigil && !is_operand && strcmp(before, "table") != 0)
+			continue;
+		names++;
+		if (strcmp(word, "clusterd") != 0 && strncmp(word + has_sigil, "clusterd_", strlen("clusterd_")) != 0)
+			fail_msg("nft may come to reserve the name %s", word);
+	}
+	assert_true(names > 70);
+}
+
+static void mtu_is_within_its_limits(void **state)
+{
+	(void)state;
+	assert_int_equal(network_map_parse(SLICE("mtu 575"), &view.map, NULL), ERR_INVALID);
+	assert_int_equal(network_map_parse(SLICE("mtu 8921"), &view.map, NULL), ERR_INVALID);
+	has_map("mtu 1200\n" WEB);
+	assert_int_equal(view.map.mtu, 1200);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -180,6 +226,8 @@ int main(void)
 		cmocka_unit_test_teardown(ports_are_published_while_their_task_is_attached, teardown),
 		cmocka_unit_test_teardown(node_on_loopback_publishes_only_there, teardown),
 		cmocka_unit_test_teardown(peer_may_send_only_for_its_own_tasks, teardown),
+		cmocka_unit_test_teardown(no_name_can_become_a_reserved_word, teardown),
+		cmocka_unit_test_teardown(mtu_is_within_its_limits, teardown),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,6 +12,14 @@ static const struct command_line commands[] = {
 		.run = run_problems,
 	},
 	{
+		.words = "doctor",
+		.usage = "[NODE]",
+		.summary = "show each node's programs and kernel features, what therefore works, and what to install",
+		.example = "clusterctl doctor",
+		.values_max = 1,
+		.run = run_doctor,
+	},
+	{
 		.words = "notices enable",
 		.usage = "",
 		.summary = "tell a webhook or a workflow when problems begin and end",

@@ -8,6 +8,7 @@ struct context;
 extern const struct command_topic commands_problems;
 
 int run_problems(struct context *context, const struct arguments *arguments);
+int run_doctor(struct context *context, const struct arguments *arguments);
 int run_notices_enable(struct context *context, const struct arguments *arguments);
 int run_notices_disable(struct context *context, const struct arguments *arguments);
 int run_notices_status(struct context *context, const struct arguments *arguments);
