@@ -6,6 +6,7 @@
     ask HOST PORT [COUNT]     prints the distinct answers
     ask_udp HOST PORT [FROM]  FROM is the client's own port
     bulk HOST PORT            sends 1 MB and gets it back
+    segment HOST PORT         prints the size of the largest packets of a connection
     hold HOST PORT            echoes a line every 50 ms over one connection, and counts them in the file `echoes`
     load HOST PORT            sends requests until the file `enough` exists, and prints "FAILED of SENT"
     ping HOST
@@ -110,6 +111,11 @@ def bulk(host: str, port: str) -> None:
         reader.readline()
         threading.Thread(target=connection.sendall, args=(data,), daemon=True).start()
         print("intact" if reader.read(len(data)) == data else "damaged")
+
+
+def segment(host: str, port: str) -> None:
+    with connect(host, port) as connection:
+        print(connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG) + 52)  # IP, TCP and timestamps
 
 
 def hold(host: str, port: str) -> None:
