@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #define BACKLOG 4096
+#define STUCK_MS 25000   /* after 30 s the supervisor would end the task without knowing why */
 #define NEW_TASKS_MAX 32 /* in one round, so that a change of the map does not wait long */
 
 struct attachment {
@@ -230,6 +231,14 @@ void attachments_end_round(struct router *router, struct kernel_round *round)
 	mem_free(round->tasks);
 }
 
+static void refuse_as_stuck(struct attachment *attachment)
+{
+	struct error error = {0};
+	error_set(&error, ERR_TIMEOUT, "the network was not ready within %d s; the node's router is waiting for %s",
+	          STUCK_MS / 1000, command_latest());
+	refuse(attachment, error.text);
+}
+
 void attachments_expire(struct router *router)
 {
 	struct attachment *next;
@@ -240,5 +249,7 @@ void attachments_expire(struct router *router)
 		if (attachment->state <= WAITING && loop_now(router->loop) - attachment->since > ROUTER_WAIT_MS &&
 		    table_get(&router->map.addresses, attachment->id, 0) == 0)
 			refuse(attachment, "the leader has not sent the task's address");
+		else if (attachment->state != ATTACHED && loop_now(router->loop) - attachment->since > STUCK_MS)
+			refuse_as_stuck(attachment);
 	}
 }

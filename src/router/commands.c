@@ -11,7 +11,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define TIME_LIMIT_MS 10000
 #define INPUT_BYTES_PER_MS 10 /* a large script gets more time */
 #define RETRY_DELAY_MS 50
 #define CHUNK 4096
@@ -51,14 +50,22 @@ static const struct program_rule answers[] = {
 	{0},
 };
 
+static const char *_Atomic latest_program = "the kernel";
+
+const char *command_latest(void)
+{
+	return latest_program;
+}
+
 struct program_call command_call(int namespace, const char *const *argv, struct slice input)
 {
+	latest_program = argv[0];
 	return (struct program_call){
 		.argv = argv,
 		.network_namespace = namespace,
 		.package = router_package_of(argv[0]),
 		.input = input,
-		.time_limit = TIME_LIMIT_MS + (msec)(input.size / INPUT_BYTES_PER_MS),
+		.time_limit = COMMAND_TIME_LIMIT_MS + (msec)(input.size / INPUT_BYTES_PER_MS),
 		.retries = COMMAND_ATTEMPTS - 1,
 		.retry_delay = RETRY_DELAY_MS,
 		.rules = answers,

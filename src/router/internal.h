@@ -30,7 +30,7 @@ size_t attachments_count(const struct router *router);
 void attachments_begin_round(struct router *router, struct kernel_round *round);
 /* Answers the monitors of the new tasks, and closes the round's descriptors. */
 void attachments_end_round(struct router *router, struct kernel_round *round);
-void attachments_expire(struct router *router); /* refuses the tasks that no map has had for too long */
+void attachments_expire(struct router *router); /* refuses the tasks that have waited too long */
 
 /* ---- resolver.c ---- */
 

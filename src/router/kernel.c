@@ -156,14 +156,12 @@ static void forget_flows(const struct kernel *kernel, const struct network_view 
 	table_finish(&now);
 }
 
-static void forget_all_flows(struct kernel *kernel, struct kernel_round *round)
+static void forget_all_flows(struct kernel *kernel, const struct network_view *view)
 {
 	kernel->stale_flows = (struct error){0};
 	command_forget_flows(kernel->namespaces.router, "--dst-nat", NULL, &kernel->stale_flows);
 	if (kernel->stale_flows.code == 0)
-		host_forget_flows(kernel, &round->view);
-	if (round->problem.code == 0)
-		round->problem = kernel->stale_flows;
+		host_forget_flows(kernel, view);
 }
 
 /* Without a map, the tasks that are still attached are about to stop. They keep the link, but can open no connection. */
@@ -196,10 +194,13 @@ static int apply_map(struct kernel *kernel, struct kernel_round *round)
 		return code;
 	for (size_t i = 0; i < round->task_count; i++)
 		attach(kernel, &round->tasks[i]);
+	bool had_stale_flows = kernel->stale_flows.code != 0;
 	forget_flows(kernel, view, &kernel->stale_flows);
 	host_rules_apply(kernel, round);
-	if (kernel->stale_flows.code != 0)
-		forget_all_flows(kernel, round);
+	if (had_stale_flows && round->verify)
+		forget_all_flows(kernel, view);
+	if (round->problem.code == 0)
+		round->problem = kernel->stale_flows;
 	return 0;
 }
 

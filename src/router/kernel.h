@@ -13,6 +13,7 @@
 #define PLAIN_MTU 1500
 #define TUNNEL_OVERHEAD 80 /* of WireGuard over IPv6 */
 #define COMMAND_ATTEMPTS 3
+#define COMMAND_TIME_LIMIT_MS 5000 /* all attempts must fit into the 30 s that a task has for its set-up */
 
 /* Descriptors of the host's network namespace and the router's. */
 struct namespaces {
@@ -68,7 +69,7 @@ struct kernel {
 	struct host_side host;
 	struct tunnel tunnel;
 	uint32_t mtu;             /* of the tasks */
-	struct error stale_flows; /* why some UDP flows could not be forgotten; each round tries again */
+	struct error stale_flows; /* why some UDP flows could not be forgotten; verifying tries again */
 	uint32_t links;           /* the number of tasks' interfaces so far */
 };
 
@@ -111,6 +112,8 @@ bool command_exists(const char *name);
 /* How the router calls a program: with a time limit, and again after a failure or a hang. The error code is
  * ERR_UNSUPPORTED if the kernel lacks something. */
 struct program_call command_call(int namespace, const char *const *argv, struct slice input);
+/* The program of the latest such call, whose name must be a literal. Any thread may ask. */
+const char *command_latest(void);
 /* Runs such a call, which must be idempotent. `output` may be NULL. */
 int command_run(int namespace, const char *const *argv, struct slice input, struct buffer *output, struct error *error);
 /* Gives these idempotent commands to `ip`, one on each line. */

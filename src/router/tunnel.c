@@ -11,7 +11,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#define START_MS 10000
 #define LOOK_MS 5
 #define SOCKET_PATH "/var/run/wireguard/%s.sock"
 
@@ -28,15 +27,19 @@ static int start_process(struct kernel *kernel, struct error *error)
 	snprintf(socket_path, sizeof socket_path, SOCKET_PATH, tunnel->name);
 	unlink(socket_path);
 	memcpy(tunnel->argv, (const char *[]){"wireguard-go", "-f", tunnel->name, NULL}, sizeof tunnel->argv);
-	const struct program_call call = {.argv = tunnel->argv, .output_is_messages = true, .orphan_signal = SIGTERM};
+	struct program_call call = command_call(kernel->namespaces.host, tunnel->argv, SLICE(""));
+	call.time_limit = 0;
+	call.output_is_messages = true;
+	call.orphan_signal = SIGTERM;
 	int code = program_start(&call, &tunnel->process, error);
 	if (code != 0)
 		return code;
-	for (int waited = 0; waited < START_MS && !program_wait(tunnel->process, LOOK_MS); waited += LOOK_MS) {
+	for (int waited = 0; waited < COMMAND_TIME_LIMIT_MS && !program_wait(tunnel->process, LOOK_MS);
+	     waited += LOOK_MS) {
 		if (access(socket_path, F_OK) == 0)
 			return 0;
 	}
-	program_stop(tunnel->process, ERR_TIMEOUT, "did not create its device within 10 s");
+	program_stop(tunnel->process, ERR_TIMEOUT, "did not create its device within 5 s");
 	code = program_finish(tunnel->process, NULL, error);
 	tunnel->process = NULL;
 	return code != 0 ? code : error_set(error, ERR_IO, "wireguard-go exited at once");

@@ -48,13 +48,13 @@ until_true "and leaves nothing" leaves_nothing
 mapfile -t kinds < <(sort -u "$work/calls")
 [ ${#kinds[@]} -ge 15 ] || fail "only these calls were seen: ${kinds[*]}"
 
-fail_each_once() {
-	fault "$way" once
+fail_once() { # [KIND]
+	fault "$way" once "$@"
 	begin
-	until_true "$way, once: the network works" works
+	until_true "$way, once, ${1:-every call}: the network works" works
 	end
-	until_true "$way, once: nothing is left" leaves_nothing
-	same "$way, once: every kind of call has failed" "$(comm -23 <(printf '%s\n' "${kinds[@]}") <(sort -u "$work/failed"))" ""
+	until_true "nothing is left" leaves_nothing
+	same "the call was made" "$(comm -23 <(printf '%s\n' "${1:-${kinds[@]}}") <(sort -u "$work/failed"))" ""
 }
 
 fail_always() { # KIND
@@ -70,11 +70,11 @@ fail_always() { # KIND
 
 for test in "${@:3}"; do
 	way=${test%:*} cause="the injected fault" patience=30
-	[ "$way" != hanging ] || cause="within 10" patience=300
-	if [ "${test#*:}" = once ]; then
-		fail_each_once
+	[ "$way" != hanging ] || cause="within 5" patience=90
+	if [ "${test#*:}" = once ] && [ "$way" != hanging ]; then
+		fail_once # quick failures all fit into one set-up
 	else
-		for kind in "${kinds[@]}"; do fail_always "$kind"; done
+		for kind in "${kinds[@]}"; do "fail_${test#*:}" "$kind"; done
 	fi
 done
 stop_all
