@@ -239,6 +239,7 @@ static void download_layers(struct slice manifest)
 		if (pid < 0)
 			pull_fail(PULL_FAILED, "cannot start a download: %s", strerror(errno));
 		if (pid == 0) {
+			pull_order.is_download = true;
 			download_blob(layer, path);
 			_exit(0);
 		}

@@ -32,6 +32,7 @@ struct pull_order {
 	const char *login;     /* USER:PASSWORD; may be NULL */
 	msec timeout;
 	bool is_lookup;
+	bool is_download; /* this is one of the processes that were forked to download a layer */
 	struct image_name parts;
 	struct arena arena; /* is never released */
 };

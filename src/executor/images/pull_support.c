@@ -25,7 +25,7 @@ struct pull_order pull_order;
 /* Of the processes that download layers, only the first to fail says why. Its exit ends the others. */
 void pull_fail(int code, const char *format, ...)
 {
-	while (mkdir("failed", 0700) != 0 && errno == EEXIST)
+	while (pull_order.is_download && mkdir("failed", 0700) != 0 && errno == EEXIST)
 		pause();
 	va_list args;
 	va_start(args, format);
