@@ -4,7 +4,6 @@
 #include "workflow/job.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #define BEFORE_NAME "job "
 #define AFTER_NAME "{type=worker exec=[\""
@@ -31,7 +30,7 @@ static bool take(struct slice *text, const char *word)
 
 bool released_read_line(struct slice *text, struct slice *ret_name, uint64_t *ret_fingerprint)
 {
-	char digits[DIGITS + 1] = "";
+	static const char digits[] = "0123456789abcdef";
 	const char *brace = take(text, BEFORE_NAME) ? memchr(text->data, '{', text->size) : NULL;
 	if (brace == NULL || brace == text->data)
 		return false;
@@ -39,9 +38,15 @@ bool released_read_line(struct slice *text, struct slice *ret_name, uint64_t *re
 	*text = (struct slice){brace, text->size - ret_name->size};
 	if (!take(text, AFTER_NAME) || text->size < DIGITS)
 		return false;
-	memcpy(digits, text->data, DIGITS);
-	*ret_fingerprint = strtoull(digits, NULL, 16);
-	return strspn(digits, "0123456789abcdef") == DIGITS && take(text, digits) && take(text, LINE_END);
+	*ret_fingerprint = 0;
+	for (size_t i = 0; i < DIGITS; i++) {
+		const char *digit = memchr(digits, text->data[i], sizeof digits - 1);
+		if (digit == NULL)
+			return false;
+		*ret_fingerprint = *ret_fingerprint << 4 | (uint64_t)(digit - digits);
+	}
+	*text = (struct slice){text->data + DIGITS, text->size - DIGITS};
+	return take(text, LINE_END);
 }
 
 void released_reset(struct definition *definition)

@@ -32,7 +32,7 @@ async def hello(ctx) -> None:
 worker.run()
 """
 LEFT_BEHIND_MAX = 1.1
-COST_MAX = 12.0
+COST_MAX = 13.0
 
 
 class Project:
@@ -40,6 +40,7 @@ class Project:
 
     def __init__(self, root: Path, clusterctl: str, pid: int, files: int) -> None:
         self.root, self.clusterctl, self.pid, self.builds = root, clusterctl, pid, 0
+        (root / "app").mkdir()
         for number in range(files - 1):
             module = root / f"app/package{number // 100}/module_{number}.py"
             module.parent.mkdir(parents=True, exist_ok=True)
@@ -72,9 +73,9 @@ class Project:
 
     def cpu_seconds(self) -> float:
         """Of the server, and of the clients that have ended."""
-        fields = Path(f"/proc/{self.pid}/stat").read_text().rsplit(")", 1)[1].split()
+        threads = Path(f"/proc/{self.pid}/task").glob("*/schedstat")
         clients = resource.getrusage(resource.RUSAGE_CHILDREN)
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK") + clients.ru_utime + clients.ru_stime
+        return sum(int(path.read_text().split()[0]) for path in threads) / 1e9 + clients.ru_utime + clients.ru_stime
 
 
 @contextmanager
@@ -116,13 +117,14 @@ def left_behind(options: argparse.Namespace) -> bool:
 
 def cost(options: argparse.Namespace) -> bool:
     seconds = []
-    for files in (500, 5000):
+    for files in (1, 500, 5000):
         with project_with(options, files) as project:
             start = project.cpu_seconds()
             for _ in range(3):
                 project.deploy()
             seconds.append((project.cpu_seconds() - start) / 3)
-    return report("CPU seconds of a deployment of 500 and 5,000 files", seconds[0], seconds[1], COST_MAX)
+    base, few, many = seconds
+    return report("CPU seconds that 500 and 5,000 files add to a deployment", few - base, many - base, COST_MAX)
 
 
 def main() -> int:

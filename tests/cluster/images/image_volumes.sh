@@ -22,6 +22,10 @@ make_image app.tar '{"Entrypoint": ["sh", "-c"], "Cmd": ["touch /tmp/well; exec 
 	"Healthcheck": {"Test": ["CMD-SHELL", "test -e /tmp/well"], "Interval": 100000000, "Retries": 1000}}' base owned:first owned:second
 mkdir -p site
 touch site/index
+mkdir -p linked/bin
+echo 1 >linked/one
+echo 2 >linked/two
+ln -s ../one linked/bin/cli
 python3 -c 'import tarfile
 entry = tarfile.TarInfo("closed/shadow")
 entry.mode = 0
@@ -56,6 +60,10 @@ same "a read-only shipped directory gets the mount points that it lacks" \
 	"$(run 'files = ["site"] mounts = {"/site": {file: "site", read_only: true}, "/site/a/b": {volume: "b"},
 		"/site/c": {tmpfs: 1MiB}, "/site/d": {file: "site/index"}}' \
 		'touch /site/x /site/c/x 2>&1 | grep -c Read-only; ls /site/a/b; test -f /site/d && echo file')" "1 y file"
+seeded='files = ["linked"] mounts = {"/srv": {volume: "l", file: "linked"}}'
+same "a seed keeps its links" "$(run "$seeded" 'readlink /srv/bin/cli; cat /srv/bin/cli')" "../one 1"
+ln -sfn ../two linked/bin/cli
+same "and a new target is a new seed" "$(run "$seeded" 'cat /srv/bin/cli')" 2
 has "a volume that hides a declared path warns, and runs" \
 	"$(run "volumes = {a: \"$work/declared\"} read_only = \"$work/declared\"" "cat $work/declared/index")" 'hides the `read_only` path'
 same "on the volume" "$(ctl job logs t 2>/dev/null)" page
