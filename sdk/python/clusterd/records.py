@@ -46,22 +46,17 @@ def field_hint(field: Any) -> Any:
     return getattr(field, "outer_type_", None) or getattr(field, "annotation", Any)
 
 
-def without_root(value: Any) -> Any:
-    """The JSON of a root model is that of its only field."""
-    kind = type(value)
-    if is_model(kind) and ("__root__" in model_fields(kind) or any(b.__name__ == "RootModel" for b in kind.__mro__)):
-        return without_root(*field_values(value).values())
-    return value
-
-
-def names_in_json(record: Any) -> dict[str, list[str]]:
-    """The names that each field may have in JSON."""
-    if not is_model(type(record)):
-        return {name: [name] for name in field_values(record)}
+@functools.lru_cache(maxsize=1024)
+def names_in_json(kind: Any) -> dict[str, list[str]]:
+    """The names that each field of a record may have in JSON. The field of a root model has none."""
+    if not is_model(kind):
+        return {field.name: [field.name] for field in dataclasses.fields(kind)}
+    if "__root__" in model_fields(kind) or any(base.__name__ == "RootModel" for base in kind.__mro__):
+        return {name: [] for name in model_fields(kind)}
     return {
         name: [name, *(each for each in (field.alias, getattr(field, "validation_alias", None),
                                          getattr(field, "serialization_alias", None)) if isinstance(each, str))]
-        for name, field in model_fields(type(record)).items()
+        for name, field in model_fields(kind).items()
     }
 
 

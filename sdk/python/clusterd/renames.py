@@ -46,7 +46,7 @@ def renamed_field(data: Any, value: Any, defaulted: Collection[str]) -> str:
 def _names_in_json(value: Any) -> Mapping[str, list[str]] | None:
     """The names that each field of a record may have in JSON. Returns None for any other value."""
     if records.is_record(value):
-        return records.names_in_json(value)
+        return {name: names or [name] for name, names in records.names_in_json(type(value)).items()}
     names = getattr(value, "_fields", None) if isinstance(value, tuple) else None
     return {name: [name] for name in names} if names else None
 

@@ -12,6 +12,7 @@ from typing import Any, Callable
 
 from . import records
 from .converters import converter_for
+from .records import ATOMS
 
 MARK = '"  :'
 _STRING = re.compile(r'("[^"\\]*(?:\\.[^"\\]*)*)(?:("  :(?!\s))|"?)')
@@ -27,7 +28,8 @@ class Unset(str):
 def has_marks(data: Any) -> bool:
     if not Unset.exists or type(data) not in (list, dict):
         return False
-    return any(map(has_marks, data)) if type(data) is list else Unset in map(type, data) or has_marks([*data.values()])
+    items = data if type(data) is list else data.values()
+    return Unset in map(type, data) or (not ATOMS.issuperset(map(type, items)) and any(map(has_marks, items)))
 
 
 def without_marks(data: Any) -> Any:
@@ -54,23 +56,24 @@ def read(text: str, **options: Any) -> Any:
     })
 
 
-def _parts(value: Any, data: Any) -> dict[Any, tuple[Any, str]]:
-    """For each name or position in `data`, the part of `value` that it stands for, and the name of that field."""
-    parts = records.parts_of(value)
-    if records.is_record(value) and type(data) is dict:
-        known = records.names_in_json(value)
-        names = {**dict(zip(known, known)), **{alias: name for name, keys in known.items() for alias in keys[1:]}}
-        return {key: (parts[names[key]], names[key]) for key in data if names.get(key) in parts}
-    keys = data if type(data) is dict else range(len(data))
-    return {key: (part, "") for key, part in zip(keys, parts.values())} if len(parts) == len(data) else {}
+def _parts(value: Any, data: Any) -> tuple[Any, dict[Any, tuple[Any, str]]]:
+    """Returns what `data` stands for, and for each of its names or positions that part and the name of its field."""
+    if not records.is_record(value):
+        parts, keys = records.parts_of(value).values(), data if type(data) is dict else range(len(data))
+        return value, {key: (part, "") for key, part in zip(keys, parts)} if len(parts) == len(data) else {}
+    known = records.names_in_json(type(value))
+    if [] in known.values():  # A root model.
+        return _parts(getattr(value, *known), data)
+    names = {**dict(zip(known, known)), **{alias: name for name, keys in known.items() for alias in keys[1:]}}
+    fields = vars(value) if records.is_model(type(value)) else records.field_values(value)
+    return value, {key: (fields.get(names[key]), names[key]) for key in data if type(data) is dict and key in names}
 
 
 def mark(value: Any, data: Any) -> Any:
     """Returns `data`, which is the JSON of `value`, with marks for the models in it."""
     if type(data) not in (list, dict) or converter_for(type(value)):
         return data
-    value = records.without_root(value)
-    parts = _parts(value, data)
+    value, parts = _parts(value, data)
     if type(data) is list:
         return [mark(part, data[index]) for index, (part, _) in parts.items()] or data
     given = records.given_fields(value) if records.is_model(type(value)) else None
@@ -80,8 +83,8 @@ def mark(value: Any, data: Any) -> Any:
 
 def restore(value: Any, data: Any) -> None:
     """Changes the models in `value`, which was decoded from `data`, as the marks say."""
-    value = records.without_root(value)
-    for key, (part, name) in _parts(value, data).items() if has_marks(data) else ():
+    value, parts = _parts(value, data) if has_marks(data) else (value, {})
+    for key, (part, name) in parts.items():
         if type(key) is Unset and records.is_model(type(value)):
             records.given_fields(value).discard(name)
         restore(part, data[key])

@@ -128,10 +128,13 @@ def to_json(value: Any, tagged: int = 0) -> Any:
 
 
 def has_unstorable(data: Any) -> bool:
-    if type(data) is str:
-        return "\0" in data if data.isascii() else bool(UNSTORABLE.search(data))
-    parts = [*data, *data.values()] if type(data) is dict else data if type(data) is list else ()
-    return any(map(has_unstorable, parts))
+    for part in [*data, *data.values()] if type(data) is dict else data if type(data) is list else [data]:
+        if type(part) is str:
+            if "\0" in part or (not part.isascii() and UNSTORABLE.search(part)):
+                return True
+        elif type(part) in (list, dict) and has_unstorable(part):
+            return True
+    return False
 
 
 def _unset_fields(model: Any) -> list[Any]:
