@@ -9,6 +9,7 @@ import os
 import re
 import subprocess
 import sys
+import types
 
 import clusterd
 import pytest
@@ -197,3 +198,22 @@ def test_a_span_has_no_usable_link(node, tmp_path):
 if __name__ == "__main__":
     trace.set_tracer_provider(provider_for(open(os.environ["SPANS"], "a")))
     worker.run()
+
+
+def test_a_tracer_that_chooses_its_own_ids_gives_a_warning(tmp_path, caplog):
+    class Opaque(trace.TracerProvider):
+        def get_tracer(self, *_, **__):
+            return types.SimpleNamespace(start_span=tracer.start_span)
+
+    own = clusterd.Worker(middleware=[Tracing(Opaque())])
+
+    @own.workflow
+    async def plain(ctx):
+        return 1
+
+    with open(tmp_path / "spans", "w") as file, Node() as node:
+        tracer = provider_for(file).get_tracer("clusterd")
+        node.serve(own)
+        assert node.client.run(plain, timeout=60) == 1
+        until(lambda: "gives a workflow's span another id" in caplog.text, 20)
+        until(lambda: "workflow Plain" in (tmp_path / "spans").read_text())

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-base";
-import { Client } from "clusterd";
+import { Client, Worker } from "clusterd";
 import { startNode } from "clusterd/testing";
 import { tracing } from "clusterd/tracing";
 import { spawnWorker, until } from "./helpers.js";
@@ -161,4 +161,19 @@ test("a span has no usable link", async (t) => {
   await until(() => named("workflow").length > 0);
   const signatures = [...JSON.stringify(read()).matchAll(/cdl_[0-9a-f]{48}([0-9a-f*]+)/g)].map((match) => match[1]);
   assert.match(signatures.join(""), /^\*+$/);
+});
+
+test("without the private members of a tracer, spans are still reported, with a warning", async (t) => {
+  const exporter = new InMemorySpanExporter();
+  const tracer = new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).getTracer("clusterd");
+  const provider = { getTracer: () => ({ startSpan: (...span) => tracer.startSpan(...span) }) };
+  const worker = new Worker({ middleware: [tracing(provider)] });
+  worker.workflow("Plain", (ctx) => ctx.run("count", () => 1));
+  const { mock } = t.mock.method(console, "error", () => {});
+  const node = await startNode();
+  t.after(node.stop);
+  await node.serve(worker);
+  assert.equal(await node.client.run("Plain"), 1);
+  await until(() => exporter.getFinishedSpans().length === 2);
+  assert.match(mock.calls.map((call) => call.arguments).join(), /gives a workflow's span another id/);
 });
