@@ -34,7 +34,7 @@ from .signals import may_be_ctrl_c
 from .step_loop import StepLoop
 from .streams import Output, Sender, Stream
 from .threads import ParallelThreads
-from .transport import VALUE_BYTES, encode, encode_value
+from .transport import VALUE_BYTES, encode
 
 if TYPE_CHECKING:
     from .operations import Operation
@@ -197,7 +197,7 @@ def encode_step_result(definition: Definition | None, output: Any) -> bytes:
     hint = definition.hints.get("return", object) if definition else Any
     is_simple = hint in (str, bool, float, type(None)) or (hint is int and type(output) is not float)
     # The cluster checks the simplest types, and reports a mismatch with the cause "type".
-    return encode_value(to_checked_json(output, hint, "the result") if is_simple else to_checked_result(output, hint))
+    return encode(to_checked_json(output, hint, "the result") if is_simple else to_checked_result(output, hint))
 
 
 @types.coroutine
