@@ -24,3 +24,6 @@ foreach(file ${files})
     sdk_test(${file} ${CMAKE_CURRENT_SOURCE_DIR}/one_file.sh ${file})
   endif()
 endforeach()
+
+sdk_test(generated_closures_seeds ${CMAKE_CURRENT_SOURCE_DIR}/one_file.sh test_generated_closures.py)
+set_tests_properties(sdk/generated_closures_seeds PROPERTIES LABELS long ENVIRONMENT SEEDS=1-15)

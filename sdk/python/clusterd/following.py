@@ -13,8 +13,7 @@ import urllib.parse
 from typing import Any, AsyncGenerator, Awaitable, Generator, Iterator, Mapping, TypeVar
 
 from .connection import CUT_SHORT
-from .errors import NondeterminismError
-from .loop import in_workflow
+from .loop import in_workflow, nondeterminism
 from .parsing import parse_json
 from .transport import CONNECT_SECONDS, FAILURES, Node, Outage, Transport, protect_path, refusal, with_query
 
@@ -90,7 +89,7 @@ def follow(transport: Transport, feed: Feed) -> Generator[Any, None, None]:
 
 async def follow_async(transport: Transport, feed: Feed) -> AsyncGenerator[Any, None]:
     if in_workflow():
-        raise NondeterminismError("a workflow function cannot use a client; do this inside ctx.run")
+        raise nondeterminism("a workflow function cannot use a client; do this inside ctx.run")
     outage = Outage(transport)
     while True:
         node, connection = transport.node, _Connection()
