@@ -44,6 +44,27 @@ def test_a_closure_sees_its_variables_as_they_were_at_the_call():
     assert outcome(workflow) == ("aaAAbbBBxy", "")
 
 
+def test_a_chain_of_closures_may_be_longer_than_the_stack():
+    async def workflow(ctx):
+        def link(previous):
+            return lambda: previous or user
+
+        def follow():
+            found = chain
+            while callable(found):
+                found = found()
+            return found
+
+        user, chain = "a", None
+        for _ in range(5000):
+            chain = link(chain)
+        run = ctx.run("follow", follow)
+        user = "b"
+        return await run
+
+    assert outcome(workflow) == ("a", "")
+
+
 def test_arguments_are_copied():
     async def workflow(ctx):
         batch, runs = {"items": []}, []

@@ -13,7 +13,6 @@ import contextvars
 import decimal
 import functools
 import hashlib
-import json
 import sys
 import traceback
 import weakref
@@ -678,7 +677,7 @@ class Execution:
 
     def _ending(self) -> str:
         code = getattr(self.definition.function, "__code__", None)
-        last = json.loads(self.commands[-1].text)
+        last = self.ending or {"op": ""}
         how = f"raised {last['type']}: {last['error']}" if last["op"] == "fail" else "ended"
         return (f"at {code.co_filename}:{code.co_firstlineno} " if code else "") + f"did not issue it, and {how}"
 

@@ -16,6 +16,7 @@ from __future__ import annotations
 import asyncio
 import dataclasses
 import functools
+import json
 import math
 import os
 import socket
@@ -67,8 +68,8 @@ class Poller:
         self, definitions: Mapping[str, Definition], concurrency: int, cache: int, client: Client, steps: StepLoop
     ) -> None:
         self._pauses = Pauses()
-        worker = uuid.uuid4().hex
-        self._runner = Runner(definitions, concurrency, client, self._finished, steps, worker)
+        self._worker = uuid.uuid4().hex
+        self._runner = Runner(definitions, concurrency, client, self._finished, steps, self._worker)
         self._runner.pauses = self._pauses
         self._workflows = Workflows(self._runner, client, self._read_journal, cache)
         self._runner.serve_workflow = self._workflows.serve
@@ -76,9 +77,9 @@ class Poller:
         self._pinned = Pinned(self._transport, self._transport.node)
         self._target: Node | None = None  # Where it is moving.
         self._preparation: asyncio.Future[Any] | None = None
-        self._offer: dict[str, Any] = {"worker": worker, "processes": list(definitions), "concurrency": concurrency}
+        self._names = encode({"processes": list(definitions)})[1:-1]  # For a node that refuses the details.
         processes = [definition.offer() for definition in definitions.values()]
-        self._details = {"processes": processes, "host": socket.gethostname(), "pid": os.getpid()}
+        self._details = encode({"processes": processes, "host": socket.gethostname(), "pid": os.getpid()})[1:-1]
         allocation = os.environ.get("CLUSTERD_ALLOCATION", "")
         self._task = {"allocation": int(allocation)} if allocation.isdecimal() else {}
         # Every release takes the bare name of a process, but none takes that of a workflow.
@@ -111,7 +112,6 @@ class Poller:
         """The first call lets running calls finish. The second abandons them."""
         self._stops += 1
         self._busy_at = time.monotonic()
-        self._offer["concurrency"] = 0
         self._offer_changed = True
         self._wake.set()
 
@@ -122,7 +122,7 @@ class Poller:
 
     def _read_journal(self, assignment: Mapping[str, Any], after: int) -> Any:
         request = functools.partial(self._transport.request, "GET")
-        query = {"worker": self._offer["worker"], "call": assignment["call"]}
+        query = {"worker": self._worker, "call": assignment["call"]}
         return read_journal(request, "/v1/workers/journal", after, **query)
 
     def _has_work(self) -> bool:
@@ -162,7 +162,7 @@ class Poller:
             await asyncio.wait([self._leave(self._node)])
 
     def _leave(self, node: Node) -> asyncio.Future[Any]:
-        body = encode({**self._offer, "processes": self._leaving, "concurrency": 0, "leave": True})
+        body = encode({"worker": self._worker, "processes": self._leaving, "concurrency": 0, "leave": True})
         leave = self._post(node, body, 2.0)
         leave.add_done_callback(lambda _: leave.cancelled() or leave.exception())  # The node also notices silence.
         return leave
@@ -234,19 +234,21 @@ class Poller:
         # The node responds to a large poll at once, which frees its place for the next large result.
         at_once = large or draining or self._protocol is None or self._next_batch(large=False)
         wait = 0 if at_once else WAIT_SECONDS
-        members = dict(self._offer, wait=duration(wait), held=list(self._held), heartbeats=list(self._heartbeats))
+        members: dict[str, Any] = {"worker": self._worker, "wait": duration(wait), "held": list(self._held)}
+        members["heartbeats"] = list(self._heartbeats)
         members["concurrency"], stopping = self._capacity()
         self._reported = members["concurrency"], stopping if self._protocol == 2 else []
         if self._protocol == 2:
             members.update(self._task, stopping=stopping)
         detailed = self._node is not self._old_node
         logs = self._runner.outbox.take() if self._runner.outbox else []
-        if detailed:
-            members.update(self._details, **({"logs": logs} if logs else {}))
+        if detailed and logs:
+            members["logs"] = logs
         if self._target:
             members["concurrency"] = 0
         results = b",".join(render(call_id, self._result(call_id), detailed) for call_id in batch)
-        body = b'%b,"results":[%b]}' % (encode(members)[:-1], results)
+        head = json.dumps(members, separators=(",", ":"), ensure_ascii=False).encode()[:-1]  # It has no values.
+        body = b'%b,%b,"results":[%b]}' % (head, self._details if detailed else self._names, results)
         poll = self._post(self._node, body, TIMEOUT_SECONDS + len(body) // SLOWEST_BYTES_PER_SECOND)
         poll.add_done_callback(lambda _: self._wake.set())
         may_be_last = draining and not self._polls
