@@ -158,7 +158,7 @@ class Cluster(NodeTest):
         self.assertEqual(run("--commit", "v2", "--env", "NOTE=2").returncode, 0)
         builds = self.node.get("/v1/jobs/origin/builds")["items"]
         self.assertEqual([(each["commit_id"], each["move"]) for each in builds], [("v2", "automatic"), (head, None)])
-        [[token]] = self.node.sql("SELECT DISTINCT token FROM audit WHERE object = 'origin'")
+        [[token]] = self.node.sql("SELECT DISTINCT token FROM audit WHERE action = 'job run'")
         self.assertRegex(self.node.ctl("job", "status", "origin").stdout, rf" {head[:12]} +{token}\b")
 
     def test_prepare_runs_once_for_each_build(self) -> None:
