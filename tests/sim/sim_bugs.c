@@ -179,9 +179,10 @@ void __wrap_node_calls_offer(struct node *node, const struct call *call, bool re
 void __wrap_node_calls_offer(struct node *node, const struct call *call, bool refused)
 {
 	struct call forgetful = *call;
-	if (sim_planted == PLANT_ATTEMPT_AGAIN && call->attempt > 0)
-		forgetful.attempt--;
-	__real_node_calls_offer(node, &forgetful, refused);
+	bool forgets = sim_planted == PLANT_ATTEMPT_AGAIN && call->attempt > 0;
+	forgetful.attempt -= forgets;
+	/* An activation is recognized by its address, so a copy would be held back as part of a cleanup. */
+	__real_node_calls_offer(node, forgets ? &forgetful : call, refused);
 }
 
 /* --- keys and leases ----------------------------------------------------------------------------------------------- */
