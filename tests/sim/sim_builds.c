@@ -1,9 +1,9 @@
 /* Deploys, checks and reverts the builds of a worker job while its instances wait for a signal. Some builds cannot replay
  * the instances of others, and some cannot start.
  *
- * The load runs for every second seed, and for half of those the job moves its instances automatically. At its end it waits for every instance, so one that is left without a build makes the
- * run time out. It then waits until no build has a task and only those that a revert can reach are left,
- * and stops the job. */
+ * The load runs for every second seed, and for half of those the job moves its instances automatically. At its end it
+ * waits for every instance, so one that is left without a build makes the run time out. It then waits until no build has
+ * a task and only those that a revert can reach are left, and stops the job. */
 #include "sim/sim_builds.h"
 
 #include "base/json.h"

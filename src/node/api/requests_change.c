@@ -204,8 +204,8 @@ void request_register(const struct request *request)
 		command.registering.commit = slice_of(body->commit);
 	command.registering.private_files = body->private_files && versions_current(request->node) >= FEATURE_PRIVATE_FILES;
 	struct buffer names = BUFFER_EMPTY;
-	if (check_commit(request) && check_contents(request) && check_registration(request, &command, &names) && !body->check_only && !body->plan &&
-	    request_attachments_ready(request)) {
+	if (check_commit(request) && check_contents(request) && check_registration(request, &command, &names) &&
+	    !body->check_only && !body->plan && request_attachments_ready(request)) {
 		command.audit.object = slice_of(buffer_string(&names));
 		request_propose(request, &command);
 	}
