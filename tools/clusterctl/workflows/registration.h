@@ -9,6 +9,8 @@ struct project_files {
 	const struct pack *chosen; /* what the entries of `files` stand for */
 	const char *archive;       /* the file from which the image that the text names is read */
 	const char *commit;        /* what a new build records */
+	const char *const *pins;   /* pairs of the name of an image and the digest that it is to have */
+	size_t pin_words;
 };
 
 /* As register_text, but the files stay out of the table `file`, and the role `read` cannot download them. */
