@@ -13,7 +13,7 @@ bool image_registry_parse(struct slice host, char ret_registry[IMAGE_PART_SIZE])
 	for (size_t i = 0; i < host.size && i < IMAGE_NAME_SIZE_MAX; i++)
 		lower[i] = (char)(host.data[i] >= 'A' && host.data[i] <= 'Z' ? host.data[i] | 0x20 : host.data[i]);
 	if (strspn(lower, HOST_CHARACTERS) != host.size ||
-	    (strpbrk(lower, ".:") == NULL && strcmp(lower, "localhost") != 0))
+	    (lower[strcspn(lower, ".:")] == '\0' && strcmp(lower, "localhost") != 0))
 		return false;
 	bool is_default = strcmp(lower, "index." IMAGE_DEFAULT_REGISTRY) == 0;
 	snprintf(ret_registry, IMAGE_PART_SIZE, "%s", is_default ? IMAGE_DEFAULT_REGISTRY : lower);
@@ -54,7 +54,7 @@ char *image_name_pinned(struct slice name, struct slice digest)
 char *image_login_secret(const char *registry)
 {
 	char *name = mem_format(IMAGE_LOGIN_PREFIX "%s", registry);
-	for (char *at = name; (at = strpbrk(at, ":[]")) != NULL;)
+	for (char *at = name; *(at += strcspn(at, ":[]")) != '\0';)
 		*at = '_';
 	return name;
 }

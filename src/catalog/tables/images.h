@@ -13,6 +13,7 @@ struct catalog_image {
 
 int catalog_image_put(struct catalog *catalog, const struct catalog_image *row);
 int catalog_image_delete(struct catalog *catalog, struct slice name);
-int catalog_images(struct catalog *catalog, void (*each)(void *context, const struct catalog_image *row), void *context);
+int catalog_images(struct catalog *catalog, void (*each)(void *context, const struct catalog_image *row),
+                   void *context);
 
 #endif

@@ -13,7 +13,8 @@ bool machine_image(const struct machine *machine, struct slice name, struct slic
                    struct image_record *ret_record);
 /* The digest with which this tag is registered, or empty. If definitions differ, those with the names in `jobs` count
  * first, the running version before the newest, and then the digest that the cluster has seen last. */
-struct slice machine_image_in_use(const struct machine *machine, struct slice name, char *const *jobs, size_t job_count);
+struct slice machine_image_in_use(const struct machine *machine, struct slice name, char *const *jobs,
+                                  size_t job_count);
 
 /* For machine.c and commands.c. */
 int images_load(struct machine *machine, struct error *error);

@@ -13,7 +13,8 @@
 #define PULL_TASK_PULL "pull"
 #define PULL_TASK_FIND "find"         /* the manifests */
 #define PULL_TASK_DESCRIBE "describe" /* and the description */
-#define PULL_TASK_DESCRIBE_KNOWN "describe-known" /* the description, from this node's copy of the image if it has one */
+#define PULL_TASK_DESCRIBE_KNOWN \
+	"describe-known" /* from this node's copy of the image, if it has one */
 #define PULL_MESSAGE_MARK '!'
 #define PULL_ARCHIVE "archive.tar"
 enum { PULL_TASK = 2, PULL_NAME, PULL_TIMEOUT, PULL_PIN, PULL_TARGET, PULL_ARGUMENTS };

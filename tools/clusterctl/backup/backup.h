@@ -42,9 +42,9 @@ struct backup {
 	struct context *context;
 	const struct arguments *arguments;
 	struct arena arena;
-	const char *stage;   /* a temporary directory; NULL until backup_need_stage */
+	const char *stage;      /* a temporary directory; NULL until backup_need_stage */
 	struct program *reader; /* of the pipeline that is running; its messages are shown while it is fed */
-	int silence_seconds; /* for the backup commands of jobs; see struct backup_call */
+	int silence_seconds;    /* for the backup commands of jobs; see struct backup_call */
 };
 
 /* ---- processes.c ---- */
@@ -58,10 +58,10 @@ struct backup_call {
 	const char *directory;      /* NULL: the current one */
 	const char *purpose;        /* completes "cannot …" in the error message */
 	void (*message)(void *context, const char *line); /* gets a program's messages; NULL: they are printed */
-	bool is_archive;            /* its output must be a whole tar archive */
-	unsigned long uid, gid;     /* of the volume of that archive */
-	int silence_seconds;        /* it is killed if it prints nothing for so long; 0: no limit */
-	int stall_seconds;          /* it is killed if it neither takes input nor exits for so long; 0: no limit */
+	bool is_archive;                                  /* its output must be a whole tar archive */
+	unsigned long uid, gid;                           /* of the volume of that archive */
+	int silence_seconds; /* it is killed if it prints nothing for so long; 0: no limit */
+	int stall_seconds;   /* it is killed if it neither takes input nor exits for so long; 0: no limit */
 };
 
 /* Forks a child that has no connection, and is killed when this process ends. A descriptor of -1 is /dev/null. */

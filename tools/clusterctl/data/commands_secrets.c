@@ -32,7 +32,7 @@ static const struct command_line commands[] = {
 		.words = "registry login",
 		.usage = "[HOST]",
 		.summary = "store the cluster's login for a registry of images (default: docker.io); reads the "
-                           "password from stdin",
+			   "password from stdin",
 		.example = "clusterctl registry login ghcr.io --username robot <token.txt",
 		.values_max = 1,
 		.flags =
