@@ -93,6 +93,8 @@ static int execute_upkeep(struct machine *machine, const struct command *command
 		return apply_expire(machine);
 	case COMMAND_PROBLEMS:
 		return apply_problems(machine, command);
+	case COMMAND_IMAGE:
+		return apply_image(machine, command);
 	case COMMAND_NODE:
 		return apply_node(machine, command);
 	default:
@@ -172,6 +174,7 @@ int command_execute(struct machine *machine, const struct command *command, stru
 	case COMMAND_CORRECT_CLOCK:
 	case COMMAND_EXPIRE:
 	case COMMAND_PROBLEMS:
+	case COMMAND_IMAGE:
 	case COMMAND_NODE:
 	case COMMAND_CONFIGURATION:
 		code = execute_upkeep(machine, command);
@@ -202,9 +205,6 @@ int command_execute(struct machine *machine, const struct command *command, stru
 	case COMMAND_REENCRYPT:
 		code = apply_secrets(machine, command, ret_answer);
 		break;
-	case COMMAND_IMAGE:
-		code = apply_image(machine, command);
-		break;
 	case COMMAND_PUBLISH:
 	case COMMAND_UNPUBLISH:
 	case COMMAND_SUBSCRIBE:
@@ -216,7 +216,5 @@ int command_execute(struct machine *machine, const struct command *command, stru
 	case COMMAND_OPEN_SESSION:
 		break;
 	}
-	if (code != 0)
-		return error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
-	return 0;
+	return code != 0 ? error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog)) : 0;
 }

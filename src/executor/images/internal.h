@@ -11,10 +11,9 @@
  * A lookup ends with a line that has a struct image_record as a JSON object of strings. Without a pin, it finds only the digest. */
 #define PULL_MARK "--pull-image"
 #define PULL_TASK_PULL "pull"
-#define PULL_TASK_FIND "find"         /* the manifests */
-#define PULL_TASK_DESCRIBE "describe" /* and the description */
-#define PULL_TASK_DESCRIBE_KNOWN \
-	"describe-known" /* from this node's copy of the image, if it has one */
+#define PULL_TASK_FIND "find"                     /* the manifests */
+#define PULL_TASK_DESCRIBE "describe"             /* and the description */
+#define PULL_TASK_DESCRIBE_KNOWN "describe-known" /* from this node's copy of the image, if it has one */
 #define PULL_MESSAGE_MARK '!'
 #define PULL_ARCHIVE "archive.tar"
 enum { PULL_TASK = 2, PULL_NAME, PULL_TIMEOUT, PULL_PIN, PULL_TARGET, PULL_ARGUMENTS };

@@ -173,6 +173,9 @@ static void encode_small(struct encoder *encoder, const struct command *command)
 		entry->signal->value = to_bytes(command->signal.value);
 		entry->signal->by_link = command->signal.by_link;
 		break;
+	case COMMAND_IMAGE:
+		command_image_encode(command, arena, entry);
+		break;
 	case COMMAND_CONTROL:
 		clusterd__log__control__init(entry->control = arena_alloc(arena, sizeof *entry->control));
 		entry->control->instance = command->control.instance;
@@ -326,9 +329,6 @@ void command_encode(const struct command *command, struct arena *scratch, struct
 	case COMMAND_DELETE_SECRET:
 	case COMMAND_REENCRYPT:
 		command_secrets_encode(command, scratch, &encoder.entry);
-		break;
-	case COMMAND_IMAGE:
-		command_image_encode(command, scratch, &encoder.entry);
 		break;
 	case COMMAND_PUBLISH:
 	case COMMAND_UNPUBLISH:
