@@ -18,8 +18,8 @@
 #define PACKAGES_MAX 32
 
 /* clang-format off */
-enum tool { BWRAP, SKOPEO, RUNC, SLIRP4NETNS, PASTA, IP, NFT, CONNTRACK, IPTABLES, WG, WIREGUARD_GO, RESTIC, CLUSTERCTL,
-            CADDY, OPENSSL, TAR, GZIP, TOOL_COUNT };
+enum tool { BWRAP, SKOPEO, CURL, RUNC, SLIRP4NETNS, PASTA, IP, NFT, CONNTRACK, IPTABLES, WG, WIREGUARD_GO, RESTIC,
+            CLUSTERCTL, CADDY, OPENSSL, TAR, GZIP, TOOL_COUNT };
 
 static const struct {
 	const char *name;
@@ -30,6 +30,7 @@ static const struct {
 } tools[TOOL_COUNT] = {
 	[BWRAP]        = {"bwrap",        "--version", "bubblewrap ",      "bubblewrap",      false},
 	[SKOPEO]       = {"skopeo",       "--version", "version ",         "skopeo",          false},
+	[CURL]         = {"curl",         "--version", "curl ",            "curl",            false},
 	[RUNC]         = {"runc",         "--version", "version ",         "runc",            false},
 	[SLIRP4NETNS]  = {"slirp4netns",  "--version", "version ",         "slirp4netns",     false},
 	[PASTA]        = {"pasta",        "--version", "pasta ",           "passt",           false},
@@ -251,6 +252,13 @@ static void judge_images(struct verdict *verdict)
 		lacks(verdict, verdict->findings->image_obstacle, NULL);
 }
 
+/* Without curl, skopeo downloads the manifests again for each lookup and each pull. */
+static void judge_shared_manifests(struct verdict *verdict)
+{
+	needs(verdict, CURL);
+	judge_images(verdict);
+}
+
 static void judge_containers(struct verdict *verdict)
 {
 	if (geteuid() != 0)
@@ -338,6 +346,7 @@ static const struct {
 } features[] = {
 	{"sandboxes", judge_sandboxes},
 	{"images", judge_images},
+	{"shared_manifests", judge_shared_manifests},
 	{"oci_runtime", judge_containers},
 	{"port_mapping", judge_port_mapping},
 	{"networks", judge_networks},
