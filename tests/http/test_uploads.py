@@ -149,8 +149,9 @@ class Uploads(NodeTest):
         write(self.project, {"public": "public", "token": self.ctl("token", "create", "eye", "--role", "read").stdout})
         public = json.loads(self.ctl("file", "put", "public").stdout)["sha256"]
         reader = {"Authorization": "Bearer " + (self.project / "token").read_text().strip()}
+        rows = f"SELECT 1 FROM file WHERE instr(content, 'private') OR hash GLOB '{digest}*'"
         for node in (self.node, self.agent):
-            self.assertEqual(node.sql(f"SELECT 1 FROM file WHERE instr(content, 'private') OR hash GLOB '{digest}*'"), [])
+            self.assertEqual(node.sql(rows), [])
             self.assertEqual(node.request("POST", "/v1/sql", {"sql": "SELECT content FROM private_file"}).status, 400)
             self.assertEqual(node.request("GET", f"/v1/files/{digest}", headers=reader).status, 403)
             self.assertEqual(node.request("GET", f"/v1/files/{public}", headers=reader).body, b"public")

@@ -33,6 +33,7 @@ worker.run()
 """
 LEFT_BEHIND_MAX = 1.1
 COST_MAX = 13.0
+IDLE_SECONDS = 10  # after which the server has returned its free memory to the system
 
 
 class Project:
@@ -66,6 +67,7 @@ class Project:
         """The bytes of a snapshot and of the server's own memory, once what has ended has expired."""
         self.await_none("worker_build WHERE state = 'old' AND tasks > 0")
         self.await_none("job WHERE finished_ms IS NOT NULL")
+        time.sleep(IDLE_SECONDS)
         status = Path(f"/proc/{self.pid}/status").read_text()
         snapshot = self.root / f"snapshot{self.builds}"
         self.ctl("snapshot", "save", str(snapshot))
@@ -84,7 +86,8 @@ def project_with(options: argparse.Namespace, files: int) -> Iterator[Project]:
         root = Path(scratch)
         command = [options.clusterd, "--data-dir", str(root / "node"), "--listen", "127.0.0.1:0", "--http",
                    "127.0.0.1:0"]
-        with subprocess.Popen(command, env={**os.environ, "XDG_CONFIG_HOME": scratch}, stderr=subprocess.DEVNULL) as node:
+        environment = {**os.environ, "XDG_CONFIG_HOME": scratch}
+        with subprocess.Popen(command, env=environment, stderr=subprocess.DEVNULL) as node:
             try:
                 project = Project(root, os.path.abspath(options.clusterctl), node.pid, files)
                 project.ctl("--timeout", "60s", "status", "--wait")
@@ -135,7 +138,8 @@ def main() -> int:
     parser.add_argument("--files", type=int, default=1000)
     parser.add_argument("--only", choices=("cost", "left_behind"))
     options = parser.parse_args()
-    return int(not all([measure(options) for measure in (cost, left_behind) if options.only in (None, measure.__name__)]))
+    chosen = [measure for measure in (cost, left_behind) if options.only in (None, measure.__name__)]
+    return int(not all([measure(options) for measure in chosen]))
 
 
 if __name__ == "__main__":

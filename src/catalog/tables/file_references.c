@@ -10,9 +10,11 @@
 #define BUSY_TIMEOUT_MS 5000
 
 /* A new table is searched unless it is listed here, because missing a reference would lose a file. */
-static const char tables_sql[] = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND "
-				 "name NOT IN ('kv', 'kv_change', 'file', 'private_file', 'unit', 'process', "
-                                 "'pi_history', 'session', 'allocation')";
+/* clang-format off */
+static const char tables_sql[] =
+	"SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND "
+	"name NOT IN ('kv', 'kv_change', 'file', 'private_file', 'unit', 'process', 'pi_history', 'session', 'allocation')";
+/* clang-format on */
 
 /* A backup of an earlier release has no builds. */
 static const char has_builds_sql[] = "SELECT 1 FROM sqlite_schema WHERE name = 'build'";

@@ -25,8 +25,10 @@
 	  " WHERE typeof(source) = 'text' GROUP BY unit HAVING count(r.name) = count(*) AND max(p.name = ?1)" \
 	  " ORDER BY unit") \
 	X(STATEMENT_UNIT_VERSIONS, "SELECT name, version FROM process WHERE unit = ?1 ORDER BY name") \
-	X(STATEMENT_UNIT_REPLACE, "UPDATE unit SET files = ?2, attachments = '[]' WHERE id = ?1") \
-	X(STATEMENT_UNIT_SOURCES_DELETE, "UPDATE process SET source = NULL WHERE unit = ?1")
+	X(STATEMENT_UNIT_TIME, "SELECT registered_ms FROM unit WHERE id = ?1") \
+	X(STATEMENT_UNIT_DELETE, "DELETE FROM unit WHERE id = ?1") \
+	X(STATEMENT_UNIT_SOURCES_DELETE, "REPLACE INTO process" \
+	  " SELECT name, version, kind, signature, NULL, registered_ms, unit FROM process WHERE unit = ?1")
 /* clang-format on */
 
 #endif

@@ -79,14 +79,21 @@ int catalog_unit_versions(struct catalog *catalog, uint64_t unit,
 	return result;
 }
 
+/* The rows are deleted and inserted again. SQLite merges pages only after a deletion, so an update could leave each small
+ * row on a page of its own. */
 int catalog_unit_replace(struct catalog *catalog, uint64_t unit, struct slice files)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_UNIT_REPLACE, &statement);
+	int result = statement_get(catalog, STATEMENT_UNIT_TIME, &statement);
 	if (result != 0)
 		return result;
 	bind_number(statement, 1, unit);
-	bind_name(statement, 2, files);
-	result = statement_run(catalog, statement);
+	result = statement_row(catalog, statement);
+	msec registered = result == 1 ? (msec)column_number(statement, 0) : 0;
+	statement_end(statement);
+	if (result >= 0)
+		result = run_with_number(catalog, STATEMENT_UNIT_DELETE, unit);
+	if (result == 0)
+		result = catalog_unit_insert(catalog, unit, files, SLICE("[]"), registered);
 	return result != 0 ? result : run_with_number(catalog, STATEMENT_UNIT_SOURCES_DELETE, unit);
 }
