@@ -219,7 +219,7 @@ class Worker:
         }
         if _in_build():
             body["pinned"] = [each.name for each in self.definitions.values() if each.settings.get("pinned")]
-            moves = {each.name: each.settings["move"] for each in self.definitions.values() if each.settings.get("move")}
+            moves = {name: move for name, each in self.definitions.items() if (move := each.settings.get("move"))}
             if moves:  # A node of release 0.4 refuses this member.
                 body["move"] = moves
             declared = [each for each in self.definitions.values() if each.kind != "process"]
