@@ -1,4 +1,4 @@
-"""Which build an instance uses, the ways to move it, and operating builds: their origin, logs, environment and reverts."""
+"""Which build an instance uses, the ways to move it, and the origin, logs, environment and reverts of builds."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 // Registered workflows, processes and jobs: the list, and one definition with its source and graph.
-import { consistency, get, getPage, getRow, path, sql } from "../lib/api.js";
+import { consistency, get, getRow, path, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { isFunction, settingsOf } from "../lib/flow.js";
 import { shorten } from "../lib/format.js";
