@@ -14,7 +14,7 @@ import type { FileValue } from "./files.js";
 import { through, type Middleware } from "./middleware.js";
 import { openStream, Outbox, type Stream, type Uplink } from "./outbox.js";
 import { clearTimeout, setTimeout, steadyNow } from "./timers.js";
-import { checkSize, encode, encodePlain, pack, packExact, sendableText, unpack } from "./values.js";
+import { checkSize, encodePlain, pack, packExact, sendableText, unpack } from "./values.js";
 
 const LINE_CHARACTERS = 1 << 16;
 const UNSENT_LOG_CHARACTERS = 1 << 20;
