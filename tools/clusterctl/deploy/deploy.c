@@ -265,7 +265,8 @@ static int send_job(struct context *context, const struct arguments *arguments, 
 	bool check = flag_value(arguments, "--check") != NULL;
 	struct buffer json = BUFFER_EMPTY;
 	struct buffer head = BUFFER_EMPTY;
-	const struct project_files files = {pack, job_text_archive(arguments), find_commit(arguments, &head)};
+	const struct project_files files = {
+		.chosen = pack, .archive = job_text_archive(arguments), .commit = find_commit(arguments, &head)};
 	struct slice jobs = SLICE("[{}]");
 	struct json_iterator items;
 	struct slice key;
