@@ -63,7 +63,7 @@ same "a port from .env serves a relative bind mount" "$(busybox wget -qO- "http:
 same "variables, files and the override arrive" \
 	"$(compose exec web sh -c 'echo $PRICE $COUNT $FROM_FILE $(hostname; cat /run/secrets/password /etc/greeting; echo; grep mail /etc/hosts)')" \
 	'$5 2 two words www correct horse hello 192.0.2.7 mail'
-same "so do limits" "$(compose exec db sh -c 'ulimit -n')" 900
+same "so do limits" "$(compose exec db awk '/open files/ { print $4 }' /proc/1/limits)" 900
 until_true "x-clusterd is read" has_tasks shop_worker 2
 has "a service of a profile runs on request" "$(compose run tool)" "from the image"
 before=$(allocations)

@@ -15,7 +15,7 @@ declare -A programs=(
 	[conntrack]="conntrack --version cluster/networks/network_one_node.sh"
 	[skopeo]="skopeo --version cluster/images/image_registry.sh cluster/images/image_faults.sh"
 	[runc]="runc --version cluster/images/containers.sh"
-	[bubblewrap]="bwrap --version cluster/jobs/templates_sandbox.sh cluster/jobs/own_network.sh"
+	[bubblewrap]="bwrap --version cluster/jobs/templates_sandbox.sh cluster/security/isolation.sh"
 	[restic]="restic version cluster/backup/backup_repository.sh"
 	[caddy]="caddy version cluster/ingress/ingress.sh"
 	[docker-compose]="docker-compose version servers/compose_versions.sh"
@@ -37,8 +37,15 @@ from_debian() { # AGE PROGRAM
 	loader=$(echo "$root"/usr/lib/*-linux-gnu/ld-linux-*.so.?)
 	libraries=${loader%/*}
 	local patchelf=("$loader" --library-path "$libraries" "$root/usr/bin/patchelf")
-	if [ "$("${patchelf[@]}" --print-interpreter "$path" 2>/dev/null || echo "$loader")" != "$loader" ]; then
-		"${patchelf[@]}" --set-interpreter "$loader" --force-rpath --set-rpath "$libraries" "$path" || return
+	if [[ $2 = @(skopeo|restic|caddy) ]]; then
+		# patchelf can damage a program written in Go. runc has to risk it, because it executes /proc/self/exe.
+		ln -sf "$loader" "$root/$2" # gives the process the program's name
+		printf '#!/bin/sh\nexec "%s" --library-path "%s" "%s" "$@"\n' "$root/$2" "$libraries" "$path" >"$path.sh"
+		path=$path.sh
+		chmod +x "$path"
+	elif [ "$("${patchelf[@]}" --print-interpreter "$path")" != "$loader" ]; then
+		"${patchelf[@]}" --set-interpreter "$loader" "$path" || return
+		"${patchelf[@]}" --force-rpath --set-rpath "$libraries" "$path" || return
 	fi
 	echo "$path"
 }
@@ -52,18 +59,20 @@ from_conda() { # AGE PACKAGE
 
 # Runs the tests with that version first in PATH, and adds a line to `results`.
 check() { # PACKAGE AGE
-	local program option tests path version test outcome=passed started=$SECONDS bin=$place/bin
+	local program option tests path version test outcome=passed started=$SECONDS bin=$place/bin-$1-$2
 	read -r program option tests <<<"${programs[$1]}"
 	if [ "$1" = docker-compose ]; then path=$(from_conda "$2" "$1"); else path=$(from_debian "$2" "$program"); fi
 	rm -rf "$bin" && mkdir "$bin" && ln -s "$path" "$bin/$program"
 	ln -s /bin/false "$bin/docker" # clusterctl would prefer its Compose
-	version=$("$bin/$program" "$option" | grep -oE '[0-9]+\.[0-9]+\.[0-9]+' | sed -n 1p) || die "$path does not run"
+	version=$("$bin/$program" "$option") || die "$path does not run"
+	[ "$1" != docker-compose ] || version=$(cd "${path%/bin/*}/conda-meta" && echo "$1"-*) # it may call itself "dev"
+	version=$(grep -oE '[0-9]+\.[0-9]+\.[0-9]+' <<<"$version" | sed -n 1p) || die "$path prints no version"
 	echo "$1 $version"
 	for test in $tests; do
 		PATH=$bin:$PATH tests/own_network bash "$PWD/tests/$test" "$PWD/build/dev/src/daemon/clusterd" \
-			"$PWD/build/dev/tools/clusterctl/clusterctl" >"$place/test.log" 2>&1 </dev/null &&
-			! grep -q '^skipped: ' "$place/test.log" && continue
-		grep -v '^ok - ' "$place/test.log" || true
+			"$PWD/build/dev/tools/clusterctl/clusterctl" >"$bin.log" 2>&1 </dev/null &&
+			! grep -q '^skipped: ' "$bin.log" && continue
+		grep -v '^ok - ' "$bin.log" || true
 		outcome="FAILED in $test"
 	done
 	if [ "$version" != "$(in_manual "$1" "$2")" ]; then
@@ -79,7 +88,7 @@ for selected in "$@"; do
 	[ "${selected%%:*}" != docker-compose ] || hash micromamba 2>/dev/null || die "micromamba is needed for docker-compose"
 done
 [ "$(id -u)" = 0 ] || die "the tests need a root daemon; run this step as root"
-build dev clusterd clusterctl
+build dev clusterd clusterctl extension_store
 mkdir -p "$place"
 results=()
 for selected in "$@"; do

@@ -48,7 +48,7 @@ until_true "and leaves nothing" leaves_nothing
 mapfile -t kinds < <(sort -u "$work/calls")
 [ ${#kinds[@]} -ge 15 ] || fail "only these calls were seen: ${kinds[*]}"
 
-fail_once() { # [KIND]
+fail_once() { # KIND, or "" for all
 	fault "$way" once "$@"
 	begin
 	until_true "$way, once, ${1:-every call}: the network works" works
@@ -72,7 +72,7 @@ for test in "${@:3}"; do
 	way=${test%:*} cause="the injected fault" patience=30
 	[ "$way" != hanging ] || cause="within 5" patience=90
 	if [ "${test#*:}" = once ] && [ "$way" != hanging ]; then
-		fail_once # quick failures all fit into one set-up
+		fail_once "" # quick failures all fit into one set-up
 	else
 		for kind in "${kinds[@]}"; do "fail_${test#*:}" "$kind"; done
 	fi
