@@ -71,7 +71,7 @@ def client():
 
 
 def test_the_set_fields_of_a_model_arrive_and_its_json_stays(client):
-    patch = Patch(name='Ann"  :')
+    patch = Patch(name='Ann" \t :')
     instance = client.start(update, patch, patch)
     client.signal(instance, "typed", patch)
     client.signal(instance, "plain", patch)
@@ -86,7 +86,7 @@ def test_the_set_fields_of_a_model_arrive_and_its_json_stays(client):
 
 
 def test_json_from_another_sender_has_all_its_fields_set(client):
-    body = b'{"patch": {"name"  : "Ann", "mail" :null}}'
+    body = b'{"patch": {"name"  : "Ann", "mail"  :null}}'
     instance = client.transport.write("POST", "/v1/workflows/Child/start", body)["id"]
     assert given(client.wait(instance, 60, type=Patch)) == ["mail", "name"]
 

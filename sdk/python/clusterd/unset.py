@@ -1,7 +1,8 @@
 """Tells the receiver of a pydantic model which of its fields were not set, without changing the model's JSON.
 
-The JSON has all fields. The name of one that was not set is followed by two spaces: {"name":"Ann","mail"  :null}. The
-cluster passes a value on as it was written, and other readers ignore white space. In memory, such a name is an Unset.
+The JSON has all fields. The name of one that was not set is followed by a space, a tab and a space, which no
+encoder writes and no alignment of columns produces. The cluster passes a value on as it was written, and other readers
+ignore white space. In memory, such a name is an Unset.
 """
 
 from __future__ import annotations
@@ -14,8 +15,8 @@ from . import records
 from .converters import converter_for
 from .records import ATOMS
 
-MARK = '"  :'
-_STRING = re.compile(r'("[^"\\]*(?:\\.[^"\\]*)*)(?:("  :(?!\s))|"?)')
+MARK = '" \t :'
+_STRING = re.compile(r'("[^"\\]*(?:\\.[^"\\]*)*)(?:(" \t :)|"?)')
 
 
 class Unset(str):
@@ -44,7 +45,7 @@ def write(data: Any, encode: Callable[[Any], str]) -> str:
         return encode(data)
     if type(data) is list:
         return "[" + ",".join(write(item, encode) for item in data) + "]"
-    members = (encode(key) + ("  :" if type(key) is Unset else ":") + write(item, encode) for key, item in data.items())
+    members = (encode(key) + (MARK[1:] if type(key) is Unset else ":") + write(one, encode) for key, one in data.items())
     return "{" + ",".join(members) + "}"
 
 
