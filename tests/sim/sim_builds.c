@@ -17,6 +17,7 @@
 
 #define INSTANCES 24
 #define DIALECTS 3
+#define LATE_EDITIONS (BUILDS_KEPT + 5)
 #define BROKEN DIALECTS /* in place of a dialect */
 #define PAUSE_MS 20000  /* the longest one between two actions; it lets builds fall asleep */
 
@@ -39,7 +40,7 @@ static struct {
 	bool is_asked_to_move[INSTANCES];
 	enum action action;
 	uint64_t job;
-	uint32_t editions, dialect;
+	uint32_t editions, dialect, late_editions;
 	uint32_t started, signalled, ended;
 	bool is_signalled[INSTANCES];
 	uint64_t instances[INSTANCES];
@@ -114,6 +115,17 @@ static bool want_change(struct sim *sim, struct sim_client *client)
 	return ask(client, ACTION_START, load.started);
 }
 
+/* Leaves an instance waiting on a build that is too old to be kept for a revert. */
+static bool want_late_build(struct sim_client *client, const struct machine *machine)
+{
+	if (machine_job_named(machine, SLICE(BUILDS_JOB))->rollout.state == ROLLOUT_RUNNING)
+		return false;
+	if (load.signalled == load.started && load.started < INSTANCES)
+		return ask(client, ACTION_START, load.started);
+	load.late_editions++;
+	return ask(client, ACTION_DEPLOY, ++load.editions * (DIALECTS + 1) + load.dialect);
+}
+
 bool builds_want(struct sim *sim, struct sim_client *client)
 {
 	const struct machine *machine = newest_machine(sim);
@@ -131,6 +143,8 @@ bool builds_want(struct sim *sim, struct sim_client *client)
 		return false;
 	if (load.started < INSTANCES && !sim->calm)
 		return want_change(sim, client);
+	if (!load.automatic && load.late_editions < LATE_EDITIONS)
+		return want_late_build(client, machine);
 	if (load.signalled < load.started)
 		return ask_to_signal(sim, client);
 	if (load.ended < load.started)
