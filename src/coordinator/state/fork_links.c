@@ -3,11 +3,11 @@
  * (wire/crypto/link.h), so it is found even if a later step has encoded it. */
 #include "coordinator/state/fork.h"
 
+#include "base/hex.h"
 #include "base/link_mask.h"
 #include "base/utf8.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #define SEALED_PREFIX "cds_"
 #define INSTANCE_DIGITS 16 /* the last of the head */
@@ -23,7 +23,7 @@ static uint64_t linked_instance(struct slice value)
 		memcpy(head, value.data + at + prefix.size, sizeof head - 1);
 		if (strspn(head, "0123456789abcdef") != sizeof head - 1)
 			continue;
-		uint64_t instance = strtoull(head + sizeof head - 1 - INSTANCE_DIGITS, NULL, 16);
+		uint64_t instance = hex_number(head + sizeof head - 1 - INSTANCE_DIGITS);
 		if (instance != 0)
 			return instance;
 	}

@@ -6,15 +6,13 @@
 #include "base/json_writer.h"
 #include "base/utf8.h"
 
-#include <ctype.h>
-
 #define VARIABLES_MAX 256
 
 static bool is_variable(struct slice name)
 {
 	for (size_t i = 0; i < name.size; i++) {
-		unsigned char c = (unsigned char)name.data[i];
-		if (c != '_' && !(isascii(c) && (i > 0 ? isalnum(c) : isalpha(c))))
+		char c = name.data[i];
+		if (c != '_' && !(c >= 'a' && c <= 'z') && !(c >= 'A' && c <= 'Z') && !(i > 0 && c >= '0' && c <= '9'))
 			return false;
 	}
 	return name.size != 0;

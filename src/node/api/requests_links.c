@@ -2,6 +2,7 @@
  * the expiry. The server that handles a request then checks that the link is of this cluster, and is not revoked. */
 #include "node/api/access.h"
 
+#include "base/hex.h"
 #include "base/json.h"
 #include "base/json_writer.h"
 #include "catalog/tables/lineage.h"
@@ -15,7 +16,6 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define DAY_MS (24 * 3600 * 1000LL)
@@ -44,9 +44,8 @@ static int read_lineage(struct node *node, uint64_t *ret_lineage)
 	int code = catalog_lineage(node->catalog, &id);
 	secret_digest(buffer_slice(&id), digest);
 	buffer_finish(&id);
-	digest[2 * sizeof *ret_lineage] = '\0';
 	if (code == 0)
-		*ret_lineage = strtoull(digest, NULL, 16);
+		*ret_lineage = hex_number(digest);
 	return code;
 }
 

@@ -233,7 +233,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO private_file VALUES ('a', 1, NULL, x'00')",
 		"INSERT INTO process VALUES ('p', 1, 'process', 's', 't', 1, 1)",
 		("INSERT INTO pi_instance VALUES (1, NULL, 'p', 1, 'running', '', NULL, NULL, 1, NULL, 0, 0, 0, 0, NULL, NULL, NULL,"
-		 " NULL, NULL, NULL, NULL)"),
+		 " NULL, NULL, NULL, NULL, NULL)"),
 		"UPDATE pi_instance SET queue = 'q'",
 		"UPDATE pi_instance SET build = 1",
 		"INSERT INTO build (job, build, state, created_ms) VALUES ('j', 1, 'current', 1)",
