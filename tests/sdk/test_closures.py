@@ -1,14 +1,11 @@
 """A run gets the variables and the context of its call, and the usual mistakes reach the instance's log."""
 
 import asyncio
-import collections
 import contextvars
 import dataclasses
 import datetime
 import functools
-import io
 import pickle
-import threading
 import typing
 import zoneinfo
 
@@ -18,8 +15,6 @@ from clusterd.testing import Simulation
 
 worker = clusterd.Worker()
 tenant = contextvars.ContextVar("tenant")
-request = threading.local()
-current = None
 
 
 def outcome(workflow, *arguments):
@@ -76,25 +71,6 @@ def test_arguments_are_copied():
     assert outcome(workflow) == ([10, 20, 30], "")
 
 
-@dataclasses.dataclass
-class Mail:
-    to: str = ""
-
-
-def test_an_object_that_changes_after_the_call_gives_one_warning():
-    async def workflow(ctx):
-        mail, sent, runs = Mail(), [], []
-        for mail.to in "abc":
-            runs.append(ctx.run("mail", lambda: mail.to))
-        await asyncio.gather(*runs)
-        for _ in range(2):
-            await ctx.run("in turn", lambda: sent.append(1))
-            sent.append(2)
-
-    log = outcome(workflow)[1]
-    assert log.startswith('warning: mail was changed after ctx.run("mail"') and log.count("warning") == 1
-
-
 def test_a_variable_that_a_step_assigns_stays_shared_with_a_warning():
     async def workflow(ctx):
         attempts = 0
@@ -108,15 +84,6 @@ def test_a_variable_that_a_step_assigns_stays_shared_with_a_warning():
 
     result, log = outcome(workflow)
     assert result == 1 and "the step flaky assigns the variable attempts" in log
-
-
-def test_global_and_thread_local_variables_give_a_warning():
-    async def workflow(ctx):
-        global current
-        current = request.user = "ada"
-        await ctx.run("read", lambda: [current, request.user])
-
-    assert sorted(line.split()[1] for line in outcome(workflow)[1].splitlines()) == ["current", "request"]
 
 
 def test_a_run_has_the_context_variables_of_its_call():
@@ -210,53 +177,13 @@ def test_the_clean_up_of_an_abandoned_generator_runs():
 
 def test_each_attempt_gets_its_own_arguments():
     def drain(items):
-        taken = [items.pop() for _ in list(items)] if isinstance(items, list) else list(items)
+        taken = [items.pop() for _ in list(items)]
         return taken if clusterd.current_call().attempt > 1 else 1 / 0
 
-    async def workflow(ctx, lazy: bool):
-        return await ctx.run("drain", drain, iter([1, 2]) if lazy else [1, 2])
-
-    assert outcome(workflow, False) == ([2, 1], "")
-    assert "warning: argument 1 of the step drain is an iterator" in outcome(workflow, True)[1]
-
-
-class Slotted:
-    __slots__ = ("to",)
-
-    def read(self):
-        return self.to
-
-
-class Wrapper:
-    def __init__(self, function):
-        self.function = function
-
-    def __call__(self):
-        return self.function()
-
-
-def current_user():
-    return current
-
-
-@pytest.mark.parametrize("kind", ["slots", "method", "deque", "buffer", "table", "wrapper", "helper"])
-def test_a_change_that_a_step_sees_indirectly_is_reported(kind):
     async def workflow(ctx):
-        global current
-        mail, queue, text, runs = Slotted(), collections.deque(), io.StringIO(), []
-        for user in "ab":
-            mail.to = current = user
-            queue.append(user)
-            text.write(user)
-            table = {"mail": lambda: user}
-            runs.append(ctx.run("mail", {
-                "slots": lambda: mail.to, "method": mail.read, "deque": lambda: queue[-1],
-                "buffer": lambda: text.getvalue(), "table": lambda: table["mail"](), "wrapper": Wrapper(lambda: user),
-                "helper": lambda: current_user(),
-            }[kind]))
-        await asyncio.gather(*runs)
+        return await ctx.run("drain", drain, [1, 2])
 
-    assert "warning: " in outcome(workflow)[1]
+    assert outcome(workflow) == ([2, 1], "")
 
 
 class Row(typing.TypedDict):
@@ -288,26 +215,6 @@ def test_values_that_lose_a_member_a_zone_or_their_type_are_reported():
     instance.result()
     for text in ("[0].email is not a field", "as date instead of str", "refund.cents", "time zone Europe/Berlin"):
         assert text in instance.log
-
-
-@pytest.mark.parametrize("kind", ["cache", "method", "class"])
-def test_a_variable_that_a_cached_function_or_local_class_reads_late_is_reported(kind):
-    async def workflow(ctx):
-        @functools.cache
-        def address():
-            return user
-
-        class Mail:
-            def send(self):
-                return user
-
-        steps = {"cache": lambda: address(), "method": Mail().send, "class": lambda: Mail().send()}
-        user = "a"
-        run = ctx.run("mail", steps[kind])
-        user = "b"
-        await run
-
-    assert "was changed after" in outcome(workflow)[1]
 
 
 def test_each_simulated_run_gets_its_own_default():

@@ -126,31 +126,6 @@ def test_a_breakpoint_fails_nothing_and_holds_up_no_other_instance(node, tmp_pat
         assert node.client.wait(instance, 60) == 1
 
 
-SUSPECT = """import asyncio, clusterd
-worker = clusterd.Worker()
-
-@worker.workflow
-async def suspect(ctx):
-    items = []
-    run = ctx.run("count", lambda: len(items))
-    items.append(1)
-    await run
-    ctx.log("done")
-
-worker.run()
-"""
-
-
-@pytest.mark.parametrize("variables", [{}, {"CLUSTERD_DEV": "1"}])
-def test_a_guess_warns_only_under_dev(node, tmp_path, variables):
-    with program(node, tmp_path / "app.py", SUSPECT, **variables) as process:
-        instance = node.client.start("Suspect")
-        until(lambda: "done" in logs(node.client, instance))
-        process.terminate()
-        process.wait(60)
-    assert ("items was changed" in logs(node.client, instance)) == bool(variables)
-
-
 def test_simulations_share_a_connection_between_async_steps():
     ours, theirs = socket.socketpair()
     connection, threads = [], set()

@@ -19,13 +19,13 @@ COPIED = (types.FunctionType, functools.partial)
 
 
 @functools.lru_cache(maxsize=4096)
-def assigned_by(code: types.CodeType, kind: str = "DEREF") -> frozenset[str]:
-    """The variables that this code assigns with `nonlocal`, or with `global` if `kind` is "GLOBAL"."""
-    names = {each.argval for each in dis.get_instructions(code) if each.opname in (f"STORE_{kind}", f"DELETE_{kind}")}
+def assigned_by(code: types.CodeType) -> frozenset[str]:
+    """The variables that this code assigns with `nonlocal`."""
+    names = {each.argval for each in dis.get_instructions(code) if each.opname in ("STORE_DEREF", "DELETE_DEREF")}
     for inner in code.co_consts:
         if isinstance(inner, types.CodeType):
-            names |= assigned_by(inner, kind)
-    return frozenset(names if kind == "GLOBAL" else names.intersection(code.co_freevars))
+            names |= assigned_by(inner)
+    return frozenset(names.intersection(code.co_freevars))
 
 
 def is_local(value: Any) -> bool:

@@ -205,8 +205,8 @@ class Context:
         """Runs a function in this worker, at least once, and records its result.
 
         The objects in a closure's variables are shared, so a retry sees what an earlier attempt did to them. Methods
-        of a local class and functions under `functools.cache` read their variables late. Under `clusterctl dev` and in
-        tests, the log warns if it notices that the workflow changes such data while the step is open.
+        of a local class and functions under `functools.cache` read their variables late. Pass such data in `args` if
+        the workflow changes it while the step is open.
 
         Without `type`, the result keeps its subclasses, generic models, attributes that are not fields, a model's set
         fields, and the `ZoneInfo` of a datetime. Mappings other than Counter, OrderedDict and defaultdict become dicts.
@@ -251,8 +251,8 @@ class Context:
             )
         operation.awaits_call, operation.interruptions = is_limited or retries == 0, len(execution.interrupted)
         operation.capture, operation.variables, operation.timeout = capture, contextvars.copy_context(), seconds
-        if capture.assigned or execution.definition.guesses:
-            execution.mistakes.watch(operation)
+        if capture.assigned:
+            execution.mistakes.report_assignments(operation)
         if type is Any:
             operation.convert = functools.partial(from_sent_tags, scope=execution.definition.scope)
         return operation

@@ -11,7 +11,6 @@ import datetime
 import enum
 import functools
 import inspect
-import os
 import re
 import typing
 from typing import Any, Callable, Mapping, NamedTuple, Sequence
@@ -64,7 +63,6 @@ class Definition:
         middleware: Sequence[Middleware] = (),
     ) -> None:
         self.middleware = middleware
-        self.guesses = os.environ.get("CLUSTERD_DEV") == "1"  # The log also warns of what may be a mistake.
         self.kind = kind
         self.name = name
         self.function = function
@@ -91,11 +89,6 @@ class Definition:
         named = self.scope.get(getattr(self.function, "__qualname__", ""))  # Pickle finds a function by its name.
         function = named if getattr(named, "__wrapped__", None) is self.function else self.function
         return Definition, (self.kind, self.name, function, self.settings, self.middleware)
-
-    def for_tests(self) -> Definition:
-        definition = Definition(self.kind, self.name, self.function, self.settings, self.middleware)
-        definition.guesses = True
-        return definition
 
     @functools.cached_property
     def hints(self) -> dict[str, Any]:

@@ -217,16 +217,12 @@ class Execution:
             raise self._mismatch(self._recorded.get(outcome["ref"]), f"waits at {self._waiting_line()}")
         elif outcome["ref"] in self.open:
             self._resolve(self.open.pop(outcome["ref"]), outcome)
-        if self.definition.guesses and not self.replaying:
-            self.mistakes.watch_latest_runs()
         self.loop.run_until_idle()
         for operation in begun:
             if operation.op in EFFECTS and (self.ended or operation.cancelled()):
                 self.warn(f"the cancellation stopped \"{operation.name}\" before it began")
         if self.cancelled:
             self.mistakes.report_outlasting(first_ref)
-        if self.definition.guesses:
-            self.mistakes.check_snapshots()
         while self.abandoned:
             if self.taken.pop((wait := self.abandoned.pop(0)).ref, None):
                 self.mistakes.warn_of_signal(wait.name)

@@ -2,20 +2,17 @@
 
 from __future__ import annotations
 
-import itertools
 import weakref
 from typing import TYPE_CHECKING, Any
 
 from .asyncio_private import may_be_awaited
 from .loop import is_unnoticed
 from .operations import Operation
-from .sharing import Shared
 
 if TYPE_CHECKING:
     from .execution import Execution
 
 FAILURES_KEPT = 100
-WATCHED_RUNS = 4
 
 
 class Mistakes:
@@ -23,7 +20,6 @@ class Mistakes:
         self.outlasting: list[Operation[Any]] = []  # The work that was open at the cancellation.
         self._execution: Execution = weakref.proxy(execution)
         self._open = execution.open
-        self._snapshots: list[tuple[Operation[Any], Shared]] = []
         self._failed: list[Operation[Any]] = []
 
     def _warn(self, text: str) -> None:
@@ -32,31 +28,10 @@ class Mistakes:
     def note_failure(self, operation: Operation[Any]) -> None:
         self._failed = [each for each in self._failed[-FAILURES_KEPT:] if is_unnoticed(each)] + [operation]
 
-    def watch(self, run: Operation[Any]) -> None:
+    def report_assignments(self, run: Operation[Any]) -> None:
         for name, _ in run.capture.assigned.values():
             self._warn(f"the step {run.name} assigns the variable {name}, so it shares it with the function, and a "
                        "replay, which skips the step, loses the assignment; return the value instead")
-        definition = self._execution.definition
-        if not definition.guesses or self._execution.replaying:
-            return
-        self._snapshots.append((run, shared := Shared(run.capture.function)))
-        for name in shared.uncaptured(definition.function, definition.scope):
-            self._warn(f"{name} is global or thread-local, so the step {run.name} may not see the value that it has "
-                       "now; pass it as an argument, or use a ContextVar")
-        for name in shared.iterators():
-            self._warn(f"{name} of the step {run.name} is an iterator, which is read late and only once, so a retry "
-                       "gets only the rest; pass a list")
-
-    def watch_latest_runs(self) -> None:
-        latest = itertools.islice(reversed(self._open.values()), WATCHED_RUNS)
-        self._snapshots = [(run, Shared(run.capture.function)) for run in latest if run.op == "run"]
-
-    def check_snapshots(self) -> None:
-        snapshots, self._snapshots = self._snapshots, []
-        for run, shared in snapshots:
-            if not run.done() and (name := shared.changed()):
-                self._warn(f"{name} was changed after ctx.run(\"{run.name}\", ...) was called, and the step may see "
-                           "the change; give it a copy, as in ctx.run(name, function, list(items))")
 
     def report_outlasting(self, first_ref: int) -> None:
         """As in any asyncio program, a cancellation reaches only what is awaited. The function may need the rest."""

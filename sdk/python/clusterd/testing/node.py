@@ -70,7 +70,7 @@ class Node:
     def serve(self, worker: Worker) -> None:
         """Declares the functions of `worker`, and serves them in a thread until the node is closed."""
         copy = Worker(self.client, concurrency=worker._concurrency, cache=worker._cache)
-        copy.definitions = {name: each.for_tests() for name, each in worker.definitions.items()}
+        copy.definitions = dict(worker.definitions)
         copy.register()
         thread = threading.Thread(None, contextvars.copy_context().run, "clusterd-worker", [copy.run], daemon=True)
         thread.start()

@@ -186,7 +186,7 @@ class Simulation:
 
     def _create(self, definition: Definition, arguments: Any, options: Entry) -> State:
         number = len(self._instances) + 1
-        execution = Execution(definition.for_tests(), number)
+        execution = Execution(definition, number)
         self._instances[number] = instance = State(number, execution, options.get("queue"))
         instance.labels.update(options.get("labels", {}))
 
