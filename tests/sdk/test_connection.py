@@ -39,7 +39,7 @@ class Socket:
 def test_a_response_is_read_as_by_the_standard_library(data, piece):
     expected = http.client.HTTPResponse(Socket(data, piece))
     expected.begin()
-    found = Response(Socket(data, piece), "GET")
+    found = Response(Socket(data, piece).recv, "GET")
     assert (found.status, found.read()) == (expected.status, expected.read())
     assert found.frees_connection == (not expected.will_close)
 
@@ -48,16 +48,16 @@ def test_a_response_is_read_as_by_the_standard_library(data, piece):
 def test_a_response_that_is_cut_anywhere_is_an_error(data):
     for size in range(len(data)):
         with pytest.raises(http.client.HTTPException):
-            Response(Socket(data[:size], 1000), "GET").read()
+            Response(Socket(data[:size], 1000).recv, "GET").read()
 
 
 @pytest.mark.parametrize("data", [b"SSH-2.0\r\n\r\n", CHUNKED + b"-1\r\n", OK + b"Long: " + b"x" * 2 * HEAD_BYTES],
                          ids=["status", "chunk", "head"])
 def test_a_malformed_response_is_an_error(data):
     with pytest.raises(http.client.HTTPException):
-        Response(Socket(data, 1 << 16), "GET").read()
+        Response(Socket(data, 1 << 16).recv, "GET").read()
 
 
 def test_bytes_after_the_body_prevent_reuse():
-    response = Response(Socket(WHOLE[0] + b"more", 1000), "GET")
+    response = Response(Socket(WHOLE[0] + b"more", 1000).recv, "GET")
     assert response.read() == b"hello" and not response.frees_connection

@@ -11,17 +11,17 @@ from typing import (
 )
 
 from .client import Client
-from .clients.applications import chunk_of, is_answered, reply_of
-from .clients.base import StrPath, once
-from .clients.starts import Starting, is_finished, result_of
+from .clients.applications import chunk_of
+from .clients.base import StrPath
+from .clients.starts import Starting
 from .definitions import Arguments
 from .following import follow_async
 from .lock import Lock
-from .middleware import Middleware, around_client
+from .middleware import Middleware
 from .streams import Chunk
-from .targets import Instance, Key, Signal, Start
+from .targets import Instance, Key, Signal
 from .threads import in_thread
-from .transport import Seconds, poll_seconds, time_limit
+from .transport import Seconds
 from .unset import without_marks
 
 if TYPE_CHECKING:
@@ -64,7 +64,8 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
     """Has the arguments and methods of Client, as coroutines and async iterators.
 
     It belongs to no event loop, so it can be created when a module is imported. Each request in progress uses a thread,
-    except those of `stream` and `events`. Cancelling a write does not undo it. `blocking` is the Client that it uses.
+    except those of `stream` and `events`. Cancelling a call ends the wait, but undoes no write and stops no workflow.
+    `blocking` is the Client that it uses.
     """
 
     def __init__(
@@ -83,6 +84,8 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
 
     close = _awaited(Client.close)
     register = _awaited(Client.register)
+    wait = _awaited(Client.wait)
+    request = _awaited(Client.request)
     instance = _awaited(Client.instance)
     waiting = _awaited(Client.waiting)
     published = _awaited(Client.published)
@@ -109,6 +112,7 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
     run_jobs = _awaited(Client.run_jobs)
     dispatch_job = _awaited(Client.dispatch_job)
     job = _awaited(Client.job)
+    wait_job = _awaited(Client.wait_job)
     scale_job = _awaited(Client.scale_job)
     stop_job = _awaited(Client.stop_job)
     task_logs = _awaited(Client.task_logs)
@@ -180,42 +184,7 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
         self, workflow: Any, args: Any = ..., *more: Any, timeout: float | None = None, **options: Any
     ) -> Any:
         """See Client.run. Cancelling this ends the wait, but not the workflow."""
-        with time_limit(timeout) as deadline:
-            wait = poll_seconds(deadline)
-            row, hint = await in_thread(lambda: self.blocking._start(workflow, (args, *more), wait, **options))
-            return await self._result(row, deadline, hint)
-
-    async def wait(self, instance: Instance, timeout: float | None = None, *, type: Any = Any) -> Any:
-        """See Client.wait. Cancelling this ends the wait, but not the workflow."""
-        with time_limit(timeout) as deadline:
-            row = await in_thread(lambda: self.blocking._poll(self.blocking._id(instance), deadline))
-            return await self._result(row, deadline, type)
-
-    async def _result(self, row: dict[str, Any], deadline: float, hint: Any) -> Any:
-        while not is_finished(row, deadline):
-            row = await in_thread(functools.partial(self.blocking._poll, row["id"], deadline))
-        return result_of(row, hint)
-
-    async def wait_job(self, job: int | str, timeout: float | None = None) -> dict[str, Any]:
-        """See Client.wait_job."""
-        with time_limit(timeout) as deadline:
-            row = await in_thread(lambda: self.blocking._poll_job(job, deadline))
-            while row["finished_ms"] is None:
-                row = await in_thread(functools.partial(self.blocking._poll_job, row["id"], deadline))
-            return row
-
-    async def request(
-        self, instance: Instance, name: str, value: Any = None, *, timeout: float | None = None, key: Any = None,
-        idempotency_key: str | None = None, start: Start | None = None, type: Any = Any,
-    ) -> Any:
-        """See Client.request. Cancelling this ends the wait, but the request stays."""
-        client = self.blocking
-        with time_limit(timeout) as deadline, around_client(client._middleware, "request", name) as headers:
-            headers = {**headers, **once(idempotency_key)}
-            row = await in_thread(lambda: client._ask(instance, name, value, key, start, headers, deadline))
-            while not is_answered(row, deadline):
-                row = await in_thread(functools.partial(client._await, f"/v1/requests/{row['id']}", deadline))
-            return reply_of(row, type)
+        return await in_thread(lambda: self.blocking.run(workflow, args, *more, timeout=timeout, **options))
 
     async def stream(self, instance: Instance, name: str, *, after: int = 0, type: Any = Any) -> AsyncIterator[Chunk]:
         """See Client.stream. A reader needs a connection, but no thread."""

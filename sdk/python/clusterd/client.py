@@ -6,7 +6,7 @@ import functools
 import os
 import ssl
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Sequence
+from typing import Sequence
 
 from .clients.applications import Applications
 from .clients.base import StrPath
@@ -77,10 +77,6 @@ class Client(Starts, Instances, Applications, Groups, Jobs):
             self.transport = find()
         except Error:  # A module that has a client must be importable without a cluster.
             self._find = find
-
-    if not TYPE_CHECKING:
-        def __getattr__(self, name: str) -> Any:
-            return vars(self).setdefault(name, self._find()) if name == "transport" else super().__getattribute__(name)
 
     def close(self) -> None:
         """Closes idle connections. The client remains usable."""

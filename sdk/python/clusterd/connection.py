@@ -12,7 +12,7 @@ import select
 import socket
 import ssl
 import time
-from typing import Mapping
+from typing import Callable, Mapping
 
 READ_BYTES = 1 << 16
 HEAD_BYTES = 1 << 18  # The limit for the headers of a response, and for a line between its chunks.
@@ -25,6 +25,23 @@ _END_OF_LINE = re.compile(rb"\n")
 _STATUS = re.compile(r"HTTP/1\.(\d) +([1-9]\d\d)\b")
 
 
+def request_head(method: str, host: str, target: str, body: bytes | None, headers: Mapping[str, str]) -> bytes:
+    if _BAD_TARGET.search(target):
+        raise http.client.InvalidURL(f"a URL cannot contain spaces or control characters: {target!r}")
+    lines = [f"{name}: {value}" for name, value in headers.items()]
+    for name, line in zip(headers, lines):
+        if ":" in name or not _HEADER.fullmatch(line):
+            raise ValueError(f"the header {name!r} has an invalid name, or a line break in its value")
+    given = set(map(str.lower, headers))
+    if "host" not in given:
+        lines.append("Host: " + (host if host.isascii() else host.encode("idna").decode()))
+    if "accept-encoding" not in given:
+        lines.append("Accept-Encoding: identity")
+    if body is not None or method in ("POST", "PUT", "PATCH"):
+        lines.append(f"Content-Length: {len(body or b'')}")
+    return f"{method} {target} HTTP/1.1\r\n".encode("ascii") + "\r\n".join([*lines, "\r\n"]).encode("latin-1")
+
+
 class Connection:
     def __init__(self, host: str, context: ssl.SSLContext | None, timeout: float) -> None:
         opener: http.client.HTTPConnection
@@ -35,7 +52,7 @@ class Connection:
         opener.connect()
         self.sock: socket.socket = opener.sock
         self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self._host = host if host.isascii() else host.encode("idna").decode()
+        self._host = host
 
     def close(self) -> None:
         self.sock.close()
@@ -53,20 +70,7 @@ class Connection:
         end: float = float("inf"),
     ) -> Response:
         """`timeout` is the longest silence, and `end` the monotonic time by which the response must have been read."""
-        if _BAD_TARGET.search(target):
-            raise http.client.InvalidURL(f"a URL cannot contain spaces or control characters: {target!r}")
-        lines = [f"{name}: {value}" for name, value in headers.items()]
-        for name, line in zip(headers, lines):
-            if ":" in name or not _HEADER.fullmatch(line):
-                raise ValueError(f"the header {name!r} has an invalid name, or a line break in its value")
-        given = set(map(str.lower, headers))
-        if "host" not in given:
-            lines.append(f"Host: {self._host}")
-        if "accept-encoding" not in given:
-            lines.append("Accept-Encoding: identity")
-        if body is not None or method in ("POST", "PUT", "PATCH"):
-            lines.append(f"Content-Length: {len(body or b'')}")
-        head = f"{method} {target} HTTP/1.1\r\n".encode("ascii") + "\r\n".join([*lines, "\r\n"]).encode("latin-1")
+        head = request_head(method, self._host, target, body, headers)
         self._timeout, self._end = timeout, end
         try:
             if body and len(body) > READ_BYTES:
@@ -76,10 +80,7 @@ class Connection:
                 self._limited().sendall(head + (body or b""))
         except (BrokenPipeError, ConnectionResetError):
             pass  # A node that refuses a large body closes the connection, and its response gives the reason.
-        return Response(self, method)
-
-    def recv(self, size: int) -> bytes:
-        return self._limited().recv(size)
+        return Response(lambda size: self._limited().recv(size), method)
 
     def _limited(self) -> socket.socket:
         if (timeout := min(self._timeout, self._end - time.monotonic())) <= 0:
@@ -90,10 +91,10 @@ class Connection:
 
 
 class Response:
-    """Creating it reads the status and the headers."""
+    """Creating it reads the status and the headers. If `receive` raises during `read1`, that can be repeated."""
 
-    def __init__(self, sock: Connection, method: str) -> None:
-        self._sock = sock
+    def __init__(self, receive: Callable[[int], bytes], method: str) -> None:
+        self._receive = receive
         self._buffer = b""
         self.status = 100
         while self.status < 200:
@@ -135,7 +136,7 @@ class Response:
         if self._left == 0:
             return b""
         size = limit if self._left is None else min(limit, self._left)
-        data = self._buffer or self._sock.recv(max(size, READ_BYTES))
+        data = self._buffer or self._receive(max(size, READ_BYTES))
         data, self._buffer = data[:size], data[size:]
         if self._left is not None:
             if not data:
@@ -161,7 +162,7 @@ class Response:
         while not (found := end.search(self._buffer)):
             if len(self._buffer) > HEAD_BYTES:
                 raise http.client.LineTooLong("the headers of the response")
-            data = self._sock.recv(READ_BYTES)
+            data = self._receive(READ_BYTES)
             if not data:
                 raise http.client.RemoteDisconnected("the node closed the connection before the end of its response")
             self._buffer += data

@@ -6,13 +6,11 @@ Both readers resume after the id of the last message, and end at the event `end`
 from __future__ import annotations
 
 import asyncio
-import http.client
-import io
 import time
 import urllib.parse
 from typing import Any, AsyncGenerator, Awaitable, Generator, Iterator, Mapping, TypeVar
 
-from .connection import CUT_SHORT
+from .connection import READ_BYTES, Response, request_head
 from .loop import in_workflow, nondeterminism
 from .parsing import parse_json
 from .transport import CONNECT_SECONDS, FAILURES, Node, Outage, Transport, protect_path, refusal, with_query
@@ -21,7 +19,6 @@ T = TypeVar("T")
 
 SILENCE_SECONDS = 40.0  # A node sends a comment every 15 s.
 AFTER_HEADER = "Clusterd-After"
-READ_BYTES = 1 << 16
 
 
 class Feed:
@@ -41,8 +38,9 @@ class Feed:
         self._fields = {}
         return with_query(self._path, **self._query, after=self._after)
 
-    def connected(self, content_type: str, after: str) -> None:
+    def connected(self, response: Response) -> None:
         """Notes where the node has begun, if it says so, so that a new request misses nothing."""
+        content_type, after = response.getheader("Content-Type"), response.getheader(AFTER_HEADER)
         if not content_type.startswith("text/event-stream"):  # It is a proxy's own page.
             raise ConnectionError(f"the response is not an event stream (Content-Type: {content_type or 'none':.100})")
         if self._after is None and after:
@@ -76,7 +74,7 @@ def follow(transport: Transport, feed: Feed) -> Generator[Any, None, None]:
         node = transport.node
         try:
             with transport.open(node, "GET", feed.restart(), timeout=SILENCE_SECONDS) as response:
-                feed.connected(response.getheader("Content-Type"), response.getheader(AFTER_HEADER))
+                feed.connected(response)
                 outage = Outage(transport)
                 while data := response.read1(READ_BYTES):
                     yield from feed.read(data)
@@ -94,8 +92,7 @@ async def follow_async(transport: Transport, feed: Feed) -> AsyncGenerator[Any, 
     while True:
         node, connection = transport.node, _Connection()
         try:
-            headers = await connection.get(node, feed.restart(), transport.token)
-            feed.connected(headers.get("Content-Type", ""), headers.get(AFTER_HEADER, ""))
+            feed.connected(await connection.get(node, feed.restart(), transport.token))
             outage = Outage(transport)
             while data := await connection.read():
                 for message in feed.read(data):
@@ -122,47 +119,38 @@ class _Connection:
 
     _reader: asyncio.StreamReader
     _writer: asyncio.StreamWriter | None = None
-    _is_chunked = False
-    _left = 0  # The bytes that remain of the current chunk of the body.
+    _arrived: bytes | None = None
 
-    async def get(self, node: Node, target: str, token: str) -> http.client.HTTPMessage:
+    async def get(self, node: Node, target: str, token: str) -> Response:
         host, context = node.locate()
+        headers = {"Authorization": f"Bearer {token}", "Connection": "close"}
+        head = request_head("GET", host, node.prefix + protect_path(target), None, headers)
         parts = urllib.parse.urlsplit(f"//{host}")
         opening = asyncio.open_connection(parts.hostname, parts.port or (443 if context else 80), ssl=context)
-        self._reader, writer = await _within(CONNECT_SECONDS, opening)
-        self._writer = writer
-        lines = [f"GET {node.prefix}{protect_path(target)} HTTP/1.1", f"Host: {host}", f"Authorization: Bearer {token}"]
-        if any("\n" in line or "\r" in line for line in lines):
-            raise ValueError("the token or the URL contains a line break")
-        writer.write("\r\n".join([*lines, "Connection: close", "", ""]).encode())
-        first, _, rest = (await _within(SILENCE_SECONDS, self._reader.readuntil(b"\r\n\r\n"))).partition(b"\r\n")
-        status = first.partition(b" ")[2][:3]
-        if not status.isdigit():
-            raise http.client.BadStatusLine(repr(first[:100]))
-        headers = http.client.parse_headers(io.BytesIO(rest))
-        self._is_chunked = headers.get("Transfer-Encoding", "").lower() == "chunked"
-        if status != b"200":
+        self._reader, self._writer = await _within(CONNECT_SECONDS, opening)
+        self._writer.write(head)
+        self._arrived = await _within(SILENCE_SECONDS, self._reader.readuntil(b"\r\n\r\n"))
+        self._response = Response(self._receive, "GET")
+        if self._response.status != 200:
             body = b""
             while len(body) < READ_BYTES and (data := await self.read()):
                 body += data
-            raise refusal(int(status), body)
-        return headers
+            raise refusal(self._response.status, body)
+        return self._response
+
+    def _receive(self, _: int) -> bytes:
+        data, self._arrived = self._arrived, None
+        if data is None:
+            raise BlockingIOError
+        return data
 
     async def read(self) -> bytes:
         """Returns the next bytes of the body, or none at its end."""
-        return await _within(SILENCE_SECONDS, self._read_chunk() if self._is_chunked else self._reader.read(READ_BYTES))
-
-    async def _read_chunk(self) -> bytes:
-        if not self._left:
-            line = await self._reader.readuntil(b"\n")
-            line = line.strip() or await self._reader.readuntil(b"\n")  # The first may only end the previous chunk.
+        while True:
             try:
-                self._left = int(line.partition(b";")[0], 16)
-            except ValueError:
-                raise http.client.HTTPException(CUT_SHORT) from None
-        data = await self._reader.read(min(self._left, READ_BYTES))
-        self._left -= len(data)
-        return data
+                return self._response.read1(READ_BYTES)
+            except BlockingIOError:
+                self._arrived = await _within(SILENCE_SECONDS, self._reader.read(READ_BYTES))
 
     def close(self) -> None:
         if self._writer is not None:

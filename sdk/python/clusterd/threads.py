@@ -27,6 +27,7 @@ IDLE_SECONDS = 10.0
 PATIENCE_SECONDS = 0.25
 _idle: list[queue.SimpleQueue[Work]] = []
 _idle_serial: list[queue.SimpleQueue[Work]] = []  # Kept apart, so that no step sees a function's thread-local data.
+_awaited: contextvars.ContextVar[asyncio.Future[Any]] = contextvars.ContextVar("clusterd_awaited")
 
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_idle.clear)
@@ -109,6 +110,7 @@ def in_thread(function: Callable[[], T]) -> asyncio.Future[T]:
     loop = asyncio.get_running_loop()
     future: asyncio.Future[T] = loop.create_future()
     context, mailbox = contextvars.copy_context(), Mailbox(loop)
+    context.run(_awaited.set, future)
 
     def settle(outcome: Any) -> None:
         if future.done():
@@ -123,6 +125,12 @@ def in_thread(function: Callable[[], T]) -> asyncio.Future[T]:
 
     _start(lambda: mailbox.post((settle, _outcome_of(lambda: [context.run(function)]))), mailbox, _idle)
     return future
+
+
+def stop_if_cancelled() -> None:
+    """Ends a function that `in_thread` has called, if nobody waits for it any more."""
+    if (future := _awaited.get(None)) and future.cancelled():
+        raise asyncio.CancelledError
 
 
 class ParallelThreads:

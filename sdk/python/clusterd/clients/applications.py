@@ -18,20 +18,6 @@ from .base import Base, needs_new_release, once, pass_on_warning
 from .starts import prepare_start
 
 
-def is_answered(row: Mapping[str, Any], deadline: float) -> bool:
-    if row["state"] != "pending":
-        return True
-    if time.monotonic() >= deadline:
-        raise TimeoutError(f"workflow {row['instance']} has not replied to request {row['id']} yet, and still may")
-    return False
-
-
-def reply_of(row: Mapping[str, Any], hint: Any) -> Any:
-    if row["state"] != "replied":
-        raise request_error(row["state"], row["error"], row["instance"])
-    return from_sent_json(row.get("value"), hint, "the reply")
-
-
 def chunk_of(item: Mapping[str, Any], hint: Any) -> Chunk:
     return Chunk(from_sent_json(item["value"], hint, "the chunk"), item["position"], item["ref"], item["attempt"])
 
@@ -62,9 +48,14 @@ class Applications(Base):
         """
         with time_limit(timeout) as deadline, around_client(self._middleware, "request", name) as headers:
             row = self._ask(instance, name, value, key, start, {**headers, **once(idempotency_key)}, deadline)
-            while not is_answered(row, deadline):
+            while row["state"] == "pending":
+                if time.monotonic() >= deadline:
+                    late = f"workflow {row['instance']} has not replied to request {row['id']} yet, and still may"
+                    raise TimeoutError(late)
                 row = self._await(f"/v1/requests/{row['id']}", deadline)
-            return reply_of(row, type)
+            if row["state"] != "replied":
+                raise request_error(row["state"], row["error"], row["instance"])
+            return from_sent_json(row.get("value"), type, "the reply")
 
     @needs_new_release
     def _ask(

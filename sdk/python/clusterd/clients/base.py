@@ -14,6 +14,7 @@ from ..errors import APIError, DefinitionWarning, Error
 from ..logs import log
 from ..middleware import Middleware, around_client
 from ..targets import Instance, Key
+from ..threads import stop_if_cancelled
 from ..transport import Transport, duration, poll_seconds, quote, with_query
 from ..unset import without_marks
 
@@ -66,8 +67,12 @@ def needs_new_release(method: Method) -> Method:
 
 
 class Base:
-    transport: Transport
+    _find: Callable[[], Transport]
     _middleware: Sequence[Middleware]
+
+    @functools.cached_property
+    def transport(self) -> Transport:
+        return self._find()
 
     @contextlib.contextmanager
     def _needing_new_release(self, needed: object = True) -> Iterator[None]:
@@ -119,5 +124,6 @@ class Base:
         return self._await(self._path(instance), deadline)
 
     def _await(self, path: str, deadline: float) -> dict[str, Any]:
+        stop_if_cancelled()
         wait = poll_seconds(deadline)
         return dict(self.transport.request("GET", with_query(path, wait=duration(wait)), wait=wait))

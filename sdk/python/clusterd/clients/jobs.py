@@ -49,16 +49,11 @@ class Jobs(Base):
             TimeoutError: It has not finished after `timeout` seconds.
         """
         with time_limit(timeout) as deadline:
-            row = self._poll_job(job, deadline)
+            row = self.job(job)  # A name may mean a newer job when a request is repeated, so it waits for the id.
             while row["finished_ms"] is None:
-                row = self._poll_job(row["id"], deadline)
-        return row
-
-    def _poll_job(self, job: int | str, deadline: float) -> dict[str, Any]:
-        # A name may mean a newer job when a broken request is repeated, so only an id is used to wait.
-        row = self._await(f"/v1/jobs/{quote(job)}", 0 if isinstance(job, str) else deadline)
-        if row["finished_ms"] is None and time.monotonic() >= deadline:
-            raise TimeoutError(f"job {job} is still {row['state']}")
+                if time.monotonic() >= deadline:
+                    raise TimeoutError(f"job {job} is still {row['state']}")
+                row = self._await(f"/v1/jobs/{row['id']}", deadline)
         return row
 
     def jobs(

@@ -35,20 +35,6 @@ class Started(NamedTuple):
     started: bool
 
 
-def is_finished(row: Mapping[str, Any], deadline: float) -> bool:
-    if row["state"] not in ("running", "paused"):
-        return True
-    if time.monotonic() >= deadline:
-        raise TimeoutError(f"workflow {row['id']} is still {row['state']}")
-    return False
-
-
-def result_of(row: Mapping[str, Any], hint: Any) -> Any:
-    if row["state"] != "completed":
-        raise workflow_error(row["id"], row["state"], row.get("error"), row.get("failure"))
-    return from_sent_json(row["result"], hint, "the result")
-
-
 def prepare_start(
     workflow: Any, values: Sequence[Any], *, named: Arguments | None = None, key: str = "", version: int | None = None,
     priority: int | None = None, queue: str | None = None, delay: Seconds | None = None,
@@ -276,9 +262,7 @@ class Starts(Base, Starting[int]):
         """
         with time_limit(timeout) as deadline:
             row, hint = self._start(workflow, (args, *more), poll_seconds(deadline), key=key, **options)
-            while not is_finished(row, deadline):
-                row = self._poll(row["id"], deadline)
-        return result_of(row, hint)
+            return self._result(row, deadline, hint)
 
     def wait(self, instance: Instance, timeout: float | None = None, *, type: Any = Any) -> Any:
         """Waits for an instance to finish.
@@ -296,7 +280,13 @@ class Starts(Base, Starting[int]):
             TimeoutError: It is still running after `timeout`, and goes on running.
         """
         with time_limit(timeout) as deadline:
-            row = self._poll(self._id(instance), deadline)
-            while not is_finished(row, deadline):
-                row = self._poll(row["id"], deadline)
-        return result_of(row, type)
+            return self._result(self._poll(self._id(instance), deadline), deadline, type)
+
+    def _result(self, row: dict[str, Any], deadline: float, hint: Any) -> Any:
+        while row["state"] in ("running", "paused"):
+            if time.monotonic() >= deadline:
+                raise TimeoutError(f"workflow {row['id']} is still {row['state']}")
+            row = self._poll(row["id"], deadline)
+        if row["state"] != "completed":
+            raise workflow_error(row["id"], row["state"], row.get("error"), row.get("failure"))
+        return from_sent_json(row["result"], hint, "the result")
