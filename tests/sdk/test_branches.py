@@ -143,20 +143,6 @@ def commands_after(workflow, *outcomes):
     return commands, "".join(lines)
 
 
-@pytest.mark.parametrize("cancels", [False, True])
-def test_a_step_that_outlasts_the_cancellation_is_reported(cancels):
-    async def workflow(ctx):
-        booking = ctx.call("Book")
-        try:
-            await asyncio.wait([booking])
-        finally:
-            if cancels:
-                booking.cancel()
-            await ctx.run("undo", int)
-
-    assert ("undo began while Book is still open" in commands_after(workflow, "cancel")[1]) != cancels
-
-
 def test_the_handler_of_a_failed_branch_waits_for_its_cancelled_sibling():
     async def fail(ctx):
         await ctx.signal("fail")

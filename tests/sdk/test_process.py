@@ -15,7 +15,7 @@ import clusterd
 import pytest
 from clusterd.testing import Node, Simulation
 from support import until
-from test_code import logs, serving, worker_of
+from test_code import serving, worker_of
 
 
 @pytest.fixture(scope="module")

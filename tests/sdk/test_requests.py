@@ -98,7 +98,7 @@ def test_a_replay_numbers_chunks_alike_and_repeats_none():
     for outcome in outcomes:
         execution.deliver(outcome)
     execution.drop()
-    written = [(chunk.stream, chunk.seq, chunk.offset) for chunk in execution.chunks.take()]
+    written = [(chunk.stream, chunk.seq, chunk.offset) for chunk in execution.chunks]
     assert written == [("a", 3, 0), ("b", 3, 1), ("a", 5, 0), ("b", 5, 1)]
 
 

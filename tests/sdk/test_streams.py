@@ -62,7 +62,7 @@ def node():
 @pytest.mark.parametrize("size", [1, 3, 1000])
 def test_events_are_read_however_they_are_divided(size):
     text = ': hi\n\nid: 1\r\ndata: "é"\r\n\r\nid: 2\ndata: [1,\ndata: 2]\n\nid: 3\ndata: "cut'.encode()
-    feed = Feed("/feed", 0)
+    feed = Feed("/feed", 0, lambda message: message)
     assert [item for at in range(0, len(text), size) for item in feed.read(text[at:at + size])] == ["é", [1, 2]]
     assert (feed.restart(), feed.ended) == ("/feed?after=2", False)
     assert (list(feed.read(b"event: end\ndata: {}\n\n")), feed.ended) == ([], True)

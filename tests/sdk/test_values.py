@@ -20,11 +20,10 @@ import pytest
 import sqlalchemy
 import sqlalchemy.orm
 from clusterd import records, verdicts
-from clusterd.parsing import parse_json
-from clusterd.roundtrip import from_sent_json, to_checked_json
+from clusterd.roundtrip import to_checked_json
 from clusterd.testing import Simulation
-from clusterd.transport import encode_value
-from clusterd.values import to_json
+from clusterd.transport import encode_value, parse_json
+from clusterd.values import from_json, to_json
 from support import Journal
 
 T = TypeVar("T")
@@ -235,10 +234,10 @@ def set_fields(value):
 ])
 def test_set_fields_travel_beside_the_json(value, hint, caplog):
     text = encode_value(to_checked_json(value, hint, "it"))
-    got = from_sent_json(parse_json(text), hint)
+    got = from_json(parse_json(text), hint)
     assert (got, set_fields(got), caplog.text) == (value, set_fields(value), "")
     assert json.loads(text) == to_json(value)
-    assert encode_value(from_sent_json(parse_json(text))) == encode_value(to_json(value))
+    assert encode_value(from_json(parse_json(text))) == encode_value(to_json(value))
 
 
 def test_set_fields_that_cannot_travel_give_a_warning():

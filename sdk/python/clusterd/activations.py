@@ -48,8 +48,7 @@ class _Turns(Job):
     awaited = 0  # The number of them for which its answer waits.
 
     def work(self, outcomes: list[Entry], last: Callable[[], None] | None) -> None:
-        for outcome in outcomes:
-            self.execution.deliver(outcome)
+        self.execution.deliver(*outcomes)
         if last:
             last()
 
@@ -193,8 +192,8 @@ class Workflows:
             execution.log, execution.origin["retried"] = call.log, activation.get("retried")
             due = [each for each in outcomes or [] if each["seq"] <= activation["until"]]
             await self._deliver(job, execution, due, execution.conclude)
-            if chunks := execution.chunks.take():
-                await self._send_chunks(chunks, assignment["call"])
+            if execution.chunks:
+                await self._send_chunks(execution.chunks, assignment["call"])
             commands = execution.commands[:ANSWER_COMMANDS]
             await self._start_runs(job, execution, commands, call.attempt)
             answer = self._answer(execution, commands, assignment["call"])
@@ -238,6 +237,7 @@ class Workflows:
         output = Output(self._runner.sender, call_id)
         for chunk in chunks:
             output.add(chunk)
+        chunks.clear()
         refusal = await output.flush()
         if refusal and refusal.reason != "stale":
             raise Blocked("error", refusal.message)

@@ -7,13 +7,12 @@ import functools
 import itertools
 import ssl
 from typing import (
-    TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence, TypeVar, overload,
+    TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence, overload,
 )
 
 from .client import Client
-from .clients.applications import chunk_of
 from .clients.base import StrPath
-from .clients.starts import Starting
+from .clients.starts import A, B, C, Starting, T
 from .definitions import Arguments
 from .following import follow_async
 from .lock import Lock
@@ -22,7 +21,6 @@ from .streams import Chunk
 from .targets import Instance, Key, Signal
 from .threads import in_thread
 from .transport import Seconds
-from .unset import without_marks
 
 if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec
@@ -30,11 +28,6 @@ if TYPE_CHECKING:
     from .context import Context
 
     P = ParamSpec("P")
-
-A = TypeVar("A")
-B = TypeVar("B")
-C = TypeVar("C")
-T = TypeVar("T")
 
 
 def _awaited(
@@ -186,27 +179,17 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
         """See Client.run. Cancelling this ends the wait, but not the workflow."""
         return await in_thread(lambda: self.blocking.run(workflow, args, *more, timeout=timeout, **options))
 
-    async def stream(self, instance: Instance, name: str, *, after: int = 0, type: Any = Any) -> AsyncIterator[Chunk]:
+    def stream(self, instance: Instance, name: str, *, after: int = 0, type: Any = Any) -> AsyncIterator[Chunk]:
         """See Client.stream. A reader needs a connection, but no thread."""
-        number = await in_thread(lambda: self.blocking._id(instance)) if isinstance(instance, Key) else instance
-        items = follow_async(self.blocking.transport, self.blocking._stream_feed(number, name, after))
-        try:
-            async for item in items:
-                yield chunk_of(item, type)
-        finally:
-            await items.aclose()
+        prepare = functools.partial(self.blocking._stream_feed, instance, name, after, type)
+        return follow_async(self.blocking.transport, prepare, blocks=isinstance(instance, Key))
 
-    async def events(
+    def events(
         self, instance: Instance | None = None, *, after: int | None = None, types: Sequence[str] | None = None
     ) -> AsyncIterator[dict[str, Any]]:
         """See Client.events. A reader needs a connection, but no thread."""
-        feed = await in_thread(lambda: self.blocking._event_feed(instance, after, types))
-        events = follow_async(self.blocking.transport, feed)
-        try:
-            async for event in events:
-                yield without_marks(event)
-        finally:
-            await events.aclose()
+        prepare = functools.partial(self.blocking._event_feed, instance, after, types)
+        return follow_async(self.blocking.transport, prepare, blocks=True)
 
     def lock(self, name: str, *, ttl: float = 10.0, timeout: float | None = None) -> Lock:
         """See Client.lock. Use it with `async with`."""

@@ -167,10 +167,9 @@ def failure(message: str, retry: bool = True) -> dict[str, Any]:
 
 
 def failure_of(error: BaseException, call: Call | None = None) -> dict[str, Any]:
-    found, scope = describe(error), call._run._execution.definition.scope if call and call._run else None
+    scope = call._run._execution.definition.scope if call and call._run else None
     final = any(isinstance(leaf, (NonRetryableError, NondeterminismError)) for leaf in leaves(error))
-    described = {"error": found["message"], "type": found["type"], "traceback": found["traceback"], "retry": not final}
-    return {**described, **failures.members_of(error, scope)}
+    return {**describe(error), "retry": not final, **failures.members_of(error, scope)}
 
 
 def render(call_id: Any, result: Result, detailed: bool) -> bytes:

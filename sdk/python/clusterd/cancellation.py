@@ -48,10 +48,10 @@ class Cancellation:
             dropped = self.overtaking[position:]
             early = self._before(dropped[0], dropped)
             with rehearse(self._journal) as execution:
-                _deliver(execution, self._earlier + self.overtaking[:position])
+                execution.deliver(*self._earlier, *self.overtaking[:position])
                 first = execution.next_ref
                 execution.receive(early)
-                _deliver(execution, dropped)
+                execution.deliver(*dropped)
                 issued = {(each.op, each.name) for each in _open_since(execution, first)}
                 if issued and (not cleans_up or issued & {(each.op, each.name) for each in operations}):
                     return early
@@ -60,7 +60,7 @@ class Cancellation:
     def _try_last(self, rehearse: Rehearse) -> tuple[dict[int, list[Operation[Any]]], bool]:
         """Returns the operations that each outcome begins and the cancellation stops, and whether any follow that."""
         with rehearse(self._journal) as execution:
-            _deliver(execution, self._earlier)
+            execution.deliver(*self._earlier)
             begun = []
             for outcome in self.overtaking:
                 first = execution.next_ref
@@ -79,11 +79,6 @@ class Cancellation:
         names = [each["name"] for each in self._journal if each.get("op") in ("run", "call") and each["ref"] in refs]
         interrupted = [*self._cancel.get("interrupted", []), *names]
         return {**self._cancel, "seq": outcome["seq"], "time_ms": outcome["time_ms"], "interrupted": interrupted}
-
-
-def _deliver(execution: Execution, outcomes: Sequence[Entry]) -> None:
-    for outcome in outcomes:
-        execution.deliver(outcome)
 
 
 def _open_since(execution: Execution, ref: int) -> list[Operation[Any]]:

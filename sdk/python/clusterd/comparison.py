@@ -1,12 +1,19 @@
 """What a trial compares besides the names of operations: what each was given, and the random values before it.
 
 Two calls of one step in another order match the journal by name, but each would get the result of the other.
+
+Decoding ignores a member that the class lacks, and gives a missing field its default. For a signal, the first gets a
+warning. In a trial, both in one record usually mean that a renamed field would lose its recorded value.
 """
 
 from __future__ import annotations
 
 import json
-from typing import Any, Mapping, Sequence
+from typing import Any, Collection, Iterator, Mapping, Sequence
+
+from . import records
+from .converters import converter_for
+from .values import DICTIONARIES, TAG
 
 Entry = Mapping[str, Any]
 
@@ -43,3 +50,65 @@ class Comparison:
             if (path := self._find(before, after, may_gain)) is not None:
                 return step + path
         return None
+
+
+def renamed_field(data: Any, value: Any, defaulted: Collection[str]) -> str:
+    """Describes a record in `value`, which was decoded from `data`, that has lost a member and got a default.
+
+    `defaulted` names the fields that had their defaults in the first delivery too. Returns "" if there is none.
+    """
+    for _, record, lost, absent in _unknown_members(data, value, ""):
+        filled = records.given_fields(record) if records.is_model(type(record)) else ()
+        if new := [field for field in absent if field not in filled and field not in defaulted]:
+            return f"{type(record).__name__} would lose the recorded field {lost[0]}, and use a default for {new[0]}"
+    return ""
+
+
+def dropped_member(data: Any, value: Any) -> str:
+    """Gives the path of a member of `data` that is missing from `value`, which was decoded from it, or else ""."""
+    for path, record, lost, _ in _unknown_members(data, value, ""):
+        fields = records.model_fields(type(record)).values() if records.is_model(type(record)) else ()
+        if all(isinstance(getattr(each, "validation_alias", None) or "", str) for each in fields):  # Not a path.
+            for name in lost:
+                if name not in records.parts_of(record) and not hasattr(type(record), name):
+                    return f"{path}.{name}"
+    return ""
+
+
+def _unknown_members(data: Any, value: Any, path: str) -> Iterator[tuple[str, Any, list[str], list[str]]]:
+    """Yields each record whose data has other members than its fields: its path, itself, those, and absent fields."""
+    if type(data) not in (list, dict) or converter_for(type(value)):
+        return
+    given = _untagged(data)
+    fields = _names_in_json(value) if isinstance(given, dict) else None
+    if fields is None:
+        parts = records.parts_of(value)
+        for key, item in records.parts_of(given).items():
+            yield from _unknown_members(item, parts.get(key), f"{path}[{key}]") if key in parts else ()
+        return
+    known = {name: field for field, names in fields.items() for name in names}
+    computed = getattr(type(value), "model_computed_fields", ())
+    if lost := [name for name in given if name not in known and name not in computed]:
+        yield path, value, lost, [field for field, names in fields.items() if given.keys().isdisjoint(names)]
+    for name in filter(given.__contains__, known):
+        yield from _unknown_members(given[name], getattr(value, known[name], None), f"{path}.{name}")
+
+
+def _names_in_json(value: Any) -> Mapping[str, list[str]] | None:
+    """The names that each field of a record may have in JSON. Returns None for any other value."""
+    if records.is_record(value):
+        return {name: names or [name] for name, names in records.names_in_json(value.__class__).items()}
+    names = getattr(value, "_fields", None) if isinstance(value, tuple) else None
+    return {name: [name] for name in names} if names else None
+
+
+def _untagged(data: Any) -> Any:
+    """The members or items of a value in the form of a `ctx.run`'s result. Other data is returned as it is."""
+    if not isinstance(data, dict) or TAG not in data or "value" not in data:
+        return data
+    name, content = data[TAG], data["value"]
+    if name == "attributes":
+        return content[1]
+    if name == "defaultdict" or name in DICTIONARIES:
+        return [item for _, item in (content[1] if name == "defaultdict" else content)]
+    return content

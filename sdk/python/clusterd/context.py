@@ -18,11 +18,11 @@ from .definitions import Arguments, Target, target_of
 from .loop import end_of, pass_on
 from .operations import Child, Pending, Wait, ask
 from .requests import Request
-from .roundtrip import from_sent_tags, to_checked_json
-from .streams import Stream
+from .roundtrip import to_checked_json
+from .streams import Stream, Written
 from .targets import Instance, Key, Start, checked_labels, key_for_start, link_members
 from .transport import Seconds, milliseconds, timestamp
-from .values import MILLISECOND, to_json
+from .values import MILLISECOND, from_tagged, to_json
 
 if TYPE_CHECKING:
     from typing_extensions import ParamSpec
@@ -110,10 +110,10 @@ class Context:
             return self._execution.digest(f"step {step.ref} {next(step._draws)}")
         return self._execution.draw() if running_loop() is self._execution.loop else os.urandom(16)
 
-    def _issue(self, op: str, name: str, hint: Any = Any, **members: Any) -> Any:
+    def _issue(self, op: str, name: str, hint: Any = Any, **members: Any) -> Pending[Any]:
         given = {key: value for key, value in members.items() if value is not None}
         kind: Any = Child if op == "start" else Wait if op == "signal" else Pending
-        operation = self._execution.issue(op, name, given, kind)
+        operation: Pending[Any] = self._execution.issue(op, name, given, kind)  # type: ignore[assignment]
         operation._expect(hint, f"the signal {name}" if op == "signal" else "the result")
         return operation
 
@@ -251,10 +251,11 @@ class Context:
             )
         operation.awaits_call, operation.interruptions = is_limited or retries == 0, len(execution.interrupted)
         operation.capture, operation.variables, operation.timeout = capture, contextvars.copy_context(), seconds
-        if capture.assigned:
-            execution.mistakes.report_assignments(operation)
+        for variable, _ in capture.assigned.values():
+            execution.warn(f"the step {name} assigns the variable {variable}, so it shares it with the function, and a "
+                           "replay, which skips the step, loses the assignment; return the value instead")
         if type is Any:
-            operation.convert = functools.partial(from_sent_tags, scope=execution.definition.scope)
+            operation.convert = functools.partial(from_tagged, scope=execution.definition.scope)
         return operation
 
     @overload
@@ -354,13 +355,11 @@ class Context:
 
     def sleep(self, length: Seconds) -> Pending[None]:
         """Returns a durable timer for `length`, in seconds or as a timedelta. asyncio.sleep does the same."""
-        timer: Pending[None] = self._issue("sleep", "sleep", ms=milliseconds(length))
-        return timer
+        return self._issue("sleep", "sleep", ms=milliseconds(length))
 
     def sleep_until(self, time: datetime.datetime) -> Pending[None]:
         """Returns a durable timer that ends at `time`. Raises ValueError if that has no time zone."""
-        timer: Pending[None] = self._issue("sleep", "sleep", until_ms=max(timestamp(time), 1))
-        return timer
+        return self._issue("sleep", "sleep", until_ms=max(timestamp(time), 1))
 
     @overload
     def signal(self, name: str, type: Type[T], *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[T]:
@@ -450,8 +449,7 @@ class Context:
         if redeliver and start is None:
             raise TypeError("redeliver needs `start`, which says what to start")
         members = {**self._address(instance, start), "value": self._execution.signal_value(name, value)}
-        sent: Pending[None] = self._issue("send", name, **members, key=to_json(key), redeliver=bool(redeliver) or None)
-        return sent
+        return self._issue("send", name, **members, key=to_json(key), redeliver=bool(redeliver) or None)
 
     def ask(
         self, instance: Instance, name: str, value: Any = None, *, key: Any = None, timeout: Seconds | None = None,
@@ -472,8 +470,7 @@ class Context:
             An operation that gives its result, converted to `type`, or raises StepError as a child does.
         """
         self._execution.require("ctx.wait")
-        waiting: Pending[Any] = self._issue("await", "await", type, **self._address(instance))
-        return waiting
+        return self._issue("await", "await", type, **self._address(instance))
 
     def race(self, *racers: Awaitable[Any]) -> asyncio.Future[Any]:
         """Waits for the first of several operations, tasks or coroutines, and cancels the others.
@@ -539,7 +536,10 @@ class Context:
         def write(stream: str, text: bytes) -> None:
             execution.check_caller()
             execution.require("a stream")
-            execution.chunks.write(stream, text, execution.seq > execution.after and not execution.ended)
+            seq, offset = max(execution.written, (execution.seq, 0))
+            execution.written = seq, offset + 1
+            if execution.seq > execution.after and not execution.ended:
+                execution.chunks.append(Written(stream, text, offset, seq))
 
         return Stream(name, write)
 

@@ -21,8 +21,8 @@ from .logs import warn
 from .loop import in_workflow
 from .middleware import Middleware
 from .records import is_model
-from .roundtrip import always, from_sent_json, to_checked_json
-from .values import to_json
+from .roundtrip import always, to_checked_json
+from .values import from_json, to_json
 
 Arguments = Mapping[str, Any]
 
@@ -115,7 +115,7 @@ class Definition:
     def decode(self, arguments: Arguments) -> dict[str, Any]:
         """Returns the keyword arguments for the function."""
         hint = self.hints.get
-        return {name: from_sent_json(data, hint(name, Any), f"the argument {name}") for name, data in arguments.items()}
+        return {name: from_json(data, hint(name, Any), f"the argument {name}") for name, data in arguments.items()}
 
     def _members(self) -> list[dict[str, Any]]:
         members = []

@@ -146,7 +146,7 @@ def message_of(error: BaseException) -> str:
 
 
 def describe(error: BaseException) -> dict[str, str]:
-    """Returns the `type`, `message` and `traceback` of an exception. The traceback includes the causes."""
+    """Returns the `type`, message (`error`) and `traceback` of an exception. The traceback includes the causes."""
     message = message_of(error)
     members = leaves(error)
     if members[0] is not error:
@@ -160,6 +160,6 @@ def describe(error: BaseException) -> dict[str, str]:
             text = f"{leaf.traceback.rstrip()}\n\nThe above exception in {leaf.step} caused the following:\n\n{text}"
     return {
         "type": type(error).__name__,
-        "message": storable(message, MESSAGE_CHARACTERS),
+        "error": storable(message, MESSAGE_CHARACTERS),
         "traceback": storable(text, TRACEBACK_CHARACTERS),
     }

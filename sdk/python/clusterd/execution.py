@@ -18,24 +18,22 @@ import traceback
 import weakref
 from typing import Any, Callable, Iterable, Iterator, Mapping, NamedTuple, Sequence
 
-from . import defaults, failures, verdicts
+from . import defaults, failures, mistakes, verdicts
 from .asyncio_private import running_loop
 from .calls import running_call
 from .cancellation import Cancellation
-from .comparison import Comparison
+from .comparison import Comparison, dropped_member, renamed_field
 from .context import Context
 from .definitions import Definition
 from .errors import NondeterminismError, SignalTimeout, describe, leaves, storable
 from .logs import Log, current_log
 from .loop import HANDLED, Loop, Task, handling, nondeterminism, note_handling
 from .middleware import around_workflow
-from .mistakes import Mistakes
 from .operations import Operation, Wait, encode_command
-from .renames import renamed_field
 from .requests import Request
-from .roundtrip import dropped_member, is_plain, to_checked_json
+from .roundtrip import is_plain, to_checked_json
 from .settings import InitialDecimals
-from .streams import FunctionChunks
+from .streams import Written
 from .transport import encode, encode_value, milliseconds
 from .watchdog import Interrupted, Watch
 
@@ -89,13 +87,15 @@ class Execution:
         self.open: dict[int, Operation[Any]] = {}
         self.taken: dict[int, Wait[Any]] = {}  # The waits with a signal that the function has not received.
         self.abandoned: list[Wait[Any]] = []  # Those of them that it has just cancelled.
+        self.failed: list[Operation[Any]] = []  # The latest failures that it may not have noticed.
         self.invoked: dict[str, Definition] = {}  # The functions that it has called or started.
         self.after = 0  # What the function did up to this outcome is recorded already.
         self.seq = 0
         self.time_ms = 0
         self.token: str | None = None
         self.log = Log(None)
-        self.chunks = FunctionChunks()
+        self.chunks: list[Written] = []  # What it has written to streams, until the driver takes it.
+        self.written = 0, 0  # The last outcome in which it wrote any, and how many. A replay numbers them alike.
         self.ended = False
         self.ending: Entry | None = None  # Its final command.
         self.origin: dict[str, Any] = {}  # What the cluster says about its start, such as its `traceparent`.
@@ -139,7 +139,6 @@ class Execution:
         self._changes: dict[str, bool] = {}
         self._main: asyncio.Task[None] | None = None
         self._blocked: Blocked | None = None
-        self.mistakes = Mistakes(self)
         self._warned: set[str] = set()
         self._finished = False  # The function itself has ended, in a new outcome.
         self._must_unwind = False
@@ -155,15 +154,15 @@ class Execution:
     def replaying(self) -> bool:
         return self.seq <= self.after or self.ended or self.is_trial
 
-    def deliver(self, outcome: Entry) -> None:
-        """Runs the function until it is idle. Raises Blocked."""
-        if outcome["seq"] <= self.seq or self.ended:
-            return
-        if self._cancellation and self._cancellation.overtaking[:1] == [outcome]:
-            self._early, self._overtaken_at = self._cancellation.place(self._rehearse), self.next_ref
-        if self._early and self._early["seq"] == outcome["seq"]:
-            self.receive(self._early)
-        self.receive(outcome)
+    def deliver(self, *outcomes: Entry) -> None:
+        """After each outcome, runs the function until it is idle. Raises Blocked."""
+        for outcome in outcomes:
+            if outcome["seq"] > self.seq and not self.ended:
+                if self._cancellation and self._cancellation.overtaking[:1] == [outcome]:
+                    self._early, self._overtaken_at = self._cancellation.place(self._rehearse), self.next_ref
+                if self._early and self._early["seq"] == outcome["seq"]:
+                    self.receive(self._early)
+                self.receive(outcome)
 
     @contextlib.contextmanager
     def _rehearse(self, journal: Sequence[Entry]) -> Iterator[Execution]:
@@ -185,7 +184,6 @@ class Execution:
         if self.ended:
             return
         self.seq, self.time_ms, self._draws = outcome["seq"], max(outcome["time_ms"], self.time_ms), 0
-        self.chunks.advance(self.seq)
         self._source = str(outcome.get("ref", outcome["type"]))
         self._started_ms = self._started_ms or self.time_ms
         self.loop.seconds = (self.time_ms - self._started_ms) / 1000
@@ -203,13 +201,12 @@ class Execution:
             self._fail(self.loop.errors[0]["exception"])
 
     def _advance(self, outcome: Entry) -> None:
-        begun, first_ref = [], self.next_ref
+        begun = []
         if outcome["type"] == "start":
             self._begin(outcome)
         elif outcome["type"] == "cancel":
             begun = [each for each in self.open.values() if each.ref >= (self._overtaken_at or self.next_ref)]
             self.cancelled, self.may_start, self._cancel_comes = True, False, False
-            self.mistakes.outlasting = [each for each in self.open.values() if each.works]
             self.interrupted += outcome.get("interrupted", [])
             if self._main is not None:
                 self._main.cancel()
@@ -221,11 +218,9 @@ class Execution:
         for operation in begun:
             if operation.op in EFFECTS and (self.ended or operation.cancelled()):
                 self.warn(f"the cancellation stopped \"{operation.name}\" before it began")
-        if self.cancelled:
-            self.mistakes.report_outlasting(first_ref)
         while self.abandoned:
             if self.taken.pop((wait := self.abandoned.pop(0)).ref, None):
-                self.mistakes.warn_of_signal(wait.name)
+                mistakes.warn_of_signal(self, wait.name)
                 self.reply(wait.request, {"error": "the workflow stopped waiting for it", "type": "NoReply"})
         self._report_tasks()
 
@@ -306,7 +301,15 @@ class Execution:
 
     # The function's life
 
-    def _decode(self, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any] = ()) -> Any:
+    def _convert(self, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any] | None) -> Any:
+        """`hints` is None for data without an annotation. A trial refuses a renamed field."""
+        filled = self._defaults.get(self._source, {}).get("filled", ()) if self.is_strict else ()
+        value = decode(data) if hints is None else self._decode(data, decode, hints)
+        if self.is_strict and (renamed := renamed_field(data, value, [each[1] for each in filled])):
+            raise TypeError(renamed)
+        return value
+
+    def _decode(self, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any]) -> Any:
         """Decodes the current outcome with the defaults, and the verdict of `hints`, of its first delivery."""
         if self._source in self._defaults:
             return self._decode_again(data, decode, hints, self._defaults.pop(self._source))
@@ -342,14 +345,6 @@ class Execution:
         defaults.restore(value, record["filled"], self.definition.scope)
         return verdicts.with_same_classes(value, record.get("accepted", {}), hints, self.definition.scope)
 
-    def _defaulted(self) -> list[str]:
-        """For a trial, the fields of the current outcome that got their defaults in its first delivery."""
-        return [each[1] for each in self._defaults.get(self._source, {}).get("filled", ())] if self.is_strict else []
-
-    def _check_fields(self, data: Any, value: Any, defaulted: list[str]) -> None:
-        if self.is_strict and (renamed := renamed_field(data, value, defaulted)):
-            raise TypeError(renamed)
-
     def _record_defaults(self, filled: list[Any], **verdict: Any) -> None:
         ref = max([self.next_ref - 1, *self._recorded]) + 1
         output = {"for": self._source, "filled": filled, **verdict}
@@ -364,9 +359,7 @@ class Execution:
         self._seed = start["seed"]
         try:
             hints = [hint for name, hint in self.definition.hints.items() if name in start["args"]]
-            defaulted = self._defaulted()
-            arguments = self._decode(start["args"], self.definition.decode, hints)
-            self._check_fields(start["args"], arguments, defaulted)
+            arguments = self._convert(start["args"], self.definition.decode, hints)
             if self.is_strict:
                 self.definition.signature.bind(**arguments)
         except Blocked:
@@ -422,10 +415,9 @@ class Execution:
             return
         # Failing cancels what is open anyway, and a retry can undo that.
         self.commands = [each for each in self.commands if each.op != "cancel" or each.seq <= self._settled]
-        found, more = describe(error), failures.members_of(error)
+        more = failures.members_of(error)
         self.end("fail", {
-            "error": found["message"], "type": found["type"], "traceback": found["traceback"],
-            "settled": self._settled, "compensated": self._has_compensated(error, set()),
+            **describe(error), "settled": self._settled, "compensated": self._has_compensated(error, set()),
             **(more if self.takes_details else failures.for_old_cluster(more, self.write)),
         })
 
@@ -442,7 +434,7 @@ class Execution:
         if not self.ended:
             text = encode_value({"op": op, **members})
             self._finished = True
-            self.mistakes.report_operations(op == "return")
+            mistakes.report_operations(self, op == "return")
             if op in ("return", "cancelled") and self.takes_details:
                 self._release_signals()
             self.commands.append(Command(op, 0, self.seq, text))
@@ -462,11 +454,8 @@ class Execution:
                 for listener in self.on_traced_message:
                     listener(operation.name, outcome["traceparent"])
             try:
-                data, convert = outcome.get("value"), operation.convert
-                hints = [operation.hint] if operation.op == "signal" else []
-                defaulted = self._defaulted()
-                value = convert(data) if operation.hint is Any else self._decode(data, convert, hints)
-                self._check_fields(data, value, defaulted)
+                data, hints = outcome.get("value"), [operation.hint] if operation.op == "signal" else []
+                value = self._convert(data, operation.convert, None if operation.hint is Any else hints)
                 if isinstance(operation, Wait):
                     if operation.hint is not Any and (lost := dropped_member(data, value)):
                         self.warn(f"the signal {operation.name}{lost} is not a field of its type, and was dropped")
@@ -481,7 +470,7 @@ class Execution:
                 if operation.op != "signal" or self.is_strict or outcome.get("strict"):
                     raise Blocked("error", f"cannot convert the result of {operation.name}: {mistake}") from mistake
                 self.write(f"{'refused a request' if 'request' in outcome else 'ignored a signal'}: {mistake}")
-                self.reply(outcome.get("request"), {"error": describe(mistake)["message"], "type": "TypeError"})
+                self.reply(outcome.get("request"), {"error": describe(mistake)["error"], "type": "TypeError"})
                 self._wait_again(operation)
                 return
         else:
@@ -492,13 +481,13 @@ class Execution:
                 error = SignalTimeout(f"the reply to {operation.name} did not arrive in time")
             elif operation.op == "ask" and failure["cause"] in ("refused", "unanswered"):
                 error = failures.request_error(failure["cause"], failure)
-                self.mistakes.note_failure(operation)
+                mistakes.note_failure(self, operation)
             else:
                 scope = self.definition.scope if operation.op == "run" else None
                 error = failures.step_error(operation.name, failure, scope)
                 if failure["cause"] == "timeout":
                     self._note_interrupted(operation)
-                self.mistakes.note_failure(operation)
+                mistakes.note_failure(self, operation)
             setattr(error, FAILED_AT, self.seq)
         operation.set_exception(error)
 
@@ -598,7 +587,7 @@ class Execution:
             if isinstance(each, Wait) and each.ref in self.taken:
                 each.cancel() if each.observed or each.abandoned else each.give_back()
             elif isinstance(each, Task) and each.done() and each.signal:
-                self.mistakes.warn_of_signal(each.signal)
+                mistakes.warn_of_signal(self, each.signal)
 
     def require(self, feature: str) -> None:
         """Makes the instance wait if the cluster is too old for something new that the function does."""

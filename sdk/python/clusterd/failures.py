@@ -8,8 +8,9 @@ from typing import Any, Callable, Mapping
 from .errors import RequestError, StepError, WorkflowError, message_of, storable
 from .logs import warn
 from .masking import mask_json
-from .roundtrip import from_sent_json, from_sent_tags, to_checked_json, to_checked_tags
+from .roundtrip import to_checked_json, to_checked_tags
 from .transport import encode_value
+from .values import from_json, from_tagged
 
 MEMBERS = ("details", "caused_by")  # Only a cluster with protocol 2 takes them.
 MEMBER_BYTES = 16 << 10
@@ -65,7 +66,7 @@ def for_old_cluster(members: Mapping[str, Any], write: Callable[[str], None]) ->
 
 def request_error(state: str, error: Mapping[str, Any], instance: int | None = None) -> RequestError:
     reason = "refused" if state == "refused" else "ended"
-    return RequestError(reason, error["message"], from_sent_json(error.get("details")), error.get("type"), instance)
+    return RequestError(reason, error["message"], from_json(error.get("details")), error.get("type"), instance)
 
 
 def workflow_error(instance: int, state: str, text: str | None, failure: Mapping[str, Any] | None) -> WorkflowError:
@@ -81,7 +82,7 @@ def workflow_error(instance: int, state: str, text: str | None, failure: Mapping
 def step_error(step: str, failure: Mapping[str, Any], scope: Scope | None) -> StepError:
     details, cause = failure.get("details"), failure.get("cause", "error")
     with contextlib.suppress(Exception):  # Their class is gone. The error matters more.
-        details = from_sent_json(details) if scope is None else from_sent_tags(details, scope)
+        details = from_json(details) if scope is None else from_tagged(details, scope)
     error = StepError(step, failure.get("type") or cause, failure["message"], failure.get("traceback"), cause, details)
     if failure.get("caused_by"):
         error.__cause__ = step_error(step, failure["caused_by"], scope)

@@ -8,12 +8,12 @@ from __future__ import annotations
 import asyncio
 import time
 import urllib.parse
-from typing import Any, AsyncGenerator, Awaitable, Generator, Iterator, Mapping, TypeVar
+from typing import Any, AsyncIterator, Awaitable, Callable, Iterator, TypeVar
 
 from .connection import READ_BYTES, Response, request_head
 from .loop import in_workflow, nondeterminism
-from .parsing import parse_json
-from .transport import CONNECT_SECONDS, FAILURES, Node, Outage, Transport, protect_path, refusal, with_query
+from .threads import in_thread
+from .transport import CONNECT_SECONDS, FAILURES, Node, Outage, Transport, parse_json, protect_path, refusal, with_query
 
 T = TypeVar("T")
 
@@ -24,11 +24,12 @@ AFTER_HEADER = "Clusterd-After"
 class Feed:
     """A route, and how far it has been read."""
 
-    def __init__(self, path: str, after: int | None, query: Mapping[str, Any] | None = None) -> None:
+    def __init__(self, path: str, after: int | None, convert: Callable[[Any], Any], **query: Any) -> None:
         self.ended = False
+        self._convert = convert
         self._path = path
         self._after = after
-        self._query = query or {}
+        self._query = query
         self._partial = bytearray()
         self._fields: dict[bytes, bytes] = {}
 
@@ -47,7 +48,7 @@ class Feed:
             self._after = int(after)
 
     def read(self, data: bytes) -> Iterator[Any]:
-        """Yields the JSON of each message that these bytes complete."""
+        """Yields each message that these bytes complete."""
         self._partial += data
         if b"\n" not in data:
             return
@@ -65,10 +66,10 @@ class Feed:
                     return
                 if b"id" in fields and fields.get(b"data"):
                     self._after = int(fields[b"id"])
-                    yield parse_json(fields[b"data"])
+                    yield self._convert(parse_json(fields[b"data"]))
 
 
-def follow(transport: Transport, feed: Feed) -> Generator[Any, None, None]:
+def follow(transport: Transport, feed: Feed) -> Iterator[Any]:
     outage = Outage(transport)
     while True:
         node = transport.node
@@ -85,10 +86,11 @@ def follow(transport: Transport, feed: Feed) -> Generator[Any, None, None]:
             time.sleep(outage.note(node, error))
 
 
-async def follow_async(transport: Transport, feed: Feed) -> AsyncGenerator[Any, None]:
+async def follow_async(transport: Transport, prepare: Callable[[], Feed], blocks: bool) -> AsyncIterator[Any]:
+    """`prepare` gets a thread if it `blocks`."""
     if in_workflow():
         raise nondeterminism("a workflow function cannot use a client; do this inside ctx.run")
-    outage = Outage(transport)
+    feed, outage = await in_thread(prepare) if blocks else prepare(), Outage(transport)
     while True:
         node, connection = transport.node, _Connection()
         try:
@@ -127,8 +129,9 @@ class _Connection:
         head = request_head("GET", host, node.prefix + protect_path(target), None, headers)
         parts = urllib.parse.urlsplit(f"//{host}")
         opening = asyncio.open_connection(parts.hostname, parts.port or (443 if context else 80), ssl=context)
-        self._reader, self._writer = await _within(CONNECT_SECONDS, opening)
-        self._writer.write(head)
+        self._reader, writer = await _within(CONNECT_SECONDS, opening)
+        self._writer = writer
+        writer.write(head)
         self._arrived = await _within(SILENCE_SECONDS, self._reader.readuntil(b"\r\n\r\n"))
         self._response = Response(self._receive, "GET")
         if self._response.status != 200:

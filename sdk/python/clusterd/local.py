@@ -42,13 +42,10 @@ def read_line(path: Path) -> str:
     try:
         return path.read_text().partition("\n")[0]
     except OSError as error:
+        advice = "start a node there, or set CLUSTERD_URL and CLUSTERD_TOKEN"
         if isinstance(error, PermissionError) and path.name == "token":
-            raise Error(
-                f"cannot read {path}: {error.strerror}; set CLUSTERD_TOKEN to a token from `clusterctl token create`"
-            ) from error
-        raise Error(
-            f"cannot read {path}: {error.strerror}; start a node there, or set CLUSTERD_URL and CLUSTERD_TOKEN"
-        ) from error
+            advice = "set CLUSTERD_TOKEN to a token from `clusterctl token create`"
+        raise Error(f"cannot read {path}: {error.strerror}; {advice}") from error
 
 
 def _is_running(directory: Path) -> bool:

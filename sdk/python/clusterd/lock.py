@@ -50,24 +50,19 @@ class Lock:
         """
         if self._lease is not None and self._lease.process == os.getpid():
             raise Error(f"lock {self.name} is already acquired")
-        with time_limit(self._timeout) as deadline:
-            self._acquire(deadline)
-
-    def _acquire(self, deadline: float) -> None:
-        lease = _Lease(self._transport, self._ttl)
-        try:
+        with time_limit(self._timeout) as deadline, contextlib.ExitStack() as on_failure:
+            lease = _Lease(self._transport, self._ttl)
+            on_failure.callback(lease.revoke)
             while True:
                 wait = poll_seconds(deadline)
                 path = with_query(f"/v1/locks/{quote(self.name)}/acquire", wait=duration(wait))
                 response = self._transport.request("POST", path, encode({"lease": lease.id}), wait=wait)
                 if response["held"]:
                     self._lease, self.token = lease, response["token"]
+                    on_failure.pop_all()
                     return
                 if time.monotonic() >= deadline:
                     raise TimeoutError(f"lock {self.name} is held by another client")
-        except BaseException:
-            lease.revoke()
-            raise
 
     def release(self) -> None:
         """Releases the lock, if it is held. If no node is available, the lock is free after its `ttl`."""

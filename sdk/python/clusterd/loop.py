@@ -74,7 +74,7 @@ def end_of(future: Any) -> float:
 def pass_on(future: Any, outer: asyncio.Future[Any] | None) -> BaseException | None:
     """Returns the exception of a future, which counts as noticed only when that of `outer` does."""
     error = asyncio_private.peek_exception(future)
-    if error is None or not isinstance(future, Watched):
+    if error is None or not isinstance(future, Future):
         return asyncio.Future.exception(future)
     if outer is not None and not outer.done():
         future.outers += (outer,)
@@ -85,7 +85,7 @@ def is_unnoticed(future: Any) -> bool:
     return asyncio_private.has_unretrieved_exception(future) and all(map(is_unnoticed, getattr(future, "outers", ())))
 
 
-class Watched(asyncio.Future[T]):
+class Future(asyncio.Future[T]):
     """Keeps gather, shield, wait and a late `cancel` from marking an exception as retrieved.
 
     asyncio keeps futures in sets. Hashing by age instead of address makes their order repeatable.
@@ -111,8 +111,6 @@ class Watched(asyncio.Future[T]):
     def cancel(self, msg: Any = None) -> bool:
         return not asyncio.Future.done(self) and super().cancel(msg)
 
-
-class Future(Watched[T]):
     def set_result(self, result: T) -> None:
         super().set_result(result)
         self._end = next(_ends)
@@ -122,7 +120,7 @@ class Future(Watched[T]):
         self._end = next(_ends)
 
 
-class Task(Watched[T], asyncio.Task[T]):
+class Task(Future[T], asyncio.Task[T]):
     handling = False, False
     signal: str | None = None  # The name of the last signal that it has received.
 

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generator, Mapping, 
 from .asyncio_private import is_gather
 from .closures import Capture
 from .loop import Future, Task
-from .roundtrip import from_sent_json, to_checked_json
+from .roundtrip import to_checked_json
 from .transport import Seconds, encode_value, milliseconds
-from .values import to_json
+from .values import from_json, to_json
 
 if TYPE_CHECKING:
     from .execution import Execution
@@ -74,13 +74,13 @@ class Operation(Future[T]):
         super().__init__(loop=execution.loop)
         self.op: str = op
         self.name: str = name
-        self.convert: Callable[[Any], Any] = from_sent_json
+        self.convert: Callable[[Any], Any] = from_json
         self._execution = execution
 
     def _expect(self, hint: Any, where: str) -> None:
         """Sets the type of its result."""
         if hint is not Any:
-            self.hint, self.convert = hint, functools.partial(from_sent_json, hint=hint, where=where)
+            self.hint, self.convert = hint, functools.partial(from_json, hint=hint, where=where)
 
     def cancel(self, msg: Any = None) -> bool:
         """Stops the operation. Returns False if its outcome has arrived already."""

@@ -30,6 +30,5 @@ class Pauses:
         return self._count
 
     def may_start(self) -> bool:
-        if time.time() - self._wall > PAUSE_SECONDS or time.monotonic() - self._steady > PAUSE_SECONDS:
-            self.count()
+        self.count()
         return self.confirmed.is_set()

@@ -19,6 +19,7 @@ import functools
 import json
 import math
 import os
+import re
 import socket
 import time
 import uuid
@@ -44,6 +45,7 @@ BATCH_BYTES = 1 << 18
 UNREACHABLE_SECONDS = 5.0
 UNTAKEN_SECONDS = 20.0
 SLOWEST_BYTES_PER_SECOND = 1 << 16
+HOST = re.compile(r'(?<![^\s"])host(?![^\s"])')  # The first of the details, which an old node names as unknown.
 
 
 @dataclasses.dataclass
@@ -280,7 +282,7 @@ class Poller:
         except FAILURES as error:
             if is_temporary(error):
                 await self._recover(node, error)
-            elif detailed and isinstance(error, APIError) and error.status == 400 and _names_details(error):
+            elif detailed and isinstance(error, APIError) and error.status == 400 and HOST.search(str(error)):
                 self._old_node = node
                 self._send_results_again()
             elif not (isinstance(error, APIError) and self._isolate(batch, error)):
@@ -351,7 +353,3 @@ class Poller:
                 held.result, held.replaced = failure(f"the node refused the result: {error}", retry=False), True
             self._unsent[call_id] = self._result(call_id)
         return True
-
-
-def _names_details(error: APIError) -> bool:
-    return "host" in str(error).replace('"', " ").split()

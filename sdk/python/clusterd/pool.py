@@ -9,10 +9,9 @@ from typing import Any, Mapping
 
 from .calls import Runner, render
 from .definitions import Definition
-from .parsing import parse_json
 from .step_loop import StepLoop
 from .threads import in_thread
-from .transport import encode
+from .transport import encode, parse_json
 
 HEARTBEAT_SECONDS = 0.2  # A pool program is not told the process's heartbeat setting.
 

@@ -1,7 +1,7 @@
 """The one path of the program's values: arguments, signals, requests, replies, results, chunks and details of errors.
 
-A value leaves through `to_checked_json`, and arrives through `from_sent_json`. What only its own function reads, such
-as the result of `ctx.run`, takes `to_checked_tags` and `from_sent_tags`. The sender decodes the value itself, and
+A value leaves through `to_checked_json`, and arrives through `from_json`. What only its own function reads, such
+as the result of `ctx.run`, takes `to_checked_tags` and `from_tagged`. The sender decodes the value itself, and
 compares the two. A value whose data would change is refused. One that only changes its class gets a warning.
 """
 
@@ -11,6 +11,7 @@ import collections.abc
 import contextlib
 import datetime
 import json
+import operator
 import typing
 from typing import Any, Callable, Iterator, Mapping, NamedTuple
 
@@ -77,14 +78,6 @@ def to_checked_result(value: Any, hint: Any) -> Any:
     return to_checked_json(value, hint, "the result")
 
 
-def from_sent_json(data: Any, hint: Any = Any, where: str = "the value") -> Any:
-    return from_json(data, hint, where)
-
-
-def from_sent_tags(data: Any, scope: Mapping[str, Any]) -> Any:
-    return from_tagged(data, scope)
-
-
 def _plain_changes(data: Any, hint: Any, path: Path) -> Iterator[Difference]:
     """Plain JSON changes only if a record lacks one of its members, or a union prefers another type for it."""
     if hint is Any or hint is object or data is None or hint is type(data):
@@ -106,31 +99,13 @@ def _plain_changes(data: Any, hint: Any, path: Path) -> Iterator[Difference]:
             yield from _plain_changes(item, parts[-1], (*path, [repr(key)]))
 
 
-def dropped_member(data: Any, value: Any) -> str:
-    """Gives the path of a member of `data` that is missing from `value`, which was decoded from it, or else ""."""
-    if type(data) not in (list, dict) or converter_for(type(value)):
-        return ""
-    parts = records.parts_of(value)
-    if type(data) is dict and is_record(value):
-        fields = records.model_fields(type(value)).values() if records.is_model(type(value)) else ()
-        aliases = [getattr(field, "validation_alias", None) or field.alias for field in fields]
-        known = all(isinstance(each, (str, type(None))) for each in aliases)  # An alias may also be a path.
-        for name in data if known else ():
-            if name not in parts and name not in aliases and not hasattr(type(value), name):
-                return f".{name}"
-    for key, item in (data if is_record(value) and type(data) is dict else records.parts_of(data)).items():
-        if key in parts and (inner := dropped_member(item, parts[key])):
-            return (f".{key}" if isinstance(key, str) else f"[{key}]") + inner
-    return ""
-
-
 def to_checked_tags(value: Any, scope: Mapping[str, Any], where: str, warning: Callable[[str], None] = warn) -> Any:
     """Returns JSON for from_tagged, or raises TypeError. It prefers the form that release 0.3 can read too."""
     if is_plain(value) and not values.has_unstorable(value):
         return value
-    data, found = _try(value, scope, TAGGED)
+    data, found = try_tags(value, scope, TAGGED)
     if found:
-        exact, remaining = _try(value, scope, EXACT)
+        exact, remaining = try_tags(value, scope, EXACT)
         if not remaining or (not remaining.loses_data and found.loses_data) or (data is None and exact is not None):
             data, found = exact, remaining
     if found:
@@ -138,15 +113,8 @@ def to_checked_tags(value: Any, scope: Mapping[str, Any], where: str, warning: C
     return data
 
 
-def to_exact_tags(value: Any, scope: Mapping[str, Any]) -> Any:
-    """Returns JSON for from_tagged that has the attributes of each record, or raises TypeError."""
-    data, found = _try(value, scope, EXACT)
-    if found:
-        raise TypeError(found.describe("the value"))
-    return data
-
-
-def _try(value: Any, scope: Mapping[str, Any], form: int) -> tuple[Any, Difference | None]:
+def try_tags(value: Any, scope: Mapping[str, Any], form: int) -> tuple[Any, Difference | None]:
+    """Returns JSON for from_tagged, and the worst way in which the value would change."""
     try:
         if values.has_unstorable(data := to_json(value, form)):
             raise ValueError("a model that writes itself has text with NUL; use bytes")
@@ -165,12 +133,7 @@ def _report(found: Difference, where: str, refuses: Callable[[], bool], warning:
 
 
 def _worst(differences: Iterator[Difference]) -> Difference | None:
-    first = None
-    for each in differences:
-        if each.loses_data:
-            return each
-        first = first or each
-    return first
+    return max(differences, key=operator.attrgetter("loses_data"), default=None)
 
 
 def is_same(one: Any, other: Any) -> bool:

@@ -183,28 +183,24 @@ class Sender:
 
     async def _send_all(self) -> None:
         while self._waiting:
-            outputs, owners, batches = self._gather()
-            refusals = await self._send(batches) if batches else {}
-            first = {owners[index]: refusals[index] for index in sorted(refusals, reverse=True)}
+            outputs, owned = self._gather()
+            refusals = await self._send([batch for _, batch in owned]) if owned else {}
+            first = {owned[index][0]: refusals[index] for index in sorted(refusals, reverse=True)}
             for output in outputs:
                 output.settle(first.get(output))
 
-    def _gather(self) -> tuple[list[Output], list[Output], list[bytes]]:
-        """Returns the outputs that take part in the next request, the owner of each batch, and the batches."""
-        outputs: list[Output] = []
-        owners: list[Output] = []
-        batches: list[bytes] = []
-        size = 0
+    def _gather(self) -> tuple[list[Output], list[tuple[Output, bytes]]]:
+        """Returns the outputs that take part in the next request, and its batches with their owners."""
+        outputs, owned, size = [], [], 0
         for output in list(self._waiting):
             del self._waiting[output]
             outputs.append(output)
             for batch in output.take():
-                owners.append(output)
-                batches.append(batch)
+                owned.append((output, batch))
                 size += len(batch)
-                if size >= REQUEST_BYTES or len(batches) == REQUEST_BATCHES:
-                    return outputs, owners, batches
-        return outputs, owners, batches
+                if size >= REQUEST_BYTES or len(owned) == REQUEST_BATCHES:
+                    return outputs, owned
+        return outputs, owned
 
     async def _send(self, batches: list[bytes]) -> dict[int, Refusal]:
         body = b'{"worker":%b,"batches":[%b]}' % (encode(self._worker), b",".join(batches))
@@ -219,24 +215,3 @@ class Sender:
                 is_old = isinstance(error, APIError) and error.status in (404, 501)
                 why = "streams need release 0.4 or later on all servers" if is_old else error
                 return dict.fromkeys(range(len(batches)), Refusal("error", f"cannot write to a stream: {why}"))
-
-
-class FunctionChunks:
-    """What a workflow function has written. It numbers the chunks alike in every replay, so repeats can be removed."""
-
-    def __init__(self) -> None:
-        self._chunks: list[Written] = []
-        self._seq = self._offset = 0
-
-    def advance(self, seq: int) -> None:
-        if seq > self._seq:
-            self._seq, self._offset = seq, 0
-
-    def write(self, stream: str, text: bytes, is_new: bool) -> None:
-        if is_new:
-            self._chunks.append(Written(stream, text, self._offset, self._seq))
-        self._offset += 1
-
-    def take(self) -> list[Written]:
-        chunks, self._chunks = self._chunks, []
-        return chunks

@@ -117,8 +117,7 @@ class Tracing(Middleware):
             try:
                 yield span
             except BaseException as error:
-                found = describe(error)
-                _mark_failed(span, found["type"], found["message"], found["traceback"])
+                _mark_failed(span, describe(error))
                 raise
 
     @contextlib.contextmanager
@@ -174,7 +173,7 @@ class Tracing(Middleware):
         if parent is place.parent and span.is_recording() and not has_own_id:
             warn("this version of OpenTelemetry gives a workflow's span another id than its steps have as their parent")
         if state == "failed":
-            _mark_failed(span, end["type"], end["error"], end["traceback"])
+            _mark_failed(span, end)
         span.end()
 
 
@@ -182,8 +181,8 @@ def _mask_links(text: str) -> str:
     return LINK.sub(lambda link: link[1] + "*" * len(link[2]), text)
 
 
-def _mark_failed(span: Any, kind: str, message: str, traceback: str) -> None:
-    message, traceback = _mask_links(message), _mask_links(traceback)
+def _mark_failed(span: Any, failure: Mapping[str, Any]) -> None:
+    kind, message, traceback = failure["type"], _mask_links(failure["error"]), _mask_links(failure["traceback"])
     attributes = {"exception.type": kind, "exception.message": message, "exception.stacktrace": traceback}
     span.add_event("exception", attributes)
     span.set_status(trace.Status(trace.StatusCode.ERROR, f"{kind}: {message}"))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import contextvars
 import datetime
+import decimal
 import http.client
 import json
 import math
@@ -27,7 +28,6 @@ from .errors import APIError, UnavailableError, UnavailableInTime
 from .local import current_url
 from .logs import warn
 from .loop import in_workflow
-from .parsing import parse_json
 from .values import to_json
 
 T = TypeVar("T")
@@ -64,17 +64,31 @@ def encode_value(value: Any) -> bytes:
     if b"\\u0000" in text and b"\\u0000" in text.replace(b"\\\\", b""):
         raise ValueError("text cannot contain the character NUL; use bytes")
     if text.count(b"[") + text.count(b"{") > VALUE_DEPTH:
-        level = [value]
+        level = [] if isinstance(value, str) else [value]
         for _ in range(VALUE_DEPTH):
             groups = (each.values() if isinstance(each, dict) else each for each in level)
-            level = [inner for group in groups if not isinstance(group, str) for inner in group if _nests(inner)]
+            level = [inner for group in groups for inner in group if isinstance(inner, (list, dict))]
         if level:
             raise ValueError(f"it is nested more than {VALUE_DEPTH} levels deep")
     return text
 
 
-def _nests(value: Any) -> bool:
-    return isinstance(value, (list, dict))
+def _integer(digits: str) -> int | decimal.Decimal:
+    try:
+        return int(digits)
+    except ValueError:
+        return decimal.Decimal(digits)
+
+
+def parse_json(text: bytes | str) -> Any:
+    """The holder of a link chooses some of the text, so an integer with too many digits becomes a Decimal."""
+    text = text if isinstance(text, str) else text.decode()
+    if unset.MARK in text:
+        return unset.read(text, parse_int=_integer)
+    try:
+        return json.loads(text)
+    except ValueError:
+        return json.loads(text, parse_int=_integer)  # This is slower. It raises again if the text is not JSON.
 
 
 def quote(segment: str | int) -> str:
@@ -197,27 +211,25 @@ class Node:
             return self._host, self._context
 
     def connect(self, timeout: float) -> Connection:
-        while True:
-            with self._lock:
-                if not self._idle:
-                    break
-                connection, since = self._idle.pop()
-            if time.monotonic() - since < IDLE_SECONDS and connection.is_usable():
-                return connection
-            connection.close()
+        while idle := self._take_idle():
+            if time.monotonic() - idle[1] < IDLE_SECONDS and idle[0].is_usable():
+                return idle[0]
+            idle[0].close()
         return Connection(*self.locate(), timeout)
 
-    def release(self, connection: Connection) -> None:
+    def _take_idle(self) -> tuple[Connection, float] | None:
         with self._lock:
-            if len(self._idle) < IDLE_CONNECTIONS:
-                self._idle.append((connection, time.monotonic()))
-            else:
-                connection.close()
+            return self._idle.pop() if self._idle else None
+
+    def release(self, connection: Connection) -> None:
+        if len(self._idle) < IDLE_CONNECTIONS:
+            self._idle.append((connection, time.monotonic()))
+        else:
+            connection.close()
 
     def close(self) -> None:
-        with self._lock:
-            while self._idle:
-                self._idle.pop()[0].close()
+        while idle := self._take_idle():
+            idle[0].close()
 
     def disown(self) -> None:
         """After a fork, closes this process's copies of the sockets. The parent goes on using them."""

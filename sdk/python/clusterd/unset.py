@@ -45,7 +45,7 @@ def write(data: Any, encode: Callable[[Any], str]) -> str:
         return encode(data)
     if type(data) is list:
         return "[" + ",".join(write(item, encode) for item in data) + "]"
-    members = (encode(key) + (MARK[1:] if type(key) is Unset else ":") + write(one, encode) for key, one in data.items())
+    members = (encode(k) + (MARK[1:] if type(k) is Unset else ":") + write(v, encode) for k, v in data.items())
     return "{" + ",".join(members) + "}"
 
 
@@ -62,7 +62,7 @@ def _parts(value: Any, data: Any) -> tuple[Any, dict[Any, tuple[Any, str]]]:
     if not records.is_record(value):
         parts, keys = records.parts_of(value).values(), data if type(data) is dict else range(len(data))
         return value, {key: (part, "") for key, part in zip(keys, parts)} if len(parts) == len(data) else {}
-    known = records.names_in_json(type(value))
+    known = records.names_in_json(value.__class__)
     if [] in known.values():  # A root model.
         return _parts(getattr(value, *known), data)
     names = {**dict(zip(known, known)), **{alias: name for name, keys in known.items() for alias in keys[1:]}}

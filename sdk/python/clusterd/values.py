@@ -338,7 +338,7 @@ def _wrong(data: Any, hint: Any, where: str) -> TypeError:
     return TypeError(f"{where} must be {name}, but is {json.dumps(data, default=str)[:80]}")
 
 
-def from_json(data: Any, hint: Any, where: str = "the value") -> Any:
+def from_json(data: Any, hint: Any = Any, where: str = "the value") -> Any:
     """Builds a value of the annotated type. Raises TypeError, with the place of the mistake, if `data` does not fit."""
     if type(data) is hint and hint in ATOMS:
         return data

@@ -8,7 +8,7 @@ from typing import Any, Iterable, Mapping
 
 from . import records, values
 from .defaults import RECORD_BYTES
-from .roundtrip import to_exact_tags
+from .roundtrip import try_tags
 from .transport import encode_value
 
 
@@ -52,8 +52,9 @@ def _shape(hints: Iterable[Any]) -> str:
 def keep(value: Any, hints: Iterable[Any], scope: Mapping[str, Any]) -> dict[str, Any]:
     """Returns the argument for `rebuild`. It is empty for a value that is too large or has no exact form."""
     try:
-        kept = {"value": to_exact_tags(value, scope), "shape": _shape(hints)}
-        return kept if len(encode_value(kept)) <= RECORD_BYTES else {}
+        data, difference = try_tags(value, scope, values.EXACT)
+        kept = {"value": data, "shape": _shape(hints)}
+        return kept if not difference and len(encode_value(kept)) <= RECORD_BYTES else {}
     except (TypeError, ValueError, RecursionError):
         return {}
 

@@ -290,19 +290,17 @@ class Worker:
             raise Loaded(self)
         if not self.definitions:
             raise Error("the worker has no functions; add one with @worker.workflow, @worker.step or @worker.process")
-        if _in_pool():
-            if any(each.kind == "workflow" for each in self.definitions.values()):
-                raise Error("a pool program cannot run workflow functions; start it as a worker of its own")
+        if _in_pool() and any(each.kind == "workflow" for each in self.definitions.values()):
+            raise Error("a pool program cannot run workflow functions; start it as a worker of its own")
         self._is_idle = False
         try:
-            await serve_beside(self._serve_pool if _in_pool() else self._poll, stopped)
+            await serve_beside(self._take_calls, stopped)
         finally:
             self._is_idle, self._stopped = True, False
 
-    async def _serve_pool(self, steps: StepLoop) -> None:
-        await PoolServer(self.definitions, self._concurrency, steps).serve()
-
-    async def _poll(self, steps: StepLoop) -> None:
+    async def _take_calls(self, steps: StepLoop) -> None:
+        if _in_pool():
+            return await PoolServer(self.definitions, self._concurrency, steps).serve()
         declared = await self._declare(warn=True)
         poller = Poller(self.definitions, self._concurrency, self._cache, self._connect(), steps)
         self._stop = functools.partial(notify, asyncio.get_running_loop(), poller.stop)
@@ -381,8 +379,7 @@ def _check(client: Client, definition: Definition, row: dict[str, Any]) -> str |
     try:
         definition.signature.bind(**(outcomes[0] if outcomes else row)["args"])
         if outcomes:  # An instance that is queued or delayed has none.
-            for outcome in outcomes:
-                execution.deliver(outcome)
+            execution.deliver(*outcomes)
             execution.conclude()
     except TypeError as error:
         return f"the function does not accept the instance's arguments: {error}"

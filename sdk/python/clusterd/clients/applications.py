@@ -3,23 +3,19 @@
 from __future__ import annotations
 
 import time
-from typing import Any, Awaitable, Callable, Iterator, Mapping
+from typing import Any, Awaitable, Callable, Iterator
 
 from ..definitions import definition_of
 from ..failures import request_error
 from ..following import Feed, follow
 from ..middleware import around_client
-from ..roundtrip import from_sent_json, to_checked_json
+from ..roundtrip import to_checked_json
 from ..streams import Chunk
 from ..targets import Instance, Start, key_for_start, link_members
 from ..transport import Seconds, duration, encode, poll_seconds, quote, time_limit, with_query
-from ..values import to_json
+from ..values import from_json, to_json
 from .base import Base, needs_new_release, once, pass_on_warning
 from .starts import prepare_start
-
-
-def chunk_of(item: Mapping[str, Any], hint: Any) -> Chunk:
-    return Chunk(from_sent_json(item["value"], hint, "the chunk"), item["position"], item["ref"], item["attempt"])
 
 
 def _name_of(workflow: str | Callable[..., Awaitable[Any]]) -> str:
@@ -46,22 +42,6 @@ class Applications(Base):
             TimeoutError: There is no reply after `timeout`. The request stays, and may still take effect.
             APIError: There is no such instance, or it has finished.
         """
-        with time_limit(timeout) as deadline, around_client(self._middleware, "request", name) as headers:
-            row = self._ask(instance, name, value, key, start, {**headers, **once(idempotency_key)}, deadline)
-            while row["state"] == "pending":
-                if time.monotonic() >= deadline:
-                    late = f"workflow {row['instance']} has not replied to request {row['id']} yet, and still may"
-                    raise TimeoutError(late)
-                row = self._await(f"/v1/requests/{row['id']}", deadline)
-            if row["state"] != "replied":
-                raise request_error(row["state"], row["error"], row["instance"])
-            return from_sent_json(row.get("value"), type, "the reply")
-
-    @needs_new_release
-    def _ask(
-        self, instance: Instance, name: str, value: Any, key: Any, start: Start | None, headers: Mapping[str, str],
-        deadline: float,
-    ) -> dict[str, Any]:
         body = to_checked_json(value, Any, f"the request {name}")
         signal_key = None if key is None else encode(to_json(key))
         if start is None:
@@ -70,9 +50,19 @@ class Applications(Base):
             target, query = prepare_start(start.workflow, start.args, key=key_for_start(instance), **start.options)
             path, query["signal_key"] = f"/v1/workflows/{quote(target.name)}/requests/{quote(name)}", signal_key
             body = {"args": target.arguments, "value": body}
-        wait = poll_seconds(deadline)
-        path = with_query(path, **query, wait=duration(wait))
-        return dict(pass_on_warning(self.transport.write("POST", path, encode(body), headers, wait)))
+        with time_limit(timeout) as deadline, around_client(self._middleware, "request", name) as headers:
+            wait, headers = poll_seconds(deadline), {**headers, **once(idempotency_key)}
+            path = with_query(path, **query, wait=duration(wait))
+            with self._needing_new_release():
+                row = pass_on_warning(self.transport.write("POST", path, encode(body), headers, wait))
+            while row["state"] == "pending":
+                if time.monotonic() >= deadline:
+                    late = f"workflow {row['instance']} has not replied to request {row['id']} yet, and still may"
+                    raise TimeoutError(late)
+                row = self._await(f"/v1/requests/{row['id']}", deadline)
+            if row["state"] != "replied":
+                raise request_error(row["state"], row["error"], row["instance"])
+            return from_json(row.get("value"), type, "the reply")
 
     def stream(self, instance: Instance, name: str, *, after: int = 0, type: Any = Any) -> Iterator[Chunk]:
         """Yields the chunks of a stream in order, each once and across node failures, until the instance has ended.
@@ -82,11 +72,12 @@ class Applications(Base):
             type: The type to convert the values to. Default: plain JSON.
         """
         with self._needing_new_release():
-            for item in follow(self.transport, self._stream_feed(self._id(instance), name, after)):
-                yield chunk_of(item, type)
+            yield from follow(self.transport, self._stream_feed(instance, name, after, type))
 
-    def _stream_feed(self, instance: int, name: str, after: int) -> Feed:
-        return Feed(self._path(instance, f"/streams/{quote(name)}"), after)
+    def _stream_feed(self, instance: Instance, name: str, after: int, hint: Any) -> Feed:
+        return Feed(self._path(self._id(instance), f"/streams/{quote(name)}"), after, lambda item: Chunk(
+            from_json(item["value"], hint, "the chunk"), item["position"], item["ref"], item["attempt"]
+        ))
 
     @needs_new_release
     def link(

@@ -15,7 +15,7 @@ from ..logs import log
 from ..middleware import Middleware, around_client
 from ..targets import Instance, Key
 from ..threads import stop_if_cancelled
-from ..transport import Transport, duration, poll_seconds, quote, with_query
+from ..transport import Transport, duration, encode, poll_seconds, quote, with_query
 from ..unset import without_marks
 
 Method = TypeVar("Method", bound=Callable[..., Any])
@@ -24,10 +24,11 @@ StrPath = Union[str, "os.PathLike[str]"]
 MACHINE_VERSION = 5  # That of release 0.4.
 
 
-def warn_about(response: Mapping[str, Any]) -> None:
+def warn_about(response: Any) -> Any:
     for found in response.get("diagnostics", []):
         place = f"{found['path']}:{found['line']}:{found['column']}"
         warnings.warn(f"{place}: {found['message']}", DefinitionWarning, stacklevel=3)
+    return response
 
 
 def pass_on_warning(response: Any) -> Any:
@@ -47,12 +48,6 @@ def as_text(name: str, value: Any) -> Any:
 
 def once(idempotency_key: str | None) -> dict[str, str]:
     return {} if idempotency_key is None else {"Idempotency-Key": as_text("idempotency_key", idempotency_key)}
-
-
-def attachments(files: Mapping[str, StrPath]) -> list[dict[str, Any]]:
-    return [
-        {"path": name, "base64": base64.b64encode(Path(path).read_bytes()).decode()} for name, path in files.items()
-    ]
 
 
 def needs_new_release(method: Method) -> Method:
@@ -96,6 +91,15 @@ class Base:
         """Sends a start or a signal through the middleware."""
         with around_client(self._middleware, operation, name) as headers:
             return pass_on_warning(self.transport.write("POST", path, body, {**headers, **once(idempotency_key)}, wait))
+
+    def _submit(self, route: str, source: str, path: str, files: Mapping[str, StrPath] | None) -> Any:
+        """Sends the text of a .flow file with its attachments."""
+        attachments = [
+            {"path": name, "base64": base64.b64encode(Path(local).read_bytes()).decode()}
+            for name, local in (files or {}).items()
+        ]
+        body = {"files": [{"path": path, "text": source}], "attachments": attachments}
+        return self.transport.write("POST", route, encode(body))
 
     def _pages(self, path: str, limit: int | None = None, **filters: Any) -> Iterator[dict[str, Any]]:
         after = None

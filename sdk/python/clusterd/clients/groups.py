@@ -186,9 +186,7 @@ class Groups(Base):
         target = target_of(workflow, "workflow", args, named)
         times = Schedule(cron, timezone, overlap, catch_up)._members()
         body = encode({**times, "workflow": target.name, "args": target.arguments})
-        response = self.transport.write("PUT", f"/v1/schedules/{quote(name)}", body)
-        warn_about(response)
-        return int(response["jobs"][0]["id"])
+        return int(warn_about(self.transport.write("PUT", f"/v1/schedules/{quote(name)}", body))["jobs"][0]["id"])
 
     def unschedule(self, name: str) -> None:
         """Ends a schedule, and cancels its run in progress. Raises Error for a job that is not periodic."""

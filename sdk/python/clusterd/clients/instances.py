@@ -7,11 +7,11 @@ from typing import Any, Iterator, Sequence
 
 from ..errors import APIError
 from ..following import Feed, follow
-from ..roundtrip import from_sent_json, to_checked_json
+from ..roundtrip import to_checked_json
 from ..targets import Instance
 from ..transport import encode, quote, with_query
 from ..unset import without_marks
-from ..values import to_json
+from ..values import from_json, to_json
 from .base import needs_new_release, pass_on_warning
 from .storage import Storage
 
@@ -58,7 +58,7 @@ class Instances(Storage):
         path, after, values = self._path(self._id(instance), "/published"), None, {}
         while True:
             page = self.transport.request("GET", with_query(path, after=after))
-            values.update({item["name"]: from_sent_json(item["value"]) for item in page["items"]})
+            values.update({item["name"]: from_json(item["value"]) for item in page["items"]})
             if (after := page.get("next")) is None:
                 return values
 
@@ -141,7 +141,7 @@ class Instances(Storage):
         Yields:
             Events, each with `seq`, `instance`, `time_ms`, `kind`, `ref`, `process`, `args`, `result` and `error`.
         """
-        yield from map(without_marks, follow(self.transport, self._event_feed(instance, after, types)))
+        yield from follow(self.transport, self._event_feed(instance, after, types))
 
     def _last_seq(self) -> int | None:
         """A token with a scope cannot use SQL. But the nodes that accept such tokens say where their stream begins."""
@@ -158,7 +158,7 @@ class Instances(Storage):
         elif after is None:
             after = self._last_seq()
         kinds = types if types is None or isinstance(types, str) else ",".join(types)
-        return Feed("/v1/events", after, {"instance": instance, "type": kinds})
+        return Feed("/v1/events", after, without_marks, instance=instance, type=kinds)
 
     def workers(self) -> list[dict[str, Any]]:
         """Returns the connected workers, with their host, the processes that they serve and their load."""

@@ -7,7 +7,7 @@ from typing import Any, Iterator, Mapping
 
 from ..definitions import Arguments, target_of
 from ..transport import encode, quote, time_limit, with_query
-from .base import Base, StrPath, as_text, attachments, warn_about
+from .base import Base, StrPath, as_text, warn_about
 
 
 class Jobs(Base):
@@ -22,10 +22,8 @@ class Jobs(Base):
         Returns:
             The response of POST /v1/jobs, whose `jobs` has an entry for each job.
         """
-        body = {"files": [{"path": path, "text": source}], "attachments": attachments(files or {})}
-        response = self.transport.write("POST", with_query("/v1/jobs", plan="true" if plan else None), encode(body))
-        warn_about(response)
-        return dict(response)
+        route = with_query("/v1/jobs", plan="true" if plan else None)
+        return dict(warn_about(self._submit(route, source, path, files)))
 
     def dispatch_job(
         self, name: str, args: Arguments | None = None, *, key: str = "", version: int | None = None

@@ -12,11 +12,11 @@ from typing import (
 from ..definitions import Arguments, Target, target_of
 from ..errors import Error
 from ..failures import workflow_error
-from ..roundtrip import from_sent_json, to_checked_json
+from ..roundtrip import to_checked_json
 from ..targets import Instance, Signal, checked_labels
 from ..transport import Seconds, duration, encode, poll_seconds, quote, time_limit, timestamp, with_query
-from ..values import to_json
-from .base import Base, StrPath, as_text, attachments, warn_about
+from ..values import from_json, to_json
+from .base import Base, StrPath, as_text, warn_about
 
 if TYPE_CHECKING:
     from ..context import Context
@@ -152,10 +152,7 @@ class Starts(Base, Starting[int]):
         Raises:
             APIError: The source has a mistake. `problem["diagnostics"]` has its position.
         """
-        body = {"files": [{"path": path, "text": source}], "attachments": attachments(files or {})}
-        response = self.transport.write("POST", "/v1/definitions", encode(body))
-        warn_about(response)
-        return list(response["processes"])
+        return list(warn_about(self._submit("/v1/definitions", source, path, files))["processes"])
 
     def _start(
         self, workflow: Any, values: Sequence[Any], wait: float, *, reuse_key: bool = False,
@@ -289,4 +286,4 @@ class Starts(Base, Starting[int]):
             row = self._poll(row["id"], deadline)
         if row["state"] != "completed":
             raise workflow_error(row["id"], row["state"], row.get("error"), row.get("failure"))
-        return from_sent_json(row["result"], hint, "the result")
+        return from_json(row["result"], hint, "the result")

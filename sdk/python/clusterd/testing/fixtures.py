@@ -1,7 +1,5 @@
 """The pytest fixtures. Only this module needs pytest."""
 
-from __future__ import annotations
-
 from typing import Iterator
 
 import pytest

@@ -11,10 +11,10 @@ from ..errors import Error, WorkflowError
 from ..execution import Entry, Execution
 from ..failures import request_error, workflow_error
 from ..logs import Log, log
-from ..roundtrip import from_sent_json, to_checked_json
+from ..roundtrip import to_checked_json
 from ..streams import Chunk, Output
 from ..transport import Seconds, milliseconds
-from ..values import to_json
+from ..values import from_json, to_json
 
 if TYPE_CHECKING:
     from .simulation import Simulation
@@ -143,7 +143,7 @@ class TestInstance(Generic[T]):
             raise Error(f"the request {name} never gets a reply; the function waits for: {self._waits()}")
         if "error" in answers[0]:
             raise request_error(answers[0]["error"]["cause"], answers[0]["error"], self.id)
-        return from_sent_json(answers[0]["value"], type, "the reply")
+        return from_json(answers[0]["value"], type, "the reply")
 
     def stream(self, name: str) -> list[Chunk]:
         """Returns the chunks that have been written to a stream so far."""
@@ -172,4 +172,4 @@ class TestInstance(Generic[T]):
                 last = last.__cause__
             last.__context__, last.__suppress_context__ = Error(failure["traceback"]), False  # For the test's report.
             raise error
-        return cast(T, from_sent_json(instance.end["value"], definition.result, "the result"))
+        return cast(T, from_json(instance.end["value"], definition.result, "the result"))

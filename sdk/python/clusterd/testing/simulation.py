@@ -21,15 +21,13 @@ from ..calls import Call, Result, convert_output, encode_step_result, failure_of
 from ..cancellation import is_delayed
 from ..context import EPOCH
 from ..defaults import RUN_NAME
-from ..definitions import Definition, definition_of
+from ..definitions import ATTRIBUTE, Definition, definition_of
 from ..errors import Error, NondeterminismError
 from ..execution import Blocked, Entry, Execution, replay
 from ..logs import collecting
 from ..middleware import around_step
-from ..parsing import parse_json
-from ..roundtrip import from_sent_json
-from ..transport import Seconds, milliseconds, timestamp
-from ..values import MILLISECOND, to_json
+from ..transport import Seconds, milliseconds, parse_json, timestamp
+from ..values import MILLISECOND, from_json, to_json
 from ..worker import Worker
 from .async_steps import run_async
 from .instances import Chunks, Message, State, TestInstance, message_of
@@ -108,7 +106,7 @@ class Simulation:
             function: Gets the step's arguments by name, which for `ctx.run` are none.
         """
         if not isinstance(step, str):
-            step = definition_of(step, "workflow" if _is_workflow(step) else "step").name
+            step = (getattr(step, ATTRIBUTE, None) or definition_of(step, "step")).name
         self._replaced[step] = function
 
     def signal(self, name: str, value: Any = None, *, key: Any = None, after: Seconds = 0) -> None:
@@ -236,8 +234,9 @@ class Simulation:
         execution.log = instance.log
         commands = _commands(execution, outcomes)
         execution.sent(len(commands))
-        for chunk in execution.chunks.take():
+        for chunk in execution.chunks:
             Chunks(instance, 0, 1).write(chunk.stream, chunk.text)
+        execution.chunks.clear()
         for command in [each for each in commands if each.get("name") == RUN_NAME]:
             commands.remove(command)
             self._record_defaults(instance, command)
@@ -266,7 +265,7 @@ class Simulation:
     def _apply(self, instance: State, command: Entry) -> None:
         op, ref = command["op"], command.get("ref", 0)
         if op == "publish":
-            instance.published[command["name"]] = from_sent_json(command["value"])
+            instance.published[command["name"]] = from_json(command["value"])
         elif op == "label":
             instance.labels[command["name"]] = command["value"]
             if command["value"] is None:
@@ -455,7 +454,7 @@ class Simulation:
             if not command.get("interruptible"):
                 instance.running.add(ref)
         elif name in self._replaced and name not in self._known and name not in instance.execution.invoked:
-            function = functools.partial(self._replaced[name], **from_sent_json(command["args"]))
+            function = functools.partial(self._replaced[name], **from_json(command["args"]))
         else:
             definition = self._definition(instance, name)
             arguments = definition.decode(copy.deepcopy(_with_defaults(definition, command["args"])))
@@ -497,10 +496,6 @@ def _with_defaults(definition: Definition, arguments: Entry) -> Entry:
     return filled
 
 
-def _is_workflow(function: Any) -> bool:
-    return getattr(getattr(function, "__clusterd__", None), "kind", "") == "workflow"
-
-
 def _leave_unanswered(message: Message, kind: str) -> None:
     if message.answer:
         message.answer(_failed({"error": "the workflow ended without replying", "type": kind}, "unanswered"))
@@ -529,9 +524,8 @@ def _invoke(call: Call, function: Callable[[], Any], convert: Callable[[Any], by
 
 def _commands(execution: Execution, outcomes: Any) -> list[Entry]:
     try:
-        for outcome in outcomes:
-            # The function may change its arguments, and a replay needs them as they were.
-            execution.deliver(copy.deepcopy(outcome) if outcome["type"] == "start" else outcome)
+        # The function may change its arguments, and a replay needs them as they were.
+        execution.deliver(*[copy.deepcopy(each) if each["type"] == "start" else each for each in outcomes])
         execution.conclude()
     except Blocked as error:
         kind = NondeterminismError if error.reason == "mismatch" else Error
