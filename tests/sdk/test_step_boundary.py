@@ -3,6 +3,10 @@
 import asyncio
 import concurrent.futures
 import contextlib
+import contextvars
+import sys
+import threading
+import traceback
 
 import clusterd
 import pytest
@@ -119,3 +123,58 @@ def test_a_run_without_retries_is_recorded_before_it_starts(client):
 
     with serving(worker_of(client, None, once)):
         assert client.run(once, timeout=60) == ["pay"]
+
+
+def test_a_thread_of_one_of_several_steps_gets_no_value_that_may_change(client):
+    both = threading.Barrier(2, timeout=30)
+
+    async def threaded(ctx):
+        def step():
+            with concurrent.futures.ThreadPoolExecutor(1) as pool:
+                both.wait()
+                refusals = [type(pool.submit(each).exception()).__name__ for each in (ctx.uuid, ctx.random)]
+                same_time = pool.submit(ctx.now).result() == ctx.now()
+                traced = pool.submit(contextvars.copy_context().run, ctx.uuid).result()
+                both.wait()
+            return [*refusals, same_time, traced.version]
+
+        return await asyncio.gather(ctx.run("a", step), ctx.run("b", step))
+
+    with serving(worker_of(client, None, threaded)):
+        assert client.run(threaded, timeout=60) == [["NondeterminismError", "NondeterminismError", True, 4]] * 2
+
+
+@pytest.mark.parametrize("away", [0, 10])
+def test_a_simulated_instance_that_is_cancelled_before_it_began_runs_no_step(away):
+    async def workflow(ctx):
+        try:
+            await ctx.run("book", int)
+        finally:
+            await ctx.run("undo", int)
+
+    test = Simulation()
+    test.away(away)
+    test.cancel(after=away / 2)
+    with pytest.raises(clusterd.WorkflowError, match="cancelled"):
+        test.run(workflow)
+    assert test.steps == []
+
+
+def test_a_cancelled_wait_of_an_async_client_ends_its_polls(client, monkeypatch):
+    async def forever(ctx):
+        await ctx.signal("never")
+
+    def is_waiting():
+        stacks = map(traceback.walk_stack, sys._current_frames().values())
+        return any(frame.f_code is clusterd.Client.wait.__code__ for stack in stacks for frame, _ in stack)
+
+    async def wait_briefly(instance):
+        async with clusterd.AsyncClient(client.transport.node.url, client.transport.token) as other:
+            waiting = asyncio.ensure_future(other.wait(instance))
+            await asyncio.to_thread(until, is_waiting)
+            waiting.cancel()
+
+    monkeypatch.setattr(clusterd.transport, "POLL_SECONDS", 0.05)
+    with serving(worker_of(client, None, forever)):
+        asyncio.run(wait_briefly(client.start(forever)))
+        until(lambda: not is_waiting())

@@ -15,6 +15,7 @@ from .asyncio_private import running_loop
 from .calls import Call, current_call, running_call
 from .closures import Capture
 from .definitions import Arguments, Target, target_of
+from .errors import NondeterminismError
 from .loop import end_of, pass_on
 from .operations import Child, Pending, Wait, ask
 from .requests import Request
@@ -37,6 +38,8 @@ C = TypeVar("C")
 T = TypeVar("T")
 
 EPOCH = datetime.datetime.fromtimestamp(0, datetime.timezone.utc)
+UNTRACED = ("ctx.now, ctx.random or ctx.uuid was called in a thread that cannot be traced to one step; call it before "
+            "you start the thread, or run the thread's function with contextvars.copy_context().run")
 
 
 def optional_ms(length: Seconds | None) -> int | None:
@@ -89,24 +92,24 @@ class Context:
         step = self._step()
         return self._execution.interrupted[:step._run.interruptions if step and step._run else None]
 
-    def _step(self) -> Call | None:
-        """Returns the attempt that is calling, or None for the function itself."""
-        if running_loop() is self._execution.loop:
-            return None
-        if call := running_call.get():
-            return call if call._run and call._run._execution is self._execution else None
-        attempts = [each for each in self._execution.users if isinstance(each, Call)]
-        return attempts[0] if len(attempts) == 1 else None  # A thread that a step starts lacks its context variables.
+    def _step(self, needs: Callable[[Any], object] | None = None) -> Call | None:
+        """Returns the attempt that is calling, or None for the function itself.
 
-    def _step_for(self, method: str) -> Call | None:
-        step = self._step()
-        if not step and not self._execution.ended and running_loop() is not self._execution.loop:
-            self._execution.log.warn(f"{method} was called in a thread that cannot be traced to one step, so each "
-                                     "attempt may get another value; call it before you start the thread")
-        return step
+        A thread that a step starts lacks its context variables, so any attempt may be the one. They must agree on what
+        the caller `needs`.
+        """
+        execution = self._execution
+        if running_loop() is execution.loop:
+            return None
+        calls = [call] if (call := running_call.get()) else [each for each in execution.users if isinstance(each, Call)]
+        found = {(needs or id)(each): each for each in calls if each._run and each._run._execution is execution}
+        if needs and len(found) != 1 and (found or not execution.ended):
+            execution.log.warn(UNTRACED)
+            raise NondeterminismError(UNTRACED)
+        return found.popitem()[1] if len(found) == 1 else None
 
     def _draw(self) -> bytes:
-        if step := self._step_for("ctx.random or ctx.uuid"):
+        if step := self._step(needs=id):
             return self._execution.digest(f"step {step.ref} {next(step._draws)}")
         return self._execution.draw() if running_loop() is self._execution.loop else os.urandom(16)
 
@@ -510,7 +513,7 @@ class Context:
 
     def now(self) -> datetime.datetime:
         """Returns the time, in UTC, at which the cluster recorded the latest outcome that the function has received."""
-        step = self._step_for("ctx.now")
+        step = self._step(needs=lambda call: call._run.issued_ms)
         return EPOCH + (step._run.issued_ms if step and step._run else self._execution.time_ms) * MILLISECOND
 
     def random(self) -> float:

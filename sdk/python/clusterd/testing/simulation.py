@@ -199,7 +199,7 @@ class Simulation:
             if instance.queue is not None:
                 self._queues[instance.queue].append(begin)
             if instance.queue is None or len(self._queues[instance.queue]) == 1:
-                begin()
+                self._later(0, begin)  # A cancellation that is due comes first.
 
         self._later(options.get("delay_ms", 0), join_queue)
         return instance
