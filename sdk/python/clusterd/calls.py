@@ -140,7 +140,7 @@ class Call:
 
     def enter(self) -> None:
         for variable, value in self._run.variables.items() if self._run else ():
-            if not is_initial(value):
+            if variable is not current_log and not is_initial(value):
                 variable.set(value)
         running_call.set(self)
         current_log.set(self.log)

@@ -194,7 +194,7 @@ class Execution:
             if outcome["type"] == "failure":
                 self.warn(f"defaults were not recorded, and may differ in a replay: {outcome['error']['message']}")
             return
-        self._run(functools.partial(self._advance, outcome))
+        self._run(self._advance, outcome)
         if self._blocked:
             raise self._blocked
         if self.loop.errors:
@@ -270,9 +270,9 @@ class Execution:
         self._report_tasks()
         self.open.clear()
 
-    def _run(self, function: Callable[[], None]) -> None:
+    def _run(self, function: Callable[..., None], *args: Any) -> None:
         self._stretch = watch = Watch(self._halt)
-        watch.run(function)
+        watch.run(function, *args)
         if watch.stack is not None:
             self._blocked = Blocked("stalled", watch.describe())
 

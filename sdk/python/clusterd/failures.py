@@ -35,16 +35,13 @@ def _details(error: BaseException, scope: Scope | None) -> dict[str, Any]:
         return {}
 
 
-def _cause(error: BaseException) -> BaseException | None:
-    return error.__cause__ or (None if error.__suppress_context__ else error.__context__)
-
-
 def members_of(error: BaseException, scope: Scope | None = None) -> dict[str, Any]:
     """With the `scope` of a workflow function, details keep their classes, as the result of its `ctx.run` does."""
     members = last = _details(error, scope)
-    cause, room = _cause(error), MEMBER_BYTES
+    cause: Any = error
+    room = MEMBER_BYTES
     for _ in range(CAUSES):
-        if cause is None:
+        if (cause := cause.__cause__ or (None if cause.__suppress_context__ else cause.__context__)) is None:
             break
         kind, text = (cause.type, cause.message) if isinstance(cause, StepError) else (type(cause).__name__, None)
         described = {"type": kind, "message": storable(text or message_of(cause), CAUSE_CHARACTERS)}
@@ -54,7 +51,7 @@ def members_of(error: BaseException, scope: Scope | None = None) -> dict[str, An
             warn(f"the cause {kind} of {type(error).__name__} is left out: the causes exceed {MEMBER_BYTES} bytes")
             break
         last["caused_by"] = described
-        last, cause = described, _cause(cause)
+        last = described
     return members
 
 

@@ -106,10 +106,6 @@ class Poller:
         self._logs_at = 0.0
         self._linger_until = 0.0
 
-    @property
-    def _node(self) -> Node:
-        return self._pinned.node
-
     def stop(self) -> None:
         """The first call lets running calls finish. The second abandons them."""
         self._stops += 1
@@ -161,7 +157,7 @@ class Poller:
                 self._runner.cancel(call_id)
             self._workflows.close()
             self._forget_polls()
-            await asyncio.wait([self._leave(self._node)])
+            await asyncio.wait([self._leave(self._pinned.node)])
 
     def _leave(self, node: Node) -> asyncio.Future[Any]:
         body = encode({"worker": self._worker, "processes": self._leaving, "concurrency": 0, "leave": True})
@@ -184,7 +180,7 @@ class Poller:
         self._preparation.add_done_callback(prepared)
 
     def _post(self, node: Node, body: bytes, timeout: float) -> asyncio.Future[Any]:
-        pinned = self._pinned if node is self._node else Pinned(self._transport, node)
+        pinned = self._pinned if node is self._pinned.node else Pinned(self._transport, node)
         return in_thread(functools.partial(pinned.post, "/v1/workers/poll", body, timeout))
 
     def _next_batch(self, large: bool) -> list[str]:
@@ -217,7 +213,7 @@ class Poller:
         if sum(not poll.large for poll in self._polls.values()) >= 2:
             return WAIT_SECONDS
         leader = self._transport.leader
-        if leader and leader is not self._node and not self._target and not self._preparation:
+        if leader and leader is not self._pinned.node and not self._target and not self._preparation:
             self._prepare_move(leader)
         batch = self._next_batch(large=False)
         has_logs = self._runner.outbox is not None and self._runner.outbox.waiting and now >= self._logs_at
@@ -242,19 +238,19 @@ class Poller:
         self._reported = members["concurrency"], stopping if self._protocol == 2 else []
         if self._protocol == 2:
             members.update(self._task, stopping=stopping)
-        detailed = self._node is not self._old_node
+        detailed = self._pinned.node is not self._old_node
         logs = self._runner.outbox.take() if self._runner.outbox else []
         if detailed and logs:
             members["logs"] = logs
         if self._target:
             members["concurrency"] = 0
-        results = b",".join(render(call_id, self._result(call_id), detailed) for call_id in batch)
+        results = b",".join([render(call_id, self._result(call_id), detailed) for call_id in batch])
         head = json.dumps(members, separators=(",", ":"), ensure_ascii=False).encode()[:-1]  # It has no values.
         body = b'%b,%b,"results":[%b]}' % (head, self._details if detailed else self._names, results)
-        poll = self._post(self._node, body, TIMEOUT_SECONDS + len(body) // SLOWEST_BYTES_PER_SECOND)
+        poll = self._post(self._pinned.node, body, TIMEOUT_SECONDS + len(body) // SLOWEST_BYTES_PER_SECOND)
         poll.add_done_callback(lambda _: self._wake.set())
         may_be_last = draining and not self._polls
-        self._polls[poll] = _Poll(self._node, batch, may_be_last, large, detailed, self._pauses.count())
+        self._polls[poll] = _Poll(self._pinned.node, batch, may_be_last, large, detailed, self._pauses.count())
         self._offer_changed = self._offer_changed and large
         self._logs_at = now + CHECK_SECONDS / 2
 
@@ -289,7 +285,7 @@ class Poller:
                 raise
             return
         self._failures = 0
-        if node is self._node:
+        if node is self._pinned.node:
             self._protocol = min(response.get("protocol", 1), 2)
             self._workflows.takes_details = self._protocol == 2
         for warning in response.get("warnings", []):
@@ -325,7 +321,7 @@ class Poller:
     def _finish_move(self) -> None:
         target, self._target = self._target, None
         if target and target is self._transport.leader:
-            self._leave(self._node)
+            self._leave(self._pinned.node)
             self._pinned, self._protocol = Pinned(self._transport, target), None
             self._send_results_again()
 

@@ -18,11 +18,12 @@ from typing import Any, Callable, Iterator, Mapping, NamedTuple
 from . import records, unset, values
 from .converters import converter_for
 from .logs import warn
-from .records import ATOMS, Path, is_record, is_secret
+from .records import ATOMS, Path, generic_parts, is_record, is_secret
 from .values import EXACT, TAG, TAGGED, from_json, from_tagged, to_json
 
 MASK = "*" * 10  # What pydantic writes for a secret.
 SAME: Any = object()  # In place of an annotation: the value is recorded with its classes.
+UNCHANGING = (str, int, float, bool, Any)  # Plain JSON with such an annotation arrives as it is, or is refused.
 CONTAINERS = (list, tuple, set, frozenset, collections.abc.Mapping)
 
 
@@ -82,6 +83,8 @@ def _plain_changes(data: Any, hint: Any, path: Path) -> Iterator[Difference]:
     """Plain JSON changes only if a record lacks one of its members, or a union prefers another type for it."""
     if hint is Any or hint is object or data is None or hint is type(data):
         return
+    if typing.get_origin(hint) is type(data) and (typing.get_args(hint) or (Any,))[-1] in UNCHANGING:
+        return
     choices = [each for each in _alternatives(hint) if each is not values.NONE]
     kind, parts = typing.get_origin(choices[0]) or choices[0] if choices else None, _type_arguments(type(data), hint)
     if len(choices) != 1:
@@ -94,7 +97,7 @@ def _plain_changes(data: Any, hint: Any, path: Path) -> Iterator[Difference]:
                 yield from _plain_changes(item, known[name][0], (*path, name))
             else:
                 yield Difference((*path, name), f" is not a field of {kind.__name__}, and may be dropped", False)
-    elif type(data) in (list, dict) and parts and kind is not tuple and parts[-1] not in (str, int, float, bool, Any):
+    elif type(data) in (list, dict) and parts and kind is not tuple and parts[-1] not in UNCHANGING:
         for key, item in data.items() if type(data) is dict else enumerate(data):
             yield from _plain_changes(item, parts[-1], (*path, [repr(key)]))
 
@@ -156,7 +159,7 @@ def _compare(sent: Any, got: Any, hint: Any, path: Path, strict: bool) -> Iterat
     elif is_secret(sent):
         if not is_secret(got) or sent.get_secret_value() != got.get_secret_value():
             yield _secret(path)
-    elif type(got) is not kind and not (is_record(sent) and _origin(sent) is _origin(got)):
+    elif type(got) is not kind and not (is_record(sent) and generic_parts(kind)[0] is generic_parts(type(got))[0]):
         yield from _other_class(sent, got, hint, path)
     elif is_record(sent):
         yield from _compare_records(sent, got, hint, path)
@@ -170,10 +173,6 @@ def _compare(sent: Any, got: Any, hint: Any, path: Path, strict: bool) -> Iterat
         yield Difference(path, f" would arrive without its time zone {sent.tzinfo}", False)
     elif _unequal(sent, got) and repr(sent) != repr(got):
         yield Difference(path, f" would arrive as {got!r:.80} instead of {sent!r:.80}", True)
-
-
-def _origin(value: Any) -> Any:
-    return records.generic_parts(type(value))[0]
 
 
 def _unequal(sent: Any, got: Any) -> bool:

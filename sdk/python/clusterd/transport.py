@@ -53,7 +53,9 @@ _deadline = contextvars.ContextVar("clusterd_deadline", default=math.inf)
 
 
 def encode(value: Any) -> bytes:
-    return unset.write(value, _encoder.encode).encode()
+    if type(value) is int:  # The encoder takes several times as long to set itself up.
+        return b"%d" % value
+    return (unset.write(value, _encoder.encode) if unset.Unset.exists else _encoder.encode(value)).encode()
 
 
 def encode_value(value: Any) -> bytes:
@@ -63,7 +65,7 @@ def encode_value(value: Any) -> bytes:
         raise ValueError(f"it has {len(text)} bytes, and no cluster takes more than {VALUE_BYTES}; use a file")
     if b"\\u0000" in text and b"\\u0000" in text.replace(b"\\\\", b""):
         raise ValueError("text cannot contain the character NUL; use bytes")
-    if text.count(b"[") + text.count(b"{") > VALUE_DEPTH:
+    if len(text) > VALUE_DEPTH and text.count(b"[") + text.count(b"{") > VALUE_DEPTH:
         level = [] if isinstance(value, str) else [value]
         for _ in range(VALUE_DEPTH):
             groups = (each.values() if isinstance(each, dict) else each for each in level)

@@ -40,7 +40,7 @@ def _parts(hints: Iterable[Any]) -> list[Any]:
 
 def has_validators(hints: Iterable[Any]) -> bool:
     others = [hint for hint in hints if not (type(hint) is type and hint in records.ATOMS)]
-    return any(records.validates(each if isinstance(each, type) else type(each)) for each in _parts(others))
+    return any(records.validates(each if isinstance(each, type) else type(each)) for each in others and _parts(others))
 
 
 def _shape(hints: Iterable[Any]) -> str:

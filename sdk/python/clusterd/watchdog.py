@@ -37,7 +37,7 @@ class Watch:
         seconds = TICKS * TICK_SECONDS
         return f"the function did not yield for {seconds:g} s; do long work inside ctx.run. It was at:\n{lines}"
 
-    def run(self, function: Callable[[], None]) -> None:
+    def run(self, function: Callable[..., None], *args: object) -> None:
         global _thread
         if _thread is None:
             _thread = threading.Thread(target=_watch, name="clusterd-watchdog", daemon=True)
@@ -46,7 +46,7 @@ class Watch:
         try:
             try:
                 _watched[thread] = self
-                function()
+                function(*args)
             finally:
                 self._end(thread)
         except Interrupted:

@@ -267,8 +267,6 @@ class Worker:
         """
         if getattr(multiprocessing.current_process(), "_inheriting", False):
             return
-        if Loaded.expected:
-            raise Loaded(self)
         self._is_idle = False
         if _in_pool():
             asyncio.run(self.serve())
