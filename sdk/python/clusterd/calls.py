@@ -320,7 +320,7 @@ class Runner:
         self._context = contextvars.copy_context()
         self.pauses: Pauses | None = None
         self._steps = steps
-        self._threads = ParallelThreads()
+        self.threads = ParallelThreads()
         self.running: dict[Any, Job] = {}
         self.outbox = Outbox() if client else None
         self.sender = Sender(client.transport, worker) if client else None
@@ -428,7 +428,7 @@ class Runner:
             timer = call._run and self.loop.call_later(seconds, self._expire, attempt, seconds)
             self.deadlines[call], attempt.abandon = time.monotonic() + seconds, self._abandon
             if not _is_async(attempt.function):
-                self._threads.call(functools.partial(self._context.copy().run, attempt.work), attempt.resume)
+                self.threads.call(functools.partial(self._context.copy().run, attempt.work), attempt.resume)
                 output = await resumption()
             if not isinstance(output, (bytes, dict, BaseException)) and not attempt.done():
                 work = functools.partial(attempt.work_async, output)

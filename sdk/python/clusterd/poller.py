@@ -40,6 +40,7 @@ from .transport import CHECK_SECONDS, FAILURES, Node, Pinned, backoff, duration,
 WAIT_SECONDS = 4.0
 TIMEOUT_SECONDS = 7.0
 LINGER_SECONDS = 0.003  # After new calls, the next poll waits this long for a result, which saves a request.
+GATHER_SECONDS = 0.02  # Results wait this much longer while steps are about to begin, to share a poll with theirs.
 BATCH_BYTES = 1 << 18
 # How long a stopping worker with nothing left to run tries to report, without and with a node that responds.
 UNREACHABLE_SECONDS = 5.0
@@ -215,6 +216,8 @@ class Poller:
         leader = self._transport.leader
         if leader and leader is not self._pinned.node and not self._target and not self._preparation:
             self._prepare_move(leader)
+        if self._runner.threads.jobs and now < self._linger_until + GATHER_SECONDS:
+            return LINGER_SECONDS
         batch = self._next_batch(large=False)
         has_logs = self._runner.outbox is not None and self._runner.outbox.waiting and now >= self._logs_at
         if not (batch or self._offer_changed or self._polls) and now < self._linger_until:

@@ -144,20 +144,20 @@ class ParallelThreads:
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
         self._mailbox = Mailbox(self._loop)
-        self._jobs: collections.deque[tuple[Callable[[], Any], Ended]] = collections.deque()
+        self.jobs: collections.deque[tuple[Callable[[], Any], Ended]] = collections.deque()  # Not begun yet.
         self._lock = threading.Lock()
         self._coming = 0  # Threads that were woken, and have not looked for a job yet.
         self._finished = 0
 
     def call(self, function: Callable[[], Any], ended: Ended) -> None:
-        self._jobs.append((function, ended))
+        self.jobs.append((function, ended))
         if not self._coming:
             self._wake(1, None)
 
     def _wake(self, wanted: int, finished: int | None) -> None:
         while True:
             with self._lock:
-                if self._coming >= min(wanted, len(self._jobs)):
+                if self._coming >= min(wanted, len(self.jobs)):
                     return
                 self._coming += 1
             try:
@@ -170,7 +170,7 @@ class ParallelThreads:
 
     def _take(self) -> tuple[Callable[[], Any], Ended] | None:
         try:
-            return self._jobs.popleft()
+            return self.jobs.popleft()
         except IndexError:
             return None
 
@@ -178,8 +178,8 @@ class ParallelThreads:
         with self._lock:
             self._coming -= 1
         while job := self._take():
-            if self._jobs and (finished == self._finished or not self._coming):
-                self._wake(len(self._jobs) if finished == self._finished else 1, self._finished)
+            if self.jobs and (finished == self._finished or not self._coming):
+                self._wake(len(self.jobs) if finished == self._finished else 1, self._finished)
             if not self._coming:
                 self._mailbox.flush()
             self._mailbox.post((job[1], _outcome_of(job[0])))
@@ -197,7 +197,7 @@ class SerialThread(ParallelThreads):
 
     def call(self, function: Callable[[], Any], ended: Ended = lambda _: None) -> None:
         with self._lock:
-            self._jobs.append((function, ended))
+            self.jobs.append((function, ended))
             if self._owner is None:
                 self._owner = object()
                 self._loop.call_soon(self._begin)  # The functions of one response then share one wake-up.
@@ -214,16 +214,16 @@ class SerialThread(ParallelThreads):
     def _work_as(self, owner: object) -> None:
         while True:
             with self._lock:
-                if self._owner is owner and not self._jobs:
+                if self._owner is owner and not self.jobs:
                     self._owner = None
                 if self._owner is not owner:
                     return
-                function, ended = self._jobs.popleft()
+                function, ended = self.jobs.popleft()
             self._mailbox.post((ended, _outcome_of(function)))
             self._finished += 1
 
     def _check(self, finished: int) -> None:
         self._mailbox.flush()
-        if self._jobs and self._finished == finished:
+        if self.jobs and self._finished == finished:
             self._begin()
         self._timer = self._loop.call_later(PATIENCE_SECONDS, self._check, self._finished) if self._owner else None
