@@ -589,7 +589,7 @@ async def misbehave(ctx, how: str):
     ("object", "the result of Misbehave cannot be stored: a value of type object"),
     ("nan", "nan is not a JSON number"),
     ("nul", "NUL"),
-    ("deep", "nested more than 120 levels"),
+    ("deep", "nested more than 100 levels"),
 ])
 def test_a_bad_function_fails_alone_with_a_clear_error(client, how, message):
     with serving(worker_of(client, None, misbehave)):
