@@ -238,6 +238,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"UPDATE pi_instance SET build = 1",
 		"INSERT INTO build (job, build, state, created_ms) VALUES ('j', 1, 'current', 1)",
 		"INSERT INTO released_version VALUES ('j', 1)",
+		"INSERT INTO image VALUES ('i', '{}', '{}', 1)",
 		"UPDATE pi_instance SET key = ''",
 		"UPDATE pi_instance SET args = NULL, result = ''",
 		"INSERT INTO pi_call VALUES (1, 1, 'p', 'ready', NULL, NULL, NULL, 0, NULL, 1, NULL, 'process', 1, 0, 0, NULL, NULL, 0, 0)",
@@ -313,7 +314,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	}
 	/* A table that is added needs a line above. */
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'";
-	assert_int_equal(outside_number(fixture, tables), 60);
+	assert_int_equal(outside_number(fixture, tables), 61);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)
