@@ -25,6 +25,7 @@
 #define ROOM_LEFT ((uint64_t)128 << 20) /* bytes that temporary files leave on their disk: twice what a node keeps in reserve */
 #define ROOM_SMALL ((uint64_t)16 << 20) /* of which a query may take so much all the same */
 #define ROWS_SIZE_MAX (QUERY_SIZE_MAX - 2) /* the last two brackets must still fit */
+#define PRIVATE_CONTENT_COLUMN 3           /* the position of `content` in private_file */
 
 struct cached {
 	char *sql;
@@ -67,17 +68,12 @@ static int authorize(void *context, int action, const char *first, const char *s
 		"table_list",      "table_xinfo",
 	};
 	static const char *const functions[] = {"load_extension", "fts3_tokenizer"};
-	/* The first shows the statements of other clients, and the second deleted rows. */
-	static const char *const hidden[] = {"sqlite_stmt", "sqlite_dbpage"};
 	struct query_reader *reader = context;
 	bool allowed = false;
 	(void)database;
 	(void)trigger;
 	switch (action) {
-	case SQLITE_READ:
-		if (first != NULL && second != NULL && strcmp(first, "private_file") == 0 && strcmp(second, "content") == 0)
-			return SQLITE_DENY;
-		return listed(hidden, sizeof hidden / sizeof hidden[0], first) ? SQLITE_DENY : SQLITE_OK;
+	case SQLITE_READ: /* Not every read is reported, such as that of a column in USING, so none is judged here. */
 	case SQLITE_SELECT:
 	case SQLITE_RECURSIVE:
 		allowed = true;
@@ -166,6 +162,8 @@ int query_reader_open(const char *catalog_path, struct query_reader **ret_reader
 	sqlite3_limit(database, SQLITE_LIMIT_SQL_LENGTH, SQL_SIZE_MAX);
 	sqlite3_limit(database, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, FUNCTIONS_SHORT_PATTERN);
 	sqlite3_limit(database, SQLITE_LIMIT_ATTACHED, 0);
+	/* Other virtual tables show raw pages (sqlite_dbpage) or the statements of other clients (sqlite_stmt). */
+	sqlite3_drop_modules(database, (const char *[]){"json_each", "json_tree", "jsonb_each", "jsonb_tree", "dbstat", NULL});
 	/* What a query sorts or gathers goes to temporary files when it is larger than the cache. */
 	int code = sqlite3_exec(database,
 	                        "PRAGMA query_only = ON; PRAGMA cache_size = -1024; PRAGMA temp_store = FILE;"
@@ -242,6 +240,74 @@ static int query_failure(struct query_reader *reader, int code, msec time_limit,
 
 /* --- statements --------------------------------------------------------------------------------------------------- */
 
+/* Skips the space, comments and semicolons in front of a statement. */
+static const char *first_word(const char *sql)
+{
+	for (;;) {
+		sql += strspn(sql, " \t\n\f\r;");
+		const char *end = strncmp(sql, "--", 2) == 0   ? strchr(sql, '\n')
+		                  : strncmp(sql, "/*", 2) == 0 ? strstr(sql + 2, "*/")
+		                                               : NULL;
+		if (end == NULL)
+			return sql;
+		sql = end + (*end == '*' ? 2 : 1);
+	}
+}
+
+/* Looks in the rows of EXPLAIN for an instruction that takes this column from a cursor on the b-tree at `page`.
+ * SQLITE_AUTH: there is one. SQLITE_DONE: there is none. */
+static int find_column_read(sqlite3_stmt *program, int64_t page, int column)
+{
+	enum { OPCODE = 1, P1, P2 };
+	enum { OPENED = 1, READ = 2 };
+	struct buffer cursors = BUFFER_EMPTY; /* a byte of those bits for each */
+	int code;
+	while ((code = sqlite3_step(program)) == SQLITE_ROW) {
+		struct slice opcode = column_text(program, OPCODE);
+		int64_t operand = sqlite3_column_int64(program, P2);
+		int use = slice_is(opcode, "OpenRead") && operand == page   ? OPENED
+		          : slice_is(opcode, "Column") && operand == column ? READ
+		                                                            : 0;
+		if (use == 0)
+			continue;
+		size_t cursor = (size_t)sqlite3_column_int(program, P1);
+		while (cursors.size <= cursor)
+			buffer_append_char(&cursors, 0);
+		cursors.data[cursor] = (char)(cursors.data[cursor] | use);
+		if (cursors.data[cursor] == (OPENED | READ))
+			break;
+	}
+	buffer_finish(&cursors);
+	return code == SQLITE_ROW ? SQLITE_AUTH : code;
+}
+
+/* Refuses a statement that reads private_file.content. It judges the compiled program, which has every read, however
+ * the SQL expresses it. `place` stays open meanwhile, so that both see the same schema. */
+static int check_reads(struct query_reader *reader, sqlite3_stmt *statement, msec time_limit, struct error *error)
+{
+	static const char place_sql[] = "SELECT rootpage FROM sqlite_schema WHERE name = 'private_file'";
+	sqlite3_stmt *place = NULL;
+	sqlite3_stmt *program = NULL;
+	if (sqlite3_stmt_isexplain(statement) != 0)
+		return 0;
+	int code = sqlite3_prepare_v2(reader->database, place_sql, -1, &place, NULL);
+	if (code == SQLITE_OK && (code = sqlite3_step(place)) == SQLITE_ROW) {
+		char *sql = mem_format("EXPLAIN %s", first_word(sqlite3_sql(statement)));
+		sqlite3_limit(reader->database, SQLITE_LIMIT_SQL_LENGTH, SQL_SIZE_MAX + (int)strlen("EXPLAIN "));
+		code = sqlite3_prepare_v2(reader->database, sql, -1, &program, NULL);
+		sqlite3_limit(reader->database, SQLITE_LIMIT_SQL_LENGTH, SQL_SIZE_MAX);
+		mem_free(sql);
+		if (code == SQLITE_OK)
+			code = find_column_read(program, sqlite3_column_int64(place, 0), PRIVATE_CONTENT_COLUMN);
+	}
+	int result = code == SQLITE_DONE   ? 0
+	             : code == SQLITE_AUTH ? error_set(error, ERR_INVALID, "access to private_file.content is prohibited")
+	                                   : query_failure(reader, code, time_limit, error);
+	sqlite3_finalize(program);
+	sqlite3_finalize(place);
+	return result;
+}
+
 /* Exactly one statement; space, comments and semicolons around it do not count. */
 static int prepare(struct query_reader *reader, const char *sql, msec time_limit, sqlite3_stmt **ret_statement,
                    struct error *error)
@@ -269,9 +335,11 @@ static int prepare(struct query_reader *reader, const char *sql, msec time_limit
 	}
 	if (statement == NULL)
 		return error_set(error, ERR_INVALID, "no statement");
-	if (!sqlite3_stmt_readonly(statement)) {
+	int result = sqlite3_stmt_readonly(statement) ? check_reads(reader, statement, time_limit, error)
+	                                              : error_set(error, ERR_INVALID, "only read-only statements are allowed");
+	if (result != 0) {
 		sqlite3_finalize(statement);
-		return error_set(error, ERR_INVALID, "only read-only statements are allowed");
+		return result;
 	}
 	*ret_statement = statement;
 	return 0;

@@ -138,6 +138,21 @@ class Uploads(NodeTest):
                          {"conf": "", "other.token": "", "page": "", "current": "modules/tool",
                           "modules/tool/cli": "", "modules/.bin/cli": "../tool/cli"})
 
+    def test_no_form_of_query_reads_what_is_hidden(self) -> None:
+        joined = "(SELECT 1 AS content) FULL JOIN private_file USING (content)"
+        for sql in ("SELECT * FROM main.private_file", f"SELECT content FROM {joined}",
+                    f"; /* ; */ -- a comment\n; SELECT (SELECT max(content) FROM {joined})",
+                    "SELECT hash FROM (SELECT x'00' AS content) NATURAL JOIN private_file",
+                    "SELECT size FROM private_file JOIN file USING (content)",
+                    "SELECT sql FROM (SELECT 1 AS sql) FULL JOIN sqlite_stmt USING (sql)",
+                    "SELECT data FROM (SELECT 1 AS data) FULL JOIN sqlite_dbpage USING (data)"):
+            with self.subTest(sql):
+                response = self.node.request("POST", "/v1/sql", {"sql": sql})
+                self.assertEqual(response.status, 400)
+                self.assertRegex(response.body, b"private_file.content is prohibited|no such table: sqlite_")
+        allowed = "; /* ; */ -- a comment\n; SELECT hash, size, released_ms FROM private_file, json_each('[]')"
+        self.assertEqual(self.node.sql(allowed), [])
+
     def test_read_cannot_get_the_files_of_a_deployment(self) -> None:
         large = "a large private file" * 200000
         write(self.project, {"small": "a small private file", "large": large})

@@ -12,7 +12,7 @@ with() { "$CLUSTERCTL" --address "$(head -n 1 "$data/endpoint")" --token-file "$
 ctl token create viewer --role read >viewer.token
 ctl sql "SELECT 'private'" >/dev/null
 for query in "SELECT sql FROM sqlite_stmt" "SELECT count(*) FROM main.SQLITE_STMT WHERE sql LIKE '%private%'"; do
-	has "$query is refused" "$(with viewer.token sql "$query" 2>&1)" "prohibited"
+	has "$query is refused" "$(with viewer.token sql "$query" 2>&1)" "no such table"
 done
 
 ctl token create brief --role read --ttl 1s >brief.token
