@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 import os
+import re
 import shutil
 import subprocess
 import unittest
@@ -61,24 +62,27 @@ class Uploads(NodeTest):
 
     def test_credentials_and_data_are_left_out_and_named(self) -> None:
         self.add_credentials("d")
+        write(self.project, {"d/long": "x" * 200000 + self.node.line("token")})
         files, said = self.received(["d"])
-        self.assertEqual(sorted(files), ["d/conf", "d/other.token", "d/page"])
+        self.assertEqual(sorted(files), ["d/other.token", "d/page"])
         for line in ("leaving out d/copy, which is a token of the cluster",
                      "leaving out d/key, which is the cluster secret",
                      "leaving out d/log, which is a node's data",
                      "leaving out d/state, which is a node's data",
                      "leaving out d/state-volumes, which is a node's data",
-                     "warning: sending d/conf, which contains a token of the cluster",
+                     "leaving out d/conf, which contains a token of the cluster",
+                     "leaving out d/long, which contains a token of the cluster",
                      "warning: sending d/other.token, which looks like a credential"):
             self.assertIn(line, said)
         printed = self.ctl("deploy", "--name", "x", "--print", "--", "run")
         self.assertIn("leaving out d/key, which is the cluster secret", printed.stderr)
-        self.assertNotRegex(printed.stdout, "copy|key|log|state")
+        self.assertNotRegex(printed.stdout, "conf|copy|key|log|long|state")
 
     def test_a_named_credential_is_sent_with_a_warning(self) -> None:
         self.add_credentials("d")
-        files, said = self.received(["d/key", "d/state/lock"])
-        self.assertEqual(sorted(files), ["d/key", "d/state/lock"])
+        files, said = self.received(["d/conf", "d/key", "d/state/lock"])
+        self.assertEqual(sorted(files), ["d/conf", "d/key", "d/state/lock"])
+        self.assertIn("warning: sending d/conf, which contains a token of the cluster", said)
         self.assertIn("warning: sending d/state/lock, which is a node's data", said)
         warning = "warning: sending d/key, which is the cluster secret"
         self.assertIn(warning, said)
@@ -92,8 +96,37 @@ class Uploads(NodeTest):
         self.add_credentials("d")
         write(self.project, {"same.flow": "import Directory\nworkflow Same(d: Directory) -> Directory { d }"})
         done = self.ctl("run", "same.flow", "d")
-        self.assertEqual([file["path"] for file in json.loads(done.stdout)["files"]], ["conf", "other.token", "page"])
+        self.assertEqual([file["path"] for file in json.loads(done.stdout)["files"]], ["other.token", "page"])
         self.assertIn("leaving out d/key", done.stderr)
+
+    def printed(self, *options: str) -> list[str]:
+        done = self.ctl("deploy", "--name", "x", "--print", *options, "--", "run")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return re.findall(r'^    "(.*)",?$', done.stdout, re.M)
+
+    def test_exclude_applies_to_a_directory_argument(self) -> None:
+        write(self.project, dict.fromkeys(["d/a", "d/a.key", "d/cache/b", "d/sub/b.key", "d/sub/cache/c"], ""))
+        link(self.project, {"d/key": "a.key", "d/cached": "cache/b", "d/same": "a"})
+        write(self.project, {"same.flow": "import Directory\nworkflow Same(d: Directory) -> Directory { d }"})
+        for path in ("d", "./d/", str(self.project / "d")):
+            done = self.ctl("run", "same.flow", path, "--exclude", "*.key", "--exclude", "d/cache", "--exclude", "d")
+            self.assertEqual([file["path"] for file in json.loads(done.stdout)["files"]], ["a", "same", "sub/cache/c"])
+
+    def test_two_stars_match_any_number_of_directories(self) -> None:
+        names = ["a/b/c/x.dump", "a/b/y", "a/x.dump", "b/x.dump", "x.dump"]
+        write(self.project, dict.fromkeys(names, ""))
+        for pattern, kept in (("**/*.dump", ["a/b/y"]), ("a/**/x.dump", ["a/b/y", "b/x.dump", "x.dump"]),
+                              ("a/**", ["b/x.dump", "x.dump"]), ("**/b/**/*.dump", ["a/b/y", "a/x.dump", "x.dump"]),
+                              ("x.dump/**", names), ("*/x.dump", ["a/b/c/x.dump", "a/b/y", "x.dump"])):
+            self.assertEqual(self.printed("--exclude", pattern), kept, pattern)
+
+    def test_the_rules_of_git_apply_behind_a_link(self) -> None:
+        write(self.project, {".gitignore": "*.pem\n/lib/out\nbuilt", "lib/a": "", "lib/a.pem": "", "lib/out": "",
+                             "built/b": ""})
+        link(self.project, {"app/shared": "../lib", "app/tool": "../built"})
+        subprocess.run(["git", "init", "-q"], cwd=self.project, check=True, capture_output=True)
+        self.project /= "app"
+        self.assertEqual(self.printed(), ["shared/a", "tool/b"])
 
     def test_a_link_stays_if_its_target_is_sent(self) -> None:
         write(self.project, {"d/lib/cli": "", "d/cache/big": "", "outside/pkg/run": "", "single": ""})
@@ -135,7 +168,7 @@ class Uploads(NodeTest):
         self.project = staged.parent
         files, _ = self.received([staged.name])
         self.assertEqual({name.split("/", 1)[1]: target for name, target in files.items()},
-                         {"conf": "", "other.token": "", "page": "", "current": "modules/tool",
+                         {"other.token": "", "page": "", "current": "modules/tool",
                           "modules/tool/cli": "", "modules/.bin/cli": "../tool/cli"})
 
     def test_no_form_of_query_reads_what_is_hidden(self) -> None:

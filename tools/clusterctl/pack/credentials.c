@@ -154,6 +154,29 @@ static bool is_held(struct slice token)
 	return false;
 }
 
+/* Reads a file of any size in pieces, which overlap by more than the length of a token. */
+static bool contains_held_token(const char *path)
+{
+	struct buffer piece = BUFFER_EMPTY;
+	int file = held.tokens.size != 0 ? open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
+	bool found = false;
+	if (file < 0)
+		return false;
+	size_t wanted = INSPECTED_SIZE_MAX + held.tokens.size;
+	char *text = buffer_reserve(&piece, wanted);
+	ssize_t size;
+	do {
+		size = file_read_all(file, text, wanted);
+		for (size_t at = 0; at < held.tokens.size && size > 0 && !found;
+		     at += strlen(held.tokens.data + at) + 1)
+			found = memmem(text, (size_t)size, held.tokens.data + at, strlen(held.tokens.data + at)) !=
+			        NULL;
+	} while (!found && size == (ssize_t)wanted && lseek(file, -(off_t)held.tokens.size, SEEK_CUR) >= 0);
+	close(file);
+	buffer_finish(&piece);
+	return found;
+}
+
 static bool derives_held_token(struct slice content)
 {
 	char tokens[2 * SECRET_KEYS_MAX][SECRET_TOKEN_SIZE];
@@ -199,10 +222,6 @@ static bool has_named_token(const char *text)
 static const char *likeness_of(const char *name, struct slice content)
 {
 	const char *text = content.data;
-	for (size_t at = 0; at < held.tokens.size; at += strlen(held.tokens.data + at) + 1) {
-		if (memmem(text, content.size, held.tokens.data + at, strlen(held.tokens.data + at)) != NULL)
-			return "contains a token of the cluster";
-	}
 	if (has_named_token(text))
 		return "seems to contain a token";
 	if (strncmp(text, "-----BEGIN ", strlen("-----BEGIN ")) == 0 &&
@@ -236,5 +255,7 @@ const char *credentials_inspect(const struct context *context, const char *path,
 		*ret_likeness = remark == NULL ? likeness_of(last_name(path), content) : NULL;
 	}
 	buffer_finish(&buffer);
+	if (remark == NULL && S_ISREG(status->st_mode) && contains_held_token(path))
+		return "contains a token of the cluster";
 	return remark;
 }

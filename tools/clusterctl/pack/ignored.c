@@ -13,10 +13,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-char *ignored_find_repository(void)
+char *ignored_find_repository(const char *directory)
 {
 	char path[PATH_MAX];
-	if (getcwd(path, sizeof path) == NULL)
+	if (realpath(directory, path) == NULL)
 		return NULL;
 	for (char *end = path + strlen(path); end != NULL && end > path; end = strrchr(path, '/')) {
 		*end = '\0';

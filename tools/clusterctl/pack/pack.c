@@ -3,6 +3,7 @@
 #include "pack.h"
 
 #include "credentials.h"
+#include "exclude.h"
 #include "ignored.h"
 #include "link_cycles.h"
 
@@ -11,7 +12,6 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <fnmatch.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -132,21 +132,13 @@ static int cannot_read(struct walk *walk, const char *path)
 
 /* --- what is left out --- */
 
-/* As in .gitignore, a pattern without a slash applies at any depth. */
-static bool is_excluded(const struct walk *walk, const char *name)
+/* The name that an entry behind a followed link has without that link, if the walk also reaches it so; or `name`. */
+static const char *direct_name(struct walk *walk, const char *name, struct tree tree)
 {
-	const struct arguments *arguments = walk->rules->context->arguments;
-	bool found = false;
-	for (int i = 0; i < arguments->given_count && !found; i++) {
-		const char *given = arguments->given[i].value;
-		if (strcmp(arguments->given[i].flag->name, "--exclude") != 0)
-			continue;
-		char *pattern = mem_format("%.*s", SLICE_ARGS(pack_trim(given + (given[0] == '/'))));
-		bool is_path = given[0] == '/' || strncmp(given, "./", 2) == 0 || strchr(pattern, '/') != NULL;
-		found = fnmatch(pattern, is_path ? name : last_name(name), FNM_PATHNAME) == 0;
-		mem_free(pattern);
-	}
-	return found;
+	if (!lies_below(tree.real, walk->top.real))
+		return name;
+	const char *directory = join(walk, walk->top.name, slice_of(tree.real + strlen(walk->top.real) + 1));
+	return join(walk, directory, slice_of(name + strlen(tree.name) + 1));
 }
 
 /* Secrets, and what works only on this machine. */
@@ -161,11 +153,15 @@ static bool is_local(struct walk *walk, const char *path, const struct stat *sta
 static bool is_unwanted(struct walk *walk, const struct pack_entry *entry, bool is_link, struct place place)
 {
 	const struct stat *status = &entry->status;
-	if (place.excluded || is_excluded(walk, entry->name))
+	const struct context *context = walk->rules->context;
+	const char *direct = direct_name(walk, entry->name, place.tree);
+	if (place.excluded || exclude_matches(context, entry->name) || exclude_matches(context, direct))
 		return true;
 	if (!walk->rules->is_project)
 		return false;
-	if ((!place.named && paths_have(&walk->ignored, slice_of(entry->name))) || is_local(walk, entry->path, status))
+	bool is_ignored = paths_have(&walk->ignored, slice_of(entry->name)) ||
+	                  paths_have(&walk->ignored, slice_of(direct));
+	if ((!place.named && is_ignored) || is_local(walk, entry->path, status))
 		return true;
 	const char *real = is_link ? resolve(walk, entry->path) : NULL;
 	return (real != NULL && is_local(walk, real, &(struct stat){0})) ||
@@ -190,6 +186,16 @@ static int ask_git(struct walk *walk, const char *top, const struct pack_entry *
 	for (size_t at = 0; at < list.size; at += strlen(list.data + at) + 1)
 		pack_paths_add(&walk->ignored, slice_of(join(walk, directory->name, pack_trim(list.data + at))));
 	buffer_finish(&list);
+	return code;
+}
+
+/* The top of the walk and the target of a followed link have the rules of the repository that they are in. */
+static int enter_tree(struct walk *walk, const struct pack_entry *directory, struct place *place)
+{
+	char *repository = walk->rules->is_project && !place->named ? ignored_find_repository(place->tree.real) : NULL;
+	int code = repository != NULL ? ask_git(walk, repository, directory) : 0;
+	place->git_was_asked = repository != NULL;
+	mem_free(repository);
 	return code;
 }
 
@@ -248,11 +254,12 @@ static int send_content(struct walk *walk, struct pack_entry *entry, bool is_lin
 {
 	if (!S_ISDIR(entry->status.st_mode))
 		return send_entry(walk, entry, PACK_FILE);
-	if (is_link) {
+	if (is_link)
 		place.tree = (struct tree){resolve(walk, entry->path), entry->name};
-		place.git_was_asked = false; /* git does not look behind a link. */
-	}
-	return place.tree.real != NULL ? visit_directory(walk, entry, place) : cannot_read(walk, entry->path);
+	if (place.tree.real == NULL)
+		return cannot_read(walk, entry->path);
+	int code = is_link || entry->path == walk->path ? enter_tree(walk, entry, &place) : 0;
+	return code != 0 ? code : visit_directory(walk, entry, place);
 }
 
 /* --- links --- */
@@ -290,16 +297,6 @@ static bool parts_from_named(const struct walk *walk, const char *name, const ch
 	return parts;
 }
 
-static bool lies_in_excluded(struct walk *walk, const char *name)
-{
-	bool found = false;
-	for (size_t size = strlen(name); size > strlen(walk->top.name) && !found; size--) {
-		if (name[size] == '/' || name[size] == '\0')
-			found = is_excluded(walk, arena_string(&walk->pack->arena, (struct slice){name, size}));
-	}
-	return found;
-}
-
 static const char *relative_path(struct walk *walk, const char *from, const char *to)
 {
 	size_t common = 0;
@@ -322,7 +319,7 @@ static int decide_link(struct walk *walk, struct waiting *link)
 	int code = earlier != NULL ? decide_link(walk, earlier) : 0;
 	if (code != 0)
 		return code;
-	if (target == NULL || !target->has_files || lies_below(entry->name, target->name))
+	if (walk->rules->follows_links || target == NULL || !target->has_files || lies_below(entry->name, target->name))
 		return send_content(walk, entry, true, link->place);
 	entry->target = relative_path(walk, entry->name, target->name);
 	return send_entry(walk, entry, PACK_LINK);
@@ -333,11 +330,11 @@ static int visit_link(struct walk *walk, struct pack_entry *entry, bool is_named
 {
 	const char *target = find_target(walk, entry->path, place.tree);
 	if (target != NULL && !is_named && !paths_have(walk->rules->named, slice_of(target)) &&
-	    lies_in_excluded(walk, target)) {
+	    exclude_covers(walk->rules->context, target, strlen(walk->top.name))) {
 		entry->remark = NULL;
 		return 0;
 	}
-	if (target == NULL || walk->rules->follows_links || parts_from_named(walk, entry->name, target))
+	if (target == NULL || parts_from_named(walk, entry->name, target))
 		return send_content(walk, entry, true, place);
 	struct waiting *link = arena_alloc(&walk->pack->arena, sizeof *link);
 	*link = (struct waiting){.entry = entry, .target = target, .place = place};
@@ -439,11 +436,7 @@ static int visit_top(struct walk *walk, struct pack_entry *top)
 	if (inspect(walk, top, true) && rules->is_project)
 		return error_set(walk->error, ERR_INVALID, "%.200s %s; keep the project in another directory",
 		                 walk->top.real, top->remark);
-	char *repository = rules->is_project ? ignored_find_repository() : NULL;
-	const struct place place = {.tree = walk->top, .git_was_asked = repository != NULL};
-	int code = repository != NULL ? ask_git(walk, repository, top) : 0;
-	mem_free(repository);
-	return code != 0 ? code : send_content(walk, top, false, place);
+	return send_content(walk, top, false, (struct place){.tree = walk->top});
 }
 
 static int rank(char character)

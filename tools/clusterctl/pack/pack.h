@@ -4,6 +4,7 @@
  *   pack.c         walks a directory
  *   report.c       tells the user what is left out, and what is sent although it may be private
  *   credentials.c  recognizes credentials and a node's data
+ *   exclude.c      matches the patterns of --exclude
  *   ignored.c      asks git what it ignores */
 #ifndef CLUSTERCTL_PACK_PACK_H
 #define CLUSTERCTL_PACK_PACK_H
@@ -47,7 +48,7 @@ struct pack_rules {
 	/* The directory is a project's source: also leave out what git ignores, .git, .env*, __pycache__ and virtual
 	 * environments. Otherwise a job may get one of the named directories alone, so no link leads out of one. */
 	bool is_project;
-	bool follows_links; /* all of them, for a cluster that does not know links */
+	bool follows_links; /* all of them, for a cluster that does not know links or a list of plain files */
 	const char *image;  /* NULL, or a file that is uploaded as the image, and so is left out */
 };
 
@@ -78,7 +79,8 @@ void pack_print_remarks(const struct pack *pack);
 void pack_print_summary(const struct pack *pack);
 /* For a single file that is sent in any case: warns if it is a credential or looks like one. */
 void pack_warn_of_file(const struct context *context, const char *path);
-/* For an entry of a directory that the caller lists itself: whether it must be left out, which it then says. */
+/* For an entry of a directory that the caller lists itself: whether it must be left out. It names a credential.
+ * The patterns of --exclude are relative to the working directory. */
 bool pack_leaves_out(const struct context *context, const char *path);
 
 #endif

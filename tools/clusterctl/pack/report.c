@@ -2,6 +2,7 @@
 #include "pack.h"
 
 #include "credentials.h"
+#include "exclude.h"
 
 #include "base/memory.h"
 
@@ -51,10 +52,42 @@ void pack_warn_of_file(const struct context *context, const char *path)
 		print_remark(path, remark != NULL ? remark : likeness, true);
 }
 
+/* The part of an absolute path that is below the working directory, or else the whole path. */
+static const char *from_here(const char *path)
+{
+	char here[PATH_MAX];
+	size_t size = realpath(".", here) != NULL ? strlen(here) : 0;
+	return path + (size > 0 && strncmp(path, here, size) == 0 && path[size] == '/' ? size + 1 : path[0] == '/');
+}
+
+/* By the path as it is given, or by its real one. The directories that a link's target shares with the link are not
+ * judged, because the user has named them or they have passed already. */
+static bool is_excluded(const struct context *context, const char *path)
+{
+	char real[PATH_MAX];
+	char parent[PATH_MAX];
+	if (exclude_matches(context, from_here(pack_trim(path).data)))
+		return true;
+	char *directory = mem_format("%.*s/", (int)(strrchr(path, '/') - path), path);
+	bool exists = realpath(path, real) != NULL && realpath(directory, parent) != NULL;
+	mem_free(directory);
+	if (!exists)
+		return false;
+	const char *name = from_here(real);
+	const char *own = name;
+	for (size_t i = 0; real[i] != '\0' && (i == 0 || parent[i - 1] == real[i - 1]); i++) {
+		if (real[i] == '/' && (parent[i] == '/' || parent[i] == '\0') && real + i > own)
+			own = real + i;
+	}
+	return exclude_covers(context, name, (size_t)(own - name));
+}
+
 bool pack_leaves_out(const struct context *context, const char *path)
 {
 	const char *likeness;
 	struct stat own;
+	if (is_excluded(context, path))
+		return true;
 	const char *remark = inspect(context, path, &likeness);
 	if (remark == NULL && lstat(path, &own) == 0 && S_ISLNK(own.st_mode))
 		remark = credentials_inspect_place(path);
