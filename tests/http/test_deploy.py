@@ -110,9 +110,9 @@ class Files(unittest.TestCase):
         links = {"here": ".", "up": "..", "root": "/", "a/b": "../b", "b/a": "../a", "lib": "../shared"}
         for name, target in links.items():
             (self.project / name).symlink_to(target)
-        self.assertEqual(self.sent(), ["a/b", "a/x.py", "b/a", "b/y.py", "lib/s.py"])
+        self.assertEqual(self.sent(), ["a/b/y.py", "a/x.py", "b/a/x.py", "b/y.py", "lib/s.py"])
         printed = deploy(self.project, "--print", "--", "run")
-        self.assertIn("Leaving out: here, root, up\n", printed.stderr)
+        self.assertIn("Leaving out: a/b/a, b/a/b, here, root, up\n", printed.stderr)
 
     def test_the_archive_of_the_image_is_not_one_of_the_files(self) -> None:
         write(self.project, {"a.py": "", "out/web.tar": ""})

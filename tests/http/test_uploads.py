@@ -128,6 +128,12 @@ class Uploads(NodeTest):
         self.project /= "app"
         self.assertEqual(self.printed(), ["shared/a", "tool/b"])
 
+    def test_the_printed_job_sends_nothing_that_deploy_leaves_out(self) -> None:
+        write(self.project, dict.fromkeys(["p/.gitignore", "p/l/a", "p/l/.env", "p/l/a.pem", "p/l/b"], "*.pem"))
+        link(self.project, {"lib": "p/l"})
+        files, _ = self.received(self.printed("--exclude", "p/l/b"))
+        self.assertEqual(sorted(files), ["lib/a", "p/.gitignore", "p/l/a"])
+
     def test_a_link_stays_if_its_target_is_sent(self) -> None:
         write(self.project, {"d/lib/cli": "", "d/cache/big": "", "outside/pkg/run": "", "single": ""})
         link(self.project, {"d/bin/cli": "../lib/cli", "d/again": "bin/cli", "d/all": str(self.project / "d/lib"),

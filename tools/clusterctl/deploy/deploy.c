@@ -67,21 +67,20 @@ static const struct pack_entry *first_link(const struct pack *pack)
 	return NULL;
 }
 
-/* A cluster that is being upgraded gets copies. */
+/* A cluster that is being upgraded gets copies. So does a printed job, because `job run` would send all that is behind a
+ * link, without the rules for a project. */
 static int adapt_links(struct context *context, const struct arguments *arguments, struct pack_rules *rules,
                        struct pack *pack)
 {
 	if (flag_value(arguments, "--print") != NULL) {
-		fprintf(stderr,
-		        "warning: `job run` sends a copy for a link that `files` names, such as %s; to keep it, name a "
-		        "directory with the link and its target instead\n",
+		fprintf(stderr, "warning: the printed job has copies in place of links, such as %s\n",
 		        first_link(pack)->name);
-		return EXIT_DONE;
+	} else {
+		int code = need_client(context);
+		int known = code == EXIT_DONE ? cluster_has_feature(context, FEATURE_FILE_LINKS) : 1;
+		if (known != 0)
+			return known < 0 ? report(context) : code;
 	}
-	int code = need_client(context);
-	int known = code == EXIT_DONE ? cluster_has_feature(context, FEATURE_FILE_LINKS) : 1;
-	if (known != 0)
-		return known < 0 ? report(context) : code;
 	rules->follows_links = true;
 	pack_finish(pack);
 	return pack_select(pack, rules, ".", "", &context->error) == 0 ? EXIT_DONE : report(context);
