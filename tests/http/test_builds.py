@@ -85,6 +85,56 @@ class Builds(NodeTest):
         fork = int(shop.ctl("workflow", "fork", str(forked), "--from", "2"))
         self.assertEqual(shop.finish(fork), ["one"] * 3)
 
+    def test_a_retry_with_the_same_versions_keeps_the_build(self) -> None:
+        shop = self.shop("same")
+        shop.deploy("one")
+        failed = [shop.start("Fragile"), shop.start("Parent", child="Fragile", args={"wait": False})]
+        for instance in failed:
+            shop.signal(instance)
+            self.assertEqual(shop.outcome(instance)["state"], "failed")
+        shop.deploy("two", fixed=True)
+        for instance in failed:
+            self.assertEqual(self.node.ctl("workflow", "retry", str(instance), "--same-versions").stderr, "")
+            self.assertEqual((shop.outcome(instance)["state"], shop.build_of(instance)), ("failed", 1))
+        self.assertEqual(shop.build_of(self.child_of(failed[1])), 1)
+        shop.ctl("workflow", "retry", str(failed[1]))
+        self.assertEqual(shop.result(failed[1]), "two")
+        shop.move = "automatic"
+        shop.deploy("three", fixed=True)
+        said = self.node.ctl("workflow", "retry", str(failed[0]), "--same-versions").stderr
+        self.assertIn("may not stay on its build", said)
+
+    def test_the_results_of_a_released_build_need_force(self) -> None:
+        shop = self.shop("forks", SLEEPY)
+        shop.deploy("one")
+        origin = shop.start("Order", name="origin", wait=False)
+        shop.result(origin)
+        for label in ("two", "three"):  # A build that a revert has replaced is not kept.
+            shop.deploy(label)
+        shop.ctl("job", "revert", "forks", "1", "--wait")
+        shop.ctl("job", "revert", "forks", "2", "--wait")
+        shop.deploy("four")
+        until(lambda: shop.column("state")[1] == "released", PATIENCE)
+        fork = "workflow", "fork", str(origin), "--from"
+        refused, forced = self.node.ctl(*fork, "2"), self.node.ctl(*fork, "2", "--force")
+        self.assertEqual((refused.returncode, forced.returncode), (1, 0))
+        self.assertRegex(refused.stderr, "build 1 of job forks, which has been released.*--force")
+        self.assertRegex(forced.stderr, "warning: .*build 1 of job forks, which has been released")
+        self.assertEqual(shop.result(int(forced.stdout)), ["one", "four", "four"])
+        self.assertEqual(shop.result(int(shop.ctl(*fork, "1"))), ["four"] * 3)
+
+    def test_the_results_of_another_job_need_force(self) -> None:
+        shop, heir = self.shop("ends"), self.shop("heir")
+        shop.deploy("one")
+        origin = shop.start("Order", name="origin", wait=False)
+        shop.result(origin)
+        shop.ctl("job", "stop", "ends")
+        until(lambda: self.node.sql("SELECT 1 FROM job WHERE name = 'ends' AND type = 'worker' AND state = 'stopped'"))
+        heir.prefix = shop.prefix
+        self.assertEqual(heir.deploy("two")["state"], "completed")
+        refused = self.node.ctl("workflow", "fork", str(origin), "--from", "2")
+        self.assertRegex(refused.stderr, "did not run on a build of the job.*--force")
+
     def test_the_policy_persists_and_a_child_follows_its_parent(self) -> None:
         shop = self.shop("policy", move="automatic")
         shop.deploy("one")

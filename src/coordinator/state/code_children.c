@@ -307,7 +307,7 @@ int child_resume(struct machine *machine, struct call *call, const struct code_c
 		return code_catalog_error(machine, code, error);
 	if (slice_is(row.state, "failed") && link.started) {
 		struct command retry = {.kind = COMMAND_RETRY, .retry = {.instance = link.child, .renew = true}};
-		retry.retry.stays = owned && instance_stays_behind(machine, call->owner);
+		retry.retry.stays = !call->owner->renewed || (owned && instance_stays_behind(machine, call->owner));
 		code = apply_retry(machine, &retry, &answer, error);
 		text_release(answer.text);
 		*ret_done = answer.code == 0;

@@ -12,8 +12,6 @@ int code_retry_blocked(struct machine *machine, uint64_t id, bool *ret_done, str
 	struct running *running = NULL;
 	int code = machine->version >= FEATURE_CODE_WORKFLOWS ? machine_load(machine, id, &running, error) : 0;
 	*ret_done = code == 0 && running != NULL && running->code != NULL && running->code->obstacle != NULL;
-	if (*ret_done)
-		instance_ask_move(machine, running);
 	if (!*ret_done || running->code->activation->state != CALL_BACKOFF)
 		return code;
 	struct call *activation = running->code->activation;

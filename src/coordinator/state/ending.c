@@ -5,6 +5,7 @@
 #include "coordinator/state/deadlines.h"
 #include "coordinator/state/fork.h"
 #include "coordinator/state/instance_keys.h"
+#include "coordinator/state/job_moves.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -460,6 +461,15 @@ int running_resume_failed(struct machine *machine, struct running *running, stru
 	return code != 0 ? code : go_on_after_retry(machine, running, error);
 }
 
+/* Each retry decides anew whether the instance is to move to the current build. */
+static void choose_build(struct machine *machine, struct running *running, bool stays)
+{
+	if (stays)
+		instance_withdraw_move(machine, running);
+	else
+		instance_ask_move(machine, running);
+}
+
 /* An instance with a queue goes to its tail, and a run of a schedule may wait for the others. Both keep their failed calls
  * until it is their turn. */
 static int reopen(struct machine *machine, uint64_t id, const struct retried *retried, struct error *error)
@@ -487,8 +497,8 @@ static int reopen(struct machine *machine, uint64_t id, const struct retried *re
 		code = instance_key_take_back(machine, id);
 	if (code == 0)
 		code = instance_load_build(machine, running, id);
-	if (code == 0 && !retried->stays)
-		instance_ask_move(machine, running);
+	if (code == 0)
+		choose_build(machine, running, retried->stays);
 	if (code == 0)
 		code = schedule_adopt_retry(machine, id, text_slice(retried->args), &overlaps);
 	running->retry_recorded = running->queue != NULL || overlaps;
@@ -525,16 +535,23 @@ static int prepare_retry(struct machine *machine, const struct command *command,
 
 int apply_retry(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error)
 {
-	struct retried retried = {0};
+	struct retried retried = {.stays = command->retry.stays || !command->retry.renew};
+	struct running *running = NULL;
 	bool was_blocked;
 	int code = code_retry_blocked(machine, command->retry.instance, &was_blocked, error);
-	if (code != 0 || was_blocked)
-		return code;
-	code = prepare_retry(machine, command, &retried, ret_answer, error);
-	retried.stays = command->retry.stays;
-	if (code == 0 && ret_answer->code == 0)
+	if (code == 0 && !was_blocked)
+		code = prepare_retry(machine, command, &retried, ret_answer, error);
+	if (code == 0 && !was_blocked && ret_answer->code == 0)
 		code = reopen(machine, command->retry.instance, &retried, error);
-	if (ret_answer->code == 0 && retried.renewed && !command->retry.renew && machine->version >= FEATURE_QUEUES)
+	if (code == 0 && ret_answer->code == 0 && machine->version >= FEATURE_FIRST_BUILD &&
+	    (was_blocked || retried.workflow->duties != NULL))
+		code = machine_load(machine, command->retry.instance, &running, error);
+	if (running != NULL && was_blocked)
+		choose_build(machine, running, retried.stays);
+	if (running != NULL && !command->retry.renew && instance_moves_automatically(machine, running))
+		ret_answer->text = text_create(SLICE("{\"warning\":\"the workflow may not stay on its build, because the"
+		                                     " current build moves instances automatically\"}"));
+	else if (ret_answer->code == 0 && retried.renewed && !command->retry.renew && machine->version >= FEATURE_QUEUES)
 		ret_answer->text = text_create(SLICE("{\"warning\":\"the same versions cannot be kept: since an earlier retry,"
 		                                     " this workflow calls the newest versions of its processes\"}"));
 	text_release(retried.args);

@@ -3,6 +3,7 @@
 
 #include "base/utf8.h"
 #include "catalog/tables/forks.h"
+#include "catalog/tables/jobs/builds.h"
 #include "coordinator/state/code_internal.h"
 #include "coordinator/state/deadlines.h"
 #include "coordinator/state/file_owners.h"
@@ -169,6 +170,56 @@ static int check_not_undone(struct fork *fork)
 	return undone < 0 ? undone : 0;
 }
 
+/* --- results that other code has recorded --- */
+
+struct origin_build {
+	struct fork *fork;
+	struct slice job; /* no data: a worker outside any job has run it */
+	uint32_t number;
+};
+
+static void note_origin_build(void *context, const struct catalog_binding *row)
+{
+	struct origin_build *found = context;
+	found->job = keep(found->fork, row->job);
+	found->number = row->build;
+}
+
+/* The arguments of a restart are a public interface. */
+static bool reuses_results(const struct fork *fork)
+{
+	for (uint32_t ref = fork->first; ref < fork->from; ref++) {
+		if (fork_call(fork, ref)->reused && !slice_is(fork_call(fork, ref)->row.kind, "restart"))
+			return true;
+	}
+	return false;
+}
+
+/* Appends the reason if the results of a function would reach another build than that of the origin. */
+static int explain_other_build(struct fork *fork, struct buffer *out)
+{
+	struct machine *machine = fork->machine;
+	struct origin_build origin = {.fork = fork};
+	if (machine->version < FEATURE_FIRST_BUILD || fork->workflow->duties == NULL || !reuses_results(fork))
+		return 0;
+	int code = instance_builds_flush(machine);
+	if (code == 0)
+		code = catalog_binding_read(machine->catalog, fork->origin.id, note_origin_build, &origin);
+	const struct build *own = instance_build_of(machine, fork->origin.id);
+	bool exists = own != NULL && own->promoted != 0;
+	if (code != 0 || (exists && build_worker_job(machine, own) != NULL))
+		return code;
+	if (origin.job.data != NULL && !exists)
+		buffer_format(out, "workflow %" PRIu64 " ran on build %u of job %.*s, which has been released",
+		              fork->origin.id, origin.number, SLICE_ARGS(origin.job));
+	else if (machine_name_owner(machine, fork->workflow->name) != NULL)
+		buffer_format(out, "workflow %" PRIu64 " did not run on a build of the job that has its workflow now",
+		              fork->origin.id);
+	if (out->size != 0)
+		buffer_append_string(out, ", so other code gets its results and may misread them");
+	return 0;
+}
+
 /* --- the new instance --- */
 
 int fork_write_call(struct fork *fork, const struct running *running, struct catalog_call row, bool reused)
@@ -242,14 +293,23 @@ static int insert(struct fork *fork, struct slice args, struct running **ret_run
 	                                  "{\"origin\":%" PRIu64 ",\"from\":%u}", old->id, fork->from);
 }
 
-static int create(struct fork *fork, struct slice args, struct error *error)
+static struct text *join_warnings(const struct fork *fork, uint64_t id, struct buffer *warning)
+{
+	struct text *of_links = fork_warn_of_links(fork, id);
+	if (of_links != NULL)
+		buffer_format(warning, "%s%.*s", warning->size != 0 ? "; " : "", SLICE_ARGS(text_slice(of_links)));
+	text_release(of_links);
+	return warning->size != 0 ? text_create(buffer_slice(warning)) : NULL;
+}
+
+static int create(struct fork *fork, struct slice args, struct buffer *warning, struct error *error)
 {
 	struct machine *machine = fork->machine;
 	struct running *running = NULL;
 	int code = insert(fork, args, &running);
 	if (code != 0)
 		return code_catalog_error(machine, code, error);
-	*fork->answer = (struct answer){.number = running->id, .text = fork_warn_of_links(fork, running->id)};
+	*fork->answer = (struct answer){.number = running->id, .text = join_warnings(fork, running->id, warning)};
 	if (fork->from == 0)
 		return code_catalog_error(machine, running_begin_or_wait(machine, running), error);
 	code = instance_load_build(machine, running, fork->origin.id);
@@ -267,21 +327,29 @@ static int create(struct fork *fork, struct slice args, struct error *error)
 	return running_resume_failed(machine, running, error);
 }
 
-static int plan(struct fork *fork, bool force, struct error *error)
+static int plan(struct fork *fork, bool force, struct buffer *warning, struct error *error)
 {
 	int code = fork->workflow->duties != NULL ? code_catalog_error(fork->machine, fork_plan_function(fork), error)
 	                                          : fork_plan_flow(fork, error);
 	if (code == 0 && !is_refused(fork))
 		code = code_catalog_error(fork->machine, fork_plan_streams(fork), error);
+	if (code == 0 && !is_refused(fork))
+		code = code_catalog_error(fork->machine, explain_other_build(fork, warning), error);
 	if (code != 0 || is_refused(fork) || force)
 		return code;
-	return code_catalog_error(fork->machine, check_not_undone(fork), error);
+	code = check_not_undone(fork);
+	if (code == 0 && !is_refused(fork) && warning->size != 0)
+		*fork->answer = answer_error(ERR_CONFLICT,
+		                             "%s; fork it from the beginning, or use --force to reuse them",
+		                             buffer_string(warning));
+	return code_catalog_error(fork->machine, code, error);
 }
 
 int apply_fork(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error)
 {
 	struct fork fork = {.machine = machine, .from = command->fork.from, .answer = ret_answer};
 	struct buffer args = BUFFER_EMPTY;
+	struct buffer warning = BUFFER_EMPTY;
 	int code = read_origin(&fork, command->fork.instance);
 	if (code == 0 && !is_refused(&fork) && command->fork.once)
 		code = check_not_forked(&fork);
@@ -289,9 +357,10 @@ int apply_fork(struct machine *machine, const struct command *command, struct an
 	if (code == 0 && !is_refused(&fork))
 		choose_workflow(&fork, &args);
 	if (code == 0 && !is_refused(&fork) && fork.from != 0)
-		code = plan(&fork, command->fork.force, error);
+		code = plan(&fork, command->fork.force, &warning, error);
 	if (code == 0 && !is_refused(&fork))
-		code = create(&fork, buffer_slice(&args), error);
+		code = create(&fork, buffer_slice(&args), &warning, error);
+	buffer_finish(&warning);
 	buffer_finish(&args);
 	arena_finish(&fork.arena);
 	return code;

@@ -1,8 +1,9 @@
 /* Moves instances from one build to another: who may ask for a move, what prevents one, and recording it. */
-#include "coordinator/state/code_internal.h"
+#include "coordinator/state/job_moves.h"
 
 #include "catalog/tables/code.h"
 #include "catalog/tables/jobs/builds.h"
+#include "coordinator/state/code_internal.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -186,6 +187,12 @@ static bool is_held_by_parent(const struct machine *machine, const struct runnin
 	return catalog_links_of_child(machine->catalog, running->id, look_at_starter, &search) != 0 || search.held;
 }
 
+static bool takes_unasked(const struct running *running, const struct build *to)
+{
+	enum job_move option = build_name(to, running->workflow->name)->move;
+	return option == JOB_MOVE_AUTOMATIC || (option == JOB_MOVE_UNSTATED && to->move != JOB_MOVE_NEVER);
+}
+
 /* The option and the policy are those of the new build, whose author knows whether it understands the old results. An
  * instance that was begun outside the job has no build to stay on. */
 static bool wants_move(const struct machine *machine, const struct running *running, const struct build *to)
@@ -194,8 +201,8 @@ static bool wants_move(const struct machine *machine, const struct running *runn
 	if (machine->version < FEATURE_FIRST_BUILD || !is_of_same_job(running->build, to) ||
 	    running->move_to == to->definition->version || option == JOB_MOVE_AUTOMATIC)
 		return true;
-	bool automatic = option == JOB_MOVE_UNSTATED && to->move != JOB_MOVE_NEVER;
-	return (automatic || !instance_has_journal(running)) && !is_held_by_parent(machine, running, to);
+	return (takes_unasked(running, to) || !instance_has_journal(running)) &&
+	       !is_held_by_parent(machine, running, to);
 }
 
 static void ask_move(struct machine *machine, struct running *running, const struct build *to)
@@ -212,6 +219,25 @@ void instance_ask_move(struct machine *machine, struct running *running)
 	    current->definition != running->build && current->definition->version != running->refused_build &&
 	    !instance_is_pinned(running, build_find(machine, running->build)))
 		ask_move(machine, running, current);
+}
+
+void instance_withdraw_move(struct machine *machine, struct running *running)
+{
+	if (running->move_to == 0)
+		return;
+	running->move_to = 0;
+	instance_set_build(machine, running, running->build, 0, SLICE(""));
+}
+
+bool instance_moves_automatically(const struct machine *machine, const struct running *running)
+{
+	const struct build *current = current_owner(machine, running);
+	if (machine->version < FEATURE_FIRST_BUILD || current == NULL || running->build == NULL ||
+	    current->definition == running->build || current->definition->version == running->refused_build)
+		return false;
+	/* The journal of a retry that waits for its turn is not loaded. */
+	return running->code != NULL ? instance_trial_build(machine, running) != NULL
+	                             : !is_of_same_job(running->build, current) || takes_unasked(running, current);
 }
 
 bool instance_stays_behind(const struct machine *machine, const struct running *running)

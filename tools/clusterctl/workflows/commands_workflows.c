@@ -333,7 +333,7 @@ static const struct command_line commands[] = {
 		.flags =
 			{
 				{"--same-versions", NULL, NULL,
-                                 "keep the process versions that the workflow has used so far"},
+                                 "keep the process versions and the build that the workflow has used so far"},
 				BULK_FLAGS,
 			},
 		.run = run_retry,
@@ -348,7 +348,8 @@ static const struct command_line commands[] = {
 			{
 				{"--from", NULL, "REF",
                                  "reuse the results before this call, instead of starting from the beginning"},
-				{"--force", NULL, NULL, "reuse them even if they may have been undone"},
+				{"--force", NULL, NULL,
+                                 "reuse them even if they may be undone, or reach another build"},
 				BULK_FLAGS,
 			},
 		.run = run_fork,

@@ -1,0 +1,12 @@
+/* What a retry needs from job_moves.c to leave an instance on its build. Private to the state machine. */
+#ifndef CLUSTERD_COORDINATOR_STATE_JOB_MOVES_H
+#define CLUSTERD_COORDINATOR_STATE_JOB_MOVES_H
+
+#include "coordinator/state/internal.h"
+
+/* Withdraws a move that was asked for earlier. */
+void instance_withdraw_move(struct machine *machine, struct running *running);
+/* Whether it belongs to an old build, and the current one would take it without being asked. */
+bool instance_moves_automatically(const struct machine *machine, const struct running *running);
+
+#endif
