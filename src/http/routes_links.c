@@ -337,7 +337,7 @@ const struct route link_routes[] = {
 	 .parameters = PARAMETERS(MEMBER("link", AS_TEXT, "The URL or the id of one link", .field = "link"),
 		MEMBER("instance", AS_NUMBER, "Or the links of this instance", .field = "instance"),
 		MEMBER("workflow", AS_TEXT, "Or the start links of this workflow", .field = "workflow"),
-		MEMBER("issuer", AS_TEXT, "Or the links that the token with this name has created", .field = "issuer"),
+		MEMBER("issuer", AS_TEXT, "Or the links that this token, or job:NAME, has created", .field = "issuer"),
 		MEMBER("all", AS_BOOL, "Or all links", .field = "all"))},
 	{"GET", "/v1/links/{link}", "getLink", "Show what a link is for, and the instance of a read link", show_link,
 	 .links = READ | POSTED, .parameters = PARAMETERS(LINK, VALUE), .other_response = "text/html",

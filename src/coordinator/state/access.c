@@ -9,6 +9,8 @@
 #include "coordinator/state/instance_keys.h"
 #include "coordinator/state/internal.h"
 
+#define CLUSTER_ISSUER "cluster" /* the name of DIR/token, which has no row */
+
 struct token_search {
 	const struct command *command;
 	msec now;
@@ -71,6 +73,30 @@ static int apply_token(struct machine *machine, const struct command *command, s
 	return 0;
 }
 
+static bool take_prefix(struct slice *text, struct slice prefix)
+{
+	if (text->size < prefix.size || memcmp(text->data, prefix.data, prefix.size) != 0)
+		return false;
+	*text = (struct slice){text->data + prefix.size, text->size - prefix.size};
+	return true;
+}
+
+/* The issuer may be gone while its links are not, so an unknown one is no error. It may also be a misspelling. */
+static int warn_of_unknown_issuer(struct machine *machine, struct slice issuer, struct answer *ret_answer)
+{
+	struct token_search search = {.command = &(struct command){.token = {.name = issuer}}, .now = machine->now};
+	bool is_job = take_prefix(&issuer, SLICE(JOB_ISSUER_PREFIX));
+	const struct definition *job = is_job ? registry_find(machine->registry, issuer, 0) : NULL;
+	int code = catalog_tokens(machine->catalog, look_at_token, &search);
+	bool known = is_job ? job != NULL && job->kind == DEFINITION_JOB
+	                    : search.has_name || slice_is(issuer, CLUSTER_ISSUER);
+	if (code == 0 && !known)
+		ret_answer->text = text_create(SLICE(
+			"{\"warning\":\"no token or job has this name, so this ends only the links of an earlier one; "
+			"the issuer of a job's links is " JOB_ISSUER_PREFIX "NAME\"}"));
+	return code;
+}
+
 static int apply_revoke_links(struct machine *machine, const struct command *command, struct answer *ret_answer)
 {
 	struct slice target = command->revoke_links.target;
@@ -80,8 +106,11 @@ static int apply_revoke_links(struct machine *machine, const struct command *com
 	int code = catalog_revocations_delete(machine->catalog, target, unneeded);
 	if (code != 0 || (code = catalog_revocations_count(machine->catalog, target, &others)) != 0)
 		return code;
-	if (others < LINK_REVOCATIONS_MAX || slice_is(target, ALL_LINKS))
-		return catalog_revocation_put(machine->catalog, target, machine->now);
+	if (others < LINK_REVOCATIONS_MAX || slice_is(target, ALL_LINKS)) {
+		code = catalog_revocation_put(machine->catalog, target, machine->now);
+		bool of_issuer = take_prefix(&target, SLICE("issuer "));
+		return code == 0 && of_issuer ? warn_of_unknown_issuer(machine, target, ret_answer) : code;
+	}
 	*ret_answer = answer_error(ERR_LIMIT, "too many revocations of links (limit %d); revoke all links instead",
 	                           LINK_REVOCATIONS_MAX);
 	return 0;

@@ -5,9 +5,11 @@
 #include "base/hex.h"
 #include "base/json.h"
 #include "base/json_writer.h"
+#include "base/utf8.h"
 #include "catalog/tables/lineage.h"
 #include "catalog/tables/link_revocations.h"
 #include "coordinator/state/access.h"
+#include "coordinator/state/jobs.h"
 #include "coordinator/state/signals.h"
 #include "node/api/handlers.h"
 #include "node/api/link_rules.h"
@@ -25,6 +27,7 @@
 #define SAMPLE_ARGS "{\"request\":{\"body\":\"\",\"base64\":false,\"headers\":{},\"query\":\"\"}}"
 
 static_assert(LINK_ISSUER_MAX >= TOKEN_NAME_MAX, "a link has room for the name of any token");
+static_assert(LINK_ISSUER_MAX == sizeof JOB_ISSUER_PREFIX - 1 + JOB_ISSUER_NAME_MAX, "a job's issuer fits a link");
 
 bool node_verify_link(const struct node *node, struct slice text, struct link_claims *ret_claims)
 {
@@ -289,13 +292,20 @@ static bool all_know_owners(const struct node *node)
 	return versions_current(node) >= FEATURE_LINK_OWNERS;
 }
 
-static int set_owner(const struct request *request, struct link_claims *link)
+/* The token of a task ends with it, and users do not know its name, so its links belong to its job. */
+static int set_issuer(const struct request *request, struct link_claims *link, struct error *error)
 {
 	const Clusterd__Wire__Caller *caller = request->message->caller;
-	if (!all_know_owners(request->node))
+	if (caller == NULL || caller->allocation == 0) {
+		snprintf(link->issuer, sizeof link->issuer, "%s", caller != NULL ? caller->name : CLUSTER_TOKEN_NAME);
 		return 0;
-	snprintf(link->issuer, sizeof link->issuer, "%s", caller != NULL ? caller->name : CLUSTER_TOKEN_NAME);
-	return read_lineage(request->node, &link->lineage);
+	}
+	const struct allocation *task = machine_allocation(request->node->machine, caller->allocation);
+	if (task == NULL)
+		return error_set(error, ERR_DENIED, "permission denied: the task of this token has ended");
+	snprintf(link->issuer, sizeof link->issuer, JOB_ISSUER_PREFIX "%.*s",
+	         SLICE_ARGS(utf8_cut(task->definition->name, JOB_ISSUER_NAME_MAX)));
+	return 0;
 }
 
 static int make_claims(const struct request *request, struct link_claims *link, struct error *error)
@@ -314,7 +324,11 @@ static int make_claims(const struct request *request, struct link_claims *link, 
 	link->kind = starts ? LINK_START : body->signal[0] != '\0' ? LINK_SIGNAL : LINK_READ;
 	snprintf(link->name, sizeof link->name, "%s", starts ? body->workflow : body->signal);
 	snprintf(link->key, sizeof link->key, "%s", body->key);
-	if ((code = set_owner(request, link)) != 0 || (code = group_revoked_at(node, link, &revoked)) != 0)
+	bool owned = all_know_owners(node);
+	if (owned && (code = set_issuer(request, link, error)) != 0)
+		return code;
+	if ((owned && (code = read_lineage(node, &link->lineage)) != 0) ||
+	    (code = group_revoked_at(node, link, &revoked)) != 0)
 		return error_set(error, code, "cannot read the catalog: %s", catalog_error(node->catalog));
 	msec now = node_time(node);
 	link->expires = now + (body->ttl_ms != 0 ? (msec)body->ttl_ms : starts ? 365 * DAY_MS : DAY_MS);

@@ -73,7 +73,7 @@ static const struct command_line commands[] = {
 				{"--instance", NULL, "ID", "the links that read or signal this instance"},
 				{"--start", NULL, "WORKFLOW", "the links that start this workflow"},
 				{"--all", NULL, NULL, "all links"},
-				{"--issuer", NULL, "NAME", "the links that the token with this name has created"},
+				{"--issuer", NULL, "NAME", "the links that this token, or job:NAME, has created"},
 			},
 		.run = run_link_revoke,
 	},
