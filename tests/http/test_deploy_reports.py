@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import re
 import subprocess
 import sys
 import unittest
@@ -81,6 +83,42 @@ class Deployments(NodeTest):
         hint = done.stderr.splitlines()[-1].removeprefix("See: clusterctl ")
         self.assertIn("no DATABASE_URL", self.node.ctl(*hint.split()).stdout)
 
+    def test_a_failure_shows_both_outputs(self) -> None:
+        done = self.deploy("compiled", "", "--prepare", "echo wrong type; echo failed >&2; exit 2")
+        self.assertEqual(done.returncode, 1)
+        self.assertRegex(done.stderr, r"output:\n  wrong type\n.*error:\n  failed\n")
+
+    def stop(self, job: str) -> None:
+        self.node.ctl("job", "stop", job)
+        until(lambda: not self.node.sql(f"SELECT 1 FROM job WHERE name = '{job}' AND state <> 'stopped'"))
+
+    def test_a_stopped_job_keeps_its_workflows(self) -> None:
+        self.changes("paused", waiting("kept") + waiting("gone"))
+        self.stop("paused")
+        self.assertEqual(self.changes("paused", waiting("kept")), ["removed the workflow Gone"])
+
+    def test_the_build_of_a_stopped_job_must_start_again(self) -> None:
+        moved = self.root / "moved"
+        code = f"assert not os.path.exists('{moved}'), 'the database has moved'\n" + waiting("again")
+        self.changes("again", code)
+        self.stop("again")
+        moved.touch()
+        done = self.deploy("again", code)
+        self.assertEqual(done.returncode, 1, done.stderr)
+        self.assertIn("AssertionError: the database has moved", done.stderr)
+        moved.unlink()
+        until(lambda: self.node.get("/v1/jobs/again/rollout")["state"] == "completed", 60)
+
+    def test_the_links_of_a_job_are_revoked_by_its_name(self) -> None:
+        self.changes("asks", "@worker.workflow\nasync def asks(ctx):\n    ctx.publish('url', await ctx.link('go'))\n"
+                     "    await ctx.signal('go')\n")
+        published = f"/v1/instances/{self.node.post('/v1/workflows/Asks/start')['id']}/published"
+        path = until(lambda: re.search(r'/v1/links/[^"]+', json.dumps(self.node.get(published))))[0]
+        for issuer, warns, status in (("asks", True, 200), ("job:ask", True, 200), ("job:asks", False, 401)):
+            done = self.node.ctl("link", "revoke", "--issuer", issuer)
+            self.assertEqual((done.returncode, "no token or job" in done.stderr), (0, warns), issuer)
+            self.assertEqual(self.node.request("GET", path, None, {"Authorization": None}).status, status, issuer)
+
     def test_steps_get_a_token_for_the_scope(self) -> None:
         source = 'workflow Mail() -> Text { "sent" }\nworkflow Payout() -> Text { "paid" }'
         self.node.post("/v1/definitions", {"files": [{"path": "w.flow", "text": source}]})
@@ -93,7 +131,11 @@ class Deployments(NodeTest):
         self.assertIn('workflows = ["Mail", "Cart*"]', self.deploy("scoped", STARTS, *options, "--print").stdout)
         again = self.deploy("scoped", STARTS, *options).stderr
         self.assertIn("nothing has changed", again)
-        self.assertNotIn("created", again)
+        self.assertNotRegex(again, "created|restarting")
+        [token] = (each["name"] for each in self.node.get("/v1/tokens")["items"] if each["name"].startswith("scoped."))
+        self.node.ctl("token", "revoke", token)
+        self.assertEqual(self.deploy("scoped", STARTS, *options).returncode, 0)
+        self.assertEqual(self.node.post("/v1/workflows/Starts/start?wait=60s", {"name": "Mail"}).get("result"), "sent")
         self.assertIn("needs --workflows", self.deploy("scoped", STARTS, "--token-env", "STEPS").stderr)
 
     def test_the_whole_process_group_has_the_stop_grace(self) -> None:

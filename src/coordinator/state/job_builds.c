@@ -65,12 +65,15 @@ const struct job *build_child_job(const struct machine *machine, const struct bu
 	return child != NULL && child->state != JOB_STOPPING ? child : NULL;
 }
 
-/* A job that has never had a current build goes on trying, like a service that has never worked. */
+/* A job that has never had a current build goes on trying, like a service that has never worked. The current
+ * build of a job that was stopped must start again before the job runs. */
 bool build_is_rolling_out(const struct machine *machine, const struct build *build)
 {
 	const struct job *job = build_worker_job(machine, build);
-	if (job == NULL || job->definition != build->definition || build->state == BUILD_CURRENT)
+	if (job == NULL || job->definition != build->definition)
 		return false;
+	if (build->state == BUILD_CURRENT)
+		return job->state == JOB_PENDING;
 	return job->rollout.state != ROLLOUT_FAILED || machine_current_build(machine, build->definition->name) == NULL;
 }
 

@@ -128,7 +128,8 @@ static void judge_candidate(const struct review *review)
 {
 	const struct rollout *rollout = &review->job->rollout;
 	const struct job_update *policy = &review->build->definition->job->update;
-	bool replaces = machine_current_build(review->node->machine, review->build->definition->name) != NULL;
+	const struct build *current = machine_current_build(review->node->machine, review->build->definition->name);
+	bool replaces = current != NULL && current != review->build;
 	msec wait = replaces && review->build->promoted == 0 ? policy->min_healthy : 0;
 	bool proven = review->known->ready_since != MSEC_NEVER && review->now - review->known->ready_since >= wait;
 	bool pauses = replaces && policy->canary > 0 && rollout->kind <= ROLLOUT_KIND_UPDATE && !rollout->promoted;
@@ -196,7 +197,7 @@ static msec review_build(struct review *review)
 		calls_begin_check(node, build);
 	if (rolling)
 		judge_candidate(review);
-	bool restarting = build->state == BUILD_CURRENT && judge_current(review);
+	bool restarting = !rolling && build->state == BUILD_CURRENT && judge_current(review);
 	if (checking || restarting || (rolling && review->job->rollout.state == ROLLOUT_RUNNING))
 		return review->now + ROLLOUT_REVIEW_MS;
 	return review->child != NULL && review->child->count > 0 ? review->now + REVIEW_MS : MSEC_NEVER;

@@ -286,6 +286,8 @@ static int send_job(struct context *context, const struct arguments *arguments, 
 		code = check ? follow_check(context, name, job)
 		             : follow_rollout(context, name, job, buffer_string(&before));
 	}
+	if (code == EXIT_DONE && !check && flag_value(arguments, "--token-env") != NULL)
+		code = steps_token_deliver(context, name, flag_value(arguments, "--workflows"));
 	buffer_finish(&head);
 	buffer_finish(&before);
 	buffer_finish(&json);

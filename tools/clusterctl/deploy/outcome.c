@@ -7,12 +7,14 @@
 #define OUTPUT_SHOWN 16384 /* bytes; enough for an error above a long stack trace */
 
 /* clang-format off */
-/* An object with a member for each workflow of the active job ?1: its schedule as a text, or null. */
+#define JOB_IS_ACTIVE "EXISTS (SELECT 1 FROM job WHERE name = ?1 AND type = 'worker' AND state = 'running')"
+/* An object with a member for each workflow of the current build of job ?1: its schedule as a text, or null. A
+ * stopped job still has its workflows, but no schedules. */
 #define WORKFLOWS \
-	"SELECT json_group_object(json_extract(w.value, '$.name'), json_extract(w.value, '$.schedule.cron')" \
-	" || coalesce(' ' || json_extract(w.value, '$.schedule.timezone'), ''))" \
-	" FROM build AS b, json_each(b.declaration, '$.workflows') AS w WHERE b.job = ?1 AND b.state = 'current'" \
-	" AND EXISTS (SELECT 1 FROM job WHERE name = ?1 AND type = 'worker' AND state IN ('pending', 'running'))"
+	"SELECT json_group_object(json_extract(w.value, '$.name'), iif(" JOB_IS_ACTIVE "," \
+	" json_extract(w.value, '$.schedule.cron') || coalesce(' ' || json_extract(w.value, '$.schedule.timezone'), '')," \
+	" NULL))" \
+	" FROM build AS b, json_each(b.declaration, '$.workflows') AS w WHERE b.job = ?1 AND b.state = 'current'"
 #define DIFFERENCE(order, verb, these, others) \
 	"SELECT " order " AS rank, key, '" verb " the workflow ' || key AS line FROM " these \
 	" WHERE key NOT IN (SELECT key FROM " others ")" \
@@ -100,17 +102,16 @@ void outcome_print_failure(struct context *context, const char *job, long long b
 {
 	struct buffer row = BUFFER_EMPTY;
 	char number[24];
-	bool on_standard_error = true;
 	snprintf(number, sizeof number, "%lld", build);
 	fflush(stdout);
 	if (query_row(context, failed_task_sql, (const char *[]){job, number}, 2, &row) != 0) {
 		warn(context, "the worker's output");
 	} else if (row.size != 0) {
-		struct source source = {context, (uint64_t)row_number(&row, 0), (uint64_t)row_number(&row, 1), true};
-		on_standard_error = print_output(&source);
-		source.standard_error = false;
-		if (!on_standard_error)
-			print_output(&source);
+		/* The error may be in either: compilers such as tsc use the standard output. */
+		struct source source = {context, (uint64_t)row_number(&row, 0), (uint64_t)row_number(&row, 1), false};
+		print_output(&source);
+		source.standard_error = true;
+		bool on_standard_error = print_output(&source);
 		fprintf(stderr, "See: clusterctl allocation logs %lld%s\n", row_number(&row, 0),
 		        on_standard_error ? " --stderr" : "");
 	}

@@ -124,7 +124,26 @@ int steps_token_provide(struct context *context, const char *job, const char *pa
 		error_prefix(&context->error, "--token-env: cannot create the token %s", name);
 		return report(context);
 	}
-	fprintf(stderr, "%s: created the token %s for %s, and a secret of that name; tasks get it when they start\n",
-	        job, name, patterns);
+	fprintf(stderr, "%s: created the token %s for %s, and a secret of that name\n", job, name, patterns);
 	return EXIT_DONE;
+}
+
+int steps_token_deliver(struct context *context, const char *job, const char *patterns)
+{
+	static const char sql[] =
+		"SELECT 1 FROM job AS j JOIN allocation AS a ON a.job = j.id"
+		" JOIN process AS p ON p.name = j.name AND p.version = j.version JOIN secret AS s ON s.name = ?2"
+		" WHERE j.name = ?1 AND j.type = 'build' AND a.finished_ms IS NULL AND a.placed_ms < s.updated_ms"
+		" AND instr(p.source, s.name) LIMIT 1";
+	char name[TOKEN_NAME_MAX + 1];
+	struct buffer row = BUFFER_EMPTY;
+	struct job_ref ref;
+	steps_token_name(job, patterns, name);
+	int code = query_row(context, sql, (const char *[]){job, name}, 2, &row) != 0 ? report(context) : EXIT_DONE;
+	bool outdated = row.size != 0;
+	buffer_finish(&row);
+	if (code != EXIT_DONE || !outdated || (code = find_job(context, job, &ref)) != EXIT_DONE)
+		return code;
+	fprintf(stderr, "%s: restarting its tasks, which have an earlier token %s\n", job, name);
+	return restart_job(context, &ref);
 }

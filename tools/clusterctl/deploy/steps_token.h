@@ -10,5 +10,7 @@
 void steps_token_name(const char *job, const char *patterns, char ret_name[TOKEN_NAME_MAX + 1]);
 /* Creates the token and the secret unless both exist. Returns an exit code. */
 int steps_token_provide(struct context *context, const char *job, const char *patterns);
+/* After a deployment: restarts the job if one of its tasks has an earlier value of the secret. Returns an exit code. */
+int steps_token_deliver(struct context *context, const char *job, const char *patterns);
 
 #endif

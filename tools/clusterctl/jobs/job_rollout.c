@@ -201,26 +201,40 @@ int run_job_rollout(struct context *context, const struct arguments *arguments)
 	return code != 0 ? code : show_rollout(context, &job, flag_value(arguments, "--wait") != NULL);
 }
 
-static int control(struct context *context, const struct arguments *arguments, enum action action, uint32_t version,
-                   const char *env)
+static int ask_rollout(struct context *context, uint64_t job, enum action action, uint32_t version, const char *env)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__RolloutJob body = CLUSTERD__WIRE__ROLLOUT_JOB__INIT;
-	struct job_ref job;
 	struct reply reply;
+	body.job = job;
+	body.action = action;
+	body.version = version;
+	body.env = (char *)(uintptr_t)env;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_ROLLOUT_JOB;
+	request.rollout_job = &body;
+	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	if (code == 0)
+		reply_finish(&reply);
+	return code;
+}
+
+int restart_job(struct context *context, const struct job_ref *job)
+{
+	return ask_rollout(context, job->id, ACTION_RESTART, 0, "") != 0 ? report(context)
+	                                                                 : show_rollout(context, job, true);
+}
+
+static int control(struct context *context, const struct arguments *arguments, enum action action, uint32_t version,
+                   const char *env)
+{
+	struct job_ref job;
 	int code = need_client(context);
 	if (code == 0)
 		code = find_job(context, arguments->values[0], &job);
 	if (code != 0)
 		return code;
-	body.job = job.id;
-	body.action = action;
-	body.version = version;
-	body.env = (char *)(uintptr_t)env;
 	long long left = action == ACTION_REVERT ? current_build(context, &job) : 0;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_ROLLOUT_JOB;
-	request.rollout_job = &body;
-	code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	code = ask_rollout(context, job.id, action, version, env);
 	if (code == ERR_EXISTS && action == ACTION_REBALANCE) {
 		fprintf(stderr, "Nothing to do: %s.\n", context->error.text);
 		return EXIT_DONE;
@@ -231,7 +245,6 @@ static int control(struct context *context, const struct arguments *arguments, e
 		          "`job env` needs release 0.5 on every server; upgrade all servers first");
 	if (code != 0)
 		return report(context);
-	reply_finish(&reply);
 	if (action != ACTION_CORRECT && flag_value(arguments, "--wait") != NULL)
 		code = show_rollout(context, &job, true);
 	if (code == EXIT_DONE && left != 0)
