@@ -12,7 +12,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define INSPECTED_SIZE_MAX 65536 /* A list of secrets is shorter. */
+#define INSPECTED_SIZE_MAX 65536     /* A list of secrets is shorter. */
+#define SEARCHED_SIZE_MAX (16 << 20) /* A file that the node will refuse for its size must not be read first. */
 #define TOKEN_DIGITS 64
 #define TOKEN_SIZE_MIN 16 /* A shorter value is a placeholder, which could occur in any file. */
 #define DEFAULT_DATA_NAME "clusterd-data"
@@ -154,7 +155,7 @@ static bool is_held(struct slice token)
 	return false;
 }
 
-/* Reads a file of any size in pieces, which overlap by more than the length of a token. */
+/* Reads the file in pieces, which overlap by more than the length of a token. */
 static bool contains_held_token(const char *path)
 {
 	struct buffer piece = BUFFER_EMPTY;
@@ -255,7 +256,8 @@ const char *credentials_inspect(const struct context *context, const char *path,
 		*ret_likeness = remark == NULL ? likeness_of(last_name(path), content) : NULL;
 	}
 	buffer_finish(&buffer);
-	if (remark == NULL && S_ISREG(status->st_mode) && contains_held_token(path))
+	if (remark == NULL && S_ISREG(status->st_mode) && status->st_size <= SEARCHED_SIZE_MAX &&
+	    contains_held_token(path))
 		return "contains a token of the cluster";
 	return remark;
 }
