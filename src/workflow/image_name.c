@@ -50,6 +50,14 @@ char *image_name_pinned(struct slice name, struct slice digest)
 	return mem_format("%s@%.*s", parts.repository, SLICE_ARGS(digest));
 }
 
+char *image_name_tagged(struct slice name)
+{
+	struct image_name parts;
+	const char *at = memchr(name.data, '@', name.size);
+	image_name_parse((struct slice){name.data, at != NULL ? (size_t)(at - name.data) : name.size}, &parts);
+	return mem_format("%s:%s", parts.repository, parts.tag);
+}
+
 /* A secret's name has no colon or bracket, and a host has no underscore. */
 char *image_login_secret(const char *registry)
 {

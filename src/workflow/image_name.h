@@ -20,6 +20,8 @@ struct image_name {
 void image_name_parse(struct slice name, struct image_name *ret_name);
 /* REPOSITORY@DIGEST, under which the cluster remembers an image. Free it. */
 char *image_name_pinned(struct slice name, struct slice digest);
+/* REPOSITORY:TAG, whether or not the name also has a digest. Free it. */
+char *image_name_tagged(struct slice name);
 /* The registry that `host` names, or false if an image's name could not start with it. */
 bool image_registry_parse(struct slice host, char ret_registry[IMAGE_PART_SIZE]);
 /* The name of the secret with USER:PASSWORD for a registry. Free it. */

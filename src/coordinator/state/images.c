@@ -1,5 +1,6 @@
 /* The table `image` in the state machine. It is also in memory, so that the leader answers its nodes without waiting for a
- * commit. It is only a cache of the registries: a record that is missing is fetched again. */
+ * commit. It is only a cache of the registries: a record that is missing is fetched again. A row is named
+ * REPOSITORY@DIGEST, or REPOSITORY:TAG with the digest of the tag's last lookup as its description. */
 #include "coordinator/state/images.h"
 
 #include "base/memory.h"
@@ -30,6 +31,14 @@ static struct known_image *find_pinned(const struct machine *machine, struct sli
 	char *pinned = image_name_pinned(name, digest);
 	struct known_image *image = find(machine, slice_of(pinned));
 	mem_free(pinned);
+	return image;
+}
+
+static struct known_image *find_tag(const struct machine *machine, struct slice name)
+{
+	char *tagged = image_name_tagged(name);
+	struct known_image *image = find(machine, slice_of(tagged));
+	mem_free(tagged);
 	return image;
 }
 
@@ -74,13 +83,9 @@ void images_release(struct machine *machine)
 struct search {
 	const struct machine *machine;
 	void (*visit)(struct search *search, const struct definition *definition, const struct image_settings *image);
-	bool running; /* the definition is that of an active job */
 	struct image_name name;
 	struct slice digest;
-	char *const *jobs;
-	size_t job_count;
-	int rank; /* of the best digest so far; 0: there is none */
-	msec stored_ms;
+	bool found;
 };
 
 static void visit_definition(void *context, const struct definition *definition)
@@ -94,7 +99,6 @@ static void visit_definition(void *context, const struct definition *definition)
 static void visit_all(struct search *search)
 {
 	registry_each_newest(search->machine->registry, visit_definition, search);
-	search->running = true;
 	for (const struct job *job = machine_jobs(search->machine); job != NULL; job = job->hh.next)
 		visit_definition(search, job_placed_definition(job));
 }
@@ -106,7 +110,7 @@ static void match_digest(struct search *search, const struct definition *definit
 	if (!slice_equal(image->pin, search->digest))
 		return;
 	image_name_parse(image->name, &name);
-	search->rank |= strcmp(name.repository, search->name.repository) == 0;
+	search->found |= strcmp(name.repository, search->name.repository) == 0;
 }
 
 bool machine_image(const struct machine *machine, struct slice name, struct slice digest,
@@ -120,34 +124,39 @@ bool machine_image(const struct machine *machine, struct slice name, struct slic
 		return true;
 	image_name_parse(name, &search.name);
 	visit_all(&search);
-	return search.rank > 0;
+	return search.found;
 }
 
-static void match_tag(struct search *search, const struct definition *definition, const struct image_settings *image)
+/* The version that the job runs, or else its newest. May be NULL. */
+static const struct definition *current_version(const struct machine *machine, struct slice name)
 {
-	struct image_name name;
-	int rank = 1;
-	image_name_parse(image->name, &name);
-	if (strcmp(name.repository, search->name.repository) != 0 || strcmp(name.tag, search->name.tag) != 0)
-		return;
-	for (size_t i = 0; i < search->job_count; i++)
-		rank = slice_is(definition->name, search->jobs[i]) ? 2 + search->running : rank;
-	const struct known_image *known = find_pinned(search->machine, image->name, image->pin);
-	msec stored_ms = known != NULL ? known->stored_ms : 0;
-	if (rank < search->rank || (rank == search->rank && stored_ms < search->stored_ms))
-		return;
-	search->rank = rank;
-	search->stored_ms = stored_ms;
-	search->digest = image->pin;
+	for (const struct job *job = machine_jobs(machine); job != NULL; job = job->hh.next) {
+		if (slice_equal(job_placed_definition(job)->name, name))
+			return job_placed_definition(job);
+	}
+	return registry_find(machine->registry, name, 0);
 }
 
 struct slice machine_image_in_use(const struct machine *machine, struct slice name, char *const *jobs, size_t job_count)
 {
-	struct search search = {
-		.machine = machine, .visit = match_tag, .digest = SLICE(""), .jobs = jobs, .job_count = job_count};
-	image_name_parse(name, &search.name);
-	visit_all(&search);
-	return search.digest;
+	char *wanted = image_name_tagged(name);
+	struct slice own = SLICE("");
+	bool agree = true;
+	for (size_t i = 0; i < job_count; i++) {
+		const struct definition *definition = current_version(machine, slice_of(jobs[i]));
+		const struct image_settings *image = definition != NULL ? definition_image(definition) : NULL;
+		if (image == NULL || image->name.size == 0 || image_archive_path(image->name).data != NULL)
+			continue;
+		char *tagged = image_name_tagged(image->name);
+		if (strcmp(tagged, wanted) == 0) {
+			agree = agree && (own.size == 0 || slice_equal(own, image->pin));
+			own = image->pin;
+		}
+		mem_free(tagged);
+	}
+	const struct known_image *last = find(machine, slice_of(wanted));
+	mem_free(wanted);
+	return own.size != 0 && agree ? own : last != NULL ? text_slice(last->description) : SLICE("");
 }
 
 /* ---- Applying ---- */
@@ -157,6 +166,8 @@ static void mark_in_use(struct search *search, const struct definition *definiti
 	struct known_image *known = find_pinned(search->machine, image->name, image->pin);
 	(void)definition;
 	if (known != NULL)
+		known->in_use = true;
+	if ((known = find_tag(search->machine, image->name)) != NULL)
 		known->in_use = true;
 }
 

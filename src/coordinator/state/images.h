@@ -11,8 +11,8 @@
  * is always set, with empty members for what is not known, and is valid until the next command. */
 bool machine_image(const struct machine *machine, struct slice name, struct slice digest,
                    struct image_record *ret_record);
-/* The digest with which this tag is registered, or empty. If definitions differ, those with the names in `jobs` count
- * first, the running version before the newest, and then the digest that the cluster has seen last. */
+/* The digest for a tag that is not to be looked up: the one that the `jobs` with this tag have, if they agree, and otherwise
+ * the result of the tag's last lookup. Empty if there is neither. */
 struct slice machine_image_in_use(const struct machine *machine, struct slice name, char *const *jobs,
                                   size_t job_count);
 

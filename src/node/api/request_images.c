@@ -19,15 +19,25 @@ bool node_image_known(const struct node *node, struct slice name, struct slice d
 	return machine_image(node->machine, name, digest, ret_record);
 }
 
+static void put_row(struct node *node, char *take_name, struct slice manifests, struct slice description)
+{
+	struct command command = {.kind = COMMAND_IMAGE, .image = {slice_of(take_name), manifests, description}};
+	if (!node->failed && node_leads(node) && versions_current(node) >= FEATURE_KNOWN_IMAGES)
+		node_propose(node, &command, true);
+	mem_free(take_name);
+}
+
 void node_image_remember(struct node *node, struct slice name, const struct image_record *record)
 {
-	if (node->failed || !node_leads(node) || versions_current(node) < FEATURE_KNOWN_IMAGES)
-		return;
-	char *pinned = image_name_pinned(name, record->digest);
-	struct command command = {.kind = COMMAND_IMAGE,
-	                          .image = {slice_of(pinned), record->manifests, record->description}};
-	node_propose(node, &command, true);
-	mem_free(pinned);
+	put_row(node, image_name_pinned(name, record->digest), record->manifests, record->description);
+}
+
+/* The registry has been asked about `name`. */
+static void remember_tag(struct node *node, struct slice name, struct slice digest)
+{
+	if (memchr(name.data, '@', name.size) == NULL &&
+	    !slice_equal(machine_image_in_use(node->machine, name, NULL, 0), digest))
+		put_row(node, image_name_tagged(name), SLICE(""), digest);
 }
 
 /* If the cluster has a digest for the tag that could not be looked up, the response says how to go on with that. */
@@ -37,7 +47,10 @@ static void respond_failure(struct node *node, const struct file_wait *wait, con
 	struct buffer text = BUFFER_EMPTY;
 	bool follows = memchr(name.data, '@', name.size) == NULL &&
 	               (describing == NULL || describing->policy == PULL_ALWAYS);
-	struct slice digest = follows ? machine_image_in_use(node->machine, name, NULL, 0) : SLICE("");
+	struct slice digest = !follows ? SLICE("")
+	                      : describing != NULL
+	                              ? machine_image_in_use(node->machine, name, describing->jobs, describing->n_jobs)
+	                              : machine_image_in_use(node->machine, name, NULL, 0);
 	buffer_append_string(&text, failure->text);
 	if (digest.size != 0 && describing != NULL)
 		buffer_append_string(&text, "\nTo go on with the image that the cluster has, pass `--pull missing` "
@@ -55,11 +68,12 @@ static void resume_registration(const struct request *request, const struct file
 	const Clusterd__Wire__Register *body = request->message->register_;
 	Clusterd__Wire__Attachment *pin = body->attachments[body->n_attachments - 1];
 	char *start = pin->path;
+	const struct slice name = {start + strlen(IMAGE_PIN_PREFIX), strlen(start) - strlen(IMAGE_PIN_PREFIX) - 1};
 	if (failure != NULL) {
-		const char *name = start + strlen(IMAGE_PIN_PREFIX);
-		respond_failure(request->node, wait, failure, (struct slice){name, strlen(name) - 1}, NULL);
+		respond_failure(request->node, wait, failure, name, NULL);
 		return;
 	}
+	remember_tag(request->node, name, wait->image->digest);
 	pin->path = mem_format("%s%.*s", start, SLICE_ARGS(wait->image->digest));
 	request_resume(request);
 	mem_free(pin->path);
@@ -74,6 +88,9 @@ static void send_description(const struct request *request, const struct file_wa
 		respond_failure(request->node, wait, failure, slice_of(body->name), body);
 		return;
 	}
+	if (body->policy == PULL_ALWAYS ||
+	    machine_image_in_use(request->node->machine, slice_of(body->name), body->jobs, body->n_jobs).size == 0)
+		remember_tag(request->node, slice_of(body->name), wait->image->digest);
 	struct json_writer json = {.out = &text, .comma = json_count(wait->image->description) > 0};
 	buffer_append(&text, wait->image->description.data, wait->image->description.size - 1);
 	json_write_slice(&json, "Digest", wait->image->digest);

@@ -57,6 +57,24 @@ same "it costs two manifests" "$(asked 'GET (index|manifest)')" 2
 up --pull always
 has "--pull replaces the policy" "$said" "db: updating"
 
+# --- Which digest `missing` takes
+# solo IMAGE POLICY: prints the version that a project with one service runs then.
+solo() {
+	echo "{\"name\": \"solo\", \"services\": {\"a\": {\"image\": \"$proxy/$1\", \"pull_policy\": \"$2\", \"network_mode\": \"host\",
+		\"restart\": \"always\", \"x-clusterd\": {\"update\": {\"min_healthy\": \"0s\"}}}}}" >solo.json
+	ctl compose up --json solo.json >solo.out 2>&1 </dev/null || cat solo.out
+	ctl compose exec -p solo a sh -c 'echo $V' </dev/null
+}
+release app 1
+same "a missing tag is looked up" "$(solo app missing) $(step "image = \"$proxy/app\"" 'echo $V')" "1 1"
+release app 2
+pin=$(skopeo inspect --raw --tls-verify=false "docker://$registry/app" | sha256sum | cut -c 1-64)
+same "a service keeps its digest when that leaves the name" "$(solo "app:latest@sha256:$pin" always) $(solo app missing)" "2 2"
+release app 3
+same "one that returns to a tag gets its last lookup, not an older job's digest" \
+	"$(solo app always) $(solo db never) $(solo app never)" "3 2 3"
+ctl compose down -p solo >/dev/null 2>&1
+
 # --- Without the registry
 kill "$proxy_pid"
 said=$(compose up) && fail "up has not checked its tag"

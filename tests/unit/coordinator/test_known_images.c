@@ -68,9 +68,10 @@ static void a_full_table_loses_the_oldest_that_is_not_in_use(void **state)
 	                                       .content = SLICE("")};
 	struct command command = {.kind = COMMAND_REGISTER, .registering = {&file, 1, &pin, 1, false}};
 	char name[32];
+	char *const jobs[] = {(char[]){"web"}};
 	machine_fixture_apply(fixture, &command);
-	assert_true(slice_is(machine_image_in_use(fixture->machine, SLICE("library/app:1"), NULL, 0), DIGEST("0")));
-	assert_int_equal(machine_image_in_use(fixture->machine, SLICE("app:2"), NULL, 0).size, 0);
+	assert_true(slice_is(machine_image_in_use(fixture->machine, SLICE("library/app:1"), jobs, 1), DIGEST("0")));
+	assert_int_equal(machine_image_in_use(fixture->machine, SLICE("app:2"), jobs, 1).size, 0);
 	remembers(fixture, APP DIGEST("0"), "used", "");
 	fixture->now += 10;
 	remembers(fixture, APP DIGEST("1"), "unused", "");
