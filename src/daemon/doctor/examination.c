@@ -69,6 +69,7 @@ struct findings {
 	struct found_tool tools[TOOL_COUNT];
 	const char *sandbox_obstacle;
 	const char *image_obstacle;
+	struct error policy;      /* ERR_DENIED: skopeo cannot load it */
 	struct packages packages; /* that any feature lacks */
 };
 
@@ -242,9 +243,28 @@ static void judge_sandboxes(struct verdict *verdict)
 		lacks(verdict, verdict->findings->sandbox_obstacle, NULL);
 }
 
+/* skopeo loads its policy before it looks at the names, which are invalid here. */
+static void try_policy(struct findings *findings)
+{
+	static const struct program_rule rules[] = {{.text = "trust policy", .code = ERR_DENIED}, {0}};
+	const struct program_call call = {.argv = PROGRAM_ARGV("skopeo", "copy", "none", "none"),
+	                                  .time_limit = EXAMINATION_PROGRAM_MS,
+	                                  .rules = rules};
+	if (findings->tools[SKOPEO].problem == NULL)
+		program_run(&call, &findings->policy);
+}
+
+/* An optional program is used as soon as it is installed, so it then has to work. */
 static void judge_images(struct verdict *verdict)
 {
+	const struct findings *findings = verdict->findings;
 	judge_sandboxes(verdict);
+	if (findings->tools[CURL].path != NULL)
+		needs(verdict, CURL);
+	if (isolation_has_runtime(&findings->examination->runtime))
+		needs(verdict, RUNC);
+	if (findings->policy.code == ERR_DENIED)
+		lacks(verdict, findings->policy.text, NULL);
 	needs(verdict, SKOPEO);
 	needs(verdict, GZIP);
 	needs(verdict, TAR);
@@ -431,6 +451,7 @@ void examination_run(struct examination *examination, struct json_writer *json)
 		start_tool(&findings, i);
 	for (enum tool i = 0; i < TOOL_COUNT; i++)
 		finish_tool(&findings, i);
+	try_policy(&findings);
 	router_try(EXAMINATION_PROGRAM_MS, true, &examination->networks);
 	const char *bwrap = findings.tools[BWRAP].problem;
 	findings.sandbox_obstacle = bwrap != NULL ? bwrap : isolation_sandbox_obstacle();

@@ -50,6 +50,15 @@ same "a program that is too old, broken or hung is named" \
 caddy: cannot load a library
 wg did not finish within 5 s"
 rm "$work"/bin/*
+if [ "$(report a 'features["oci_runtime"]["works"]')" = True ]; then
+	stand_in curl 'echo "cannot load a library" >&2; exit 127'
+	cp "$work/bin/curl" "$work/bin/runc"
+	stand_in skopeo "exec $(command -v skopeo) --policy $work/no-policy \"\$@\""
+	reason=$(report a 'features["images"]["reason"]')
+	has "images need the optional programs that are installed" "$reason" "curl: cannot load a library; runc: cannot load a library"
+	has "and a policy that skopeo can load" "$reason" "no-policy: no such file"
+	rm "$work"/bin/*
+fi
 
 # --- A node that lacks programs: in its mount namespace they cannot be executed.
 touch "$work/absent"
