@@ -222,8 +222,9 @@ int program_start(const struct program_call *call, struct program **ret_program,
 	if (call->function == NULL && path == NULL && slash != NULL)
 		return error_set(error, ERR_NOT_FOUND, "%s does not exist", call->argv[0]);
 	if (call->function == NULL && path == NULL)
-		return error_set(error, ERR_NOT_FOUND, "%s is not installed; install the package %s", name,
-		                 call->package != NULL ? call->package : name);
+		return error_set(error, ERR_NOT_FOUND, "%s is not installed%s%s", name,
+		                 call->package != NULL ? "; install the package " : "",
+		                 call->package != NULL ? call->package : "");
 	struct error failure = {0};
 	struct program *program = mem_zero(sizeof *program);
 	*program = (struct program){.call = *call, .name = name, .watch = -1, .cause = {.rules = call->rules}};
@@ -470,6 +471,8 @@ int program_run(const struct program_call *call, struct error *error)
 		if (!temporary || attempt > call->retries)
 			return attempt == 1 ? error_set(error, code, "%s", failure.text)
 			                    : error_set(error, code, "%s (%u attempts)", failure.text, attempt);
+		if (call->asked_delay != NULL && *call->asked_delay > delay)
+			delay = *call->asked_delay;
 		char *line = mem_format("%s; trying again in %g s", failure.text, (double)delay / 1000);
 		if (call->message != NULL)
 			call->message(call->context, line);

@@ -33,7 +33,7 @@ struct program_call {
 	const char *const *env;  /* NULL: that of this process */
 	const char *directory;   /* NULL: that of this process */
 	int network_namespace;   /* a descriptor; 0: that of this process */
-	const char *package;     /* what to install if the program is missing; NULL: the name of the program */
+	const char *package;     /* what to install if the program is missing; NULL: it is not known */
 	bool in_foreground;      /* it stays in this process group, so it can use the terminal and gets Ctrl-C */
 	int orphan_signal;       /* what it gets when the calling thread ends; 0: SIGKILL */
 
@@ -48,7 +48,8 @@ struct program_call {
 	msec silence_limit; /* without progress, which is more `output` or a higher result of `progress`; 0: none */
 	unsigned retries;   /* further attempts after a temporary error or a hang; the program must be idempotent */
 	msec retry_delay;   /* before the first of them, and doubled for each other; 0: half a second */
-	bool hang_is_final; /* otherwise one hang is retried */
+	const msec *asked_delay;          /* a longer delay, which `check` may set; may be NULL */
+	bool hang_is_final;               /* otherwise one hang is retried */
 	const struct program_rule *rules; /* may be NULL */
 
 	/* Gets each line of standard error, without its line break, and a line about each retry. */

@@ -61,7 +61,8 @@ char *image_name_tagged(struct slice name)
 /* A secret's name has no colon or bracket, and a host has no underscore. */
 char *image_login_secret(const char *registry)
 {
-	char *name = mem_format(IMAGE_LOGIN_PREFIX "%s", registry);
+	bool is_default = strcmp(registry, IMAGE_DEFAULT_HOST) == 0;
+	char *name = mem_format(IMAGE_LOGIN_PREFIX "%s", is_default ? IMAGE_DEFAULT_REGISTRY : registry);
 	for (char *at = name; *(at += strcspn(at, ":[]")) != '\0';)
 		*at = '_';
 	return name;

@@ -44,6 +44,12 @@ struct slice machine_secret(const struct machine *machine, struct slice name)
 	return secret != NULL ? text_slice(secret->envelope) : SLICE("");
 }
 
+struct slice machine_next_secret(const struct machine *machine, struct slice name)
+{
+	const struct stored_secret *next = name.size != 0 ? find(machine, name)->hh.next : machine->secrets;
+	return next != NULL ? text_slice(next->name) : SLICE("");
+}
+
 static void load_row(void *context, const struct catalog_secret *row)
 {
 	remember(context, row->name, row->envelope);

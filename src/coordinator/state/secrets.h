@@ -7,6 +7,8 @@
 /* The envelope of a secret, valid until the next command; empty if there is no such secret. It is read from memory, so
  * that dispatching never waits for a commit of the catalog. */
 struct slice machine_secret(const struct machine *machine, struct slice name);
+/* The name of the secret after this one, or with an empty name of the first; empty at the end. */
+struct slice machine_next_secret(const struct machine *machine, struct slice name);
 
 /* secret_users.c: {"warning": …} if a job or process uses the secret, otherwise NULL. */
 struct text *secret_users_warning(const struct machine *machine, struct slice name);

@@ -12,6 +12,7 @@
 #include "executor/calls/piped.h"
 #include "executor/images/outline.h"
 #include "process/isolation/isolation.h"
+#include "workflow/image_name.h"
 
 #include <assert.h>
 #include <fcntl.h>
@@ -37,6 +38,7 @@ struct pull {
 	struct image_settings image; /* the lookup of a tag has no pin during its first step */
 	uint64_t token;
 	struct secret_values *secrets;
+	struct secret_values *logins; /* a pull: the leader's answer */
 	bool is_lookup;
 	bool describes;
 	bool is_known;      /* a lookup: the cluster knows the digest, but not all that is wanted */
@@ -108,6 +110,7 @@ static void clean_up(struct pull *pull)
 static void destroy(struct pull *pull)
 {
 	secret_values_release(pull->secrets);
+	secret_values_release(pull->logins);
 	mem_free(pull->waiting);
 	arena_finish(&pull->arena);
 	mem_free(pull);
@@ -269,36 +272,47 @@ static void on_printed(void *context, struct buffer *input)
 	}
 }
 
-static const char *login_of(const struct secret_values *values, struct arena *arena)
+/* Appends the variables of `values` that start with `start`. */
+static const char **add_secrets(const char **next, const struct secret_values *values, const char *start,
+                                struct arena *arena)
 {
 	static const char *const none[] = {NULL};
-	const char *const *secrets = secret_values_environment(values, none, arena);
-	while (*secrets != NULL && strncmp(*secrets, IMAGE_SECRET_VARIABLE "=", sizeof IMAGE_SECRET_VARIABLE) != 0)
-		secrets++;
-	return *secrets;
+	for (const char *const *each = secret_values_environment(values, none, arena); *each != NULL; each++) {
+		if (strncmp(*each, start, strlen(start)) == 0)
+			*next++ = *each;
+	}
+	return next;
 }
 
-/* The child gets the daemon's settings for proxies and certificates, and no secret but the registry's. */
-static const char *const *environment_of(struct pull *pull)
+/* The child gets the daemon's settings for proxies and certificates, and no secrets but logins, which are masked. */
+static const char *const *environment_of(struct pull *pull, struct mask **ret_mask)
 {
 	static const char *const passed[] = {
 		"PATH=",        "HTTP_PROXY=", "HTTPS_PROXY=",   "NO_PROXY=",     "http_proxy=",
 		"https_proxy=", "no_proxy=",   "SSL_CERT_FILE=", "SSL_CERT_DIR=", "HOME="};
 	const size_t count = sizeof passed / sizeof *passed;
-	const char **env = arena_alloc(&pull->arena, (count + 2) * sizeof *env);
+	const char **env = arena_alloc(&pull->arena, (count + SECRET_USES_MAX + 2) * sizeof *env);
 	const char **next = env;
 	for (size_t i = 0; i < count; i++) {
 		for (char **variable = environ; *variable != NULL && *next == NULL; variable++)
 			*next = strncmp(*variable, passed[i], strlen(passed[i])) == 0 ? *variable : NULL;
 		next += *next != NULL;
 	}
-	*next = login_of(pull->secrets, &pull->arena);
+	const char **logins = next;
+	struct slice values[SECRET_USES_MAX + 1] = {0};
+	next = add_secrets(next, pull->secrets, IMAGE_SECRET_VARIABLE "=", &pull->arena);
+	next = add_secrets(next, pull->is_lookup ? pull->secrets : pull->logins, IMAGE_LOGIN_PREFIX, &pull->arena);
+	*next = NULL;
+	for (size_t i = 0; logins[i] != NULL; i++)
+		values[i] = slice_of(strchr(logins[i], '=') + 1);
+	*ret_mask = next > logins ? mask_create(values, (size_t)(next - logins)) : NULL;
 	return env;
 }
 
 static void start_child(struct pull *pull)
 {
 	static const struct piped_handler handler = {.printed = on_printed, .ended = on_ended};
+	struct mask *mask = NULL;
 	struct images *images = pull->images;
 	struct error error;
 	char timeout[24];
@@ -315,14 +329,16 @@ static void start_child(struct pull *pull)
 	                                              pull->image.pin.data,
 	                                              images_path(images, &pull->image, &pull->arena).data};
 	const struct child_options options = {
-		.argv = argv, .env = environment_of(pull), .directory = pull->directory, .no_core_dumps = true};
+		.argv = argv, .env = environment_of(pull, &mask), .directory = pull->directory, .no_core_dumps = true};
 	int code = piped_start(images->loop, images->children, &options, COMPLAINT_SIZE, &handler, pull, &pull->child,
 	                       &error);
+	if (code == 0)
+		piped_mask(pull->child, mask, false);
+	mask_release(mask);
 	if (code != 0) {
 		finish(pull, code, error.text);
 		return;
 	}
-	piped_mask(pull->child, secret_values_mask(pull->secrets), false);
 	if (pull->manifests.size != 0)
 		piped_write(pull->child, &pull->manifests, 1);
 	piped_finish(pull->child);
@@ -504,10 +520,8 @@ void images_answered(struct images *images, struct slice pin, struct slice manif
 	pull->questions = 0;
 	pull->not_before = 0;
 	pull->manifests = keep(pull, manifests);
-	if (login_of(pull->secrets, &pull->arena) == NULL) {
-		secret_values_release(pull->secrets);
-		pull->secrets = secret_values_hold(login);
-	}
+	secret_values_release(pull->logins);
+	pull->logins = secret_values_hold(login);
 	loop_timer_set(images->turn, loop_now(images->loop));
 }
 

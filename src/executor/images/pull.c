@@ -306,6 +306,29 @@ static void choose_client(void)
 	mem_free(curl);
 }
 
+/* No program inherits them. `image_secret` is a login for the host in the image's name. */
+static void take_logins(void)
+{
+	struct arena *arena = &pull_order.arena;
+	char *secret = image_login_secret(pull_order.parts.registry);
+	if (getenv(IMAGE_SECRET_VARIABLE) != NULL)
+		words_add(&pull_order.logins, text_format(arena, "%s=%s", secret, getenv(IMAGE_SECRET_VARIABLE)), NULL);
+	mem_free(secret);
+	unsetenv(IMAGE_SECRET_VARIABLE);
+	char **kept = environ;
+	for (char **each = environ; *each != NULL; each++) {
+		if (strncmp(*each, IMAGE_LOGIN_PREFIX, strlen(IMAGE_LOGIN_PREFIX)) == 0)
+			words_add(&pull_order.logins, *each, NULL);
+		else
+			*kept++ = *each;
+	}
+	*kept = NULL;
+	const char *own = pull_login(pull_order.parts.registry);
+	if (own != NULL && strchr(own, ':') == NULL)
+		pull_fail(PULL_FAILED,
+		          "the secret in `image_secret`, or the registry's login, must have the form USER:PASSWORD");
+}
+
 void images_pull_main(int argc, char **argv)
 {
 	static char here[PATH_MAX];
@@ -319,17 +342,14 @@ void images_pull_main(int argc, char **argv)
 	                                 .digest = argv[PULL_PIN],
 	                                 .target = argv[PULL_TARGET],
 	                                 .directory = here,
-	                                 .login = mem_string(getenv(IMAGE_SECRET_VARIABLE)),
+	                                 .logins = {.arena = &pull_order.arena},
 	                                 .timeout = strtoll(argv[PULL_TIMEOUT], NULL, 10),
 	                                 .is_lookup = strcmp(argv[PULL_TASK], PULL_TASK_PULL) != 0};
-	unsetenv(IMAGE_SECRET_VARIABLE);
 	setenv("XDG_DATA_HOME", here, 1); /* for skopeo's cache */
 	setenv("LC_ALL", "C", 1);
-	if (pull_order.login != NULL && strchr(pull_order.login, ':') == NULL)
-		pull_fail(PULL_FAILED,
-		          "the secret in `image_secret`, or the registry's login, must have the form USER:PASSWORD");
 	if (image_archive_path(slice_of(pull_order.name)).data == NULL)
 		choose_client();
+	take_logins();
 	if (pull_order.is_lookup)
 		look_up(argv[PULL_TASK]);
 	else

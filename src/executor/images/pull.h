@@ -29,7 +29,8 @@ struct pull_order {
 	const char *digest;    /* empty while a tag is looked up */
 	const char *target;    /* the directory that has the image after its pull */
 	const char *directory; /* the working directory */
-	const char *login;     /* USER:PASSWORD; may be NULL */
+	struct words
+		logins; /* SECRET=USER:PASSWORD, with the names of image_login_secret; the first for a host counts */
 	msec timeout;
 	bool is_lookup;
 	bool is_download; /* this is one of the processes that were forked to download a layer */
@@ -48,6 +49,8 @@ _Noreturn void pull_fail_with(const struct error *error);
  * returns the size of the files that have been written. */
 int64_t pull_note_progress(enum pull_phase phase);
 void pull_check_space(void);
+/* USER:PASSWORD as it was stored for this host, or NULL. */
+const char *pull_login(const char *host);
 /* A `message` function of process/program.h, which passes the line on to the daemon. */
 void pull_note_message(void *context, const char *line);
 /* A file, or with NULL standard input, cut after more than PULL_DOCUMENT_MAX bytes, and followed by a NUL. `data` is NULL if it

@@ -54,7 +54,6 @@ static struct slice run(const char *const *argv)
 	                                  .output_max = PULL_DOCUMENT_MAX,
 	                                  .silence_limit = pull_order.timeout *
 	                                                   (source.is_remote ? 1 : PULL_DISK_PATIENCE),
-	                                  .hang_is_final = pull_order.is_lookup,
 	                                  .retries = source.is_remote ? PULL_RETRIES : 0,
 	                                  .rules = source.is_remote ? registry_rules : NULL,
 	                                  .message = pull_note_message,
@@ -81,14 +80,33 @@ static void append_base64(struct buffer *out, const char *text)
 	}
 }
 
+/* The reverse of image_login_secret, for an entry of pull_order.logins. */
+static const char *host_of(const char *login)
+{
+	login += strlen(IMAGE_LOGIN_PREFIX);
+	char *host = arena_string(&pull_order.arena, (struct slice){login, strcspn(login, "=")});
+	char *last = strrchr(host, '_');
+	for (char *at = host; (at = strchr(at, '_')) != NULL;)
+		*at = ':';
+	if (host[0] == ':' && last > host) {
+		host[0] = '[';
+		last[last[1] != '\0' ? -1 : 0] = ']';
+	}
+	return host;
+}
+
 /* The credentials are in a file in memory, because anybody can read a command line. Returns skopeo's option. */
 static const char *credentials(void)
 {
 	struct buffer text = BUFFER_EMPTY;
 	buffer_append_string(&text, "{\"auths\":{");
-	if (pull_order.login != NULL) {
-		buffer_format(&text, "\"%s\":{\"auth\":\"", pull_order.parts.registry);
-		append_base64(&text, pull_order.login);
+	for (size_t i = 0, count = 0; i < pull_order.logins.count; i++) {
+		const char *host = host_of(pull_order.logins.all[i]);
+		const char *login = pull_login(host);
+		if (login == NULL)
+			continue;
+		buffer_format(&text, "%s\"%s\":{\"auth\":\"", count++ > 0 ? "," : "", host);
+		append_base64(&text, login);
 		buffer_append_string(&text, "\"}");
 	}
 	buffer_append_string(&text, "}}");

@@ -2,6 +2,7 @@
 #include "executor/images/pull.h"
 
 #include "base/json.h"
+#include "base/memory.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -88,6 +89,21 @@ int64_t pull_note_progress(enum pull_phase phase)
 	else
 		dprintf(STDOUT_FILENO, "%s\n", phase == PULL_READING ? "reading the archive" : "unpacking");
 	return bytes;
+}
+
+const char *pull_login(const char *host)
+{
+	char registry[IMAGE_PART_SIZE];
+	if (!image_registry_parse(slice_of(host), registry))
+		return NULL;
+	char *secret = image_login_secret(registry);
+	const char *start = text_format(&pull_order.arena, "%s=", secret);
+	mem_free(secret);
+	for (size_t i = 0; i < pull_order.logins.count; i++) {
+		if (strncmp(pull_order.logins.all[i], start, strlen(start)) == 0)
+			return pull_order.logins.all[i] + strlen(start);
+	}
+	return NULL;
 }
 
 void pull_note_message(void *context, const char *line)

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <strings.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 /* The same types as skopeo asks for, so that a tag has the same digest for both. */
@@ -20,7 +21,9 @@
 #define UNREACHABLE "the registry cannot be reached"
 #define BROKEN "the connection to the registry broke"
 #define EXPLANATION_MAX 200
-#define USUAL_RULES 2 /* the index of the first */
+#define HEAD "head\n"
+#define RETRY_AFTER_MAX_S 30 /* a client waits for all retries of a lookup */
+#define USUAL_RULES 2        /* the index of the first */
 #define CURL_NO_CONNECTION 7
 #define CURL_NO_TLS 35
 
@@ -54,10 +57,12 @@ struct request {
 	int64_t size;         /* of a blob */
 	size_t first_rule;
 	bool is_blob;
+	bool is_single; /* it is not retried */
 	/* The answer: */
 	struct buffer headers; /* of all redirects too */
 	long status;
 	int exit_code;
+	msec retry_after;
 	struct error refusal; /* of an earlier attempt */
 };
 
@@ -145,6 +150,15 @@ static int refuse(const struct request *request, struct error *error)
 	                 "%s has answered with an error (%s)", source.host, said);
 }
 
+/* Retry-After has seconds or a date. */
+static long long seconds_to_wait(struct request *request)
+{
+	const char *text = header(request, "Retry-After:");
+	struct tm date = {0};
+	return strptime(text, "%a, %d %b %Y %T GMT", &date) != NULL ? timegm(&date) - time(NULL)
+	                                                            : strtoll(text, NULL, 10);
+}
+
 /* Only an answer that is worth another attempt is an error here. */
 static int check_answer(void *context, struct error *error)
 {
@@ -152,7 +166,12 @@ static int check_answer(void *context, struct error *error)
 	const char *status = strchr(header(request, "HTTP/"), ' ');
 	request->status = status != NULL ? strtol(status, NULL, 10) : 0;
 	if (request->status != 200 && refuse(request, error) == ERR_BUSY) {
+		long long seconds = seconds_to_wait(request);
 		request->refusal = *error;
+		if (seconds > RETRY_AFTER_MAX_S)
+			return error_set(error, ERR_LIMIT, "%s; it asks for a wait of %lld s", request->refusal.text,
+			                 seconds);
+		request->retry_after = seconds > 0 ? seconds * 1000 : 0;
 		return ERR_BUSY;
 	}
 	/* The digest of a signed manifest of Docker's schema 1 covers only a part of it. skopeo checks that. */
@@ -206,8 +225,8 @@ static int perform(struct request *request, struct error *error)
 		.input = slice_of(input),
 		.output = &request->headers,
 		.silence_limit = pull_order.timeout,
-		.hang_is_final = pull_order.is_lookup, /* a client waits for the answer */
-		.retries = PULL_RETRIES,
+		.retries = request->is_single ? 0 : PULL_RETRIES,
+		.asked_delay = &request->retry_after,
 		.rules = rules + request->first_rule,
 		.message = note_message,
 		.progress = watch,
@@ -262,11 +281,10 @@ static int ask_helper(const char *helper, const char **login, struct error *erro
 	return code;
 }
 
-/* The image's own login is not for its mirrors. */
 static int find_login(const char **ret_login, struct error *error)
 {
 	int code = 0;
-	*ret_login = strcmp(source.host, pull_order.parts.registry) == 0 ? pull_order.login : NULL;
+	*ret_login = pull_login(source.host);
 	for (size_t i = 0; i < config->helpers.count && *ret_login == NULL && code == 0; i++) {
 		if (strcmp(config->helpers.all[i], "containers-auth.json") != 0)
 			code = ask_helper(config->helpers.all[i], ret_login, error);
@@ -288,13 +306,13 @@ static const char *field(const char *name, const char *value)
 	return value[0] != '\0' ? setting("data-urlencode", text_format(arena, "%s=%s", name, value)) : "";
 }
 
-/* A helper gives the user "<token>" for a refresh token of OAuth 2. */
+/* A helper gives the user "<token>" for a refresh token of OAuth 2, which curl would pass on after a redirect. */
 static int fetch_token(const char *challenge, const char *login, struct error *error)
 {
 	const char *path = strchr(config->sources[source.index].repository, '/') + 1;
 	const char *proof = text_format(arena, "get\n%s", login != NULL ? setting("user", login) : "");
 	if (login != NULL && strncmp(login, "<token>:", 8) == 0)
-		proof = text_format(arena, "%s%s%s", field("grant_type", "refresh_token"),
+		proof = text_format(arena, "max-redirs = 0\n%s%s%s", field("grant_type", "refresh_token"),
 		                    field("refresh_token", login + 8), field("client_id", "clusterd"));
 	struct request request = small_request(
 		parameter(challenge, "realm="),
@@ -333,7 +351,7 @@ static int open_source(struct error *error)
 {
 	const struct registry_place *place = &config->sources[source.index];
 	source.host = arena_string(arena, (struct slice){place->repository, strcspn(place->repository, "/")});
-	const char *host = strcmp(source.host, IMAGE_DEFAULT_REGISTRY) == 0 ? "registry-1.docker.io" : source.host;
+	const char *host = strcmp(source.host, IMAGE_DEFAULT_REGISTRY) == 0 ? IMAGE_DEFAULT_HOST : source.host;
 	bool has_port = strchr(strchr(host, ']') != NULL ? strchr(host, ']') : host, ':') != NULL;
 	struct request request = small_request(text_format(arena, "https://%s/v2/", host), "");
 	request.first_rule = place->insecure ? has_port : request.first_rule;
@@ -353,6 +371,20 @@ static int open_source(struct error *error)
 
 /* ---- Requests ---- */
 
+/* The answer to HEAD has no body, so the reason for a refusal takes a GET. Returns `code`, with a better `error`. */
+static int add_reason(struct request *request, int code, struct error *error)
+{
+	struct error failure = {0};
+	struct request get = small_request(request->url, request->settings + strlen(HEAD));
+	get.is_single = true;
+	int again = perform(&get, &failure);
+	buffer_finish(&get.headers);
+	if (get.status != request->status)
+		return code;
+	request->path = get.path;
+	return code != 0 && again != 0 ? error_set(error, code, "%s", failure.text) : code;
+}
+
 /* A token may have expired since the last request. */
 static int ask_source(struct request *request, const char *resource, const char *settings, struct error *error)
 {
@@ -362,9 +394,13 @@ static int ask_source(struct request *request, const char *resource, const char 
 	for (int round = 0; code == 0; round++) {
 		request->settings = text_format(arena, "%s%s", settings, source.authorization);
 		code = perform(request, error);
-		if (code != 0 || round > 0 || !is_challenge(request))
-			break;
-		code = authenticate(request, error);
+		if (code == 0 && round == 0 && is_challenge(request)) {
+			code = authenticate(request, error);
+			continue;
+		}
+		bool refused = (code == 0 || code == ERR_BUSY || code == ERR_LIMIT) && request->status >= 400 &&
+		               request->status != 404 && request->status != 405;
+		return refused && strncmp(settings, HEAD, strlen(HEAD)) == 0 ? add_reason(request, code, error) : code;
 	}
 	return code;
 }
@@ -396,7 +432,7 @@ const char *registry_digest_of_tag(void)
 {
 	struct request request = small_request(NULL, "");
 	const char *resource = text_format(arena, "manifests/%s", pull_order.parts.tag);
-	ask(&request, resource, text_format(arena, "head\n%s", setting("header", ACCEPT)), 405);
+	ask(&request, resource, text_format(arena, HEAD "%s", setting("header", ACCEPT)), 405);
 	const char *digest = header(&request, "Docker-Content-Digest:");
 	if (request.status != 200 || !pull_is_digest(digest)) {
 		ask(&request, resource, setting("header", ACCEPT), 200);

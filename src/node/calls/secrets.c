@@ -30,6 +30,7 @@ void secrets_bundle(const struct node *node, struct secret_uses uses, struct buf
 		bundle_add(bundle, uses.items[i], machine_secret(node->machine, uses.items[i].name));
 }
 
+/* Only the node that pulls knows its mirrors, so it also gets the logins for other hosts, each under its secret's name. */
 void secrets_bundle_for_image(const struct node *node, const struct image_settings *image, struct buffer *bundle)
 {
 	struct image_name name;
@@ -37,10 +38,20 @@ void secrets_bundle_for_image(const struct node *node, const struct image_settin
 		return;
 	image_name_parse(image->name, &name);
 	char *login = image_login_secret(name.registry);
-	const struct secret_use use = {SLICE(IMAGE_SECRET_VARIABLE),
-	                               image->secret.size != 0 ? image->secret : slice_of(login)};
-	if (image->secret.size != 0 || machine_secret(node->machine, use.name).size != 0)
-		secrets_bundle(node, (struct secret_uses){&use, 1}, bundle);
+	const struct key_ids keys = secrets_own_keys(node);
+	struct secret_use uses[SECRET_USES_MAX] = {{SLICE(IMAGE_SECRET_VARIABLE), image->secret}};
+	uint32_t count = image->secret.size != 0;
+	if (count == 0 && machine_secret(node->machine, slice_of(login)).size != 0)
+		uses[count++] = (struct secret_use){slice_of(login), slice_of(login)};
+	for (struct slice other = SLICE("");
+	     count < SECRET_USES_MAX && (other = machine_next_secret(node->machine, other)).size != 0;) {
+		if (other.size > strlen(IMAGE_LOGIN_PREFIX) &&
+		    memcmp(other.data, IMAGE_LOGIN_PREFIX, strlen(IMAGE_LOGIN_PREFIX)) == 0 &&
+		    !slice_is(other, login) &&
+		    key_ids_contain(&keys, envelope_key_id(machine_secret(node->machine, other))))
+			uses[count++] = (struct secret_use){other, other};
+	}
+	secrets_bundle(node, (struct secret_uses){uses, count}, bundle);
 	mem_free(login);
 }
 

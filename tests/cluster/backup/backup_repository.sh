@@ -86,7 +86,9 @@ succeeds "backups are resumed" "" backup resume
 succeeds "and work" "with 6 volumes" backup run
 
 printf another | of a secret put other >/dev/null
-fails "a configuration is tried first" "wrong password" backup configure --repository "$work/repository" --password-secret other
+said=$(backup configure --repository "$work/repository" --password-secret other 2>&1) && fail "a wrong password is accepted"
+has "a configuration is tried first" "$said" "wrong password"
+same "and no remedy is guessed" "$(tail -n 1 <<<"$said")" "The configuration is unchanged."
 fails "a restore needs an empty directory" "is not empty" backup restore "${direct[@]}"
 fails "and a backup that exists" "no backup 20200101T000000Z" backup restore 20200101T000000Z --volumes
 job_file bad 'job bad { type = service volumes = {failing: "f", silent: "s", text: "t"} exec = ["sleep", "1000"] backup = {

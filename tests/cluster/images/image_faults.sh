@@ -47,11 +47,7 @@ for kind in ping token tag index manifest redirect config layer; do
 		fresh
 		said=$(attempt $kind $fault 1)
 		same "the fault $fault has hit the request $kind" "$(cat front/fault)" ""
-		case $kind:$fault in
-		ping:hang | token:hang | tag:hang | index:hang | manifest:hang)
-			has "a lookup says that the registry is silent" "$said" "$proxy has sent nothing for 3 s" ;;
-		*) same "it is retried" "$said" "/mark-$serial" ;;
-		esac
+		same "it is retried" "$said" "/mark-$serial"
 		until_true "and leaves nothing" is_tidy
 	done
 done

@@ -43,12 +43,15 @@ ctl registry logout "$proxy" || fail "cannot log out"
 has "a logout ends it" "$(in_image "$app")" "denies access"
 ctl registry login -u me <<<"$password" >/dev/null
 has "the default is the registry of short names" "$(ctl secret list)" "clusterd.registry.docker.io"
+ctl registry logout
+ctl registry login -u me registry-1.docker.io <<<"$password" >/dev/null
+has "whose host shares its login" "$(ctl secret list)" "clusterd.registry.docker.io"
 
 # --- Credential helpers
 helper() { printf '#!/bin/sh\n%s\n' "$2" >"helpers/docker-credential-$1" && chmod +x "helpers/docker-credential-$1"; }
 configure 'credential-helpers = [ "containers-auth.json", # the logins' '"none", "cloud" ]'
 helper none 'echo credentials not found in native keychain; exit 1'
-has "a missing helper is named" "$(in_image "$app")" "docker-credential-cloud is not installed"
+has "a missing helper is named, and no package" "$(in_image "$app" | grep -v package)" "docker-credential-cloud is not installed"
 helper cloud 'echo the role has expired; exit 1'
 has "so is its failure" "$(in_image "$app")" "docker-credential-cloud: the role has expired"
 for user in robot '<token>'; do
@@ -58,6 +61,19 @@ for user in robot '<token>'; do
 	same "a helper gives the login of $user" "$(in_image "$app")" "/mark-$serial"
 done
 rm front/login
+
+# --- Refusals
+configure ''
+echo 403 0 the token has expired >front/refusal
+has "a refusal has the registry's reason" "$(in_image "$app")" "HTTP 403: the token has expired"
+echo 429 3600 no more today >front/refusal
+has "a long Retry-After is reported" "$(in_image "$app" | grep 'no more today')" "a wait of 3600 s"
+echo 429 3 not so fast >front/refusal
+in_image "$app" >waited &
+until_true "a short one is honored" grep -q 'trying again in 3 s' node.log
+rm front/refusal
+wait $!
+same "and the lookup then succeeds" "$(cat waited)" "/mark-$serial"
 
 # --- TLS. The proxy answers for every host itself.
 configure ''
@@ -76,6 +92,22 @@ echo layer 404 99 >front/fault
 same "and the registry for what it lacks" "$(in_image registry.test/team/app)" "/mark-$serial"
 same "which was one layer" "$(grep -E 'tag|manifest|config|layer' secure/requests)" "GET layer"
 rm front/fault
+
+# --- A login follows the host that is contacted, with curl and with skopeo
+printf robot:for-the-proxy >front/login
+ctl registry login registry.test -u robot <<<for-the-proxy >/dev/null
+configure '[[registry]]' 'prefix = "registry.test/team"' "location = \"$proxy/library\""
+has "the login for a name does not go to its location" "$(in_image registry.test/team/app)" "$proxy denies access"
+ctl registry login "$proxy" -u robot <<<for-the-proxy >/dev/null
+fresh
+same "the location's own does" "$(in_image registry.test/team/app)" "/mark-$serial"
+for setting in '' 'pull-from-mirror = "all"'; do
+	configure '[[registry]]' 'location = "registry.test/team"' '[[registry.mirror]]' "location = \"$proxy/library\"" 'insecure = true' "$setting"
+	fresh
+	same "so does a mirror's, beside an image_secret ($setting)" "$(in_image registry.test/team/app 'image_secret = "other"')" "/mark-$serial"
+done
+rm front/login
+ctl registry logout "$proxy"
 
 # --- What only skopeo implements still holds
 configure '[[registry]]' "location = \"$proxy\"" 'blocked = true'

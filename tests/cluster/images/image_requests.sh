@@ -93,5 +93,8 @@ said=$(service pinned "image = \"$proxy/web\"")
 digest=$(grep -o '@sha256:[0-9a-f]*' <<<"$said") || fail "job run names no digest: $said"
 same "the digest that job run names needs no registry" "$(step "image = \"$proxy/web$digest\"" 'echo $V')" 2
 compose down >/dev/null
+printf '#!/bin/sh\necho cannot load a library >&2; exit 127\n' | tee bin/docker >bin/docker-compose
+chmod +x bin/docker bin/docker-compose
+has "a Compose that cannot start says why" "$(PATH=$work/bin:$PATH ctl compose up 2>&1)" "docker-compose: cannot load a library"
 stop_node
 finish

@@ -6,6 +6,7 @@ It prints its address. Like the public registries, it demands a bearer token and
 Each request becomes a line "METHOD KIND" of DIRECTORY/requests, where KIND is ping, token, tag, index, manifest,
 redirect, config or layer. If DIRECTORY/login exists, a token needs that USER:PASSWORD, or "<token>:" and a refresh
 token. DIRECTORY/fault has "KIND FAULT TIMES", where FAULT is a status, "cut", "damage" or "hang".
+If DIRECTORY/refusal exists, it has "STATUS RETRY-AFTER MESSAGE", which is the answer for every manifest.
 """
 
 import base64
@@ -91,6 +92,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.pass_on(self.path.removeprefix("/storage"))
         elif authorization != "Bearer granted":
             self.answer("ping", 401, b"{}", {"WWW-Authenticate": challenge})
+        elif "/manifests/" in self.path and (directory / "refusal").exists():
+            status, wait, message = (directory / "refusal").read_text().strip().split(" ", 2)
+            body = b'{"errors": [{"message": "%s"}]}' % message.encode()
+            self.answer("refusal", int(status), body, {"Retry-After": wait})
         elif "/blobs/" in self.path:
             self.answer("redirect", 307, b"", {"Location": "/storage" + self.path})
         else:

@@ -387,8 +387,7 @@ static int install_jobs(struct backup *backup, const char *node)
 	if (code == EXIT_DONE)
 		code = submit(backup, &setup, REGISTRATION_ONLY);
 	if (code == EXIT_DONE && (code = dispatch(backup, BACKUP_SETUP_JOB, "[\"open\"]")) != EXIT_DONE)
-		fprintf(stderr, "The configuration is unchanged. Choose a node without --sandbox-strict that has "
-		                "clusterctl and restic in its daemon's PATH.\n");
+		fprintf(stderr, "The configuration is unchanged.\n");
 	if (code == EXIT_DONE)
 		code = create_keys(backup);
 	if (code == EXIT_DONE)

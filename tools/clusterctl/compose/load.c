@@ -24,15 +24,22 @@ static void add(struct compose *compose, struct compose_words *words, const char
 
 /* ---- Docker Compose ---- */
 
+/* If there is none, it prints why each one that is installed has failed. */
 static bool find_program(struct compose *compose)
 {
 	static const char *const candidates[][5] = {{"docker", "compose", "version", NULL},
 	                                            {"docker-compose", "version", NULL}};
+	const char *causes = "";
 	for (size_t i = 0; i < 2 && compose->program.count == 0; i++) {
-		bool works = compose_run_program(compose, (struct program_call){.argv = candidates[i]}) == 0;
-		for (size_t k = 0; works && strcmp(candidates[i][k], "version") != 0; k++)
+		int code = compose_run_program(compose, (struct program_call){.argv = candidates[i]});
+		if (code != 0 && code != ERR_NOT_FOUND)
+			causes = compose_format(&compose->arena, "%sclusterctl: %s\n", causes,
+			                        compose->context->error.text);
+		for (size_t k = 0; code == 0 && strcmp(candidates[i][k], "version") != 0; k++)
 			add(compose, &compose->program, candidates[i][k]);
 	}
+	if (compose->program.count == 0)
+		fputs(causes, stderr);
 	return compose->program.count > 0;
 }
 
@@ -277,7 +284,8 @@ static int read_from_compose(struct compose *compose, struct buffer *ret_json)
 	if (!find_program(compose)) {
 		fprintf(stderr, "clusterctl: a Compose file is read by `docker compose` or `docker-compose`, version 2 "
 		                "or later, which "
-		                "needs no engine\nInstall one, or pass the output of `docker compose config --format "
+		                "needs no engine\nInstall one that works, or pass the output of `docker compose config "
+		                "--format "
 		                "json` with --json.\n");
 		return EXIT_FAILED;
 	}
