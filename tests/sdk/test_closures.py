@@ -1,6 +1,7 @@
 """A run gets the variables and the context of its call, and the usual mistakes reach the instance's log."""
 
 import asyncio
+import collections
 import contextvars
 import dataclasses
 import datetime
@@ -69,6 +70,53 @@ def test_arguments_are_copied():
         return await asyncio.gather(*runs)
 
     assert outcome(workflow) == ([10, 20, 30], "")
+
+
+class Basket(dict):
+    pass
+
+
+class Rows(list):
+    pass
+
+
+@pytest.mark.parametrize("make", [collections.defaultdict, collections.Counter, collections.OrderedDict, Basket])
+def test_arguments_of_subclasses_are_copied_and_keep_their_classes(make):
+    async def workflow(ctx):
+        def read(sent):
+            return [len(sent), len(sent["rows"][0]), type(sent) is type(batch), type(sent["rows"]) is Rows]
+
+        batch, runs = make(), []
+        batch["rows"] = Rows([[]])
+        for item in range(2):
+            batch[item] = 1
+            batch["rows"][0].append(item)
+            runs.append(ctx.run("read", read, batch))
+        return await asyncio.gather(*runs)
+
+    assert outcome(workflow) == ([[2, 1, True, True], [3, 2, True, True]], "")
+
+
+def test_an_argument_that_cannot_be_copied_is_shared_with_a_warning():
+    class Frozen(dict):
+        def __setitem__(self, key, value):
+            raise TypeError("it is frozen")
+
+    async def workflow(ctx):
+        return await ctx.run("read", len, Frozen(a=1))
+
+    result, log = outcome(workflow)
+    assert result == 1 and "cannot copy the Frozen" in log
+
+
+def test_functions_inside_arguments_see_their_variables_as_they_were_at_the_call():
+    async def workflow(ctx):
+        senders, runs = {"mail": [(lambda: user,)]}, []
+        for user in "abc":
+            runs.append(ctx.run("send", lambda table: table["mail"][0][0](), senders))
+        return "".join(await asyncio.gather(*runs))
+
+    assert outcome(workflow) == ("abc", "")
 
 
 def test_a_variable_that_a_step_assigns_stays_shared_with_a_warning():

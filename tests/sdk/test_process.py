@@ -163,3 +163,21 @@ async def workflow(ctx):
 assert Simulation().run(workflow) == [1, 2]
 """
     subprocess.run([sys.executable, "-c", source], check=True, timeout=60)
+
+
+def test_the_nodes_and_simulations_of_successive_tests_share_an_event_loop():
+    worker, loops = clusterd.Worker(), []
+
+    async def note():
+        loops.append(asyncio.get_running_loop())
+
+    @worker.workflow
+    async def notes(ctx):
+        await ctx.run("note", note)
+
+    for _ in range(2):
+        with Node() as node:
+            node.serve(worker)
+            node.client.run(notes, timeout=60)
+    Simulation().run(notes)
+    assert loops == [loops[0]] * 3

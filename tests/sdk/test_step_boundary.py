@@ -125,23 +125,46 @@ def test_a_run_without_retries_is_recorded_before_it_starts(client):
         assert client.run(once, timeout=60) == ["pay"]
 
 
-def test_a_thread_of_one_of_several_steps_gets_no_value_that_may_change(client):
+def test_a_thread_of_one_of_several_steps_gets_a_value_and_a_warning(client):
     both = threading.Barrier(2, timeout=30)
 
     async def threaded(ctx):
         def step():
             with concurrent.futures.ThreadPoolExecutor(1) as pool:
                 both.wait()
-                refusals = [type(pool.submit(each).exception()).__name__ for each in (ctx.uuid, ctx.random)]
+                kinds = [type(pool.submit(each).result()).__name__ for each in (ctx.uuid, ctx.random)]
                 same_time = pool.submit(ctx.now).result() == ctx.now()
                 traced = pool.submit(contextvars.copy_context().run, ctx.uuid).result()
                 both.wait()
-            return [*refusals, same_time, traced.version]
+            return [*kinds, same_time, traced.version]
 
         return await asyncio.gather(ctx.run("a", step), ctx.run("b", step))
 
     with serving(worker_of(client, None, threaded)):
-        assert client.run(threaded, timeout=60) == [["NondeterminismError", "NondeterminismError", True, 4]] * 2
+        instance = client.start(threaded)
+        assert client.wait(instance, 60) == [["UUID", "float", True, 4]] * 2
+        until(lambda: "cannot be traced to one step" in logs(client, instance))
+
+
+@pytest.mark.parametrize("where", ["in turn", "tasks", "threads"])
+def test_a_step_that_draws_in_several_tasks_or_threads_gets_a_warning(client, where):
+    async def draws(ctx):
+        async def draw():
+            return await asyncio.to_thread(ctx.uuid) if where == "threads" else ctx.uuid()
+
+        async def step():
+            ctx.random()
+            values = await asyncio.gather(draw(), draw()) if where == "tasks" else [await draw(), await draw()]
+            ctx.log("drawn")
+            return len(set(values))
+
+        return await ctx.run("draw", step)
+
+    with serving(worker_of(client, None, draws)):
+        instance = client.start(draws)
+        assert client.wait(instance, 60) == 2
+        until(lambda: "drawn" in logs(client, instance))
+    assert logs(client, instance).count("several tasks or threads") == (where != "in turn")
 
 
 @pytest.mark.parametrize("away", [0, 10])
@@ -178,3 +201,17 @@ def test_a_cancelled_wait_of_an_async_client_ends_its_polls(client, monkeypatch)
     with serving(worker_of(client, None, forever)):
         asyncio.run(wait_briefly(client.start(forever)))
         until(lambda: not is_waiting())
+
+
+def test_the_error_of_a_step_is_the_cause_of_the_workflows_failure(client):
+    def charge():
+        raise LookupError("no funds") from OSError("the bank is closed")
+
+    async def pays(ctx):
+        await ctx.run("charge", charge, retries=0)
+
+    with serving(worker_of(client, None, pays)), pytest.raises(clusterd.WorkflowError) as raised:
+        client.run(pays, timeout=60)
+    cause = raised.value.__cause__
+    assert (raised.value.type, cause.type, cause.message) == ("StepError", "LookupError", "no funds")
+    assert (cause.__cause__.type, cause.__cause__.__cause__) == ("OSError", None)

@@ -1,7 +1,7 @@
 """Gives the function of a `ctx.run` the variables that it had at the call, although it begins later.
 
-The function is copied with variables of its own, and so are the local functions in those variables and in its defaults.
-Other objects stay shared, since a step may have to change them.
+The function is copied with variables of its own, and so are the local functions in those variables, in its defaults
+and in its arguments. Other objects stay shared, since a step may have to change them.
 """
 
 from __future__ import annotations
@@ -10,8 +10,10 @@ import dis
 import functools
 import sys
 import types
-from typing import Any, Callable, Sequence
+from copy import copy as shallow_copy
+from typing import Any, Callable
 
+from .logs import warn
 from .records import ATOMS
 
 CONTAINERS = (list, dict, set, bytearray)
@@ -40,45 +42,50 @@ def is_local(value: Any) -> bool:
     return bool(value.__closure__) and named is not value
 
 
-def _copy_containers(value: Any, copies: dict[int, Any]) -> Any:
+def _copy_containers(value: Any, copies: dict[int, Any], other: Callable[[Any], Any] = lambda same: same) -> Any:
+    """`other` gets each object that is not a container, and returns its replacement."""
     kind = type(value)
     if kind is tuple:
-        return tuple(_copy_containers(item, copies) for item in value)
-    if kind in CONTAINERS and id(value) not in copies:
-        copies[id(value)] = copy = value.copy()
-        for key, item in value.items() if kind is dict else enumerate(value) if kind is list else ():
-            if type(item) not in ATOMS:
-                copy[key] = _copy_containers(item, copies)
-    return copies.get(id(value), value)
+        return tuple(_copy_containers(item, copies, other) for item in value)
+    if not issubclass(kind, CONTAINERS):
+        return other(value)
+    if id(value) not in copies:
+        try:
+            copies[id(value)] = new = shallow_copy(value)
+        except Exception as error:
+            warn(f"cannot copy the {kind.__name__} among the arguments of a run, so it is shared: {error!r}")
+            return value
+        base: Any = dict if issubclass(kind, dict) else list  # The methods of a subclass may have effects.
+        if new is not value and issubclass(type(new), base):
+            for key, item in dict.items(new) if base is dict else enumerate(list.copy(new)):
+                if type(item) not in ATOMS:
+                    base.__setitem__(new, key, _copy_containers(item, copies, other))
+    return copies[id(value)]
 
 
 class Capture:
     """`assigned` has the variables that the function must share with the workflow, because it assigns them."""
 
-    def __init__(self, function: Callable[..., Any], arguments: Sequence[Any]) -> None:
+    def __init__(self, function: Callable[..., Any], arguments: tuple[Any, ...]) -> None:
         self.assigned: dict[int, tuple[str, Any]] = {}  # The name and the cell, by the id of the cell.
-        given = [function, *_copy_containers(tuple(arguments), {})] if arguments else [function]
-        self._parts = self._copy_all(given)
+        self._copy_all(function, arguments)
         if self.assigned:  # Another function may have copied such a variable before that was known.
-            self._parts = self._copy_all(given)
+            self._copy_all(function, arguments)
 
     @property
     def function(self) -> Callable[[], Any]:
         """The function for one attempt, with a copy of the arguments that no earlier attempt has changed."""
-        function: Callable[..., Any] = self._parts[0]
-        if len(self._parts) == 1:
-            return function
-        return functools.partial(function, *_copy_containers(tuple(self._parts[1:]), {}))
+        return functools.partial(self._function, *_copy_containers(self._args, {})) if self._args else self._function
 
-    def _copy_all(self, values: list[Any]) -> list[Any]:
+    def _copy_all(self, function: Callable[..., Any], arguments: tuple[Any, ...]) -> None:
         """A list of pending cells instead of recursion allows a chain of functions of any length."""
         self._copies = {key: cell for key, (_, cell) in self.assigned.items()} if self.assigned else {}
         self._pending: list[Any] = []
-        copies = list(map(self._copy, values))
+        self._function: Callable[..., Any] = self._copy(function)
+        self._args = arguments and _copy_containers(arguments, {}, self._copy)
         for cell in self._pending:
             cell.cell_contents = self._copy(cell.cell_contents)
         del self._copies, self._pending
-        return copies
 
     def _copy(self, value: Any) -> Any:
         if type(value) is functools.partial:

@@ -8,6 +8,7 @@ import datetime
 import functools
 import inspect
 import os
+import threading
 import uuid
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Mapping, NoReturn, Type, TypeVar, overload
 
@@ -15,7 +16,6 @@ from .asyncio_private import running_loop
 from .calls import Call, current_call, running_call
 from .closures import Capture
 from .definitions import Arguments, Target, target_of
-from .errors import NondeterminismError
 from .loop import end_of, pass_on
 from .operations import Child, Pending, Wait, ask
 from .requests import Request
@@ -38,8 +38,10 @@ C = TypeVar("C")
 T = TypeVar("T")
 
 EPOCH = datetime.datetime.fromtimestamp(0, datetime.timezone.utc)
-UNTRACED = ("ctx.now, ctx.random or ctx.uuid was called in a thread that cannot be traced to one step; call it before "
-            "you start the thread, or run the thread's function with contextvars.copy_context().run")
+UNTRACED = ("ctx.now, ctx.random or ctx.uuid was called in a thread that cannot be traced to one step, so a retry "
+            "may get another value; call it before you start the thread")
+UNORDERED = ("several tasks or threads of this step call ctx.random or ctx.uuid, so a retry may give them each other's "
+             "values; draw the values before you start them")
 
 
 def optional_ms(length: Seconds | None) -> int | None:
@@ -95,8 +97,8 @@ class Context:
     def _step(self, needs: Callable[[Any], object] | None = None) -> Call | None:
         """Returns the attempt that is calling, or None for the function itself.
 
-        A thread that a step starts lacks its context variables, so any attempt may be the one. They must agree on what
-        the caller `needs`.
+        A thread that a step starts lacks its context variables, so any attempt may be the one. Unless they agree on
+        what the caller `needs`, the log warns, and the result is None.
         """
         execution = self._execution
         if running_loop() is execution.loop:
@@ -104,12 +106,15 @@ class Context:
         calls = [call] if (call := running_call.get()) else [each for each in execution.users if isinstance(each, Call)]
         found = {(needs or id)(each): each for each in calls if each._run and each._run._execution is execution}
         if needs and len(found) != 1 and (found or not execution.ended):
-            execution.log.warn(UNTRACED)
-            raise NondeterminismError(UNTRACED)
+            for log in [each.log for each in found.values()] or [execution.log]:
+                log.warn(UNTRACED)
         return found.popitem()[1] if len(found) == 1 else None
 
     def _draw(self) -> bytes:
         if step := self._step(needs=id):
+            caller = (running_loop() and asyncio.current_task()) or threading.current_thread()
+            if vars(step).setdefault("_first_to_draw", caller) is not caller:
+                step.log.warn(UNORDERED)
             return self._execution.digest(f"step {step.ref} {next(step._draws)}")
         return self._execution.draw() if running_loop() is self._execution.loop else os.urandom(16)
 
@@ -207,9 +212,9 @@ class Context:
     ) -> Any:
         """Runs a function in this worker, at least once, and records its result.
 
-        The objects in a closure's variables are shared, so a retry sees what an earlier attempt did to them. Methods
-        of a local class and functions under `functools.cache` read their variables late. Pass such data in `args` if
-        the workflow changes it while the step is open.
+        The objects in a closure's variables are shared, so a retry sees what an earlier attempt did to them. Functions
+        inside those objects, such as methods or the values of a dictionary, read their variables late. Pass such data
+        in `args` if the workflow changes it while the step is open.
 
         Without `type`, the result keeps its subclasses, generic models, attributes that are not fields, a model's set
         fields, and the `ZoneInfo` of a datetime. Mappings other than Counter, OrderedDict and defaultdict become dicts.

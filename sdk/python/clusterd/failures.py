@@ -40,8 +40,10 @@ def members_of(error: BaseException, scope: Scope | None = None) -> dict[str, An
     members = last = _details(error, scope)
     cause: Any = error
     room = MEMBER_BYTES
-    for _ in range(CAUSES):
-        if (cause := cause.__cause__ or (None if cause.__suppress_context__ else cause.__context__)) is None:
+    for position in range(CAUSES):
+        if position or not isinstance(error, StepError):  # The step's own exception is the first cause of a StepError.
+            cause = cause.__cause__ or (None if cause.__suppress_context__ else cause.__context__)
+        if cause is None:
             break
         kind, text = (cause.type, cause.message) if isinstance(cause, StepError) else (type(cause).__name__, None)
         described = {"type": kind, "message": storable(text or message_of(cause), CAUSE_CHARACTERS)}

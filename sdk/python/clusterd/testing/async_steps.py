@@ -1,6 +1,6 @@
-"""Runs the async steps of all simulations on one event loop, as a worker does, so that they can share connections.
+"""Runs the async steps of all simulations and test nodes on one event loop, so that they can share connections.
 
-The loop has its own thread, because the test may be running another. Simulations that overlap get a loop each.
+The loop runs in another thread, because the test may be running one itself. Users that overlap get a loop each.
 """
 
 from __future__ import annotations
@@ -8,12 +8,28 @@ from __future__ import annotations
 import asyncio
 import atexit
 import concurrent.futures
+import contextlib
 import os
-from typing import Any, Awaitable
+from typing import Any, Awaitable, Iterator
 
 from ..step_loop import containing_exits
 
-_idle: dict[int, list[tuple[concurrent.futures.Executor, asyncio.AbstractEventLoop]]] = {}  # By the id of the process.
+_Shared = tuple[concurrent.futures.Executor, asyncio.AbstractEventLoop]
+_idle: dict[int, list[_Shared]] = {}  # By the id of the process.
+
+
+@contextlib.contextmanager
+def shared_loop() -> Iterator[_Shared]:
+    idle = _idle.setdefault(os.getpid(), [])
+    try:
+        thread, loop = idle.pop()
+    except IndexError:
+        thread, loop = concurrent.futures.ThreadPoolExecutor(1), asyncio.new_event_loop()
+        atexit.register(lambda: None if loop.is_running() else loop.close())
+    try:
+        yield thread, loop
+    finally:
+        idle.append((thread, loop))
 
 
 def run_async(step: Awaitable[Any]) -> Any:
@@ -21,14 +37,6 @@ def run_async(step: Awaitable[Any]) -> Any:
         with containing_exits():
             return await step
 
-    idle = _idle.setdefault(os.getpid(), [])
-    try:
-        thread, loop = idle.pop()
-    except IndexError:
-        thread, loop = concurrent.futures.ThreadPoolExecutor(1), asyncio.new_event_loop()
-        atexit.register(loop.close)
-    try:
+    with shared_loop() as (thread, loop):
         task: asyncio.Task[object] = loop.create_task(wait())
         return thread.submit(lambda: loop.run_until_complete(task)).result()
-    finally:
-        idle.append((thread, loop))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import contextvars
 import os
 import shutil
 import subprocess
@@ -17,6 +16,7 @@ from pathlib import Path
 from ..client import Client
 from ..errors import Error
 from ..worker import Worker
+from .async_steps import shared_loop
 
 START_SECONDS = 60.0
 
@@ -72,7 +72,9 @@ class Node:
         copy = Worker(self.client, concurrency=worker._concurrency, cache=worker._cache)
         copy.definitions = dict(worker.definitions)
         copy.register()
-        thread = threading.Thread(None, contextvars.copy_context().run, "clusterd-worker", [copy.run], daemon=True)
+        _, loop = self._stack.enter_context(shared_loop())
+        serving = loop.create_task(copy._run(lambda: None))
+        thread = threading.Thread(target=loop.run_until_complete, args=[serving], name="clusterd-worker", daemon=True)
         thread.start()
         self._stack.callback(thread.join)
         self._stack.callback(copy.stop)  # The second request abandons the running calls.
