@@ -118,10 +118,11 @@ class Workflows:
         serve = self._serve_run if "run" in given else self._try if given["activation"].get("check") else self._activate
         return job.start(call, serve(job, definition, assignment, call))
 
-    async def _wait_for(self, instance: int) -> None:
+    async def _lock(self, instance: int) -> None:
         while instance in self._busy:
             event = self._busy[instance] = self._busy[instance] or asyncio.Event()
             await event.wait()
+        self._busy[instance] = None
 
     def _unlock(self, instance: int) -> None:
         if event := self._busy.pop(instance):
@@ -173,9 +174,7 @@ class Workflows:
     async def _activate(self, job: _Turns, definition: Definition, assignment: Entry, call: Call) -> bytes:
         instance, activation = call.instance, assignment["input"]["activation"]
         token, after, outcomes = activation.get("token"), activation["after"], activation.get("entries")
-        if instance in self._busy:
-            await self._wait_for(instance)
-        self._busy[instance] = None
+        await self._lock(instance)
         execution = self._cache.pop(instance, None)
         try:
             if execution is not None and token and execution.token == token and outcomes is None:
@@ -323,8 +322,7 @@ class Workflows:
             attempt.call.log.send_to(call.log.address)
             attempt.call._chunks.send_to(assignment["call"])
             return await attempt.outcome()
-        await self._wait_for(call.instance)
-        self._busy[call.instance] = None
+        await self._lock(call.instance)
         try:
             attempt = await self._find_run(job, definition, assignment, call)
         except (Blocked, Error) as error:

@@ -11,7 +11,8 @@ import contextlib
 from types import FrameType
 from typing import Any, Callable, Optional, Sequence
 
-RELAYS = ("_done_callback", "_inner_done_callback", "_log_on_exception", "_on_completion")
+GATHER = ("_done_callback",)
+RELAYS = (*GATHER, "_inner_done_callback", "_log_on_exception", "_on_completion")
 
 
 def _find_running_loop() -> asyncio.AbstractEventLoop | None:
@@ -64,10 +65,6 @@ def gathered(future: Any) -> Sequence[Any]:
 def is_relay(frame: FrameType, names: Sequence[str] = RELAYS) -> bool:
     """Whether this is gather, shield or wait, which only passes an outcome on to its own future."""
     return frame.f_code.co_name in names and frame.f_globals.get("__name__") == "asyncio.tasks"
-
-
-def is_gather(frame: FrameType) -> bool:
-    return is_relay(frame, RELAYS[:1])
 
 
 def relayed_to(frame: FrameType) -> asyncio.Future[Any] | None:

@@ -17,7 +17,6 @@ from .logs import warn
 from .records import ATOMS
 
 CONTAINERS = (list, dict, set, bytearray)
-COPIED = (types.FunctionType, functools.partial)
 
 
 @functools.lru_cache(maxsize=4096)
@@ -75,7 +74,9 @@ class Capture:
     @property
     def function(self) -> Callable[[], Any]:
         """The function for one attempt, with a copy of the arguments that no earlier attempt has changed."""
-        return functools.partial(self._function, *_copy_containers(self._args, {})) if self._args else self._function
+        if not self._args:
+            return self._function
+        return functools.partial(self._function, *_copy_containers(self._args, {}))
 
     def _copy_all(self, function: Callable[..., Any], arguments: tuple[Any, ...]) -> None:
         """A list of pending cells instead of recursion allows a chain of functions of any length."""
@@ -99,8 +100,7 @@ class Capture:
             self.assigned[id(cell)] = name, cell
         cells = tuple(map(self._copy_cell, originals))
         self._copies[id(value)] = copy = types.FunctionType(code, value.__globals__, value.__name__, None, cells)
-        if value.__defaults__:
-            copy.__defaults__ = tuple(map(self._copy, value.__defaults__))
+        copy.__defaults__ = value.__defaults__ and tuple(map(self._copy, value.__defaults__))
         if value.__kwdefaults__:
             copy.__kwdefaults__ = {name: self._copy(each) for name, each in value.__kwdefaults__.items()}
         copy.__qualname__, copy.__annotations__, copy.__dict__ = value.__qualname__, value.__annotations__, vars(value)
@@ -113,6 +113,6 @@ class Capture:
             except ValueError:  # It has no value yet.
                 return cell
             self._copies[id(cell)] = copy = types.CellType(contents)
-            if type(contents) in COPIED:
+            if type(contents) in (types.FunctionType, functools.partial):
                 self._pending.append(copy)
         return self._copies[id(cell)]

@@ -27,7 +27,7 @@ from .context import Context
 from .definitions import Definition
 from .errors import NondeterminismError, SignalTimeout, describe, leaves, storable
 from .logs import Log, current_log
-from .loop import HANDLED, Loop, Task, handling, nondeterminism, note_handling
+from .loop import HANDLED, Loop, Task, handling, is_unnoticed, nondeterminism, note_handling
 from .middleware import around_workflow
 from .operations import Operation, Wait, encode_command
 from .requests import Request
@@ -42,6 +42,7 @@ Entry = Mapping[str, Any]
 EFFECTS = ("run", "call", "start", "send", "ask")
 TRACED = ("start", "send", "ask")
 WARNINGS = 100
+FAILURES_KEPT = 100
 FAILED_AT = "_clusterd_failed_at"
 
 
@@ -481,13 +482,13 @@ class Execution:
                 error = SignalTimeout(f"the reply to {operation.name} did not arrive in time")
             elif operation.op == "ask" and failure["cause"] in ("refused", "unanswered"):
                 error = failures.request_error(failure["cause"], failure)
-                mistakes.note_failure(self, operation)
             else:
                 scope = self.definition.scope if operation.op == "run" else None
                 error = failures.step_error(operation.name, failure, scope)
                 if failure["cause"] == "timeout":
                     self._note_interrupted(operation)
-                mistakes.note_failure(self, operation)
+            if not isinstance(error, SignalTimeout):
+                self.failed = [*filter(is_unnoticed, self.failed[-FAILURES_KEPT:]), operation]
             setattr(error, FAILED_AT, self.seq)
         operation.set_exception(error)
 

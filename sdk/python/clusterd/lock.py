@@ -39,7 +39,8 @@ class Lock:
     @property
     def held(self) -> bool:
         """Whether this process is sure that it still holds the lock."""
-        return self.token is not None and self._lease is not None and self._lease.is_valid()
+        lease = self._lease
+        return lease is not None and lease.process == os.getpid() and _now() < lease.valid_until
 
     def acquire(self) -> None:
         """Blocks until the lock is held.
@@ -102,26 +103,23 @@ class _Lease:
         self._revoked = threading.Event()
         self.process = os.getpid()
         # The cluster counts from the arrival of a request, so counting from its sending is safe.
-        self._valid_until = _now() + ttl
+        self.valid_until = _now() + ttl
         self.id: int = transport.write("POST", "/v1/leases", encode({"ttl": duration(ttl)}))["id"]
         threading.Thread(target=self._renew, name=f"clusterd lease {self.id}", daemon=True).start()
 
-    def is_valid(self) -> bool:
-        return _now() < self._valid_until and self.process == os.getpid()
-
     def _renew(self) -> None:
         failures = 0
-        while not self._revoked.wait(backoff(failures) if failures else self._valid_until - _now() - self._ttl * 2 / 3):
+        while not self._revoked.wait(backoff(failures) if failures else self.valid_until - _now() - self._ttl * 2 / 3):
             node, sent = self._transport.node, _now()
             try:
                 with self._transport.open(
                     node, "POST", f"/v1/leases/{self.id}/renew", timeout=self._ttl / 4
                 ) as response:
                     read_json(response)
-                self._valid_until, failures = sent + self._ttl, 0
+                self.valid_until, failures = sent + self._ttl, 0
             except FAILURES as error:
                 if not is_temporary(error):
-                    self._valid_until = 0.0
+                    self.valid_until = 0.0
                     return
                 self._transport.fail_over(node)
                 failures += 1

@@ -21,6 +21,7 @@ log = logging.getLogger("clusterd")
 step_logger = logging.getLogger("clusterd.step")
 step_logger.setLevel(logging.DEBUG)
 current_log: contextvars.ContextVar[Any] = contextvars.ContextVar("clusterd_log", default=None)
+_warn_once = functools.lru_cache(maxsize=256)(lambda text: log.warning("%s", text))
 
 
 def warn(text: str) -> None:
@@ -30,11 +31,6 @@ def warn(text: str) -> None:
         _warn_once(text)
     else:
         target.warn(text)
-
-
-@functools.lru_cache(maxsize=256)
-def _warn_once(text: str) -> None:
-    log.warning("%s", text)
 
 
 class Log:

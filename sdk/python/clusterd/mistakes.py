@@ -2,20 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from .asyncio_private import may_be_awaited
 from .loop import is_unnoticed
-from .operations import Operation
 
 if TYPE_CHECKING:
     from .execution import Execution
-
-FAILURES_KEPT = 100
-
-
-def note_failure(execution: Execution, operation: Operation[Any]) -> None:
-    execution.failed = [each for each in execution.failed[-FAILURES_KEPT:] if is_unnoticed(each)] + [operation]
 
 
 def warn_of_signal(execution: Execution, name: str) -> None:

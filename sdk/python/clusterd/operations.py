@@ -9,7 +9,7 @@ import sys
 import types
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generator, Mapping, TypeVar
 
-from .asyncio_private import is_gather
+from .asyncio_private import GATHER, is_relay
 from .closures import Capture
 from .loop import Future, Task
 from .roundtrip import to_checked_json
@@ -121,7 +121,7 @@ class Wait(Operation[T]):
         return removed
 
     def result(self) -> T:
-        if super().done() and not (self.abandoned and is_gather(sys._getframe(1))):
+        if super().done() and not (self.abandoned and is_relay(sys._getframe(1), GATHER)):
             self._hand_over()
         return super().result()
 

@@ -69,15 +69,11 @@ def _before_fork() -> None:
     _forking.mask = signal.pthread_sigmask(signal.SIG_BLOCK, STOPPING) if _replaced else None
 
 
-def _in_parent() -> None:
+def _after_fork() -> None:
     if getattr(_forking, "mask", None) is not None:
         signal.pthread_sigmask(signal.SIG_SETMASK, _forking.mask)
 
 
-def _in_child() -> None:
-    _restore()
-    _in_parent()
-
-
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(before=_before_fork, after_in_parent=_in_parent, after_in_child=_in_child)
+    os.register_at_fork(after_in_child=_restore)
+    os.register_at_fork(before=_before_fork, after_in_parent=_after_fork, after_in_child=_after_fork)

@@ -235,9 +235,7 @@ class Worker:
             logs.log.warning("%s", found["message"])
         return list(response["processes"])
 
-    def declare(self) -> list[dict[str, Any]]:
-        """The same as `register`."""
-        return self.register()
+    declare = register
 
     def check(self) -> list[Mismatch]:
         """Replays every unfinished instance of this worker's workflows, without effects. This needs the role `read`.
@@ -269,10 +267,9 @@ class Worker:
             return
         self._is_idle = False
         if _in_pool():
-            asyncio.run(self.serve())
-        else:
-            with signals.stopping(self.stop) as stopped:
-                asyncio.run(self._run(stopped))
+            return asyncio.run(self.serve())
+        with signals.stopping(self.stop) as stopped:
+            asyncio.run(self._run(stopped))
 
     async def _run(self, stopped: Callable[[], object]) -> None:
         # From Python 3.12, a handler runs in the failed task's context, so its error reaches the step's log.

@@ -216,10 +216,9 @@ class Simulation:
 
     def _record(self, instance: State, outcome: Entry) -> None:
         """Delivers an outcome, and then the queued signals that the function waits for, oldest first."""
-        following: Entry | None = outcome
-        while following is not None:
+        self._deliver(instance, outcome)
+        while following := self._take_signal(instance):
             self._deliver(instance, following)
-            following = self._take_signal(instance)
 
     def _deliver(self, instance: State, outcome: Entry) -> None:
         execution, after = instance.execution, instance.execution.seq
