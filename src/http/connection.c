@@ -136,6 +136,17 @@ static void connection_free(struct http_connection *connection)
 	mem_free(connection);
 }
 
+/* A worker that still has a connection is alive. It may merely have closed one that was idle. */
+static bool is_last_of_worker(const struct http_connection *connection)
+{
+	const struct http_connection *other;
+	TAILQ_FOREACH (other, &connection->listener->connections, link) {
+		if (other != connection && other->worker == connection->worker && other->evhttp != NULL)
+			return false;
+	}
+	return true;
+}
+
 static void on_close(struct evhttp_connection *evhttp, void *context)
 {
 	(void)evhttp;
@@ -143,7 +154,7 @@ static void on_close(struct evhttp_connection *evhttp, void *context)
 	share_the_loop(connection->listener);
 	if (connection->exchange != NULL)
 		exchange_abandon(connection->exchange);
-	if (connection->worker != 0)
+	if (connection->worker != 0 && is_last_of_worker(connection))
 		workers_connection_closed(connection->listener->http, connection->worker);
 	connection_free(connection);
 }

@@ -92,6 +92,24 @@ class Proxies(NodeTest):
         self.node.post("/v1/workflows/Call/start")
         until(lambda: [worker["running"] for worker in self.node.get("/v1/workers")["items"]] == [1], 10)
 
+    def test_a_worker_outlives_one_of_its_two_connections(self) -> None:
+        self.node.post("/v1/definitions", "process Twice() -> Text  workflow CallTwice() -> Text { Twice() }")
+        poll = {"worker": "two", "processes": ["Twice"], "concurrency": 1, "pid": 2}
+        kept, idle = (http.client.HTTPConnection("127.0.0.1", self.node.port, timeout=30) for _ in range(2))
+        self.addCleanup(kept.close)
+        for connection in (kept, idle):
+            connection.request("POST", "/v1/workers/poll", json.dumps(poll), self.node.authorization)
+            self.assertEqual(json.load(connection.getresponse())["calls"], [])
+        idle.close()
+        self.node.post("/v1/workflows/CallTwice/start")
+
+        def running() -> list[int]:
+            return [worker["running"] for worker in self.node.get("/v1/workers")["items"] if worker["pid"] == 2]
+
+        until(lambda: running() == [1], 10)
+        kept.close()
+        until(lambda: not running(), 20)
+
     def test_the_document_keeps_a_prefix(self) -> None:
         server = self.node.get("/openapi.json")["servers"][0]["url"]
         self.assertEqual(urljoin("http://proxy.test/clusterd/openapi.json", server), "http://proxy.test/clusterd/")
