@@ -1,5 +1,10 @@
 // One bad function or step harms no other instance. Each test has its own node, and they wait at the same time.
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import http from "node:http";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "clusterd";
@@ -112,6 +117,29 @@ describe("a worker", { concurrency: true, timeout: 120000 }, () => {
     assert.equal(await client.wait(id), "slow");
     assert.match(child.printed, new RegExp(`warning: ask in workflow ${id} blocks the event loop`));
     await until(async () => /blocks the event loop/.test(await logOf(client, id)));
+  });
+
+  test("leaves no idle connection of its watchdog, whose end a node could take for the worker's", async (t) => {
+    const node = await nodeFor(t);
+    const line = (file) => readFileSync(join(node.dataDir, file), "utf8").trim();
+    const modes = new Set();
+    const proxy = http.createServer(async (request, response) => {
+      const { method, headers, url } = request;
+      const body = await text(request);
+      if (body.includes('"concurrency":0,"wait":"0ms"')) modes.add(headers.connection);
+      const passOn = (answer) => answer.pipe(response.writeHead(answer.statusCode, answer.headers));
+      const onward = http.request(new URL(url, line("http-endpoint")), { method, headers }, passOn);
+      onward.on("error", () => response.destroy()).end(body);
+    });
+    await once(proxy.listen(0, "127.0.0.1"), "listening");
+    t.after(() => (proxy.closeAllConnections(), proxy.close()));
+    const code = `worker.workflow("Block", (ctx) =>
+      ctx.run("block", () => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30000)));`;
+    const environment = { CLUSTERD_URL: `http://127.0.0.1:${proxy.address().port}`, CLUSTERD_TOKEN: line("token") };
+    await spawnWorker(t, node, code, {}, environment).connected;
+    await node.client.start("Block");
+    await until(() => modes.size > 0);
+    assert.deepEqual([...modes], ["close"]);
   });
 
   test("gets back the slot of a step that never ends, and exits on SIGTERM all the same", async (t) => {

@@ -187,7 +187,7 @@ export class Transport {
   portableOptions(headers: Record<string, string> | undefined): object {
     const { ca, cert, key, pfx, passphrase, servername, rejectUnauthorized = true } = this.#tls;
     const tls = { ca, cert, key, pfx, passphrase, servername, rejectUnauthorized };
-    return { ...tls, method: "POST", headers: { authorization: this.#authorization, ...headers } };
+    return { ...tls, method: "POST", headers: { authorization: this.#authorization, connection: "close", ...headers } };
   }
 
   close(): void {
@@ -299,22 +299,30 @@ export class Transport {
         signal,
       });
       outgoing.setTimeout(timeoutMs); // Takes effect when the connection is open.
+      // Bun reports no error for a request that is destroyed, so the promise and the body get theirs from here.
+      let response: http.IncomingMessage | undefined;
+      const giveUp = () => {
+        const error = new NetworkError("the node did not respond");
+        reject(error);
+        if (!response?.complete) response?.destroy(error);
+        outgoing.destroy(error);
+      };
       // If the event loop was blocked, the response may be waiting to be read.
       outgoing.on("timeout", () => {
         const { socket } = outgoing;
         const read = socket?.bytesRead;
         setImmediate(() => {
-          if (socket?.bytesRead === read) outgoing.destroy(new Error("the node did not respond"));
+          if (socket?.bytesRead === read) giveUp();
           else socket?.once("timeout", () => outgoing.emit("timeout"));
         });
       });
       const leftMs = (request.deadline ?? Infinity) + GRACE_MS - steadyNow();
       if (leftMs < 2 ** 31) {
-        const expire = () => setImmediate(() => outgoing.destroy(new Error("the node did not respond")));
-        const timer = setTimeout(expire, Math.max(leftMs, 0)).unref();
-        outgoing.on("close", () => clearTimeout(timer));
+        const timer = setTimeout(() => setImmediate(giveUp), Math.max(leftMs, 0)).unref();
+        const clear = () => clearTimeout(timer); // Bun closes the request before the body has come.
+        outgoing.on("close", () => (response?.complete === false ? response.on("close", clear) : clear()));
       }
-      outgoing.on("response", resolve);
+      outgoing.on("response", (incoming) => resolve((response = incoming)));
       outgoing.on("error", (error: NodeJS.ErrnoException) => {
         reject(CERTIFICATE_PROBLEM.test(error.code ?? "") ? error : new NetworkError(error.message, { cause: error }));
       });

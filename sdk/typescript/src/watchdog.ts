@@ -44,7 +44,8 @@ const PROGRAM = `(async () => {
         JSON.parse(body); // A response that is cut short, or a proxy's page, counts as lost.
         if (response.statusCode === 200) parentPort.postMessage([id, body]);
       }).catch(() => {});
-    http.request(url, { ...options, timeout: 5000 }, passOn)
+    // A node takes the end of a connection that was kept alive for a sign that the worker has died.
+    http.request(url, { ...options, agent: false, timeout: 5000 }, passOn)
       .on("timeout", function () { this.destroy(); }).on("error", () => {}).end(body);
   }
 
