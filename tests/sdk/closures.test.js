@@ -78,6 +78,58 @@ test("a late run needs no replay unless a variable has changed", async () => {
   assert.deepEqual([await replaysOf(0), await replaysOf(1)], [0, 1]);
 });
 
+class Hidden {
+  #read;
+  constructor(read) {
+    this.#read = read;
+  }
+  read() {
+    return this.#read();
+  }
+}
+
+const HOLDERS = {
+  "an object": [(read) => ({ inner: [{ read }] }), (held) => held.inner[0].read()],
+  "a getter": [(get) => Object.defineProperty({}, "value", { get }), (held) => held.value],
+  "a Map": [(read) => new Map([[1, read]]), (held) => held.get(1)()],
+  "a function's member": [(read) => Object.assign(Math.abs.bind(), { read }), (held) => held.read()],
+  "a prototype": [(read) => Object.create({ read }), (held) => held.read()],
+  "a private field": [(read) => new Hidden(read), (held) => held.read()],
+  "a proxy": [(get) => new Proxy({}, { get }), (held) => held.value],
+  "a long array": [(read) => [...Array(5000).keys(), read], (held) => held.at(-1)()],
+};
+for (const [name, [wrap, use]] of Object.entries(HOLDERS)) {
+  test(`a late run gets the variables of a closure in ${name}`, async () => {
+    const task = (ctx, held) => ctx.run("late", () => use(held), { retries: 0 });
+    const body = (ctx) => {
+      let page = 1;
+      const held = wrap(() => page);
+      return [task(ctx, held), page++][0];
+    };
+    assert.equal(await startFunction(body, { replay: false }).result(), 1);
+  });
+}
+
+test("a late run may have a variable around it that has no value yet", async () => {
+  const body = async (ctx) => {
+    const hold = await ctx.run("reserve", () => sleep(1).then(() => "hold"), { retries: 0 });
+    return ctx.run("release", () => hold);
+  };
+  assert.equal(await startFunction(body, { replay: false }).result(), "hold");
+});
+
+test("a late run gets objects as they were at the call", async () => {
+  const body = (ctx) => {
+    const [order, bytes] = [{ lines: [1] }, Buffer.from([1])];
+    const lines = ctx.run("a", () => order.lines.length, { retries: 0 });
+    const first = ctx.run("b", (all) => all[0], { retries: 0, args: [bytes] });
+    order.lines.pop();
+    bytes.fill(2);
+    return Promise.all([lines, first]);
+  };
+  assert.deepEqual(await startFunction(body, { replay: false }).result(), [1, 1]);
+});
+
 test("a run that a middleware puts off gets the variables of its call", async () => {
   const worker = new Worker({ middleware: [{ step: (_, proceed) => sleep(1).then(proceed) }] });
   assert.deepEqual(await startFunction(overPages(3, Number), { worker }).result(), [1, 2, 3]);
@@ -199,14 +251,6 @@ describe("in a worker", () => {
       const rows = [1];
       const run = ctx.run("a", () => sleep(1000).then(() => rows.length));
       return ctx.sleep(1).then(() => (rows.pop(), run));
-    },
-    Mutated(ctx) {
-      const order = { lines: [1] };
-      return [ctx.run("a", () => order.lines.length, { retries: 0 }), order.lines.pop()][0];
-    },
-    Given(ctx) {
-      const bytes = Buffer.from([1]);
-      return [ctx.run("a", (all) => all[0], { retries: 0, args: [bytes] }), bytes.fill(2)][0];
     },
   };
   for (const [name, body] of Object.entries(changes)) {

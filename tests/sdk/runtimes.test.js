@@ -1,5 +1,7 @@
 // The basics of a worker in a process of its own, and what it must leave alone there. WORKER_RUNTIME runs it on Deno or Bun.
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
 import { after, before, test } from "node:test";
 import { startNode } from "clusterd/testing";
 import { collect, logOf, spawnWorker, until } from "./helpers.js";
@@ -103,4 +105,35 @@ test("a worker and a TestCluster work with fake timers", (t) => {
     assert.equal(await client.run("Faked"), 1);
     assert.match(child.printed, /simulated 1/);
   });
+});
+
+test("ctx is refused in a callback that has lost the context of its step, and the worker goes on", (t) => {
+  const code = `
+    const queue = [];
+    setInterval(() => queue.shift()?.(), 5).unref();
+    const refusal = (ctx) => { try { return ctx.uuid(); } catch (error) { return error.name; } };
+    worker.workflow("Callback", async (ctx) => {
+      const seen = await ctx.run("query", () => new Promise((done) => {
+        if (!process.versions.deno) queue.push(() => ctx.random());
+        queue.push(() => done(refusal(ctx)));
+      }));
+      return [seen, ctx.uuid().length];
+    });`;
+  return withWorker(t, code, async () => {
+    const id = await client.start("Callback");
+    assert.deepEqual(await client.wait(id), ["NonRetryableError", 36]);
+    await until(async () => /ctx cannot be used in a callback/.test(await logOf(client, id)));
+  });
+});
+
+test("a timeout ends a call to a node that is silent, before or within its response", async (t) => {
+  const server = createServer((request, response) => request.url.includes("/2") && response.write("{"));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => (server.closeAllConnections(), server.close()));
+  const code = `
+    import { Client } from "clusterd";
+    const silent = new Client({ urls: "http://127.0.0.1:${server.address().port}", token: "none" });
+    const ends = [1, 2].map((id) => silent.wait(id, { timeoutMs: 100 }).catch((error) => error.name));
+    worker.workflow("Silent", (ctx) => ctx.run("wait", () => Promise.all(ends), { timeoutMs: 10000, retries: 0 }));`;
+  return withWorker(t, code, async () => assert.deepEqual(await client.run("Silent"), Array(2).fill("TimeoutError")));
 });

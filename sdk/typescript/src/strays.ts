@@ -1,7 +1,7 @@
 // Keeps an error that a step or a workflow function leaves uncaught from ending the worker and its other calls. The errors
 // of other code are left to the runtime.
 import { scopes } from "./ambient.js";
-import { isInSlice, noteHandled, OWN_LISTENER, runningFunction, hasRejectionListener } from "./code/turns.js";
+import { isInSlice, noteHandled, OWN_LISTENER, refusals, runningFunction, hasRejectionListener } from "./code/turns.js";
 import { describe } from "./errors.js";
 import { setImmediate } from "./timers.js";
 
@@ -11,7 +11,7 @@ let isListening = false;
 function report(error: unknown): boolean {
   const scope = scopes.getStore();
   const call = scope?.call;
-  const player = scope?.player ?? runningFunction();
+  const player = refusals.get(error as object) ?? scope?.player ?? runningFunction();
   if (!call && !player) return false;
   const { message, traceback } = describe(error);
   const warning = `nothing has caught an error of ${call?.process ?? player!.workflow}: ${traceback || message}`;

@@ -33,7 +33,7 @@ import {
 import type { Origin } from "./operations.js";
 import { Received } from "./request.js";
 import { Run } from "./run.js";
-import { currentPlayer } from "./turns.js";
+import { checkInFunction, currentPlayer } from "./turns.js";
 import { DEFAULTS } from "./verdicts.js";
 
 const WITHOUT_RESULT = ["sleep", "send", "stop"];
@@ -156,6 +156,7 @@ export class Context<Args = object> {
   /** The execution, for a use that a replay has to repeat. */
   get #durable(): Execution {
     checkOutsideRun("ctx");
+    checkInFunction(this.#execution);
     return this.#execution;
   }
 
@@ -186,8 +187,7 @@ export class Context<Args = object> {
    * An attempt times out after one hour, unless `timeoutMs` is set.
    *
    * The function sees the `AsyncLocalStorage` values and the variables of this call, even if it starts later or is retried.
-   * If a variable has changed by then, it starts from a replay, and so gets its own objects; `args` avoids that cost.
-   * Objects are not copied otherwise, and after an `await` it may see later values.
+   * If anything may have changed by then, a replay starts it, with its own objects. After an `await` it may see later values.
    * @param name Identifies the step in the journal, the history and the logs. It need not be unique.
    * @param work A function, sync or async, which may be a closure. `call.ref` is the same for every attempt.
    * @param options With `args`, the function gets these instead of the call, which `currentCall()` still returns.
@@ -227,7 +227,7 @@ export class Context<Args = object> {
     encodeName(name);
     const args = [encodeValue(linkMembers(name, options), "the key")];
     const run = new Run(this.#execution, "link", createLink, args, RUN_TIMEOUT_MS);
-    run.waitsForCall = true;
+    [run.waitsForCall, run.isUnchanged] = [true, () => true];
     return this.#issue("run", "link", ',"name":"link"', { convert: unpackExact, run, needs: "ctx.link()" });
   }
 

@@ -49,6 +49,7 @@ export class Execution {
   onRun?: (run: Run, isNew: boolean) => void;
   /** Called as soon as the watchdog has stopped the function. */
   onStall?: (message: string) => void;
+  ctx?: Context;
   checkedRuns = 0;
   /** The steps that were cancelled or have timed out. */
   readonly interrupted: string[] = [];
@@ -283,7 +284,7 @@ export class Execution {
   async #main(args: unknown): Promise<void> {
     let end: () => void;
     try {
-      const ctx = new Context(this);
+      const ctx = (this.ctx = new Context(this));
       const { body, schema, middleware } = this.code;
       const checked = async () => body(ctx, (await this.validate(schema!, args, "arguments", "start")) as never);
       const result = await through(middleware, "workflow", ctx, schema ? checked : () => body(ctx, args as never));

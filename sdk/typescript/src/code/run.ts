@@ -7,8 +7,6 @@ import { startLate } from "./replayer.js";
 import { hasTimeLeft } from "./turns.js";
 import { readVariables, type AnyFunction } from "./variables.js";
 
-const CHECKED_MAX = 200;
-
 export class Run implements Work {
   readonly exact = true;
   readonly context = new AsyncResource("clusterd.run");
@@ -23,7 +21,6 @@ export class Run implements Work {
   waitsForCall = false;
   /** Set if its variables were read at the call. */
   isUnchanged?: () => boolean;
-  #changedData?: () => string[];
 
   constructor(
     readonly execution: Execution,
@@ -39,18 +36,12 @@ export class Run implements Work {
   /** Reads the variables, so that a late start may need no replay. */
   keepVariables(): void {
     if (!this.isAtCall || this.isUnchanged || !hasTimeLeft()) return;
-    this.isUnchanged = readVariables([this.closure, ...(this.args ?? [])], this.execution.code.body);
-    this.#changedData = this.#watch(false);
+    this.isUnchanged = readVariables([this.closure, ...(this.args ?? [])], this.execution);
   }
 
-  #watch(afterAwait: boolean): (() => string[]) | undefined {
-    if (!checks.enabled || this.execution.checkedRuns++ >= CHECKED_MAX) return undefined;
-    return watchData(this.closure, this.args ?? [], afterAwait);
-  }
-
-  #warn(call: Call, when: string, changed: string[]): void {
+  #warn(call: Call, changed: string[]): void {
     const warning =
-      `warning: the run ${this.name} ${when} after ${changed.join(", ")} changed, and may see that; ` +
+      `warning: the run ${this.name} was still at work after ${changed.join(", ")} changed, and may see that; ` +
       "pass a copy, as in ctx.run(name, work, { args: [structuredClone(value)] })";
     if (changed.length > 0 && this.execution.isNewWarning(warning)) call.log(warning);
   }
@@ -61,10 +52,10 @@ export class Run implements Work {
 
   invoke(attempt: Attempt): unknown {
     attempt.run = this;
-    if (this.#changedData) this.#warn(attempt, "starts", this.#changedData());
-    const changed = this.#watch(true);
+    const isChecked = checks.enabled && this.execution.checkedRuns++ < checks.runsMax;
+    const changed = isChecked && watchData(this.closure, this.args ?? []);
     const output = this.closure.apply(undefined, (this.args ?? [attempt]) as never);
     if (!changed || !(output instanceof Promise)) return output;
-    return output.finally(() => this.#warn(attempt, "was still at work", changed()));
+    return output.finally(() => this.#warn(attempt, changed()));
   }
 }

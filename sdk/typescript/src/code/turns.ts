@@ -6,7 +6,7 @@
 // listener of the program or of a test runner would still take it for an error. If there may be one, hooks therefore give
 // every promise of a function a handler. Either way, the function's execution learns of those that nothing awaits.
 import { scopes } from "../ambient.js";
-import { errorClock } from "../errors.js";
+import { errorClock, NonRetryableError } from "../errors.js";
 import { hookPromises } from "../runtime.js";
 import { nextTick, queueMicrotask, setImmediate, steadyNow } from "../timers.js";
 import { checks } from "./checks.js";
@@ -43,6 +43,7 @@ interface Request {
 /** The number of the current turn, or 0, and its instance. The watchdog's thread reads them. */
 export const turnState = new Float64Array(new SharedArrayBuffer(2 * 8));
 
+export const refusals = new WeakMap<object, Player>(); // Errors of checkInFunction, which must not end the process.
 const waiting: Request[] = []; // A Set would keep deleted entries from the young generation's collector.
 const finished: Request[] = [];
 const created: Promise<unknown>[] = [];
@@ -61,6 +62,15 @@ export function currentPlayer(): Player | undefined {
 /** The same, but not inside a run that has started during the turn. */
 export function runningFunction(): Player | undefined {
   return current && !scopes.getStore()?.call ? current.player : undefined;
+}
+
+/** Refuses code that is not the function's own, such as a callback that a step has given to a shared connection. */
+export function checkInFunction(player: Player): void {
+  if (currentPlayer() === player || scopes.getStore()?.player === player) return;
+  const error = new NonRetryableError("ctx cannot be used in a callback, which a replay skips; use it in the function");
+  player.warn(error.message);
+  refusals.set(error, player);
+  throw error;
 }
 
 /** Whether functions have just run, and the runtime may be reporting their rejections. */

@@ -1,58 +1,85 @@
-// Tells whether a run that starts late would still see the variables of its call. JavaScript hides the variables of a
-// closure, so they are read through the inspector.
+// Tells whether a run that starts late would still see what it could at its call. Only the inspector shows variables.
+import { types } from "node:util";
 import { hasInspector, hiddenProperties } from "../runtime.js";
+import type { Execution } from "./execution.js";
 
-const FUNCTIONS_MAX = 32;
+const [FUNCTIONS_MAX, VALUES_MAX] = [32, 2000];
+const UNSET = Symbol("unset");
+const PLAIN = [null, Object.prototype, Array.prototype, Uint8Array.prototype, Buffer.prototype];
+const outside = new WeakMap<AnyFunction, Set<unknown>>();
 
 export type AnyFunction = (...args: never) => unknown;
+type Scope = { description: string; object: Record<string, unknown> }; // A copy of its variables.
 
-/** A copy of the variables in one scope. */
-export interface Scope {
-  description: string;
-  object: Record<string, unknown>;
-}
-
-/**
- * Returns the scopes around a function, the innermost first and without those that all instances share, and the values that
- * it is bound to. `top` is the outermost if that has no name, which is how the top level of a CommonJS module looks.
- */
-export function look(closure: AnyFunction): { scopes: Scope[]; top?: Scope; bound: unknown[] } {
+/** Returns the scopes around a function, the innermost first, with and without the top level, and what it is bound to. */
+export function look(closure: AnyFunction): { all: Scope[]; scopes: Scope[]; bound: unknown[] } {
   const { "[[Scopes]]": list = [], ...bound } = hiddenProperties(closure);
-  const all = Array.from(list as Scope[]);
-  const scopes = all.filter(({ description }) => !/^(Global|Module|Script)/.test(description));
-  return {
-    scopes,
-    top: all.at(-2)?.description === "Closure" ? all.at(-2) : undefined,
-    bound: Object.values(bound).flat(),
-  };
+  const all = Array.from(list as Scope[]).filter(({ description }) => description !== "Global");
+  const scopes = all.filter(({ description }) => !/^(Module|Script)/.test(description));
+  return { all, scopes, bound: Object.values(bound).flat() };
 }
 
-function isIdentical({ object: left }: Scope, other: Scope | undefined): boolean {
-  const names = Object.keys(other?.object ?? {});
-  return names.length === Object.keys(left).length && names.every((name) => Object.is(left[name], other!.object[name]));
-}
-
-/**
- * Reads the local variables of these functions, and of the functions in those variables. Returns a test of whether all
- * are still identical, or undefined if they cannot be read. The top level of the module of `workflow` may change.
- */
-export function readVariables(values: readonly unknown[], workflow: AnyFunction): (() => boolean) | undefined {
-  if (!hasInspector()) return undefined;
-  const isFunction = (value: unknown): value is AnyFunction => typeof value === "function";
-  const functions = new Set(values.filter(isFunction));
-  const read = new Map<AnyFunction, Scope[]>();
-  for (const closure of functions) {
-    if (functions.size > FUNCTIONS_MAX) return undefined;
-    const { scopes, top, bound } = look(closure);
-    if (scopes.length > 0) read.set(closure, scopes);
-    const inner = scopes.flatMap((scope) => (scope === top ? [] : Object.values(scope.object)));
-    for (const value of [...inner, ...bound]) if (isFunction(value)) functions.add(value);
+/** The value of a variable. Node.js 24 throws for one whose declaration has not been reached. */
+export function valueOf({ object }: Scope, name: string): unknown {
+  try {
+    return object[name];
+  } catch {
+    return UNSET;
   }
-  return () =>
-    [...read].every(([closure, before]) => {
-      const { scopes, top } = look(closure);
-      return scopes.every(
-        (one, at) => isIdentical(one, before[at]) || (one === top && isIdentical(one, look(workflow).top)),
-      );
-    });
+}
+
+const entries = (scope?: Scope) => Object.keys(scope?.object ?? {}).flatMap((name) => [name, valueOf(scope!, name)]);
+
+/** The keys and values of an object, or undefined if it may have hidden state, as an instance of a class may. */
+function contents(value: object): unknown[] | undefined {
+  if (types.isProxy(value) || types.isModuleNamespaceObject(value)) return undefined;
+  if ((Array.isArray(value) || types.isUint8Array(value)) && value.length > VALUES_MAX) return undefined;
+  const [prototype, found] = [Object.getPrototypeOf(value), [] as unknown[]];
+  const isSmall = (types.isMap(value) || types.isSet(value)) && value.size <= VALUES_MAX;
+  if (prototype === Date.prototype && types.isDate(value)) found.push(+value);
+  else if (isSmall && [Map.prototype, Set.prototype].includes(prototype)) found.push(...[...value.entries()].flat());
+  else if (typeof value === "function") found.push(typeof prototype === "function" && prototype.name && prototype);
+  else if (!PLAIN.includes(prototype)) return undefined;
+  for (const key of Reflect.ownKeys(value)) {
+    const member = Reflect.getOwnPropertyDescriptor(value, key)!;
+    found.push(key, ...("value" in member ? [member.value] : [member.get, member.set]));
+  }
+  return found;
+}
+
+/** The values around a workflow function, and the functions that they export. A replay would get the same ones. */
+function sharedBy(workflow: AnyFunction): Set<unknown> {
+  const values = look(workflow).all.flatMap(entries);
+  const members = values.flatMap((value) => (Object(value) === value && contents(value as object)) || []);
+  return new Set([...values, ...members.filter((one) => typeof one === "function")]);
+}
+
+const isSame = (left: unknown[], right: unknown[] | undefined) =>
+  left.length === right?.length && left.every((value, at) => Object.is(value, right[at]));
+
+/** Lists all that can be reached from these values through variables and members, or returns undefined if it cannot. */
+function reach(roots: readonly unknown[], workflow: AnyFunction, ctx: unknown): unknown[] | undefined {
+  if (!outside.has(workflow)) outside.set(workflow, sharedBy(workflow));
+  const [found, seen, shared] = [[...roots], new Set([ctx]), outside.get(workflow)!];
+  let functions = 0;
+  // The top level of a CommonJS module looks like the scope of a function.
+  const isTop = (scope: Scope) => isSame(entries(scope), entries(look(workflow).all.at(-1)));
+  for (const value of found) {
+    if (Object(value) !== value || seen.has(value) || shared.has(value)) continue;
+    seen.add(value);
+    const members = contents(value as object);
+    if (!members || found.length + members.length > VALUES_MAX) return undefined;
+    found.push(members.length, ...members);
+    if (typeof value !== "function") continue;
+    if (++functions > FUNCTIONS_MAX) return undefined;
+    const { all, scopes, bound } = look(value as AnyFunction);
+    found.push(...bound, ...scopes.filter((scope) => scope !== all.at(-1) || !isTop(scope)).flatMap(entries));
+  }
+  return found;
+}
+
+/** Returns a test of whether all that a run can reach is still identical, or undefined if that cannot be told. */
+export function readVariables(roots: readonly unknown[], { code, ctx }: Execution): (() => boolean) | undefined {
+  const before = hasInspector() ? reach(roots, code.body, ctx) : undefined;
+  return before && (() => isSame(before, reach(roots, code.body, ctx)));
 }
