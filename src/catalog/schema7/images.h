@@ -6,7 +6,7 @@
 /* clang-format off */
 #define SCHEMA_7_IMAGES \
 	"CREATE TABLE image (" \
-	"  name TEXT PRIMARY KEY," /* REPOSITORY@DIGEST */ \
+	"  name TEXT PRIMARY KEY," /* REPOSITORY@DIGEST, or REPOSITORY:TAG for the last lookup of a tag */ \
 	"  manifests TEXT NOT NULL," \
 	"  description TEXT NOT NULL," \
 	"  stored_ms INTEGER NOT NULL" \
