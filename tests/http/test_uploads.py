@@ -7,9 +7,12 @@ import json
 import os
 import re
 import shutil
+import sqlite3
 import subprocess
 import unittest
+from contextlib import closing
 from pathlib import Path
+from unittest import mock
 
 from harness import CLUSTERCTL, Node, NodeTest, until
 from test_deploy import write
@@ -77,6 +80,24 @@ class Uploads(NodeTest):
         printed = self.ctl("deploy", "--name", "x", "--print", "--", "run")
         self.assertIn("leaving out d/key, which is the cluster secret", printed.stderr)
         self.assertNotRegex(printed.stdout, "conf|copy|key|log|long|state")
+
+    def test_a_file_that_contains_the_secret_is_left_out(self) -> None:
+        secret = (self.root / "secret").read_text()
+        write(self.project, {"vars.yml": f"secret: {secret}\n", "long": "x" * 200000 + secret, "part": secret[:-1]})
+        write(self.root, {"held": f"\ufeff{secret}\r\n"})
+        (self.root / "held").chmod(0o600)
+        with mock.patch.dict(os.environ, CLUSTERD_SECRET_FILE=str(self.root / "held")):
+            self.assertEqual(self.printed(), ["part"])
+            self.assertIn("warning: sending vars.yml, which contains the cluster secret",
+                          self.ctl("file", "put", "vars.yml").stderr)
+
+    def test_a_catalog_is_left_out_under_any_name(self) -> None:
+        self.ctl("snapshot", "save", "saved").check_returncode()
+        with closing(sqlite3.connect(self.project / "app.db")) as database:
+            database.execute("CREATE TABLE orders (id)")
+        write(self.project, {"text": "x" * 68 + "clst"})
+        self.assertEqual(self.printed(), ["app.db", "text"])
+        self.assertIn("warning: sending saved, which is a node's data", self.ctl("file", "put", "saved").stderr)
 
     def test_a_named_credential_is_sent_with_a_warning(self) -> None:
         self.add_credentials("d")
@@ -203,17 +224,32 @@ class Uploads(NodeTest):
         write(self.project, {"public": "public", "token": self.ctl("token", "create", "eye", "--role", "read").stdout})
         public = json.loads(self.ctl("file", "put", "public").stdout)["sha256"]
         reader = {"Authorization": "Bearer " + (self.project / "token").read_text().strip()}
+        app, worker = ({"Authorization": "Bearer " + self.ctl("token", "create", *words).stdout.strip()}
+                       for words in (("all", "--role", "app", "--workflows", "*"), ("hand", "--role", "work")))
         rows = f"SELECT 1 FROM file WHERE instr(content, 'private') OR hash GLOB '{digest}*'"
         for node in (self.node, self.agent):
             self.assertEqual(node.sql(rows), [])
             self.assertEqual(node.request("POST", "/v1/sql", {"sql": "SELECT content FROM private_file"}).status, 400)
             self.assertEqual(node.request("GET", f"/v1/files/{digest}", headers=reader).status, 403)
             self.assertEqual(node.request("GET", f"/v1/files/{public}", headers=reader).body, b"public")
+            self.assertEqual(node.request("GET", f"/v1/files/{digest}", headers=app).status, 404)
+            for headers in (app, worker):
+                self.assertEqual(node.request("GET", f"/v1/files/{public}", headers=headers).body, b"public")
             self.assertEqual(len(node.request("GET", f"/v1/files/{digest}").body), len(large))
             for file, code in ((digest, 1), (public, 0)):
                 done = subprocess.run([CLUSTERCTL, "--address", node.line("endpoint"), "--token-file", "token", "file",
                                        "get", file, "got"], cwd=self.project, capture_output=True, text=True)
                 self.assertEqual((done.returncode, "role read" in done.stderr), (code, code == 1), done.stderr)
+        write(self.project, {"app": app["Authorization"].split()[1],
+                             "same.flow": "import File\nworkflow Keep(f: File) -> File { f }"})
+        done = self.ctl("process", "register", "same.flow")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        value = {"name": "large", "size": len(large), "sha256": digest}
+        response = self.node.request("POST", "/v1/workflows/Keep/start", {"f": value}, headers=app)
+        self.assertIn(b"was not given", response.body)
+        subprocess.run([CLUSTERCTL, "--address", self.node.line("endpoint"), "--token-file", "app", "file", "put",
+                        "large"], cwd=self.project, check=True, capture_output=True)
+        self.assertEqual(self.node.request("GET", f"/v1/files/{digest}", headers=app).status, 200)
         self.assertEqual(self.ctl("snapshot", "save", "--with-files", "backup").returncode, 0)
         self.assertIn(digest, os.listdir(self.project / "backup.files"))
 

@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "base/name_patterns.h"
 #include "catalog/tables/file_owners.h"
+#include "catalog/tables/jobs/uploads.h"
 #include "coordinator/state/code_internal.h"
 
 #define UPLOAD_KEPT_MS (7 * 24 * 3600 * 1000LL)
@@ -112,7 +113,11 @@ int apply_claim_file(struct machine *machine, const struct command *command)
 
 int file_in_scope(struct machine *machine, struct slice hash, struct slice scope)
 {
-	int found = name_patterns_match_all(scope) ? 1 : catalog_file_has_upload(machine->catalog, hash, scope);
+	/* A scope of all workflows may use any file but the private uploads of others. */
+	int restricted = name_patterns_match_all(scope) ? catalog_file_is_private(machine->catalog, hash) : 1;
+	if (restricted <= 0)
+		return restricted == 0 ? 1 : restricted;
+	int found = catalog_file_has_upload(machine->catalog, hash, scope);
 	return found != 0 ? found : catalog_file_has_owner(machine->catalog, hash, scope);
 }
 

@@ -80,7 +80,7 @@ static bool check_not_private(const struct request *request, const char *hash)
 	else if (found == 1)
 		request_refuse(request, ERR_DENIED,
 		               "permission denied: token \"%s\" has the role read, but the files of `deploy` and "
-		               "Compose need write or admin",
+		               "Compose need work, write or admin",
 		               request->message->caller->name);
 	return found == 0;
 }

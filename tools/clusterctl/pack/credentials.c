@@ -2,11 +2,13 @@
 #include "credentials.h"
 
 #include "base/memory.h"
+#include "catalog/schema.h"
 #include "executor/files/file_io.h"
 #include "net/secret_file.h"
 #include "wire/crypto/credential.h"
 #include "wire/crypto/keyring.h"
 
+#include <endian.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -19,12 +21,16 @@
 #define DEFAULT_DATA_NAME "clusterd-data"
 #define VOLUMES_SUFFIX "-volumes"
 #define BLANKS " \t\r\n"
+#define SQLITE_MAGIC "SQLite format 3"
+#define APPLICATION_ID_OFFSET 68 /* in the header of an SQLite database */
 #define NODE_DATA "is a node's data"
 
 /* What this client holds. It is read once. */
 static struct {
 	bool known;
 	struct buffer tokens; /* each followed by NUL */
+	struct buffer secrets[2 * SECRET_KEYS_MAX];
+	size_t secret_count;
 	struct stat secret_files[2];
 	size_t secret_file_count;
 } held;
@@ -63,6 +69,20 @@ static bool belongs_to_node(const char *path)
 	       strcmp(name, DEFAULT_DATA_NAME VOLUMES_SUFFIX) == 0 ||
 	       (ends_with(name, VOLUMES_SUFFIX) &&
 	        is_data_directory((struct slice){path, strlen(path) - strlen(VOLUMES_SUFFIX)}));
+}
+
+/* A catalog, or a snapshot of one. */
+static bool is_catalog(const char *path)
+{
+	char header[APPLICATION_ID_OFFSET + sizeof(uint32_t)];
+	const uint32_t id = htobe32(SCHEMA_APPLICATION_ID);
+	int file = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	if (file < 0)
+		return false;
+	ssize_t size = file_read_all(file, header, sizeof header);
+	close(file);
+	return size == (ssize_t)sizeof header && memcmp(header, SQLITE_MAGIC, sizeof SQLITE_MAGIC) == 0 &&
+	       memcmp(header + APPLICATION_ID_OFFSET, &id, sizeof id) == 0;
 }
 
 const char *credentials_inspect_place(const char *path)
@@ -110,6 +130,32 @@ static size_t derive_tokens(struct slice content, char ret_tokens[2 * SECRET_KEY
 	return count;
 }
 
+/* Without a byte order mark and the blanks around it. `text` is followed by NUL. */
+static struct slice trim(struct slice text)
+{
+	const char *start = text.data + (secret_has_byte_order_mark(text) ? strlen("\xEF\xBB\xBF") : 0);
+	const char *end = text.data + text.size;
+	start += strspn(start, BLANKS);
+	while (end > start && end[-1] != '\0' && strchr(BLANKS, end[-1]) != NULL)
+		end--;
+	return (struct slice){start, (size_t)(end - start)};
+}
+
+static void hold_secrets(struct slice content)
+{
+	struct keyring keyring;
+	if (keyring_parse(content, &keyring, NULL) != 0)
+		return;
+	for (size_t i = 0; i < keyring.count; i++) {
+		struct buffer *text = &keyring.keys[i].text;
+		const char *start = buffer_string(text);
+		struct slice secret = trim((struct slice){start, text->size});
+		if (secret.size >= SECRET_SIZE_MIN)
+			buffer_append_slice(&held.secrets[held.secret_count++], secret);
+	}
+	keyring_finish(&keyring);
+}
+
 static void hold_secret_file(const char *path)
 {
 	char tokens[2 * SECRET_KEYS_MAX][SECRET_TOKEN_SIZE];
@@ -120,6 +166,8 @@ static void hold_secret_file(const char *path)
 	size_t count = read_small_file(path, &content) ? derive_tokens(buffer_slice(&content), tokens) : 0;
 	for (size_t i = 0; i < count; i++)
 		hold_token(tokens[i]);
+	if (count != 0)
+		hold_secrets(buffer_slice(&content));
 	secret_file_forget(&content);
 }
 
@@ -155,27 +203,38 @@ static bool is_held(struct slice token)
 	return false;
 }
 
-/* Reads the file in pieces, which overlap by more than the length of a token. */
-static bool contains_held_token(const char *path)
+static const char *search_text(const char *text, size_t size)
+{
+	for (size_t at = 0; at < held.tokens.size; at += strlen(held.tokens.data + at) + 1) {
+		if (memmem(text, size, held.tokens.data + at, strlen(held.tokens.data + at)) != NULL)
+			return "contains a token of the cluster";
+	}
+	for (size_t i = 0; i < held.secret_count; i++) {
+		if (memmem(text, size, held.secrets[i].data, held.secrets[i].size) != NULL)
+			return "contains the cluster secret";
+	}
+	return NULL;
+}
+
+/* Reads the file in pieces, which overlap by more than the length of a token or a secret. */
+static const char *search_file(const char *path)
 {
 	struct buffer piece = BUFFER_EMPTY;
 	int file = held.tokens.size != 0 ? open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
-	bool found = false;
+	const char *remark = NULL;
 	if (file < 0)
-		return false;
-	size_t wanted = INSPECTED_SIZE_MAX + held.tokens.size;
+		return NULL;
+	size_t overlap = held.tokens.size + SECRET_SIZE_MAX;
+	size_t wanted = INSPECTED_SIZE_MAX + overlap;
 	char *text = buffer_reserve(&piece, wanted);
 	ssize_t size;
 	do {
 		size = file_read_all(file, text, wanted);
-		for (size_t at = 0; at < held.tokens.size && size > 0 && !found;
-		     at += strlen(held.tokens.data + at) + 1)
-			found = memmem(text, (size_t)size, held.tokens.data + at, strlen(held.tokens.data + at)) !=
-			        NULL;
-	} while (!found && size == (ssize_t)wanted && lseek(file, -(off_t)held.tokens.size, SEEK_CUR) >= 0);
+		remark = size > 0 ? search_text(text, (size_t)size) : NULL;
+	} while (remark == NULL && size == (ssize_t)wanted && lseek(file, -(off_t)overlap, SEEK_CUR) >= 0);
 	close(file);
 	buffer_finish(&piece);
-	return found;
+	return remark;
 }
 
 static bool derives_held_token(struct slice content)
@@ -196,17 +255,6 @@ static bool is_secret_file(const struct stat *status)
 			return true;
 	}
 	return false;
-}
-
-/* Without a byte order mark and the blanks around it. `text` is followed by NUL. */
-static struct slice trim(struct slice text)
-{
-	const char *start = text.data + (secret_has_byte_order_mark(text) ? strlen("\xEF\xBB\xBF") : 0);
-	const char *end = text.data + text.size;
-	start += strspn(start, BLANKS);
-	while (end > start && end[-1] != '\0' && strchr(BLANKS, end[-1]) != NULL)
-		end--;
-	return (struct slice){start, (size_t)(end - start)};
 }
 
 /* --- likeness, which only ever causes a warning --- */
@@ -247,6 +295,8 @@ const char *credentials_inspect(const struct context *context, const char *path,
 		find_held(context);
 	if (is_secret_file(status))
 		return is_secret;
+	if (S_ISREG(status->st_mode) && is_catalog(path))
+		return NODE_DATA;
 	if (S_ISREG(status->st_mode) && status->st_size <= INSPECTED_SIZE_MAX && read_small_file(path, &buffer)) {
 		const char *text = buffer_string(&buffer);
 		const struct slice content = {text, buffer.size};
@@ -256,8 +306,7 @@ const char *credentials_inspect(const struct context *context, const char *path,
 		*ret_likeness = remark == NULL ? likeness_of(last_name(path), content) : NULL;
 	}
 	buffer_finish(&buffer);
-	if (remark == NULL && S_ISREG(status->st_mode) && status->st_size <= SEARCHED_SIZE_MAX &&
-	    contains_held_token(path))
-		return "contains a token of the cluster";
+	if (remark == NULL && S_ISREG(status->st_mode) && status->st_size <= SEARCHED_SIZE_MAX)
+		return search_file(path);
 	return remark;
 }

@@ -7,8 +7,8 @@
 
 #include <sys/stat.h>
 
-/* Whether a regular file or a directory is a node's data, or a file contains a token that this client holds or is a
- * secret from which one derives. These rules are exact. A file that looks like a credential gets `ret_likeness`. */
+/* Whether a regular file or a directory is a node's data, or a file contains a token or secret that this client
+ * holds, or is a secret from which its token derives. These rules are exact. A lookalike gets `ret_likeness`. */
 const char *credentials_inspect(const struct context *context, const char *path, const struct stat *status,
                                 const char **ret_likeness);
 /* Whether `path`, with its links resolved, lies within a node's data. Data that has the working directory in it, as
