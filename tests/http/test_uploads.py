@@ -99,6 +99,16 @@ class Uploads(NodeTest):
         self.assertEqual(self.printed(), ["app.db", "text"])
         self.assertIn("warning: sending saved, which is a node's data", self.ctl("file", "put", "saved").stderr)
 
+    def test_revert_says_that_it_has_only_begun(self) -> None:
+        self.addCleanup(self.ctl, "job", "stop", "back")
+        for seconds in (90, 91):
+            write(self.project, {"j.flow": f'job back {{ type = service  exec = ["sleep", "{seconds}"] }}'})
+            done = self.ctl("job", "run", "j.flow")
+            self.assertEqual(done.returncode, 0, done.stderr)
+        done = self.ctl("job", "revert", "back", "1")
+        self.assertEqual((done.returncode, done.stdout), (0, ""), done.stderr)
+        self.assertIn("The revert has started. Wait for it with: clusterctl job rollout back --wait", done.stderr)
+
     def test_a_named_credential_is_sent_with_a_warning(self) -> None:
         self.add_credentials("d")
         files, said = self.received(["d/conf", "d/key", "d/state/lock"])

@@ -247,6 +247,9 @@ static int control(struct context *context, const struct arguments *arguments, e
 		return report(context);
 	if (action != ACTION_CORRECT && flag_value(arguments, "--wait") != NULL)
 		code = show_rollout(context, &job, true);
+	else if (action == ACTION_REVERT)
+		fprintf(stderr, "The revert has started. Wait for it with: clusterctl job rollout %s --wait\n",
+		        arguments->values[0]);
 	if (code == EXIT_DONE && left != 0)
 		tell_left_behind(context, &job, left);
 	return code;
