@@ -72,6 +72,29 @@ def test_arguments_are_copied():
     assert outcome(workflow) == ([10, 20, 30], "")
 
 
+Page = collections.namedtuple("Page", "rows")
+
+
+def test_lists_in_partials_and_named_tuples_are_copied_for_each_attempt():
+    def drain(rows):
+        taken = [rows.pop() for _ in list(rows)]
+        return taken if clusterd.current_call().attempt > 1 else 1 / 0
+
+    async def workflow(ctx):
+        batch, runs = [], []
+        for item in range(2):
+            batch[:] = [item]
+            runs += [
+                ctx.run("position", functools.partial(drain, batch)),
+                ctx.run("name", functools.partial(drain, rows=batch)),
+                ctx.run("argument", lambda send: send(), functools.partial(drain, batch)),
+                ctx.run("tuple", lambda page: drain(page.rows), Page(batch)),
+            ]
+        return await asyncio.gather(*runs)
+
+    assert outcome(workflow)[0] == [[0]] * 4 + [[1]] * 4
+
+
 class Basket(dict):
     pass
 

@@ -11,7 +11,7 @@ import functools
 import sys
 import types
 from copy import copy as shallow_copy
-from typing import Any, Callable
+from typing import Any, Callable, cast
 
 from .logs import warn
 from .records import ATOMS
@@ -44,8 +44,12 @@ def is_local(value: Any) -> bool:
 def _copy_containers(value: Any, copies: dict[int, Any], other: Callable[[Any], Any] = lambda same: same) -> Any:
     """`other` gets each object that is not a container, and returns its replacement."""
     kind = type(value)
-    if kind is tuple:
-        return tuple(_copy_containers(item, copies, other) for item in value)
+    if kind is functools.partial:
+        args, named = _copy_containers((value.args, value.keywords), copies, other)
+        inner = _copy_containers(value.func, copies, other) if type(value.func) is kind else other(value.func)
+        return functools.partial(inner, *args, **named)
+    if kind is tuple or (issubclass(kind, tuple) and hasattr(kind, "_make") and not getattr(value, "__dict__", None)):
+        return tuple.__new__(kind, [_copy_containers(item, copies, other) for item in tuple.__iter__(value)])
     if not issubclass(kind, CONTAINERS):
         return other(value)
     if id(value) not in copies:
@@ -67,23 +71,22 @@ class Capture:
 
     def __init__(self, function: Callable[..., Any], arguments: tuple[Any, ...]) -> None:
         self.assigned: dict[int, tuple[str, Any]] = {}  # The name and the cell, by the id of the cell.
-        self._copy_all(function, arguments)
+        call: Any = functools.partial(function, *arguments) if arguments else function
+        self._copy_all(call)
         if self.assigned:  # Another function may have copied such a variable before that was known.
-            self._copy_all(function, arguments)
+            self._copy_all(call)
 
     @property
     def function(self) -> Callable[[], Any]:
         """The function for one attempt, with a copy of the arguments that no earlier attempt has changed."""
-        if not self._args:
-            return self._function
-        return functools.partial(self._function, *_copy_containers(self._args, {}))
+        call = _copy_containers(self._call, {}) if type(self._call) is functools.partial else self._call
+        return cast("Callable[[], Any]", call)
 
-    def _copy_all(self, function: Callable[..., Any], arguments: tuple[Any, ...]) -> None:
+    def _copy_all(self, call: Any) -> None:
         """A list of pending cells instead of recursion allows a chain of functions of any length."""
         self._copies = {key: cell for key, (_, cell) in self.assigned.items()} if self.assigned else {}
         self._pending: list[Any] = []
-        self._function: Callable[..., Any] = self._copy(function)
-        self._args = arguments and _copy_containers(arguments, {}, self._copy)
+        self._call = _copy_containers(call, {}, self._copy) if type(call) is functools.partial else self._copy(call)
         for cell in self._pending:
             cell.cell_contents = self._copy(cell.cell_contents)
         del self._copies, self._pending
