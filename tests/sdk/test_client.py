@@ -239,6 +239,15 @@ def test_a_timeout_holds_while_a_response_trickles():
         assert_timeouts_hold(urls=f"127.0.0.1:{server.getsockname()[1]}", token="a")
 
 
+@pytest.mark.parametrize("scheme", ["http", "https"])
+def test_a_silent_node_does_not_use_up_a_short_timeout(client, scheme):
+    instance = client.start(child, Patch())
+    result = client.wait(instance, 60)
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        urls = [f"{scheme}://127.0.0.1:{silent.getsockname()[1]}", client.transport.node.url]
+        assert clusterd.Client(urls, client.transport.token).wait(instance, 0.9) == result
+
+
 def test_a_timeout_of_zero_still_asks_every_node(client):
     instance = client.start(child, Patch())
     result = client.wait(instance, 60)

@@ -178,19 +178,17 @@ def read_json(response: Response) -> Any:
 
 
 def refusal(status: int, body: bytes) -> APIError:
-    try:
-        problem = json.loads(body)
-    except ValueError:
-        problem = None
-    return APIError(status, problem if isinstance(problem, dict) else {})
+    with contextlib.suppress(ValueError):
+        if isinstance(problem := json.loads(body), dict):
+            return APIError(status, problem)
+    return APIError(status, {})
 
 
 class Node:
     """One address, with its idle connections. With a data directory, each new connection looks the address up there."""
 
     def __init__(self, url: str, context: ssl.SSLContext | None, directory: Path | None = None) -> None:
-        self.directory = directory
-        self._given_context = context
+        self.directory, self._given_context = directory, context
         self._set_url(url)
         self._idle: list[tuple[Connection, float]] = []
         self.busy: set[socket.socket] = set()
@@ -259,16 +257,14 @@ class Transport:
     ) -> None:
         if not urls:
             raise ValueError("at least one URL is required")
-        self.retry_for = retry_for
+        self.token, self.retry_for, self._context = token, retry_for, context
         self._nodes = [Node(url, context, directory) for url in urls]
         self.node = self._nodes[0]
         self.leader: Node | None = None  # The node that led at the last check, unless it has failed since.
-        self.token = token
         self._follows = len(self._nodes) > 1
         self._used = False
         self._follower: threading.Thread | None = None
         self._lock = threading.Lock()
-        self._context = context
         self._process = os.getpid()
         _transports.add(self)
 
@@ -317,18 +313,19 @@ class Transport:
                     self._follower = None
                     return
                 self._used = False
-            current = self.node
-            leads = self._leads(current)
-            leader = current if leads else self._find_leader([node for node in self._nodes if node is not current])
-            if leader:
-                self.node = self.leader = leader
-                if leads is None:
-                    current.interrupt()
+            self._check(self.node, CHECK_SECONDS)
 
-    def _leads(self, node: Node) -> bool | None:
+    def _check(self, current: Node, patience: float) -> None:
+        leads = self._leads(current, patience)
+        if leader := current if leads else self._find_leader([node for node in self._nodes if node is not current]):
+            self.node = self.leader = leader
+            if leads is None:
+                current.interrupt()
+
+    def _leads(self, node: Node, patience: float = CHECK_SECONDS) -> bool | None:
         """Returns None if the node does not respond."""
         try:
-            with self._attempt(node, "GET", "/v1/status", None, None, CHECK_SECONDS) as response:
+            with self._attempt(node, "GET", "/v1/status", None, None, patience) as response:
                 return bool(read_json(response)["state"] == "primary")
         except APIError as error:
             if error.status == 403:  # This token may not read the status.
@@ -341,12 +338,8 @@ class Transport:
 
     def _find_leader(self, nodes: Sequence[Node]) -> Node | None:
         answers: queue.SimpleQueue[Node | None] = queue.SimpleQueue()
-
-        def ask(node: Node) -> None:
-            answers.put(node if self._leads(node) else None)
-
         for node in nodes:
-            threading.Thread(target=ask, args=(node,), daemon=True).start()
+            threading.Thread(target=lambda at=node: answers.put(at if self._leads(at) else None), daemon=True).start()
         return next(filter(None, (answers.get() for _ in nodes)), None)
 
     def identify(self, node: Node, timeout: float) -> str:
@@ -375,9 +368,9 @@ class Transport:
         self, node: Node, method: str, path: str, body: bytes | None, headers: Mapping[str, str] | None,
         timeout: float, end: float = math.inf, any_status: bool = False,
     ) -> Iterator[Response]:
-        connection = node.connect(min(timeout, CONNECT_SECONDS, max(end - time.monotonic(), 0.001)))
-        busy = connection.sock
-        node.busy.add(busy)
+        share = (end - time.monotonic()) / min(len(self._nodes), 2)  # Leaves time for another node.
+        connection = node.connect(min(timeout, CONNECT_SECONDS, max(share, 0.001)))
+        node.busy.add(busy := connection.sock)
         try:
             all_headers = {"Authorization": f"Bearer {self.token}", **(headers or {})}
             response = connection.request(method, node.prefix + protect_path(path), body, all_headers, timeout, end)
@@ -412,8 +405,13 @@ class Transport:
         end = _deadline.get() + GRACE_SECONDS
 
         def attempt(node: Node) -> Any:
-            with self.open(node, method, path, body, headers, wait + RESPONSE_SECONDS, end) as response:
-                return read(response)
+            with contextlib.ExitStack() as stack:
+                if self._follows and end - time.monotonic() < 5 * CHECK_SECONDS:  # The regular check comes too late.
+                    check = threading.Timer(CHECK_SECONDS / 4, self._check, (node, CHECK_SECONDS / 4))
+                    stack.callback(check.cancel)
+                    check.start()
+                opened = self.open(node, method, path, body, headers, wait + RESPONSE_SECONDS, end)
+                return read(stack.enter_context(opened))
 
         return self.retry(attempt)
 
@@ -430,8 +428,7 @@ class Outage:
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
-        self._deadline = 0.0
-        self._failures = 0
+        self._deadline, self._failures = 0.0, 0
 
     def note(self, node: Node, error: Exception) -> float:
         """Moves on to the next node, and returns the seconds to wait. Raises if the request should not be repeated."""
