@@ -110,6 +110,23 @@ for (const [name, [wrap, use]] of Object.entries(HOLDERS)) {
   });
 }
 
+test("a late run gets the `this` of its call, also through another closure", async () => {
+  class Pager {
+    direct(ctx) {
+      this.page = 1;
+      return [ctx.run("late", () => this.page, { retries: 0 }), this.page++][0];
+    }
+    indirect(ctx) {
+      this.page = 1;
+      const read = () => this.page;
+      return [ctx.run("late", () => read(), { retries: 0 }), this.page++][0];
+    }
+  }
+  const { direct, indirect } = Pager.prototype;
+  for (const method of [direct, indirect])
+    assert.equal(await startFunction((ctx) => method.call({}, ctx), { replay: false }).result(), 1);
+});
+
 test("a late run may have a variable around it that has no value yet", async () => {
   const body = async (ctx) => {
     const hold = await ctx.run("reserve", () => sleep(1).then(() => "hold"), { retries: 0 });

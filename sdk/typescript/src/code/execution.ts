@@ -37,35 +37,25 @@ const NOT_DURABLE =
   "and put I/O inside ctx.run()";
 
 export class Execution {
-  /** The commands that have not been sent. */
-  commands: Command[] = [];
-  /** The runs that the function has cancelled since this list was last emptied. */
-  cancelledRuns: number[] = [];
-  /** What the function has logged since this text was last emptied. */
-  logged = "";
+  commands: Command[] = []; // The commands that have not been sent.
+  cancelledRuns: number[] = []; // The runs that the function has cancelled since this list was last emptied.
+  logged = ""; // What the function has logged since this text was last emptied.
   /** Why this code cannot continue the instance. */
   blocked?: { reason: "mismatch" | "error" | "stalled"; message: string };
   /** Gets each run that has no outcome yet, inside its `ctx.run`. `isNew` is false if it is only replayed. */
   onRun?: (run: Run, isNew: boolean) => void;
-  /** Called as soon as the watchdog has stopped the function. */
-  onStall?: (message: string) => void;
+  onStall?: (message: string) => void; // Called as soon as the watchdog has stopped the function.
   ctx?: Context;
   checkedRuns = 0;
-  /** The steps that were cancelled or have timed out. */
-  readonly interrupted: string[] = [];
-  /** Set if it is replayed only to see what it does, and none of its commands is sent. */
-  isSilent = false;
+  readonly interrupted: string[] = []; // The steps that were cancelled or have timed out.
+  isSilent = false; // Set if it is replayed only to see what it does, and none of its commands is sent.
   /** Set if the replay decides whether the instance may move to this code, so that any doubt blocks it. */
   trial?: Comparison;
   origin: Origin = {};
-  /** The trace context that the function passes on, instead of that of its origin. */
-  outgoingTrace?: string;
-  /** The chunks that the function has written. */
-  outbox?: Outbox;
-  /** How it has ended. */
-  ending?: { state: "completed" | "failed" | "cancelled"; error?: string };
-  /** The function has ended, or is blocked. Its operations now do nothing. */
-  over = false;
+  outgoingTrace?: string; // The trace context that the function passes on, instead of that of its origin.
+  outbox?: Outbox; // The chunks that the function has written.
+  ending?: { state: "completed" | "failed" | "cancelled"; error?: string }; // How it has ended.
+  over = false; // The function has ended, or is blocked. Its operations now do nothing.
   /** The position and the time of the last outcome that was delivered. */
   position = 0;
   timeMs = 0;

@@ -13,14 +13,10 @@ export class Run implements Work {
   /** What `ctx` gives inside the run, in every attempt. */
   readonly atCall: { timeMs: number; interrupted: number; traceparent: string | undefined };
   ref = 0;
-  /** True while `ctx.run` is being called. */
-  isAtCall = true;
-  /** Set if it has to wait until cancelled attempts have ended. */
-  isCleanUp = false;
-  /** Set if only the cluster may start it. */
-  waitsForCall = false;
-  /** Set if its variables were read at the call. */
-  isUnchanged?: () => boolean;
+  isAtCall = true; // True while `ctx.run` is being called.
+  isCleanUp = false; // Set if it has to wait until cancelled attempts have ended.
+  waitsForCall = false; // Set if only the cluster may start it.
+  isUnchanged?: () => boolean; // Set if its variables were read at the call.
 
   constructor(
     readonly execution: Execution,

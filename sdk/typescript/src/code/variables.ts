@@ -6,6 +6,8 @@ import type { Execution } from "./execution.js";
 const [FUNCTIONS_MAX, VALUES_MAX] = [32, 2000];
 const UNSET = Symbol("unset");
 const PLAIN = [null, Object.prototype, Array.prototype, Uint8Array.prototype, Buffer.prototype];
+// No inspector shows the `this` of an arrow function, which cannot reach it without one of these words or an escape.
+const MAY_USE_THIS = /\b(this|super|eval)\b|\\u/;
 const outside = new WeakMap<AnyFunction, Set<unknown>>();
 
 export type AnyFunction = (...args: never) => unknown;
@@ -72,6 +74,8 @@ function reach(roots: readonly unknown[], workflow: AnyFunction, ctx: unknown): 
     found.push(members.length, ...members);
     if (typeof value !== "function") continue;
     if (++functions > FUNCTIONS_MAX) return undefined;
+    const hasOwnThis = Reflect.getOwnPropertyDescriptor(value, "prototype")?.configurable === false;
+    if (!hasOwnThis && MAY_USE_THIS.test(Function.prototype.toString.call(value))) return undefined;
     const { all, scopes, bound } = look(value as AnyFunction);
     found.push(...bound, ...scopes.filter((scope) => scope !== all.at(-1) || !isTop(scope)).flatMap(entries));
   }
