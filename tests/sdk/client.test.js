@@ -107,6 +107,19 @@ test("a timeout holds while the node is frozen or down", async () => {
   }
 });
 
+test("a frozen node does not use up the timeout if another one responds", async () => {
+  const silent = createServer(() => {});
+  await once(silent.listen(0, "127.0.0.1"), "listening");
+  const [url, token] = ["http-endpoint", "token"].map((name) => readFileSync(`${node.dataDir}/${name}`, "utf8"));
+  const own = new Client({ urls: [`127.0.0.1:${silent.address().port}`, url.split("\n")[0]], token: token.trim() });
+  try {
+    await assert.rejects(own.wait(987654, { timeoutMs: 900 }), { status: 404 });
+  } finally {
+    own.close();
+    silent.close();
+  }
+});
+
 test("a timeout holds while a response trickles", async () => {
   const server = createServer((_, response) => {
     const timer = setInterval(() => response.write(" "), 100);

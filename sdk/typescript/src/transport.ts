@@ -26,14 +26,10 @@ export interface Request {
   path: string;
   body?: string | Uint8Array;
   headers?: Record<string, string>;
-  /** How long the request asks the node to block. */
-  waitMs?: number;
-  /** The longest silence to accept, instead of the default. */
-  timeoutMs?: number;
-  /** When the timeout of the whole call ends, as a time of `steadyNow()`. */
-  deadline?: number;
-  /** Set if a node from before release 0.4 does not know its route or one of its parameters. */
-  isNew?: boolean;
+  waitMs?: number; // How long the request asks the node to block.
+  timeoutMs?: number; // The longest silence to accept, instead of the default.
+  deadline?: number; // When the timeout of the whole call ends, as a time of `steadyNow()`.
+  isNew?: boolean; // Set if a node from before release 0.4 does not know its route or one of its parameters.
 }
 
 export type Query = Record<string, string | number | undefined>;
@@ -41,8 +37,7 @@ export type Query = Record<string, string | number | undefined>;
 export interface Cluster {
   urls: string[];
   token: string;
-  /** The data directory in which each new connection looks up the address. */
-  directory?: string;
+  directory?: string; // The data directory in which each new connection looks up the address.
 }
 
 export interface Node {
@@ -144,8 +139,7 @@ function hasIdleConnection(node: Node): boolean {
 
 /** Requests go to one node until it fails or another is found to lead. */
 export class Transport {
-  /** The node that led at the last check, unless it has failed since. */
-  leader?: Node;
+  leader?: Node; // The node that led at the last check, unless it has failed since.
   #used = false;
   #denied = false; // This token may not read the status.
   #check?: NodeJS.Timeout;
@@ -355,7 +349,23 @@ export class Transport {
 
   /** Sends a request that is safe to repeat. */
   request<T>(request: Request): Promise<T> {
-    return this.retry(async (node) => readJson<T>(await this.open(node, request)), request.deadline);
+    return this.retry((node) => this.#attempt<T>(node, request), request.deadline);
+  }
+
+  /** After a quarter of the time left, the node has another quarter to show that it is alive, or yields to one that is. */
+  #attempt<T>(node: Node, request: Request): Promise<T> {
+    const send = async (signal?: AbortSignal) => readJson<T>(await this.open(node, request, signal));
+    const shareMs = Math.max(((request.deadline ?? Infinity) - steadyNow()) / 4, GRACE_MS / 10);
+    if (this.#nodes.length === 1 || shareMs > POLL_MS) return send();
+    const [stop, others] = [new AbortController(), this.#nodes.filter((one) => one !== node)];
+    const ask = (one: Node) => this.identify(one, shareMs);
+    return new Promise<T>((resolve, reject) => {
+      const giveUp = () => (reject(new NetworkError("the node did not respond")), stop.abort());
+      const askOthers = () => Promise.any(others.map(ask)).then(giveUp, () => {});
+      const timer = setTimeout(() => ask(node).catch(askOthers), shareMs);
+      const sent = send(stop.signal).finally(() => clearTimeout(timer));
+      sent.then(resolve, reject);
+    });
   }
 
   /** Yields the items of all pages of a list. */
