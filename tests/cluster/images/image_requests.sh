@@ -75,6 +75,28 @@ same "one that returns to a tag gets its last lookup, not an older job's digest"
 	"$(solo app always) $(solo db never) $(solo app never)" "3 2 3"
 ctl compose down -p solo >/dev/null 2>&1
 
+# --- `run` beside a running project
+trio() { ctl compose "$1" --json trio.json "${@:2}" 2>>trio.out </dev/null; }
+version_of_a() { ctl compose exec -p trio a sh -c 'echo $V' </dev/null; }
+common="\"image\": \"$proxy/app\", \"network_mode\": \"host\", \"restart\": \"always\",
+	\"x-clusterd\": {\"update\": {\"min_healthy\": \"0s\"}}"
+needs() { echo "\"depends_on\": {\"$1\": {\"condition\": \"service_started\"}}"; }
+echo "{\"name\": \"trio\", \"services\": {\"a\": {$common}, \"b\": {$common, $(needs a)}, \"c\": {$common, $(needs b)},
+	\"tool\": {$common}}}" >trio.json
+trio up a
+release app 4
+same "other work looks up a moved tag" "$(step "image = \"$proxy/app\"" 'echo $V')" 4
+same "run uses the digest that the project has" "$(trio run tool sh -c 'echo $V')" 3
+trio up a b
+ctl job revert trio_a >/dev/null || fail "cannot revert"
+ctl job stop trio_b >/dev/null
+is_reverted() { [ "$(version_of_a 2>/dev/null)" = 3 ]; }
+until_true "a is reverted" is_reverted
+sed -i 's|"a": {"image|"a": {"environment": {"V": "edited"}, "image|' trio.json
+same "run starts a dependency that is stopped" "$(trio run c echo ran) $(running trio_b node | wc -l)" "ran 1"
+same "and leaves one that runs as it is" "$(version_of_a)" 3
+ctl compose down -p trio >/dev/null 2>&1
+
 # --- Without the registry
 kill "$proxy_pid"
 said=$(compose up) && fail "up has not checked its tag"

@@ -29,7 +29,7 @@ struct compose {
 	struct compose_words pins;         /* pairs of an image and the digest that its description is of */
 	bool has_pull_policy;              /* --pull has replaced that of each service */
 	enum pull_policy pull_policy;
-	struct compose_words selected;     /* the services that are to run */
+	struct compose_words selected; /* the services that are to run */
 	bool all_profiles;
 	const char *stage; /* the directory that stands for the project's; NULL: there is none yet */
 	bool keeps_stage;
@@ -86,7 +86,9 @@ void compose_print(const struct compose *compose, struct buffer *out);
 int compose_register(struct compose *compose, struct slice text, enum registration_mode mode, struct buffer *ret_json);
 /* Stores those that the text names, and adds the names of those with a new value to `changed`. */
 int compose_put_secrets(struct compose *compose, struct slice text, struct compose_words *changed);
-/* Starts or updates the selected services. */
+/* The id of the service's job, or NULL if that has ended or is stopping. */
+int compose_find_running(struct compose *compose, const struct compose_job *job, const char **ret_id);
+/* Starts or updates the selected services. For `compose run`, it updates none that is running. */
 int compose_apply(struct compose *compose, bool waits);
 
 /* ---- inspect.c ---- */

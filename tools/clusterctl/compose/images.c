@@ -130,10 +130,13 @@ int compose_read_pull_option(struct compose *compose)
 	return EXIT_USAGE;
 }
 
-/* A registration has one digest for each name, so of the services with this image, the one that pulls most decides. */
-static void add_policy(struct compose *compose, Clusterd__Wire__DescribeImage *body)
+/* A registration has one digest for each name, so of the services with this image, the one that pulls most decides.
+ * If none of the selected ones runs, the digest that the project's other services have counts too. */
+static int add_policy(struct compose *compose, Clusterd__Wire__DescribeImage *body)
 {
 	const struct compose_project *project = &compose->project;
+	const char *running = NULL;
+	int code = EXIT_DONE;
 	body->policy = PULL_NEVER;
 	body->jobs = arena_alloc(&compose->arena, project->job_count * sizeof *body->jobs);
 	for (const struct compose_job *job = project->jobs; job < project->jobs + project->job_count; job++) {
@@ -141,11 +144,19 @@ static void add_policy(struct compose *compose, Clusterd__Wire__DescribeImage *b
 			continue;
 		body->jobs[body->n_jobs++] = (char *)(uintptr_t)job->name;
 		body->policy = job->pull_policy < body->policy ? job->pull_policy : body->policy;
+		if (code == EXIT_DONE && running == NULL)
+			code = compose_find_running(compose, job, &running);
+	}
+	for (const struct compose_job *job = project->jobs; job < project->jobs + project->job_count; job++) {
+		if (running == NULL && job->image != NULL && strcmp(job->image, body->name) == 0 &&
+		    !compose_is_selected(compose, job))
+			body->jobs[body->n_jobs++] = (char *)(uintptr_t)job->name;
 	}
 	if (compose->has_pull_policy)
 		body->policy = compose->pull_policy;
 	else if (compose->input.one_off != NULL && body->policy == PULL_ALWAYS)
 		body->policy = PULL_MISSING;
+	return code;
 }
 
 /* The jobs get the digest that was described, so a tag is looked up once. A node of release 0.4 names none. */
@@ -175,11 +186,13 @@ static int describe_pulled(struct compose *compose, const struct compose_job *jo
 	}
 	body.name = (char *)(uintptr_t)job->image;
 	body.secret = (char *)(uintptr_t)job->image_secret;
-	add_policy(compose, &body);
+	int code = add_policy(compose, &body);
+	if (code != EXIT_DONE)
+		return code;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_DESCRIBE_IMAGE;
 	request.describe_image = &body;
 	client_set_timeout(context->client, context->timeout_given ? context->timeout : REGISTRY_TIMEOUT_MS);
-	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
 	client_set_timeout(context->client, context->timeout);
 	if (code != 0) {
 		const char *text = client_whole_text(context->client, &context->error);

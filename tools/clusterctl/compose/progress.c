@@ -52,6 +52,7 @@ struct watched {
 	msec since;         /* from when a task of this version may have run */
 	uint64_t unhealthy; /* the oldest allocation that runs but is not healthy; 0: there is none */
 	msec unhealthy_at;  /* when it was first seen */
+	bool is_dependency; /* of `compose run`, which has not begun its update */
 };
 
 static bool is(const char *const *row, enum column column, const char *text)
@@ -93,6 +94,11 @@ static enum verdict judge(const char *const *row, struct watched *watched, msec 
 		           serves ? "exited" : row[STATE], "");
 	if (is(row, TYPE, "periodic"))
 		return say(out, READY, "scheduled", "");
+	if (watched->is_dependency && is(row, ROLLOUT, "reverting"))
+		return say(out, WAITING, "reverting", "");
+	if (watched->is_dependency && complete && !is(row, RUNNING, "0") &&
+	    (is(row, ROLLOUT, "reverted") || (is(row, ROLLOUT, "failed") && is(row, FALLS_BACK, "1"))))
+		return say(out, READY, "ready, although its last update has failed", "");
 	if (is(row, ROLLOUT, "reverting") || is(row, ROLLOUT, "reverted") ||
 	    (is(row, ROLLOUT, "failed") && (is(row, FALLS_BACK, "1") || is(row, TYPE, "worker"))))
 		return say(out, FAILED, "the update has failed", row[REASON]);
@@ -145,6 +151,7 @@ int compose_follow(struct compose *compose, const struct compose_words *ids)
 	for (size_t i = 0; i < ids->count; i++) {
 		buffer_format(&list, "%c%s", i == 0 ? '[' : ',', ids->all[i]);
 		watched[i].since = start;
+		watched[i].is_dependency = compose->input.one_off != NULL;
 	}
 	buffer_append_char(&list, ']');
 	interrupt_say("clusterctl: the services continue to start in the background\nSee: clusterctl compose ps\n");

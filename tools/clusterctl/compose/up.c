@@ -159,12 +159,12 @@ static size_t read_changes(struct compose *compose, struct slice json, struct ch
 }
 
 /* A batch job would run again with each registration. That is wanted only if something else changes. */
-static int find_unchanged(struct compose *compose, struct change *changes, size_t count, bool *ret_unchanged)
+static int find_unchanged(struct compose *compose, struct change *changes, size_t count, bool has_service,
+                          bool *ret_unchanged)
 {
 	static const char sql[] =
 		"SELECT j.id, j.version, j.state NOT IN ('failed', 'stopped', 'stopping') FROM " PROJECT_JOBS
 		" WHERE j.name = ?2 ORDER BY j.id DESC LIMIT 1";
-	bool has_service = false;
 	int code = EXIT_DONE;
 	*ret_unchanged = true;
 	for (struct change *change = changes; change < changes + count && code == EXIT_DONE; change++) {
@@ -286,7 +286,8 @@ static int report_taken_route(struct compose *compose, const struct change *chan
 	return code;
 }
 
-static int send_jobs(struct compose *compose, struct slice text, struct compose_words *ret_ids)
+/* Adds to `ids`, which has the jobs that are left as they are. */
+static int send_jobs(struct compose *compose, struct slice text, struct compose_words *ids)
 {
 	struct buffer json = BUFFER_EMPTY;
 	struct change *changes = NULL;
@@ -296,7 +297,7 @@ static int send_jobs(struct compose *compose, struct slice text, struct compose_
 	int code = needs_plan(compose) ? compose_register(compose, text, REGISTRATION_PLAN, &json) : EXIT_DONE;
 	if (code == EXIT_DONE && json.size > 0) {
 		count = read_changes(compose, buffer_slice(&json), &changes);
-		code = find_unchanged(compose, changes, count, &unchanged);
+		code = find_unchanged(compose, changes, count, ids->count > 0, &unchanged);
 	}
 	if (code == EXIT_DONE)
 		code = compose_put_secrets(compose, text, &new_secrets);
@@ -309,7 +310,7 @@ static int send_jobs(struct compose *compose, struct slice text, struct compose_
 	if (code == EXIT_DONE)
 		print_warnings(buffer_slice(&json));
 	for (size_t i = 0; i < count && code == EXIT_DONE; i++) {
-		compose_words_add(ret_ids, &compose->arena, changes[i].id);
+		compose_words_add(ids, &compose->arena, changes[i].id);
 		if ((code = restart_if_needed(compose, &changes[i], &new_secrets)) != EXIT_DONE)
 			break;
 		fprintf(stderr, "%s: %s\n", changes[i].job->service, describe(&changes[i]));
@@ -320,13 +321,40 @@ static int send_jobs(struct compose *compose, struct slice text, struct compose_
 	return code;
 }
 
+/* `compose run` only needs its dependencies to be there. Those that run leave the selection, and are only awaited. */
+static int leave_running(struct compose *compose, struct compose_words *ids)
+{
+	struct compose_words others = {0};
+	int code = EXIT_DONE;
+	for (size_t i = 0; i < compose->selected.count && code == EXIT_DONE; i++) {
+		const char *id;
+		code = compose_find_running(compose, compose_job_of(&compose->project, compose->selected.all[i]), &id);
+		compose_words_add(id != NULL ? ids : &others, &compose->arena,
+		                  id != NULL ? id : compose->selected.all[i]);
+	}
+	compose->selected = others;
+	return code;
+}
+
+int compose_find_running(struct compose *compose, const struct compose_job *job, const char **ret_id)
+{
+	static const char sql[] = "SELECT j.id FROM " PROJECT_JOBS " WHERE j.name = ?2 AND j.finished_ms IS NULL"
+				  " AND j.state <> 'stopping' AND j.parent IS NULL ORDER BY j.id DESC LIMIT 1";
+	struct compose_words cells = {0};
+	int code = compose_query(compose, sql, job->name, &cells);
+	*ret_id = cells.count > 0 ? cells.all[0] : NULL;
+	return code;
+}
+
 int compose_apply(struct compose *compose, bool waits)
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct compose_words ids = {0};
 	bool is_up = compose->input.one_off == NULL;
-	compose_print(compose, &text);
 	int code = check_owners(compose);
+	if (code == EXIT_DONE && !is_up)
+		code = leave_running(compose, &ids);
+	compose_print(compose, &text);
 	for (size_t i = 0; i < compose->project.job_count && code == EXIT_DONE; i++) {
 		if (compose_is_selected(compose, &compose->project.jobs[i]))
 			code = check_externals(compose, &compose->project.jobs[i]);
