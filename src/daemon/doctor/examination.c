@@ -70,6 +70,7 @@ struct findings {
 	const char *sandbox_obstacle;
 	const char *image_obstacle;
 	struct error policy;      /* ERR_DENIED: skopeo cannot load it */
+	struct error registries;  /* the same for registries.conf */
 	struct packages packages; /* that any feature lacks */
 };
 
@@ -254,6 +255,18 @@ static void try_policy(struct findings *findings)
 		program_run(&call, &findings->policy);
 }
 
+/* skopeo loads registries.conf to look for a stored login, and asks no registry for that. */
+static void try_registries(struct findings *findings)
+{
+	static const struct program_rule rules[] = {{.text = "loading registries configuration", .code = ERR_DENIED},
+	                                            {0}};
+	const struct program_call call = {.argv = PROGRAM_ARGV("skopeo", "login", "--get-login", "localhost"),
+	                                  .time_limit = EXAMINATION_PROGRAM_MS,
+	                                  .rules = rules};
+	if (findings->tools[SKOPEO].problem == NULL)
+		program_run(&call, &findings->registries);
+}
+
 /* An optional program is used as soon as it is installed, so it then has to work. */
 static void judge_images(struct verdict *verdict)
 {
@@ -265,6 +278,8 @@ static void judge_images(struct verdict *verdict)
 		needs(verdict, RUNC);
 	if (findings->policy.code == ERR_DENIED)
 		lacks(verdict, findings->policy.text, NULL);
+	if (findings->registries.code == ERR_DENIED)
+		lacks(verdict, findings->registries.text, NULL);
 	needs(verdict, SKOPEO);
 	needs(verdict, GZIP);
 	needs(verdict, TAR);
@@ -452,6 +467,7 @@ void examination_run(struct examination *examination, struct json_writer *json)
 	for (enum tool i = 0; i < TOOL_COUNT; i++)
 		finish_tool(&findings, i);
 	try_policy(&findings);
+	try_registries(&findings);
 	router_try(EXAMINATION_PROGRAM_MS, true, &examination->networks);
 	const char *bwrap = findings.tools[BWRAP].problem;
 	findings.sandbox_obstacle = bwrap != NULL ? bwrap : isolation_sandbox_obstacle();

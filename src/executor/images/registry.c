@@ -20,6 +20,7 @@
 	"application/vnd.docker.distribution.manifest.list.v2+json, application/vnd.oci.image.index.v1+json"
 #define UNREACHABLE "the registry cannot be reached"
 #define BROKEN "the connection to the registry broke"
+#define HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.:[]"
 #define EXPLANATION_MAX 200
 #define HEAD "head\n"
 #define RETRY_AFTER_MAX_S 30 /* a client waits for all retries of a lookup */
@@ -57,6 +58,7 @@ struct request {
 	int64_t size;         /* of a blob */
 	size_t first_rule;
 	bool is_blob;
+	bool is_tag;    /* the body must be a manifest, whose digest is not known */
 	bool is_single; /* it is not retried */
 	/* The answer: */
 	struct buffer headers; /* of all redirects too */
@@ -69,7 +71,7 @@ struct request {
 /* The mirror or registry that is being asked. */
 static struct source {
 	size_t index;
-	const char *host;
+	const char *host;          /* in messages, its token service while that is asked */
 	const char *base;          /* the URL up to /v2/; NULL: there has been no request yet */
 	const char *authorization; /* as a line of curl's configuration */
 	const char *failures;      /* of the mirrors before it */
@@ -174,6 +176,9 @@ static int check_answer(void *context, struct error *error)
 		request->retry_after = seconds > 0 ? seconds * 1000 : 0;
 		return ERR_BUSY;
 	}
+	if (request->status == 200 && request->is_tag &&
+	    json_kind(pull_json(pull_read_file(request->path))) != JSON_OBJECT)
+		return error_set(error, ERR_INVALID, "%s has sent a manifest that is not a JSON object", source.host);
 	/* The digest of a signed manifest of Docker's schema 1 covers only a part of it. skopeo checks that. */
 	if (request->status != 200 || request->digest == NULL ||
 	    strcmp(pull_digest_of(request->path), request->digest) == 0 ||
@@ -301,6 +306,13 @@ static const char *parameter(const char *challenge, const char *name)
 	return arena_string(arena, (struct slice){start + quoted, strcspn(start + quoted, quoted ? "\"" : ", ")});
 }
 
+static const char *realm_host(const char *challenge)
+{
+	const char *realm = parameter(challenge, "realm=");
+	const char *host = strstr(realm, "://") != NULL ? strstr(realm, "://") + 3 : realm;
+	return text_format(arena, "%.100s", arena_string(arena, (struct slice){host, strspn(host, HOST_CHARACTERS)}));
+}
+
 static const char *field(const char *name, const char *value)
 {
 	return value[0] != '\0' ? setting("data-urlencode", text_format(arena, "%s=%s", name, value)) : "";
@@ -318,9 +330,11 @@ static int fetch_token(const char *challenge, const char *login, struct error *e
 		parameter(challenge, "realm="),
 		text_format(arena, "%s%s%s", proof, field("service", parameter(challenge, "service=")),
 	                    field("scope", text_format(arena, "repository:%s:pull", path))));
-	request.what = "service for tokens";
+	request.what = "address";
 	int code = perform(&request, error);
 	buffer_finish(&request.headers);
+	if (code != 0 && strstr(error->text, source.host) == NULL)
+		error_prefix(error, "%s", source.host);
 	if (code != 0 || request.status != 200)
 		return code != 0 ? code : refuse(&request, error);
 	struct slice answer = pull_json(pull_read_file(request.path));
@@ -340,8 +354,13 @@ static int authenticate(struct request *refused, struct error *error)
 	const char *bearer = header(refused, "WWW-Authenticate: Bearer");
 	const char *login;
 	int code = find_login(&login, error);
-	if (code == 0 && bearer[0] != '\0')
-		return fetch_token(bearer, login, error);
+	if (code == 0 && bearer[0] != '\0') {
+		const char *host = source.host;
+		source.host = text_format(arena, "the token service %s of %s", realm_host(bearer), host);
+		code = fetch_token(bearer, login, error);
+		source.host = host;
+		return code;
+	}
 	source.authorization = login != NULL ? setting("user", login) : "";
 	return code;
 }
@@ -435,6 +454,7 @@ const char *registry_digest_of_tag(void)
 	ask(&request, resource, text_format(arena, HEAD "%s", setting("header", ACCEPT)), 405);
 	const char *digest = header(&request, "Docker-Content-Digest:");
 	if (request.status != 200 || !pull_is_digest(digest)) {
+		request.is_tag = true;
 		ask(&request, resource, setting("header", ACCEPT), 200);
 		digest = pull_digest_of(request.path);
 	}

@@ -64,6 +64,8 @@ rm front/login
 
 # --- Refusals
 configure ''
+echo token 503 4 >front/fault
+has "a token service that fails is named" "$(in_image "$app")" "the token service $proxy of $proxy has answered with an error"
 echo 403 0 the token has expired >front/refusal
 has "a refusal has the registry's reason" "$(in_image "$app")" "HTTP 403: the token has expired"
 echo 429 3600 no more today >front/refusal
@@ -92,6 +94,10 @@ echo layer 404 99 >front/fault
 same "and the registry for what it lacks" "$(in_image registry.test/team/app)" "/mark-$serial"
 same "which was one layer" "$(grep -E 'tag|manifest|config|layer' secure/requests)" "GET layer"
 rm front/fault
+fresh
+touch front/page
+same "a mirror that answers with a page is left" "$(in_image registry.test/team/app)" "/mark-$serial"
+rm front/page
 
 # --- A login follows the host that is contacted, with curl and with skopeo
 printf robot:for-the-proxy >front/login
@@ -112,6 +118,8 @@ ctl registry logout "$proxy"
 # --- What only skopeo implements still holds
 configure '[[registry]]' "location = \"$proxy\"" 'blocked = true'
 has "a registry can be blocked" "$(in_image "$app")" "is blocked"
+configure 'garbage ['
+has "doctor names a file that skopeo cannot read" "$(ctl doctor 2>&1 | grep -E ' images +no')" "registries.conf"
 configure ''
 echo "{\"default\": [{\"type\": \"insecureAcceptAnything\"}], \"transports\": {\"docker\": {\"$app\": [{\"type\": \"reject\"}]}}}" \
 	>.config/containers/policy.json

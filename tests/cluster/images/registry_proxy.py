@@ -7,6 +7,7 @@ Each request becomes a line "METHOD KIND" of DIRECTORY/requests, where KIND is p
 redirect, config or layer. If DIRECTORY/login exists, a token needs that USER:PASSWORD, or "<token>:" and a refresh
 token. DIRECTORY/fault has "KIND FAULT TIMES", where FAULT is a status, "cut", "damage" or "hang".
 If DIRECTORY/refusal exists, it has "STATUS RETRY-AFTER MESSAGE", which is the answer for every manifest.
+If DIRECTORY/page exists, every answer is an HTML page.
 """
 
 import base64
@@ -86,7 +87,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         authorization = self.headers.get("Authorization", "")
         challenge = f'Bearer realm="{SCHEME}://{self.headers["Host"]}/token",service="test"'
-        if self.path.startswith("/token"):
+        if (directory / "page").exists():
+            self.answer("page", 200, b"<html>maintenance</html>", {"Content-Type": "text/html"})
+        elif self.path.startswith("/token"):
             self.give_token(base64.b64decode(authorization.removeprefix("Basic ")).decode())
         elif self.path.startswith("/storage/"):
             self.pass_on(self.path.removeprefix("/storage"))
