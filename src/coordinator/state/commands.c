@@ -216,5 +216,6 @@ int command_execute(struct machine *machine, const struct command *command, stru
 	case COMMAND_OPEN_SESSION:
 		break;
 	}
-	return code != 0 ? error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog)) : 0;
+	return code != 0 ? error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog))
+	                 : 0;
 }
