@@ -97,6 +97,13 @@ class Deployments(NodeTest):
         self.stop("paused")
         self.assertEqual(self.changes("paused", waiting("kept")), ["removed the workflow Gone"])
 
+    def test_taking_over_the_instances_of_a_stopped_job_warns(self) -> None:
+        self.changes("former", waiting("taken"))
+        self.node.post("/v1/workflows/Taken/start")
+        self.stop("former")
+        done = self.deploy("latter", waiting("taken"))
+        self.assertIn("warning: it takes over Taken from the stopped job former", done.stderr)
+
     def test_the_build_of_a_stopped_job_must_start_again(self) -> None:
         moved = self.root / "moved"
         code = f"assert not os.path.exists('{moved}'), 'the database has moved'\n" + waiting("again")

@@ -63,7 +63,7 @@ int declared_schedules_follow(struct machine *machine, const struct registration
 	return code;
 }
 
-/* Starting the job again registers its declaration, which starts them anew. */
+/* Starting the job again registers its declaration, which restarts them. */
 int declared_schedules_stop(struct machine *machine, const struct job *job)
 {
 	int code = 0;

@@ -461,7 +461,7 @@ int running_resume_failed(struct machine *machine, struct running *running, stru
 	return code != 0 ? code : go_on_after_retry(machine, running, error);
 }
 
-/* Each retry decides anew whether the instance is to move to the current build. */
+/* Each retry decides again whether the instance is to move to the current build. */
 static void choose_build(struct machine *machine, struct running *running, bool stays)
 {
 	if (stays)

@@ -78,7 +78,7 @@ static bool awaits_other_result(const struct machine *machine, const struct call
 	return code == 0 ? changes_result(own, to, row.process) : code != ERR_NOT_FOUND;
 }
 
-/* Without an active build of its own, it could receive them nowhere else. Without a journal it begins anew, and its
+/* Without an active build of its own, it could receive them nowhere else. Without a journal it begins again, and its
  * signals are a public interface. */
 static bool has_queued_signals(const struct machine *machine, const struct running *running, const struct build *own)
 {

@@ -28,7 +28,12 @@ static const char changes_sql[] =
 	" UNION ALL " DIFFERENCE("1", "added", "new", "old")
 	" UNION ALL SELECT 4, build, printf('%d unfinished instance%s on build %d', instances,"
 	"  iif(instances = 1, ' stays', 's stay'), build) FROM worker_build"
-	"  WHERE job = ?1 AND state = 'old' AND instances > 0) ORDER BY rank, key)";
+	"  WHERE job = ?1 AND state = 'old' AND instances > 0"
+	" UNION ALL SELECT 5, key, printf('warning: it takes over %s from the stopped job %s, whose unfinished instances"
+	" may now move to this code', key, job) FROM (SELECT DISTINCT new.key, b.job"
+	"  FROM new, build AS b, json_each(b.declaration, '$.workflows') AS w"
+	"  WHERE new.key NOT IN (SELECT key FROM old) AND b.job <> ?1 AND json_extract(w.value, '$.name') = new.key"
+	"  AND EXISTS (SELECT 1 FROM pi_instance WHERE finished_ms IS NULL AND process = new.key))) ORDER BY rank, key)";
 
 static const char failed_task_sql[] =
 	"SELECT a.id, a.node FROM job AS j JOIN allocation AS a ON a.job = j.id WHERE j.name = ?1 AND j.type = 'build'"
