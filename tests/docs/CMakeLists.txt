@@ -15,6 +15,8 @@ endforeach()
 # Programs of this document are compiled: with the library as it is built here.
 set_tests_properties(docs/guides/library docs/guides/extensions PROPERTIES ENVIRONMENT
   "PKG_CONFIG_PATH=${CMAKE_BINARY_DIR}/src/client;LD_LIBRARY_PATH=${CMAKE_BINARY_DIR}/src/client")
+# This page installs packages into three virtual environments, which is slow while other tests run.
+set_tests_properties(docs/tutorials/function PROPERTIES ENVIRONMENT RUN_DOCS_SECONDS=300 TIMEOUT 330)
 add_test(NAME docs/runner COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_run_docs.sh)
 add_test(NAME docs/pages_listed COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_index.sh ${CMAKE_SOURCE_DIR})
 add_test(NAME docs/messages COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_messages.sh
