@@ -8,7 +8,7 @@ include(extensions)
 include(lto)
 
 add_subdirectory(proto)
-foreach(directory base lang cron network workflow election membership catalog store wire net process client discovery coordinator node
+foreach(directory base lang cron network workflow apps election membership catalog store wire net process client discovery coordinator node
     executor router http extension daemon)
   add_subdirectory(src/${directory})
 endforeach()

@@ -61,7 +61,7 @@ enum command_kind {
 	COMMAND_SUBSCRIBE,
 	COMMAND_UNSUBSCRIBE,
 	COMMAND_SWEEP,         /* more of what has lost its session or its topic */
-	COMMAND_CORRECT_CLOCK, /* the time goes back to that of a corrected clock (state/clock.h) */
+	COMMAND_CORRECT_CLOCK, /* the time goes back to that of a corrected clock (state/cluster/clock.h) */
 	COMMAND_COMPARE,       /* servers take a hash of their tables as they are now */
 };
 
@@ -230,7 +230,7 @@ struct command_audit {
 	struct slice object;
 };
 
-/* What a start or a signal carries beside its values, since version 5; see state/requests.c. */
+/* What a start or a signal carries beside its values, since version 5; see state/instances/requests.c. */
 struct command_envelope {
 	bool wants_reply;
 	bool redeliver;

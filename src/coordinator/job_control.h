@@ -34,7 +34,7 @@ enum job_action {
 	JOB_ACTION_MOVE_INSTANCE, /* `instance`; `task` is 1 if its queued signals must not prevent the move */
 	JOB_ACTION_SET_TUNNEL,    /* since version 5: `node`, `tunnel_port` and `tunnel_key` */
 	JOB_ACTION_PRUNE,         /* `job_name`; `task` is the number of versions to keep */
-	JOB_ACTION_END_AWAITING,  /* `node_name`: see state/awaited_nodes.h */
+	JOB_ACTION_END_AWAITING,  /* `node_name`: see state/jobs/awaited_nodes.h */
 	JOB_ACTION_CORRECT_BUILD, /* since version 6: `job`, `build`, and as `text` the `env` of RolloutJob */
 	JOB_ACTION_END,
 };

@@ -3,7 +3,7 @@
 #ifndef CLUSTERD_COORDINATOR_NETWORK_ALIASES_H
 #define CLUSTERD_COORDINATOR_NETWORK_ALIASES_H
 
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 
 /* ERR_CONFLICT if `job`, which is about to run with the others of `registration`, has an alias that is the name of
  * another job's task, or the reverse. */

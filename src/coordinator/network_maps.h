@@ -3,7 +3,7 @@
 #ifndef CLUSTERD_COORDINATOR_NETWORK_MAPS_H
 #define CLUSTERD_COORDINATOR_NETWORK_MAPS_H
 
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 
 struct network_maps;
 

@@ -3,8 +3,8 @@
 #include "coordinator/simulation_internal.h"
 
 #include "base/memory.h"
-#include "coordinator/state/call_limits.h"
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/instances/call_limits.h"
+#include "coordinator/state/jobs/jobs.h"
 
 #include <stdio.h>
 

@@ -1,5 +1,5 @@
 /* The routes for the cluster itself: health, members, settings, SQL and backups. */
-#include "coordinator/state/setting_text.h"
+#include "coordinator/state/cluster/setting_text.h"
 #include "http/internal.h"
 #include "wire/backup_line.h"
 #include "wire/listings.h"

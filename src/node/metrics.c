@@ -3,8 +3,8 @@
 
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "coordinator/state/code.h"
-#include "coordinator/state/ended_attempts.h"
+#include "coordinator/state/functions/code.h"
+#include "coordinator/state/instances/ended_attempts.h"
 #include "node/calls/calls.h"
 
 #include <assert.h>

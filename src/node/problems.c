@@ -5,7 +5,7 @@
 #include "catalog/tables/control.h"
 #include "coordinator/problems/notice.h"
 #include "coordinator/problems/rules.h"
-#include "coordinator/state/problems.h"
+#include "coordinator/state/cluster/problems.h"
 #include "node/calls/calls.h"
 #include "node/cluster/cluster.h"
 #include "node/jobs/jobs.h"

@@ -7,7 +7,7 @@
 #include "sim/sim_builds.h"
 
 #include "base/json.h"
-#include "coordinator/state/job_builds.h"
+#include "coordinator/state/jobs/job_builds.h"
 #include "sim/sim_audit.h"
 #include "sim/sim_bugs.h"
 #include "sim/sim_code.h"

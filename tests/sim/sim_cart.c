@@ -5,7 +5,7 @@
 #include "sim/sim_code.h"
 
 #include "base/json.h"
-#include "coordinator/state/code_internal.h"
+#include "coordinator/state/functions/code_internal.h"
 #include "node/node_internal.h"
 #include "sim/sim_bugs.h"
 

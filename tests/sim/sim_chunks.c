@@ -6,7 +6,7 @@
 #include "sim/sim_chunks.h"
 
 #include "catalog/tables/chunks.h"
-#include "coordinator/state/code.h"
+#include "coordinator/state/functions/code.h"
 #include "sim/sim_bugs.h"
 
 #include <inttypes.h>

@@ -2,7 +2,7 @@
  * must delete no history, and afterwards the cluster's time and its schedules must follow the clocks again. */
 #include "sim/sim_clock.h"
 
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 #include "node/replication/replication.h"
 #include "sim/sim_audit.h"
 #include "sim/sim_bugs.h"

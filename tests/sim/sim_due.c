@@ -3,7 +3,7 @@
 #include "sim/sim_due.h"
 
 #include "base/memory.h"
-#include "coordinator/state/internal.h"
+#include "coordinator/state/jobs/internal.h"
 #include "sim/sim_bugs.h"
 
 #include <inttypes.h>

@@ -2,7 +2,7 @@
 #ifndef CLUSTERD_SIM_SIM_DUE_H
 #define CLUSTERD_SIM_SIM_DUE_H
 
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 #include "sim/sim.h"
 
 #include <sqlite3.h>

@@ -3,7 +3,7 @@
 #include "sim/sim_jobs.h"
 
 #include "base/memory.h"
-#include "coordinator/state/internal.h"
+#include "coordinator/state/jobs/internal.h"
 #include "node/jobs/placing_internal.h"
 
 /* Bugs of jobs, planted like those of sim_bugs.c: each is what a line too few would give. */

@@ -4,7 +4,7 @@
 #include "sim/sim_retries.h"
 
 #include "base/memory.h"
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 #include "node/node_internal.h"
 #include "sim/sim_audit.h"
 #include "sim/sim_bugs.h"

@@ -2,7 +2,7 @@
 #include "sim/sim_jobs.h"
 
 #include "base/memory.h"
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 
 #include <inttypes.h>
 #include <stdio.h>

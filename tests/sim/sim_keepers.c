@@ -1,7 +1,7 @@
 #include "sim/sim_topics.h"
 
 #include "base/memory.h"
-#include "coordinator/state/topics.h"
+#include "coordinator/state/topics/topics.h"
 #include "node/node_internal.h"
 #include "sim/sim_bugs.h"
 

@@ -1,7 +1,7 @@
 #include "sim/sim_client.h"
 #include "sim/sim_jobs.h"
 
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 #include "node/node_internal.h"
 
 /* Nodes that are to get no tasks, and those that are drained. While things go wrong both are taken back at any time; once they do not any

@@ -1,7 +1,7 @@
 #include "sim/sim_bugs.h"
 #include "sim/sim_scheduler.h"
 
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 #include "node/jobs/placing_internal.h"
 #include "sim/sim.h"
 

@@ -9,7 +9,7 @@
 
 #include "base/json.h"
 #include "coordinator/state/internal.h"
-#include "coordinator/state/requests.h"
+#include "coordinator/state/instances/requests.h"
 #include "sim/sim_audit.h"
 #include "sim/sim_bugs.h"
 #include "sim/sim_code.h"

@@ -7,8 +7,8 @@
 #include "sim/sim_retries.h"
 
 #include "base/json.h"
-#include "coordinator/state/cleanup.h"
-#include "coordinator/state/instance_keys.h"
+#include "coordinator/state/instances/cleanup.h"
+#include "coordinator/state/instances/instance_keys.h"
 #include "sim/sim_audit.h"
 #include "sim/sim_bugs.h"
 #include "sim/sim_jobs.h"

@@ -3,7 +3,7 @@
 #include "sim/sim_bugs.h"
 #include "sim/sim_jobs.h"
 
-#include "coordinator/state/internal.h"
+#include "coordinator/state/jobs/internal.h"
 #include "node/jobs/placing_internal.h"
 
 #include <inttypes.h>

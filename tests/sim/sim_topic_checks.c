@@ -1,7 +1,7 @@
 #include "sim/sim_topics.h"
 
 #include "base/memory.h"
-#include "coordinator/state/internal.h"
+#include "coordinator/state/topics/internal.h"
 #include "sim/sim_audit.h"
 #include "sim/sim_bugs.h"
 

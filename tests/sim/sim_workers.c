@@ -1,7 +1,7 @@
 #include "sim/sim.h"
 
 #include "base/memory.h"
-#include "coordinator/state/code.h"
+#include "coordinator/state/functions/code.h"
 #include "sim/sim_chunks.h"
 #include "sim/sim_code.h"
 #include "wire/frame.h"

@@ -356,7 +356,7 @@ static const char begin_cluster[] =
 	"INSERT OR IGNORE INTO meta (key, value) SELECT 'lineage_id', value FROM meta WHERE key = 'cluster_id';"
 	"INSERT OR REPLACE INTO meta (key, value) VALUES ('cluster_id', ?4);"
 	"INSERT OR REPLACE INTO meta (key, value) SELECT 'kv_compacted', value FROM meta WHERE key = 'applied_index';"
-	/* See coordinator/state/awaited_nodes.h. The copy may be of a cluster that was still waiting itself. */
+	/* See coordinator/state/jobs/awaited_nodes.h. The copy may be of a cluster that was still waiting itself. */
 	"INSERT OR REPLACE INTO meta (key, value) SELECT 'awaited_nodes', json_group_array(name) FROM"
 	" (SELECT name FROM node WHERE state <> 'left' UNION"
 	"  SELECT value FROM json_each((SELECT value FROM meta WHERE key = 'awaited_nodes')));"

@@ -3,7 +3,7 @@
 #define CLUSTERD_CATALOG_SCHEMA6_STREAMS_H
 
 /* A row of stream_chunk has consecutive chunks of one attempt as a JSON array, and `position` is that of the first.
- * coordinator/state/chunks.c explains stream_writer, `turn` and `repeat_from`, and coordinator/state/file_owners.c
+ * coordinator/state/instances/chunks.c explains stream_writer, `turn` and `repeat_from`, and coordinator/state/cluster/file_owners.c
  * explains file_owner. */
 /* clang-format off */
 #define SCHEMA_6_STREAMS \

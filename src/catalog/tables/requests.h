@@ -1,5 +1,5 @@
 /* The table request. It has a row for each signal that expects a reply, may be redelivered, or has a traceparent.
- * coordinator/state/requests.c describes the life of a row. */
+ * coordinator/state/instances/requests.c describes the life of a row. */
 #ifndef CLUSTERD_CATALOG_REQUESTS_H
 #define CLUSTERD_CATALOG_REQUESTS_H
 

@@ -1,5 +1,5 @@
 /* Moves the times that a clock which was ahead has left in the catalog: those that decide when something is due or
- * expires, and those that are shown beside them. coordinator/state/clock.c changes the copies in memory, and must agree
+ * expires, and those that are shown beside them. coordinator/state/cluster/clock.c changes the copies in memory, and must agree
  * with these statements. Instances and jobs that finished earlier are not read. */
 #include "catalog/tables/times.h"
 

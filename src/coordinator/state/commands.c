@@ -1,14 +1,19 @@
 /* Passes each command to the file that applies it. machine.c has dealt with its session and its idempotency key. */
-#include "coordinator/state/internal.h"
+#include "coordinator/state/cluster/internal.h"
+#include "coordinator/state/cluster/problems.h"
+#include "coordinator/state/instances/internal.h"
+#include "coordinator/state/jobs/internal.h"
+#include "coordinator/state/keys/internal.h"
+#include "coordinator/state/topics/internal.h"
 
-#include "coordinator/state/control.h"
-#include "coordinator/state/access.h"
-#include "coordinator/state/chunks.h"
-#include "coordinator/state/cleanup.h"
-#include "coordinator/state/fork.h"
-#include "coordinator/state/queues.h"
-#include "coordinator/state/images.h"
-#include "coordinator/state/secrets.h"
+#include "coordinator/state/instances/control.h"
+#include "coordinator/state/cluster/access.h"
+#include "coordinator/state/instances/chunks.h"
+#include "coordinator/state/instances/cleanup.h"
+#include "coordinator/state/instances/fork.h"
+#include "coordinator/state/instances/queues.h"
+#include "coordinator/state/jobs/images.h"
+#include "coordinator/state/cluster/secrets.h"
 
 #include <assert.h>
 

@@ -1,10 +1,10 @@
-#include "coordinator/state/internal.h"
+#include "coordinator/state/jobs/internal.h"
 
 #include "base/arena.h"
 #include "base/json.h"
 #include "base/memory.h"
-#include "coordinator/state/job_files.h"
-#include "coordinator/state/service_settings.h"
+#include "coordinator/state/jobs/job_files.h"
+#include "coordinator/state/jobs/service_settings.h"
 #include "workflow/released.h"
 
 #include <inttypes.h>

@@ -12,7 +12,7 @@
 #include "base/text.h"
 #include "catalog/catalog.h"
 #include "coordinator/command.h"
-#include "coordinator/state/clock.h"
+#include "coordinator/state/cluster/clock.h"
 #include "network/ipv4.h"
 #include "workflow/engine/instance.h"
 #include "workflow/registry.h"

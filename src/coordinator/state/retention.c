@@ -1,8 +1,9 @@
 /* Deletes the finished instances, jobs and history that the retention settings no longer cover. */
 #include "catalog/tables/jobs/job_history.h"
 #include "catalog/tables/replay.h"
-#include "coordinator/state/access.h"
-#include "coordinator/state/internal.h"
+#include "coordinator/state/cluster/access.h"
+#include "coordinator/state/instances/internal.h"
+#include "coordinator/state/jobs/internal.h"
 
 #include <assert.h>
 

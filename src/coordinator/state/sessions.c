@@ -1,4 +1,4 @@
-#include "coordinator/state/internal.h"
+#include "coordinator/state/topics/internal.h"
 
 #include "base/json.h"
 #include "base/memory.h"

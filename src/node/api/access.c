@@ -3,7 +3,7 @@
  * forwarded to then check the caller against the request table, or against its scope (scope.c). */
 #include "node/api/access.h"
 
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 #include "node/api/credentials.h"
 #include "node/api/handlers.h"
 #include "wire/request.h"

@@ -1,6 +1,6 @@
 #include "node/api/access.h"
 
-#include "coordinator/state/start_warning.h"
+#include "coordinator/state/instances/start_warning.h"
 #include "base/memory.h"
 #include "node/api/commit_waits.h"
 #include "node/api/forward.h"

@@ -4,8 +4,8 @@
 #include "node/api/access.h"
 
 #include "base/utf8.h"
-#include "coordinator/state/access.h"
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/cluster/access.h"
+#include "coordinator/state/jobs/jobs.h"
 #include "node/api/handlers.h"
 #include "wire/request.h"
 

@@ -1,11 +1,11 @@
 /* Pins the images of a registration before it is proposed (workflow/image.h). The request waits while the host asks a
  * registry for one digest, and is then handled again from the start with the pin as a further attachment.
  * A request for the description of an image waits in the same way. The host asks the registry only for what the cluster
- * does not remember (coordinator/state/images.h), so a known digest needs no registry, and a tag one HEAD request. */
+ * does not remember (coordinator/state/jobs/images.h), so a known digest needs no registry, and a tag one HEAD request. */
 #include "base/json.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
-#include "coordinator/state/images.h"
+#include "coordinator/state/jobs/images.h"
 #include "node/api/handlers.h"
 #include "node/api/request.h"
 #include "node/calls/calls.h"

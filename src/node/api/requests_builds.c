@@ -1,7 +1,7 @@
 /* Requests about the builds of worker jobs: what a task declares and offers, and moving an instance to the current build. */
 #include "node/api/handlers.h"
 
-#include "coordinator/state/job_builds.h"
+#include "coordinator/state/jobs/job_builds.h"
 
 #include <inttypes.h>
 

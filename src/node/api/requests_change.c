@@ -5,7 +5,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "coordinator/network_aliases.h"
-#include "coordinator/state/job_builds.h"
+#include "coordinator/state/jobs/job_builds.h"
 #include "wire/content.h"
 #include "workflow/arguments.h"
 

@@ -6,8 +6,8 @@
 
 #include "base/json.h"
 #include "base/memory.h"
-#include "coordinator/state/chunks.h"
-#include "coordinator/state/code.h"
+#include "coordinator/state/instances/chunks.h"
+#include "coordinator/state/functions/code.h"
 #include "node/api/handlers.h"
 #include "wire/bytes.h"
 

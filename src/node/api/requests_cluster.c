@@ -2,7 +2,7 @@
 #include "node/api/handlers.h"
 
 #include "base/json.h"
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 #include "node/jobs/jobs.h"
 
 #include <inttypes.h>

@@ -7,8 +7,8 @@
 #include "base/json_writer.h"
 #include "base/labels.h"
 #include "base/name_patterns.h"
-#include "coordinator/state/cleanup.h"
-#include "coordinator/state/signals.h"
+#include "coordinator/state/instances/cleanup.h"
+#include "coordinator/state/instances/signals.h"
 #include "wire/start.h"
 
 #include <inttypes.h>

@@ -2,8 +2,8 @@
 
 #include "catalog/tables/control.h"
 
-#include "coordinator/state/job_builds.h"
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/job_builds.h"
+#include "coordinator/state/jobs/jobs.h"
 #include "node/jobs/jobs.h"
 
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 #include "node/api/forward.h"
 #include "node/api/handlers.h"
 
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 #include "wire/request.h"
 
 #include <inttypes.h>

@@ -1,11 +1,11 @@
 /* Sends requests to workflow instances, and waits for their replies. A client that waits is told by the effect of the
- * command that settles the request, on whichever server it waits. coordinator/state/requests.c describes the design. */
+ * command that settles the request, on whichever server it waits. coordinator/state/instances/requests.c describes the design. */
 #include "node/api/access.h"
 #include "node/api/handlers.h"
 
 #include "base/traceparent.h"
-#include "coordinator/state/access.h"
-#include "coordinator/state/requests.h"
+#include "coordinator/state/cluster/access.h"
+#include "coordinator/state/instances/requests.h"
 
 #include <inttypes.h>
 

@@ -1,7 +1,7 @@
 /* The request that pauses, resumes, backfills or triggers a periodic job. */
 #include "node/api/handlers.h"
 
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 
 static msec bounded_time(uint64_t time)
 {

@@ -2,7 +2,7 @@
  * encrypts it immediately, so only an envelope is queued, forwarded or proposed. */
 #include "base/json_writer.h"
 #include "catalog/tables/secrets.h"
-#include "coordinator/state/secrets.h"
+#include "coordinator/state/cluster/secrets.h"
 #include "node/api/handlers.h"
 #include "wire/crypto/user_secret.h"
 

@@ -3,8 +3,8 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "coordinator/state/topic_schema.h"
-#include "coordinator/state/topics.h"
+#include "coordinator/state/topics/topic_schema.h"
+#include "coordinator/state/topics/topics.h"
 
 #include <inttypes.h>
 

@@ -2,7 +2,7 @@
  * (daemon/services/volume_service.c). */
 #include "node/api/handlers.h"
 
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 
 void request_change_volume(const struct request *request)
 {

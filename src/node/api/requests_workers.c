@@ -1,8 +1,8 @@
 /* Requests about connected workers, and for the journals that they replay. */
 #include "node/api/handlers.h"
 
-#include "coordinator/state/code.h"
-#include "coordinator/state/job_builds.h"
+#include "coordinator/state/functions/code.h"
+#include "coordinator/state/jobs/job_builds.h"
 #include "wire/crypto/credential.h"
 
 void request_list_workers(const struct request *request)

@@ -6,7 +6,7 @@
 
 #include "base/arena.h"
 #include "catalog/tables/access.h"
-#include "coordinator/state/access.h"
+#include "coordinator/state/cluster/access.h"
 #include "node/api/scope_rules.h"
 #include "wire/crypto/secret.h"
 

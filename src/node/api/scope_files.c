@@ -1,4 +1,4 @@
-/* Confines scoped tokens to their own files. The servers know which those are (coordinator/state/file_owners.c), but any
+/* Confines scoped tokens to their own files. The servers know which those are (coordinator/state/cluster/file_owners.c), but any
  * node may store a file. A proof connects the two: a server gives one for a file that the token may read, and a node
  * gives one for a file whose content the token has uploaded.
  *
@@ -7,7 +7,7 @@
 
 #include "base/hex.h"
 #include "catalog/tables/jobs/uploads.h"
-#include "coordinator/state/file_owners.h"
+#include "coordinator/state/cluster/file_owners.h"
 #include "node/api/handlers.h"
 #include "wire/bytes.h"
 #include "wire/crypto/digest.h"

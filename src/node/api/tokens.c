@@ -9,7 +9,7 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "catalog/tables/access.h"
-#include "coordinator/state/access.h"
+#include "coordinator/state/cluster/access.h"
 #include "node/api/credentials.h"
 #include "node/api/handlers.h"
 #include "wire/bytes.h"

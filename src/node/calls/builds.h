@@ -1,4 +1,4 @@
-/* The leader's soft state about the builds of worker jobs (coordinator/state/job_builds.h). For the files of this part.
+/* The leader's soft state about the builds of worker jobs (coordinator/state/jobs/job_builds.h). For the files of this part.
  *
  *   build_routes.c  which build gets a call, and which workers are tasks of a build
  *   trials.c        replaying an instance on another build, to move it there
@@ -8,7 +8,7 @@
 #define CLUSTERD_NODE_CALLS_BUILDS_H
 
 #include "base/table.h"
-#include "coordinator/state/job_builds.h"
+#include "coordinator/state/jobs/job_builds.h"
 #include "node/calls/sites.h"
 
 struct adoption {

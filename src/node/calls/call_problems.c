@@ -4,7 +4,7 @@
 
 #include "coordinator/problems/notice.h"
 #include "coordinator/problems/rules.h"
-#include "coordinator/state/problems.h"
+#include "coordinator/state/cluster/problems.h"
 
 struct group {
 	struct held_calls calls;

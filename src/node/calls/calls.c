@@ -5,9 +5,9 @@
 #include "base/memory.h"
 #include "base/word_hash.h"
 #include "catalog/tables/control.h"
-#include "coordinator/state/call_limits.h"
-#include "coordinator/state/requests.h"
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/instances/call_limits.h"
+#include "coordinator/state/instances/requests.h"
+#include "coordinator/state/jobs/jobs.h"
 #include "coordinator/limit_value.h"
 
 #include <assert.h>

@@ -3,7 +3,7 @@
 #include "node/calls/internal.h"
 
 #include "base/memory.h"
-#include "coordinator/state/call_limits.h"
+#include "coordinator/state/instances/call_limits.h"
 
 /* Entries that tell where calls run wait this long for others to share their sync with: nobody waits for them, and after a
  * crash before it the calls are simply handed out again. */

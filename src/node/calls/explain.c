@@ -3,8 +3,8 @@
 #include "node/calls/internal.h"
 
 #include "base/json_writer.h"
-#include "coordinator/state/call_limits.h"
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/instances/call_limits.h"
+#include "coordinator/state/jobs/jobs.h"
 
 #include <inttypes.h>
 

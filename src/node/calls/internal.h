@@ -2,7 +2,7 @@
 #ifndef CLUSTERD_NODE_CALLS_INTERNAL_H
 #define CLUSTERD_NODE_CALLS_INTERNAL_H
 
-#include "coordinator/state/code.h"
+#include "coordinator/state/functions/code.h"
 #include "node/calls/builds.h"
 #include "node/calls/calls.h"
 #include "node/cluster/cluster.h"

@@ -3,7 +3,7 @@
 #include "node/calls/internal.h"
 
 #include "catalog/tables/control.h"
-#include "coordinator/state/call_limits.h"
+#include "coordinator/state/instances/call_limits.h"
 
 struct rate_loader {
 	struct dispatch *dispatch;

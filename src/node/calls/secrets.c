@@ -1,7 +1,7 @@
 /* The leader's part in delivering secrets. Every node reports the ids of its keys, so the leader can tell which nodes
  * can decrypt a secret without decrypting it. It sends envelopes only along with the work that needs them. */
 #include "base/memory.h"
-#include "coordinator/state/secrets.h"
+#include "coordinator/state/cluster/secrets.h"
 #include "node/calls/internal.h"
 #include "wire/crypto/user_secret.h"
 #include "workflow/image_name.h"

@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 #include "catalog/tables/code.h"
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 
 #define ASK_AGAIN_MS 1000
 #define UNKNOWN_ATTEMPTS UINT64_MAX /* in place of a reference: those that returning workers may bring */

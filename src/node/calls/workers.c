@@ -3,7 +3,7 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "coordinator/state/file_owners.h"
+#include "coordinator/state/cluster/file_owners.h"
 #include "wire/content.h"
 #include "wire/crypto/link.h"
 #include "wire/frame.h"

@@ -1,4 +1,4 @@
-/* Brings the cluster's time back to the clocks after they were ahead (coordinator/state/clock.h). The leader does so by
+/* Brings the cluster's time back to the clocks after they were ahead (coordinator/state/cluster/clock.h). The leader does so by
  * itself if that only undoes a recorded jump. Otherwise it cannot tell whether its clock was wrong before or is wrong
  * now, as after a boot without a real-time clock, so time goes on from where it was until an operator decides. */
 #include "node/cluster/internal.h"

@@ -2,7 +2,7 @@
 #include "node/cluster/internal.h"
 
 #include "coordinator/problems/rules.h"
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 
 #include <stdio.h>
 

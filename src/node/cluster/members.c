@@ -3,7 +3,7 @@
 #include "node/cluster/internal.h"
 
 #include "base/json.h"
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 
 #include <inttypes.h>
 

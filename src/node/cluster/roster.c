@@ -1,7 +1,7 @@
 #include "node/cluster/internal.h"
 
 #include "base/memory.h"
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 #include "workflow/types/quantity.h"
 
 #include <inttypes.h>

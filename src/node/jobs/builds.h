@@ -1,4 +1,4 @@
-/* The job controller's soft state about worker jobs (coordinator/state/job_builds.h). For the files of this part.
+/* The job controller's soft state about worker jobs (coordinator/state/jobs/job_builds.h). For the files of this part.
  *
  *   builds.c       scaling each build, its rollout and check, and its release
  *   build_tasks.c  the health of its tasks, and their stop */
@@ -7,7 +7,7 @@
 
 #include "base/table.h"
 #include "coordinator/scaling.h"
-#include "coordinator/state/job_builds.h"
+#include "coordinator/state/jobs/job_builds.h"
 #include "node/node_internal.h"
 
 struct placing;

@@ -1,11 +1,11 @@
 /* Tells the scheduler where a task belongs, and the user why it waits for that place. A task with volumes needs their
- * node (coordinator/state/job_volumes.c). Any other task that stops first prefers the node on which it last ran,
+ * node (coordinator/state/jobs/job_volumes.c). Any other task that stops first prefers the node on which it last ran,
  * because it may have left data there. */
 #include "node/jobs/placing_internal.h"
 
 #include "catalog/tables/jobs/job_history.h"
 #include "coordinator/assignment.h"
-#include "coordinator/state/awaited_nodes.h"
+#include "coordinator/state/jobs/awaited_nodes.h"
 
 #include <inttypes.h>
 

@@ -3,7 +3,7 @@
 #ifndef CLUSTERD_NODE_JOBS_JOBS_H
 #define CLUSTERD_NODE_JOBS_JOBS_H
 
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 #include "node/node_internal.h"
 
 /* job_problems.c, on the leader. Failures count from `since` on. Returns the code of the catalog. */

@@ -5,7 +5,7 @@
 
 /* Periodic jobs: the leader computes when each is due next, and proposes a run when that time has come. What was missed while nobody led is
  * made up for by one run; a job that starts a workflow gets a run for each missed time (schedule_times.c).
- * The state machine takes each time once (coordinator/state/job_runs.c). */
+ * The state machine takes each time once (coordinator/state/jobs/job_runs.c). */
 
 #define LOOK_AT_LEAST_MS 20000 /* the wall's clock may be set */
 #define ZONE_RETRY_MS 1000

@@ -6,7 +6,7 @@
 
 #include "base/memory.h"
 #include "base/terminal.h"
-#include "coordinator/state/images.h"
+#include "coordinator/state/jobs/images.h"
 #include "wire/bytes.h"
 
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "coordinator/assignment.h"
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 #include "node/calls/calls.h"
 #include "node/jobs/placing_internal.h"
 #include "wire/bytes.h"

@@ -1,9 +1,9 @@
 #include "node/jobs/placing_internal.h"
 
 #include "base/json.h"
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 #include "coordinator/assignment.h"
-#include "coordinator/state/job_builds.h"
+#include "coordinator/state/jobs/job_builds.h"
 #include "wire/bytes.h"
 #include "wire/crypto/digest.h"
 #include "workflow/check/check.h"

@@ -7,7 +7,7 @@
 #include "base/utf8.h"
 #include "base/memory.h"
 #include "catalog/tables/jobs/services.h"
-#include "coordinator/state/secrets.h"
+#include "coordinator/state/cluster/secrets.h"
 #include "node/jobs/placing_internal.h"
 #include "wire/bytes.h"
 #include "wire/crypto/user_secret.h"

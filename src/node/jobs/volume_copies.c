@@ -4,7 +4,7 @@
  * A restored catalog lacks the volumes that were created after the backup, and that of a new cluster lacks all. Their
  * tasks would start empty on any node. So the leader binds a directory that a node has inherited from an earlier member
  * to that node, unless the catalog has the volume. After that, a restored cluster stops waiting for the node
- * (coordinator/state/awaited_nodes.h).
+ * (coordinator/state/jobs/awaited_nodes.h).
  *
  * A restored catalog may also name a copy that a later move has left behind. So the leader has such a copy marked as
  * outdated: at once, or when its node returns. The mark reaches the node before any later order to use the directory
@@ -13,7 +13,7 @@
 
 #include "base/json.h"
 #include "catalog/tables/jobs/job_volumes.h"
-#include "coordinator/state/awaited_nodes.h"
+#include "coordinator/state/jobs/awaited_nodes.h"
 #include "wire/bytes.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
 /* Checks the settings of a job with `type = worker`. Such a job is a service whose versions, the builds, run side by side
- * and are scaled by their backlog (coordinator/state/job_builds.h). */
+ * and are scaled by their backlog (coordinator/state/jobs/job_builds.h). */
 #include "workflow/check/check_settings.h"
 
 #include "base/name_patterns.h"

@@ -1,5 +1,1 @@
-set(compose ${CMAKE_SOURCE_DIR}/tools/clusterctl/compose)
-file(GLOB translator CONFIGURE_DEPENDS ${compose}/translate/*.c)
-clusterd_unit_test(compose clusterd_workflow)
-target_sources(test_compose PRIVATE ${translator})
-target_include_directories(test_compose PRIVATE ${compose})
+clusterd_unit_test(compose clusterd_apps)

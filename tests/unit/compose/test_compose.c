@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "translate/translate.h"
+#include "apps/compose/translate.h"
 
 #define PASSWORD "correct horse battery"
 

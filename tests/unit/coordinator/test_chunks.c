@@ -6,7 +6,7 @@
 
 /* cmocka needs the headers above. */
 #include "code_fixture.h"
-#include "coordinator/state/chunks.h"
+#include "coordinator/state/instances/chunks.h"
 
 #include <cmocka.h>
 #include <stdio.h>

@@ -7,7 +7,7 @@
 
 #include "base/random.h"
 #include "code_fixture.h"
-#include "coordinator/state/code.h"
+#include "coordinator/state/functions/code.h"
 #include "job_fixture.h"
 
 #include <stdio.h>

@@ -7,7 +7,7 @@
 #include "job_fixture.h"
 
 #include "base/memory.h"
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 
 /* Jobs in the state machine: how they begin, what becomes of their tasks, what nodes have taken. */
 

@@ -9,7 +9,7 @@
 #include "machine_fixture.h"
 
 #include "base/memory.h"
-#include "coordinator/state/images.h"
+#include "coordinator/state/jobs/images.h"
 #include "workflow/image_name.h"
 
 #include <stdio.h>

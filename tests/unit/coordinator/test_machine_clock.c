@@ -1,7 +1,7 @@
 /* Jumps and corrections of the state machine's time. The fixture's `now` is the timestamp, which never goes back. */
 #include "machine_fixture.h"
 
-#include "coordinator/state/code.h"
+#include "coordinator/state/functions/code.h"
 #include "workflow/code/declaration.h"
 
 #include <setjmp.h>

@@ -1,5 +1,5 @@
 /* Log entries of an older state machine version must write exactly the rows that the older release wrote. */
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 #include "machine_fixture.h"
 
 #include <setjmp.h>

@@ -8,7 +8,7 @@
 
 #include "code_fixture.h"
 
-#include "coordinator/state/requests.h"
+#include "coordinator/state/instances/requests.h"
 #include "workflow/version.h"
 
 #include <stdio.h>

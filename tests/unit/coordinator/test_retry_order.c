@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "coordinator/state/code.h"
+#include "coordinator/state/functions/code.h"
 #include "job_fixture.h"
 #include "workflow/code/declaration.h"
 

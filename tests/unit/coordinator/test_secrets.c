@@ -7,7 +7,7 @@
 
 #include "machine_fixture.h"
 
-#include "coordinator/state/secrets.h"
+#include "coordinator/state/cluster/secrets.h"
 
 #include <stdio.h>
 

@@ -6,8 +6,8 @@
 
 #include "machine_fixture.h"
 
-#include "coordinator/state/topic_schema.h"
-#include "coordinator/state/topics.h"
+#include "coordinator/state/topics/topic_schema.h"
+#include "coordinator/state/topics/topics.h"
 
 #include <inttypes.h>
 #include <stdio.h>

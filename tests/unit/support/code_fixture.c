@@ -9,7 +9,7 @@
 
 #include "base/json.h"
 #include "coordinator/assignment.h"
-#include "coordinator/state/code.h"
+#include "coordinator/state/functions/code.h"
 #include "workflow/code/declaration.h"
 
 static const char *replace_all(struct buffer *text, char from, char to)

@@ -4,7 +4,7 @@
 
 #include "machine_fixture.h"
 
-#include "coordinator/state/jobs.h"
+#include "coordinator/state/jobs/jobs.h"
 
 #define NODE_A 11
 #define NODE_B 12

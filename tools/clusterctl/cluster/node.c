@@ -5,7 +5,7 @@
 #include "base/duration.h"
 #include "base/json.h"
 #include "base/memory.h"
-#include "coordinator/state/setting_text.h"
+#include "coordinator/state/cluster/setting_text.h"
 #include "wire/listings.h"
 #include "workflow/types/quantity.h"
 

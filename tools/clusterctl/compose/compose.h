@@ -1,4 +1,4 @@
-/* What the `compose` commands share. Private to this directory. The pure translation is in translate/, and the files
+/* What the `compose` commands share. Private to this directory. The pure translation is in src/apps/compose, and the files
  * here give it its input and carry out its result. Unless stated otherwise, a function prints its errors and returns an
  * exit code. */
 #ifndef CLUSTERCTL_COMPOSE_COMPOSE_H
@@ -6,7 +6,7 @@
 
 #include "command.h"
 #include "process/program.h"
-#include "translate/translate.h"
+#include "apps/compose/translate.h"
 
 #define COMPOSE_POLL_MS 50
 #define COMPOSE_FLOW "compose.flow"

@@ -1,0 +1,261 @@
+/* Collects the settings of a job and prints them. Text from the project is always quoted, or checked to be one word, so
+ * it cannot add a setting. */
+#include "apps/compose/internal.h"
+
+#include <ctype.h>
+
+#define WORD_CHARACTERS "abcdefghijklmnopqrstuvwxyz_"
+#define LINE_SIZE 100
+
+static const char *keep(struct arena *arena, struct buffer *take_text)
+{
+	const char *kept = arena_string(arena, slice_of(buffer_string(take_text)));
+	buffer_finish(take_text);
+	return kept;
+}
+
+const char *quote(struct arena *arena, const char *text)
+{
+	struct buffer out = BUFFER_EMPTY;
+	json_quote(&out, slice_of(text));
+	return keep(arena, &out);
+}
+
+const char *quote_words(struct arena *arena, const struct compose_words *words)
+{
+	struct buffer out = BUFFER_EMPTY;
+	buffer_append_char(&out, '[');
+	for (size_t i = 0; i < words->count; i++) {
+		buffer_append_string(&out, i > 0 ? ", " : "");
+		json_quote(&out, slice_of(words->all[i]));
+	}
+	buffer_append_char(&out, ']');
+	return keep(arena, &out);
+}
+
+/* FNV-1a. It is part of the names of volumes, so it must never change. */
+unsigned name_hash(const char *name)
+{
+	uint32_t hash = 2166136261U;
+	for (; *name != '\0'; name++)
+		hash = (hash ^ (unsigned char)*name) * 16777619U;
+	return hash;
+}
+
+const char *safe_name(struct arena *arena, const char *name, const char *others, size_t most)
+{
+	char *safe = arena_string(arena, slice_of(name));
+	for (char *at = safe; *at != '\0'; at++) {
+		if ((unsigned char)*at > 127 || (!isalnum((unsigned char)*at) && strchr(others, *at) == NULL))
+			*at = others[0];
+	}
+	if (strcmp(safe, name) == 0 && strlen(name) <= most)
+		return safe;
+	return compose_format(arena, "%.*s%c%08x", (int)most - 9, safe, others[0], name_hash(name));
+}
+
+static struct setting *find(struct service *service, const char *name)
+{
+	struct setting **link = &service->settings;
+	while (*link != NULL && strcmp((*link)->name, name) != 0)
+		link = &(*link)->next;
+	if (*link == NULL)
+		*link = arena_alloc(service->translator->arena, sizeof **link);
+	(*link)->name = name;
+	return *link;
+}
+
+void setting_set(struct service *service, const char *name, const char *format, ...)
+{
+	struct buffer text = BUFFER_EMPTY;
+	va_list arguments;
+	va_start(arguments, format);
+	buffer_formatv(&text, format, arguments);
+	va_end(arguments);
+	find(service, name)->value = keep(service->translator->arena, &text);
+}
+
+void setting_put(struct service *service, const char *name, const char *key, const char *format, ...)
+{
+	struct arena *arena = service->translator->arena;
+	struct setting *setting = find(service, name);
+	struct buffer text = BUFFER_EMPTY;
+	va_list arguments;
+	va_start(arguments, format);
+	buffer_formatv(&text, format, arguments);
+	va_end(arguments);
+	const char *value = keep(arena, &text);
+	for (size_t i = 0; key != NULL && i < setting->keys.count; i++) {
+		if (strcmp(setting->keys.all[i], key) == 0) {
+			setting->values.all[i] = value;
+			return;
+		}
+	}
+	if (key != NULL)
+		compose_words_add(&setting->keys, arena, key);
+	if (key != NULL || !compose_words_have(&setting->values, value))
+		compose_words_add(&setting->values, arena, value);
+}
+
+static bool is_word(const char *text)
+{
+	return islower((unsigned char)text[0]) && text[strspn(text, WORD_CHARACTERS)] == '\0';
+}
+
+static const char *print_key(struct arena *arena, const char *key)
+{
+	return is_word(key) ? key : quote(arena, key);
+}
+
+static bool is_among(const char *word, const char *const *words)
+{
+	while (*words != NULL && strcmp(*words, word) != 0)
+		words++;
+	return *words != NULL;
+}
+
+/* ---- x-clusterd ---- */
+
+static bool is_backup_file(const struct service *service, const char *setting, const struct value *value)
+{
+	return strcmp(setting, "backup") == 0 && value->parent != service->extension &&
+	       value->parent->parent != service->extension;
+}
+
+/* In `backup`, a named volume goes by its key in the file. */
+static const char *key_of(struct service *service, const char *setting, const struct value *item)
+{
+	struct value *volume = value_peek(value_peek(service->translator->root, "volumes"), item->key);
+	bool is_volume = strcmp(setting, "backup") == 0 && item->parent->parent == service->extension;
+	return is_volume && volume->parent != NULL ? volume_name(service->translator, volume) : item->key;
+}
+
+/* Compose makes a text of any value with a variable. These settings have no text that looks like a number or Boolean. */
+static bool is_scalar_as_text(const char *setting, const struct value *value)
+{
+	static const char *const settings[] = {"count",
+	                                       "priority",
+	                                       "cpu",
+	                                       "memory",
+	                                       "processes",
+	                                       "disk",
+	                                       "root_disk",
+	                                       "retries",
+	                                       "ulimits",
+	                                       "ports",
+	                                       "update",
+	                                       "health",
+	                                       "init",
+	                                       "read_only_root",
+	                                       "restart_on_success",
+	                                       "stop_children",
+	                                       "fence",
+	                                       "catch_up",
+	                                       NULL};
+	struct slice text = slice_of(value->text);
+	bool is_number = isdigit((unsigned char)value->text[0]) &&
+	                 value->text[strspn(value->text, "0123456789.")] == '\0' && json_check(text, NULL) == 0;
+	bool is_command = value->parent->kind == JSON_ARRAY && strcmp(setting, "ulimits") != 0;
+	return is_among(setting, settings) && !is_command &&
+	       (is_number || slice_is(text, "true") || slice_is(text, "false"));
+}
+
+/* YAML does not distinguish a word from a text, so the setting decides. */
+/* NOLINTNEXTLINE(misc-no-recursion): JSON_DEPTH limits it */
+static const char *print_value(struct service *service, const char *setting, struct value *value)
+{
+	static const char *const with_words[] = {"type",    "placement", "group", "overlap", "on_lost",
+	                                         "retries", "ulimits",   "needs", "backup",  NULL};
+	static const char *const with_image[] = {"health", "directory", NULL};
+	struct arena *arena = service->translator->arena;
+	struct buffer out = BUFFER_EMPTY;
+	bool of_target = strcmp(value->key, "port") == 0 && value->parent->parent == service->extension &&
+	                 (strcmp(setting, "route") == 0 || strcmp(setting, "metrics") == 0);
+	if (of_target && isdigit((unsigned char)value->text[0]))
+		return quote(arena, translate_port_name(service, value->text));
+	secrets_check_text(service->translator, value, value->text);
+	if (value->kind == JSON_STRING) {
+		bool word = (is_among(setting, with_words) && is_word(value->text) &&
+		             value->parent->kind != JSON_ARRAY && !is_backup_file(service, setting, value)) ||
+		            (is_among(setting, with_image) && value->parent == service->extension &&
+		             strcmp(value->text, "image") == 0);
+		return word || is_scalar_as_text(setting, value) ? value->text : quote(arena, value->text);
+	}
+	if (value->kind < JSON_ARRAY)
+		return value->kind == JSON_NULL ? "null" : value->text;
+	buffer_append_char(&out, value->kind == JSON_ARRAY ? '[' : '{');
+	EACH (item, value) {
+		buffer_append_string(&out, item > value->items ? ", " : "");
+		if (value->kind == JSON_OBJECT)
+			buffer_format(&out, "%s: ", print_key(arena, key_of(service, setting, item)));
+		buffer_append_string(&out, print_value(service, setting, item));
+	}
+	buffer_append_char(&out, value->kind == JSON_ARRAY ? ']' : '}');
+	return keep(arena, &out);
+}
+
+void settings_extend(struct service *service)
+{
+	static const char *const objects[] = {"env",       "secrets", "file_modes", "mounts",
+	                                      "templates", "ports",   "update",     NULL};
+	static const char *const lists[] = {"files", "aliases", NULL};
+	static const char *const not_once[] = {
+		"type",      "count",    "route",     "metrics", "health",         "update",
+		"ports",     "aliases",  "retries",   "idle",    "schedule",       "timezone",
+		"overlap",   "catch_up", "workflows", "prepare", "retries_within", "restart_on_success",
+		"on_change", "backup",   NULL};
+	struct translator *translator = service->translator;
+	value_accept(service->extension);
+	if (service->extension->kind != JSON_OBJECT && service->extension->kind != JSON_NULL) {
+		refuse(translator, service->extension, "it must be a mapping of job settings");
+		return;
+	}
+	EACH (item, service->extension) {
+		bool merges = item->kind == JSON_OBJECT ? is_among(item->key, objects)
+		                                        : item->kind == JSON_ARRAY && is_among(item->key, lists);
+		if (service->one_off != NULL && is_among(item->key, not_once))
+			continue;
+		if (!is_word(item->key) || strcmp(item->key, "project") == 0) {
+			refuse(translator, item, "this is not a job setting that a service can have; remove it");
+		} else if (!merges) {
+			setting_set(service, item->key, "%s", print_value(service, item->key, item));
+		} else {
+			EACH (entry, item)
+				setting_put(service, item->key, item->kind == JSON_OBJECT ? entry->key : NULL, "%s",
+				            print_value(service, item->key, entry));
+		}
+	}
+}
+
+/* ---- Printing ---- */
+
+static void print_entries(struct arena *arena, const struct setting *setting, struct buffer *out)
+{
+	size_t size = 0;
+	bool object = setting->keys.count != 0;
+	for (size_t i = 0; i < setting->values.count; i++)
+		size += strlen(setting->values.all[i]) + (object ? strlen(setting->keys.all[i]) : 0) + 6;
+	bool lines = size > LINE_SIZE && setting->values.count > 1;
+	buffer_append_char(out, object ? '{' : '[');
+	for (size_t i = 0; i < setting->values.count; i++) {
+		buffer_format(out, "%s%s", i > 0 ? "," : "", lines ? "\n    " : i > 0 ? " " : "");
+		if (object)
+			buffer_format(out, "%s: ", print_key(arena, setting->keys.all[i]));
+		buffer_append_string(out, setting->values.all[i]);
+	}
+	buffer_format(out, "%s%c", lines ? "\n  " : "", object ? '}' : ']');
+}
+
+const char *settings_print(const struct service *service)
+{
+	struct buffer out = BUFFER_EMPTY;
+	buffer_format(&out, "job %s {\n", service->job->name);
+	for (const struct setting *setting = service->settings; setting != NULL; setting = setting->next) {
+		buffer_format(&out, "  %s = %s", setting->name, setting->value != NULL ? setting->value : "");
+		if (setting->value == NULL)
+			print_entries(service->translator->arena, setting, &out);
+		buffer_append_char(&out, '\n');
+	}
+	buffer_append_string(&out, "}\n");
+	return keep(service->translator->arena, &out);
+}

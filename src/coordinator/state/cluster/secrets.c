@@ -1,0 +1,107 @@
+/* Users' secrets in the state machine. It stores envelopes and never opens one, so applying an entry does not depend on
+ * the keys that a server has. */
+#include "coordinator/state/cluster/secrets.h"
+
+#include "base/memory.h"
+#include "catalog/tables/secrets.h"
+#include "coordinator/state/internal.h"
+
+struct stored_secret {
+	struct text *name;
+	struct text *envelope;
+	UT_hash_handle hh;
+};
+
+static struct stored_secret *find(const struct machine *machine, struct slice name)
+{
+	struct stored_secret *secret;
+	HASH_FIND(hh, machine->secrets, name.data, name.size, secret);
+	return secret;
+}
+
+static void forget(struct machine *machine, struct stored_secret *secret)
+{
+	if (secret == NULL)
+		return;
+	HASH_DELETE(hh, machine->secrets, secret);
+	text_release(secret->name);
+	text_release(secret->envelope);
+	mem_free(secret);
+}
+
+static void remember(struct machine *machine, struct slice name, struct slice envelope)
+{
+	struct stored_secret *secret = mem_zero(sizeof *secret);
+	forget(machine, find(machine, name));
+	secret->name = text_create(name);
+	secret->envelope = text_create(envelope);
+	HASH_ADD_KEYPTR(hh, machine->secrets, secret->name->data, name.size, secret);
+}
+
+struct slice machine_secret(const struct machine *machine, struct slice name)
+{
+	const struct stored_secret *secret = find(machine, name);
+	return secret != NULL ? text_slice(secret->envelope) : SLICE("");
+}
+
+struct slice machine_next_secret(const struct machine *machine, struct slice name)
+{
+	const struct stored_secret *next = name.size != 0 ? find(machine, name)->hh.next : machine->secrets;
+	return next != NULL ? text_slice(next->name) : SLICE("");
+}
+
+static void load_row(void *context, const struct catalog_secret *row)
+{
+	remember(context, row->name, row->envelope);
+}
+
+int secrets_load(struct machine *machine, struct error *error)
+{
+	int code = catalog_secrets(machine->catalog, load_row, machine);
+	return code != 0 ? error_set(error, code, "the catalog cannot be read: %s", catalog_error(machine->catalog))
+	                 : 0;
+}
+
+void secrets_release(struct machine *machine)
+{
+	while (machine->secrets != NULL)
+		forget(machine, machine->secrets);
+}
+
+static int put(struct machine *machine, struct slice name, struct slice envelope, struct answer *ret_answer)
+{
+	if (find(machine, name) == NULL && HASH_COUNT(machine->secrets) >= USER_SECRETS_MAX) {
+		*ret_answer = answer_error(ERR_LIMIT, "the cluster has reached its limit of %d secrets; delete one",
+		                           USER_SECRETS_MAX);
+		return 0;
+	}
+	remember(machine, name, envelope);
+	return catalog_secret_put(machine->catalog, name, envelope, machine->now);
+}
+
+static int delete_secret(struct machine *machine, struct slice name, struct answer *ret_answer)
+{
+	if (find(machine, name) == NULL) {
+		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no secret \"%.*s\"", SLICE_ARGS(name));
+		return 0;
+	}
+	forget(machine, find(machine, name));
+	if (machine->version >= FEATURE_TEMPLATES)
+		ret_answer->text = secret_users_warning(machine, name);
+	return catalog_secret_delete(machine->catalog, name);
+}
+
+int apply_secrets(struct machine *machine, const struct command *command, struct answer *ret_answer)
+{
+	struct slice name = command->secret.name;
+	effect_add(machine, EFFECT_SECRETS_CHANGED, 0);
+	if (command->kind == COMMAND_PUT_SECRET)
+		return put(machine, name, command->secret.envelope, ret_answer);
+	if (command->kind == COMMAND_DELETE_SECRET)
+		return delete_secret(machine, name, ret_answer);
+	int replaced = catalog_envelope_replace(machine->catalog, command->secret.table, name, command->secret.previous,
+	                                        command->secret.envelope);
+	if (replaced == 1 && slice_is(command->secret.table, "secret"))
+		remember(machine, name, command->secret.envelope);
+	return replaced < 0 ? replaced : 0;
+}

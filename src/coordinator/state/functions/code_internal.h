@@ -1,0 +1,176 @@
+/* The state machine's part of workflows that are functions in a worker. Private to the files code_*.c.
+ *
+ * An operation of the function is an ordinary row of pi_call, and the journal is the instance's history: the events that
+ * open and close those rows, in their order. Each value is therefore stored once, and no server runs user code.
+ *
+ * An activation is a call to a worker that has no row. It tells the function of the outcomes up to a position in the
+ * history, and its result is a list of commands. The little state beyond the rows is the instance's checkpoint. Like an
+ * open call it is written only when the catalog commits, so a short instance never has one.
+ *
+ *   code_state.c        that state, between memory and the catalog
+ *   code_activations.c  sending activations and applying their answers
+ *   code_operations.c   runs, calls, sleeps and signal waits
+ *   code_messages.c     the order of signals, timers and the cancellation
+ *   code_children.c     operations on other instances
+ *   code_sends.c        signals and requests to other instances
+ *   code_scope.c        what the function of a scoped worker may reach
+ *   code_journal.c      recording outcomes, and reading them back
+ *   code_retry.c        retrying a failed instance */
+#ifndef CLUSTERD_COORDINATOR_STATE_CODE_INTERNAL_H
+#define CLUSTERD_COORDINATOR_STATE_CODE_INTERNAL_H
+
+#include "coordinator/state/functions/code_hooks.h"
+#include "coordinator/state/instances/internal.h"
+#include "workflow/code/answer.h"
+
+#define JOURNAL_OPERATIONS_MAX 100000
+#define JOURNAL_OPERATIONS_WARNING 80000
+#define PUBLISHED_NAMES_MAX 1000
+#define MANY_CALLS 1000   /* an instance with more open calls stays in memory */
+#define FIRST_START_SEQ 1 /* the position of the first journal's start: before every event but the first */
+#define NO_SUCH_KEY "there is no workflow with the key \"%.*s\""
+
+enum cancel_state { CANCEL_NONE, CANCEL_PENDING, CANCEL_RAISED };
+
+/* The numbers in a checkpoint, in this order. Append new ones. */
+struct code_numbers {
+	uint64_t first_ref, next_ref;
+	uint64_t start_seq, start_ms;
+	uint64_t answered; /* the function's commands for the outcomes up to here are recorded */
+	uint64_t until;    /* the last outcome of the open or the previous activation */
+	uint64_t latest;   /* the last outcome */
+	uint64_t activations;
+	uint64_t worker; /* that answered last */
+	uint64_t cancel; /* enum cancel_state */
+	uint64_t published;
+	uint64_t failures;             /* attempts of the open activation that got nowhere */
+	uint64_t losses;               /* the last of those, as far as they were lost or stalled */
+	uint64_t settled, compensated; /* of a failed instance; see the command `fail` */
+	/* The open activation, as of the checkpoint. */
+	uint64_t is_open, attempt, due_ms;
+	/* If an exception has failed the instance, its error is "TYPE: MESSAGE\nTRACEBACK". These tell the parts. */
+	uint64_t type_size, summary_size;
+	/* The numbers from here on came with version 5. A checkpoint leaves them out while they are 0. */
+	uint64_t last_message;  /* the last outcome that is a signal or the cancellation */
+	uint64_t cancel_seq;    /* of the request while it is pending, and then of the outcome */
+	uint64_t retried;       /* how often a retry has revived the instance */
+	uint64_t seed_instance; /* of a fork with results: the instance whose random values it replays */
+	uint64_t forced_seq;    /* the signals that were queued up to here do not keep it on its build */
+	uint64_t moved_seq;     /* of its last move to another build */
+	uint64_t held;          /* it has been paused since it began, so no worker has seen it */
+};
+
+struct code_state {
+	struct running *owner;
+	struct code_numbers is;
+	char token[ANSWER_TOKEN_MAX + 1];
+	struct text *obstacle; /* "REASON: MESSAGE" of the last attempt that got nowhere, or NULL */
+	struct call *activation;
+	struct text *exception; /* of a failed instance: an object with `details` or `caused_by`, or NULL */
+
+	/* While an answer is applied: the current command, and the first that may be a run without its outcome. */
+	const struct code_command *applying, *unrecorded;
+
+	bool may_hold_messages; /* false: no open call has a queued signal or a fired timer */
+
+	/* Not replicated: the entries of the outcomes after `answered`, which spare the worker a read of the journal. */
+	struct buffer inbox;
+	size_t inbox_sent; /* the bytes up to `until` */
+	bool inbox_whole;
+
+	bool saved; /* the catalog has a checkpoint */
+	bool dirty;
+	LIST_ENTRY(code_state) dirty_link;
+};
+
+static inline int code_catalog_error(const struct machine *machine, int code, struct error *error)
+{
+	return code == 0 ? 0 : error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));
+}
+
+/* code_state.c */
+struct code_state *code_create(struct running *running);
+void code_dirty(struct machine *machine, struct code_state *state);
+/* From memory or the checkpoint. Returns 1, 0 if the instance has neither, or an ERR_. */
+int code_read_numbers(struct machine *machine, uint64_t id, struct code_numbers *ret_numbers);
+/* Appends the `exception` of a failed instance, if it has one. */
+int code_read_exception(struct machine *machine, uint64_t id, struct buffer *out);
+/* Writes or deletes the checkpoint of an instance that finishes. */
+int code_save_finished(struct machine *machine, struct code_state *state, bool failed);
+
+/* code_activations.c */
+/* Creates the call of the activation, with the input that the state describes. */
+struct call *activation_create(struct machine *machine, struct code_state *state);
+int activation_offer(struct machine *machine, struct call *activation);
+msec delay_after(uint64_t failures); /* of an attempt that got nowhere, after this many before it */
+
+/* code_operations.c */
+/* Creates the call of an operation, and adds it to the journal. */
+int operation_open(struct machine *machine, struct running *running, const struct code_command *command,
+                   struct call **ret_call);
+struct call *operation_create(struct machine *machine, struct running *running, uint32_t ref, enum code_op op,
+                              struct slice name);
+/* Carries out an operation whose call exists. */
+int operation_begin(struct machine *machine, struct call *call, const struct code_command *command,
+                    struct error *error);
+int operation_cancel(struct machine *machine, struct running *running, uint32_t ref);
+int operation_set_timer(struct machine *machine, struct call *call, msec due);
+/* That of the command, or else that of the instance. */
+struct slice operation_traceparent(struct machine *machine, const struct call *call,
+                                   const struct code_command *command);
+int operation_refuse(struct machine *machine, struct call *call, const struct error *why);
+/* Appends the arguments as the newest version that accepts them has them, and returns that version, or NULL. */
+const struct definition *operation_resolve(struct machine *machine, const struct code_command *command,
+                                           enum definition_kind kind, struct buffer *out, struct error *why);
+int value_check_size(const struct machine *machine, const char *what, struct slice value, struct error *why);
+/* A copy of a closed call's row, in the arena. Its `ref` is 0 if there is none. */
+int operation_read(struct machine *machine, struct arena *arena, uint64_t instance, uint32_t ref,
+                   struct catalog_call *ret_row);
+enum code_op operation_of_kind(struct slice kind);
+
+/* code_messages.c */
+/* Records the next messages, if the function is ready for them. It has answered all outcomes before `seen`. */
+int messages_deliver(struct machine *machine, struct code_state *state, uint64_t seen);
+uint64_t messages_seen(const struct code_state *state);
+/* Whether the function has yet to answer a signal that arrived before the pending cancellation. */
+bool messages_precede_cancel(struct code_state *state);
+int message_look_up(struct machine *machine, struct call *wait); /* in the queue, for an open wait */
+int message_timer_fired(struct machine *machine, struct call *call);
+int messages_load(struct machine *machine, struct code_state *state);
+
+/* code_children.c */
+/* Calls `settle` at the end of the current command, when no instance is in the middle of a change. */
+void code_defer(struct machine *machine, int (*settle)(struct machine *, uint64_t id, struct error *), uint64_t id);
+/* The instance that a command names by its id, its key or an earlier operation; 0 if there is none. */
+int operation_target(struct machine *machine, const struct call *call, const struct code_command *command,
+                     uint64_t *ret_id);
+int child_operation_begin(struct machine *machine, struct call *call, const struct code_command *command,
+                          struct error *error);
+int child_abandon(struct machine *machine, const struct call *call, bool terminate);
+/* For a retry: takes up the previous child of a `start` if that is possible, and then sets `ret_done`. */
+int child_resume(struct machine *machine, struct call *call, const struct code_command *command, bool *ret_done,
+                 struct error *error);
+
+/* code_sends.c */
+int send_begin(struct machine *machine, struct call *call, const struct code_command *command, uint64_t target,
+               struct error *error);
+int ask_settle(struct machine *machine, uint64_t request,
+               struct error *error); /* tells the operation that waits for it */
+/* For a retry: goes on waiting for the previous request of an `ask` unless that has failed, and then sets `ret_done`. */
+int ask_resume(struct machine *machine, struct call *call, const struct code_command *command, uint64_t request,
+               bool *ret_done);
+
+/* code_scope.c */
+/* The patterns that an answer is limited to. They have no data if it is not limited. */
+struct slice scope_of_answer(const struct machine *machine, struct slice metadata);
+int operation_begin_in_scope(struct machine *machine, struct call *call, const struct code_command *command,
+                             struct slice scope, struct error *error);
+bool operation_was_denied(const struct machine *machine, const struct catalog_call *row);
+
+/* code_journal.c */
+void journal_start(struct code_state *state, struct slice args);
+/* Closes a wait with the signal at `seq`. */
+int journal_signal(struct machine *machine, struct call *wait, uint64_t seq, struct text *take_value);
+int journal_raise_cancel(struct machine *machine, struct code_state *state);
+
+#endif

@@ -1,0 +1,226 @@
+/* Gives a workflow function its messages in the order of their arrival. The messages are signals, timers that fire, and
+ * the cancellation. The position of each is the position in the history at which it arrived.
+ *
+ * What a function waits for next depends on what it has received. A signal is therefore recorded only after the function
+ * has answered every outcome that came before it, and then it is the oldest one that an open wait matches. Until then it
+ * stays in the instance's queue, and timers and the cancellation wait behind it. A signal that no wait matches delays
+ * nothing.
+ *
+ * A wait has the position of its next signal in `queued_seq`. That is not stored: `started_ms` marks the waits for which
+ * loading must look it up. A timer that has fired keeps its position in `attempt`. */
+#include "coordinator/state/functions/code_internal.h"
+
+#include "base/memory.h"
+#include "coordinator/state/instances/signals.h"
+
+#include <stdlib.h>
+
+#define NO_POSITION UINT64_MAX
+
+static bool is_ordered(const struct machine *machine)
+{
+	return machine->version >= FEATURE_MESSAGE_ORDER;
+}
+
+static bool is_open_wait(const struct call *call)
+{
+	return call->kind == INSTANCE_CALL_SIGNAL && call->state == CALL_RUNNING;
+}
+
+static bool has_fired(const struct call *call)
+{
+	return call->state == CALL_RUNNING && call->attempt != 0 &&
+	       (call->kind == INSTANCE_CALL_SIGNAL || call->kind == INSTANCE_CALL_SLEEP);
+}
+
+/* --- recording --- */
+
+/* A wait keeps the position of its signal in place of an attempt's number, so that it can give the signal back. */
+static int give_signal(struct machine *machine, struct call *wait, uint64_t seq, struct text *take_value)
+{
+	int code = wait->due_ms != 0 ? catalog_timer_delete(machine->catalog, wait->due_ms, wait->owner->id, wait->ref)
+	                             : 0;
+	wait->attempt = seq;
+	int recorded = journal_signal(machine, wait, seq, take_value);
+	if (is_ordered(machine))
+		wait->owner->code->is.last_message = wait->owner->code->is.latest;
+	return code != 0 ? code : recorded;
+}
+
+static int give_queued_signal(struct machine *machine, struct call *wait)
+{
+	uint64_t seq = wait->queued_seq;
+	bool taken = false;
+	wait->queued_seq = 0;
+	int code = signal_take(machine, wait, &taken);
+	return code == 0 && taken ? give_signal(machine, wait, seq, wait->result) : code;
+}
+
+static int give_timer(struct machine *machine, struct call *call)
+{
+	call->attempt = 0;
+	if (call->kind == INSTANCE_CALL_SLEEP)
+		return code_call_returned(machine, call, text_create(SLICE("null")), SLICE(""));
+	return code_call_failed(machine, call, "timeout", SLICE("no signal came in time"), SLICE(""));
+}
+
+/* --- choosing the next message --- */
+
+/* Returns the wait with the oldest signal that came before its timeout, or NULL. */
+static struct call *oldest_wait(struct code_state *state)
+{
+	struct call *oldest = NULL;
+	struct call *first = state->may_hold_messages ? state->owner->calls : NULL;
+	state->may_hold_messages = false;
+	for (struct call *call = first; call != NULL; call = call->next) {
+		bool queued = is_open_wait(call) && call->queued_seq != 0;
+		state->may_hold_messages |= queued || has_fired(call);
+		if (queued && (!has_fired(call) || call->queued_seq <= call->attempt) &&
+		    (oldest == NULL || call->queued_seq < oldest->queued_seq))
+			oldest = call;
+	}
+	return oldest;
+}
+
+struct fired_timer {
+	struct call *call;
+};
+
+static int by_firing(const void *left, const void *right)
+{
+	const struct call *one = ((const struct fired_timer *)left)->call;
+	const struct call *other = ((const struct fired_timer *)right)->call;
+	if (one->attempt != other->attempt)
+		return one->attempt < other->attempt ? -1 : 1;
+	if (one->due_ms != other->due_ms)
+		return one->due_ms < other->due_ms ? -1 : 1;
+	return one->ref < other->ref ? -1 : 1;
+}
+
+static int give_timers_before(struct machine *machine, struct code_state *state, uint64_t position)
+{
+	struct fired_timer *timers = NULL;
+	size_t count = 0;
+	size_t capacity = 0;
+	int code = 0;
+	for (struct call *call = state->owner->calls; call != NULL; call = call->next) {
+		if (!has_fired(call) || call->attempt >= position)
+			continue;
+		mem_grow(timers, capacity, count + 1);
+		timers[count++].call = call;
+	}
+	if (count > 1)
+		qsort(timers, count, sizeof *timers, by_firing);
+	for (size_t i = 0; i < count && code == 0; i++)
+		code = give_timer(machine, timers[i].call);
+	mem_free(timers);
+	return code;
+}
+
+/* The other waits that matched the signal at `taken` now match the one after it. */
+static int advance_waits(struct machine *machine, struct running *running, uint64_t taken)
+{
+	const struct call *first = NULL;
+	int code = 0;
+	for (struct call *call = running->calls; call != NULL && code == 0; call = call->next) {
+		if (!is_open_wait(call) || call->queued_seq != taken)
+			continue;
+		if (first == NULL)
+			code = signal_peek(machine, call);
+		else
+			call->queued_seq = first->queued_seq;
+		first = call;
+	}
+	return code;
+}
+
+int messages_deliver(struct machine *machine, struct code_state *state, uint64_t seen)
+{
+	if (!is_ordered(machine) || !state->may_hold_messages || state->is.last_message > state->is.answered)
+		return 0;
+	struct call *wait = oldest_wait(state);
+	uint64_t signal = wait != NULL ? wait->queued_seq : NO_POSITION;
+	bool cancelling = state->is.cancel == CANCEL_PENDING;
+	uint64_t cancel = cancelling ? state->is.cancel_seq : NO_POSITION;
+	uint64_t latest = state->is.latest;
+	int code = give_timers_before(machine, state, signal < cancel ? signal : cancel);
+	if (code != 0 || signal >= cancel || state->is.latest != latest || (signal > seen && !cancelling))
+		return code;
+	code = give_queued_signal(machine, wait);
+	return code != 0 ? code : advance_waits(machine, state->owner, signal);
+}
+
+uint64_t messages_seen(const struct code_state *state)
+{
+	return state->is.latest == state->is.answered ? NO_POSITION : state->is.answered;
+}
+
+bool messages_precede_cancel(struct code_state *state)
+{
+	const struct call *wait = oldest_wait(state);
+	return state->is.last_message > state->is.answered || (wait != NULL && wait->queued_seq < state->is.cancel_seq);
+}
+
+/* --- arriving --- */
+
+int message_look_up(struct machine *machine, struct call *wait)
+{
+	int code = signal_peek(machine, wait);
+	if (code != 0 || wait->queued_seq == 0)
+		return code;
+	if (!is_ordered(machine))
+		return give_queued_signal(machine, wait);
+	wait->owner->code->may_hold_messages = true;
+	wait->started_ms = machine->now;
+	call_dirty(machine, wait);
+	return 0;
+}
+
+int messages_load(struct machine *machine, struct code_state *state)
+{
+	int code = 0;
+	state->may_hold_messages = true;
+	for (struct call *call = state->owner->calls; call != NULL && code == 0; call = call->next) {
+		if (is_open_wait(call) && call->started_ms != 0)
+			code = signal_peek(machine, call);
+	}
+	return code;
+}
+
+static int hold_signal(struct machine *machine, struct call *wait, struct slice key, struct slice value)
+{
+	struct buffer own = BUFFER_EMPTY;
+	int code = catalog_signal_push(machine->catalog, wait->owner->id, wait->name, key, machine->history_seq, value);
+	for (struct call *call = wait->owner->calls; call != NULL && code == 0; call = call->next) {
+		if (is_open_wait(call) && call->queued_seq == 0 && slice_equal(call->name, wait->name) &&
+		    slice_equal(signal_key(machine, text_slice(call->args), &own), key))
+			code = message_look_up(machine, call);
+	}
+	buffer_finish(&own);
+	return code;
+}
+
+int code_signal_arrived(struct machine *machine, struct call *wait, struct slice key, struct slice value)
+{
+	struct code_state *state = wait->owner->code;
+	if (is_ordered(machine) && (state->is.latest != state->is.answered || state->is.cancel == CANCEL_PENDING))
+		return hold_signal(machine, wait, key, value);
+	int code = give_signal(machine, wait, machine->history_seq, text_create(value));
+	return code != 0 ? code : code_continue(machine, state->owner);
+}
+
+int message_timer_fired(struct machine *machine, struct call *call)
+{
+	struct code_state *state = call->owner->code;
+	if (call->kind == INSTANCE_CALL_ASK) /* Like its reply, this is the result of an operation, and no message. */
+		return code_call_failed(machine, call, "timeout", SLICE("no reply came in time"), SLICE(""));
+	bool behind = state->is.last_message > state->is.answered || state->is.cancel == CANCEL_PENDING;
+	if (is_ordered(machine) && !behind)
+		behind = oldest_wait(state) != NULL || state->may_hold_messages;
+	if (!is_ordered(machine) || !behind)
+		return give_timer(machine, call);
+	state->may_hold_messages = true;
+	call->attempt = machine->history_seq;
+	call_dirty(machine, call);
+	return 0;
+}

@@ -1,0 +1,135 @@
+/* Retries a code instance. The failures that the function has not acted on are taken out of its journal, and their
+ * operations are opened again. A worker then replays the function with its current code. */
+#include "coordinator/state/functions/code_internal.h"
+
+#include "catalog/tables/code.h"
+#include "coordinator/state/instances/chunks.h"
+
+#include <inttypes.h>
+
+int code_retry_blocked(struct machine *machine, uint64_t id, bool *ret_done, struct error *error)
+{
+	struct running *running = NULL;
+	int code = machine->version >= FEATURE_CODE_WORKFLOWS ? machine_load(machine, id, &running, error) : 0;
+	*ret_done = code == 0 && running != NULL && running->code != NULL && running->code->obstacle != NULL;
+	if (!*ret_done || running->code->activation->state != CALL_BACKOFF)
+		return code;
+	struct call *activation = running->code->activation;
+	code = catalog_timer_delete(machine->catalog, activation->due_ms, id, activation->ref);
+	return code_catalog_error(machine, code != 0 ? code : activation_offer(machine, activation), error);
+}
+
+int code_prepare_retry(struct machine *machine, uint64_t id, struct answer *ret_answer, struct error *error)
+{
+	struct code_numbers numbers = {0};
+	int found = code_read_numbers(machine, id, &numbers);
+	if (found < 0)
+		return code_catalog_error(machine, found, error);
+	if (found == 0 || numbers.compensated)
+		*ret_answer = answer_error(ERR_CONFLICT,
+		                           "workflow %" PRIu64
+		                           " cannot be retried: its function began further operations after "
+		                           "the failure, which may have undone its work; start a new one",
+		                           id);
+	return 0;
+}
+
+/* Rebuilds the command that opened a call. False if its arguments were too large to be kept. */
+static bool command_of_row(struct arena *arena, const struct catalog_call *row, struct code_command *ret_command)
+{
+	struct error ignored;
+	enum code_op op = operation_of_kind(row->kind);
+	if (row->args.data == NULL)
+		return false;
+	if (op >= CODE_START)
+		return answer_read_command(arena, row->args, ret_command, &ignored) == 0;
+	*ret_command = (struct code_command){.op = op, .name = row->process, .key = row->args, .ms = -1};
+	if (op == CODE_CALL)
+		ret_command->value = row->args;
+	else if (op == CODE_SLEEP)
+		ret_command->until_ms = row->due_ms;
+	else if (op == CODE_SIGNAL && row->due_ms != 0)
+		ret_command->ms = row->due_ms > row->called_ms ? row->due_ms - row->called_ms : 0;
+	return true;
+}
+
+static int reopen(struct machine *machine, struct running *running, struct arena *arena, const struct catalog_call *row,
+                  struct error *error)
+{
+	struct code_command command;
+	bool resumed = false;
+	struct call *call = operation_create(machine, running, row->ref, operation_of_kind(row->kind), row->process);
+	struct error why;
+	if (operation_was_denied(machine, row)) {
+		call->args = text_create(row->args);
+		error_set(&why, ERR_DENIED,
+		          "permission denied: the operation was outside the scope of the worker's token, and a retry "
+		          "cannot change that; start a new instance");
+		return code_catalog_error(machine, operation_refuse(machine, call, &why), error);
+	}
+	if (!command_of_row(arena, row, &command)) {
+		if (operation_of_kind(row->kind) == CODE_RUN) /* Its settings were refused. */
+			error_set(&why, ERR_INVALID, "%.*s", SLICE_ARGS(row->error));
+		else
+			error_set(&why, ERR_LIMIT, "its arguments were larger than the setting value_max allowed");
+		return code_catalog_error(machine, operation_refuse(machine, call, &why), error);
+	}
+	call->args = text_create(row->args);
+	if (call->kind == INSTANCE_CALL_PROCESS) {
+		call->attempt = row->attempt;
+		call->attempts = row->attempts;
+		call->lost = row->lost;
+		call->earlier = row->attempts - row->lost;
+	}
+	int code = command.op == CODE_START ? child_resume(machine, call, &command, &resumed, error) : 0;
+	if (command.op == CODE_ASK)
+		code = code_catalog_error(machine, ask_resume(machine, call, &command, row->attempt, &resumed), error);
+	return code != 0 || resumed ? code : operation_begin(machine, call, &command, error);
+}
+
+static int reopen_all(struct machine *machine, struct running *running, struct slice refs, struct error *error)
+{
+	struct arena arena = {0};
+	int code = 0;
+	for (size_t at = 0; at < refs.size && code == 0; at += sizeof(uint32_t)) {
+		struct catalog_call row;
+		uint32_t ref;
+		memcpy(&ref, refs.data + at, sizeof ref);
+		code = code_catalog_error(machine, operation_read(machine, &arena, running->id, ref, &row), error);
+		if (code == 0 && row.ref != 0)
+			code = reopen(machine, running, &arena, &row, error);
+		arena_reset(&arena);
+	}
+	arena_finish(&arena);
+	return code;
+}
+
+int code_resume(struct machine *machine, struct running *running, struct error *error)
+{
+	struct buffer refs = BUFFER_EMPTY;
+	int code = code_load(machine, running, error);
+	if (code != 0)
+		return code;
+	struct code_state *state = running->code;
+	uint64_t settled = state->is.settled > state->is.start_seq ? state->is.settled : state->is.start_seq;
+	state->token[0] = '\0';
+	state->inbox_whole = false;
+	state->is.retried += machine->version >= FEATURE_REQUESTS;
+	state->is.type_size = state->is.summary_size = 0;
+	if (running->build != NULL) /* Its own build may fail again before it receives the queued signals. */
+		state->is.forced_seq = machine->history_seq;
+	code_dirty(machine, state);
+	code = catalog_calls_unsettled(machine->catalog, running->id, (uint32_t)state->is.first_ref, settled, &refs);
+	if (code == 0)
+		code = catalog_failures_forget(machine->catalog, running->id, settled);
+	if (code == 0)
+		code = chunks_expect_repeats(machine, running->id, state->is.answered);
+	if (code == 0 && !running->retry_recorded)
+		code = history(machine, running->id, "retried", 0, SLICE("{}"));
+	code = code != 0 ? code_catalog_error(machine, code, error)
+	                 : reopen_all(machine, running, buffer_slice(&refs), error);
+	buffer_finish(&refs);
+	if (code == 0 && state->is.cancel != CANCEL_NONE)
+		code = running_mark_cancelling(machine, running, error);
+	return code != 0 ? code : code_catalog_error(machine, code_continue(machine, running), error);
+}

@@ -1,0 +1,173 @@
+/* The operations `send` and `ask` of a workflow function. Each becomes the command that a client would have sent: a
+ * signal, or a start with a signal. An `ask` stays open until its request is settled, and keeps the request's id in place
+ * of an attempt's number. */
+#include "coordinator/state/functions/code_internal.h"
+
+#include "base/json.h"
+#include "coordinator/state/instances/cleanup.h"
+#include "coordinator/state/instances/requests.h"
+#include "coordinator/state/instances/signals.h"
+
+#include <inttypes.h>
+
+static struct command_envelope envelope_of(struct machine *machine, const struct call *call,
+                                           const struct code_command *command)
+{
+	bool asks = command->op == CODE_ASK;
+	return (struct command_envelope){
+		.wants_reply = asks,
+		.redeliver = command->workflow.size != 0 && (asks || command->redeliver),
+		.traceparent = operation_traceparent(machine, call, command),
+		.asker = asks ? call->owner->id : 0,
+		.asker_ref = asks ? call->ref : 0,
+	};
+}
+
+/* --- sending --- */
+
+static int send_to_instance(struct machine *machine, const struct call *call, const struct code_command *command,
+                            uint64_t id, struct answer *ret_answer, struct error *error)
+{
+	struct buffer key = BUFFER_EMPTY;
+	struct buffer value = BUFFER_EMPTY;
+	struct running *target;
+	struct error why = {0};
+	int code = machine_load(machine, id, &target, error);
+	if (code != 0)
+		return code;
+	if (target == NULL)
+		error_set(&why, ERR_NOT_FOUND, "workflow %" PRIu64 " does not exist or is not running", id);
+	else if (value_check_size(machine, "the key", command->key, &why) == 0)
+		signal_accept(machine, target->workflow, command->name, command->key, command->value, &key, &value,
+		              &why);
+	if (why.code != 0)
+		*ret_answer = answer_error(why.code, "%s", why.text);
+	else if (command->op == CODE_SEND && running_is_ending(machine, target, command->name))
+		code = code_catalog_error(machine, warn_of_signal_to_cleanup(machine, call->owner->id, id), error);
+	if (why.code == 0 && code == 0) {
+		const struct command signal = {
+			.kind = COMMAND_SIGNAL,
+			.envelope = envelope_of(machine, call, command),
+			.signal = {.instance = id,
+		                   .name = command->name,
+		                   .key = buffer_slice(&key),
+		                   .value = buffer_slice(&value)},
+		};
+		code = apply_signal(machine, &signal, ret_answer, error);
+	}
+	buffer_finish(&key);
+	buffer_finish(&value);
+	return code;
+}
+
+static int send_with_start(struct machine *machine, const struct call *call, const struct code_command *command,
+                           struct answer *ret_answer, struct error *error)
+{
+	const struct code_command wanted = {.name = command->workflow, .value = command->args};
+	const struct definition *workflow = NULL;
+	struct buffer args = BUFFER_EMPTY;
+	struct error why;
+	int code = 0;
+	if (value_check_size(machine, "the key", command->key, &why) == 0)
+		workflow = operation_resolve(machine, &wanted, DEFINITION_WORKFLOW, &args, &why);
+	if (workflow == NULL) {
+		*ret_answer = answer_error(why.code, "%s", why.text);
+	} else {
+		const struct command start = {
+			.kind = COMMAND_START,
+			.envelope = envelope_of(machine, call, command),
+			.start = {.process = workflow->name,
+		                  .version = workflow->version,
+		                  .key = command->instance_key,
+		                  .args = buffer_slice(&args),
+		                  .priority = call->owner->priority,
+		                  .reuse_key = true,
+		                  .signal = command->name,
+		                  .signal_key = command->key,
+		                  .signal_value = command->value},
+		};
+		code = apply_start(machine, &start, ret_answer, error);
+	}
+	buffer_finish(&args);
+	return code;
+}
+
+static int await_reply(struct machine *machine, struct call *call, const struct code_command *command, uint64_t request)
+{
+	call->attempt = request;
+	call_dirty(machine, call);
+	return command->ms >= 0 ? operation_set_timer(machine, call, machine->now + command->ms) : 0;
+}
+
+static int take_answer(struct machine *machine, struct call *call, const struct code_command *command,
+                       const struct answer *answer)
+{
+	struct error why;
+	if (answer->code != 0) {
+		error_set(&why, answer->code, "%s", answer->text->data);
+		return operation_refuse(machine, call, &why);
+	}
+	if (command->op == CODE_ASK)
+		return await_reply(machine, call, command, answer->number);
+	return code_call_returned(machine, call, text_create(SLICE("null")), SLICE(""));
+}
+
+int send_begin(struct machine *machine, struct call *call, const struct code_command *command, uint64_t target,
+               struct error *error)
+{
+	struct answer answer = {0};
+	int code = command->workflow.size != 0 ? send_with_start(machine, call, command, &answer, error)
+	                                       : send_to_instance(machine, call, command, target, &answer, error);
+	if (code == 0)
+		code = code_catalog_error(machine, take_answer(machine, call, command, &answer), error);
+	text_release(answer.text);
+	return code;
+}
+
+/* --- the reply --- */
+
+/* The error of a request has the members of a failed result's metadata. */
+static int record_reply(struct machine *machine, struct call *call, const struct catalog_request *row)
+{
+	struct buffer message = BUFFER_EMPTY;
+	struct slice quoted;
+	int code = call->due_ms != 0 ? catalog_timer_delete(machine->catalog, call->due_ms, row->asker, call->ref) : 0;
+	if (code != 0 || row->state == REQUEST_REPLIED)
+		return code != 0 ? code : code_call_returned(machine, call, text_create(row->reply), SLICE(""));
+	if (json_member(row->reply, SLICE("message"), &quoted))
+		json_unquote(&message, quoted);
+	code = code_call_failed(machine, call, request_state_names[row->state], slice_of(buffer_string(&message)),
+	                        row->reply);
+	buffer_finish(&message);
+	return code;
+}
+
+int ask_settle(struct machine *machine, uint64_t request, struct error *error)
+{
+	struct arena arena = {0};
+	struct catalog_request row;
+	struct running *asker = NULL;
+	int code = code_catalog_error(machine, catalog_request_read(machine->catalog, request, &arena, &row), error);
+	if (code == 0)
+		code = machine_load(machine, row.asker, &asker, error);
+	struct call *call = code == 0 && asker != NULL ? machine_call(machine, row.asker, row.asker_ref) : NULL;
+	if (call != NULL && call->state < CALL_DONE && call->attempt == request) {
+		code = record_reply(machine, call, &row);
+		code = code_catalog_error(machine, code != 0 ? code : code_continue(machine, asker), error);
+	}
+	arena_finish(&arena);
+	return code;
+}
+
+int ask_resume(struct machine *machine, struct call *call, const struct code_command *command, uint64_t request,
+               bool *ret_done)
+{
+	struct arena arena = {0};
+	struct catalog_request row;
+	int code = catalog_request_read(machine->catalog, request, &arena, &row);
+	*ret_done = code == 0 && row.id != 0 && (row.state == REQUEST_PENDING || row.state == REQUEST_REPLIED);
+	if (*ret_done && row.state == REQUEST_REPLIED)
+		code_defer(machine, ask_settle, request);
+	arena_finish(&arena);
+	return *ret_done ? await_reply(machine, call, command, request) : code;
+}

@@ -1,0 +1,236 @@
+/* The state machine's support for operating workflows: pausing, resuming, terminating and deleting an instance,
+ * repeated starts, and the record of attempts.
+ *
+ * A paused instance still accepts results, timers and signals, and opens the calls that follow from them. Those calls
+ * stay ready: the dispatcher holds them, and no job is started for them. */
+#include "coordinator/state/instances/control.h"
+
+#include "coordinator/state/functions/code_hooks.h"
+#include "coordinator/state/instances/internal.h"
+#include "coordinator/state/jobs/internal.h"
+#include "base/json_writer.h"
+#include "catalog/tables/control.h"
+#include "coordinator/state/instances/call_limits.h"
+#include "coordinator/state/instances/deadlines.h"
+#include "coordinator/state/instances/labels.h"
+#include "coordinator/limit_value.h"
+#include "coordinator/state/instances/start_warning.h"
+#include "workflow/operation.h"
+
+#include <inttypes.h>
+
+static int catalog_failed(const struct machine *machine, int code, struct error *error)
+{
+	return code == 0 ? 0 : error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));
+}
+
+static int set_paused(struct machine *machine, struct running *running, bool paused)
+{
+	if (running->paused == paused)
+		return 0;
+	running->paused = paused;
+	if (!paused && running->code != NULL)
+		code_unpaused(machine, running);
+	effect_add(machine, EFFECT_PAUSE_CHANGED, running->id);
+	int code = catalog_instance_pause(machine->catalog, running->id, paused);
+	if (code == 0)
+		code = history(machine, running->id, paused ? "paused" : "resumed", 0, SLICE("{}"));
+	for (struct call *call = running->calls; call != NULL && code == 0; call = call->next) {
+		if (call->state == CALL_READY && call_has_job(call) && !paused)
+			code = job_call_begin(machine, call);
+		else if (call->state == CALL_RUNNING && call_has_job(call))
+			code = job_call_pause_changed(machine, call);
+	}
+	return code;
+}
+
+/* A cancelled instance may have steps left to undo, which must not wait for a resume. */
+static int cancel(struct machine *machine, const struct command *command, struct answer *ret_answer,
+                  struct error *error)
+{
+	int code = apply_cancel(machine, command, ret_answer, error);
+	struct running *running = machine_find(machine, command->cancel.instance);
+	if (code != 0 || running == NULL)
+		return code;
+	if (command->cancel.warning.size != 0) {
+		struct json_writer json = {.out = &machine->scratch};
+		buffer_clear(json.out);
+		json_begin_object(&json, NULL);
+		json_write_slice(&json, "warning", command->cancel.warning);
+		json_end_object(&json);
+		ret_answer->text = text_create(buffer_slice(json.out));
+	}
+	return catalog_failed(machine, set_paused(machine, running, false), error);
+}
+
+static int delete_finished(struct machine *machine, uint64_t id, struct answer *ret_answer)
+{
+	struct catalog_instance row;
+	int code = machine_flush(machine); /* A row that was written afterwards would stay forever. */
+	if (code == 0)
+		code = catalog_instance_read(machine->catalog, id, &row);
+	if (code != 0)
+		return code == ERR_NOT_FOUND ? refuse_finished(machine, id, ret_answer) : code;
+	if (row.finished_ms == 0) {
+		*ret_answer = answer_error(
+			ERR_CONFLICT,
+			"workflow %" PRIu64 " has not finished; cancel or terminate it before you delete it", id);
+		return 0;
+	}
+	code = catalog_instance_delete(machine->catalog, id);
+	machine->finished_count -= code == 1;
+	return code < 0 ? code : 0;
+}
+
+int apply_control(struct machine *machine, const struct command *command, struct answer *ret_answer,
+                  struct error *error)
+{
+	struct running *running;
+	if (command->kind == COMMAND_CANCEL)
+		return cancel(machine, command, ret_answer, error);
+	if (command->control.action == CONTROL_DELETE)
+		return catalog_failed(machine, delete_finished(machine, command->control.instance, ret_answer), error);
+	int code = machine_load(machine, command->control.instance, &running, error);
+	if (code != 0)
+		return code;
+	if (running == NULL)
+		code = refuse_finished(machine, command->control.instance, ret_answer);
+	else if (command->control.action == CONTROL_CANCEL_UNSEEN)
+		code = code_cancel_unseen(machine, running);
+	else if (command->control.action == CONTROL_TERMINATE)
+		code = running_finish(machine, running, "cancelled", "terminated", NULL,
+		                      text_create(SLICE("terminated")));
+	else
+		code = set_paused(machine, running, command->control.action == CONTROL_PAUSE);
+	return catalog_failed(machine, code, error);
+}
+
+bool same_value(struct slice left, struct slice right)
+{
+	struct buffer forms[2] = {BUFFER_EMPTY, BUFFER_EMPTY};
+	if (slice_equal(left, right))
+		return true;
+	operation_canonical(left, &forms[0]);
+	operation_canonical(right, &forms[1]);
+	bool same = slice_equal(buffer_slice(&forms[0]), buffer_slice(&forms[1]));
+	buffer_finish(&forms[0]);
+	buffer_finish(&forms[1]);
+	return same;
+}
+
+static void warn_of_other_arguments(struct machine *machine, struct slice key, const char *what, struct answer *answer)
+{
+	buffer_clear(&machine->scratch);
+	buffer_format(&machine->scratch,
+	              "the key \"%.*s\" already started %s %" PRIu64
+	              " with different arguments; the new arguments were ignored",
+	              SLICE_ARGS(key), what, answer->number);
+	answer->text = text_create(buffer_slice(&machine->scratch));
+}
+
+static void warn_of_other_queue(struct machine *machine, const struct command *command, struct answer *answer)
+{
+	buffer_clear(&machine->scratch);
+	buffer_format(&machine->scratch,
+	              "the key \"%.*s\" already started workflow %" PRIu64 ", which is not in the queue \"%.*s\"",
+	              SLICE_ARGS(command->start.key), answer->number, SLICE_ARGS(command->start.queue));
+	answer->text = text_create(buffer_slice(&machine->scratch));
+}
+
+/* An option that the repeated start leaves out asks for nothing. */
+static const char *other_option(const struct command *command, const struct catalog_instance *row)
+{
+	if (command->start.priority != 0 && command->start.priority != row->priority)
+		return "priority";
+	if (command->start.delay != 0)
+		return row->due_ms != row->started_ms + command->start.delay ? "delay" : NULL;
+	return command->start.at != 0 && command->start.at != row->due_ms ? "start time" : NULL;
+}
+
+static void warn_of_other_option(struct machine *machine, struct slice key, const char *option, struct answer *answer)
+{
+	buffer_clear(&machine->scratch);
+	buffer_format(&machine->scratch,
+	              START_OPTION_IGNORED "the key \"%.*s\" already started workflow %" PRIu64 " with a different %s",
+	              SLICE_ARGS(key), answer->number, option);
+	answer->text = text_create(buffer_slice(&machine->scratch));
+}
+
+static int compare_labels_and_deadline(struct machine *machine, const struct command *command, struct answer *answer)
+{
+	struct catalog_deadline deadline = {0};
+	bool has_labels = true;
+	int code = labels_compare(machine, answer->number, command->start.labels, &has_labels);
+	if (code == 0 && command->start.deadline != 0)
+		code = catalog_deadline_read(machine->catalog, answer->number, &deadline);
+	if (code == 0 && (!has_labels || deadline.duration != command->start.deadline))
+		warn_of_other_option(machine, command->start.key, has_labels ? "deadline" : "label", answer);
+	return code;
+}
+
+int start_compare_arguments(struct machine *machine, const struct command *command, struct answer *answer)
+{
+	struct catalog_instance row;
+	if (machine->version < FEATURE_ARGUMENT_WARNINGS || answer->code != 0)
+		return 0;
+	int code = catalog_instance_read(machine->catalog, answer->number, &row);
+	if (code == 0 && !same_value(row.args, command->start.args))
+		warn_of_other_arguments(machine, command->start.key, "workflow", answer);
+	else if (code == 0 && command->start.queue.size != 0 && !slice_equal(row.queue, command->start.queue))
+		warn_of_other_queue(machine, command, answer);
+	else if (code == 0 && machine->version >= FEATURE_QUEUES && other_option(command, &row) != NULL)
+		warn_of_other_option(machine, command->start.key, other_option(command, &row), answer);
+	else if (code == 0)
+		code = compare_labels_and_deadline(machine, command, answer);
+	return code;
+}
+
+int dispatch_compare_arguments(struct machine *machine, const struct command *command, struct answer *answer)
+{
+	struct buffer args = BUFFER_EMPTY;
+	if (machine->version < FEATURE_ARGUMENT_WARNINGS || answer->code != 0)
+		return 0;
+	int code = catalog_job_args(machine->catalog, answer->number, &args);
+	if (args.size != 0 && !same_value(buffer_slice(&args), command->dispatch_job.args))
+		warn_of_other_arguments(machine, command->dispatch_job.key, "job", answer);
+	buffer_finish(&args);
+	return code;
+}
+
+int attempt_record(struct machine *machine, struct call *call, const struct command_assignment *assignment)
+{
+	if (machine->version < FEATURE_CALL_LIMITS || call == NULL || call->kind != INSTANCE_CALL_PROCESS ||
+	    assignment->attempt <= call->attempt)
+		return 0;
+	const struct process_settings *settings = &call->process->settings;
+	if (machine->version >= FEATURE_LIMIT_BY)
+		settings = &machine_limiting_version(machine, call->process)->settings;
+	struct run_limits run;
+	int code = 0;
+	if (call_run_limits(call, &run) && run.settings.rate_count != 0)
+		code = catalog_rate_add(machine->catalog, slice_of(run.group), run.value, machine->now,
+		                        run.settings.rate_period);
+	else if (settings->rate_count != 0)
+		code = catalog_rate_add(machine->catalog, call->name, limit_value(settings, text_slice(call->args)),
+		                        machine->now, settings->rate_period);
+	/* While the call backs off, it is the new attempt that is lost: a late failure of its predecessor overtook it. */
+	bool replaces = call->state == CALL_RUNNING && !assignment->after_refusal;
+	if (code != 0 || !(replaces || call->state == CALL_BACKOFF))
+		return code;
+	call->attempts++;
+	call->lost++;
+	call_dirty(machine, call);
+	struct json_writer json = {.out = &machine->scratch};
+	buffer_clear(json.out);
+	json_begin_object(&json, NULL);
+	if (machine->version >= FEATURE_ATTEMPT_NUMBERS)
+		json_write_uint(&json, "attempt", attempt_number(replaces ? call->attempt : assignment->attempt));
+	else
+		json_write_uint(&json, "attempt", call->attempts - replaces);
+	if (replaces && call->node != NULL) {
+		json_write_slice(&json, "node", text_slice(call->node));
+		json_write_int(&json, "started_ms", call->started_ms);
+	}
+	json_end_object(&json);
+	return history(machine, call->owner->id, "attempt_lost", call->ref, buffer_slice(json.out));
+}

@@ -1,0 +1,128 @@
+/* Redelivers a signal or a request that came with a start, when its instance has ended without receiving it. The row of
+ * the signal describes that start, and the start is simply applied again. The moved row has no such description, so a
+ * signal is redelivered only once. */
+#include "base/json.h"
+#include "coordinator/state/functions/code_internal.h"
+#include "coordinator/state/instances/requests.h"
+
+#include <inttypes.h>
+
+void redelivery_describe(const struct command *start, struct buffer *out)
+{
+	struct json_writer json = {.out = out};
+	json_begin_object(&json, NULL);
+	json_write_slice(&json, "workflow", start->start.process);
+	json_write_uint(&json, "version", start->start.version);
+	json_write_slice(&json, "key", start->start.key);
+	if (start->start.queue.size != 0)
+		json_write_slice(&json, "queue", start->start.queue);
+	if (start->start.priority != 0)
+		json_write_int(&json, "priority", start->start.priority);
+	if (start->start.at != 0)
+		json_write_int(&json, "at_ms", start->start.at);
+	if (start->start.delay != 0)
+		json_write_int(&json, "delay_ms", start->start.delay);
+	if (start->start.labels.size != 0)
+		json_write_raw(&json, "labels", start->start.labels);
+	if (start->start.deadline != 0)
+		json_write_int(&json, "deadline_ms", start->start.deadline);
+	json_write_raw(&json, "args", start->start.args);
+	json_end_object(&json);
+}
+
+static struct slice text_of(struct arena *arena, struct slice object, const char *name)
+{
+	struct buffer plain = BUFFER_EMPTY;
+	struct slice quoted;
+	if (json_member(object, slice_of(name), &quoted))
+		json_unquote(&plain, quoted);
+	struct slice text = {arena_string(arena, buffer_slice(&plain)), plain.size};
+	buffer_finish(&plain);
+	return text;
+}
+
+static int64_t number_of(struct slice object, const char *name)
+{
+	struct slice member;
+	long long number = 0;
+	if (json_member(object, slice_of(name), &member))
+		json_integer(member, INT64_MIN, INT64_MAX, &number);
+	return number;
+}
+
+static struct command start_of(struct arena *arena, const struct catalog_request *row, struct slice value)
+{
+	struct command command = {
+		.kind = COMMAND_START,
+		.envelope = {.wants_reply = row->wants_reply,
+	                     .traceparent = row->traceparent,
+	                     .asker = row->asker,
+	                     .asker_ref = row->asker_ref,
+	                     .moved = row},
+		.start = {.process = text_of(arena, row->start, "workflow"),
+	                  .version = (uint32_t)number_of(row->start, "version"),
+	                  .key = text_of(arena, row->start, "key"),
+	                  .queue = text_of(arena, row->start, "queue"),
+	                  .priority = (int32_t)number_of(row->start, "priority"),
+	                  .at = number_of(row->start, "at_ms"),
+	                  .delay = number_of(row->start, "delay_ms"),
+	                  .deadline = number_of(row->start, "deadline_ms"),
+	                  .reuse_key = true,
+	                  .signal = row->name,
+	                  .signal_key = row->key,
+	                  .signal_value = value},
+	};
+	json_member(row->start, SLICE("labels"), &command.start.labels);
+	json_member(row->start, SLICE("args"), &command.start.args);
+	return command;
+}
+
+static int give_up(struct machine *machine, struct catalog_request *row, struct slice value, struct slice reason)
+{
+	struct error why;
+	if (!row->wants_reply) {
+		row->start = (struct slice){NULL, 0};
+		int code = catalog_signal_push(machine->catalog, row->instance, row->name, row->key, row->seq, value);
+		return code != 0 ? code : catalog_request_put(machine->catalog, row);
+	}
+	error_set(&why, ERR_CONFLICT,
+	          "workflow %" PRIu64 " ended before it received the request, which could not be redelivered: %.*s",
+	          row->instance, SLICE_ARGS(reason));
+	return request_settle_error(machine, row, REQUEST_UNANSWERED,
+	                            (struct code_error){.message = slice_of(why.text), .type = SLICE(NOT_RECEIVED)});
+}
+
+/* The key is not taken from an instance of another workflow, which may be outside the scope of the sender's token. */
+static int redeliver(struct machine *machine, struct arena *arena, struct catalog_request *row, struct slice value,
+                     struct error *error)
+{
+	const struct command start = start_of(arena, row, value);
+	struct answer answer = {0};
+	uint64_t holder;
+	int code = catalog_instance_by_key(machine->catalog, start.start.key, start.start.process, &holder);
+	if (code == ERR_CONFLICT)
+		return code_catalog_error(machine, give_up(machine, row, value, SLICE("another workflow has its key")),
+		                          error);
+	if (code != 0 && code != ERR_NOT_FOUND)
+		return code_catalog_error(machine, code, error);
+	code = apply_start(machine, &start, &answer, error);
+	if (code == 0 && answer.code != 0)
+		code = code_catalog_error(machine, give_up(machine, row, value, text_slice(answer.text)), error);
+	text_release(answer.text);
+	return code;
+}
+
+int redelivery_settle(struct machine *machine, uint64_t id, struct error *error)
+{
+	struct arena arena = {0};
+	struct buffer value = BUFFER_EMPTY;
+	struct catalog_request row;
+	int code = catalog_request_read(machine->catalog, id, &arena, &row);
+	if (code == 0)
+		code = catalog_request_take_signal(machine->catalog, &row, &value);
+	code = code != 0 ? code_catalog_error(machine, code, error)
+	                 : redeliver(machine, &arena, &row, buffer_slice(&value), error);
+	buffer_finish(&value);
+	arena_finish(&arena);
+	return code;
+}

@@ -1,0 +1,221 @@
+/* A signal matches a wait if their names are equal and their keys have the same value. Keys are brought into one form
+ * for each value, so that the catalog can look them up. */
+#include "coordinator/state/instances/signals.h"
+
+#include "base/json.h"
+#include "base/memory.h"
+#include "catalog/tables/replay.h"
+#include "coordinator/state/internal.h"
+#include "workflow/types/number.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+const struct signal_type *signal_find(const struct definition *workflow, struct slice name)
+{
+	static const struct type json = {.kind = TYPE_JSON};
+	static const struct signal_type any = {.type = &json};
+	if (workflow->duties != NULL) /* Only the function knows what it waits for. */
+		return name.size >= 1 && name.size <= 256 ? &any : NULL;
+	for (uint32_t i = 0; i < workflow->signal_count; i++) {
+		if (slice_equal(workflow->signals[i].name, name))
+			return &workflow->signals[i];
+	}
+	return NULL;
+}
+
+/* --- accepting --- */
+
+static int need_json(const char *what, struct slice text, struct error *error)
+{
+	if (json_check(text, error) == 0)
+		return 0;
+	return error_prefix(error, "%s is not valid JSON (strings need \"quotes\")", what);
+}
+
+/* Appends the number that a string such as "3" holds. */
+static bool unquote_number(struct slice key, struct buffer *out)
+{
+	struct slice inside = {key.data + 1, key.size - 2};
+	bool is_number = json_check(inside, NULL) == 0 && json_kind(json_trim(inside)) == JSON_NUMBER;
+	if (is_number)
+		buffer_append_slice(out, json_trim(inside));
+	return is_number;
+}
+
+/* `keys` are the kinds of key that the waits have; 0: any. */
+static int accept_key(unsigned keys, struct slice key, struct buffer *out, struct error *error)
+{
+	bool is_json = json_check(key, NULL) == 0;
+	if (!is_json && (keys & (SIGNAL_KEY_TEXT | SIGNAL_KEY_OTHER)) == SIGNAL_KEY_TEXT && key.data[0] != '"') {
+		json_quote(out, key);
+		return 0;
+	}
+	if (!is_json)
+		return need_json("the key", key, error);
+	key = json_trim(key);
+	enum json_kind kind = json_kind(key);
+	unsigned given = kind == JSON_NULL     ? SIGNAL_KEY_NONE
+	                 : kind == JSON_STRING ? SIGNAL_KEY_TEXT
+	                 : kind == JSON_NUMBER ? SIGNAL_KEY_NUMBER
+	                                       : SIGNAL_KEY_OTHER;
+	if (keys == 0 || (keys & (given | SIGNAL_KEY_OTHER)) != 0)
+		buffer_append_slice(out, key);
+	else if (kind == JSON_NULL)
+		return error_set(error, ERR_INVALID, "the workflow waits for it only with a key; give the key");
+	else if (keys == SIGNAL_KEY_NONE)
+		return error_set(error, ERR_INVALID, "the workflow waits for it without a key; omit the key");
+	else if ((keys & SIGNAL_KEY_TEXT) != 0 && kind != JSON_ARRAY && kind != JSON_OBJECT)
+		json_quote(out, key);
+	else if (kind != JSON_STRING || !unquote_number(key, out))
+		return error_set(error, ERR_TYPE, "the key must be a %s",
+		                 (keys & SIGNAL_KEY_TEXT) != 0 ? "Text" : "Number");
+	return 0;
+}
+
+int signal_accept(const struct machine *machine, const struct definition *workflow, struct slice name, struct slice key,
+                  struct slice value, struct buffer *out_key, struct buffer *out_value, struct error *error)
+{
+	const struct signal_type *signal = signal_find(workflow, name);
+	uint32_t limit = machine->settings.value_max;
+	if (signal == NULL)
+		return error_set(error, ERR_NOT_FOUND, "workflow %.*s does not accept a signal named \"%.*s\"",
+		                 SLICE_ARGS(workflow->name), SLICE_ARGS(name));
+	value = value.size != 0 ? value : SLICE("null");
+	int code = need_json("the value", value, error);
+	if (code == 0)
+		code = accept_key(signal->keys, key.size != 0 ? key : SLICE("null"), out_key, error);
+	if (code == 0)
+		code = type_accept(signal->type, value, TYPE_ARGUMENT, out_value, error);
+	if (code == 0 && out_value->size > limit)
+		code = error_set(error, ERR_LIMIT,
+		                 "the value has %zu bytes; at most %u are allowed (setting value_max)", out_value->size,
+		                 limit);
+	return code != 0 ? error_prefix(error, "signal \"%.*s\"", SLICE_ARGS(name)) : 0;
+}
+
+int signal_check_room(struct machine *machine, const struct command *command, struct answer *ret_answer)
+{
+	struct buffer own = BUFFER_EMPTY;
+	size_t size = command->signal.value.size;
+	if (!command->signal.by_link)
+		return 0;
+	int full = catalog_signals_exceed(machine->catalog, command->signal.instance, command->signal.name,
+	                                  signal_key(machine, command->signal.key, &own), LINK_SIGNALS_MAX - 1,
+	                                  size < LINK_SIGNAL_BYTES_MAX ? LINK_SIGNAL_BYTES_MAX - size : 0);
+	buffer_finish(&own);
+	if (full == 1)
+		*ret_answer = answer_error(
+			ERR_LIMIT,
+			"a link can queue at most %d signals and %u MiB; send this signal again when "
+			"the workflow has received the earlier ones",
+			LINK_SIGNALS_MAX, LINK_SIGNAL_BYTES_MAX >> 20);
+	return full < 0 ? full : 0;
+}
+
+/* --- matching --- */
+
+static struct slice string_key(struct slice json, struct buffer *own)
+{
+	struct buffer plain = BUFFER_EMPTY;
+	if (memchr(json.data, '\\', json.size) == NULL)
+		return json;
+	json_unquote(&plain, json);
+	buffer_clear(own);
+	json_quote(own, buffer_slice(&plain));
+	buffer_finish(&plain);
+	return buffer_slice(own);
+}
+
+/* Digits alone stay as they are: as doubles, two long identifiers could be equal. */
+static struct slice number_key(struct slice json, struct buffer *own)
+{
+	size_t digits = json.data[0] == '-';
+	while (digits < json.size && json.data[digits] >= '0' && json.data[digits] <= '9')
+		digits++;
+	if (digits == json.size && !slice_is(json, "-0"))
+		return json;
+	struct number number = number_parse(json);
+	int64_t integer;
+	buffer_clear(own);
+	if (number_to_integer(number, &integer))
+		buffer_append_decimal(own, integer);
+	else if (isfinite(number.real))
+		number_print(number, own);
+	return own->size != 0 ? buffer_slice(own) : json;
+}
+
+static void append_key(struct slice json, struct buffer *out);
+
+static int by_text(const void *left, const void *right)
+{
+	return slice_compare(buffer_slice(left), buffer_slice(right));
+}
+
+/* The members of an object are sorted. The depth of valid JSON is limited. */
+static void append_items(struct slice json, struct buffer *out) /* NOLINT(misc-no-recursion) */
+{
+	bool is_object = json_kind(json) == JSON_OBJECT;
+	struct buffer *items = mem_array(json_count(json) + 1, sizeof *items);
+	struct buffer name = BUFFER_EMPTY;
+	struct json_iterator iterator;
+	struct slice key;
+	struct slice item;
+	size_t count = 0;
+	for (json_iterate(&iterator, json); json_next(&iterator, &key, &item); count++) {
+		if (is_object) {
+			buffer_append_slice(&items[count],
+			                    string_key((struct slice){key.data - 1, key.size + 2}, &name));
+			buffer_append_char(&items[count], ':');
+		}
+		append_key(item, &items[count]);
+	}
+	if (is_object)
+		qsort(items, count, sizeof *items, by_text);
+	buffer_append_char(out, is_object ? '{' : '[');
+	for (size_t i = 0; i < count; i++) {
+		buffer_format(out, "%s%.*s", i != 0 ? "," : "", SLICE_ARGS(buffer_slice(&items[i])));
+		buffer_finish(&items[i]);
+	}
+	buffer_append_char(out, is_object ? '}' : ']');
+	buffer_finish(&name);
+	mem_free(items);
+}
+
+static void append_key(struct slice json, struct buffer *out) /* NOLINT(misc-no-recursion) */
+{
+	struct buffer own = BUFFER_EMPTY;
+	enum json_kind kind = json_kind(json);
+	if (kind == JSON_OBJECT || kind == JSON_ARRAY)
+		append_items(json, out);
+	else if (kind == JSON_NUMBER)
+		buffer_append_slice(out, number_key(json, &own));
+	else
+		buffer_append_slice(out, kind == JSON_STRING ? string_key(json, &own) : json);
+	buffer_finish(&own);
+}
+
+struct slice signal_key(const struct machine *machine, struct slice json, struct buffer *own)
+{
+	enum json_kind kind = json_kind(json);
+	if (kind == JSON_NUMBER && machine->version >= FEATURE_SIGNAL_KEY_VALUES)
+		return number_key(json, own);
+	if ((kind == JSON_OBJECT || kind == JSON_ARRAY) && machine->version >= FEATURE_STRUCTURED_KEYS) {
+		buffer_clear(own);
+		append_key(json, own);
+		return buffer_slice(own);
+	}
+	return kind == JSON_STRING ? string_key(json, own) : json;
+}
+
+struct slice signal_stored_key(struct machine *machine, const struct call *wait, struct buffer *own)
+{
+	struct slice written = text_slice(wait->args);
+	struct slice key = signal_key(machine, written, own);
+	uint64_t seq = 0;
+	/* Earlier versions stored such a key as it was written. A failure of the catalog recurs in the caller's lookup. */
+	if (json_kind(written) != JSON_STRING && !slice_equal(key, written) &&
+	    catalog_signal_peek(machine->catalog, wait->owner->id, wait->name, written, &seq) == 0 && seq != 0)
+		return written;
+	return key;
+}

@@ -1,0 +1,331 @@
+/* Starts instances, and holds them back while they are delayed or queued.
+ *
+ * A waiting instance is a row without open calls. The table queue_entry has the unfinished instances of each queue in
+ * order, and only those with a turn (queues.c) make steps, so an idle queue takes no space anywhere. When one finishes,
+ * the next one gets a timer that is due immediately. It does not begin in the same command, because it might finish in
+ * its first step too, and one command would then run a whole queue.
+ *
+ * An instance is queued in the same way while the previous one with its key cleans up (instance_keys.c), and while a
+ * retry waits for other runs of its schedule (job_schedules.c). */
+#include "coordinator/state/instances/starts.h"
+
+#include "coordinator/state/instances/internal.h"
+#include "coordinator/state/jobs/internal.h"
+#include "catalog/tables/control.h"
+#include "coordinator/state/instances/cleanup.h"
+#include "coordinator/state/instances/control.h"
+#include "coordinator/state/instances/deadlines.h"
+#include "coordinator/state/cluster/file_owners.h"
+#include "coordinator/state/instances/instance_keys.h"
+#include "coordinator/state/instances/labels.h"
+#include "coordinator/state/instances/queues.h"
+#include "coordinator/state/instances/requests.h"
+#include "coordinator/state/instances/signals.h"
+
+#include <inttypes.h>
+
+#define OWN_TIMER 0 /* in place of the reference of a call */
+
+static int catalog_failed(const struct machine *machine, int code, struct error *error)
+{
+	return code == 0 ? 0
+	                 : error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
+}
+
+static int set_timer(struct machine *machine, uint64_t instance, msec due)
+{
+	effect_add(machine, EFFECT_TIMERS_CHANGED, instance);
+	return catalog_timer_insert(machine->catalog, due, instance, OWN_TIMER);
+}
+
+/* --- queues --- */
+
+bool queue_refuses_child(const struct running *parent, struct slice queue)
+{
+	return parent->queue != NULL && slice_equal(text_slice(parent->queue), queue);
+}
+
+static int stay_queued(struct machine *machine, struct running *running)
+{
+	running->phase = PHASE_QUEUED;
+	running_note_idle(machine, running);
+	return running_flush(machine, running);
+}
+
+int running_hold(struct machine *machine, struct running *running)
+{
+	int code = history(machine, running->id, "queued", 0, SLICE("{}"));
+	return code != 0 ? code : stay_queued(machine, running);
+}
+
+int running_join_queue(struct machine *machine, struct running *running)
+{
+	bool has_turn = true;
+	uint64_t predecessor = 0;
+	running->phase = PHASE_NONE;
+	int code = instance_key_predecessor(machine, running->id, &predecessor);
+	if (code != 0 || (running->queue == NULL && predecessor == 0))
+		return code;
+	/* The event's sequence number is the position. */
+	code = predecessor != 0
+	               ? history_format(machine, running->id, "queued", 0, "{\"after\":%" PRIu64 "}", predecessor)
+	               : history(machine, running->id, "queued", 0, SLICE("{}"));
+	if (code == 0 && running->queue != NULL)
+		code = catalog_queue_join(machine->catalog, text_slice(running->queue), running->id,
+		                          machine->history_seq);
+	if (code == 0 && running->queue != NULL)
+		code = queue_has_turn(machine, text_slice(running->queue), running->id, &has_turn);
+	if (code != 0 || (has_turn && predecessor == 0))
+		return code != 0 ? code : history(machine, running->id, "begin", 0, SLICE("{}"));
+	return stay_queued(machine, running);
+}
+
+static int call_up(struct machine *machine, uint64_t id, bool check_queue)
+{
+	struct catalog_instance row;
+	bool has_turn = true;
+	uint64_t predecessor = 0;
+	int code = catalog_instance_read(machine->catalog, id, &row);
+	if (code != 0 || !slice_equal(row.phase, phase_name(PHASE_QUEUED)))
+		return code;
+	if (check_queue && row.queue.data != NULL)
+		code = queue_has_turn(machine, row.queue, id, &has_turn);
+	if (code == 0)
+		code = instance_key_predecessor(machine, id, &predecessor);
+	return code == 0 && has_turn && predecessor == 0 ? set_timer(machine, id, machine->now) : code;
+}
+
+int running_call_up(struct machine *machine, uint64_t id)
+{
+	return call_up(machine, id, true);
+}
+
+int running_give_turn(struct machine *machine, uint64_t id)
+{
+	return call_up(machine, id, false);
+}
+
+int running_leave_queue(struct machine *machine, struct running *running)
+{
+	uint64_t next = 0;
+	if (running->phase == PHASE_DELAYED) {
+		effect_add(machine, EFFECT_TIMERS_CHANGED, running->id);
+		return catalog_timer_delete(machine->catalog, running->due_ms, running->id, OWN_TIMER);
+	}
+	int code = running->queue != NULL ? queue_take_out(machine, text_slice(running->queue), running->id, &next) : 0;
+	return code == 0 && next != 0 ? running_give_turn(machine, next) : code;
+}
+
+/* When the limit of a queue changes, an instance can get a second timer, or lose its turn before its timer fires. */
+static int check_timer(struct machine *machine, const struct running *running, bool *ret_valid)
+{
+	*ret_valid = machine->version < FEATURE_QUEUE_LIMITS || running_waits(running);
+	if (machine->version < FEATURE_QUEUE_LIMITS || running->phase != PHASE_QUEUED || running->queue == NULL)
+		return 0;
+	return queue_has_turn(machine, text_slice(running->queue), running->id, ret_valid);
+}
+
+int running_wake(struct machine *machine, struct running *running, struct error *error)
+{
+	bool valid;
+	int code = check_timer(machine, running, &valid);
+	if (code != 0 || !valid)
+		return catalog_failed(machine, code, error);
+	bool delayed = running->phase == PHASE_DELAYED;
+	running->phase = PHASE_NONE;
+	code = delayed ? running_join_queue(machine, running) : 0;
+	if (code == 0 && !running_waits(running) && !(delayed && running->queue != NULL))
+		code = history(machine, running->id, "begin", 0, SLICE("{}"));
+	if (code != 0 || running_waits(running))
+		return catalog_failed(machine, code, error);
+	running_leave_idle(machine, running);
+	if (running->step != 0) {
+		running->retry_recorded = true;
+		code = catalog_failed(machine, running_flush(machine, running), error);
+		return code != 0 ? code : running_resume_failed(machine, running, error);
+	}
+	/* The row of an instance that has begun counts the first step. */
+	const struct catalog_instance row = {.id = running->id, .state = SLICE("running"), .step = 1};
+	code = catalog_instance_update(machine->catalog, &row);
+	return catalog_failed(machine, code != 0 ? code : running_begin(machine, running), error);
+}
+
+/* --- new instances --- */
+
+static struct slice or_null(struct slice text)
+{
+	return text.size != 0 ? text : (struct slice){NULL, 0};
+}
+
+int instance_insert(struct machine *machine, const struct instance_origin *origin, struct running **ret_running)
+{
+	const struct definition *workflow = origin->workflow;
+	struct text *args = text_create(origin->args);
+	struct running *running = *ret_running = running_create(machine, machine->next_instance++, workflow, args);
+	text_release(args);
+	running->limits = origin->limits != NULL ? *origin->limits : machine_limits(machine);
+	running->renewed = origin->limits != NULL;
+	instance_bind(machine, running, origin->build);
+	running->priority = origin->priority;
+	running->queue = origin->queue.size != 0 ? text_create(origin->queue) : NULL;
+	running->due_ms = origin->due_ms;
+	buffer_clear(&machine->scratch);
+	limits_print(&running->limits, running->renewed, &machine->scratch);
+	const struct catalog_instance row = {
+		.id = running->id,
+		.key = or_null(origin->key),
+		.process = workflow->name,
+		.version = workflow->version,
+		.state = SLICE("running"),
+		.args = text_slice(running->args),
+		.started_ms = machine->now,
+		.step = 1,
+		.priority = running->priority,
+		.limits = buffer_slice(&machine->scratch),
+		.queue = or_null(origin->queue),
+		.due_ms = origin->due_ms,
+	};
+	int code = catalog_instance_insert(machine->catalog, &row);
+	if (code == 0)
+		code = labels_put(machine, running->id, origin->labels);
+	if (code == 0)
+		code = files_give(machine, running->id, workflow->name, origin->args);
+	if (code == 0)
+		code = deadline_set(machine, running, origin->deadline);
+	if (code == 0)
+		code = activity_count(machine, running, ACTIVITY_STARTED);
+	if (code != 0)
+		return code;
+	process_detail(machine, workflow->name, workflow->version);
+	return history(machine, running->id, "start", 0,
+	               requests_begin(machine, running, origin->traceparent, &machine->detail));
+}
+
+int running_begin_or_wait(struct machine *machine, struct running *running)
+{
+	if (running->due_ms <= machine->now) {
+		int code = running_join_queue(machine, running);
+		return code != 0 || running_waits(running) ? code : running_begin(machine, running);
+	}
+	running->phase = PHASE_DELAYED;
+	running_note_idle(machine, running);
+	int code = history_format(machine, running->id, "delayed", 0, "{\"due_ms\":%" PRId64 "}", running->due_ms);
+	if (code == 0)
+		code = set_timer(machine, running->id, running->due_ms);
+	return code != 0 ? code : running_flush(machine, running);
+}
+
+int machine_start_instance(struct machine *machine, const struct instance_origin *origin, uint64_t *ret_id)
+{
+	struct running *running;
+	int code = instance_insert(machine, origin, &running);
+	*ret_id = running->id;
+	return code != 0 ? code : running_begin_or_wait(machine, running);
+}
+
+/* --- the start command --- */
+
+/* The signal of a start. The leader has checked it too, but could not be sure which version would get it. */
+struct first_signal {
+	struct command command;
+	struct buffer key, value;
+};
+
+static bool accept_signal(struct machine *machine, const struct command *start, const struct definition *workflow,
+                          struct first_signal *signal, struct answer *ret_answer)
+{
+	struct error refusal = {0};
+	struct slice name = start->start.signal;
+	if (signal_accept(machine, workflow, name, start->start.signal_key, start->start.signal_value, &signal->key,
+	                  &signal->value, &refusal) != 0) {
+		*ret_answer = answer_error(refusal.code, "%s", refusal.text);
+		return false;
+	}
+	signal->command.kind = COMMAND_SIGNAL;
+	signal->command.envelope = start->envelope;
+	signal->command.envelope.start = start;
+	signal->command.signal.name = name;
+	signal->command.signal.key = buffer_slice(&signal->key);
+	signal->command.signal.value = buffer_slice(&signal->value);
+	return true;
+}
+
+/* `previous` is the finished or ending instance whose key the new one takes, or 0. */
+static int start_new(struct machine *machine, const struct command *command, uint64_t previous,
+                     struct first_signal *signal, struct answer *ret_answer, struct error *error)
+{
+	struct slice name = command->start.process;
+	const struct instance_origin origin = {
+		.workflow = registry_find(machine->registry, name, command->start.version),
+		.key = command->start.key,
+		.args = command->start.args,
+		.traceparent = command->envelope.traceparent,
+		.priority = command->start.priority,
+		.queue = command->start.queue,
+		.labels = command->start.labels,
+		.deadline = command->start.deadline,
+		.due_ms = command->start.delay != 0 ? machine->now + command->start.delay : command->start.at,
+	};
+	if (origin.workflow == NULL) {
+		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no workflow %.*s", SLICE_ARGS(name));
+		return 0;
+	}
+	if (origin.workflow->kind != DEFINITION_WORKFLOW) {
+		*ret_answer = answer_error(ERR_INVALID, "%.*s is a %s; only a workflow can be started",
+		                           SLICE_ARGS(name), definition_kind_name(origin.workflow->kind));
+		return 0;
+	}
+	if (command->start.signal.size != 0 && !accept_signal(machine, command, origin.workflow, signal, ret_answer))
+		return 0;
+	struct running *running = NULL;
+	int code = previous != 0 ? instance_key_pass_on(machine, previous) : 0;
+	if (code == 0)
+		code = instance_insert(machine, &origin, &running);
+	if (code == 0 && command->start.delay == 0)
+		code = clock_note_date(machine, running->id, OWN_TIMER, command->start.at);
+	if (code != 0)
+		return catalog_failed(machine, code, error);
+	*ret_answer = (struct answer){.number = running->id};
+	if (command->start.warning.size != 0)
+		ret_answer->text = text_create(command->start.warning);
+	/* Before the first step, so that the signal is there for the first wait. */
+	signal->command.signal.instance = running->id;
+	if (command->start.signal.size != 0 && (code = apply_signal(machine, &signal->command, ret_answer, error)) != 0)
+		return code;
+	return catalog_failed(machine, running_begin_or_wait(machine, running), error);
+}
+
+static int start_or_find(struct machine *machine, const struct command *command, struct first_signal *signal,
+                         struct answer *ret_answer, struct error *error)
+{
+	struct slice name = command->start.process;
+	struct slice key = command->start.key;
+	struct running *holder = NULL;
+	uint64_t id = 0;
+	int found = key.size != 0 ? catalog_instance_by_key(machine->catalog, key, name, &id) : ERR_NOT_FOUND;
+	if (found == ERR_NOT_FOUND)
+		return start_new(machine, command, 0, signal, ret_answer, error);
+	if (found != 0 && found != ERR_CONFLICT)
+		return catalog_failed(machine, found, error);
+	if (command->start.reuse_key) {
+		int code = machine_load(machine, id, &holder, error);
+		if (code != 0 || holder == NULL || running_is_ending(machine, holder, command->start.signal))
+			return code != 0 ? code : start_new(machine, command, id, signal, ret_answer, error);
+	}
+	answer_known(machine, found, key, id, "started another workflow", name, ret_answer);
+	if (found != 0 || holder == NULL || command->start.signal.size == 0)
+		return catalog_failed(machine, start_compare_arguments(machine, command, ret_answer), error);
+	if (!accept_signal(machine, command, holder->workflow, signal, ret_answer))
+		return 0;
+	signal->command.signal.instance = id;
+	return apply_signal(machine, &signal->command, ret_answer, error);
+}
+
+int apply_start(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error)
+{
+	struct first_signal signal = {.key = BUFFER_EMPTY, .value = BUFFER_EMPTY};
+	int code = start_or_find(machine, command, &signal, ret_answer, error);
+	buffer_finish(&signal.key);
+	buffer_finish(&signal.value);
+	return code;
+}

@@ -1,0 +1,27 @@
+/* Applies COMMAND_JOB_CONTROL by passing each action to the file that has its subject. */
+#include "coordinator/state/jobs/internal.h"
+
+#include "catalog/tables/jobs/job_history.h"
+#include "coordinator/state/jobs/awaited_nodes.h"
+#include "coordinator/state/jobs/networks.h"
+
+int apply_job_control(struct machine *machine, const struct command *command, struct answer *ret_answer)
+{
+	const struct job_control *control = &command->job_control;
+	if (control->action == JOB_ACTION_PRUNE)
+		return job_prune(machine, control, ret_answer);
+	if (control->action >= JOB_ACTION_DECLARE_BUILD && control->action <= JOB_ACTION_MOVE_INSTANCE)
+		return build_control(machine, control, ret_answer);
+	if (control->action == JOB_ACTION_CORRECT_BUILD)
+		return build_correct(machine, control, ret_answer);
+	if (control->action == JOB_ACTION_SET_TUNNEL)
+		return networks_set_tunnel(machine, control);
+	if (control->action == JOB_ACTION_END_AWAITING)
+		return awaited_nodes_remove(machine, control->node_name);
+	if (control->action >= JOB_ACTION_FORGET_VOLUME)
+		return volume_control(machine, control, ret_answer);
+	if (control->action != JOB_ACTION_NODE_RESTARTS)
+		return schedule_control(machine, control, ret_answer);
+	machine->services_version++;
+	return catalog_node_restarts(machine->catalog, control->node, control->generation);
+}

@@ -1,0 +1,15 @@
+/* What job_files.c and declared_schedules.c offer besides internal.h. Private to this directory. Functions return the
+ * catalog's code. */
+#ifndef CLUSTERD_COORDINATOR_STATE_JOB_FILES_H
+#define CLUSTERD_COORDINATOR_STATE_JOB_FILES_H
+
+#include "coordinator/state/jobs/jobs.h"
+
+struct command;
+
+/* Stores the attachments of a registration. */
+int attachments_store(struct machine *machine, const struct command *command);
+/* Stops the schedules that the workflows of a worker job declare. Call it while the job still owns their names. */
+int declared_schedules_stop(struct machine *machine, const struct job *job);
+
+#endif

@@ -1,0 +1,104 @@
+/* See service_settings.h. */
+#include "coordinator/state/jobs/service_settings.h"
+
+#include "base/json_writer.h"
+#include "catalog/tables/jobs/services.h"
+#include "workflow/job.h"
+
+static bool is_mounted_before(const struct job_settings *job, uint32_t index)
+{
+	for (uint32_t i = 0; i < index; i++) {
+		if (slice_equal(job->volumes[i].name, job->volumes[index].name))
+			return true;
+	}
+	return false;
+}
+
+static void print_volumes(const struct job_settings *job, struct buffer *out)
+{
+	struct json_writer json = {.out = out};
+	if (job->volume_count == 0)
+		return;
+	json_begin_object(&json, NULL);
+	for (uint32_t i = 0; i < job->volume_count; i++) {
+		if (is_mounted_before(job, i))
+			continue;
+		json_write_key(&json, job->volumes[i].name);
+		json_write_slice(&json, NULL, job->volumes[i].path);
+	}
+	json_end_object(&json);
+}
+
+/* Each network with all of the job's aliases in it. */
+static void print_networks(const struct job_networks *networks, struct buffer *out)
+{
+	struct json_writer json = {.out = out};
+	if (networks->count == 0)
+		return;
+	json_begin_object(&json, NULL);
+	for (const struct job_network *network = networks->all; network < networks->all + networks->count; network++) {
+		json_write_key(&json, network->name);
+		json_begin_array(&json, NULL);
+		for (uint32_t i = 0; i < networks->alias_count; i++)
+			json_write_slice(&json, NULL, networks->aliases[i]);
+		for (uint32_t i = 0; i < network->alias_count; i++)
+			json_write_slice(&json, NULL, network->aliases[i]);
+		json_end_array(&json);
+	}
+	json_end_object(&json);
+}
+
+int service_settings_store(struct catalog *catalog, const struct definition *definition)
+{
+	const struct job_settings *job = definition->job;
+	if (definition->kind != DEFINITION_JOB)
+		return 0;
+	struct buffer volumes = BUFFER_EMPTY;
+	print_volumes(job, &volumes);
+	struct buffer networks = BUFFER_EMPTY;
+	print_networks(&job->networks, &networks);
+	const struct {
+		const char *name;
+		struct slice value;
+	} rows[] = {
+		{"route.port", job->route.port},
+		{"route.host", job->route.host},
+		{"route.path", job->route.path},
+		{"metrics.port", job->metrics.port},
+		{"metrics.path", job->metrics.path},
+		{"image", job->isolation.image.name},
+		{"volumes", buffer_slice(&volumes)},
+		{"network", buffer_slice(&networks)},
+		{"project.name", job->project},
+		{"project.service", job->project_service},
+		{"backup", job->backup},
+	};
+	int code = 0;
+	for (size_t i = 0; i < sizeof rows / sizeof *rows && code == 0; i++) {
+		if (rows[i].value.size != 0)
+			code = catalog_job_setting_put(catalog, definition->name, definition->version, rows[i].name,
+			                               rows[i].value);
+	}
+	for (uint32_t i = 0; i < job->volume_count && code == 0; i++) {
+		buffer_clear(&volumes);
+		buffer_format(&volumes, "shared_volume.%.*s", SLICE_ARGS(job->volumes[i].name));
+		if (job->volumes[i].shared && !is_mounted_before(job, i))
+			code = catalog_job_setting_put(catalog, definition->name, definition->version,
+			                               buffer_string(&volumes), job->volumes[i].path);
+	}
+	buffer_finish(&volumes);
+	buffer_finish(&networks);
+	return code;
+}
+
+bool registration_has_template(const struct registration *registration, struct slice path)
+{
+	for (uint32_t i = 0; i < registration->count; i++) {
+		const struct definition *definition = registration->entries[i].definition;
+		for (uint32_t k = 0; definition->kind == DEFINITION_JOB && k < definition->job->templates.count; k++) {
+			if (slice_equal(definition->job->templates.all[k].source, path))
+				return true;
+		}
+	}
+	return false;
+}

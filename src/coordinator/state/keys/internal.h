@@ -1,0 +1,30 @@
+/* The part of the state machine for keys and leases. Private to the state machine.
+ *   keys.c         keys and values, transactions over them, what has changed
+ *   leases.c       leases, which keys may be bound to */
+#ifndef CLUSTERD_COORDINATOR_STATE_KEYS_INTERNAL_H
+#define CLUSTERD_COORDINATOR_STATE_KEYS_INTERNAL_H
+
+#include "coordinator/state/internal.h"
+
+/* keys.c */
+int keys_load(struct machine *machine, struct error *error);
+int apply_put(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int apply_delete_key(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int apply_transact(struct machine *machine, const struct command *command, struct answer *ret_answer);
+/* Those that are not there have version 0. */
+int key_stat(struct machine *machine, struct slice key, struct catalog_key *ret_key);
+/* Deletes one that is there. `key` may be in the machine's scratch. */
+int key_remove(struct machine *machine, struct slice key, const struct catalog_key *before);
+/* Forgets what need not be kept any more, a bounded number of changes; at the end of each command that made some. */
+int changes_drop(struct machine *machine);
+
+/* leases.c */
+int leases_load(struct machine *machine, struct error *error);
+void leases_release(struct machine *machine);
+int apply_grant_lease(struct machine *machine, const struct command *command, struct answer *ret_answer);
+int apply_end_leases(struct machine *machine, const struct command *command, struct answer *ret_answer);
+bool lease_holds(const struct machine *machine, uint64_t id);
+/* The key goes from one lease to another; 0: none. */
+int lease_rebind(struct machine *machine, struct slice key, uint64_t before, uint64_t after);
+
+#endif
