@@ -225,7 +225,10 @@ static int await_reply(struct client *client, struct reply *ret_reply, struct er
 	client->reply_count--;
 	memmove(client->replies, client->replies + 1, client->reply_count * sizeof(struct clusterd_reply *));
 	client->answered = client->reply_count > 0 || client->request == NULL;
-	*ret_reply = (struct reply){reply->response, buffer_slice(&reply->payload), reply};
+	if (ret_reply != NULL)
+		*ret_reply = (struct reply){reply->response, buffer_slice(&reply->payload), reply};
+	else
+		clusterd_reply_destroy(reply);
 	return 0;
 }
 
