@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #define SUBJECT_MAX 256
+#define REMEDY_MAX 800
 
 /* In a remedy, $S stands for the subject, $I for the instance and $J for the job. */
 /* clang-format off */
@@ -60,6 +61,10 @@ static const struct kind {
 		"Correct the cause, and then run: clusterctl backup run"},
 	[PROBLEM_BACKUP_OVERDUE] = {"backup_overdue", true, false,
 		"After a restore, run `clusterctl backup resume`. Otherwise see: clusterctl job status $J"},
+	[PROBLEM_REPOSITORY_DAMAGED] = {"repository_damaged", true, true,
+		"Repair the repository with restic, or use a new one. See: clusterctl backup status"},
+	[PROBLEM_VOLUME_UNPROTECTED] = {"volume_unprotected", false, false,
+		"Choose how the volume is backed up. See: clusterctl backup status"},
 	[PROBLEM_SNAPSHOT_FAILING] = {"snapshot_failing", true, false,
 		"The node's log has the details. Correct the cause, and the node tries again within five minutes."},
 	[PROBLEM_LOG_FORWARDING] = {"log_forwarding", false, false,
@@ -134,6 +139,17 @@ struct problem *problem_add(struct problem_list *list, enum problem_kind kind, s
 	return problem;
 }
 
+void problem_remedy(struct problem_list *list, struct problem *problem, const char *format, ...)
+{
+	char remedy[PROBLEM_TEXT_MAX];
+	va_list arguments;
+	va_start(arguments, format);
+	vsnprintf(remedy, sizeof remedy, format, arguments);
+	va_end(arguments);
+	if (problem->remedy.size == 0 && !slice_is(problem->subject, PROBLEM_OTHERS))
+		problem->remedy = keep_line(list, slice_of(remedy), REMEDY_MAX);
+}
+
 struct problem_row problem_describe(struct problem_list *list, const struct problem *problem)
 {
 	const struct kind *kind = &kinds[problem->kind];
@@ -152,7 +168,7 @@ struct problem_row problem_describe(struct problem_list *list, const struct prob
 		.subject = problem->subject,
 		.severity = kind->critical ? SLICE("critical") : SLICE("warning"),
 		.cause = problem->cause,
-		.remedy = keep(list, buffer_slice(&remedy)),
+		.remedy = problem->remedy.size != 0 ? problem->remedy : keep(list, buffer_slice(&remedy)),
 		.instance = problem->instance,
 		.job = problem->job,
 	};

@@ -37,6 +37,8 @@ enum problem_kind {
 	PROBLEM_CLUSTER_PAUSED,
 	PROBLEM_BACKUP_FAILED,
 	PROBLEM_BACKUP_OVERDUE,
+	PROBLEM_REPOSITORY_DAMAGED,
+	PROBLEM_VOLUME_UNPROTECTED,
 	PROBLEM_SNAPSHOT_FAILING,
 	PROBLEM_LOG_FORWARDING,
 	PROBLEM_NOTICES_FAILING,
@@ -48,6 +50,7 @@ const char *problem_kind_name(enum problem_kind kind);
 struct problem {
 	enum problem_kind kind;
 	struct slice subject, cause;
+	struct slice remedy;    /* empty: that of its kind */
 	uint64_t instance, job; /* one that is affected, for the remedy; 0: none */
 	bool certain;           /* it does not pass by itself, so it begins without waiting for `problem_after` */
 	UT_hash_handle hh;
@@ -63,6 +66,10 @@ struct problem_list {
  * line of the cause is kept. */
 struct problem *problem_add(struct problem_list *list, enum problem_kind kind, struct slice subject, const char *format,
                             ...) __attribute__((format(printf, 4, 5)));
+/* Replaces the remedy of the problem's kind, unless that was done already. If a command ends the problem, the remedy
+ * ends with "run: " or "Run: " and that command. */
+void problem_remedy(struct problem_list *list, struct problem *problem, const char *format, ...)
+	__attribute__((format(printf, 3, 4)));
 struct problem *problem_find(const struct problem_list *list, enum problem_kind kind, struct slice subject);
 /* The row of a problem, without its times. It refers to the list. */
 struct problem_row problem_describe(struct problem_list *list, const struct problem *problem);
