@@ -117,6 +117,16 @@ class Shop:
         build: int | None = self.node.sql(f"SELECT build FROM pi_instance WHERE id = {instance}")[0][0]
         return build
 
+    def hold(self, step: str) -> Path:
+        """Attempts of the step do not end until the returned file is removed."""
+        path = Path(f"{self.journal}.{step}")
+        path.touch()
+        return path
+
+    def await_stopping_task(self) -> None:
+        stopping = "SELECT 1 FROM allocation a JOIN job j ON j.id = a.job WHERE a.stopping AND a.finished_ms IS NULL"
+        until(lambda: self.node.sql(f"{stopping} AND j.name = '{self.name}'"), PATIENCE)
+
     def journal_entries(self) -> list[Any]:
         return [json.loads(line) for line in self.journal.read_text().split("\n")[:-1]]
 

@@ -14,7 +14,8 @@
 
 It also exits if the variable NEEDS names a missing file.
 
-Each attempt of a step appends its name, its node and the time to the file `journal`.
+Each attempt of a step appends its name, its node and the time to the file `journal`, and then waits while the file
+`journal.NAME` exists.
 """
 
 import json
@@ -39,6 +40,8 @@ def note(what: str, seconds: float) -> str:
     with open(build["journal"], "a") as journal:
         journal.write(json.dumps([what, os.environ["CLUSTERD_NODE"], time.time()]) + "\n")
     time.sleep(seconds)
+    while os.path.exists(f"{build['journal']}.{what}"):
+        time.sleep(0.02)
     return str(build["label"])
 
 
