@@ -1,6 +1,8 @@
 /* Uploads files to the store of the connected node, and downloads them from whichever node has them. */
 #include "files.h"
 
+#include "ask.h"
+
 #include "base/memory.h"
 #include "executor/files/file_io.h"
 #include "wire/crypto/digest.h"
@@ -82,33 +84,21 @@ static int compute_hash(struct upload *upload)
 /* A scoped token can use a file only once the servers know that it has uploaded it. */
 static int claim_file(struct context *context, char *hash, char *proof)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__ClaimFile body = CLUSTERD__WIRE__CLAIM_FILE__INIT;
-	struct reply reply;
-	body.hash = hash;
-	body.proof = proof;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_CLAIM_FILE;
-	request.claim_file = &body;
-	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
-	if (code == 0)
-		reply_finish(&reply);
-	return code;
+	return try_ask(context, REQUEST(claim_file, ClaimFile, .hash = hash, .proof = proof), NULL);
 }
 
 /* Without a hash, the node only checks the size. */
 static int send_file(struct upload *upload)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__UploadProgram body = CLUSTERD__WIRE__UPLOAD_PROGRAM__INIT;
 	struct reply reply;
 	int code;
 	body.file = true;
 	body.hash = upload->file->hash;
 	body.size = upload->file->size;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_UPLOAD_PROGRAM;
-	request.upload_program = &body;
 	buffer_clear(&upload->piece);
-	while ((code = ask_program(upload->context, &request, buffer_slice(&upload->piece), &reply)) == 0) {
+	while ((code = ask_program(upload->context, REQUEST_WITH(upload_program, &body), buffer_slice(&upload->piece),
+	                           &reply)) == 0) {
 		bool done = reply.response->program->stored || body.hash[0] == '\0';
 		body.upload = reply.response->program->upload;
 		body.offset = reply.response->program->offset;
@@ -161,31 +151,21 @@ int upload_file(struct context *context, const char *path, bool only_hash, struc
 /* A scoped token needs a server's proof that it may read the file. */
 static int ask_for_proof(struct context *context, Clusterd__Wire__ReadProgram *read, struct buffer *proof)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__OpenFile body = CLUSTERD__WIRE__OPEN_FILE__INIT;
 	struct reply reply;
-	body.hash = read->hash;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_OPEN_FILE;
-	request.open_file = &body;
-	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	int code = try_ask(context, REQUEST(open_file, OpenFile, .hash = read->hash), &reply);
 	if (code != 0)
 		return code;
 	buffer_append_slice(proof, reply.payload);
-	read->proof = (char *)(uintptr_t)buffer_string(proof);
+	read->proof = unconst(buffer_string(proof));
 	reply_finish(&reply);
 	return 0;
 }
 
 static int find_file(struct context *context, Clusterd__Wire__ReadProgram *read, uint64_t *ret_size)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__FindFile body = CLUSTERD__WIRE__FIND_FILE__INIT;
 	struct reply reply;
-	body.hash = read->hash;
-	body.proof = read->proof;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_FIND_FILE;
-	request.find_file = &body;
-	int code = ask_program(context, &request, SLICE(""), &reply);
+	int code = ask_program(context, REQUEST(find_file, FindFile, .hash = read->hash, .proof = read->proof),
+	                       SLICE(""), &reply);
 	if (code != 0)
 		return code;
 	read->node = reply.response->program->node;
@@ -196,30 +176,27 @@ static int find_file(struct context *context, Clusterd__Wire__ReadProgram *read,
 
 bool cluster_has_file(struct context *context, const char *hash)
 {
-	Clusterd__Wire__ReadProgram read = {.hash = (char *)(uintptr_t)hash};
+	Clusterd__Wire__ReadProgram read = {.hash = unconst(hash)};
 	uint64_t size;
 	return find_file(context, &read, &size) == 0;
 }
 
 int download_into(struct context *context, const char *hash, int descriptor, const char *name)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__ReadProgram body = CLUSTERD__WIRE__READ_PROGRAM__INIT;
 	struct digest *digest = digest_create();
 	char found[DIGEST_SIZE];
 	uint64_t size = 0;
 	int failures = 0;
-	body.hash = (char *)(uintptr_t)hash;
+	body.hash = unconst(hash);
 	body.size = PIECE_SIZE;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_READ_PROGRAM;
-	request.read_program = &body;
 	struct buffer proof = BUFFER_EMPTY;
 	int code = find_file(context, &body, &size);
 	if (code == ERR_DENIED && (code = ask_for_proof(context, &body, &proof)) == 0)
 		code = find_file(context, &body, &size);
 	while (code == 0 && body.offset < size) {
 		struct reply reply;
-		code = ask_program(context, &request, SLICE(""), &reply);
+		code = ask_program(context, REQUEST_WITH(read_program, &body), SLICE(""), &reply);
 		if (code != 0) {
 			code = ++failures < TRIES ? find_file(context, &body, &size) : code;
 			continue;

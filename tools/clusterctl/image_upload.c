@@ -1,8 +1,8 @@
 /* Uploads the archive of an image in parts, so that the layers which the cluster has are not sent again. See
  * executor/images/outline.h. */
+#include "ask.h"
 #include "files.h"
 
-#include "base/json.h"
 #include "workflow/version.h"
 
 #include <errno.h>
@@ -19,17 +19,13 @@ static bool is_release_0_3(struct slice release)
 /* A server of an earlier release would delete the parts, and no such node can join them. */
 static bool cluster_takes_parts(struct context *context)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Status body = CLUSTERD__WIRE__STATUS__INIT;
 	struct reply reply;
 	struct slice releases = SLICE("{}");
 	struct slice value;
 	struct slice release;
 	struct json_iterator iterator;
 	long long version;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_STATUS;
-	request.status = &body;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+	if (try_ask(context, REQUEST(status, Status, NO_FIELDS), &reply) != 0)
 		return false;
 	bool takes = json_check(reply.payload, NULL) == 0 &&
 	             json_member(reply.payload, SLICE("member_versions"), &releases);

@@ -1,7 +1,6 @@
 /* `clusterctl token` and `clusterctl audit`. A new token is made here, so the node gets only its identity and key. */
-#include "command.h"
+#include "ask.h"
 
-#include "base/json.h"
 #include "base/json_writer.h"
 #include "base/duration.h"
 #include "parse_time.h"
@@ -16,15 +15,11 @@
 #define AUDIT_LIMIT_MAX 100000
 
 /* Returns an exit code. The caller finishes the reply if that is 0. */
-static int ask(struct context *context, Clusterd__Wire__Request *request, struct reply *ret_reply)
+static int ask_json(struct context *context, Clusterd__Wire__Request *request, struct reply *ret_reply)
 {
-	int code = need_client(context);
-	if (code != 0)
+	int code = ask(context, request, ret_reply);
+	if (code != 0 || json_check(ret_reply->payload, NULL) == 0)
 		return code;
-	if (client_ask(context->client, request, SLICE(""), ret_reply, &context->error) != 0)
-		return report(context);
-	if (json_check(ret_reply->payload, NULL) == 0)
-		return 0;
 	reply_finish(ret_reply);
 	fputs("clusterctl: unexpected response from the node (expected JSON)\n", stderr);
 	return EXIT_FAILED;
@@ -33,10 +28,10 @@ static int ask(struct context *context, Clusterd__Wire__Request *request, struct
 /* Returns the JSON array of the nodes that have not confirmed a change, and warns if there are any. */
 static struct slice unconfirmed_nodes(struct slice payload, const char *consequence)
 {
-	struct slice nodes = SLICE("[]");
-	if (json_kind(payload) == JSON_OBJECT)
-		json_member(payload, SLICE("unconfirmed"), &nodes);
-	if (json_kind(nodes) == JSON_ARRAY && json_count(nodes) != 0)
+	struct slice nodes = json_get(payload, "unconfirmed");
+	if (json_kind(nodes) != JSON_ARRAY)
+		return SLICE("[]");
+	if (json_count(nodes) != 0)
 		fprintf(stderr, "clusterctl: warning: these nodes have not confirmed the change: %.*s; %s\n",
 		        SLICE_ARGS(nodes), consequence);
 	return nodes;
@@ -54,14 +49,14 @@ static bool read_scope(const struct arguments *arguments, const char *role_name,
 		fputs("clusterctl: --workflows and --keys must not be empty\n", stderr);
 		return false;
 	}
-	body->workflows = (char *)(uintptr_t)(workflows != NULL ? workflows : "");
-	body->keys = (char *)(uintptr_t)(keys != NULL ? keys : "");
+	body->workflows = unconst(workflows != NULL ? workflows : "");
+	body->keys = unconst(keys != NULL ? keys : "");
 	if (token_scope_parse(slice_of(role_name), slice_of(body->workflows), slice_of(body->keys), &role, &scope,
 	                      &error) != 0) {
 		fprintf(stderr, "clusterctl: %s\n", error.text);
 		return false;
 	}
-	body->role = (char *)(uintptr_t)token_role_wire_name(role);
+	body->role = unconst(token_role_wire_name(role));
 	return true;
 }
 
@@ -83,7 +78,7 @@ static bool read_token_options(const struct arguments *arguments, Clusterd__Wire
 		fputs("clusterctl: --ttl must be a duration such as 12h or 30d, from 1ms to 3650d\n", stderr);
 		return false;
 	}
-	body->name = (char *)(uintptr_t)arguments->values[0];
+	body->name = unconst(arguments->values[0]);
 	body->ttl_ms = (uint64_t)ms;
 	return read_scope(arguments, role, body);
 }
@@ -106,7 +101,6 @@ static void print_token(const struct context *context, const struct arguments *a
 
 int run_token_create(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__CreateToken body = CLUSTERD__WIRE__CREATE_TOKEN__INIT;
 	unsigned char random[TOKEN_RANDOM_SIZE];
 	char token[TOKEN_TEXT_SIZE];
@@ -122,9 +116,7 @@ int run_token_create(struct context *context, const struct arguments *arguments)
 	token_derive(slice_of(token), &key);
 	body.identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, key.identity};
 	body.key = (ProtobufCBinaryData){TOKEN_KEY_SIZE, key.key};
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_CREATE_TOKEN;
-	request.create_token = &body;
-	int code = ask(context, &request, &reply);
+	int code = ask_json(context, REQUEST_WITH(create_token, &body), &reply);
 	if (code != 0)
 		return code;
 	print_token(context, arguments, token, reply.payload);
@@ -135,12 +127,8 @@ int run_token_create(struct context *context, const struct arguments *arguments)
 int run_token_list(struct context *context, const struct arguments *arguments)
 {
 	(void)arguments;
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__ListTokens body = CLUSTERD__WIRE__LIST_TOKENS__INIT;
 	struct reply reply;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_LIST_TOKENS;
-	request.list_tokens = &body;
-	int code = ask(context, &request, &reply);
+	int code = ask_json(context, REQUEST(list_tokens, ListTokens, NO_FIELDS), &reply);
 	if (code != 0)
 		return code;
 	output_objects_report(context->form, reply.payload, stdout);
@@ -151,17 +139,10 @@ int run_token_list(struct context *context, const struct arguments *arguments)
 /* This follows the revocation of the token, so that the token cannot create another link in between. */
 static int revoke_links_of(struct context *context, char *name)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__RevokeLinks body = CLUSTERD__WIRE__REVOKE_LINKS__INIT;
-	struct reply reply;
-	body.issuer = name;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_REVOKE_LINKS;
-	request.revoke_links = &body;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0) {
+	if (try_ask(context, REQUEST(revoke_links, RevokeLinks, .issuer = name), NULL) != 0) {
 		error_prefix(&context->error, "token %s is revoked, but its links may still work", name);
 		return report(context);
 	}
-	reply_finish(&reply);
 	fprintf(stderr,
 	        "clusterctl: revoked the links of token %s. Links from before release 0.5 have no issuer; only "
 	        "`clusterctl link revoke --all` covers all of those\n",
@@ -171,15 +152,12 @@ static int revoke_links_of(struct context *context, char *name)
 
 int run_token_revoke(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__RevokeToken body = CLUSTERD__WIRE__REVOKE_TOKEN__INIT;
 	struct reply reply;
 	if (!check_text(arguments->values[0], "the name"))
 		return EXIT_USAGE;
-	body.name = (char *)(uintptr_t)arguments->values[0];
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_REVOKE_TOKEN;
-	request.revoke_token = &body;
-	int code = ask(context, &request, &reply);
+	body.name = unconst(arguments->values[0]);
+	int code = ask_json(context, REQUEST_WITH(revoke_token, &body), &reply);
 	if (code != 0)
 		return code;
 	unconfirmed_nodes(reply.payload, "until they reach the leader, the token may still read their local data");

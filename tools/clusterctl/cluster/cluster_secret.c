@@ -1,8 +1,7 @@
 /* `clusterctl cluster-secret`: the three steps of a rotation, each of which edits a local secret file, and the state of
  * the members. A step that could cut off a member or lose a stored value is first checked against the cluster. */
-#include "command.h"
+#include "ask.h"
 
-#include "base/json.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "net/secret_file.h"
@@ -19,15 +18,9 @@ struct cluster_state {
 
 static int ask_state(struct context *context, struct cluster_state *ret_state)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__ListSecretKeys body = CLUSTERD__WIRE__LIST_SECRET_KEYS__INIT;
-	int code = need_client(context);
+	int code = ask(context, REQUEST(list_secret_keys, ListSecretKeys, NO_FIELDS), &ret_state->members);
 	if (code != 0)
 		return code;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_LIST_SECRET_KEYS;
-	request.list_secret_keys = &body;
-	if (client_ask(context->client, &request, SLICE(""), &ret_state->members, &context->error) != 0)
-		return report(context);
 	/* A server of release 0.1 has no such view, and a cluster that has such a server stores no values. */
 	bool upgraded = strstr(ret_state->members.payload.data, "\"upgraded\":false") == NULL;
 	const char *sql = upgraded ? "SELECT key_id, count(*) FROM encrypted_value GROUP BY 1 ORDER BY 1"
@@ -126,13 +119,11 @@ static bool find_key(const struct keyring *keyring, struct slice id, size_t *ret
 static bool member_obstacle(const struct keyring *keyring, struct slice member, struct error *ret_obstacle)
 {
 	char in_use[KEYRING_ID_SIZE];
-	struct slice upgraded = SLICE("");
 	struct slice uses = text_of(member, "uses");
 	struct slice accepts = text_of(member, "accepts");
 	size_t index = 0;
 	keyring_format_id(keyring->keys[0].id, in_use);
-	json_member(member, SLICE("upgraded"), &upgraded);
-	if (!slice_is(upgraded, "true"))
+	if (!json_get_bool(member, "upgraded"))
 		error_set(ret_obstacle, ERR_CONFLICT, "runs a version that cannot rotate secrets; upgrade it");
 	else if (uses.size == 0)
 		error_set(ret_obstacle, ERR_CONFLICT, "has not announced its secrets; start it or remove it");

@@ -1,5 +1,5 @@
 /* Commands for extensions and RPC. Each is a call of an RPC service, most of them of the node's own. */
-#include "command.h"
+#include "ask.h"
 
 #include "extension/clusterd_extension.h"
 
@@ -9,25 +9,15 @@
 #define NODE_SERVICE "clusterd"
 #define GRACE_MS 2000 /* lets the node report the deadline before the client gives up */
 
-static char *field(const char *text)
-{
-	return (char *)(uintptr_t)(text != NULL ? text : "");
-}
-
 int ask_service(struct context *context, const char *node, const char *service, const char *method,
                 struct slice request, struct reply *ret_reply, bool *ret_answered)
 {
-	Clusterd__Wire__Request message = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__CallService body = CLUSTERD__WIRE__CALL_SERVICE__INIT;
-	body.member = field(node);
 	int timeout = timeout_of(context);
-	body.service = field(service);
-	body.method = field(method);
-	body.timeout_ms = timeout < 0 ? INT32_MAX : (uint32_t)timeout;
-	message.body_case = CLUSTERD__WIRE__REQUEST__BODY_CALL_SERVICE;
-	message.call_service = &body;
+	Clusterd__Wire__Request *message = REQUEST(call_service, CallService, .member = unconst(node),
+	                                           .service = unconst(service), .method = unconst(method),
+	                                           .timeout_ms = timeout < 0 ? INT32_MAX : (uint32_t)timeout);
 	client_set_timeout(context->client, timeout < 0 ? MSEC_NEVER : (msec)timeout + GRACE_MS);
-	*ret_answered = client_ask(context->client, &message, request, ret_reply, &context->error) == 0;
+	*ret_answered = client_ask(context->client, message, request, ret_reply, &context->error) == 0;
 	if (!*ret_answered)
 		return context->error.code;
 	const Clusterd__Wire__Response *response = ret_reply->response;
@@ -45,7 +35,7 @@ int call_service(struct context *context, const char *node, const char *service,
                  struct slice request, struct reply *ret_reply)
 {
 	bool answered;
-	if (!check_text(field(node), "the node") || !check_text(service, "the service") ||
+	if (!check_text(node != NULL ? node : "", "the node") || !check_text(service, "the service") ||
 	    !check_text(method, "the method"))
 		return EXIT_USAGE;
 	int code = need_client(context);

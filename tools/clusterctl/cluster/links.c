@@ -1,8 +1,7 @@
 /* `clusterctl link`: creates, shows and revokes links. The leader signs a link, and the node that was asked supplies its URL. */
-#include "command.h"
+#include "ask.h"
 
 #include "base/duration.h"
-#include "base/json.h"
 #include "base/json_writer.h"
 #include "wire/crypto/link.h"
 
@@ -66,10 +65,7 @@ static int print_link(struct context *context, struct slice base, struct slice c
 
 int run_link_create(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Request url_request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__CreateLink body = CLUSTERD__WIRE__CREATE_LINK__INIT;
-	Clusterd__Wire__GetLinkUrl url_body = CLUSTERD__WIRE__GET_LINK_URL__INIT;
 	struct reply created;
 	struct reply base;
 	if (!read_options(arguments, &body))
@@ -77,13 +73,9 @@ int run_link_create(struct context *context, const struct arguments *arguments)
 	int code = arguments->value_count == 1 ? find_instance(context, arguments->values[0], &body.instance) : 0;
 	if (code != 0 || (code = need_client(context)) != 0)
 		return code;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_CREATE_LINK;
-	request.create_link = &body;
-	url_request.body_case = CLUSTERD__WIRE__REQUEST__BODY_GET_LINK_URL;
-	url_request.get_link_url = &url_body;
-	if (client_ask(context->client, &request, SLICE(""), &created, &context->error) != 0)
+	if (try_ask(context, REQUEST_WITH(create_link, &body), &created) != 0)
 		return report(context);
-	if (client_ask(context->client, &url_request, SLICE(""), &base, &context->error) != 0) {
+	if (try_ask(context, REQUEST(get_link_url, GetLinkUrl, NO_FIELDS), &base) != 0) {
 		reply_finish(&created);
 		return report(context);
 	}
@@ -130,7 +122,6 @@ int run_link_show(struct context *context, const struct arguments *arguments)
 
 int run_link_revoke(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__RevokeLinks body = CLUSTERD__WIRE__REVOKE_LINKS__INIT;
 	const char *instance = flag_value(arguments, "--instance");
 	body.all = flag_value(arguments, "--all") != NULL;
@@ -140,12 +131,10 @@ int run_link_revoke(struct context *context, const struct arguments *arguments)
 		return EXIT_USAGE;
 	}
 	if (arguments->value_count == 1)
-		body.link = (char *)(uintptr_t)arguments->values[0];
+		body.link = unconst(arguments->values[0]);
 	if (!read_text(arguments, "--start", &body.workflow) || !read_text(arguments, "--issuer", &body.issuer) ||
 	    !check_text(body.link, "the URL"))
 		return EXIT_USAGE;
 	int code = instance != NULL ? find_instance(context, instance, &body.instance) : 0;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_REVOKE_LINKS;
-	request.revoke_links = &body;
-	return code != 0 ? code : ask_simple(context, &request, SLICE(""));
+	return code != 0 ? code : ask_simple(context, REQUEST_WITH(revoke_links, &body), SLICE(""));
 }

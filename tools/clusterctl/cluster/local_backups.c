@@ -1,7 +1,8 @@
 /* Asks a node which snapshots the servers keep. It knows that from gossip. */
 #include "local_backups.h"
 
-#include "base/json.h"
+#include "ask.h"
+
 #include "daemon/backups/backup_id.h"
 
 static void write_snapshot(struct json_writer *json, struct slice row)
@@ -32,21 +33,11 @@ static void write_snapshot(struct json_writer *json, struct slice row)
 
 int local_backups_list(struct context *context, struct json_writer *json)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Members body = CLUSTERD__WIRE__MEMBERS__INIT;
-	struct json_iterator iterator;
-	struct slice key, row;
 	struct reply reply;
-	int code = need_client(context);
+	int code = ask(context, REQUEST(members, Members, .backups = true), &reply);
 	if (code != 0)
 		return code;
-	body.backups = true;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_MEMBERS;
-	request.members = &body;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
-		return report(context);
-	json_iterate(&iterator, reply.payload);
-	while (json_next(&iterator, &key, &row))
+	JSON_EACH (row, reply.payload)
 		write_snapshot(json, row);
 	reply_finish(&reply);
 	return EXIT_DONE;

@@ -1,9 +1,9 @@
+#include "ask.h"
 #include "backup.h"
 #include "default_node.h"
 #include "files.h"
 
 #include "base/duration.h"
-#include "base/json.h"
 #include "base/memory.h"
 #include "coordinator/state/cluster/setting_text.h"
 #include "wire/listings.h"
@@ -134,24 +134,21 @@ static void print_status_summary(struct slice status)
 
 int run_status(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__Status body = CLUSTERD__WIRE__STATUS__INIT;
 	struct reply reply;
-	struct slice ready = SLICE("");
 	int code = arguments->flags[0] != NULL ? await_node(context) : need_client(context);
 	if (code != 0)
 		return code;
 	body.wait_ready = arguments->flags[0] != NULL && arguments->flags[1] == NULL;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_STATUS;
-	request.status = &body;
+	Clusterd__Wire__Request *request = REQUEST_WITH(status, &body);
 	if (arguments->flags[1] != NULL)
 		return follow_lead(context);
-	code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	code = try_ask(context, request, &reply);
 	if (code == ERR_TIMEOUT && body.wait_ready) {
 		/* It is there, and not ready: it says why. */
 		body.wait_ready = false;
 		client_set_timeout(context->client, LATE_ANSWER_MS);
-		code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+		code = try_ask(context, request, &reply);
 	}
 	if (code != 0)
 		return report(context);
@@ -159,8 +156,7 @@ int run_status(struct context *context, const struct arguments *arguments)
 		print_status_summary(reply.payload);
 	else
 		output_object(context->form, reply.payload, stdout);
-	json_member(reply.payload, SLICE("ready"), &ready);
-	code = slice_is(ready, "true") ? EXIT_DONE : EXIT_TIME;
+	code = json_get_bool(reply.payload, "ready") ? EXIT_DONE : EXIT_TIME;
 	reply_finish(&reply);
 	return code;
 }
@@ -190,14 +186,12 @@ static int pick_members(struct context *context, const char *level)
 	struct clusterd_client *library = client_library(context->client);
 	const struct clusterd_member **members;
 	struct buffer local = BUFFER_EMPTY;
-	struct slice name = SLICE("\"\"");
 	struct told told = {0};
 	char *status;
 	size_t count;
 	if (clusterd_status(library, &status, timeout_of(context), &told.error) != 0)
 		return report_failure(context, &told.error);
-	json_member(slice_of(status), SLICE("node"), &name);
-	json_unquote(&local, name);
+	json_get_text(slice_of(status), "node", &local);
 	clusterd_free(status);
 	struct clusterd_member_watch *watch = clusterd_member_watch_create(library, note_members, &told);
 	client_await(context->client, &told.some, client_clock(context->client) + CLIENT_PATIENCE_MS);
@@ -212,8 +206,6 @@ static int pick_members(struct context *context, const char *level)
 
 int run_member_list(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Members body = CLUSTERD__WIRE__MEMBERS__INIT;
 	struct reply reply;
 	int code = need_client(context);
 	if (code != 0)
@@ -222,9 +214,7 @@ int run_member_list(struct context *context, const struct arguments *arguments)
 		return follow_members(context);
 	if (arguments->flags[1] != NULL)
 		return pick_members(context, arguments->flags[1]);
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_MEMBERS;
-	request.members = &body;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+	if (try_ask(context, REQUEST(members, Members, NO_FIELDS), &reply) != 0)
 		return report(context);
 	output_objects(context->form, reply.payload, stdout);
 	reply_finish(&reply);
@@ -233,15 +223,11 @@ int run_member_list(struct context *context, const struct arguments *arguments)
 
 int run_member_leave(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Leave body = CLUSTERD__WIRE__LEAVE__INIT;
 	(void)arguments;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_LEAVE;
-	request.leave = &body;
 	bool frozen = false;
 	int code = store_hand_over(context, &frozen);
 	if (code == 0)
-		code = ask_simple(context, &request, SLICE(""));
+		code = ask_simple(context, REQUEST(leave, Leave, NO_FIELDS), SLICE(""));
 	if (code != 0 && frozen)
 		store_resume(context);
 	return code;
@@ -249,41 +235,26 @@ int run_member_leave(struct context *context, const struct arguments *arguments)
 
 int run_member_remove(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Remove body = CLUSTERD__WIRE__REMOVE__INIT;
-	body.member = (char *)(uintptr_t)arguments->values[0];
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_REMOVE;
-	request.remove = &body;
-	return ask_simple(context, &request, SLICE(""));
+	return ask_simple(context, REQUEST(remove, Remove, .member = unconst(arguments->values[0])), SLICE(""));
 }
 
 int run_member_promote(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Promote body = CLUSTERD__WIRE__PROMOTE__INIT;
-	body.member = (char *)(uintptr_t)arguments->values[0];
-	if (arguments->flags[0] != NULL)
-		body.instead_of = (char *)(uintptr_t)arguments->flags[0];
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_PROMOTE;
-	request.promote = &body;
-	return ask_simple(context, &request, SLICE(""));
+	return ask_simple(context,
+	                  REQUEST(promote, Promote, .member = unconst(arguments->values[0]), .instead_of = unconst(arguments->flags[0])),
+	                  SLICE(""));
 }
 
 int run_leader_transfer(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__Transfer body = CLUSTERD__WIRE__TRANSFER__INIT;
 	if (arguments->value_count > 0)
-		body.member = (char *)(uintptr_t)arguments->values[0];
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_TRANSFER;
-	request.transfer = &body;
-	return ask_simple(context, &request, SLICE(""));
+		body.member = unconst(arguments->values[0]);
+	return ask_simple(context, REQUEST_WITH(transfer, &body), SLICE(""));
 }
 
 int run_sql(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Query body = CLUSTERD__WIRE__QUERY__INIT;
 	struct reply reply;
 	long long limit = 0;
 	if (arguments->flags[0] != NULL && json_integer(slice_of(arguments->flags[0]), 1, 10000000, &limit) != 0) {
@@ -293,13 +264,11 @@ int run_sql(struct context *context, const struct arguments *arguments)
 	int code = need_client(context);
 	if (code != 0)
 		return code;
-	body.sql = (char *)(uintptr_t)arguments->values[0];
-	body.row_limit = (uint32_t)limit;
-	body.time_limit_ms = context->timeout > UINT32_MAX ? UINT32_MAX : (uint32_t)context->timeout;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_QUERY;
-	request.query = &body;
+	Clusterd__Wire__Request *request = REQUEST(query, Query, .sql = unconst(arguments->values[0]), .row_limit = (uint32_t)limit,
+	                                           .time_limit_ms = context->timeout > UINT32_MAX ? UINT32_MAX
+	                                                                                          : (uint32_t)context->timeout);
 	client_set_timeout(context->client, context->timeout + 1000);
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+	if (try_ask(context, request, &reply) != 0)
 		return report(context);
 	output_rows(context->form, &reply, stdout);
 	bool cut = reply.response->rows->truncated && limit == 0;
@@ -338,13 +307,10 @@ static char *setting_value(const char *name, const char *text)
 
 int run_setting_set(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__SetSetting body = CLUSTERD__WIRE__SET_SETTING__INIT;
-	body.name = (char *)(uintptr_t)arguments->values[0];
+	body.name = unconst(arguments->values[0]);
 	body.value = setting_value(body.name, arguments->values[1]);
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_SET_SETTING;
-	request.set_setting = &body;
-	int code = ask_simple(context, &request, SLICE(""));
+	int code = ask_simple(context, REQUEST_WITH(set_setting, &body), SLICE(""));
 	struct buffer warning = BUFFER_EMPTY;
 	if (code == EXIT_DONE && setting_warning(body.name, body.value, &warning))
 		fprintf(stderr, "clusterctl: warning: %s\n", buffer_string(&warning));
@@ -356,27 +322,16 @@ int run_setting_set(struct context *context, const struct arguments *arguments)
 /* An agent has no catalog to copy, but knows who has one. It is read there, for what is so large is not passed on. */
 static int go_to_servers(struct context *context)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Query body = CLUSTERD__WIRE__QUERY__INIT;
 	struct client_options options = client_options_of(context);
 	struct buffer addresses = BUFFER_EMPTY;
 	struct reply reply;
 	struct client *client;
-	struct json_iterator cells;
-	struct slice key;
-	struct slice row = SLICE("[]");
-	struct slice cell;
-	body.sql = (char *)(uintptr_t)"SELECT group_concat(address) FROM node WHERE role = 'server' AND state = 'alive'";
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_QUERY;
-	request.query = &body;
-	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	Clusterd__Wire__Request *request = QUERY("SELECT group_concat(address) FROM node WHERE role = 'server' AND state = 'alive'",
+	                                         NULL, 0);
+	int code = try_ask(context, request, &reply);
 	if (code != 0)
 		return code;
-	json_iterate(&cells, reply.payload);
-	json_next(&cells, &key, &row);
-	json_iterate(&cells, row);
-	if (json_next(&cells, &key, &cell) && json_kind(cell) == JSON_STRING)
-		json_unquote(&addresses, cell);
+	json_text(json_at(json_at(reply.payload, 0), 0), &addresses);
 	reply_finish(&reply);
 	options.address = buffer_string(&addresses);
 	/* The agent's socket needs no token, but the servers do. */
@@ -395,12 +350,8 @@ static int go_to_servers(struct context *context)
 /* Without a limit but one that is given: the first answer comes when the node has copied everything. */
 static int ask_copy(struct context *context, struct reply *ret_reply)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__SaveSnapshot body = CLUSTERD__WIRE__SAVE_SNAPSHOT__INIT;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_SAVE_SNAPSHOT;
-	request.save_snapshot = &body;
 	client_set_timeout(context->client, context->timeout_given ? context->timeout : MSEC_NEVER);
-	return client_ask(context->client, &request, SLICE(""), ret_reply, &context->error);
+	return try_ask(context, REQUEST(save_snapshot, SaveSnapshot, NO_FIELDS), ret_reply);
 }
 
 static int receive_file(struct context *context, FILE *file, const char *path, struct digest *digest,

@@ -2,7 +2,7 @@
 #include "backup.h"
 #include "files.h"
 
-#include "base/json.h"
+#include "base/json_reader.h"
 #include "base/memory.h"
 #include "catalog/file/copy.h"
 #include "catalog/query.h"
@@ -14,7 +14,7 @@
 #include <time.h>
 
 /* One query, as the JSON array of arrays that it gives. */
-static int ask(struct query_reader *reader, const char *sql, struct buffer *ret_rows, struct error *error)
+static int run_query(struct query_reader *reader, const char *sql, struct buffer *ret_rows, struct error *error)
 {
 	struct query_result result = {0};
 	int code = query_run(reader, sql, NULL, 0, 0, 0, &result, error);
@@ -27,14 +27,7 @@ static int ask(struct query_reader *reader, const char *sql, struct buffer *ret_
 /* The first column of the only row. */
 static struct slice only_value(const struct buffer *rows)
 {
-	struct json_iterator iterator;
-	struct slice key, value = SLICE("null");
-	json_iterate(&iterator, buffer_slice(rows));
-	if (json_next(&iterator, &key, &value) && json_kind(value) == JSON_ARRAY) {
-		json_iterate(&iterator, value);
-		json_next(&iterator, &key, &value);
-	}
-	return value;
+	return json_at(json_at(buffer_slice(rows), 0), 0);
 }
 
 /* [["name"],…] as {"name":rows,…}. */
@@ -43,9 +36,10 @@ static int count_tables(struct query_reader *reader, struct buffer *out, struct 
 	struct buffer names = BUFFER_EMPTY;
 	struct json_iterator iterator;
 	struct slice key, row;
-	int code = ask(reader, "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite_%'"
-	                       " AND name NOT GLOB 'guard_*' ORDER BY name",
-	               &names, error);
+	int code = run_query(reader,
+	                     "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite_%'"
+	                     " AND name NOT GLOB 'guard_*' ORDER BY name",
+	                     &names, error);
 	buffer_append_char(out, '{');
 	json_iterate(&iterator, code == 0 ? buffer_slice(&names) : SLICE("[]"));
 	for (bool first = true; code == 0 && json_next(&iterator, &key, &row); first = false) {
@@ -55,7 +49,7 @@ static int count_tables(struct query_reader *reader, struct buffer *out, struct 
 		json_iterate(&columns, row);
 		json_next(&columns, &key, &name);
 		char *sql = mem_format("SELECT count(*) FROM %.*s", SLICE_ARGS(name));
-		code = ask(reader, sql, &count, error);
+		code = run_query(reader, sql, &count, error);
 		if (code == 0)
 			buffer_format(out, "%s%.*s:%.*s", first ? "" : ",", SLICE_ARGS(name), SLICE_ARGS(only_value(&count)));
 		buffer_finish(&count);
@@ -77,7 +71,7 @@ static int count_tables(struct query_reader *reader, struct buffer *out, struct 
 static int list_members(struct query_reader *reader, struct buffer *out, struct error *error)
 {
 	struct buffer rows = BUFFER_EMPTY;
-	int code = ask(reader, MEMBERS, &rows, error);
+	int code = run_query(reader, MEMBERS, &rows, error);
 	if (code == 0)
 		json_unquote(out, only_value(&rows));
 	buffer_finish(&rows);
@@ -213,7 +207,7 @@ static void tell_revived(const char *path)
 		struct buffer rows = BUFFER_EMPTY;
 		struct buffer text = BUFFER_EMPTY;
 		/* A backup of an earlier release lacks some of the tables. */
-		if (ask(reader, kinds[i].sql, &rows, &error) == 0 && json_kind(only_value(&rows)) == JSON_STRING) {
+		if (run_query(reader, kinds[i].sql, &rows, &error) == 0 && json_kind(only_value(&rows)) == JSON_STRING) {
 			if (!any)
 				fprintf(stderr, "clusterctl: these are in force again, even if they were revoked, stopped or "
 				                "changed after the backup:\n");

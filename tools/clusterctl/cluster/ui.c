@@ -1,7 +1,5 @@
 /* `clusterctl ui`: gets a single-use login link from the node, prints it, and opens it in a browser. */
-#include "command.h"
-
-#include "base/json.h"
+#include "ask.h"
 
 #include <fcntl.h>
 #include <spawn.h>
@@ -44,12 +42,7 @@ static void open_browser(const char *program, const char *url)
 /* The link comes from the node, and becomes an argument of a program that would also open files and other schemes. */
 static bool read_link(struct slice payload, struct buffer *ret_url)
 {
-	struct slice value;
-	if (json_check(payload, NULL) != 0 || json_kind(payload) != JSON_OBJECT ||
-	    !json_member(payload, SLICE("url"), &value) || json_kind(value) != JSON_STRING)
-		return false;
-	json_unquote(ret_url, value);
-	const char *url = buffer_string(ret_url);
+	const char *url = json_check(payload, NULL) == 0 ? json_get_text(payload, "url", ret_url) : "";
 	for (size_t i = 0; i < ret_url->size; i++) {
 		if (url[i] <= ' ' || url[i] > '~')
 			return false;
@@ -59,11 +52,8 @@ static bool read_link(struct slice payload, struct buffer *ret_url)
 
 int ask_login_link(struct client *client, struct buffer *url, struct reply *ret_reply, struct error *error)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__CreateLoginCode body = CLUSTERD__WIRE__CREATE_LOGIN_CODE__INIT;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_CREATE_LOGIN_CODE;
-	request.create_login_code = &body;
-	int code = client_ask(client, &request, SLICE(""), ret_reply, error);
+	int code = client_ask(client, REQUEST(create_login_code, CreateLoginCode, NO_FIELDS), SLICE(""), ret_reply,
+	                      error);
 	if (code != 0 || read_link(ret_reply->payload, url))
 		return code;
 	reply_finish(ret_reply);

@@ -1,7 +1,6 @@
-#include "command.h"
+#include "ask.h"
 #include "values.h"
 
-#include "base/json.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/utf8.h"
@@ -102,7 +101,6 @@ static int read_stdin(struct buffer *out)
 
 int run_kv_put(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__Put body = CLUSTERD__WIRE__PUT__INIT;
 	struct buffer input = BUFFER_EMPTY;
 	int code = 0;
@@ -119,11 +117,9 @@ int run_kv_put(struct context *context, const struct arguments *arguments)
 		buffer_append_string(&input, arguments->values[1]);
 	else
 		code = read_stdin(&input);
-	body.key = (char *)(uintptr_t)arguments->values[0];
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_PUT;
-	request.put = &body;
+	body.key = unconst(arguments->values[0]);
 	if (code == 0)
-		code = ask_written(context, &request, buffer_slice(&input), arguments->values[0]);
+		code = ask_written(context, REQUEST_WITH(put, &body), buffer_slice(&input), arguments->values[0]);
 	buffer_finish(&input);
 	return code;
 }
@@ -206,7 +202,6 @@ static int delete_prefix(struct context *context, const struct arguments *argume
 
 int run_kv_delete(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__DeleteKey body = CLUSTERD__WIRE__DELETE_KEY__INIT;
 	if (flag_value(arguments, "--prefix") != NULL)
 		return delete_prefix(context, arguments, flag_value(arguments, "--prefix"));
@@ -217,10 +212,8 @@ int run_kv_delete(struct context *context, const struct arguments *arguments)
 	if (!check_text(arguments->values[0], "the key") ||
 	    !read_condition(arguments->flags[0], NULL, false, &body.conditional, &body.version))
 		return EXIT_USAGE;
-	body.key = (char *)(uintptr_t)arguments->values[0];
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_DELETE_KEY;
-	request.delete_key = &body;
-	return ask_written(context, &request, SLICE(""), arguments->values[0]);
+	body.key = unconst(arguments->values[0]);
+	return ask_written(context, REQUEST_WITH(delete_key, &body), SLICE(""), arguments->values[0]);
 }
 
 /* --- get, list ----------------------------------------------------------------------------------------------------- */
@@ -235,19 +228,12 @@ static void print_id(struct buffer *out, uint64_t id)
 
 int run_kv_get(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Get body = CLUSTERD__WIRE__GET__INIT;
 	struct reply reply;
 	if (!check_text(arguments->values[0], "the key"))
 		return EXIT_USAGE;
-	int code = need_client(context);
+	int code = ask(context, REQUEST(get, Get, .key = unconst(arguments->values[0])), &reply);
 	if (code != 0)
 		return code;
-	body.key = (char *)(uintptr_t)arguments->values[0];
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_GET;
-	request.get = &body;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
-		return report(context);
 	struct slice value = reply.payload;
 	if (context->form == OUTPUT_TABLE) {
 		fwrite(value.data, 1, value.size, stdout);
@@ -297,7 +283,7 @@ static void print_rows(enum output_form form, struct rows *rows)
 	static const char *const without_value[] = {"key", "version", "lease", "created"};
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	Clusterd__Wire__Rows body = CLUSTERD__WIRE__ROWS__INIT;
-	body.columns = (char **)(uintptr_t)(rows->keys_only ? without_value : columns);
+	body.columns = unconst(rows->keys_only ? without_value : columns);
 	body.n_columns = rows->keys_only ? 4 : rows->exact ? 6 : 5;
 	response.rows = &body;
 	buffer_append_char(&rows->json, ']');

@@ -1,4 +1,4 @@
-#include "command.h"
+#include "ask.h"
 
 #include "client/request.h"
 #include "lang/parser.h"
@@ -31,13 +31,8 @@ int run_lease_grant(struct context *context, const struct arguments *arguments)
 
 static int keep(struct context *context, uint64_t lease, msec *ret_ttl)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__KeepLease body = CLUSTERD__WIRE__KEEP_LEASE__INIT;
 	struct reply reply;
-	body.lease = lease;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_KEEP_LEASE;
-	request.keep_lease = &body;
-	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	int code = try_ask(context, REQUEST(keep_lease, KeepLease, .lease = lease), &reply);
 	if (code != 0)
 		return code;
 	*ret_ttl = (msec)clusterd_reply_ttl_ms(reply.held);

@@ -1,8 +1,7 @@
 /* The commands for the cluster's logins to registries. A login is an ordinary secret, whose name the leader derives from
  * the registry's host (workflow/image_name.h). */
-#include "command.h"
+#include "ask.h"
 
-#include "base/json.h"
 #include "base/memory.h"
 #include "workflow/image_name.h"
 #include "workflow/version.h"
@@ -24,18 +23,12 @@ static char *secret_of(const struct arguments *arguments)
 /* A node of an earlier release would store the secret, and not use it. */
 static int check_version(struct context *context)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Status body = CLUSTERD__WIRE__STATUS__INIT;
 	struct reply reply;
 	struct slice value;
 	long long version;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_STATUS;
-	request.status = &body;
-	int code = need_client(context);
+	int code = ask(context, REQUEST(status, Status, NO_FIELDS), &reply);
 	if (code != 0)
 		return code;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
-		return report(context);
 	if (json_check(reply.payload, NULL) == 0 && json_member(reply.payload, SLICE("machine_version"), &value) &&
 	    json_integer(value, 1, FEATURE_REGISTRY_LOGINS - 1, &version) == 0)
 		fprintf(stderr, "clusterctl: warning: only nodes of release 0.5 or later use the login; until all "

@@ -1,8 +1,7 @@
 /* The commands for users' secrets. A value is read only from stdin, because a command line is visible to other users
  * and stays in the shell's history. */
-#include "command.h"
+#include "ask.h"
 
-#include "base/json.h"
 #include "base/json_writer.h"
 #include "client/client.h"
 #include "wire/crypto/user_secret.h"
@@ -100,14 +99,9 @@ static bool check_name(const char *name)
 
 int put_secret_from_input(struct context *context, const char *name, const char *user)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__PutSecret body = CLUSTERD__WIRE__PUT_SECRET__INIT;
 	struct buffer value = BUFFER_EMPTY;
 	if (!check_name(name))
 		return EXIT_USAGE;
-	body.name = (char *)(uintptr_t)name;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_PUT_SECRET;
-	request.put_secret = &body;
 	int code = need_client(context);
 	if (code != 0)
 		return code;
@@ -118,7 +112,8 @@ int put_secret_from_input(struct context *context, const char *name, const char 
 	}
 	code = read_value(name, user, &value, &context->error) != 0
 	               ? report(context)
-	               : ask_simple(context, &request, buffer_slice(&value));
+	               : ask_simple(context, REQUEST(put_secret, PutSecret, .name = unconst(name)),
+	                            buffer_slice(&value));
 	buffer_finish(&value);
 	return code;
 }
@@ -130,28 +125,10 @@ int run_secret_put(struct context *context, const struct arguments *arguments)
 
 int run_secret_delete(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__DeleteSecret body = CLUSTERD__WIRE__DELETE_SECRET__INIT;
 	if (!check_name(arguments->values[0]))
 		return EXIT_USAGE;
-	body.name = (char *)(uintptr_t)arguments->values[0];
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_DELETE_SECRET;
-	request.delete_secret = &body;
-	struct reply reply;
-	struct slice warning;
-	struct buffer text = BUFFER_EMPTY;
-	int code = need_client(context);
-	if (code != 0)
-		return code;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
-		return report(context);
-	if (reply.payload.size != 0 && json_member(reply.payload, SLICE("warning"), &warning)) {
-		json_unquote(&text, warning);
-		fprintf(stderr, "clusterctl: warning: %s\n", buffer_string(&text));
-	}
-	buffer_finish(&text);
-	reply_finish(&reply);
-	return EXIT_DONE;
+	Clusterd__Wire__Request *request = REQUEST(delete_secret, DeleteSecret, .name = unconst(arguments->values[0]));
+	return ask_simple(context, request, SLICE(""));
 }
 
 /* Prints the list like the result of a query, with readable times. */
@@ -162,20 +139,14 @@ static void print_table(struct slice items)
 	Clusterd__Wire__Rows rows = CLUSTERD__WIRE__ROWS__INIT;
 	struct buffer cells = BUFFER_EMPTY;
 	struct json_writer json = {.out = &cells};
-	struct json_iterator iterator;
-	struct slice key;
-	struct slice item;
-	rows.columns = (char **)(uintptr_t)columns;
+	rows.columns = unconst(columns);
 	rows.n_columns = sizeof columns / sizeof columns[0];
 	response.rows = &rows;
 	json_begin_array(&json, NULL);
-	for (json_iterate(&iterator, items); json_next(&iterator, &key, &item);) {
+	JSON_EACH (item, items) {
 		json_begin_array(&json, NULL);
-		for (size_t i = 0; i < rows.n_columns; i++) {
-			struct slice cell = SLICE("");
-			json_member(item, slice_of(columns[i]), &cell);
-			json_write_raw(&json, NULL, cell);
-		}
+		for (size_t i = 0; i < rows.n_columns; i++)
+			json_write_raw(&json, NULL, json_get(item, columns[i]));
 		json_end_array(&json);
 	}
 	json_end_array(&json);
@@ -185,18 +156,12 @@ static void print_table(struct slice items)
 
 int run_secret_list(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__ListSecrets body = CLUSTERD__WIRE__LIST_SECRETS__INIT;
 	struct reply reply;
 	struct slice items = SLICE("[]");
 	(void)arguments;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_LIST_SECRETS;
-	request.list_secrets = &body;
-	int code = need_client(context);
+	int code = ask(context, REQUEST(list_secrets, ListSecrets, NO_FIELDS), &reply);
 	if (code != 0)
 		return code;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
-		return report(context);
 	if (json_check(reply.payload, NULL) == 0)
 		json_member(reply.payload, SLICE("items"), &items);
 	if (context->form == OUTPUT_TABLE)

@@ -1,8 +1,7 @@
 /* `clusterctl store`: a client of the store extension's RPC service, whose requests and replies are netstrings. */
-#include "command.h"
+#include "ask.h"
 #include "values.h"
 
-#include "base/json.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 
@@ -142,7 +141,7 @@ static void print_entries(const struct context *context, struct slice entries)
 	Clusterd__Wire__Response response = {.rows = &rows};
 	struct buffer array = BUFFER_EMPTY;
 	bool exact = context->form != OUTPUT_TABLE;
-	rows.columns = (char **)(uintptr_t)columns;
+	rows.columns = unconst(columns);
 	rows.n_columns = exact ? 3 : 2;
 	buffer_append_char(&array, '[');
 	for (struct slice key, value; take_netstring(&entries, &key) && take_netstring(&entries, &value);) {

@@ -1,6 +1,4 @@
-#include "command.h"
-
-#include "base/json.h"
+#include "ask.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -71,19 +69,13 @@ static void print_topic(const Clusterd__Wire__TopicState *topic, bool rows, stru
 
 int run_topic_lookup(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__LookupTopic body = CLUSTERD__WIRE__LOOKUP_TOPIC__INIT;
 	struct reply reply;
 	struct buffer text = BUFFER_EMPTY;
-	int code = need_client(context);
+	Clusterd__Wire__Request *request = REQUEST(lookup_topic, LookupTopic, .topic = unconst(arguments->values[0]),
+	                                           .wait = arguments->flags[0] != NULL);
+	int code = ask(context, request, &reply);
 	if (code != 0)
 		return code;
-	body.topic = (char *)(uintptr_t)arguments->values[0];
-	body.wait = arguments->flags[0] != NULL;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_LOOKUP_TOPIC;
-	request.lookup_topic = &body;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
-		return report(context);
 	if (reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_TOPIC) {
 		print_topic(reply.response->topic, context->form == OUTPUT_TABLE, &text);
 		if (context->form == OUTPUT_TABLE)

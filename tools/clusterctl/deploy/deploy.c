@@ -1,5 +1,6 @@
 /* `clusterctl deploy`: sends the working directory as a worker job, and follows its rollout or its check. It is a
  * shorthand for writing a .flow file, `job run` and `job rollout --wait`. */
+#include "ask.h"
 #include "job_text.h"
 #include "outcome.h"
 #include "steps_token.h"
@@ -8,7 +9,6 @@
 #include "jobs/job_query.h"
 #include "workflows/registration.h"
 
-#include "base/json.h"
 #include "base/memory.h"
 #include "base/path.h"
 #include "process/program.h"
@@ -108,39 +108,15 @@ static int select_files(struct context *context, const struct arguments *argumen
 
 /* --- the check --- */
 
-static long long number_in(struct slice object, const char *name)
-{
-	struct slice value;
-	long long number = 0;
-	if (json_member(object, slice_of(name), &value))
-		json_integer(value, 0, INT64_MAX, &number);
-	return number;
-}
-
-static const char *text_in(struct slice object, const char *name, struct buffer *text)
-{
-	struct slice value;
-	buffer_clear(text);
-	if (json_member(object, slice_of(name), &value) && json_kind(value) == JSON_STRING)
-		json_unquote(text, value);
-	return buffer_string(text);
-}
-
 static void print_check(const char *name, long long build, struct slice result)
 {
 	struct buffer text = BUFFER_EMPTY;
-	struct json_iterator items;
-	struct slice reasons = SLICE("[]");
-	struct slice key;
-	struct slice reason;
 	printf("%s: %lld instances could move to build %lld, and %lld would continue on their own builds\n", name,
-	       number_in(result, "moves"), build, number_in(result, "stays"));
-	json_member(result, SLICE("reasons"), &reasons);
-	json_iterate(&items, reasons);
-	while (json_next(&items, &key, &reason)) {
-		printf("  %lld, such as instance %lld: %s", number_in(reason, "count"), number_in(reason, "instance"),
-		       text_in(reason, "reason", &text));
-		if (*text_in(reason, "message", &text) != '\0')
+	       json_get_number(result, "moves"), build, json_get_number(result, "stays"));
+	JSON_EACH (reason, json_get(result, "reasons")) {
+		printf("  %lld, such as instance %lld: %s", json_get_number(reason, "count"),
+		       json_get_number(reason, "instance"), json_get_text(reason, "reason", &text));
+		if (*json_get_text(reason, "message", &text) != '\0')
 			printf(": %s", buffer_string(&text));
 		putchar('\n');
 	}
@@ -153,27 +129,18 @@ static int await_check(struct context *context, const char *name, const char *bu
 				  " AND build = CAST(?2 AS INTEGER)";
 	const char *parameters[] = {name, build};
 	struct buffer state = BUFFER_EMPTY;
-	struct buffer obstacle = BUFFER_EMPTY;
-	msec deadline = context->timeout_given ? client_clock(context->client) + context->timeout : MSEC_NEVER;
-	msec ask_at = client_clock(context->client) + OBSTACLE_MS;
+	struct waiting waiting = {.context = context, .interval = POLL_MS, .job = job};
 	int code = EXIT_DONE;
 	interrupt_say("clusterctl: the check continues in the background\nSee: clusterctl job status %s\n", name);
 	while (code == EXIT_DONE) {
-		if (query_row(context, sql, parameters, 2, row) != 0) {
+		if (query_row(context, sql, parameters, 2, row) != 0)
 			code = report(context);
-		} else if (row->size == 0 || strcmp(row_text(row, 0, &state), "running") != 0) {
+		else if (strcmp(row_text(row, 0, &state), "running") == 0)
+			code = wait_more(&waiting, "the check continues in the background");
+		else
 			break;
-		} else if (client_clock(context->client) >= deadline) {
-			fprintf(stderr, "clusterctl: timed out; the check continues in the background\n");
-			code = EXIT_TIME;
-		} else if (client_clock(context->client) >= ask_at) {
-			tell_obstacle(context, job, &obstacle);
-			ask_at = client_clock(context->client) + OBSTACLE_MS;
-		} else {
-			client_idle(context->client, client_clock(context->client) + POLL_MS);
-		}
 	}
-	buffer_finish(&obstacle);
+	waiting_finish(&waiting);
 	buffer_finish(&state);
 	return code;
 }
@@ -184,19 +151,19 @@ static int follow_check(struct context *context, const char *name, struct slice 
 	struct buffer result = BUFFER_EMPTY;
 	struct buffer text = BUFFER_EMPTY;
 	char build[24];
-	snprintf(build, sizeof build, "%lld", number_in(job, "version"));
+	snprintf(build, sizeof build, "%lld", json_get_number(job, "version"));
 	fprintf(stderr, "%s: starting build %s without giving it work\n", name, build);
-	int code = await_check(context, name, build, (uint64_t)number_in(job, "id"), &row);
+	int code = await_check(context, name, build, (uint64_t)json_get_number(job, "id"), &row);
 	if (code == EXIT_DONE && (row.size == 0 || *row_text(&row, 1, &result) == '\0')) {
 		fprintf(stderr, "clusterctl: the check of build %s was ended by another change of the job\n", build);
 		code = EXIT_FAILED;
 	} else if (code == EXIT_DONE && strcmp(row_text(&row, 0, &text), "done") != 0) {
 		fprintf(stderr, "clusterctl: build %s did not start: %s\n", build,
-		        text_in(buffer_slice(&result), "error", &text));
-		outcome_print_failure(context, name, number_in(job, "version"));
+		        json_get_text(buffer_slice(&result), "error", &text));
+		outcome_print_failure(context, name, json_get_number(job, "version"));
 		code = EXIT_FAILED;
 	} else if (code == EXIT_DONE && context->form == OUTPUT_TABLE) {
-		print_check(name, number_in(job, "version"), buffer_slice(&result));
+		print_check(name, json_get_number(job, "version"), buffer_slice(&result));
 	} else if (code == EXIT_DONE) {
 		output_object(context->form, buffer_slice(&result), stdout);
 	}
@@ -214,11 +181,11 @@ static int confirm_build(struct context *context, const char *name, struct slice
 	static const char sql[] = "SELECT version FROM job WHERE id = CAST(?1 AS INTEGER)";
 	struct buffer row = BUFFER_EMPTY;
 	char id[24];
-	snprintf(id, sizeof id, "%lld", number_in(job, "id"));
+	snprintf(id, sizeof id, "%lld", json_get_number(job, "id"));
 	int code = query_row(context, sql, (const char *[]){id}, 1, &row) != 0 ? report(context) : EXIT_DONE;
-	if (code == EXIT_DONE && row_number(&row, 0) != number_in(job, "version")) {
+	if (code == EXIT_DONE && row_number(&row, 0) != json_get_number(job, "version")) {
 		fprintf(stderr, "clusterctl: another deployment of %s has replaced build %lld with build %lld\n", name,
-		        number_in(job, "version"), row_number(&row, 0));
+		        json_get_number(job, "version"), row_number(&row, 0));
 		code = EXIT_FAILED;
 	}
 	buffer_finish(&row);
@@ -227,15 +194,15 @@ static int confirm_build(struct context *context, const char *name, struct slice
 
 static int follow_rollout(struct context *context, const char *name, struct slice job, const char *before)
 {
-	struct job_ref ref = {.id = (uint64_t)number_in(job, "id")};
+	struct job_ref ref = {.id = (uint64_t)json_get_number(job, "id")};
 	struct buffer change = BUFFER_EMPTY;
-	snprintf(ref.text, sizeof ref.text, "%lld", number_in(job, "id"));
-	if (strcmp(text_in(job, "change", &change), "unchanged") == 0)
-		fprintf(stderr, "%s: nothing has changed since build %lld\n", name, number_in(job, "version"));
+	snprintf(ref.text, sizeof ref.text, "%lld", json_get_number(job, "id"));
+	if (strcmp(json_get_text(job, "change", &change), "unchanged") == 0)
+		fprintf(stderr, "%s: nothing has changed since build %lld\n", name, json_get_number(job, "version"));
 	buffer_finish(&change);
 	int code = show_rollout(context, &ref, true);
 	if (code == EXIT_FAILED)
-		outcome_print_failure(context, name, number_in(job, "version"));
+		outcome_print_failure(context, name, json_get_number(job, "version"));
 	if (code == EXIT_DONE && (code = confirm_build(context, name, job)) == EXIT_DONE) {
 		fflush(stdout);
 		outcome_print_changes(context, name, before);
@@ -266,10 +233,6 @@ static int send_job(struct context *context, const struct arguments *arguments, 
 	struct buffer head = BUFFER_EMPTY;
 	const struct project_files files = {
 		.chosen = pack, .archive = job_text_archive(arguments), .commit = find_commit(arguments, &head)};
-	struct slice jobs = SLICE("[{}]");
-	struct json_iterator items;
-	struct slice key;
-	struct slice job;
 	int code = need_client(context);
 	if (code == EXIT_DONE && flag_value(arguments, "--token-env") != NULL)
 		code = steps_token_provide(context, name, flag_value(arguments, "--workflows"));
@@ -280,9 +243,7 @@ static int send_job(struct context *context, const struct arguments *arguments, 
 		code = report(context);
 	if (code == EXIT_DONE) {
 		print_warnings(buffer_slice(&json));
-		json_member(buffer_slice(&json), SLICE("jobs"), &jobs);
-		json_iterate(&items, jobs);
-		json_next(&items, &key, &job);
+		struct slice job = json_at(json_get(buffer_slice(&json), "jobs"), 0);
 		code = check ? follow_check(context, name, job)
 		             : follow_rollout(context, name, job, buffer_string(&before));
 	}

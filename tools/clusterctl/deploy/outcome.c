@@ -1,7 +1,7 @@
 /* See outcome.h. */
 #include "outcome.h"
 
-#include "base/json.h"
+#include "base/json_reader.h"
 #include "jobs/logs.h"
 
 #define OUTPUT_SHOWN 16384 /* bytes; enough for an error above a long stack trace */
@@ -60,19 +60,13 @@ void outcome_print_changes(struct context *context, const char *job, const char 
 	struct buffer row = BUFFER_EMPTY;
 	struct buffer lines = BUFFER_EMPTY;
 	struct buffer text = BUFFER_EMPTY;
-	struct json_iterator items;
-	struct slice key;
-	struct slice line;
 	if (before[0] == '\0')
 		return;
 	if (query_row(context, changes_sql, (const char *[]){job, before}, 2, &row) != 0) {
 		warn(context, "what the deployment has changed");
 	} else {
-		for (json_iterate(&items, slice_of(row_text(&row, 0, &lines))); json_next(&items, &key, &line);) {
-			buffer_clear(&text);
-			json_unquote(&text, line);
-			fprintf(stderr, "%s: %s\n", job, buffer_string(&text));
-		}
+		JSON_EACH (line, slice_of(row_text(&row, 0, &lines)))
+			fprintf(stderr, "%s: %s\n", job, json_text(line, &text));
 	}
 	buffer_finish(&text);
 	buffer_finish(&lines);

@@ -2,7 +2,8 @@
  * role admin. The token is created last, so an interrupted attempt is repeated by the next deployment. */
 #include "steps_token.h"
 
-#include "base/json.h"
+#include "ask.h"
+
 #include "base/memory.h"
 #include "client/client.h"
 #include "jobs/job_query.h"
@@ -24,41 +25,21 @@ void steps_token_name(const char *job, const char *patterns, char ret_name[TOKEN
 	mem_free(identity);
 }
 
-static int ask(struct context *context, Clusterd__Wire__Request *request, struct slice payload)
-{
-	struct reply reply;
-	int code = client_ask(context->client, request, payload, &reply, &context->error);
-	if (code == 0)
-		reply_finish(&reply);
-	return code;
-}
-
-static bool member_is(struct slice object, const char *name, const char *text)
-{
-	struct slice value;
-	return json_member(object, slice_of(name), &value) && json_kind(value) == JSON_STRING &&
-	       slice_is((struct slice){value.data + 1, value.size - 2}, text);
-}
-
 static int find_token(struct context *context, const char *name, bool *ret_exists, bool *ret_works)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__ListTokens body = CLUSTERD__WIRE__LIST_TOKENS__INIT;
 	struct buffer row = BUFFER_EMPTY;
-	struct json_iterator tokens;
-	struct slice key;
-	struct slice token;
 	struct reply reply;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_LIST_TOKENS;
-	request.list_tokens = &body;
 	int code = query_row(context, "SELECT 1 FROM secret WHERE name = ?1", &name, 1, &row);
 	bool has_secret = row.size != 0;
 	buffer_finish(&row);
-	if (code != 0 || (code = client_ask(context->client, &request, SLICE(""), &reply, &context->error)) != 0)
+	if (code != 0 || (code = try_ask(context, REQUEST(list_tokens, ListTokens, NO_FIELDS), &reply)) != 0)
 		return code;
-	for (json_iterate(&tokens, reply.payload); !*ret_exists && json_next(&tokens, &key, &token);) {
-		*ret_exists = member_is(token, "name", name);
-		*ret_works = *ret_exists && has_secret && member_is(token, "state", "active");
+	JSON_EACH (token, reply.payload) {
+		if (!json_is(json_get(token, "name"), name))
+			continue;
+		*ret_exists = true;
+		*ret_works = has_secret && json_is(json_get(token, "state"), "active");
+		break;
 	}
 	reply_finish(&reply);
 	return 0;
@@ -66,31 +47,20 @@ static int find_token(struct context *context, const char *name, bool *ret_exist
 
 static int revoke_token(struct context *context, char *name)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__RevokeToken body = CLUSTERD__WIRE__REVOKE_TOKEN__INIT;
-	body.name = name;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_REVOKE_TOKEN;
-	request.revoke_token = &body;
-	return ask(context, &request, SLICE(""));
+	return try_ask(context, REQUEST(revoke_token, RevokeToken, .name = name), NULL);
 }
 
 static int put_secret(struct context *context, char *name, const char *token)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__PutSecret body = CLUSTERD__WIRE__PUT_SECRET__INIT;
 	if (client_library(context->client)->base.plaintext)
 		return error_set(&context->error, ERR_INVALID,
 		                 "a secret is never sent without TLS; omit --plaintext and CLUSTERD_PLAINTEXT");
-	body.name = name;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_PUT_SECRET;
-	request.put_secret = &body;
-	return ask(context, &request, slice_of(token));
+	return client_ask(context->client, REQUEST(put_secret, PutSecret, .name = name), slice_of(token), NULL,
+	                  &context->error);
 }
 
 static int create_token(struct context *context, char *name, const char *patterns)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__CreateToken body = CLUSTERD__WIRE__CREATE_TOKEN__INIT;
 	unsigned char random[TOKEN_RANDOM_SIZE];
 	char token[TOKEN_TEXT_SIZE];
 	struct token_key key;
@@ -98,15 +68,12 @@ static int create_token(struct context *context, char *name, const char *pattern
 		return error_set(&context->error, ERR_IO, "cannot get random numbers: %s", strerror(errno));
 	token_format(random, token);
 	token_derive(slice_of(token), &key);
-	body.name = name;
-	body.role = (char *)(uintptr_t)token_role_wire_name(TOKEN_ROLE_APP);
-	body.workflows = (char *)(uintptr_t)patterns;
-	body.identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, key.identity};
-	body.key = (ProtobufCBinaryData){TOKEN_KEY_SIZE, key.key};
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_CREATE_TOKEN;
-	request.create_token = &body;
+	Clusterd__Wire__Request *request = REQUEST(
+		create_token, CreateToken, .name = name, .role = unconst(token_role_wire_name(TOKEN_ROLE_APP)),
+		.workflows = unconst(patterns), .identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, key.identity},
+		.key = (ProtobufCBinaryData){TOKEN_KEY_SIZE, key.key});
 	int code = put_secret(context, name, token);
-	return code != 0 ? code : ask(context, &request, SLICE(""));
+	return code != 0 ? code : try_ask(context, request, NULL);
 }
 
 int steps_token_provide(struct context *context, const char *job, const char *patterns)

@@ -1,6 +1,8 @@
 /* The node of `clusterctl dev`; see local_node.h. It is an ordinary clusterd, configured by the usual variables. */
 #include "local_node.h"
 
+#include "ask.h"
+
 #include "base/memory.h"
 #include "process/launch.h"
 
@@ -106,16 +108,7 @@ bool local_node_start(struct monitor *monitor, const char *data_dir)
 
 static int ask_until_ready(struct client *client, struct error *error)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Status body = CLUSTERD__WIRE__STATUS__INIT;
-	struct reply reply;
-	body.wait_ready = true;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_STATUS;
-	request.status = &body;
-	int code = client_ask(client, &request, SLICE(""), &reply, error);
-	if (code == 0)
-		reply_finish(&reply);
-	return code;
+	return client_ask(client, REQUEST(status, Status, .wait_ready = true), SLICE(""), NULL, error);
 }
 
 static void print_link(struct context *context, struct client *client)

@@ -1,10 +1,10 @@
 /* `clusterctl ingress enable` and `disable`, which run and stop the job of caddy.c. */
+#include "ask.h"
 #include "caddy.h"
 
 #include "jobs/job_query.h"
 
 #include "base/duration.h"
-#include "base/json.h"
 #include "base/memory.h"
 #include "coordinator/problems/rules.h"
 
@@ -97,17 +97,11 @@ static int read_acme_root(const char *path, struct buffer *out, struct error *er
 
 static int ask_node_name(struct context *context, struct buffer *name)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Status body = CLUSTERD__WIRE__STATUS__INIT;
 	struct reply reply;
-	struct slice value;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_STATUS;
-	request.status = &body;
-	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	int code = try_ask(context, REQUEST(status, Status, NO_FIELDS), &reply);
 	if (code != 0)
 		return code;
-	if (json_member(reply.payload, SLICE("node"), &value))
-		json_unquote(name, value);
+	json_get_text(reply.payload, "node", name);
 	reply_finish(&reply);
 	return 0;
 }
@@ -240,28 +234,19 @@ int run_ingress_enable(struct context *context, const struct arguments *argument
 static int stop_job(struct context *context, const char *name)
 {
 	static const char sql[] = "SELECT id FROM job WHERE name = ?1 AND parent IS NULL AND finished_ms IS NULL";
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__StopJob body = CLUSTERD__WIRE__STOP_JOB__INIT;
 	struct buffer row = BUFFER_EMPTY;
 	int code = EXIT_DONE;
 	if (query_row(context, sql, &name, 1, &row) != 0)
 		code = report(context);
 	else if (row.size == 0 && strcmp(name, INGRESS_JOB) == 0)
 		fprintf(stderr, "clusterctl: the ingress is not enabled\n");
-	body.job = (uint64_t)row_number(&row, 0);
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_STOP_JOB;
-	request.stop_job = &body;
-	if (body.job != 0)
-		code = ask_simple(context, &request, SLICE(""));
-	msec deadline = context->timeout_given ? client_clock(context->client) + context->timeout : MSEC_NEVER;
+	if (row.size != 0)
+		code = ask_simple(context, REQUEST(stop_job, StopJob, .job = (uint64_t)row_number(&row, 0)), SLICE(""));
+	struct waiting waiting = {.context = context, .interval = POLL_MS};
 	while (code == EXIT_DONE && row.size != 0) {
-		client_idle(context->client, client_clock(context->client) + POLL_MS);
-		if (query_row(context, sql, &name, 1, &row) != 0) {
+		code = wait_more(&waiting, "Caddy is still stopping");
+		if (code == EXIT_DONE && query_row(context, sql, &name, 1, &row) != 0)
 			code = report(context);
-		} else if (row.size != 0 && client_clock(context->client) >= deadline) {
-			fprintf(stderr, "clusterctl: timed out; Caddy is still stopping\n");
-			code = EXIT_TIME;
-		}
 	}
 	buffer_finish(&row);
 	return code;

@@ -1,10 +1,10 @@
 /* `clusterctl ingress status`: joins the routes in the catalog with Caddy's certificates and its log of attempts to get
  * them. Both are read by a command beside Caddy's task, so the client needs no route to Caddy's ports. */
+#include "ask.h"
 #include "caddy.h"
 
 #include "jobs/job_query.h"
 
-#include "base/json.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 
@@ -29,7 +29,6 @@ struct caddy_task {
 /* Appends the standard output of a shell command. Returns an ERR_ code. */
 static int run_beside(struct context *context, const struct caddy_task *task, const char *script, struct buffer *out)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__BeginExec begin = CLUSTERD__WIRE__BEGIN_EXEC__INIT;
 	Clusterd__Wire__ContinueExec next = CLUSTERD__WIRE__CONTINUE_EXEC__INIT;
 	const char *argv[] = {"sh", "-c", script};
@@ -39,14 +38,14 @@ static int run_beside(struct context *context, const struct caddy_task *task, co
 	next.node = begin.node = task->node;
 	next.input_ended = true;
 	begin.allocation = task->allocation;
-	begin.argv = (char **)(uintptr_t)argv;
+	begin.argv = unconst(argv);
 	begin.n_argv = sizeof argv / sizeof *argv;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_BEGIN_EXEC;
-	request.begin_exec = &begin;
+	Clusterd__Wire__Request *request = REQUEST_WITH(begin_exec, &begin);
+	Clusterd__Wire__Request *more = REQUEST_WITH(continue_exec, &next);
 	for (int result = 0;;) {
 		struct reply reply;
 		struct error unused;
-		int code = client_ask(context->client, &request, SLICE(""), &reply,
+		int code = client_ask(context->client, request, SLICE(""), &reply,
 		                      next.over ? &unused : &context->error);
 		if (code != 0)
 			return next.over ? result : code;
@@ -66,8 +65,7 @@ static int run_beside(struct context *context, const struct caddy_task *task, co
 		if (!exec->ended && reply.payload.size == 0)
 			client_idle(context->client, client_clock(context->client) + POLL_MS);
 		reply_finish(&reply);
-		request.body_case = CLUSTERD__WIRE__REQUEST__BODY_CONTINUE_EXEC;
-		request.continue_exec = &next;
+		request = more;
 	}
 }
 
@@ -124,15 +122,6 @@ static void free_names(struct name *names)
 	}
 }
 
-static const char *text_in(struct slice object, const char *member, struct buffer *text)
-{
-	struct slice value;
-	buffer_clear(text);
-	if (json_member(object, slice_of(member), &value) && json_kind(value) == JSON_STRING)
-		json_unquote(text, value);
-	return buffer_string(text);
-}
-
 /* Each line is a JSON object. A later line about a name replaces the error of an earlier one. */
 static void take_log(struct slice log, struct name **names)
 {
@@ -142,8 +131,8 @@ static void take_log(struct slice log, struct name **names)
 		struct slice line = {log.data, (size_t)(end - log.data)};
 		log = (struct slice){end + 1, log.size - line.size - 1};
 		if (json_check(line, &unused) == 0 && json_kind(line) == JSON_OBJECT &&
-		    *text_in(line, "identifier", &host) != '\0')
-			text_in(line, "error", &name_of(names, buffer_string(&host))->error);
+		    *json_get_text(line, "identifier", &host) != '\0')
+			json_get_text(line, "error", &name_of(names, buffer_string(&host))->error);
 	}
 	buffer_finish(&host);
 }
@@ -254,15 +243,12 @@ static int print_routes(struct context *context, struct name **names)
 	struct buffer out = BUFFER_EMPTY;
 	struct buffer row = BUFFER_EMPTY;
 	struct json_writer json = {.out = &out};
-	struct json_iterator rows;
 	struct reply reply;
-	struct slice key;
-	struct slice cells;
 	int code = ask_query(context, routes_sql, NULL, 0, &reply);
 	if (code != EXIT_DONE)
 		return code;
 	json_begin_array(&json, NULL);
-	for (json_iterate(&rows, reply.payload); json_next(&rows, &key, &cells);) {
+	JSON_EACH (cells, reply.payload) {
 		buffer_clear(&row);
 		buffer_append_slice(&row, cells);
 		write_route(&json, &row, names);

@@ -1,7 +1,8 @@
 /* See build_space.h. The catalog has the sizes of the files, and each node measures its prepared directories. */
 #include "build_space.h"
 
-#include "base/json.h"
+#include "ask.h"
+
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "workflow/version.h"
@@ -36,34 +37,20 @@ struct space {
 	long long prepared;
 };
 
-static void take_row(struct slice row, struct buffer *ret_row)
-{
-	buffer_clear(ret_row);
-	buffer_append_slice(ret_row, row);
-}
-
 static int add_prepared(struct context *context, uint64_t node, const char *job, struct space *all, size_t count)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__ReadOutput body = CLUSTERD__WIRE__READ_OUTPUT__INIT;
-	struct buffer row = BUFFER_EMPTY;
-	struct json_iterator rows;
-	struct slice key;
-	struct slice value;
 	struct reply reply;
-	body.node = node;
-	body.prepared_of_job = (char *)(uintptr_t)job;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_READ_OUTPUT;
-	request.read_output = &body;
-	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	Clusterd__Wire__Request *request = REQUEST(read_output, ReadOutput, .node = node,
+	                                           .prepared_of_job = unconst(job));
+	int code = try_ask(context, request, &reply);
 	if (code != 0)
 		return code;
-	for (json_iterate(&rows, reply.payload); json_next(&rows, &key, &value);) {
-		take_row(value, &row);
+	JSON_EACH (value, reply.payload) {
 		for (size_t i = 0; i < count; i++)
-			all[i].prepared += all[i].build == row_number(&row, 0) ? row_number(&row, 1) : 0;
+			all[i].prepared += all[i].build == json_number(json_at(value, 0))
+			                           ? json_number(json_at(value, 1))
+			                           : 0;
 	}
-	buffer_finish(&row);
 	reply_finish(&reply);
 	return 0;
 }
@@ -71,26 +58,20 @@ static int add_prepared(struct context *context, uint64_t node, const char *job,
 static int ask_nodes(struct context *context, const struct job_ref *job, const char *name, struct space *all,
                      size_t count)
 {
-	struct buffer row = BUFFER_EMPTY;
 	struct buffer node = BUFFER_EMPTY;
-	struct json_iterator rows;
-	struct slice key;
-	struct slice value;
 	struct reply reply;
 	int code = ask_query(context, nodes_sql, (const char *[]){job->text}, 1, &reply);
 	if (code != 0)
 		return code;
 	client_set_timeout(context->client, msec_earlier(context->timeout, NODE_WAIT_MS));
-	for (json_iterate(&rows, reply.payload); json_next(&rows, &key, &value);) {
-		take_row(value, &row);
-		if (add_prepared(context, (uint64_t)row_number(&row, 0), name, all, count) != 0)
+	JSON_EACH (value, reply.payload) {
+		if (add_prepared(context, (uint64_t)json_number(json_at(value, 0)), name, all, count) != 0)
 			fprintf(stderr, "warning: the prepared directories on %s are not counted: %s\n",
-			        row_text(&row, 1, &node), context->error.text);
+			        json_text(json_at(value, 1), &node), context->error.text);
 	}
 	client_set_timeout(context->client, context->timeout);
 	reply_finish(&reply);
 	buffer_finish(&node);
-	buffer_finish(&row);
 	return EXIT_DONE;
 }
 
@@ -126,11 +107,7 @@ static void print_table(const struct context *context, const struct space *all, 
 
 int print_build_space(struct context *context, const struct job_ref *job)
 {
-	struct buffer row = BUFFER_EMPTY;
 	struct buffer name = BUFFER_EMPTY;
-	struct json_iterator rows;
-	struct slice key;
-	struct slice value;
 	struct reply reply;
 	size_t count = 0;
 	int code = cluster_has_feature(context, FEATURE_PRIVATE_FILES);
@@ -139,15 +116,14 @@ int print_build_space(struct context *context, const struct job_ref *job)
 	if ((code = ask_query(context, files_sql, (const char *[]){job->text}, 1, &reply)) != 0)
 		return code;
 	struct space *all = mem_array(json_count(reply.payload) + 1, sizeof *all);
-	for (json_iterate(&rows, reply.payload); json_next(&rows, &key, &value);) {
-		take_row(value, &row);
-		all[count++] = (struct space){row_number(&row, 0), row_number(&row, 1), 0};
+	JSON_EACH (value, reply.payload) {
+		all[count++] = (struct space){json_number(json_at(value, 0)), json_number(json_at(value, 1)), 0};
+		json_text(json_at(value, 2), &name);
 	}
 	reply_finish(&reply);
-	if (count > 0 && (code = ask_nodes(context, job, row_text(&row, 2, &name), all, count)) == EXIT_DONE)
+	if (count > 0 && (code = ask_nodes(context, job, buffer_string(&name), all, count)) == EXIT_DONE)
 		print_table(context, all, count);
 	mem_free(all);
 	buffer_finish(&name);
-	buffer_finish(&row);
 	return code;
 }

@@ -1,5 +1,6 @@
 /* `node drain`: starts or cancels a drain, and follows it until the node is empty and the service tasks that left it
  * are healthy elsewhere. */
+#include "ask.h"
 #include "interrupt.h"
 #include "job_query.h"
 
@@ -170,7 +171,6 @@ static int drain_and_wait(struct context *context, Clusterd__Wire__Request *requ
 
 int run_node_drain(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__DrainNode body = CLUSTERD__WIRE__DRAIN_NODE__INIT;
 	const char *deadline = flag_value(arguments, "--deadline");
 	msec within = DEFAULT_DEADLINE_MS;
@@ -178,13 +178,12 @@ int run_node_drain(struct context *context, const struct arguments *arguments)
 		fprintf(stderr, "clusterctl: --deadline must be a duration such as 30s or 1h, not \"%s\"\n", deadline);
 		return EXIT_USAGE;
 	}
-	body.member = (char *)(uintptr_t)arguments->values[0];
+	body.member = unconst(arguments->values[0]);
 	body.within_ms = (uint64_t)within;
 	body.cancel = flag_value(arguments, "--cancel") != NULL;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_DRAIN_NODE;
-	request.drain_node = &body;
+	Clusterd__Wire__Request *request = REQUEST_WITH(drain_node, &body);
 	if (body.cancel || flag_value(arguments, "--detach") != NULL)
-		return ask_simple(context, &request, SLICE(""));
+		return ask_simple(context, request, SLICE(""));
 	int code = need_client(context);
-	return code != 0 ? code : drain_and_wait(context, &request);
+	return code != 0 ? code : drain_and_wait(context, request);
 }

@@ -1,10 +1,10 @@
+#include "ask.h"
 #include "files.h"
 #include "memory_limits.h"
 #include "interrupt.h"
 #include "build_space.h"
 #include "job_query.h"
 
-#include "base/json.h"
 #include "base/memory.h"
 #include "wire/listings.h"
 
@@ -29,7 +29,7 @@ static int ask_patiently(struct context *context, Clusterd__Wire__Request *reque
 		msec now = client_clock(context->client);
 		bool last = deadline <= now + interval + EXPLAIN_MS;
 		client_set_timeout(context->client, last ? deadline - now : interval);
-		code = client_ask(context->client, request, SLICE(""), ret_reply, &context->error);
+		code = try_ask(context, request, ret_reply);
 		/* A node that forwards the request reports the timeout a little early. */
 		msec expected = code == ERR_TIMEOUT ? interval / 2 : interval;
 		if (code == 0 || last || client_clock(context->client) < now + expected)
@@ -44,17 +44,11 @@ static int ask_patiently(struct context *context, Clusterd__Wire__Request *reque
 /* Until it has ended, or with `running` runs. 0: it has completed, or runs. */
 static int await_job(struct context *context, uint64_t id, bool running)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__AwaitJob body = CLUSTERD__WIRE__AWAIT_JOB__INIT;
 	struct reply reply;
-	body.job = id;
-	body.running = running;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_AWAIT_JOB;
-	request.await_job = &body;
 	interrupt_say("clusterctl: job %" PRIu64 " continues in the background\nSee: clusterctl job status %" PRIu64
 	              "\n",
 	              id, id);
-	if (ask_patiently(context, &request, id, &reply) != 0) {
+	if (ask_patiently(context, REQUEST(await_job, AwaitJob, .job = id, .running = running), id, &reply) != 0) {
 		if (context->error.code == ERR_TIMEOUT)
 			error_set(&context->error, ERR_TIMEOUT, "timed out waiting for job %" PRIu64, id);
 		return report(context);
@@ -81,32 +75,14 @@ int run_job_wait(struct context *context, const struct arguments *arguments)
 
 /* --- running ------------------------------------------------------------------------------------------------------- */
 
-static uint64_t member_number(struct slice row, const char *name)
-{
-	struct slice value;
-	long long number = 0;
-	if (!json_member(row, slice_of(name), &value) || json_integer(value, 0, INT64_MAX, &number) != 0)
-		return 0;
-	return (uint64_t)number;
-}
-
-static struct slice member_text(struct slice row, const char *name, struct buffer *plain)
-{
-	struct slice value;
-	buffer_clear(plain);
-	if (json_member(row, slice_of(name), &value) && json_kind(value) == JSON_STRING)
-		json_unquote(plain, value);
-	return buffer_slice(plain);
-}
-
 static void print_run(struct slice row)
 {
 	struct buffer name = BUFFER_EMPTY;
 	struct buffer change = BUFFER_EMPTY;
-	member_text(row, "name", &name);
-	member_text(row, "change", &change);
-	printf("%" PRIu64 "  %s@%" PRIu64 "  %s\n", member_number(row, "id"), buffer_string(&name),
-	       member_number(row, "version"), buffer_string(&change));
+	json_get_text(row, "name", &name);
+	json_get_text(row, "change", &change);
+	printf("%" PRIu64 "  %s@%" PRIu64 "  %s\n", (uint64_t)json_get_number(row, "id"), buffer_string(&name),
+	       (uint64_t)json_get_number(row, "version"), buffer_string(&change));
 	buffer_finish(&name);
 	buffer_finish(&change);
 }
@@ -119,8 +95,8 @@ static void warn_of_earlier_run(struct context *context, struct slice started)
 	struct buffer name = BUFFER_EMPTY;
 	struct buffer row = BUFFER_EMPTY;
 	char id[24];
-	snprintf(id, sizeof id, "%" PRIu64, member_number(started, "id"));
-	member_text(started, "name", &name);
+	snprintf(id, sizeof id, "%" PRIu64, (uint64_t)json_get_number(started, "id"));
+	json_get_text(started, "name", &name);
 	const char *parameters[] = {buffer_string(&name), id};
 	if (query_row(context, sql, parameters, 2, &row) == 0 && row.size != 0)
 		fprintf(stderr, "warning: job %lld, an earlier run of %s, is still waiting and will run too; see `clusterctl job stop`\n",
@@ -134,7 +110,6 @@ int run_job_run(struct context *context, const struct arguments *arguments)
 	struct buffer json = BUFFER_EMPTY;
 	struct json_iterator iterator;
 	struct slice rows;
-	struct slice key;
 	struct slice row;
 	int code = need_client(context);
 	if (code != 0)
@@ -151,13 +126,13 @@ int run_job_run(struct context *context, const struct arguments *arguments)
 		if (context->form != OUTPUT_TABLE)
 			output_array(context->form, rows, stdout);
 		json_iterate(&iterator, rows);
-		while (code == EXIT_DONE && json_next(&iterator, &key, &row)) {
+		while (code == EXIT_DONE && json_next(&iterator, NULL, &row)) {
 			if (context->form == OUTPUT_TABLE)
 				print_run(row);
 			fflush(stdout);
 			warn_of_earlier_run(context, row);
 			if (arguments->flags[0] != NULL)
-				code = await_job(context, member_number(row, "id"), false);
+				code = await_job(context, (uint64_t)json_get_number(row, "id"), false);
 		}
 	}
 	buffer_finish(&json);
@@ -166,7 +141,6 @@ int run_job_run(struct context *context, const struct arguments *arguments)
 
 int run_job_dispatch(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__DispatchJob body = CLUSTERD__WIRE__DISPATCH_JOB__INIT;
 	struct reply reply;
 	uint64_t id = 0;
@@ -175,15 +149,13 @@ int run_job_dispatch(struct context *context, const struct arguments *arguments)
 		return code;
 	if (parse_version(arguments->values[0], &body.name, &body.version, &context->error) != 0)
 		return report(context);
-	body.key = (char *)(uintptr_t)(arguments->flags[0] != NULL ? arguments->flags[0] : "");
-	body.words = (char **)(uintptr_t)(arguments->values + 1);
+	body.key = unconst(arguments->flags[0] != NULL ? arguments->flags[0] : "");
+	body.words = unconst(arguments->values + 1);
 	body.n_words = (size_t)arguments->value_count - 1;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_DISPATCH_JOB;
-	request.dispatch_job = &body;
 	struct arena uploaded = {0};
 	code = upload_job_arguments(context, body.name, body.version, &uploaded, &body.words, body.n_words);
 	if (code == 0)
-		code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+		code = try_ask(context, REQUEST_WITH(dispatch_job, &body), &reply);
 	arena_finish(&uploaded);
 	mem_free(body.name);
 	if (code != 0)
@@ -198,8 +170,6 @@ int run_job_dispatch(struct context *context, const struct arguments *arguments)
 
 int run_job_stop(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__StopJob body = CLUSTERD__WIRE__STOP_JOB__INIT;
 	struct job_ref job;
 	int code = find_job(context, arguments->values[0], &job);
 	if (code != 0)
@@ -210,16 +180,11 @@ int run_job_stop(struct context *context, const struct arguments *arguments)
 		        arguments->values[0]);
 		return EXIT_FAILED;
 	}
-	body.job = job.id;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_STOP_JOB;
-	request.stop_job = &body;
-	return ask_simple(context, &request, SLICE(""));
+	return ask_simple(context, REQUEST(stop_job, StopJob, .job = job.id), SLICE(""));
 }
 
 int run_job_scale(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__ScaleJob body = CLUSTERD__WIRE__SCALE_JOB__INIT;
 	uint64_t count;
 	struct job_ref job;
 	if (!parse_number(arguments->values[1], "the task count", &count))
@@ -227,11 +192,9 @@ int run_job_scale(struct context *context, const struct arguments *arguments)
 	int code = find_job(context, arguments->values[0], &job);
 	if (code != 0)
 		return code;
-	body.job = job.id;
-	body.count = count > UINT32_MAX ? UINT32_MAX : (uint32_t)count;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_SCALE_JOB;
-	request.scale_job = &body;
-	return ask_simple(context, &request, SLICE(""));
+	Clusterd__Wire__Request *request = REQUEST(scale_job, ScaleJob, .job = job.id,
+	                                           .count = count > UINT32_MAX ? UINT32_MAX : (uint32_t)count);
+	return ask_simple(context, request, SLICE(""));
 }
 
 /* --- looking ------------------------------------------------------------------------------------------------------- */
@@ -334,14 +297,9 @@ static int print_workflow_runs(struct context *context, const char *const *param
 /* Why tasks wait, when the leader says so soon; the rest can be read without. */
 static bool ask_why(struct context *context, uint64_t id, struct reply *ret_reply)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__ExplainJob body = CLUSTERD__WIRE__EXPLAIN_JOB__INIT;
 	struct error unheard;
-	body.job = id;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_EXPLAIN_JOB;
-	request.explain_job = &body;
 	client_set_timeout(context->client, msec_earlier(context->timeout, EXPLAIN_MS));
-	int code = client_ask(context->client, &request, SLICE(""), ret_reply, &unheard);
+	int code = client_ask(context->client, REQUEST(explain_job, ExplainJob, .job = id), SLICE(""), ret_reply, &unheard);
 	client_set_timeout(context->client, context->timeout);
 	return code == 0;
 }
@@ -354,7 +312,7 @@ void tell_obstacle(struct context *context, uint64_t job, struct buffer *told)
 	if (!ask_why(context, job, &reply))
 		return;
 	if (json_member(reply.payload, SLICE("reason"), &reason) &&
-	    !slice_equal(member_text(reply.payload, "why", &why), buffer_slice(told)))
+	    !slice_is(buffer_slice(told), json_get_text(reply.payload, "why", &why)))
 		fprintf(stderr, "Waiting: %s\n", buffer_string(&why));
 	reply_finish(&reply);
 	buffer_finish(told);
@@ -369,8 +327,8 @@ void tell_any_obstacle(struct context *context, uint64_t job, const char *label,
 	if (!ask_why(context, job, &reply))
 		return;
 	if (json_member(reply.payload, SLICE("reason"), &reason) ||
-	    member_number(reply.payload, "waiting") > member_number(reply.payload, "in_backoff"))
-		member_text(reply.payload, "why", &why);
+	    (uint64_t)json_get_number(reply.payload, "waiting") > (uint64_t)json_get_number(reply.payload, "in_backoff"))
+		json_get_text(reply.payload, "why", &why);
 	if (why.size > 0 && !slice_equal(buffer_slice(&why), buffer_slice(told)))
 		fprintf(stderr, "%s: waiting: %s%s", label, buffer_string(&why),
 		        why.data[why.size - 1] == '\n' ? "" : "\n");
@@ -385,9 +343,9 @@ static void explain(struct context *context, uint64_t id)
 	struct slice reason;
 	struct reply reply;
 	if (ask_why(context, id, &reply)) {
-		uint64_t delayed = member_number(reply.payload, "in_backoff");
-		uint64_t waiting = member_number(reply.payload, "waiting") - delayed;
-		member_text(reply.payload, "why", &why);
+		uint64_t delayed = (uint64_t)json_get_number(reply.payload, "in_backoff");
+		uint64_t waiting = (uint64_t)json_get_number(reply.payload, "waiting") - delayed;
+		json_get_text(reply.payload, "why", &why);
 		if (delayed > 0)
 			printf("\n%" PRIu64 " task%s in backoff after a failure\n", delayed,
 			       delayed == 1 ? " is" : "s are");
@@ -461,7 +419,6 @@ int run_job_history(struct context *context, const struct arguments *arguments)
 
 int run_allocation_ready(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__TaskReady body = CLUSTERD__WIRE__TASK_READY__INIT;
 	struct reply reply;
 	uint64_t job = 0;
@@ -473,13 +430,9 @@ int run_allocation_ready(struct context *context, const struct arguments *argume
 	}
 	if (!parse_number(id, "the allocation id", &body.allocation))
 		return EXIT_USAGE;
-	int code = need_client(context);
+	int code = ask(context, REQUEST_WITH(task_ready, &body), &reply);
 	if (code != 0)
 		return code;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_TASK_READY;
-	request.task_ready = &body;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
-		return report(context);
 	if (reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED)
 		job = reply.response->started->instance;
 	reply_finish(&reply);
@@ -523,18 +476,14 @@ int run_allocation_status(struct context *context, const struct arguments *argum
 
 int run_node_eligibility(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__SetEligible body = CLUSTERD__WIRE__SET_ELIGIBLE__INIT;
 	bool enable = arguments->flags[0] != NULL;
 	if (enable == (arguments->flags[1] != NULL)) {
 		fprintf(stderr, "clusterctl: specify either --enable or --disable\n");
 		return EXIT_USAGE;
 	}
-	body.member = (char *)(uintptr_t)arguments->values[0];
-	body.eligible = enable;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_SET_ELIGIBLE;
-	request.set_eligible = &body;
-	return ask_simple(context, &request, SLICE(""));
+	Clusterd__Wire__Request *request = REQUEST(set_eligible, SetEligible, .member = unconst(arguments->values[0]),
+	                                           .eligible = enable);
+	return ask_simple(context, request, SLICE(""));
 }
 
 int run_node_status(struct context *context, const struct arguments *arguments)

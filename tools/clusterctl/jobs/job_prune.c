@@ -1,22 +1,9 @@
 /* `job prune`. The cluster releases a few versions with each request, so the command repeats it until none is left. */
-#include "command.h"
+#include "ask.h"
 
-#include "base/json.h"
 #include "base/json_writer.h"
 
 #define KEEP_DEFAULT 5
-
-static void append_numbers(struct slice response, const char *name, struct json_writer *json)
-{
-	struct json_iterator items;
-	struct slice list = SLICE("[]");
-	struct slice key;
-	struct slice item;
-	json_member(response, slice_of(name), &list);
-	json_iterate(&items, list);
-	while (json_next(&items, &key, &item))
-		json_write_raw(json, NULL, item);
-}
 
 static void print_result(const struct context *context, const struct buffer *released, const struct buffer *in_use)
 {
@@ -36,8 +23,6 @@ static void print_result(const struct context *context, const struct buffer *rel
 
 int run_job_prune(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__PruneJob body = CLUSTERD__WIRE__PRUNE_JOB__INIT;
 	struct buffer released = BUFFER_EMPTY;
 	struct buffer in_use = BUFFER_EMPTY;
 	struct json_writer list = {.out = &released};
@@ -49,22 +34,22 @@ int run_job_prune(struct context *context, const struct arguments *arguments)
 		fprintf(stderr, "clusterctl: --keep must be at least 1\n");
 		return EXIT_USAGE;
 	}
-	body.name = (char *)(uintptr_t)arguments->values[0];
-	body.keep = keep < UINT32_MAX ? (uint32_t)keep : UINT32_MAX;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_PRUNE_JOB;
-	request.prune_job = &body;
+	Clusterd__Wire__Request *request = REQUEST(prune_job, PruneJob, .name = unconst(arguments->values[0]),
+	                                           .keep = keep < UINT32_MAX ? (uint32_t)keep : UINT32_MAX);
 	int code = need_client(context);
 	for (bool more = true; code == EXIT_DONE && more;) {
 		struct reply reply;
-		struct slice value;
-		if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0) {
+		if (try_ask(context, request, &reply) != 0) {
 			code = report(context);
 			break;
 		}
-		append_numbers(reply.payload, "released", &list);
+		JSON_EACH (version, json_get(reply.payload, "released"))
+			json_write_raw(&list, NULL, version);
 		buffer_clear(&in_use);
-		append_numbers(reply.payload, "in_use", &(struct json_writer){.out = &in_use});
-		more = json_member(reply.payload, SLICE("more"), &value) && slice_is(value, "true");
+		struct json_writer used = {.out = &in_use};
+		JSON_EACH (version, json_get(reply.payload, "in_use"))
+			json_write_raw(&used, NULL, version);
+		more = json_get_bool(reply.payload, "more");
 		reply_finish(&reply);
 	}
 	if (code == EXIT_DONE)

@@ -1,4 +1,5 @@
 /* The commands that show and control the rollout of a service or system job, and `job endpoints`. */
+#include "ask.h"
 #include "interrupt.h"
 #include "job_query.h"
 
@@ -141,10 +142,8 @@ static int follow(struct context *context, const struct job_ref *job, struct buf
 {
 	struct buffer line = BUFFER_EMPTY;
 	struct buffer shown = BUFFER_EMPTY;
-	struct buffer obstacle = BUFFER_EMPTY;
-	msec ask_at = client_clock(context->client) + OBSTACLE_MS;
+	struct waiting waiting = {.context = context, .interval = POLL_MS, .job = job->id};
 	long long started = row_number(row, STARTED);
-	msec deadline = context->timeout_given ? client_clock(context->client) + context->timeout : MSEC_NEVER;
 	int code = 0;
 	interrupt_say("clusterctl: the rollout continues in the background\nSee: clusterctl job rollout %s\n",
 	              job->text);
@@ -155,20 +154,12 @@ static int follow(struct context *context, const struct job_ref *job, struct buf
 			fputs(buffer_string(&line), stderr);
 		buffer_clear(&shown);
 		buffer_append_slice(&shown, buffer_slice(&line));
-		if (client_clock(context->client) >= deadline) {
-			fprintf(stderr, "clusterctl: timed out; the rollout continues in the background\n");
-			code = EXIT_TIME;
+		if ((code = wait_more(&waiting, "the rollout continues in the background")) != 0)
 			break;
-		}
-		if (client_clock(context->client) >= ask_at) {
-			tell_obstacle(context, job->id, &obstacle);
-			ask_at = client_clock(context->client) + OBSTACLE_MS;
-		}
-		client_idle(context->client, client_clock(context->client) + POLL_MS);
 		code = read_rollout(context, job, row);
 		*ret_undone = *ret_undone || (row_number(row, STARTED) != started && row_is(row, KIND, "revert"));
 	}
-	buffer_finish(&obstacle);
+	waiting_finish(&waiting);
 	buffer_finish(&shown);
 	buffer_finish(&line);
 	return code;
@@ -203,19 +194,9 @@ int run_job_rollout(struct context *context, const struct arguments *arguments)
 
 static int ask_rollout(struct context *context, uint64_t job, enum action action, uint32_t version, const char *env)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__RolloutJob body = CLUSTERD__WIRE__ROLLOUT_JOB__INIT;
-	struct reply reply;
-	body.job = job;
-	body.action = action;
-	body.version = version;
-	body.env = (char *)(uintptr_t)env;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_ROLLOUT_JOB;
-	request.rollout_job = &body;
-	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
-	if (code == 0)
-		reply_finish(&reply);
-	return code;
+	Clusterd__Wire__Request *request = REQUEST(rollout_job, RolloutJob, .job = job, .action = action,
+	                                           .version = version, .env = unconst(env));
+	return try_ask(context, request, NULL);
 }
 
 int restart_job(struct context *context, const struct job_ref *job)

@@ -1,8 +1,8 @@
 /* The commands that control the schedule of a periodic job, and its part of `job status`. */
+#include "ask.h"
 #include "job_query.h"
 #include "parse_time.h"
 
-#include "base/json.h"
 #include "wire/listings.h"
 
 #include <time.h>
@@ -13,7 +13,6 @@
 
 static int control(struct context *context, const char *word, Clusterd__Wire__ControlSchedule *body)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	struct job_ref job;
 	struct reply reply;
 	struct slice queued;
@@ -23,9 +22,7 @@ static int control(struct context *context, const char *word, Clusterd__Wire__Co
 	if (code != 0)
 		return code;
 	body->job = job.id;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_CONTROL_SCHEDULE;
-	request.control_schedule = body;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+	if (try_ask(context, REQUEST_WITH(control_schedule, body), &reply) != 0)
 		return report(context);
 	if (reply.payload.size != 0 && context->form != OUTPUT_TABLE)
 		output_json(reply.payload, stdout);

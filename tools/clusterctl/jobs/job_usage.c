@@ -1,20 +1,15 @@
 /* The part of `job status` that shows what the running tasks use. */
+#include "ask.h"
 #include "job_query.h"
 
-#include "base/json.h"
 #include "wire/task_listing.h"
 
 static void ask_node(struct context *context, uint64_t node, uint64_t job, struct buffer *usage)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__ReadOutput body = CLUSTERD__WIRE__READ_OUTPUT__INIT;
 	struct reply reply;
 	struct error error;
-	body.node = node;
-	body.usage_of_job = job;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_READ_OUTPUT;
-	request.read_output = &body;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &error) != 0)
+	if (client_ask(context->client, REQUEST(read_output, ReadOutput, .node = node, .usage_of_job = job), SLICE(""),
+	               &reply, &error) != 0)
 		return;
 	task_listing_add_usage(usage, reply.payload);
 	reply_finish(&reply);
@@ -24,14 +19,13 @@ static void ask_node(struct context *context, uint64_t node, uint64_t job, struc
 static void leave_out_total(struct slice tasks, struct buffer *out)
 {
 	struct json_writer json = {.out = out};
-	struct json_iterator items;
 	struct json_iterator members;
 	struct slice key;
 	struct slice value;
 	json_begin_array(&json, NULL);
-	for (json_iterate(&items, tasks); json_next(&items, &key, &value);) {
+	JSON_EACH (task, tasks) {
 		json_begin_object(&json, NULL);
-		for (json_iterate(&members, value); json_next(&members, &key, &value);) {
+		for (json_iterate(&members, task); json_next(&members, &key, &value);) {
 			if (slice_is(key, "cpu_ms"))
 				continue;
 			json_write_key(&json, key);
@@ -44,20 +38,13 @@ static void leave_out_total(struct slice tasks, struct buffer *out)
 
 void print_usage(struct context *context, const struct job_ref *job)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Query query = CLUSTERD__WIRE__QUERY__INIT;
 	char sql[] = TASK_LISTING " ORDER BY a.job DESC, a.task LIMIT 40";
-	char *parameter = (char *)(uintptr_t)job->text;
+	const char *parameter = job->text;
 	struct buffer usage = BUFFER_EMPTY;
 	struct buffer tasks = BUFFER_EMPTY;
 	struct reply reply;
 	struct error error;
-	query.sql = sql;
-	query.parameters = &parameter;
-	query.n_parameters = 1;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_QUERY;
-	request.query = &query;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &error) != 0)
+	if (client_ask(context->client, QUERY(sql, &parameter, 1), SLICE(""), &reply, &error) != 0)
 		return; /* a server of release 0.2 */
 	client_set_timeout(context->client, msec_earlier(context->timeout, TASK_USAGE_WAIT_MS));
 	for (uint64_t node = 0, run = 0; task_listing_next(reply.payload, &node, &run);)

@@ -2,27 +2,20 @@
  * gossip, so it is not in the catalog. */
 #include "memory_limits.h"
 
-#include "base/json.h"
+#include "ask.h"
+
 #include "base/json_writer.h"
 
 int memory_limits_of_nodes(struct context *context, struct buffer *out)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Members body = CLUSTERD__WIRE__MEMBERS__INIT;
 	struct json_writer json = {.out = out};
-	struct json_iterator members;
-	struct slice key, member, id, value;
+	struct slice id, value;
 	struct reply reply;
-	int code = need_client(context);
+	int code = ask(context, REQUEST(members, Members, NO_FIELDS), &reply);
 	if (code != 0)
 		return code;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_MEMBERS;
-	request.members = &body;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
-		return report(context);
 	json_begin_object(&json, NULL);
-	json_iterate(&members, reply.payload);
-	while (json_next(&members, &key, &member)) {
+	JSON_EACH (member, reply.payload) {
 		if (json_member(member, SLICE("id"), &id)) {
 			json_write_key(&json, id);
 			json_begin_object(&json, NULL);

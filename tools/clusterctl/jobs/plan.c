@@ -1,48 +1,21 @@
 #include "command.h"
 
-#include "base/json.h"
+#include "base/json_reader.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 /* What running the jobs of some files would change. Nothing is changed. */
 
-static struct slice member(struct slice object, const char *name)
-{
-	struct slice value;
-	return json_member(object, slice_of(name), &value) ? value : SLICE("null");
-}
-
-static long long number(struct slice object, const char *name)
-{
-	long long value = 0;
-	json_integer(member(object, name), 0, INT64_MAX, &value);
-	return value;
-}
-
-/* A string's characters; what is no string as it is. */
-static const char *text(struct slice object, const char *name, struct buffer *plain)
-{
-	struct slice value = member(object, name);
-	buffer_clear(plain);
-	if (json_kind(value) == JSON_STRING)
-		json_unquote(plain, value);
-	return buffer_string(plain);
-}
-
 static void print_settings(struct slice job)
 {
-	struct json_iterator rows;
-	struct slice key;
-	struct slice row;
 	struct buffer plain = BUFFER_EMPTY;
-	json_iterate(&rows, member(job, "settings"));
-	while (json_next(&rows, &key, &row)) {
-		bool had = json_kind(member(row, "old")) == JSON_STRING;
-		bool has = json_kind(member(row, "new")) == JSON_STRING;
-		printf("    %s: ", text(row, "setting", &plain));
-		printf("%s", had ? text(row, "old", &plain) : "(default)");
-		printf(" → %s\n", has ? text(row, "new", &plain) : "(default)");
+	JSON_EACH (row, json_get(job, "settings")) {
+		bool had = json_kind(json_get(row, "old")) == JSON_STRING;
+		bool has = json_kind(json_get(row, "new")) == JSON_STRING;
+		printf("    %s: ", json_get_text(row, "setting", &plain));
+		printf("%s", had ? json_get_text(row, "old", &plain) : "(default)");
+		printf(" → %s\n", has ? json_get_text(row, "new", &plain) : "(default)");
 	}
 	buffer_finish(&plain);
 }
@@ -56,24 +29,24 @@ static void print_places(struct slice job)
 	struct slice row;
 	struct slice other;
 	struct buffer plain = BUFFER_EMPTY;
-	json_iterate(&rows, member(job, "placements"));
+	json_iterate(&rows, json_get(job, "placements"));
 	for (size_t at = 0; json_next(&rows, &key, &row); at++) {
-		struct slice name = member(row, "node");
+		struct slice name = json_get(row, "node");
 		size_t index = 0;
 		size_t first = SIZE_MAX;
 		long long tasks = 0;
 		long long evicts = 0;
-		json_iterate(&again, member(job, "placements"));
+		json_iterate(&again, json_get(job, "placements"));
 		for (; json_next(&again, &key, &other); index++) {
-			if (!slice_equal(member(other, "node"), name))
+			if (!slice_equal(json_get(other, "node"), name))
 				continue;
 			first = first == SIZE_MAX ? index : first;
 			tasks++;
-			evicts += number(other, "evicts");
+			evicts += json_get_number(other, "evicts");
 		}
 		if (first != at)
 			continue; /* told already */
-		printf("    %lld on %s", tasks, text(row, "node", &plain));
+		printf("    %lld on %s", tasks, json_get_text(row, "node", &plain));
 		if (evicts > 0)
 			printf(", preempting %lld of lower priority", evicts);
 		putchar('\n');
@@ -84,10 +57,10 @@ static void print_places(struct slice job)
 static void print_why(struct slice job)
 {
 	struct buffer plain = BUFFER_EMPTY;
-	const char *line = text(job, "why", &plain);
-	if (number(job, "unplaced") > 0)
-		printf("    %lld cannot be placed now\n", number(job, "unplaced"));
-	while (number(job, "unplaced") > 0 && *line != '\0') {
+	const char *line = json_get_text(job, "why", &plain);
+	if (json_get_number(job, "unplaced") > 0)
+		printf("    %lld cannot be placed now\n", json_get_number(job, "unplaced"));
+	while (json_get_number(job, "unplaced") > 0 && *line != '\0') {
 		size_t length = strcspn(line, "\n");
 		printf("      %.*s\n", (int)length, line);
 		line += length + (line[length] == '\n');
@@ -100,22 +73,22 @@ static bool print_job(struct slice job)
 {
 	struct buffer plain = BUFFER_EMPTY;
 	struct buffer kind = BUFFER_EMPTY;
-	const char *change = text(job, "change", &kind);
+	const char *change = json_get_text(job, "change", &kind);
 	bool changes = strcmp(change, "unchanged") != 0;
 	char sign = !changes ? '=' : strcmp(change, "updated") == 0 ? '~' : '+';
-	printf("%c %s@%lld  ", sign, text(job, "name", &plain), number(job, "version"));
-	if (number(job, "id") != 0)
-		printf("job %lld, %s%s", number(job, "id"), change, sign == '~' ? "" : "\n");
+	printf("%c %s@%lld  ", sign, json_get_text(job, "name", &plain), json_get_number(job, "version"));
+	if (json_get_number(job, "id") != 0)
+		printf("job %lld, %s%s", json_get_number(job, "id"), change, sign == '~' ? "" : "\n");
 	if (sign == '~')
-		printf(" from version %lld\n", number(job, "running_version"));
-	if (number(job, "id") == 0)
-		printf("%s, new, %lld task%s\n", text(job, "type", &plain), number(job, "tasks"),
-		       number(job, "tasks") == 1 ? "" : "s");
+		printf(" from version %lld\n", json_get_number(job, "running_version"));
+	if (json_get_number(job, "id") == 0)
+		printf("%s, new, %lld task%s\n", json_get_text(job, "type", &plain), json_get_number(job, "tasks"),
+		       json_get_number(job, "tasks") == 1 ? "" : "s");
 	if (changes) {
 		print_settings(job);
-		if (json_kind(member(job, "scaled_to")) == JSON_NUMBER)
+		if (json_kind(json_get(job, "scaled_to")) == JSON_NUMBER)
 			printf("    `count` has no effect: `job scale` has set the number of tasks to %lld\n",
-			       number(job, "scaled_to"));
+			       json_get_number(job, "scaled_to"));
 		print_places(job);
 		print_why(job);
 	}
@@ -127,9 +100,6 @@ static bool print_job(struct slice job)
 int run_job_plan(struct context *context, const struct arguments *arguments)
 {
 	struct buffer json = BUFFER_EMPTY;
-	struct json_iterator rows;
-	struct slice key;
-	struct slice row;
 	bool changes = false;
 	int code = need_client(context);
 	if (code != 0)
@@ -140,14 +110,13 @@ int run_job_plan(struct context *context, const struct arguments *arguments)
 	}
 	print_warnings(buffer_slice(&json));
 	if (context->form != OUTPUT_TABLE)
-		output_array(context->form, member(buffer_slice(&json), "jobs"), stdout);
-	json_iterate(&rows, member(buffer_slice(&json), "jobs"));
-	while (json_next(&rows, &key, &row)) {
+		output_array(context->form, json_get(buffer_slice(&json), "jobs"), stdout);
+	JSON_EACH (row, json_get(buffer_slice(&json), "jobs")) {
 		struct buffer kind = BUFFER_EMPTY;
 		if (context->form == OUTPUT_TABLE)
 			changes = print_job(row) || changes;
 		else
-			changes = changes || strcmp(text(row, "change", &kind), "unchanged") != 0;
+			changes = changes || strcmp(json_get_text(row, "change", &kind), "unchanged") != 0;
 		buffer_finish(&kind);
 	}
 	buffer_finish(&json);

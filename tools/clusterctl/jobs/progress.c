@@ -1,8 +1,7 @@
-#include "command.h"
+#include "ask.h"
 #include "safe_streams.h"
 #include "interrupt.h"
 
-#include "base/json.h"
 #include "base/memory.h"
 #include "client/request.h"
 
@@ -63,37 +62,23 @@ static void draw_process(struct screen *screen, const long long *counts, const c
 
 static void draw(struct context *context, struct screen *screen, uint64_t id)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Query body = CLUSTERD__WIRE__QUERY__INIT;
 	char id_text[24];
 	const char *parameters[1] = {id_text};
 	struct reply reply;
-	struct json_iterator rows;
-	struct slice key;
-	struct slice row;
 	snprintf(id_text, sizeof id_text, "%" PRIu64, id);
-	body.sql = (char *)(uintptr_t)calls_sql;
-	body.parameters = (char **)(uintptr_t)parameters;
-	body.n_parameters = 1;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_QUERY;
-	request.query = &body;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+	if (try_ask(context, QUERY(calls_sql, parameters, 1), &reply) != 0)
 		return;
 	screen_clear(screen);
 	fprintf(stderr, "workflow %" PRIu64 "\n", id);
 	screen->lines++;
-	json_iterate(&rows, reply.payload);
-	while (json_next(&rows, &key, &row) && screen->lines < LINES_MAX) {
-		struct json_iterator cells;
-		struct slice value;
+	JSON_EACH (row, reply.payload) {
 		struct buffer process = BUFFER_EMPTY;
-		long long counts[5] = {0};
-		json_iterate(&cells, row);
-		json_next(&cells, &key, &value);
-		json_unquote(&process, value);
-		for (int i = 0; i < 5 && json_next(&cells, &key, &value); i++)
-			json_integer(value, 0, INT64_MAX, &counts[i]);
-		draw_process(screen, counts, buffer_string(&process));
+		long long counts[5];
+		if (screen->lines >= LINES_MAX)
+			break;
+		for (size_t i = 0; i < 5; i++)
+			counts[i] = json_number(json_at(row, i + 1));
+		draw_process(screen, counts, json_text(json_at(row, 0), &process));
 		buffer_finish(&process);
 	}
 	reply_finish(&reply);
@@ -101,41 +86,23 @@ static void draw(struct context *context, struct screen *screen, uint64_t id)
 
 static int ask_end(struct context *context, uint64_t id, msec timeout, struct reply *ret_reply)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Wait body = CLUSTERD__WIRE__WAIT__INIT;
-	body.instance = id;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_WAIT;
-	request.wait = &body;
-	client_set_timeout(context->client, timeout);
-	int code = client_ask(context->client, &request, SLICE(""), ret_reply, &context->error);
-	client_set_timeout(context->client, context->timeout);
-	return code;
+	return try_ask_within(context, timeout, REQUEST(wait, Wait, .instance = id), ret_reply);
 }
 
 /* Only an operator can end such a wait, so it must not look like a slow step. Returns whether it has warned. */
 static bool warn_of_no_sandbox(struct context *context, struct screen *screen, uint64_t id)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__ExplainInstance body = CLUSTERD__WIRE__EXPLAIN_INSTANCE__INIT;
 	struct buffer message = BUFFER_EMPTY;
-	struct json_iterator calls;
-	struct slice key;
-	struct slice call;
-	struct slice value = SLICE("[]");
 	struct reply reply;
-	body.instance = id;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_EXPLAIN_INSTANCE;
-	request.explain_instance = &body;
 	client_set_timeout(context->client, FIRST_CHECK_MS);
-	int code = client_ask(context->client, &request, SLICE(""), &reply, &(struct error){0});
+	int code = client_ask(context->client, REQUEST(explain_instance, ExplainInstance, .instance = id), SLICE(""), &reply,
+	                      &(struct error){0});
 	client_set_timeout(context->client, context->timeout);
 	if (code != 0)
 		return false;
-	json_member(reply.payload, SLICE("calls"), &value);
-	for (json_iterate(&calls, value); message.size == 0 && json_next(&calls, &key, &call);) {
-		if (json_member(call, SLICE("reason"), &value) && slice_is(value, "\"no_sandbox\"") &&
-		    json_member(call, SLICE("message"), &value))
-			json_unquote(&message, value);
+	JSON_EACH (call, json_get(reply.payload, "calls")) {
+		if (message.size == 0 && json_is(json_get(call, "reason"), "no_sandbox"))
+			json_get_text(call, "message", &message);
 	}
 	bool found = message.size != 0;
 	if (found) {

@@ -1,8 +1,8 @@
+#include "ask.h"
 #include "interrupt.h"
 #include "pack/pack.h"
 #include "submit_options.h"
 
-#include "base/json.h"
 #include "base/memory.h"
 #include "wire/crypto/digest.h"
 #include "workflow/job.h"
@@ -111,34 +111,18 @@ struct node {
 	bool voter;
 };
 
-static char *text_of(struct slice row, const char *name)
-{
-	struct slice value;
-	struct buffer plain = BUFFER_EMPTY;
-	if (json_member(row, slice_of(name), &value) && json_kind(value) == JSON_STRING)
-		json_unquote(&plain, value);
-	char *text = mem_string(buffer_string(&plain));
-	buffer_finish(&plain);
-	return text;
-}
-
 static void read_node(struct slice row, struct node *ret_node)
 {
-	struct slice value;
-	char *state = text_of(row, "state");
-	char *seat = text_of(row, "seat");
-	ret_node->id = 0;
-	if (json_member(row, SLICE("id"), &value))
-		json_integer(value, 0, INT64_MAX, &ret_node->id);
-	ret_node->name = text_of(row, "name");
-	ret_node->host = text_of(row, "address");
+	struct buffer text = BUFFER_EMPTY;
+	ret_node->id = json_get_number(row, "id");
+	ret_node->name = mem_string(json_get_text(row, "name", &text));
+	ret_node->host = mem_string(json_get_text(row, "address", &text));
 	char *colon = strrchr(ret_node->host, ':');
 	if (colon != NULL)
 		*colon = '\0';
-	ret_node->up = strcmp(state, "alive") == 0 || strcmp(state, "suspect") == 0;
-	ret_node->voter = strcmp(seat, "voter") == 0;
-	mem_free(state);
-	mem_free(seat);
+	ret_node->up = json_is(json_get(row, "state"), "alive") || json_is(json_get(row, "state"), "suspect");
+	ret_node->voter = json_is(json_get(row, "seat"), "voter");
+	buffer_finish(&text);
 }
 
 static void node_finish(struct node *node)
@@ -150,12 +134,8 @@ static void node_finish(struct node *node)
 static int ask_members(struct submission *submission)
 {
 	struct context *context = submission->context;
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Members body = CLUSTERD__WIRE__MEMBERS__INIT;
 	struct reply reply;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_MEMBERS;
-	request.members = &body;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+	if (try_ask(context, REQUEST(members, Members, NO_FIELDS), &reply) != 0)
 		return report(context);
 	buffer_append_slice(&submission->members, reply.payload);
 	reply_finish(&reply);
@@ -164,12 +144,8 @@ static int ask_members(struct submission *submission)
 
 static void count_nodes(const struct submission *submission, uint32_t *ret_up, uint32_t *ret_voters)
 {
-	struct json_iterator rows;
-	struct slice key;
-	struct slice row;
 	*ret_up = *ret_voters = 0;
-	json_iterate(&rows, buffer_slice(&submission->members));
-	while (json_next(&rows, &key, &row)) {
+	JSON_EACH (row, buffer_slice(&submission->members)) {
 		struct node node;
 		read_node(row, &node);
 		*ret_up += node.up;
@@ -194,13 +170,9 @@ static int check_count(const struct submission *submission)
 /* How many nodes are meant by a name, an id or a host, and one of them. */
 static unsigned find_node(const struct submission *submission, const char *word, long long *ret_id)
 {
-	struct json_iterator rows;
-	struct slice key;
-	struct slice row;
 	unsigned found = 0;
 	char digits[24];
-	json_iterate(&rows, buffer_slice(&submission->members));
-	while (json_next(&rows, &key, &row)) {
+	JSON_EACH (row, buffer_slice(&submission->members)) {
 		struct node node;
 		read_node(row, &node);
 		snprintf(digits, sizeof digits, "%lld", node.id);
@@ -252,15 +224,13 @@ static int ask_program(struct submission *submission, Clusterd__Wire__Request *r
 
 static int upload_once(struct submission *submission)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__UploadProgram body = CLUSTERD__WIRE__UPLOAD_PROGRAM__INIT;
 	Clusterd__Wire__Program program = CLUSTERD__WIRE__PROGRAM__INIT;
 	struct buffer piece = BUFFER_EMPTY;
 	body.hash = submission->hash;
 	body.size = submission->size;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_UPLOAD_PROGRAM;
-	request.upload_program = &body;
-	int code = ask_program(submission, &request, SLICE(""), &program);
+	Clusterd__Wire__Request *request = REQUEST_WITH(upload_program, &body);
+	int code = ask_program(submission, request, SLICE(""), &program);
 	while (code == 0 && !program.stored) {
 		body.upload = program.upload;
 		body.offset = program.offset;
@@ -269,7 +239,7 @@ static int upload_once(struct submission *submission)
 		                           &submission->context->error)
 		               : error_set(&submission->context->error, ERR_INVALID, "the node did not confirm the upload");
 		if (code == 0)
-			code = ask_program(submission, &request, buffer_slice(&piece), &program);
+			code = ask_program(submission, request, buffer_slice(&piece), &program);
 	}
 	buffer_finish(&piece);
 	return code;
@@ -295,20 +265,13 @@ static void note_copy(struct submission *submission, const struct node *node)
 static int copy_to(struct submission *submission, const struct node *node, const char *from)
 {
 	struct context *context = submission->context;
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__KeepProgram body = CLUSTERD__WIRE__KEEP_PROGRAM__INIT;
 	Clusterd__Wire__Program program = CLUSTERD__WIRE__PROGRAM__INIT;
-	char *names[] = {(char *)(uintptr_t)from};
+	char *names[] = {unconst(from)};
 	uint64_t seen = 0;
 	msec patience = client_clock(context->client) + STALL_MS;
-	body.node = (uint64_t)node->id;
-	body.hash = submission->hash;
-	body.size = submission->size;
-	body.at = names;
-	body.n_at = 1;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_KEEP_PROGRAM;
-	request.keep_program = &body;
-	int code = ask_program(submission, &request, SLICE(""), &program);
+	Clusterd__Wire__Request *request = REQUEST(keep_program, KeepProgram, .node = (uint64_t)node->id, .hash = submission->hash,
+	                                           .size = submission->size, .at = names, .n_at = 1);
+	int code = ask_program(submission, request, SLICE(""), &program);
 	while (code == 0 && !program.stored) {
 		msec now = client_clock(context->client);
 		if (program.offset > seen)
@@ -317,7 +280,7 @@ static int copy_to(struct submission *submission, const struct node *node, const
 		if (now >= patience)
 			return error_set(&context->error, ERR_TIMEOUT, "timed out copying the program to %s", node->name);
 		client_idle(context->client, now + LOOK_MS);
-		code = ask_program(submission, &request, SLICE(""), &program);
+		code = ask_program(submission, request, SLICE(""), &program);
 	}
 	if (code == 0)
 		note_copy(submission, node);
@@ -358,32 +321,17 @@ static int make_copies(struct submission *submission, const char *asked)
 	return code;
 }
 
-/* The name of the node that is asked. */
-static int ask_name(struct context *context, char **ret_name)
-{
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Status body = CLUSTERD__WIRE__STATUS__INIT;
-	struct reply reply;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_STATUS;
-	request.status = &body;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
-		return report(context);
-	*ret_name = text_of(reply.payload, "name");
-	reply_finish(&reply);
-	return 0;
-}
-
 static int send_program(struct submission *submission)
 {
 	struct context *context = submission->context;
-	char *asked = NULL;
-	int code = upload(submission);
-	if (code != 0)
+	struct buffer asked = BUFFER_EMPTY;
+	struct reply reply;
+	if (upload(submission) != 0 || try_ask(context, REQUEST(status, Status, NO_FIELDS), &reply) != 0)
 		return report(context);
-	code = ask_name(context, &asked);
-	if (code == 0 && make_copies(submission, asked) != 0)
-		code = report(context);
-	mem_free(asked);
+	json_get_text(reply.payload, "name", &asked);
+	reply_finish(&reply);
+	int code = make_copies(submission, buffer_string(&asked)) != 0 ? report(context) : 0;
+	buffer_finish(&asked);
 	return code;
 }
 
@@ -416,32 +364,16 @@ static void write_job(struct submission *submission, const struct arguments *arg
 static int run_text(struct submission *submission, struct slice text, uint64_t *ret_id)
 {
 	struct context *context = submission->context;
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Register body = CLUSTERD__WIRE__REGISTER__INIT;
 	Clusterd__Wire__SourceFile source = CLUSTERD__WIRE__SOURCE_FILE__INIT;
 	Clusterd__Wire__SourceFile *sources[] = {&source};
-	struct json_iterator rows;
-	struct slice jobs;
-	struct slice key;
-	struct slice row;
-	struct slice value;
 	struct reply reply;
-	long long id = 0;
-	source.path = (char *)(uintptr_t)"submit";
+	source.path = unconst("submit");
 	source.text.data = (uint8_t *)(uintptr_t)text.data;
 	source.text.len = text.size;
-	body.files = sources;
-	body.n_files = 1;
-	body.run_jobs = true;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_REGISTER;
-	request.register_ = &body;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+	Clusterd__Wire__Request *request = REQUEST(register_, Register, .files = sources, .n_files = 1, .run_jobs = true);
+	if (try_ask(context, request, &reply) != 0)
 		return report(context);
-	if (json_member(reply.payload, SLICE("jobs"), &jobs)) {
-		json_iterate(&rows, jobs);
-		if (json_next(&rows, &key, &row) && json_member(row, SLICE("id"), &value))
-			json_integer(value, 1, INT64_MAX, &id);
-	}
+	long long id = json_get_number(json_at(json_get(reply.payload, "jobs"), 0), "id");
 	reply_finish(&reply);
 	*ret_id = (uint64_t)id;
 	return id != 0 ? 0 : says("unexpected response from the node (expected a job id)");
@@ -455,15 +387,11 @@ static int run_text(struct submission *submission, struct slice text, uint64_t *
 static int check_name(struct submission *submission)
 {
 	struct reply reply;
-	struct json_iterator rows;
-	struct slice key;
-	struct slice row;
 	const char *parameters[] = {submission->options.name};
 	int code = ask_query(submission->context, SQL_OTHERS, parameters, 1, &reply);
 	if (code != 0)
 		return code;
-	json_iterate(&rows, reply.payload);
-	if (json_next(&rows, &key, &row))
+	if (json_count(reply.payload) != 0)
 		code = says("%s is already registered and is not a submitted program; choose another name with --name", parameters[0]);
 	reply_finish(&reply);
 	return code;
@@ -479,63 +407,31 @@ static int check_name(struct submission *submission)
 static int count_begun(struct submission *submission, uint64_t id, uint64_t *ret_count)
 {
 	struct reply reply;
-	struct json_iterator cells;
-	struct slice key;
-	struct slice row;
-	struct slice cell;
 	char digits[24];
 	const char *parameters[] = {digits};
-	long long count = 0;
 	snprintf(digits, sizeof digits, "%" PRIu64, id);
 	int code = ask_query(submission->context, SQL_BEGUN, parameters, 1, &reply);
 	if (code != 0)
 		return code;
-	json_iterate(&cells, reply.payload);
-	if (json_next(&cells, &key, &row)) {
-		json_iterate(&cells, row);
-		if (json_next(&cells, &key, &cell))
-			json_integer(cell, 0, INT64_MAX, &count);
-	}
+	*ret_count = (uint64_t)json_number(json_at(json_at(reply.payload, 0), 0));
 	reply_finish(&reply);
-	*ret_count = (uint64_t)count;
 	return 0;
 }
 
 static int await(struct submission *submission, uint64_t id, bool running, msec deadline, struct reply *ret_reply)
 {
 	struct context *context = submission->context;
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__AwaitJob body = CLUSTERD__WIRE__AWAIT_JOB__INIT;
 	msec left = deadline - client_clock(context->client);
-	body.job = id;
-	body.running = running;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_AWAIT_JOB;
-	request.await_job = &body;
-	client_set_timeout(context->client, left > 1 ? left : 1);
-	int code = client_ask(context->client, &request, SLICE(""), ret_reply, &context->error);
-	client_set_timeout(context->client, context->timeout);
-	return code;
+	return try_ask_within(context, left > 1 ? left : 1, REQUEST(await_job, AwaitJob, .job = id, .running = running), ret_reply);
 }
 
 /* It is not to run later, when nobody expects it any more. */
 static int give_up(struct submission *submission, uint64_t id, uint64_t begun, msec waited)
 {
 	struct context *context = submission->context;
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__StopJob body = CLUSTERD__WIRE__STOP_JOB__INIT;
-	struct reply reply;
-	body.job = id;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_STOP_JOB;
-	request.stop_job = &body;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0) {
+	if (try_ask(context, REQUEST(stop_job, StopJob, .job = id), NULL) != 0 ||
+	    await(submission, id, false, client_clock(context->client) + STOP_MS, NULL) != 0)
 		report(context);
-	} else {
-		reply_finish(&reply);
-		if (await(submission, id, false, client_clock(context->client) + STOP_MS, &reply) == 0)
-			reply_finish(&reply);
-		else
-			report(context);
-	}
 	says("job %" PRIu64 " did not run within %lld ms: %" PRIu64 " of its %" PRIu64 " tasks had started%s; it has been stopped\n"
 	     "See: clusterctl job status %" PRIu64,
 	     id, (long long)waited, begun, submission->options.tasks,

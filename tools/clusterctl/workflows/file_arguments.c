@@ -1,9 +1,9 @@
 /* File values on the command line: arguments are paths and are uploaded, and the files of a result can be downloaded.
  * Also the commands `file put` and `file get`. */
-#include "base/json.h"
 #include "base/memory.h"
 #include "wire/instance_statements.h"
 #include "executor/calls/directory_listing.h"
+#include "ask.h"
 #include "files.h"
 #include "pack/pack.h"
 
@@ -16,27 +16,23 @@
 
 static struct slice shape_in(struct slice object, const char *name, struct arena *arena)
 {
-	struct slice shape;
-	bool found = json_member(object, slice_of(name), &shape) && json_kind(shape) != JSON_NULL;
-	return found ? slice_of(arena_string(arena, shape)) : SLICE("");
+	struct slice shape = json_get(object, name);
+	return json_kind(shape) != JSON_NULL ? slice_of(arena_string(arena, shape)) : SLICE("");
 }
 
 int ask_file_shapes(struct context *context, const char *name, uint32_t version, struct arena *arena,
                     struct slice *ret_arguments, struct slice *ret_result)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__Inspect inspect = CLUSTERD__WIRE__INSPECT__INIT;
 	Clusterd__Wire__InspectProcess process = CLUSTERD__WIRE__INSPECT_PROCESS__INIT;
 	struct reply reply;
 	*ret_arguments = *ret_result = SLICE("");
-	process.name = (char *)(uintptr_t)name;
+	process.name = unconst(name);
 	process.version = version;
 	process.files = true;
 	inspect.what_case = CLUSTERD__WIRE__INSPECT__WHAT_PROCESS;
 	inspect.process = &process;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_INSPECT;
-	request.inspect = &inspect;
-	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	int code = try_ask(context, REQUEST_WITH(inspect, &inspect), &reply);
 	if (code != 0)
 		return code == ERR_NOT_FOUND ? 0 : code;
 	/* A node that knows no files responds with the source. */
@@ -265,16 +261,10 @@ static int save_result(struct context *context, struct slice row, const char *di
 	struct saving saving = {.context = context, .directory = directory, .arena = &arena};
 	struct buffer name = BUFFER_EMPTY;
 	struct buffer result = BUFFER_EMPTY;
-	struct json_iterator cells;
-	struct slice key, cell, arguments, shape;
-	long long version = 0;
-	json_iterate(&cells, row);
-	if (json_next(&cells, &key, &cell))
-		json_unquote(&name, cell);
-	if (json_next(&cells, &key, &cell))
-		json_integer(cell, 0, UINT32_MAX, &version);
-	if (json_next(&cells, &key, &cell))
-		json_unquote(&result, cell);
+	struct slice arguments, shape;
+	long long version = json_number(json_at(row, 1));
+	json_text(json_at(row, 0), &name);
+	json_text(json_at(row, 2), &result);
 	int code = ask_file_shapes(context, buffer_string(&name), (uint32_t)version, &arena, &arguments, &shape);
 	if (code == 0 && shape.size == 0)
 		fprintf(stderr, "clusterctl: the result of %s has no File, so nothing was downloaded\n",
@@ -290,8 +280,6 @@ static int save_result(struct context *context, struct slice row, const char *di
 
 int await_end_with_files(struct context *context, uint64_t id, const char *directory)
 {
-	struct json_iterator rows;
-	struct slice key, row;
 	struct reply reply;
 	char digits[24];
 	if (directory != NULL && make_directories(directory, &context->error) != 0)
@@ -304,9 +292,8 @@ int await_end_with_files(struct context *context, uint64_t id, const char *direc
 	code = ask_query(context, SQL_INSTANCE_RESULT, &(const char *){digits}, 1, &reply);
 	if (code != EXIT_DONE)
 		return code;
-	json_iterate(&rows, reply.payload);
-	code = json_next(&rows, &key, &row)
-	               ? save_result(context, row, directory)
+	code = json_count(reply.payload) != 0
+	               ? save_result(context, json_at(reply.payload, 0), directory)
 	               : error_set(&context->error, ERR_NOT_FOUND, "workflow %s is no longer retained", digits);
 	reply_finish(&reply);
 	return code != 0 ? report(context) : EXIT_DONE;

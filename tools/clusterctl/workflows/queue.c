@@ -1,4 +1,5 @@
 /* The commands `queue limit`, `queue reset` and `queue list`. */
+#include "ask.h"
 #include "workflow_filter.h"
 
 /* Each limit, and each queue that is not idle. */
@@ -12,15 +13,11 @@
 
 static int set_limit(struct context *context, const char *pattern, uint32_t concurrency)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__SetQueueLimit body = CLUSTERD__WIRE__SET_QUEUE_LIMIT__INIT;
 	if (!check_text(pattern, "the name of the queue"))
 		return EXIT_USAGE;
-	body.pattern = (char *)(uintptr_t)pattern;
-	body.concurrency = concurrency;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_SET_QUEUE_LIMIT;
-	request.set_queue_limit = &body;
-	return ask_simple(context, &request, SLICE(""));
+	Clusterd__Wire__Request *request = REQUEST(set_queue_limit, SetQueueLimit, .pattern = unconst(pattern),
+	                                           .concurrency = concurrency);
+	return ask_simple(context, request, SLICE(""));
 }
 
 int run_queue_limit(struct context *context, const struct arguments *arguments)

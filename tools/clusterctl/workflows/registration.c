@@ -1,9 +1,9 @@
 #include "registration.h"
 
+#include "ask.h"
 #include "files.h"
 #include "jobs/job_query.h"
 
-#include "base/json.h"
 #include "base/memory.h"
 #include "wire/content.h"
 #include "workflow/registry.h"
@@ -303,15 +303,12 @@ static bool may_name_images(const struct parcel *parcel)
 
 static int send_parcel(struct context *context, struct parcel *parcel, struct buffer *ret_json)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	struct reply reply;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_REGISTER;
-	request.register_ = &parcel->message;
 	if (parcel->uploaded && !context->timeout_given) /* the files are copied to other servers first */
 		client_set_timeout(context->client, MSEC_NEVER);
 	else if (!context->timeout_given && may_name_images(parcel))
 		client_set_timeout(context->client, REGISTRY_TIMEOUT_MS);
-	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	int code = try_ask(context, REQUEST_WITH(register_, &parcel->message), &reply);
 	const char *text = client_whole_text(context->client, &context->error);
 	if (code != 0 && strchr(text, '\n') != NULL)
 		return refuse_sources(text, code, &context->error);
@@ -405,12 +402,8 @@ int register_project(struct context *context, const char *path, struct slice tex
 
 void print_warnings(struct slice json)
 {
-	struct slice warnings;
 	struct buffer plain = BUFFER_EMPTY;
-	if (!json_member(json, SLICE("diagnostics"), &warnings))
-		return;
-	json_unquote(&plain, warnings);
-	fputs(buffer_string(&plain), stderr);
+	fputs(json_get_text(json, "diagnostics", &plain), stderr);
 	buffer_finish(&plain);
 }
 
@@ -449,12 +442,10 @@ int run_register(struct context *context, const struct arguments *arguments)
 			output_array(context->form, rows, stdout);
 		json_iterate(&iterator, rows);
 		while (context->form == OUTPUT_TABLE && json_next(&iterator, &key, &row)) {
-			struct slice is_new = SLICE("false");
-			json_member(row, SLICE("is_new"), &is_new);
 			print_field(row, "kind", " ");
 			print_field(row, "name", "@");
 			print_field(row, "version", "");
-			print_field(row, "signature", slice_is(is_new, "true") ? "\n" : "  (unchanged)\n");
+			print_field(row, "signature", json_get_bool(row, "is_new") ? "\n" : "  (unchanged)\n");
 		}
 	}
 	buffer_finish(&json);
@@ -477,27 +468,17 @@ int run_job_check(struct context *context, const struct arguments *arguments)
 /* The workflow that `run` means: the one that was named, the only one, or Main. NULL: said why not. */
 static char *choose_workflow(struct slice json, const char *named)
 {
-	struct slice rows = SLICE("[]");
-	struct json_iterator iterator;
-	struct slice key;
-	struct slice row;
 	struct buffer list = BUFFER_EMPTY;
 	char *chosen = NULL;
 	bool main_found = false;
 	bool has_job = false;
 	size_t count = 0;
-	json_member(json, SLICE("processes"), &rows);
-	json_iterate(&iterator, rows);
-	while (json_next(&iterator, &key, &row)) {
-		struct slice kind = SLICE("");
-		struct slice name = SLICE("");
+	JSON_EACH (row, json_get(json, "processes")) {
 		struct buffer plain = BUFFER_EMPTY;
-		json_member(row, SLICE("kind"), &kind);
-		json_member(row, SLICE("name"), &name);
-		has_job = has_job || slice_is(kind, "\"job\"");
-		if (!slice_is(kind, "\"workflow\""))
+		has_job = has_job || json_is(json_get(row, "kind"), "job");
+		if (!json_is(json_get(row, "kind"), "workflow"))
 			continue;
-		json_unquote(&plain, name);
+		json_get_text(row, "name", &plain);
 		buffer_format(&list, "%s%s", count > 0 ? ", " : "", buffer_string(&plain));
 		main_found = main_found || slice_is(buffer_slice(&plain), "Main");
 		mem_free(chosen);

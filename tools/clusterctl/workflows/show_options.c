@@ -5,6 +5,7 @@
 #include "timeline.h"
 #include "workflow_filter.h"
 
+#include "base/json_reader.h"
 #include "base/labels.h"
 #include "wire/instance_statements.h"
 
@@ -12,20 +13,11 @@
 
 static void read_row(struct slice row, struct instance_options *options)
 {
-	struct json_iterator iterator;
-	struct slice key;
-	struct slice cells[5];
-	json_iterate(&iterator, row);
-	for (size_t i = 0; i < sizeof cells / sizeof cells[0]; i++)
-		json_next(&iterator, &key, &cells[i]);
-	buffer_clear(&options->labels);
-	json_unquote(&options->labels, cells[0]);
-	json_integer(cells[1], 0, INT64_MAX, &options->deadline_ms);
-	json_integer(cells[2], 0, INT64_MAX, &options->forked_from);
-	if (json_kind(cells[3]) == JSON_STRING)
-		json_unquote(&options->build, cells[3]);
-	if (json_kind(cells[4]) == JSON_STRING)
-		json_unquote(&options->refusal, cells[4]);
+	json_text(json_at(row, 0), &options->labels);
+	options->deadline_ms = json_number(json_at(row, 1));
+	options->forked_from = json_number(json_at(row, 2));
+	json_text(json_at(row, 3), &options->build);
+	json_text(json_at(row, 4), &options->refusal);
 }
 
 void instance_options_finish(struct instance_options *options)
@@ -60,9 +52,6 @@ static int load_moves(struct context *context, const char *id, struct instance_o
 
 int instance_options_load(struct context *context, uint64_t id, struct instance_options *ret_options)
 {
-	struct json_iterator rows;
-	struct slice key;
-	struct slice row;
 	struct reply reply;
 	char text[24];
 	bool has_tables = false;
@@ -73,9 +62,8 @@ int instance_options_load(struct context *context, uint64_t id, struct instance_
 	if (code != 0 || !has_tables ||
 	    (code = ask_query(context, SQL_INSTANCE_OPTIONS, (const char *[]){text}, 1, &reply)) != 0)
 		return code;
-	json_iterate(&rows, reply.payload);
-	if (json_next(&rows, &key, &row))
-		read_row(row, ret_options);
+	if (json_count(reply.payload) != 0)
+		read_row(json_at(reply.payload, 0), ret_options);
 	reply_finish(&reply);
 	return ret_options->build.size != 0 ? load_moves(context, text, ret_options) : 0;
 }

@@ -2,7 +2,8 @@
  * results are read in pages. */
 #include "timeline.h"
 
-#include "base/json.h"
+#include "ask.h"
+
 #include "base/memory.h"
 #include "wire/instance_statements.h"
 
@@ -28,13 +29,7 @@ struct timeline_source timeline_source_of(struct context *context)
 
 const char *timeline_text(struct timeline *timeline, struct slice json)
 {
-	if (json_kind(json) != JSON_STRING)
-		return NULL;
-	struct buffer plain = BUFFER_EMPTY;
-	json_unquote(&plain, json);
-	const char *text = arena_string(&timeline->arena, buffer_slice(&plain));
-	buffer_finish(&plain);
-	return text;
+	return json_kind(json) == JSON_STRING ? json_keep(&timeline->arena, json) : NULL;
 }
 
 static struct slice next_cell(struct json_iterator *cells)
@@ -46,8 +41,7 @@ static struct slice next_cell(struct json_iterator *cells)
 
 static int64_t next_number(struct json_iterator *cells)
 {
-	long long number = 0;
-	return json_integer(next_cell(cells), 0, INT64_MAX, &number) == 0 ? number : 0;
+	return json_number(next_cell(cells));
 }
 
 /* Runs `select`, which ends with "… >", with the last row's first column appended, until no rows are left. */
@@ -161,14 +155,8 @@ struct timeline_call *timeline_find(const struct timeline *timeline, uint64_t re
 /* Only the leader knows the reasons. If it cannot be asked, the rest is still worth showing. */
 bool ask_reasons(struct context *context, uint64_t id, struct reply *ret_reply)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__ExplainInstance body = CLUSTERD__WIRE__EXPLAIN_INSTANCE__INIT;
-	body.instance = id;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_EXPLAIN_INSTANCE;
-	request.explain_instance = &body;
-	client_set_timeout(context->client, context->timeout_given ? context->timeout : EXPLAIN_TIMEOUT_MS);
-	int code = client_ask(context->client, &request, SLICE(""), ret_reply, &context->error);
-	client_set_timeout(context->client, context->timeout);
+	int code = try_ask_within(context, context->timeout_given ? context->timeout : EXPLAIN_TIMEOUT_MS,
+	                          REQUEST(explain_instance, ExplainInstance, .instance = id), ret_reply);
 	if (code != 0)
 		fprintf(stderr, "clusterctl: warning: cannot ask the leader why calls are waiting: %s\n",
 		        context->error.text);
@@ -180,17 +168,9 @@ void timeline_add_reasons(struct context *context, struct timeline *timeline)
 	struct reply reply;
 	if (!ask_reasons(context, timeline->id, &reply))
 		return;
-	struct json_iterator iterator;
-	struct slice calls = SLICE("[]");
-	struct slice key;
-	struct slice item;
-	json_member(reply.payload, SLICE("calls"), &calls);
-	json_iterate(&iterator, calls);
-	while (json_next(&iterator, &key, &item)) {
+	JSON_EACH (item, json_get(reply.payload, "calls")) {
 		struct slice value;
-		long long ref = 0;
-		if (json_member(item, SLICE("ref"), &value))
-			json_integer(value, 1, UINT32_MAX, &ref);
+		long long ref = json_get_number(item, "ref");
 		struct timeline_call *call = timeline_find(timeline, (uint64_t)ref);
 		if (call == NULL && ref != 0)
 			continue;

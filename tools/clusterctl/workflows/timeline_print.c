@@ -1,4 +1,5 @@
 /* Prints a timeline as a table, JSON or CSV, and implements `workflow metrics`. */
+#include "ask.h"
 #include "timeline.h"
 
 #include "base/memory.h"
@@ -34,7 +35,7 @@ void print_rows(const char *const *columns, struct slice rows)
 {
 	Clusterd__Wire__Rows header = CLUSTERD__WIRE__ROWS__INIT;
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
-	header.columns = (char **)(uintptr_t)columns;
+	header.columns = unconst(columns);
 	while (columns[header.n_columns] != NULL)
 		header.n_columns++;
 	response.rows = &header;

@@ -1,6 +1,6 @@
+#include "ask.h"
 #include "files.h"
 
-#include "base/json.h"
 #include "base/memory.h"
 #include "client/request.h"
 #include "executor/calls/executor.h"
@@ -166,10 +166,8 @@ static void asked_to_stop(void *context)
 /* For a token with the role `work`, which cannot run SQL and does not get the source. */
 static int inspect_signature(struct context *context, char *name, uint32_t version, struct buffer *signature)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__Inspect inspect = CLUSTERD__WIRE__INSPECT__INIT;
 	Clusterd__Wire__InspectProcess process = CLUSTERD__WIRE__INSPECT_PROCESS__INIT;
-	struct slice value;
 	struct reply reply;
 	int code;
 	process.name = name;
@@ -177,16 +175,13 @@ static int inspect_signature(struct context *context, char *name, uint32_t versi
 	process.files = true;
 	inspect.what_case = CLUSTERD__WIRE__INSPECT__WHAT_PROCESS;
 	inspect.process = &process;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_INSPECT;
-	request.inspect = &inspect;
-	while ((code = client_ask(context->client, &request, SLICE(""), &reply, &context->error)) != 0 && request_may_pass(code) &&
+	while ((code = try_ask(context, REQUEST_WITH(inspect, &inspect), &reply)) != 0 && request_may_pass(code) &&
 	       !client_interrupted(context->client))
 		report(context);
 	if (code != 0)
 		return code == ERR_NOT_FOUND ? 0 : code;
-	if (json_check(reply.payload, NULL) == 0 && json_kind(reply.payload) == JSON_OBJECT &&
-	    json_member(reply.payload, SLICE("signature"), &value) && json_kind(value) == JSON_STRING)
-		json_unquote(signature, value);
+	if (json_check(reply.payload, NULL) == 0)
+		json_get_text(reply.payload, "signature", signature);
 	reply_finish(&reply);
 	return 0;
 }
@@ -195,34 +190,20 @@ static int inspect_signature(struct context *context, char *name, uint32_t versi
 static int look_up(struct context *context, struct slice name, uint32_t version, struct buffer *signature, struct buffer *source)
 {
 	char *parameters[] = {mem_format("%.*s", SLICE_ARGS(name)), mem_format("%u", version)};
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Query body = CLUSTERD__WIRE__QUERY__INIT;
-	struct buffer *columns[] = {signature, source};
-	struct json_iterator rows;
-	struct json_iterator cells;
-	struct slice key;
-	struct slice value;
 	struct reply reply;
 	int code;
-	body.sql = (char *)(uintptr_t)"SELECT signature, source FROM process WHERE name = ?1 AND CAST(?2 AS INTEGER) IN (0, version) "
-	                              "ORDER BY version DESC LIMIT 1";
-	body.parameters = parameters;
-	body.n_parameters = 2;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_QUERY;
-	request.query = &body;
-	while ((code = client_ask(context->client, &request, SLICE(""), &reply, &context->error)) != 0 && request_may_pass(code) &&
-	       !client_interrupted(context->client))
+	Clusterd__Wire__Request *request = QUERY(
+		"SELECT signature, source FROM process WHERE name = ?1 AND CAST(?2 AS INTEGER) IN (0, version) "
+		"ORDER BY version DESC LIMIT 1",
+		parameters, 2);
+	while ((code = try_ask(context, request, &reply)) != 0 && request_may_pass(code) && !client_interrupted(context->client))
 		report(context);
 	mem_free(parameters[0]);
 	mem_free(parameters[1]);
 	if (code != 0)
 		return code;
-	json_iterate(&rows, reply.payload);
-	if (json_next(&rows, &key, &value)) {
-		json_iterate(&cells, value);
-		for (int i = 0; i < 2 && json_next(&cells, &key, &value); i++)
-			json_unquote(columns[i], value);
-	}
+	json_text(json_at(json_at(reply.payload, 0), 0), signature);
+	json_text(json_at(json_at(reply.payload, 0), 1), source);
 	reply_finish(&reply);
 	return 0;
 }

@@ -1,6 +1,5 @@
-#include "command.h"
+#include "ask.h"
 
-#include "base/json.h"
 #include "base/memory.h"
 #include "wire/instance_statements.h"
 #include "wire/listings.h"
@@ -13,12 +12,8 @@
 static void print_warning(struct slice payload)
 {
 	struct buffer text = BUFFER_EMPTY;
-	struct slice warning;
-	if (json_check(payload, NULL) == 0 && json_kind(payload) == JSON_OBJECT &&
-	    json_member(payload, SLICE("warning"), &warning) && json_kind(warning) == JSON_STRING) {
-		json_unquote(&text, warning);
+	if (json_check(payload, NULL) == 0 && *json_get_text(payload, "warning", &text) != '\0')
 		fprintf(stderr, "clusterctl: warning: %s\n", buffer_string(&text));
-	}
 	buffer_finish(&text);
 }
 
@@ -37,17 +32,7 @@ int ask_simple(struct context *context, Clusterd__Wire__Request *request, struct
 
 int ask_query(struct context *context, const char *sql, const char *const *parameters, size_t count, struct reply *ret_reply)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Query body = CLUSTERD__WIRE__QUERY__INIT;
-	int code = need_client(context);
-	if (code != 0)
-		return code;
-	body.sql = (char *)(uintptr_t)sql;
-	body.parameters = (char **)(uintptr_t)parameters;
-	body.n_parameters = count;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_QUERY;
-	request.query = &body;
-	return client_ask(context->client, &request, SLICE(""), ret_reply, &context->error) != 0 ? report(context) : 0;
+	return ask(context, QUERY(sql, parameters, count), ret_reply);
 }
 
 int print_query(struct context *context, const char *sql, const char *const *parameters, size_t count)
@@ -111,15 +96,10 @@ int parse_version(const char *word, char **ret_name, uint32_t *ret_version, stru
 static int print_inspected(struct context *context, Clusterd__Wire__Inspect *what, const char *member)
 {
 	struct buffer quoted = BUFFER_EMPTY;
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	struct reply reply;
-	int code = need_client(context);
+	int code = ask(context, REQUEST_WITH(inspect, what), &reply);
 	if (code != 0)
 		return code;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_INSPECT;
-	request.inspect = what;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
-		return report(context);
 	const char *text = reply.payload.data;
 	size_t length = reply.payload.size;
 	json_quote(&quoted, reply.payload);
@@ -178,7 +158,7 @@ int run_workflow_graph(struct context *context, const struct arguments *argument
 		return EXIT_USAGE;
 	if (parse_version(arguments->values[0], &graph.name, &graph.version, &context->error) != 0)
 		return report(context);
-	graph.format = (char *)(uintptr_t)format;
+	graph.format = unconst(format);
 	what.what_case = CLUSTERD__WIRE__INSPECT__WHAT_GRAPH;
 	what.graph = &graph;
 	context->form = OUTPUT_TABLE; /* print the response as it is */
@@ -227,31 +207,16 @@ int run_workflow_show(struct context *context, const struct arguments *arguments
 static int print_some_events(struct context *context, const char *id, uint64_t *last_seq, struct output_table *table,
                              bool *ret_more)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Query body = CLUSTERD__WIRE__QUERY__INIT;
 	char after[24];
 	const char *parameters[2] = {id, after};
 	struct reply reply;
-	struct json_iterator rows;
-	struct slice key;
-	struct slice row;
 	snprintf(after, sizeof after, "%" PRIu64, *last_seq);
-	body.sql = (char *)(uintptr_t)(context->form == OUTPUT_TABLE ? SQL_HISTORY_TABLE : SQL_HISTORY);
-	body.parameters = (char **)(uintptr_t)parameters;
-	body.n_parameters = 2;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_QUERY;
-	request.query = &body;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+	Clusterd__Wire__Request *request = QUERY(context->form == OUTPUT_TABLE ? SQL_HISTORY_TABLE : SQL_HISTORY, parameters, 2);
+	if (try_ask(context, request, &reply) != 0)
 		return report(context);
-	json_iterate(&rows, reply.payload);
 	bool any = false;
-	while (json_next(&rows, &key, &row)) {
-		struct json_iterator cells;
-		struct slice value;
-		long long seq;
-		json_iterate(&cells, row);
-		if (json_next(&cells, &key, &value) && json_integer(value, 0, INT64_MAX, &seq) == 0)
-			*last_seq = (uint64_t)seq;
+	JSON_EACH (row, reply.payload) {
+		*last_seq = (uint64_t)json_number(json_at(row, 0));
 		any = true;
 	}
 	*ret_more = any && reply.response->rows->truncated;
@@ -274,16 +239,8 @@ static int print_events(struct context *context, const char *id, uint64_t *last_
 /* Waits until the history has grown past what was shown; *ret_finished: it will not any more. */
 static int await_growth(struct context *context, uint64_t id, uint64_t after, bool *ret_finished)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Watch body = CLUSTERD__WIRE__WATCH__INIT;
 	struct reply reply;
-	body.instance = id;
-	body.after = after;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_WATCH;
-	request.watch = &body;
-	client_set_timeout(context->client, MSEC_NEVER);
-	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
-	client_set_timeout(context->client, context->timeout);
+	int code = try_ask_within(context, MSEC_NEVER, REQUEST(watch, Watch, .instance = id, .after = after), &reply);
 	if (code != 0)
 		return report(context);
 	*ret_finished = reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_GROWN && reply.response->grown->finished;

@@ -1,8 +1,10 @@
 /* Applies an action to one instance, or with --all to every instance that matches the filters. wire/instance_actions.h has
  * the actions. A run counts first, and then goes from the oldest instance to the newest, so that queues and schedules keep
  * their order. It takes each instance at most once, and none that was started after it began. */
+#include "ask.h"
 #include "workflow_filter.h"
 
+#include "base/json_writer.h"
 #include <inttypes.h>
 #include <sys/random.h>
 #include <unistd.h>
@@ -32,11 +34,10 @@ static void clear_progress(struct run *run)
 static void print_warning_of(const struct run *run, uint64_t id, const struct reply *reply)
 {
 	struct buffer text = BUFFER_EMPTY;
-	struct slice warning;
 	if (reply->response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED)
 		buffer_append_string(&text, reply->response->started->warning);
-	else if (reply->payload.size != 0 && json_member(reply->payload, SLICE("warning"), &warning))
-		json_unquote(&text, warning);
+	else
+		json_get_text(reply->payload, "warning", &text);
 	if (text.size == 0) {
 		buffer_finish(&text);
 		return;
@@ -86,16 +87,11 @@ static int act_on_one(struct run *run, const char *word)
 /* Asks the leader, and prints the reason if the answer is no. */
 static int can_retry(struct context *context, uint64_t id, bool *ret_can)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__ExplainInstance body = CLUSTERD__WIRE__EXPLAIN_INSTANCE__INIT;
 	struct buffer text = BUFFER_EMPTY;
 	struct slice reason;
 	struct reply reply;
-	body.instance = id;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_EXPLAIN_INSTANCE;
-	request.explain_instance = &body;
 	*ret_can = true;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+	if (try_ask(context, REQUEST(explain_instance, ExplainInstance, .instance = id), &reply) != 0)
 		return context->error.code == ERR_UNSUPPORTED ? 0 : report(context);
 	if (json_member(reply.payload, SLICE("no_retry"), &reason)) {
 		*ret_can = false;
@@ -110,24 +106,20 @@ static int can_retry(struct context *context, uint64_t id, bool *ret_can)
 static int print_selected(const struct run *run)
 {
 	struct buffer kept = BUFFER_EMPTY;
-	struct json_iterator rows;
-	struct slice key;
-	struct slice row;
 	struct reply reply;
 	int code = ask_instance_list(run->context, &run->filter, &reply);
 	if (code != 0)
 		return code;
-	buffer_append_char(&kept, '[');
-	json_iterate(&rows, reply.payload);
-	struct json_iterator ids = rows;
-	for (uint64_t id; code == 0 && next_id(&ids, &id) && json_next(&rows, &key, &row);) {
+	struct json_writer json = {.out = &kept};
+	json_begin_array(&json, NULL);
+	JSON_EACH (row, reply.payload) {
 		bool can = true;
-		if (run->action->request == CLUSTERD__WIRE__REQUEST__BODY_RETRY)
-			code = can_retry(run->context, id, &can);
+		if (code == 0 && run->action->request == CLUSTERD__WIRE__REQUEST__BODY_RETRY)
+			code = can_retry(run->context, (uint64_t)json_number(json_at(row, 0)), &can);
 		if (can)
-			buffer_format(&kept, "%s%.*s", kept.size > 1 ? "," : "", SLICE_ARGS(row));
+			json_write_raw(&json, NULL, row);
 	}
-	buffer_append_char(&kept, ']');
+	json_end_array(&json);
 	if (code == 0)
 		output_report(run->context->form,
 		              &(struct reply){.response = reply.response, .payload = buffer_slice(&kept)}, stdout);
@@ -142,23 +134,14 @@ static int print_selected(const struct run *run)
 static int count(struct run *run)
 {
 	struct instance_filter filter = run->filter;
-	struct json_iterator cells;
-	struct slice key;
-	struct slice value;
 	struct reply reply;
-	long long numbers[2] = {0, 0};
 	filter.form = COUNT_ALL;
 	int code = ask_instances(run->context, &filter, "", &reply);
 	if (code != 0)
 		return code;
-	json_iterate(&cells, reply.payload);
-	if (json_next(&cells, &key, &value))
-		json_iterate(&cells, value);
-	for (size_t i = 0; i < 2 && json_next(&cells, &key, &value); i++)
-		json_integer(value, 0, INT64_MAX, &numbers[i]);
+	run->total = (uint64_t)json_number(json_at(json_at(reply.payload, 0), 0));
+	run->filter.before_id = (uint64_t)json_number(json_at(json_at(reply.payload, 0), 1)) + 1;
 	reply_finish(&reply);
-	run->total = (uint64_t)numbers[0];
-	run->filter.before_id = (uint64_t)numbers[1] + 1;
 	fprintf(stderr, "%" PRIu64 " %sworkflow%s to %s\n", run->total, run->state, run->total == 1 ? "" : "s",
 	        run->action->name);
 	return 0;

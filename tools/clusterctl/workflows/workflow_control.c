@@ -1,10 +1,10 @@
 /* The commands that start a workflow and control it while it runs: start, wait, signal, pause, resume, cancel,
  * terminate, retry, fork and delete. */
+#include "ask.h"
 #include "files.h"
 #include "parse_time.h"
 #include "workflow_filter.h"
 
-#include "base/json.h"
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "lang/parser.h"
@@ -114,9 +114,9 @@ static int read_start_options(const struct arguments *arguments, Clusterd__Wire_
 	if (path != NULL && arguments->value_count > 1)
 		return error_set(error, ERR_INVALID,
 		                 "pass the arguments either on the command line or with --args, not both");
-	body->key = (char *)(uintptr_t)(key != NULL ? key : "");
+	body->key = unconst(key != NULL ? key : "");
 	body->priority = (int32_t)priority;
-	body->words = (char **)(uintptr_t)(arguments->values + 1);
+	body->words = unconst(arguments->values + 1);
 	body->n_words = (size_t)arguments->value_count - 1;
 	return path != NULL ? read_json(path, json, error) : 0;
 }
@@ -144,7 +144,7 @@ int start_workflow(struct context *context, const char *name, const struct argum
 		code = read_signal_options(arguments, &body, &context->error);
 	if (code == 0)
 		code = read_labels(arguments, &labels, &context->error);
-	body.labels = (char *)(uintptr_t)buffer_string(&labels);
+	body.labels = unconst(buffer_string(&labels));
 	if (code == 0)
 		code = parse_version(name, &process, &body.version, &context->error);
 	struct slice payload = json.size != 0 ? buffer_slice(&json) : SLICE("");

@@ -1,6 +1,7 @@
 /* Reads the options that select instances, and sends the SQL of wire/instance_query.h. */
 #include "workflow_filter.h"
 
+#include "ask.h"
 #include "parse_time.h"
 
 #include "base/json_writer.h"
@@ -95,17 +96,12 @@ static int read_option(struct context *context, size_t index, const char *text, 
 
 static int ask_waiting(struct context *context, struct selection *selection)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__FindWaiting body = CLUSTERD__WIRE__FIND_WAITING__INIT;
 	struct reply reply;
-	int code = need_client(context);
+	Clusterd__Wire__Request *request = REQUEST(find_waiting, FindWaiting,
+	                                           .reason = unconst(selection->filter.waiting));
+	int code = ask(context, request, &reply);
 	if (code != 0)
 		return code;
-	body.reason = (char *)(uintptr_t)selection->filter.waiting;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_FIND_WAITING;
-	request.find_waiting = &body;
-	if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
-		return report(context);
 	buffer_append_slice(&selection->waiting_ids, reply.payload);
 	selection->filter.waiting_ids = buffer_string(&selection->waiting_ids);
 	reply_finish(&reply);
@@ -193,15 +189,9 @@ int ask_instance_list(struct context *context, const struct instance_filter *fil
 
 bool next_id(struct json_iterator *rows, uint64_t *ret_id)
 {
-	struct json_iterator cells;
-	struct slice key;
-	struct slice value;
-	long long id;
-	if (!json_next(rows, &key, &value))
-		return false;
-	json_iterate(&cells, value);
-	if (!json_next(&cells, &key, &value) || json_integer(value, 1, INT64_MAX, &id) != 0)
-		return false;
-	*ret_id = (uint64_t)id;
-	return true;
+	struct slice row;
+	uint64_t id = json_next(rows, NULL, &row) ? (uint64_t)json_number(json_at(row, 0)) : 0;
+	if (id != 0)
+		*ret_id = id;
+	return id != 0;
 }

@@ -1,4 +1,5 @@
 /* The commands that select instances: `workflow list`, `workflow count`, and the lookup of an instance by its key. */
+#include "ask.h"
 #include "timeline.h"
 #include "workflow_filter.h"
 
@@ -61,19 +62,13 @@ static bool is_holdup(const char *reason)
 /* Leaves the reason empty if nothing holds the instance up. Returns false if the leader cannot be asked. */
 static bool ask_holdup(struct context *context, uint64_t id, struct buffer *reason)
 {
-	struct json_iterator calls;
 	struct reply reply;
-	struct slice key;
-	struct slice call;
-	struct slice value = SLICE("[]");
 	if (!ask_reasons(context, id, &reply))
 		return false;
-	json_member(reply.payload, SLICE("calls"), &value);
-	for (json_iterate(&calls, value); reason->size == 0 && json_next(&calls, &key, &call);) {
-		if (json_member(call, SLICE("reason"), &value))
-			json_unquote(reason, value);
-		if (!is_holdup(buffer_string(reason)))
-			buffer_clear(reason);
+	JSON_EACH (call, json_get(reply.payload, "calls")) {
+		if (is_holdup(json_get_text(call, "reason", reason)))
+			break;
+		buffer_clear(reason);
 	}
 	reply_finish(&reply);
 	return true;
@@ -87,12 +82,10 @@ static void print_list(struct context *context, const struct reply *list)
 	struct buffer rows = BUFFER_EMPTY;
 	struct buffer reason = BUFFER_EMPTY;
 	struct json_writer json = {.out = &rows};
-	struct json_iterator iterator;
 	struct slice key;
-	struct slice row;
 	size_t asks_left = context->consistency == CLUSTERD_LOCAL ? 0 : EXPLAINED_MAX;
 	json_begin_array(&json, NULL);
-	for (json_iterate(&iterator, list->payload); json_next(&iterator, &key, &row);) {
+	JSON_EACH (row, list->payload) {
 		struct json_iterator cells;
 		struct slice cell;
 		long long id = 0;
@@ -112,7 +105,7 @@ static void print_list(struct context *context, const struct reply *list)
 	json_end_array(&json);
 	header.columns = mem_array(header.n_columns + 1, sizeof *header.columns);
 	memcpy(header.columns, list->response->rows->columns, header.n_columns * sizeof *header.columns);
-	header.columns[header.n_columns++] = (char *)(uintptr_t) "held_up";
+	header.columns[header.n_columns++] = unconst("held_up");
 	response.rows = &header;
 	output_report(context->form, &(struct reply){.response = &response, .payload = buffer_slice(&rows)}, stdout);
 	mem_free(header.columns);
@@ -140,25 +133,16 @@ static void print_groups(const struct context *context, const char *by, struct s
 {
 	struct buffer groups = BUFFER_EMPTY;
 	struct json_writer json = {.out = &groups};
-	struct json_iterator iterator;
-	struct slice key;
-	struct slice row;
 	long long shown = 0;
 	long long total = 0;
 	json_begin_array(&json, NULL);
-	for (json_iterate(&iterator, rows); json_next(&iterator, &key, &row);) {
-		struct json_iterator cells;
-		struct slice cell[3];
-		long long count = 0;
-		json_iterate(&cells, row);
-		for (size_t i = 0; i < 3; i++)
-			json_next(&cells, &key, &cell[i]);
-		json_integer(cell[1], 0, INT64_MAX, &count);
-		json_integer(cell[2], 0, INT64_MAX, &total);
+	JSON_EACH (row, rows) {
+		long long count = json_number(json_at(row, 1));
+		total = json_number(json_at(row, 2));
 		shown += count;
 		json_begin_object(&json, NULL);
 		json_write_int(&json, "count", count);
-		json_write_raw(&json, by, cell[0]);
+		json_write_raw(&json, by, json_at(row, 0));
 		json_end_object(&json);
 	}
 	json_end_array(&json);
@@ -183,15 +167,10 @@ int run_workflow_count(struct context *context, const struct arguments *argument
 	selection_finish(&selection);
 	if (code != 0)
 		return code;
-	if (by != NULL) {
+	if (by != NULL)
 		print_groups(context, by, reply.payload);
-	} else {
-		struct json_iterator rows;
-		uint64_t count = 0;
-		json_iterate(&rows, reply.payload);
-		next_id(&rows, &count);
-		printf("%llu\n", (unsigned long long)count);
-	}
+	else
+		printf("%lld\n", json_number(json_at(json_at(reply.payload, 0), 0)));
 	reply_finish(&reply);
 	return EXIT_DONE;
 }

@@ -1,7 +1,6 @@
 /* `workflow logs`: prints what the steps of a workflow have logged, on whichever nodes they ran. */
-#include "command.h"
+#include "ask.h"
 
-#include "base/json.h"
 #include "base/memory.h"
 #include "wire/instance_statements.h"
 
@@ -23,13 +22,6 @@ struct printer {
 	struct buffer missing; /* the nodes that were last reported as unavailable */
 };
 
-static struct slice member(struct slice object, const char *name)
-{
-	struct slice value = SLICE("null");
-	json_member(object, slice_of(name), &value);
-	return value;
-}
-
 static struct slice unquoted(struct slice string)
 {
 	return json_kind(string) == JSON_STRING ? (struct slice){string.data + 1, string.size - 2} : string;
@@ -48,14 +40,14 @@ static void print_text(struct printer *printer, const char *label, struct slice 
 static void print_item(struct printer *printer, struct slice item)
 {
 	struct buffer text = BUFFER_EMPTY;
-	struct slice attempt = member(item, "attempt");
-	struct slice node = member(item, "node");
-	struct slice skipped = member(item, "skipped");
+	struct slice attempt = json_get(item, "attempt");
+	struct slice node = json_get(item, "node");
+	struct slice skipped = json_get(item, "skipped");
 	bool first = slice_is(attempt, "1");
-	char *label = mem_format("%.*s#%.*s%s%.*s | ", SLICE_ARGS(unquoted(member(item, "process"))),
-	                         SLICE_ARGS(member(item, "ref")), first ? "" : " attempt ",
+	char *label = mem_format("%.*s#%.*s%s%.*s | ", SLICE_ARGS(unquoted(json_get(item, "process"))),
+	                         SLICE_ARGS(json_get(item, "ref")), first ? "" : " attempt ",
 	                         first ? 0 : (int)attempt.size, attempt.data);
-	char *identity = mem_format("%.*s%.*s", SLICE_ARGS(node), SLICE_ARGS(member(item, "log")));
+	char *identity = mem_format("%.*s%.*s", SLICE_ARGS(node), SLICE_ARGS(json_get(item, "log")));
 	bool same = slice_is(buffer_slice(&printer->last), identity);
 	if (printer->in_line && (!same || !slice_is(skipped, "0"))) {
 		putchar('\n');
@@ -69,7 +61,7 @@ static void print_item(struct printer *printer, struct slice item)
 		        SLICE_ARGS(skipped));
 	buffer_clear(&printer->last);
 	buffer_append_string(&printer->last, identity);
-	json_unquote(&text, member(item, "text"));
+	json_unquote(&text, json_get(item, "text"));
 	print_text(printer, label, buffer_slice(&text));
 	buffer_finish(&text);
 	mem_free(identity);
@@ -80,9 +72,9 @@ static void print_page(struct printer *printer, struct slice page)
 {
 	struct json_iterator items;
 	struct slice key, item;
-	struct slice missing = member(page, "unavailable");
+	struct slice missing = json_get(page, "unavailable");
 	printer->printed = false;
-	json_iterate(&items, member(page, "items"));
+	json_iterate(&items, json_get(page, "items"));
 	for (; json_next(&items, &key, &item); printer->count++) {
 		printer->printed = true;
 		if (printer->context->form == OUTPUT_TABLE)
@@ -96,7 +88,7 @@ static void print_page(struct printer *printer, struct slice page)
 	if (json_count(missing) > 0 && !slice_equal(missing, buffer_slice(&printer->missing)))
 		fprintf(stderr, "clusterctl: the logs of these nodes are unavailable: %.*s\n", (int)missing.size - 2,
 		        missing.data + 1);
-	struct slice removed = member(page, "removed");
+	struct slice removed = json_get(page, "removed");
 	if (!printer->told_removed && json_kind(removed) == JSON_ARRAY && json_count(removed) > 0) {
 		fprintf(stderr,
 		        "clusterctl: logs of this workflow are missing: these nodes no longer retain all of them: "
@@ -107,7 +99,7 @@ static void print_page(struct printer *printer, struct slice page)
 	buffer_clear(&printer->missing);
 	buffer_append_slice(&printer->missing, missing);
 	buffer_clear(&printer->cursor);
-	json_unquote(&printer->cursor, member(page, "next"));
+	json_unquote(&printer->cursor, json_get(page, "next"));
 }
 
 /* Prints everything that was logged since the last call. */
@@ -115,17 +107,14 @@ static int print_new(struct printer *printer, Clusterd__Wire__ReadLogs *body)
 {
 	struct context *context = printer->context;
 	for (bool more = true; more && !ferror(stdout);) {
-		Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 		struct reply reply;
-		body->after = (char *)(uintptr_t)buffer_string(&printer->cursor);
-		request.body_case = CLUSTERD__WIRE__REQUEST__BODY_READ_LOGS;
-		request.read_logs = body;
-		if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+		body->after = unconst(buffer_string(&printer->cursor));
+		if (try_ask(context, REQUEST_WITH(read_logs, body), &reply) != 0)
 			return report(context);
 		int code = json_check(reply.payload, &context->error);
 		if (code == 0) {
 			print_page(printer, reply.payload);
-			more = json_kind(member(reply.payload, "more")) == JSON_TRUE;
+			more = json_get_bool(reply.payload, "more");
 		}
 		reply_finish(&reply);
 		if (code != 0)

@@ -1,8 +1,7 @@
 /* The command `workflow request`, which sends a request to an instance and prints the reply. */
-#include "command.h"
+#include "ask.h"
 #include "interrupt.h"
 
-#include "base/json.h"
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "wire/content.h"
@@ -112,13 +111,11 @@ static int print_reply(const struct reply *reply)
 {
 	const Clusterd__Wire__Reply *body = reply->response->reply;
 	struct buffer message = BUFFER_EMPTY;
-	struct slice quoted;
 	if (body->state == CLUSTERD__WIRE__REPLY_STATE__REPLY_STATE_REPLIED) {
 		printf("%.*s\n", SLICE_ARGS(reply->payload));
 		return EXIT_DONE;
 	}
-	if (json_member(reply->payload, SLICE("message"), &quoted))
-		json_unquote(&message, quoted);
+	json_get_text(reply->payload, "message", &message);
 	if (body->state == CLUSTERD__WIRE__REPLY_STATE__REPLY_STATE_REFUSED)
 		fprintf(stderr, "clusterctl: workflow %" PRIu64 " refused the request: %s\n", body->instance,
 		        buffer_string(&message));
@@ -130,16 +127,10 @@ static int print_reply(const struct reply *reply)
 
 static int await_reply(struct context *context, uint64_t id, uint64_t instance)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__AwaitReply body = CLUSTERD__WIRE__AWAIT_REPLY__INIT;
 	struct reply reply;
-	body.request = id;
-	body.wait = true;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_AWAIT_REPLY;
-	request.await_reply = &body;
 	interrupt_say("clusterctl: workflow %" PRIu64 " keeps the request, and may still act on it\n", instance);
 	client_set_timeout(context->client, context->timeout_given ? context->timeout : MSEC_NEVER);
-	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	int code = try_ask(context, REQUEST(await_reply, AwaitReply, .request = id, .wait = true), &reply);
 	if (code == ERR_TIMEOUT) {
 		fprintf(stderr,
 		        "clusterctl: workflow %" PRIu64
@@ -155,7 +146,7 @@ static int await_reply(struct context *context, uint64_t id, uint64_t instance)
 	return code;
 }
 
-static int ask(struct context *context, struct question *question)
+static int send_question(struct context *context, struct question *question)
 {
 	const struct buffer *payload = question->workflow != NULL ? &question->args : &question->value;
 	struct reply reply;
@@ -187,7 +178,7 @@ int run_request(struct context *context, const struct arguments *arguments)
 		code = address(arguments, &question, &context->error);
 	if (code == 0 && flag_value(arguments, "--idempotency-key") != NULL)
 		make_idempotent(arguments, &question);
-	code = code != 0 ? report(context) : ask(context, &question);
+	code = code != 0 ? report(context) : send_question(context, &question);
 	buffer_finish(&question.value);
 	buffer_finish(&question.args);
 	buffer_finish(&question.idempotency_key);

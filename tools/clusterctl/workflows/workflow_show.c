@@ -1,8 +1,8 @@
 /* `workflow show`: an instance and its calls, with a time bar for each call and the reason why it waits. */
+#include "ask.h"
 #include "show_code.h"
 #include "timeline.h"
 
-#include "base/json.h"
 #include "base/memory.h"
 #include "base/terminal.h"
 #include "wire/instance_statements.h"
@@ -38,23 +38,14 @@ static int ask_signals(struct context *context, uint64_t id, struct reply *ret_r
 /* Writes each signal as an object, or as a row of a table. */
 static void write_signals(struct json_writer *json, struct timeline *timeline, struct slice rows, bool as_objects)
 {
-	struct json_iterator iterator;
-	struct slice key;
-	struct slice row;
 	long long total = 0;
-	json_iterate(&iterator, rows);
-	while (json_next(&iterator, &key, &row)) {
-		struct json_iterator cells;
-		struct slice cell[5];
-		json_iterate(&cells, row);
-		for (size_t i = 0; i < 5; i++)
-			json_next(&cells, &key, &cell[i]);
-		json_integer(cell[4], 0, INT64_MAX, &total);
+	JSON_EACH (row, rows) {
+		total = json_number(json_at(row, 4));
 		(as_objects ? json_begin_object : json_begin_array)(json, NULL);
-		json_write_raw(json, as_objects ? "seq" : NULL, cell[0]);
-		json_write_raw(json, as_objects ? "name" : NULL, cell[1]);
-		write_value(json, as_objects ? "key" : NULL, timeline_text(timeline, cell[2]));
-		write_value(json, as_objects ? "value" : NULL, timeline_text(timeline, cell[3]));
+		json_write_raw(json, as_objects ? "seq" : NULL, json_at(row, 0));
+		json_write_raw(json, as_objects ? "name" : NULL, json_at(row, 1));
+		write_value(json, as_objects ? "key" : NULL, timeline_text(timeline, json_at(row, 2)));
+		write_value(json, as_objects ? "value" : NULL, timeline_text(timeline, json_at(row, 3)));
 		(as_objects ? json_end_object : json_end_array)(json);
 	}
 	if ((size_t)total > json_count(rows))
@@ -167,7 +158,7 @@ static void print_instance(const struct timeline *timeline, const struct code_de
 	struct buffer rows = BUFFER_EMPTY;
 	struct json_writer json = {.out = &rows};
 	memcpy(columns, instance_columns, sizeof instance_columns);
-	header.columns = (char **)(uintptr_t)columns;
+	header.columns = unconst(columns);
 	header.n_columns = COUNT;
 	response.rows = &header;
 	json_begin_array(&json, NULL);

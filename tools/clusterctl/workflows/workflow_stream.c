@@ -1,8 +1,7 @@
 /* `workflow stream`: prints the chunks of a stream. For people, strings are joined as they were written, and any other
  * value gets a line of JSON. */
-#include "command.h"
+#include "ask.h"
 
-#include "base/json.h"
 #include "wire/instance_statements.h"
 
 #include <inttypes.h>
@@ -17,21 +16,6 @@ struct printer {
 		long long ref, attempt;
 	} recent[RECENT_MAX];
 };
-
-static struct slice member(struct slice object, const char *name)
-{
-	struct slice value = SLICE("null");
-	if (json_kind(object) == JSON_OBJECT)
-		json_member(object, slice_of(name), &value);
-	return value;
-}
-
-static long long number(struct slice object, const char *name)
-{
-	long long value = 0;
-	json_integer(member(object, name), 0, INT64_MAX, &value);
-	return value;
-}
 
 static void end_line(struct printer *printer)
 {
@@ -54,9 +38,9 @@ static void note_attempt(struct printer *printer, long long ref, long long attem
 
 static void print_for_people(struct printer *printer, struct slice chunk)
 {
-	struct slice value = member(chunk, "value");
+	struct slice value = json_get(chunk, "value");
 	struct buffer text = BUFFER_EMPTY;
-	note_attempt(printer, number(chunk, "ref"), number(chunk, "attempt"));
+	note_attempt(printer, json_get_number(chunk, "ref"), json_get_number(chunk, "attempt"));
 	if (json_kind(value) == JSON_STRING) {
 		json_unquote(&text, value);
 	} else {
@@ -91,20 +75,16 @@ static int print_chunks(struct printer *printer, Clusterd__Wire__ReadChunks *bod
 {
 	struct context *context = printer->context;
 	for (bool more = true; more && !ferror(stdout);) {
-		Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 		struct reply reply;
-		request.body_case = CLUSTERD__WIRE__REQUEST__BODY_READ_CHUNKS;
-		request.read_chunks = body;
-		if (client_ask(context->client, &request, SLICE(""), &reply, &context->error) != 0)
+		if (try_ask(context, REQUEST_WITH(read_chunks, body), &reply) != 0)
 			return report(context);
 		struct slice page = reply.payload; /* Without one, there may be something new. */
 		bool valid = page.size == 0 ||
-		             (json_check(page, NULL) == 0 && json_kind(member(page, "items")) == JSON_ARRAY);
+		             (json_check(page, NULL) == 0 && json_kind(json_get(page, "items")) == JSON_ARRAY);
 		if (valid && page.size != 0) {
-			print_page(printer, member(page, "items"));
-			body->after = (uint64_t)number(page, "next");
-			more = slice_is(member(page, "more"), "true") ||
-			       (body->wait && !slice_is(member(page, "finished"), "true"));
+			print_page(printer, json_get(page, "items"));
+			body->after = (uint64_t)json_get_number(page, "next");
+			more = json_get_bool(page, "more") || (body->wait && !json_get_bool(page, "finished"));
 		}
 		reply_finish(&reply);
 		if (!valid) {
@@ -141,7 +121,7 @@ int run_workflow_stream(struct context *context, const struct arguments *argumen
 		return code;
 	if (arguments->value_count == 1)
 		return list_streams(context, body.instance);
-	body.stream = (char *)(uintptr_t)arguments->values[1];
+	body.stream = unconst(arguments->values[1]);
 	if (body.wait) {
 		context->form = context->form == OUTPUT_JSON ? OUTPUT_JSONL : context->form;
 		client_end_with_reader(context->client);
