@@ -2,6 +2,7 @@
 #ifndef CLUSTERD_WORKFLOW_CONTAINER_H
 #define CLUSTERD_WORKFLOW_CONTAINER_H
 
+#include "base/confinement.h"
 #include "base/slice.h"
 
 #include <stdint.h>
@@ -41,14 +42,11 @@ struct container_settings {
 	uint32_t mount_count;
 	uint32_t ulimit_count;
 	uint32_t sysctl_count;
-	uint32_t added_capabilities; /* bit N: Linux's capability N */
-	uint32_t dropped_capabilities;
-	uint32_t allowed_calls; /* see base/optional_calls.h */
+	struct confinement confinement;
 	struct slice directory; /* where the command starts; these three may be empty */
 	struct slice host_name;
 	struct slice hosts;   /* lines for /etc/hosts */
 	bool image_directory; /* `directory = image` */
-	bool read_only_root;
 };
 
 static inline uint32_t container_elements(const struct container_settings *settings)

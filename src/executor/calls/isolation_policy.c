@@ -64,12 +64,9 @@ static void plan_container(const struct container_settings *container, struct ar
 	request->mount_targets = (struct isolation_paths){targets, container->mount_count};
 	request->sysctl_names = (struct isolation_paths){names, container->sysctl_count};
 	request->sysctl_values = (struct isolation_paths){values, container->sysctl_count};
-	request->added_capabilities = container->added_capabilities;
-	request->dropped_capabilities = container->dropped_capabilities;
-	request->allowed_calls = container->allowed_calls;
+	request->confinement = container->confinement;
 	request->directory = container->directory;
 	request->hosts = container->hosts;
-	request->read_only_root = container->read_only_root;
 }
 
 static void plan_image(const struct isolation_policy *policy, const struct isolation_settings *settings,
@@ -89,6 +86,9 @@ static void plan_image(const struct isolation_policy *policy, const struct isola
 	                                                 : (struct isolation_paths){&nobody, 1};
 }
 
+#define LOOSENS(type, name, refusal) ((refusal)[0] != '\0' && container->confinement.name != 0) ||
+#define REFUSAL(type, name, refusal) refusal
+
 int isolation_choose(const struct isolation_policy *policy, const struct isolation_settings *settings,
                      struct arena *arena, struct isolation_request *ret_request, struct error *error)
 {
@@ -104,11 +104,10 @@ int isolation_choose(const struct isolation_policy *policy, const struct isolati
 		return error_set(error, ERR_DENIED,
 		                 "this node does not allow the user \"%.*s\"; see its option sandbox-user",
 		                 SLICE_ARGS(settings->user));
-	if (policy->strict && (container->added_capabilities != 0 || container->allowed_calls != 0 ||
-	                       container->ulimit_count + container->sysctl_count != 0))
+	if (policy->strict && (CONFINEMENT_SETTINGS(LOOSENS) container->ulimit_count + container->sysctl_count != 0))
 		return error_set(error, ERR_DENIED,
-		                 "this node has the option sandbox-strict, which allows no added `capabilities`, "
-		                 "`allow_calls`, `ulimits` or `sysctls`");
+		                 "this node has the option sandbox-strict, which allows no %s`ulimits` or `sysctls`",
+		                 CONFINEMENT_SETTINGS(REFUSAL));
 	if (!is_sandboxed(policy, settings)) {
 		*ret_request = (struct isolation_request){.user = settings->user};
 		return 0;

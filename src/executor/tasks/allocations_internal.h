@@ -29,7 +29,7 @@ struct task_isolation {
 	bool in_cluster_network;
 	struct slice image;   /* its directory; empty: none */
 	bool image_directory; /* these three are as in struct isolation_request */
-	uint32_t allowed_calls;
+	struct confinement confinement;
 	struct slice directory;
 	const char *token; /* not stored; NULL: it has none */
 	pid_t pid;         /* not stored; as in struct task */

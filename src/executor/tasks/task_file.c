@@ -151,8 +151,10 @@ int task_facts_write(const char *directory, const struct allocation_order *order
 		buffer_append_string(&text, ",\"serves\":1");
 	if (facts->isolation.in_cluster_network)
 		buffer_append_string(&text, ",\"cluster_network\":1");
-	if (facts->isolation.allowed_calls != 0)
-		buffer_format(&text, ",\"allowed_calls\":%u", facts->isolation.allowed_calls);
+#define WRITE(type, name, refusal) \
+	if (facts->isolation.confinement.name != 0) \
+		buffer_format(&text, ",\"" #name "\":%llu", (unsigned long long)facts->isolation.confinement.name);
+	CONFINEMENT_SETTINGS(WRITE)
 	if (facts->isolation.image_directory)
 		buffer_append_string(&text, ",\"image_directory\":1");
 	if (facts->isolation.directory.size != 0) {
@@ -282,7 +284,8 @@ int task_facts_read(const char *directory, struct arena *arena, struct task_fact
 		facts.isolation.network = number(object, "network") != 0;
 		facts.isolation.serves = number(object, "serves") != 0;
 		facts.isolation.in_cluster_network = number(object, "cluster_network") != 0;
-		facts.isolation.allowed_calls = (uint32_t)number(object, "allowed_calls");
+#define READ(type, name, refusal) facts.isolation.confinement.name = (type)number(object, #name);
+		CONFINEMENT_SETTINGS(READ)
 		facts.isolation.image_directory = number(object, "image_directory") != 0;
 		if (json_member(object, SLICE("start_directory"), &check) && json_kind(check) == JSON_STRING)
 			facts.isolation.directory = string(check, arena);

@@ -143,7 +143,7 @@ int task_isolation_plan(struct task *task, const struct allocation_order *order,
 	const struct container_settings *container = &order->isolation.container;
 	task->facts.isolation.image_directory = !has_files || slice_is(order->argv[0], IMAGE_ENTRY_POINT) ||
 	                                        container->image_directory || container->directory.size != 0;
-	task->facts.isolation.allowed_calls = container->allowed_calls;
+	task->facts.isolation.confinement = container->confinement;
 	if (container->directory.size != 0)
 		task->facts.isolation.directory = slice_of(arena_string(&task->arena, container->directory));
 	task->facts.isolation.user = slice_of(request.user.size != 0 ? arena_string(&task->arena, request.user) : "");
@@ -228,7 +228,7 @@ static struct isolation_request request_beside(const struct task_isolation *isol
 	                                  .beside = isolation->pid,
 	                                  .network = isolation->network,
 	                                  .image = isolation->image,
-	                                  .allowed_calls = isolation->allowed_calls,
+	                                  .confinement = isolation->confinement,
 	                                  .directory = isolation->directory,
 	                                  .image_directory = isolation->image_directory};
 }

@@ -3,15 +3,15 @@
 
 #include "wire/bytes.h"
 
+#define PACK(type, name, refusal) packed->name = container->confinement.name;
+#define UNPACK(type, name, refusal) .name = (type)packed->name,
+
 static void pack_container(const struct container_settings *container, Clusterd__Wire__TaskIsolation *packed,
                            struct arena *arena)
 {
-	packed->added_capabilities = container->added_capabilities;
-	packed->dropped_capabilities = container->dropped_capabilities;
-	packed->allowed_calls = container->allowed_calls;
+	CONFINEMENT_SETTINGS(PACK)
 	packed->directory = to_bytes(container->directory);
 	packed->image_directory = container->image_directory;
-	packed->read_only_root = container->read_only_root;
 	packed->host_name = to_bytes(container->host_name);
 	packed->hosts = to_bytes(container->hosts);
 	packed->mounts = arena_alloc(arena, container->mount_count * sizeof(void *));
@@ -59,12 +59,9 @@ static bool unpack_container(const Clusterd__Wire__TaskIsolation *packed, struct
 		.mount_count = (uint32_t)packed->n_mounts,
 		.ulimit_count = (uint32_t)packed->n_ulimits,
 		.sysctl_count = (uint32_t)packed->n_sysctls,
-		.added_capabilities = packed->added_capabilities,
-		.dropped_capabilities = packed->dropped_capabilities,
-		.allowed_calls = packed->allowed_calls,
+		.confinement = {CONFINEMENT_SETTINGS(UNPACK)},
 		.directory = to_slice(packed->directory),
 		.image_directory = packed->image_directory != 0,
-		.read_only_root = packed->read_only_root != 0,
 		.host_name = to_slice(packed->host_name),
 		.hosts = to_slice(packed->hosts),
 	};

@@ -123,7 +123,7 @@ void bundle_describe(struct isolated *isolated, const char *const *sources, bool
 	json_write_string(&json, "ociVersion", "1.0.2");
 	json_begin_object(&json, "root");
 	json_write_string(&json, "path", "rootfs");
-	json_write_bool(&json, "readonly", isolated->request.read_only_root);
+	json_write_bool(&json, "readonly", isolated->request.confinement.read_only_root);
 	json_end_object(&json);
 	if (isolated->plan.host_name != NULL)
 		json_write_string(&json, "hostname", isolated->plan.host_name);

@@ -116,7 +116,7 @@ static void describe_mounts(struct isolated *isolated, struct words *words)
 			words_add(words, "--remount-ro", plan->mounts[i].target, NULL);
 	}
 	words_add(words, "--remount-ro", "/dev", NULL);
-	if (!image || isolated->request.read_only_root)
+	if (!image || isolated->request.confinement.read_only_root)
 		words_add(words, "--remount-ro", "/", NULL);
 }
 

@@ -205,8 +205,8 @@ static void apply_user(struct image *image)
 	if (listed == account->group_count) /* as after a login, the primary group is also a supplementary one */
 		account->groups[account->group_count++] = account->gid;
 	if (account->uid == 0)
-		account->capabilities = (ROOT_CAPABILITIES & ~request->dropped_capabilities) |
-		                        request->added_capabilities;
+		account->capabilities = (ROOT_CAPABILITIES & ~request->confinement.dropped_capabilities) |
+		                        request->confinement.added_capabilities;
 }
 
 void image_open(struct isolated *isolated)

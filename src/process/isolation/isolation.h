@@ -7,6 +7,7 @@
 #define CLUSTERD_PROCESS_ISOLATION_ISOLATION_H
 
 #include "base/buffer.h"
+#include "base/confinement.h"
 #include "process/launch.h"
 
 #define SANDBOX_MARK "/.clusterd-init" /* exists in every sandbox */
@@ -95,15 +96,12 @@ struct isolation_request {
 	struct isolation_ulimit ulimits[ISOLATION_ULIMITS]; /* by the number of the resource */
 	struct isolation_paths sysctl_names;
 	struct isolation_paths sysctl_values;
-	uint32_t added_capabilities;
-	uint32_t dropped_capabilities;
-	uint32_t allowed_calls; /* see base/optional_calls.h */
+	struct confinement confinement;
 	struct isolation_runtime runtime;
 	bool process_one;          /* under a runtime, the command replaces init */
 	bool needs_process_one;    /* and without one it must not run */
 	struct slice root_changes; /* under a runtime, this directory takes them; empty: they are in memory */
 	bool root_limited;         /* they must go there */
-	bool read_only_root;       /* only the mounts can be written */
 	struct slice host_name;    /* under a runtime, in a network of its own */
 	struct slice hosts;        /* in a cluster network, more lines for /etc/hosts */
 	struct slice directory;    /* not empty: it replaces the image's working directory */

@@ -146,7 +146,8 @@ static void plan_container(const struct plan_input *input, struct launch_plan *p
 			          of_network ? "a network of the task's own" : "a root daemon with runc",
 			          of_network ? "" : hint);
 	}
-	if (request->added_capabilities != 0 && (!input->account->switches || input->account->uid != 0))
+	if (request->beside == 0 && request->confinement.added_capabilities != 0 &&
+	    (!input->account->switches || input->account->uid != 0))
 		plan_fail(failure, 0,
 		          "`capabilities` can be added only to a task that runs as root, under a root daemon%s", hint);
 	plan->process_one = input->has_runtime && request->process_one;

@@ -101,7 +101,7 @@ static int write_order(const struct isolated *isolated)
 	struct init_order order = {.uid = account->uid, .gid = account->gid};
 	order.switches = account->switches && isolated->request.beside == 0;
 	order.capabilities = account->capabilities;
-	order.allowed_calls = isolated->request.allowed_calls;
+	order.confinement = isolated->request.confinement;
 	order.filters = isolated->request.image.size != 0;
 	order.one_user = order.filters && !account->switches;
 	order.replaces = isolated->plan.process_one;

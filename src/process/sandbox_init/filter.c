@@ -152,7 +152,7 @@ static int install(struct program *program, unsigned flags)
 	return (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, flags | SECCOMP_FILTER_FLAG_SPEC_ALLOW, &whole);
 }
 
-int filter_install(uint32_t capabilities, uint32_t allowed)
+int filter_install(uint32_t capabilities, const struct confinement *confinement)
 {
 	struct program program = {.count = 0};
 	unsigned own = __ehdr_start.e_machine | (sizeof(long) == 8 ? __AUDIT_ARCH_64BIT : 0) |
@@ -168,7 +168,8 @@ int filter_install(uint32_t capabilities, uint32_t allowed)
 			give_if(&program, BPF_JEQ, refused[i].call, SECCOMP_RET_ERRNO | EPERM);
 	}
 	for (size_t i = 0; i < COUNT(optional); i++) {
-		if ((optional[i].refusal.unless & capabilities) == 0 && (allowed >> optional[i].option & 1) == 0)
+		if ((optional[i].refusal.unless & capabilities) == 0 &&
+		    (confinement->allowed_calls >> optional[i].option & 1) == 0)
 			give_if(&program, BPF_JEQ, optional[i].refusal.call, SECCOMP_RET_ERRNO | EPERM);
 	}
 	if ((capabilities & ADMIN) == 0) {
@@ -177,9 +178,9 @@ int filter_install(uint32_t capabilities, uint32_t allowed)
 		refuse_namespaces(&program, SYS_clone);
 		refuse_namespaces(&program, SYS_unshare);
 	}
-	if ((allowed >> OPTIONAL_PERSONALITY & 1) == 0)
+	if ((confinement->allowed_calls >> OPTIONAL_PERSONALITY & 1) == 0)
 		refuse_personalities(&program);
-	refuse_sockets(&program, (allowed >> OPTIONAL_AF_ALG & 1) != 0);
+	refuse_sockets(&program, (confinement->allowed_calls >> OPTIONAL_AF_ALG & 1) != 0);
 	return install(&program, 0);
 }
 

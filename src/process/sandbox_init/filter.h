@@ -3,12 +3,12 @@
 #define CLUSTERD_PROCESS_SANDBOX_INIT_FILTER_H
 
 #include <stdbool.h>
-#include <stdint.h>
+#include "base/confinement.h"
 
 /* Refuses the system calls that administer the machine or create namespaces, unless one of `capabilities` (bit N:
- * capability N) is meant for them, or they are in the set `allowed` (base/optional_calls.h). Returns 0, or -1 with
+ * capability N) is meant for them, or `confinement` allows them. Returns 0, or -1 with
  * errno set. */
-int filter_install(uint32_t capabilities, uint32_t allowed);
+int filter_install(uint32_t capabilities, const struct confinement *confinement);
 /* Returns a descriptor that becomes readable when a process changes its user or the owner of a file; -1 if the kernel
  * cannot provide one. The process waits until filter_take_change is called. */
 int filter_watch_users(void);

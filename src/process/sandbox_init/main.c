@@ -187,7 +187,7 @@ int main(int argc, char **argv)
 	read_order(&init, descriptors[INIT_ORDER]);
 	if (account_confine(&init.account) != 0)
 		fail("drop privileges");
-	if (init.order->filters && filter_install(init.account.capabilities, init.order->allowed_calls) != 0)
+	if (init.order->filters && filter_install(init.account.capabilities, &init.order->confinement) != 0)
 		fail("filter system calls");
 	prctl(PR_SET_NAME, INIT_NAME);
 	prctl(PR_SET_CHILD_SUBREAPER, 1);

@@ -28,7 +28,7 @@ struct init_order {
 	uint32_t uid;
 	uint32_t gid;
 	uint32_t capabilities;
-	uint32_t allowed_calls;
+	struct confinement confinement;
 	uint32_t filters;      /* system calls */
 	uint32_t one_user;     /* no other user exists in the sandbox */
 	uint32_t replaces;     /* init executes the command in its own process */

@@ -45,9 +45,9 @@ void job_capabilities(struct setting_context *context, const struct syntax_setti
 	for (uint32_t i = 0; i < setting->value->entry_count; i++) {
 		const struct syntax_entry *entry = &setting->value->entries[i];
 		if (slice_is(entry->key.text, "add"))
-			container->added_capabilities |= take_capabilities(context, entry);
+			container->confinement.added_capabilities |= take_capabilities(context, entry);
 		else if (slice_is(entry->key.text, "drop"))
-			container->dropped_capabilities |= take_capabilities(context, entry);
+			container->confinement.dropped_capabilities |= take_capabilities(context, entry);
 		else
 			diagnostics_error(context->checker->diagnostics, entry->key.span,
 			                  "`capabilities` has add and drop, but no `%.*s`",
@@ -84,7 +84,7 @@ void job_allow_calls(struct setting_context *context, const struct syntax_settin
 		while (number < OPTIONAL_CALLS && !slice_is(names[i], known[number]))
 			number++;
 		if (number < OPTIONAL_CALLS)
-			context->definition->job->isolation.container.allowed_calls |= 1U << number;
+			context->definition->job->isolation.container.confinement.allowed_calls |= 1U << number;
 		else
 			diagnostics_error(
 				context->checker->diagnostics, setting->value->span,

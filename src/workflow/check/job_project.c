@@ -57,7 +57,7 @@ void job_directory(struct setting_context *context, const struct syntax_setting 
 
 void job_read_only_root(struct setting_context *context, const struct syntax_setting *setting)
 {
-	begin(context, setting)->read_only_root = setting_switch(context, &setting->key, setting->value);
+	begin(context, setting)->confinement.read_only_root = setting_switch(context, &setting->key, setting->value);
 }
 
 static bool is_host(struct slice name, size_t most)
