@@ -38,7 +38,8 @@ int client_open(const struct client_options *options, struct client **ret_client
 void client_close(struct client *client); /* closes its session; NULL is fine */
 
 /* Sends and waits for the (first) answer, as libclusterd does: again, and to other nodes, until the time is out. An error in the answer
- * is returned as such. Without a time limit it gives up when no node has served for half a minute. 0: release ret_reply, which may be NULL. */
+ * is returned as such. Without a time limit it gives up when no node has served for half a minute.
+ * 0: release ret_reply, which may be NULL. */
 int client_ask(struct client *client, Clusterd__Wire__Request *request, struct slice payload, struct reply *ret_reply,
                struct error *error);
 /* The text of an error that client_ask gave, all of it: what is wrong with files may be long. `client` may be NULL. */

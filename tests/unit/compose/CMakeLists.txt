@@ -1,1 +1,2 @@
 clusterd_unit_test(compose clusterd_apps)
+clusterd_unit_test(job_text clusterd_apps)

@@ -1,7 +1,7 @@
 /* `clusterctl deploy`: sends the working directory as a worker job, and follows its rollout or its check. It is a
  * shorthand for writing a .flow file, `job run` and `job rollout --wait`. */
 #include "ask.h"
-#include "job_text.h"
+#include "options.h"
 #include "outcome.h"
 #include "steps_token.h"
 
@@ -90,7 +90,7 @@ static int select_files(struct context *context, const struct arguments *argumen
 {
 	struct pack_paths included = {0};
 	struct pack_rules rules = {
-		.context = context, .named = &included, .is_project = true, .image = job_text_archive(arguments)};
+		.context = context, .named = &included, .is_project = true, .image = options_archive(arguments)};
 	int code = EXIT_DONE;
 	if (read_included(arguments, &included, &context->error) != 0 ||
 	    pack_select(pack, &rules, ".", "", &context->error) != 0)
@@ -232,7 +232,7 @@ static int send_job(struct context *context, const struct arguments *arguments, 
 	struct buffer json = BUFFER_EMPTY;
 	struct buffer head = BUFFER_EMPTY;
 	const struct project_files files = {
-		.chosen = pack, .archive = job_text_archive(arguments), .commit = find_commit(arguments, &head)};
+		.chosen = pack, .archive = options_archive(arguments), .commit = find_commit(arguments, &head)};
 	int code = need_client(context);
 	if (code == EXIT_DONE && flag_value(arguments, "--token-env") != NULL)
 		code = steps_token_provide(context, name, flag_value(arguments, "--workflows"));
@@ -278,10 +278,10 @@ int run_deploy(struct context *context, const struct arguments *arguments)
 	const char *fault = usage_fault(arguments, sends_files);
 	if (fault != NULL)
 		fprintf(stderr, "clusterctl: %s\n", fault);
-	int code = fault == NULL && job_text_name(arguments, &name) ? EXIT_DONE : EXIT_USAGE;
+	int code = fault == NULL && options_job_name(arguments, &name) ? EXIT_DONE : EXIT_USAGE;
 	if (code == EXIT_DONE && sends_files)
 		code = select_files(context, arguments, &pack);
-	if (code == EXIT_DONE && !job_text_write(arguments, buffer_string(&name), &pack, &text))
+	if (code == EXIT_DONE && !options_write_job(arguments, buffer_string(&name), &pack, &text))
 		code = EXIT_USAGE;
 	if (code == EXIT_DONE && flag_value(arguments, "--print") != NULL)
 		fputs(buffer_string(&text), stdout);

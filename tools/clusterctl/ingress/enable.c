@@ -1,9 +1,9 @@
-/* `clusterctl ingress enable` and `disable`, which run and stop the job of caddy.c. */
+/* `clusterctl ingress enable` and `disable`, which run and stop the job of apps/ingress/caddy.c. */
 #include "ask.h"
-#include "caddy.h"
 
 #include "jobs/job_query.h"
 
+#include "apps/ingress/caddy.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "coordinator/problems/rules.h"
@@ -158,7 +158,7 @@ static int register_job(struct context *context, const struct caddy_options *opt
 	struct buffer job = BUFFER_EMPTY;
 	caddy_write_template(options, &template);
 	caddy_write_job(options, &job);
-	caddy_write_watch(options, &job);
+	caddy_write_watch(CERTIFICATES_JOB, options, &job);
 	if (code == 0)
 		code = write_file(hosts_path, slice_of(caddy_hosts_template), &context->error);
 	if (code == 0)

@@ -1,10 +1,10 @@
 /* `clusterctl ingress status`: joins the routes in the catalog with Caddy's certificates and its log of attempts to get
  * them. Both are read by a command beside Caddy's task, so the client needs no route to Caddy's ports. */
 #include "ask.h"
-#include "caddy.h"
 
 #include "jobs/job_query.h"
 
+#include "apps/ingress/caddy.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 

@@ -3,6 +3,7 @@
 #include "pack/pack.h"
 #include "submit_options.h"
 
+#include "apps/submit.h"
 #include "base/memory.h"
 #include "wire/crypto/digest.h"
 #include "workflow/job.h"
@@ -31,7 +32,8 @@ struct submission {
 	uint64_t size;
 	char hash[DIGEST_SIZE];
 	struct submit_options options;
-	struct buffer at;     /* names of nodes that have it, a JSON array without its brackets */
+	char **at;            /* names of nodes that have it */
+	size_t at_capacity;
 	uint32_t copies;
 	struct buffer members; /* JSON */
 };
@@ -256,9 +258,8 @@ static int upload(struct submission *submission)
 
 static void note_copy(struct submission *submission, const struct node *node)
 {
-	if (submission->copies++ > 0)
-		buffer_append_string(&submission->at, ", ");
-	json_quote(&submission->at, slice_of(node->name));
+	mem_grow(submission->at, submission->at_capacity, submission->copies + 1);
+	submission->at[submission->copies++] = mem_string(node->name);
 }
 
 /* A node gets it from those that have it, or from `from`. */
@@ -340,25 +341,14 @@ static int send_program(struct submission *submission)
 static void write_job(struct submission *submission, const struct arguments *arguments, struct buffer *out)
 {
 	const struct submit_options *options = &submission->options;
-	bool again = options->group != NULL && strcmp(options->group, "restart") == 0;
-	buffer_format(out, "job %s {\n  type = batch\n%s  program = {path: \"%s\", sha256: \"%s\", size: %" PRIu64,
-	              options->name, again ? "" : "  retries = 0\n", options->name, submission->hash, submission->size);
-	buffer_format(out, ", at: [%s]}\n  exec = [\"./%s\"", buffer_string(&submission->at), options->name);
-	for (int i = 0; i < arguments->rest_count; i++) {
-		buffer_append_string(out, ", ");
-		json_quote(out, slice_of(arguments->rest[i]));
-	}
-	buffer_format(out, "]\n  count = %" PRIu64 "\n  placement = %s\n", options->tasks, options->placement);
-	for (size_t i = 0; i < options->node_count; i++) {
-		buffer_append_string(out, i == 0 ? "  nodes = [" : ", ");
-		json_quote(out, slice_of(options->nodes[i]));
-	}
-	buffer_append_string(out, options->node_count > 0 ? "]\n" : "");
-	if (options->workers != 0)
-		buffer_format(out, "  workers = %" PRIu64 "\n", options->workers);
-	if (options->group != NULL)
-		buffer_format(out, "  group = %s\n  ports = [\"peer\"]\n", options->group);
-	buffer_append_string(out, "}\n");
+	const struct submitted_program program = {
+		.name = options->name, .hash = submission->hash, .size = submission->size,
+		.holders = (const char *const *)submission->at, .holder_count = submission->copies,
+		.arguments = arguments->rest, .argument_count = (size_t)arguments->rest_count,
+		.tasks = options->tasks, .placement = options->placement, .workers = options->workers, .group = options->group,
+		.nodes = (const char *const *)options->nodes, .node_count = options->node_count,
+	};
+	submit_write_job(&program, out);
 }
 
 static int run_text(struct submission *submission, struct slice text, uint64_t *ret_id)
@@ -516,7 +506,9 @@ int run_submit(struct context *context, const struct arguments *arguments)
 	if (submission.file >= 0)
 		close(submission.file);
 	buffer_finish(&text);
-	buffer_finish(&submission.at);
+	for (uint32_t i = 0; i < submission.copies; i++)
+		mem_free(submission.at[i]);
+	mem_free(submission.at);
 	buffer_finish(&submission.members);
 	submit_options_finish(&submission.options);
 	return code;

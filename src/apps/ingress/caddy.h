@@ -1,6 +1,6 @@
-/* The job that runs Caddy, and the files that Caddy writes. Private to this directory. */
-#ifndef CLUSTERCTL_CADDY_H
-#define CLUSTERCTL_CADDY_H
+/* The job that runs Caddy, and the files that Caddy writes. */
+#ifndef CLUSTERD_APPS_INGRESS_CADDY_H
+#define CLUSTERD_APPS_INGRESS_CADDY_H
 
 #include "base/buffer.h"
 
@@ -38,6 +38,6 @@ void caddy_write_template(const struct caddy_options *options, struct buffer *ou
 
 /* watch.c */
 extern const char caddy_hosts_template[];
-void caddy_write_watch(const struct caddy_options *options, struct buffer *out);
+void caddy_write_watch(const char *name, const struct caddy_options *options, struct buffer *out);
 
 #endif

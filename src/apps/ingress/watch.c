@@ -1,10 +1,9 @@
 /* Writes the periodic job that asks Caddy for the certificate of each route, as a client would. A failed run is the
  * problem `certificate`. Caddy renews when a third of a certificate's life is left, so at a sixth it has been failing
  * for a while. The retries give it time for a route that has just been added. */
-#include "caddy.h"
+#include "apps/ingress/caddy.h"
 
-#include "base/json.h"
-#include "coordinator/problems/rules.h"
+#include "apps/job_text.h"
 
 const char caddy_hosts_template[] = "{{ join(each r in routes() { r.host }, \"\\n\") }}\n";
 
@@ -23,15 +22,15 @@ static const char check_certificates[] =
 	"done\n"
 	"[ -z \"$wrong\" ] || { echo \"${wrong#; }\" >&2; exit 1; }";
 
-void caddy_write_watch(const struct caddy_options *options, struct buffer *out)
+void caddy_write_watch(const char *name, const struct caddy_options *options, struct buffer *out)
 {
-	buffer_append_string(out, "job " CERTIFICATES_JOB " {\n  type = periodic\n  exec = [\"sh\", \"-fc\", ");
-	json_quote(out, slice_of(check_certificates));
-	buffer_format(out, ", \"sh\", \"%u\"]\n  nodes = [", options->https_port);
-	json_quote(out, slice_of(options->node));
-	buffer_append_string(out, "]\n"
-	                          "  schedule = \"*/5 * * * *\"\n"
-	                          "  templates = {\"hosts\": \"" CADDY_HOSTS_TEMPLATE "\"}\n"
-	                          "  backoff = 10s\n"
-	                          "}\n");
+	struct job_text *job = job_text_begin(name);
+	job_text_set(job, "type", "periodic");
+	job_text_set(job, "exec", "[\"sh\", \"-fc\", %s, \"sh\", \"%u\"]", job_text_quote(job, check_certificates),
+	             options->https_port);
+	job_text_set_list(job, "nodes", &options->node, 1);
+	job_text_set(job, "schedule", "\"*/5 * * * *\"");
+	job_text_set(job, "templates", "{\"hosts\": \"" CADDY_HOSTS_TEMPLATE "\"}");
+	job_text_set(job, "backoff", "10s");
+	job_text_end(job, out);
 }

@@ -1,9 +1,9 @@
 /* Writes the job that runs Caddy, and the template of its Caddyfile. A reload of Caddy can drop connections, so the
  * template reads only routes(), and Caddy finds the tasks through SRV records of its node. Caddy watches the file itself,
  * because its administration port would be open to every program on the node. */
-#include "caddy.h"
+#include "apps/ingress/caddy.h"
 
-#include "base/json.h"
+#include "apps/job_text.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -41,45 +41,56 @@ static void append_authority(struct buffer *out, const struct caddy_options *opt
 	append_file_name(out, authority);
 }
 
-static void write_account_words(const struct caddy_options *options, struct buffer *out)
+static void set_command(const struct caddy_options *options, struct job_text *job)
 {
-	buffer_append_string(out, "\"sh\", \"-c\", ");
-	json_quote(out, slice_of(create_account_key));
-	buffer_append_string(out, ", \"sh\", \"" INGRESS_VOLUME "/caddy/acme/");
-	append_authority(out, options);
-	buffer_append_string(out, "/users/");
-	append_file_name(out, slice_of(options->email));
-	buffer_append_char(out, '/');
-	append_file_name(out, (struct slice){options->email, strcspn(options->email, "@")});
-	buffer_format(out, "\", \"%s\", ", options->email);
+	enum { ACCOUNT_WORDS = 6 };
+	struct buffer account = BUFFER_EMPTY;
+	if (options->email != NULL) {
+		buffer_append_string(&account, INGRESS_VOLUME "/caddy/acme/");
+		append_authority(&account, options);
+		buffer_append_string(&account, "/users/");
+		append_file_name(&account, slice_of(options->email));
+		buffer_append_char(&account, '/');
+		append_file_name(&account, (struct slice){options->email, strcspn(options->email, "@")});
+	}
+	const char *words[] = {"sh",
+	                       "-c",
+	                       create_account_key,
+	                       "sh",
+	                       buffer_string(&account),
+	                       options->email,
+	                       options->program,
+	                       "run",
+	                       "--config",
+	                       "Caddyfile",
+	                       "--adapter",
+	                       "caddyfile",
+	                       "--watch"};
+	size_t first = options->email != NULL ? 0 : ACCOUNT_WORDS;
+	job_text_set_list(job, "exec", words + first, sizeof words / sizeof *words - first);
+	buffer_finish(&account);
 }
 
 void caddy_write_job(const struct caddy_options *options, struct buffer *out)
 {
-	buffer_append_string(out, "job " INGRESS_JOB " {\n  type = service\n  exec = [");
-	if (options->email != NULL)
-		write_account_words(options, out);
-	json_quote(out, slice_of(options->program));
-	buffer_append_string(out, ", \"run\", \"--config\", \"Caddyfile\", \"--adapter\", \"caddyfile\", \"--watch\"]\n"
-	                          "  nodes = [");
-	json_quote(out, slice_of(options->node));
-	buffer_format(out,
-	              "]\n"
-	              "  priority = 90\n"
-	              "  ports = {http: %u, https: %u}\n"
-	              "  env = {CLUSTERD_DNS: \"node\", XDG_DATA_HOME: \"" INGRESS_VOLUME "\"}\n"
-	              "  volumes = {" INGRESS_VOLUME ": \"" INGRESS_VOLUME "\"}\n"
-	              "  backup = {" INGRESS_VOLUME ": live}\n"
-	              "  templates = {\"Caddyfile\": \"" CADDY_TEMPLATE "\"}\n"
-	              "  on_change = none\n"
-	              "%s"
-	              "  health = {tcp: \"http\", interval: 1s, failures: 10}\n"
-	              "  update = {min_healthy: 1s, drain: 0s, auto_revert: true}\n"
-	              "  backoff_max = 5s\n"
-	              "  stop_grace = 15s\n"
-	              "}\n",
-	              options->http_port, options->https_port,
-	              options->has_acme_root ? "  files = [\"" CADDY_ACME_ROOT "\"]\n" : "");
+	struct job_text *job = job_text_begin(INGRESS_JOB);
+	job_text_set(job, "type", "service");
+	set_command(options, job);
+	job_text_set_list(job, "nodes", &options->node, 1);
+	job_text_set(job, "priority", "90");
+	job_text_set(job, "ports", "{http: %u, https: %u}", options->http_port, options->https_port);
+	job_text_set(job, "env", "{CLUSTERD_DNS: \"node\", XDG_DATA_HOME: \"" INGRESS_VOLUME "\"}");
+	job_text_set(job, "volumes", "{" INGRESS_VOLUME ": \"" INGRESS_VOLUME "\"}");
+	job_text_set(job, "backup", "{" INGRESS_VOLUME ": live}");
+	job_text_set(job, "templates", "{\"Caddyfile\": \"" CADDY_TEMPLATE "\"}");
+	job_text_set(job, "on_change", "none");
+	if (options->has_acme_root)
+		job_text_set(job, "files", "[\"" CADDY_ACME_ROOT "\"]");
+	job_text_set(job, "health", "{tcp: \"http\", interval: 1s, failures: 10}");
+	job_text_set(job, "update", "{min_healthy: 1s, drain: 0s, auto_revert: true}");
+	job_text_set(job, "backoff_max", "5s");
+	job_text_set(job, "stop_grace", "15s");
+	job_text_end(job, out);
 }
 
 /* A logger that another log includes is left out of the default one, so it is named for both destinations. */

@@ -1,0 +1,30 @@
+/* See submit.h. */
+#include "apps/submit.h"
+
+#include "apps/job_text.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+void submit_write_job(const struct submitted_program *program, struct buffer *out)
+{
+	struct job_text *job = job_text_begin(program->name);
+	job_text_set(job, "type", "batch");
+	if (program->group == NULL || strcmp(program->group, "restart") != 0)
+		job_text_set(job, "retries", "0");
+	job_text_set(job, "program", "{path: \"%s\", sha256: \"%s\", size: %" PRIu64 ", at: [%s]}", program->name,
+	             program->hash, program->size, job_text_join(job, program->holders, program->holder_count, ", "));
+	job_text_set(job, "exec", "[\"./%s\"%s%s]", program->name, program->argument_count != 0 ? ", " : "",
+	             job_text_join(job, program->arguments, program->argument_count, ", "));
+	job_text_set(job, "count", "%" PRIu64, program->tasks);
+	job_text_set(job, "placement", "%s", program->placement);
+	if (program->node_count != 0)
+		job_text_set_list(job, "nodes", program->nodes, program->node_count);
+	if (program->workers != 0)
+		job_text_set(job, "workers", "%" PRIu64, program->workers);
+	if (program->group != NULL) {
+		job_text_set(job, "group", "%s", program->group);
+		job_text_set(job, "ports", "[\"peer\"]");
+	}
+	job_text_end(job, out);
+}

@@ -1,0 +1,28 @@
+/* Translates a submitted program into the batch job that runs it. */
+#ifndef CLUSTERD_APPS_SUBMIT_H
+#define CLUSTERD_APPS_SUBMIT_H
+
+#include "base/buffer.h"
+
+#include <stdint.h>
+
+/* The caller must have checked `name`, `hash`, `placement` and `group`, which are written as they are. */
+struct submitted_program {
+	const char *name;
+	const char *hash;
+	uint64_t size;
+	const char *const *holders; /* the nodes that have the program */
+	size_t holder_count;
+	const char *const *arguments;
+	size_t argument_count;
+	uint64_t tasks;
+	const char *placement;
+	const char *const *nodes;
+	size_t node_count;
+	uint64_t workers;  /* 0: not set */
+	const char *group; /* may be NULL */
+};
+
+void submit_write_job(const struct submitted_program *program, struct buffer *out);
+
+#endif
