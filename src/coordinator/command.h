@@ -146,7 +146,7 @@ enum control_action {
 	CONTROL_RESUME,
 	CONTROL_TERMINATE,
 	CONTROL_DELETE,
-	CONTROL_CANCEL_UNSEEN, /* completes the cancellation of a function that no worker was given; since version 6 */
+	CONTROL_CANCEL_UNSEEN, /* a cancellation waits only for calls that no worker was given; since version 6 */
 	CONTROL_END
 };
 
@@ -305,6 +305,8 @@ struct command {
 			msec deadline;        /* a duration; 0: none */
 			struct slice signal;  /* empty: none */
 			struct slice signal_key, signal_value;
+			msec debounce, debounce_max; /* 0: none. These and `many` since version 6 */
+			bool many;                   /* see log.proto */
 		} start;
 		struct {
 			uint64_t instance;

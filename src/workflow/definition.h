@@ -146,6 +146,7 @@ struct definition {
 	bool open;                        /* it takes any object as its arguments */
 	enum duty duty;
 	const struct definition *duties;  /* declared workflows, which have no program: a process for each duty */
+	const struct definition *step;    /* plain tasks, which are declared workflows without a function: their process */
 	const struct definition *schedule; /* declared workflows: the periodic job that they ask for, or NULL */
 	bool decides;                     /* workflows: it, or one that it calls, has a fail, signal or sleep of its own */
 	const struct definition *newer;   /* the next version, once that is registered */
@@ -160,6 +161,17 @@ struct definition {
 static inline uint32_t definition_version(const struct definition *definition)
 {
 	return definition->version & DEFINITION_VERSION_MASK;
+}
+
+static inline bool definition_is_function(const struct definition *definition)
+{
+	return definition->duties != NULL && definition->step == NULL;
+}
+
+/* What a call of this name runs: the step of a plain task, and otherwise the definition itself, which may be NULL. */
+static inline const struct definition *definition_to_call(const struct definition *definition)
+{
+	return definition != NULL && definition->step != NULL ? definition->step : definition;
 }
 
 /* How the output of a process becomes its result. A process that returns () needs to print nothing. */

@@ -101,12 +101,13 @@ enum {
 	/* Release 0.5 */
 	FEATURE_ALLOW_CALLS = 6,
 	FEATURE_BUILD_REPAIRS = 6, /* a build's origin, the correction of its environment, and reverts to five builds */
-	FEATURE_EARLY_CANCEL = 6,  /* a function that no worker has been given ends at its cancellation */
+	FEATURE_EARLY_CANCEL = 6,  /* a cancellation does not wait for a function or a run that no worker was given */
 	FEATURE_FILE_LINKS = 6,    /* symbolic links among the attachments */
 	FEATURE_FIRST_BUILD = 6,   /* an instance stays on the build that it began on */
 	FEATURE_KNOWN_IMAGES = 6,  /* the cluster remembers the configuration of each digest */
 	FEATURE_LINK_OWNERS = 6,   /* a link belongs to one cluster, and records its issuer */
 	FEATURE_PRIVATE_FILES = 6, /* uploads that are not in the table `file`, and that `read` cannot download */
+	FEATURE_PLAIN_TASKS = 6,   /* steps that can be started, many starts in one command, and debouncing */
 	FEATURE_REGISTRY_LOGINS = 6,
 	FEATURE_RELEASED_FILES = 6, /* a released build keeps no list of files */
 	FEATURE_SCHEDULE_STOPS = 6, /* stopping a worker job stops the schedules that its workflows declare */

@@ -45,6 +45,9 @@ static void encode_start(struct encoder *encoder, const struct command *command)
 	message->signal = to_bytes(command->start.signal);
 	message->signal_key = to_bytes(command->start.signal_key);
 	message->signal_value = to_bytes(command->start.signal_value);
+	message->debounce_ms = (uint64_t)command->start.debounce;
+	message->debounce_max_ms = (uint64_t)command->start.debounce_max;
+	message->many = command->start.many;
 	encoder->entry.start = message;
 }
 
@@ -427,6 +430,9 @@ static void decode_start(const Clusterd__Log__Start *message, struct command *co
 	command->start.signal = to_slice(message->signal);
 	command->start.signal_key = to_slice(message->signal_key);
 	command->start.signal_value = to_slice(message->signal_value);
+	command->start.debounce = (msec)message->debounce_ms;
+	command->start.debounce_max = (msec)message->debounce_max_ms;
+	command->start.many = message->many;
 }
 
 static void decode_signal(const Clusterd__Log__Signal *message, struct command *command)
