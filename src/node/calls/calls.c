@@ -166,7 +166,8 @@ void node_calls_review(struct node *node, const struct call *call)
 void node_calls_pause_changed(struct node *node, uint64_t instance)
 {
 	const struct running *running = machine_find(node->machine, instance);
-	if (running != NULL && running->phase == PHASE_CANCELLING && node_calls_withdraw_unseen(node, instance))
+	if (running != NULL && running->phase == PHASE_CANCELLING &&
+	    (node_calls_withdraw_unseen(node, instance) || node_calls_only_unseen_runs(node, running)))
 		node_calls_cancel_unseen(node, instance);
 	for (const struct call *call = running != NULL ? running->calls : NULL; call != NULL; call = call->next)
 		node_calls_review(node, call);
@@ -175,8 +176,11 @@ void node_calls_pause_changed(struct node *node, uint64_t instance)
 void node_calls_ready(struct node *node, uint64_t instance, uint32_t ref)
 {
 	const struct call *call = machine_call(node->machine, instance, ref);
-	if (call != NULL && call->state == CALL_READY && call->process->settings.job == NULL)
-		node_calls_offer_after(node, call, node_calls_last_attempt(node, call), OFFER_READY);
+	if (call == NULL || call->state != CALL_READY || call->process->settings.job != NULL)
+		return;
+	node_calls_offer_after(node, call, node_calls_last_attempt(node, call), OFFER_READY);
+	if (code_run_is_unwanted(call))
+		node_calls_review(node, call);
 }
 
 void node_calls_failing(struct node *node, uint64_t instance)

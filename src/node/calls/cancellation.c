@@ -3,7 +3,10 @@
  *
  * The exception is a function that no worker was given: it has nothing to clean up, and would run its first step before
  * it saw the cancellation. The log does not say who was given an activation, since that would cost every instance a
- * sync. Only the leader under which the function began knows it, and tells the state machine. */
+ * sync. Only the leader under which the function began knows it, and tells the state machine.
+ *
+ * A cancellation waits for the runs that may have begun. In the same way, the leader holds back those that still wait
+ * for a slot, and tells the state machine when no others are left. */
 #include "node/calls/internal.h"
 #include "workflow/code/signature.h"
 
@@ -24,6 +27,25 @@ void node_calls_cancel_unseen(struct node *node, uint64_t instance)
 {
 	node_propose(node, &(struct command){.kind = COMMAND_CONTROL, .control = {instance, CONTROL_CANCEL_UNSEEN}},
 	             true);
+}
+
+bool node_calls_holds_unseen_run(const struct node *node, const struct call *call)
+{
+	return code_run_is_unwanted(call) && versions_current(node) >= FEATURE_EARLY_CANCEL &&
+	       dispatch_is_new(node->calls->dispatch, call->owner->id, call->ref);
+}
+
+bool node_calls_only_unseen_runs(const struct node *node, const struct running *running)
+{
+	bool any = false;
+	for (const struct call *call = running->calls; call != NULL && running->code != NULL; call = call->next) {
+		if (call->state >= CALL_DONE || !(ref_is_activation(call->ref) || code_call_delays_cancel(call)))
+			continue;
+		if (!node_calls_holds_unseen_run(node, call))
+			return false;
+		any = true;
+	}
+	return any;
 }
 
 static bool offers(const struct site_worker *worker, const struct definition *workflow)

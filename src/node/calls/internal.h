@@ -66,6 +66,11 @@ void frames_send_heartbeat(struct node *node, uint64_t member, struct call_id ca
 /* file_gate.c: passes the result of a call to the sequencer, once its files are on a majority of the voters. */
 void files_add_result(struct node *node, const struct call *call, struct returned *take_returned);
 
+/* cancellation.c */
+bool node_calls_holds_unseen_run(const struct node *node, const struct call *call);
+/* Whether the function's cancellation waits for such runs and nothing else. */
+bool node_calls_only_unseen_runs(const struct node *node, const struct running *running);
+
 /* activations.c */
 void activation_add_answer(struct node *node, struct call_id call, struct text *answer, struct text *metadata);
 /* The part of a failure's metadata that the state machine needs, as a new reference, or NULL. */

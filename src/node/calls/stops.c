@@ -243,7 +243,7 @@ bool stops_hold(const struct node *node, const struct call *call)
 	if (call->kind != INSTANCE_CALL_PROCESS || call->state >= CALL_DONE)
 		return false;
 	const struct stopping_instance *instance = find_instance(node, call->owner->id);
-	if (code_call_awaits_answer(call))
+	if (code_call_awaits_answer(call) || node_calls_holds_unseen_run(node, call))
 		return true;
 	if (instance == NULL || !call_is_cleanup(call))
 		return false;

@@ -75,20 +75,30 @@ static bool delays_cancellation(const struct call *call)
 	return call->process->duty != DUTY_CALL && !run_is_interruptible(text_slice(call->args));
 }
 
-/* A run that waits for its limits has not begun, and might wait for long. */
-static bool is_active(const struct call *run)
+static bool has_begun(const struct call *run)
 {
-	struct process_settings limits;
-	return run->state == CALL_RUNNING ||
-	       (run->state == CALL_READY &&
-	        (run->attempts != 0 || !run_settings_limits(text_slice(run->args), &limits)));
+	return run->state == CALL_RUNNING || run->attempts != 0;
 }
 
-static bool has_active_run(const struct running *running)
+/* A run that waits for its limits has not begun, and might wait for long. Any other may be on its way to a worker. */
+bool code_call_delays_cancel(const struct call *call)
+{
+	struct process_settings limits;
+	return call->kind == INSTANCE_CALL_PROCESS && call->state <= CALL_RUNNING && delays_cancellation(call) &&
+	       (has_begun(call) || !run_settings_limits(text_slice(call->args), &limits));
+}
+
+bool code_run_is_unwanted(const struct call *call)
+{
+	const struct code_state *state = call->owner->code;
+	return state != NULL && state->is.cancel == CANCEL_PENDING && call->process->duty == DUTY_RUN &&
+	       !has_begun(call) && call->ref >= state->maybe_begun_below;
+}
+
+static bool has_active_run(const struct running *running, bool only_begun)
 {
 	for (const struct call *call = running->calls; call != NULL; call = call->next) {
-		if (call->kind == INSTANCE_CALL_PROCESS && call->state <= CALL_RUNNING && delays_cancellation(call) &&
-		    is_active(call))
+		if ((!only_begun || has_begun(call)) && code_call_delays_cancel(call))
 			return true;
 	}
 	return false;
@@ -114,14 +124,19 @@ static int raise_cancel_in_turn(struct machine *machine, struct code_state *stat
 	return journal_raise_cancel(machine, state);
 }
 
-int code_continue(struct machine *machine, struct running *running)
+/* With `others_held`, the leader holds back all runs that are not recorded as begun. */
+static int continue_function(struct machine *machine, struct running *running, bool others_held)
 {
 	struct code_state *state = running->code;
 	if (running->finished || state == NULL || state->activation != NULL)
 		return 0;
 	if (state->is.cancel == CANCEL_PENDING) {
-		if (has_active_run(running))
+		if (has_active_run(running, true))
 			return 0;
+		if (!others_held && has_active_run(running, false)) {
+			effect_add(machine, EFFECT_PAUSE_CHANGED, running->id); /* see node/calls/cancellation.c */
+			return 0;
+		}
 		int code = raise_cancel_in_turn(machine, state);
 		if (code != 0)
 			return code;
@@ -134,6 +149,11 @@ int code_continue(struct machine *machine, struct running *running)
 	state->is.until = state->is.latest;
 	state->inbox_sent = state->inbox.size;
 	return activation_offer(machine, activation_create(machine, state));
+}
+
+int code_continue(struct machine *machine, struct running *running)
+{
+	return continue_function(machine, running, false);
 }
 
 int code_begin(struct machine *machine, struct running *running)
@@ -192,7 +212,7 @@ const struct call *code_first_activation(const struct running *running)
 int code_cancel_unseen(struct machine *machine, struct running *running)
 {
 	if (code_first_activation(running) == NULL)
-		return 0;
+		return continue_function(machine, running, true);
 	/* The request to cancel it may have been refused, for example because its session had expired. */
 	if (running->code->is.cancel == CANCEL_NONE)
 		return activation_offer(machine, running->code->activation);
@@ -622,6 +642,8 @@ int code_take_answer(struct machine *machine, struct call *activation, const str
 	} else if (answer.blocked.size != 0) {
 		code = block(machine, activation, returned->attempt, answer.blocked, answer.message);
 	} else {
+		if (attempt_number(returned->attempt) > 1)
+			state->maybe_begun_below = state->is.next_ref + answer.count;
 		code = apply_answer(machine, state, &answer, returned->metadata, error);
 		arena_finish(&arena);
 		return code;

@@ -30,7 +30,7 @@ int code_take_answer(struct machine *machine, struct call *activation, const str
                      struct error *error);
 int code_fire(struct machine *machine, struct call *call, msec due); /* one of its timers, which has been deleted */
 int code_cancel(struct machine *machine, struct running *running, struct error *error);
-/* The leader has withdrawn the first activation before any worker was given it. */
+/* The leader holds back the first activation, or the runs that have not begun, and no worker was given them. */
 int code_cancel_unseen(struct machine *machine, struct running *running);
 void code_unpaused(struct machine *machine, struct running *running);
 /* For a run in backoff whose worker has not reported the end of its attempt. */

@@ -71,6 +71,9 @@ struct code_state {
 	/* While an answer is applied: the current command, and the first that may be a run without its outcome. */
 	const struct code_command *applying, *unrecorded;
 
+	/* Not replicated: a lost attempt of an activation may have begun the runs with lower references. */
+	uint64_t maybe_begun_below;
+
 	bool may_hold_messages; /* false: no open call has a queued signal or a fired timer */
 
 	/* Not replicated: the entries of the outcomes after `answered`, which spare the worker a read of the journal. */
