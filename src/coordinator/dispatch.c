@@ -21,6 +21,9 @@ static bool queue_before(const void *left_item, const void *right_item)
 {
 	const struct waiting *left = left_item;
 	const struct waiting *right = right_item;
+	/* Runs that have begun occupy their slots already, so no other call may be given those. */
+	if ((left->process->duty == DUTY_STARTED) != (right->process->duty == DUTY_STARTED))
+		return left->process->duty == DUTY_STARTED;
 	return left->priority != right->priority ? left->priority > right->priority : left->turn < right->turn;
 }
 
