@@ -8,6 +8,6 @@ case $1 in
 	exit 65
 	;;
 esac
-# The instance and call are the same in every attempt, so a repeated step does not send a second message.
+# The key is the same in every attempt, so a repeated step does not send a second message.
 mkdir -p "$2"
-echo "To: $1" >"$2/$CLUSTERD_INSTANCE-$CLUSTERD_CALL"
+echo "To: $1" >"$2/$CLUSTERD_IDEMPOTENCY_KEY"

@@ -14,7 +14,7 @@ const IDLE_MS = 7 * 86_400_000;
 
 // A step can run more than once. A real payment provider takes this key, and charges once for it.
 function charge(call, cents) {
-  return `charged ${cents} cents with the key ${call.instance}/${call.ref}`;
+  return `charged ${cents} cents with the key ${call.idempotencyKey}`;
 }
 
 const worker = new Worker();

@@ -29,7 +29,7 @@ class Change:
 def charge(cents: int) -> str:
     # A step can run more than once. A real payment provider takes this key, and charges once for it.
     call = clusterd.current_call()
-    return f"charged {cents} cents with the key {call.instance}/{call.ref}"
+    return f"charged {cents} cents with the key {call.idempotency_key}"
 
 
 @worker.workflow

@@ -13,7 +13,7 @@ const charge = worker.step(
   ({ order }, call) => {
     if (order.cents > 100_000) throw new NonRetryableError("the card was declined");
     // A real payment service would get this as the idempotency key, which is the same for every attempt.
-    call.log(`charging ${order.cents} cents as ${call.instance}/${call.ref}`);
+    call.log(`charging ${order.cents} cents as ${call.idempotencyKey}`);
     return `receipt-${order.id}`;
   },
   { retries: 5, rate: "10/s" },

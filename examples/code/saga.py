@@ -38,7 +38,7 @@ def charge(order: Order) -> str:
     if order.cents > 100_000:
         raise clusterd.NonRetryableError("the card was declined")
     # A step can run more than once. A real payment provider takes this key, and charges once for it.
-    log.info("charging %d cents with the idempotency key %d/%d", order.cents, call.instance, call.ref)
+    log.info("charging %d cents with the idempotency key %s", order.cents, call.idempotency_key)
     return f"receipt-{order.id}"
 
 

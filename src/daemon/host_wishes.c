@@ -210,6 +210,7 @@ static void host_call_start(void *context, struct call_id call, const struct def
                             enum word_form words, struct slice secrets, struct slice traceparent)
 {
 	struct host *host = context;
+	executor_set_lineage(host->executor, node_lineage(host->node));
 	executor_start(host->executor, (struct executor_key){call.instance, call.ref, call.attempt}, process, args, words,
 	               secrets, traceparent);
 }

@@ -291,6 +291,8 @@ static void assign(struct worker *worker, const Clusterd__Wire__Assignment *assi
 	json_write_int(&json, "heartbeat_ms", (int64_t)assignment->heartbeat_ms);
 	if (assignment->started_ms != 0)
 		json_write_uint(&json, "started_ms", assignment->started_ms);
+	if (assignment->lineage[0] != '\0')
+		json_write_string(&json, "lineage", assignment->lineage);
 	if (assignment->traceparent[0] != '\0')
 		json_write_string(&json, "traceparent", assignment->traceparent);
 	json_end_object(&json);
@@ -587,8 +589,8 @@ const struct route worker_routes[] = {
 	{"POST", "/v1/workers/poll", "poll", "Hand in results and heartbeats, and wait for calls and cancellations", handle_poll,
 	 .permission = PERMISSION_WORK,
 	 .response = "{calls:[Assignment{call:string,process:string,version:integer,input:object,instance:integer,ref:integer,"
-	             "attempt:integer,timeout_ms:integer,heartbeat_ms:integer,started_ms?:integer,traceparent?:string}],"
-	             "cancel:[string],taken:[string],reset:boolean,"
+	             "attempt:integer,timeout_ms:integer,heartbeat_ms:integer,started_ms?:integer,traceparent?:string,"
+	             "lineage?:string}],cancel:[string],taken:[string],reset:boolean,"
 	             "protocol?:integer,warnings?:[{process:string,message:string}],signatures?:[{process:string,signature:string}]}",
 	 .parameters = PARAMETERS(
 		MEMBER("worker", AS_TEXT, "A random id that the worker keeps for its lifetime", .required = true),

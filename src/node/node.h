@@ -392,6 +392,8 @@ void node_call_pool_credit(struct node *node, struct call_id call, uint32_t pool
 /* The call never left its pool's queue. The leader dispatches the same attempt again. */
 void node_call_requeue(struct node *node, struct call_id call, uint32_t pool_calls);
 void node_call_heartbeat(struct node *node, struct call_id call);
+/* The cluster's lineage (catalog/tables/lineage.h), which comes with each call. Empty under a leader before 0.5. */
+const char *node_lineage(struct node *node);
 void node_files_replicated(struct node *node, uint64_t token, const struct error *failure); /* NULL: all are */
 void node_image_resolved(struct node *node, uint64_t token, const struct image_record *record, const struct error *failure);
 /* Whether the cluster knows this digest of the image. The record is always set, and is valid until the next call. */

@@ -187,7 +187,7 @@ class Workflows:
                 execution = Execution(definition, instance)
             elif execution is None:
                 execution, outcomes = replay(definition, instance, (await self._journal(assignment, 0))[0], after)
-            execution.origin = execution.origin or origin_of(assignment)
+            execution.origin = {**origin_of(assignment), **execution.origin}
             execution.log, execution.origin["retried"] = call.log, activation.get("retried")
             due = [each for each in outcomes or [] if each["seq"] <= activation["until"]]
             await self._deliver(job, execution, due, execution.conclude)

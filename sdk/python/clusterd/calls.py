@@ -7,6 +7,7 @@ import collections
 import contextlib
 import contextvars
 import functools
+import hashlib
 import inspect
 import logging
 import math
@@ -52,15 +53,14 @@ running_call: contextvars.ContextVar[Call | None] = contextvars.ContextVar("clus
 
 def origin_of(assignment: Mapping[str, Any]) -> dict[str, Any]:
     """Returns what a call says about the start of its instance."""
-    return {name: assignment[name] for name in ("traceparent", "started_ms") if name in assignment}
+    return {name: assignment[name] for name in ("traceparent", "started_ms", "lineage") if name in assignment}
 
 
 class Call:
     """One attempt of a call.
 
-    `instance` and `ref` are the same for every attempt, so together they make an idempotency key. `cancelled` is set
-    when the result is no longer needed; a function that is not async should check it during long work. `traceparent` is
-    the W3C trace context with which the instance was started, if any.
+    `cancelled` is set when the result is no longer needed; a function that is not async should check it during long
+    work. `traceparent` is the W3C trace context with which the instance was started, if any.
     """
 
     _worker = ""
@@ -81,6 +81,14 @@ class Call:
         self._assignment = assignment
         self._client = client
         self._directory: str | None = assignment.get("directory")
+
+    @property
+    def idempotency_key(self) -> str:
+        """32 hexadecimal digits that are the same in all attempts, and differ between steps, forks and clusters."""
+        if "lineage" not in self._assignment:
+            raise Error("idempotency_key needs release 0.5 or later on the leader and on this worker's node")
+        text = f"{self._assignment['lineage']} {self.instance} {self.ref} {self.process}"
+        return hashlib.sha256(text.encode()).hexdigest()[:32]
 
     @property
     def cancelled(self) -> threading.Event:

@@ -1,5 +1,6 @@
 // Runs the attempts of a worker's steps, whether they arrive over HTTP or as the lines of a pool program.
 import { AsyncResource } from "node:async_hooks";
+import { createHash } from "node:crypto";
 import { copyFile, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join, resolve, sep } from "node:path";
@@ -34,12 +35,14 @@ export interface Assignment extends Origin {
   timeout_ms?: number;
 }
 
-/** One attempt of a call. `instance` and `ref` are the same for every attempt, so together they make an idempotency key. */
+/** One attempt of a call. */
 export interface Call {
   readonly process: string;
   readonly instance: number;
   readonly ref: number;
   readonly attempt: number;
+  /** 32 hexadecimal digits that are the same in all attempts, and differ between steps, forks and clusters. */
+  readonly idempotencyKey: string;
   /** Aborted when the result is no longer needed. */
   readonly signal: AbortSignal;
   /** Adds a line, formatted as by `console.log`, to the step's log, which `workflow logs` and the web UI show. */
@@ -142,10 +145,20 @@ export class Attempt implements Call {
     private writeLog?: (text: string) => void,
   ) {
     ({ process: this.process, instance: this.instance, ref: this.ref, attempt: this.attempt } = place);
-    this.origin = { traceparent: place.traceparent, started_ms: place.started_ms };
+    this.origin = { traceparent: place.traceparent, started_ms: place.started_ms, lineage: place.lineage };
     this.traceparent = place.traceparent;
     this.#directory = place.directory;
     this.#client = client;
+  }
+
+  get idempotencyKey(): string {
+    const { lineage } = this.origin;
+    if (!lineage)
+      throw new ClusterdError("idempotencyKey needs release 0.5 or later on the leader and on this worker's node");
+    return createHash("sha256")
+      .update(`${lineage} ${this.instance} ${this.ref} ${this.process}`)
+      .digest("hex")
+      .slice(0, 32);
   }
 
   // Most calls never use their signal, and creating one is a noticeable part of a short call.

@@ -63,6 +63,7 @@ struct executor {
 	struct children *children;
 	struct executor_options options; /* defaults filled in; not its strings */
 	char *node_name;
+	char *lineage; /* NULL: unknown */
 	char *pool_directory; /* NULL: none for all */
 	struct executor_handler handler;
 	void *context;

@@ -1,11 +1,29 @@
 #include "executor/calls/command_line.h"
 #include "executor/calls/variables.h"
+#include "wire/crypto/digest.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define OWN_VARIABLES 9
+#define OWN_VARIABLES 10
+#define IDEMPOTENCY_KEY_SIZE 32
 #define DEFAULT_PATH "/usr/local/bin:/usr/bin:/bin"
+
+/* The SDKs derive the same key. Users store it, so the formula must never change. */
+static void set_idempotency_key(struct variables *variables, const struct environment *environment)
+{
+	struct digest *digest = digest_create();
+	char numbers[40];
+	char hex[DIGEST_SIZE];
+	snprintf(numbers, sizeof numbers, " %" PRIu64 " %" PRIu32 " ", environment->key->instance, environment->key->ref);
+	digest_add(digest, slice_of(environment->lineage));
+	digest_add(digest, slice_of(numbers));
+	digest_add(digest, environment->process);
+	digest_end(digest, hex);
+	digest_destroy(digest);
+	variables_set(variables, SLICE("CLUSTERD_IDEMPOTENCY_KEY"), (struct slice){hex, IDEMPOTENCY_KEY_SIZE});
+}
 
 const char *const *command_line_environment(const struct environment *environment, struct arena *arena)
 {
@@ -20,6 +38,8 @@ const char *const *command_line_environment(const struct environment *environmen
 		variables_set_number(&variables, "CLUSTERD_INSTANCE", environment->key->instance);
 		variables_set_number(&variables, "CLUSTERD_CALL", environment->key->ref);
 		variables_set_number(&variables, "CLUSTERD_ATTEMPT", environment->key->attempt & EXECUTOR_ATTEMPT_MASK);
+		if (environment->lineage != NULL)
+			set_idempotency_key(&variables, environment);
 	}
 	if (environment->traceparent[0] != '\0')
 		variables_set(&variables, SLICE("TRACEPARENT"), slice_of(environment->traceparent));

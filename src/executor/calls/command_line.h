@@ -15,6 +15,7 @@ struct environment {
 	uint32_t variable_count;
 	bool in_image; /* which provides PATH and HOME */
 	const char *traceparent; /* empty: none */
+	const char *lineage;     /* of the cluster; NULL: unknown */
 };
 
 /* "NAME=value", NULL at the end; in the arena. */

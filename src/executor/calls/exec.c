@@ -196,7 +196,8 @@ static int execute(struct exec_call *call, struct error *error)
 	if (result == 0) {
 		const struct environment environment = {call->call.directory, executor->node_name, call->call.process->name,
 		                                        &call->call.key, env, settings->env_count,
-		                                        settings->isolation.image.name.size != 0, call->traceparent};
+		                                        settings->isolation.image.name.size != 0, call->traceparent,
+		                                        executor->lineage};
 		options.env = secret_values_environment(call->call.secrets, command_line_environment(&environment, &arena), &arena);
 		options.no_core_dumps = call->call.secrets != NULL;
 		options.directory = call->call.directory;

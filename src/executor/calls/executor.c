@@ -275,6 +275,7 @@ void executor_destroy(struct executor *executor)
 	buffer_finish(&executor->scratch);
 	heap_finish(&executor->clocks);
 	mem_free(executor->node_name);
+	mem_free(executor->lineage);
 	mem_free(executor->pool_directory);
 	mem_free(executor);
 }
@@ -291,6 +292,12 @@ uint32_t executor_room(const struct executor *executor, const struct definition 
 	if (process->settings.pool_count > 0)
 		return pool_room(executor, process);
 	return taken < executor->options.exec_slots ? executor->options.exec_slots - taken : 0;
+}
+
+void executor_set_lineage(struct executor *executor, const char *lineage)
+{
+	if (executor->lineage == NULL && lineage[0] != '\0')
+		executor->lineage = mem_string(lineage);
 }
 
 void executor_start(struct executor *executor, struct executor_key key, const struct definition *process,

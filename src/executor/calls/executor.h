@@ -77,6 +77,8 @@ void executor_destroy(struct executor *executor);
 bool executor_serves(const struct definition *process);
 /* How many more calls it would start at once now. */
 uint32_t executor_room(const struct executor *executor, const struct definition *process);
+/* The id from which the idempotency keys of calls are derived. The first one that is not empty stays. */
+void executor_set_lineage(struct executor *executor, const char *lineage);
 /* Starts a call; `args` is held. Errors come by `finished`, never from inside this call. The definition must live on.
  * `secrets` is a bundle of wire/crypto/user_secret.h, or empty. */
 void executor_start(struct executor *executor, struct executor_key key, const struct definition *process,

@@ -70,9 +70,13 @@ void pool_child_send(struct pool_child *child, struct pool_call *call)
 	if (call->call.directory != NULL) {
 		buffer_append_string(&end, ",\"directory\":");
 		json_quote(&end, slice_of(call->call.directory));
-		buffer_append_string(&end, "}\n");
-		parts[3] = buffer_slice(&end);
 	}
+	if (call->call.executor->lineage != NULL) {
+		buffer_append_string(&end, ",\"lineage\":");
+		json_quote(&end, slice_of(call->call.executor->lineage));
+	}
+	buffer_append_string(&end, "}\n");
+	parts[3] = buffer_slice(&end);
 	call->child = child;
 	call_started(&call->call, child->piped);
 	HASH_ADD(by_id, child->calls, id, sizeof call->id, call);
@@ -441,7 +445,8 @@ static int execute(struct pool_child *child, struct error *error)
 	if (result == 0) {
 		const char *directory = directory_of(child);
 		const struct environment environment = {directory, executor->node_name, slice_of(pool->name), NULL,
-		                                        settings->env, settings->env_count, settings->isolation.image.name.size != 0, ""};
+		                                        settings->env, settings->env_count, settings->isolation.image.name.size != 0, "",
+		                                        NULL};
 		const struct child_options options = {
 			.argv = pool->words,
 			.isolation = isolation,

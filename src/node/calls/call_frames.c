@@ -37,6 +37,7 @@ void frames_send_order(struct node *node, uint64_t member, const struct call_ord
 	if (order->traceparent.size != 0)
 		message.traceparent = (char *)(uintptr_t)order->traceparent.data;
 	message.started_ms = (uint64_t)order->started_ms;
+	message.lineage = (char *)(uintptr_t)node_lineage(node);
 	message.secrets = (ProtobufCBinaryData){order->secrets.size, (uint8_t *)(uintptr_t)order->secrets.data};
 	buffer_clear(&node->scratch);
 	buffer_append_slice(&node->scratch, order->process);
@@ -250,6 +251,8 @@ static void take_order(struct node *node, uint64_t member, const Clusterd__Wire_
 	struct text *args;
 	if (member != node->calls->runner.leader)
 		return;
+	if (node->calls->lineage.size == 0)
+		buffer_append_string(&node->calls->lineage, message->lineage);
 	args = text_create(payload);
 	runner_order(node, &(struct call_order){
 		.call = {message->instance, message->ref, message->attempt},

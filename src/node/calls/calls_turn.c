@@ -3,6 +3,7 @@
 #include "node/calls/internal.h"
 
 #include "base/memory.h"
+#include "catalog/tables/lineage.h"
 #include "coordinator/state/instances/call_limits.h"
 
 /* Entries that tell where calls run wait this long for others to share their sync with: nobody waits for them, and after a
@@ -55,7 +56,19 @@ void calls_destroy(struct node *node)
 	dispatch_destroy(calls->dispatch);
 	sequencer_destroy(calls->sequencer);
 	buffer_finish(&calls->reencryption.after);
+	buffer_finish(&calls->lineage);
 	mem_free(calls);
+}
+
+const char *node_lineage(struct node *node)
+{
+	struct buffer *lineage = &node->calls->lineage;
+	if (lineage->size == 0 && node->ready && catalog_lineage(node->catalog, lineage) != 0) {
+		struct error error;
+		error_set(&error, ERR_IO, "cannot read the catalog: %s", catalog_error(node->catalog));
+		node_fail(node, &error);
+	}
+	return buffer_string(lineage);
 }
 
 void calls_withdraw(struct node *node, uint64_t instance, uint32_t ref)

@@ -47,6 +47,7 @@ struct calls {
 	struct runner runner;
 	struct supply supply;
 	struct reencryption reencryption;
+	struct buffer lineage; /* see node_lineage */
 	bool secrets_changed;
 	struct held *held; /* what waits for files */
 	size_t held_bytes;

@@ -166,6 +166,7 @@ void worker_send_order(struct node *node, const struct worker *worker, const str
 	if (order->traceparent.size != 0)
 		message.traceparent = (char *)(uintptr_t)order->traceparent.data;
 	message.started_ms = (uint64_t)order->started_ms;
+	message.lineage = (char *)(uintptr_t)node_lineage(node);
 	uint64_t receipts[RECEIPTS_MAX] = {0};
 	if (worker->origin.id != 0)
 		receipts_of(node, worker->origin.id, worker->workflows != NULL, order->call, receipts);

@@ -13,6 +13,7 @@ import heapq
 import inspect
 import itertools
 import random
+import uuid
 import weakref
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, TypeVar, cast
 
@@ -70,6 +71,7 @@ class Simulation:
         self._known = worker.definitions if worker else {}
         self._replays = replay
         self._seed = seed
+        self._lineage = uuid.uuid4().hex
         self._random = random.Random(seed)
         self._start_ms = self._now_ms = timestamp(start)
         self._replaced: dict[str, Callable[..., Any]] = {}
@@ -442,7 +444,8 @@ class Simulation:
             return
         settings: Entry = command
         middleware = instance.execution.definition.middleware
-        call = Call({"process": name, "instance": instance.id, "ref": ref, "attempt": number}, None, instance.log)
+        place = {"process": name, "instance": instance.id, "ref": ref, "attempt": number, "lineage": self._lineage}
+        call = Call(place, None, instance.log)
         call._chunks = Chunks(instance, ref, number)
         call._make_link = lambda _: f"https://links.invalid/{instance.id}/{ref}"  # type: ignore[assignment]
         convert: Callable[[Any], bytes] = functools.partial(encode_step_result, None)

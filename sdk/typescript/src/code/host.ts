@@ -324,9 +324,9 @@ export class Host {
 
   // --- runs
 
-  #begin({ instance, traceparent, started_ms }: Assignment, run: Run): Early | undefined {
+  #begin({ instance, traceparent, started_ms, lineage }: Assignment, run: Run): Early | undefined {
     if (!this.slots.hasFree || this.session.stopping) return undefined;
-    const place = { process: run.name, instance, ref: run.ref, attempt: 1, traceparent, started_ms };
+    const place = { process: run.name, instance, ref: run.ref, attempt: 1, traceparent, started_ms, lineage };
     const attempt = new Attempt(place, this.client);
     const early: Early = { attempt, result: this.slots.run(attempt, run), ended: undefined };
     if (early.result instanceof Promise) early.result = early.result.then((ended) => (early.ended = ended));

@@ -9,6 +9,7 @@ import { DEFAULTS } from "./verdicts.js";
 export interface Origin {
   traceparent?: string;
   started_ms?: number;
+  lineage?: string;
   /** How often the instance has been retried. Only an activation says it. */
   retried?: number;
 }

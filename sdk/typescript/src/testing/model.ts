@@ -350,7 +350,7 @@ export class Model {
   }
 
   #attempt(name: string, ref: number, number: number, work: Work, isEarly = false): Begun {
-    const place = { process: name, instance: this.id, ref, attempt: number };
+    const place = { process: name, instance: this.id, ref, attempt: number, lineage: this.world.lineage };
     const call = new Attempt(place, undefined, (text) => (this.logged += text));
     if (!isEarly) this.#connect(call);
     return { call, result: call.start(work, this.code.middleware) };

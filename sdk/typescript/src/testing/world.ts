@@ -1,4 +1,5 @@
 // What the instances of a TestCluster share: virtual time with its events, keys and queues, and the functions of steps.
+import { randomUUID } from "node:crypto";
 import type { Call } from "../calls.js";
 import { checks } from "../code/checks.js";
 import { checkLabels, type StartOptions } from "../options.js";
@@ -13,6 +14,7 @@ type Placement = TestStartOptions & { reuseKey?: boolean };
 
 export class World {
   now: number;
+  readonly lineage = randomUUID();
   readonly attempts: string[] = [];
   /** The instances that need an activation. */
   readonly awake = new Set<Model>();
