@@ -3,6 +3,8 @@
  * request waits in the node, which wakes it when chunks are applied. */
 #include "http/workers.h"
 
+#include "base/json_reader.h"
+
 #define COMMENT_MS 15000
 #define BUSY_MS 100
 
@@ -126,20 +128,13 @@ static void on_timer(void *context)
 		read_next(exchange);
 }
 
-static struct slice member(struct slice object, const char *name)
-{
-	struct slice value = SLICE("null");
-	json_member(object, slice_of(name), &value);
-	return value;
-}
-
 /* The state machine has stored each value on one line. Returns the position of the last chunk. */
 static uint64_t append_events(struct buffer *out, struct slice page, uint64_t position)
 {
 	struct json_iterator chunks;
 	struct slice key;
 	struct slice chunk;
-	json_iterate(&chunks, member(page, "items"));
+	json_iterate(&chunks, json_get(page, "items"));
 	while (json_next(&chunks, &key, &chunk))
 		buffer_format(out, "id: %" PRIu64 "\ndata: %.*s\n\n", ++position, SLICE_ARGS(chunk));
 	return position;
@@ -157,10 +152,10 @@ static void take_page(struct exchange *exchange, const Clusterd__Wire__Response 
 	}
 	if (page.size != 0)
 		body->after = append_events(&events, page, body->after);
-	bool ends = page.size != 0 && slice_is(member(page, "finished"), "true") &&
-	            slice_is(member(page, "more"), "false");
+	bool ends = page.size != 0 && slice_is(json_get(page, "finished"), "true") &&
+	            slice_is(json_get(page, "more"), "false");
 	if (ends)
-		buffer_format(&events, "event: end\ndata: {\"state\":%.*s}\n\n", SLICE_ARGS(member(page, "state")));
+		buffer_format(&events, "event: end\ndata: {\"state\":%.*s}\n\n", SLICE_ARGS(json_get(page, "state")));
 	if (events.size != 0)
 		write_text(exchange, buffer_slice(&events), ends ? reply_stream_end : read_next);
 	else

@@ -1,7 +1,7 @@
 /* See task_listing.h. */
 #include "wire/task_listing.h"
 
-#include "base/json.h"
+#include "base/json_reader.h"
 
 enum { ALLOCATION, NODE, JOB, TASK, NODE_NAME, IMAGE, VOLUMES, COLUMNS };
 
@@ -20,13 +20,6 @@ static bool next_row(struct json_iterator *rows, struct slice *cells)
 	return true;
 }
 
-static uint64_t number_of(struct slice cell)
-{
-	long long number = 0;
-	json_integer(cell, 0, INT64_MAX, &number);
-	return (uint64_t)number;
-}
-
 bool task_listing_next(struct slice rows, uint64_t *node, uint64_t *job)
 {
 	struct json_iterator iterator;
@@ -35,8 +28,8 @@ bool task_listing_next(struct slice rows, uint64_t *node, uint64_t *job)
 	uint64_t last_job = *job;
 	bool found = false;
 	for (json_iterate(&iterator, rows); next_row(&iterator, cells);) {
-		uint64_t its_node = number_of(cells[NODE]);
-		uint64_t its_job = number_of(cells[JOB]);
+		uint64_t its_node = (uint64_t)json_number(cells[NODE]);
+		uint64_t its_job = (uint64_t)json_number(cells[JOB]);
 		if (its_node == 0 || its_node < last_node || (its_node == last_node && its_job <= last_job) ||
 		    (found && (its_node > *node || (its_node == *node && its_job > *job))))
 			continue;

@@ -3,6 +3,7 @@
 #include "executor/calls/directory_listing.h"
 
 #include "base/json.h"
+#include "base/json_writer.h"
 #include "base/memory.h"
 #include "workflow/types/file_value.h"
 
@@ -106,11 +107,11 @@ static int list_entry(struct listing *listing)
 		return list_directory(listing);
 	if (!S_ISREG(status.st_mode))
 		return refuse(listing, ERR_INVALID, "it is neither a regular file nor a directory");
-	buffer_append_string(&listing->files, listing->files.size > 0 ? ",{\"path\":" : "{\"path\":");
-	json_quote(&listing->files, inner_path(listing));
-	buffer_append_string(&listing->files, ",\"file\":");
-	json_quote(&listing->files, buffer_slice(&listing->path));
-	buffer_append_char(&listing->files, '}');
+	struct json_writer json = {.out = &listing->files, .comma = listing->files.size > 0};
+	json_begin_object(&json, NULL);
+	json_write_slice(&json, "path", inner_path(listing));
+	json_write_slice(&json, "file", buffer_slice(&listing->path));
+	json_end_object(&json);
 	return 0;
 }
 

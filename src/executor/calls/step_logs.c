@@ -3,7 +3,7 @@
  * "removed" has one bit for each instance, which is set when a log of that instance is deleted. */
 #include "executor/calls/step_logs.h"
 
-#include "base/json.h"
+#include "base/json_reader.h"
 #include "base/json_writer.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -155,15 +155,6 @@ static bool write_call_file(const char *directory, const struct step_log_entry *
 	return written;
 }
 
-static uint64_t number_in(struct slice object, const char *name)
-{
-	struct slice value;
-	long long number = 0;
-	if (json_member(object, slice_of(name), &value))
-		json_integer(value, 0, INT64_MAX, &number);
-	return (uint64_t)number;
-}
-
 static void read_call_file(struct step_logs *logs, uint64_t id)
 {
 	char text[CALL_FILE_MAX];
@@ -182,11 +173,11 @@ static void read_call_file(struct step_logs *logs, uint64_t id)
 	json_unquote(&process, name);
 	const struct step_log_entry entry = {
 		.id = id,
-		.instance = number_in(object, "instance"),
-		.ref = (uint32_t)number_in(object, "ref"),
-		.attempt = (uint32_t)number_in(object, "attempt"),
-		.allocation = number_in(object, "allocation"),
-		.standard_output = number_in(object, "stdout") != 0,
+		.instance = (uint64_t)json_get_number(object, "instance"),
+		.ref = (uint32_t)json_get_number(object, "ref"),
+		.attempt = (uint32_t)json_get_number(object, "attempt"),
+		.allocation = (uint64_t)json_get_number(object, "allocation"),
+		.standard_output = json_get_number(object, "stdout") != 0,
 		.process = (char *)(uintptr_t)buffer_string(&process),
 	};
 	add_entry(logs, &entry);

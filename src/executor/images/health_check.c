@@ -1,7 +1,7 @@
 /* See health_check.h. The defaults are Docker's. */
 #include "executor/images/health_check.h"
 
-#include "base/json.h"
+#include "base/json_reader.h"
 #include "base/memory.h"
 #include "executor/files/file_io.h"
 
@@ -14,19 +14,11 @@
 #define DEFAULT_FAILURES 3
 #define NANOSECONDS_PER_MS 1000000
 
-static struct slice member(struct slice object, const char *name)
-{
-	struct slice value = SLICE("null");
-	if (json_kind(object) == JSON_OBJECT)
-		json_member(object, slice_of(name), &value);
-	return value;
-}
-
 /* Zero, like a missing member, asks for the default. */
 static long long number(struct slice object, const char *name, long long unit, long long most, long long otherwise)
 {
 	long long value;
-	struct slice text = member(object, name);
+	struct slice text = json_get(object, name);
 	if (json_kind(text) != JSON_NUMBER || json_integer(text, 1, INT64_MAX, &value) != 0)
 		return otherwise;
 	return value / unit > most ? most : value < unit ? 1 : value / unit;
@@ -71,10 +63,10 @@ static void take_command(struct slice test, struct slice shell, struct arena *ar
 
 int image_check_parse(struct slice config, struct arena *arena, struct job_check *check, struct error *error)
 {
-	struct slice settings = member(json_check(config, NULL) == 0 ? json_trim(config) : SLICE("null"), "config");
-	struct slice health = member(settings, "Healthcheck");
+	struct slice settings = json_get(json_check(config, NULL) == 0 ? json_trim(config) : SLICE("null"), "config");
+	struct slice health = json_get(settings, "Healthcheck");
 	check->exec_count = 0;
-	take_command(member(health, "Test"), member(settings, "Shell"), arena, check);
+	take_command(json_get(health, "Test"), json_get(settings, "Shell"), arena, check);
 	if (check->exec_count == 0)
 		return error_set(
 			error, ERR_NOT_FOUND,

@@ -2,6 +2,7 @@
 #include "executor/images/pull.h"
 
 #include "base/json.h"
+#include "base/json_writer.h"
 #include "executor/images/outline.h"
 
 #include <errno.h>
@@ -99,17 +100,23 @@ static const char *host_of(const char *login)
 static const char *credentials(void)
 {
 	struct buffer text = BUFFER_EMPTY;
-	buffer_append_string(&text, "{\"auths\":{");
-	for (size_t i = 0, count = 0; i < pull_order.logins.count; i++) {
+	struct json_writer json = {.out = &text};
+	json_begin_object(&json, NULL);
+	json_begin_object(&json, "auths");
+	for (size_t i = 0; i < pull_order.logins.count; i++) {
 		const char *host = host_of(pull_order.logins.all[i]);
 		const char *login = pull_login(host);
+		struct buffer encoded = BUFFER_EMPTY;
 		if (login == NULL)
 			continue;
-		buffer_format(&text, "%s\"%s\":{\"auth\":\"", count++ > 0 ? "," : "", host);
-		append_base64(&text, login);
-		buffer_append_string(&text, "\"}");
+		append_base64(&encoded, login);
+		json_begin_object(&json, host);
+		json_write_string(&json, "auth", buffer_string(&encoded));
+		json_end_object(&json);
+		buffer_finish(&encoded);
 	}
-	buffer_append_string(&text, "}}");
+	json_end_object(&json);
+	json_end_object(&json);
 	const char *path = pull_memory_file(buffer_slice(&text));
 	buffer_finish(&text);
 	return text_format(&pull_order.arena, "--authfile=%s", path);

@@ -3,6 +3,7 @@
 #include "node/cluster/internal.h"
 
 #include "base/json.h"
+#include "base/json_writer.h"
 #include "coordinator/state/jobs/jobs.h"
 
 #include <inttypes.h>
@@ -72,29 +73,26 @@ bool cluster_is_learner(const struct node *node, uint64_t id)
 	return strcmp(seat(node, id), "learner") == 0;
 }
 
-static void print_value(struct buffer *out, const struct gossip_member *member, const char *key)
+static struct slice value_of(const struct gossip_member *member, const char *key)
 {
 	struct slice value = SLICE("");
 	gossip_value(member, key, &value);
-	json_quote(out, value);
+	return value;
 }
 
 void cluster_print_tags(struct buffer *out, const struct gossip_member *member)
 {
 	size_t prefix = strlen(GOSSIP_KEY_TAG);
-	const char *comma = "";
-	buffer_append_char(out, '{');
+	struct json_writer json = {.out = out};
+	json_begin_object(&json, NULL);
 	for (size_t i = 0; i < member->pair_count; i++) {
 		struct slice key = member->pairs[i].key;
 		if (key.size <= prefix || memcmp(key.data, GOSSIP_KEY_TAG, prefix) != 0)
 			continue;
-		buffer_append_string(out, comma);
-		json_quote(out, (struct slice){key.data + prefix, key.size - prefix});
-		buffer_append_char(out, ':');
-		json_quote(out, member->pairs[i].value);
-		comma = ",";
+		json_write_key(&json, (struct slice){key.data + prefix, key.size - prefix});
+		json_write_slice(&json, NULL, member->pairs[i].value);
 	}
-	buffer_append_char(out, '}');
+	json_end_object(&json);
 }
 
 struct address_search {
@@ -109,16 +107,16 @@ static void look_at_row(void *context, const struct catalog_node *row)
 		buffer_append_slice(&search->found, row->address);
 }
 
-static void print_written_address(const struct node *node, uint64_t id, struct buffer *out)
+static void write_stored_address(const struct node *node, uint64_t id, struct json_writer *json)
 {
 	struct address_search search = {.id = id};
 	catalog_nodes(node->catalog, look_at_row, &search); /* or none is found */
-	json_quote(out, buffer_slice(&search.found));
+	json_write_slice(json, "address", buffer_slice(&search.found));
 	buffer_finish(&search.found);
 }
 
 /* Who has a seat and was forgotten, or not heard of so far: as it is written down. */
-static void print_unknown(const struct node *node, uint64_t leader, const char *comma, struct buffer *out)
+static void print_unknown(const struct node *node, uint64_t leader, struct json_writer *json)
 {
 	const struct raft_configuration *configuration = raft_configuration(node->raft);
 	struct gossip_member member;
@@ -127,53 +125,53 @@ static void print_unknown(const struct node *node, uint64_t leader, const char *
 		const struct node_use *use = machine_node(node->machine, id);
 		if (gossip_find(node->gossip, id, &member))
 			continue;
-		buffer_format(out, "%s{\"id\":%" PRIu64 ",\"name\":", comma, id);
-		json_quote(out, slice_of(use != NULL ? use->name : ""));
-		buffer_append_string(out, ",\"role\":\"server\",\"address\":");
-		print_written_address(node, id, out);
-		buffer_append_string(out, ",\"datacenter\":");
-		json_quote(out, slice_of(use != NULL ? use->datacenter : ""));
-		buffer_format(out, ",\"state\":\"unknown\",\"seat\":\"%s\",\"leader\":%s,\"generation\":0,\"tags\":{},",
-		              seat(node, id), id == leader ? "true" : "false");
-		buffer_format(out, "\"drain\":\"%s\",\"memory_limits\":\"\",\"network\":\"\",\"version\":\"unknown\"}",
-		              drain_state_names[use != NULL ? use->drain : DRAIN_NONE]);
-		comma = ",";
+		json_begin_object(json, NULL);
+		json_write_uint(json, "id", id);
+		json_write_string(json, "name", use != NULL ? use->name : "");
+		json_write_string(json, "role", "server");
+		write_stored_address(node, id, json);
+		json_write_string(json, "datacenter", use != NULL ? use->datacenter : "");
+		json_write_string(json, "state", "unknown");
+		json_write_string(json, "seat", seat(node, id));
+		json_write_bool(json, "leader", id == leader);
+		json_write_uint(json, "generation", 0);
+		json_write_raw(json, "tags", SLICE("{}"));
+		json_write_string(json, "drain", drain_state_names[use != NULL ? use->drain : DRAIN_NONE]);
+		json_write_string(json, "memory_limits", "");
+		json_write_string(json, "network", "");
+		json_write_string(json, "version", "unknown");
+		json_end_object(json);
 	}
 }
 
 void cluster_print_members(struct node *node, uint64_t leader, struct buffer *out)
 {
 	struct gossip_member member;
-	const char *comma = "";
-	buffer_append_char(out, '[');
+	struct json_writer json = {.out = out};
+	json_begin_array(&json, NULL);
 	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
-		buffer_format(out, "%s{\"id\":%" PRIu64 ",\"name\":", comma, member.id);
-		json_quote(out, slice_of(member.name));
-		buffer_append_string(out, ",\"role\":");
-		print_value(out, &member, GOSSIP_KEY_ROLE);
-		buffer_append_string(out, ",\"address\":");
-		json_quote(out, slice_of(member.address));
-		buffer_append_string(out, ",\"datacenter\":");
-		print_value(out, &member, GOSSIP_KEY_DATACENTER);
-		buffer_format(out,
-		              ",\"state\":\"%s\",\"seat\":\"%s\",\"leader\":%s,\"generation\":%" PRIu64 ",\"tags\":",
-		              gossip_state_name(member.state), seat(node, member.id),
-		              member.id == leader ? "true" : "false", member.generation);
-		cluster_print_tags(out, &member);
 		const struct node_use *use = machine_node(node->machine, member.id);
-		buffer_format(out, ",\"drain\":\"%s\",\"memory_limits\":",
-		              drain_state_names[use != NULL ? use->drain : DRAIN_NONE]);
-		print_value(out, &member, KEY_LIMITS);
-		struct slice obstacle = SLICE("");
-		gossip_value(&member, KEY_NO_NETWORKS, &obstacle);
-		buffer_append_string(out, obstacle.size != 0 ? ",\"network\":\"unavailable\"" : ",\"network\":");
-		if (obstacle.size == 0)
-			print_value(out, &member, KEY_NETWORK);
-		buffer_append_string(out, ",\"version\":");
-		json_quote(out, release_of_member(&member));
-		buffer_append_char(out, '}');
-		comma = ",";
+		bool has_networks = value_of(&member, KEY_NO_NETWORKS).size == 0;
+		json_begin_object(&json, NULL);
+		json_write_uint(&json, "id", member.id);
+		json_write_string(&json, "name", member.name);
+		json_write_slice(&json, "role", value_of(&member, GOSSIP_KEY_ROLE));
+		json_write_string(&json, "address", member.address);
+		json_write_slice(&json, "datacenter", value_of(&member, GOSSIP_KEY_DATACENTER));
+		json_write_string(&json, "state", gossip_state_name(member.state));
+		json_write_string(&json, "seat", seat(node, member.id));
+		json_write_bool(&json, "leader", member.id == leader);
+		json_write_uint(&json, "generation", member.generation);
+		json_write_key(&json, SLICE("tags"));
+		cluster_print_tags(out, &member);
+		json.comma = true;
+		json_write_string(&json, "drain", drain_state_names[use != NULL ? use->drain : DRAIN_NONE]);
+		json_write_slice(&json, "memory_limits", value_of(&member, KEY_LIMITS));
+		json_write_slice(&json, "network",
+		                 has_networks ? value_of(&member, KEY_NETWORK) : SLICE("unavailable"));
+		json_write_slice(&json, "version", release_of_member(&member));
+		json_end_object(&json);
 	}
-	print_unknown(node, leader, comma, out);
-	buffer_append_char(out, ']');
+	print_unknown(node, leader, &json);
+	json_end_array(&json);
 }

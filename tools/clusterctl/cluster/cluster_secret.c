@@ -12,6 +12,7 @@
 #define OBSTACLES_SHOWN 10
 
 struct cluster_state {
+	struct arena arena;
 	struct reply members; /* an array of objects */
 	struct reply values;  /* rows of a key id and the number of values that are encrypted with it */
 };
@@ -22,7 +23,9 @@ static int ask_state(struct context *context, struct cluster_state *ret_state)
 	if (code != 0)
 		return code;
 	/* A server of release 0.1 has no such view, and a cluster that has such a server stores no values. */
-	bool upgraded = strstr(ret_state->members.payload.data, "\"upgraded\":false") == NULL;
+	bool upgraded = true;
+	JSON_EACH (member, ret_state->members.payload)
+		upgraded = upgraded && json_kind(json_get(member, "upgraded")) != JSON_FALSE;
 	const char *sql = upgraded ? "SELECT key_id, count(*) FROM encrypted_value GROUP BY 1 ORDER BY 1"
 	                           : "SELECT '', 0 WHERE 0";
 	code = ask_query(context, sql, NULL, 0, &ret_state->values);
@@ -33,66 +36,40 @@ static int ask_state(struct context *context, struct cluster_state *ret_state)
 
 static void state_finish(struct cluster_state *state)
 {
+	arena_finish(&state->arena);
 	reply_finish(&state->members);
 	reply_finish(&state->values);
-}
-
-/* A string member as it stands between its quotes. */
-static struct slice text_of(struct slice object, const char *name)
-{
-	struct slice value = SLICE("\"\"");
-	json_member(object, slice_of(name), &value);
-	return (struct slice){value.data + 1, value.size - 2};
-}
-
-static bool next_value_count(struct json_iterator *rows, struct slice *ret_id, struct slice *ret_count)
-{
-	struct json_iterator cells;
-	struct slice key;
-	struct slice row;
-	if (!json_next(rows, &key, &row))
-		return false;
-	json_iterate(&cells, row);
-	if (!json_next(&cells, &key, ret_id) || !json_next(&cells, &key, ret_count))
-		return false;
-	*ret_id = (struct slice){ret_id->data + 1, ret_id->size - 2};
-	return true;
 }
 
 static void print_state_json(const struct cluster_state *state)
 {
 	struct buffer text = BUFFER_EMPTY;
+	struct buffer id = BUFFER_EMPTY;
 	struct json_writer json = {.out = &text};
-	struct json_iterator rows;
-	struct slice id;
-	struct slice count;
 	json_begin_object(&json, NULL);
 	json_write_raw(&json, "members", state->members.payload);
 	json_begin_object(&json, "stored_values");
-	for (json_iterate(&rows, state->values.payload); next_value_count(&rows, &id, &count);) {
-		json_write_key(&json, id);
-		json_write_raw(&json, NULL, count);
-	}
+	JSON_EACH (row, state->values.payload)
+		json_write_raw(&json, json_text(json_at(row, 0), &id), json_at(row, 1));
 	json_end_object(&json);
 	json_end_object(&json);
 	output_json(buffer_slice(&text), stdout);
+	buffer_finish(&id);
 	buffer_finish(&text);
 }
 
 int run_cluster_secret_status(struct context *context, const struct arguments *arguments)
 {
-	struct cluster_state state;
-	struct json_iterator rows;
-	struct slice id;
-	struct slice count;
+	struct cluster_state state = {0};
 	(void)arguments;
 	int code = ask_state(context, &state);
 	if (code != 0)
 		return code;
 	if (context->form == OUTPUT_TABLE) {
 		output_objects(OUTPUT_TABLE, state.members.payload, stdout);
-		for (json_iterate(&rows, state.values.payload); next_value_count(&rows, &id, &count);)
-			printf("Stored values encrypted with %.*s: %.*s\n", SLICE_ARGS(id), SLICE_ARGS(count));
+		JSON_EACH (row, state.values.payload)
+			printf("Stored values encrypted with %s: %lld\n", json_keep(&state.arena, json_at(row, 0)),
+			       json_number(json_at(row, 1)));
 	} else {
 		print_state_json(&state);
 	}
@@ -116,11 +93,12 @@ static bool find_key(const struct keyring *keyring, struct slice id, size_t *ret
 }
 
 /* Why this member could not work with a node that has the edited file; false: it could. */
-static bool member_obstacle(const struct keyring *keyring, struct slice member, struct error *ret_obstacle)
+static bool member_obstacle(const struct keyring *keyring, struct slice member, struct arena *arena,
+                            struct error *ret_obstacle)
 {
 	char in_use[KEYRING_ID_SIZE];
-	struct slice uses = text_of(member, "uses");
-	struct slice accepts = text_of(member, "accepts");
+	struct slice uses = slice_of(json_keep(arena, json_get(member, "uses")));
+	struct slice accepts = slice_of(json_keep(arena, json_get(member, "accepts")));
 	size_t index = 0;
 	keyring_format_id(keyring->keys[0].id, in_use);
 	if (!json_get_bool(member, "upgraded"))
@@ -138,32 +116,29 @@ static bool member_obstacle(const struct keyring *keyring, struct slice member, 
 
 static int check_step(struct context *context, const struct keyring *keyring, const char *path)
 {
-	struct cluster_state state;
-	struct json_iterator iterator;
+	struct cluster_state state = {0};
 	struct error obstacle;
-	struct slice key;
-	struct slice value;
 	size_t index = 0;
 	size_t obstacles = 0;
 	int code = ask_state(context, &state);
 	if (code != 0)
 		return code;
-	for (json_iterate(&iterator, state.members.payload); json_next(&iterator, &key, &value);) {
-		struct slice name = text_of(value, "name");
-		struct slice health = text_of(value, "state");
-		if (member_obstacle(keyring, value, &obstacle) && obstacles++ < OBSTACLES_SHOWN)
-			fprintf(stderr, "clusterctl: member %.*s (%.*s) %s\n", SLICE_ARGS(name), SLICE_ARGS(health),
-			        obstacle.text);
+	JSON_EACH (member, state.members.payload) {
+		if (member_obstacle(keyring, member, &state.arena, &obstacle) && obstacles++ < OBSTACLES_SHOWN)
+			fprintf(stderr, "clusterctl: member %s (%s) %s\n",
+			        json_keep(&state.arena, json_get(member, "name")),
+			        json_keep(&state.arena, json_get(member, "state")), obstacle.text);
 	}
 	if (obstacles > OBSTACLES_SHOWN)
 		fprintf(stderr, "clusterctl: and %zu more members\n", obstacles - OBSTACLES_SHOWN);
-	for (json_iterate(&iterator, state.values.payload); next_value_count(&iterator, &key, &value);) {
+	JSON_EACH (row, state.values.payload) {
+		struct slice key = slice_of(json_keep(&state.arena, json_at(row, 0)));
 		if (find_key(keyring, key, &index))
 			continue;
 		fprintf(stderr,
 		        "clusterctl: stored values are still encrypted with %.*s (%.*s in all); wait until the leader "
 		        "has re-encrypted them\n",
-		        SLICE_ARGS(key), SLICE_ARGS(value));
+		        SLICE_ARGS(key), SLICE_ARGS(json_at(row, 1)));
 		obstacles++;
 	}
 	state_finish(&state);

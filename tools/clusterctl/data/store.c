@@ -125,10 +125,11 @@ static int print_value(const struct context *context, const struct arguments *ar
 		return 0;
 	}
 	struct buffer object = BUFFER_EMPTY;
-	buffer_append_string(&object, "{\"key\":");
-	json_quote(&object, key);
+	struct json_writer json = {.out = &object};
+	json_begin_object(&json, NULL);
+	json_write_slice(&json, "key", key);
 	value_append_members(&object, value);
-	buffer_append_char(&object, '}');
+	json_end_object(&json);
 	output_object(context->form, buffer_slice(&object), stdout);
 	buffer_finish(&object);
 	return 0;

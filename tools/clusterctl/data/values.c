@@ -2,6 +2,7 @@
 #include "values.h"
 
 #include "base/json.h"
+#include "base/json_writer.h"
 #include "base/utf8.h"
 
 static void append_base64(struct buffer *out, struct slice value)
@@ -21,11 +22,12 @@ static void append_base64(struct buffer *out, struct slice value)
 
 void value_append_members(struct buffer *out, struct slice value)
 {
-	buffer_append_string(out, ",\"value\":");
+	struct json_writer json = {.out = out, .comma = true};
 	if (utf8_is_text(value)) {
-		json_quote(out, value);
+		json_write_slice(&json, "value", value);
 	} else {
-		buffer_append_string(out, "null,\"base64\":");
+		json_write_null(&json, "value");
+		json_write_key(&json, SLICE("base64"));
 		append_base64(out, value);
 	}
 }

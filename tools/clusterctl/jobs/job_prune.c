@@ -9,8 +9,15 @@ static void print_result(const struct context *context, const struct buffer *rel
 {
 	struct buffer text = BUFFER_EMPTY;
 	if (context->form != OUTPUT_TABLE) {
-		buffer_format(&text, "{\"released\":[%.*s],\"in_use\":[%.*s]}", SLICE_ARGS(buffer_slice(released)),
-		              SLICE_ARGS(buffer_slice(in_use)));
+		struct json_writer json = {.out = &text};
+		json_begin_object(&json, NULL);
+		json_begin_array(&json, "released");
+		buffer_append_slice(&text, buffer_slice(released));
+		json_end_array(&json);
+		json_begin_array(&json, "in_use");
+		buffer_append_slice(&text, buffer_slice(in_use));
+		json_end_array(&json);
+		json_end_object(&json);
 		output_object(context->form, buffer_slice(&text), stdout);
 	} else {
 		printf("Released versions: %.*s\n",
