@@ -5,6 +5,7 @@
 #include "base/problem_row.h"
 #include "base/slice.h"
 #include "coordinator/job_control.h"
+#include "coordinator/project_change.h"
 #include "base/time.h"
 #include "workflow/version.h"
 
@@ -56,6 +57,7 @@ enum command_kind {
 	COMMAND_JOB_DUE,       /* the time of a periodic job has come, or is known now */
 	COMMAND_ROLLOUT,       /* changes the rollout of a service or system job; since version 3 */
 	COMMAND_JOB_CONTROL,   /* since version 4 */
+	COMMAND_PROJECT,       /* as COMMAND_REGISTER, with `project`; since version 6 */
 	COMMAND_PUBLISH,
 	COMMAND_UNPUBLISH,
 	COMMAND_SUBSCRIBE,
@@ -290,6 +292,7 @@ struct command {
 			bool check_build; /* RUN_JOBS: only check the new builds of worker jobs */
 			struct slice commit; /* RUN_JOBS, since version 6: of those builds; empty: unknown */
 			bool private_files;
+			const struct project_change *project;
 		} registering;
 		struct {
 			struct slice process;
@@ -491,7 +494,7 @@ struct command {
 static inline bool command_seals_links(const struct command *command)
 {
 	return command->kind != COMMAND_PUT && command->kind != COMMAND_DELETE_KEY && command->kind != COMMAND_TRANSACT &&
-	       command->kind != COMMAND_REGISTER && command->kind != COMMAND_RUN_JOBS;
+	       command->kind != COMMAND_REGISTER && command->kind != COMMAND_RUN_JOBS && command->kind != COMMAND_PROJECT;
 }
 
 static inline msec stamp_ms(uint64_t stamp)

@@ -256,6 +256,15 @@ void reply_outcome(struct exchange *exchange, uint64_t id, const char *state, st
 void reply_finished(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload);
 void reply_state(struct exchange *exchange, const char *table); /* of the instance or job exchange->id */
 
+/* routes_definitions.c. The first reads the body, a .flow file or a bundle, and returns false if it has responded with an
+ * error. If `secrets` is not NULL, a bundle may have that member. The second sends the native request, and responds
+ * with its diagnostics as objects. */
+bool sources_read(struct exchange *exchange, Clusterd__Wire__Register *body, struct slice *secrets);
+void sources_send(struct exchange *exchange);
+
+/* routes_secrets.c. Returns false if it has refused a secret that came over plain HTTP. */
+bool secret_check_transport(struct exchange *exchange);
+
 /* routes_requests.c */
 void request_with_start(struct exchange *exchange);
 

@@ -69,7 +69,7 @@ struct route_group {
 
 extern const struct route_group route_groups[]; /* a row without a name ends them */
 extern const struct route request_routes[];
-extern const struct route selection_routes[], queue_routes[];
+extern const struct route selection_routes[], queue_routes[], project_routes[];
 extern const struct route chunk_routes[], link_routes[];
 extern const struct route cluster_routes[], definition_routes[], workflow_routes[], event_routes[], worker_routes[],
 	discovery_routes[], job_routes[], file_routes[], key_routes[], lock_routes[], login_routes[], metrics_routes[],
@@ -102,6 +102,7 @@ extern const struct route cluster_routes[], definition_routes[], workflow_routes
 #define LIMIT QUERY("limit", AS_NUMBER, "The largest number of items, from 1 to 1000; default 100")
 #define PAGE(cursor_type) LIMIT, QUERY("after", cursor_type, "The `next` of the previous page"), CONSISTENCY
 #define LIST_OF(item) "{items:[" item "],next:cursor}"
+#define FILES_SHAPE "[SourceFile{path:string,text?:string,base64?:string,executable?:boolean}]"
 #define STREAM_LIST LIST_OF("Stream{name:string,chunks:integer,bytes:integer}")
 #define CHUNK_PAGE                                                                                      \
 	"ChunkPage{items:[Chunk{position:integer,ref:integer,attempt:integer,value:any}],next:integer," \

@@ -26,6 +26,7 @@ const struct route_group route_groups[] = {
 	{"Definitions", definition_routes},
 	{"Workers", worker_routes}, {"Workers", worker_query_routes},
 	{"Jobs", job_routes}, {"Jobs", discovery_routes},
+	{"Projects", project_routes},
 	{"Keys", key_routes}, {"Keys", lock_routes},
 	{"Secrets", secret_routes},
 	{"Cluster", cluster_routes}, {"Cluster", metrics_routes}, {"Cluster", openapi_routes},

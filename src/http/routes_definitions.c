@@ -10,7 +10,6 @@
 #define DIAGNOSTICS "diagnostics:[" DIAGNOSTIC_SHAPE "]"
 #define DEFINITION "name:string,version:integer,kind:" DEFINITION_KIND_SHAPE ",signature:string"
 #define REGISTRATION_SHAPE "Registration{processes:[{" DEFINITION ",is_new:boolean}]," DIAGNOSTICS "}"
-#define FILES_SHAPE "[SourceFile{path:string,text?:string,base64?:string,executable?:boolean}]"
 #define BUNDLE_SHAPE "Bundle{files:" FILES_SHAPE ",attachments?:" FILES_SHAPE "}"
 #define DECLARATIONS_SHAPE                                                                                          \
 	"[Declaration{name:string,parameters?:[{name:string,type?:any,default?:any}],result?:any,settings?:object," \
@@ -115,6 +114,9 @@ static const struct parameter *const item_members = PARAMETERS(
 	MEMBER("executable", AS_BOOL, ""));
 static const struct parameter *const bundle_members = PARAMETERS(MEMBER("files", AS_ARRAY, "", .required = true),
                                                                  MEMBER("attachments", AS_ARRAY, ""));
+static const struct parameter *const project_members = PARAMETERS(MEMBER("files", AS_ARRAY, "", .required = true),
+                                                                  MEMBER("attachments", AS_ARRAY, ""),
+                                                                  MEMBER("secrets", AS_JSON, ""));
 
 static void add_source(struct exchange *exchange, Clusterd__Wire__Register *body, const char *path,
                        ProtobufCBinaryData text)
@@ -169,40 +171,53 @@ static bool add_items(struct exchange *exchange, Clusterd__Wire__Register *body,
 	return true;
 }
 
-static bool read_bundle(struct exchange *exchange, Clusterd__Wire__Register *body)
+static bool read_bundle(struct exchange *exchange, Clusterd__Wire__Register *body, struct slice *secrets)
 {
-	struct parameter_value lists[2] = {0};
+	struct parameter_value lists[3] = {0};
 	struct error error = {0};
 	if (json_check(exchange->body, &error) != 0) {
 		reply_invalid(exchange, "the request body is not valid JSON: %s", error.text);
 		return false;
 	}
-	return parameters_of_object(exchange, bundle_members, json_trim(exchange->body), lists) &&
-	       add_items(exchange, body, lists[0].text, true) &&
+	if (!parameters_of_object(exchange, secrets != NULL ? project_members : bundle_members,
+	                          json_trim(exchange->body), lists))
+		return false;
+	if (secrets != NULL && lists[2].given)
+		*secrets = lists[2].text;
+	return add_items(exchange, body, lists[0].text, true) &&
 	       (!lists[1].given || add_items(exchange, body, lists[1].text, false));
+}
+
+bool sources_read(struct exchange *exchange, Clusterd__Wire__Register *body, struct slice *secrets)
+{
+	struct slice text = exchange->body;
+	const char *first = json_skip_space(text.data, text.data + text.size);
+	const char *path = parameter_text(exchange, "path");
+	if (first == text.data + text.size) {
+		reply_invalid(exchange,
+		              "the request body is empty; send a .flow file, as with curl --data-binary @FILE");
+		return false;
+	}
+	if (*first == '{') /* No .flow file starts with a brace. */
+		return read_bundle(exchange, body, secrets);
+	body->files = arena_alloc(&exchange->arena, sizeof *body->files);
+	add_source(exchange, body, path[0] != '\0' ? path : "request.flow",
+	           (ProtobufCBinaryData){text.size, (uint8_t *)(uintptr_t)text.data});
+	return true;
+}
+
+void sources_send(struct exchange *exchange)
+{
+	exchange->native.failed = refused;
+	native_send(&exchange->native, SLICE(""), registered);
 }
 
 static void send_sources(struct exchange *exchange, bool are_jobs)
 {
 	Clusterd__Wire__Register *body = native_bind(exchange);
-	struct slice text = exchange->body;
-	const char *first = json_skip_space(text.data, text.data + text.size);
-	const char *path = parameter_text(exchange, "path");
 	body->run_jobs = are_jobs && !body->plan;
-	if (first == text.data + text.size) {
-		reply_invalid(exchange,
-		              "the request body is empty; send a .flow file, as with curl --data-binary @FILE");
-		return;
-	}
-	if (*first != '{') { /* No .flow file starts with a brace. */
-		body->files = arena_alloc(&exchange->arena, sizeof *body->files);
-		add_source(exchange, body, path[0] != '\0' ? path : "request.flow",
-		           (ProtobufCBinaryData){text.size, (uint8_t *)(uintptr_t)text.data});
-	} else if (!read_bundle(exchange, body)) {
-		return;
-	}
-	exchange->native.failed = refused;
-	native_send(&exchange->native, SLICE(""), registered);
+	if (sources_read(exchange, body, NULL))
+		sources_send(exchange);
 }
 
 static void register_definitions(struct exchange *exchange)

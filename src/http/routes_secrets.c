@@ -1,15 +1,22 @@
 /* The routes of users' secrets. There is none that returns a value. */
 #include "http/internal.h"
 
-static void put_secret(struct exchange *exchange)
+bool secret_check_transport(struct exchange *exchange)
 {
 	if (exchange->http->options.tls_cert == NULL && !listener_is_loopback(exchange->http)) {
 		reply_problem(
 			exchange, 403, "denied",
 			"a secret cannot be put over plain HTTP, and this value may have been seen on the network; "
 			"use HTTPS or clusterctl secret put");
-		return;
+		return false;
 	}
+	return true;
+}
+
+static void put_secret(struct exchange *exchange)
+{
+	if (!secret_check_transport(exchange))
+		return;
 	native_bind(exchange);
 	native_send(&exchange->native, exchange->body, reply_payload);
 }

@@ -10,6 +10,7 @@
 #include "node/calls/calls.h"
 #include "node/cluster/cluster.h"
 #include "node/jobs/jobs.h"
+#include "node/projects/projects.h"
 #include "node/replication/replication.h"
 #include "wire/commands/command.h"
 
@@ -297,6 +298,7 @@ static void after_apply(struct node *node)
 		node->ready = true;
 		node_calls_lead(node);
 		placing_lead(node);
+		projects_wake(node);
 		topics_sweep(node);
 	}
 	if (commit_due(node))

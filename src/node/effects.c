@@ -2,6 +2,7 @@
 #include "node/api/api.h"
 #include "node/calls/calls.h"
 #include "node/jobs/jobs.h"
+#include "node/projects/projects.h"
 #include "node/replication/replication.h"
 
 /* What follows a transaction, in the order in which the state machine wished for it (INVARIANTS, 11). */
@@ -91,6 +92,9 @@ static void carry_out(struct node *node, const struct effect *effect)
 		break;
 	case EFFECT_JOB_CHANGED:
 		job_has_changed(node, effect);
+		break;
+	case EFFECT_PROJECT_CHANGED:
+		projects_wake(node);
 		break;
 	case EFFECT_ALLOCATION_PLACED:
 	case EFFECT_ALLOCATION_CHANGED:

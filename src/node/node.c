@@ -8,6 +8,7 @@
 #include "node/cluster/cluster.h"
 #include "node/jobs/jobs.h"
 #include "node/problems.h"
+#include "node/projects/projects.h"
 #include "node/replication/replication.h"
 
 #include <assert.h>
@@ -243,6 +244,8 @@ static void lead(struct node *node)
 	if (!node->failed)
 		placing_turn(node);
 	if (!node->failed)
+		projects_turn(node);
+	if (!node->failed)
 		problems_turn(node);
 	if (!node->failed)
 		calls_propose(node);
@@ -288,7 +291,7 @@ msec node_deadline(const struct node *node)
 	msec deadline = msec_earlier(raft_deadline(node->raft), reads_deadline(node));
 	deadline = msec_earlier(deadline, msec_earlier(calls_deadline(node, now), placing_deadline(node)));
 	deadline = msec_earlier(deadline, msec_earlier(api_deadline(node), tasks_deadline(node)));
-	deadline = msec_earlier(deadline, problems_deadline(node));
+	deadline = msec_earlier(deadline, msec_earlier(problems_deadline(node), projects_deadline(node)));
 	if (apply_deadline(node) > now) /* else node_applies */
 		deadline = msec_earlier(deadline, apply_deadline(node));
 	if (!node->installing)

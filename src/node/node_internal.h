@@ -48,6 +48,8 @@ struct node {
 	struct waiters *waiters; /* api */
 	struct placing *placing; /* jobs, on the leader */
 	struct tasks *tasks;     /* jobs, on every node */
+	msec projects_at;        /* projects, on the leader: when to look at the steps that wait */
+	uint64_t projects_awaited; /* the stamp of the last command that it proposed for them */
 	struct calls *calls;
 	struct cluster *cluster;
 	struct replica *replica;

@@ -132,6 +132,8 @@ static const struct request_type types[] = {
 	/* Jobs */
 	[BODY(DISPATCH_JOB)]     = {"dispatch_job",   REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(PRUNE_JOB)]        = {"prune_job",      REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(APPLY_PROJECT)]    = {"apply_project",  REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(CHANGE_PROJECT)]   = {"change_project", REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(STOP_JOB)]         = {"stop_job",       REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(SCALE_JOB)]        = {"scale_job",      REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(ROLLOUT_JOB)]      = {"rollout_job",    REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
@@ -199,6 +201,8 @@ enum request_permission request_permission(const Clusterd__Wire__Request *reques
 {
 	if (request->body_case == BODY(CALL_SERVICE))
 		return service_permission(request->call_service);
+	if (request->body_case == BODY(APPLY_PROJECT) && request->apply_project->n_secrets > 0)
+		return PERMISSION_ADMIN;
 	/* A worker needs the signature of its process, but not the source. */
 	if (request->body_case == BODY(INSPECT) &&
 	    request->inspect->what_case == CLUSTERD__WIRE__INSPECT__WHAT_PROCESS && request->inspect->process->files)

@@ -10,6 +10,7 @@
 #include "workflow/job_networks.h"
 #include "workflow/template.h"
 
+#define PROJECT_TEXT_SIZE_MAX 256 /* of the name of a project or service */
 #define JOB_COUNT_MAX 1000000u /* allocations of one job */
 #define JOB_PORTS_MAX 16u      /* of one allocation */
 #define JOB_NODES_MAX 256u     /* that one job is pinned to */

@@ -14,6 +14,7 @@
 #include "coordinator/state/instances/queues.h"
 #include "coordinator/state/jobs/images.h"
 #include "coordinator/state/cluster/secrets.h"
+#include "coordinator/state/projects/projects.h"
 
 #include <assert.h>
 
@@ -55,6 +56,8 @@ static int execute_job(struct machine *machine, const struct command *command, s
 	switch (command->kind) {
 	case COMMAND_RUN_JOBS:
 		return apply_run_jobs(machine, command, ret_answer);
+	case COMMAND_PROJECT:
+		return apply_project(machine, command, ret_answer);
 	case COMMAND_DISPATCH_JOB:
 		return apply_dispatch_job(machine, command, ret_answer);
 	case COMMAND_STOP_JOB:
@@ -203,6 +206,7 @@ int command_execute(struct machine *machine, const struct command *command, stru
 	case COMMAND_JOB_DUE:
 	case COMMAND_ROLLOUT:
 	case COMMAND_JOB_CONTROL:
+	case COMMAND_PROJECT:
 		code = execute_job(machine, command, ret_answer);
 		break;
 	case COMMAND_PUT_SECRET:

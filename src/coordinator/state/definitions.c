@@ -97,14 +97,13 @@ static int store_unit(struct machine *machine, const struct command *command, co
 	return code;
 }
 
-int register_unit(struct machine *machine, const struct command *command, struct registration *ret_registration,
-                  struct buffer *ret_diagnostics, struct answer *ret_answer)
+int register_command(struct machine *machine, const struct command *command, bool dry_run,
+                     struct registration *ret_registration, struct buffer *diagnostics, struct error *error)
 {
 	size_t file_count = command->registering.file_count;
 	size_t attachment_count = command->registering.attachment_count;
 	struct source_file *files = mem_array(file_count, sizeof *files);
 	struct attachment *attachments = mem_array(attachment_count, sizeof *attachments);
-	struct error refused = {0};
 	for (size_t i = 0; i < file_count; i++)
 		files[i] = (struct source_file){command->registering.files[i].path, command->registering.files[i].text};
 	for (size_t i = 0; i < attachment_count; i++)
@@ -112,20 +111,28 @@ int register_unit(struct machine *machine, const struct command *command, struct
 		                                     command->registering.attachments[i].hash,
 		                                     command->registering.attachments[i].content};
 	int code = registry_register_at(machine->registry, machine->version, files, file_count, attachments, attachment_count,
-	                                false, ret_registration, ret_diagnostics, &refused);
+	                                dry_run, ret_registration, diagnostics, error);
+	mem_free(attachments);
+	mem_free(files);
+	return code;
+}
+
+int register_unit(struct machine *machine, const struct command *command, struct registration *ret_registration,
+                  struct buffer *ret_diagnostics, struct answer *ret_answer)
+{
+	struct error refused = {0};
+	int code = register_command(machine, command, false, ret_registration, ret_diagnostics, &refused);
 	if (code != 0) {
 		*ret_answer = answer_error(refused.code, "%s", refused.text);
 		code = 0;
 	} else if (ret_registration->new_count > 0) {
-		schedules_warn(machine, ret_registration, command->kind == COMMAND_RUN_JOBS, ret_diagnostics);
+		schedules_warn(machine, ret_registration, command->kind != COMMAND_REGISTER, ret_diagnostics);
 		code = store_unit(machine, command, ret_registration);
 		if (code != 0)
 			registration_finish(ret_registration);
 	}
 	if (code == 0 && ret_answer->code == 0 && (code = versions_restore_files(machine, command, ret_registration)) != 0)
 		registration_finish(ret_registration);
-	mem_free(attachments);
-	mem_free(files);
 	return code;
 }
 

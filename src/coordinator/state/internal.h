@@ -165,6 +165,9 @@ int apply_register(struct machine *machine, const struct command *command, struc
  * which the answer says. */
 int register_unit(struct machine *machine, const struct command *command, struct registration *ret_registration,
                   struct buffer *ret_diagnostics, struct answer *ret_answer);
+/* registry_register_at with the command's files. It stores nothing in the catalog. */
+int register_command(struct machine *machine, const struct command *command, bool dry_run,
+                     struct registration *ret_registration, struct buffer *diagnostics, struct error *error);
 
 /* events.c */
 /* `detail`: the inside of a JSON object, or "". */

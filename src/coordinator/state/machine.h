@@ -188,6 +188,7 @@ enum effect_kind {
 	EFFECT_LEASE_ENDING,   /* it has ended, and keys of it are left */
 	EFFECT_LEASE_ENDED,    /* it has ended, and so have its keys */
 	EFFECT_JOB_CHANGED,    /* `job`: its state, its count, its version, or what of it waits. It may be over */
+	EFFECT_PROJECT_CHANGED,
 	EFFECT_ALLOCATION_PLACED, /* `allocation` of `job`, for `node` */
 	EFFECT_ALLOCATION_CHANGED, /* it has started, was checked, or is not wanted any more */
 	EFFECT_ALLOCATION_ENDED, /* it is over, and machine_allocation does not know it any more */

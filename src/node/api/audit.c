@@ -30,10 +30,15 @@ static const char *action_of(const Clusterd__Wire__Request *message)
 	                                        "job run now"};
 	static const char *const volumes[] = {"volume measure", "volume export", "volume import", "volume delete",
 	                                      "volume adopt"};
+	static const char *const projects[] = {"compose up",    "compose down",    "compose stop",
+	                                       "compose start", "compose restart", "compose revert"};
 	const char *action = request_handler_of(message)->audit.action;
 	switch (message->body_case) {
 	case BODY(REGISTER):
 		return message->register_->run_jobs ? "job run" : action;
+	case BODY(CHANGE_PROJECT):
+		return message->change_project->action <= PROJECT_REVERT ? projects[message->change_project->action]
+		                                                         : action;
 	case BODY(ROLLOUT_JOB):
 		return message->rollout_job->action < sizeof rollouts / sizeof *rollouts
 		               ? rollouts[message->rollout_job->action]

@@ -117,6 +117,12 @@ static const struct request_handler handlers[] = {
 	[BODY(EXPLAIN_JOB)] = {.handle = request_explain_job},
 	[BODY(TASK_READY)] = {.handle = request_task_ready},
 
+	/* Projects */
+	[BODY(APPLY_PROJECT)] = {.handle = request_project,
+                                 .intercept = request_seal_project,
+                                 .audit = {"compose up", NULL}},
+	[BODY(CHANGE_PROJECT)] = {.handle = request_project, .audit = {"compose up", NULL}},
+
 	/* Tasks and programs on one node */
 	[BODY(READ_OUTPUT)] = {.handle = request_local, .service = HOST_OUTPUT},
 	[BODY(READ_LOGS)] = {.handle = request_local, .service = HOST_LOGS},

@@ -164,4 +164,16 @@ void request_list_tokens(const struct request *request);
 /* watches.c */
 void request_watch_keys(const struct request *request);
 
+/* requests_projects.c */
+void request_project(const struct request *request);
+bool request_seal_project(const struct request *request);
+/* requests_change.c: checks the files of a Register message, and proposes `command` with them. */
+void request_register_as(const struct request *request, struct command command);
+/* requests_secrets.c. The first encrypts a value from a client. The second, on the leader, checks that envelope and
+ * encrypts it with its own key; `ret_equal` is the stored envelope if that has the same value, and otherwise empty.
+ * Both return false if they have refused the request. */
+bool secret_seal_received(const struct request *request, struct slice name, struct slice value, struct buffer *out);
+bool secret_seal_again(const struct request *request, struct slice name, struct slice envelope, struct buffer *out,
+                       struct slice *ret_equal);
+
 #endif

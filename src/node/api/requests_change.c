@@ -116,7 +116,7 @@ static bool check_registration(const struct request *request, const struct comma
 			code = builds_check_registration(node->machine, &registration, &error);
 		if (code == 0 && request->message->register_->plan)
 			plan_answer(request, &registration, buffer_slice(&diagnostics));
-		else if (code == 0 && request->message->register_->run_jobs)
+		else if (code == 0 && (body->run_jobs || command->kind == COMMAND_PROJECT))
 			code = check_jobs(node, &registration, body->check_build, &error);
 		if (code != 0)
 			buffer_clear(&diagnostics); /* warnings only */
@@ -176,13 +176,17 @@ static bool check_commit(const struct request *request)
 void request_register(const struct request *request)
 {
 	const Clusterd__Wire__Register *body = request->message->register_;
-	if (request->message->caller != NULL && request->message->caller->kind == CREDENTIAL_TASK) {
+	if (request->message->caller != NULL && request->message->caller->kind == CREDENTIAL_TASK)
 		request_declare_build(request);
-		return;
-	}
+	else
+		request_register_as(request, (struct command){.kind = body->run_jobs ? COMMAND_RUN_JOBS : COMMAND_REGISTER});
+}
+
+void request_register_as(const struct request *request, struct command command)
+{
+	const Clusterd__Wire__Register *body = request->message->register_;
 	struct command_file *files = mem_array(body->n_files, sizeof *files);
 	struct command_attachment *attachments = mem_array(body->n_attachments, sizeof *attachments);
-	struct command command = {.kind = body->run_jobs ? COMMAND_RUN_JOBS : COMMAND_REGISTER};
 	for (size_t i = 0; i < body->n_files; i++)
 		files[i] = (struct command_file){
 			slice_of(body->files[i]->path),
@@ -206,7 +210,8 @@ void request_register(const struct request *request)
 	struct buffer names = BUFFER_EMPTY;
 	if (check_commit(request) && check_contents(request) && check_registration(request, &command, &names) &&
 	    !body->check_only && !body->plan && request_attachments_ready(request)) {
-		command.audit.object = slice_of(buffer_string(&names));
+		if (command.audit.object.data == NULL)
+			command.audit.object = slice_of(buffer_string(&names));
 		request_propose(request, &command);
 	}
 	buffer_finish(&names);
@@ -322,6 +327,8 @@ static bool frees_space(const struct node *node, const Clusterd__Wire__Request *
 	case CLUSTERD__WIRE__REQUEST__BODY_SCALE_JOB:
 		job = machine_job(node->machine, message->scale_job->job);
 		return job == NULL || message->scale_job->count <= job->count;
+	case CLUSTERD__WIRE__REQUEST__BODY_CHANGE_PROJECT:
+		return message->change_project->action == PROJECT_DOWN || message->change_project->action == PROJECT_STOP;
 	case CLUSTERD__WIRE__REQUEST__BODY_SET_QUEUE_LIMIT:
 		return message->set_queue_limit->concurrency != 0;
 	case CLUSTERD__WIRE__REQUEST__BODY_SET_ELIGIBLE:

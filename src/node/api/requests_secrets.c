@@ -22,21 +22,27 @@ static bool is_supported(const struct request *request)
 	return supported;
 }
 
+bool secret_seal_received(const struct request *request, struct slice name, struct slice value, struct buffer *out)
+{
+	struct error error;
+	if (user_secret_check_name(name, &error) != 0 || user_secret_check_value(value, &error) != 0) {
+		request_refuse(request, error.code, "%s", error.text);
+		return false;
+	}
+	user_secret_seal(request->node->secret, name, next_nonce(request->node), value, out);
+	return true;
+}
+
 bool request_seal_secret(const struct request *request)
 {
-	struct slice name = slice_of(request->message->put_secret->name);
 	struct buffer envelope = BUFFER_EMPTY;
-	struct error error;
 	if ((request->connection & NODE_PEER_CONNECTION) != 0 || request->node->secret == NULL)
 		return false;
-	if (user_secret_check_name(name, &error) != 0 || user_secret_check_value(request->payload, &error) != 0) {
-		request_refuse(request, error.code, "%s", error.text);
+	if (!secret_seal_received(request, slice_of(request->message->put_secret->name), request->payload, &envelope))
 		return true;
-	}
 	/* The fingerprint of an idempotency key is a hash of the value, and would be stored. A repeated put is harmless. */
 	Clusterd__Wire__Request message = *request->message;
 	message.idempotency_key = message.fingerprint = (char *)(uintptr_t) "";
-	user_secret_seal(request->node->secret, name, next_nonce(request->node), request->payload, &envelope);
 	struct request sealed = *request;
 	sealed.message = &message;
 	sealed.payload = buffer_slice(&envelope);
@@ -57,29 +63,42 @@ static bool is_stored(const struct node *node, struct slice name, struct slice v
 }
 
 /* During a rotation the receiving node may have used another key, so the leader encrypts the value with its own. */
-void request_put_secret(const struct request *request)
+bool secret_seal_again(const struct request *request, struct slice name, struct slice envelope, struct buffer *out,
+                       struct slice *ret_equal)
 {
 	struct node *node = request->node;
-	struct command command = {.kind = COMMAND_PUT_SECRET};
-	struct slice name = command.secret.name = slice_of(request->message->put_secret->name);
 	struct buffer value = BUFFER_EMPTY;
-	struct buffer envelope = BUFFER_EMPTY;
 	struct error error;
 	if (!is_supported(request))
-		return;
-	if (user_secret_check_name(name, &error) != 0 ||
-	    user_secret_open(node->secret, name, request->payload, &value, &error) != 0 ||
-	    user_secret_check_value(buffer_slice(&value), &error) != 0) {
+		return false;
+	bool valid = user_secret_check_name(name, &error) == 0 &&
+	             user_secret_open(node->secret, name, envelope, &value, &error) == 0 &&
+	             user_secret_check_value(buffer_slice(&value), &error) == 0;
+	if (valid) {
+		*ret_equal = is_stored(node, name, buffer_slice(&value)) ? machine_secret(node->machine, name)
+		                                                         : SLICE("");
+		user_secret_seal(node->secret, name, next_nonce(node), buffer_slice(&value), out);
+	} else {
 		request_refuse(request, ERR_INVALID, "the leader, %s, cannot store the secret: %s", node->name,
 		               error.text);
-	} else if (request->message->put_secret->if_changed && is_stored(node, name, buffer_slice(&value))) {
-		respond_text(request, SLICE("{\"unchanged\":true}"));
-	} else {
-		user_secret_seal(node->secret, name, next_nonce(node), buffer_slice(&value), &envelope);
-		command.secret.envelope = buffer_slice(&envelope);
-		request_propose(request, &command);
 	}
 	buffer_finish(&value);
+	return valid;
+}
+
+void request_put_secret(const struct request *request)
+{
+	struct command command = {.kind = COMMAND_PUT_SECRET};
+	struct buffer envelope = BUFFER_EMPTY;
+	struct slice equal;
+	command.secret.name = slice_of(request->message->put_secret->name);
+	if (!secret_seal_again(request, command.secret.name, request->payload, &envelope, &equal))
+		return;
+	command.secret.envelope = buffer_slice(&envelope);
+	if (request->message->put_secret->if_changed && equal.size != 0)
+		respond_text(request, SLICE("{\"unchanged\":true}"));
+	else
+		request_propose(request, &command);
 	buffer_finish(&envelope);
 }
 

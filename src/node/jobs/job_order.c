@@ -4,12 +4,13 @@
 #include "node/jobs/placing_internal.h"
 
 #include "catalog/tables/jobs/job_history.h"
+#include "coordinator/state/projects/projects.h"
 
 #include <inttypes.h>
 
 #define POLL_MS 100
 
-static bool has_healthy_task(const struct node *node, const struct job *job)
+bool job_has_healthy_task(const struct node *node, const struct job *job)
 {
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
 		if (!allocation_is_unwanted(one) && updates_is_healthy(node->placing, one))
@@ -35,7 +36,7 @@ static const char *unmet(const struct node *node, const struct job *job, struct 
 	if (needed != NULL && job_kind(needed) == JOB_WORKER)
 		return needed->state == JOB_RUNNING ? NULL : "has no current build yet";
 	if (needed != NULL)
-		return has_healthy_task(node, needed) ? NULL : "has no healthy task";
+		return job_has_healthy_task(node, needed) ? NULL : "has no healthy task";
 	if (newest == NULL || newest->kind != DEFINITION_JOB || newest->job->type != JOB_BATCH)
 		return "is not running";
 	if (catalog_job_newest(node->catalog, name, &last) != 0 || last.active)
@@ -66,10 +67,23 @@ static const struct job *predecessor(const struct node *node, const struct job *
 	return NULL;
 }
 
+/* In a project, dependencies delay only the start of a new version, and that is the project's step. A version that was
+ * run outside the project, as by a client of release 0.4, waits here until it has served. */
+static bool is_past_its_needs(const struct node *node, const struct job *job)
+{
+	const struct definition *placed = job_placed_definition(job);
+	struct project_service service;
+	if (placed->job->project.size == 0 || placed->job->need_count == 0)
+		return false;
+	return job_serving_definition(job) == placed ||
+	       (catalog_project_service_read(node->catalog, placed->name, &service) == 0 &&
+	        service.job == (job_is_build(job) ? job->parent : job->id) && service.version == placed->version);
+}
+
 bool job_awaits_others(const struct node *node, const struct job *job, struct buffer *why)
 {
 	const struct job_settings *settings = job_placed_definition(job)->job;
-	for (uint32_t i = 0; i < settings->need_count; i++) {
+	for (uint32_t i = is_past_its_needs(node, job) ? settings->need_count : 0; i < settings->need_count; i++) {
 		const char *reason = (settings->started_needs >> i & 1) != 0 ? unstarted(node, job, settings->needs[i])
 		                                                             : unmet(node, job, settings->needs[i]);
 		if (reason != NULL && why != NULL)

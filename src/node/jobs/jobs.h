@@ -42,6 +42,9 @@ bool placing_end_awaiting(struct node *node, const char *name);
 void placing_turn(struct node *node);
 msec placing_deadline(const struct node *node);
 
+/* job_order.c */
+bool job_has_healthy_task(const struct node *node, const struct job *job);
+
 /* plan.c */
 /* Prints, as JSON, what running the jobs of a registration would change. */
 int plan_print(const struct node *node, const struct registration *registration, struct slice warnings,

@@ -7,6 +7,7 @@
 #include "node/jobs/templates.h"
 
 #include "base/memory.h"
+#include "catalog/tables/jobs/projects.h"
 #include "node/jobs/placing_internal.h"
 #include "node/jobs/template_readers.h"
 
@@ -151,10 +152,20 @@ static bool may_restart(const struct templated *entry, const struct job *job)
 	return job_placed_definition(job) == job->definition && entry->restarted_with != entry->sent;
 }
 
+/* A project that changes a secret restarts its services in their order. */
+static bool awaits_project(const struct node *node, const struct job *job)
+{
+	struct project_service service;
+	return job->definition->job->project.size != 0 &&
+	       catalog_project_service_read(node->catalog, job->definition->name, &service) == 0 &&
+	       service.state == STEP_WAITING;
+}
+
 static void restart_if_due(struct node *node, struct templated *entry, const struct job *job, msec now)
 {
 	struct command command = {.kind = COMMAND_ROLLOUT};
-	if (entry->outdated == 0 || machine_last_stamp(node->machine) < entry->awaited || !may_restart(entry, job))
+	if (entry->outdated == 0 || machine_last_stamp(node->machine) < entry->awaited || !may_restart(entry, job) ||
+	    awaits_project(node, job))
 		return;
 	if (now < entry->restart_at) {
 		node->placing->templates_at = msec_earlier(node->placing->templates_at, entry->restart_at);

@@ -66,6 +66,7 @@ static struct buffer encode(struct node *node, struct command *command)
 static bool can_register(const struct command *command)
 {
 	return command->kind == COMMAND_REGISTER || command->kind == COMMAND_RUN_JOBS ||
+	       (command->kind == COMMAND_PROJECT && command->registering.file_count > 0) ||
 	       (command->kind == COMMAND_ROLLOUT && command->rollout.action == ROLLOUT_COMPLETE);
 }
 

@@ -243,6 +243,7 @@ static const Clusterd__Log__Entry__CommandCase cases[] = {
 	[COMMAND_GRANT_LEASE] = CLUSTERD__LOG__ENTRY__COMMAND_GRANT_LEASE,
 	[COMMAND_END_LEASES] = CLUSTERD__LOG__ENTRY__COMMAND_END_LEASES,
 	[COMMAND_RUN_JOBS] = CLUSTERD__LOG__ENTRY__COMMAND_REGISTER,
+	[COMMAND_PROJECT] = CLUSTERD__LOG__ENTRY__COMMAND_REGISTER,
 	[COMMAND_DISPATCH_JOB] = CLUSTERD__LOG__ENTRY__COMMAND_DISPATCH_JOB,
 	[COMMAND_STOP_JOB] = CLUSTERD__LOG__ENTRY__COMMAND_STOP_JOB,
 	[COMMAND_SCALE_JOB] = CLUSTERD__LOG__ENTRY__COMMAND_SCALE_JOB,
@@ -284,6 +285,7 @@ void command_encode(const struct command *command, struct arena *scratch, struct
 	switch (command->kind) {
 	case COMMAND_REGISTER:
 	case COMMAND_RUN_JOBS:
+	case COMMAND_PROJECT:
 		command_register_encode(command, encoder.arena, &encoder.entry);
 		break;
 	case COMMAND_START:
@@ -511,8 +513,7 @@ static int decode_body(const Clusterd__Log__Entry *entry, struct arena *arena, s
 		command->close_session.count = entry->close_session->n_sessions;
 		return 0;
 	case CLUSTERD__LOG__ENTRY__COMMAND_REGISTER:
-		command_register_decode(entry->register_, arena, command);
-		return 0;
+		return command_register_decode(entry->register_, arena, command, error);
 	case CLUSTERD__LOG__ENTRY__COMMAND_START:
 		decode_start(entry->start, command);
 		return 0;

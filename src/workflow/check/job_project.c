@@ -4,7 +4,6 @@
 
 #include "network/ipv4.h"
 
-#define PROJECT_TEXT_SIZE_MAX 256
 #define HOST_NAME_SIZE_MAX 64 /* of the kernel */
 #define HOSTS_NAME_SIZE_MAX 253
 

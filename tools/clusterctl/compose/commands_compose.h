@@ -11,6 +11,8 @@ extern const struct flag *const compose_project_flags;
 
 int run_compose_up(struct context *context, const struct arguments *arguments);
 int run_compose_down(struct context *context, const struct arguments *arguments);
+int run_compose_control(struct context *context, const struct arguments *arguments); /* stop, start and restart */
+int run_compose_revert(struct context *context, const struct arguments *arguments);
 int run_compose_ps(struct context *context, const struct arguments *arguments);
 int run_compose_logs(struct context *context, const struct arguments *arguments);
 int run_compose_exec(struct context *context, const struct arguments *arguments);

@@ -5,6 +5,7 @@
 #define CLUSTERCTL_COMPOSE_COMPOSE_H
 
 #include "command.h"
+#include "coordinator/project_change.h"
 #include "process/program.h"
 #include "apps/compose/translate.h"
 
@@ -24,6 +25,7 @@ struct compose {
 	struct compose_input input;
 	struct compose_project project;
 	const char *name;
+	uint64_t revision;                 /* of the project in the cluster, as it was last seen */
 	struct compose_words program;      /* Docker Compose, with its options; empty until it is found */
 	struct compose_words descriptions; /* pairs of a service and its image's configuration */
 	struct compose_words pins;         /* pairs of an image and the digest that its description is of */
@@ -79,12 +81,25 @@ int compose_read_pull_option(struct compose *compose);
 /* Learns the configurations of the selected services' images and the cluster's volumes, and translates again. */
 int compose_learn_images(struct compose *compose, bool asks_cluster, bool builds);
 
+/* ---- change.c ---- */
+
+/* Connects, refuses servers that have no projects, and sets `revision`. */
+int compose_read_revision(struct compose *compose);
+char **compose_names(struct compose_words words, size_t *ret_count); /* for a list in a request */
+/* Sends a change without definitions. The project's name is filled in. */
+int compose_send(struct compose *compose, Clusterd__Wire__ProjectChange *change, struct buffer *ret_json);
+/* Prints the response to a change, and with `waits` follows the services that it lists. */
+int compose_show(struct compose *compose, struct slice json, bool waits);
+/* All of these, for any action but PROJECT_UP. Without services, it is for all. */
+int compose_change(struct compose *compose, enum project_action action, struct compose_words services,
+                   uint64_t revert_to);
+
 /* ---- up.c ---- */
 
 /* Appends the declarations of the selected services. */
 void compose_print(const struct compose *compose, struct buffer *out);
 int compose_register(struct compose *compose, struct slice text, enum registration_mode mode, struct buffer *ret_json);
-/* Stores those that the text names, and adds the names of those with a new value to `changed`. */
+/* Stores those that the text names. */
 int compose_put_secrets(struct compose *compose, struct slice text, struct compose_words *changed);
 /* The id of the service's job, or NULL if that has ended or is stopping. */
 int compose_find_running(struct compose *compose, const struct compose_job *job, const char **ret_id);
@@ -98,8 +113,8 @@ int compose_exec(struct compose *compose, const char *allocation, struct compose
 
 /* ---- progress.c ---- */
 
-/* Shows how the jobs with these ids start, until all are ready or one has failed. */
-int compose_follow(struct compose *compose, const struct compose_words *ids);
+/* Shows how services start and stop, until all have or one has failed. `changes` has pairs of a job name and its `change`. */
+int compose_follow(struct compose *compose, const struct compose_words *changes);
 /* Warns of bind mounts whose volumes have kept a content other than the source's. */
 void compose_report_seeds(struct compose *compose);
 

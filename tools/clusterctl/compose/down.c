@@ -1,45 +1,28 @@
-/* `compose down`. The catalog says which jobs a project has. Its file adds the order in which they stop, and which named
- * volumes are its own. */
+/* `compose down`. One request stops the project. The files of volumes are on their nodes, so --volumes asks those next. */
 #include "compose.h"
 
-#include "interrupt.h"
-
-#include <limits.h>
-
-static unsigned depth_of(const struct compose *compose, const char *service)
+/* One-off tasks are not among the services that are followed. */
+static int await_one_offs(struct compose *compose)
 {
-	const struct compose_job *job = compose_job_of(&compose->project, service);
-	return job != NULL ? job->depth : UINT_MAX;
-}
-
-/* A service stops only when those that need it have ended. */
-static int stop_jobs(struct compose *compose)
-{
-	static const char sql[] = "SELECT j.id, s.value FROM " PROJECT_JOBS
-				  " WHERE j.finished_ms IS NULL AND j.type <> 'build' ORDER BY j.id DESC";
-	struct compose_words told = {0};
-	struct compose_words cells = {0};
+	static const char sql[] = "SELECT j.id FROM " PROJECT_JOBS " WHERE j.state = 'stopping' LIMIT 1";
+	struct compose_words cells;
 	msec start = client_clock(compose->context->client);
 	int code;
-	interrupt_say("clusterctl: some services may still be running\nSee: clusterctl compose ps\n");
-	while ((code = compose_query(compose, sql, NULL, &cells)) == EXIT_DONE && cells.count > 0) {
-		unsigned deepest = 0;
-		for (size_t i = 0; i < cells.count; i += 2)
-			deepest = depth_of(compose, cells.all[i + 1]) > deepest ? depth_of(compose, cells.all[i + 1])
-			                                                        : deepest;
-		for (size_t i = 0; i < cells.count && code == EXIT_DONE; i += 2) {
-			if (depth_of(compose, cells.all[i + 1]) != deepest || compose_words_have(&told, cells.all[i]))
-				continue;
-			compose_words_add(&told, &compose->arena, cells.all[i]);
-			fprintf(stderr, "%s: stopping\n", cells.all[i + 1]);
-			code = compose_stop_job(compose, cells.all[i]);
-		}
-		if (code != EXIT_DONE || (code = compose_pause(compose, start)) != EXIT_DONE)
-			return code;
-	}
-	if (code == EXIT_DONE && told.count == 0)
-		fprintf(stderr, "clusterctl: no service of the project %s is running\n", compose->name);
+	while ((code = compose_query(compose, sql, NULL, &cells)) == EXIT_DONE && cells.count > 0 &&
+	       (code = compose_pause(compose, start)) == EXIT_DONE)
+		continue;
 	return code;
+}
+
+/* If no file has been read, the named volumes are those of the last `up`. A project of release 0.4 needs its file. */
+static int find_own_volumes(struct compose *compose)
+{
+	static const char sql[] =
+		"SELECT value FROM project LEFT JOIN json_each(volumes) WHERE name = ?1 AND volumes IS NOT NULL";
+	int code = compose_read_revision(compose);
+	if (code == EXIT_DONE)
+		code = compose_query(compose, sql, NULL, &compose->project.volumes);
+	return code == EXIT_DONE && compose->project.volumes.count == 0 ? compose_load(compose) : code;
 }
 
 /* Compose never deletes the source of a bind mount, so the volumes that stand for those are kept. */
@@ -73,12 +56,15 @@ static int down(struct compose *compose)
 {
 	const struct arguments *arguments = compose->arguments;
 	bool deletes = flag_value(arguments, "--volumes") != NULL;
-	int code = deletes || flag_value(arguments, "--file") != NULL ? compose_load(compose)
-	                                                              : compose_find_name(compose);
+	bool has_file = flag_value(arguments, "--file") != NULL || flag_value(arguments, "--json") != NULL;
+	int code = flag_value(arguments, "--file") != NULL || (deletes && has_file) ? compose_load(compose)
+	                                                                            : compose_find_name(compose);
+	if (code == EXIT_DONE && deletes && compose->project.name == NULL)
+		code = find_own_volumes(compose);
 	if (code == EXIT_DONE)
-		code = need_client(compose->context);
+		code = compose_change(compose, PROJECT_DOWN, (struct compose_words){0}, 0);
 	if (code == EXIT_DONE)
-		code = stop_jobs(compose);
+		code = await_one_offs(compose);
 	return code == EXIT_DONE && deletes ? delete_volumes(compose) : code;
 }
 

@@ -2,6 +2,9 @@
 #include "compose.h"
 
 #include "jobs/logs.h"
+#include "workflows/registration.h"
+
+#include "workflow/version.h"
 
 #include <unistd.h>
 
@@ -10,6 +13,22 @@
 	"j.parent IS NULL AND (j.finished_ms IS NULL OR s.value NOT LIKE '% (run)' AND j.id IN (SELECT max(j.id) " \
 	"FROM " PROJECT_JOBS " WHERE j.parent IS NULL GROUP BY j.name))"
 #define OF_JOB "a.job IN (SELECT j.id UNION ALL SELECT id FROM job WHERE parent = j.id)"
+
+/* The table has only tasks and jobs, and these services may have neither. */
+static int report_steps(struct compose *compose)
+{
+	static const char sql[] =
+		"SELECT service, iif(state = 'blocked', 'the last change did not reach it: ' || reason,"
+		" 'its change waits for other services') FROM project_service"
+		" WHERE project = ?1 AND state IN ('waiting', 'blocked') ORDER BY 1";
+	struct compose_words cells = {0};
+	int code = cluster_has_feature(compose->context, FEATURE_PROJECTS) == 1
+	                   ? compose_query(compose, sql, NULL, &cells)
+	                   : EXIT_DONE;
+	for (size_t i = 0; i < cells.count; i += 2)
+		fprintf(stderr, "%s: %s\n", cells.all[i], cells.all[i + 1]);
+	return code;
+}
 
 static int ps(struct compose *compose)
 {
@@ -36,6 +55,7 @@ static int ps(struct compose *compose)
 	if (code == EXIT_DONE && (code = ask_query(compose->context, sql, &compose->name, 1, &reply)) == EXIT_DONE) {
 		output_report(compose->context->form, &reply, stdout);
 		reply_finish(&reply);
+		code = report_steps(compose);
 	}
 	return code;
 }

@@ -1,10 +1,11 @@
-/* Follows the jobs of a project until they are ready, and prints each change of a service's state on a line. */
+/* Follows the services of a project until they are ready or have stopped, and prints each change of a service's state on a line. */
 #include "compose.h"
 
 #include "interrupt.h"
 #include "jobs/job_query.h"
 
 #include "base/json.h"
+#include "base/json_writer.h"
 
 #include <stdlib.h>
 
@@ -24,11 +25,17 @@ enum column {
 	RUNNING,
 	UNHEALTHY,
 	BEGUN,
+	JOB_NAME,
+	STEP,
+	STEP_STATE,
+	STEP_REASON,
+	REVISION,
+	AWAITS_PROMOTION,
 	COLUMNS
 };
 
 static const char sql[] =
-	"SELECT j.id, s.value, j.type, j.state, j.error, r.state, r.previous_version > 0 AND r.kind "
+	"SELECT j.id, s.service, j.type, j.state, j.error, r.state, r.previous_version > 0 AND r.kind "
 	"= 'update', coalesce(nullif(r.reason, ''), (SELECT 'task ' || task || ' has '"
 	"  || coalesce('failed: ' || nullif(error, ''), 'exited with code ' || exit_code) FROM allocation"
 	"  WHERE job = j.id AND version = j.version AND finished_ms IS NOT NULL AND state <> 'stopped'"
@@ -38,9 +45,12 @@ static const char sql[] =
 	" (SELECT min(id) FROM allocation WHERE job = j.id AND state = 'running' AND healthy = 0"
 	"  AND version = j.version AND NOT stopping),"
 	" EXISTS (SELECT 1 FROM allocation WHERE job = j.id AND state = 'running'"
-	"  AND version = j.version AND NOT stopping)"
-	" FROM " PROJECT_JOBS " LEFT JOIN rollout AS r ON r.job = j.id"
-	" WHERE j.id IN (SELECT value FROM json_each(?2)) ORDER BY j.id";
+	"  AND version = j.version AND NOT stopping),"
+	" s.job_name, s.step, s.state, s.reason, (SELECT revision FROM project WHERE name = ?1),"
+	" EXISTS (SELECT 1 FROM project_service JOIN rollout USING (job) WHERE project = ?1 AND rollout.state = "
+        "'paused')"
+	" FROM project_service AS s LEFT JOIN job AS j ON j.id = s.job LEFT JOIN rollout AS r ON r.job = j.id"
+	" WHERE s.job_name IN (SELECT value FROM json_each(?2)) ORDER BY j.finished_ms NULLS LAST, j.id";
 
 enum verdict { WAITING, READY, FAILED };
 
@@ -52,7 +62,9 @@ struct watched {
 	msec since;         /* from when a task of this version may have run */
 	uint64_t unhealthy; /* the oldest allocation that runs but is not healthy; 0: there is none */
 	msec unhealthy_at;  /* when it was first seen */
-	bool is_dependency; /* of `compose run`, which has not begun its update */
+	bool is_dependency; /* this command does not change it, so a failed update is no failure of the command */
+	bool stops;
+	bool has_warned;
 };
 
 static bool is(const char *const *row, enum column column, const char *text)
@@ -121,56 +133,100 @@ static enum verdict judge(const char *const *row, struct watched *watched, msec 
 	           "");
 }
 
+static enum verdict judge_step(const char *const *row, struct watched *watched, msec now, struct buffer *out)
+{
+	bool stops = is(row, STEP, "stop") || is(row, STEP, "remove");
+	bool is_over = is(row, STATE, "") || is(row, STATE, "completed") || is(row, STATE, "failed") ||
+	               is(row, STATE, "stopped");
+	if (stops != watched->stops || (is(row, STEP_STATE, "cancelled") && !stops))
+		return say(out, FAILED, "another command has changed it meanwhile", "");
+	if (stops)
+		return say(out, is_over ? READY : WAITING, is(row, STEP_STATE, "waiting") && !is_over ? "" : "stopping",
+		           "");
+	if (is(row, STEP_STATE, "blocked"))
+		return say(out, FAILED, is_over ? "not started" : "not updated", row[STEP_REASON]);
+	if (is(row, STEP_STATE, "waiting")) {
+		watched->since = now;
+		return is(row, AWAITS_PROMOTION, "1") ? say(out, READY, "continues after the promotion", "") : WAITING;
+	}
+	if (!watched->has_warned)
+		fputs(row[STEP_REASON], stderr);
+	watched->has_warned = true;
+	return is(row, STATE, "") ? say(out, READY, "completed", "")
+	                          : judge(row, watched, now, out); /* it may have expired */
+}
+
 static enum verdict show(struct compose *compose, const char *const *row, struct watched *watched, bool explains)
 {
 	struct buffer line = BUFFER_EMPTY;
 	const struct compose_job *job = compose_job_of(&compose->project, row[SERVICE]);
 	watched->check = job != NULL ? job->check : (struct compose_check){0};
-	enum verdict verdict = judge(row, watched, client_clock(compose->context->client), &line);
+	enum verdict verdict = judge_step(row, watched, client_clock(compose->context->client), &line);
 	if (line.size > 0 && !slice_equal(buffer_slice(&line), buffer_slice(&watched->shown))) {
 		fprintf(stderr, "%s: %s\n", row[SERVICE], buffer_string(&line));
 		buffer_clear(&watched->shown);
 		buffer_append_slice(&watched->shown, buffer_slice(&line));
 	}
-	if (verdict == FAILED)
+	if (verdict == FAILED && is(row, STEP_STATE, "done"))
 		fprintf(stderr, "See: clusterctl compose -p %s logs %s\n", compose->name, row[SERVICE]);
-	if (verdict == WAITING && explains)
+	if (verdict == WAITING && explains && is(row, STEP_STATE, "done") && !watched->stops)
 		tell_any_obstacle(compose->context, strtoull(row[ID], NULL, 10), row[SERVICE], &watched->obstacle);
 	buffer_finish(&line);
 	return verdict;
 }
 
-int compose_follow(struct compose *compose, const struct compose_words *ids)
+static int show_all(struct compose *compose, const struct compose_words *changes, struct watched *watched,
+                    const struct compose_words *cells, bool explains, bool *ret_waits)
+{
+	int code = EXIT_DONE;
+	for (const char *const *row = cells->all; row < cells->all + cells->count; row += COLUMNS) {
+		size_t at = 0;
+		while (at + 2 < changes->count && strcmp(changes->all[at], row[JOB_NAME]) != 0)
+			at += 2;
+		if (strtoull(row[REVISION], NULL, 10) != compose->revision && compose->input.one_off == NULL) {
+			fprintf(stderr, "clusterctl: another command has replaced this change with revision %s\n",
+			        row[REVISION]);
+			return EXIT_FAILED;
+		}
+		enum verdict verdict = show(compose, row, &watched[at / 2], explains);
+		*ret_waits = *ret_waits || verdict == WAITING;
+		code = verdict == FAILED ? EXIT_FAILED : code;
+	}
+	return code;
+}
+
+int compose_follow(struct compose *compose, const struct compose_words *changes)
 {
 	struct client *client = compose->context->client;
-	struct watched *watched = arena_alloc(&compose->arena, ids->count * sizeof *watched);
+	size_t count = changes->count / 2;
+	struct watched *watched = arena_alloc(&compose->arena, (count + 1) * sizeof *watched);
 	struct buffer list = BUFFER_EMPTY;
+	struct json_writer json = {.out = &list};
 	msec start = client_clock(client);
 	msec explain_at = start + OBSTACLE_MS;
 	int code = EXIT_DONE;
-	for (size_t i = 0; i < ids->count; i++) {
-		buffer_format(&list, "%c%s", i == 0 ? '[' : ',', ids->all[i]);
+	json_begin_array(&json, NULL);
+	for (size_t i = 0; i < count; i++) {
+		json_write_string(&json, NULL, changes->all[2 * i]);
 		watched[i].since = start;
-		watched[i].is_dependency = compose->input.one_off != NULL;
+		watched[i].is_dependency = strcmp(changes->all[2 * i + 1], "kept") == 0;
+		watched[i].stops = strcmp(changes->all[2 * i + 1], "stopped") == 0;
 	}
-	buffer_append_char(&list, ']');
-	interrupt_say("clusterctl: the services continue to start in the background\nSee: clusterctl compose ps\n");
+	json_end_array(&json);
+	interrupt_say("clusterctl: the cluster continues in the background\nSee: clusterctl compose ps\n");
 	for (bool waits = true; waits && code == EXIT_DONE;) {
 		struct compose round = {.context = compose->context, .name = compose->name};
 		struct compose_words cells;
 		bool explains = client_clock(client) >= explain_at;
 		waits = false;
 		code = compose_query(&round, sql, buffer_string(&list), &cells);
-		for (size_t i = 0; i < cells.count / COLUMNS && i < ids->count; i++) {
-			enum verdict verdict = show(compose, cells.all + i * COLUMNS, &watched[i], explains);
-			waits = waits || verdict == WAITING;
-			code = verdict == FAILED ? EXIT_FAILED : code;
-		}
+		if (code == EXIT_DONE && cells.count > 0)
+			code = show_all(compose, changes, watched, &cells, explains, &waits);
 		arena_finish(&round.arena);
 		explain_at = explains ? client_clock(client) + OBSTACLE_MS : explain_at;
 		code = waits && code == EXIT_DONE ? compose_pause(compose, start) : code;
 	}
-	for (size_t i = 0; i < ids->count; i++) {
+	for (size_t i = 0; i < count; i++) {
 		buffer_finish(&watched[i].shown);
 		buffer_finish(&watched[i].obstacle);
 	}

@@ -308,7 +308,8 @@ static int send_parcel(struct context *context, struct parcel *parcel, struct bu
 		client_set_timeout(context->client, MSEC_NEVER);
 	else if (!context->timeout_given && may_name_images(parcel))
 		client_set_timeout(context->client, REGISTRY_TIMEOUT_MS);
-	int code = try_ask(context, REQUEST_WITH(register_, &parcel->message), &reply);
+	int code = try_ask(context, parcel->message.project != NULL ? REQUEST_WITH(apply_project, &parcel->message)
+	                                                            : REQUEST_WITH(register_, &parcel->message), &reply);
 	const char *text = client_whole_text(context->client, &context->error);
 	if (code != 0 && strchr(text, '\n') != NULL)
 		return refuse_sources(text, code, &context->error);
@@ -373,6 +374,9 @@ static int register_source(struct context *context, const char *path, struct sli
 	parcel_init(&parcel, context, 1, mode);
 	parcel.project = project != NULL ? *project : (struct project_files){0};
 	parcel.message.private_files = project != NULL;
+	parcel.message.project = parcel.project.change;
+	parcel.message.secrets = parcel.project.secrets;
+	parcel.message.n_secrets = parcel.project.secret_count;
 	if (parcel.project.commit != NULL)
 		parcel.message.commit = (char *)(uintptr_t)parcel.project.commit;
 	add_text(&parcel, path, text);

@@ -11,6 +11,9 @@ struct project_files {
 	const char *commit;        /* what a new build records */
 	const char *const *pins;   /* pairs of the name of an image and the digest that it is to have */
 	size_t pin_words;
+	Clusterd__Wire__ProjectChange *change; /* the jobs are the services of this project */
+	Clusterd__Wire__ProjectSecret **secrets;
+	size_t secret_count;
 };
 
 /* As register_text, but the files stay out of the table `file`, and the role `read` cannot download them. */

@@ -4,12 +4,14 @@
 #define CLUSTERD_CATALOG_JOB_STATEMENTS_H
 
 #include "catalog/tables/jobs/build_statements.h"
+#include "catalog/tables/jobs/projects.h"
 #include "catalog/tables/jobs/upload_statements.h"
 
 /* clang-format off */
 #define NEWEST_SKIP "(SELECT max(seq) FROM schedule_skip WHERE job = ?1)"
 #define JOB_STATEMENTS(X) \
 	BUILD_STATEMENTS(X) \
+	PROJECT_STATEMENTS(X) \
 	UPLOAD_STATEMENTS(X) \
 	X(STATEMENT_VOLUME_READ, "SELECT node, created FROM volume WHERE job = ?1 AND name = ?2 AND task = ?3") \
 	X(STATEMENT_VOLUME_PUT, "INSERT OR REPLACE INTO volume VALUES (?1, ?2, ?3, ?4, ?5)") \

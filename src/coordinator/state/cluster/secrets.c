@@ -50,6 +50,11 @@ struct slice machine_next_secret(const struct machine *machine, struct slice nam
 	return next != NULL ? text_slice(next->name) : SLICE("");
 }
 
+size_t machine_secret_count(const struct machine *machine)
+{
+	return HASH_COUNT(machine->secrets);
+}
+
 static void load_row(void *context, const struct catalog_secret *row)
 {
 	remember(context, row->name, row->envelope);

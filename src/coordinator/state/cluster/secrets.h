@@ -9,6 +9,7 @@
 struct slice machine_secret(const struct machine *machine, struct slice name);
 /* The name of the secret after this one, or with an empty name of the first; empty at the end. */
 struct slice machine_next_secret(const struct machine *machine, struct slice name);
+size_t machine_secret_count(const struct machine *machine);
 
 /* secret_users.c: {"warning": …} if a job or process uses the secret, otherwise NULL. */
 struct text *secret_users_warning(const struct machine *machine, struct slice name);

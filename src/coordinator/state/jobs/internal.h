@@ -28,6 +28,8 @@ struct job_origin {
 };
 int job_create(struct machine *machine, const struct definition *definition, const struct job_origin *origin,
                struct job **ret_job);
+/* Starts a job with this version, or updates the one that has its name. */
+int job_run(struct machine *machine, const struct definition *definition, struct job **ret_job);
 /* Arguments of a job that is run without any: its parameters' defaults. */
 int job_default_args(const struct definition *definition, struct buffer *out, struct error *error);
 /* It ends; as JOB_FAILED with a reason, else as JOB_STOPPED. */

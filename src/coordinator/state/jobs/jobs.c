@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "catalog/tables/jobs/builds.h"
 #include "coordinator/state/jobs/job_files.h"
+#include "coordinator/state/projects/projects.h"
 #include "workflow/types/file_value.h"
 #include "catalog/tables/jobs/job_rollouts.h"
 #include "catalog/tables/jobs/job_schedules.h"
@@ -218,6 +219,12 @@ static int run_job(struct machine *machine, const struct definition *definition,
 	return *ret_change == CHANGE_UPDATED ? rollout_update(machine, job, definition) : 0;
 }
 
+int job_run(struct machine *machine, const struct definition *definition, struct job **ret_job)
+{
+	enum change change;
+	return run_job(machine, definition, ret_job, &change);
+}
+
 static void warn_if_scaled(const struct machine *machine, const struct definition *definition, struct buffer *out)
 {
 	const struct job *job = job_named(machine, definition->name);
@@ -248,6 +255,8 @@ static int run_registered(struct machine *machine, const struct registration *re
 		code = check_build ? build_begin_check(machine, definition) : run_job(machine, definition, &job, &change);
 		if (code == 0)
 			code = build_deployed(machine, definition, command, diagnostics);
+		if (code == 0 && !check_build)
+			code = project_cancel_step(machine, definition);
 		if (code != 0)
 			break;
 		buffer_format(&text, "%s{\"id\":%" PRIu64 ",\"name\":", count++ > 0 ? "," : "", job->id);
@@ -481,7 +490,8 @@ int apply_stop_job(struct machine *machine, const struct command *command, struc
 	if (job == NULL || job->state == JOB_STOPPING || job_refuse_if_build(job, ret_answer))
 		return 0;
 	ret_answer->number = job->id;
-	return job_stop(machine, job, reason.size != 0 ? text_create(reason) : NULL);
+	int code = job->parent == 0 ? project_cancel_step(machine, job->definition) : 0;
+	return code != 0 ? code : job_stop(machine, job, reason.size != 0 ? text_create(reason) : NULL);
 }
 
 int apply_scale_job(struct machine *machine, const struct command *command, struct answer *ret_answer)

@@ -1,0 +1,92 @@
+/* The tables project, project_revision and project_service. coordinator/state/projects/projects.h has the design. */
+#ifndef CLUSTERD_CATALOG_PROJECTS_H
+#define CLUSTERD_CATALOG_PROJECTS_H
+
+#include "base/arena.h"
+#include "base/time.h"
+
+#include <stdint.h>
+
+#define PROJECT_REVISIONS_KEPT 10
+
+/* clang-format off */
+#define PROJECT_STATEMENTS(X) \
+	X(STATEMENT_PROJECT_READ, "SELECT revision, entry, volumes FROM project WHERE name = ?1") \
+	X(STATEMENT_PROJECT_PUT, "INSERT OR REPLACE INTO project VALUES (?1, ?2, ?3, ?4)") \
+	X(STATEMENT_PROJECT_SERVICES, "SELECT * FROM project_service WHERE project = ?1 ORDER BY job_name") \
+	X(STATEMENT_PROJECT_SERVICE_PUT, \
+	  "INSERT OR REPLACE INTO project_service VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)") \
+	X(STATEMENT_PROJECT_SERVICE_READ, "SELECT job, version, state = 'waiting' FROM project_service WHERE job_name = ?1") \
+	X(STATEMENT_PROJECT_SERVICE_CANCEL, "UPDATE project_service SET state = 'cancelled', reason = NULL" \
+	  " WHERE job_name = ?1 AND state IN ('waiting', 'blocked')") \
+	X(STATEMENT_PROJECT_NEXT_WAITING, "SELECT min(project) FROM project_service WHERE state = 'waiting' AND project > ?1") \
+	X(STATEMENT_PROJECT_REVISION_READ, "SELECT services FROM project_revision WHERE project = ?1 AND revision = ?2") \
+	X(STATEMENT_PROJECT_REVISION_PUT, "INSERT INTO project_revision VALUES (?1, ?2, ?3, ?4, ?5)") \
+	X(STATEMENT_PROJECT_REVISIONS_PRUNE, "DELETE FROM project_revision WHERE project = ?1 AND revision <= ?2 - ?3")
+/* clang-format on */
+
+struct catalog;
+
+/* What a command has asked of a service. */
+enum project_step {
+	STEP_KEEP,     /* nothing, but the services that need it wait for it */
+	STEP_UP,       /* run the version `target`, with its count */
+	STEP_RECREATE, /* the same with new tasks, even if nothing has changed; a batch job runs again */
+	STEP_START,    /* run `version` with `count` tasks */
+	STEP_RESTART,
+	STEP_STOP,
+	STEP_REMOVE, /* stop, and forget `version` */
+};
+
+enum step_state {
+	STEP_DONE, /* its job has been started, updated or told to stop */
+	STEP_WAITING,
+	STEP_BLOCKED,   /* for `reason`, until the next command */
+	STEP_CANCELLED, /* its job was run or stopped outside the project */
+};
+
+struct project_service {
+	struct slice job_name;
+	struct slice name;
+	uint32_t target;  /* its version in the newest revision; 0: it is not in that */
+	uint32_t version; /* the last one that was allowed to start; 0: none */
+	uint32_t count;   /* that it had when it was stopped */
+	uint64_t job;     /* its latest job; 0: none */
+	uint64_t entry;   /* the log index of the command that gave it its step */
+	enum project_step step;
+	enum step_state state;
+	struct slice reason; /* why it is blocked, or the warnings of its step */
+};
+
+struct project {
+	struct arena arena; /* has everything that is read */
+	struct slice name;
+	uint64_t revision;    /* 0: it has none yet */
+	uint64_t entry;       /* the log index of its last command */
+	struct slice volumes; /* a JSON array of the shared volumes that it owns; data NULL: not known */
+	struct project_service *services;
+	size_t count;
+	size_t capacity;
+};
+
+/* A project without rows is read as an empty one. Release it with project_finish, also after an error. */
+int catalog_project_read(struct catalog *catalog, struct slice name, struct project *ret_project);
+void project_finish(struct project *project);
+/* Writes its own row, and those of all its services. */
+int catalog_project_put(struct catalog *catalog, const struct project *project);
+int catalog_project_service_put(struct catalog *catalog, struct slice project, const struct project_service *service);
+/* Reads only `job`, `version`, and whether `state` is STEP_WAITING. All are 0 if there is no such row. */
+int catalog_project_service_read(struct catalog *catalog, struct slice job_name, struct project_service *ret_service);
+/* Cancels the step of this job's service, unless it is done. */
+int catalog_project_service_cancel(struct catalog *catalog, struct slice job_name);
+/* Replaces `name` by that of the next project with a waiting step, in the arena. After the last, its data is NULL. */
+int catalog_project_next_waiting(struct catalog *catalog, struct arena *arena, struct slice *name);
+
+/* `services` is a JSON array of {service, job, version}. Its data is NULL if the revision is not kept. */
+int catalog_project_revision_read(struct catalog *catalog, struct project *project, uint64_t revision,
+                                  struct slice *ret_services);
+/* Adds the revision `project->revision`, and deletes those that are too old. */
+int catalog_project_revision_put(struct catalog *catalog, const struct project *project, const char *action, msec now,
+                                 struct slice services);
+
+#endif

@@ -1,0 +1,30 @@
+/* What the files of this directory share. Functions that return an int fail only if the catalog does. */
+#ifndef CLUSTERD_COORDINATOR_STATE_PROJECTS_INTERNAL_H
+#define CLUSTERD_COORDINATOR_STATE_PROJECTS_INTERNAL_H
+
+#include "coordinator/state/jobs/internal.h"
+#include "coordinator/state/projects/projects.h"
+
+#define EACH_SERVICE(service, project)                                                                  \
+	for (struct project_service *service = (project)->services, *end_ = service + (project)->count; \
+	     service < end_; service++)
+
+/* revisions.c */
+/* Finds the service of this job, or adds it, which moves the others. */
+struct project_service *project_service_add(struct project *project, const struct definition *definition);
+/* Brings the services up to date with their jobs, in memory. */
+int project_adopt(struct machine *machine, struct project *project);
+/* The services with their `target`, as a revision stores them; in the project's arena. */
+struct slice project_print_targets(struct project *project);
+/* Sets `target` of all services from such a text. */
+void project_set_targets(struct project *project, struct slice services);
+
+/* steps.c */
+int project_advance(struct machine *machine, struct project *project, const struct project_change *change);
+/* Sets `refusal` if this version cannot be run now. */
+int project_check_version(const struct machine *machine, const struct definition *definition, struct error *refusal);
+/* Stops the project's jobs of this name. With an empty name, it stops its one-off tasks. */
+int project_stop_jobs(struct machine *machine, const struct project *project, struct slice job_name);
+bool job_update_has_failed(const struct job *job);
+
+#endif

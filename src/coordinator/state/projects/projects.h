@@ -1,0 +1,40 @@
+/* Projects: the jobs that have the same `project` setting, changed together.
+ *
+ * A command (commands.c) records what is wanted, in one log entry: definitions, secrets, a revision, and a step for each
+ * service that it concerns. The leader (node/projects) decides when it is a step's turn, and the step then starts,
+ * updates or stops an ordinary job (steps.c). So a job keeps its old version, and restarts its tasks with that, until
+ * the services that it needs are ready in their new ones. A step runs once, so a project at rest undoes nothing.
+ *
+ * Each command first adopts what has been done to the jobs outside the project, such as by a client of release 0.4.
+ * Projects are not kept in memory: whoever needs one reads it from the catalog. */
+#ifndef CLUSTERD_COORDINATOR_STATE_PROJECTS_H
+#define CLUSTERD_COORDINATOR_STATE_PROJECTS_H
+
+#include "catalog/tables/jobs/projects.h"
+#include "coordinator/state/jobs/jobs.h"
+
+#define PROJECT_SERVICES_MAX 200U /* in one command */
+
+int apply_project(struct machine *machine, const struct command *command, struct answer *ret_answer);
+/* The job has been run or stopped by another command, which a step that still waits must not undo. */
+int project_cancel_step(struct machine *machine, const struct definition *definition);
+
+struct project_service *project_service_of(const struct project *project, struct slice job_name); /* or NULL */
+/* The version that the service's step is about. NULL: there is none. */
+const struct definition *project_step_definition(const struct machine *machine, const struct project_service *service);
+/* Whether it is the job of a one-off task, which belongs to a project without being one of its services. */
+bool project_is_one_off(const struct definition *definition);
+/* The version that the job's tasks may restart with, whatever the state of the jobs that it needs. NULL: none. */
+const struct definition *job_serving_definition(const struct job *job);
+
+static inline bool project_step_stops(const struct project_service *service)
+{
+	return service->step == STEP_STOP || service->step == STEP_REMOVE;
+}
+
+static inline bool project_step_updates(const struct project_service *service)
+{
+	return service->step == STEP_UP || service->step == STEP_RECREATE;
+}
+
+#endif

@@ -1,0 +1,141 @@
+/* The services of a project: how they are adopted from its jobs, and how a revision lists them. */
+#include "coordinator/state/projects/internal.h"
+
+#include "base/json_reader.h"
+#include "base/json_writer.h"
+#include "base/memory.h"
+#include "catalog/tables/jobs/job_history.h"
+
+#define ONE_OFF_SUFFIX " (run)"
+
+bool project_is_one_off(const struct definition *definition)
+{
+	struct slice service = definition->job->project_service;
+	size_t size = strlen(ONE_OFF_SUFFIX);
+	return service.size > size && memcmp(service.data + service.size - size, ONE_OFF_SUFFIX, size) == 0;
+}
+
+struct project_service *project_service_of(const struct project *project, struct slice job_name)
+{
+	EACH_SERVICE (service, project) {
+		if (slice_equal(service->job_name, job_name))
+			return service;
+	}
+	return NULL;
+}
+
+/* The services stay in the order of their job names, so that equal revisions have equal texts. */
+struct project_service *project_service_add(struct project *project, const struct definition *definition)
+{
+	struct project_service *service = project_service_of(project, definition->name);
+	if (service == NULL) {
+		mem_grow(project->services, project->capacity, project->count + 1);
+		service = project->services + project->count++;
+		for (; service > project->services && slice_compare(service[-1].job_name, definition->name) > 0;
+		     service--)
+			*service = service[-1];
+		*service = (struct project_service){.job_name = definition->name};
+	}
+	service->name = definition->job->project_service;
+	return service;
+}
+
+const struct definition *job_serving_definition(const struct job *job)
+{
+	if (job->rollout.kind == ROLLOUT_KIND_UPDATE && job->rollout.state == ROLLOUT_RUNNING)
+		return job->rollout.previous;
+	return job->started_ms != 0 ? job_placed_definition(job) : NULL;
+}
+
+struct adoption {
+	struct machine *machine;
+	struct project *project;
+	int code;
+};
+
+static void adopt_job(void *context, const struct definition *newest)
+{
+	struct adoption *adoption = context;
+	struct catalog_job_outcome last;
+	if (newest->kind != DEFINITION_JOB || !slice_equal(newest->job->project, adoption->project->name) ||
+	    project_is_one_off(newest) || adoption->code != 0)
+		return;
+	adoption->code = catalog_job_newest(adoption->machine->catalog, newest->name, &last);
+	if (adoption->code != 0 || last.id == 0)
+		return;
+	struct project_service *service = project_service_add(adoption->project, newest);
+	const struct job *job = job_named(adoption->machine, newest->name);
+	bool is_known = service->job == last.id;
+	service->job = last.id;
+	if (job != NULL && (!is_known || service->version != job->definition->version || job_update_has_failed(job))) {
+		const struct definition *serving = job_serving_definition(job);
+		service->version = serving != NULL ? serving->version : 0;
+	} else if (!is_known) {
+		service->version = newest->job->type == JOB_BATCH ? newest->version : 0;
+	}
+	if (job != NULL)
+		service->count = job->count;
+	if (job != NULL && adoption->project->revision == 0)
+		service->target = service->version != 0 ? service->version : job->definition->version;
+}
+
+/* A first revision has the jobs that run, and the batch jobs that they need. Others may have left the file long ago. */
+static bool add_needed(const struct machine *machine, struct project *project)
+{
+	bool added = false;
+	EACH_SERVICE (service, project) {
+		const struct definition *definition = service->target != 0
+		                                              ? registry_find(machine->registry, service->job_name,
+		                                                              service->target)
+		                                              : NULL;
+		for (uint32_t i = 0; definition != NULL && i < definition->job->need_count; i++) {
+			struct project_service *needed = project_service_of(project, definition->job->needs[i]);
+			if (needed == NULL || needed->target != 0 || needed->version == 0)
+				continue;
+			needed->target = needed->version;
+			added = true;
+		}
+	}
+	return added;
+}
+
+int project_adopt(struct machine *machine, struct project *project)
+{
+	struct adoption adoption = {machine, project, jobs_flush(machine)};
+	registry_each_newest(machine->registry, adopt_job, &adoption);
+	while (project->revision == 0 && add_needed(machine, project))
+		continue;
+	return adoption.code;
+}
+
+struct slice project_print_targets(struct project *project)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer json = {.out = &text};
+	json_begin_array(&json, NULL);
+	EACH_SERVICE (service, project) {
+		if (service->target == 0)
+			continue;
+		json_begin_object(&json, NULL);
+		json_write_slice(&json, "service", service->name);
+		json_write_slice(&json, "job", service->job_name);
+		json_write_uint(&json, "version", service->target);
+		json_end_object(&json);
+	}
+	json_end_array(&json);
+	struct slice kept = {arena_string(&project->arena, buffer_slice(&text)), text.size};
+	buffer_finish(&text);
+	return kept;
+}
+
+void project_set_targets(struct project *project, struct slice services)
+{
+	EACH_SERVICE (service, project)
+		service->target = 0;
+	JSON_EACH (item, services) {
+		struct project_service *service = project_service_of(
+			project, slice_of(json_keep(&project->arena, json_get(item, "job"))));
+		if (service != NULL)
+			service->target = (uint32_t)json_get_number(item, "version");
+	}
+}

@@ -1,0 +1,145 @@
+/* Carries out the steps whose turn it is, with the same functions as `job run`, `job restart`, `job scale` and `job stop`. */
+#include "coordinator/state/projects/internal.h"
+
+#include "catalog/tables/jobs/builds.h"
+
+int project_cancel_step(struct machine *machine, const struct definition *definition)
+{
+	if (machine->version < FEATURE_PROJECTS || definition->job->project.size == 0)
+		return 0;
+	return catalog_project_service_cancel(machine->catalog, definition->name);
+}
+
+const struct definition *project_step_definition(const struct machine *machine, const struct project_service *service)
+{
+	const struct job *job = machine_job(machine, service->job);
+	uint32_t version = project_step_updates(service) ? service->target : service->version;
+	if (job != NULL && project_step_stops(service))
+		return job->definition;
+	return version != 0 ? registry_find(machine->registry, service->job_name, version) : NULL;
+}
+
+bool job_update_has_failed(const struct job *job)
+{
+	const struct rollout *rollout = &job->rollout;
+	return rollout->state == ROLLOUT_FAILED && rollout->kind == ROLLOUT_KIND_UPDATE && rollout->previous != NULL;
+}
+
+int project_check_version(const struct machine *machine, const struct definition *definition, struct error *refusal)
+{
+	int released = catalog_version_is_released(machine->catalog, definition->name, definition->version);
+	if (released == 1)
+		error_set(refusal, ERR_CONFLICT,
+		          "the files of version %u of job %.*s have been released; run `up` with its file instead",
+		          definition->version, SLICE_ARGS(definition->name));
+	else if (released == 0)
+		job_check_run(machine, definition, refusal);
+	return released < 0 ? released : 0;
+}
+
+int project_stop_jobs(struct machine *machine, const struct project *project, struct slice job_name)
+{
+	int code = 0;
+	for (struct job *job = machine->jobs; job != NULL && code == 0;) {
+		const struct definition *definition = job->definition;
+		bool stops = job->parent == 0 && job->state != JOB_STOPPING &&
+		             slice_equal(definition->job->project, project->name) &&
+		             (job_name.size != 0 ? slice_equal(definition->name, job_name)
+		                                 : project_is_one_off(definition));
+		code = stops ? job_stop(machine, job, NULL) : 0;
+		job = stops ? machine->jobs : job->hh.next; /* A stop can remove several jobs from the list. */
+	}
+	return code;
+}
+
+/* These are refused only for jobs that they do not apply to, such as the restart of a periodic job. */
+static int change_job(struct machine *machine, const struct command *command)
+{
+	struct answer answer = {0};
+	int code = command->kind == COMMAND_ROLLOUT ? apply_rollout(machine, command, &answer)
+	                                            : apply_scale_job(machine, command, &answer);
+	text_release(answer.text);
+	return code;
+}
+
+static int restart(struct machine *machine, const struct job *job)
+{
+	return change_job(machine, &(struct command){.kind = COMMAND_ROLLOUT,
+	                                             .rollout = {.job = job->id, .action = ROLLOUT_RESTART}});
+}
+
+static int run(struct machine *machine, struct project *project, struct project_service *service,
+               const struct definition *definition)
+{
+	struct job *job = job_named(machine, service->job_name);
+	struct buffer warnings = BUFFER_EMPTY;
+	bool restarts = false;
+	if (job != NULL && job_kind(job) == JOB_WORKER)
+		restarts = service->step != STEP_UP && job->definition == definition && !job_retries_build(job);
+	else if (job != NULL)
+		restarts = (job->definition == definition && job_update_has_failed(job)) ||
+		           (service->step != STEP_UP &&
+		            job_placed_definition(job)->job->task_hash == definition->job->task_hash);
+	int code = job_run(machine, definition, &job);
+	if (code == 0)
+		code = build_deployed(machine, definition, &(struct command){0}, &warnings);
+	service->reason = (struct slice){arena_string(&project->arena, buffer_slice(&warnings)), warnings.size};
+	buffer_finish(&warnings);
+	if (code == 0 && restarts)
+		code = restart(machine, job);
+	service->job = job->id;
+	service->version = definition->version;
+	service->count = project_step_updates(service) ? definition->job->count : service->count;
+	if (code == 0 && job_kind(job) == JOB_SERVICE && job->count != service->count)
+		code = change_job(machine,
+		                  &(struct command){.kind = COMMAND_SCALE_JOB, .scale_job = {job->id, service->count}});
+	return code;
+}
+
+static void block(struct project *project, struct project_service *service, struct slice reason)
+{
+	service->state = STEP_BLOCKED;
+	service->reason = (struct slice){arena_string(&project->arena, reason), reason.size};
+}
+
+static int take_step(struct machine *machine, struct project *project, struct project_service *service)
+{
+	const struct definition *definition = project_step_definition(machine, service);
+	const struct job *job = job_named(machine, service->job_name);
+	struct error refusal = {0};
+	service->state = STEP_DONE;
+	service->count = job != NULL ? job->count : service->count;
+	service->version = service->step == STEP_REMOVE ? 0 : service->version;
+	if (project_step_stops(service))
+		return project_stop_jobs(machine, project, service->job_name);
+	/* `job restart` would try a failed update again, but this restart is of the version that serves. */
+	if (job != NULL && service->step == STEP_RESTART && !job_update_has_failed(job))
+		return restart(machine, job);
+	if (definition == NULL || service->step == STEP_KEEP || (job != NULL && service->step == STEP_START) ||
+	    (definition->job->type == JOB_BATCH && service->step == STEP_UP))
+		return 0;
+	int code = project_check_version(machine, definition, &refusal);
+	if (refusal.code != 0)
+		block(project, service, slice_of(refusal.text));
+	return code != 0 || refusal.code != 0 ? code : run(machine, project, service, definition);
+}
+
+int project_advance(struct machine *machine, struct project *project, const struct project_change *change)
+{
+	int code = 0;
+	if (project->entry != change->expected)
+		return 0; /* Another command came after the leader's decision. */
+	for (const struct project_item *item = change->items; item < change->items + change->item_count && code == 0;
+	     item++) {
+		struct project_service *service = project_service_of(project, item->name);
+		if (service == NULL || service->state != STEP_WAITING)
+			continue;
+		if (item->value.size != 0)
+			block(project, service, item->value);
+		else
+			code = take_step(machine, project, service);
+		if (code == 0)
+			code = catalog_project_service_put(machine->catalog, project->name, service);
+	}
+	return code;
+}

@@ -1,0 +1,150 @@
+/* The routes of projects. Each change is one native request; the leader does the rest. */
+#include "coordinator/project_change.h"
+#include "http/internal.h"
+
+#define PROJECT_SHAPE                                                                                             \
+	"Project{name:string,revision:integer,services:[{service:string,name:string,id:integer?,type:string?,"    \
+	"state:string?,version:integer?,running:integer,step:(done|waiting|blocked|cancelled)?,reason:string?}]," \
+	"revisions:[{revision:integer,action:(adopt|up|down|revert),time_ms:integer,"                             \
+	"services:[{service:string,job:string,version:integer}]}]}"
+#define CHANGE_MEMBERS                                                                                               \
+	"revision:integer,services:[ServiceChange{service:string,job:string,previous_count?:integer,count?:integer," \
+	"change:(started|updated|retried|secret|restarted|unchanged|kept|stopped)}],diagnostics:[" DIAGNOSTIC_SHAPE  \
+	"]"
+#define CHANGE_SHAPE "ProjectChange{" CHANGE_MEMBERS "}"
+
+/* The services are the active jobs, which need not have been adopted, and what else the newest revision has. The tasks
+ * of a worker job belong to its builds, which are its children. */
+static const char projects_sql[] =
+	"WITH service AS MATERIALIZED (SELECT p.value AS project, s.value AS service, j.name, j.id FROM job AS j"
+	" CROSS JOIN job_setting AS p ON p.name = j.name AND p.version = j.version AND p.setting = 'project.name'"
+	" CROSS JOIN job_setting AS s ON s.name = j.name AND s.version = j.version AND s.setting = 'project.service'"
+	" WHERE j.finished_ms IS NULL AND j.parent IS NULL"
+	" UNION ALL SELECT project, service, job_name, job FROM project_service WHERE target > 0"
+	" AND NOT EXISTS (SELECT 1 FROM job WHERE name = job_name AND finished_ms IS NULL))"
+	" SELECT name, coalesce((SELECT revision FROM project WHERE name = p.name), 0) AS revision,"
+	" (SELECT json_group_array(json(item)) FROM (SELECT json_object('service', s.service, 'name', s.name, 'id', "
+        "j.id,"
+	"  'type', j.type, 'state', j.state, 'version', j.version, 'step', t.state,"
+	"  'reason', iif(t.state = 'blocked', t.reason, NULL), 'running', (SELECT count(*) FROM allocation"
+	"   WHERE state = 'running' AND job IN (SELECT j.id UNION ALL SELECT id FROM job WHERE parent = j.id))) AS item"
+	"  FROM service AS s LEFT JOIN job AS j ON j.id = s.id LEFT JOIN project_service AS t ON t.job_name = s.name"
+	"  WHERE s.project = p.name ORDER BY s.service, s.id)) AS \"$services\","
+	" (SELECT json_group_array(json_object('revision', revision, 'action', action, 'time_ms', time_ms,"
+	"  'services', json(services))) FROM project_revision WHERE project = p.name) AS \"$revisions\""
+	" FROM (SELECT project AS name FROM service";
+
+/* A project that is down is not listed, but can still be shown. */
+static void list_projects(struct exchange *exchange)
+{
+	struct query query = query_begin(projects_sql);
+	buffer_append_string(&query.sql, " GROUP BY 1) AS p");
+	query_filter(exchange, &query, "WHERE name > ?", "after");
+	query_reply_list(exchange, &query, "ORDER BY name");
+}
+
+static void get_project(struct exchange *exchange)
+{
+	struct query query = query_begin(projects_sql);
+	query_add_text(exchange, &query, "UNION SELECT name FROM project) AS p WHERE name = ?",
+	               parameter_text(exchange, "name"));
+	query_reply_row(exchange, &query, "project", parameter_text(exchange, "name"));
+}
+
+static void *read_service(struct exchange *exchange, struct slice element)
+{
+	if (json_kind(element) == JSON_STRING)
+		return unquote(exchange, element);
+	reply_invalid(exchange, "services must be an array of the names of services");
+	return NULL;
+}
+
+static void fill_change(struct exchange *exchange, Clusterd__Wire__ProjectChange *change, enum project_action action)
+{
+	change->name = parameter_text(exchange, "name");
+	change->action = action;
+	change->conditional = parameter_find(exchange, "expected") != NULL;
+	change->expected = (uint64_t)parameter_number(exchange, "expected");
+}
+
+static bool read_secrets(struct exchange *exchange, Clusterd__Wire__Register *body, struct slice object)
+{
+	struct json_iterator members;
+	struct slice name;
+	struct slice value;
+	bool valid = json_kind(object) == JSON_OBJECT;
+	body->secrets = arena_alloc(&exchange->arena, (valid ? json_count(object) + 1 : 1) * sizeof *body->secrets);
+	for (json_iterate(&members, valid ? object : SLICE("{}")); valid && json_next(&members, &name, &value);) {
+		Clusterd__Wire__ProjectSecret *secret = arena_alloc(&exchange->arena, sizeof *secret);
+		clusterd__wire__project_secret__init(body->secrets[body->n_secrets++] = secret);
+		secret->name = arena_string(&exchange->arena, name);
+		struct buffer plain = BUFFER_EMPTY;
+		if ((valid = json_kind(value) == JSON_STRING))
+			json_unquote(&plain, value);
+		secret->value = (ProtobufCBinaryData){plain.size,
+		                                      (uint8_t *)arena_string(&exchange->arena, buffer_slice(&plain))};
+		buffer_finish(&plain);
+	}
+	if (!valid)
+		reply_invalid(exchange, "secrets must be an object of names and their values as strings");
+	return valid && (body->n_secrets == 0 || secret_check_transport(exchange));
+}
+
+static void up(struct exchange *exchange)
+{
+	Clusterd__Wire__Register *body = native_bind(exchange);
+	struct slice secrets = SLICE("{}");
+	clusterd__wire__project_change__init(body->project = arena_alloc(&exchange->arena, sizeof *body->project));
+	fill_change(exchange, body->project, PROJECT_UP);
+	body->project->remove_orphans = parameter_number(exchange, "remove_orphans") != 0;
+	body->private_files = true;
+	if (sources_read(exchange, body, &secrets) && read_secrets(exchange, body, secrets))
+		sources_send(exchange);
+}
+
+/* The action is the last segment of the route's path. */
+static void control(struct exchange *exchange)
+{
+	static const char *const actions[] = {"/up", "/down", "/stop", "/start", "/restart", "/revert"};
+	Clusterd__Wire__ProjectChange *body = native_bind(exchange);
+	enum project_action action = PROJECT_DOWN;
+	while (action < PROJECT_REVERT && strcmp(actions[action], strrchr(exchange->route->path, '/')) != 0)
+		action++;
+	fill_change(exchange, body, action);
+	if (action != PROJECT_DOWN && action != PROJECT_REVERT)
+		body->services = parameter_array(exchange, "services", read_service, &body->n_services);
+	sources_send(exchange);
+}
+
+#define NAME PATH("name", AS_TEXT, "The name of the project")
+#define EXPECTED \
+	QUERY("expected", AS_NUMBER, "Refuse it unless the project is at this revision; 0 is a project without one")
+#define SERVICES MEMBER("services", AS_ARRAY, "The names of the services; default: all", .shape = "[string]")
+
+/* clang-format off */
+const struct route project_routes[] = {
+	{"GET", "/v1/projects", "listProjects", "List the projects that have services", list_projects,
+	 .request = BODY(QUERY), .response = LIST_OF(PROJECT_SHAPE), .parameters = PARAMETERS(PAGE(AS_TEXT))},
+	{"GET", "/v1/projects/{name}", "getProject", "Show a project with its services and revisions", get_project,
+	 .request = BODY(QUERY), .response = PROJECT_SHAPE, .parameters = PARAMETERS(NAME, CONSISTENCY)},
+	{"POST", "/v1/projects/{name}/up", "upProject",
+	 "Start or update services; the body is a .flow file, or a JSON object with files, attachments and secrets", up,
+	 .request = BODY(APPLY_PROJECT), .body = "text/plain", .response = CHANGE_SHAPE,
+	 .other_body = "{files:" FILES_SHAPE ",attachments?:" FILES_SHAPE ",secrets?:{*:string}}",
+	 .parameters = PARAMETERS(NAME, EXPECTED, QUERY("remove_orphans", AS_BOOL, "Stop the services that the body lacks"),
+		QUERY("path", AS_TEXT, "The file name to use in diagnostics"))},
+	{"POST", "/v1/projects/{name}/down", "downProject", "Stop and remove all services; volumes are kept", control,
+	 .request = BODY(CHANGE_PROJECT), .response = CHANGE_SHAPE, .parameters = PARAMETERS(NAME, EXPECTED)},
+	{"POST", "/v1/projects/{name}/stop", "stopProject", "Stop services", control,
+	 .request = BODY(CHANGE_PROJECT), .response = CHANGE_SHAPE, .parameters = PARAMETERS(NAME, EXPECTED, SERVICES)},
+	{"POST", "/v1/projects/{name}/start", "startProject", "Start stopped services", control,
+	 .request = BODY(CHANGE_PROJECT), .response = CHANGE_SHAPE, .parameters = PARAMETERS(NAME, EXPECTED, SERVICES)},
+	{"POST", "/v1/projects/{name}/restart", "restartProject", "Replace the tasks of services", control,
+	 .request = BODY(CHANGE_PROJECT), .response = CHANGE_SHAPE, .parameters = PARAMETERS(NAME, EXPECTED, SERVICES)},
+	{"POST", "/v1/projects/{name}/revert", "revertProject", "Return to an earlier revision", control,
+	 .request = BODY(CHANGE_PROJECT), .response = CHANGE_SHAPE,
+	 .parameters = PARAMETERS(NAME, EXPECTED,
+		MEMBER("revision", AS_NUMBER, "The revision; default: the one before the newest", .field = "revert_to"))},
+	{.method = NULL},
+};
+/* clang-format on */

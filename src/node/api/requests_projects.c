@@ -1,0 +1,113 @@
+/* The requests that change a project. `apply_project` is a registration, so it takes the same checks, and waits for
+ * images and files in the same way (requests_change.c). Its secrets are encrypted like those of `put_secret`. */
+#include "base/json_writer.h"
+#include "node/api/handlers.h"
+#include "workflow/job.h"
+
+#define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
+
+static struct slice keep(struct arena *arena, struct buffer *text)
+{
+	struct slice kept = {arena_string(arena, buffer_slice(text)), text->size};
+	buffer_finish(text);
+	return kept;
+}
+
+static struct slice value_of(const Clusterd__Wire__ProjectSecret *secret)
+{
+	return (struct slice){(const char *)secret->value.data, secret->value.len};
+}
+
+bool request_seal_project(const struct request *request)
+{
+	Clusterd__Wire__Request message = *request->message;
+	Clusterd__Wire__Register body = *message.apply_project;
+	struct request sealed = *request;
+	struct arena arena = {0};
+	bool valid = true;
+	if (body.n_secrets == 0 || body.secrets_sealed || request->node->secret == NULL)
+		return false;
+	body.secrets = arena_alloc(&arena, body.n_secrets * sizeof *body.secrets);
+	body.secrets_sealed = true;
+	for (size_t i = 0; i < body.n_secrets && valid; i++) {
+		struct buffer envelope = BUFFER_EMPTY;
+		Clusterd__Wire__ProjectSecret *secret = body.secrets[i] = arena_alloc(&arena, sizeof *secret);
+		*secret = *message.apply_project->secrets[i];
+		valid = secret_seal_received(request, slice_of(secret->name), value_of(secret), &envelope);
+		struct slice kept = keep(&arena, &envelope);
+		secret->value = (ProtobufCBinaryData){kept.size, (uint8_t *)(uintptr_t)kept.data};
+	}
+	message.idempotency_key = message.fingerprint = (char *)(uintptr_t) ""; /* as for put_secret */
+	message.apply_project = &body;
+	sealed.message = &message;
+	if (valid)
+		request_to_leader(&sealed);
+	arena_finish(&arena);
+	return true;
+}
+
+static struct project_names names_of(struct arena *arena, char *const *names, size_t count)
+{
+	struct slice *all = arena_alloc(arena, (count + 1) * sizeof *all);
+	for (size_t i = 0; i < count; i++)
+		all[i] = slice_of(names[i]);
+	return (struct project_names){all, count};
+}
+
+static bool add_secrets(const struct request *request, struct arena *arena, struct project_change *change)
+{
+	const Clusterd__Wire__Register *body = request->message->apply_project;
+	struct project_item *items = arena_alloc(arena, (body->n_secrets + 1) * sizeof *items);
+	bool valid = true;
+	for (size_t i = 0; i < body->n_secrets && valid; i++) {
+		struct buffer envelope = BUFFER_EMPTY;
+		items[i].name = slice_of(body->secrets[i]->name);
+		valid = secret_seal_again(request, items[i].name, value_of(body->secrets[i]), &envelope,
+		                          &items[i].equal);
+		items[i].value = keep(arena, &envelope);
+	}
+	change->items = items;
+	change->item_count = body->n_secrets;
+	return valid;
+}
+
+void request_project(const struct request *request)
+{
+	bool applies = request->message->body_case == BODY(APPLY_PROJECT);
+	const Clusterd__Wire__ProjectChange *body = applies ? request->message->apply_project->project
+	                                                    : request->message->change_project;
+	struct arena arena = {0};
+	struct buffer volumes = BUFFER_EMPTY;
+	struct json_writer json = {.out = &volumes};
+	if (!request_supported(request, FEATURE_PROJECTS, "a project"))
+		return;
+	if (body == NULL || body->name[0] == '\0' || strlen(body->name) > PROJECT_TEXT_SIZE_MAX ||
+	    body->action > (applies ? PROJECT_UP : PROJECT_REVERT)) {
+		request_refuse(request, ERR_INVALID, "a project needs a name of 1 to %d bytes and a known action",
+		               PROJECT_TEXT_SIZE_MAX);
+		return;
+	}
+	json_begin_array(&json, NULL);
+	for (size_t i = 0; i < body->n_volumes; i++)
+		json_write_string(&json, NULL, body->volumes[i]);
+	json_end_array(&json);
+	struct project_change change = {
+		.action = (enum project_action)body->action,
+		.name = slice_of(body->name),
+		.conditional = body->conditional,
+		.expected = body->expected,
+		.revert_to = body->revert_to,
+		.services = names_of(&arena, body->services, body->n_services),
+		.remove = names_of(&arena, body->remove, body->n_remove),
+		.recreate = names_of(&arena, body->recreate, body->n_recreate),
+		.remove_orphans = body->remove_orphans,
+		.volumes = keep(&arena, &volumes),
+	};
+	struct command command = {
+		.kind = COMMAND_PROJECT, .registering = {.project = &change}, .audit.object = change.name};
+	if (!applies)
+		request_propose(request, &command);
+	else if (add_secrets(request, &arena, &change))
+		request_register_as(request, command);
+	arena_finish(&arena);
+}

@@ -1,0 +1,205 @@
+/* The order of a project's steps. A service starts after those that it needs, and stops before them. It waits only for
+ * services that got their step from the same command or a later one, so a command can leave dependencies out.
+ *
+ * Every decision follows from the catalog, so a new leader simply continues. Projects with a waiting step are polled,
+ * because their conditions depend on health, nodes and finished jobs alike. */
+#include "node/projects/projects.h"
+
+#include "base/memory.h"
+#include "catalog/tables/jobs/job_history.h"
+#include "coordinator/state/projects/projects.h"
+#include "node/jobs/jobs.h"
+#include "node/replication/replication.h"
+
+#define POLL_MS 100
+
+/* In rising order: a step gets the highest verdict of all that it waits for. */
+enum verdict { READY, AWAITS_STEP, AWAITS_JOB, FAILED };
+
+static bool has_outdated_task(const struct job *job)
+{
+	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
+		if (allocation_is_outdated(one))
+			return job->rollout.state != ROLLOUT_COMPLETED; /* which may leave tasks on disabled nodes */
+	}
+	return false;
+}
+
+static bool has_running_task(const struct job *job)
+{
+	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
+		if (one->phase == ALLOCATION_RUNS)
+			return true;
+	}
+	return false;
+}
+
+/* Whether the job of a service whose step is done has started, or with `ready` is healthy or has completed. */
+static enum verdict judge_job(const struct node *node, const struct project_service *service, bool ready)
+{
+	const struct job *job = machine_job(node->machine, service->job);
+	struct catalog_job_outcome last;
+	if (job == NULL && catalog_job_newest(node->catalog, service->job_name, &last) != 0)
+		return AWAITS_JOB;
+	if (job == NULL)
+		return !ready || last.completed ? READY : FAILED;
+	enum rollout_state rollout = job->rollout.state;
+	bool is_changed = service->step != STEP_KEEP && service->step != STEP_START;
+	if (job_kind(job) == JOB_BATCH)
+		return !ready && job->started_ms != 0 ? READY : AWAITS_JOB;
+	if (job_kind(job) == JOB_PERIODIC)
+		return !ready || job->completed > 0 ? READY : AWAITS_JOB;
+	if (is_changed &&
+	    (job_placed_definition(job) != job->definition || job->rollout.version != job->definition->version ||
+	     job_retries_build(job)) &&
+	    rollout >= ROLLOUT_FAILED)
+		return ready ? FAILED : READY;
+	if (job_kind(job) == JOB_WORKER)
+		return job->state == JOB_RUNNING && (!is_changed || rollout == ROLLOUT_COMPLETED) ? READY : AWAITS_JOB;
+	if (is_changed && has_outdated_task(job))
+		return AWAITS_JOB;
+	if (!ready)
+		return has_running_task(job) || (job->started_ms != 0 && rollout != ROLLOUT_RUNNING) ? READY
+		                                                                                     : AWAITS_JOB;
+	return job_has_healthy_task(node, job) ? READY : AWAITS_JOB;
+}
+
+static enum verdict judge_need(const struct node *node, const struct project_service *needed, bool ready)
+{
+	if (needed->state == STEP_WAITING)
+		return AWAITS_STEP;
+	if (needed->state != STEP_DONE || project_step_stops(needed))
+		return FAILED;
+	return judge_job(node, needed, ready);
+}
+
+/* Only a new version is kept from starting by a failure. The services that a command removes end first, because those
+ * that replace them may have the same ports and volumes. */
+static enum verdict judge_start(const struct node *node, const struct project *project,
+                                const struct project_service *service, struct slice *ret_failed)
+{
+	const struct definition *definition = project_step_definition(node->machine, service);
+	const struct job *earlier = machine_job(node->machine, service->job);
+	enum verdict verdict = earlier != NULL && earlier->state == JOB_STOPPING ? AWAITS_JOB : READY;
+	for (const struct project_service *other = project->services; other < project->services + project->count;
+	     other++) {
+		if (other->entry == service->entry && other->step == STEP_REMOVE && other->state != STEP_CANCELLED &&
+		    machine_job(node->machine, other->job) != NULL)
+			verdict = AWAITS_JOB;
+	}
+	for (uint32_t i = 0; definition != NULL && i < definition->job->need_count && verdict != FAILED; i++) {
+		const struct project_service *needed = project_service_of(project, definition->job->needs[i]);
+		if (needed == NULL || needed->entry < service->entry)
+			continue;
+		enum verdict one = judge_need(node, needed, (definition->job->started_needs >> i & 1) == 0);
+		if (one > verdict && (one != FAILED || project_step_updates(service)))
+			verdict = one;
+		*ret_failed = needed->name;
+	}
+	return verdict;
+}
+
+static bool needs(const struct definition *definition, struct slice job_name)
+{
+	for (uint32_t i = 0; definition != NULL && i < definition->job->need_count; i++) {
+		if (slice_equal(definition->job->needs[i], job_name))
+			return true;
+	}
+	return false;
+}
+
+static enum verdict judge_stop(const struct node *node, const struct project *project,
+                               const struct project_service *service)
+{
+	enum verdict verdict = READY;
+	for (const struct project_service *other = project->services; other < project->services + project->count;
+	     other++) {
+		if (other->entry < service->entry || !project_step_stops(other) ||
+		    !needs(project_step_definition(node->machine, other), service->job_name))
+			continue;
+		if (other->state == STEP_WAITING)
+			verdict = AWAITS_STEP;
+		else if (other->state == STEP_DONE && machine_job(node->machine, other->job) != NULL)
+			return AWAITS_JOB;
+	}
+	return verdict;
+}
+
+static bool is_stopping_one_off(const struct node *node, struct slice project)
+{
+	for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next) {
+		if (job->state == JOB_STOPPING && slice_equal(job->definition->job->project, project) &&
+		    project_is_one_off(job->definition))
+			return true;
+	}
+	return false;
+}
+
+static void advance(struct node *node, struct project *project)
+{
+	struct project_item *items = arena_alloc(&project->arena, (project->count + 1) * sizeof *items);
+	struct project_change change = {
+		.action = PROJECT_ADVANCE, .name = project->name, .expected = project->entry, .items = items};
+	struct command command = {.kind = COMMAND_PROJECT, .registering = {.project = &change}};
+	const struct project_service *first = NULL;
+	bool awaits_one_off = is_stopping_one_off(node, project->name);
+	bool awaits_job = false;
+	for (const struct project_service *service = project->services; service < project->services + project->count;
+	     service++) {
+		struct slice failed = SLICE("");
+		if (service->state != STEP_WAITING)
+			continue;
+		enum verdict verdict = !project_step_stops(service) ? judge_start(node, project, service, &failed)
+		                       : awaits_one_off             ? AWAITS_JOB
+		                                                    : judge_stop(node, project, service);
+		first = first != NULL ? first : service;
+		awaits_job = awaits_job || verdict == AWAITS_JOB;
+		if (verdict == FAILED) {
+			char *reason = mem_format("it needs %.*s, which has failed or was stopped", SLICE_ARGS(failed));
+			items[change.item_count].value = slice_of(arena_string(&project->arena, slice_of(reason)));
+			mem_free(reason);
+		}
+		if (verdict == READY || verdict == FAILED)
+			items[change.item_count++].name = service->job_name;
+	}
+	/* Versions from different files can need each other. Such a cycle has no order, and must not wait forever. */
+	if (change.item_count == 0 && !awaits_job && first != NULL)
+		items[change.item_count++].name = first->job_name;
+	if (change.item_count == 0)
+		return;
+	node_propose(node, &command, true);
+	node->projects_awaited = command.stamp;
+}
+
+void projects_wake(struct node *node)
+{
+	node->projects_at = 0;
+}
+
+void projects_turn(struct node *node)
+{
+	struct arena names = {0};
+	struct slice name = SLICE("");
+	msec now = node->host->clock.now(node->context);
+	if (!node->ready || now < node->projects_at)
+		return;
+	node->projects_at = now + POLL_MS;
+	if (machine_last_stamp(node->machine) < node->projects_awaited)
+		return;
+	int code = catalog_project_next_waiting(node->catalog, &names, &name);
+	if (code == 0 && name.data == NULL)
+		node->projects_at = MSEC_NEVER;
+	while (code == 0 && name.data != NULL && !node->failed) {
+		struct project project;
+		if ((code = catalog_project_read(node->catalog, name, &project)) == 0)
+			advance(node, &project);
+		project_finish(&project);
+		code = code != 0 ? code : catalog_project_next_waiting(node->catalog, &names, &name);
+	}
+	arena_finish(&names);
+}
+
+msec projects_deadline(const struct node *node)
+{
+	return node->leader && node->ready && !node->installing ? node->projects_at : MSEC_NEVER;
+}

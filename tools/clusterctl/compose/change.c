@@ -1,0 +1,161 @@
+/* Sends the request that changes a project, and shows its outcome. `stop`, `start`, `restart` and `revert` are only
+ * that: the cluster has the project, so with --project-name they need no file. */
+#include "compose.h"
+
+#include "ask.h"
+#include "workflows/registration.h"
+
+#include "workflow/version.h"
+
+#include <stdlib.h>
+
+int compose_read_revision(struct compose *compose)
+{
+	struct compose_words cells;
+	int code = need_client(compose->context);
+	int supported = code == EXIT_DONE ? cluster_has_feature(compose->context, FEATURE_PROJECTS) : 1;
+	if (supported < 0)
+		return report(compose->context);
+	if (supported == 0) {
+		fprintf(stderr,
+		        "clusterctl: this command needs release 0.5 on every server; upgrade the servers, or use "
+		        "the clusterctl of their release\n");
+		return EXIT_FAILED;
+	}
+	if (code == EXIT_DONE &&
+	    (code = compose_query(compose, "SELECT revision FROM project WHERE name = ?1", NULL, &cells)) == EXIT_DONE)
+		compose->revision = cells.count > 0 ? strtoull(cells.all[0], NULL, 10) : 0;
+	return code;
+}
+
+char **compose_names(struct compose_words words, size_t *ret_count)
+{
+	*ret_count = words.count;
+	return unconst(words.all);
+}
+
+int compose_send(struct compose *compose, Clusterd__Wire__ProjectChange *change, struct buffer *ret_json)
+{
+	struct reply reply;
+	change->name = unconst(compose->name);
+	int code = ask(compose->context, REQUEST_WITH(change_project, change), &reply);
+	if (code != EXIT_DONE)
+		return code;
+	buffer_append_slice(ret_json, reply.payload);
+	reply_finish(&reply);
+	return json_check(buffer_slice(ret_json), &compose->context->error) == 0 ? EXIT_DONE : report(compose->context);
+}
+
+static void print_change(const char *service, struct slice item, bool waits)
+{
+	static const char *const texts[][2] = {
+		{"started", "starting"},     {"updated", "updating"},    {"retried", "trying the update again"},
+		{"restarted", "restarting"}, {"unchanged", "unchanged"}, {"secret", "a secret has changed"},
+	};
+	for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+		if (json_is(json_get(item, "change"), texts[i][0]))
+			fprintf(stderr, "%s: %s\n", service, texts[i][1]);
+	}
+	if (!waits && json_is(json_get(item, "change"), "stopped"))
+		fprintf(stderr, "%s: stopping\n", service);
+	if (json_get_number(item, "previous_count") != json_get_number(item, "count"))
+		fprintf(stderr, "%s: scaling from %lld to %lld\n", service, json_get_number(item, "previous_count"),
+		        json_get_number(item, "count"));
+}
+
+int compose_show(struct compose *compose, struct slice json, bool waits)
+{
+	struct arena *arena = &compose->arena;
+	struct compose_words changes = {0};
+	print_warnings(json);
+	compose->revision = (uint64_t)json_get_number(json, "revision");
+	JSON_EACH (item, json_get(json, "services")) {
+		print_change(json_keep(arena, json_get(item, "service")), item, waits);
+		compose_words_add(&changes, arena, json_keep(arena, json_get(item, "job")));
+		compose_words_add(&changes, arena, json_keep(arena, json_get(item, "change")));
+	}
+	return waits ? compose_follow(compose, &changes) : EXIT_DONE;
+}
+
+int compose_change(struct compose *compose, enum project_action action, struct compose_words services,
+                   uint64_t revert_to)
+{
+	Clusterd__Wire__ProjectChange change = CLUSTERD__WIRE__PROJECT_CHANGE__INIT;
+	struct buffer json = BUFFER_EMPTY;
+	change.action = action;
+	change.revert_to = revert_to;
+	change.services = compose_names(services, &change.n_services);
+	int code = compose_read_revision(compose);
+	/* "The revision before the newest" must mean the same to the user and to the cluster. */
+	change.conditional = action == PROJECT_REVERT;
+	change.expected = compose->revision;
+	if (code == EXIT_DONE)
+		code = compose_send(compose, &change, &json);
+	if (code == EXIT_DONE)
+		code = compose_show(compose, buffer_slice(&json), true);
+	if (code == EXIT_DONE && (action == PROJECT_DOWN || action == PROJECT_STOP) &&
+	    json_count(json_get(buffer_slice(&json), "services")) == 0)
+		fprintf(stderr, "clusterctl: no %sservice of the project %s is running\n",
+		        services.count > 0 ? "such " : "", compose->name);
+	buffer_finish(&json);
+	return code;
+}
+
+static int control(struct compose *compose)
+{
+	const struct arguments *arguments = compose->arguments;
+	const char *words = arguments->command->words;
+	for (int i = 0; i < arguments->value_count; i++) {
+		if (!check_text(arguments->values[i], "the service"))
+			return EXIT_USAGE;
+	}
+	int code = compose_find_name(compose);
+	enum project_action action = strcmp(words, "compose stop") == 0    ? PROJECT_STOP
+	                             : strcmp(words, "compose start") == 0 ? PROJECT_START
+	                                                                   : PROJECT_RESTART;
+	struct compose_words services = {unconst(arguments->values), (size_t)arguments->value_count, 0};
+	return code != EXIT_DONE ? code : compose_change(compose, action, services, 0);
+}
+
+int run_compose_control(struct context *context, const struct arguments *arguments)
+{
+	return compose_with(context, arguments, control);
+}
+
+static int list_revisions(struct compose *compose)
+{
+	static const char sql[] =
+		"SELECT revision, action, time_ms, (SELECT group_concat((value ->> 'service') || '@' || (value ->> "
+	        "'version'), ' ')"
+		" FROM json_each(services)) AS services FROM project_revision WHERE project = ?1 ORDER BY revision";
+	struct reply reply;
+	int code = compose_read_revision(compose);
+	if (code == EXIT_DONE && (code = ask_query(compose->context, sql, &compose->name, 1, &reply)) == EXIT_DONE) {
+		output_report(compose->context->form, &reply, stdout);
+		reply_finish(&reply);
+	}
+	return code;
+}
+
+static int revert(struct compose *compose)
+{
+	const struct arguments *arguments = compose->arguments;
+	bool lists = flag_value(arguments, "--list") != NULL;
+	long long revision = 0;
+	if (arguments->value_count > 0 &&
+	    (lists || json_integer(slice_of(arguments->values[0]), 1, INT64_MAX, &revision) != 0)) {
+		fprintf(stderr, "clusterctl: give either the number of a revision, or --list to show them\n");
+		return EXIT_USAGE;
+	}
+	int code = compose_find_name(compose);
+	if (code != EXIT_DONE)
+		return code;
+	compose->project.job_count = 0; /* The file's health checks are not those of that revision. */
+	return lists ? list_revisions(compose)
+	             : compose_change(compose, PROJECT_REVERT, (struct compose_words){0}, (uint64_t)revision);
+}
+
+int run_compose_revert(struct context *context, const struct arguments *arguments)
+{
+	return compose_with(context, arguments, revert);
+}
