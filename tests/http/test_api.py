@@ -31,6 +31,9 @@ workflow Size(f: File) -> Number { Count(f) }
 """
 SERVICE = """job web { type = service  exec = ["sh", "-c", "echo %s; exec sleep 600"]  ports = ["http"]
   update = {canary: 1, min_healthy: 1ms} }"""
+PROJECT = """job shop_db { type = service  project = {name: "shop", service: "db"}  exec = ["sleep", "600"] }
+job shop_web { type = service  project = {name: "shop", service: "web"}  exec = ["sleep", "%d"]  needs = "shop_db"
+  secrets = {PW: "shop.pw"}  update = {min_healthy: 1ms, stop_first: true, drain: 0s} }"""
 
 
 def read_events(text: bytes) -> list[dict[str, str]]:
@@ -490,6 +493,44 @@ class Api(NodeTest):
         self.assertEqual(self.node.get("/v1/jobs/web")["count"], 2)
         self.node.post("/v1/jobs/web/stop")
         self.assertEqual(self.node.get("/v1/jobs/web?wait=30s")["state"], "stopped")
+
+    def test_project(self) -> None:
+        def shows(*expected: tuple[str, int, int]) -> None:
+            def services() -> list[tuple[str, int, int]]:
+                rows = self.node.get("/v1/projects/shop")["services"]
+                return [(row["service"], row["version"], row["running"]) for row in rows if row["step"] == "done"]
+
+            until(lambda: services() == list(expected))
+
+        def changes(action: str, body: Any = None) -> list[str]:
+            return [row["change"] for row in self.node.post(f"/v1/projects/shop/{action}", body)["services"]]
+
+        up = "/v1/projects/shop/up"
+        bundle = {"files": [{"path": "shop.flow", "text": PROJECT % 601}], "secrets": {"shop.pw": "a password"}}
+        writer = self.node.post("/v1/tokens", {"name": "writer", "role": "write"})["token"]
+        self.refused(403, "forbidden", "POST", up, bundle, {"Authorization": f"Bearer {writer}"})
+        self.node.ok("DELETE", "/v1/tokens/writer")
+        self.refused(400, "invalid", "POST", up, {**bundle, "secrets": {"shop.pw": 5}})
+        self.refused(400, "invalid", "POST", "/v1/projects/other/up", bundle)
+        self.refused(409, "conflict", "POST", f"{up}?expected=1", bundle)
+        self.refused(404, "not_found", "GET", "/v1/projects/shop")
+        self.assertEqual(self.node.sql("SELECT count(*) FROM secret WHERE name = 'shop.pw'"), [[0]])
+        self.assertEqual(changes("up?expected=0", bundle), ["started", "started"])
+        shows(("db", 1, 1), ("web", 1, 1))
+        self.assertEqual(changes("up", PROJECT % 602), ["unchanged", "updated"])
+        shows(("db", 1, 1), ("web", 2, 1))
+        self.assertEqual(changes("revert", {"revision": 1}), ["unchanged", "updated"])
+        shows(("db", 1, 1), ("web", 1, 1))
+        self.assertEqual(changes("restart", {"services": ["db"]}), ["restarted"])
+        self.refused(404, "not_found", "POST", "/v1/projects/shop/stop", {"services": ["nope"]})
+        self.assertEqual(changes("stop", {"services": ["web"]}), ["stopped"])
+        shows(("db", 1, 1), ("web", 1, 0))
+        self.assertEqual(changes("start"), ["kept", "started"])
+        (project,) = self.node.get("/v1/projects")["items"]
+        self.assertEqual([row["action"] for row in project["revisions"]], ["up", "up", "revert"])
+        changes("down")
+        until(lambda: self.node.get("/v1/projects")["items"] == [])
+        self.node.ok("DELETE", "/v1/secrets/shop.pw")
 
     def test_volumes(self) -> None:
         self.node.post("/v1/jobs", 'job keep { volumes = {data: "d"} exec = ["sh", "-c", "seq 10000 >d/f"] }')

@@ -10,6 +10,7 @@ for release in 0.4 0.3; do
 	bash tests/compat/workers.sh $release "$old/src/daemon/clusterd" "$old/tools/clusterctl/clusterctl" current current
 	[ $release = 0.3 ] || bash tests/compat/applications.sh "$PWD/build/dev" "$old"
 	[ $release = 0.3 ] || bash tests/compat/running_networks.sh "$PWD/build/dev" "$old"
+	[ $release = 0.3 ] || bash tests/compat/projects.sh "$PWD/build/dev" "$old"
 done
 for runtime in runc none; do bash tests/compat/running_images.sh "$PWD/build/dev" "$old" $runtime; done
 bash tests/compat/older_node_typescript.sh "$old/src/daemon/clusterd" "$old/tools/clusterctl/clusterctl"

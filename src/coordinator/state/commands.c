@@ -56,8 +56,6 @@ static int execute_job(struct machine *machine, const struct command *command, s
 	switch (command->kind) {
 	case COMMAND_RUN_JOBS:
 		return apply_run_jobs(machine, command, ret_answer);
-	case COMMAND_PROJECT:
-		return apply_project(machine, command, ret_answer);
 	case COMMAND_DISPATCH_JOB:
 		return apply_dispatch_job(machine, command, ret_answer);
 	case COMMAND_STOP_JOB:
@@ -118,6 +116,8 @@ static int execute_configuration(struct machine *machine, const struct command *
 		return apply_queue_limit(machine, command, ret_answer);
 	case COMMAND_REGISTER:
 		return apply_register(machine, command, ret_answer);
+	case COMMAND_PROJECT:
+		return apply_project(machine, command, ret_answer);
 	default:
 		assert(command->kind == COMMAND_SET_SETTING);
 		return apply_setting(machine, command, ret_answer);
@@ -169,6 +169,7 @@ int command_execute(struct machine *machine, const struct command *command, stru
 		return apply_signal_or_warn(machine, command, ret_answer, error);
 	case COMMAND_QUEUE_LIMIT:
 	case COMMAND_REGISTER:
+	case COMMAND_PROJECT:
 	case COMMAND_SET_SETTING:
 		code = execute_configuration(machine, command, ret_answer);
 		break;
@@ -206,7 +207,6 @@ int command_execute(struct machine *machine, const struct command *command, stru
 	case COMMAND_JOB_DUE:
 	case COMMAND_ROLLOUT:
 	case COMMAND_JOB_CONTROL:
-	case COMMAND_PROJECT:
 		code = execute_job(machine, command, ret_answer);
 		break;
 	case COMMAND_PUT_SECRET:
@@ -225,6 +225,5 @@ int command_execute(struct machine *machine, const struct command *command, stru
 	case COMMAND_OPEN_SESSION:
 		break;
 	}
-	return code != 0 ? error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog))
-	                 : 0;
+	return code == 0 ? 0 : error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 }

@@ -39,8 +39,8 @@ static enum verdict judge_job(const struct node *node, const struct project_serv
 {
 	const struct job *job = machine_job(node->machine, service->job);
 	struct catalog_job_outcome last;
-	if (job == NULL && catalog_job_newest(node->catalog, service->job_name, &last) != 0)
-		return AWAITS_JOB;
+	if (job == NULL && (catalog_job_newest(node->catalog, service->job_name, &last) != 0 || last.active))
+		return AWAITS_JOB; /* The row of a job that has just ended is written at the next commit. */
 	if (job == NULL)
 		return !ready || last.completed ? READY : FAILED;
 	enum rollout_state rollout = job->rollout.state;

@@ -344,7 +344,6 @@ void command_encode(const struct command *command, struct arena *scratch, struct
 		break;
 	default:
 		encode_small(&encoder, command);
-		break;
 	}
 	message_append(out, &encoder.entry.base);
 }

@@ -47,8 +47,8 @@ static const char sql[] =
 	" EXISTS (SELECT 1 FROM allocation WHERE job = j.id AND state = 'running'"
 	"  AND version = j.version AND NOT stopping),"
 	" s.job_name, s.step, s.state, s.reason, (SELECT revision FROM project WHERE name = ?1),"
-	" EXISTS (SELECT 1 FROM project_service JOIN rollout USING (job) WHERE project = ?1 AND rollout.state = "
-        "'paused')"
+	" EXISTS (SELECT 1 FROM project_service JOIN rollout USING (job)"
+	"  WHERE project = ?1 AND rollout.state = 'paused')"
 	" FROM project_service AS s LEFT JOIN job AS j ON j.id = s.job LEFT JOIN rollout AS r ON r.job = j.id"
 	" WHERE s.job_name IN (SELECT value FROM json_each(?2)) ORDER BY j.finished_ms NULLS LAST, j.id";
 

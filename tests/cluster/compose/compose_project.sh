@@ -1,0 +1,103 @@
+#!/bin/bash
+# A project is changed whole or not at all, and its services start in order, whatever becomes of the client.
+#   compose_project.sh CLUSTERD CLUSTERCTL [MORE NODES...]
+# shellcheck disable=SC2016,SC2034,SC2154 # commands for the tasks; variables of the sourced files
+CLUSTERD=$1 CLUSTERCTL=$2 names=(a "${@:3}")
+# shellcheck source=/dev/null
+. "$(dirname "$0")/compose_lib.sh"
+# shellcheck source=/dev/null
+. "$compose_here/project_lib.sh"
+command -v strace >/dev/null || skip "strace is not installed"
+patience=60
+begin_cluster "${names[@]}"
+prepare_project
+write_project 1
+must_up 1
+started "services start in order" "db 1 migrate 1 web 1"
+
+# --- The database and its migration change together
+write_project 2 2
+touch "$gate/sick"
+must_up 2 --no-wait
+started "the new database starts alone" "db 2"
+until_true "it fails its check" is a 1 "SELECT count(*) AS n FROM allocation WHERE state = 'running' AND healthy = 0"
+has "ps names what waits" "$(shop ps)" "migrate: its change waits"
+must_up 2 --no-wait
+same "the same file again is no new revision, and nothing more has started" "$(revision) $(cat "$gate/log")" "2 "
+rm "$gate/sick"
+started "the others have waited for it" "migrate 2 web 2"
+
+# --- A migration fails, and then every machine restarts
+write_project 3 2
+touch "$gate/broken"
+has "up fails" "$(up 3; echo "exit $?")" "exit 1"
+started "the new web service does not start" "migrate 3"
+until_true "ps says why" eval 'shop ps | grep -q "^web: .*it needs migrate, which has failed"'
+for name in "${names[@]}"; do kill_member "$name"; done
+mapfile -t tasks < <(pgrep -f -- "^sh -c echo .*: $gate\$")
+kill -9 "${tasks[@]}"
+touch "$gate/sick"
+for name in "${names[@]}"; do restart "$name"; done
+until_true "the old version returns, even before its database is healthy" sorted_log_is "db 2 web 2"
+rm "$gate/sick" && : >"$gate/log"
+shop stop web >/dev/null && shop start >/dev/null
+started "start uses the version that served, and runs no migration" "web 2"
+rm "$gate/broken"
+
+# --- revert and restart need no file
+shop revert 1 >"$work/up" || fail "$(cat "$work/up")"
+started "revert returns to a revision, in order" "db 1 migrate 1 web 1"
+same "and is a revision itself" "$(shop revert --list | awk 'NR > 1 { print $2 }' | xargs)" "up up up revert"
+has "an unknown revision is refused" "$(shop revert 9)" "no such revision"
+shop restart >/dev/null
+started "restart keeps the order" "db 1 web 1"
+has "an unknown service is refused" "$(shop restart web wbe)" 'no service "wbe"'
+
+# --- The client is killed after each of its requests
+write_project 4 4
+echo 'second password' >password
+state() {
+	value_of a "SELECT (SELECT revision FROM project) || ' ' || (SELECT version FROM secret) || ' ' ||
+		(SELECT count(*) FROM process) || ' ' || (SELECT group_concat(target, '') FROM project_service) AS s"
+}
+old="4 1 8 111" new="5 2 11 344"
+for ((count = 1; count < 100; count++)); do
+	(strace -f -o /dev/null -e trace=sendmsg,sendto -e inject=sendmsg,sendto:signal=KILL:when=$count \
+		"$CLUSTERCTL" compose --json shop4.json up; true) >/dev/null 2>&1
+	[ "$(state)" = "$old" ] || break
+done
+same "after $count killed clients, the project has changed at once" "$(state)" "$new"
+[ $count -gt 3 ] || fail "the client was not killed"
+started "the cluster has finished the rollout alone" "db 4 migrate 4 web 4"
+must_up 4
+echo 'third password' >password
+must_up 4
+started "a new secret restarts its services in order, and once" "db 4 migrate 4 web 4"
+
+# --- Two different files at once. One client is held in the middle of reading the cluster.
+write_project 5 5
+write_project 6 6
+strace -f -o "$work/held" -e trace=sendmsg,sendto -e inject=sendmsg,sendto:signal=STOP:when=$((count - 2)) \
+	"$CLUSTERCTL" --timeout 90s compose --json shop5.json up >"$work/loser" 2>&1 &
+tracer=$!
+until_true "the first up is under way" grep -qs "stopped by SIGSTOP" "$work/held"
+must_up 6
+kill -CONT "$(pgrep -P $tracer)"
+wait $tracer
+has "it is refused" "$? $(tail -n 1 "$work/loser")" "1 clusterctl: another command has changed the project shop"
+started "only the second file has run" "db 6 migrate 6 web 6"
+
+# --- Flags, and commands outside the project
+must_up 6 --force-recreate --no-deps web
+started "--force-recreate --no-deps replaces one service" "web 6"
+touch "$gate/sick"
+must_up 5 --no-wait
+started "another update begins" "db 5"
+of a job stop shop_web >/dev/null
+rm "$gate/sick"
+until_true "its other steps are done" is a 0 "SELECT count(*) AS n FROM project_service WHERE state = 'waiting'"
+started "it does not undo job stop" "migrate 5"
+shop down --volumes >"$work/down" || fail "$(cat "$work/down")"
+has "down --volumes needs no file" "$(cat "$work/down")" "shop_data: deleted"
+has "start does not undo down" "$(shop start)" "the project shop is down"
+finish

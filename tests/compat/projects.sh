@@ -1,0 +1,40 @@
+#!/bin/bash
+# A Compose project of release 0.4 is adopted after an upgrade, and the client of 0.4 keeps working with it.
+#   projects.sh BUILD BUILD_OF_0.4
+# shellcheck disable=SC2016,SC2034,SC2154 # commands for the tasks; variables of the sourced files
+CLUSTERD=$1/src/daemon/clusterd CLUSTERCTL=$1/tools/clusterctl/clusterctl old=$2/tools/clusterctl/clusterctl
+released=$2/src/daemon/clusterd
+# shellcheck source=/dev/null
+. "$(dirname "$0")/../cluster/compose/compose_lib.sh"
+# shellcheck source=/dev/null
+. "$compose_here/project_lib.sh"
+nft -c 'define tunnel = 1' 2>/dev/null || skip "release 0.4 needs an nft before 1.1.6"
+patience=60
+CLUSTERD=$released begin_cluster a
+prepare_project
+for version in 1 2 3; do write_project $version; done
+client=$old must_up 1
+started "release 0.4 runs the project" "db 1 migrate 1 web 1"
+client=$old shop exec db sh -c 'echo row >/data/table'
+has "the new client refuses its servers" "$(up 2)" "needs release 0.5 on every server"
+has "also for down" "$(shop down)" "needs release 0.5 on every server"
+
+stop_member a
+restart a
+until_true "the cluster is upgraded" is a 6 "SELECT value FROM meta WHERE key = 'machine_version'"
+before=$(allocations)
+must_up 1
+same "an unchanged up starts nothing" "$(allocations) $(grep -c unchanged "$work/up")" "$before 3"
+same "the project is adopted" "$(value_of a "SELECT action || json_array_length(services) AS s FROM project_revision")" adopt3
+must_up 2
+started "it is updated" "migrate 2 web 2"
+shop revert >"$work/up" || fail "$(cat "$work/up")"
+started "and returns to what release 0.4 ran" "migrate 1 web 1"
+
+client=$old must_up 3
+started "the client of 0.4 still updates it" "migrate 3 web 3"
+shop stop >/dev/null && shop start >/dev/null
+started "which stop and start do not undo" "db 1 web 3"
+same "the data is still there" "$(shop exec db cat /data/table)" row
+same "the client of 0.4 takes it down" "$(client=$old shop down | xargs)" "web: stopping db: stopping"
+finish
