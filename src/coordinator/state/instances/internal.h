@@ -23,8 +23,8 @@ int running_flush(struct machine *machine, const struct running *running);
 /* Keeps the list of idle instances right after calls were opened or closed. */
 void running_note_idle(struct machine *machine, struct running *running);
 void running_leave_idle(struct machine *machine, struct running *running);
-int machine_flush(struct machine *machine); /* dirty calls and instances into the catalog */
-int machine_flush_calls(struct machine *machine); /* the same without checkpoints, which memory can stand in for */
+int machine_flush(struct machine *machine);        /* dirty calls and instances into the catalog */
+int machine_flush_calls(struct machine *machine);  /* the same without checkpoints, which memory can stand in for */
 int machine_flush_closed(struct machine *machine); /* those that are over; other calls stay dirty */
 /* The limits that an instance starts with, and as text in its row, with whether it was renewed. */
 struct instance_limits machine_limits(const struct machine *machine);
@@ -34,15 +34,18 @@ bool limits_parse(struct slice text, struct instance_limits *ret_limits, bool *r
 /* replay.c */
 int running_need_engine(struct machine *machine, struct running *running, struct error *error);
 /* The engine of an instance, running or finished, as it was after `step` (0: after all recorded results). */
-int replay_instance(struct machine *machine, uint64_t id, uint32_t step, struct instance **ret_engine, struct error *error);
-int checkpoint_write(struct machine *machine, uint64_t id, uint32_t step, const struct instance *engine, struct buffer *out);
+int replay_instance(struct machine *machine, uint64_t id, uint32_t step, struct instance **ret_engine,
+                    struct error *error);
+int checkpoint_write(struct machine *machine, uint64_t id, uint32_t step, const struct instance *engine,
+                     struct buffer *out);
 /* Directly after a step: takes a checkpoint if one is due, and goes on with the engine that it restores. The previous
  * engine, which the step refers to, is then the caller's to destroy. */
 int running_checkpoint(struct machine *machine, struct running *running, struct instance **ret_previous);
 
 /* scopes.c */
 /* Stops the calls that a step names. Then posts what the next step can take right away, if anything. */
-int scopes_follow_step(struct machine *machine, struct running *running, const struct instance_step *step, bool *ret_posted);
+int scopes_follow_step(struct machine *machine, struct running *running, const struct instance_step *step,
+                       bool *ret_posted);
 /* Posts the oldest queued signal that is waited for. */
 int scopes_take_signal(struct machine *machine, struct running *running, bool *ret_posted);
 /* These close a call and tell the engine; they count for the next step. */
@@ -50,12 +53,11 @@ int scopes_drop_call(struct machine *machine, struct call *call);
 void scopes_fail_call(struct call *call, const char *cause);
 int scopes_cancel(struct machine *machine, struct running *running, struct error *error);
 /* Sets the answer if the failed instance cannot be retried. */
-int scopes_prepare_retry(struct machine *machine, const struct command *command, uint32_t step, struct answer *ret_answer,
-                         struct error *error);
+int scopes_prepare_retry(struct machine *machine, const struct command *command, uint32_t step,
+                         struct answer *ret_answer, struct error *error);
 
 /* starts.c; see also starts.h */
-int apply_start(struct machine *machine, const struct command *command, struct answer *ret_answer,
-                struct error *error);
+int apply_start(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error);
 
 /* reducer.c */
 /* Makes the first step of an instance. Returns the catalog's code. */
@@ -63,7 +65,8 @@ int running_begin(struct machine *machine, struct running *running);
 /* The detail of a `start` or `call` event; valid until the next one. */
 struct slice process_detail(struct machine *machine, struct slice name, uint32_t version);
 /* Adds the `call` event. `process` is the definition that runs a call of a process. */
-int history_call(struct machine *machine, uint64_t id, const struct instance_call *call, const struct definition *process);
+int history_call(struct machine *machine, uint64_t id, const struct instance_call *call,
+                 const struct definition *process);
 int apply_results(struct machine *machine, const struct command *command, struct error *error);
 int apply_assigned(struct machine *machine, const struct command *command, struct error *error);
 int apply_timers(struct machine *machine, struct error *error);
@@ -72,8 +75,8 @@ int apply_signal(struct machine *machine, const struct command *command, struct 
 /* A call of a process is to be run: by who takes it, or by its job. */
 int call_ready(struct machine *machine, struct call *call);
 /* What has become of calls of an instance that runs; reduces, and ends it when that is due. */
-int running_take(struct machine *machine, struct running *running, const struct command_returned *returned, size_t count,
-                 struct error *error);
+int running_take(struct machine *machine, struct running *running, const struct command_returned *returned,
+                 size_t count, struct error *error);
 static inline bool call_has_job(const struct call *call)
 {
 	return call->kind == INSTANCE_CALL_PROCESS && call->process->settings.job != NULL;
@@ -110,8 +113,7 @@ int refuse_finished(struct machine *machine, uint64_t id, struct answer *ret_ans
 int running_mark_cancelling(struct machine *machine, struct running *running, struct error *error);
 int apply_cancel(struct machine *machine, const struct command *command, struct answer *ret_answer,
                  struct error *error);
-int apply_retry(struct machine *machine, const struct command *command, struct answer *ret_answer,
-                struct error *error);
+int apply_retry(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error);
 /* Opens the failed calls of a retried instance again, and continues it. */
 int running_resume_failed(struct machine *machine, struct running *running, struct error *error);
 /* The number of a call's current attempt, for its history. */

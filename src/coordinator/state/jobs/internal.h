@@ -60,14 +60,16 @@ int apply_job_due(struct machine *machine, const struct command *command);
 int job_run_begin(struct machine *machine, struct job *periodic, const struct definition *definition, struct slice args,
                   struct slice key, struct job **ret_run);
 void job_run_link(struct job *periodic, struct job *run);
-int job_run_ended(struct machine *machine, struct job *run); /* it may have been the last one of a periodic job that ends */
+int job_run_ended(struct machine *machine,
+                  struct job *run); /* it may have been the last one of a periodic job that ends */
 int job_runs_stop(struct machine *machine, struct job *periodic);
 
 /* allocations.c */
 int apply_place(struct machine *machine, const struct command *command);
 int apply_allocations(struct machine *machine, const struct command *command, struct answer *ret_answer);
 void apply_stop_allocations(struct machine *machine, const struct command *command);
-void allocation_stop(struct machine *machine, struct allocation *allocation); /* it is told to end; nothing, when it has been */
+void allocation_stop(struct machine *machine,
+                     struct allocation *allocation); /* it is told to end; nothing, when it has been */
 struct allocation *allocation_find(const struct machine *machine, uint64_t id);
 
 /* node_use.c */

@@ -31,7 +31,8 @@ int topics_load(struct machine *machine, struct error *error);
 void topics_release(struct machine *machine);
 void topic_add_publication(struct topic *topic, struct publication *publication);
 void topic_add_subscription(struct topic *topic, struct subscription *subscription);
-struct topic *topic_create(uint64_t id, struct slice name, enum topic_kind kind, struct slice schema, uint32_t partitions);
+struct topic *topic_create(uint64_t id, struct slice name, enum topic_kind kind, struct slice schema,
+                           uint32_t partitions);
 void topic_destroy(struct topic *topic);
 
 #endif
