@@ -81,6 +81,8 @@ struct allocation_order {
 	uint32_t volume_count;
 	uint32_t created_volumes; /* bit i: volumes[i] has been used, so the task must wait if it is missing */
 	uint32_t cpu;
+	uint32_t cpu_limit;
+	bool attached; /* as in struct job_settings */
 	uint64_t memory;
 	uint64_t processes; /* with their threads; 0: as the node says */
 	uint64_t disk;      /* bytes in work/; 0: as the node says */

@@ -78,6 +78,15 @@ static int compare_members(const void *left_member, const void *right_member)
 	return order != 0 ? order : (left_id < right_id) - (left_id > right_id);
 }
 
+static void print_fixed(const struct slice *aliases, uint32_t count, struct buffer *out)
+{
+	uint32_t address;
+	for (uint32_t i = 0; i < count; i++) {
+		if (ipv4_parse(aliases[i], &address))
+			buffer_format(out, "fixed " IPV4_FORMAT "\n", IPV4_ARGS(address));
+	}
+}
+
 static int print_service(const struct network_maps *maps, const struct member *member, struct buffer *out)
 {
 	const struct job_networks *networks = &member->definition->job->networks;
@@ -91,6 +100,8 @@ static int print_service(const struct network_maps *maps, const struct member *m
 	for (uint32_t i = 0; i < member->network->alias_count; i++)
 		buffer_format(out, " %.*s", SLICE_ARGS(member->network->aliases[i]));
 	buffer_append_char(out, '\n');
+	print_fixed(networks->aliases, networks->alias_count, out);
+	print_fixed(member->network->aliases, member->network->alias_count, out);
 	return code;
 }
 
@@ -177,6 +188,8 @@ static void print_ports(const struct network_maps *maps, const struct node_use *
 		const struct job_settings *job = allocation->definition->job;
 		if (job->networks.count > 0 && table_get(&maps->tasks, allocation->id, 0) == 0)
 			buffer_format(out, "unaddressed %" PRIu64 "\n", allocation->id);
+		if (job->networks.closed)
+			buffer_format(out, "closed %" PRIu64 "\n", allocation->id);
 		for (uint32_t i = 0; i < job->port_count; i++) {
 			uint16_t outer = allocation->ports[i];
 			uint16_t inner = job->isolation.inner_ports[i];

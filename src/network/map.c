@@ -101,6 +101,12 @@ static void parse_task(struct network_map *map, struct line *line)
 		table_put(&map->addresses, task->id, task->address);
 }
 
+static void parse_fixed(struct network_map *map, struct line *line)
+{
+	map->fixed[map->fixed_count++] = (struct map_fixed){take_address(line), map->service_count - 1};
+	line->failed = line->failed || map->service_count == 0;
+}
+
 static void parse_port(struct network_map *map, struct line *line)
 {
 	struct map_port *port = &map->ports[map->port_count++];
@@ -120,6 +126,14 @@ static void parse_endpoint(struct network_map *map, struct line *line)
 static void parse_unaddressed(struct network_map *map, struct line *line)
 {
 	table_put(&map->addresses, take_number(line, INT64_MAX), 0);
+}
+
+/* It follows the line of its task. */
+static void parse_closed(struct network_map *map, struct line *line)
+{
+	uint32_t address = table_get(&map->addresses, take_number(line, INT64_MAX), 0);
+	if (address != 0)
+		table_put(&map->closed, address, 1);
 }
 
 static void parse_mtu(struct network_map *map, struct line *line)
@@ -145,6 +159,7 @@ static const struct {
 	{"range", parse_range},       {"self", parse_self},
 	{"endpoint", parse_endpoint}, {"unaddressed", parse_unaddressed},
 	{"daemon", parse_daemon},     {"mtu", parse_mtu},
+	{"closed", parse_closed},     {"fixed", parse_fixed},
 };
 
 /* Room for every line that starts with `kind`. */
@@ -165,6 +180,7 @@ int network_map_parse(struct slice text, struct network_map *ret_map, struct err
 	map.peers = make_list(&map.arena, next, "peer", sizeof *map.peers);
 	map.services = make_list(&map.arena, next, "service", sizeof *map.services);
 	map.tasks = make_list(&map.arena, next, "task", sizeof *map.tasks);
+	map.fixed = make_list(&map.arena, next, "fixed", sizeof *map.fixed);
 	map.ports = make_list(&map.arena, next, "port", sizeof *map.ports);
 	map.endpoints = make_list(&map.arena, next, "endpoint", sizeof *map.endpoints);
 	for (size_t number = 1; *next != '\0'; number++) {
@@ -190,6 +206,7 @@ void network_map_finish(struct network_map *map)
 {
 	table_finish(&map->addresses);
 	table_finish(&map->members);
+	table_finish(&map->closed);
 	arena_finish(&map->arena);
 	*map = (struct network_map){0};
 }

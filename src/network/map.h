@@ -6,9 +6,11 @@
  *   self HOST ROUTER                    the two ends of the link between the host and its router
  *   peer ROUTER KEY PORT HOST NAME      another node
  *   service NETWORK ADDRESS JOB ALIAS…  a job in a network; those of one network are consecutive
+ *   fixed ADDRESS                       another address of the last service, only within its network
  *   task ID ADDRESS ROUTER INDEX RANK   a task of the last service
  *   port ID OUTER INNER ADDRESS         a task of this node publishes a port; 0.0.0.0: on the default address
  *   endpoint PORT ADDRESS               tasks may connect to this port of the host's loopback interface
+ *   closed ID                           a task of this node may connect only to the tasks of its networks
  *   unaddressed ID                      the range had no address left for a task of this node
  *   mtu BYTES                           the option network-mtu
  *   daemon PORT ADDRESS DNS             the port of the tunnel, the default address of ports, and HOST:PORT or -
@@ -52,6 +54,11 @@ struct map_service {
 	size_t task_count;
 };
 
+struct map_fixed {
+	uint32_t address;
+	size_t service;
+};
+
 struct map_peer {
 	uint32_t router;
 	const char *key;
@@ -81,8 +88,10 @@ struct network_map {
 	struct map_task *tasks; /* a task is here once for each of its networks */
 	struct map_port *ports;
 	struct map_port *endpoints;
-	size_t peer_count, service_count, task_count, port_count, endpoint_count;
+	struct map_fixed *fixed;
+	size_t peer_count, service_count, task_count, port_count, endpoint_count, fixed_count;
 	struct table addresses; /* of this node's tasks, by id; 0: it is unaddressed */
+	struct table closed;    /* has the addresses of this node's closed tasks */
 	struct table members;   /* has map_member_key for each task and network */
 	struct arena arena;
 };

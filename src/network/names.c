@@ -137,7 +137,8 @@ struct name_answer names_resolve(const struct network_map *map, uint32_t client,
 		answer = resolve_as(map, client, name, JOB_OR_ALIAS);
 	if (answer.count == 0)
 		answer = resolve_as(map, client, name, TASK_OF_ALIAS);
-	answer.foreign = answer.count == 0 && strchr(name, '.') != NULL && !is_reverse_of_range(map, slice_of(name));
+	answer.foreign = answer.count == 0 && strchr(name, '.') != NULL && !is_reverse_of_range(map, slice_of(name)) &&
+	                 table_get(&map->closed, client, 0) == 0;
 	return answer;
 }
 

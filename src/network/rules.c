@@ -133,6 +133,7 @@ static void write_tasks(const struct network_map *map, struct buffer *out)
 	struct map_task *tasks = sort_tasks(map);
 	struct table chains = {0};
 	struct buffer local = BUFFER_EMPTY;
+	struct buffer outbound = BUFFER_EMPTY;
 	struct buffer guards = BUFFER_EMPTY;
 	struct buffer own = BUFFER_EMPTY;
 	struct buffer remote = BUFFER_EMPTY;
@@ -154,10 +155,13 @@ static void write_tasks(const struct network_map *map, struct buffer *out)
 			continue;
 		}
 		buffer_format(&local, " " IPV4_FORMAT ",", IPV4_ARGS(address));
+		if (table_get(&map->closed, address, 0) == 0)
+			buffer_format(&outbound, " " IPV4_FORMAT ",", IPV4_ARGS(address));
 		buffer_format(&own, " " IPV4_FORMAT " . " IPV4_FORMAT ",", IPV4_ARGS(address), IPV4_ARGS(address));
 	}
 	write_set(out, "map clusterd_guards", "type ipv4_addr : verdict", &guards);
 	write_set(out, "set clusterd_local_tasks", "type ipv4_addr", &local);
+	write_set(out, "set clusterd_outbound", "type ipv4_addr", &outbound);
 	write_set(out, "set clusterd_remote_tasks", "type ipv4_addr", &remote);
 	write_set(out, "set clusterd_to_itself", "type ipv4_addr . ipv4_addr", &own);
 	table_finish(&chains);
@@ -192,6 +196,14 @@ static void write_services(const struct network_view *view, struct buffer *out)
 	}
 	write_set(out, "map clusterd_backends", "type mark : ipv4_addr", &backends);
 	buffer_append_slice(out, buffer_slice(&chains));
+	/* Networks may choose the same address, and the chain of a service returns for a client of another network. */
+	buffer_append_string(out, "\tchain clusterd_fixed {");
+	for (const struct map_fixed *fixed = map->fixed; fixed < map->fixed + map->fixed_count; fixed++) {
+		if (choose_backends(view, &map->services[fixed->service], addresses) > 0)
+			buffer_format(out, " ip daddr " IPV4_FORMAT " jump clusterd_service%zu;",
+			              IPV4_ARGS(fixed->address), fixed->service);
+	}
+	buffer_append_string(out, " }\n");
 	write_set(out, "map clusterd_services", "type ipv4_addr : verdict", &services);
 	buffer_finish(&chains);
 	mem_free(addresses);
@@ -242,6 +254,7 @@ void rules_for_router(const struct network_view *view, const char *tunnel, struc
 		"\t\tiifname $clusterd_tunnel accept\n"
 		"\t\tip daddr " ROUTER_HOST " dnat to $clusterd_host\n"
 		"\t\tip daddr vmap @clusterd_services\n"
+		"\t\tjump clusterd_fixed\n"
 		"\t}\n"
 		"\tchain clusterd_postrouting {\n"
 		"\t\ttype nat hook postrouting priority 100;\n"
@@ -259,7 +272,7 @@ void rules_for_router(const struct network_view *view, const char *tunnel, struc
 		"\t\t" FROM_HOST " ct status dnat accept\n"
 		"\t\t" FROM_HOST " drop\n"
 		"\t\tip daddr vmap @clusterd_guards\n"
-		"\t\tip saddr @clusterd_local_tasks " TO_HOST " accept\n"
+		"\t\tip saddr @clusterd_outbound " TO_HOST " accept\n"
 		"\t\tgoto clusterd_refuse\n"
 		"\t}\n"
 		"\tchain clusterd_input {\n"

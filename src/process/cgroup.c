@@ -143,6 +143,8 @@ bool cgroup_limit(const char *path, const struct cgroup_limits *limits)
 	uint64_t weight = limits->cpu < 10 ? 1 : limits->cpu / 10;
 	if (limits->cpu > 0)
 		put(path, "cpu.weight", weight < 10000 ? weight : 10000);
+	if (limits->cpu_limit > 0) /* microseconds in each period, which is 100 ms */
+		put(path, "cpu.max", (uint64_t)limits->cpu_limit * 100);
 	if (limits->processes > 0)
 		put(path, "pids.max", limits->processes);
 	if (limits->memory == 0)

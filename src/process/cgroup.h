@@ -15,6 +15,7 @@
 /* 0 means no limit. */
 struct cgroup_limits {
 	uint32_t cpu;       /* a weight, in thousandths of a CPU; cgroups without one have 1000 */
+	uint32_t cpu_limit; /* in thousandths of a CPU */
 	uint64_t memory;    /* bytes */
 	uint64_t processes; /* including their threads */
 };

@@ -326,18 +326,25 @@ static struct shim *give_to_idle(struct children *children, const int descriptor
 	return shim;
 }
 
-/* False with errno set. The caller closes what was opened. */
-static bool open_descriptors(const struct child_options *options, int ret_ours[3], int ret_theirs[SHIM_DESCRIPTORS])
+bool child_open_streams(bool terminal, int ret_ours[3], int ret_theirs[3])
 {
-	struct shim_settings settings;
 	int pair[2];
 	for (int i = SHIM_STDIN; i <= SHIM_STDERR; i++) {
-		if ((i == SHIM_STDIN && options->terminal ? socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair)
-		                                          : pipe2(pair, O_CLOEXEC)) != 0)
+		if ((i == SHIM_STDIN && terminal ? socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair)
+		                                 : pipe2(pair, O_CLOEXEC)) != 0)
 			return false;
 		ret_ours[i] = pair[i == SHIM_STDIN];
 		ret_theirs[i] = pair[i != SHIM_STDIN];
 	}
+	return true;
+}
+
+/* False with errno set. The caller closes what was opened. */
+static bool open_descriptors(const struct child_options *options, int ret_ours[3], int ret_theirs[SHIM_DESCRIPTORS])
+{
+	struct shim_settings settings;
+	if (!child_open_streams(options->terminal, ret_ours, ret_theirs))
+		return false;
 	memset(&settings, 0, sizeof settings);
 	settings.limits = options->limits;
 	settings.no_core_dumps = options->no_core_dumps;

@@ -57,6 +57,8 @@ void children_destroy(struct children *children);
  * from here. ERR_BUSY, ERR_IO: the system gives no pipes. */
 int child_start(struct children *children, const struct child_options *options, child_exited *exited, void *context,
                 int ret_descriptors[3], struct child **ret_child, struct error *error);
+/* Both ends of a command's standard streams. Returns false with errno set; the caller then closes what was opened. */
+bool child_open_streams(bool terminal, int ret_ours[3], int ret_theirs[3]);
 void child_terminate(struct child *child); /* SIGTERM to its process group */
 void child_kill(struct child *child);      /* SIGKILL to all below the shim */
 /* Before it has exited: kills all below the shim and forgets it; `exited` is not called. */

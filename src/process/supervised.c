@@ -49,6 +49,7 @@ struct supervised {
 	msec deadline;     /* the latest extension; 0: none */
 	struct lost *lost; /* being cleaned up after */
 	struct masking masking;
+	const struct supervised_streams *streams; /* only valid while `order` is open */
 	TAILQ_ENTRY(supervised) link;
 };
 
@@ -226,6 +227,9 @@ static void attach(struct supervised *supervised, int take_connection)
 	supervised->watch = loop_watch_create(supervised->supervisors->loop, take_connection, on_connection,
 	                                      supervised);
 	loop_watch_set(supervised->watch, true, false);
+	if (supervised->streams != NULL && supervised->order >= 0 &&
+	    rights_send(take_connection, SUPERVISOR_STREAMS, supervised->streams->descriptors, 3) != 0)
+		order(supervised, SUPERVISOR_STOP);
 	if (supervised->deadline != 0)
 		send_deadline(supervised);
 	if (supervised->stopped)
@@ -479,6 +483,8 @@ static int write_order(const struct supervised_options *options)
 	const struct supervisor_order settings = {
 		.stop_signal = options->stop_signal,
 		.stop_alone = options->stop_alone,
+		.attached = options->streams != NULL,
+		.terminal = options->streams != NULL && options->streams->terminal,
 		.secret_count = options->secret_count,
 		.stop_grace = options->stop_grace,
 		.deadline = options->deadline,
@@ -596,6 +602,7 @@ int supervised_start(struct supervisors *supervisors, const struct supervised_op
 	       options->log_files > 0);
 	assert(handler->ended != NULL);
 	struct supervised *supervised = create(supervisors, options->directory, handler, context);
+	supervised->streams = options->streams;
 	supervised->order = write_order(options);
 	if (supervised->order < 0 || send_again(supervised) != 0) {
 		int failure = errno;

@@ -65,6 +65,8 @@ struct supervisor {
 	int deadline_timer; /* a timerfd, because the timeout of poll does not count the time in suspend; −1: none */
 	char token[TOKEN_SIZE_MAX + 1]; /* of the command; empty: none */
 	struct output outputs[OUTPUTS];
+	int streams[3]; /* of an attached command, instead of `outputs` */
+	bool attached;  /* so this process is not reused */
 	char cgroup[CGROUP_PATH_SIZE]; /* "": none */
 	struct supervised_exit exit;
 };
@@ -360,6 +362,10 @@ static void set_limits(struct supervisor *supervisor, struct launch *launch)
 	if (supervisor_group(".", name) == 0 && cgroup_create_named(name, supervisor->cgroup) == 0)
 		launch->cgroup_entrance = cgroup_entrance(supervisor->cgroup);
 	cgroup_limit(supervisor->cgroup, &order->limits);
+	if (order->limits.cpu_limit != 0 &&
+	    (supervisor->cgroup[0] == '\0' || !cgroup_read(supervisor->cgroup, "cpu.max", name, sizeof name)))
+		dprintf(launch->standard[STDERR_FILENO],
+		        "clusterd: CPU time is not limited, because the node lacks the cpu controller of cgroup v2\n");
 }
 
 static void not_started(struct supervisor *supervisor, int failure, const char *text)
@@ -392,9 +398,14 @@ static void start_command(struct supervisor *supervisor)
 	                        .isolation = supervisor->command.isolation};
 	char text[sizeof supervisor->exit.text];
 	int failure = 0;
-	launch.standard[0] = -1; /* /dev/null, as the starter has it */
-	launch.standard[1] = open_output(&supervisor->outputs[OUT], "stdout", order);
-	launch.standard[2] = open_output(&supervisor->outputs[COMPLAINTS], "stderr", order);
+	launch.terminal = order->terminal;
+	if (order->attached) {
+		memcpy(launch.standard, supervisor->streams, sizeof launch.standard);
+	} else {
+		launch.standard[0] = -1; /* /dev/null, as the starter has it */
+		launch.standard[1] = open_output(&supervisor->outputs[OUT], "stdout", order);
+		launch.standard[2] = open_output(&supervisor->outputs[COMPLAINTS], "stderr", order);
+	}
 	if (launch.standard[1] < 0 || launch.standard[2] < 0) {
 		failure = errno;
 		snprintf(text, sizeof text, "could not be executed: cannot create output pipes: %s", strerror(failure));
@@ -404,7 +415,7 @@ static void start_command(struct supervisor *supervisor)
 	note_token(supervisor, launch.env);
 	if (order->secret_count > 0)
 		setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
-	if (order->secret_count > 0 || supervisor->token[0] != '\0') {
+	if (!order->attached && (order->secret_count > 0 || supervisor->token[0] != '\0')) {
 		outputs_mask(supervisor->outputs, OUTPUTS, launch.env + supervisor->command.envc - order->secret_count,
 		             order->secret_count, supervisor->token);
 	}
@@ -415,6 +426,8 @@ static void start_command(struct supervisor *supervisor)
 	supervisor->pid = launch_start(&launch, &failure);
 	strays_mark_children(NULL);
 	supervisor->first_pid = supervisor->pid;
+	if (order->attached)
+		close(launch.standard[0]);
 	close(launch.standard[1]);
 	close(launch.standard[2]);
 	if (launch.cgroup_entrance >= 0)
@@ -428,8 +441,22 @@ static void start_command(struct supervisor *supervisor)
 	supervisor->pid = 0;
 }
 
+/* They are the first message. Returns false if the daemon has gone, or could not send them. */
+static bool take_streams(struct supervisor *supervisor)
+{
+	char text[sizeof SUPERVISOR_STREAMS];
+	while (poll(&(struct pollfd){.fd = supervisor->connection, .events = POLLIN}, 1, -1) < 0 && errno == EINTR)
+		continue;
+	return rights_receive(supervisor->connection, text, sizeof text, supervisor->streams, 3) > 0 &&
+	       supervisor->streams[STDERR_FILENO] >= 0;
+}
+
 static void run(struct supervisor *supervisor)
 {
+	if (supervisor->order->attached && !take_streams(supervisor)) {
+		not_started(supervisor, 0, "could not be executed: cannot connect it to its client");
+		return;
+	}
 	if (supervisor->order->deadline != 0) {
 		supervisor->deadline_timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC);
 		if (supervisor->deadline_timer < 0) {
@@ -539,6 +566,7 @@ static bool carry_out(struct supervisor *supervisor, int order_file, char *room)
 	const struct supervisor_order *order = supervisor->command.settings;
 	supervisor->order = order;
 	supervisor->has_secrets = order->secret_count > 0;
+	supervisor->attached = order->attached;
 	supervisor->stop_signal = order->stop_signal;
 	supervisor->stop_alone = order->stop_alone;
 	supervisor->has_image = supervisor->command.isolation != NULL && supervisor->command.isolation->image.size != 0;
@@ -555,7 +583,8 @@ static bool carry_out(struct supervisor *supervisor, int order_file, char *room)
 		refuse(supervisor, supervisor->refused);
 	else if (!ends_with_the_machine(supervisor))
 		write_record(supervisor);
-	bool is_free = !refused && !supervisor->stopping && !supervisor->haunted && !supervisor->adopted && !supervisor->has_secrets;
+	bool is_free = !refused && !supervisor->stopping && !supervisor->haunted && !supervisor->adopted && !supervisor->has_secrets &&
+	               !supervisor->attached;
 	if (!is_free)
 		disconnect(supervisor);
 	close_files(supervisor);

@@ -41,6 +41,12 @@ int supervisors_create(struct loop *loop, struct supervisors **ret_supervisors, 
 /* All handles have been released. NULL is fine. */
 void supervisors_destroy(struct supervisors *supervisors);
 
+/* Standard input, output and error of a command whose output is not logged. */
+struct supervised_streams {
+	int descriptors[3];
+	bool terminal; /* the first is the socket of process/terminal.h */
+};
+
 struct supervised_options {
 	const char *directory;   /* of the allocation, absolute; exists, with work/ in it */
 	const char *const *argv; /* NULL at the end; argv[0] is looked up in the PATH of `env`, without a "/" */
@@ -50,6 +56,7 @@ struct supervised_options {
 	const struct isolation_request *isolation; /* NULL: none. With its `entry_point`, `argv` may be empty. */
 	/* The last entries of `env` are secrets. Their values are masked in the output, and the task dumps no core. */
 	uint32_t secret_count;
+	const struct supervised_streams *streams; /* NULL: none. They must stay open until `started` or `ended`. */
 	int stop_signal;
 	bool stop_alone; /* it goes to the command, not to its process group */
 	msec stop_grace;

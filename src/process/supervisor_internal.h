@@ -22,6 +22,8 @@ struct supervisor_order {
 	uint32_t secret_count;
 	int stop_signal;
 	bool stop_alone;
+	bool attached; /* SUPERVISOR_STREAMS follows */
+	bool terminal;
 	uint32_t log_files;
 	msec stop_grace;
 	msec deadline;
@@ -37,6 +39,7 @@ struct supervisor_order {
 #define SUPERVISOR_CONTROL "control"
 #define SUPERVISOR_STOP "stop"
 #define SUPERVISOR_KILL "kill"
+#define SUPERVISOR_STREAMS "streams" /* with the descriptors of struct supervised_streams */
 #define SUPERVISOR_EXTEND "extend " /* and the new deadline, in milliseconds of CLOCK_BOOTTIME */
 #define SUPERVISOR_MASK "mask"      /* with a file in memory: "NAME=value" and a NUL for every secret, old and new */
 #define SUPERVISOR_MASKED "masked " /* the answer, with their number */

@@ -155,6 +155,7 @@ static const struct request_type types[] = {
 	[BODY(OPEN_FILE)]        = {"open_file",      REQUEST_READ,    ROUTE_CONSISTENT, never,          PERMISSION_READ_OR_WORK},
 	[BODY(BEGIN_EXEC)]       = {"begin_exec",     REQUEST_CONTROL, ROUTE_NAMED_NODE, never,          PERMISSION_ADMIN},
 	[BODY(CONTINUE_EXEC)]    = {"continue_exec",  REQUEST_CONTROL, ROUTE_NAMED_NODE, never,          PERMISSION_ADMIN},
+	[BODY(ATTACH_TASK)]      = {"attach_task",    REQUEST_CONTROL, ROUTE_NAMED_NODE, never,          PERMISSION_WRITE},
 	[BODY(CALL_SERVICE)]     = {"call_service",   REQUEST_CONTROL, ROUTE_THIS_NODE,  never,          PERMISSION_ADMIN},
 	[BODY(UPLOAD_PROGRAM)]   = {"upload_program", REQUEST_CONTROL, ROUTE_THIS_NODE,  never,          PERMISSION_WORK},
 	[BODY(KEEP_PROGRAM)]     = {"keep_program",   REQUEST_CONTROL, ROUTE_NAMED_NODE, never,          PERMISSION_WRITE},

@@ -84,6 +84,9 @@ struct job_update {
 #define JOB_TAG_NO_FENCING "clusterd.no-fencing" /* the leader gives it to nodes that are too old to fence tasks */
 #define JOB_TAG_BEFORE_0_3 "clusterd.before-0.3" /* and this to nodes that would ignore a task setting of release 0.3 */
 #define JOB_TAG_BEFORE_0_4 "clusterd.before-0.4"
+#define JOB_TAG_BEFORE_0_5 "clusterd.before-0.5"
+#define JOB_CPU_LIMIT_MIN 10u /* the kernel's least quota, in thousandths of a processor */
+#define JOB_ATTACHED_KEY "clusterd/compose/" /* followed by its name: an `attached` job is stopped when this key is deleted */
 
 /* The node turns a JOB_CHECK_IMAGE into a JOB_CHECK_EXEC. Until then, 0 in one of its numbers stands for the image's. */
 enum job_check_kind { JOB_CHECK_NONE, JOB_CHECK_EXEC, JOB_CHECK_TCP, JOB_CHECK_HTTP, JOB_CHECK_IMAGE };
@@ -188,6 +191,7 @@ struct job_settings {
 	struct slice datacenter; /* empty: any */
 	uint32_t priority;       /* 1 to 100; default 50. A higher one may put out a lower one when there is no room */
 	uint32_t cpu;            /* thousandths of a processor that are set aside; `cpu = 0.5`; default 0: none */
+	uint32_t cpu_limit;      /* thousandths of a processor that a task may use; default 0: no limit */
 	uint64_t memory;         /* bytes, set aside and not to be exceeded; `memory = "256MiB"`; default 0: no limit */
 	uint32_t processes;      /* with their threads, at most; `processes = 100`; default 0: as the node says */
 	uint64_t disk;           /* bytes in its working directory, at most; `disk = "1GiB"`; default 0: as the node says */
@@ -233,6 +237,8 @@ struct job_settings {
 	uint32_t need_count;
 	uint32_t started_needs; /* bit N: it is enough that job N has started */
 	bool ends_on_success;   /* `restart_on_success = false` */
+	bool ends_alone;        /* `end_alone`: a task that is not restarted stays ended, and the others go on */
+	bool attached;          /* the task waits for a client, which gets its standard streams */
 	struct slice project;   /* `project = {name: …, service: …}`; both are empty without it */
 	struct slice project_service;
 	struct slice backup; /* the method of each volume as a JSON object; empty without the setting */

@@ -23,6 +23,7 @@ struct job_networks {
 	uint32_t count;
 	struct slice *aliases; /* in all of them */
 	uint32_t alias_count;
+	bool closed; /* `outbound = false` */
 };
 
 #endif

@@ -91,7 +91,7 @@ static int store_unit(struct machine *machine, const struct command *command, co
 		if (registration->entries[i].is_new)
 			code = catalog_process_insert(machine->catalog, &row);
 		if (registration->entries[i].is_new && code == 0)
-			code = service_settings_store(machine->catalog, definition);
+			code = service_settings_store(machine->catalog, definition, machine->version);
 	}
 	effect_add(machine, EFFECT_REGISTERED, 0);
 	return code;

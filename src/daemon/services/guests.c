@@ -3,6 +3,7 @@
 #include "base/arena.h"
 #include "base/memory.h"
 #include "process/child.h"
+#include "process/supervisor.h"
 #include "process/terminal.h"
 #include "net/stream.h"
 
@@ -18,6 +19,7 @@
 #define SWEEP_MS 1000
 #define ENVIRONMENT_MAX (1u << 20) /* bytes */
 #define WORDS_MAX 4096u
+#define VARIABLES_MAX 256u
 #define END_OF_INPUT "\4" /* the key Ctrl-D */
 
 /* stdout or stderr. */
@@ -33,6 +35,7 @@ struct guest {
 	struct guests *guests;
 	uint64_t connection;
 	struct child *child;
+	uint64_t allocation; /* not 0: the command is this task itself, and there is no child */
 	struct stream *input; /* NULL: it is closed */
 	uint64_t input_taken;
 	bool input_ended;
@@ -50,7 +53,8 @@ struct guest {
 
 struct guests {
 	struct loop *loop;
-	const struct allocations *allocations;
+	struct allocations *allocations;
+	unsigned attached; /* of `all` */
 	guests_answer *answer;
 	void *context;
 	struct children *children;
@@ -72,6 +76,7 @@ static void stop_opening(struct guest *guest)
 static void guest_destroy(struct guest *guest)
 {
 	HASH_DELETE(hh, guest->guests->all, guest);
+	guest->guests->attached -= guest->allocation != 0;
 	stop_opening(guest);
 	stream_destroy(guest->input);
 	stream_destroy(guest->out.stream);
@@ -247,7 +252,7 @@ static bool find_group(int pid, char *ret_path, size_t size)
 }
 
 /* A shell joins the group and becomes the command; so what cannot be run ends with 127 or 126. An image may have no shell. */
-static const char *const *words_of(const Clusterd__Wire__BeginExec *body, const char *group, bool image, struct arena *arena)
+static const char *const *words_of(const Clusterd__Wire__ExecOptions *body, const char *group, bool image, struct arena *arena)
 {
 	const char **words = arena_alloc(arena, (body->n_argv + 5) * sizeof *words);
 	size_t count = 0;
@@ -263,27 +268,44 @@ static const char *const *words_of(const Clusterd__Wire__BeginExec *body, const 
 	return words;
 }
 
-static const char *const *with_terminal_name(const char *const *env, const char *name, struct arena *arena)
+/* `variable` is NAME=value, or just NAME to remove it. */
+static const char *const *with_variable(const char *const *env, const char *variable, struct arena *arena)
 {
+	size_t size = strcspn(variable, "=");
 	size_t count = 0;
 	while (env[count] != NULL)
 		count++;
 	const char **changed = arena_alloc(arena, (count + 2) * sizeof *changed);
-	char *variable = arena_alloc(arena, sizeof "TERM=" + strlen(name));
-	sprintf(variable, "TERM=%s", name);
 	changed[0] = variable;
-	for (count = 1; *env != NULL; env++) {
-		if (strncmp(*env, "TERM=", strlen("TERM=")) != 0)
+	for (count = variable[size] == '='; *env != NULL; env++) {
+		if (strncmp(*env, variable, size) != 0 || (*env)[size] != '=')
 			changed[count++] = *env;
 	}
+	changed[count] = NULL;
 	return changed;
 }
 
-static void connect_command(struct guest *guest, const Clusterd__Wire__BeginExec *body, const int descriptors[3])
+/* Without HOME, the command gets that of its own user. */
+static const char *const *environment_of(const char *const *env, const Clusterd__Wire__ExecOptions *command,
+                                         const Clusterd__Wire__ExecTerminal *terminal, struct arena *arena)
+{
+	if (terminal != NULL) {
+		char *variable = arena_alloc(arena, sizeof "TERM=" + strlen(terminal->name));
+		sprintf(variable, "TERM=%s", terminal->name);
+		env = with_variable(env, variable, arena);
+	}
+	if (command->user[0] != '\0')
+		env = with_variable(env, "HOME", arena);
+	for (size_t i = 0; i < command->n_env; i++)
+		env = with_variable(env, command->env[i], arena);
+	return env;
+}
+
+static void connect_command(struct guest *guest, const Clusterd__Wire__ExecTerminal *terminal, const int descriptors[3])
 {
 	struct loop *loop = guest->guests->loop;
 	guest->err.stream = stream_create(loop, descriptors[2], &flow_handler, &guest->err);
-	if (body->terminal == NULL) {
+	if (terminal == NULL) {
 		guest->input = stream_create(loop, descriptors[0], &input_handler, guest);
 		guest->out.stream = stream_create(loop, descriptors[1], &flow_handler, &guest->out);
 		return;
@@ -291,12 +313,13 @@ static void connect_command(struct guest *guest, const Clusterd__Wire__BeginExec
 	close(descriptors[1]);
 	guest->has_terminal = true;
 	guest->terminal = descriptors[0];
-	resize(guest, body->terminal);
+	resize(guest, terminal);
 	guest->opening = loop_watch_create(loop, guest->terminal, terminal_opened, guest);
 	loop_watch_set(guest->opening, true, false);
 }
 
-static int start(struct guest *guest, const Clusterd__Wire__BeginExec *body, struct error *error)
+static int start(struct guest *guest, const Clusterd__Wire__BeginExec *body, const Clusterd__Wire__ExecOptions *command,
+                 struct error *error)
 {
 	struct guests *guests = guest->guests;
 	struct arena arena = {0};
@@ -311,14 +334,17 @@ static int start(struct guest *guest, const Clusterd__Wire__BeginExec *body, str
 	if (code == 0)
 		code = allocations_find_isolation(guests->allocations, body->allocation, &isolation, error);
 	if (code == 0)
+		code = allocations_adjust_isolation(guests->allocations, slice_of(command->user),
+		                                    slice_of(command->directory), &isolation, error);
+	if (code == 0)
 		code = read_environment(isolation.sandbox ? isolation_sandbox_command(pid) : pid, &arena, &env, error);
 	if (code == 0) {
 		snprintf(work, sizeof work, "%s/work", directory);
 		guest->in_image = isolation.image.size != 0;
 		bool grouped = find_group(pid, group, sizeof group);
 		struct child_options options = {
-			.argv = words_of(body, grouped && isolation.beside == 0 ? group : NULL, guest->in_image, &arena),
-			.env = body->terminal != NULL ? with_terminal_name(env, body->terminal->name, &arena) : env,
+			.argv = words_of(command, grouped && isolation.beside == 0 ? group : NULL, guest->in_image, &arena),
+			.env = environment_of(env, command, body->terminal, &arena),
 			.terminal = body->terminal != NULL,
 			.directory = work,
 			.without_group = true,
@@ -329,7 +355,7 @@ static int start(struct guest *guest, const Clusterd__Wire__BeginExec *body, str
 		code = child_start(guests->children, &options, child_has_exited, guest, descriptors, &guest->child, error);
 	}
 	if (code == 0)
-		connect_command(guest, body, descriptors);
+		connect_command(guest, body->terminal, descriptors);
 	arena_finish(&arena);
 	return code;
 }
@@ -341,34 +367,67 @@ static struct guest *find(const struct guests *guests, uint64_t id)
 	return guest;
 }
 
+static struct guest *guest_create(struct guests *guests, uint64_t id, uint64_t connection, uint64_t allocation)
+{
+	struct guest *guest = mem_zero(sizeof *guest);
+	guest->id = id;
+	guest->guests = guests;
+	guest->connection = connection;
+	guest->allocation = allocation;
+	guest->heard = loop_now(guests->loop);
+	guest->out.guest = guest->err.guest = guest;
+	guests->attached += allocation != 0;
+	if (guests->all == NULL)
+		loop_timer_set(guests->sweep, guest->heard + SWEEP_MS);
+	HASH_ADD(hh, guests->all, id, sizeof guest->id, guest);
+	return guest;
+}
+
+static int attach(struct guests *guests, const Clusterd__Wire__ContinueExec *body, struct guest **ret_guest,
+                  struct error *error)
+{
+	struct supervised_streams streams = {{-1, -1, -1}, body->terminal != NULL};
+	int ours[3] = {-1, -1, -1};
+	int code = child_open_streams(streams.terminal, ours, streams.descriptors)
+	                   ? allocations_attach(guests->allocations, body->allocation, &streams, error)
+	                   : error_set(error, ERR_BUSY, "cannot create a pipe: %s", strerror(errno));
+	for (int i = 0; i <= STDERR_FILENO && code != 0 && ours[i] >= 0; i++) {
+		close(ours[i]);
+		close(streams.descriptors[i]);
+	}
+	if (code == 0) {
+		*ret_guest = guest_create(guests, body->exec, 0, body->allocation);
+		connect_command(*ret_guest, body->terminal, ours);
+	}
+	return code;
+}
+
 static void begin(struct guests *guests, uint64_t connection, uint32_t stream, const Clusterd__Wire__BeginExec *body)
 {
 	struct error error = {0};
 	struct guest *guest = find(guests, body->exec);
+	Clusterd__Wire__ExecOptions plain = CLUSTERD__WIRE__EXEC_OPTIONS__INIT;
+	const Clusterd__Wire__ExecOptions *command = body->options != NULL ? body->options : &plain;
+	plain.argv = body->argv;
+	plain.n_argv = body->n_argv;
 	if (guest != NULL && guest->connection == connection) {
 		answer(guest, connection, stream); /* asked again, since the answer was lost */
 		return;
 	}
 	if (guest != NULL || body->exec == 0)
 		error_set(&error, ERR_INVALID, "the exec session id is invalid or already in use");
-	else if (body->n_argv == 0 || body->n_argv > WORDS_MAX)
-		error_set(&error, ERR_LIMIT, "a command must have 1 to %u arguments, not %zu", WORDS_MAX, body->n_argv);
-	else if (HASH_COUNT(guests->all) >= GUESTS_MAX)
+	else if (command->n_argv == 0 || command->n_argv > WORDS_MAX)
+		error_set(&error, ERR_LIMIT, "a command must have 1 to %u arguments, not %zu", WORDS_MAX, command->n_argv);
+	else if (command->n_env > VARIABLES_MAX)
+		error_set(&error, ERR_LIMIT, "a command can get at most %u variables", VARIABLES_MAX);
+	else if (HASH_COUNT(guests->all) - guests->attached >= GUESTS_MAX)
 		error_set(&error, ERR_LIMIT, "too many exec sessions on this node (limit %u)", GUESTS_MAX);
 	if (error.code != 0) {
 		refuse(guests, connection, stream, &error);
 		return;
 	}
-	guest = mem_zero(sizeof *guest);
-	guest->id = body->exec;
-	guest->guests = guests;
-	guest->connection = connection;
-	guest->heard = loop_now(guests->loop);
-	guest->out.guest = guest->err.guest = guest;
-	if (guests->all == NULL)
-		loop_timer_set(guests->sweep, guest->heard + SWEEP_MS);
-	HASH_ADD(hh, guests->all, id, sizeof guest->id, guest);
-	if (start(guest, body, &error) == 0) {
+	guest = guest_create(guests, body->exec, connection, 0);
+	if (start(guest, body, command, &error) == 0) {
 		answer(guest, connection, stream);
 		return;
 	}
@@ -396,11 +455,15 @@ static void take_input(struct guest *guest, const Clusterd__Wire__ContinueExec *
 }
 
 static void go_on(struct guests *guests, uint64_t connection, uint32_t stream, const Clusterd__Wire__ContinueExec *body,
-                  struct slice payload)
+                  bool attaches, struct slice payload)
 {
 	struct error error = {0};
 	struct guest *guest = find(guests, body->exec);
-	if (guest == NULL || guest->connection != connection) {
+	if (attaches && guest == NULL && attach(guests, body, &guest, &error) != 0) {
+		refuse(guests, connection, stream, &error);
+		return;
+	}
+	if (guest == NULL || (guest->allocation != 0) != attaches || (!attaches && guest->connection != connection)) {
 		error_set(&error, ERR_NOT_FOUND,
 		          "the exec session no longer exists: its node has restarted, the connection was lost, "
 		          "or the client did not poll it in time");
@@ -408,6 +471,8 @@ static void go_on(struct guests *guests, uint64_t connection, uint32_t stream, c
 		return;
 	}
 	guest->heard = loop_now(guests->loop);
+	if (attaches)
+		guest->exited = allocations_has_ended(guests->allocations, guest->allocation);
 	if (body->terminal != NULL && guest->has_terminal && guest->out.stream != NULL)
 		resize(guest, body->terminal);
 	take_input(guest, body, payload);
@@ -423,8 +488,10 @@ void guests_request(struct guests *guests, uint64_t connection, uint32_t stream,
 {
 	if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_BEGIN_EXEC)
 		begin(guests, connection, stream, request->begin_exec);
+	else if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_ATTACH_TASK)
+		go_on(guests, connection, stream, request->attach_task, true, payload);
 	else
-		go_on(guests, connection, stream, request->continue_exec, payload);
+		go_on(guests, connection, stream, request->continue_exec, false, payload);
 }
 
 /* --- ends ---------------------------------------------------------------------------------------------------------- */
@@ -442,7 +509,7 @@ void guests_closed(struct guests *guests, uint64_t connection)
 	if (is_node(connection))
 		return;
 	HASH_ITER (hh, guests->all, guest, next) {
-		if (guest->connection == connection)
+		if (guest->connection == connection && guest->allocation == 0)
 			guest_destroy(guest);
 	}
 }
@@ -454,14 +521,16 @@ static void on_sweep(void *context)
 	struct guest *next;
 	msec now = loop_now(guests->loop);
 	HASH_ITER (hh, guests->all, guest, next) {
-		if (is_node(guest->connection) && now - guest->heard >= GUEST_IDLE_MS)
+		bool abandoned = guest->allocation != 0 && now - guest->heard >= GUEST_KEPT_MS &&
+		                 allocations_has_ended(guests->allocations, guest->allocation);
+		if (abandoned || (is_node(guest->connection) && now - guest->heard >= GUEST_IDLE_MS))
 			guest_destroy(guest);
 	}
 	if (guests->all != NULL)
 		loop_timer_set(guests->sweep, now + SWEEP_MS);
 }
 
-int guests_create(struct loop *loop, const struct allocations *allocations, guests_answer *answer_call, void *context,
+int guests_create(struct loop *loop, struct allocations *allocations, guests_answer *answer_call, void *context,
                   struct guests **ret_guests, struct error *error)
 {
 	struct guests *guests = mem_zero(sizeof *guests);

@@ -18,12 +18,13 @@ typedef void guests_answer(void *context, uint64_t connection, uint32_t stream, 
 #define GUESTS_MAX 16u              /* at once on this machine */
 #define GUEST_PIECE_MAX (256u << 10) /* bytes kept of each of stdin, stdout and stderr */
 #define GUEST_IDLE_MS 10000         /* nobody has asked through another node for so long: the client has gone */
+#define GUEST_KEPT_MS 60000         /* the same for the remaining output of an attached task that has ended */
 
 /* `allocations` must outlive it. ERR_IO. */
-int guests_create(struct loop *loop, const struct allocations *allocations, guests_answer *answer, void *context,
+int guests_create(struct loop *loop, struct allocations *allocations, guests_answer *answer, void *context,
                   struct guests **ret_guests, struct error *error);
 void guests_destroy(struct guests *guests); /* kills them; NULL is fine */
-/* BeginExec, ContinueExec. */
+/* BeginExec, ContinueExec, and attach_task, whose session is not limited by GUESTS_MAX and lasts as long as its task. */
 void guests_request(struct guests *guests, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
                     struct slice payload);
 /* The connection that has begun them is closed: they are killed. */

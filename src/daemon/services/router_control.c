@@ -160,6 +160,9 @@ static const char *why_replace(const struct router_control *control)
 	if (json_member(status, SLICE(ROUTER_GENERATION_KEY), &value) ||
 	    !json_member(status, SLICE("network_mtu"), &value) || json_integer(value, 0, UINT32_MAX, &mtu) != 0)
 		return NULL;
+	const struct buffer *map = &control->work.map;
+	if (memmem(map->data, map->size, "\nclosed ", 8) != NULL || memmem(map->data, map->size, "\nfixed ", 7) != NULL)
+		return "it does not know the setting `outbound`, or an address as an alias";
 	if (control->mtu != 0 && control->mtu != mtu)
 		return "it does not know the option network-mtu";
 	return router_old_names_are_refused() ? "this version of nft refuses its rules" : NULL;

@@ -101,6 +101,11 @@ int allocations_read_output(struct allocations *allocations, uint64_t id, bool s
                             size_t size, struct buffer *ret_output, uint64_t *ret_offset, bool *ret_ended,
                             struct error *error);
 
+/* Starts the task of an `attached` job, and takes the descriptors. ERR_NOT_FOUND: it is not waiting for them, or not yet. */
+struct supervised_streams;
+int allocations_attach(struct allocations *allocations, uint64_t id, const struct supervised_streams *streams,
+                       struct error *error);
+bool allocations_has_ended(struct allocations *allocations, uint64_t id); /* or is unknown */
 /* The directory of one whose command runs, and that command's process. ERR_NOT_FOUND, ERR_CONFLICT (it does not run). */
 int allocations_find_process(const struct allocations *allocations, uint64_t id, char *ret_path, size_t size,
                              int *ret_pid, struct error *error);
@@ -108,6 +113,9 @@ int allocations_find_process(const struct allocations *allocations, uint64_t id,
  * ERR_DENIED, ERR_CONFLICT: no command may run there. */
 int allocations_find_isolation(const struct allocations *allocations, uint64_t id,
                                struct isolation_request *ret_request, struct error *error);
+/* Gives such a request another user or working directory, where these are not empty. ERR_INVALID, ERR_DENIED. */
+int allocations_adjust_isolation(const struct allocations *allocations, struct slice user,
+                                 struct slice directory, struct isolation_request *request, struct error *error);
 /* The directory with the output of one, living or kept, for task_output_read on any thread; `ret_ended`: it writes no more.
  * ERR_NOT_FOUND. */
 int allocations_find_output(const struct allocations *allocations, uint64_t id, char *ret_path, size_t size,

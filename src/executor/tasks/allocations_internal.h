@@ -56,6 +56,7 @@ struct task_facts {
 	struct slice result_path; /* NUL-terminated unless empty; see struct allocation_call */
 	struct slice result_files;
 	uint32_t cpu;
+	uint32_t cpu_limit;
 	uint64_t memory;    /* 0: no limit */
 	uint64_t processes; /* 0: no limit */
 	uint64_t disk;
@@ -291,6 +292,8 @@ struct task {
 	struct task_files *files;         /* NULL: it has none from the store */
 	const char *program;              /* where it is, when it has come */
 	bool wants;                       /* it has not */
+	bool awaits_client;               /* it is `attached`, and lacks nothing else */
+	struct supervised_streams *streams; /* those of its client, until it has started */
 	struct supervised *supervised;
 	struct health *health;
 	struct loop_timer *timeout;

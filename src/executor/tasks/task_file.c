@@ -28,6 +28,7 @@ void task_facts_of(const struct allocations_options *options, const struct alloc
 	                           .output = order->output,
 	                           .output_max = order->output_max,
 	                           .cpu = order->cpu,
+	                           .cpu_limit = order->cpu_limit,
 	                           .memory = order->memory,
 	                           .processes = order->processes > 0 ? order->processes : options->processes,
 	                           .disk = order->disk > 0 ? order->disk : options->disk};
@@ -132,6 +133,8 @@ int task_facts_write(const char *directory, const struct allocation_order *order
 	buffer_format(&text, ",\"processes\":%llu,\"disk\":%llu", (unsigned long long)facts->processes,
 	              (unsigned long long)facts->disk);
 	buffer_format(&text, ",\"cpu\":%u,\"memory\":%llu", facts->cpu, (unsigned long long)facts->memory);
+	if (facts->cpu_limit != 0)
+		buffer_format(&text, ",\"cpu_limit\":%u", facts->cpu_limit);
 	if (facts->root_disk != 0)
 		buffer_format(&text, ",\"root_disk\":%llu", (unsigned long long)facts->root_disk);
 	if (facts->prepared_job.size != 0)
@@ -264,6 +267,7 @@ int task_facts_read(const char *directory, struct arena *arena, struct task_fact
 			.output = (enum task_output)number(object, "output"),
 			.output_max = (uint64_t)number(object, "output_max"),
 			.cpu = (uint32_t)number(object, "cpu"),
+			.cpu_limit = (uint32_t)number(object, "cpu_limit"),
 			.memory = (uint64_t)number(object, "memory"),
 			.processes = (uint64_t)number(object, "processes"),
 			.disk = (uint64_t)number(object, "disk"),

@@ -262,3 +262,29 @@ int allocations_find_isolation(const struct allocations *allocations, uint64_t i
 	                                                   : (struct isolation_request){0};
 	return 0;
 }
+
+int allocations_adjust_isolation(const struct allocations *allocations, struct slice user, struct slice directory,
+                                 struct isolation_request *request, struct error *error)
+{
+	const struct isolation_policy *policy = &allocations->options.isolation;
+	if (user.size + directory.size != 0 && request->image.size == 0)
+		return error_set(error, ERR_INVALID, "--user and --workdir need a task with an image");
+	if (user.size != 0 && !isolation_image_user_is_valid(user))
+		return error_set(error, ERR_INVALID, "--user takes USER or USER:GROUP, as names or numbers");
+	if (user.size != 0 && geteuid() != 0)
+		return error_set(error, ERR_DENIED, "--user needs a node whose daemon runs as root");
+	if (user.size != 0 && policy->strict && !policy->image_root)
+		return error_set(error, ERR_DENIED,
+		                 "a node with sandbox-strict allows --user only with the option sandbox-image-root");
+	if (directory.size != 0 && directory.data[0] != '/')
+		return error_set(error, ERR_INVALID, "--workdir takes an absolute path");
+	if (user.size != 0) {
+		request->user = user;
+		request->other_user = true;
+	}
+	if (directory.size != 0) {
+		request->directory = directory;
+		request->image_directory = true;
+	}
+	return 0;
+}

@@ -42,6 +42,7 @@ static int execute(struct task *task, const struct allocation_order *order, cons
 			.env = task_environment(options, order, work, &arena),
 			.secret_count = secret_values_count(task->facts.secrets),
 			.stop_signal = order->stop_signal,
+			.streams = task->streams,
 			.stop_alone = order->stop_alone,
 			.stop_grace = order->stop_grace,
 			.limits = task_cgroup_limits(&task->facts),
@@ -93,6 +94,11 @@ void task_begin(void *context, struct task_start *start)
 	}
 	if (task_volumes_wait(task) || (task->hold->order.assigned_ports != 0 && give_back_ports(task)))
 		return;
+	task->awaits_client = task->hold->order.attached && task->streams == NULL;
+	if (task->awaits_client) {
+		task_starts_done(allocations->starts, start);
+		return;
+	}
 	int code = execute(task, &task->hold->order, task->program, &error);
 	if (code == ERR_BUSY && task_retry_start(task))
 		return;
@@ -136,6 +142,25 @@ void allocations_start(struct allocations *allocations, const struct allocation_
 	task_queue_start(task); /* unless forgotten tasks still run, which may have its ports */
 	if (task->wants)
 		allocations->handler.want(allocations->context, &task->hold->order.program);
+}
+
+int allocations_attach(struct allocations *allocations, uint64_t id, const struct supervised_streams *streams,
+                       struct error *error)
+{
+	struct task *task = task_find(allocations, id);
+	if (task == NULL || !task_is_held(task) || !task->awaits_client)
+		return error_set(error, ERR_NOT_FOUND, "allocation %llu is not waiting for a client",
+		                 (unsigned long long)id);
+	task->awaits_client = false;
+	task->streams = mem_copy(streams, sizeof *streams);
+	task_queue_start(task);
+	return 0;
+}
+
+bool allocations_has_ended(struct allocations *allocations, uint64_t id)
+{
+	const struct task *task = task_find(allocations, id);
+	return task == NULL || task->state == ALLOCATION_ENDED;
 }
 
 void task_files_moved(struct task *task, const char *failure)

@@ -20,7 +20,8 @@ struct cgroup_limits task_cgroup_limits(const struct task_facts *facts)
 	uint64_t processes = 2 * facts->processes + uncounted_processes(facts);
 	if (processes != 0 && facts->isolation.image.size != 0)
 		processes += ISOLATION_RUNTIME_THREADS;
-	return (struct cgroup_limits){.cpu = facts->cpu, .memory = facts->memory, .processes = processes};
+	return (struct cgroup_limits){
+		.cpu = facts->cpu, .cpu_limit = facts->cpu_limit, .memory = facts->memory, .processes = processes};
 }
 
 /* A restart of the service resets the cgroups of running tasks. Their limits can be restored, but the kernel then counts only memory

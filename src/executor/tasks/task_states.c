@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 struct task *task_find(struct allocations *allocations, uint64_t id)
 {
@@ -51,6 +52,15 @@ void task_set_forgotten(struct task *task, bool forgotten)
 		task_queue_start(task);
 }
 
+/* The client sees the end of a stream only when the daemon no longer has the command's end of it. */
+static void close_streams(struct task *task)
+{
+	for (int i = 0; task->streams != NULL && i <= STDERR_FILENO; i++)
+		close(task->streams->descriptors[i]);
+	mem_free(task->streams);
+	task->streams = NULL;
+}
+
 void task_release(struct task *task)
 {
 	HASH_DELETE(hh, task->allocations->tasks, task);
@@ -66,6 +76,7 @@ void task_release(struct task *task)
 	task_templates_destroy(task);
 	supervised_release(task->supervised);
 	secret_values_release(task->facts.secrets);
+	close_streams(task);
 	arena_finish(&task->arena);
 	mem_free(task->directory);
 	mem_free(task);
@@ -86,6 +97,7 @@ void task_retire(struct task *task)
 static void set_ended(struct task *task)
 {
 	task->state = ALLOCATION_ENDED;
+	close_streams(task);
 	task_templates_remove(task);
 	task_hold_destroy(task->hold);
 	task->hold = NULL;
@@ -190,6 +202,7 @@ static void on_started(void *context, int pid, msec started_ms, msec ran)
 	task_starts_done(allocations->starts, &task->start);
 	task_hold_destroy(task->hold);
 	task->hold = NULL;
+	close_streams(task);
 	task->pid = task->facts.isolation.pid = pid;
 	task->started_ms = started_ms;
 	task_enforce_limits(task);

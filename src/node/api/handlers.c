@@ -133,6 +133,7 @@ static const struct request_handler handlers[] = {
                               .service = HOST_EXEC,
                               .audit = {"allocation exec", "allocation"}},
 	[BODY(CONTINUE_EXEC)] = {.handle = request_local, .service = HOST_EXEC},
+	[BODY(ATTACH_TASK)] = {.handle = request_local, .service = HOST_EXEC},
 	[BODY(CALL_SERVICE)] = {.handle = request_local, .service = HOST_EXTENSIONS, .audit = {"extension load", NULL}},
 	[BODY(UPLOAD_PROGRAM)] = {.handle = request_local, .service = HOST_FILES},
 	[BODY(KEEP_PROGRAM)] = {.handle = request_local, .service = HOST_FILES},

@@ -12,7 +12,8 @@
 #include "wire/content.h"
 #include "workflow/image_name.h"
 
-#define PINS_MAX 64 /* each costs a check of the whole registration */
+#define PINS_MAX 64  /* each costs a check of the whole registration */
+#define JOBS_MAX 256 /* each may cost a log entry */
 
 bool node_image_known(const struct node *node, struct slice name, struct slice digest, struct image_record *ret_record)
 {
@@ -38,6 +39,20 @@ static void remember_tag(struct node *node, struct slice name, struct slice dige
 	if (memchr(name.data, '@', name.size) == NULL &&
 	    !slice_equal(machine_image_in_use(node->machine, name, NULL, 0), digest))
 		put_row(node, image_name_tagged(name), SLICE(""), digest);
+}
+
+/* Any lookup for a job replaces an earlier choice. Without `pull`, the caller is about to register the result. */
+static void choose_for_jobs(struct node *node, const Clusterd__Wire__DescribeImage *body, struct slice digest)
+{
+	char version[IMAGE_CHOICE_VERSION_SIZE];
+	for (size_t i = 0; i < body->n_jobs && strchr(body->name, '@') == NULL; i++) {
+		struct slice job = slice_of(body->jobs[i]);
+		struct slice chosen = machine_image_choice(node->machine, job, slice_of(body->name));
+		if (body->pull ? slice_equal(chosen, digest) : chosen.size == 0)
+			continue;
+		char *row = machine_image_choice_name(node->machine, job, slice_of(body->name), version);
+		put_row(node, row, body->pull ? slice_of(version) : SLICE("void"), digest);
+	}
 }
 
 /* If the cluster has a digest for the tag that could not be looked up, the response says how to go on with that. */
@@ -91,6 +106,8 @@ static void send_description(const struct request *request, const struct file_wa
 	if (body->policy == PULL_ALWAYS ||
 	    machine_image_in_use(request->node->machine, slice_of(body->name), body->jobs, body->n_jobs).size == 0)
 		remember_tag(request->node, slice_of(body->name), wait->image->digest);
+	if (body->policy == PULL_ALWAYS)
+		choose_for_jobs(request->node, body, wait->image->digest);
 	struct json_writer json = {.out = &text, .comma = json_count(wait->image->description) > 0};
 	buffer_append(&text, wait->image->description.data, wait->image->description.size - 1);
 	json_write_slice(&json, "Digest", wait->image->digest);
@@ -209,6 +226,15 @@ static void describe(const struct request *request, struct image_settings *image
 		resolve(request, image, true);
 }
 
+static bool are_job_names(const Clusterd__Wire__DescribeImage *body)
+{
+	for (size_t i = 0; i < body->n_jobs; i++) {
+		if (!volume_name_is_valid(slice_of(body->jobs[i])))
+			return false;
+	}
+	return body->n_jobs <= JOBS_MAX;
+}
+
 void request_describe_image(const struct request *request)
 {
 	const Clusterd__Wire__DescribeImage *body = request->message->describe_image;
@@ -219,6 +245,8 @@ void request_describe_image(const struct request *request)
 		               body->name);
 	else if (image.secret.size != 0 && !user_secret_name_is_valid(image.secret))
 		request_refuse(request, ERR_INVALID, "`image_secret` is not the name of a secret");
+	else if (!are_job_names(body))
+		request_refuse(request, ERR_INVALID, "`jobs` must be the names of at most %d jobs", JOBS_MAX);
 	else if (body->policy > PULL_NEVER)
 		request_refuse(request, ERR_INVALID, "this node does not know the pull policy %u", body->policy);
 	else

@@ -90,13 +90,15 @@ static void tell_node(struct node *node, const struct node_use *use)
 	bool full = seen && !cluster_has_room(&member);
 	size_t tag_count = tags_of(slice_of(use->tags), &words, &tags);
 	size_t capacity = tag_count;
-	mem_grow(tags, capacity, tag_count + 4 + ISOLATION_TAGS_MAX);
+	mem_grow(tags, capacity, tag_count + 5 + ISOLATION_TAGS_MAX);
 	if (seen && versions_of_member(&member) < 3)
 		tags[tag_count++] = SLICE(JOB_TAG_NO_FENCING);
 	if (seen && versions_of_member(&member) < FEATURE_STOP_FIRST)
 		tags[tag_count++] = SLICE(JOB_TAG_BEFORE_0_3);
 	if (seen && versions_of_member(&member) < FEATURE_CONTAINERS)
 		tags[tag_count++] = SLICE(JOB_TAG_BEFORE_0_4);
+	if (seen && versions_of_member(&member) < FEATURE_ATTACHED_JOBS)
+		tags[tag_count++] = SLICE(JOB_TAG_BEFORE_0_5);
 	if (networks_are_unavailable(node, use->id))
 		tags[tag_count++] = SLICE(TAG_NO_NETWORKS);
 	tag_count += isolation_level_tags(node, use->id, tags + tag_count);
@@ -170,7 +172,9 @@ static void tell_tasks(struct placing *placing, const struct job *job, uint32_t 
 uint32_t job_missing(const struct job *job)
 {
 	uint32_t placed = HASH_CNT(by_task, job->allocations);
-	return job->count > placed ? job->count - placed : 0;
+	uint32_t missing = job->count > placed ? job->count - placed : 0;
+	uint32_t waiting = HASH_COUNT(job->waiting) + job->count - job->next_task;
+	return job_placed_definition(job)->job->ends_alone && waiting < missing ? waiting : missing;
 }
 
 /* `anew`: it has another version now, which is not to wait for what the last one has failed at. */
@@ -183,6 +187,7 @@ static void tell_job(struct node *node, const struct job *job, bool anew)
 	known->definition = job_placed_definition(job);
 	known->count = job->count;
 	known->missing = job_missing(job);
+	known->rollout = job->rollout.revision;
 	known->awaited = placing->last_update;
 	known->updating = placing->updating = true;
 	HASH_ADD(hh, placing->jobs, id, sizeof known->id, known);
@@ -317,6 +322,9 @@ static void job_effect(struct node *node, uint64_t id)
 	struct known_job *known = job_known(placing, id);
 	const struct allocation *allocation;
 	bool anew = known != NULL && job != NULL && job_placed_definition(job) != known->definition;
+	/* A rollout starts the tasks again that have ended alone. */
+	anew = anew || (known != NULL && job != NULL && known->definition->job->ends_alone &&
+	                job->rollout.revision != known->rollout);
 	if (known != NULL && (job == NULL || job->state == JOB_STOPPING || anew || job->count < known->count)) {
 		forget_job(placing, known);
 		known = NULL;

@@ -90,6 +90,7 @@ struct known_job {
 	const struct definition *definition;
 	uint32_t count;
 	uint32_t missing;   /* tasks that nodes did not have when it was told */
+	uint64_t rollout;   /* the revision of its rollout at that time */
 	uint32_t reached;   /* tasks before this one were placed once all is applied that is proposed */
 	bool awaits_others; /* it is in placing.awaiting */
 	bool updating;      /* it may have a rollout, or tasks to replace */

@@ -261,6 +261,8 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 	if (settings->group)
 		pack_hosts(allocation, machine, order, arena);
 	order->cpu = settings->cpu;
+	order->cpu_limit = settings->cpu_limit;
+	order->attached = settings->attached;
 	order->memory = settings->memory;
 	order->processes = settings->processes;
 	order->disk = settings->disk;
@@ -480,6 +482,8 @@ int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *are
 		.port_count = (uint32_t)packed->n_ports,
 		.assigned_ports = packed->assigned_ports,
 		.cpu = packed->cpu,
+		.cpu_limit = packed->cpu_limit,
+		.attached = packed->attached != 0,
 		.memory = packed->memory,
 		.processes = packed->processes,
 		.disk = packed->disk,

@@ -68,6 +68,7 @@ struct isolation_request {
 	/* Not 0: the command runs beside the isolated command that has this process id, and in its sandbox. Only `user`,
 	 * `sandbox`, `cgroup`, `network` and the image apply then. */
 	pid_t beside;
+	bool other_user;      /* `user` need not be that command's, so `dropped_capabilities` applies too */
 	struct slice cgroup;  /* a cgroup.procs file to join first; may be empty */
 	struct slice program; /* a file in the working directory that other tasks share, and which must not change */
 	struct slice search;  /* the PATH in which to find bwrap and clusterctl */

@@ -197,8 +197,9 @@ static void join_sandbox(struct isolated *isolated)
 	int handle = init > 0 ? (int)syscall(SYS_pidfd_open, init, 0) : -1;
 	if (handle < 0 || stat(".", &outside) != 0)
 		isolated_fail(isolated, 0, "the task has just exited");
-	if (isolated->account.capabilities != 0)
-		isolated->account.capabilities = capabilities_of(init);
+	uint32_t bounding = isolated->account.capabilities != 0 ? capabilities_of(init) : 0;
+	if (bounding != 0 || !isolated->request.other_user) /* a task that is not root has none to go by */
+		isolated->account.capabilities = bounding;
 	if (setns(handle, namespaces) != 0)
 		isolated_fail(isolated, errno, "cannot enter the task's sandbox");
 	close(handle);

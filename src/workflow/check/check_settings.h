@@ -223,6 +223,10 @@ void job_backup(struct setting_context *context, const struct syntax_setting *se
 void job_project(struct setting_context *context, const struct syntax_setting *setting);
 void job_read_only_root(struct setting_context *context, const struct syntax_setting *setting);
 void job_restart_on_success(struct setting_context *context, const struct syntax_setting *setting);
+void job_end_alone(struct setting_context *context, const struct syntax_setting *setting);
+void job_attached(struct setting_context *context, const struct syntax_setting *setting);
+void job_cpu_limit(struct setting_context *context, const struct syntax_setting *setting);
+void job_outbound(struct setting_context *context, const struct syntax_setting *setting);
 void job_root_disk(struct setting_context *context, const struct syntax_setting *setting);
 void job_default_to_docker(const struct setting_context *context); /* for a job that runs its image's entry point */
 

@@ -1,5 +1,6 @@
 #include "coordinator/state/jobs/internal.h"
 #include "coordinator/state/jobs/networks.h"
+#include "coordinator/state/jobs/task_ends.h"
 
 #include "base/memory.h"
 #include "coordinator/assignment.h"
@@ -308,9 +309,11 @@ static int task_failed(struct machine *machine, struct job *job, struct allocati
 	const struct job_settings *settings = ended->definition->job;
 	const struct job_settings *newest = job->definition->job;
 	if (settings->ends_on_success && ended->exit.error == NULL && ended->exit.code == 0 &&
-	    ended->exit.signal == 0 && job->count == 1)
-		return job_stop(machine, job, NULL);
+	    ended->exit.signal == 0 && (job->count == 1 || settings->ends_alone))
+		return settings->ends_alone ? task_end_alone(machine, job, NULL) : job_stop(machine, job, NULL);
 	bool again = count_failure(machine, ended);
+	if (!again && settings->ends_alone)
+		return task_end_alone(machine, job, failure_text(machine->version, ended, node));
 	if (!again && job_is_build(job)) {
 		/* A build that only some instances need must not end the job. */
 		const struct build *current = machine_current_build(machine, job->definition->name);

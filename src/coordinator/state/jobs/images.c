@@ -1,6 +1,10 @@
 /* The table `image` in the state machine. It is also in memory, so that the leader answers its nodes without waiting for a
  * commit. It is only a cache of the registries: a record that is missing is fetched again. A row is named
- * REPOSITORY@DIGEST, or REPOSITORY:TAG with the digest of the tag's last lookup as its description. */
+ * REPOSITORY@DIGEST, or REPOSITORY:TAG with the digest of the tag's last lookup as its description.
+ *
+ * A row "JOB REPOSITORY:TAG" has the digest that the tag stands for in that job, where this is not the one of its version:
+ * `compose pull` has found another, or the job was on an earlier version when it stopped. The row counts only while the
+ * job's newest version is the one in its `manifests`. */
 #include "coordinator/state/jobs/images.h"
 
 #include "base/memory.h"
@@ -9,6 +13,8 @@
 #include "coordinator/state/jobs/jobs.h"
 #include "workflow/image_name.h"
 #include "workflow/job.h"
+
+#include <stdio.h>
 
 struct known_image {
 	struct text *name;
@@ -137,22 +143,50 @@ static const struct definition *current_version(const struct machine *machine, s
 	return registry_find(machine->registry, name, 0);
 }
 
+char *machine_image_choice_name(const struct machine *machine, struct slice job, struct slice name,
+                                char ret_version[IMAGE_CHOICE_VERSION_SIZE])
+{
+	const struct definition *newest = registry_find(machine->registry, job, 0);
+	char *tagged = image_name_tagged(name);
+	char *row = mem_format("%.*s %s", SLICE_ARGS(job), tagged);
+	mem_free(tagged);
+	snprintf(ret_version, IMAGE_CHOICE_VERSION_SIZE, "%u", newest != NULL ? newest->version : 0);
+	return row;
+}
+
+struct slice machine_image_choice(const struct machine *machine, struct slice job, struct slice name)
+{
+	char version[IMAGE_CHOICE_VERSION_SIZE];
+	char *row = machine_image_choice_name(machine, job, name, version);
+	const struct known_image *known = find(machine, slice_of(row));
+	mem_free(row);
+	return known != NULL && slice_is(text_slice(known->manifests), version) ? text_slice(known->description)
+	                                                                        : SLICE("");
+}
+
+/* Empty if the job does not have this tag. */
+static struct slice digest_of_job(const struct machine *machine, struct slice job, const char *wanted)
+{
+	struct slice chosen = machine_image_choice(machine, job, slice_of(wanted));
+	const struct definition *definition = current_version(machine, job);
+	const struct image_settings *image = definition != NULL ? definition_image(definition) : NULL;
+	if (chosen.size != 0 || image == NULL || image->name.size == 0 || image_archive_path(image->name).data != NULL)
+		return chosen;
+	char *tagged = image_name_tagged(image->name);
+	bool same = strcmp(tagged, wanted) == 0;
+	mem_free(tagged);
+	return same ? image->pin : SLICE("");
+}
+
 struct slice machine_image_in_use(const struct machine *machine, struct slice name, char *const *jobs, size_t job_count)
 {
 	char *wanted = image_name_tagged(name);
 	struct slice own = SLICE("");
 	bool agree = true;
 	for (size_t i = 0; i < job_count; i++) {
-		const struct definition *definition = current_version(machine, slice_of(jobs[i]));
-		const struct image_settings *image = definition != NULL ? definition_image(definition) : NULL;
-		if (image == NULL || image->name.size == 0 || image_archive_path(image->name).data != NULL)
-			continue;
-		char *tagged = image_name_tagged(image->name);
-		if (strcmp(tagged, wanted) == 0) {
-			agree = agree && (own.size == 0 || slice_equal(own, image->pin));
-			own = image->pin;
-		}
-		mem_free(tagged);
+		struct slice digest = digest_of_job(machine, slice_of(jobs[i]), wanted);
+		agree = agree && (own.size == 0 || digest.size == 0 || slice_equal(own, digest));
+		own = digest.size != 0 ? digest : own;
 	}
 	const struct known_image *last = find(machine, slice_of(wanted));
 	mem_free(wanted);
@@ -207,5 +241,20 @@ int apply_image(struct machine *machine, const struct command *command)
 	if (code == 0)
 		code = catalog_image_put(machine->catalog, &row);
 	remember(machine, &row);
+	return code;
+}
+
+int images_job_stops(struct machine *machine, const struct job *job)
+{
+	const struct definition *served = job_placed_definition(job);
+	const struct image_settings *image = definition_image(served);
+	char version[IMAGE_CHOICE_VERSION_SIZE];
+	if (machine->version < FEATURE_KNOWN_IMAGES || served->job->project.size == 0 || served->newer == NULL ||
+	    !job_has_name(job) || image->name.size == 0 || image_archive_path(image->name).data != NULL ||
+	    machine_image_choice(machine, served->name, image->name).size != 0)
+		return 0;
+	char *row = machine_image_choice_name(machine, served->name, image->name, version);
+	int code = apply_image(machine, &(struct command){.image = {slice_of(row), slice_of(version), image->pin}});
+	mem_free(row);
 	return code;
 }

@@ -15,8 +15,16 @@ bool machine_image(const struct machine *machine, struct slice name, struct slic
  * the result of the tag's last lookup. Empty if there is neither. */
 struct slice machine_image_in_use(const struct machine *machine, struct slice name, char *const *jobs,
                                   size_t job_count);
+/* The digest that the job has for the tag in place of its version's; empty: none. The second function returns the name of
+ * the row for that, which the caller frees, and the text for its `manifests`. Any other text there makes the row void. */
+#define IMAGE_CHOICE_VERSION_SIZE 12
+struct slice machine_image_choice(const struct machine *machine, struct slice job, struct slice name);
+char *machine_image_choice_name(const struct machine *machine, struct slice job, struct slice name,
+                                char ret_version[IMAGE_CHOICE_VERSION_SIZE]);
 
-/* For machine.c and commands.c. */
+/* For the state machine. */
+struct job;
+int images_job_stops(struct machine *machine, const struct job *job);
 int images_load(struct machine *machine, struct error *error);
 void images_release(struct machine *machine);
 int apply_image(struct machine *machine, const struct command *command);

@@ -5,6 +5,7 @@
 
 #include "catalog/tables/jobs/builds.h"
 #include "catalog/tables/jobs/job_rollouts.h"
+#include "coordinator/state/jobs/task_ends.h"
 
 #include <inttypes.h>
 
@@ -110,7 +111,7 @@ static int start(struct machine *machine, struct job *job, enum rollout_kind kin
 		.restart = restart,
 		.first_allocation = machine->next_allocation,
 	};
-	int code = job_kind(job) == JOB_WORKER ? build_open(machine, job->definition) : 0;
+	int code = job_kind(job) == JOB_WORKER ? build_open(machine, job->definition) : tasks_revive(machine, job);
 	return code != 0 ? code : save(machine, job);
 }
 

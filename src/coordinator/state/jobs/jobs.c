@@ -7,6 +7,7 @@
 #include "catalog/tables/jobs/builds.h"
 #include "coordinator/state/jobs/job_files.h"
 #include "coordinator/state/projects/projects.h"
+#include "coordinator/state/jobs/images.h"
 #include "workflow/types/file_value.h"
 #include "catalog/tables/jobs/job_rollouts.h"
 #include "catalog/tables/jobs/job_schedules.h"
@@ -429,6 +430,8 @@ int job_stop(struct machine *machine, struct job *job, struct text *take_reason)
 {
 	assert(!job_is_over(job->state));
 	int code = declared_schedules_stop(machine, job);
+	if (code == 0 && job->state != JOB_STOPPING)
+		code = images_job_stops(machine, job);
 	if (job_kind(job) == JOB_PERIODIC && job->state != JOB_STOPPING) { /* a problem with its schedule is no failure */
 		text_release(job->error);
 		job->error = NULL;

@@ -4,6 +4,7 @@
 #include "base/json_writer.h"
 #include "catalog/tables/jobs/services.h"
 #include "workflow/job.h"
+#include "workflow/version.h"
 
 static bool is_mounted_before(const struct job_settings *job, uint32_t index)
 {
@@ -48,7 +49,7 @@ static void print_networks(const struct job_networks *networks, struct buffer *o
 	json_end_object(&json);
 }
 
-int service_settings_store(struct catalog *catalog, const struct definition *definition)
+int service_settings_store(struct catalog *catalog, const struct definition *definition, uint64_t machine_version)
 {
 	const struct job_settings *job = definition->job;
 	if (definition->kind != DEFINITION_JOB)
@@ -71,6 +72,9 @@ int service_settings_store(struct catalog *catalog, const struct definition *def
 		{"network", buffer_slice(&networks)},
 		{"project.name", job->project},
 		{"project.service", job->project_service},
+		/* A version without this row may lack settings that the same file gives today. */
+		{"project.format",
+	         job->project.size != 0 && machine_version >= FEATURE_ATTACHED_JOBS ? SLICE("2") : SLICE("")},
 		{"backup", job->backup},
 	};
 	int code = 0;

@@ -7,7 +7,7 @@
 struct catalog;
 
 /* Writes the rows of job_setting. Only jobs with settings of release 0.3 have any. */
-int service_settings_store(struct catalog *catalog, const struct definition *definition);
+int service_settings_store(struct catalog *catalog, const struct definition *definition, uint64_t machine_version);
 /* Whether an attachment is a template, whose text is needed to compile the unit again. */
 bool registration_has_template(const struct registration *registration, struct slice path);
 

@@ -1,5 +1,7 @@
 #include "coordinator/state/keys/internal.h"
 
+#include "coordinator/state/jobs/task_ends.h"
+
 #include <inttypes.h>
 
 /* Keys and their values. The version of a key is the log index of its last change: it never comes twice, whatever happens to
@@ -125,7 +127,9 @@ int key_remove(struct machine *machine, struct slice key, const struct catalog_k
 	int code = catalog_key_delete(machine->catalog, key);
 	if (code == 0 && before->lease != 0)
 		code = lease_rebind(machine, key, before->lease, 0);
-	return code == 0 ? note_change(machine, &after) : code;
+	if (code == 0)
+		code = note_change(machine, &after);
+	return code == 0 ? jobs_key_removed(machine, key) : code;
 }
 
 /* Those that are not there have version 0. */

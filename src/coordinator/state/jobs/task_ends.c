@@ -1,0 +1,48 @@
+/* See task_ends.h. */
+#include "coordinator/state/jobs/task_ends.h"
+
+#include "coordinator/state/jobs/internal.h"
+
+int jobs_key_removed(struct machine *machine, struct slice key)
+{
+	const size_t size = strlen(JOB_ATTACHED_KEY);
+	struct job *job;
+	struct job *next;
+	if (key.size <= size || memcmp(key.data, JOB_ATTACHED_KEY, size) != 0)
+		return 0;
+	struct text *name = text_create((struct slice){key.data + size, key.size - size}); /* the key may be scratch */
+	int code = 0;
+	HASH_ITER (hh, machine->jobs, job, next) {
+		if (code == 0 && job->definition->job->attached && job->state != JOB_STOPPING &&
+		    slice_equal(job->definition->name, text_slice(name)))
+			code = job_stop(machine, job, text_create(SLICE("its client is gone")));
+	}
+	text_release(name);
+	return code;
+}
+
+int task_end_alone(struct machine *machine, struct job *job, struct text *take_reason)
+{
+	if (job->allocations == NULL && job->waiting == NULL && job->next_task >= job->count)
+		return job_stop(machine, job, take_reason);
+	text_release(take_reason);
+	return 0;
+}
+
+int tasks_revive(struct machine *machine, struct job *job)
+{
+	int code = 0;
+	if (machine->version < FEATURE_ATTACHED_JOBS || job_kind(job) != JOB_SERVICE || job_is_build(job))
+		return 0;
+	for (uint32_t task = 0; task < job->next_task && code == 0; task++) {
+		const struct allocation *allocation;
+		const struct job_task *waiting;
+		HASH_FIND(by_task, job->allocations, &task, sizeof task, allocation);
+		HASH_FIND(hh, job->waiting, &task, sizeof task, waiting);
+		if (allocation == NULL && waiting == NULL)
+			code = catalog_task_put(
+				machine->catalog,
+				&(struct catalog_task){.job = job->id, .task = task_wait(job, task)->task});
+	}
+	return code;
+}
