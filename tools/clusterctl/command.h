@@ -128,8 +128,6 @@ int print_record(struct context *context, const char *what, const char *id, cons
 int ask_simple(struct context *context, Clusterd__Wire__Request *request, struct slice payload);
 /* Its number, and the node that it was given to; 0, or what went wrong was told, and this is the exit code. */
 int find_allocation(struct context *context, const char *id, uint64_t *ret_allocation, uint64_t *ret_node);
-/* exec.c: whether this client can run a command beside the task, and that succeeds without output. It prints nothing. */
-bool exec_succeeds(struct context *context, uint64_t allocation, uint64_t node, const char *const *argv, int count);
 /* ui.c: asks for a single-use link to the web UI, and appends it to `url`. Returns 0, with a reply to release, or an ERR_ code. */
 int ask_login_link(struct client *client, struct buffer *url, struct reply *ret_reply, struct error *error);
 /* From 0 on; says what is wrong. */

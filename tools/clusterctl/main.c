@@ -467,6 +467,30 @@ static int take_flag(struct typed *typed, char **argv, int *at)
 	return 0;
 }
 
+/* Takes the letters of -it one by one. Only the last may have a value. */
+static int take_flags(struct typed *typed, char **argv, int *at)
+{
+	char *word = argv[*at];
+	char single[] = "-?";
+	bool joined = word[1] != '-' && word[2] != '\0';
+	for (const char *letter = word + 1; joined && *letter != '\0'; letter++) {
+		single[1] = *letter;
+		const struct flag *flag = flag_find(flags_of(typed), single, 2);
+		joined = flag != NULL && (flag->argument == NULL || letter[1] == '\0');
+	}
+	if (!joined)
+		return take_flag(typed, argv, at);
+	int code = 0;
+	int place = *at;
+	argv[place] = single;
+	for (const char *letter = word + 1; code == 0 && *letter != '\0'; letter++) {
+		single[1] = *letter;
+		code = take_flag(typed, argv, at);
+	}
+	argv[place] = word;
+	return code;
+}
+
 static bool looks_like_number(const char *word)
 {
 	return word[0] == '-' && (word[1] == '.' || (word[1] >= '0' && word[1] <= '9'));
@@ -490,7 +514,7 @@ static int read_words(int argc, char **argv, struct typed *typed)
 			return 0;
 		}
 		if (word[0] == '-' && word[1] != '\0' && !looks_like_number(word)) {
-			int code = take_flag(typed, argv, &at);
+			int code = take_flags(typed, argv, &at);
 			if (code != 0)
 				return code;
 		} else if (typed->word_count == WORDS_MAX) {

@@ -98,6 +98,8 @@ const char *settings_print(const struct service *service);
 
 /* ---- the parts of a service ---- */
 
+/* Whether a key that release 0.4 only warned about takes effect. If not, this warns. */
+bool takes_new_key(struct service *service, struct value *key);               /* lifecycle.c */
 void translate_image(struct service *service);                                /* build.c */
 void translate_process(struct service *service);                              /* process.c */
 void translate_type(struct service *service);                                 /* lifecycle.c; comes first */

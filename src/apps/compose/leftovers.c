@@ -4,7 +4,6 @@
 
 #include <fnmatch.h>
 
-#define NO_CPU_LIMIT "CPU time is not limited; deploy.resources.reservations.cpus reserves cores"
 #define NO_SHARING "a task has namespaces of its own; remove it"
 #define NO_ADDRESS "a service has a stable address that cannot be chosen; remove it, and use the service's name"
 #define NO_TERMINAL "a service has no input or terminal; use `clusterctl compose exec`"
@@ -31,8 +30,7 @@ static const struct rule {
 	{"services/-/pull_*", true, "every `up` looks up the image's tag, or builds the image"},
 	{"services/-/platform", true, "each node takes the image of its own platform"},
 	{"services/-/dns*", true, "other names are resolved by the node's name servers"},
-	{"services/-/cpu*", true, NO_CPU_LIMIT},
-	{"services/-/deploy/resources/limits/cpus", true, NO_CPU_LIMIT},
+	{"services/-/cpu*", true, "it has no effect; `cpus` limits CPU time"},
 	{"services/-/mem_reservation", true, "only a memory limit reserves memory"},
 	{"services/-/deploy/resources/reservations/memory", true, "only a memory limit reserves memory"},
 	{"services/-/mem*swap*", true, NO_EFFECT},
@@ -66,8 +64,6 @@ static const struct rule {
 	{"services/-/mac_address", false, NO_ADDRESS},
 	{"services/-/privileged", false,
          "tasks cannot be privileged; name what the service needs in cap_add and devices"},
-	{"networks/-/internal", false,
-         "outgoing connections cannot be blocked; remove it if it is enough that only published ports are reachable"},
 	{"services/-/runtime", false,
          "the node chooses the runtime; remove it, and see the node option --image-runtime"},
 	{"services/-/pid", false, NO_SHARING},

@@ -13,6 +13,17 @@ static bool is(const char *text, const char *word)
 	return strcmp(text, word) == 0;
 }
 
+bool takes_new_key(struct service *service, struct value *key)
+{
+	if (service->one_off == NULL && compose_words_have(&service->translator->input->adopted, service->value->key)) {
+		warn(service->translator, key,
+		     "it takes effect with the service's next update; for now, use `up --force-recreate`");
+		return false;
+	}
+	service->job->has_new_keys = true;
+	return true;
+}
+
 static bool is_awaited_to_end(const struct service *service)
 {
 	EACH (other, service->value->parent) {
@@ -108,19 +119,28 @@ static void translate_restart(struct service *service)
 		refuse(translator, from, "use no, always, on-failure or unless-stopped");
 	bool single = is(service->type, "service") && service->count == 1 &&
 	              value_peek(service->extension, "count")->kind == JSON_NULL;
-	if (runs_forever(service) && !single) {
-		if (from->kind != JSON_NULL && (never || on_failure || most > 0))
+	bool limited = from->kind != JSON_NULL && (never || on_failure || most > 0);
+	bool replicas = is(service->type, "service") && value_peek(service->extension, "group")->kind == JSON_NULL;
+	bool alone = replicas && !single && limited && takes_new_key(service, from);
+	if (runs_forever(service) && !single && !alone) {
+		if (limited && !replicas)
 			warn(translator, from,
-			     "replicas and workers are always restarted, so that one cannot end the others");
-		else if (never && service->count > 1 && is(service->type, "service"))
-			warn(translator, service->value, "replicas are always restarted; say so with restart: always");
+			     "the tasks of a worker, a group or a global service are always restarted");
+		else if (!limited && never && service->count > 1 && is(service->type, "service"))
+			warn(translator, service->value, "its replicas are always restarted unless it has a `restart`");
 	} else if (never || service->one_off != NULL) {
 		setting_set(service, "retries", "0");
 	} else {
 		setting_set(service, "retries", "%s",
 		            most > 0 ? compose_format(translator->arena, "%lld", most) : "unlimited");
 	}
-	if (single && (never || on_failure))
+	if (alone)
+		setting_set(service, "end_alone", "true");
+	if (service->one_off != NULL) {
+		setting_set(service, "attached", "true");
+		setting_set(service, "on_lost", "fail");
+	}
+	if ((single || alone) && (never || on_failure))
 		setting_set(service, "restart_on_success", "false");
 	if (delay > 0) {
 		setting_set(service, "backoff", "%lldms", (long long)delay);

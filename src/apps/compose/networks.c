@@ -29,6 +29,18 @@ static const char *network_of(struct translator *translator, const char *key)
 	return network_name(translator, strcmp(key, "default") == 0 && strcmp(name, usual) == 0 ? project : name);
 }
 
+/* As under Docker, one network that is not internal is enough to reach the outside. */
+static void translate_internal(struct service *service, const struct value *attachments)
+{
+	struct value *networks = value_get(service->translator->root, "networks");
+	bool closed = attachments->count > 0 ||
+	              value_get(value_peek(networks, "default"), "internal")->kind == JSON_TRUE;
+	EACH (attachment, attachments)
+		closed = value_get(value_peek(networks, attachment->key), "internal")->kind == JSON_TRUE && closed;
+	if (closed)
+		setting_set(service, "outbound", "false");
+}
+
 static void add_alias(struct service *service, struct compose_words *aliases, const char *name)
 {
 	if (name[0] != '\0' && service->one_off == NULL && !compose_words_have(aliases, name))
@@ -77,6 +89,13 @@ static void join(struct service *service, const char *network, struct value *att
 	value_accept(value_get(attachment, "aliases"));
 	EACH (alias, value_get(attachment, "aliases"))
 		add_alias(service, &aliases, alias->text);
+	struct value *fixed = value_get(attachment, "ipv4_address");
+	add_alias(service, &aliases, fixed->text);
+	if (fixed->text[0] != '\0' && !ipv4_parse(slice_of(fixed->text), &(uint32_t){0}))
+		refuse(service->translator, fixed, "it must be an IPv4 address");
+	else if (fixed->text[0] != '\0')
+		warn(service->translator, fixed,
+		     "other services reach it there, but it cannot bind to this address, and connects from another");
 	EACH (other, service->value->parent) {
 		EACH (link, value_peek(other, "links")) {
 			if (strncmp(link->text, service->value->key, size) == 0 && link->text[size] == ':')
@@ -211,6 +230,7 @@ void translate_networks(struct service *service)
 	}
 	if (networks->count == 0)
 		join(service, network_of(translator, "default"), networks);
+	translate_internal(service, networks);
 	name_container(service);
 	translate_hosts(service);
 	EACH (port, ports) {

@@ -3,8 +3,6 @@
 
 #include <stdlib.h>
 
-#define ONE_OFF_SECONDS "86400"
-
 static void add_words(struct service *service, struct compose_words *words, struct value *list)
 {
 	value_accept(list);
@@ -27,31 +25,24 @@ static void translate_command(struct service *service)
 	struct compose_words words = {0};
 	bool given = one_off != NULL && one_off->entry_point != NULL;
 	bool replaces = given || entry_point->kind != JSON_NULL;
-	bool waits = one_off != NULL && one_off->waits;
 	if (given && one_off->entry_point[0] != '\0')
 		compose_words_add(&words, arena, one_off->entry_point);
 	else if (!given)
-		add_words(service, &words, waits && !replaces ? value_peek(service->image, "Entrypoint") : entry_point);
+		add_words(service, &words, entry_point);
 	for (size_t i = 0; one_off != NULL && i < one_off->command.count; i++)
 		compose_words_add(&words, arena, one_off->command.all[i]);
 	if (one_off == NULL || (one_off->command.count == 0 && !given))
 		add_words(service, &words,
-		          command->count == 0 && (replaces ? words.count == 0 : waits)
-		                  ? value_peek(service->image, "Cmd")
-		                  : command);
-	for (size_t i = 0; one_off != NULL && !waits && i < one_off->command.count; i++)
+		          command->count == 0 && replaces && words.count == 0 ? value_peek(service->image, "Cmd")
+		                                                              : command);
+	for (size_t i = 0; one_off != NULL && i < one_off->command.count; i++)
 		secrets_check_text(service->translator, service->value, one_off->command.all[i]);
-	if (given && !waits)
+	if (given)
 		secrets_check_text(service->translator, service->value, one_off->entry_point);
-	if (waits) {
-		service->job->command = words;
-		setting_set(service, "exec", "[\"sleep\", \"" ONE_OFF_SECONDS "\"]");
-	} else if (words.count > 0) {
+	if (words.count > 0)
 		setting_set(service, replaces ? "exec" : "command", "%s", quote_words(arena, &words));
-	}
-	if (replaces || waits)
+	if (replaces) {
 		setting_set(service, "directory", "image");
-	if (replaces && !waits) {
 		setting_set(service, "init", "false");
 		setting_set(service, "stop_children", "false");
 	}
@@ -161,6 +152,16 @@ static struct value *either(struct value *one, struct value *other)
 	return one->kind != JSON_NULL ? one : other;
 }
 
+static void translate_cpu_limit(struct service *service, struct value *cpus)
+{
+	char *end;
+	double cores = strtod(cpus->text, &end);
+	if (*end != '\0' || (cores != 0 && !(cores >= 0.01 && cores <= 1000)))
+		refuse(service->translator, cpus, "it must be a number from 0.01 to 1000");
+	else if (cores != 0 && takes_new_key(service, cpus))
+		setting_set(service, "cpu_limit", "%.3f", cores);
+}
+
 static void translate_resources(struct service *service)
 {
 	struct translator *translator = service->translator;
@@ -178,6 +179,7 @@ static void translate_resources(struct service *service)
 		setting_set(service, "processes", "%lld", processes > 0 ? processes : 1000000);
 	if (cores > 0)
 		setting_set(service, "cpu", "%.3f", cores);
+	translate_cpu_limit(service, either(value_get(limits, "cpus"), value_get(service->value, "cpus")));
 }
 
 void translate_process(struct service *service)
@@ -190,7 +192,7 @@ void translate_process(struct service *service)
 	translate_identity(service);
 	translate_kernel(service);
 	translate_resources(service);
-	if (signal[0] != '\0' && (service->one_off == NULL || !service->one_off->waits))
+	if (signal[0] != '\0')
 		setting_set(service, "stop_signal", "%s", quote(translator->arena, signal));
 	if (grace >= 0)
 		setting_set(service, "stop_grace", "%lldms", (long long)grace);

@@ -201,7 +201,4 @@ void translate_secrets(struct service *service)
 	}
 	EACH (use, value_get(service->value, "configs"))
 		translate_config(service, use);
-	service->job->is_masked = service->job->secrets.count + value_peek(service->extension, "secrets")->count +
-	                                  value_peek(service->extension, "templates")->count >
-	                          0;
 }

@@ -64,7 +64,6 @@ struct compose_one_off {
 	const char *directory;
 	const char *unique; /* in the names of its anonymous volumes, which no other run may find */
 	unsigned slot;      /* from 0; it distinguishes the job names of concurrent runs */
-	bool waits;         /* the task only sleeps, and the caller runs the command beside it */
 };
 
 struct compose_input {
@@ -76,6 +75,7 @@ struct compose_input {
 	bool no_build;
 	const struct compose_one_off *one_off; /* may be NULL */
 	struct compose_world world;
+	struct compose_words adopted;        /* services that keep the text of release 0.4 */
 	struct compose_words shared_volumes; /* those of the cluster that may stand for a bind mount */
 };
 
@@ -111,7 +111,6 @@ struct compose_job {
 	struct compose_words build;     /* the arguments that build it; empty if another service does */
 	struct compose_words needs;     /* services */
 	struct compose_words seeded;    /* pairs of a shared volume and the bind mount's source */
-	struct compose_words command;   /* of a one-off job that waits */
 	struct compose_words externals; /* pairs of a shared volume that must exist and its key in the file */
 	struct compose_words anonymous; /* its own volumes */
 	struct compose_check check;
@@ -120,7 +119,7 @@ struct compose_job {
 	struct compose_words secrets; /* of the cluster, which its templates read */
 	bool restarts_on_change;      /* of those secrets */
 	bool batch;
-	bool is_masked; /* its log has no secret's value */
+	bool has_new_keys; /* the text differs from the one that release 0.4 gave */
 };
 
 struct compose_project {

@@ -75,17 +75,15 @@ project >"$work/project.json"
 same "and with -i, input" "$(echo piped | "$CLUSTERCTL" compose --json "$work/project.json" run -i my.db cat 2>/dev/null)" piped
 run() { "$CLUSTERCTL" --timeout 60s compose --json "$work/project.json" run --no-deps --entrypoint sh "$1" -c "$2" </dev/null; }
 runs_have_ended() { [ "$(value_of a "SELECT count(*) AS n FROM job WHERE name GLOB '*__run*' AND finished_ms IS NULL")" = 0 ]; }
-has "run says that its output was masked" "$(run web-1 'cat /run/secrets/pw' 2>&1)" "may replace a secret"
-same "it fails if a slow reader has missed output" \
-	"$(run hello 'head -c 80000000 /dev/zero' 2>&1 | { read -r -d '' && until_true "it ends" runs_have_ended && cat; } >/dev/null; echo "${PIPESTATUS[0]}")" 1
-same "redirected output is exact" "$(run web-1 'cat /run/secrets/pw; exit 4' 2>/dev/null; echo $?)" "correct horse battery
+same "a slow reader misses nothing" "$(run hello 'head -c 3000000 /dev/zero' 2>/dev/null | { sleep 0.5; wc -c; })" 3000000
+same "the output is not masked" "$(run web-1 'cat /run/secrets/pw; exit 4' 2>/dev/null; echo $?)" "correct horse battery
 4"
 same "the command still gets no input" "$(echo in | "$CLUSTERCTL" compose --json "$work/project.json" run --no-deps hello wc -c 2>/dev/null)" 0
 once='echo ran >>/data/once; /bin/busybox cat /data/once; /bin/busybox rm /data/once'
-same "without sleep it runs once, as a task" \
+same "the image needs no other program" \
 	"$("$CLUSTERCTL" compose --json "$work/project.json" run --no-deps -e PATH=/none my.db /bin/sh -c "$once" 2>/dev/null </dev/null)" ran
 of a token create writer --role write >"$work/writer"
-same "and so it does for a role without exec" "$(inside a "$CLUSTERCTL" --address "$(address_of a)" --token-file "$work/writer" \
+same "the role write is enough" "$(inside a "$CLUSTERCTL" --address "$(address_of a)" --token-file "$work/writer" \
 	compose --json "$work/project.json" run --no-deps my.db sh -c "$once" 2>/dev/null </dev/null)" ran
 same "and it ends with its reader" "$(run hello 'trap exit TERM; while echo y; do sleep 0.05; done' 2>/dev/null | head -n 1; echo "${PIPESTATUS[0]}")" "y
 1"

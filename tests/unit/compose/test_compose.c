@@ -13,6 +13,7 @@ static struct compose_project project;
 static struct arena arena;
 static const char *image_config;
 static struct compose_words shared_volumes;
+static struct compose_words adopted;
 static const struct compose_one_off *one_off;
 static const char *sample = "";
 static const char *secret_value = PASSWORD "\n";
@@ -79,6 +80,7 @@ static int finish(void **state)
 	arena_finish(&arena);
 	image_config = NULL;
 	shared_volumes = (struct compose_words){0};
+	adopted = (struct compose_words){0};
 	one_off = NULL;
 	sample = "";
 	secret_value = PASSWORD "\n";
@@ -97,6 +99,7 @@ static void translate(const char *keys, const char *others)
 	                                    .sample = slice_of(with_quotes(sample)),
 	                                    .directory = "/p",
 	                                    .one_off = one_off,
+	                                    .adopted = adopted,
 	                                    .shared_volumes = shared_volumes,
 	                                    .world = {NULL, inspect, read_value, read_value, image, find_unfit, list}};
 	arena_finish(&project.arena);
@@ -115,6 +118,9 @@ static void keys_become_settings(void **state)
 		{"'entrypoint': ['e'], 'command': ['c']", "exec = ['e', 'c']\n  directory = image"},
 		{"'read_only': true", "read_only_root = true"},
 		{"'restart': 'on-failure:3'", "retries = 3\n  restart_on_success = false"},
+		{"'restart': 'no', 'scale': 2", "retries = 0\n  end_alone = true\n  restart_on_success = false"},
+		{"'cpus': 0.5", "cpu_limit = 0.500"},
+		{"'deploy': {'resources': {'limits': {'cpus': '2'}}}", "cpu_limit = 2.000"},
 		{"'restart': 'unless-stopped'", "retries = unlimited\n  update"},
 		{"'healthcheck': {'test': ['CMD-SHELL', 'x']}", "exec: ['/bin/sh', '-c', 'x'],\n    interval: 30000ms"},
 		{"'healthcheck': {'test': ['CMD', 'x']}", "restart: false"},
@@ -161,7 +167,7 @@ static void no_key_is_ignored(void **state)
 		{"'invented': 1", "services.a.invented: "},
 		{"'deploy': {'resources': {'limits': {'invented': 1}}}",
 	         "services.a.deploy.resources.limits.invented: "},
-		{"'networks': {'n': {'ipv4_address': '10.0.0.2'}}", "services.a.networks.n.ipv4_address: "},
+		{"'networks': {'n': {'ipv6_address': 'fd00::2'}}", "services.a.networks.n.ipv6_address: "},
 		{"'volumes': [{'type': 'bind', 'source': '/run/docker.sock', 'target': '/s'}]",
 	         "services.a.volumes[0]: "},
 		{"'depends_on': {'b': {}}", "services.a.depends_on.b: "},
@@ -225,26 +231,39 @@ static void so_do_the_arguments_of_run(void **state)
 	translate("'secrets': [{'source': 's'}]", "");
 	assert_int_equal(project.refusals.count, 1);
 	assert_non_null(strstr(project.refusals.all[0], "an argument of `run`"));
-	run.waits = true; /* then the command is not a part of the job */
-	translate("'secrets': [{'source': 's'}]", "");
-	assert_int_equal(project.refusals.count, 0);
-	assert_null(strstr(project.one_off.text, PASSWORD));
 	run = (struct compose_one_off){.service = "a", .entry_point = PASSWORD};
 	translate("'secrets': [{'source': 's'}]", "");
 	assert_int_equal(project.refusals.count, 1);
 }
 
-static void an_internal_network_is_refused(void **state)
+static void only_internal_networks_close_a_service(void **state)
 {
 	const struct compose_input input = {
-		.json = slice_of(with_quotes("{'name': 'p', 'networks': {'n': {'internal': true}},"
-	                                     " 'services': {'a': {'image': 'i', 'networks': {'n': null}}}}")),
+		.json = slice_of(
+			with_quotes("{'name': 'p', 'networks': {'n': {'internal': true}, 'o': {}}, 'services': {"
+	                            "'a': {'image': 'i', 'networks': {'n': null}},"
+	                            "'b': {'image': 'i', 'networks': {'o': null, 'n': null}}}}")),
 		.directory = "/p",
 		.world = {NULL, inspect, read_value, read_value, image, find_unfit, list}};
 	(void)state;
 	assert_int_equal(compose_translate(&input, &project, &(struct error){0}), 0);
-	assert_int_equal(project.refusals.count, 1);
-	assert_non_null(strstr(project.refusals.all[0], "networks.n.internal: "));
+	assert_int_equal(project.refusals.count + project.warnings.count, 0);
+	assert_true(has(0, "outbound = false"));
+	assert_false(has(1, "outbound"));
+}
+
+static void an_adopted_service_keeps_its_text(void **state)
+{
+	(void)state;
+	translate("'scale': 2, 'restart': 'always'", "");
+	const char *before = arena_string(&arena, slice_of(project.jobs[0].text));
+	assert_false(project.jobs[0].has_new_keys);
+	translate("'scale': 2, 'restart': 'no', 'cpus': 2", "");
+	assert_true(project.jobs[0].has_new_keys);
+	compose_words_add(&adopted, &arena, "a");
+	translate("'scale': 2, 'restart': 'no', 'cpus': 2", "");
+	assert_string_equal(project.jobs[0].text, before);
+	assert_int_equal(project.warnings.count, 2);
 }
 
 #define BINDS(source, bind) "{'type': 'bind', 'source': '" source "', 'target': '" source "', 'bind': {" bind "}}"
@@ -395,7 +414,8 @@ int main(void)
 		cmocka_unit_test_teardown(a_secret_stays_out_of_texts_and_files, finish),
 		cmocka_unit_test_teardown(so_does_a_short_secret, finish),
 		cmocka_unit_test_teardown(so_do_the_arguments_of_run, finish),
-		cmocka_unit_test_teardown(an_internal_network_is_refused, finish),
+		cmocka_unit_test_teardown(only_internal_networks_close_a_service, finish),
+		cmocka_unit_test_teardown(an_adopted_service_keeps_its_text, finish),
 		cmocka_unit_test_teardown(create_host_path_holds_with_every_version, finish),
 		cmocka_unit_test_teardown(volumes_that_must_meet_get_an_anchor, finish),
 		cmocka_unit_test_teardown(nested_sources_get_a_warning, finish),

@@ -1,5 +1,6 @@
 /* The commands listed under "Compose". Help, completion, the manual page and the reference are generated from this table. */
 #include "command.h"
+#include "jobs/exec.h"
 #include "pack/exclude_flag.h"
 
 /* clang-format off */
@@ -130,9 +131,42 @@ static const struct command_line commands[] = {
 				PROJECT_FLAGS("-f"),
 				{"--task", NULL, "N", "the replica, counted from 0 (default: the first that runs)"},
 				{"--no-tty", "-T", NULL, "give the command no terminal, even if this is one"},
+				{"--tty", "-t", NULL, "give the command a terminal, even if this is none"},
+				{"--interactive", "-i", NULL, "accepted as in Compose; input is always passed on"},
+				EXEC_FLAGS,
 			},
 		.run = run_compose_exec,
 		.command_follows = true,
+	},
+	{
+		.words = "compose cp",
+		.usage = "SOURCE DESTINATION",
+		.summary = "copy files between this machine and SERVICE:PATH, whose image needs sh and tar",
+		.example = "clusterctl compose cp db:/etc/postgresql ./config",
+		.values_min = 2,
+		.values_max = 2,
+		.flags =
+			{
+				PROJECT_FLAGS("-f"),
+				{"--task", NULL, "N",
+                                 "the replica, counted from 0 (default: from the first, or to all)"},
+				{"--archive", "-a", NULL, "keep the owners of the files"},
+			},
+		.run = run_compose_cp,
+	},
+	{
+		.words = "compose pull",
+		.usage = "[SERVICE…]",
+		.summary = "look up the tags of the services' images for the next `up` or `run`, and restart nothing",
+		.example = "clusterctl compose pull",
+		.values_max = -1,
+		.flags =
+			{
+				PROJECT_FLAGS("-f"),
+				{"--no-build", NULL, NULL, "also look up the `image` of a service that has a `build`"},
+				{"--quiet", "-q", NULL, "do not print the digests"},
+			},
+		.run = run_compose_pull,
 	},
 	{
 		.words = "compose run",
@@ -150,12 +184,12 @@ static const struct command_line commands[] = {
 				{"--entrypoint", NULL, "PROGRAM", "replace the entry point"},
 				{"--user", "-u", "USER", "run as this user"},
 				{"--workdir", "-w", "DIR", "start in this directory"},
-				{"--interactive", "-i", NULL,
-                                 "pass standard input or the terminal on; the image needs `sleep`"},
+				{"--interactive", "-i", NULL, "pass standard input on, even if it is not a terminal"},
 				{"--no-tty", "-T", NULL, "give the command no terminal, even if this is one"},
 				{"--rm", NULL, NULL, "accepted as in Compose; the task is always removed"},
 				{"--pull", NULL, "POLICY",
                                  "always, missing or never (default: missing, or a service's `never`)"},
+				{"--tty", "-t", NULL, "give the command a terminal, even if this is none"},
 			},
 		.run = run_compose_run,
 		.command_follows = true,

@@ -16,6 +16,8 @@ int run_compose_revert(struct context *context, const struct arguments *argument
 int run_compose_ps(struct context *context, const struct arguments *arguments);
 int run_compose_logs(struct context *context, const struct arguments *arguments);
 int run_compose_exec(struct context *context, const struct arguments *arguments);
+int run_compose_cp(struct context *context, const struct arguments *arguments);
+int run_compose_pull(struct context *context, const struct arguments *arguments);
 int run_compose_run(struct context *context, const struct arguments *arguments);
 int run_compose_convert(struct context *context, const struct arguments *arguments);
 

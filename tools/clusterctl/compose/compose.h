@@ -106,11 +106,6 @@ int compose_find_running(struct compose *compose, const struct compose_job *job,
 /* Starts or updates the selected services. For `compose run`, it updates none that is running. */
 int compose_apply(struct compose *compose, bool waits);
 
-/* ---- inspect.c ---- */
-
-/* Runs a command beside a task, with a terminal if this is one. */
-int compose_exec(struct compose *compose, const char *allocation, struct compose_words command);
-
 /* ---- progress.c ---- */
 
 /* Shows how services start and stop, until all have or one has failed. `changes` has pairs of a job name and its `change`. */

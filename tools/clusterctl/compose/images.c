@@ -2,7 +2,7 @@
  * because its mirrors and credentials are the ones that count. */
 #include "compose.h"
 
-#include "base/json.h"
+#include "ask.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -147,15 +147,16 @@ static int add_policy(struct compose *compose, Clusterd__Wire__DescribeImage *bo
 		if (code == EXIT_DONE && running == NULL)
 			code = compose_find_running(compose, job, &running);
 	}
-	for (const struct compose_job *job = project->jobs; job < project->jobs + project->job_count; job++) {
-		if (running == NULL && job->image != NULL && strcmp(job->image, body->name) == 0 &&
-		    !compose_is_selected(compose, job))
-			body->jobs[body->n_jobs++] = (char *)(uintptr_t)job->name;
-	}
 	if (compose->has_pull_policy)
 		body->policy = compose->pull_policy;
 	else if (compose->input.one_off != NULL && body->policy == PULL_ALWAYS)
 		body->policy = PULL_MISSING;
+	body->pull = compose->input.one_off != NULL || compose->arguments->command->run == run_compose_pull;
+	for (const struct compose_job *job = project->jobs; job < project->jobs + project->job_count; job++) {
+		if (running == NULL && body->policy != PULL_ALWAYS && job->image != NULL &&
+		    strcmp(job->image, body->name) == 0 && !compose_is_selected(compose, job))
+			body->jobs[body->n_jobs++] = unconst(job->name);
+	}
 	return code;
 }
 
@@ -210,6 +211,59 @@ static int describe_pulled(struct compose *compose, const struct compose_job *jo
 	return EXIT_DONE;
 }
 
+static bool is_forced(const struct compose *compose)
+{
+	for (int i = 0; i < compose->arguments->given_count; i++) {
+		if (strcmp(compose->arguments->given[i].flag->name, "--force-recreate") == 0)
+			return true;
+	}
+	return false;
+}
+
+/* An upgrade must not restart a service. So one whose newest version was registered under release 0.4 keeps the text of
+ * that release for as long as the cluster finds that text unchanged. */
+static int keep_adopted(struct compose *compose)
+{
+	static const char sql[] =
+		"SELECT p.name FROM job_setting AS p WHERE p.setting = 'project.name' AND p.value = ?1"
+		" AND p.version = (SELECT max(version) FROM process WHERE name = p.name) AND NOT EXISTS"
+		" (SELECT 1 FROM job_setting WHERE name = p.name AND version = p.version AND setting = "
+	        "'project.format')";
+	const struct compose_project *project = &compose->project;
+	struct compose_words *adopted = &compose->input.adopted;
+	struct compose_words old;
+	int code = compose_query(compose, sql, NULL, &old);
+	for (const struct compose_job *job = project->jobs; job < project->jobs + project->job_count; job++) {
+		if (job->has_new_keys && compose_is_selected(compose, job) && compose_words_have(&old, job->name))
+			compose_words_add(adopted, &compose->arena,
+			                  arena_string(&compose->arena, slice_of(job->service)));
+	}
+	if (adopted->count == 0 || (code = compose_retranslate(compose)) != EXIT_DONE || project->refusals.count > 0)
+		return code;
+	struct buffer text = BUFFER_EMPTY;
+	struct buffer plan = BUFFER_EMPTY;
+	const struct compose_words candidates = *adopted;
+	*adopted = (struct compose_words){0};
+	compose_print(compose, &text);
+	if (text.size > 0 && (code = compose_stage(compose, NULL)) == EXIT_DONE)
+		code = compose_register(compose, buffer_slice(&text), REGISTRATION_PLAN, &plan);
+	JSON_EACH (row, json_get(buffer_slice(&plan), "jobs")) {
+		for (size_t i = 0; i < candidates.count; i++) {
+			const char *name = compose_job_of(project, candidates.all[i])->name;
+			struct compose_words newest = {0};
+			if (code == EXIT_DONE && json_is(json_get(row, "name"), name))
+				code = compose_query(compose,
+				                     "SELECT max(version) FROM process WHERE name = ?2 AND ?1 <> ''",
+				                     name, &newest);
+			if (newest.count > 0 && strtoll(newest.all[0], NULL, 10) == json_get_number(row, "version"))
+				compose_words_add(adopted, &compose->arena, candidates.all[i]);
+		}
+	}
+	buffer_finish(&text);
+	buffer_finish(&plan);
+	return code == EXIT_DONE ? compose_retranslate(compose) : code;
+}
+
 int compose_learn_images(struct compose *compose, bool asks_cluster, bool builds)
 {
 	const struct compose_project *project = &compose->project;
@@ -231,5 +285,50 @@ int compose_learn_images(struct compose *compose, bool asks_cluster, bool builds
 		                  arena_string(&compose->arena, slice_of(job->service)));
 		compose_words_add(&compose->descriptions, &compose->arena, description);
 	}
-	return code == EXIT_DONE ? compose_retranslate(compose) : code;
+	if (code == EXIT_DONE)
+		code = compose_retranslate(compose);
+	bool applies = asks_cluster && compose->arguments->command->run != run_compose_convert;
+	return code == EXIT_DONE && applies && !is_forced(compose) ? keep_adopted(compose) : code;
+}
+
+static int pull(struct compose *compose)
+{
+	const struct arguments *arguments = compose->arguments;
+	int code = compose_select(compose, arguments->values, arguments->value_count);
+	if (code == EXIT_DONE)
+		code = compose_judge(compose, false);
+	if (code != EXIT_DONE || (code = need_client(compose->context)) != EXIT_DONE)
+		return code;
+	const struct compose_words named = {unconst(arguments->values), (size_t)arguments->value_count, 0};
+	const struct compose_words all = compose->selected;
+	bool quiet = flag_value(arguments, "--quiet") != NULL;
+	compose->selected = (struct compose_words){0};
+	for (size_t i = 0; i < all.count; i++) {
+		const struct compose_job *job = compose_job_of(&compose->project, all.all[i]);
+		if (named.count > 0 && !compose_words_have(&named, job->service))
+			continue;
+		if (job->image != NULL && job->pull_policy != PULL_NEVER)
+			compose_words_add(&compose->selected, &compose->arena, job->service);
+		else if (!quiet)
+			fprintf(stderr, "%s: skipped, because %s\n", job->service,
+			        job->image == NULL ? "`up` builds its image" : "its pull_policy is never");
+	}
+	compose->has_pull_policy = true;
+	compose->pull_policy = PULL_ALWAYS;
+	for (size_t i = 0; i < compose->selected.count && code == EXIT_DONE; i++) {
+		const struct compose_job *job = compose_job_of(&compose->project, compose->selected.all[i]);
+		const char *description = "{}";
+		code = describe_pulled(compose, job, &description);
+		compose_words_add(&compose->descriptions, &compose->arena, job->service);
+		compose_words_add(&compose->descriptions, &compose->arena, description);
+		if (code == EXIT_DONE && !quiet)
+			fprintf(stderr, "%s: %s is %s\n", job->service, job->image,
+			        json_keep(&compose->arena, json_get(slice_of(description), "Digest")));
+	}
+	return code;
+}
+
+int run_compose_pull(struct context *context, const struct arguments *arguments)
+{
+	return compose_with(context, arguments, pull);
 }

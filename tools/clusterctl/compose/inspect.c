@@ -1,12 +1,10 @@
-/* `compose ps`, `logs` and `exec`. They find a project's jobs in the catalog, so with --project-name they need no file. */
+/* `compose ps` and `logs`. They find a project's jobs in the catalog, so with --project-name they need no file. */
 #include "compose.h"
 
 #include "jobs/logs.h"
 #include "workflows/registration.h"
 
 #include "workflow/version.h"
-
-#include <unistd.h>
 
 /* The unfinished jobs, and the newest of each service, unless it is a one-off task. */
 #define CURRENT                                                                                                    \
@@ -106,44 +104,4 @@ static int logs(struct compose *compose)
 int run_compose_logs(struct context *context, const struct arguments *arguments)
 {
 	return compose_with(context, arguments, logs);
-}
-
-int compose_exec(struct compose *compose, const char *allocation, struct compose_words command)
-{
-	bool terminal = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO) &&
-	                flag_value(compose->arguments, "--no-tty") == NULL;
-	return compose_run_command(compose, "allocation exec", (struct compose_words){&allocation, 1, 0},
-	                           terminal ? "--tty" : NULL, "", command);
-}
-
-static int exec(struct compose *compose)
-{
-	static const char sql[] = "SELECT a.id, a.task FROM " PROJECT_JOBS " JOIN allocation AS a ON a.job = j.id"
-				  " WHERE s.value = ?2 AND j.finished_ms IS NULL AND a.state = 'running' ORDER BY "
-				  "a.stopping, a.task, a.id DESC";
-	const struct arguments *arguments = compose->arguments;
-	const char *task = flag_value(arguments, "--task");
-	struct compose_words cells = {0};
-	if (arguments->rest_count == 0) {
-		fprintf(stderr, "usage: clusterctl compose exec SERVICE COMMAND…\n");
-		return EXIT_USAGE;
-	}
-	int code = check_text(arguments->values[0], "the service") ? compose_find_name(compose) : EXIT_USAGE;
-	if (code != EXIT_DONE || (code = compose_query(compose, sql, arguments->values[0], &cells)) != EXIT_DONE)
-		return code;
-	for (size_t i = 0; i < cells.count; i += 2) {
-		if (task == NULL || strcmp(task, cells.all[i + 1]) == 0)
-			return compose_exec(compose, cells.all[i],
-			                    (struct compose_words){(const char **)(uintptr_t)arguments->rest,
-			                                           (size_t)arguments->rest_count, 0});
-	}
-	fprintf(stderr,
-	        "clusterctl: the service %s of the project %s has no running task%s%s\nSee: clusterctl compose ps\n",
-	        arguments->values[0], compose->name, task != NULL ? " " : "", task != NULL ? task : "");
-	return EXIT_FAILED;
-}
-
-int run_compose_exec(struct context *context, const struct arguments *arguments)
-{
-	return compose_with(context, arguments, exec);
 }

@@ -1,109 +1,33 @@
 /* `compose run`: a batch job with the image, variables, mounts and networks of a service, but without its names and ports.
- * A task has no input. So with --interactive the task only sleeps, and the command runs beside it as with `exec`.
- * The task's log is masked and drops what is not read in time, so the same is done for output that is redirected. If
- * the image or the client's role does not allow that, the command has not run yet, and becomes a task after all. */
-#include "compose.h"
+ * The job is `attached`, so its task starts only when this client has connected to its standard streams, and the cluster
+ * stops it when the lease of its key ends. */
+#include "exec.h"
 
+#include "ask.h"
 #include "interrupt.h"
 #include "jobs/logs.h"
 
-#include "base/json.h"
-#include "base/mask.h"
+#include "net/loop.h"
+#include "workflow/job.h"
 
-#include <poll.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define TURN_PIECES 16U
 #define STOP_MS 30000             /* for which a stopped task is awaited, to delete its volumes */
-#define CLAIM_MS (60 * 60 * 1000) /* after which the claim of a client that was killed ends */
+#define CLAIM_MS (60 * 60 * 1000) /* the lease while files are uploaded, which may keep this process busy */
+#define LEASE_MS 15000            /* and afterwards */
+#define RENEW_MS 2000
 
-enum column { ENDED, ERROR, ALLOCATION, NODE, STARTED, CODE, SIGNAL, STATE, COLUMNS };
+enum column { ENDED, ERROR, ALLOCATION, NODE, CODE, SIGNAL, COLUMNS };
 
 struct run {
 	struct compose *compose;
+	struct exec_call call;
 	const char *id;
-	struct source streams[2];
-	int64_t offsets[2];
-	struct buffer obstacle;
-	size_t matched;  /* how much of MASK_REPLACEMENT standard output has had in a row */
-	bool incomplete; /* a part of standard output was no longer in the log */
-	bool unwritable; /* the reader has gone, or its disk is full */
-	bool behind;     /* the last turn has left output to copy */
-	bool cut_off;    /* the task's node did not answer the last request for output */
-	bool optional;   /* the task only sleeps although --interactive was not given */
-	bool falls_back; /* the command cannot run beside that task */
+	uint64_t lease;
+	struct loop_timer *renewal;
 };
-
-static bool is_interactive(const struct compose *compose)
-{
-	return flag_value(compose->arguments, "--interactive") != NULL;
-}
-
-/* Output that is mixed with standard error is a log, and not data. */
-static bool output_is_data(void)
-{
-	struct stat out;
-	struct stat err;
-	return fstat(STDOUT_FILENO, &out) == 0 && !S_ISCHR(out.st_mode) &&
-	       (fstat(STDERR_FILENO, &err) != 0 || out.st_dev != err.st_dev || out.st_ino != err.st_ino);
-}
-
-static void look_for_mask(struct run *run, struct slice piece)
-{
-	for (size_t i = 0; i < piece.size && run->matched < strlen(MASK_REPLACEMENT); i++)
-		run->matched = piece.data[i] == MASK_REPLACEMENT[run->matched] ? run->matched + 1 : 0;
-}
-
-/* Only --timeout limits a run. A node that does not answer either comes back or is declared failed, which is another
- * error. Returns -1 to ask again. */
-static int judge_failed_read(struct run *run)
-{
-	struct context *context = run->compose->context;
-	if (context->error.code != ERR_TIMEOUT)
-		return report(context);
-	if (!run->cut_off)
-		fprintf(stderr, "warning: waiting for the task's output: %s\n", context->error.text);
-	run->cut_off = true;
-	return -1;
-}
-
-/* A task that still runs may write faster than this reads, so its streams are copied in turns. */
-static int copy_output(struct run *run, size_t stream, bool ended)
-{
-	FILE *file = stream == 0 ? stdout : stderr;
-	struct reply reply;
-	size_t size = 1;
-	for (size_t count = 0; size > 0 && !run->unwritable && (ended || count < TURN_PIECES); count++) {
-		if (read_piece(&run->streams[stream], run->offsets[stream], PIECE_SIZE, &reply) != 0)
-			return judge_failed_read(run);
-		run->cut_off = false;
-		uint64_t begin = reply.response->output->offset;
-		size = reply.payload.size;
-		tell_gap(run->offsets[stream], begin);
-		run->incomplete = run->incomplete || (stream == 0 && begin > (uint64_t)run->offsets[stream]);
-		if (stream == 0 && run->compose->project.one_off.is_masked)
-			look_for_mask(run, reply.payload);
-		run->offsets[stream] = (int64_t)(begin + size);
-		run->unwritable = fwrite(reply.payload.data, 1, size, file) != size || fflush(file) != 0;
-		reply_finish(&reply);
-	}
-	run->behind = run->behind || size > 0;
-	return EXIT_DONE;
-}
-
-/* The output comes from the task's log, which is masked and of limited size. A dump must not pass for a good one. */
-static int judge_output(const struct run *run, int code)
-{
-	if (run->matched == strlen(MASK_REPLACEMENT) && !isatty(STDOUT_FILENO))
-		fprintf(stderr, "warning: the output contains " MASK_REPLACEMENT
-		                ", which may replace a secret; for exact output, use --interactive\n");
-	if (run->incomplete)
-		fprintf(stderr, "clusterctl: the output is incomplete, because it was read too slowly; to make the "
-		                "command wait for its reader, use --interactive\n");
-	return run->incomplete && code == EXIT_DONE ? EXIT_FAILED : code;
-}
 
 static int exit_code_of(const char *const *row)
 {
@@ -117,69 +41,49 @@ static int exit_code_of(const char *const *row)
 	return EXIT_FAILED;
 }
 
-static bool can_run_beside(const struct run *run, const char *const *row)
-{
-	static const char *const probe[] = {"sleep", "0"};
-	return exec_succeeds(run->compose->context, strtoull(row[ALLOCATION], NULL, 10), strtoull(row[NODE], NULL, 10),
-	                     probe, 2);
-}
-
-/* Returns -1 while the task has not ended. */
-static int look(struct run *run, const char *const *row)
-{
-	struct compose *compose = run->compose;
-	/* A short task may end before it is reported as running. */
-	bool started = row[STARTED][0] != '\0' || (row[CODE][0] != '\0' && row[CODE][0] != '-') ||
-	               strtol(row[SIGNAL], NULL, 10) > 0;
-	bool ended = row[ENDED][0] != '\0';
-	if (run->optional)
-		run->falls_back = ended ? strcmp(row[STATE], "failed") == 0 : started && !can_run_beside(run, row);
-	if (run->falls_back)
-		return EXIT_DONE;
-	if (started && !ended && compose->input.one_off->waits)
-		return compose_exec(compose, row[ALLOCATION], compose->project.one_off.command);
-	run->behind = false;
-	for (size_t i = 0; i < 2 && started; i++) {
-		run->streams[i] = (struct source){compose->context, strtoull(row[ALLOCATION], NULL, 10),
-		                                  strtoull(row[NODE], NULL, 10), i == 1};
-		int code = copy_output(run, i, ended);
-		if (code != EXIT_DONE)
-			return code;
-	}
-	return ended ? exit_code_of(row) : run->unwritable ? EXIT_FAILED : -1;
-}
-
+/* Waits for the task, attaches to it, and waits for its exit code. */
 static int follow(struct run *run)
 {
-	static const char sql[] = "SELECT j.finished_ms, j.error, a.id, a.node, a.started_ms, a.exit_code, "
-				  "a.exit_signal, j.state FROM " PROJECT_JOBS
-				  " LEFT JOIN allocation AS a ON a.job = j.id WHERE j.id = CAST(?2 AS INTEGER) ORDER "
-				  "BY a.id DESC LIMIT 1";
+	static const char sql[] =
+		"SELECT j.finished_ms, j.error, a.id, a.node, a.exit_code, a.exit_signal FROM " PROJECT_JOBS
+		" LEFT JOIN allocation AS a ON a.job = j.id WHERE j.id = CAST(?2 AS INTEGER)"
+		" ORDER BY a.id DESC LIMIT 1";
 	struct compose *compose = run->compose;
-	struct client *client = compose->context->client;
-	struct pollfd signals = {.fd = interrupt_open(), .events = POLLIN};
-	msec start = client_clock(client);
+	struct context *context = compose->context;
+	struct buffer explanation = BUFFER_EMPTY;
+	msec start = client_clock(context->client);
 	msec explain_at = start + OBSTACLE_MS;
+	bool attached = false;
+	int signals = interrupt_open();
 	int code = -1;
-	while (code < 0 && poll(&signals, 1, 0) == 0) {
-		struct compose round = {.context = compose->context, .name = compose->name};
+	run->call.deadline = context->timeout_given ? start + context->timeout : 0;
+	while (code < 0 && !interrupt_has_come()) {
+		struct compose round = {.context = context, .name = compose->name};
 		struct compose_words row;
-		code = compose_query(&round, sql, run->id, &row);
-		code = code != EXIT_DONE ? code : row.count == COLUMNS ? look(run, row.all) : EXIT_FAILED;
-		if (code < 0 && row.all[STARTED][0] == '\0' && client_clock(client) >= explain_at) {
-			tell_any_obstacle(compose->context, strtoull(run->id, NULL, 10),
-			                  compose->input.one_off->service, &run->obstacle);
-			explain_at = client_clock(client) + OBSTACLE_MS;
+		if (compose_query(&round, sql, run->id, &row) != EXIT_DONE || row.count != COLUMNS) {
+			code = EXIT_FAILED;
+		} else if (row.all[ENDED][0] != '\0') {
+			code = exit_code_of(row.all);
+		} else if (!attached && row.all[ALLOCATION][0] != '\0') {
+			run->call.allocation = strtoull(row.all[ALLOCATION], NULL, 10);
+			run->call.node = strtoull(row.all[NODE], NULL, 10);
+			int result = exec_run(context, &run->call);
+			attached = result != EXEC_NOT_WAITING;
+			code = attached && result != EXIT_DONE ? result : code;
 		}
 		arena_finish(&round.arena);
-		bool late = compose->context->timeout_given &&
-		            client_clock(client) - start >= compose->context->timeout;
-		code = code < 0 && (late || !run->behind) && compose_pause(compose, start) != EXIT_DONE ? EXIT_TIME
-		                                                                                        : code;
+		if (code < 0 && !attached && client_clock(context->client) >= explain_at) {
+			tell_any_obstacle(context, strtoull(run->id, NULL, 10), compose->input.one_off->service,
+			                  &explanation);
+			explain_at = client_clock(context->client) + OBSTACLE_MS;
+		}
+		if (code < 0 && compose_pause(compose, start) != EXIT_DONE)
+			code = EXIT_TIME;
 	}
 	compose_stop_job(compose, run->id);
-	int interrupted = interrupt_close(signals.fd);
-	return interrupted != 0 ? interrupted : judge_output(run, code);
+	buffer_finish(&explanation);
+	int interrupted = interrupt_close(signals);
+	return interrupted != 0 ? interrupted : code;
 }
 
 /* The volumes are free only when the task has ended. Those that remain are deleted by `down --volumes`. */
@@ -206,25 +110,17 @@ static void delete_anonymous(const struct run *run)
 		        "warning: the task's anonymous volumes remain until `clusterctl compose down --volumes`\n");
 }
 
-/* The lease keeps other clients from choosing this name until its job is registered. */
+/* The key also keeps other clients from choosing this name. */
 static int claim_name(struct compose *compose, uint64_t lease, bool *ret_claimed)
 {
 	static const char active[] = "SELECT ?1 FROM job WHERE name = ?2 AND finished_ms IS NULL";
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Put body = CLUSTERD__WIRE__PUT__INIT;
 	struct context *context = compose->context;
 	struct compose_words cells;
-	struct reply reply;
+	char *key = compose_format(&compose->arena, JOB_ATTACHED_KEY "%s", compose->project.one_off.name);
 	*ret_claimed = false;
-	body.key = compose_format(&compose->arena, "clusterd/compose/%s", compose->project.one_off.name);
-	body.lease = lease;
-	body.conditional = true;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_PUT;
-	request.put = &body;
-	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
+	int code = try_ask(context, REQUEST(put, Put, .key = key, .lease = lease, .conditional = true), NULL);
 	if (code != 0)
 		return code == ERR_CONFLICT ? EXIT_DONE : report(context);
-	reply_finish(&reply);
 	code = compose_query(compose, active, compose->project.one_off.name, &cells);
 	*ret_claimed = cells.count == 0;
 	return code;
@@ -232,15 +128,10 @@ static int claim_name(struct compose *compose, uint64_t lease, bool *ret_claimed
 
 /* A job with volumes waits for others of its name, so the runs in a pipeline need different names. The first free one
  * is taken, because the cluster keeps the newest version of every name, with its files and image. */
-static int register_run(struct compose *compose, struct compose_one_off *one_off, struct buffer *ret_json)
+static int register_run(struct compose *compose, struct compose_one_off *one_off, uint64_t lease,
+                        struct buffer *ret_json)
 {
-	struct context *context = compose->context;
-	struct clusterd_client *client = client_library(context->client);
-	struct clusterd_error failure;
-	uint64_t lease;
 	int code = EXIT_DONE;
-	if (clusterd_lease_grant(client, CLAIM_MS, "compose run", &lease, timeout_of(context), &failure) != 0)
-		return report_failure(context, &failure);
 	for (bool claimed = false; code == EXIT_DONE && !claimed; one_off->slot += !claimed) {
 		if ((code = compose_retranslate(compose)) == EXIT_DONE)
 			code = claim_name(compose, lease, &claimed);
@@ -254,66 +145,94 @@ static int register_run(struct compose *compose, struct compose_one_off *one_off
 		code = compose_put_secrets(compose, text, &(struct compose_words){0});
 	if (code == EXIT_DONE)
 		code = compose_register(compose, text, REGISTRATION_RUN, ret_json);
-	clusterd_lease_revoke(client, lease, timeout_of(context), &failure); /* otherwise it expires */
 	return code;
 }
 
-static int start(struct compose *compose, struct compose_one_off *one_off, bool *ret_falls_back)
+/* This never gives up, because a new leader starts the time of every lease anew. */
+static void renew(void *context)
 {
-	struct run run = {.compose = compose, .optional = one_off->waits && !is_interactive(compose)};
+	struct run *run = context;
+	struct client *client = run->compose->context->client;
+	clusterd_lease_keep_begin(client_library(client), run->lease, LEASE_MS, NULL, NULL);
+	loop_timer_set(run->renewal, loop_now(client_loop(client)) + RENEW_MS);
+}
+
+/* Registers the job, and moves its key to a short lease. */
+static int begin(struct run *run, struct compose_one_off *one_off, struct buffer *ret_json)
+{
+	struct compose *compose = run->compose;
+	struct context *context = compose->context;
+	struct clusterd_client *client = client_library(context->client);
+	struct clusterd_error failure;
+	uint64_t claim;
+	if (clusterd_lease_grant(client, CLAIM_MS, "compose run", &claim, timeout_of(context), &failure) != 0)
+		return report_failure(context, &failure);
+	int code = register_run(compose, one_off, claim, ret_json);
+	if (code == EXIT_DONE &&
+	    (clusterd_lease_grant(client, LEASE_MS, "compose run", &run->lease, timeout_of(context), &failure) != 0 ||
+	     clusterd_key_put(client,
+	                      compose_format(&compose->arena, JOB_ATTACHED_KEY "%s", compose->project.one_off.name), "",
+	                      0, run->lease, CLUSTERD_ALWAYS, NULL, timeout_of(context), &failure) != 0))
+		code = report_failure(context, &failure);
+	if (code == EXIT_DONE) {
+		run->renewal = loop_timer_create(client_loop(context->client), renew, run);
+		renew(run);
+	}
+	clusterd_lease_revoke(client, claim, timeout_of(context), &failure); /* otherwise it expires */
+	return code;
+}
+
+static int start(struct run *run, struct compose_one_off *one_off)
+{
+	struct compose *compose = run->compose;
 	struct buffer json = BUFFER_EMPTY;
-	struct json_iterator jobs;
-	struct slice key;
-	struct slice value = SLICE("[]");
 	one_off->unique = compose_format(&compose->arena, "%08x%08x", arc4random(), arc4random());
-	one_off->slot = 0;
-	int code = register_run(compose, one_off, &json);
+	int code = begin(run, one_off, &json);
 	if (code == EXIT_DONE) {
 		print_warnings(buffer_slice(&json));
-		json_member(buffer_slice(&json), SLICE("jobs"), &value);
-		json_iterate(&jobs, value);
-		bool found = json_next(&jobs, &key, &value) && json_member(value, SLICE("id"), &value);
-		run.id = found ? arena_string(&compose->arena, value) : "0";
-		if (!run.optional)
-			compose_unstage(compose);
-		code = follow(&run);
+		run->id = compose_format(&compose->arena, "%lld",
+		                         json_get_number(json_at(json_get(buffer_slice(&json), "jobs"), 0), "id"));
+		compose_unstage(compose);
+		code = follow(run);
 		if (compose->project.one_off.anonymous.count > 0)
-			delete_anonymous(&run);
+			delete_anonymous(run);
+		clusterd_lease_revoke(client_library(compose->context->client), run->lease,
+		                      timeout_of(compose->context), &(struct clusterd_error){0});
 	}
-	*ret_falls_back = run.falls_back && code == EXIT_DONE;
-	buffer_finish(&run.obstacle);
+	loop_timer_destroy(run->renewal);
 	buffer_finish(&json);
 	return code;
 }
 
-static int describe(struct compose *compose, struct compose_one_off *ret)
+static int describe(struct compose *compose, struct exec_call *ret_call, struct compose_one_off *ret)
 {
 	const struct arguments *arguments = compose->arguments;
+	struct exec_call call;
+	if (!compose_describe_command(compose, &call))
+		return EXIT_USAGE;
 	*ret = (struct compose_one_off){
 		.unique = "",
 		.service = arguments->values[0],
-		.command = {(const char **)(uintptr_t)arguments->rest, (size_t)arguments->rest_count, 0},
+		.command = {unconst(call.argv), call.argc, 0},
 		.entry_point = flag_value(arguments, "--entrypoint"),
-		.user = flag_value(arguments, "--user"),
-		.directory = flag_value(arguments, "--workdir"),
-		.waits = is_interactive(compose) || output_is_data(),
+		.user = call.user,
+		.directory = call.directory,
 	};
+	if (call.terminal)
+		compose_words_add(&ret->env, &compose->arena, "TERM=xterm");
+	for (size_t i = 0; i < call.env_count; i++)
+		compose_words_add(&ret->env, &compose->arena, call.env[i]);
 	for (int i = 0; i < arguments->rest_count; i++) {
 		if (!check_text(arguments->rest[i], "the command"))
 			return EXIT_USAGE;
 	}
-	for (const struct given_flag *each = arguments->given; each < arguments->given + arguments->given_count;
-	     each++) {
-		if (!check_text(each->value, each->flag->name))
+	for (int i = 0; i < arguments->given_count; i++) {
+		if (!check_text(arguments->given[i].value, arguments->given[i].flag->name))
 			return EXIT_USAGE;
-		if (strcmp(each->flag->name, "--env") != 0)
-			continue;
-		if (strchr(each->value, '=') != NULL)
-			compose_words_add(&ret->env, &compose->arena, each->value);
-		else if (getenv(each->value) != NULL)
-			compose_words_add(&ret->env, &compose->arena,
-			                  compose_format(&compose->arena, "%s=%s", each->value, getenv(each->value)));
 	}
+	bool has_input = call.terminal || flag_value(arguments, "--interactive") != NULL;
+	*ret_call = (struct exec_call){
+		.terminal = call.terminal, .input = has_input ? STDIN_FILENO : -1, .output = STDOUT_FILENO};
 	return EXIT_DONE;
 }
 
@@ -321,9 +240,8 @@ static void warn_of_input(const struct compose *compose)
 {
 	struct stat status;
 	const char *json = flag_value(compose->arguments, "--json");
-	bool has_input = isatty(STDIN_FILENO) ||
-	                 (fstat(STDIN_FILENO, &status) == 0 && (S_ISFIFO(status.st_mode) || S_ISREG(status.st_mode)));
-	if (has_input && !is_interactive(compose) && (json == NULL || strcmp(json, "-") != 0))
+	bool has_input = fstat(STDIN_FILENO, &status) == 0 && (S_ISFIFO(status.st_mode) || S_ISREG(status.st_mode));
+	if ((has_input || isatty(STDIN_FILENO)) && (json == NULL || strcmp(json, "-") != 0))
 		fprintf(stderr, "warning: the command gets no input; for that, use --interactive\n");
 }
 
@@ -332,7 +250,8 @@ static int run_once(struct compose *compose)
 	struct compose_one_off *one_off = arena_alloc(&compose->arena, sizeof *one_off);
 	bool alone = flag_value(compose->arguments, "--no-deps") != NULL;
 	compose->input.one_off = one_off;
-	int code = describe(compose, one_off);
+	struct run run = {.compose = compose};
+	int code = describe(compose, &run.call, one_off);
 	if (code == EXIT_DONE)
 		code = compose_read_pull_option(compose);
 	if (code == EXIT_DONE)
@@ -352,18 +271,11 @@ static int run_once(struct compose *compose)
 		code = compose_stage(compose, NULL);
 	if (code != EXIT_DONE)
 		return code;
-	warn_of_input(compose);
+	if (run.call.input < 0)
+		warn_of_input(compose);
 	compose->selected = (struct compose_words){compose->selected.all + 1, compose->selected.count - 1, 0};
 	code = compose_apply(compose, true);
-	if (code == EXIT_DONE && !is_interactive(compose) && freopen("/dev/null", "r", stdin) == NULL)
-		one_off->waits = false;
-	bool falls_back = false;
-	if (code == EXIT_DONE)
-		code = start(compose, one_off, &falls_back);
-	if (!falls_back)
-		return code;
-	one_off->waits = false;
-	return start(compose, one_off, &falls_back);
+	return code == EXIT_DONE ? start(&run, one_off) : code;
 }
 
 int run_compose_run(struct context *context, const struct arguments *arguments)

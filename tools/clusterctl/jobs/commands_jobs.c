@@ -1,5 +1,6 @@
 /* The commands listed under "Jobs". Help, completion, the manual page and the reference are generated from this table. */
 #include "command.h"
+#include "exec.h"
 #include "pack/exclude_flag.h"
 
 static const struct command_line commands[] = {
@@ -310,7 +311,8 @@ static const struct command_line commands[] = {
 		.example = "clusterctl allocation exec 31 -- cat state.json",
 		.values_min = 1,
 		.values_max = 1,
-		.flags = {{"--tty", "-t", NULL, "give the command a terminal, as for an interactive shell"}},
+		.flags = {{"--tty", "-t", NULL, "give the command a terminal, as for an interactive shell"},
+                          EXEC_FLAGS},
 		.run = run_allocation_exec,
 	},
 	{

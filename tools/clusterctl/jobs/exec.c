@@ -1,4 +1,6 @@
-#include "command.h"
+#include "exec.h"
+
+#include "ask.h"
 #include "exec_terminal.h"
 #include "interrupt.h"
 
@@ -10,7 +12,6 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 /* A command beside a task, on whichever node that runs: it is asked again and again what it has written, and given what stdin has. */
@@ -23,8 +24,7 @@
 
 struct session {
 	struct context *context;
-	uint64_t allocation;
-	uint64_t node;
+	const struct exec_call *call;
 	uint64_t exec;
 	char input[PIECE_SIZE];
 	size_t input_size;      /* read, and not taken so far */
@@ -39,17 +39,17 @@ struct session {
 /* What stdin has by now; never waits. */
 static void look_at_input(struct session *session)
 {
-	struct pollfd look = {.fd = STDIN_FILENO, .events = POLLIN};
+	struct pollfd look = {.fd = session->call->input, .events = POLLIN};
 	if (session->input_over || session->input_size > 0 || poll(&look, 1, 0) != 1)
 		return;
-	ssize_t size = read(STDIN_FILENO, session->input, sizeof session->input);
+	ssize_t size = read(look.fd, session->input, sizeof session->input);
 	if (size < 0 && (errno == EINTR || errno == EAGAIN))
 		return;
 	session->input_size = size > 0 ? (size_t)size : 0;
 	session->input_over = size <= 0;
 }
 
-static int ask(struct session *session, Clusterd__Wire__Request *request, struct slice payload, struct reply *ret_reply)
+static int exchange(struct session *session, Clusterd__Wire__Request *request, struct slice payload, struct reply *ret_reply)
 {
 	struct context *context = session->context;
 	session->asked = client_clock(context->client);
@@ -61,26 +61,34 @@ static int ask(struct session *session, Clusterd__Wire__Request *request, struct
 	return code;
 }
 
-static int begin(struct session *session, const struct arguments *arguments, struct reply *ret_reply)
+static int begin(struct session *session, struct reply *ret_reply)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__BeginExec body = CLUSTERD__WIRE__BEGIN_EXEC__INIT;
-	body.node = session->node;
-	body.allocation = session->allocation;
-	body.exec = session->exec;
-	body.argv = (char **)(uintptr_t)arguments->rest;
-	body.terminal = session->terminal;
-	body.n_argv = (size_t)arguments->rest_count;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_BEGIN_EXEC;
-	request.begin_exec = &body;
-	return ask(session, &request, SLICE(""), ret_reply);
+	const struct exec_call *call = session->call;
+	Clusterd__Wire__ExecOptions options = CLUSTERD__WIRE__EXEC_OPTIONS__INIT;
+	bool plain = call->user == NULL && call->directory == NULL && call->env_count == 0;
+	options.argv = unconst(call->argv);
+	options.n_argv = call->argc;
+	options.user = unconst(call->user != NULL ? call->user : "");
+	options.directory = unconst(call->directory != NULL ? call->directory : "");
+	options.env = unconst(call->env);
+	options.n_env = call->env_count;
+	int code = exchange(session,
+	                    REQUEST(begin_exec, BeginExec, .node = call->node, .allocation = call->allocation,
+	                            .exec = session->exec, .argv = options.argv, .n_argv = plain ? call->argc : 0,
+	                            .terminal = session->terminal, .options = plain ? NULL : &options),
+	                    SLICE(""), ret_reply);
+	if (code == ERR_LIMIT && !plain && strstr(session->context->error.text, "arguments, not 0") != NULL)
+		return error_set(&session->context->error, ERR_UNSUPPORTED,
+		                 "the task's node runs a release before 0.5, which cannot set a user, directory or variable");
+	return code;
 }
 
 static int go_on(struct session *session, bool over, struct reply *ret_reply)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	bool attaches = session->call->argc == 0;
 	Clusterd__Wire__ContinueExec body = CLUSTERD__WIRE__CONTINUE_EXEC__INIT;
-	body.node = session->node;
+	body.node = session->call->node;
+	body.allocation = attaches ? session->call->allocation : 0;
 	body.exec = session->exec;
 	body.input_offset = session->input_offset;
 	body.input_ended = session->input_over;
@@ -90,16 +98,20 @@ static int go_on(struct session *session, bool over, struct reply *ret_reply)
 	body.terminal = session->terminal;
 	if (body.terminal != NULL)
 		exec_terminal_measure(body.terminal);
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_CONTINUE_EXEC;
-	request.continue_exec = &body;
-	return ask(session, &request, (struct slice){session->input, session->input_size}, ret_reply);
+	return exchange(session, attaches ? REQUEST_WITH(attach_task, &body) : REQUEST_WITH(continue_exec, &body),
+	                (struct slice){session->input, session->input_size}, ret_reply);
+}
+
+static bool is_late(const struct session *session)
+{
+	return session->call->deadline != 0 && client_clock(session->context->client) >= session->call->deadline;
 }
 
 /* Who reads it may be slow, and the command ends when nobody asks for it: it is asked for again what is there already. */
 static bool print_all(struct session *session, int descriptor, struct slice bytes)
 {
 	struct pollfd room = {.fd = descriptor, .events = POLLOUT};
-	while (bytes.size > 0 && !interrupt_has_come()) {
+	while (bytes.size > 0 && !interrupt_has_come() && !is_late(session)) {
 		struct reply again;
 		bool has_room = poll(&room, 1, SIGN_MS) == 1;
 		if (client_clock(session->context->client) - session->asked >= SIGN_MS && go_on(session, false, &again) == 0)
@@ -130,7 +142,7 @@ static bool take_answer(struct session *session, const struct reply *reply)
 		session->input_size -= (size_t)taken;
 		session->input_offset = exec->input_taken;
 	}
-	return print_all(session, STDERR_FILENO, err) && print_all(session, STDOUT_FILENO, out);
+	return print_all(session, STDERR_FILENO, err) && print_all(session, session->call->output, out);
 }
 
 static int exit_code_of(const Clusterd__Wire__Exec *exec)
@@ -148,17 +160,35 @@ static void pause_for(struct session *session, msec wait)
 {
 	struct client *client = session->context->client;
 	if (session->terminal != NULL && !session->input_over && session->input_size == 0)
-		poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, (int)wait);
+		poll(&(struct pollfd){.fd = session->call->input, .events = POLLIN}, 1, (int)wait);
 	else
 		client_idle(client, client_clock(client) + wait);
 }
 
-static int converse(struct session *session, const struct arguments *arguments)
+/* An attached task outlives a connection. A node that does not answer either comes back or is declared failed, which is
+ * another error. */
+static int go_on_patiently(struct session *session, struct reply *ret_reply)
+{
+	struct context *context = session->context;
+	for (bool warned = false;; warned = true) {
+		int code = go_on(session, false, ret_reply);
+		if (code != ERR_TIMEOUT || session->call->argc != 0 || interrupt_has_come() || is_late(session))
+			return code;
+		if (!warned)
+			fprintf(stderr, "warning: waiting for the task's output: %s\n", context->error.text);
+		client_idle(context->client, client_clock(context->client) + LOOK_MAX_MS);
+	}
+}
+
+static int converse(struct session *session)
 {
 	struct context *context = session->context;
 	struct reply reply;
 	msec wait = LOOK_MS;
-	int code = begin(session, arguments, &reply);
+	bool attaches = session->call->argc == 0;
+	int code = attaches ? go_on_patiently(session, &reply) : begin(session, &reply);
+	if (attaches && code == ERR_NOT_FOUND)
+		return EXEC_NOT_WAITING;
 	if (code == 0 && session->terminal != NULL && reply.response->exec->terminal)
 		exec_terminal_make_raw();
 	else if (code == 0 && session->terminal != NULL)
@@ -180,9 +210,15 @@ static int converse(struct session *session, const struct arguments *arguments)
 			exec_terminal_restore();
 			return EXIT_FAILED;
 		}
+		if (is_late(session)) {
+			reply_finish(&reply);
+			exec_terminal_restore();
+			fprintf(stderr, "clusterctl: timed out; the command is stopped\n");
+			return EXIT_TIME;
+		}
 		if (reply.response->exec->ended) {
 			exec_terminal_restore();
-			int ended = exit_code_of(reply.response->exec);
+			int ended = attaches ? EXIT_DONE : exit_code_of(reply.response->exec);
 			reply_finish(&reply);
 			if (go_on(session, true, &reply) == 0)
 				reply_finish(&reply);
@@ -193,53 +229,70 @@ static int converse(struct session *session, const struct arguments *arguments)
 		if (quiet)
 			pause_for(session, wait);
 		look_at_input(session);
-		code = go_on(session, false, &reply);
+		code = go_on_patiently(session, &reply);
 	}
 }
 
-bool exec_succeeds(struct context *context, uint64_t allocation, uint64_t node, const char *const *argv, int count)
+int exec_run(struct context *context, const struct exec_call *call)
 {
-	struct session session = {.context = context, .allocation = allocation, .node = node, .input_over = true};
-	struct reply reply;
-	bool ended = false;
-	bool succeeds = false;
+	static struct session session;
+	Clusterd__Wire__ExecTerminal terminal = CLUSTERD__WIRE__EXEC_TERMINAL__INIT;
+	session = (struct session){.context = context, .call = call, .input_over = call->input < 0};
 	session.exec = (uint64_t)arc4random() << 32 | arc4random() | 1;
-	int code = begin(&session, &(struct arguments){.rest = argv, .rest_count = count}, &reply);
-	while (code == 0 && !ended) {
-		const Clusterd__Wire__Exec *exec = reply.response->exec;
-		succeeds = exec->ended && exec->exit_code == 0 && exec->exit_signal == 0 && reply.payload.size == 0;
-		ended = exec->ended || reply.payload.size > 0 || interrupt_has_come();
-		reply_finish(&reply);
-		if (!ended)
-			pause_for(&session, LOOK_MS);
-		code = go_on(&session, ended, &reply);
+	if (call->terminal) {
+		session.terminal = &terminal;
+		terminal.name = unconst(getenv("TERM") != NULL ? getenv("TERM") : "xterm");
+		exec_terminal_measure(&terminal);
 	}
-	if (code == 0)
-		reply_finish(&reply);
-	return succeeds;
+	return converse(&session);
+}
+
+bool exec_describe(const struct arguments *arguments, struct arena *arena, struct exec_call *ret_call)
+{
+	const char **env = arena_alloc(arena, ((size_t)arguments->given_count + 1) * sizeof *env);
+	*ret_call = (struct exec_call){.argv = arguments->rest,
+	                               .argc = (size_t)arguments->rest_count,
+	                               .user = flag_value(arguments, "--user"),
+	                               .directory = flag_value(arguments, "--workdir"),
+	                               .env = env,
+	                               .input = STDIN_FILENO,
+	                               .output = STDOUT_FILENO};
+	for (const struct given_flag *each = arguments->given; each < arguments->given + arguments->given_count; each++) {
+		if (strcmp(each->flag->name, "--env") != 0)
+			continue;
+		if (each->value[0] == '=' || each->value[0] == '\0') {
+			fprintf(stderr, "clusterctl: --env takes NAME=VALUE or NAME\n");
+			return false;
+		}
+		const char *own = strchr(each->value, '=') == NULL ? getenv(each->value) : NULL;
+		if (own != NULL) {
+			char *pair = arena_alloc(arena, strlen(each->value) + strlen(own) + 2);
+			sprintf(pair, "%s=%s", each->value, own);
+			env[ret_call->env_count++] = pair;
+		} else if (strchr(each->value, '=') != NULL) {
+			env[ret_call->env_count++] = each->value;
+		}
+	}
+	return true;
 }
 
 int run_allocation_exec(struct context *context, const struct arguments *arguments)
 {
-	static struct session session;
-	static Clusterd__Wire__ExecTerminal terminal = CLUSTERD__WIRE__EXEC_TERMINAL__INIT;
-	static char default_name[] = "xterm";
+	struct arena arena = {0};
+	struct exec_call call;
 	uint64_t id;
-	session.context = context;
 	if (!parse_number(arguments->values[0], "the allocation id", &id))
 		return EXIT_USAGE;
 	if (arguments->rest_count == 0) {
 		fprintf(stderr, "usage: clusterctl allocation exec ID -- COMMAND…\n");
 		return EXIT_USAGE;
 	}
-	if (flag_value(arguments, "--tty") != NULL) {
-		session.terminal = &terminal;
-		terminal.name = getenv("TERM") != NULL ? getenv("TERM") : default_name;
-		exec_terminal_measure(&terminal);
-	}
-	while (session.exec == 0)
-		if (getrandom(&session.exec, sizeof session.exec, 0) != sizeof session.exec)
-			return EXIT_FAILED;
-	int code = find_allocation(context, arguments->values[0], &session.allocation, &session.node);
-	return code != 0 ? code : converse(&session, arguments);
+	int code = exec_describe(arguments, &arena, &call)
+	                   ? find_allocation(context, arguments->values[0], &call.allocation, &call.node)
+	                   : EXIT_USAGE;
+	call.terminal = flag_value(arguments, "--tty") != NULL;
+	if (code == 0)
+		code = exec_run(context, &call);
+	arena_finish(&arena);
+	return code;
 }

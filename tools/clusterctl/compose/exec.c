@@ -1,0 +1,239 @@
+/* `compose exec` and `compose cp`, which run commands beside a service's tasks. `cp` connects a tar on this machine to one
+ * in the task, so every path is resolved within the task and no link there can lead to a file of its node. */
+#include "exec.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+bool compose_describe_command(struct compose *compose, struct exec_call *ret_call)
+{
+	const struct arguments *arguments = compose->arguments;
+	bool valid = exec_describe(arguments, &compose->arena, ret_call);
+	ret_call->terminal = flag_value(arguments, "--no-tty") == NULL &&
+	                     (flag_value(arguments, "--tty") != NULL ||
+	                      (isatty(STDIN_FILENO) && isatty(STDOUT_FILENO)));
+	return valid;
+}
+
+/* Pairs of an allocation and its node: all that run, or the one of --task. */
+static int find_tasks(struct compose *compose, const char *service, struct compose_words *ret_tasks)
+{
+	static const char sql[] = "SELECT a.id, a.node, a.task FROM " PROJECT_JOBS
+				  " JOIN allocation AS a ON a.job = j.id"
+				  " WHERE s.value = ?2 AND j.finished_ms IS NULL AND a.state = 'running'"
+				  " ORDER BY a.stopping, a.task, a.id DESC";
+	const char *task = flag_value(compose->arguments, "--task");
+	struct compose_words cells = {0};
+	*ret_tasks = (struct compose_words){0};
+	int code = check_text(service, "the service") ? compose_find_name(compose) : EXIT_USAGE;
+	if (code == EXIT_DONE)
+		code = compose_query(compose, sql, service, &cells);
+	for (size_t i = 0; i < cells.count; i += 3) {
+		if (task != NULL && strcmp(task, cells.all[i + 2]) != 0)
+			continue;
+		compose_words_add(ret_tasks, &compose->arena, cells.all[i]);
+		compose_words_add(ret_tasks, &compose->arena, cells.all[i + 1]);
+	}
+	if (code != EXIT_DONE || ret_tasks->count > 0)
+		return code;
+	fprintf(stderr,
+	        "clusterctl: the service %s of the project %s has no running task%s%s\nSee: clusterctl compose ps\n",
+	        service, compose->name, task != NULL ? " " : "", task != NULL ? task : "");
+	return EXIT_FAILED;
+}
+
+static int run_beside(struct compose *compose, const char *const *task, struct exec_call call)
+{
+	call.allocation = strtoull(task[0], NULL, 10);
+	call.node = strtoull(task[1], NULL, 10);
+	return exec_run(compose->context, &call);
+}
+
+static int exec(struct compose *compose)
+{
+	struct compose_words tasks;
+	struct exec_call call;
+	if (compose->arguments->rest_count == 0) {
+		fprintf(stderr, "usage: clusterctl compose exec SERVICE COMMAND…\n");
+		return EXIT_USAGE;
+	}
+	if (!compose_describe_command(compose, &call))
+		return EXIT_USAGE;
+	int code = find_tasks(compose, compose->arguments->values[0], &tasks);
+	return code == EXIT_DONE ? run_beside(compose, tasks.all, call) : code;
+}
+
+int run_compose_exec(struct context *context, const struct arguments *arguments)
+{
+	return compose_with(context, arguments, exec);
+}
+
+/* ---- cp ---- */
+
+struct place {
+	const char *directory;
+	const char *name; /* in it; ".": its content */
+};
+
+static struct place place_of(struct compose *compose, const char *path)
+{
+	struct place place = {dirname(compose_format(&compose->arena, "%s", path)),
+	                      basename(compose_format(&compose->arena, "%s", path))};
+	return strcmp(place.name, "..") == 0 || place.name[0] == '/' ? (struct place){path, "."} : place;
+}
+
+/* As `cp -r`: into a directory that exists, and otherwise under the destination's name. */
+static int find_destination(struct compose *compose, struct place source, const char *path, bool is_directory,
+                            struct place *ret_place)
+{
+	*ret_place = is_directory ? (struct place){path, source.name} : place_of(compose, path);
+	if (is_directory || (path[strlen(path) - 1] != '/' && strcmp(ret_place->name, ".") != 0))
+		return EXIT_DONE;
+	fprintf(stderr, "clusterctl: there is no directory %s\n", path);
+	return EXIT_FAILED;
+}
+
+/* Renames the top of every path in an archive, so a task cannot write beside the destination, whatever it sends. */
+static const char *rename_option(struct compose *compose, const char *name)
+{
+	char *escaped = arena_alloc(&compose->arena, 2 * strlen(name) + 1);
+	for (char *at = escaped; *name != '\0'; *at++ = *name++) {
+		if (strchr("\\&,", *name) != NULL)
+			*at++ = '\\';
+	}
+	return compose_format(&compose->arena, "--transform=s,^[^/]*,%s,S", escaped);
+}
+
+static int run_as_root(struct compose *compose, const char *const *task, const char *const *argv, int input, int output)
+{
+	struct exec_call call = {.argv = argv, .user = "0", .directory = "/", .input = input, .output = output};
+	while (argv[call.argc] != NULL)
+		call.argc++;
+	int code = run_beside(compose, task, call);
+	if (code == 127)
+		fprintf(stderr, "clusterctl: `cp` needs sh and tar in the service's image\n");
+	return code;
+}
+
+/* Pipes the output of one tar into the other. */
+static int connect_tars(struct compose *compose, const char *const *task, const char *const *local,
+                        const char *const *remote, bool uploads)
+{
+	static const char *const env[] = {"PATH=/usr/local/bin:/usr/bin:/bin", NULL}; /* without TAR_OPTIONS */
+	struct program *tar;
+	int ends[2];
+	if (pipe2(ends, O_CLOEXEC) != 0) {
+		fprintf(stderr, "clusterctl: cannot create a pipe: %s\n", strerror(errno));
+		return EXIT_FAILED;
+	}
+	const struct program_call call = {.argv = local,
+	                                  .env = env,
+	                                  .input_file = uploads ? 0 : ends[0],
+	                                  .output_file = uploads ? ends[1] : 0,
+	                                  .message = program_print_message};
+	bool started = program_start(&call, &tar, &compose->context->error) == 0;
+	close(ends[uploads]);
+	int code = started ? run_as_root(compose, task, remote, uploads ? ends[0] : -1,
+	                                 uploads ? STDERR_FILENO : ends[1])
+	                   : report(compose->context);
+	close(ends[!uploads]);
+	if (started && code != EXIT_DONE)
+		program_destroy(tar);
+	else if (started && program_finish(tar, NULL, &compose->context->error) != 0)
+		return report(compose->context);
+	return code;
+}
+
+static int upload(struct compose *compose, const char *const *task, const char *from, const char *to)
+{
+	struct place source = place_of(compose, from);
+	struct place target;
+	struct stat status;
+	bool keeps = flag_value(compose->arguments, "--archive") != NULL;
+	if (strcmp(from, "-") == 0)
+		return run_as_root(compose, task, PROGRAM_ARGV("tar", "-xf", "-", "-C", to), STDIN_FILENO,
+		                   STDERR_FILENO);
+	if (lstat(from, &status) != 0) {
+		fprintf(stderr, "clusterctl: cannot read %s: %s\n", from, strerror(errno));
+		return EXIT_FAILED;
+	}
+	int code = run_as_root(compose, task, PROGRAM_ARGV("sh", "-c", "[ -d \"$0\" ] || exit 10", to), -1,
+	                       STDERR_FILENO);
+	if (code == EXIT_DONE || code == 10)
+		code = find_destination(compose, source, to, code == EXIT_DONE, &target);
+	else
+		return code;
+	if (code != EXIT_DONE)
+		return code;
+	return connect_tars(compose, task,
+	                    PROGRAM_ARGV("tar", "--create", "--file=-", "--numeric-owner", "--no-unquote",
+	                                 rename_option(compose, target.name), "-C", source.directory,
+	                                 compose_format(&compose->arena, "--add-file=%s", source.name),
+	                                 keeps ? NULL : "--owner=0", "--group=0"),
+	                    PROGRAM_ARGV("tar", "-xf", "-", "-C", target.directory), true);
+}
+
+static int download(struct compose *compose, const char *const *task, const char *from, const char *to)
+{
+	struct place source = place_of(compose, from);
+	struct place target;
+	struct stat status;
+	bool keeps = flag_value(compose->arguments, "--archive") != NULL;
+	const char *const *remote = PROGRAM_ARGV("tar", "-cf", "-", "-C", source.directory, "--", source.name);
+	if (strcmp(to, "-") == 0)
+		return run_as_root(compose, task, remote, -1, STDOUT_FILENO);
+	int code = find_destination(compose, source, to, stat(to, &status) == 0 && S_ISDIR(status.st_mode), &target);
+	if (code != EXIT_DONE)
+		return code;
+	return connect_tars(compose, task,
+	                    PROGRAM_ARGV("tar", "--extract", "--file=-", "--ignore-zeros", "--numeric-owner",
+	                                 rename_option(compose, target.name), "-C", target.directory,
+	                                 keeps ? "--same-owner" : "--no-same-owner",
+	                                 keeps ? NULL : "--no-same-permissions"),
+	                    remote, false);
+}
+
+/* The colon of SERVICE:PATH, or NULL for a path of this machine. */
+static const char *colon_of(const char *word)
+{
+	const char *end = word + strcspn(word, ":/");
+	return *end == ':' && end != word ? end : NULL;
+}
+
+static int copy(struct compose *compose)
+{
+	const char *const *words = compose->arguments->values;
+	bool uploads = colon_of(words[1]) != NULL;
+	const char *colon = colon_of(words[uploads]);
+	struct compose_words tasks = {0};
+	if (colon == NULL || colon_of(words[!uploads]) != NULL || words[!uploads][0] == '\0') {
+		fprintf(stderr,
+		        "clusterctl: exactly one of the two paths must be SERVICE:PATH; write ./ before a local "
+		        "name with a colon\n");
+		return EXIT_USAGE;
+	}
+	const char *path = compose_format(&compose->arena, "%s%s", colon[1] == '/' ? "" : "/", colon + 1);
+	int code = check_text(words[0], "the source") && check_text(words[1], "the destination")
+	                   ? find_tasks(compose,
+	                                compose_format(&compose->arena, "%.*s", (int)(colon - words[uploads]),
+	                                               words[uploads]),
+	                                &tasks)
+	                   : EXIT_USAGE;
+	if (code == EXIT_DONE && tasks.count > 2 && strcmp(words[0], "-") == 0) {
+		fprintf(stderr, "clusterctl: standard input can go to only one replica; choose it with --task\n");
+		return EXIT_USAGE;
+	}
+	for (size_t i = 0; i < tasks.count && code == EXIT_DONE && (uploads || i == 0); i += 2)
+		code = uploads ? upload(compose, tasks.all + i, words[0], path)
+		               : download(compose, tasks.all, path, words[1]);
+	return code;
+}
+
+int run_compose_cp(struct context *context, const struct arguments *arguments)
+{
+	return compose_with(context, arguments, copy);
+}
