@@ -8,6 +8,7 @@ import { shell } from "./components/shell.js";
 import { applyTheme } from "./components/theme.js";
 import { empty, link, pageHeader } from "./components/widgets.js";
 import { activityPage } from "./pages/activity.js";
+import { backupsPage } from "./pages/backups.js";
 import { definitionPage, definitionsPage } from "./pages/definitions.js";
 import { instancePage } from "./pages/instance.js";
 import { instancesPage } from "./pages/instances.js";
@@ -45,6 +46,7 @@ const PAGES = new Map([
   ["networks", networksPage],
   ["schedules", schedulesPage],
   ["volumes", volumesPage],
+  ["backups", backupsPage],
   ["keys", keysPage],
   ["sql", sqlPage],
 ]);

@@ -5,6 +5,7 @@
 #include "base/buffer.h"
 #include "catalog/catalog.h"
 #include "catalog/tables/access_statements.h"
+#include "catalog/tables/backups.h"
 #include "catalog/tables/chunk_statements.h"
 #include "catalog/tables/code_statements.h"
 #include "catalog/tables/jobs/job_statements.h"
@@ -52,6 +53,7 @@ enum statement_id {
 	STATEMENT_QUEUE_LEAVE,
 	STATEMENT_QUEUE_FIRST,
 	OPERATING_STATEMENTS(CODE_STATEMENT_ID)
+	BACKUP_STATEMENTS(CODE_STATEMENT_ID)
 	PROBLEM_STATEMENTS(CODE_STATEMENT_ID)
 	STATEMENT_RANGE_COUNT,
 	STATEMENT_RANGE_CALLS,

@@ -1,5 +1,6 @@
 #include "base/log.h"
 #include "base/memory.h"
+#include "daemon/backups/run/backup.h"
 #include "daemon/config.h"
 #include "daemon/host.h"
 #include "daemon/storage/salvage.h"
@@ -67,6 +68,7 @@ int main(int argc, char **argv)
 	supervisor_main(argc, argv);
 	images_pull_main(argc, argv);
 	router_main(argc, argv);
+	backup_task_main(argc, argv);
 	spare_texts();
 	if (config_read(argc, argv, &config, &error) != 0) {
 		fprintf(stderr, "clusterd: %s\n", error.text);

@@ -29,6 +29,7 @@ const struct route_group route_groups[] = {
 	{"Projects", project_routes},
 	{"Keys", key_routes}, {"Keys", lock_routes},
 	{"Secrets", secret_routes},
+	{"Backups", backup_routes},
 	{"Cluster", cluster_routes}, {"Cluster", metrics_routes}, {"Cluster", openapi_routes},
 	{"Tokens and audit", access_routes},
 	{"Web UI", login_routes}, {"Web UI", ui_routes},

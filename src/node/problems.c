@@ -6,6 +6,7 @@
 #include "coordinator/problems/notice.h"
 #include "coordinator/problems/rules.h"
 #include "coordinator/state/cluster/problems.h"
+#include "node/backups/backups.h"
 #include "node/calls/calls.h"
 #include "node/cluster/cluster.h"
 #include "node/jobs/jobs.h"
@@ -80,6 +81,8 @@ static int find_all(struct look *look)
 	cluster_find_problems(node, placing_is_connected, &look->found);
 	calls_find_problems(node, &look->found);
 	int code = jobs_find_problems(node, since, &look->found);
+	if (code == 0)
+		code = backups_find_problems(node, &look->found);
 	if (code == 0)
 		code = catalog_failed_workflows(node->catalog, since, take_failed_workflow, look);
 	return code != 0 ? code : look->code;

@@ -101,6 +101,7 @@ enum {
 	/* Release 0.5 */
 	FEATURE_ALLOW_CALLS = 6,
 	FEATURE_ATTACHED_JOBS = 6, /* also the settings `cpu_limit`, `outbound` and `end_alone` */
+	FEATURE_BACKUP_APPROVAL = 6,
 	FEATURE_BUILD_REPAIRS = 6, /* a build's origin, the correction of its environment, and reverts to five builds */
 	FEATURE_EARLY_CANCEL = 6,  /* a cancellation does not wait for a function or a run that no worker was given */
 	FEATURE_FILE_LINKS = 6,    /* symbolic links among the attachments */

@@ -540,6 +540,26 @@ class Api(NodeTest):
         self.assertGreater(self.node.get("/v1/volumes/keep/data/size")["bytes"], 0)
         self.refused(404, "not_found", "GET", "/v1/volumes/keep/data/size?task=1")
 
+    def test_backups(self) -> None:
+        self.assertIsNone(self.node.get("/v1/backups/status")["job"])
+        self.refused(404, "not_found", "POST", "/v1/backups")
+        node = self.start("saved")
+        node.await_ready()
+        node.post("/v1/jobs", 'job db { type = service volumes = {data: "d"} exec = ["sleep", "600"] }')
+        until(lambda: node.get("/v1/backups/volumes")["items"])
+        self.assertEqual(node.get("/v1/backups/volumes")["items"][0]["method"], "none")
+        node.ok("PUT", "/v1/secrets/password", "a password")
+        options = ["--repository", str(self.root / "repository"), "--password-secret", "password", "--no-prune"]
+        self.assertEqual(node.ctl("backup", "configure", *options).returncode, 0)
+        for route in ("/v1/backups", "/v1/backups/verify"):
+            job = f"/v1/jobs/{node.post(route)['job']}"
+            self.assertEqual(node.get(f"{job}?wait=55s")["state"], "completed")
+        [backup] = node.get("/v1/backups")["items"]
+        self.assertEqual((backup["state"], backup["volumes"], backup["possibly_inconsistent"]), ("complete", 1, 1))
+        status = node.get("/v1/backups/status")
+        self.assertEqual((status["last_state"], status["damage"]), ("completed", None))
+        self.assertGreaterEqual(status["verified_ms"], backup["time_ms"])
+
     def test_schedules(self) -> None:
         source = """workflow Leap() -> () { sleep(1h) }
             job leap { type = periodic schedule = "0 0 29 2 *" workflow = Leap }"""

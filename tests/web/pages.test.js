@@ -356,6 +356,7 @@ describe("the pages of the web UI", () => {
       schedules: ["/schedules", "td"],
       skipped: [`/jobs/nightly_${LONG_JOB}?tab=skipped`, "td"],
       volumes: ["/volumes", "td"],
+      backups: ["/backups", "td"],
       definitions: ["/definitions", "td"],
       definition: ["/definitions/Review", ".node"],
       keys: [`/keys?key=${LONG_TEXT}`, ".panel pre"],

@@ -23,6 +23,7 @@ const SECTIONS = [
   { path: "networks", label: "Networks", icon: "network", key: "e" },
   { path: "schedules", label: "Schedules", icon: "calendar", key: "s" },
   { path: "volumes", label: "Volumes", icon: "volume", key: "v" },
+  { path: "backups", label: "Backups", icon: "backup", key: "b" },
   { path: "definitions", label: "Definitions", icon: "code", key: "d" },
   { path: "keys", label: "Keys", icon: "key", key: "k" },
   { path: "sql", label: "SQL", icon: "database", key: "q" },

@@ -11,7 +11,7 @@ import { icon } from "./icons.js";
 
 /** @type {[Tone, string[]][]} */
 const TONES = [
-  ["good", ["completed", "done", "alive", "healthy", "in_use", "result", "return", "replied", "current"]],
+  ["good", ["complete", "completed", "done", "alive", "healthy", "in_use", "result", "return", "replied", "current"]],
   [
     "bad",
     [
@@ -30,6 +30,7 @@ const TONES = [
       "deadline_exceeded",
       "crashing",
       "stranded",
+      "incomplete",
     ],
   ],
   ["active", ["running", "start", "call"]],

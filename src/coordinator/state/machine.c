@@ -10,6 +10,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/suggest.h"
+#include "catalog/tables/backups.h"
 #include "catalog/tables/problems.h"
 #include "coordinator/state/cluster/access.h"
 #include "coordinator/state/instances/cleanup.h"
@@ -178,6 +179,9 @@ int apply_setting(struct machine *machine, const struct command *command, struct
 		return networks_set_range(machine, command->set_setting.value, ret_answer);
 	if (machine->version >= FEATURE_PROBLEMS && slice_is(command->set_setting.name, NOTICE_WORKFLOW_SETTING))
 		return problems_set_notice_workflow(machine, command->set_setting.value, ret_answer);
+	if (machine->version >= FEATURE_BACKUP_APPROVAL && slice_is(command->set_setting.name, BACKUP_APPROVAL_SETTING))
+		return catalog_setting_set(machine->catalog, command->set_setting.name,
+		                           command->set_setting.value.size != 0 ? command->set_setting.value : SLICE(""));
 	if (setting_apply(machine, machine->version, command->set_setting.name, command->set_setting.value, &refused) !=
 	    0) {
 		*ret_answer = answer_error(refused.code, "%s", refused.text);

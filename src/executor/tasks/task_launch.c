@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "executor/images/health_check.h"
+#include "executor/tasks/task_backup.h"
 
 #include <stddef.h>
 #include <stdio.h>
@@ -17,7 +18,9 @@ static int execute(struct task *task, const struct allocation_order *order, cons
 	struct arena arena = {0};
 	char *work = mem_format("%s/work", task->directory);
 	int code = order->argv_count > 0 ? 0 : error_set(error, ERR_INVALID, "no command to execute");
-	if (code == 0)
+	if (task_is_backup(order))
+		task->facts.disk = 0; /* it watches the free space itself */
+	else if (code == 0)
 		code = task_isolation_plan(task, order, error);
 	if (code == 0 && task->facts.check.kind == JOB_CHECK_IMAGE)
 		code = image_check_read(task->facts.isolation.image, &task->arena, &task->facts.check, error);
@@ -52,6 +55,8 @@ static int execute(struct task *task, const struct allocation_order *order, cons
 		};
 		task_isolate(task, order, &how, &arena);
 		how.env = secret_values_environment(task->facts.secrets, how.env, &arena);
+		if (task_is_backup(order))
+			task_backup_describe(options, order, &how, &arena);
 		code = supervised_start(allocations->supervisors, &how, &task_supervised_handler, task,
 		                        &task->supervised, error);
 	}

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "cron/timetable.h"
+#include "workflow/backup_jobs.h"
 
 /* Periodic jobs: the leader computes when each is due next, and proposes a run when that time has come. What was missed while nobody led is
  * made up for by one run; a job that starts a workflow gets a run for each missed time (schedule_times.c).
@@ -112,6 +113,16 @@ static void propose_dequeue(struct node *node, const struct job *job)
 	node->placing->dequeue_entry = command.stamp;
 }
 
+/* A backup of an earlier configuration may wait for a node that is gone, and would make the schedule skip every time. */
+static void stop_outdated_backups(struct node *node, const struct job *job)
+{
+	const struct job *run;
+	LIST_FOREACH (run, &job->runs, of_periodic) {
+		if (run->live == 0 && run->state != JOB_STOPPING && run->definition->version != job->definition->version)
+			node_propose(node, &(struct command){.kind = COMMAND_STOP_JOB, .stop_job.job = run->id}, true);
+	}
+}
+
 void periodic_effect(struct node *node, const struct effect *effect)
 {
 	const struct job *job = machine_job(node->machine, effect->job);
@@ -139,6 +150,8 @@ void periodic_turn(struct node *node)
 	for (const struct job *job = machine_jobs_named(node->machine); job != NULL; job = job->by_name.next) {
 		if (job_kind(job) != JOB_PERIODIC || job->state != JOB_RUNNING)
 			continue;
+		if (slice_is(job->definition->name, BACKUP_JOB))
+			stop_outdated_backups(node, job);
 		msec wait = job->next_ms - wall;
 		if (schedule_may_dequeue(job) && !dequeuing &&
 		    (job->schedule.queued != 0 || wait > 0 || job->next_ms == 0))

@@ -6,7 +6,6 @@ source=$(cd "$(dirname "$0")/../../.." && pwd)
 # shellcheck source=tests/cluster/images/images_lib.sh
 . "$source/tests/cluster/images/images_lib.sh"
 installed restic || exit 77
-PATH=$(dirname "$CLUSTERCTL"):$PATH
 export XDG_CACHE_HOME=$work/cache RESTIC_PASSWORD=a-password
 
 start_node

@@ -7,7 +7,6 @@
 # shellcheck source=tests/cluster/lib/job_words.sh
 . "$here/job_words.sh"
 
-PATH=$(dirname "$CLUSTERCTL"):$PATH
 export XDG_CACHE_HOME=$work/cache
 patience=60
 cd "$work" || exit 1

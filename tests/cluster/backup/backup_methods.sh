@@ -51,7 +51,7 @@ of a job wait idle_1 2>/dev/null
 output=$(backup run) || fail "the shared volumes are not saved: $output"
 same "a volume is skipped if all its jobs say so" "$(saved skipped)" "./"
 same "but not for one of them" "$(saved wanted)" "./ ./file"
-has "a job that runs during a stop is reported" "$output" "the job unaware_2 kept running"
+has "a job that runs during a stop is reported" "$output" "the job unaware_2 keeps running"
 same "every job that asks for a stop gets one" "$(stops both_1) $(stops both_2) $(stops unaware_2)" "1 1 0"
 has "a job whose files a dump leaves out is reported" "$output" "may lack the files of dumped_2"
 same "without the command's task, the files are saved" "$(saved idle)" "./ ./file"

@@ -77,7 +77,7 @@ running=$!
 until_true "the task is stopped" eval '! task_runs rest'
 until_true "and starts again" task_runs rest
 await_search
-same "a planned stop is no problem" "$(of a sql -o jsonl "SELECT count(*) AS n FROM pi_instance WHERE args LIKE '%\"rest\"%'")" '{"n":0}'
+same "a planned stop is no problem" "$(of a sql -o jsonl "SELECT args FROM pi_instance WHERE args LIKE '%\"rest\"%'")" ""
 kill "$(cat a-volumes/rest/data.0/pid)"
 until_true "but a failure during the backup is one" has_problem "service_unhealthy rest"
 rm hold

@@ -97,7 +97,7 @@ run_job a bad >/dev/null
 until_true "a job with bad commands runs" task_runs bad
 output=$(backup run) && fail "its commands do not fail the run"
 has "a command must succeed" "$output" "bad/failing of task 0: no luck"
-has "and print something" "$output" "bad/silent of task 0 printed nothing"
+has "and print something" "$output" "bad/silent of task 0: it printed nothing"
 has "which is an archive unless it has a file" "$output" "not an uncompressed tar archive"
 same "none of their output is kept" "$(snapshots)" 14
 

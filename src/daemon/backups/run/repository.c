@@ -1,48 +1,27 @@
-/* The restic repository: listing, checking and pruning its backups. restic finds the repository and its credentials in
+/* The restic repository: opening it, and listing and pruning its backups. restic finds the repository and its credentials in
  * the environment. Commands that only read take no lock, so they work on a full or read-only repository. */
-#include "backup.h"
+#include "daemon/backups/run/backup.h"
 
-#include "base/json.h"
-#include "process/program.h"
+#include "base/json_writer.h"
 
 #include <limits.h>
-#include <stdlib.h>
+#include <time.h>
 #include <unistd.h>
 
-#define TRY_SECONDS 60
-#define FORGET_MAX 500 /* snapshots in one command line */
-
-static int restic(struct backup *backup, const char *purpose, const char *const *words, const char **ret_output)
-{
-	return backup_call(backup, (struct backup_call){.words = words, .purpose = purpose}, ret_output);
-}
+#define PUBLISHED_MAX 400 /* the newest backups; the list must fit in a key */
+#define FORGET_MAX 500    /* snapshots in one command line */
 
 static int restic_array(struct backup *backup, const char *purpose, const char *const *words, struct slice *ret_array)
 {
-	const char *output;
-	int code = restic(backup, purpose, words, &output);
+	const char *output = "";
+	int code = backup_restic(backup,
+	                         (struct restic_call){.words = words, .purpose = purpose, .ret_output = &output});
 	*ret_array = json_trim(slice_of(output));
-	if (code == EXIT_DONE && (json_check(*ret_array, NULL) != 0 || json_kind(*ret_array) != JSON_ARRAY))
+	if (code == EXIT_SUCCESS && (json_check(*ret_array, NULL) != 0 || json_kind(*ret_array) != JSON_ARRAY))
 		code = backup_fail("cannot %s: restic did not print a JSON array", purpose);
-	if (code != EXIT_DONE)
+	if (code != EXIT_SUCCESS)
 		*ret_array = SLICE("[]");
 	return code;
-}
-
-int backup_use_repository(struct backup *backup)
-{
-	const char *file = flag_value(backup->arguments, "--password-file");
-	setenv("RESTIC_REPOSITORY", flag_value(backup->arguments, "--repository"), 1);
-	unsetenv("RESTIC_REPOSITORY_FILE");
-	if (file != NULL) {
-		setenv("RESTIC_PASSWORD_FILE", file, 1);
-		unsetenv("RESTIC_PASSWORD_COMMAND");
-	}
-	if (getenv("RESTIC_PASSWORD") != NULL || getenv("RESTIC_PASSWORD_FILE") != NULL ||
-	    getenv("RESTIC_PASSWORD_COMMAND") != NULL)
-		return EXIT_DONE;
-	backup_fail("--repository needs the repository's password; pass --password-file FILE, or set RESTIC_PASSWORD");
-	return EXIT_USAGE;
 }
 
 static const char *after(const char *text, const char *prefix)
@@ -90,7 +69,7 @@ int backup_read_snapshots(struct backup *backup, struct backup_snapshots *ret_sn
 	struct slice key;
 	struct slice object;
 	int code = restic_array(backup, "read the repository",
-	                        WORDS("restic", "snapshots", "--no-lock", "--json", "--tag", "clusterd"), &array);
+	                        WORDS("snapshots", "--no-lock", "--json", "--tag", "clusterd"), &array);
 	struct backup_snapshot *all = arena_alloc(&backup->arena, (json_count(array) + 1) * sizeof *all);
 	size_t count = 0;
 	for (json_iterate(&iterator, array); json_next(&iterator, &key, &object);) {
@@ -120,14 +99,14 @@ int backup_choose(const struct backup_snapshots *snapshots, const char *id, cons
 	if (chosen == NULL)
 		return backup_fail("the repository has no backup%s", origin[0] != '\0' ? " of this cluster" : "");
 	*ret_snapshot = chosen;
-	return EXIT_DONE;
+	return EXIT_SUCCESS;
 }
 
 int backup_read_manifest(struct backup *backup, const struct backup_snapshot *last, struct slice *ret_manifest)
 {
 	static const char path[] = "/" BACKUP_MANIFEST;
 	return restic_array(backup, backup_format(backup, "read the backup %s", last->id),
-	                    WORDS("restic", "dump", "--no-lock", last->snapshot, path), ret_manifest);
+	                    WORDS("dump", "--no-lock", last->snapshot, path), ret_manifest);
 }
 
 /* Returns what the directory is to the node that runs this task, or NULL. The task works in DIR/allocations/ID/work, and
@@ -150,141 +129,125 @@ static int check_location(struct backup *backup)
 	const char *repository = getenv("RESTIC_REPOSITORY");
 	char real[PATH_MAX];
 	if (repository == NULL || repository[0] != '/')
-		return EXIT_DONE;
+		return EXIT_SUCCESS;
 	char *existing = arena_string(&backup->arena, slice_of(repository));
 	while (realpath(existing, real) == NULL) {
 		*strrchr(existing, '/') = '\0';
 		if (existing[0] == '\0')
-			return EXIT_DONE;
+			return EXIT_SUCCESS;
 	}
 	for (; real[0] != '\0'; *strrchr(real, '/') = '\0') {
 		const char *role = role_of(backup, real);
 		if (role != NULL)
 			return backup_fail("the repository lies in %s; choose a place outside %s", role, real);
 	}
-	return EXIT_DONE;
+	return EXIT_SUCCESS;
 }
 
-/* That the repository exists already is no news. */
-static void print_unless_fatal(void *context, const char *line)
-{
-	if (after(line, "Fatal:") == NULL)
-		program_print_message(context, line);
-}
-
-/* restic does not tell a missing repository from other failures, but it never initializes an existing one again. */
+/* restic does not tell a missing repository from other failures, but it never initializes an existing one again. What is
+ * known about the previous repository does not apply to a new one. */
 int backup_open_repository(struct backup *backup)
 {
-	struct backup_call call = {.words = WORDS("restic", "init"), .message = print_unless_fatal};
-	struct error creating;
-	struct error opening;
-	if (check_location(backup) != EXIT_DONE)
-		return EXIT_FAILED;
-	if (backup_try(backup, call, &creating) == 0) {
+	struct restic_call call = {.words = WORDS("init"), .is_quick = true, .may_fail = true};
+	if (check_location(backup) != EXIT_SUCCESS)
+		return EXIT_FAILURE;
+	int code = backup_try_restic(backup, call);
+	if (code == 0) {
 		fprintf(stderr, "created the repository\n");
-		return EXIT_DONE;
+		return backup_put(backup, BACKUP_KEY_DAMAGE, NULL) || backup_put(backup, BACKUP_KEY_VERIFIED, NULL) ||
+		       backup_put(backup, BACKUP_KEY_LIST, NULL);
 	}
-	call.words = WORDS("restic", "cat", "config");
-	if (backup_try(backup, call, &opening) == 0)
-		return EXIT_DONE;
-	return backup_fail("cannot create or open the repository: %s; %s", creating.text, opening.text);
+	struct error creating = backup->error;
+	call.words = WORDS("cat", "config", "--no-lock");
+	if (code == ERR_CLOSED || code == ERR_TIMEOUT || code == ERR_NOT_FOUND)
+		return backup_fail("cannot open the repository: %s", creating.text);
+	if (backup_try_restic(backup, call) == 0)
+		return EXIT_SUCCESS;
+	return backup_fail("cannot create or open the repository: %s; %s", creating.text, backup->error.text);
 }
 
-/* A run that was killed has left its lock. Without --no-lock, `list` writes a new one. */
+/* Without --no-lock, `list` writes a lock. */
 int backup_try_writing(struct backup *backup)
 {
-	struct backup_call call = {
-		.words = WORDS("restic", "unlock"), .purpose = "open the repository", .stall_seconds = TRY_SECONDS};
-	int code = backup_call(backup, call, NULL);
-	call.words = WORDS("restic", "list", "keys");
-	call.purpose = "write to the repository";
-	return code != EXIT_DONE ? code : backup_call(backup, call, NULL);
+	return backup_restic(backup, (struct restic_call){.words = WORDS("list", "keys"),
+	                                                  .purpose = "write to the repository",
+	                                                  .is_quick = true});
 }
 
-static bool is_same_backup(const struct backup_snapshot *a, const struct backup_snapshot *b)
+bool backup_is_same(const struct backup_snapshot *a, const struct backup_snapshot *b)
 {
 	return strcmp(a->id, b->id) == 0 && strcmp(a->origin, b->origin) == 0;
 }
 
-static int verify_parts(struct backup *backup, const struct backup_snapshot *last, const struct backup_snapshot *end)
+void backup_describe(struct json_writer *json, const struct backup_snapshot *last)
 {
-	struct json_iterator iterator;
-	struct slice manifest;
-	struct slice key;
-	struct slice entry;
-	int code = backup_read_manifest(backup, last, &manifest);
-	for (json_iterate(&iterator, manifest); json_next(&iterator, &key, &entry);) {
-		const char *wanted = backup_member(backup, entry, "snapshot");
-		const struct backup_snapshot *part = last + 1;
-		while (part < end && is_same_backup(part, last) && after(part->snapshot, wanted) == NULL)
-			part++;
-		if (part == end || !is_same_backup(part, last))
-			code = backup_fail("the backup %s has lost the volume %s/%s: restic's snapshot %s was removed",
-			                   last->id, backup_member(backup, entry, "job"),
-			                   backup_member(backup, entry, "name"), wanted);
+	struct tm start = {0};
+	json_begin_object(json, NULL);
+	json_write_string(json, "id", last->id);
+	json_write_int(json, "time_ms",
+	               strptime(last->id, "%Y%m%dT%H%M%SZ", &start) != NULL ? timegm(&start) * 1000 : 0);
+	json_write_string(json, "location", "repository");
+	json_write_string(json, "state", last->complete ? "complete" : "incomplete");
+	json_write_uint(json, "volumes", last->volumes);
+	json_write_uint(json, "possibly_inconsistent", last->inconsistent);
+}
+
+int backup_publish_list(struct backup *backup, const struct backup_snapshots *snapshots, const char *origin)
+{
+	struct buffer list = BUFFER_EMPTY;
+	struct json_writer json = {.out = &list};
+	json_begin_array(&json, NULL);
+	for (size_t i = 0, count = 0; i < snapshots->count && count < PUBLISHED_MAX; i++) {
+		if (!snapshots->all[i].is_last || strcmp(snapshots->all[i].origin, origin) != 0)
+			continue;
+		backup_describe(&json, &snapshots->all[i]);
+		json_end_object(&json);
+		count++;
 	}
+	json_end_array(&json);
+	int code = backup_put(backup, BACKUP_KEY_LIST, buffer_string(&list));
+	buffer_finish(&list);
 	return code;
 }
 
-int backup_verify(struct backup *backup)
+static int remove_by(struct backup *backup, const char *const *words)
 {
-	struct backup_snapshots snapshots = {0};
-	unsigned count = 0;
-	unsigned incomplete = 0;
-	int code = backup_read_snapshots(backup, &snapshots);
-	if (code == EXIT_DONE)
-		code = restic(backup, "verify the repository", WORDS("restic", "check", "--no-lock", "--read-data"),
-		              NULL);
-	for (size_t i = 0; i < snapshots.count && code == EXIT_DONE; i++) {
-		count += snapshots.all[i].is_last;
-		incomplete += snapshots.all[i].is_last && !snapshots.all[i].complete;
-		if (snapshots.all[i].is_last)
-			code = verify_parts(backup, &snapshots.all[i], snapshots.all + snapshots.count);
-	}
-	if (code == EXIT_DONE && count == 0)
-		return backup_fail("the repository has no backup; take one with `clusterctl backup run`");
-	if (code == EXIT_DONE && incomplete == count)
-		return backup_fail("the repository's data is intact, but it has no complete backup; see "
-		                   "`clusterctl backup list`");
-	if (code == EXIT_DONE && incomplete > 0)
-		fprintf(stderr, "verified %u backups, of which %u %s incomplete\n", count, incomplete,
-		        incomplete == 1 ? "is" : "are");
-	else if (code == EXIT_DONE)
-		fprintf(stderr, "verified %u backup%s\n", count, count == 1 ? "" : "s");
-	return code;
+	return backup_restic(backup,
+	                     (struct restic_call){.words = words, .purpose = "remove old backups", .deletes = true});
 }
 
 /* Forgets the earlier backups that are incomplete, and the parts of those that were interrupted or have expired. */
 static int forget_leftovers(struct backup *backup, const char *origin, const char *id)
 {
-	const char *words[FORGET_MAX + 3] = {"restic", "forget"};
+	const char *words[FORGET_MAX + 2] = {"forget"};
 	const struct backup_snapshot *kept = NULL;
 	struct backup_snapshots snapshots;
 	size_t count = 0;
 	int code = backup_read_snapshots(backup, &snapshots);
-	for (size_t i = 0; i < snapshots.count && code == EXIT_DONE; i++) {
-		const struct backup_snapshot *one = &snapshots.all[i];
+	for (size_t i = 0; i < snapshots.count && code == EXIT_SUCCESS; i++) {
+		struct backup_snapshot *one = &snapshots.all[i];
 		kept = one->complete ? one : kept;
 		if (strcmp(one->origin, origin) == 0 && strcmp(one->id, id) < 0 &&
-		    (kept == NULL || !is_same_backup(one, kept)))
-			words[2 + count++] = one->snapshot;
+		    (kept == NULL || !backup_is_same(one, kept))) {
+			words[1 + count++] = one->snapshot;
+			one->is_last = false;
+		}
 		if (count == FORGET_MAX || (count > 0 && i + 1 == snapshots.count)) {
-			words[2 + count] = NULL;
-			code = restic(backup, "remove old backups", words, NULL);
+			words[1 + count] = NULL;
+			code = remove_by(backup, words);
 			count = 0;
 		}
 	}
-	return code;
+	return code != EXIT_SUCCESS ? code : backup_publish_list(backup, &snapshots, origin);
 }
 
 int backup_prune(struct backup *backup, const char *origin, const char *id, const char *const *keep)
 {
-	const char *words[32] = {"restic",     "forget", "--host", origin, "--tag", "clusterd,complete",
-	                         "--group-by", "host"};
-	for (size_t count = 8; *keep != NULL && count + 1 < sizeof words / sizeof *words;)
+	const char *words[32] = {"forget", "--host", origin, "--tag", "clusterd,complete", "--group-by", "host"};
+	for (size_t count = 7; *keep != NULL && count + 1 < sizeof words / sizeof *words;)
 		words[count++] = *keep++;
-	int code = restic(backup, "remove old backups", words, NULL);
-	if (code == EXIT_DONE)
+	int code = remove_by(backup, words);
+	if (code == EXIT_SUCCESS)
 		code = forget_leftovers(backup, origin, id);
-	return code != EXIT_DONE ? code : restic(backup, "remove old backups", WORDS("restic", "prune"), NULL);
+	return code != EXIT_SUCCESS ? code : remove_by(backup, WORDS("prune"));
 }

@@ -1,17 +1,13 @@
 /* Keeps tasks stopped while their volumes are copied. The node counts such a stop as a failure, so it must not fall into
  * a rollout. Nor may it follow the previous one so closely that a service loses more than one task at a time. */
-#include "backup.h"
+#include "daemon/backups/run/backup.h"
 
-#include "base/json.h"
 #include "workflow/job.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-#define ACTION(name) CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_##name
 #define RENEW_MS 1000
 #define PATIENCE_MS 300000
 
@@ -47,21 +43,20 @@ static int await_turn(struct backup *backup, const struct backup_volume *volume,
 	const char *request = backup_format(backup, "{\"jobs\":%s,\"task\":%s,\"last\":%s}", jobs,
 	                                    is_shared(volume) ? "null" : volume->task,
 	                                    pause->tasks != NULL ? pause->tasks : "[]");
-	struct client *client = backup->context->client;
 	bool patient = pause->given_up == NULL || strcmp(pause->given_up, jobs) != 0;
-	msec deadline = client_clock(client) + (patient ? PATIENCE_MS : 0);
+	msec deadline = backup_clock() + (patient ? PATIENCE_MS : 0);
 	const char *obstacle;
 	int code;
-	while ((code = backup_query(backup, obstacle_sql, request, &obstacle)) == EXIT_DONE && obstacle[0] != '\0') {
-		if (client_clock(client) >= deadline) {
+	while ((code = backup_query(backup, obstacle_sql, request, &obstacle)) == EXIT_SUCCESS && obstacle[0] != '\0') {
+		if (backup_clock() >= deadline) {
 			pause->given_up = jobs;
 			return backup_fail("cannot stop the task of %s: %s after %d s", volume->label, obstacle,
 			                   PATIENCE_MS / 1000);
 		}
-		client_idle(client, client_clock(client) + 2 * BACKUP_POLL_MS);
+		backup_sleep(2 * BACKUP_POLL_MS);
 	}
 	const char *tasks;
-	if (code == EXIT_DONE && (code = backup_query(backup, tasks_sql, request, &tasks)) == EXIT_DONE)
+	if (code == EXIT_SUCCESS && (code = backup_query(backup, tasks_sql, request, &tasks)) == EXIT_SUCCESS)
 		pause->tasks = tasks;
 	return code;
 }
@@ -76,53 +71,60 @@ static int ask_for_pause(struct backup *backup, const struct backup_volume *volu
 	*ret_running = false;
 	for (json_iterate(&jobs, slice_of(volume->plan.stopped)); json_next(&jobs, &key, &job);) {
 		const char *user = is_shared(volume) ? backup_text(backup, job) : "";
-		if (backup_ask_volume(backup, volume, ACTION(PAUSE), user, &answer) != 0)
-			return report(backup->context);
+		if (backup_ask_volume(backup, volume, VOLUME_ACTION(PAUSE), user, &answer) != 0)
+			return backup_fail("%s", backup->error.text);
 		*ret_running = *ret_running || strcmp(backup_member(backup, answer, "running"), "true") == 0;
 	}
-	return EXIT_DONE;
+	return EXIT_SUCCESS;
 }
 
-/* Renews the pause until it is killed. It writes one byte when the tasks have exited, and fails if one starts again. */
-static int keep_paused(struct backup *backup, const struct backup_volume *volume)
+struct keeper {
+	struct backup *backup;
+	const struct backup_volume *volume;
+};
+
+/* Renews the pause until it is killed, in a process and on a connection of its own, however long the run is blocked. It
+ * writes one byte when the tasks have exited, and fails if one starts again. */
+static int keep_paused(void *context)
 {
-	struct context *context = backup->context;
+	const struct keeper *keeper = context;
 	bool running;
-	for (bool stopped = false; need_client(context) == EXIT_DONE;) {
-		if (ask_for_pause(backup, volume, &running) != EXIT_DONE || (running && stopped))
-			break;
-		if (!running && !stopped && write(STDOUT_FILENO, "", 1) != 1)
-			break;
-		stopped = !running;
-		client_idle(context->client, client_clock(context->client) + (stopped ? RENEW_MS : BACKUP_POLL_MS));
+	keeper->backup->client = NULL;
+	for (bool stopped = false;; stopped = !running) {
+		if (ask_for_pause(keeper->backup, keeper->volume, &running) != EXIT_SUCCESS || (running && stopped) ||
+		    (!running && !stopped && write(STDOUT_FILENO, "", 1) != 1))
+			return EXIT_FAILURE;
+		backup_sleep(running ? BACKUP_POLL_MS : RENEW_MS);
 	}
-	return EXIT_FAILED;
 }
 
 int backup_begin_pause(struct backup *backup, const struct backup_volume *volume, struct backup_pause *pause)
 {
+	static const char *const name[] = {"the pause", NULL};
 	int ends[2];
 	char byte;
 	int code = await_turn(backup, volume, pause);
-	if (code != EXIT_DONE)
+	if (code != EXIT_SUCCESS)
 		return code;
 	if (pipe2(ends, O_CLOEXEC) != 0)
 		return backup_fail("cannot stop the task of %s: %s", volume->label, strerror(errno));
+	struct keeper keeper = {backup, volume};
+	struct program_call call = {.argv = name, .function = keep_paused, .context = &keeper, .output_file = ends[1]};
 	pause->volume = volume;
-	pause->keeper = backup_fork(backup, -1, ends[1], STDERR_FILENO);
-	if (pause->keeper == 0)
-		_exit(keep_paused(backup, volume));
+	code = program_start(&call, &pause->keeper, &backup->error);
 	close(ends[1]);
-	bool stopped = read(ends[0], &byte, 1) == 1;
+	if (code == 0 && read(ends[0], &byte, 1) != 1) {
+		code = program_finish(pause->keeper, NULL, &backup->error);
+		pause->keeper = NULL;
+	}
 	close(ends[0]);
-	return stopped ? EXIT_DONE : backup_fail("cannot stop the task of %s", volume->label);
+	return code == 0 ? EXIT_SUCCESS
+	                 : backup_fail("cannot stop the task of %s: %s", volume->label, backup->error.text);
 }
 
 bool backup_pause_holds(struct backup_pause *pause)
 {
-	if (pause->keeper > 0 && waitpid(pause->keeper, NULL, WNOHANG) != 0)
-		pause->keeper = -1;
-	return pause->keeper > 0;
+	return pause->keeper != NULL && !program_wait(pause->keeper, 0);
 }
 
 void backup_end_pause(struct backup *backup, struct backup_pause *pause)
@@ -130,8 +132,8 @@ void backup_end_pause(struct backup *backup, struct backup_pause *pause)
 	struct slice unused;
 	if (pause->volume == NULL)
 		return;
-	if (backup_pause_holds(pause) && kill(pause->keeper, SIGKILL) == 0)
-		waitpid(pause->keeper, NULL, 0);
-	backup_ask_volume(backup, pause->volume, ACTION(RESUME), "", &unused); /* otherwise the pause expires */
+	program_destroy(pause->keeper);
+	backup_ask_volume(backup, pause->volume, VOLUME_ACTION(RESUME), "", &unused); /* otherwise the pause expires */
+	pause->keeper = NULL;
 	pause->volume = NULL;
 }

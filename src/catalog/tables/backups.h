@@ -1,0 +1,61 @@
+/* What the catalog has about backups to a repository: the names of their keys and of their setting, and the query for the
+ * volumes. The node that takes a backup sends that query to a server, and the leader runs it to find problems. */
+#ifndef CLUSTERD_CATALOG_BACKUPS_H
+#define CLUSTERD_CATALOG_BACKUPS_H
+
+#include "base/buffer.h"
+
+#define BACKUP_KEY_CLUSTER "cluster_backup/cluster"   /* may take backups; a restored cluster has another id */
+#define BACKUP_KEY_ORIGIN "cluster_backup/origin"     /* restic's host name for them; it survives a restore */
+#define BACKUP_KEY_CURRENT "cluster_backup/current"   /* the id of the newest run; in a backup, therefore, its own */
+#define BACKUP_KEY_LIST "cluster_backup/list"         /* what `backup list` shows */
+#define BACKUP_KEY_STORE "cluster_backup/store"       /* the node whose replica of the store was saved last */
+#define BACKUP_KEY_VERIFIED "cluster_backup/verified" /* {time_ms, part} of the last verification that has passed */
+#define BACKUP_KEY_DAMAGE "cluster_backup/damage"     /* what a verification has found, until a full one passes */
+
+/* The digests of the jobs that an administrator has configured. A strict node runs no other. */
+#define BACKUP_APPROVAL_SETTING "backup_approval"
+
+/* clang-format off */
+
+/* One JSON array of the volumes, or of the one that ?1 names as JOB/NAME.TASK; see node/backups/plan.h. The users of a
+ * volume are the jobs that mount it. Their methods are those of their newest versions, so that a change of the setting
+ * needs no restart of their tasks. */
+#define BACKUP_VOLUMES_SQL \
+	"WITH newest AS MATERIALIZED (SELECT p.name, coalesce(active.version, max(p.version)) AS version," \
+	"  active.version IS NOT NULL AS active FROM process AS p LEFT JOIN" \
+	"  (SELECT name, max(version) AS version FROM job WHERE finished_ms IS NULL GROUP BY name) AS active" \
+	"  USING (name) GROUP BY p.name)," \
+	" mount AS MATERIALIZED (SELECT 'all-jobs' AS job," \
+	"  substr(s.setting, length('shared_volume.') + 1) AS volume, n.* FROM newest AS n" \
+	"  JOIN job_setting AS s USING (name, version) WHERE s.setting GLOB 'shared_volume.*'" \
+	"  UNION ALL SELECT DISTINCT v.job, v.name, n.* FROM volume AS v JOIN newest AS n ON n.name = v.job)" \
+	" SELECT json_group_array(json(volume)) FROM (SELECT json_object('job', v.job, 'name', v.name, 'task', v.task," \
+	" 'node', v.node, 'node_id', (SELECT max(id) FROM node WHERE name = v.node AND state = 'alive')," \
+	" 'users', (SELECT json_group_array(json_object('name', m.name, 'active', m.active," \
+	"  'method', json((SELECT e.value FROM job_setting AS s, json_each(s.value) AS e" \
+	"   WHERE s.name = m.name AND s.version = m.version AND s.setting = 'backup' AND e.key = v.name))," \
+	"  'allocation', (SELECT max(a.id) FROM job AS j CROSS JOIN allocation AS a ON a.job = j.id" \
+	"   WHERE j.finished_ms IS NULL AND j.name = m.name AND a.finished_ms IS NULL AND a.state = 'running'" \
+	"   AND iif(v.job = j.name, a.task = v.task, EXISTS (SELECT 1 FROM job_setting WHERE name = j.name" \
+	"    AND version = a.version AND setting = 'shared_volume.' || v.name)))))" \
+	"  FROM mount AS m WHERE m.job = v.job AND m.volume = v.name)) AS volume FROM volume AS v" \
+	" WHERE v.created AND ?1 IN ('', v.job || '/' || v.name || '.' || v.task) ORDER BY v.job, v.task, v.name)"
+
+/* The rows of the key BACKUP_KEY_LIST, newest first. */
+#define BACKUP_LIST_SQL \
+	"SELECT e.key + 1 AS position, e.value ->> 'id' AS id, e.value ->> 'time_ms' AS time_ms," \
+	" e.value ->> 'state' AS state, e.value ->> 'volumes' AS volumes," \
+	" e.value ->> 'possibly_inconsistent' AS possibly_inconsistent" \
+	" FROM kv, json_each(iif(json_valid(kv.value), kv.value, '[]')) AS e" \
+	" WHERE kv.key = '" BACKUP_KEY_LIST "' AND e.type = 'object'"
+
+#define BACKUP_STATEMENTS(X) X(STATEMENT_BACKUP_VOLUMES, BACKUP_VOLUMES_SQL)
+/* clang-format on */
+
+struct catalog;
+
+/* Appends the result of BACKUP_VOLUMES_SQL for all volumes. */
+int catalog_backup_volumes(struct catalog *catalog, struct buffer *out);
+
+#endif

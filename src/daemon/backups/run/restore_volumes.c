@@ -1,0 +1,208 @@
+/* Restores volumes from the repository into a running cluster. It runs in a node's task, or in clusterctl if that has the
+ * repository's password. */
+#include "daemon/backups/run/backup.h"
+
+#define PIECE_SIZE (1U << 20)
+
+struct history {
+	struct backup_snapshots snapshots;
+	const struct backup_snapshot *chosen;
+	struct slice manifest; /* of the chosen backup */
+};
+
+static bool find_entry(struct backup *backup, struct slice manifest, const struct backup_volume *volume,
+                       struct slice *ret_entry)
+{
+	struct json_iterator iterator;
+	struct slice key;
+	for (json_iterate(&iterator, manifest); json_next(&iterator, &key, ret_entry);) {
+		if (strcmp(backup_member(backup, *ret_entry, "job"), volume->job) == 0 &&
+		    strcmp(backup_member(backup, *ret_entry, "name"), volume->name) == 0 &&
+		    strcmp(backup_member(backup, *ret_entry, "task"), volume->task) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* A backup may lack a volume because its node was away, or because it was deleted. The one before it is then used. */
+static int find_copy(struct backup *backup, const struct history *history, const struct backup_volume *volume,
+                     const char **ret_id, struct slice *ret_entry)
+{
+	const struct backup_snapshot *end = history->snapshots.all + history->snapshots.count;
+	struct slice manifest = history->manifest;
+	for (const struct backup_snapshot *one = history->chosen; one < end; one++) {
+		if (!one->is_last || strcmp(one->origin, history->chosen->origin) != 0)
+			continue;
+		if (one != history->chosen && backup_read_manifest(backup, one, &manifest) != EXIT_SUCCESS)
+			return EXIT_FAILURE;
+		*ret_id = one->id;
+		if (find_entry(backup, manifest, volume, ret_entry))
+			return EXIT_SUCCESS;
+	}
+	return backup_fail("no backup up to %s has %s", history->chosen->id, volume->label);
+}
+
+struct import {
+	struct backup_volume volume; /* on the node that gets it */
+	Clusterd__Wire__ContinueVolume next;
+};
+
+/* Sends all but the empty piece that completes the import. That begins late, since a node discards it when it is idle. */
+static int send_archive(struct backup *backup, void *context, struct backup_stream *stream)
+{
+	static char piece[PIECE_SIZE];
+	struct import *import = context;
+	struct slice begun;
+	int code = 0;
+	for (size_t size; code == 0 && (size = backup_read(stream, piece, sizeof piece)) > 0;
+	     import->next.offset += size) {
+		if (import->next.offset == 0 &&
+		    (code = backup_ask_volume(backup, &import->volume, VOLUME_ACTION(IMPORT), "", &begun)) == 0)
+			import->next.transfer = strtoull(backup_member(backup, begun, "transfer"), NULL, 10);
+		if (code == 0)
+			code = backup_ask_patiently(backup,
+			                            BACKUP_REQUEST(CONTINUE_VOLUME, continue_volume, &import->next),
+			                            (struct slice){piece, size});
+	}
+	return code;
+}
+
+/* Does what `volume import` does, with the archive of one of restic's snapshots. */
+static int import_snapshot(struct backup *backup, const struct backup_volume *volume, const char *node,
+                           const char *snapshot)
+{
+	static const char sql[] = "SELECT max(id) FROM node WHERE name = ?1 AND state = 'alive'";
+	static const char path[] = "/" BACKUP_ARCHIVE;
+	struct import import = {*volume, CLUSTERD__WIRE__CONTINUE_VOLUME__INIT};
+	Clusterd__Wire__ChangeVolume change = CLUSTERD__WIRE__CHANGE_VOLUME__INIT;
+	struct slice unused;
+	const char *id;
+	if (backup_query(backup, sql, node, &id) != EXIT_SUCCESS)
+		return EXIT_FAILURE;
+	if (id[0] == '\0')
+		return backup_fail("cannot restore %s: there is no live node named %s; see `clusterctl node status`",
+		                   volume->label, node);
+	import.next.node = import.volume.node_id = strtoull(id, NULL, 10);
+	change.job = BACKUP_FIELD(volume->job);
+	change.name = BACKUP_FIELD(volume->name);
+	change.task = (uint32_t)strtoul(volume->task, NULL, 10);
+	change.move_to = BACKUP_FIELD(node);
+	int code = backup_try_restic(backup,
+	                             (struct restic_call){.words = WORDS("dump", "--no-lock", "--", snapshot, path),
+	                                                  .drain = send_archive,
+	                                                  .context = &import});
+	if (code == 0)
+		code = backup_ask_patiently(backup, BACKUP_REQUEST(CONTINUE_VOLUME, continue_volume, &import.next),
+		                            SLICE(""));
+	if (code == 0)
+		code = backup_ask_volume(backup, &import.volume, VOLUME_ACTION(ADOPT), "", &unused);
+	if (code == 0)
+		code = backup_ask(backup, BACKUP_REQUEST(CHANGE_VOLUME, change_volume, &change), SLICE(""));
+	return code == 0 ? EXIT_SUCCESS : backup_fail("cannot restore %s: %s", volume->label, backup->error.text);
+}
+
+/* `node` may be "", for the node that had it. A skipped volume is only created for the sake of a whole cluster. */
+static int import(struct backup *backup, const struct history *history, const struct backup_volume *volume,
+                  const char *node, bool alone)
+{
+	struct slice entry = SLICE("{}");
+	const char *id = "";
+	int code = find_copy(backup, history, volume, &id, &entry);
+	if (code != EXIT_SUCCESS)
+		return code;
+	bool skipped = strcmp(backup_member(backup, entry, "method"), "skip") == 0;
+	if (skipped && alone)
+		return backup_fail(
+			"the backup %s has skipped %s; name an earlier one from `clusterctl backup list`, or "
+			"let the task start empty with `clusterctl volume forget`",
+			id, volume->label);
+	node = node[0] != '\0' ? node : backup_member(backup, entry, "node");
+	code = import_snapshot(backup, volume, node, backup_member(backup, entry, "snapshot"));
+	if (code == EXIT_SUCCESS && skipped)
+		fprintf(stderr, "created %s empty on %s, because the backup %s has skipped it\n", volume->label, node,
+		        id);
+	else if (code == EXIT_SUCCESS)
+		fprintf(stderr, "restored %s on %s from the %sbackup %s%s\n", volume->label, node,
+		        strcmp(id, history->chosen->id) != 0 ? "earlier " : "", id,
+		        *backup_member(backup, entry, "method") == '\0'
+		                ? "; it was copied live and is possibly inconsistent"
+		                : "");
+	return code;
+}
+
+static int restore_if_missing(struct backup *backup, const struct history *history, const struct backup_volume *volume,
+                              const struct backup_selection *selection)
+{
+	bool alone = selection->volume[0] != '\0';
+	struct slice unused;
+	if (volume->node_id == 0 && selection->node[0] == '\0')
+		return backup_fail("cannot restore %s: its node %s is not alive; start it, or name another with --node",
+		                   volume->label, volume->node);
+	if (volume->node_id == 0)
+		return import(backup, history, volume, selection->node, alone);
+	int code = backup_ask_volume(backup, volume, VOLUME_ACTION(MEASURE), "", &unused);
+	if (code == ERR_NOT_FOUND)
+		return import(backup, history, volume,
+		              alone && selection->node[0] != '\0' ? selection->node : volume->node, alone);
+	if (code != 0)
+		return backup_fail("cannot restore %s: %s", volume->label, backup->error.text);
+	if (alone)
+		return backup_fail(
+			"%s exists on %s, and a restore never overwrites a volume; stop the job and remove it "
+			"with `clusterctl volume delete` first",
+			volume->label, volume->node);
+	fprintf(stderr, "kept %s, which exists on %s\n", volume->label, volume->node);
+	return EXIT_SUCCESS;
+}
+
+/* A restored cluster takes its volumes from the backup that its catalog came from. */
+static int open_history(struct backup *backup, const char *id, struct history *history)
+{
+	const char *origin = "";
+	bool paused = false;
+	int code = id[0] == '\0' ? backup_get(backup, BACKUP_KEY_ORIGIN, &origin) : EXIT_SUCCESS;
+	if (code == EXIT_SUCCESS && id[0] == '\0')
+		code = backup_is_paused(backup, &paused);
+	if (code == EXIT_SUCCESS && paused)
+		code = backup_get(backup, BACKUP_KEY_CURRENT, &id);
+	if (code == EXIT_SUCCESS)
+		code = backup_read_snapshots(backup, &history->snapshots);
+	if (code == EXIT_SUCCESS)
+		code = backup_choose(&history->snapshots, id, origin, &history->chosen);
+	return code != EXIT_SUCCESS ? code : backup_read_manifest(backup, history->chosen, &history->manifest);
+}
+
+static int restore_one(struct backup *backup, const struct history *history, const struct backup_volume *volumes,
+                       size_t count, const struct backup_selection *selection)
+{
+	size_t slash = strcspn(selection->volume, "/");
+	struct backup_volume wanted = {.job = arena_string(&backup->arena, (struct slice){selection->volume, slash}),
+	                               .name = selection->volume + slash + (selection->volume[slash] != '\0'),
+	                               .task = selection->task[0] != '\0' ? selection->task : "0"};
+	wanted.label = backup_format(backup, "volume %s of task %s", selection->volume, wanted.task);
+	for (size_t i = 0; i < count; i++) {
+		if (strcmp(volumes[i].label, wanted.label) == 0)
+			return restore_if_missing(backup, history, &volumes[i], selection);
+	}
+	return import(backup, history, &wanted, selection->node, true);
+}
+
+int backup_restore_volumes(struct backup *backup, const struct backup_selection *selection)
+{
+	struct history history = {0};
+	struct backup_volume *volumes;
+	size_t count;
+	size_t failed = 0;
+	int code = open_history(backup, selection->id, &history);
+	if (code == EXIT_SUCCESS)
+		code = backup_list_volumes(backup, &volumes, &count);
+	if (code != EXIT_SUCCESS)
+		return code;
+	if (selection->volume[0] != '\0')
+		return restore_one(backup, &history, volumes, count, selection);
+	if (count == 0)
+		fprintf(stderr, "the cluster has no volumes; name one of the backup with --volume\n");
+	for (size_t i = 0; i < count; i++)
+		failed += restore_if_missing(backup, &history, &volumes[i], selection) != EXIT_SUCCESS;
+	return failed == 0 ? EXIT_SUCCESS : backup_fail("%zu of %zu volumes were not restored", failed, count);
+}

@@ -1,0 +1,59 @@
+/* See backups.h. */
+#include "node/backups/backups.h"
+
+#include "catalog/tables/backups.h"
+#include "coordinator/problems/list.h"
+#include "coordinator/state/jobs/jobs.h"
+#include "node/backups/plan.h"
+#include "node/node_internal.h"
+#include "workflow/backup_jobs.h"
+
+static bool is_configured(const struct node *node)
+{
+	for (const struct job *job = machine_jobs_named(node->machine); job != NULL; job = job->by_name.next) {
+		if (slice_is(job->definition->name, BACKUP_JOB))
+			return job_kind(job) == JOB_PERIODIC && job->state != JOB_STOPPING;
+	}
+	return false;
+}
+
+static void judge_volumes(struct slice listing, struct problem_list *list)
+{
+	struct arena arena = {0};
+	struct backup_volume *volumes;
+	size_t count = backup_plan_volumes(&arena, listing, &volumes);
+	for (const struct backup_volume *volume = volumes; volume < volumes + count; volume++) {
+		if (volume->plan.doubt == NULL)
+			continue;
+		struct slice subject = slice_of(backup_format_in(&arena, "%s/%s", volume->job, volume->name));
+		problem_remedy(
+			list,
+			problem_add(list, PROBLEM_VOLUME_UNPROTECTED, subject,
+		                    "a backup of the volume may be unusable: %s", volume->plan.doubt),
+			"Give each job that mounts it a method, as in `backup = {%s: stop}`, or in a Compose file "
+			"under `x-clusterd`: stop, a command that dumps it, live or skip. See: clusterctl volume list",
+			volume->name);
+	}
+	arena_finish(&arena);
+}
+
+int backups_find_problems(struct node *node, struct problem_list *list)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct catalog_key key;
+	if (!is_configured(node))
+		return 0;
+	int code = catalog_key_read(node->catalog, SLICE(BACKUP_KEY_DAMAGE), &key, &text);
+	if (code == 1)
+		problem_remedy(
+			list,
+			problem_add(list, PROBLEM_REPOSITORY_DAMAGED, SLICE("repository"),
+		                    "a verification has failed: %s", buffer_string(&text)),
+			"Configure a new repository, or repair this one with restic as the manual's page on backups "
+			"shows, and then verify it. See: clusterctl backup verify");
+	buffer_clear(&text);
+	if (code >= 0 && (code = catalog_backup_volumes(node->catalog, &text)) == 0)
+		judge_volumes(buffer_slice(&text), list);
+	buffer_finish(&text);
+	return code;
+}

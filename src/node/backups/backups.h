@@ -1,0 +1,12 @@
+/* The leader's part in backups. A run itself is a task on some node; see daemon/backups/run. */
+#ifndef CLUSTERD_NODE_BACKUPS_BACKUPS_H
+#define CLUSTERD_NODE_BACKUPS_BACKUPS_H
+
+struct node;
+struct problem_list;
+
+/* Adds a damaged repository, and the volumes that get no reliable copy. A volume that a run could not save needs no rule,
+ * because it fails that run. */
+int backups_find_problems(struct node *node, struct problem_list *list);
+
+#endif

@@ -1,0 +1,185 @@
+/* The commands that have a node do something: they start one of the backup jobs, and follow it. */
+#include "backup.h"
+
+#include "ask.h"
+#include "base/json_writer.h"
+#include "jobs/job_query.h"
+
+#define PIECE_SIZE 65536
+
+/* The job would wait, and then act when nobody expects it any more. */
+int backup_refuse_paused_cluster(struct backup *backup, const char *job)
+{
+	const char *paused;
+	int code = backup_query(backup, "SELECT name FROM setting WHERE name = 'paused' AND value = 'true'", NULL,
+	                        &paused);
+	if (code != EXIT_DONE || paused[0] == '\0')
+		return code;
+	return backup_fail(
+		"the cluster is paused, so it cannot start the job %s; run `clusterctl setting set paused false`%s",
+		job, strcmp(job, BACKUP_TOOL_JOB) == 0 ? ", or pass --repository and --password-file" : "");
+}
+
+const char *backup_request_of(struct backup *backup, const char *const *words)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer json = {.out = &text};
+	json_begin_array(&json, NULL);
+	while (*words != NULL)
+		json_write_string(&json, NULL, *words++);
+	json_end_array(&json);
+	const char *request = arena_string(&backup->arena, buffer_slice(&text));
+	buffer_finish(&text);
+	return request;
+}
+
+/* Prints what is new in the task's standard error. Returns whether there was any. */
+static bool print_messages(struct context *context, Clusterd__Wire__ReadOutput *read)
+{
+	struct reply reply;
+	if (read->allocation == 0 || try_ask_within(context, OBSTACLE_MS, REQUEST_WITH(read_output, read), &reply) != 0)
+		return false;
+	size_t size = fwrite(reply.payload.data, 1, reply.payload.size, stderr);
+	read->offset = (int64_t)(reply.response->output->offset + size);
+	reply_finish(&reply);
+	return size > 0;
+}
+
+/* A task that is lost with its node starts again on another, so the messages may come from several. */
+static int follow(struct backup *backup, const char *name, const char *id)
+{
+	static const char sql[] =
+		"SELECT j.state, j.finished_ms, a.id, a.node, a.state = 'failed' AND a.exit_code = 1, j.error"
+		" FROM job AS j LEFT JOIN allocation AS a ON a.job = j.id"
+		" WHERE j.id = CAST(?1 AS INTEGER) ORDER BY a.id DESC LIMIT 1";
+	struct context *context = context_of(backup);
+	struct waiting waiting = {.context = context, .interval = BACKUP_POLL_MS};
+	Clusterd__Wire__ReadOutput read = CLUSTERD__WIRE__READ_OUTPUT__INIT;
+	struct buffer row = BUFFER_EMPTY;
+	struct buffer told = BUFFER_EMPTY;
+	msec explain_at = backup_clock() + OBSTACLE_MS;
+	int code;
+	read.standard_error = true;
+	read.size = PIECE_SIZE;
+	do {
+		if (query_row(context, sql, &id, 1, &row) != 0) {
+			code = report(context);
+			break;
+		}
+		uint64_t allocation = (uint64_t)json_number(json_at(buffer_slice(&row), 2));
+		read.offset = allocation == read.allocation ? read.offset : 0;
+		read.allocation = allocation;
+		read.node = (uint64_t)json_number(json_at(buffer_slice(&row), 3));
+		while (print_messages(context, &read))
+			continue;
+		if (json_is(json_at(buffer_slice(&row), 0), "pending") && backup_clock() >= explain_at) {
+			explain_at = MSEC_NEVER;
+			tell_any_obstacle(context, strtoull(id, NULL, 10), name, &told);
+			if (told.size > 0)
+				fprintf(stderr,
+				        "To use another node, run `clusterctl backup configure` again with --node.\n");
+		}
+		code = EXIT_DONE;
+	} while (json_number(json_at(buffer_slice(&row), 1)) == 0 &&
+	         (code = wait_more(&waiting, "the job continues in the background")) == EXIT_DONE);
+	struct slice last = buffer_slice(&row);
+	bool explained = read.offset > 0 && json_number(json_at(last, 4)) != 0;
+	if (code == EXIT_DONE && !json_is(json_at(last, 0), "completed"))
+		code = explained ? EXIT_FAILED
+		                 : backup_fail("job %s is %s%s%s", id, json_keep(&backup->arena, json_at(last, 0)),
+		                               json_kind(json_at(last, 5)) == JSON_STRING ? ": " : "",
+		                               json_keep(&backup->arena, json_at(last, 5)));
+	buffer_finish(&told);
+	buffer_finish(&row);
+	return code;
+}
+
+int backup_dispatch(struct backup *backup, const char *job, const char *const *request)
+{
+	const char *words[] = {request != NULL ? backup_request_of(backup, request) : NULL};
+	struct reply reply;
+	const char *found;
+	int code = backup_query(backup, "SELECT name FROM process WHERE name = ?1", job, &found);
+	if (code == EXIT_DONE && found[0] == '\0')
+		return backup_fail("no repository is configured; see `clusterctl backup configure --help`");
+	if (code == EXIT_DONE)
+		code = backup_refuse_paused_cluster(backup, job);
+	if (code == EXIT_DONE)
+		code = ask(context_of(backup),
+		           REQUEST(dispatch_job, DispatchJob, .name = unconst(job), .words = unconst(words),
+		                   .n_words = request != NULL),
+		           &reply);
+	if (code != EXIT_DONE)
+		return code;
+	const char *id = backup_format(backup, "%llu", (unsigned long long)started_id(reply.response->started));
+	reply_finish(&reply);
+	return follow(backup, job, id);
+}
+
+int backup_run_tool(struct backup *backup, const char *const *request)
+{
+	if (flag_value(arguments_of(backup), "--password-file") == NULL)
+		return backup_dispatch(backup, BACKUP_TOOL_JOB, request);
+	backup_fail("--password-file needs --repository");
+	return EXIT_USAGE;
+}
+
+static int run(struct backup *backup)
+{
+	bool paused = false;
+	int code = backup_is_paused(backup, &paused);
+	if (code != EXIT_DONE)
+		return code;
+	return paused ? backup_fail(BACKUP_PAUSED_TEXT) : backup_dispatch(backup, BACKUP_JOB, NULL);
+}
+
+static int verify(struct backup *backup)
+{
+	if (flag_value(arguments_of(backup), "--repository") == NULL)
+		return backup_run_tool(backup, WORDS("verify"));
+	int code = backup_use_repository(backup);
+	return code != EXIT_DONE ? code : backup_verify(backup);
+}
+
+static int resume(struct backup *backup)
+{
+	const char *schedule;
+	const char *cluster;
+	int code = backup_query(backup, BACKUP_SCHEDULE_SQL, NULL, &schedule);
+	if (code == EXIT_DONE && schedule[0] == '\0')
+		return backup_fail("no backups are scheduled; see `clusterctl backup configure --help`");
+	if (code == EXIT_DONE)
+		code = backup_status(backup, "cluster", &cluster);
+	if (code == EXIT_DONE)
+		code = backup_put(backup, BACKUP_KEY_CLUSTER, cluster);
+	if (code == EXIT_DONE)
+		code = backup_command(backup,
+		                      (struct backup_command){.command = "job resume", .words = WORDS(schedule)});
+	return code;
+}
+
+int run_backup_run(struct context *context, const struct arguments *arguments)
+{
+	return backup_with(context, arguments, run);
+}
+
+int run_backup_verify(struct context *context, const struct arguments *arguments)
+{
+	return backup_with(context, arguments, verify);
+}
+
+int run_backup_resume(struct context *context, const struct arguments *arguments)
+{
+	return backup_with(context, arguments, resume);
+}
+
+/* A daemon of release 0.4 runs this, until it is restarted after an upgrade. */
+int run_backup_task(struct context *context, const struct arguments *arguments)
+{
+	const char *socket = getenv("CLUSTERD_SOCKET");
+	const char *allocation = getenv("CLUSTERD_ALLOCATION");
+	(void)context;
+	if (socket == NULL || allocation == NULL)
+		return backup_fail("`backup task` is only for the jobs that `backup configure` creates");
+	return backup_task(socket, allocation, arguments->values[0], false);
+}
