@@ -1,4 +1,5 @@
 #include "sim/sim_builds.h"
+#include "sim/sim_projects.h"
 #include "sim/sim_client.h"
 #include "sim/sim_code.h"
 #include "sim/sim_jobs.h"
@@ -154,6 +155,9 @@ static void take_answer(struct sim *sim, struct sim_client *client, struct clien
 		break;
 	case REQUEST_BUILDS:
 		builds_answer(sim, response, payload);
+		break;
+	case REQUEST_PROJECTS:
+		projects_answer(sim, response, payload);
 		break;
 	case REQUEST_ASKS:
 		asks_answer(sim, response, payload);

@@ -1,5 +1,6 @@
 #include "sim/sim_audit.h"
 #include "sim/sim_builds.h"
+#include "sim/sim_projects.h"
 #include "sim/sim_chunks.h"
 #include "sim/sim_jobs.h"
 #include "sim/sim_queues.h"
@@ -223,6 +224,7 @@ void audit_catalog(struct server *server)
 	chunks_audit(server->sim, database);
 	asks_audit(server->sim, database);
 	builds_audit(server->sim, database);
+	projects_audit(server->sim, database);
 	retries_audit(server->sim, database);
 	jobs_audit_always(server->sim, database);
 	topics_audit_always(server->sim, database);

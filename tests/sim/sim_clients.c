@@ -1,4 +1,5 @@
 #include "sim/sim_builds.h"
+#include "sim/sim_projects.h"
 #include "sim/sim_client.h"
 #include "sim/sim_code.h"
 #include "sim/sim_queues.h"
@@ -230,6 +231,9 @@ static void fill(struct sim *sim, const struct client_request *request, struct r
 	case REQUEST_BUILDS:
 		builds_fill(request, message, &sim->scratch);
 		break;
+	case REQUEST_PROJECTS:
+		projects_fill(request, message);
+		break;
 	case REQUEST_ASKS:
 		asks_fill(request, message);
 		break;
@@ -245,7 +249,7 @@ static void fill(struct sim *sim, const struct client_request *request, struct r
 static void send_request(struct sim *sim, struct sim_client *client, struct client_request *request)
 {
 	static const char *const words[] = {"start", "signal", "cancel", "retry", "register", "setting", "retries", "asks",
-	                                    "builds", "register job",
+	                                    "builds", "project", "register job",
 	                                    "run job", "dispatch job", "stop job", "scale job", "rollout", "eligibility", "drain"};
 	_Static_assert(sizeof words / sizeof words[0] == REQUEST_DRAIN + 1, "each kind of request needs a word");
 	Clusterd__Wire__Request message = CLUSTERD__WIRE__REQUEST__INIT;
@@ -398,7 +402,7 @@ static void want(struct sim *sim, struct sim_client *client)
 		request_add(client, REQUEST_REGISTER, NULL)->number = FLOWS_SCOPED_SOURCE;
 		return;
 	}
-	if (asks_want(sim, client) || builds_want(sim, client) || retries_want(sim, client) ||
+	if (asks_want(sim, client) || builds_want(sim, client) || retries_want(sim, client) || projects_want(sim, client) ||
 	    (sim_chance(sim, 40) && jobs_want(sim, client)))
 		return;
 	for (struct flow_run *run = client->runs; run != NULL; run = run->next_own) {
@@ -421,7 +425,7 @@ static bool all_done(const struct sim *sim, const struct sim_client *client)
 {
 	if (client->runs_wanted > 0 || client->session == 0 || open_requests(client) > 0 || jobs_wait(sim, client) ||
 	    retries_busy(client) ||
-	    asks_busy(client) || builds_busy(client))
+	    asks_busy(client) || builds_busy(client) || projects_busy(client))
 		return false;
 	for (const struct flow_run *run = client->runs; run != NULL; run = run->next_own) {
 		if (!run->ended)

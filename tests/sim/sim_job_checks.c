@@ -1,4 +1,5 @@
 #include "sim/sim_builds.h"
+#include "sim/sim_projects.h"
 #include "sim/sim_due.h"
 #include "sim/sim_jobs.h"
 #include "sim/sim_retries.h"
@@ -327,7 +328,7 @@ static void check_jobs(struct sim *sim, sqlite3 *database)
 	sqlite3_finalize(statement);
 	statement = audit_prepare(sim, database,
 		"SELECT count(*) FROM job WHERE parent IS NULL AND instance IS NULL AND name NOT IN ('" RETRIES_SCHEDULE "', '"
-		BUILDS_JOB "')");
+		BUILDS_JOB "', " PROJECT_JOB_NAMES ")");
 	audit_row(sim, database, statement);
 	if ((uint64_t)sqlite3_column_int64(statement, 0) != count) /* beside runs of periodic ones, and calls */
 		sim_fail(sim, "there are %" PRIu64 " jobs, and %" PRIu64 " were begun", (uint64_t)sqlite3_column_int64(statement, 0),

@@ -1,4 +1,5 @@
 #include "sim/sim_builds.h"
+#include "sim/sim_projects.h"
 #include "sim/sim_jobs.h"
 #include "sim/pages.h"
 #include "sim/sim_bugs.h"
@@ -41,6 +42,7 @@ const char *const sim_plant_names[PLANT_COUNT] = {
 	"report-once", "stop-untold", "tasks-kept", "task-again", "code-lost",
 	"group-unknown", "barrier-early", "group-alone", "late-group-kept", "drain-forgotten", "due-twice", "overlap-ignored",
 	"min-healthy-ignored", "lost-at-once", "fence-forgotten", "volume-shared", "build-released",
+	"project-partial", "old-version-ready",
 	"equals-put-out", "room-twice", "share-ignored", "room-unnoticed", "wait-forgotten",
 	"session-cut-short", "owned-kept", "secret-not-asked", "lookup-old", "watch-gap", "keeper-stays", "list-unsettled",
 	"version-early", "jump-ages-history", "time-stays-ahead", "tables-changed",
@@ -159,6 +161,7 @@ static void explain(struct sim *sim)
 			audit_end(sim->servers[i]);
 	}
 	builds_check_rest(sim);
+	projects_check_rest(sim);
 	jobs_explain(sim);
 	topics_explain(sim);
 }

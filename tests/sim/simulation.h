@@ -94,6 +94,8 @@ enum sim_plant {
 	PLANT_FENCE_FORGOTTEN,    /* a fenced task of a failed node is replaced before its lease has ended */
 	PLANT_VOLUME_SHARED,      /* a task with a volume is replaced before it has stopped */
 	PLANT_BUILD_RELEASED,     /* a build is released although an instance needs it */
+	PLANT_PROJECT_PARTIAL,    /* a change to a project is stored without one of its services */
+	PLANT_OLD_VERSION_READY,  /* a migration starts because the outgoing database is healthy */
 	PLANT_EQUALS_PUT_OUT,     /* who is no lower makes room, too */
 	PLANT_ROOM_TWICE,         /* what a node has is given by a new leader as if nothing were taken */
 	/* Of the scheduler. */

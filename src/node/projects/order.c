@@ -64,12 +64,15 @@ static enum verdict judge_job(const struct node *node, const struct project_serv
 	return job_has_healthy_task(node, job) ? READY : AWAITS_JOB;
 }
 
-static enum verdict judge_need(const struct node *node, const struct project_service *needed, bool ready)
+static enum verdict judge_need(const struct node *node, const struct project_service *needed, bool ready, bool updates)
 {
 	if (needed->state == STEP_WAITING)
 		return AWAITS_STEP;
 	if (needed->state != STEP_DONE || project_step_stops(needed))
 		return FAILED;
+	if ((needed->step == STEP_START || needed->step == STEP_RESTART) && needed->target > 0 &&
+	    needed->version != needed->target && updates)
+		return FAILED; /* Its update has failed, and it has been restarted with its old version since. */
 	return judge_job(node, needed, ready);
 }
 
@@ -91,7 +94,8 @@ static enum verdict judge_start(const struct node *node, const struct project *p
 		const struct project_service *needed = project_service_of(project, definition->job->needs[i]);
 		if (needed == NULL || needed->entry < service->entry)
 			continue;
-		enum verdict one = judge_need(node, needed, (definition->job->started_needs >> i & 1) == 0);
+		enum verdict one = judge_need(node, needed, (definition->job->started_needs >> i & 1) == 0,
+		                              project_step_updates(service));
 		if (one > verdict && (one != FAILED || project_step_updates(service)))
 			verdict = one;
 		*ret_failed = needed->name;
