@@ -36,6 +36,7 @@ enum job_action {
 	JOB_ACTION_PRUNE,         /* `job_name`; `task` is the number of versions to keep */
 	JOB_ACTION_END_AWAITING,  /* `node_name`: see state/jobs/awaited_nodes.h */
 	JOB_ACTION_CORRECT_BUILD, /* since version 6: `job`, `build`, and as `text` the `env` of RolloutJob */
+	JOB_ACTION_CREATE_VOLUME, /* since version 6: as JOB_ACTION_ASSIGN_VOLUME */
 	JOB_ACTION_END,
 };
 

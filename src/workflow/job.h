@@ -103,7 +103,13 @@ struct job_volume {
 	bool read_only;
 	bool copy;         /* while it is empty, it is filled from the image */
 	struct slice seed; /* the file or directory in `files` with which it starts; empty: none */
+	bool has_import;   /* the mount has `import`, which may be empty */
+	struct slice import;  /* the upload that the volume gets before the task starts (process/volume_import.h) */
+	struct slice subpath; /* the part of the volume that is mounted; empty: all */
 };
+
+#define VOLUME_IMPORT_SIZE_MAX 63U
+bool volume_import_is_valid(struct slice name);
 
 /* A volume is identified by a job's name, its own name and a task's number. A shared one has this in place of the job's
  * name, which no job can have, and the number 0. */

@@ -114,6 +114,7 @@ enum {
 	FEATURE_REGISTRY_LOGINS = 6,
 	FEATURE_RELEASED_FILES = 6, /* a released build keeps no list of files */
 	FEATURE_SCHEDULE_STOPS = 6, /* stopping a worker job stops the schedules that its workflows declare */
+	FEATURE_VOLUME_IMPORTS = 6, /* `import` and `path` of a mount, `volume create`, and `backup` of a host path */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

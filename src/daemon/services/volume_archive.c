@@ -4,12 +4,14 @@
 #include "base/memory.h"
 #include "executor/tasks/volume_files.h"
 #include "process/program.h"
+#include "process/volume_import.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define PIECE_SIZE (1U << 20)
@@ -26,6 +28,8 @@
 struct volume_archive {
 	char *path;
 	char *staging; /* NULL: an export */
+	char *import;  /* of an upload; otherwise NULL */
+	bool sync;
 	bool live;
 	struct program *tar; /* NULL: it has exited */
 	int exit_code;
@@ -101,6 +105,29 @@ int volume_archive_import(const char *path, const char *staging, struct volume_a
 	             ret_archive, error);
 }
 
+/* Only the daemon can enter `staging`, so nobody can use a device or setuid file before volume_import_seal. */
+int volume_archive_upload(const char *path, const char *staging, const char *import, bool sync,
+                          struct volume_archive **ret_archive, struct error *error)
+{
+	char *content = mem_format("%s/" IMPORT_CONTENT, staging);
+	/* clang-format off */
+	const char *const argv[] = {"tar", "--extract", "--file=-", "--numeric-owner", "--ignore-zeros", "-p",
+	                            "--xattrs", "--xattrs-include=user.*", "--xattrs-include=system.posix_acl_*",
+	                            "--warning=none", "--warning=xattr-write", "-C", content, NULL};
+	/* clang-format on */
+	int code = volume_make_parents(path, error);
+	if (code == 0 && (code = volume_create(staging, error)) == 0 && (code = volume_create(content, error)) == 0) {
+		chmod(content, 0755); /* unless the archive has an entry for it */
+		code = start((struct volume_archive){.path = volume_import_path(path, slice_of(import)),
+		                                     .staging = mem_string(staging),
+		                                     .import = mem_string(import),
+		                                     .sync = sync},
+		             argv, ret_archive, error);
+	}
+	mem_free(content);
+	return code;
+}
+
 static int await_exit(struct volume_archive *archive, struct error *error)
 {
 	struct error failure;
@@ -154,7 +181,11 @@ static int write_piece(struct volume_archive *archive, struct slice data, struct
 	if (code == 0 && archive->lost_attribute != NULL)
 		code = error_set(error, ERR_IO, "the node's user or file system cannot keep an attribute of a file: %s",
 		                 archive->lost_attribute);
-	return code == 0 ? volume_install(archive->staging, archive->path, error) : code;
+	if (code == 0 && archive->import != NULL)
+		code = volume_import_seal(archive->staging, archive->import, archive->sync, error);
+	if (code == 0)
+		code = volume_install(archive->staging, archive->path, error);
+	return code == ERR_CONFLICT && archive->import != NULL ? 0 : code; /* another client has sent the same */
 }
 
 int volume_archive_step(struct volume_archive *archive, uint64_t offset, struct buffer *data, struct error *error)
@@ -184,6 +215,7 @@ void volume_archive_destroy(struct volume_archive *archive)
 	if (archive->staging != NULL)
 		volume_remove(archive->staging, NULL);
 	buffer_finish(&archive->withheld);
+	mem_free(archive->import);
 	mem_free(archive->staging);
 	mem_free(archive->path);
 	mem_free(archive);

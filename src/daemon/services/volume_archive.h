@@ -13,6 +13,9 @@ int volume_archive_export(const char *path, bool live, struct volume_archive **r
 /* `staging` is created, on the volume's file system. */
 int volume_archive_import(const char *path, const char *staging, struct volume_archive **ret_archive,
                           struct error *error);
+/* The same for an upload (process/volume_import.h), of which the archive's sender need not be trusted. */
+int volume_archive_upload(const char *path, const char *staging, const char *import, bool sync,
+                          struct volume_archive **ret_archive, struct error *error);
 /* Moves the piece at `offset`: an export replaces `data` with it, and an import takes it from there. An empty piece
  * ends the stream. After that, or after an error, the archive can only be destroyed. */
 int volume_archive_step(struct volume_archive *archive, uint64_t offset, struct buffer *data, struct error *error);

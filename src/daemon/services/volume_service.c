@@ -10,26 +10,31 @@
 #include "executor/tasks/volume_files.h"
 #include "executor/tasks/volume_records.h"
 #include "net/jobs.h"
+#include "process/volume_import.h"
 
 #include <dirent.h>
 #include <errno.h>
+#include <glob.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #define ACTION(name) CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_##name
 #define TRANSFERS_MAX 8
 #define QUEUE_MAX 64
-#define IDLE_MS 60000           /* a transfer that its client does not continue is discarded after this */
-#define TEMPORARY ".temporary-" /* in the directory of volumes */
+#define IDLE_MS 60000                       /* a transfer that its client does not continue is discarded after this */
+#define TEMPORARY ".temporary-"             /* in the directory of volumes */
+#define UPLOAD_KEPT_SECONDS (7 * 24 * 3600) /* if no task has asked for it */
 
 struct volume_transfer {
 	uint64_t id;
 	struct volume_archive *archive; /* NULL: this slot is free */
 	int hold;                       /* of an export that no task may disturb; otherwise -1 */
+	bool is_upload;
 	msec used;
 };
 
@@ -63,6 +68,9 @@ struct errand {
 	char *temporary;
 	uint32_t action;
 	bool live;
+	char import[VOLUME_IMPORT_SIZE_MAX + 1];
+	bool sync;
+	bool compare;
 	uint64_t transfer;
 	uint64_t offset;
 	struct buffer data; /* the payload of the request, and then of the response */
@@ -122,8 +130,62 @@ static int adopt(struct errand *errand)
 	return volume_record_write(errand->path, &record, &errand->error);
 }
 
+static int describe_import(struct errand *errand)
+{
+	struct json_writer json = {.out = &errand->data};
+	char applied[IMPORT_NAME_SIZE];
+	volume_import_applied(errand->path, applied);
+	int changed = errand->compare || applied[0] == '\0' ? volume_import_changed(errand->path, &errand->error) : 0;
+	json_begin_object(&json, NULL);
+	json_write_string(&json, "applied", applied);
+	json_write_bool(&json, "uploaded", volume_import_find(errand->path, slice_of(errand->import)) != IMPORT_ABSENT);
+	json_write_bool(&json, "changed", changed > 0);
+	json_end_object(&json);
+	return changed < 0 ? changed : 0;
+}
+
+static int find_path(struct errand *errand)
+{
+	struct json_writer json = {.out = &errand->data};
+	json_begin_object(&json, NULL);
+	json_write_uint(&json, "node", errand->service->member);
+	json_write_bool(&json, "exists", access(errand->path, F_OK) == 0 || errno == EACCES);
+	json_end_object(&json);
+	return 0;
+}
+
+/* `volumes` is the path of one, or a pattern. */
+static void remove_uploads(const char *volumes, const char *suffix, time_t age)
+{
+	char *pattern = mem_format("%s%s", volumes, suffix);
+	glob_t found = {0};
+	struct stat status;
+	glob(pattern, GLOB_NOSORT | GLOB_NOESCAPE, NULL, &found);
+	for (size_t i = 0; i < found.gl_pathc; i++) {
+		if (lstat(found.gl_pathv[i], &status) == 0 && (age == 0 || time(NULL) - status.st_mtime > age))
+			volume_remove(found.gl_pathv[i], NULL);
+	}
+	globfree(&found);
+	mem_free(pattern);
+}
+
+static int report_missing(struct errand *errand)
+{
+	return error_set(&errand->error, ERR_NOT_FOUND, "the volume is missing: its node has no directory %s",
+	                 errand->path);
+}
+
+/* A volume that no task has used may have uploads. */
+static int delete_missing(struct errand *errand)
+{
+	remove_uploads(errand->path, IMPORT_UPLOAD "*", 0);
+	return report_missing(errand);
+}
+
 static int empty_deleted(struct errand *errand)
 {
+	remove_uploads(errand->path, IMPORT_UPLOAD "*", 0);
+	remove_uploads(errand->path, IMPORT_ACTIVE, 0);
 	return volume_remove(errand->temporary, &errand->error);
 }
 
@@ -145,6 +207,10 @@ static int begin_transfer(struct errand *errand)
 		                 "the node is already transferring %d volumes; try again later", TRANSFERS_MAX);
 	*transfer = (struct volume_transfer){.id = errand->transfer, .hold = errand->hold, .used = errand->now};
 	buffer_format(&errand->data, "{\"transfer\":%" PRIu64 "}", transfer->id);
+	transfer->is_upload = errand->action == ACTION(UPLOAD);
+	if (transfer->is_upload)
+		return volume_archive_upload(errand->path, errand->temporary, errand->import, errand->sync,
+		                             &transfer->archive, &errand->error);
 	if (errand->action == ACTION(IMPORT))
 		return volume_archive_import(errand->path, errand->temporary, &transfer->archive, &errand->error);
 	int code = volume_archive_export(errand->path, errand->live, &transfer->archive, &errand->error);
@@ -157,7 +223,8 @@ static int continue_transfer(struct errand *errand)
 {
 	for (size_t i = 0; i < TRANSFERS_MAX; i++) {
 		struct volume_transfer *transfer = &errand->service->transfers[i];
-		if (transfer->archive == NULL || transfer->id != errand->transfer)
+		if (transfer->archive == NULL || transfer->id != errand->transfer ||
+		    transfer->is_upload != (errand->action == ACTION(UPLOAD)))
 			continue;
 		int code = volume_archive_step(transfer->archive, errand->offset, &errand->data, &errand->error);
 		bool over = code != 0 || errand->data.size == 0;
@@ -193,6 +260,7 @@ static int sweep(struct errand *errand)
 	}
 	if (directory != NULL)
 		closedir(directory);
+	remove_uploads(service->directory, "/" SHARED_VOLUME_JOB "/*" IMPORT_UPLOAD "*", UPLOAD_KEPT_SECONDS);
 	return 0;
 }
 
@@ -314,10 +382,51 @@ static int prepare(struct errand *errand, const Clusterd__Wire__VolumeFiles *bod
 		               : error_set(error, ERR_CONFLICT,
 		                           "the node already has %s; remove it with `clusterctl volume delete` first",
 		                           errand->path);
-	if (!volume_exists(errand->path))
-		return error_set(error, ERR_NOT_FOUND, "the volume is missing: its node has no directory %s",
-		                 errand->path);
+	if (!volume_exists(errand->path)) {
+		errand->work = action == ACTION(DELETE) ? delete_missing : report_missing;
+		return 0;
+	}
 	return action == ACTION(DELETE) || (action == ACTION(EXPORT) && !errand->live) ? take_volume(errand, body) : 0;
+}
+
+/* An upload is applied by renaming its files. */
+static bool is_on_other_disk(const char *path, const char *directory)
+{
+	struct stat volume;
+	struct stat volumes;
+	return stat(path, &volume) == 0 && stat(directory, &volumes) == 0 && volume.st_dev != volumes.st_dev;
+}
+
+static int prepare_for_writer(struct errand *errand, const Clusterd__Wire__VolumeFiles *body)
+{
+	struct volume_service *service = errand->service;
+	struct error *error = &errand->error;
+	bool uploads = body->action == ACTION(UPLOAD);
+	if (body->action == ACTION(FIND_PATH)) {
+		errand->work = find_path;
+		errand->path = mem_string(body->host_path);
+		return 0;
+	}
+	if (!uploads && body->action != ACTION(IMPORT_STATE))
+		return error_set(error, ERR_INVALID, "unknown volume action %u", body->action);
+	if (!volume_name_is_valid(slice_of(body->name)) ||
+	    ((uploads || body->import[0] != '\0') && !volume_import_is_valid(slice_of(body->import))))
+		return error_set(
+			error, ERR_INVALID,
+			"the name of a volume has up to %u letters, digits, _ and -, and that of an import up to %u",
+			VOLUME_NAME_SIZE_MAX, VOLUME_IMPORT_SIZE_MAX);
+	errand->action = body->action;
+	errand->work = uploads ? begin_transfer : describe_import;
+	errand->sync = body->sync;
+	errand->compare = body->compare;
+	errand->transfer = service->next_id++;
+	errand->path = volume_path(service->directory, SLICE(SHARED_VOLUME_JOB), slice_of(body->name), 0);
+	errand->temporary = mem_format("%s/%s%" PRIu64, service->directory, service->prefix, errand->transfer);
+	snprintf(errand->import, sizeof errand->import, "%s", body->import);
+	if (uploads && is_on_other_disk(errand->path, service->directory))
+		return error_set(error, ERR_UNSUPPORTED, "%s is on another file system than the node's volume-dir",
+		                 errand->path);
+	return 0;
 }
 
 int volume_service_request(struct volume_service *service, uint64_t connection, uint32_t stream,
@@ -335,8 +444,12 @@ int volume_service_request(struct volume_service *service, uint64_t connection, 
 	errand->answers = true;
 	errand->connection = connection;
 	errand->stream = stream;
-	if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_CONTINUE_VOLUME) {
-		errand->work = continue_transfer;
+	bool uploads = request->body_case == CLUSTERD__WIRE__REQUEST__BODY_CONTINUE_UPLOAD;
+	if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_PREPARE_VOLUME) {
+		errand->code = prepare_for_writer(errand, request->prepare_volume);
+	} else if (uploads || request->body_case == CLUSTERD__WIRE__REQUEST__BODY_CONTINUE_VOLUME) {
+		errand->work = continue_transfer; /* the two requests share a union */
+		errand->action = uploads ? ACTION(UPLOAD) : ACTION(IMPORT);
 		errand->transfer = request->continue_volume->transfer;
 		errand->offset = request->continue_volume->offset;
 		buffer_append_slice(&errand->data, payload);

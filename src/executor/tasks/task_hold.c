@@ -26,7 +26,8 @@ static void keep_check(struct arena *arena, const struct job_check *check, struc
 	ret_check->path = keep(arena, check->path);
 	ret_check->exec = arena_alloc(arena, (check->exec_count + (size_t)1) * sizeof *ret_check->exec);
 	for (uint32_t i = 0; i < check->exec_count; i++)
-		ret_check->exec[i] = (struct command_word){keep(arena, check->exec[i].literal), check->exec[i].param, NULL};
+		ret_check->exec[i] = (struct command_word){keep(arena, check->exec[i].literal), check->exec[i].param,
+		                                           NULL};
 }
 
 static void keep_lists(struct arena *arena, const struct allocation_order *order, struct allocation_order *kept)
@@ -35,7 +36,8 @@ static void keep_lists(struct arena *arena, const struct allocation_order *order
 	struct process_file *files = arena_alloc(arena, (order->file_count + (size_t)1) * sizeof *files);
 	struct job_port *ports = arena_alloc(arena, (order->port_count + (size_t)1) * sizeof *ports);
 	for (uint32_t i = 0; i < order->env_count; i++)
-		env[i] = (struct process_variable){keep(arena, order->env[i].name), keep(arena, order->env[i].value), NULL};
+		env[i] = (struct process_variable){keep(arena, order->env[i].name), keep(arena, order->env[i].value),
+		                                   NULL};
 	for (uint32_t i = 0; i < order->file_count; i++)
 		files[i] = (struct process_file){keep(arena, order->files[i].path), keep(arena, order->files[i].hash),
 		                                 order->files[i].mode};
@@ -47,6 +49,8 @@ static void keep_lists(struct arena *arena, const struct allocation_order *order
 		volumes[i].name = keep(arena, volumes[i].name);
 		volumes[i].path = keep(arena, volumes[i].path);
 		volumes[i].seed = volumes[i].seed.size != 0 ? keep(arena, volumes[i].seed) : SLICE("");
+		volumes[i].import = volumes[i].import.size != 0 ? keep(arena, volumes[i].import) : SLICE("");
+		volumes[i].subpath = volumes[i].subpath.size != 0 ? keep(arena, volumes[i].subpath) : SLICE("");
 	}
 	kept->volumes = volumes;
 	kept->env = env;

@@ -13,7 +13,7 @@
 
 #define MARK_PATH "%s/backup-stop" /* an empty file in the task's directory */
 
-static void stop_for_backup(struct task *task)
+void task_stop_for_copy(struct task *task)
 {
 	char path[PATH_MAX];
 	if (task->stopping)
@@ -40,7 +40,7 @@ bool allocations_stop_for_backup(struct allocations *allocations, struct slice j
 	for (struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
 		if (task->supervised != NULL && (index == EVERY_TASK || task->facts.task == index) &&
 		    slice_equal(task->facts.volume_job, job)) {
-			stop_for_backup(task);
+			task_stop_for_copy(task);
 			running = true;
 		}
 	}

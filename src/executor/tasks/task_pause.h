@@ -11,6 +11,7 @@
 bool allocations_stop_for_backup(struct allocations *allocations, struct slice job, uint32_t index);
 
 struct task;
+void task_stop_for_copy(struct task *task); /* the same for one task */
 /* Whether that function has stopped the task, possibly in an earlier daemon. */
 bool task_is_backup_stop(const struct task *task);
 

@@ -3,9 +3,11 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "executor/tasks/allocations_internal.h"
+#include "executor/tasks/task_pause.h"
 #include "executor/tasks/volume_files.h"
 #include "executor/tasks/volume_records.h"
 #include "process/strays.h"
+#include "process/volume_import.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -30,13 +32,20 @@ static bool has_writer(const struct allocations *allocations, struct slice job, 
 	return false;
 }
 
+static bool runs_with(const struct task *task, struct slice shared_volume)
+{
+	for (uint32_t i = 0; task->supervised != NULL && i < task->facts.shared_volume_count; i++) {
+		if (slice_equal(task->facts.shared_volumes[i], shared_volume))
+			return true;
+	}
+	return false;
+}
+
 bool allocations_use_volume(const struct allocations *allocations, struct slice job, struct slice name, uint32_t index)
 {
 	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
-		for (uint32_t i = 0; task->supervised != NULL && i < task->facts.shared_volume_count; i++) {
-			if (slice_is(job, SHARED_VOLUME_JOB) && slice_equal(task->facts.shared_volumes[i], name))
-				return true;
-		}
+		if (slice_is(job, SHARED_VOLUME_JOB) && runs_with(task, name))
+			return true;
 	}
 	return has_writer(allocations, job, index);
 }
@@ -94,7 +103,11 @@ static bool is_unavailable(struct task *task, const struct allocation_order *ord
 	task->wait = TASK_WAIT_NONE;
 	for (uint32_t i = 0; i < order->volume_count && task->wait == TASK_WAIT_NONE; i++) {
 		char *path = path_of(task, order, i);
-		task->wait = check_volume(task, path, (order->created_volumes >> i & 1) != 0);
+		struct slice import = order->volumes[i].import;
+		/* An upload that went to another node must not be replaced by an empty directory. */
+		bool lacks_upload = import.size != 0 && !volume_exists(path) &&
+		                    volume_import_find(path, import) == IMPORT_ABSENT;
+		task->wait = check_volume(task, path, (order->created_volumes >> i & 1) != 0 || lacks_upload);
 		describe_wait(task, path);
 		mem_free(path);
 	}
@@ -104,12 +117,54 @@ static bool is_unavailable(struct task *task, const struct allocation_order *ord
 	return task->wait != TASK_WAIT_NONE;
 }
 
+/* Activates the upload that any starting task names for a volume, so that an old version which restarts cannot keep a
+ * new one waiting. Returns false if running tasks must exit first. */
+static bool activate_import(struct allocations *allocations, struct slice name, const char *path)
+{
+	struct slice import = SLICE("");
+	bool is_used = false;
+	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
+		const struct allocation_order *order = task->supervised == NULL && task->hold != NULL
+		                                               ? &task->hold->order
+		                                               : NULL;
+		for (uint32_t i = 0; order != NULL && i < order->volume_count; i++) {
+			const struct job_volume *volume = &order->volumes[i];
+			if (volume->import.size != 0 && slice_equal(volume->name, name) &&
+			    volume_import_find(path, volume->import) >= IMPORT_UPLOADED)
+				import = volume->import;
+		}
+	}
+	if (import.size == 0)
+		return true;
+	bool syncs = volume_import_find(path, import) == IMPORT_UPLOADED_SYNC;
+	for (struct task *task = allocations->tasks; task != NULL && syncs; task = task->hh.next) {
+		is_used = is_used || runs_with(task, name);
+		if (runs_with(task, name))
+			task_stop_for_copy(task);
+	}
+	if (!is_used)
+		volume_import_activate(path, import);
+	return !is_used;
+}
+
+static bool activate_imports(struct task *task, const struct allocation_order *order)
+{
+	bool ready = true;
+	for (uint32_t i = 0; i < order->volume_count; i++) {
+		char *path = path_of(task, order, i);
+		if (order->volumes[i].shared && !activate_import(task->allocations, order->volumes[i].name, path))
+			ready = false;
+		mem_free(path);
+	}
+	return ready;
+}
+
 bool task_volumes_wait(struct task *task)
 {
 	struct allocations *allocations = task->allocations;
 	const struct allocation_order *order = &task->hold->order;
-	if (order->volume_count == 0 ||
-	    (!has_writer(allocations, order->job_name, order->task) && !is_unavailable(task, order)))
+	if (order->volume_count == 0 || (!has_writer(allocations, order->job_name, order->task) &&
+	                                 !is_unavailable(task, order) && activate_imports(task, order)))
 		return false;
 	task_starts_done(allocations->starts, &task->start);
 	if (task->again == NULL)
@@ -181,6 +236,7 @@ void task_volumes_describe(const struct task *task, const struct allocation_orde
 	struct slice *sources = arena_alloc(arena, (order->volume_count + 1) * sizeof *sources);
 	struct slice *targets = arena_alloc(arena, (order->volume_count + 1) * sizeof *targets);
 	struct slice *seeds = arena_alloc(arena, (order->volume_count + 1) * sizeof *seeds);
+	struct slice *subpaths = arena_alloc(arena, (order->volume_count + 1) * sizeof *subpaths);
 	for (uint32_t i = 0; i < order->volume_count; i++) {
 		struct slice path = order->volumes[i].path;
 		char *source = path_of(task, order, i);
@@ -188,6 +244,7 @@ void task_volumes_describe(const struct task *task, const struct allocation_orde
 		sources[i] = slice_of(arena_string(arena, slice_of(source)));
 		targets[i] = path.data[0] == '/' ? path : slice_of(arena_string(arena, slice_of(relative)));
 		seeds[i] = order->volumes[i].seed;
+		subpaths[i] = order->volumes[i].subpath;
 		request->shared_volumes |= (uint32_t)order->volumes[i].shared << i;
 		request->read_only_volumes |= (uint32_t)order->volumes[i].read_only << i;
 		request->copied_volumes |= (uint32_t)order->volumes[i].copy << i;
@@ -196,5 +253,6 @@ void task_volumes_describe(const struct task *task, const struct allocation_orde
 	}
 	request->volume_sources = (struct isolation_paths){sources, order->volume_count};
 	request->volume_seeds = (struct isolation_paths){seeds, order->volume_count};
+	request->volume_subpaths = (struct isolation_paths){subpaths, order->volume_count};
 	request->volume_targets = (struct isolation_paths){targets, order->volume_count};
 }

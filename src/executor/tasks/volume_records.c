@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "executor/tasks/volume_files.h"
 #include "process/isolation/isolation.h"
+#include "process/volume_import.h"
 #include "workflow/job.h"
 
 #include <dirent.h>
@@ -65,7 +66,7 @@ int volume_record_write(const char *path, const struct volume_record *record, st
 void volume_record_remove(const char *path)
 {
 	char *const names[] = {record_path(path), mem_format("%s" ISOLATION_SEED_RECORD, path),
-	                       mem_format("%s" ISOLATION_SEED_DIFFERS, path)};
+	                       mem_format("%s" ISOLATION_SEED_DIFFERS, path), mem_format("%s" IMPORT_APPLIED, path)};
 	for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
 		unlink(names[i]);
 		mem_free(names[i]);

@@ -109,7 +109,9 @@ void request_set_eligible(const struct request *request);
 void request_drain_node(const struct request *request);
 void request_scale_job(const struct request *request);
 void request_rollout_job(const struct request *request);
-void request_change_volume(const struct request *request);    /* in requests_volumes.c */
+void request_change_volume(const struct request *request); /* in requests_volumes.c */
+void request_create_volume(const struct request *request);
+void request_prepare_volume(const struct request *request);
 void request_control_schedule(const struct request *request); /* in requests_schedules.c */
 void request_task_ready(const struct request *request);
 void request_prune_job(const struct request *request);

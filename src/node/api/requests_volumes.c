@@ -1,8 +1,9 @@
-/* The request that changes what the catalog says about a volume. Its files are handled by the daemon of its node
+/* The requests that change what the catalog says about a volume. Its files are handled by the daemon of its node
  * (daemon/services/volume_service.c). */
 #include "node/api/handlers.h"
 
 #include "coordinator/state/jobs/jobs.h"
+#include "node/cluster/cluster.h"
 
 void request_change_volume(const struct request *request)
 {
@@ -29,4 +30,37 @@ void request_change_volume(const struct request *request)
 		request_refuse(request, ERR_NOT_FOUND, "there is no node named %.*s", GOSSIP_NAME_MAX, body->move_to);
 	else
 		request_propose(request, &command);
+}
+
+void request_create_volume(const struct request *request)
+{
+	const Clusterd__Wire__ChangeVolume *body = request->message->create_volume;
+	struct command command = {.kind = COMMAND_JOB_CONTROL};
+	struct gossip_member member;
+	if (!request_supported(request, FEATURE_VOLUME_IMPORTS, "creating a volume"))
+		return;
+	if (!volume_name_is_valid(slice_of(body->name))) {
+		request_refuse(request, ERR_INVALID, "the name of a volume has up to %u letters, digits, _ and -",
+		               VOLUME_NAME_SIZE_MAX);
+	} else if (!cluster_find(request->node, body->move_to, &member)) {
+		request_refuse(request, ERR_NOT_FOUND, "there is no node named %.*s", GOSSIP_NAME_MAX, body->move_to);
+	} else {
+		command.job_control = (struct job_control){.action = JOB_ACTION_CREATE_VOLUME,
+		                                           .job_name = SLICE(SHARED_VOLUME_JOB),
+		                                           .volume = slice_of(body->name),
+		                                           .node_name = slice_of(member.name)};
+		request_propose(request, &command);
+	}
+}
+
+/* With an empty path, VOLUME_FIND_PATH asks whether the node could run a service of a project. */
+void request_prepare_volume(const struct request *request)
+{
+	struct slice lacks[ISOLATION_TAGS_MAX];
+	const Clusterd__Wire__VolumeFiles *body = request->message->prepare_volume;
+	if (body->action == CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_FIND_PATH && body->host_path[0] == '\0' &&
+	    isolation_level_tags(request->node, request->node->id, lacks) > 0)
+		request_refuse(request, ERR_UNSUPPORTED, "it cannot run images");
+	else
+		request_local(request);
 }

@@ -37,20 +37,24 @@ static void add_variable(Clusterd__Wire__TaskOrder *order, struct slice name, st
 }
 
 /* A worker masks the secrets in what it sends to the cluster, because only the task knows the values that it started with. */
-static void add_worker_variables(const struct definition *definition, Clusterd__Wire__TaskOrder *order, struct arena *arena)
+static void add_worker_variables(const struct definition *definition, Clusterd__Wire__TaskOrder *order,
+                                 struct arena *arena)
 {
 	const struct job_settings *settings = definition->job;
 	struct buffer text = BUFFER_EMPTY;
 	if (settings->worker.enabled) {
 		buffer_append_decimal(&text, definition->version);
-		add_variable(order, SLICE(WORKER_BUILD_VARIABLE), slice_of(arena_string(arena, buffer_slice(&text))), arena);
+		add_variable(order, SLICE(WORKER_BUILD_VARIABLE), slice_of(arena_string(arena, buffer_slice(&text))),
+		             arena);
 		buffer_clear(&text);
 		buffer_append_string(&text, "CLUSTERD_TOKEN");
 	}
 	for (uint32_t i = 0; i < settings->secrets.count; i++)
-		buffer_format(&text, "%s%.*s", text.size != 0 ? "," : "", SLICE_ARGS(settings->secrets.items[i].variable));
+		buffer_format(&text, "%s%.*s", text.size != 0 ? "," : "",
+		              SLICE_ARGS(settings->secrets.items[i].variable));
 	if (text.size != 0)
-		add_variable(order, SLICE("CLUSTERD_SECRET_VARIABLES"), slice_of(arena_string(arena, buffer_slice(&text))), arena);
+		add_variable(order, SLICE("CLUSTERD_SECRET_VARIABLES"),
+		             slice_of(arena_string(arena, buffer_slice(&text))), arena);
 	buffer_finish(&text);
 }
 
@@ -64,7 +68,8 @@ static void add_corrections(struct slice corrections, Clusterd__Wire__TaskOrder 
 	while (json_next(&members, &name, &value)) {
 		buffer_clear(&text);
 		json_unquote(&text, value);
-		add_variable(order, slice_of(arena_string(arena, name)), slice_of(arena_string(arena, buffer_slice(&text))), arena);
+		add_variable(order, slice_of(arena_string(arena, name)),
+		             slice_of(arena_string(arena, buffer_slice(&text))), arena);
 	}
 	buffer_finish(&text);
 }
@@ -93,7 +98,8 @@ static void pack_command(const struct allocation *allocation, const struct machi
 	order->argv = arena_alloc(arena, word_count * sizeof *order->argv);
 	for (; words[order->n_argv] != NULL; order->n_argv++)
 		order->argv[order->n_argv] = to_bytes(slice_of(words[order->n_argv]));
-	order->env = arena_alloc(arena, (settings->env_count + json_count(corrections) + WORKER_VARIABLES) * sizeof *order->env);
+	order->env = arena_alloc(arena, (settings->env_count + json_count(corrections) + WORKER_VARIABLES) *
+	                                        sizeof *order->env);
 	for (size_t i = 0; i < settings->env_count; i++) {
 		if (!json_member(corrections, env[i].name, &corrected))
 			add_variable(order, env[i].name, env[i].value, arena);
@@ -164,7 +170,8 @@ static ProtobufCBinaryData *pack_slices(const struct slice *slices, uint32_t cou
 
 static uint32_t isolation_elements(const struct isolation_settings *isolation)
 {
-	uint32_t paths = isolation->read_only_count + isolation->writable_count + container_elements(&isolation->container);
+	uint32_t paths = isolation->read_only_count + isolation->writable_count +
+	                 container_elements(&isolation->container);
 	return paths != 0 || isolation->user.size != 0 || isolation->sandbox != SANDBOX_UNSET ? paths + 1 : 0;
 }
 
@@ -192,7 +199,13 @@ static void pack_volumes(const struct allocation *allocation, const struct machi
 	order->n_volumes = settings->volume_count;
 	order->volumes = arena_alloc(arena, order->n_volumes * sizeof(void *));
 	order->volume_seeds = arena_alloc(arena, order->n_volumes * sizeof *order->volume_seeds);
+	order->volume_imports = arena_alloc(arena, order->n_volumes * sizeof *order->volume_imports);
+	order->volume_subpaths = arena_alloc(arena, order->n_volumes * sizeof *order->volume_subpaths);
 	for (size_t i = 0; i < order->n_volumes; i++) {
+		order->volume_imports[i] = to_bytes(settings->volumes[i].import);
+		order->volume_subpaths[i] = to_bytes(settings->volumes[i].subpath);
+		if (settings->volumes[i].import.size + settings->volumes[i].subpath.size != 0)
+			order->n_volume_imports = order->n_volume_subpaths = i + 1;
 		order->volume_seeds[i] = to_bytes(settings->volumes[i].seed);
 		order->n_volume_seeds = settings->volumes[i].seed.size != 0 ? i + 1 : order->n_volume_seeds;
 		clusterd__wire__task_variable__init(order->volumes[i] = arena_alloc(arena, sizeof *order->volumes[i]));
@@ -233,7 +246,8 @@ static void pack_prepare(const struct definition *definition, const struct machi
 	order->prepare_hash = definition->fingerprint;
 	order->kept_builds = arena_alloc(arena, definition->version * sizeof *order->kept_builds);
 	for (const struct build *build = machine_builds(machine); build != NULL; build = build->hh.next) {
-		if (slice_equal(build->definition->name, definition->name) && build->definition->version < definition->version)
+		if (slice_equal(build->definition->name, definition->name) &&
+		    build->definition->version < definition->version)
 			order->kept_builds[order->n_kept_builds++] = build->definition->version;
 	}
 }
@@ -292,8 +306,8 @@ size_t task_order_elements(const Clusterd__Wire__TaskOrder *order)
 	return (order->call != NULL ? 2u : 1u) + order->n_argv + order->n_env + order->n_files + order->n_hosts +
 	       order->n_ports + (order->templates != NULL ? 1 + order->templates->n_files : 0) +
 	       (order->isolation != NULL ? packed_isolation_elements(order->isolation) : 0) + order->n_volumes +
-	       order->n_volume_seeds + (order->check != NULL ? order->check->n_exec : 0) +
-	       (order->program != NULL ? order->program->n_at : 0);
+	       order->n_volume_imports + order->n_volume_subpaths + order->n_volume_seeds +
+	       (order->check != NULL ? order->check->n_exec : 0) + (order->program != NULL ? order->program->n_at : 0);
 }
 
 int task_order_check(const struct job_settings *settings, uint32_t tasks, struct error *error)
@@ -415,8 +429,12 @@ static int unpack_volumes(const Clusterd__Wire__TaskOrder *packed, struct arena 
 			packed->shared_volumes >> i & 1,
 			packed->read_only_volumes >> i & 1,
 			packed->copied_volumes >> i & 1,
-			i < packed->n_volume_seeds ? to_slice(packed->volume_seeds[i]) : SLICE("")};
+			i < packed->n_volume_seeds ? to_slice(packed->volume_seeds[i]) : SLICE(""),
+			.import = i < packed->n_volume_imports ? to_slice(packed->volume_imports[i]) : SLICE(""),
+			.subpath = i < packed->n_volume_subpaths ? to_slice(packed->volume_subpaths[i]) : SLICE("")};
 		if (!volume_name_is_valid(volumes[i].name) || !volume_path_is_valid(volumes[i].path) ||
+		    (volumes[i].import.size != 0 && !volume_import_is_valid(volumes[i].import)) ||
+		    (volumes[i].subpath.size != 0 && check_path_fault(volumes[i].subpath) != NULL) ||
 		    (volumes[i].seed.size != 0 && check_path_fault(volumes[i].seed) != NULL))
 			return ERR_INVALID;
 	}
@@ -495,7 +513,8 @@ int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *are
 		.check = check,
 		.workers = packed->workers,
 		.serves = packed->serves != 0,
-		.prepare = {to_slice(packed->prepare), packed->prepare_hash, packed->kept_builds, (uint32_t)packed->n_kept_builds},
+		.prepare = {to_slice(packed->prepare), packed->prepare_hash, packed->kept_builds,
+	                    (uint32_t)packed->n_kept_builds},
 		.output = (enum task_output)packed->output,
 		.output_max = packed->output_max,
 	};

@@ -75,11 +75,12 @@ struct isolation_request {
 	uint64_t memory;      /* its limit in bytes, which is also the size of /tmp and /dev/shm; 0: none */
 	struct isolation_paths read_only;
 	struct isolation_paths writable;
-	struct isolation_paths volume_sources; /* directories for the user */
-	struct isolation_paths volume_targets; /* the absolute path of each in a sandbox */
-	struct isolation_paths volume_seeds;   /* with what in the working directory each starts, or empty */
-	uint32_t new_volumes;                  /* bit N: no task has used volume N yet */
-	uint32_t shared_volumes;               /* other tasks may be using it */
+	struct isolation_paths volume_sources;  /* directories for the user */
+	struct isolation_paths volume_targets;  /* the absolute path of each in a sandbox */
+	struct isolation_paths volume_seeds;    /* with what in the working directory each starts, or empty */
+	struct isolation_paths volume_subpaths; /* the part of each that is mounted, or empty */
+	uint32_t new_volumes;                   /* bit N: no task has used volume N yet */
+	uint32_t shared_volumes;                /* other tasks may be using it */
 	uint32_t read_only_volumes;
 	uint32_t copied_volumes;       /* while it is empty, it is filled from the image */
 	bool signal_alone;             /* signals go to the command, not to its process group */

@@ -195,6 +195,20 @@ static void share_mounts(struct planner *planner)
 	}
 }
 
+/* A task that has the whole volume can make links in it, so a part is checked and mounted through a descriptor. */
+static int open_subpath(struct planner *planner, const char **source, const char *subpath, const char *place)
+{
+	const char *volume = view_follow(planner->view, "/", *source);
+	const char *real = NULL;
+	*source = path_join(planner->arena, volume != NULL ? volume : *source, subpath);
+	int descriptor = planner->view->open(planner->view, *source, false, &real);
+	if (descriptor < 0 || strcmp(real, *source) != 0)
+		plan_fail(planner->failure, 0,
+		          "cannot mount %s, because %s is missing in its volume or leads through a link", place,
+		          subpath);
+	return descriptor;
+}
+
 /* The node has created these directories and chosen their paths, so they are not checked like those that a job declares. */
 static void share_own(struct planner *planner)
 {
@@ -203,8 +217,12 @@ static void share_own(struct planner *planner)
 	share(planner, (struct share){WORK, work, work, work, .descriptor = -1, .writable = true});
 	for (size_t i = 0; i < request->volume_sources.count; i++) {
 		const char *place = request->volume_targets.all[i].data;
-		share(planner, (struct share){VOLUME, place, request->volume_sources.all[i].data, place,
-		                              .descriptor = -1, .writable = (request->read_only_volumes >> i & 1) == 0,
+		const char *source = request->volume_sources.all[i].data;
+		int descriptor = -1;
+		if (i < request->volume_subpaths.count && request->volume_subpaths.all[i].size != 0)
+			descriptor = open_subpath(planner, &source, request->volume_subpaths.all[i].data, place);
+		share(planner, (struct share){VOLUME, place, source, place, .descriptor = descriptor,
+		                              .writable = (request->read_only_volumes >> i & 1) == 0,
 		                              .shared = (request->shared_volumes >> i & 1) != 0});
 	}
 }

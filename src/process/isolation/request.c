@@ -15,7 +15,7 @@ static const size_t texts[] = {
 static const size_t lists[] = {AT(read_only),        AT(writable),       AT(hidden),         AT(allowed_read_only),
                                AT(allowed_writable), AT(allowed_users),  AT(volume_sources), AT(volume_targets),
                                AT(template_paths),   AT(template_files), AT(mount_sources),  AT(mount_targets),
-                               AT(sysctl_names),     AT(sysctl_values),  AT(volume_seeds)};
+                               AT(sysctl_names),     AT(sysctl_values),  AT(volume_seeds),   AT(volume_subpaths)};
 
 static size_t padded(size_t size)
 {

@@ -5,6 +5,7 @@
 #include "process/isolation/internal.h"
 
 #include "base/table.h"
+#include "process/volume_import.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -244,14 +245,40 @@ static void create_on_host(struct isolated *isolated, const char *source)
 	}
 }
 
+/* A link in the way is left to the plan, which refuses it. */
+static void create_subpath(struct isolated *isolated, const char *volume, const char *subpath)
+{
+	const struct account *account = &isolated->account;
+	int directory = open(volume, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	for (char *rest = text_format(&isolated->arena, "%s", subpath); rest != NULL && directory >= 0;) {
+		const char *name = strsep(&rest, "/");
+		bool is_new = mkdirat(directory, name, 0700) == 0;
+		int below = openat(directory, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+		if (is_new &&
+		    ((account->switches && fchown(below, account->uid, account->gid) != 0) || fchmod(below, 0755) != 0))
+			isolated_fail(isolated, errno, "cannot create %s in the volume %s", subpath, volume);
+		close(directory);
+		directory = below;
+	}
+	if (directory >= 0)
+		close(directory);
+}
+
 void volumes_give(struct isolated *isolated)
 {
 	const struct isolation_request *request = &isolated->request;
 	for (size_t i = 0; i < request->volume_sources.count; i++) {
+		const char *path = request->volume_sources.all[i].data;
+		struct error error;
+		int imported = (request->shared_volumes >> i & 1) != 0 ? volume_import_apply(path, &error) : 0;
+		if (imported < 0)
+			isolated_fail(isolated, 0, "%s", error.text);
 		if (i < request->volume_seeds.count && request->volume_seeds.all[i].size != 0)
 			seed_apply(isolated, i);
-		else
+		else if (imported == 0) /* an import has its own owners */
 			prepare(isolated, i);
+		if (i < request->volume_subpaths.count && request->volume_subpaths.all[i].size != 0)
+			create_subpath(isolated, path, request->volume_subpaths.all[i].data);
 	}
 	for (size_t i = 0; i < request->mount_sources.count && !request->restricted; i++) {
 		if (request->mounts[i].from == ISOLATION_FROM_HOST && request->mounts[i].create)

@@ -1,5 +1,6 @@
 /* Checks the setting `backup`, which says how each volume of a job is saved. Only `clusterctl backup` acts on it, so it
- * is kept as the JSON text that the table job_setting shows: {"VOLUME": {"method": …, "exec": […], "file": …}}. */
+ * is kept as the JSON text that the table job_setting shows: {"VOLUME": {"method": …, "exec": […], "file": …}}.
+ * A key that starts with a slash is the `host` path of a mount. */
 #include "base/json_writer.h"
 #include "workflow/check/check_settings.h"
 
@@ -48,6 +49,20 @@ static void take_command(const struct setting_context *context, const struct syn
 		setting_refuse(context, &volume->key, volume->value, "a command, as in {exec: [\"./dump\"]}");
 }
 
+static bool is_host_path(const struct setting_context *context, const struct syntax_name *key)
+{
+	const struct container_settings *container = &context->definition->job->isolation.container;
+	for (uint32_t i = 0; i < container->mount_count; i++) {
+		if (container->mounts[i].from == MOUNT_FROM_HOST &&
+		    slice_equal(container->mounts[i].source, key->text)) {
+			check_needs_version(context->checker, FEATURE_VOLUME_IMPORTS, key->span,
+			                    "a host path in `backup`");
+			return true;
+		}
+	}
+	return false;
+}
+
 static void take_volume(const struct setting_context *context, const struct syntax_entry *entry,
                         struct json_writer *json)
 {
@@ -58,7 +73,7 @@ static void take_volume(const struct setting_context *context, const struct synt
 	uint32_t method;
 	while (index < job->volume_count && !slice_equal(job->volumes[index].name, entry->key.text))
 		index++;
-	if (index == job->volume_count) {
+	if (index == job->volume_count && !is_host_path(context, &entry->key)) {
 		diagnostics_error(diagnostics, entry->key.span, "the job has no volume `%.*s`",
 		                  SLICE_ARGS(entry->key.text));
 	} else if (entry->value->kind == SYNTAX_VALUE_OBJECT) {

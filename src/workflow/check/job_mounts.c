@@ -75,6 +75,22 @@ static void take_seed(const struct setting_context *context, const struct syntax
 		setting_refuse(context, &entry->key, entry->value, expected);
 }
 
+/* An empty `import` says that the volume has had none yet. */
+static void take_import_or_path(const struct setting_context *context, const struct syntax_entry *entry,
+                                struct job_volume *volume)
+{
+	bool is_path = slice_is(entry->key.text, "path");
+	struct slice *text = is_path ? &volume->subpath : &volume->import;
+	const char *expected = is_path ? "a relative path in quotes, without empty, `.` or `..` parts"
+	                               : "a name of up to 63 letters, digits, `_` and `-`, in quotes";
+	check_needs_version(context->checker, FEATURE_VOLUME_IMPORTS, entry->key.span, is_path ? "`path`" : "`import`");
+	volume->has_import = volume->has_import || !is_path;
+	if (setting_text(context, &entry->key, entry->value, expected, text) &&
+	    (is_path ? text->size == 0 || check_path_fault(*text) != NULL
+	             : text->size != 0 && !volume_import_is_valid(*text)))
+		setting_refuse(context, &entry->key, entry->value, expected);
+}
+
 static void take_volume(const struct setting_context *context, const struct syntax_entry *entry, struct slice target)
 {
 	static const char expected[] = "a name of up to 128 letters, digits, `_` and `-`, in quotes";
@@ -90,9 +106,14 @@ static void take_volume(const struct setting_context *context, const struct synt
 			*flag = setting_switch(context, key, value);
 		else if (slice_is(key->text, "file"))
 			take_seed(context, &entry->value->entries[i], &volume);
+		else if (slice_is(key->text, "import") || slice_is(key->text, "path"))
+			take_import_or_path(context, &entry->value->entries[i], &volume);
 		else if (!slice_is(key->text, "volume"))
 			diagnostics_error(context->checker->diagnostics, key->span,
-			                  "the mount of a volume has shared, copy, file and read_only, but no `%.*s`",
+			                  "the mount of a volume has %s and read_only, but no `%.*s`",
+			                  context->checker->version < FEATURE_VOLUME_IMPORTS
+			                          ? "shared, copy, file"
+			                          : "shared, copy, file, import, path",
 			                  SLICE_ARGS(key->text));
 		else if (setting_text(context, key, value, expected, &volume.name) &&
 		         !volume_name_is_valid(volume.name))
@@ -103,6 +124,9 @@ static void take_volume(const struct setting_context *context, const struct synt
 	if (volume.copy && volume.seed.size != 0)
 		diagnostics_error(context->checker->diagnostics, entry->value->span,
 		                  "a volume starts with either the image's files or a `file`, not both");
+	if ((volume.has_import || volume.subpath.size != 0) && (volume.copy || volume.seed.size != 0 || !volume.shared))
+		diagnostics_error(context->checker->diagnostics, entry->value->span,
+		                  "`import` and `path` need a shared volume without `copy` or `file`");
 	job_mount_volume(context, entry->key.span, &volume);
 }
 

@@ -18,6 +18,11 @@ bool volume_name_is_valid(struct slice name)
 	return name.size > 0 && name.size <= VOLUME_NAME_SIZE_MAX;
 }
 
+bool volume_import_is_valid(struct slice name)
+{
+	return volume_name_is_valid(name) && name.size <= VOLUME_IMPORT_SIZE_MAX;
+}
+
 bool volume_path_is_valid(struct slice path)
 {
 	if (path.size > 0 && path.data[0] == '/')

@@ -104,7 +104,8 @@ static bool runs_on(const struct job *job, const struct node_use *use)
 static bool ends_first(const struct job *job)
 {
 	const struct allocation *oldest = job->allocations;
-	return job->definition->job->group && oldest != NULL && (oldest->stopping || oldest->definition != job->definition);
+	return job->definition->job->group && oldest != NULL &&
+	       (oldest->stopping || oldest->definition != job->definition);
 }
 
 /* Whether the task is one to be placed, and what the job says of nodes that only the state machine can tell for sure. */
@@ -128,8 +129,8 @@ static bool may_replace(const struct allocation *old, const struct job *job, con
 	       (job_placed_definition(job)->job->placement != JOB_RANDOM || !runs_on(job, use));
 }
 
-static struct allocation *allocation_place(struct machine *machine, struct job *job, uint32_t task, struct node_use *use,
-                                           const uint16_t *ports)
+static struct allocation *allocation_place(struct machine *machine, struct job *job, uint32_t task,
+                                           struct node_use *use, const uint16_t *ports)
 {
 	const struct definition *definition = job_placed_definition(job);
 	struct allocation *allocation = allocation_add(machine, job, definition, use, machine->next_allocation++);
@@ -256,9 +257,10 @@ void allocation_print_exit(const struct allocation *ended, struct buffer *out)
 static struct text *failure_text(uint64_t version, const struct allocation *ended, const char *node)
 {
 	struct buffer text = BUFFER_EMPTY;
-	buffer_format(&text, WORDING(version, "task %u has failed %u time%s, at last on %s: ",
-	        "task %u has failed %u time%s, most recently on %s: "), ended->task, ended->failures,
-	              ended->failures == 1 ? "" : "s", node);
+	buffer_format(&text,
+	              WORDING(version, "task %u has failed %u time%s, at last on %s: ",
+	                      "task %u has failed %u time%s, most recently on %s: "),
+	              ended->task, ended->failures, ended->failures == 1 ? "" : "s", node);
 	allocation_print_exit(ended, &text);
 	struct text *reason = text_create(buffer_slice(&text));
 	buffer_finish(&text);
@@ -308,6 +310,10 @@ static int task_failed(struct machine *machine, struct job *job, struct allocati
 {
 	const struct job_settings *settings = ended->definition->job;
 	const struct job_settings *newest = job->definition->job;
+	/* Its node has stopped it to work on a volume, which does not count against `retries`. */
+	if (machine->version >= FEATURE_VOLUME_IMPORTS && ended->exit.backup_stop && settings->type == JOB_SERVICE &&
+	    settings->retries != JOB_UNLIMITED)
+		return task_again(machine, job, ended, 0);
 	if (settings->ends_on_success && ended->exit.error == NULL && ended->exit.code == 0 &&
 	    ended->exit.signal == 0 && (job->count == 1 || settings->ends_alone))
 		return settings->ends_alone ? task_end_alone(machine, job, NULL) : job_stop(machine, job, NULL);
@@ -343,7 +349,8 @@ static int task_ended(struct machine *machine, struct allocation *ended, const c
 	struct job *job = ended->job;
 	if (job->state == JOB_STOPPING)
 		return 0;
-	bool declined = machine->version >= FEATURE_CONTAINERS ? change->declined : declined_in_release_0_3(change->text);
+	bool declined = machine->version >= FEATURE_CONTAINERS ? change->declined
+	                                                       : declined_in_release_0_3(change->text);
 	if (ended->phase == ALLOCATION_LOST && ended->definition->job->fail_lost && !declined &&
 	    (job_kind(job) == JOB_BATCH || !allocation_is_unwanted(ended)))
 		return fail_as_lost(machine, ended, node);
@@ -408,6 +415,9 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	struct job *job = allocation->job;
 	const char *node = allocation->use->name;
 	allocation->phase = phase_of_end(allocation, change);
+	if (machine->version >= FEATURE_VOLUME_IMPORTS && change->backup_stop &&
+	    allocation->phase == ALLOCATION_COMPLETED)
+		allocation->phase = ALLOCATION_FAILED; /* it was interrupted, whatever its exit code */
 	allocation->exit.known = change->event == ALLOCATION_EVENT_ENDED;
 	allocation->exit.code = change->exit_code;
 	allocation->exit.signal = change->exit_signal;

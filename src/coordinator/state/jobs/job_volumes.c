@@ -200,13 +200,27 @@ static int change(struct machine *machine, const struct job_control *control, co
 	               : catalog_volume_delete(machine->catalog, volume);
 }
 
+/* The directory is made by the first task. Until then, another command may choose another node. */
+static int create(struct machine *machine, const struct job_control *control, const struct catalog_volume *volume,
+                  const char *node, bool created, struct answer *ret_answer)
+{
+	if (node[0] == '\0' || (!created && user_of(machine, volume) == NULL))
+		return catalog_volume_put(machine->catalog, volume, control->node_name, false);
+	if (!slice_is(control->node_name, node))
+		*ret_answer = answer_error(ERR_CONFLICT, "the volume %.*s already exists on %s",
+		                           SLICE_ARGS(volume->name), node);
+	return 0;
+}
+
 int volume_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer)
 {
 	const struct catalog_volume volume = {control->job_name, control->volume, control->task};
 	struct buffer node = BUFFER_EMPTY;
-	bool created;
+	bool created = false;
 	int code = catalog_volume_read(machine->catalog, &volume, &node, &created);
-	if (code == ERR_NOT_FOUND && control->action != JOB_ACTION_ASSIGN_VOLUME) {
+	if ((code == 0 || code == ERR_NOT_FOUND) && control->action == JOB_ACTION_CREATE_VOLUME) {
+		code = create(machine, control, &volume, buffer_string(&node), created, ret_answer);
+	} else if (code == ERR_NOT_FOUND && control->action != JOB_ACTION_ASSIGN_VOLUME) {
 		*ret_answer = answer_error(ERR_NOT_FOUND,
 		                           "task %u of job %.*s has no volume %.*s; see `clusterctl volume list`",
 		                           volume.task, SLICE_ARGS(volume.job), SLICE_ARGS(volume.name));

@@ -58,6 +58,7 @@ int service_settings_store(struct catalog *catalog, const struct definition *def
 	print_volumes(job, &volumes);
 	struct buffer networks = BUFFER_EMPTY;
 	print_networks(&job->networks, &networks);
+	bool has_node = machine_version >= FEATURE_VOLUME_IMPORTS && job->project.size != 0 && job->node_count == 1;
 	const struct {
 		const char *name;
 		struct slice value;
@@ -75,6 +76,7 @@ int service_settings_store(struct catalog *catalog, const struct definition *def
 		/* A version without this row may lack settings that the same file gives today. */
 		{"project.format",
 	         job->project.size != 0 && machine_version >= FEATURE_ATTACHED_JOBS ? SLICE("2") : SLICE("")},
+		{"project.node", has_node ? job->nodes[0] : SLICE("")},
 		{"backup", job->backup},
 	};
 	int code = 0;
@@ -89,6 +91,12 @@ int service_settings_store(struct catalog *catalog, const struct definition *def
 		if (job->volumes[i].shared && !is_mounted_before(job, i))
 			code = catalog_job_setting_put(catalog, definition->name, definition->version,
 			                               buffer_string(&volumes), job->volumes[i].path);
+		buffer_clear(&volumes);
+		buffer_format(&volumes, "import.%.*s", SLICE_ARGS(job->volumes[i].name));
+		if (code == 0 && job->volumes[i].has_import && !is_mounted_before(job, i))
+			code = catalog_job_setting_put(
+				catalog, definition->name, definition->version, buffer_string(&volumes),
+				job->volumes[i].import.size != 0 ? job->volumes[i].import : SLICE(""));
 	}
 	buffer_finish(&volumes);
 	buffer_finish(&networks);

@@ -1,0 +1,396 @@
+/* See volume_import.h. Tasks may be using the volume, so nothing here follows a link within it. */
+#include "process/volume_import.h"
+
+#include "base/memory.h"
+#include "base/table.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <xxhash.h>
+
+#define RECORD "record" /* in an upload */
+#define BEGUN "begun"   /* in an active upload: the volume may be partly changed */
+#define NO_LINK (O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
+#define DEPTH_MAX 256
+#define CHANGED 1
+
+/* A record's file is its header, followed by its entries. */
+struct header {
+	char name[IMPORT_NAME_SIZE];
+	uint64_t sync;
+};
+
+struct entry {
+	uint64_t key;     /* a hash of its path */
+	uint64_t content; /* a hash of that, and of its mode */
+	uint64_t stamp;   /* a hash of its mode, size and time; 0 for a directory */
+	uint32_t uid, gid;
+};
+
+struct record {
+	struct header header;
+	struct entry *entries;
+	size_t count, capacity;
+	size_t files;       /* the entries that are not directories */
+	struct table index; /* by key */
+};
+
+struct walk {
+	struct record old, new;
+	size_t matched;
+	bool trusts_stamps;
+	const char *top;
+	struct error *error;
+};
+
+/* An entry of a directory. `twin` is the same directory in the volume, while an upload is moved in. */
+struct place {
+	int directory;
+	int twin;
+	const char *name;
+	uint64_t key;
+	int depth;
+	struct stat status;
+};
+
+typedef int visitor(struct walk *walk, const struct place *place); /* any result but 0 ends the walk */
+
+static int check(struct walk *walk, const char *name, bool done)
+{
+	return done ? 0
+	            : error_set(walk->error, ERR_IO, "cannot import into %s: %.100s: %s", walk->top, name,
+	                        strerror(errno));
+}
+
+/* --- records --- */
+
+static void record_add(struct record *record, struct entry entry)
+{
+	mem_grow(record->entries, record->capacity, record->count + 1);
+	table_put(&record->index, entry.key, (uint32_t)record->count);
+	record->entries[record->count++] = entry;
+	record->files += entry.stamp != 0;
+}
+
+static const struct entry *record_find(const struct record *record, uint64_t key)
+{
+	uint32_t index = table_get(&record->index, key, UINT32_MAX);
+	return index != UINT32_MAX ? &record->entries[index] : NULL;
+}
+
+/* Reads the file whose path is `start` followed by `end`. `ret_record` may be NULL. A missing record has the name "". */
+static struct header record_read(const char *start, const char *end, struct record *ret_record)
+{
+	struct header header = {0};
+	char *path = mem_format("%s%s", start, end);
+	FILE *file = fopen(path, "rbe");
+	if (file != NULL && fread(&header, sizeof header, 1, file) == 1 && ret_record != NULL) {
+		ret_record->header = header;
+		for (struct entry entry; fread(&entry, sizeof entry, 1, file) == 1;)
+			record_add(ret_record, entry);
+	}
+	if (file != NULL)
+		fclose(file);
+	mem_free(path);
+	header.name[IMPORT_NAME_SIZE - 1] = '\0';
+	return header;
+}
+
+static void walk_finish(struct walk *walk)
+{
+	table_finish(&walk->old.index);
+	table_finish(&walk->new.index);
+	mem_free(walk->old.entries);
+	mem_free(walk->new.entries);
+}
+
+/* --- walking --- */
+
+static int visit_entries(struct walk *walk, const struct place *parent, int twin, visitor *visit)
+{
+	struct dirent **entries = NULL;
+	struct place place = {openat(parent->directory, parent->name, NO_LINK | O_DIRECTORY), twin,
+	                      .depth = parent->depth + 1};
+	errno = place.depth > DEPTH_MAX ? ENAMETOOLONG : errno;
+	int count = place.directory >= 0 && place.depth <= DEPTH_MAX
+	                    ? scandirat(place.directory, ".", &entries, NULL, NULL)
+	                    : -1;
+	int code = check(walk, parent->name, count >= 0);
+	for (int i = 0; i < count; i++) {
+		place.name = entries[i]->d_name;
+		place.key = XXH3_64bits_withSeed(place.name, strlen(place.name), parent->key);
+		if (code == 0 && strcmp(place.name, ".") != 0 && strcmp(place.name, "..") != 0)
+			code = fstatat(place.directory, place.name, &place.status, AT_SYMLINK_NOFOLLOW) == 0
+			               ? visit(walk, &place)
+			               : check(walk, place.name, errno == ENOENT);
+		free(entries[i]);
+	}
+	free((void *)entries);
+	if (place.directory >= 0)
+		close(place.directory);
+	return code;
+}
+
+static int visit_top(struct walk *walk, const char *path, int twin, visitor *visit)
+{
+	struct place top = {open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), twin, .name = "."};
+	int code = check(walk, path, top.directory >= 0 && fstat(top.directory, &top.status) == 0);
+	if (code == 0)
+		code = visit(walk, &top);
+	if (top.directory >= 0)
+		close(top.directory);
+	return code;
+}
+
+static uint64_t stamp_of(const struct stat *status)
+{
+	const int64_t facts[] = {status->st_mode, status->st_size, status->st_mtim.tv_sec, status->st_mtim.tv_nsec};
+	return S_ISDIR(status->st_mode) ? 0 : XXH3_64bits(facts, sizeof facts) | 1;
+}
+
+static bool hash_content(const struct place *place, uint64_t *ret_hash)
+{
+	char bytes[1 << 16];
+	mode_t mode = place->status.st_mode;
+	int file = S_ISREG(mode) ? openat(place->directory, place->name, NO_LINK) : -1;
+	ssize_t size = S_ISLNK(mode) ? readlinkat(place->directory, place->name, bytes, sizeof bytes) : 0;
+	*ret_hash = XXH3_64bits_withSeed(bytes, size > 0 ? (size_t)size : 0, mode);
+	while (S_ISREG(mode) && (size = read(file, bytes, sizeof bytes)) > 0)
+		*ret_hash = XXH3_64bits_withSeed(bytes, (size_t)size, *ret_hash);
+	if (file >= 0)
+		close(file);
+	return size >= 0;
+}
+
+/* --- an upload --- */
+
+/* A daemon without privileges must be able to read and move what it has unpacked. */
+static int seal(struct walk *walk, const struct place *given)
+{
+	struct place place = *given;
+	mode_t mode = place.status.st_mode;
+	if (S_ISCHR(mode) || S_ISBLK(mode))
+		return check(walk, place.name, unlinkat(place.directory, place.name, 0) == 0);
+	if (!S_ISDIR(mode))
+		place.status.st_mode &= ~(mode_t)(S_ISUID | S_ISGID);
+	if (geteuid() != 0)
+		place.status.st_mode |= S_ISDIR(mode) ? S_IRWXU : S_IRUSR;
+	struct entry entry = {place.key, 0, stamp_of(&place.status), place.status.st_uid, place.status.st_gid};
+	int code = check(walk, place.name,
+	                 (place.status.st_mode == mode ||
+	                  fchmodat(place.directory, place.name, place.status.st_mode & 07777, 0) == 0) &&
+	                         hash_content(&place, &entry.content));
+	record_add(&walk->new, entry);
+	return code == 0 && S_ISDIR(mode) ? visit_entries(walk, &place, -1, seal) : code;
+}
+
+int volume_import_seal(const char *upload, const char *name, bool sync, struct error *error)
+{
+	struct walk walk = {.new.header.sync = sync, .top = upload, .error = error};
+	char *content = mem_format("%s/" IMPORT_CONTENT, upload);
+	char *path = mem_format("%s/" RECORD, upload);
+	snprintf(walk.new.header.name, IMPORT_NAME_SIZE, "%s", name);
+	int code = visit_top(&walk, content, -1, seal);
+	FILE *file = code == 0 ? fopen(path, "wbe") : NULL;
+	bool written = file != NULL && fwrite(&walk.new.header, sizeof(struct header), 1, file) == 1 &&
+	               fwrite(walk.new.entries, sizeof(struct entry), walk.new.count, file) == walk.new.count;
+	if (code == 0)
+		code = check(&walk, RECORD, file != NULL && fclose(file) == 0 && written);
+	mem_free(path);
+	mem_free(content);
+	walk_finish(&walk);
+	return code;
+}
+
+char *volume_import_path(const char *volume, struct slice name)
+{
+	return mem_format("%s" IMPORT_UPLOAD "%.*s", volume, SLICE_ARGS(name));
+}
+
+enum import_state volume_import_find(const char *volume, struct slice name)
+{
+	char *upload = volume_import_path(volume, name);
+	struct header header = record_read(upload, "/" RECORD, NULL);
+	mem_free(upload);
+	if (header.name[0] != '\0')
+		return header.sync != 0 ? IMPORT_UPLOADED_SYNC : IMPORT_UPLOADED;
+	header = record_read(volume, IMPORT_ACTIVE "/" RECORD, NULL);
+	return name.size != 0 && slice_is(name, header.name) ? IMPORT_ACTIVATED : IMPORT_ABSENT;
+}
+
+void volume_import_activate(const char *volume, struct slice name)
+{
+	char *upload = volume_import_path(volume, name);
+	char *active = mem_format("%s" IMPORT_ACTIVE, volume);
+	renameat2(AT_FDCWD, upload, AT_FDCWD, active, RENAME_NOREPLACE);
+	mem_free(active);
+	mem_free(upload);
+}
+
+/* --- the volume --- */
+
+void volume_import_applied(const char *volume, char ret_name[IMPORT_NAME_SIZE])
+{
+	const struct header header = record_read(volume, IMPORT_APPLIED, NULL);
+	memcpy(ret_name, header.name, IMPORT_NAME_SIZE);
+}
+
+static int compare(struct walk *walk, const struct place *place)
+{
+	const struct entry *old = record_find(&walk->old, place->key);
+	uint64_t content;
+	if (S_ISDIR(place->status.st_mode))
+		return visit_entries(walk, place, -1, compare);
+	if (old == NULL)
+		return S_ISREG(place->status.st_mode) && place->status.st_size == 0 ? 0 : CHANGED;
+	walk->matched++;
+	if (walk->trusts_stamps && old->stamp == stamp_of(&place->status))
+		return 0;
+	return hash_content(place, &content) && content == old->content ? 0 : CHANGED;
+}
+
+static int compare_volume(struct walk *walk)
+{
+	int code = access(walk->top, F_OK) == 0 ? visit_top(walk, walk->top, -1, compare) : 0;
+	return code == 0 && walk->matched != walk->old.files ? CHANGED : code;
+}
+
+int volume_import_changed(const char *volume, struct error *error)
+{
+	struct walk walk = {.top = volume, .error = error};
+	record_read(volume, IMPORT_APPLIED, &walk.old);
+	int code = compare_volume(&walk);
+	walk_finish(&walk);
+	return code;
+}
+
+/* Deletes what the client has deleted. A directory stays if anything else is in it. */
+static int prune(struct walk *walk, const struct place *place)
+{
+	const struct entry *old = record_find(&walk->old, place->key);
+	const struct entry *new = record_find(&walk->new, place->key);
+	bool is_directory = S_ISDIR(place->status.st_mode);
+	int code = old != NULL && is_directory ? visit_entries(walk, place, -1, prune) : 0;
+	if (code != 0 || old == NULL || (old->stamp == 0) != is_directory ||
+	    (new != NULL && (new->stamp == 0) == is_directory))
+		return code;
+	return check(walk, place->name,
+	             unlinkat(place->directory, place->name, is_directory ? AT_REMOVEDIR : 0) == 0 || is_directory);
+}
+
+/* A file and a directory cannot replace each other, and nothing may be lost. */
+static bool set_aside(const struct walk *walk, const struct place *place)
+{
+	char name[NAME_MAX + 1];
+	snprintf(name, sizeof name, "%.180s.before-%s", place->name, walk->new.header.name);
+	return unlinkat(place->twin, place->name, AT_REMOVEDIR) == 0 ||
+	       renameat2(place->twin, place->name, place->twin, name, RENAME_NOREPLACE) == 0;
+}
+
+static bool imitate(int directory, const struct stat *model)
+{
+	return (geteuid() != 0 || fchown(directory, model->st_uid, model->st_gid) == 0) &&
+	       fchmod(directory, model->st_mode & 07777) == 0 &&
+	       futimens(directory, (const struct timespec[]){model->st_mtim, model->st_mtim}) == 0;
+}
+
+/* An existing directory stays in place, because a running task may have mounted it. */
+static int move_in(struct walk *walk, const struct place *place)
+{
+	const struct entry *old = record_find(&walk->old, place->key);
+	const struct entry *new = record_find(&walk->new, place->key);
+	bool is_same = old != NULL && new != NULL && old->content == new->content && old->uid == new->uid &&
+	               old->gid == new->gid;
+	bool is_directory = S_ISDIR(place->status.st_mode);
+	struct stat present;
+	if (is_same && !is_directory)
+		return 0;
+	bool exists = fstatat(place->twin, place->name, &present, AT_SYMLINK_NOFOLLOW) == 0;
+	if (exists && S_ISDIR(present.st_mode) != is_directory) {
+		if (!set_aside(walk, place))
+			return check(walk, place->name, false);
+		exists = false;
+	}
+	if (!is_directory || (!exists && old == NULL))
+		return check(walk, place->name, renameat(place->directory, place->name, place->twin, place->name) == 0);
+	int twin = exists || mkdirat(place->twin, place->name, 0700) == 0
+	                   ? openat(place->twin, place->name, NO_LINK | O_DIRECTORY)
+	                   : -1;
+	if (twin < 0)
+		return check(walk, place->name, false);
+	int code = visit_entries(walk, place, twin, move_in);
+	if (code == 0 && (!is_same || !exists))
+		code = check(walk, place->name, imitate(twin, &place->status));
+	if (is_same && !exists)
+		unlinkat(place->twin, place->name, AT_REMOVEDIR); /* a task has deleted it, and nothing new is in it */
+	close(twin);
+	return code;
+}
+
+/* The client has had the volume compared in full. The second comparison finds what has changed since, and must be fast,
+ * because a task's start has a time limit. */
+static int apply(struct walk *walk, const char *path, int active)
+{
+	bool syncs = walk->new.header.sync != 0;
+	walk->trusts_stamps = true;
+	int code = syncs || faccessat(active, BEGUN, F_OK, 0) == 0 ? 0 : compare_volume(walk);
+	if (code != 0)
+		return code == CHANGED ? 0 : code;
+	char *content = mem_format("%s/" IMPORT_CONTENT, path);
+	char *applied = mem_format("%s" IMPORT_APPLIED, walk->top);
+	int volume = open(walk->top, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	code = check(walk, BEGUN,
+	             volume >= 0 && (mkdirat(active, BEGUN, 0700) == 0 || errno == EEXIST) && fsync(active) == 0);
+	if (code == 0 && !syncs)
+		code = visit_top(walk, walk->top, -1, prune);
+	if (code == 0)
+		code = visit_top(walk, content, volume, move_in);
+	if (code == 0)
+		code = check(walk, RECORD,
+		             syncfs(volume) == 0 && renameat(active, RECORD, AT_FDCWD, applied) == 0 &&
+		                     fsync(active) == 0);
+	if (volume >= 0)
+		close(volume);
+	mem_free(applied);
+	mem_free(content);
+	return code;
+}
+
+static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *place)
+{
+	(void)status, (void)kind, (void)place;
+	return remove(path);
+}
+
+int volume_import_apply(const char *volume, struct error *error)
+{
+	struct walk walk = {.top = volume, .error = error};
+	struct stat status;
+	char *path = mem_format("%s" IMPORT_ACTIVE, volume);
+	int active = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int code = active >= 0 ? check(&walk, path, flock(active, LOCK_EX) == 0) : 0;
+	/* The task that had the lock has removed the directory, unless it was interrupted. */
+	if (code == 0 && active >= 0 && faccessat(active, IMPORT_CONTENT, F_OK, 0) == 0) {
+		record_read(volume, IMPORT_APPLIED, &walk.old);
+		if (record_read(path, "/" RECORD, &walk.new).name[0] != '\0')
+			code = apply(&walk, path, active);
+	}
+	if (code == 0 && active >= 0 && fstat(active, &status) == 0 && status.st_nlink > 0) {
+		unlinkat(active, RECORD, 0); /* first, so that a part of a discarded upload is never applied */
+		nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+	}
+	if (active >= 0)
+		close(active);
+	mem_free(path);
+	walk_finish(&walk);
+	return code != 0 ? code : record_read(volume, IMPORT_APPLIED, NULL).name[0] != '\0';
+}

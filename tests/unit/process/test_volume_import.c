@@ -1,0 +1,146 @@
+/* What an import does to a volume, without a daemon. tests/cluster/compose/storage.sh has the whole path. */
+#include <stdarg.h>
+#include <stddef.h>
+#include <setjmp.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "base/memory.h"
+#include "process/volume_import.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define VOLUME "v"
+
+static struct error error;
+
+static void shell(const char *command)
+{
+	if (system(command) != 0) /* NOLINT(cert-env33-c) */
+		fail_msg("%s", command);
+}
+
+static int begin(void **state)
+{
+	char *path = mem_format("%s/volume-import-XXXXXX", getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/tmp");
+	*state = path;
+	return mkdtemp(path) != NULL && chdir(path) == 0 ? system("mkdir " VOLUME) : -1; /* NOLINT(cert-env33-c) */
+}
+
+static int end(void **state)
+{
+	char *command = mem_format("rm -r '%s'", (char *)*state);
+	shell(command);
+	mem_free(command);
+	mem_free(*state);
+	return chdir("/");
+}
+
+/* `command` fills the upload. */
+static void activate(const char *name, bool sync, const char *command)
+{
+	char *upload = volume_import_path(VOLUME, slice_of(name));
+	char *fill = mem_format("mkdir -p %s/content && cd %s/content && %s", upload, upload, command);
+	shell(fill);
+	assert_int_equal(volume_import_seal(upload, name, sync, &error), 0);
+	assert_int_equal(volume_import_find(VOLUME, slice_of(name)), sync ? IMPORT_UPLOADED_SYNC : IMPORT_UPLOADED);
+	volume_import_activate(VOLUME, slice_of(name));
+	assert_int_equal(volume_import_find(VOLUME, slice_of(name)), IMPORT_ACTIVATED);
+	mem_free(fill);
+	mem_free(upload);
+}
+
+static void apply(const char *expected)
+{
+	char applied[IMPORT_NAME_SIZE];
+	assert_int_equal(volume_import_apply(VOLUME, &error), expected[0] != '\0');
+	volume_import_applied(VOLUME, applied);
+	assert_string_equal(applied, expected);
+	shell("test ! -e v.active");
+}
+
+static void what_counts_as_a_change(void **state)
+{
+	static const char *const changes[] = {"echo 2 >v/d/f", "chmod 600 v/d/f", "rm v/d/f",    "mv v/d v/e",
+	                                      "echo 1 >v/new", "ln -sfn e v/l",   "mkfifo v/new"};
+	(void)state;
+	for (size_t i = 0; i < sizeof changes / sizeof *changes; i++) {
+		shell("rm -r v* && mkdir v");
+		activate("one", false, "mkdir d && echo 1 >d/f && ln -s d l");
+		apply("one");
+		shell("mkdir v/point && touch v/d/point v/d/f");
+		assert_int_equal(volume_import_changed(VOLUME, &error), 0);
+		shell(changes[i]);
+		assert_int_equal(volume_import_changed(VOLUME, &error), 1);
+	}
+}
+
+static void a_late_change_discards_the_upload(void **state)
+{
+	(void)state;
+	activate("one", false, "echo 1 | tee a >b");
+	apply("one");
+	activate("two", false, "echo 2 | tee a >b");
+	shell("echo task >v/a");
+	apply("one");
+	shell("test $(cat v/a)$(cat v/b) = task1");
+}
+
+static void content_without_a_record_is_kept(void **state)
+{
+	(void)state;
+	shell("echo restored >v/a");
+	activate("one", false, "echo 1 >a");
+	apply("");
+	shell("grep -q restored v/a");
+}
+
+static void files_and_directories_replace_each_other(void **state)
+{
+	(void)state;
+	activate("one", false, "mkdir -p d/inner && echo 1 | tee f >d/inner/f");
+	apply("one");
+	activate("two", false, "mkdir f && echo 2 | tee d >f/f");
+	apply("two");
+	shell("test \"$(cd v && echo $(grep -r . *))\" = 'd:2 f/f:2'");
+	activate("three", true, "echo 3 | tee d >f");
+	apply("three");
+	shell("test \"$(cd v && echo $(grep -r . *))\" = 'd:3 f:3 f.before-three/f:2'");
+}
+
+static void sync_follows_no_link_and_revives_nothing(void **state)
+{
+	(void)state;
+	activate("one", true, "mkdir d gone && echo 1 | tee d/f >gone/f");
+	apply("one");
+	shell("mkdir outside && rm -r v/d v/gone && ln -s ../outside v/d");
+	activate("two", true, "mkdir d gone && echo 2 >d/f && echo 1 >gone/f");
+	apply("two");
+	shell("rmdir outside && grep -q 2 v/d/f && test ! -e v/gone");
+}
+
+static void an_interrupted_import_continues(void **state)
+{
+	(void)state;
+	activate("one", false, "echo 1 | tee a b >old");
+	apply("one");
+	activate("two", false, "echo 2 | tee a b >new");
+	shell("mkdir v.active/begun && mv v.active/content/a v.active/content/new v");
+	apply("two");
+	shell("test \"$(cd v && echo $(grep . *))\" = 'a:2 b:2 new:2'");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(what_counts_as_a_change, begin, end),
+		cmocka_unit_test_setup_teardown(a_late_change_discards_the_upload, begin, end),
+		cmocka_unit_test_setup_teardown(content_without_a_record_is_kept, begin, end),
+		cmocka_unit_test_setup_teardown(files_and_directories_replace_each_other, begin, end),
+		cmocka_unit_test_setup_teardown(sync_follows_no_link_and_revives_nothing, begin, end),
+		cmocka_unit_test_setup_teardown(an_interrupted_import_continues, begin, end),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
