@@ -258,42 +258,6 @@ static void list_endpoints(struct exchange *exchange)
 	query_reply_list(exchange, &query, "ORDER BY position");
 }
 
-/* --- volumes ------------------------------------------------------------------------------------------------------ */
-
-static void list_volumes(struct exchange *exchange)
-{
-	struct query query = query_begin(
-		"SELECT * FROM (SELECT row_number() OVER (ORDER BY job, name, task) AS position, *"
-		" FROM (" VOLUME_LISTING ")) WHERE 1");
-	query_filter(exchange, &query, "AND job = ?", "job");
-	query_filter(exchange, &query, "AND position > CAST(? AS INTEGER)", "after");
-	query_reply_list(exchange, &query, "ORDER BY position");
-}
-
-static void measure_volume(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
-{
-	(void)response;
-	struct slice row;
-	if (!row_first(payload, &row)) {
-		reply_problem(exchange, 404, "not_found", "there is no such volume; see /v1/volumes");
-	} else if (row_number(row, 0) == 0) {
-		reply_problem(exchange, 409, "conflict", "the volume's node is away");
-	} else {
-		Clusterd__Wire__VolumeFiles *body = native_bind(exchange);
-		body->node = (uint64_t)row_number(row, 0);
-		native_send(&exchange->native, SLICE(""), reply_payload);
-	}
-}
-
-static void get_volume_size(struct exchange *exchange)
-{
-	struct query query = query_begin("SELECT node_id FROM (" VOLUME_LISTING ")");
-	query_add_text(exchange, &query, "WHERE job = ?", parameter_text(exchange, "job"));
-	query_add_text(exchange, &query, "AND name = ?", parameter_text(exchange, "name"));
-	query_add_number(exchange, &query, "AND task = ?", parameter_number(exchange, "task"));
-	query_send(exchange, &query, 1, measure_volume);
-}
-
 /* --- allocations -------------------------------------------------------------------------------------------------- */
 
 static void show_allocations(struct exchange *exchange)
@@ -473,15 +437,6 @@ const struct route job_routes[] = {
 	 .response = LIST_OF("Endpoint{position:integer,job:string,node:string,address:string,"
 	                     "port_name:string?,port:integer?,job_id:integer,"
 	                     "task:integer,allocation:integer,version:integer}")},
-	{"GET", "/v1/volumes", "listVolumes", "List volumes", list_volumes, .request = BODY(QUERY),
-	 .parameters = PARAMETERS(QUERY("job", AS_TEXT, "Only those of the job with this name"), PAGE(AS_NUMBER)),
-	 .response = LIST_OF("Volume{position:integer,job:string,name:string,task:integer,node:string,"
-	                     "created:integer,node_id:integer?,in_use:integer}")},
-	{"GET", "/v1/volumes/{job}/{name}/size", "getVolumeSize", "Measure a volume on its node", get_volume_size,
-	 .request = BODY(MEASURE_VOLUME), .response = "{bytes:integer,differs:boolean,uid:integer,gid:integer,mode:integer}",
-	 .parameters = PARAMETERS(PATH("job", AS_TEXT, "The name of the job", .field = "job"),
-		PATH("name", AS_TEXT, "The name of the volume", .field = "name"),
-		QUERY("task", AS_NUMBER, "The number of the task; default 0", .field = "task"), CONSISTENCY)},
 	{"GET", "/v1/allocations", "listAllocations", "List allocations, newest first", list_allocations,
 	 .request = BODY(QUERY), .response = LIST_OF(ALLOCATION_SHAPE),
 	 .parameters = PARAMETERS(

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import hashlib
+import io
 import json
 import os
 import re
 import sqlite3
+import tarfile
 import time
 import unittest
 from pathlib import Path
@@ -539,6 +541,35 @@ class Api(NodeTest):
         self.assertEqual([(row["name"], row["task"], row["in_use"]) for row in volumes], [("data", 0, 0)])
         self.assertGreater(self.node.get("/v1/volumes/keep/data/size")["bytes"], 0)
         self.refused(404, "not_found", "GET", "/v1/volumes/keep/data/size?task=1")
+        exported = self.node.request("GET", "/v1/volumes/keep/data/archive").body
+        with tarfile.open(fileobj=io.BytesIO(exported)) as archive:
+            self.assertEqual([(entry.name, entry.size) for entry in archive], [(".", 0), ("./f", 48894)])
+        self.node.ok("DELETE", "/v1/volumes/keep/data")
+        self.assertEqual(self.node.get("/v1/volumes?job=keep")["items"], [])
+        self.assertEqual(os.listdir(f"{self.node.directory}-volumes/keep"), [])
+
+    def test_volume_imports(self) -> None:
+        def archive(name: str, size: int) -> bytes:
+            entry = tarfile.TarInfo(name)
+            entry.size, entry.mode = size, 0o4755
+            return entry.tobuf() + b"x" * size + bytes(1024)
+
+        path = "/v1/volumes/all-jobs/site/imports/"
+        whole = archive("page", 3 << 20)
+        self.refused(404, "not_found", "PUT", path + "one", whole)
+        self.refused(404, "not_found", "POST", "/v1/volumes", {"name": "site", "node": "nowhere"})
+        self.node.post("/v1/volumes", {"name": "site"})
+        self.refused(400, "invalid", "PUT", path + "a.b", whole)
+        self.refused(400, "invalid", "PUT", path + "cut", archive("page", 512)[:1024])
+        self.assertNotEqual(self.node.request("PUT", path + "out", archive("../../page", 512)).status, 200)
+        part = self.node.ok("PUT", path + "one?more=true", whole[:2500000])
+        self.node.ok("PUT", f"{path}one?upload={part['upload']}&offset={part['offset']}", whole[2500000:])
+        volumes = Path(f"{self.node.directory}-volumes")
+        self.assertEqual([(str(file.relative_to(volumes)), file.stat().st_size, file.stat().st_mode & 0o7777)
+                          for file in volumes.rglob("page")],
+                         [("all-jobs/site.0.upload-one/content/page", 3 << 20, 0o755)])
+        self.node.ok("DELETE", "/v1/volumes/all-jobs/site")
+        self.assertEqual(list(volumes.rglob("page")), [])
 
     def test_backups(self) -> None:
         self.assertIsNone(self.node.get("/v1/backups/status")["job"])
