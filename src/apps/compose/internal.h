@@ -29,6 +29,14 @@ struct setting {
 	struct setting *next;
 };
 
+/* A bind mount with a relative path. */
+struct bind {
+	struct value *mount;
+	const char *source;
+	const char *seed; /* "" if the file states none */
+	bool writes;
+};
+
 struct service {
 	struct translator *translator;
 	struct value *value;
@@ -41,6 +49,8 @@ struct service {
 	struct setting *settings;
 	struct compose_words targets; /* of its mounts */
 	struct compose_words places;  /* its shared volumes */
+	struct compose_words stored;  /* pairs of a mount's target and its key in `backup` */
+	struct compose_words parts;   /* the targets at which it has only a part of a volume */
 	bool has_volume;
 	bool writes;    /* to a mount that outlives the task */
 	bool is_placed; /* on named nodes, or on all */
@@ -58,6 +68,8 @@ struct translator {
 	enum json_kind omitted_creation; /* the value of create_host_path that the JSON omits; JSON_NULL: unknown */
 	struct service *services;
 	size_t count;
+	struct bind *binds;
+	size_t bind_count;
 	struct compose_words secret_paths; /* files that hold the values of secrets */
 	struct compose_words aliases;      /* triples of a network, a name in it, and its service */
 	size_t declared_secrets;           /* the first of the project's; the others are variables that contain them */
@@ -93,7 +105,8 @@ void setting_set(struct service *service, const char *name, const char *format, 
 /* Adds or replaces an entry of an object, or with the key NULL adds an item to a list. */
 void setting_put(struct service *service, const char *name, const char *key, const char *format, ...)
 	__attribute__((format(printf, 4, 5)));
-void settings_extend(struct service *service); /* by x-clusterd */
+const char *setting_json(const struct service *service, const char *name); /* of a text or a list of texts */
+void settings_extend(struct service *service);                             /* by x-clusterd */
 const char *settings_print(const struct service *service);
 
 /* ---- the parts of a service ---- */
@@ -117,6 +130,30 @@ const char *mount_ship(struct service *service, struct value *from, const char *
 /* modes.c; `name` is that of the file or directory in `files` */
 void translate_modes(struct service *service, struct value *from, const struct compose_file *file, const char *name);
 const char *path_clean(struct translator *translator, const char *path); /* absolute, without `.` and `..` */
+
+/* What mounts.c shares with imports.c */
+const char *target_of(struct translator *translator, const char *target);
+const char *bind_volume_name(struct translator *translator, const char *source);
+bool mount_is_relative(struct translator *translator, const struct value *mount);
+void mount_shared(struct service *service, struct value *from, const char *target, const char *name, const char *more);
+void mount_find_omitted(struct translator *translator, struct value *mount, const char *source,
+                        struct compose_words *omitted);
+bool service_can_have_volume(const struct service *service);
+
+/* ---- imports.c ---- */
+
+void translate_binds(struct translator *translator); /* before the mounts of any service */
+bool has_writer(const struct translator *translator, const char *source);
+/* The source of the imported volume in which a relative path lies, or NULL. */
+const char *import_root(struct translator *translator, const char *source);
+/* Adds the sources of the imported volumes that lie within `source`. */
+void imports_within(struct translator *translator, const char *source, struct compose_words *roots);
+void mount_import(struct service *service, struct value *mount, const char *target, const char *source,
+                  const char *access);
+/* Mounts the imported volumes that lie within a bind mount's source at their places below its target. */
+void mount_imports_within(struct service *service, struct value *mount, const char *source, const char *access);
+/* The key in the job's `backup` for an entry of that in the file. */
+const char *backup_key(struct service *service, struct value *entry);
 
 /* ---- secrets.c ---- */
 

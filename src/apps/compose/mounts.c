@@ -1,7 +1,8 @@
 /* Translates volumes, bind mounts, tmpfs and devices, so that what survives a restart under Compose survives here.
  *
- * Named volumes and writable relative bind mounts become shared volumes, which bring their tasks to one node. Where
- * that is not enough, the services also mount the project's anchor, an empty shared volume. */
+ * Named volumes and writable relative bind mounts (imports.c) become shared volumes, which bring their tasks to one node.
+ * Where that is not enough, the services also mount the project's anchor, an empty shared volume. So does a service
+ * with an absolute path for which the caller has not chosen a node, as in release 0.4. */
 #include "apps/compose/internal.h"
 
 #include "workflow/job.h"
@@ -14,7 +15,7 @@ const char *path_clean(struct translator *translator, const char *path)
 	return compose_path_clean(translator->arena, translator->input->directory, path);
 }
 
-static const char *target_of(struct translator *translator, const char *target)
+const char *target_of(struct translator *translator, const char *target)
 {
 	return path_clean(translator, compose_format(translator->arena, "/%s", target));
 }
@@ -34,12 +35,24 @@ void mount_add(struct service *service, struct value *from, const char *target, 
 	setting_put(service, "mounts", target, "{%s}", source);
 }
 
-static void mount_shared(struct service *service, struct value *from, const char *target, const char *name,
-                         const char *more)
+static void note_stored(struct service *service, const char *target, const char *key)
+{
+	compose_words_add(&service->stored, service->translator->arena, target_of(service->translator, target));
+	compose_words_add(&service->stored, service->translator->arena, key);
+}
+
+bool service_can_have_volume(const struct service *service)
+{
+	return strcmp(service->type, "worker") != 0 && strcmp(service->type, "system") != 0 &&
+	       !(service->count > 1 && service->has_fixed_port);
+}
+
+void mount_shared(struct service *service, struct value *from, const char *target, const char *name, const char *more)
 {
 	struct arena *arena = service->translator->arena;
 	service->has_volume = true;
 	compose_words_add(&service->places, arena, name);
+	note_stored(service, target, name);
 	mount_add(service, from, target, compose_format(arena, "volume: \"%s\", shared: true%s", name, more));
 }
 
@@ -51,6 +64,7 @@ static void mount_anonymous(struct service *service, struct value *from, const c
 		name = compose_format(arena, "%s-%s", name, service->one_off->unique);
 	name = safe_name(arena, name, "-_", VOLUME_NAME_SIZE_MAX);
 	compose_words_add(&service->job->anonymous, arena, name);
+	note_stored(service, target, name);
 	service->has_volume = true;
 	mount_add(service, from, target, compose_format(arena, "volume: \"%s\"%s", name, more));
 }
@@ -113,7 +127,7 @@ static const char *source_of(struct translator *translator, const struct value *
 }
 
 /* Whether the source is on the client. Compose makes every path absolute, so `../x` is found in the other JSON. */
-static bool is_relative(struct translator *translator, const struct value *mount)
+bool mount_is_relative(struct translator *translator, const struct value *mount)
 {
 	const struct value *service = value_peek(value_peek(translator->unresolved, "services"),
 	                                         mount->parent->parent->key);
@@ -130,18 +144,6 @@ static bool is_relative(struct translator *translator, const struct value *mount
 static bool is_writer(const struct value *mount)
 {
 	return is_bind(mount) && value_peek(mount, "read_only")->kind != JSON_TRUE;
-}
-
-static bool has_writer(struct translator *translator, const char *source)
-{
-	EACH (service, value_peek(translator->root, "services")) {
-		EACH (mount, value_peek(service, "volumes")) {
-			if (is_writer(mount) && strcmp(source_of(translator, mount), source) == 0 &&
-			    is_relative(translator, mount))
-				return true;
-		}
-	}
-	return false;
 }
 
 /* Whether every service that mounts `source` has another mount over its entry `inner`, such as /node_modules. */
@@ -164,8 +166,8 @@ static bool is_hidden(struct translator *translator, const char *source, const c
 	return true;
 }
 
-static void find_omitted(struct translator *translator, struct value *mount, const char *source,
-                         struct compose_words *omitted)
+void mount_find_omitted(struct translator *translator, struct value *mount, const char *source,
+                        struct compose_words *omitted)
 {
 	struct arena *arena = translator->arena;
 	const char *target = target_of(translator, value_peek(mount, "target")->text);
@@ -223,7 +225,11 @@ const char *mount_ship(struct service *service, struct value *from, const char *
 		       "%s has only secrets or other entries that cannot be sent; use `secrets`, or remove the mount",
 		       source);
 	else if (is_bind(from) && inspect(translator, source) == PATH_DIRECTORY)
-		find_omitted(translator, from, source, &file.omitted);
+		mount_find_omitted(translator, from, source, &file.omitted);
+	if (is_bind(from) && service_can_have_volume(service))
+		imports_within(translator, source, &file.mount_points);
+	for (size_t i = 0; i < file.mount_points.count; i++)
+		compose_words_add(&file.omitted, translator->arena, file.mount_points.all[i]);
 	omit_unfit(translator, from, &unfit, &file.omitted);
 	bool inside = compose_path_within(source, directory) && strcmp(source, directory) != 0 &&
 	              strcmp(directory, "/") != 0;
@@ -236,7 +242,7 @@ const char *mount_ship(struct service *service, struct value *from, const char *
 }
 
 /* The name depends on where the source lies in the project, but not on where the project lies. */
-static const char *bind_volume_name(struct translator *translator, const char *source)
+const char *bind_volume_name(struct translator *translator, const char *source)
 {
 	const char *directory = translator->input->directory;
 	const char *up = "";
@@ -260,10 +266,11 @@ static bool has_source(struct translator *translator, const struct value *mounts
 	return false;
 }
 
-/* Each source has a copy of its own, so a service misses what another writes to a source around or within its own.
- * Of two writable mounts, the inner one gets the warning. */
-static void warn_of_nesting(struct translator *translator, struct value *mount, const char *source)
+/* A source that is not in an imported volume has a copy of its own, so a service misses what another writes to a source
+ * around or within its own. Of two writable mounts, the inner one gets the warning. */
+static void warn_of_nesting(struct service *own, struct value *mount, const char *source)
 {
+	struct translator *translator = own->translator;
 	bool reads = value_peek(mount, "read_only")->kind == JSON_TRUE;
 	EACH (service, value_peek(translator->root, "services")) {
 		EACH (other, value_peek(service, "volumes")) {
@@ -273,7 +280,9 @@ static void warn_of_nesting(struct translator *translator, struct value *mount, 
 			bool nested = compose_path_within(source, path) ||
 			              (reads && compose_path_within(path, source) &&
 			               !has_source(translator, mount->parent, path));
-			if (nested && strcmp(path, source) != 0 && is_relative(translator, other)) {
+			if (nested && strcmp(path, source) != 0 && mount_is_relative(translator, other) &&
+			    (!service_can_have_volume(own) ||
+			     import_root(translator, compose_path_within(source, path) ? source : path) == NULL)) {
 				warn(translator, value_peek(mount, "source"),
 				     "it is a separate copy, and does not share changes with the mount of %s in %s",
 				     path, service->key);
@@ -289,8 +298,7 @@ static bool reads_earlier_copy(struct service *service, struct value *mount, con
 	struct translator *translator = service->translator;
 	if (!compose_words_have(&translator->input->shared_volumes, name))
 		return false;
-	if (strcmp(service->type, "worker") != 0 && strcmp(service->type, "system") != 0 &&
-	    !(service->count > 1 && service->has_fixed_port))
+	if (service_can_have_volume(service))
 		return true;
 	warn(translator, value_peek(mount, "source"),
 	     "the service cannot have a volume, so it does not see what was written to this source's copy %s", name);
@@ -344,13 +352,16 @@ static void translate_relative(struct service *service, struct value *mount, con
 	enum compose_path kind = inspect(translator, source);
 	bool has_files = kind == PATH_FILE || kind == PATH_DIRECTORY;
 	const char *name = bind_volume_name(translator, source);
-	warn_of_nesting(translator, mount, source);
+	bool is_written = has_writer(translator, source);
+	warn_of_nesting(service, mount, source);
 	if (kind == PATH_OTHER) {
 		refuse(translator, mount,
 		       "%s is not a file or directory, so it cannot be sent; use an absolute path of the node", source);
 	} else if (kind == PATH_MISSING && !may_create(translator, mount)) {
 		refuse(translator, mount, "%s does not exist, and create_host_path is false", source);
-	} else if (has_writer(translator, source) || reads_earlier_copy(service, mount, name)) {
+	} else if ((is_written || service_can_have_volume(service)) && import_root(translator, source) != NULL) {
+		mount_import(service, mount, target, source, access);
+	} else if (is_written || reads_earlier_copy(service, mount, name)) {
 		const char *seed = has_files ? compose_format(arena, ", file: %s", mount_ship(service, mount, source))
 		                             : "";
 		mount_shared(service, mount, target, name, compose_format(arena, "%s%s", seed, access));
@@ -366,6 +377,8 @@ static void translate_relative(struct service *service, struct value *mount, con
 		     "%s is missing or has no files, so the service finds an empty directory", source);
 		mount_add(service, mount, target, "tmpfs: 1MiB");
 	}
+	if (service_can_have_volume(service))
+		mount_imports_within(service, mount, source, access);
 }
 
 /* Every node has its own version of these, so they do not tie a service to one. */
@@ -395,7 +408,18 @@ static void translate_absolute(struct service *service, struct value *mount, con
 	else if (name[0] == '\0')
 		refuse(translator, mount,
 		       "the host's root cannot be mounted; mount the directories that the service needs");
-	service->needs_anchor = service->needs_anchor || (!common && !service->is_placed);
+	const char *node = compose_pair_value(&translator->input->placements, service->job->service);
+	if (!common && strcmp(service->type, "system") != 0)
+		compose_words_add(&service->job->paths, translator->arena, source);
+	if (creates)
+		compose_words_add(&service->job->created_paths, translator->arena, source);
+	if (!common && !service->is_placed) {
+		service->job->needs_node = true;
+		service->needs_anchor = node == NULL || !service_can_have_volume(service);
+		if (!service->needs_anchor && node[0] != '\0')
+			setting_put(service, "nodes", NULL, "%s", quote(translator->arena, node));
+	}
+	note_stored(service, value_string(mount, "target"), source);
 	service->writes = service->writes || access[0] == '\0';
 	mount_add(service, mount, value_string(mount, "target"),
 	          compose_format(translator->arena, "host: %s%s%s", quote(translator->arena, source),
@@ -499,7 +523,7 @@ void translate_mounts(struct service *service)
 			             value_string(value_get(mount, "tmpfs"), "size"));
 		else if (!is_bind(mount))
 			refuse(translator, mount, "use the type volume, bind or tmpfs");
-		else if (is_relative(translator, mount))
+		else if (mount_is_relative(translator, mount))
 			translate_relative(service, mount, access);
 		else
 			translate_absolute(service, mount, access);

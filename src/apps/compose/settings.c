@@ -122,12 +122,10 @@ static bool is_backup_file(const struct service *service, const char *setting, c
 	       value->parent->parent != service->extension;
 }
 
-/* In `backup`, a named volume goes by its key in the file. */
-static const char *key_of(struct service *service, const char *setting, const struct value *item)
+static const char *key_of(struct service *service, const char *setting, struct value *item)
 {
-	struct value *volume = value_peek(value_peek(service->translator->root, "volumes"), item->key);
-	bool is_volume = strcmp(setting, "backup") == 0 && item->parent->parent == service->extension;
-	return is_volume && volume->parent != NULL ? volume_name(service->translator, volume) : item->key;
+	return strcmp(setting, "backup") == 0 && item->parent->parent == service->extension ? backup_key(service, item)
+	                                                                                    : item->key;
 }
 
 /* Compose makes a text of any value with a variable. These settings have no text that looks like a number or Boolean. */
@@ -217,7 +215,7 @@ void settings_extend(struct service *service)
 	EACH (item, service->extension) {
 		bool merges = item->kind == JSON_OBJECT ? is_among(item->key, objects)
 		                                        : item->kind == JSON_ARRAY && is_among(item->key, lists);
-		if (service->one_off != NULL && is_among(item->key, not_once))
+		if ((service->one_off != NULL && is_among(item->key, not_once)) || strcmp(item->key, "seed") == 0)
 			continue;
 		if (!is_word(item->key) || strcmp(item->key, "project") == 0) {
 			refuse(translator, item, "this is not a job setting that a service can have; remove it");
@@ -248,6 +246,19 @@ static void print_entries(struct arena *arena, const struct setting *setting, st
 		buffer_append_string(out, setting->values.all[i]);
 	}
 	buffer_format(out, "%s%c", lines ? "\n  " : "", object ? '}' : ']');
+}
+
+const char *setting_json(const struct service *service, const char *name)
+{
+	const struct setting *setting = service->settings;
+	struct buffer out = BUFFER_EMPTY;
+	while (setting != NULL && strcmp(setting->name, name) != 0)
+		setting = setting->next;
+	if (setting != NULL && setting->value == NULL)
+		print_entries(service->translator->arena, setting, &out);
+	const char *text = keep(service->translator->arena, &out);
+	text = setting != NULL && setting->value != NULL ? setting->value : text;
+	return json_check(slice_of(text), NULL) == 0 ? text : "[]";
 }
 
 const char *settings_print(const struct service *service)

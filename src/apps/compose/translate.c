@@ -110,6 +110,8 @@ static void translate_services(struct translator *translator)
 	struct service *services = translator->services;
 	translate_secret_values(translator);
 	translate_volume_names(translator);
+	translate_binds(translator);
+	translator->project->secret_paths = translator->secret_paths;
 	for (size_t i = 0; i < translator->count; i++) {
 		translate_image(&services[i]);
 		translate_process(&services[i]);
@@ -121,6 +123,11 @@ static void translate_services(struct translator *translator)
 	for (size_t i = 0; i < translator->count; i++) {
 		translate_lifecycle(&services[i]);
 		settings_extend(&services[i]);
+		services[i].job->shared = services[i].places;
+		services[i].job->constraints = compose_format(
+			translator->arena, "{\"nodes\":%s,\"on\":%s,\"datacenter\":%s}",
+			setting_json(&services[i], "nodes"), setting_json(&services[i], "on"),
+			setting_json(&services[i], "datacenter"));
 		services[i].job->text = services[i].count > 0 ? settings_print(&services[i]) : "";
 	}
 	find_depths(translator->project);

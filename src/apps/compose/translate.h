@@ -52,6 +52,7 @@ struct compose_world {
 	/* The files and directories at or below `source` that are sent, in the order of their names. */
 	struct compose_entries (*list)(void *context, struct arena *arena, const char *source,
 	                               const struct compose_words *omitted);
+	bool (*is_link)(const char *path); /* may be NULL */
 };
 
 /* `compose run`: one more job, which is made from a service. */
@@ -77,6 +78,10 @@ struct compose_input {
 	struct compose_world world;
 	struct compose_words adopted;        /* services that keep the text of release 0.4 */
 	struct compose_words shared_volumes; /* those of the cluster that may stand for a bind mount */
+	struct compose_words old_volumes;    /* those of them that release 0.4 has filled from `files` */
+	bool imports;                        /* new ones are imported; otherwise the text needs no upload of its own */
+	struct compose_words import_names;   /* pairs of a volume and the import that its mounts name */
+	struct compose_words placements; /* pairs of a service and the node of its absolute paths; "": not chosen yet */
 };
 
 struct compose_secret {
@@ -90,6 +95,19 @@ struct compose_file {
 	const char *content;
 	const char *source;
 	struct compose_words omitted;
+	struct compose_words mount_points; /* omitted paths that must exist, because volumes are mounted there */
+};
+
+#define COMPOSE_FILE_IMPORT "-file"    /* ends the name of an import whose source is a single file, */
+#define COMPOSE_FILE_CONTENT "content" /* which has this name in its volume */
+
+/* A volume that stands for a writable relative path, and for the paths within that. */
+struct compose_import {
+	const char *volume;
+	const char *source;
+	const char *seed; /* "once", "sync" or "" */
+	struct compose_words omitted;
+	struct compose_import *next;
 };
 
 /* Compose calls a container unhealthy when its check has failed `retries` times. With 0, that is not known. */
@@ -107,12 +125,17 @@ struct compose_job {
 	const char *image; /* in a registry; NULL: it is `archive` */
 	const char *image_secret;
 	enum pull_policy pull_policy;
-	const char *archive;            /* the file in COMPOSE_GENERATED for an image that is built */
-	struct compose_words build;     /* the arguments that build it; empty if another service does */
-	struct compose_words needs;     /* services */
-	struct compose_words seeded;    /* pairs of a shared volume and the bind mount's source */
-	struct compose_words externals; /* pairs of a shared volume that must exist and its key in the file */
-	struct compose_words anonymous; /* its own volumes */
+	const char *archive;                /* the file in COMPOSE_GENERATED for an image that is built */
+	struct compose_words build;         /* the arguments that build it; empty if another service does */
+	struct compose_words needs;         /* services */
+	struct compose_words seeded;        /* pairs of a volume that is filled from `files`, and its source */
+	struct compose_words externals;     /* pairs of a shared volume that must exist and its key in the file */
+	struct compose_words anonymous;     /* its own volumes */
+	struct compose_words shared;        /* its shared volumes */
+	struct compose_words paths;         /* absolute ones that tie it to a machine */
+	struct compose_words created_paths; /* those of them that are created if they are missing */
+	bool needs_node;                    /* it has such paths, and the file names no node */
+	const char *constraints;            /* a JSON object with its settings `nodes`, `on` and `datacenter` */
 	struct compose_check check;
 	const char *count;            /* of its tasks, if the file fixes that; otherwise NULL */
 	unsigned depth;               /* greater than that of the services that it needs */
@@ -132,7 +155,9 @@ struct compose_project {
 	size_t secret_count;
 	struct compose_file *files;
 	size_t file_count;
-	struct compose_words volumes; /* the shared ones that `down --volumes` deletes */
+	struct compose_import *imports;
+	struct compose_words secret_paths; /* files that hold the values of secrets */
+	struct compose_words volumes;      /* the shared ones that `down --volumes` deletes */
 	struct compose_words warnings;
 	struct compose_words refusals; /* with any, the jobs must not run */
 };
@@ -143,6 +168,7 @@ struct compose_job *compose_job_of(const struct compose_project *project, const 
 
 void compose_words_add(struct compose_words *words, struct arena *arena, const char *word);
 bool compose_words_have(const struct compose_words *words, const char *word);
+const char *compose_pair_value(const struct compose_words *pairs, const char *key); /* the last one, or NULL */
 char *compose_format(struct arena *arena, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Makes a path absolute, and removes its `.` and `..` without regard to links. */
 const char *compose_path_clean(struct arena *arena, const char *directory, const char *path);

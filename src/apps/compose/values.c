@@ -15,6 +15,15 @@ static char *format_list(struct arena *arena, const char *format, va_list argume
 	return kept;
 }
 
+const char *compose_pair_value(const struct compose_words *pairs, const char *key)
+{
+	for (size_t i = pairs->count; i >= 2; i -= 2) {
+		if (strcmp(pairs->all[i - 2], key) == 0)
+			return pairs->all[i - 1];
+	}
+	return NULL;
+}
+
 char *compose_format(struct arena *arena, const char *format, ...)
 {
 	va_list arguments;

@@ -102,11 +102,10 @@ before=$(tasks_of my_shop_my_db)/$(web_task)
 up
 same "a second up restarts nothing" "$(tasks_of my_shop_my_db)/$(web_task)" "$before"
 in_service web-1 'echo mine >/note; echo kept >/state/mark; echo kept >/host/mark'
-echo two | tee site/index.html app.conf >note
+echo two | tee site/index.html >app.conf
 up
-same "new sources replace only what the service has not changed" "$(in_service web-1 'echo $(cat /site/index.html /etc/app.conf /note)')" \
+same "new sources replace what the service has not changed" "$(in_service web-1 'echo $(cat /site/index.html /etc/app.conf /note)')" \
 	"two two mine"
-same "and up says which was kept" "$(grep -o '[a-z]* differs' "$work/up")" "note differs"
 same "the database was not restarted" "$(tasks_of my_shop_my_db)" "${before%/*}"
 
 # --- Two projects
@@ -130,47 +129,44 @@ same "everything survives" "$(in_service my.db 'cat /data/table') $(in_service w
 
 # --- Links, owners, and what a service has changed
 name=small
-mkdir -p tree/keys modes
+mkdir -p tree/keys tree/sub modes
 echo one | tee tree/file >modes/file
 ln -s ../../site/password tree/keys/soft
 ln site/password tree/hard
 ln -s .. tree/above
-mkdir tree/sub
+ln -s nowhere tree/dangling
+mkfifo tree/pipe
 head -c 5M /dev/zero >tree/sub/large
 touch tree/sub/key tree/sub/run
 chmod 600 tree/sub/key && chmod 664 tree/sub/large && chmod 750 tree/sub/run
+chown 1000 modes
 small_project() {
-	local tree="\"type\": \"bind\", \"source\": \"$PWD/tree\", \"target\": \"/tree\""
+	local tree="\"type\": \"bind\", \"source\": \"$PWD/tree\", \"target\": \"/tree\", \"read_only\": true"
+	local modes="\"type\": \"bind\", \"source\": \"$PWD/modes\", \"target\": \"/modes\""
 	cat <<END
 {"name": "small", "secrets": {"pw": {"file": "$PWD/site/password"}}, "volumes": {"old": {"name": "${old:-my-shop_data}", "external": true}},
  "services": {
-  "reader": {"image": "box", "user": "7", "volumes": [{$tree, "read_only": true}, {"type": "volume", "source": "old", "target": "/old"}]$more},
+  "reader": {"image": "box", "user": "7", "volumes": [{$modes, "read_only": true}, {"type": "volume", "source": "old", "target": "/old"}]$more},
   "writer": {"image": "box", "user": "1000", "depends_on": {"reader": {}}, "secrets": [{"source": "pw"}],
-   "volumes": [{$tree}, {"type": "bind", "source": "$PWD/modes", "target": "/modes"}]}}}
+   "volumes": [{$tree}, {$modes}]}}}
 END
 }
 up
 same "no link leads to a secret" "$(in_service writer 'echo $(ls /tree)')" "file sub"
 same "files have their modes" "$(in_service writer 'echo $(stat -c %a /tree/sub/*)')" "600 664 750"
 has "a container has its default name" "$(in_service writer 'nslookup -type=a small-reader-1.')" "$(service_address small small_reader)"
-same "a reader does not keep the writer out" "$(in_service writer 'mkdir -p /tree/new/empty /tree/later; chmod 600 /modes/file; chmod 700 /tree/sub')" ""
-ln -s nowhere tree/dangling
-mkfifo tree/pipe
-echo two | tee tree/file tree/later >modes/file
-up
+same "a reader does not keep the writer out" "$(in_service writer 'mkdir -p /modes/new/empty')" ""
 same "what cannot be sent is named" "$(grep -o '[a-z]* is left out, because it is not' "$work/up" | cut -d ' ' -f 1 | sort -u | xargs)" "dangling pipe"
-same "a new source keeps the service's directories and modes" \
-	"$(in_service writer 'echo $(cat /tree/file /tree/later; ls /tree/new; stat -c %a /modes/file /tree/sub; touch /tree/file)')" "two two empty 600 700"
 small_project | sed '/"writer"/,$c "idle": {"image": "box"}}}' >"$work/project.json"
-same "what it wrote is still read when the file has no writer" "$(run reader 'ls /tree/new' 2>/dev/null)" empty
+same "what it wrote is still read when the file has no writer" "$(run reader 'ls /modes/new' 2>/dev/null)" empty
 has "the same secret changes nothing" "$(compose up)" "writer: unchanged"
 echo 'another password' >site/password
 same "a new one is reported" "$(compose up | grep -E 'unchanged|secret has' | sort | xargs)" "reader: unchanged writer: a secret has changed"
 same "and up has waited for the restart" \
 	"$(value_of a "SELECT kind || ' ' || r.state AS s FROM rollout AS r JOIN job AS j ON j.id = r.job WHERE name = 'small_writer'")" "restart completed"
-rm modes/file && ln -s ../site/password modes/file
-has "a directory with nothing else is refused" "$(compose up)" "modes has only secrets"
-rm modes/file && echo two >modes/file
+mv tree whole && mkdir tree && ln -s ../site/password tree/file
+has "a directory with nothing else is refused" "$(compose up)" "tree has only secrets"
+rm -r tree && mv whole tree
 has "an external volume must exist" "$(old=misspelt compose up)" "volumes.old.external: "
 has "up does not wait for an unhealthy service" \
 	"$(more=', "healthcheck": {"test": ["CMD", "false"], "interval": "100ms", "timeout": "10m", "retries": 2}' compose up)" "reader: unhealthy"

@@ -14,6 +14,7 @@ static struct arena arena;
 static const char *image_config;
 static struct compose_words shared_volumes;
 static struct compose_words adopted;
+static bool imports;
 static const struct compose_one_off *one_off;
 static const char *sample = "";
 static const char *secret_value = PASSWORD "\n";
@@ -81,6 +82,7 @@ static int finish(void **state)
 	image_config = NULL;
 	shared_volumes = (struct compose_words){0};
 	adopted = (struct compose_words){0};
+	imports = false;
 	one_off = NULL;
 	sample = "";
 	secret_value = PASSWORD "\n";
@@ -101,6 +103,8 @@ static void translate(const char *keys, const char *others)
 	                                    .one_off = one_off,
 	                                    .adopted = adopted,
 	                                    .shared_volumes = shared_volumes,
+	                                    .old_volumes = shared_volumes,
+	                                    .imports = imports,
 	                                    .world = {NULL, inspect, read_value, read_value, image, find_unfit, list}};
 	arena_finish(&project.arena);
 	assert_int_equal(compose_translate(&input, &project, &(struct error){0}), 0);
@@ -345,6 +349,76 @@ static void a_reader_keeps_what_was_written(void **state)
 	assert_int_equal(project.warnings.count, 1);
 }
 
+static void nested_sources_share_an_import(void **state)
+{
+	(void)state;
+	imports = true;
+	translate("'volumes': [" WRITES("t/in") ", " READS("t/ro") "]",
+	          ", 'b': {'image': 'i', 'volumes': [" WRITES("t") "]}");
+	assert_int_equal(project.warnings.count, 0);
+	assert_string_equal(project.imports->source, "/p/t");
+	assert_null(project.imports->next);
+	assert_true(
+		has(0, compose_format(&arena, "'%s', shared: true, import: '', path: 'in'}", project.imports->volume)));
+	assert_true(has(0, "path: 'ro', read_only: true}"));
+	translate("'volumes': [" READS("t") "], 'x-clusterd': {'type': 'worker'}",
+	          ", 'b': {'image': 'i', 'volumes': [" WRITES("t/in") "]}");
+	assert_int_equal(project.refusals.count, 0);
+	assert_int_equal(project.warnings.count, 1); /* a worker has only its own copy */
+}
+
+static void a_volume_of_release_0_4_keeps_its_text(void **state)
+{
+	static const char keys[] = "'volumes': [" WRITES("t/in") ", " READS("t/ro") ", " WRITES("t") "]";
+	(void)state;
+	translate(keys, "");
+	const char *before = arena_string(&arena, slice_of(project.jobs[0].text));
+	for (size_t i = 0; i < project.jobs[0].seeded.count; i += 2)
+		compose_words_add(&shared_volumes, &arena,
+		                  arena_string(&arena, slice_of(project.jobs[0].seeded.all[i])));
+	imports = true;
+	translate(keys, "");
+	assert_string_equal(project.jobs[0].text, before);
+	translate(compose_format(&arena, "%s, 'x-clusterd': {'seed': {'./t': 'sync'}}", keys), "");
+	assert_string_equal(project.imports->volume, shared_volumes.all[1]);
+	assert_true(has(0, "file: 't/in'"));
+}
+
+static void seed_and_backup_name_a_mount(void **state)
+{
+	static const char *const cases[][2] = {
+		{"'backup': {'./t': 'stop'}", "backup = {'p_bind-t-"},
+		{"'backup': {'/t/': 'stop'}", "backup = {'p_bind-t-"},
+		{"'backup': {'t/in': 'live'}", "backup = {'p_bind-t-"},
+		{"'backup': {'/u': 'skip'}", "backup = {p_u: skip}"},
+		{"'backup': {'/host': 'live'}", "backup = {'/srv': live}"},
+		{"'backup': {'/srv': 'live'}", "backup = {'/srv': live}"},
+		{"'seed': 'once'", "import"},
+		{"'seed': {'./t': 'sync'}", "import"},
+		{"'backup': {'./t/in': 'skip'}", NULL},
+		{"'backup': {'./conf': 'stop'}", NULL},
+		{"'seed': {'./t/in': 'once'}", NULL},
+		{"'seed': {'./t': 'always'}", NULL},
+		{"'seed': {'./conf': 'once'}", NULL},
+		{"'seed': {'/srv': 'once'}", NULL},
+	};
+	(void)state;
+	imports = true;
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		translate(compose_format(&arena, "'x-clusterd': {%s}, 'volumes': [%s]", cases[i][0],
+		                         WRITES("t") ", " WRITES("t/in") ", " READS("conf") ", " USES(
+						 "u") ", {'type': 'bind', 'source': '/srv', 'target': '/host'}"),
+		          "");
+		if (project.refusals.count != (cases[i][1] == NULL) || has(0, "seed") ||
+		    (cases[i][1] != NULL && !has(0, cases[i][1])))
+			fail_msg("%s gives %zu refusals and\n%s", cases[i][0], project.refusals.count,
+			         project.jobs[0].text);
+	}
+	translate("'volumes': [{'type': 'bind', 'source': '/p/t', 'target': '/t', 'x-clusterd': {'seed': 'sync'}}]",
+	          "");
+	assert_string_equal(project.imports->seed, "sync");
+}
+
 static void a_worker_names_the_nodes_of_its_paths(void **state)
 {
 	(void)state;
@@ -420,6 +494,9 @@ int main(void)
 		cmocka_unit_test_teardown(volumes_that_must_meet_get_an_anchor, finish),
 		cmocka_unit_test_teardown(nested_sources_get_a_warning, finish),
 		cmocka_unit_test_teardown(a_reader_keeps_what_was_written, finish),
+		cmocka_unit_test_teardown(nested_sources_share_an_import, finish),
+		cmocka_unit_test_teardown(a_volume_of_release_0_4_keeps_its_text, finish),
+		cmocka_unit_test_teardown(seed_and_backup_name_a_mount, finish),
 		cmocka_unit_test_teardown(a_worker_names_the_nodes_of_its_paths, finish),
 		cmocka_unit_test_teardown(conditions_and_names, finish),
 		cmocka_unit_test_teardown(files_keep_their_modes, finish),

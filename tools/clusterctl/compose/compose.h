@@ -110,7 +110,5 @@ int compose_apply(struct compose *compose, bool waits);
 
 /* Shows how services start and stop, until all have or one has failed. `changes` has pairs of a job name and its `change`. */
 int compose_follow(struct compose *compose, const struct compose_words *changes);
-/* Warns of bind mounts whose volumes have kept a content other than the source's. */
-void compose_report_seeds(struct compose *compose);
 
 #endif

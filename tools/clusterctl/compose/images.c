@@ -1,6 +1,6 @@
 /* Builds images, and finds the volumes, health check and user of each. The leader is asked about an image in a registry,
  * because its mirrors and credentials are the ones that count. */
-#include "compose.h"
+#include "storage.h"
 
 #include "ask.h"
 
@@ -268,9 +268,7 @@ int compose_learn_images(struct compose *compose, bool asks_cluster, bool builds
 {
 	const struct compose_project *project = &compose->project;
 	const char *builder = NULL;
-	static const char copies[] = "SELECT name FROM volume WHERE job = 'all-jobs' AND "
-				     "instr(name, substr(?1 || '_bind', 1, 16)) = 1";
-	int code = asks_cluster ? compose_query(compose, copies, NULL, &compose->input.shared_volumes) : EXIT_DONE;
+	int code = asks_cluster ? compose_learn_storage(compose) : EXIT_DONE;
 	/* A wrong name is found before the builds, which take longer. */
 	for (size_t i = 0; i < 2 * project->job_count && code == EXIT_DONE; i++) {
 		const struct compose_job *job = &project->jobs[i % project->job_count];
@@ -287,6 +285,8 @@ int compose_learn_images(struct compose *compose, bool asks_cluster, bool builds
 	}
 	if (code == EXIT_DONE)
 		code = compose_retranslate(compose);
+	if (code == EXIT_DONE && compose->stage != NULL) /* The volumes of release 0.4 need their sources in it. */
+		code = compose_stage(compose, NULL);
 	bool applies = asks_cluster && compose->arguments->command->run != run_compose_convert;
 	return code == EXIT_DONE && applies && !is_forced(compose) ? keep_adopted(compose) : code;
 }

@@ -161,6 +161,12 @@ static struct compose_words find_unfit(struct arena *arena, const char *source, 
 	return found;
 }
 
+static bool is_link(const char *path)
+{
+	struct stat status;
+	return lstat(path, &status) == 0 && S_ISLNK(status.st_mode);
+}
+
 static bool read_secret(void *context, const char *path, struct buffer *ret_content)
 {
 	return inspect(context, path) == PATH_FILE &&
@@ -348,8 +354,9 @@ int compose_load(struct compose *compose)
 	if (code == EXIT_DONE)
 		code = path != NULL ? read_given(compose, path, &json) : read_from_compose(compose, &json);
 	compose->input.json = keep(compose, &json);
-	compose->input.world = (struct compose_world){compose,        inspect,    read_secret,      read_variable,
-	                                              describe_image, find_unfit, compose_list_sent};
+	compose->input.world = (struct compose_world){compose,        inspect,    read_secret,       read_variable,
+	                                              describe_image, find_unfit, compose_list_sent, is_link};
+	compose->input.imports = strcmp(compose->arguments->command->words, "compose convert") != 0;
 	return code == EXIT_DONE ? compose_retranslate(compose) : code;
 }
 

@@ -2,8 +2,7 @@
  * project's directory, and COMPOSE_GENERATED, so nothing is ever written into the project. */
 #include "stage.h"
 
-#include "compose.h"
-#include "pack/pack.h"
+#include "storage.h"
 
 #include "executor/files/file_io.h"
 
@@ -96,8 +95,8 @@ static int create(struct compose *compose, const char *directory)
 /* --- the sources of mounts --- */
 
 /* Names are relative to the project's directory, for --exclude. */
-static int select_source(const struct compose *compose, const char *source, const struct compose_words *omitted,
-                         struct pack *pack, struct error *error)
+int compose_select_source(const struct compose *compose, const char *source, const struct compose_words *omitted,
+                          bool is_archive, struct pack *pack, struct error *error)
 {
 	const char *directory = compose->input.directory;
 	struct pack_paths paths = {0};
@@ -106,8 +105,9 @@ static int select_source(const struct compose *compose, const char *source, cons
 	if (compose->stage != NULL) /* It may lie within the source. */
 		pack_paths_add(&paths, slice_of(compose->stage));
 	const char *name = compose_path_within(source, directory) ? source + strlen(directory) : strrchr(source, '/');
-	int code = pack_select(pack, &(struct pack_rules){.context = compose->context, .omitted = &paths}, source,
-	                       name + (name[0] == '/'), error);
+	int code = pack_select(
+		pack, &(struct pack_rules){.context = compose->context, .omitted = &paths, .is_archive = is_archive},
+		source, name + (name[0] == '/'), error);
 	pack_paths_finish(&paths);
 	return code;
 }
@@ -118,7 +118,7 @@ struct compose_entries compose_list_sent(void *context, struct arena *arena, con
 {
 	struct pack pack = {0};
 	struct error ignored;
-	select_source(context, source, omitted, &pack, &ignored);
+	compose_select_source(context, source, omitted, false, &pack, &ignored);
 	struct compose_entries entries = {arena_alloc(arena, pack.count * sizeof *entries.all), 0};
 	for (size_t i = 0; i < pack.count; i++) {
 		const struct pack_entry *entry = pack.entries[i];
@@ -148,6 +148,20 @@ static int mirror(struct compose *compose, const struct pack *pack, const char *
 	return EXIT_DONE;
 }
 
+/* Only files are sent, so a directory needs one. The volume that is mounted there hides it. */
+static int add_mount_point(struct compose *compose, const char *original, const char *copy, size_t top_size)
+{
+	struct stat status;
+	bool is_file = stat(original, &status) == 0 && !S_ISDIR(status.st_mode);
+	char *path = compose_format(&compose->arena, "%s%s", copy, is_file ? "" : "/.mount-point");
+	for (char *slash = strchr(path + top_size, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+		*slash = '\0';
+		mkdir(path, 0755); /* if this fails, so does the file */
+		*slash = '/';
+	}
+	return compose_write_file(path, "");
+}
+
 static bool is_needed(const struct compose *compose, const struct compose_file *file)
 {
 	const struct compose_project *project = &compose->project;
@@ -164,7 +178,7 @@ static int stage_source(struct compose *compose, const struct compose_file *file
 	struct error error;
 	int code = EXIT_DONE;
 	bool is_whole = file->omitted.count == 0 && !compose_path_within(compose->stage, file->source);
-	if (select_source(compose, file->source, &file->omitted, &pack, &error) == 0) {
+	if (compose_select_source(compose, file->source, &file->omitted, false, &pack, &error) == 0) {
 		for (size_t i = 0; i < pack.count; i++)
 			is_whole = is_whole && pack.entries[i]->kind != PACK_LEFT_OUT;
 		if (is_needed(compose, file))
@@ -175,6 +189,12 @@ static int stage_source(struct compose *compose, const struct compose_file *file
 	} else if (is_needed(compose, file)) {
 		fprintf(stderr, "clusterctl: %s\n", error.text);
 		code = EXIT_FAILED;
+	}
+	for (size_t i = 0; i < file->mount_points.count && code == EXIT_DONE; i++) {
+		const char *original = file->mount_points.all[i];
+		code = add_mount_point(compose, original,
+		                       compose_format(&compose->arena, "%s%s", path, original + strlen(file->source)),
+		                       strlen(path));
 	}
 	pack_finish(&pack);
 	return code;

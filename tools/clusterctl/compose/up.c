@@ -1,6 +1,6 @@
 /* `compose up` and `compose convert`. `up` uploads what the services need, and then changes the project with one
  * request. The cluster does the rest, whether or not this client is still there. */
-#include "compose.h"
+#include "storage.h"
 
 #include "ask.h"
 #include "workflows/registration.h"
@@ -93,26 +93,6 @@ static const struct compose_job *job_named(const struct compose_project *project
 			return &project->jobs[i];
 	}
 	return NULL;
-}
-
-/* The first task would create a missing volume, so a misspelt name would look like an empty database. */
-static int check_externals(struct compose *compose, const struct compose_job *job)
-{
-	static const char sql[] = "SELECT ?1 FROM volume WHERE job = 'all-jobs' AND name = ?2";
-	for (size_t i = 0; i < job->externals.count; i += 2) {
-		struct compose_words cells;
-		int code = compose_query(compose, sql, job->externals.all[i], &cells);
-		if (code != EXIT_DONE)
-			return code;
-		if (cells.count == 0) {
-			fprintf(stderr,
-			        "clusterctl: volumes.%s.external: the cluster has no shared volume %s; correct the "
-			        "name, or remove `external` to create it\n",
-			        job->externals.all[i + 1], job->externals.all[i]);
-			return EXIT_FAILED;
-		}
-	}
-	return EXIT_DONE;
 }
 
 /* The selected services without a replica, and with --remove-orphans those that the file no longer has. */
@@ -224,13 +204,7 @@ static int send_project(struct compose *compose, struct buffer *ret_json)
 int compose_apply(struct compose *compose, bool waits)
 {
 	struct buffer json = BUFFER_EMPTY;
-	int code = EXIT_DONE;
-	for (size_t i = 0; i < compose->project.job_count && code == EXIT_DONE; i++) {
-		if (compose_is_selected(compose, &compose->project.jobs[i]))
-			code = check_externals(compose, &compose->project.jobs[i]);
-	}
-	if (code == EXIT_DONE)
-		code = check_externals(compose, &compose->project.one_off);
+	int code = compose_prepare_storage(compose);
 	if (code != EXIT_DONE || compose->selected.count == 0)
 		return code;
 	code = send_project(compose, &json);
@@ -239,8 +213,8 @@ int compose_apply(struct compose *compose, bool waits)
 	if (code == EXIT_DONE) {
 		code = compose_show(compose, buffer_slice(&json), waits);
 		report_taken_routes(compose);
-		if (waits)
-			compose_report_seeds(compose);
+		if (waits && compose_report_storage(compose) != EXIT_DONE)
+			code = EXIT_FAILED;
 	}
 	buffer_finish(&json);
 	return code;

@@ -1,5 +1,5 @@
 /* The commands listed under "Volumes". Help, completion, the manual page and the reference come from this table. */
-#include "command.h"
+#include "volume.h"
 
 /* clang-format off */
 #define TASK {"--task", NULL, "N", "the task's number (default 0)"}
@@ -13,6 +13,17 @@ static const struct command_line commands[] = {
 		.example = "clusterctl volume list db",
 		.values_max = 1,
 		.run = run_volume_list,
+	},
+	{
+		.words = "volume create",
+		.usage = "NAME",
+		.summary = "create an empty shared volume, such as an external volume of a Compose project",
+		.example = "clusterctl volume create media --node node2",
+		.values_min = 1,
+		.values_max = 1,
+		.flags = {{"--node", NULL, "NAME",
+                           "the node that gets it (default: the one that the client talks to)"}},
+		.run = run_volume_create,
 	},
 	{
 		.words = "volume export",

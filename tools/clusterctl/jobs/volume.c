@@ -1,5 +1,8 @@
 /* The `volume` commands. The catalog says where a volume is, and that node handles its files. An import is recorded
  * only after its files are complete, and a deletion before its files go, so a task never finds half a volume. */
+#include "volume.h"
+
+#include "ask.h"
 #include "job_query.h"
 
 #include "base/arena.h"
@@ -14,7 +17,7 @@
 #include <unistd.h>
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
-#define ACTION(name) CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_##name
+#define ACTION VOLUME_ACTION
 #define PIECE_SIZE (1U << 20)
 
 static const char where_sql[] =
@@ -93,16 +96,10 @@ static bool is_at_home(const struct volume *volume)
 
 static int change(struct context *context, const struct volume *volume, bool only_unused, const char *move_to)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__ChangeVolume body = CLUSTERD__WIRE__CHANGE_VOLUME__INIT;
-	body.job = volume->files.job;
-	body.name = volume->files.name;
-	body.task = volume->files.task;
-	body.only_unused = only_unused;
-	body.move_to = (char *)(uintptr_t)move_to;
-	request.body_case = BODY(CHANGE_VOLUME);
-	request.change_volume = &body;
-	return ask_simple(context, &request, SLICE(""));
+	return ask(context,
+	           REQUEST(change_volume, ChangeVolume, .job = volume->files.job, .name = volume->files.name,
+	                   .task = volume->files.task, .only_unused = only_unused, .move_to = unconst(move_to)),
+	           NULL);
 }
 
 /* Returns an ERR_ code. `ret_number`: the size or the transfer's id, if the response has one. */
@@ -227,30 +224,10 @@ static int adopt_volume(struct context *context, struct volume *volume, const st
 	return code != 0 ? code : make_current(context, volume);
 }
 
-static struct slice member_of(struct slice object, const char *name)
-{
-	struct slice value = SLICE("null");
-	json_member(object, slice_of(name), &value);
-	return value;
-}
-
-static long long number_of(struct slice object, const char *name)
-{
-	long long number = 0;
-	json_integer(member_of(object, name), 0, INT64_MAX, &number);
-	return number;
-}
-
 /* Asks a node for the directories of a job's volumes, or of all if `job` is empty. Returns an ERR_ code. */
 static int ask_directories(struct context *context, uint64_t node, const char *job, struct reply *ret_reply)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__VolumeFiles body = CLUSTERD__WIRE__VOLUME_FILES__INIT;
-	body.node = node;
-	body.job = (char *)(uintptr_t)job;
-	request.body_case = BODY(MEASURE_VOLUME);
-	request.measure_volume = &body;
-	return client_ask(context->client, &request, SLICE(""), ret_reply, &context->error);
+	return try_ask(context, REQUEST(measure_volume, VolumeFiles, .node = node, .job = unconst(job)), ret_reply);
 }
 
 /* What is wrong with the copy on the node that the catalog names, or NULL. */
@@ -266,9 +243,9 @@ static const char *fault_at_home(struct context *context, const struct volume *v
 		return "cannot be reached";
 	json_quote(&name, slice_of(volume->files.name));
 	for (json_iterate(&entries, reply.payload); json_next(&entries, &key, &entry);) {
-		if (slice_equal(member_of(entry, "name"), buffer_slice(&name)) &&
-		    number_of(entry, "task") == volume->files.task)
-			fault = slice_is(member_of(entry, "outdated"), "true") ? "has only an outdated copy" : NULL;
+		if (slice_equal(json_get(entry, "name"), buffer_slice(&name)) &&
+		    json_get_number(entry, "task") == volume->files.task)
+			fault = slice_is(json_get(entry, "outdated"), "true") ? "has only an outdated copy" : NULL;
 	}
 	buffer_finish(&name);
 	reply_finish(&reply);
@@ -329,6 +306,49 @@ static int forget_volume(struct context *context, struct volume *volume, const s
 	return code;
 }
 
+uint64_t volume_own_node(struct context *context)
+{
+	struct reply reply;
+	if (try_ask(context,
+	            REQUEST(prepare_volume, VolumeFiles, .action = ACTION(FIND_PATH), .host_path = unconst("/")),
+	            &reply) != 0)
+		return 0;
+	uint64_t id = (uint64_t)json_get_number(reply.payload, "node");
+	reply_finish(&reply);
+	return id;
+}
+
+/* As with Docker, it is not an error if the volume exists. */
+int run_volume_create(struct context *context, const struct arguments *arguments)
+{
+	static const char sql[] = "SELECT coalesce((SELECT node FROM volume WHERE job = 'all-jobs' AND name = ?1),"
+				  " (SELECT name FROM node WHERE id = CAST(?2 AS INTEGER)))";
+	const char *node = flag_value(arguments, "--node");
+	struct buffer row = BUFFER_EMPTY;
+	struct buffer name = BUFFER_EMPTY;
+	if (!check_text(arguments->values[0], "the volume name") ||
+	    (node != NULL && !check_text(node, "the node name")))
+		return EXIT_USAGE;
+	int code = need_client(context);
+	if (code == 0 && node == NULL) {
+		uint64_t own = volume_own_node(context);
+		buffer_format(&name, "%llu", (unsigned long long)own);
+		const char *parameters[] = {arguments->values[0], buffer_string(&name)};
+		code = own != 0 && query_row(context, sql, parameters, 2, &row) == 0 ? 0 : report(context);
+		node = row_text(&row, 0, &name);
+	}
+	if (code == 0)
+		code = ask(context,
+		           REQUEST(create_volume, ChangeVolume, .name = unconst(arguments->values[0]),
+		                   .move_to = unconst(node)),
+		           NULL);
+	if (code == 0)
+		fprintf(stderr, "The volume %s is on %s.\n", arguments->values[0], node);
+	buffer_finish(&name);
+	buffer_finish(&row);
+	return code;
+}
+
 int run_volume_export(struct context *context, const struct arguments *arguments)
 {
 	return with_volume(context, arguments, flag_value(arguments, "--node"), export_volume);
@@ -371,24 +391,14 @@ struct listing {
 	struct arena arena;
 };
 
-static char *keep_text(struct listing *listing, struct slice json)
-{
-	struct buffer text = BUFFER_EMPTY;
-	if (json_kind(json) == JSON_STRING)
-		json_unquote(&text, json);
-	char *kept = arena_string(&listing->arena, buffer_slice(&text));
-	buffer_finish(&text);
-	return kept;
-}
-
 static struct listed *add_listed(struct listing *listing, struct slice object, const char *node, uint64_t node_id)
 {
 	mem_grow(listing->all, listing->capacity, listing->count + 1);
 	struct listed *listed = &listing->all[listing->count++];
 	*listed = (struct listed){.files = CLUSTERD__WIRE__VOLUME_FILES__INIT, .node = node};
-	listed->files.job = keep_text(listing, member_of(object, "job"));
-	listed->files.name = keep_text(listing, member_of(object, "name"));
-	listed->files.task = (uint32_t)number_of(object, "task");
+	listed->files.job = json_keep(&listing->arena, json_get(object, "job"));
+	listed->files.name = json_keep(&listing->arena, json_get(object, "name"));
+	listed->files.task = (uint32_t)json_get_number(object, "task");
 	listed->files.node = node_id;
 	return listed;
 }
@@ -396,8 +406,8 @@ static struct listed *add_listed(struct listing *listing, struct slice object, c
 /* A node that does not answer adds nothing. Its volumes are then shown as unreachable. */
 static void add_directories(struct context *context, struct listing *listing, const char *job, struct slice node)
 {
-	uint64_t id = (uint64_t)number_of(node, "id");
-	const char *name = keep_text(listing, member_of(node, "name"));
+	uint64_t id = (uint64_t)json_get_number(node, "id");
+	const char *name = json_keep(&listing->arena, json_get(node, "name"));
 	struct json_iterator entries;
 	struct slice key;
 	struct slice entry;
@@ -405,7 +415,7 @@ static void add_directories(struct context *context, struct listing *listing, co
 	if (ask_directories(context, id, job, &reply) != 0)
 		return;
 	for (json_iterate(&entries, reply.payload); json_next(&entries, &key, &entry);)
-		add_listed(listing, entry, name, id)->outdated = slice_is(member_of(entry, "outdated"), "true");
+		add_listed(listing, entry, name, id)->outdated = slice_is(json_get(entry, "outdated"), "true");
 	reply_finish(&reply);
 }
 
@@ -494,7 +504,7 @@ static bool next_object(struct listing *listing, struct json_iterator *rows, str
 	if (!json_next(rows, &key, &value))
 		return false;
 	json_iterate(&cells, value);
-	*ret_object = json_next(&cells, &key, &value) ? slice_of(keep_text(listing, value)) : SLICE("{}");
+	*ret_object = json_next(&cells, &key, &value) ? slice_of(json_keep(&listing->arena, value)) : SLICE("{}");
 	return true;
 }
 
@@ -511,11 +521,11 @@ int run_volume_list(struct context *context, const struct arguments *arguments)
 	struct slice row;
 	int code = query_objects(context, &listing, volumes_sql, job, &rows);
 	while (code == 0 && next_object(&listing, &rows, &row)) {
-		struct listed *listed = add_listed(&listing, row, keep_text(&listing, member_of(row, "node")),
-		                                   (uint64_t)number_of(row, "id"));
+		struct listed *listed = add_listed(&listing, row, json_keep(&listing.arena, json_get(row, "node")),
+		                                   (uint64_t)json_get_number(row, "id"));
 		listed->current = true;
-		listed->in_use = number_of(row, "in_use") != 0;
-		listed->created = number_of(row, "created") != 0;
+		listed->in_use = json_get_number(row, "in_use") != 0;
+		listed->created = json_get_number(row, "created") != 0;
 	}
 	if (code == 0)
 		code = query_objects(context, &listing, nodes_sql, NULL, &rows);

@@ -229,10 +229,11 @@ static int refuse_count(struct walk *walk, const struct pack_entry *example, int
 static int send_entry(struct walk *walk, struct pack_entry *entry, enum pack_kind kind)
 {
 	struct pack *pack = walk->pack;
-	if (strlen(entry->name) > NAME_SIZE_MAX || !utf8_is_text(slice_of(entry->name)))
+	bool is_limited = !walk->rules->is_archive;
+	if (is_limited && (strlen(entry->name) > NAME_SIZE_MAX || !utf8_is_text(slice_of(entry->name))))
 		return error_set(walk->error, ERR_INVALID, "the path %.200s is not UTF-8 or longer than %d bytes",
 		                 entry->path, NAME_SIZE_MAX);
-	if (pack->file_count == PACK_FILES_MAX)
+	if (is_limited && pack->file_count == PACK_FILES_MAX)
 		return refuse_count(walk, entry, PACK_FILES_MAX, "files to send");
 	entry->kind = kind;
 	entry->remark = kind == PACK_FILE ? entry->remark : NULL; /* The target of a link has its own. */
@@ -372,9 +373,13 @@ static int visit(struct walk *walk, const char *path, const char *name, struct p
 	if (paths_have(walk->rules->omitted, slice_of(path)))
 		return 0;
 	struct pack_entry *entry = add_entry(walk->pack, path, name);
-	if (walk->pack->count > ENTRIES_MAX)
+	if (walk->pack->count > ENTRIES_MAX && !walk->rules->is_archive)
 		return refuse_count(walk, entry, ENTRIES_MAX, "entries");
 	bool is_link = lstat(path, &own) == 0 && S_ISLNK(own.st_mode);
+	if (is_link && walk->rules->is_archive) {
+		entry->status = own;
+		return is_unwanted(walk, entry, true, place) ? 0 : send_entry(walk, entry, PACK_LINK);
+	}
 	int failure = stat(path, &entry->status) == 0 ? 0 : errno;
 	bool is_named = paths_have(walk->rules->named, slice_of(name));
 	bool excluded = !is_named && is_unwanted(walk, entry, is_link, place);

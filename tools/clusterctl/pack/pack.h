@@ -27,7 +27,7 @@ struct pack_entry {
 	const char *target; /* of a link, relative to it */
 	/* Why it is left out, or why it should perhaps not be sent, as in "is a node's data". NULL: it needs no message. */
 	const char *remark;
-	struct stat status; /* with links followed */
+	struct stat status; /* with links followed, unless it is for an archive */
 	bool has_files;     /* it is a file or link that is sent, or a directory with one below it */
 	UT_hash_handle hh;
 };
@@ -49,7 +49,9 @@ struct pack_rules {
 	 * environments. Otherwise a job may get one of the named directories alone, so no link leads out of one. */
 	bool is_project;
 	bool follows_links; /* all of them, for a cluster that does not know links or a list of plain files */
-	const char *image;  /* NULL, or a file that is uploaded as the image, and so is left out */
+	/* The files go into an archive, so their number and names are not limited, and every link stays as it is. */
+	bool is_archive;
+	const char *image; /* NULL, or a file that is uploaded as the image, and so is left out */
 };
 
 /* Start with {0}. */

@@ -1,0 +1,313 @@
+/* Decides which import each volume of a project gets. The name of an import is the digest of its content, and then a hash
+ * of the import before it. So the same files give the same text of a job, and a return to earlier files is still new. */
+#include "storage.h"
+
+#include "ask.h"
+
+#include "base/memory.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+#include <xxhash.h>
+
+#define IS_BIND_VOLUME "v.job = 'all-jobs' AND instr(v.name, substr(?1 || '_bind', 1, 16)) = 1"
+#define HAS_SETTING(prefix) "EXISTS (SELECT 1 FROM job_setting WHERE setting = '" prefix "' || v.name)"
+
+/* What a volume's node says about it. */
+struct state {
+	const char *applied;
+	bool uploaded;
+	bool changed;
+};
+
+struct plan {
+	const struct compose_import *import;
+	const char *node;
+	Clusterd__Wire__VolumeFiles files; /* its `node` is 0 if the volume has no live one */
+	struct pack pack;
+	bool uploads;
+};
+
+const struct compose_job *compose_job_at(const struct compose *compose, size_t index)
+{
+	const struct compose_project *project = &compose->project;
+	if (index < project->job_count)
+		return &project->jobs[index];
+	return index == project->job_count && project->one_off.service != NULL ? &project->one_off : NULL;
+}
+
+bool compose_will_run(const struct compose *compose, const struct compose_job *job)
+{
+	return job == &compose->project.one_off || (compose_is_selected(compose, job) && job->text[0] != '\0');
+}
+
+/* A service stays on the node that its newest version names. One that has the anchor stays with that. */
+static int learn_placement(struct compose *compose, const struct compose_job *job)
+{
+	static const char sql[] =
+		"SELECT iif(setting = 'project.node', value, '') FROM job_setting WHERE name = ?2"
+		" AND version = (SELECT max(version) FROM job_setting WHERE name = ?2)"
+		" AND (setting = 'project.node' AND value IN (SELECT name FROM node WHERE state <> 'left')"
+		"  OR value = '/.compose-node' AND setting IN (SELECT 'shared_volume.' || name FROM volume))"
+		" AND ?1 <> '' ORDER BY 1 DESC LIMIT 1";
+	struct compose_words cells;
+	int code = compose_query(compose, sql, job->name, &cells);
+	if (cells.count > 0 ? cells.all[0][0] != '\0' : compose->input.imports) {
+		compose_words_add(&compose->input.placements, &compose->arena,
+		                  arena_string(&compose->arena, slice_of(job->service)));
+		compose_words_add(&compose->input.placements, &compose->arena, cells.count > 0 ? cells.all[0] : "");
+	}
+	return code;
+}
+
+int compose_learn_storage(struct compose *compose)
+{
+	static const char all[] = "SELECT name FROM volume AS v WHERE " IS_BIND_VOLUME
+				  " AND (created OR " HAS_SETTING("shared_volume.") ")";
+	static const char old[] = "SELECT name FROM volume AS v WHERE " IS_BIND_VOLUME
+				  " AND " HAS_SETTING("shared_volume.") " AND NOT " HAS_SETTING("import.");
+	static const char names[] =
+		"SELECT v.name, s.value FROM job_setting AS s JOIN process AS p USING (name, version)"
+		" JOIN volume AS v ON v.name = substr(s.setting, 8) WHERE s.setting GLOB 'import.*'"
+		" AND " IS_BIND_VOLUME " ORDER BY p.registered_ms, p.version";
+	struct compose_input *input = &compose->input;
+	int code = compose_query(compose, all, NULL, &input->shared_volumes);
+	if (code == EXIT_DONE && (code = compose_query(compose, old, NULL, &input->old_volumes)) == EXIT_DONE)
+		code = compose_query(compose, names, NULL, &input->import_names);
+	for (size_t i = 0; i < compose->project.job_count && code == EXIT_DONE; i++) {
+		if (compose->project.jobs[i].needs_node)
+			code = learn_placement(compose, &compose->project.jobs[i]);
+	}
+	return code;
+}
+
+/* Sets `node` and `files`. `home` is the node that has been chosen for a new volume, or NULL. */
+static int locate(struct compose *compose, const char *volume, const char *home, struct plan *plan)
+{
+	static const char of_volume[] =
+		"SELECT node, (SELECT max(id) FROM node WHERE name = v.node AND state = 'alive')"
+		" FROM volume AS v WHERE job = 'all-jobs' AND name = ?2 AND ?1 <> ''";
+	static const char of_node[] = "SELECT ?2, max(id) FROM node WHERE name = ?2 AND state = 'alive' AND ?1 <> ''";
+	struct compose_words cells;
+	int code = compose_query(compose, home != NULL ? of_node : of_volume, home != NULL ? home : volume, &cells);
+	plan->node = cells.count > 0 ? cells.all[0] : NULL;
+	plan->files = (Clusterd__Wire__VolumeFiles){.node = cells.count > 0 ? strtoull(cells.all[1], NULL, 10) : 0,
+	                                            .job = unconst("all-jobs"),
+	                                            .name = arena_string(&compose->arena, slice_of(volume))};
+	return code;
+}
+
+/* The first task would create a missing volume, so a misspelt name would look like an empty database. */
+static int check_externals(struct compose *compose, const struct compose_job *job)
+{
+	struct plan plan = {0};
+	int code = EXIT_DONE;
+	for (size_t i = 0; i < job->externals.count && code == EXIT_DONE; i += 2) {
+		const char *name = job->externals.all[i];
+		if ((code = locate(compose, name, NULL, &plan)) != EXIT_DONE || plan.node != NULL)
+			continue;
+		fprintf(stderr,
+		        "clusterctl: volumes.%s.external: the cluster has no shared volume %s; correct the name, or "
+		        "run "
+		        "`clusterctl volume create %s`\n",
+		        job->externals.all[i + 1], name, name);
+		code = EXIT_FAILED;
+	}
+	return code;
+}
+
+/* Returns an ERR_ code. */
+static int ask_state(struct compose *compose, struct plan *plan, bool compare, struct state *ret_state)
+{
+	struct reply reply;
+	if (plan->files.node == 0)
+		return error_set(&compose->context->error, ERR_NOT_FOUND, "it is away");
+	plan->files.action = VOLUME_ACTION(IMPORT_STATE);
+	plan->files.compare = compare;
+	int code = try_ask(compose->context, REQUEST_WITH(prepare_volume, &plan->files), &reply);
+	if (code != 0)
+		return code;
+	*ret_state = (struct state){json_keep(&compose->arena, json_get(reply.payload, "applied")),
+	                            json_get_bool(reply.payload, "uploaded"), json_get_bool(reply.payload, "changed")};
+	reply_finish(&reply);
+	return 0;
+}
+
+static int refuse_merge(struct compose *compose, const struct plan *plan, const char *outcome)
+{
+	const char *source = plan->import->source;
+	const char *directory = compose->input.directory;
+	bool inside = compose_path_within(source, directory);
+	fprintf(stderr,
+	        "clusterctl: %s has changed, and so has its volume on %s; %s\n"
+	        "In the service's x-clusterd, write `seed: {%s%s: once}` to keep the volume as it is,\n"
+	        "or `sync` in place of `once` to copy your changed files into it.\n",
+	        source, plan->node, outcome, inside ? "." : "", source + (inside ? strlen(directory) : 0));
+	return EXIT_FAILED;
+}
+
+/* `base` is the name of the volume's last import, or "". */
+static int plan_change(struct compose *compose, struct plan *plan, const char *base, const char *digest, bool is_fresh)
+{
+	struct state state;
+	bool syncs = strcmp(plan->import->seed, "sync") == 0;
+	plan->files.sync = syncs;
+	plan->files.import = compose_format(&compose->arena, "%s-%08x%s", digest,
+	                                    (unsigned)XXH3_64bits_withSeed(base, strlen(base), syncs),
+	                                    S_ISDIR(plan->pack.entries[0]->status.st_mode) ? "" : COMPOSE_FILE_IMPORT);
+	if (ask_state(compose, plan, !syncs, &state) != 0) {
+		error_prefix(&compose->context->error, "cannot import %s to %s", plan->import->source, plan->node);
+		return report(compose->context);
+	}
+	if (state.changed && !syncs)
+		return refuse_merge(compose, plan, "nothing has been changed");
+	if (!is_fresh && state.applied[0] == '\0')
+		fprintf(stderr,
+		        "warning: the volume of %s has no record of an earlier import, so all files are copied\n",
+		        plan->import->source);
+	plan->uploads = !state.uploaded;
+	return EXIT_DONE;
+}
+
+/* Sets the name in `files.import`. `compose run` only fills a volume that is new. */
+static int plan_import(struct compose *compose, struct plan *plan)
+{
+	const struct compose_import *import = plan->import;
+	const char *known = compose_pair_value(&compose->input.import_names, import->volume);
+	struct state state = {"", false, true}; /* if the node does not answer */
+	char digest[ARCHIVE_DIGEST_SIZE];
+	plan->files.import = unconst(known != NULL ? known : "");
+	ask_state(compose, plan, false, &state);
+	bool is_fresh = state.applied[0] == '\0' && !state.changed;
+	if (state.applied[0] != '\0' || (is_fresh && !state.uploaded))
+		plan->files.import = unconst(state.applied);
+	const char *base = is_fresh ? "" : plan->files.import;
+	bool is_missing = access(import->source, F_OK) != 0;
+	if (is_missing || (!is_fresh && (strcmp(import->seed, "once") == 0 || compose->input.one_off != NULL)))
+		return EXIT_DONE;
+	int code = archive_select(compose, import, &plan->pack, digest);
+	if (code != EXIT_DONE || strncmp(base, digest, strlen(digest)) == 0)
+		return code;
+	return plan_change(compose, plan, base, digest, is_fresh);
+}
+
+static bool is_mounted(const struct compose *compose, const char *volume)
+{
+	const struct compose_job *job;
+	for (size_t i = 0; (job = compose_job_at(compose, i)) != NULL; i++) {
+		if (compose_will_run(compose, job) && compose_words_have(&job->shared, volume))
+			return true;
+	}
+	return false;
+}
+
+static int carry_out(struct compose *compose, const struct compose_words *homes, struct plan *plans, size_t count)
+{
+	int code = EXIT_DONE;
+	for (size_t i = 0; i < homes->count && code == EXIT_DONE; i += 2)
+		code = ask(compose->context,
+		           REQUEST(create_volume, ChangeVolume, .name = unconst(homes->all[i]),
+		                   .move_to = unconst(homes->all[i + 1])),
+		           NULL);
+	for (struct plan *plan = plans; plan < plans + count && code == EXIT_DONE; plan++) {
+		compose_words_add(&compose->input.import_names, &compose->arena, plan->files.name);
+		compose_words_add(&compose->input.import_names, &compose->arena, plan->files.import);
+		if (!plan->uploads)
+			continue;
+		pack_print_remarks(&plan->pack);
+		fprintf(stderr, "importing %s to %s: %zu file%s, %llu KiB\n", plan->import->source, plan->node,
+		        plan->pack.file_count, plan->pack.file_count == 1 ? "" : "s",
+		        (unsigned long long)(plan->pack.bytes + 1023) / 1024);
+		plan->files.action = VOLUME_ACTION(UPLOAD);
+		code = archive_upload(compose, &plan->pack, &plan->files);
+	}
+	return code;
+}
+
+static int import_all(struct compose *compose, const struct compose_words *homes)
+{
+	struct context *context = compose->context;
+	struct plan *plans = NULL;
+	size_t count = 0;
+	size_t capacity = 0;
+	int code = EXIT_DONE;
+	if (!context->timeout_given)
+		client_set_timeout(context->client, MSEC_NEVER); /* a node takes long to read many files */
+	for (const struct compose_import *import = compose->project.imports; import != NULL && code == EXIT_DONE;
+	     import = import->next) {
+		if (!is_mounted(compose, import->volume))
+			continue;
+		mem_grow(plans, capacity, count + 1);
+		struct plan *plan = &plans[count++];
+		*plan = (struct plan){.import = import};
+		code = locate(compose, import->volume, compose_pair_value(homes, import->volume), plan);
+		if (code == EXIT_DONE)
+			code = plan_import(compose, plan);
+	}
+	if (code == EXIT_DONE)
+		code = carry_out(compose, homes, plans, count);
+	client_set_timeout(context->client, context->timeout);
+	while (count > 0)
+		pack_finish(&plans[--count].pack);
+	mem_free(plans);
+	return code;
+}
+
+int compose_prepare_storage(struct compose *compose)
+{
+	struct compose_words homes = {0};
+	const struct compose_job *job;
+	int code = EXIT_DONE;
+	for (size_t i = 0; code == EXIT_DONE && (job = compose_job_at(compose, i)) != NULL; i++)
+		code = compose_will_run(compose, job) ? check_externals(compose, job) : EXIT_DONE;
+	if (code == EXIT_DONE && (code = compose_choose_nodes(compose, &homes)) == EXIT_DONE)
+		code = import_all(compose, &homes);
+	if (code == EXIT_DONE)
+		code = compose_retranslate(compose);
+	return code == EXIT_DONE ? compose_report_paths(compose) : code;
+}
+
+/* ---- After the start ---- */
+
+static void report_old_volume(struct compose *compose, const char *service, const char *volume, const char *source)
+{
+	struct plan plan = {0};
+	struct reply reply;
+	if (locate(compose, volume, NULL, &plan) != EXIT_DONE || plan.files.node == 0 ||
+	    try_ask(compose->context, REQUEST_WITH(measure_volume, &plan.files), &reply) != 0)
+		return; /* it does not exist yet, and the task's log says the same */
+	if (json_get_bool(reply.payload, "differs"))
+		fprintf(stderr,
+		        "warning: %s differs from its copy in the cluster, which is kept because %s has changed it\n"
+		        "To discard that copy, run `clusterctl compose down` and `clusterctl volume delete all-jobs "
+		        "%s`.\n",
+		        source, service, volume);
+	reply_finish(&reply);
+}
+
+int compose_report_storage(struct compose *compose)
+{
+	struct compose_words seen = {0};
+	const struct compose_job *job;
+	int code = EXIT_DONE;
+	for (size_t i = 0; (job = compose_job_at(compose, i)) != NULL; i++) {
+		for (size_t k = 0; compose_will_run(compose, job) && k < job->seeded.count; k += 2) {
+			if (!compose_words_have(&seen, job->seeded.all[k]))
+				report_old_volume(compose, job->service, job->seeded.all[k], job->seeded.all[k + 1]);
+			compose_words_add(&seen, &compose->arena, job->seeded.all[k]);
+		}
+	}
+	/* A task may have changed a volume between the check and its restart. */
+	for (const struct compose_import *import = compose->project.imports; import != NULL; import = import->next) {
+		struct plan plan = {.import = import};
+		struct state state;
+		const char *name = compose_pair_value(&compose->input.import_names, import->volume);
+		if (!is_mounted(compose, import->volume) || locate(compose, import->volume, NULL, &plan) != EXIT_DONE)
+			continue;
+		plan.files.import = unconst(name);
+		if (name != NULL && ask_state(compose, &plan, false, &state) == 0 && state.applied[0] != '\0' &&
+		    strcmp(state.applied, name) != 0 && !state.uploaded)
+			code = refuse_merge(compose, &plan, "the services run with the volume as it was");
+	}
+	return code;
+}
