@@ -26,8 +26,7 @@ static void keep_check(struct arena *arena, const struct job_check *check, struc
 	ret_check->path = keep(arena, check->path);
 	ret_check->exec = arena_alloc(arena, (check->exec_count + (size_t)1) * sizeof *ret_check->exec);
 	for (uint32_t i = 0; i < check->exec_count; i++)
-		ret_check->exec[i] = (struct command_word){keep(arena, check->exec[i].literal), check->exec[i].param,
-		                                           NULL};
+		ret_check->exec[i] = (struct command_word){keep(arena, check->exec[i].literal), check->exec[i].param, NULL};
 }
 
 static void keep_lists(struct arena *arena, const struct allocation_order *order, struct allocation_order *kept)
@@ -36,8 +35,7 @@ static void keep_lists(struct arena *arena, const struct allocation_order *order
 	struct process_file *files = arena_alloc(arena, (order->file_count + (size_t)1) * sizeof *files);
 	struct job_port *ports = arena_alloc(arena, (order->port_count + (size_t)1) * sizeof *ports);
 	for (uint32_t i = 0; i < order->env_count; i++)
-		env[i] = (struct process_variable){keep(arena, order->env[i].name), keep(arena, order->env[i].value),
-		                                   NULL};
+		env[i] = (struct process_variable){keep(arena, order->env[i].name), keep(arena, order->env[i].value), NULL};
 	for (uint32_t i = 0; i < order->file_count; i++)
 		files[i] = (struct process_file){keep(arena, order->files[i].path), keep(arena, order->files[i].hash),
 		                                 order->files[i].mode};

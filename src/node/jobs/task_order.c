@@ -37,24 +37,20 @@ static void add_variable(Clusterd__Wire__TaskOrder *order, struct slice name, st
 }
 
 /* A worker masks the secrets in what it sends to the cluster, because only the task knows the values that it started with. */
-static void add_worker_variables(const struct definition *definition, Clusterd__Wire__TaskOrder *order,
-                                 struct arena *arena)
+static void add_worker_variables(const struct definition *definition, Clusterd__Wire__TaskOrder *order, struct arena *arena)
 {
 	const struct job_settings *settings = definition->job;
 	struct buffer text = BUFFER_EMPTY;
 	if (settings->worker.enabled) {
 		buffer_append_decimal(&text, definition->version);
-		add_variable(order, SLICE(WORKER_BUILD_VARIABLE), slice_of(arena_string(arena, buffer_slice(&text))),
-		             arena);
+		add_variable(order, SLICE(WORKER_BUILD_VARIABLE), slice_of(arena_string(arena, buffer_slice(&text))), arena);
 		buffer_clear(&text);
 		buffer_append_string(&text, "CLUSTERD_TOKEN");
 	}
 	for (uint32_t i = 0; i < settings->secrets.count; i++)
-		buffer_format(&text, "%s%.*s", text.size != 0 ? "," : "",
-		              SLICE_ARGS(settings->secrets.items[i].variable));
+		buffer_format(&text, "%s%.*s", text.size != 0 ? "," : "", SLICE_ARGS(settings->secrets.items[i].variable));
 	if (text.size != 0)
-		add_variable(order, SLICE("CLUSTERD_SECRET_VARIABLES"),
-		             slice_of(arena_string(arena, buffer_slice(&text))), arena);
+		add_variable(order, SLICE("CLUSTERD_SECRET_VARIABLES"), slice_of(arena_string(arena, buffer_slice(&text))), arena);
 	buffer_finish(&text);
 }
 
@@ -68,8 +64,7 @@ static void add_corrections(struct slice corrections, Clusterd__Wire__TaskOrder 
 	while (json_next(&members, &name, &value)) {
 		buffer_clear(&text);
 		json_unquote(&text, value);
-		add_variable(order, slice_of(arena_string(arena, name)),
-		             slice_of(arena_string(arena, buffer_slice(&text))), arena);
+		add_variable(order, slice_of(arena_string(arena, name)), slice_of(arena_string(arena, buffer_slice(&text))), arena);
 	}
 	buffer_finish(&text);
 }
@@ -98,8 +93,7 @@ static void pack_command(const struct allocation *allocation, const struct machi
 	order->argv = arena_alloc(arena, word_count * sizeof *order->argv);
 	for (; words[order->n_argv] != NULL; order->n_argv++)
 		order->argv[order->n_argv] = to_bytes(slice_of(words[order->n_argv]));
-	order->env = arena_alloc(arena, (settings->env_count + json_count(corrections) + WORKER_VARIABLES) *
-	                                        sizeof *order->env);
+	order->env = arena_alloc(arena, (settings->env_count + json_count(corrections) + WORKER_VARIABLES) * sizeof *order->env);
 	for (size_t i = 0; i < settings->env_count; i++) {
 		if (!json_member(corrections, env[i].name, &corrected))
 			add_variable(order, env[i].name, env[i].value, arena);
@@ -170,8 +164,7 @@ static ProtobufCBinaryData *pack_slices(const struct slice *slices, uint32_t cou
 
 static uint32_t isolation_elements(const struct isolation_settings *isolation)
 {
-	uint32_t paths = isolation->read_only_count + isolation->writable_count +
-	                 container_elements(&isolation->container);
+	uint32_t paths = isolation->read_only_count + isolation->writable_count + container_elements(&isolation->container);
 	return paths != 0 || isolation->user.size != 0 || isolation->sandbox != SANDBOX_UNSET ? paths + 1 : 0;
 }
 
@@ -246,8 +239,7 @@ static void pack_prepare(const struct definition *definition, const struct machi
 	order->prepare_hash = definition->fingerprint;
 	order->kept_builds = arena_alloc(arena, definition->version * sizeof *order->kept_builds);
 	for (const struct build *build = machine_builds(machine); build != NULL; build = build->hh.next) {
-		if (slice_equal(build->definition->name, definition->name) &&
-		    build->definition->version < definition->version)
+		if (slice_equal(build->definition->name, definition->name) && build->definition->version < definition->version)
 			order->kept_builds[order->n_kept_builds++] = build->definition->version;
 	}
 }
@@ -513,8 +505,7 @@ int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *are
 		.check = check,
 		.workers = packed->workers,
 		.serves = packed->serves != 0,
-		.prepare = {to_slice(packed->prepare), packed->prepare_hash, packed->kept_builds,
-	                    (uint32_t)packed->n_kept_builds},
+		.prepare = {to_slice(packed->prepare), packed->prepare_hash, packed->kept_builds, (uint32_t)packed->n_kept_builds},
 		.output = (enum task_output)packed->output,
 		.output_max = packed->output_max,
 	};

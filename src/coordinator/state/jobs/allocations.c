@@ -104,8 +104,7 @@ static bool runs_on(const struct job *job, const struct node_use *use)
 static bool ends_first(const struct job *job)
 {
 	const struct allocation *oldest = job->allocations;
-	return job->definition->job->group && oldest != NULL &&
-	       (oldest->stopping || oldest->definition != job->definition);
+	return job->definition->job->group && oldest != NULL && (oldest->stopping || oldest->definition != job->definition);
 }
 
 /* Whether the task is one to be placed, and what the job says of nodes that only the state machine can tell for sure. */
@@ -129,8 +128,8 @@ static bool may_replace(const struct allocation *old, const struct job *job, con
 	       (job_placed_definition(job)->job->placement != JOB_RANDOM || !runs_on(job, use));
 }
 
-static struct allocation *allocation_place(struct machine *machine, struct job *job, uint32_t task,
-                                           struct node_use *use, const uint16_t *ports)
+static struct allocation *allocation_place(struct machine *machine, struct job *job, uint32_t task, struct node_use *use,
+                                           const uint16_t *ports)
 {
 	const struct definition *definition = job_placed_definition(job);
 	struct allocation *allocation = allocation_add(machine, job, definition, use, machine->next_allocation++);
@@ -257,10 +256,9 @@ void allocation_print_exit(const struct allocation *ended, struct buffer *out)
 static struct text *failure_text(uint64_t version, const struct allocation *ended, const char *node)
 {
 	struct buffer text = BUFFER_EMPTY;
-	buffer_format(&text,
-	              WORDING(version, "task %u has failed %u time%s, at last on %s: ",
-	                      "task %u has failed %u time%s, most recently on %s: "),
-	              ended->task, ended->failures, ended->failures == 1 ? "" : "s", node);
+	buffer_format(&text, WORDING(version, "task %u has failed %u time%s, at last on %s: ",
+	        "task %u has failed %u time%s, most recently on %s: "), ended->task, ended->failures,
+	              ended->failures == 1 ? "" : "s", node);
 	allocation_print_exit(ended, &text);
 	struct text *reason = text_create(buffer_slice(&text));
 	buffer_finish(&text);
@@ -349,8 +347,7 @@ static int task_ended(struct machine *machine, struct allocation *ended, const c
 	struct job *job = ended->job;
 	if (job->state == JOB_STOPPING)
 		return 0;
-	bool declined = machine->version >= FEATURE_CONTAINERS ? change->declined
-	                                                       : declined_in_release_0_3(change->text);
+	bool declined = machine->version >= FEATURE_CONTAINERS ? change->declined : declined_in_release_0_3(change->text);
 	if (ended->phase == ALLOCATION_LOST && ended->definition->job->fail_lost && !declined &&
 	    (job_kind(job) == JOB_BATCH || !allocation_is_unwanted(ended)))
 		return fail_as_lost(machine, ended, node);
