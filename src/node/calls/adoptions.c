@@ -30,7 +30,7 @@ static void adopt(struct node *node, const struct running *running)
 	const struct build *target = instance_trial_build(node->machine, running);
 	struct command command = {.kind = COMMAND_JOB_CONTROL};
 	command.job_control = (struct job_control){.action = JOB_ACTION_MOVE_INSTANCE, .instance = running->id};
-	if (running->code == NULL && running->workflow->declared)
+	if (running->code == NULL && definition_is_function(running->workflow))
 		node_propose(node, &command, true);
 	else if (target != NULL && !trial_is_open(node, running->id, TRIAL_REF_MOVE))
 		trial_begin(node, running, TRIAL_REF_MOVE, target);

@@ -88,7 +88,7 @@ static const char *blocked_by(const struct running *running)
 
 void node_calls_cancel_warning(const struct node *node, const struct running *running, struct buffer *out)
 {
-	if (running->code == NULL)
+	if (running->code == NULL || running->workflow->step != NULL)
 		return;
 	const char *reason = blocked_by(running);
 	if (reason == NULL && has_worker(node, running->workflow))

@@ -129,7 +129,7 @@ static void check_page(struct node *node, struct check *check, const struct buil
 	for (size_t i = 0; i < page.count && code >= 0; i++) {
 		struct running *running;
 		code = machine_load(node->machine, page.ids[i], &running, &error);
-		if (code == 0 && running != NULL && running->workflow->duties != NULL)
+		if (code == 0 && running != NULL && definition_is_function(running->workflow))
 			check_instance(node, check, running, build);
 	}
 	if (code < 0)

@@ -219,7 +219,7 @@ static int check_offer(const struct node *node, const Clusterd__Wire__Offer *off
 	for (size_t i = 0; i < offer->n_processes; i++) {
 		const Clusterd__Wire__OfferedProcess *offered = offer->processes[i];
 		const struct definition *definition = registry_find(machine_registry(node->machine), slice_of(offered->name), 0);
-		if (definition != NULL && definition->kind != DEFINITION_PROCESS &&
+		if (definition != NULL && definition_to_call(definition)->kind != DEFINITION_PROCESS &&
 		    !offer_is_of_workflow(slice_of(offered->signature)))
 			return error_set(error, ERR_INVALID, "%s is a %s; a worker can serve only processes",
 			                 offered->name, definition_kind_name(definition->kind));

@@ -137,8 +137,8 @@ struct core *check_call(struct checker *checker, const struct syntax_expr *expr,
 	}
 	if (target.definition != NULL && target.definition->duties != NULL) {
 		diagnostics_error(checker->diagnostics, expr->call.ref.span,
-		                  "`%.*s` is a function in a worker, and a .flow workflow cannot call one",
-		                  SLICE_ARGS(target.definition->name));
+		                  "`%.*s` is a %s in a worker, and a .flow workflow cannot call one",
+		                  SLICE_ARGS(target.definition->name), target.definition->step != NULL ? "plain task" : "function");
 		args.callee = NULL;
 	}
 	if (target.declared != NULL && target.declared->broken)

@@ -1,6 +1,6 @@
 /* Builds definitions from a worker's declaration. A step becomes an ordinary process that connected workers serve. A
  * workflow has no program. It has duties instead: process definitions of the same name, under which the dispatcher hands
- * its activations and runs to workers. */
+ * its activations and runs to workers. A plain task is a workflow that also has a step of the same name. */
 #include "workflow/code/declaration.h"
 
 #include "base/utf8.h"
@@ -176,9 +176,10 @@ static void describe(struct arena *arena, struct definition *definition)
 	print_signature(definition, &text);
 	definition->signature = keep(arena, &text);
 	buffer_clear(&text);
-	buffer_format(&text, "# Declared by a worker\n%s %.*s%.*s", definition_kind_name(definition->kind),
+	buffer_format(&text, "# Declared by a worker\n%s %.*s%.*s",
+	              definition->step != NULL ? "task" : definition_kind_name(definition->kind),
 	              SLICE_ARGS(definition->name), SLICE_ARGS(definition->signature));
-	if (definition->kind == DEFINITION_PROCESS)
+	if (definition->kind == DEFINITION_PROCESS || definition->step != NULL)
 		print_settings(&definition->settings, &text);
 	if (definition->schedule != NULL)
 		buffer_format(&text, "\n# Schedule: %.*s", SLICE_ARGS(definition->schedule->source));
@@ -192,6 +193,16 @@ static void describe(struct arena *arena, struct definition *definition)
 }
 
 /* --- reading --- */
+
+enum list { STEPS, WORKFLOWS, TASKS, LIST_COUNT };
+
+static void update_step(const struct definition *task)
+{
+	struct definition *step = (struct definition *)(uintptr_t)task->step;
+	*step = *task;
+	step->kind = DEFINITION_PROCESS;
+	step->step = step->schedule = NULL;
+}
 
 static int read_one(struct arena *arena, struct slice json, bool may_schedule, struct definition *definition,
                     struct error *error)
@@ -214,7 +225,7 @@ static int read_one(struct arena *arena, struct slice json, bool may_schedule, s
 	check_settings_default(&definition->settings);
 	code = read_signature(arena, values[PARAMETERS], values[RESULT], definition, error);
 	bool has_settings = member_given(values[SETTINGS]) && !slice_is(values[SETTINGS], "{}");
-	if (code == 0 && has_settings && definition->kind == DEFINITION_WORKFLOW)
+	if (code == 0 && has_settings && definition->kind == DEFINITION_WORKFLOW && definition->step == NULL)
 		code = error_set(error, ERR_INVALID, "a workflow has no settings");
 	if (code == 0 && has_settings)
 		code = read_settings(arena, values[SETTINGS], definition, error);
@@ -224,10 +235,12 @@ static int read_one(struct arena *arena, struct slice json, bool may_schedule, s
 	if (code != 0)
 		return error_prefix(error, "%.*s", SLICE_ARGS(definition->name));
 	describe(arena, definition);
+	if (definition->step != NULL)
+		update_step(definition);
 	return 0;
 }
 
-static int read_list(struct arena *arena, struct slice json, enum definition_kind kind, bool may_schedule,
+static int read_list(struct arena *arena, struct slice json, enum list list, bool may_schedule,
                      struct definition *definitions, uint32_t *count, struct error *error)
 {
 	struct json_iterator items;
@@ -236,7 +249,8 @@ static int read_list(struct arena *arena, struct slice json, enum definition_kin
 	json_iterate(&items, json);
 	while (json_next(&items, &key, &item)) {
 		struct definition *definition = &definitions[*count];
-		definition->kind = kind;
+		definition->kind = list == STEPS ? DEFINITION_PROCESS : DEFINITION_WORKFLOW;
+		definition->step = list == TASKS ? arena_alloc(arena, sizeof *definition->step) : NULL;
 		int code = read_one(arena, item, may_schedule, definition, error);
 		if (code != 0)
 			return code;
@@ -253,15 +267,15 @@ static int read_list(struct arena *arena, struct slice json, enum definition_kin
 int declarations_read(struct arena *arena, struct slice json, struct definition **ret_definitions, uint32_t *ret_count,
                       bool *ret_newest, struct error *error)
 {
-	const char *const names[] = {"steps", "workflows", ret_newest != NULL ? "newest" : NULL, NULL};
-	struct slice lists[3];
+	const char *const names[] = {"steps", "workflows", ret_newest != NULL ? "tasks" : NULL, "newest", NULL};
+	struct slice lists[LIST_COUNT + 1] = {0};
 	size_t total = 0;
 	int code = json_check(json, error);
 	if (code != 0 || (code = members_read(json_trim(json), names, lists, error)) != 0)
 		return code;
-	if (ret_newest != NULL && (code = member_flag("newest", lists[2], ret_newest, error)) != 0)
+	if (ret_newest != NULL && (code = member_flag("newest", lists[LIST_COUNT], ret_newest, error)) != 0)
 		return code;
-	for (size_t i = 0; i < 2; i++) {
+	for (size_t i = 0; i < LIST_COUNT; i++) {
 		lists[i] = member_given(lists[i]) ? lists[i] : SLICE("[]");
 		if (json_kind(lists[i]) != JSON_ARRAY)
 			return error_set(error, ERR_INVALID, "%s must be an array", names[i]);
@@ -272,10 +286,10 @@ int declarations_read(struct arena *arena, struct slice json, struct definition 
 		                 DECLARATIONS_MAX, total);
 	*ret_definitions = arena_alloc(arena, (total + 1) * sizeof **ret_definitions);
 	*ret_count = 0;
-	code = read_list(arena, lists[0], DEFINITION_PROCESS, false, *ret_definitions, ret_count, error);
-	return code != 0 ? code
-	                 : read_list(arena, lists[1], DEFINITION_WORKFLOW, ret_newest != NULL, *ret_definitions,
-	                             ret_count, error);
+	for (enum list list = STEPS; list < LIST_COUNT && code == 0; list++)
+		code = read_list(arena, lists[list], list, list != STEPS && ret_newest != NULL, *ret_definitions, ret_count,
+		                 error);
+	return code;
 }
 
 void declaration_complete(struct arena *arena, struct definition *definition, uint32_t version, uint32_t since)
@@ -285,6 +299,8 @@ void declaration_complete(struct arena *arena, struct definition *definition, ui
 	definition->since = since;
 	if (definition->kind != DEFINITION_WORKFLOW)
 		return;
+	if (definition->step != NULL)
+		update_step(definition);
 	struct definition *duties = arena_alloc(arena, DUTY_COUNT * sizeof *duties);
 	for (enum duty duty = DUTY_RUN; duty < DUTY_COUNT; duty++) {
 		duties[duty] = *definition;

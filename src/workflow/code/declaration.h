@@ -10,8 +10,8 @@
 /* A worker that holds an activation for this long without a sign of life has lost it. */
 #define ACTIVATION_HEARTBEAT_MS 15000
 
-/* Returns definitions that have no version yet. They point into the arena and into `json`. The members `newest` and
- * `schedule` are accepted only if `ret_newest` is not NULL. ERR_INVALID. */
+/* Returns definitions that have no version yet. They point into the arena and into `json`. The members `newest`,
+ * `tasks` and `schedule` are accepted only if `ret_newest` is not NULL. ERR_INVALID. */
 int declarations_read(struct arena *arena, struct slice json, struct definition **ret_definitions, uint32_t *ret_count,
                       bool *ret_newest, struct error *error);
 /* Gives a new definition its version, and a workflow its duties. */

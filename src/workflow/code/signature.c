@@ -224,7 +224,7 @@ bool offer_fits(struct slice signature, const struct definition *definition)
 	struct arena arena = {0};
 	struct accepted accepted = {0};
 	struct error ignored;
-	if (offer_is_of_workflow(signature) != (definition->duty != DUTY_CALL || definition->duties != NULL))
+	if (offer_is_of_workflow(signature) != (definition->duty != DUTY_CALL || definition_is_function(definition)))
 		return false;
 	if (!offer_is_json(signature))
 		return signature.size == 0 || slice_equal(signature, definition->signature);

@@ -130,6 +130,8 @@ static int continue_function(struct machine *machine, struct running *running, b
 	struct code_state *state = running->code;
 	if (running->finished || state == NULL || state->activation != NULL)
 		return 0;
+	if (running->workflow->step != NULL)
+		return task_continue(machine, running);
 	if (state->is.cancel == CANCEL_PENDING) {
 		if (has_active_run(running, true))
 			return 0;
@@ -164,7 +166,8 @@ int code_begin(struct machine *machine, struct running *running)
 	state->is.start_seq = FIRST_START_SEQ;
 	state->is.start_ms = (uint64_t)machine->now;
 	state->is.held = running->paused && machine->version >= FEATURE_MESSAGE_ORDER;
-	journal_start(state, text_slice(running->args));
+	if (running->workflow->step == NULL)
+		journal_start(state, text_slice(running->args));
 	return code_continue(machine, running);
 }
 
@@ -187,7 +190,7 @@ int code_cancel(struct machine *machine, struct running *running, struct error *
 	if (state->is.cancel != CANCEL_NONE)
 		return 0;
 	/* It has nothing to clean up, and its first activation would run a step before the cancellation is raised. */
-	if (state->is.held)
+	if (state->is.held || running->workflow->step != NULL)
 		return code_catalog_error(machine, end_cancelled(machine, running), error);
 	state->is.cancel = CANCEL_PENDING;
 	code_dirty(machine, state);
@@ -428,7 +431,7 @@ static int label(struct machine *machine, struct running *running, const struct 
 	return code != 0 || why.code == 0 ? code : fail_by_limit(machine, running, &why);
 }
 
-static int fail(struct machine *machine, struct running *running, const struct code_command *command)
+int code_fail(struct machine *machine, struct running *running, const struct code_command *command)
 {
 	struct buffer *text = &machine->scratch;
 	running->code->is.settled = command->settled;
@@ -498,7 +501,7 @@ static int apply_other(struct machine *machine, struct running *running, const s
 			return fail_by_limit(machine, running, &why);
 		return running_finish(machine, running, "completed", "result", text_create(command->value), NULL);
 	case CODE_FAIL:
-		return fail(machine, running, command);
+		return code_fail(machine, running, command);
 	case CODE_RESTART:
 		return restart(machine, running, command);
 	default:

@@ -15,7 +15,8 @@
  *   code_sends.c        signals and requests to other instances
  *   code_scope.c        what the function of a scoped worker may reach
  *   code_journal.c      recording outcomes, and reading them back
- *   code_retry.c        retrying a failed instance */
+ *   code_retry.c        retrying a failed instance
+ *   code_task.c         plain tasks, which have no function */
 #ifndef CLUSTERD_COORDINATOR_STATE_CODE_INTERNAL_H
 #define CLUSTERD_COORDINATOR_STATE_CODE_INTERNAL_H
 
@@ -106,6 +107,10 @@ int code_save_finished(struct machine *machine, struct code_state *state, bool f
 struct call *activation_create(struct machine *machine, struct code_state *state);
 int activation_offer(struct machine *machine, struct call *activation);
 msec delay_after(uint64_t failures); /* of an attempt that got nowhere, after this many before it */
+int code_fail(struct machine *machine, struct running *running, const struct code_command *command);
+
+/* code_task.c */
+int task_continue(struct machine *machine, struct running *running);
 
 /* code_operations.c */
 /* Creates the call of an operation, and adds it to the journal. */

@@ -162,6 +162,7 @@ const struct definition *operation_resolve(struct machine *machine, const struct
                                            enum definition_kind kind, struct buffer *out, struct error *why)
 {
 	const struct definition *newest = registry_find(machine->registry, command->name, 0);
+	newest = kind == DEFINITION_PROCESS ? definition_to_call(newest) : newest;
 	if (newest == NULL) {
 		error_set(why, ERR_NOT_FOUND, "there is no %s %.*s", definition_kind_name(kind),
 		          SLICE_ARGS(command->name));
@@ -177,6 +178,7 @@ const struct definition *operation_resolve(struct machine *machine, const struct
 	struct error ignored;
 	for (uint32_t version = newest->version; version > 0; version--) {
 		const struct definition *definition = registry_find(machine->registry, command->name, version);
+		definition = kind == DEFINITION_PROCESS ? definition_to_call(definition) : definition;
 		if (definition->kind == kind &&
 		    definition_accept_args(definition, command->value, out, definition == newest ? why : &ignored) == 0)
 			return value_check_size(machine, "the arguments", buffer_slice(out), why) == 0 ? definition

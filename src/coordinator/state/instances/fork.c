@@ -74,7 +74,8 @@ static void choose_workflow(struct fork *fork, struct buffer *args)
 	assert(own != NULL);
 	if (fork->from == 0 || own->duties != NULL)
 		fork->workflow = operation_resolve(fork->machine, &start, DEFINITION_WORKFLOW, args, &ignored);
-	if (fork->workflow != NULL && (fork->from == 0 || fork->workflow->duties != NULL))
+	if (fork->workflow != NULL && (fork->from == 0 || (fork->workflow->duties != NULL &&
+	                                                   (fork->workflow->step == NULL) == (own->step == NULL))))
 		return;
 	fork->workflow = own;
 	buffer_clear(args);

@@ -376,7 +376,7 @@ static int call_loaded(void *context, const struct catalog_call *row)
 	if (runs_code(running) && !slice_is(row->kind, "process")) {
 		code_call_loaded(call, row);
 	} else if (kind == INSTANCE_CALL_PROCESS) {
-		call->process = registry_find(loader->machine->registry, row->process, row->version);
+		call->process = definition_to_call(registry_find(loader->machine->registry, row->process, row->version));
 		if (call->process == NULL)
 			return error_set(loader->error, ERR_CORRUPT,
 			                 "call %u of instance %" PRIu64 " is to %.*s@%u, which is not in the catalog", row->ref,

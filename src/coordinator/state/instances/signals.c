@@ -15,7 +15,7 @@ const struct signal_type *signal_find(const struct definition *workflow, struct 
 {
 	static const struct type json = {.kind = TYPE_JSON};
 	static const struct signal_type any = {.type = &json};
-	if (workflow->duties != NULL) /* Only the function knows what it waits for. */
+	if (definition_is_function(workflow)) /* Only the function knows what it waits for. */
 		return name.size >= 1 && name.size <= 256 ? &any : NULL;
 	for (uint32_t i = 0; i < workflow->signal_count; i++) {
 		if (slice_equal(workflow->signals[i].name, name))

@@ -13,7 +13,7 @@ struct search {
 	const struct build *build;
 	struct table seen; /* workflows, by their definitions */
 	bool found;
-	bool found_in_older; /* a workflow that is not the newest version calls such a step */
+	bool found_in_older; /* such a step is a plain task, or a workflow that is not the newest version calls it */
 };
 
 static bool declares(const struct build *build, const struct definition *step)
@@ -25,6 +25,7 @@ static bool declares(const struct build *build, const struct definition *step)
 static bool is_last_to_declare(const struct search *search, const struct definition *step)
 {
 	const struct build *build = search->build;
+	step = definition_to_call(step);
 	if (!step->declared || step->kind != DEFINITION_PROCESS || step->duty != DUTY_CALL || !declares(build, step))
 		return false;
 	for (const struct build *other = machine_builds(search->machine); other != NULL; other = other->hh.next) {
@@ -78,8 +79,9 @@ static void look_at_versions(void *context, const struct definition *newest)
 	const struct definition *older = registry_find(search->machine->registry, newest->name, 1);
 	if (newest->program != NULL)
 		follow(search, newest);
-	for (; older != NULL && older != newest; older = older->newer) {
-		for (uint32_t i = 0; older->program != NULL && i < older->program->callee_count; i++)
+	for (; older != NULL; older = older->newer) {
+		search->found_in_older |= older->step != NULL && is_last_to_declare(search, older);
+		for (uint32_t i = 0; older != newest && older->program != NULL && i < older->program->callee_count; i++)
 			search->found_in_older |= is_last_to_declare(search, older->program->callees[i]);
 	}
 }

@@ -423,7 +423,7 @@ void declarations_warn(const struct machine *machine, const struct registration 
 	for (uint32_t i = 0; i < registration->count && machine->version >= FEATURE_BUILDS; i++) {
 		const struct definition *own = registration->entries[i].definition;
 		const struct definition *newest = registry_find(machine->registry, own->name, 0);
-		if (own->declared && own->kind == DEFINITION_PROCESS && newest != NULL &&
+		if (own->declared && definition_to_call(own)->kind == DEFINITION_PROCESS && newest != NULL &&
 		    !have_same_settings(&own->settings, &newest->settings))
 			buffer_format(out,
 			              WARNING

@@ -118,7 +118,8 @@ static const struct build *owner_of(const struct machine *machine, const struct 
 void instance_bind(struct machine *machine, struct running *running, const struct definition *wanted)
 {
 	const struct build *build = wanted != NULL ? build_find(machine, wanted) : owner_of(machine, running->workflow);
-	if (build != NULL)
+	/* A plain task has no journal to keep it on a build, so its call goes to the current one. */
+	if (build != NULL && running->workflow->step == NULL)
 		instance_set_build(machine, running, build->definition, 0, SLICE(""));
 }
 
@@ -155,13 +156,14 @@ const struct definition *instance_own_step(const struct machine *machine, const 
                                            struct slice name)
 {
 	const struct build *own = build_find(machine, running->build);
-	const struct build_name *step = own != NULL ? build_name(own, name) : NULL;
-	if (step == NULL || step->registered == NULL || step->registered->kind != DEFINITION_PROCESS)
+	const struct build_name *named = own != NULL ? build_name(own, name) : NULL;
+	const struct definition *step = named != NULL ? definition_to_call(named->registered) : NULL;
+	if (step == NULL || step->kind != DEFINITION_PROCESS)
 		return NULL;
-	const struct definition *newest = registry_find(machine->registry, name, 0);
+	const struct definition *newest = definition_to_call(registry_find(machine->registry, name, 0));
 	bool same = newest->declared && newest->kind == DEFINITION_PROCESS &&
-	            slice_equal(newest->signature, step->registered->signature);
-	return same ? NULL : step->registered;
+	            slice_equal(newest->signature, step->signature);
+	return same ? NULL : step;
 }
 
 const struct definition *instance_own_child(const struct machine *machine, const struct running *running,

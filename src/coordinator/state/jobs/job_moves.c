@@ -156,8 +156,9 @@ const char *move_obstacle_message(enum move_obstacle obstacle)
 
 static const struct build *current_owner(const struct machine *machine, const struct running *running)
 {
-	const struct build_name *owner = runs_code(running) ? machine_name_owner(machine, running->workflow->name)
-	                                                    : NULL;
+	const struct build_name *owner = definition_is_function(running->workflow)
+	                                         ? machine_name_owner(machine, running->workflow->name)
+	                                         : NULL;
 	return owner != NULL && owner->build->state == BUILD_CURRENT ? owner->build : NULL;
 }
 

@@ -1,0 +1,49 @@
+/* Runs a plain task, which is an instance of one step. It has the state of a function, so that retries, forks and errors
+ * work in the same way. But it has no activations: this file issues the one call, and ends the instance with its outcome. */
+#include "coordinator/state/functions/code_internal.h"
+
+#include "base/json_reader.h"
+
+#define TASK_REF 1
+
+static int begin(struct machine *machine, struct running *running)
+{
+	const struct code_command command = {.op = CODE_CALL, .ref = TASK_REF, .name = running->workflow->name};
+	struct call *call;
+	running->code->is.next_ref++;
+	code_dirty(machine, running->code);
+	running_leave_idle(machine, running);
+	int code = operation_open(machine, running, &command, &call);
+	call->process = running->workflow->step;
+	call->args = text_hold(running->args);
+	return code != 0 ? code : call_ready(machine, call);
+}
+
+/* `outcome` is the result, or the failure as code_call_failed has recorded it. */
+static int end(struct machine *machine, struct running *running, bool failed, struct slice outcome, struct arena *arena)
+{
+	if (!failed)
+		return running_finish(machine, running, "completed", "result", text_create(outcome), NULL);
+	struct code_command command = {.op = CODE_FAIL};
+	command.error.message = slice_of(json_keep(arena, json_get(outcome, "message")));
+	command.error.type = slice_of(json_keep(arena, json_get(outcome, "type")));
+	command.error.traceback = slice_of(json_keep(arena, json_get(outcome, "traceback")));
+	code_error_read_details(outcome, &command.error);
+	return code_fail(machine, running, &command);
+}
+
+int task_continue(struct machine *machine, struct running *running)
+{
+	const struct call *call = machine_call(machine, running->id, TASK_REF);
+	struct arena arena = {0};
+	struct catalog_call row;
+	int code = 0;
+	if (running->code->is.next_ref == TASK_REF)
+		code = begin(machine, running);
+	else if (call != NULL && call->state >= CALL_DONE)
+		code = end(machine, running, call->state == CALL_FAILED, text_slice(call->result), &arena);
+	else if (call == NULL && (code = operation_read(machine, &arena, running->id, TASK_REF, &row)) == 0)
+		code = end(machine, running, slice_is(row.state, "failed"), row.result, &arena); /* A fork reuses it. */
+	arena_finish(&arena);
+	return code;
+}
