@@ -52,12 +52,16 @@ static void write_on_one_line(struct pool_child *child, struct slice *parts, siz
 
 void pool_child_send(struct pool_child *child, struct pool_call *call)
 {
-	char start[128];
+	struct buffer start = BUFFER_EMPTY;
 	const struct executor_key *key = &call->call.key;
-	int size = snprintf(start, sizeof start, "{\"call\":%llu,\"instance\":%llu,\"ref\":%u,\"attempt\":%u",
-	                    (unsigned long long)call->id, (unsigned long long)key->instance, key->ref,
-	                    (unsigned)(key->attempt & EXECUTOR_ATTEMPT_MASK));
-	struct slice parts[] = {{start, (size_t)size}, child->pool->head, text_slice(call->call.args), SLICE("}\n")};
+	buffer_format(&start, "{\"call\":%llu,\"instance\":%llu,\"ref\":%u,\"attempt\":%u", (unsigned long long)call->id,
+	              (unsigned long long)key->instance, key->ref, (unsigned)(key->attempt & EXECUTOR_ATTEMPT_MASK));
+	/* Not at the end, where shell scripts expect the input. */
+	if (call->call.executor->lineage != NULL) {
+		buffer_append_string(&start, ",\"lineage\":");
+		json_quote(&start, slice_of(call->call.executor->lineage));
+	}
+	struct slice parts[] = {buffer_slice(&start), child->pool->head, text_slice(call->call.args), SLICE("}\n")};
 	struct buffer end = BUFFER_EMPTY;
 	struct buffer input = BUFFER_EMPTY;
 	pool_directory_lend(call, child);
@@ -70,17 +74,14 @@ void pool_child_send(struct pool_child *child, struct pool_call *call)
 	if (call->call.directory != NULL) {
 		buffer_append_string(&end, ",\"directory\":");
 		json_quote(&end, slice_of(call->call.directory));
+		buffer_append_string(&end, "}\n");
+		parts[3] = buffer_slice(&end);
 	}
-	if (call->call.executor->lineage != NULL) {
-		buffer_append_string(&end, ",\"lineage\":");
-		json_quote(&end, slice_of(call->call.executor->lineage));
-	}
-	buffer_append_string(&end, "}\n");
-	parts[3] = buffer_slice(&end);
 	call->child = child;
 	call_started(&call->call, child->piped);
 	HASH_ADD(by_id, child->calls, id, sizeof call->id, call);
 	write_on_one_line(child, parts, 4, &parts[2]);
+	buffer_finish(&start);
 	buffer_finish(&end);
 	buffer_finish(&input);
 }
