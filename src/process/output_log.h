@@ -8,6 +8,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* When the output from `offset` on was written. A task has a second series of files, NAME-times.0 and so on, with one
+ * mark for each write. A mark is written before its output. */
+struct output_mark {
+	uint64_t offset;
+	uint64_t time_us; /* since 1970 */
+};
+
+#define OUTPUT_TIMES_SUFFIX "-times"
+
 struct output {
 	const char *name; /* the path of the files, before the dot */
 	int pipe;         /* -1: none, or at its end */
@@ -20,6 +29,7 @@ struct output {
 	uint32_t log_files;
 	struct mask_stream *mask; /* for what is read from the pipe; NULL: none */
 	struct link_mask links;
+	struct output *times; /* NULL: none are recorded */
 };
 
 /* Appends bytes, without the signatures of links. Those that cannot be written are dropped, and a later line of the

@@ -65,6 +65,7 @@ struct supervisor {
 	int deadline_timer; /* a timerfd, because the timeout of poll does not count the time in suspend; −1: none */
 	char token[TOKEN_SIZE_MAX + 1]; /* of the command; empty: none */
 	struct output outputs[OUTPUTS];
+	struct output times[OUTPUTS];
 	int streams[3]; /* of an attached command, instead of `outputs` */
 	bool attached;  /* so this process is not reused */
 	char cgroup[CGROUP_PATH_SIZE]; /* "": none */
@@ -342,19 +343,6 @@ static int take_control(struct supervisor *supervisor)
 	return failure;
 }
 
-/* Both ends of a pipe for one output; the command's end is the result, −1: there is none. */
-static int open_output(struct output *output, const char *name, const struct supervisor_order *order)
-{
-	int pair[2];
-	*output = (struct output){
-		.name = name, .pipe = -1, .file = -1, .log_size = order->log_size, .log_files = order->log_files};
-	if (pipe2(pair, O_CLOEXEC) != 0)
-		return -1;
-	fcntl(pair[0], F_SETFL, O_NONBLOCK);
-	output->pipe = pair[0];
-	return pair[1];
-}
-
 static void set_limits(struct supervisor *supervisor, struct launch *launch)
 {
 	const struct supervisor_order *order = supervisor->order;
@@ -403,8 +391,8 @@ static void start_command(struct supervisor *supervisor)
 		memcpy(launch.standard, supervisor->streams, sizeof launch.standard);
 	} else {
 		launch.standard[0] = -1; /* /dev/null, as the starter has it */
-		launch.standard[1] = open_output(&supervisor->outputs[OUT], "stdout", order);
-		launch.standard[2] = open_output(&supervisor->outputs[COMPLAINTS], "stderr", order);
+		launch.standard[1] = output_open(&supervisor->outputs[OUT], &supervisor->times[OUT], false, order);
+		launch.standard[2] = output_open(&supervisor->outputs[COMPLAINTS], &supervisor->times[COMPLAINTS], true, order);
 	}
 	if (launch.standard[1] < 0 || launch.standard[2] < 0) {
 		failure = errno;
@@ -553,6 +541,8 @@ static void close_files(struct supervisor *supervisor)
 			close(supervisor->outputs[i].pipe);
 		if (supervisor->outputs[i].file >= 0)
 			close(supervisor->outputs[i].file);
+		if (supervisor->outputs[i].times != NULL && supervisor->times[i].file >= 0)
+			close(supervisor->times[i].file);
 	}
 }
 

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #define NOTE_SIZE 160
@@ -65,8 +66,18 @@ static size_t write_some(struct output *output, const char *data, size_t size)
 	return kept;
 }
 
+static void mark_time(struct output *output)
+{
+	struct timespec now;
+	clock_gettime(CLOCK_REALTIME, &now);
+	const struct output_mark mark = {output->size, (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000};
+	write_some(output->times, (const char *)&mark, sizeof mark);
+}
+
 void output_keep(struct output *output, const char *data, size_t size)
 {
+	if (output->times != NULL && size > 0)
+		mark_time(output);
 	if (output->unsaid > 0) {
 		char note[NOTE_SIZE];
 		int length = snprintf(note, sizeof note,
@@ -81,6 +92,22 @@ void output_keep(struct output *output, const char *data, size_t size)
 	buffer_finish(&masked);
 	output->dropped += size - kept;
 	output->unsaid += size - kept;
+}
+
+int output_open(struct output *output, struct output *times, bool standard_error, const struct supervisor_order *order)
+{
+	int pair[2];
+	*output = (struct output){.pipe = -1, .file = -1, .log_size = order->log_size, .log_files = order->log_files};
+	*times = *output;
+	output->name = standard_error ? "stderr" : "stdout";
+	output->times = times;
+	times->name = standard_error ? "stderr" OUTPUT_TIMES_SUFFIX : "stdout" OUTPUT_TIMES_SUFFIX;
+	times->log_size = (order->log_size / 2 / sizeof(struct output_mark) + 1) * sizeof(struct output_mark);
+	if (pipe2(pair, O_CLOEXEC) != 0)
+		return -1;
+	fcntl(pair[0], F_SETFL, O_NONBLOCK);
+	output->pipe = pair[0];
+	return pair[1];
 }
 
 bool output_take(struct output *output)
