@@ -1,6 +1,7 @@
 #include "daemon/services/desk.h"
 
 #include "base/memory.h"
+#include "executor/tasks/task_lines.h"
 #include "executor/tasks/task_usage.h"
 #include "net/jobs.h"
 
@@ -38,6 +39,8 @@ struct errand {
 	bool at_end;
 	uint64_t begin;
 	struct buffer bytes;
+	Clusterd__Wire__LineFilter filter; /* it applies if it has a `text`, which is the errand's own */
+	Clusterd__Wire__LineProgress progress;
 };
 
 static void jobs_ready(void *context, bool readable, bool writable)
@@ -72,6 +75,7 @@ int desk_create(struct loop *loop, struct allocations *allocations, desk_answer 
 static void errand_destroy(struct errand *errand)
 {
 	buffer_finish(&errand->bytes);
+	mem_free(errand->filter.text);
 	mem_free(errand);
 }
 
@@ -138,6 +142,18 @@ static void output_run(struct job *job)
 		                                &errand->error);
 }
 
+static void lines_run(struct job *job)
+{
+	struct errand *errand = (struct errand *)job;
+	errand->filter.flush |= errand->over;
+	errand->begin = errand->offset > 0 ? (uint64_t)errand->offset : 0;
+	buffer_clear(&errand->bytes);
+	if (errand->code == 0)
+		errand->code = task_lines_read(errand->path, errand->standard_error ? "stderr" : "stdout", &errand->filter,
+		                               errand->size, &errand->begin, &errand->bytes, &errand->progress, &errand->error);
+	errand->at_end = errand->progress.next >= errand->progress.end;
+}
+
 /* Its directory went elsewhere meanwhile, when its end was acknowledged: it is looked for there. */
 static bool has_moved(struct errand *errand)
 {
@@ -158,9 +174,11 @@ static void output_done(struct job *job)
 		send(desk, errand);
 		return;
 	}
-	if (errand->code != 0) {
+	errand->progress.gone = errand->filter.text != NULL && errand->code == ERR_NOT_FOUND;
+	if (errand->code != 0 && !errand->progress.gone) {
 		answer_error(errand);
 	} else {
+		body.lines = errand->filter.text != NULL ? &errand->progress : NULL;
 		body.offset = errand->begin;
 		body.ended = errand->over && errand->at_end;
 		response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_OUTPUT;
@@ -177,6 +195,12 @@ static void read_output(struct desk *desk, uint64_t connection, uint32_t stream,
 	errand->standard_error = body->standard_error != 0;
 	errand->offset = body->offset < 0 ? -1 : body->offset;
 	errand->size = body->size < DESK_PIECE_MAX ? body->size : DESK_PIECE_MAX;
+	if (body->lines != NULL) {
+		errand->job.run = lines_run;
+		errand->filter = *body->lines;
+		errand->filter.text = mem_string(body->lines->text);
+		clusterd__wire__line_progress__init(&errand->progress);
+	}
 	errand->code = find_output(errand);
 	send(desk, errand);
 }

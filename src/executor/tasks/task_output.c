@@ -82,7 +82,7 @@ static bool try_read(DIR *place, const char *name, int64_t offset, size_t size, 
 		size_t part = past - at < size ? (size_t)(past - at) : size;
 		size_t before = out->size;
 		if (pieces[i].first > at || !read_piece(dirfd(place), name, &pieces[i], at, part, out))
-			return out->size > 0;
+			return at > *ret_offset;
 		at += out->size - before;
 		size -= out->size - before;
 	}
@@ -92,7 +92,7 @@ static bool try_read(DIR *place, const char *name, int64_t offset, size_t size, 
 int task_output_read(const char *directory, const char *name, int64_t offset, size_t size, struct buffer *ret_output,
                      uint64_t *ret_offset, bool *ret_at_end, struct error *error)
 {
-	struct buffer out = BUFFER_EMPTY;
+	size_t before = ret_output->size;
 	uint64_t end = 0;
 	bool done = false;
 	DIR *place = opendir(directory);
@@ -100,14 +100,10 @@ int task_output_read(const char *directory, const char *name, int64_t offset, si
 		return error_set(error, ERR_NOT_FOUND, "cannot open the output in %s: %s", directory, strerror(errno));
 	if (size > READ_MAX)
 		size = READ_MAX;
-	for (int i = 0; i < TRIES && !done; i++) {
-		buffer_clear(&out);
-		done = try_read(place, name, offset, size, &out, ret_offset, &end);
-	}
+	for (int i = 0; i < TRIES && !done; i++)
+		done = try_read(place, name, offset, size, ret_output, ret_offset, &end);
 	closedir(place);
-	*ret_at_end = *ret_offset + out.size >= end;
-	buffer_append_slice(ret_output, buffer_slice(&out));
-	buffer_finish(&out);
+	*ret_at_end = *ret_offset + (ret_output->size - before) >= end;
 	return 0;
 }
 
