@@ -112,6 +112,7 @@ struct http {
 	LIST_HEAD(, event_stream) event_sources; /* see events.c */
 	uint32_t open_logs;                      /* of workers */
 	uint32_t chunk_readers;
+	uint32_t log_readers;
 	bool credential_ended;
 	uint64_t responses[6]; /* by the first digit of the status */
 };

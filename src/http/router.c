@@ -25,7 +25,7 @@ const struct route_group route_groups[] = {
 	{"Streams", chunk_routes}, {"Links", link_routes},
 	{"Definitions", definition_routes},
 	{"Workers", worker_routes}, {"Workers", worker_query_routes},
-	{"Jobs", job_routes}, {"Jobs", volume_routes}, {"Jobs", discovery_routes},
+	{"Jobs", job_routes}, {"Jobs", volume_routes}, {"Jobs", log_routes}, {"Jobs", discovery_routes},
 	{"Projects", project_routes},
 	{"Keys", key_routes}, {"Keys", lock_routes},
 	{"Secrets", secret_routes},

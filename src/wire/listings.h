@@ -26,6 +26,40 @@
 #define JOB_AND_BUILDS \
 	"(SELECT id FROM job WHERE id = CAST(?1 AS INTEGER) OR parent = CAST(?1 AS INTEGER) AND type = 'build')"
 
+/* The job whose logs the job `id` means: the last run of a periodic job, the build of a worker job's version, or itself. */
+#define RUN_OF(id) \
+	"coalesce((SELECT c.id FROM job AS c JOIN job AS p ON p.id = c.parent WHERE p.id = " id \
+	" ORDER BY c.type = 'build' AND c.version = p.version DESC, c.id DESC LIMIT 1), " id ")"
+
+/* For log_merge.c: the allocations of all jobs with a name or id in the JSON array ?1, or of those services of the project
+ * ?2, with their runs and builds. If ?3 is not empty, only the unfinished ones and the newest attempts. Their ids are
+ * above ?4, and above ?5 if they have finished. They may have run between the times ?6 and ?7.
+ * The first page starts with a row that has 0, the highest id of any allocation, the numbers of jobs and of active ones,
+ * and as its label a name that nothing has. */
+#define LOG_TASKS \
+	"WITH word AS (SELECT value FROM json_each(?1))," \
+	" chosen AS (SELECT id, name AS label, name AS word, finished_ms FROM job" \
+	"  WHERE ?2 = '' AND parent IS NULL AND name IN word" \
+	"  UNION ALL SELECT id, name, w.value, finished_ms FROM word AS w JOIN job ON id = CAST(w.value AS INTEGER)" \
+	"  WHERE ?2 = '' AND w.value NOT GLOB '*[^0-9]*'" \
+	"  UNION ALL SELECT j.id, s.value, s.value, j.finished_ms FROM job_setting AS p" \
+	"  CROSS JOIN job_setting AS s ON s.name = p.name AND s.version = p.version AND s.setting = 'project.service'" \
+	"  CROSS JOIN job AS j ON j.name = p.name AND j.version = p.version AND j.parent IS NULL" \
+	"  WHERE ?2 <> '' AND p.setting = 'project.name' AND p.value = ?2 AND (?1 = '[]' OR s.value IN word))," \
+	" family AS (SELECT id, label FROM chosen UNION SELECT r.id, label FROM chosen JOIN job AS r ON r.parent = chosen.id)," \
+	" newest AS (SELECT " RUN_OF("last") " FROM (SELECT max(id) AS last FROM chosen GROUP BY word))" \
+	" SELECT 0, (SELECT max(id) FROM allocation), (SELECT count(*) FROM chosen)," \
+	"  (SELECT count(*) FROM chosen WHERE finished_ms IS NULL), 0, 0," \
+	"  (SELECT min(value) FROM word WHERE value NOT IN (SELECT word FROM chosen)), '', '' WHERE ?4 = '0'" \
+	" UNION ALL SELECT a.id, a.node, a.task, a.finished_ms IS NULL, a.started_ms IS NOT NULL," \
+	"  coalesce(a.started_ms, a.placed_ms), f.label, j.name, coalesce(n.name, CAST(a.node AS TEXT))" \
+	" FROM family AS f CROSS JOIN allocation AS a ON a.job = f.id CROSS JOIN job AS j ON j.id = f.id" \
+	" LEFT JOIN node AS n ON n.id = a.node" \
+	" WHERE a.id > CAST(?4 AS INTEGER) AND a.placed_ms <= CAST(?7 AS INTEGER) AND (a.finished_ms IS NULL" \
+	"  OR a.id > CAST(?5 AS INTEGER) AND (a.finished_ms >= CAST(?6 AS INTEGER) OR a.state = 'lost' AND n.id IS NOT NULL)" \
+	"  AND (?3 = '' OR a.id IN (SELECT max(id) FROM allocation WHERE job IN newest GROUP BY job, task)))" \
+	" ORDER BY 1"
+
 /* A column that a server of release 0.4 lacks. There the name refers to the NULL of the enclosing query. */
 #define NEWER_BUILD_COLUMN(name) \
 	", (SELECT (SELECT " name " FROM worker_build AS own WHERE own.job = listed.job AND own.build = listed.build)" \

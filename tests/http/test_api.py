@@ -680,6 +680,7 @@ class Api(NodeTest):
         in_test_code |= {name for name in documented if "Link" in name}  # test_links.py
         in_test_code |= {"listBuilds", "moveInstance"}  # test_worker_jobs.py
         in_test_code |= {"correctBuild"}  # test_builds.py
+        in_test_code |= {"readLogs"}  # test_logs.py
         in_test_services = {"discoverRoutes", "discoverTargets", "listTasks"}
         self.assertEqual(documented - harness.succeeded - in_test_code - in_test_services, {"removeMember"})
 

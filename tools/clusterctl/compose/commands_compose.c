@@ -1,6 +1,7 @@
 /* The commands listed under "Compose". Help, completion, the manual page and the reference are generated from this table. */
 #include "command.h"
 #include "jobs/exec.h"
+#include "jobs/logs.h"
 #include "pack/exclude_flag.h"
 
 /* clang-format off */
@@ -114,8 +115,8 @@ static const struct command_line commands[] = {
 		.flags =
 			{
 				PROJECT_FLAGS(NULL),
-				{"--follow", "-f", NULL, "print new output until the services stop"},
-				{"--tail", NULL, "N", "start with the last N lines of each stream"},
+				LOG_FLAGS,
+				{"--timestamps", "-t", NULL, "start each line with its time"},
 			},
 		.run = run_compose_logs,
 	},

@@ -65,40 +65,10 @@ int run_compose_ps(struct context *context, const struct arguments *arguments)
 
 static int logs(struct compose *compose)
 {
-	const struct arguments *arguments = compose->arguments;
-	const struct compose_words named = {(const char **)(uintptr_t)arguments->values, (size_t)arguments->value_count,
-	                                    0};
-	struct compose_words cells = {0};
-	size_t count = 0;
+	bool with_time = flag_value(compose->arguments, "--timestamps") != NULL;
 	int code = compose_find_name(compose);
-	if (code == EXIT_DONE)
-		code = compose_query(compose,
-		                     "SELECT j.id, s.value FROM " PROJECT_JOBS " WHERE " CURRENT " ORDER BY j.id", NULL,
-		                     &cells);
-	if (code == EXIT_DONE && cells.count == 0) {
-		fprintf(stderr, "clusterctl: the project %s has no jobs; start it with `clusterctl compose up`\n",
-		        compose->name);
-		code = EXIT_FAILED;
-	}
-	for (size_t i = 0; i < named.count && code == EXIT_DONE; i++) {
-		if (!compose_words_have(&cells, named.all[i])) {
-			fprintf(stderr, "clusterctl: the project %s has no job for a service \"%s\"\n", compose->name,
-			        named.all[i]);
-			code = EXIT_FAILED;
-		}
-	}
-	struct log_choice *choices = arena_alloc(&compose->arena, (cells.count + 1) * sizeof *choices);
-	for (size_t i = 0; i < cells.count && code == EXIT_DONE; i++) {
-		const char *service = cells.all[i | 1];
-		if (named.count > 0 && !compose_words_have(&named, service))
-			continue;
-		choices[count] = (struct log_choice){.standard_error = i % 2 == 1, .label = service};
-		code = find_job(compose->context, cells.all[i - i % 2], &choices[count++].job);
-	}
-	return code != EXIT_DONE
-	               ? code
-	               : print_merged_logs(compose->context, choices, count, flag_value(arguments, "--follow") != NULL,
-	                                   flag_value(arguments, "--tail"));
+	return code != EXIT_DONE ? code
+	                         : print_chosen_logs(compose->context, compose->arguments, compose->name, with_time);
 }
 
 int run_compose_logs(struct context *context, const struct arguments *arguments)

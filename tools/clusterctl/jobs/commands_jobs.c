@@ -1,6 +1,7 @@
 /* The commands listed under "Jobs". Help, completion, the manual page and the reference are generated from this table. */
 #include "command.h"
 #include "exec.h"
+#include "logs.h"
 #include "pack/exclude_flag.h"
 
 static const struct command_line commands[] = {
@@ -280,7 +281,24 @@ static const struct command_line commands[] = {
 		.example = "clusterctl job stop web",
 		.values_min = 1,
 		.values_max = 1,
+		.flags =
+			{
+				{"--wait", NULL, NULL, "wait until its tasks have exited"},
+			},
 		.run = run_job_stop,
+	},
+	{
+		.words = "logs",
+		.usage = "[JOB…]",
+		.summary = "print the output of all tasks of jobs, including ended ones, in order of time",
+		.example = "clusterctl logs web db --since 12h --grep timeout",
+		.values_max = -1,
+		.flags =
+			{
+				{"--project", "-p", "NAME", "the services of this Compose project: all, or those that are named"},
+				LOG_FLAGS,
+			},
+		.run = run_logs,
 	},
 	{
 		.words = "allocation list",

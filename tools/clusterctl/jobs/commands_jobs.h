@@ -16,6 +16,7 @@ int run_job_dispatch(struct context *context, const struct arguments *arguments)
 int run_job_list(struct context *context, const struct arguments *arguments);
 int run_job_status(struct context *context, const struct arguments *arguments);
 int run_job_history(struct context *context, const struct arguments *arguments);
+int run_logs(struct context *context, const struct arguments *arguments);
 int run_job_logs(struct context *context, const struct arguments *arguments);
 int run_job_wait(struct context *context, const struct arguments *arguments);
 int run_job_scale(struct context *context, const struct arguments *arguments);

@@ -168,6 +168,21 @@ int run_job_dispatch(struct context *context, const struct arguments *arguments)
 	return arguments->flags[1] != NULL ? await_job(context, id, false) : EXIT_DONE;
 }
 
+/* The runs of a periodic job are jobs of their own. */
+static int await_tasks(struct context *context, const struct job_ref *job)
+{
+	static const char sql[] = "SELECT 1 FROM job WHERE id IN " JOB_AND_RUNS " AND finished_ms IS NULL";
+	struct waiting waiting = {.context = context, .interval = 50};
+	struct buffer row = BUFFER_EMPTY;
+	const char *id = job->text;
+	int code;
+	do
+		code = query_row(context, sql, &id, 1, &row) != 0 ? report(context) : EXIT_DONE;
+	while (code == 0 && row.size != 0 && (code = wait_more(&waiting, "the job is still stopping")) == 0);
+	buffer_finish(&row);
+	return code;
+}
+
 int run_job_stop(struct context *context, const struct arguments *arguments)
 {
 	struct job_ref job;
@@ -180,7 +195,8 @@ int run_job_stop(struct context *context, const struct arguments *arguments)
 		        arguments->values[0]);
 		return EXIT_FAILED;
 	}
-	return ask_simple(context, REQUEST(stop_job, StopJob, .job = job.id), SLICE(""));
+	code = ask(context, REQUEST(stop_job, StopJob, .job = job.id), NULL);
+	return code != 0 || flag_value(arguments, "--wait") == NULL ? code : await_tasks(context, &job);
 }
 
 int run_job_scale(struct context *context, const struct arguments *arguments)

@@ -1,6 +1,7 @@
 #include "logs.h"
 
 #include "base/json.h"
+#include "wire/listings.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -10,6 +11,8 @@
 
 #define LOOK_MS 100     /* for more, when there was none; longer and longer, up to */
 #define LOOK_MAX_MS 500
+
+#define RUN_OF_JOB RUN_OF("CAST(?1 AS INTEGER)")
 
 int read_piece(const struct source *source, int64_t offset, uint32_t size, struct reply *ret_reply)
 {
@@ -31,22 +34,6 @@ int read_piece(const struct source *source, int64_t offset, uint32_t size, struc
 	return code;
 }
 
-/* Where the last `lines` of `text` begin; false: it has fewer. `lines` becomes how many are missing. An end of a line at the very end
- * of all (`last`) ends no other one. */
-static bool find_line(struct slice text, bool last, uint64_t *lines, size_t *ret_at)
-{
-	size_t at = text.size;
-	if (last && at > 0 && text.data[at - 1] == '\n')
-		at--;
-	for (; at > 0; at--) {
-		if (text.data[at - 1] == '\n' && --*lines == 0) {
-			*ret_at = at;
-			return true;
-		}
-	}
-	return false;
-}
-
 /* Where the last lines begin, looked for from the end on. */
 int find_tail(const struct source *source, uint64_t lines, int64_t *ret_offset)
 {
@@ -56,7 +43,7 @@ int find_tail(const struct source *source, uint64_t lines, int64_t *ret_offset)
 	int code = read_piece(source, offset, lines > 0 ? PIECE_SIZE : 0, &reply);
 	for (bool last = true; code == 0; last = false) {
 		int64_t begin = (int64_t)reply.response->output->offset;
-		bool found = lines == 0 || find_line(reply.payload, last, &lines, &at);
+		bool found = lines == 0 || log_find_tail(reply.payload, last, &lines, &at);
 		size_t size = reply.payload.size;
 		reply_finish(&reply);
 		if (found || begin == 0 || size == 0) {
@@ -217,9 +204,16 @@ int run_job_logs(struct context *context, const struct arguments *arguments)
 	int code = find_job(context, arguments->values[0], &job);
 	if (code == 0 && flag_value(arguments, "--build") != NULL)
 		code = find_build(context, flag_value(arguments, "--build"), &job);
-	if (code == 0 && all)
-		return print_merged_logs(context, &(struct log_choice){job, source.standard_error, NULL}, 1,
-		                         arguments->flags[2] != NULL, arguments->flags[3]);
+	if (code == 0 && all) {
+		struct log_query query = {.names = (const char *[]){job.text},
+		                          .name_count = 1,
+		                          .follow = arguments->flags[2] != NULL,
+		                          .has_tail = arguments->flags[3] != NULL,
+		                          .by_task = source.standard_error ? "stderr" : "stdout"};
+		if (query.has_tail && !parse_number(arguments->flags[3], "--tail", &query.tail))
+			return EXIT_USAGE;
+		return print_logs(context, &query, false);
+	}
 	if (code == 0)
 		code = find_task(&source, job.text, task != NULL ? task : "");
 	if (code == 0 && flag_value(arguments, "--build") != NULL && task == NULL && flag_value(arguments, "--follow") == NULL)

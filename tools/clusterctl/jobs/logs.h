@@ -1,17 +1,13 @@
-/* What logs.c and logs_all.c share. */
+/* Reads the output of one task (logs.c), and prints the merged output of jobs (logs_all.c). */
 #ifndef CLUSTERCTL_LOGS_H
 #define CLUSTERCTL_LOGS_H
 
 #include "job_query.h"
+#include "wire/log_merge.h"
 
 #define PIECE_SIZE (256u << 10)
 
 /* One output stream of an allocation. */
-/* The job whose logs the id ?1 means: the last run of a periodic job, the build of a worker job's version, or itself. */
-#define RUN_OF_JOB                                                                                              \
-	"coalesce((SELECT c.id FROM job AS c JOIN job AS p ON p.id = c.parent WHERE p.id = CAST(?1 AS INTEGER)" \
-	" ORDER BY c.type = 'build' AND c.version = p.version DESC, c.id DESC LIMIT 1), CAST(?1 AS INTEGER))"
-
 struct source {
 	struct context *context;
 	uint64_t allocation;
@@ -24,15 +20,19 @@ int read_piece(const struct source *source, int64_t offset, uint32_t size, struc
 int find_tail(const struct source *source, uint64_t lines, int64_t *ret_offset);
 void tell_gap(int64_t from, uint64_t begin);
 
-/* One output stream of all tasks of a job. */
-struct log_choice {
-	struct job_ref job;
-	bool standard_error;
-	const char *label; /* for the start of each line; may be NULL */
-};
+/* clang-format off */
+#define LOG_FLAGS \
+	{"--follow", "-f", NULL, "print new output until the jobs have ended"}, \
+	{"--tail", NULL, "N", "start with the last N lines of each stream of each task's newest attempt"}, \
+	{"--since", NULL, "TIME", "only lines from this time on: 2h ago, or \"2026-03-01 14:30\" in UTC"}, \
+	{"--until", NULL, "TIME", "only lines up to this time"}, \
+	{"--grep", NULL, "TEXT", "only lines that contain this text"}, \
+	{"--ignore-case", "-i", NULL, "ignore the case of ASCII letters in --grep"}
+/* clang-format on */
 
-/* `tail` may be NULL. Returns an exit code. */
-int print_merged_logs(struct context *context, const struct log_choice *choices, size_t count, bool follow,
-                      const char *tail);
+/* Returns an exit code. */
+int print_logs(struct context *context, const struct log_query *query, bool with_time);
+/* The same for a command that has LOG_FLAGS, and names as its values. `project` may be NULL. */
+int print_chosen_logs(struct context *context, const struct arguments *arguments, const char *project, bool with_time);
 
 #endif
