@@ -16,6 +16,7 @@ import { jobPage } from "./pages/job.js";
 import { jobsPage } from "./pages/jobs.js";
 import { keysPage } from "./pages/keys.js";
 import { loginPage } from "./pages/login.js";
+import { logsPage } from "./pages/logs.js";
 import { overviewPage } from "./pages/overview.js";
 import { networksPage, projectsPage, routesPage } from "./pages/projects.js";
 import { queuesPage } from "./pages/queues.js";
@@ -41,6 +42,7 @@ const PAGES = new Map([
   ["definitions/*", definitionPage],
   ["jobs", jobsPage],
   ["jobs/*", jobPage],
+  ["logs", logsPage],
   ["projects", projectsPage],
   ["routes", routesPage],
   ["networks", networksPage],

@@ -70,3 +70,23 @@ it("shows a route while its job is active", async () => {
   await run("job", "stop", "shop_web");
   await page.getByText("No job has a route").waitFor();
 });
+
+it("follows and searches the logs of a job or a project", async () => {
+  const command = `echo first; echo '<i>Second</i>' >&2; exec sleep 120`;
+  cluster.write("talk.flow", `job alone { type = service  exec = ["sh", "-c", "${command}"] }`);
+  await open("Logs");
+  await page.getByLabel("Jobs or services").fill("alone");
+  await page.getByText("No output. Following.").waitFor();
+  await run("job", "run", "talk.flow");
+  const log = page.getByRole("log");
+  await log.getByText(/alone-0 \| first/).waitFor();
+  await page.getByLabel("Text").fill("second");
+  await page.getByText("End of the output.").waitFor();
+  assert.match(await log.innerText(), /^[-\d]+ [\d:.]+ alone-0 \| <i>Second<\/i>\n$/);
+  await page.evaluate(axe.source);
+  assert.deepEqual(await page.evaluate("axe.run('main').then((result) => result.violations.map(({ id }) => id))"), []);
+  await page.getByLabel("Until").fill("2001-01-01");
+  await page.getByText("No output. End of the output.").waitFor();
+  await page.getByLabel("Project", { exact: true }).fill("shop");
+  await page.getByText('The project shop has no job for a service "alone"').waitFor();
+});

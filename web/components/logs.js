@@ -12,10 +12,9 @@ const KEPT_PIECES = 1000;
 // eslint-disable-next-line no-control-regex
 const TERMINAL_STYLE = /\x1b\[[0-9;?]*[A-Za-z]/g;
 
-/** @param {View} view @param {Reader} read */
-function logView(view, read) {
+/** An element that shows the newest pieces that were appended. `summary` adds what it lacks to a status. */
+export function logOutput() {
   const output = h("div", { class: "log-output", tabindex: 0, role: "log", "aria-label": "Log" });
-  const status = h("div", { class: "log-status" }, "Loading…");
   let [size, source, dropped] = [0, "", false];
 
   const append = (/** @type {Piece[]} */ pieces) => {
@@ -36,7 +35,15 @@ function logView(view, read) {
     }
     if (following) output.scrollTop = output.scrollHeight;
   };
+  const summary = (/** @type {string} */ status) =>
+    (size === 0 ? "No output. " : "") + status + (dropped ? " Earlier output is not displayed." : "");
+  return { output, append, summary };
+}
 
+/** @param {View} view @param {Reader} read */
+function logView(view, read) {
+  const { output, append, summary } = logOutput();
+  const status = h("div", { class: "log-status" }, "Loading…");
   (async () => {
     // A quiet log is polled less and less often.
     let lastOutput = performance.now();
@@ -47,7 +54,7 @@ function logView(view, read) {
         append(page.pieces);
         if (page.pieces.length > 0) [lastOutput, delay] = [performance.now(), 1000];
         if (page.more) delay = 0;
-        patch(status, size === 0 && "No output. ", page.status, dropped && " Earlier output is not displayed.");
+        patch(status, summary(page.status));
       } catch (error) {
         patch(status, `Cannot read the log. ${capitalize(messageOf(error))}`);
         if (!isTransient(error)) delay = 5000;

@@ -262,6 +262,25 @@ export async function upload(file) {
   return readJson(await send("POST", "files", { name: file.name }, { body: file }));
 }
 
+/**
+ * Reads a response of JSON lines, and yields the objects of each part that arrives.
+ * @param {string} route @param {Query} query @param {AbortSignal} signal @returns {AsyncGenerator<Row[]>}
+ */
+export async function* getLines(route, query, signal) {
+  const response = await send("GET", route, query, { signal });
+  const reader = /** @type {ReadableStream} */ (response.body).pipeThrough(new TextDecoderStream()).getReader();
+  try {
+    yield [];
+    for (let rest = "", part; !(part = await reader.read()).done;) {
+      const lines = (rest + part.value).split("\n");
+      rest = lines.pop() ?? "";
+      yield lines.filter(Boolean).map((line) => JSON.parse(line));
+    }
+  } finally {
+    reader.cancel().catch(() => {});
+  }
+}
+
 /** @param {string} sha256 */
 export async function download(sha256) {
   return (await send("GET", path`files/${sha256}`, {}, {})).blob();

@@ -159,7 +159,7 @@ function summary(view, data) {
     ui.pageHeader(`${name} #${id}`, {
       parent: list,
       beside: ui.badge(schedule?.paused ? "paused" : state),
-      actions: actions(view, data),
+      actions: [ui.linkButton("Logs", "search", href(["logs"], { job: parent ? id : name })), actions(view, data)],
     }),
     ui.facts([
       ["Definition", ui.link(href(["definitions", name], { version }), `${name}@${version}`)],
