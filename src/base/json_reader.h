@@ -28,6 +28,6 @@ bool json_get_bool(struct slice object, const char *name);
 /* Declares the slice `item`, and runs the next statement for each element of an array or value of an object. */
 #define JSON_EACH(item, container) \
 	for (struct slice item = {0}, item##_container = (container); json_step(item##_container, &(item));)
-bool json_step(struct slice container, struct slice *item); /* for JSON_EACH */
+bool json_step(struct slice container, struct slice *item); /* to the next one; an item of {0} is before the first */
 
 #endif

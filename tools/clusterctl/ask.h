@@ -20,6 +20,13 @@
 	REQUEST(query, Query, .sql = unconst(text), .parameters = unconst(values), .n_parameters = (count))
 Clusterd__Wire__Request *request_complete(Clusterd__Wire__Request *request, const char *member); /* for the macros */
 
+/* A reply for the functions of output.h, from the names of columns and a JSON array of rows. It lives like a request. */
+#define ROWS(names, count, json)                                                                                   \
+	(&(struct reply){                                                                                          \
+		.response = &(Clusterd__Wire__Response){.rows = &(Clusterd__Wire__Rows){.columns = unconst(names), \
+	                                                                                .n_columns = (count)}},    \
+		.payload = (json)})
+
 /* The fields of messages are not const, although sending does not change them. */
 static inline void *unconst(const void *pointer)
 {

@@ -4,6 +4,7 @@
 #include "files.h"
 
 #include "base/duration.h"
+#include "base/json_writer.h"
 #include "base/memory.h"
 #include "coordinator/state/cluster/setting_text.h"
 #include "wire/listings.h"
@@ -114,19 +115,14 @@ static void print_status_summary(struct slice status)
 	                                    "members_live", "members_dead", "calls_running", "calls_waiting", "problem", "unserved",
 	                                    "last_plaintext_client", "version", "member_versions", "extension_store_damaged"};
 	struct buffer summary = BUFFER_EMPTY;
-	buffer_append_char(&summary, '{');
+	struct json_writer json = {.out = &summary};
+	json_begin_object(&json, NULL);
 	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-		struct slice value = SLICE("null");
-		json_member(status, slice_of(names[i]), &value);
-		if (json_kind(value) == JSON_NULL)
-			continue;
-		if (summary.size > 1)
-			buffer_append_char(&summary, ',');
-		json_quote(&summary, slice_of(names[i]));
-		buffer_append_char(&summary, ':');
-		buffer_append_slice(&summary, slice_is(value, "\"\"") ? SLICE("\"none\"") : value);
+		struct slice value = json_get(status, names[i]);
+		if (json_kind(value) != JSON_NULL)
+			json_write_raw(&json, names[i], json_is(value, "") ? SLICE("\"none\"") : value);
 	}
-	buffer_append_char(&summary, '}');
+	json_end_object(&json);
 	output_object(OUTPUT_TABLE, buffer_slice(&summary), stdout);
 	puts("Use --all to show every field.");
 	buffer_finish(&summary);

@@ -34,24 +34,18 @@ static struct slice only_value(const struct buffer *rows)
 static int count_tables(struct query_reader *reader, struct buffer *out, struct error *error)
 {
 	struct buffer names = BUFFER_EMPTY;
-	struct json_iterator iterator;
-	struct slice key, row;
 	int code = run_query(reader,
 	                     "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite_%'"
 	                     " AND name NOT GLOB 'guard_*' ORDER BY name",
 	                     &names, error);
 	buffer_append_char(out, '{');
-	json_iterate(&iterator, code == 0 ? buffer_slice(&names) : SLICE("[]"));
-	for (bool first = true; code == 0 && json_next(&iterator, &key, &row); first = false) {
-		struct json_iterator columns;
-		struct slice name;
+	for (size_t i = 0; code == 0 && i < json_count(buffer_slice(&names)); i++) {
+		struct slice name = json_at(json_at(buffer_slice(&names), i), 0);
 		struct buffer count = BUFFER_EMPTY;
-		json_iterate(&columns, row);
-		json_next(&columns, &key, &name);
 		char *sql = mem_format("SELECT count(*) FROM %.*s", SLICE_ARGS(name));
 		code = run_query(reader, sql, &count, error);
 		if (code == 0)
-			buffer_format(out, "%s%.*s:%.*s", first ? "" : ",", SLICE_ARGS(name), SLICE_ARGS(only_value(&count)));
+			buffer_format(out, "%s%.*s:%.*s", i == 0 ? "" : ",", SLICE_ARGS(name), SLICE_ARGS(only_value(&count)));
 		buffer_finish(&count);
 		mem_free(sql);
 	}

@@ -281,14 +281,9 @@ static void print_rows(enum output_form form, struct rows *rows)
 {
 	static const char *const columns[] = {"key", "value", "version", "lease", "created", "base64"};
 	static const char *const without_value[] = {"key", "version", "lease", "created"};
-	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
-	Clusterd__Wire__Rows body = CLUSTERD__WIRE__ROWS__INIT;
-	body.columns = unconst(rows->keys_only ? without_value : columns);
-	body.n_columns = rows->keys_only ? 4 : rows->exact ? 6 : 5;
-	response.rows = &body;
+	size_t count = rows->keys_only ? 4 : rows->exact ? 6 : 5;
 	buffer_append_char(&rows->json, ']');
-	struct reply reply = {.response = &response, .payload = buffer_slice(&rows->json)};
-	output_rows(form, &reply, stdout);
+	output_rows(form, ROWS(rows->keys_only ? without_value : columns, count, buffer_slice(&rows->json)), stdout);
 	buffer_clear(&rows->json);
 	buffer_append_char(&rows->json, '[');
 }

@@ -135,22 +135,18 @@ int run_secret_delete(struct context *context, const struct arguments *arguments
 static void print_table(struct slice items)
 {
 	static const char *const columns[] = {"name", "version", "updated_ms", "key_id", "readable"};
-	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
-	Clusterd__Wire__Rows rows = CLUSTERD__WIRE__ROWS__INIT;
 	struct buffer cells = BUFFER_EMPTY;
 	struct json_writer json = {.out = &cells};
-	rows.columns = unconst(columns);
-	rows.n_columns = sizeof columns / sizeof columns[0];
-	response.rows = &rows;
+	const size_t count = sizeof columns / sizeof columns[0];
 	json_begin_array(&json, NULL);
 	JSON_EACH (item, items) {
 		json_begin_array(&json, NULL);
-		for (size_t i = 0; i < rows.n_columns; i++)
+		for (size_t i = 0; i < count; i++)
 			json_write_raw(&json, NULL, json_get(item, columns[i]));
 		json_end_array(&json);
 	}
 	json_end_array(&json);
-	output_report(OUTPUT_TABLE, &(struct reply){.response = &response, .payload = buffer_slice(&cells)}, stdout);
+	output_report(OUTPUT_TABLE, ROWS(columns, count, buffer_slice(&cells)), stdout);
 	buffer_finish(&cells);
 }
 

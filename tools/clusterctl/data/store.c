@@ -138,12 +138,8 @@ static int print_value(const struct context *context, const struct arguments *ar
 static void print_entries(const struct context *context, struct slice entries)
 {
 	static const char *const columns[] = {"key", "value", "base64"};
-	Clusterd__Wire__Rows rows = CLUSTERD__WIRE__ROWS__INIT;
-	Clusterd__Wire__Response response = {.rows = &rows};
 	struct buffer array = BUFFER_EMPTY;
 	bool exact = context->form != OUTPUT_TABLE;
-	rows.columns = unconst(columns);
-	rows.n_columns = exact ? 3 : 2;
 	buffer_append_char(&array, '[');
 	for (struct slice key, value; take_netstring(&entries, &key) && take_netstring(&entries, &value);) {
 		buffer_append_string(&array, array.size > 1 ? ",[" : "[");
@@ -153,7 +149,7 @@ static void print_entries(const struct context *context, struct slice entries)
 		buffer_append_char(&array, ']');
 	}
 	buffer_append_char(&array, ']');
-	output_rows(context->form, &(struct reply){.response = &response, .payload = buffer_slice(&array)}, stdout);
+	output_rows(context->form, ROWS(columns, exact ? 3 : 2, buffer_slice(&array)), stdout);
 	buffer_finish(&array);
 }
 

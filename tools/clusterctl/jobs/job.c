@@ -108,9 +108,7 @@ static void warn_of_earlier_run(struct context *context, struct slice started)
 int run_job_run(struct context *context, const struct arguments *arguments)
 {
 	struct buffer json = BUFFER_EMPTY;
-	struct json_iterator iterator;
 	struct slice rows;
-	struct slice row;
 	int code = need_client(context);
 	if (code != 0)
 		return code;
@@ -125,14 +123,14 @@ int run_job_run(struct context *context, const struct arguments *arguments)
 	if (json_member(buffer_slice(&json), SLICE("jobs"), &rows)) {
 		if (context->form != OUTPUT_TABLE)
 			output_array(context->form, rows, stdout);
-		json_iterate(&iterator, rows);
-		while (code == EXIT_DONE && json_next(&iterator, NULL, &row)) {
+		JSON_EACH (row, rows) {
 			if (context->form == OUTPUT_TABLE)
 				print_run(row);
 			fflush(stdout);
 			warn_of_earlier_run(context, row);
-			if (arguments->flags[0] != NULL)
-				code = await_job(context, (uint64_t)json_get_number(row, "id"), false);
+			if (arguments->flags[0] != NULL &&
+			    (code = await_job(context, (uint64_t)json_get_number(row, "id"), false)) != 0)
+				break;
 		}
 	}
 	buffer_finish(&json);

@@ -17,13 +17,11 @@ static int control(struct context *context, const char *word, Clusterd__Wire__Co
 	struct reply reply;
 	struct slice queued;
 	int code = find_job(context, word, &job);
-	if (code == 0)
-		code = need_client(context);
 	if (code != 0)
 		return code;
 	body->job = job.id;
-	if (try_ask(context, REQUEST_WITH(control_schedule, body), &reply) != 0)
-		return report(context);
+	if ((code = ask(context, REQUEST_WITH(control_schedule, body), &reply)) != 0)
+		return code;
 	if (reply.payload.size != 0 && context->form != OUTPUT_TABLE)
 		output_json(reply.payload, stdout);
 	else if (reply.payload.size != 0 && json_member(reply.payload, SLICE("queued"), &queued))

@@ -23,28 +23,20 @@ static void print_settings(struct slice job)
 /* "  node  tasks", in the order in which nodes come first. */
 static void print_places(struct slice job)
 {
-	struct json_iterator rows;
-	struct json_iterator again;
-	struct slice key;
-	struct slice row;
-	struct slice other;
+	struct slice placements = json_get(job, "placements");
 	struct buffer plain = BUFFER_EMPTY;
-	json_iterate(&rows, json_get(job, "placements"));
-	for (size_t at = 0; json_next(&rows, &key, &row); at++) {
-		struct slice name = json_get(row, "node");
-		size_t index = 0;
-		size_t first = SIZE_MAX;
+	JSON_EACH (row, placements) {
+		const char *first = NULL;
 		long long tasks = 0;
 		long long evicts = 0;
-		json_iterate(&again, json_get(job, "placements"));
-		for (; json_next(&again, &key, &other); index++) {
-			if (!slice_equal(json_get(other, "node"), name))
+		JSON_EACH (other, placements) {
+			if (!slice_equal(json_get(other, "node"), json_get(row, "node")))
 				continue;
-			first = first == SIZE_MAX ? index : first;
+			first = first == NULL ? other.data : first;
 			tasks++;
 			evicts += json_get_number(other, "evicts");
 		}
-		if (first != at)
+		if (first != row.data)
 			continue; /* told already */
 		printf("    %lld on %s", tasks, json_get_text(row, "node", &plain));
 		if (evicts > 0)

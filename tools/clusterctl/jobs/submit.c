@@ -292,21 +292,17 @@ static int copy_to(struct submission *submission, const struct node *node, const
 static int make_copies(struct submission *submission, const char *asked)
 {
 	struct context *context = submission->context;
-	struct json_iterator rows;
-	struct slice key;
-	struct slice row;
 	uint32_t up;
 	uint32_t voters;
 	int code = 0;
 	count_nodes(submission, &up, &voters);
 	uint32_t needed = voters / 2 + 1;
 	for (int others = 0; others < 2; others++) {
-		json_iterate(&rows, buffer_slice(&submission->members));
-		while (submission->copies < needed && json_next(&rows, &key, &row)) {
+		JSON_EACH (row, buffer_slice(&submission->members)) {
 			struct node node;
 			read_node(row, &node);
 			bool is_asked = strcmp(node.name, asked) == 0;
-			if (node.voter && node.up && is_asked != (others == 1)) {
+			if (submission->copies < needed && node.voter && node.up && is_asked != (others == 1)) {
 				int failed = copy_to(submission, &node, asked);
 				code = failed != 0 ? failed : code;
 			}

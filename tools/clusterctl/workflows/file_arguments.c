@@ -116,18 +116,16 @@ static int upload_word(struct context *context, struct slice shape, struct arena
 int upload_arguments(struct context *context, const char *name, uint32_t version, struct arena *arena, char ***words,
                      size_t count, struct slice *json)
 {
-	struct json_iterator shapes;
-	struct slice arguments, result, key, shape;
+	struct slice arguments, result;
 	bool has_json = json != NULL && json->size != 0;
 	int code = count > 0 || has_json ? ask_file_shapes(context, name, version, arena, &arguments, &result) : 0;
 	if (code != 0 || (count == 0 && !has_json) || arguments.size == 0)
 		return code;
 	char **replaced = arena_alloc(arena, (count + 1) * sizeof *replaced);
-	json_iterate(&shapes, arguments);
-	for (size_t i = 0, more = 1; i < count && code == 0; i++) {
-		more = more && json_next(&shapes, &key, &shape);
-		code = upload_word(context, more ? shape : SLICE("null"), arena, (*words)[i], &replaced[i]);
-	}
+	struct slice shape = {0};
+	for (size_t i = 0; i < count && code == 0; i++)
+		code = upload_word(context, json_step(arguments, &shape) ? shape : SLICE("null"), arena, (*words)[i],
+		                   &replaced[i]);
 	*words = replaced;
 	if (code == 0 && has_json && json_check(*json, NULL) == 0) {
 		code = upload_word(context, arguments, arena, arena_string(arena, *json), &replaced[count]);

@@ -411,26 +411,11 @@ void print_warnings(struct slice json)
 	buffer_finish(&plain);
 }
 
-static void print_field(struct slice row, const char *name, const char *after)
-{
-	struct slice value = SLICE("\"\"");
-	struct buffer plain = BUFFER_EMPTY;
-	json_member(row, slice_of(name), &value);
-	if (json_kind(value) == JSON_STRING)
-		json_unquote(&plain, value);
-	else
-		buffer_append_slice(&plain, value);
-	printf("%s%s", buffer_string(&plain), after);
-	buffer_finish(&plain);
-}
-
 int run_register(struct context *context, const struct arguments *arguments)
 {
 	struct buffer json = BUFFER_EMPTY;
+	struct arena arena = {0};
 	struct slice rows;
-	struct json_iterator iterator;
-	struct slice key;
-	struct slice row;
 	bool check_only = arguments->flags[0] != NULL;
 	int code = need_client(context);
 	if (code != 0)
@@ -444,14 +429,12 @@ int run_register(struct context *context, const struct arguments *arguments)
 	if (json_member(buffer_slice(&json), SLICE("processes"), &rows)) {
 		if (context->form != OUTPUT_TABLE)
 			output_array(context->form, rows, stdout);
-		json_iterate(&iterator, rows);
-		while (context->form == OUTPUT_TABLE && json_next(&iterator, &key, &row)) {
-			print_field(row, "kind", " ");
-			print_field(row, "name", "@");
-			print_field(row, "version", "");
-			print_field(row, "signature", json_get_bool(row, "is_new") ? "\n" : "  (unchanged)\n");
-		}
+		JSON_EACH (row, context->form == OUTPUT_TABLE ? rows : SLICE(""))
+			printf("%s %s@%lld%s%s\n", json_keep(&arena, json_get(row, "kind")),
+			       json_keep(&arena, json_get(row, "name")), json_get_number(row, "version"),
+			       json_keep(&arena, json_get(row, "signature")), json_get_bool(row, "is_new") ? "" : "  (unchanged)");
 	}
+	arena_finish(&arena);
 	buffer_finish(&json);
 	return EXIT_DONE;
 }

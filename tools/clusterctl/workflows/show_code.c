@@ -2,7 +2,7 @@
  * these tables nor such instances. */
 #include "show_code.h"
 
-#include "base/json.h"
+#include "base/json_reader.h"
 #include "wire/instance_statements.h"
 
 #include <inttypes.h>
@@ -22,30 +22,12 @@ static int ask_rows(struct context *context, const char *sql, const char *id, st
 	return 0;
 }
 
-static void read_cells(struct slice row, struct slice *cells, size_t count)
-{
-	struct json_iterator items;
-	struct slice key;
-	json_iterate(&items, row);
-	for (size_t i = 0; i < count; i++) {
-		if (!json_next(&items, &key, &cells[i]))
-			cells[i] = SLICE("[]");
-	}
-}
-
 /* The first cell of the first row, or 0. */
 static int ask_number(struct context *context, const char *sql, const char *id, uint64_t *ret_number)
 {
 	struct buffer rows = BUFFER_EMPTY;
-	struct slice cell;
-	long long number = 0;
 	int code = ask_rows(context, sql, id, &rows);
-	if (code == 0) {
-		read_cells(buffer_slice(&rows), &cell, 1);
-		read_cells(cell, &cell, 1);
-		json_integer(cell, 0, INT64_MAX, &number);
-	}
-	*ret_number = (uint64_t)number;
+	*ret_number = (uint64_t)json_number(json_at(json_at(buffer_slice(&rows), 0), 0));
 	buffer_finish(&rows);
 	return code;
 }
@@ -92,30 +74,23 @@ int code_details_load(struct context *context, uint64_t id, struct code_details 
 void code_details_write(const struct code_details *details, struct timeline *timeline, struct json_writer *json)
 {
 	static const char *const child_keys[] = {"ref", "id", "process", "state"};
-	struct json_iterator rows;
-	struct slice key;
-	struct slice row;
-	struct slice cells[4];
 	instance_options_write(&details->options, json);
 	if (details->parent != 0)
 		json_write_uint(json, "parent", details->parent);
 	else
 		json_write_null(json, "parent");
 	json_begin_array(json, "children");
-	json_iterate(&rows, buffer_slice(&details->children));
-	while (json_next(&rows, &key, &row)) {
-		read_cells(row, cells, 4);
+	JSON_EACH (row, buffer_slice(&details->children)) {
 		json_begin_object(json, NULL);
 		for (size_t i = 0; i < 4; i++)
-			json_write_raw(json, child_keys[i], cells[i]);
+			json_write_raw(json, child_keys[i], json_at(row, i));
 		json_end_object(json);
 	}
 	json_end_array(json);
 	json_begin_object(json, "published");
-	json_iterate(&rows, buffer_slice(&details->published));
-	while (json_next(&rows, &key, &row)) {
-		read_cells(row, cells, 2);
-		json_write_raw(json, timeline_text(timeline, cells[0]), slice_of(timeline_text(timeline, cells[1])));
+	JSON_EACH (row, buffer_slice(&details->published)) {
+		json_write_raw(json, timeline_text(timeline, json_at(row, 0)),
+		               slice_of(timeline_text(timeline, json_at(row, 1))));
 	}
 	json_end_object(json);
 }
@@ -124,17 +99,14 @@ static void print_table(const char *const *columns, const struct buffer *rows, b
 {
 	struct buffer last = BUFFER_EMPTY;
 	struct json_writer json = {.out = &last};
-	struct json_iterator items;
-	struct slice key;
-	struct slice row;
+	size_t index = 0;
 	size_t count = json_count(buffer_slice(rows));
 	size_t skipped = all || count <= ROWS_SHOWN ? 0 : count - ROWS_SHOWN;
 	if (count == 0)
 		return;
 	json_begin_array(&json, NULL);
-	json_iterate(&items, buffer_slice(rows));
-	for (size_t i = 0; json_next(&items, &key, &row); i++) {
-		if (i >= skipped)
+	JSON_EACH (row, buffer_slice(rows)) {
+		if (index++ >= skipped)
 			json_write_raw(&json, NULL, row);
 	}
 	json_end_array(&json);

@@ -52,17 +52,14 @@ static int read_pages(struct timeline_source source, const char *select, const c
 	int64_t last = 0;
 	int code = 0;
 	for (bool more = true; more;) {
-		struct json_iterator iterator;
-		struct slice key;
-		struct slice row;
 		char *sql = mem_format("%s" SQL_PAGE("%s"), select, (unsigned long long)last, order);
 		buffer_clear(&rows);
 		code = source.query(source.context, sql, &rows);
 		mem_free(sql);
 		if (code != 0)
 			break;
-		json_iterate(&iterator, buffer_slice(&rows));
-		for (more = false; json_next(&iterator, &key, &row); more = true) {
+		more = json_count(buffer_slice(&rows)) != 0;
+		JSON_EACH (row, buffer_slice(&rows)) {
 			struct json_iterator cells;
 			json_iterate(&cells, row);
 			last = next_number(&cells);

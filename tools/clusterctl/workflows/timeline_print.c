@@ -33,13 +33,10 @@ const char *duration_text(msec duration, char text[DURATION_TEXT_SIZE])
 
 void print_rows(const char *const *columns, struct slice rows)
 {
-	Clusterd__Wire__Rows header = CLUSTERD__WIRE__ROWS__INIT;
-	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
-	header.columns = unconst(columns);
-	while (columns[header.n_columns] != NULL)
-		header.n_columns++;
-	response.rows = &header;
-	output_report(OUTPUT_TABLE, &(struct reply){.response = &response, .payload = rows}, stdout);
+	size_t count = 0;
+	while (columns[count] != NULL)
+		count++;
+	output_report(OUTPUT_TABLE, ROWS(columns, count, rows), stdout);
 }
 
 /* The boundary between cells that is nearest to a time. */

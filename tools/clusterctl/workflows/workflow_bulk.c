@@ -221,13 +221,14 @@ static int act_on_pages(struct run *run)
 	page.limit = PAGE_SIZE;
 	run->reported = client_clock(run->context->client);
 	for (bool more = run->total > 0; more && code == 0;) {
-		struct json_iterator rows;
 		struct reply reply;
 		if ((code = ask_instances(run->context, &page, "id", &reply)) != 0)
 			break;
-		json_iterate(&rows, reply.payload);
-		for (more = false; code == 0 && next_id(&rows, &page.after_id); more = true)
+		more = json_count(reply.payload) != 0;
+		for (struct slice row = {0}; code == 0 && json_step(reply.payload, &row);) {
+			page.after_id = (uint64_t)json_number(json_at(row, 0));
 			code = act_on_match(run, page.after_id);
+		}
 		reply_finish(&reply);
 	}
 	clear_progress(run);

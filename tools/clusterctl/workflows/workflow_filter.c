@@ -186,12 +186,3 @@ int ask_instance_list(struct context *context, const struct instance_filter *fil
 		                     ret_reply);
 	return ask_instances(context, filter, has_labels ? SQL_LABELED_COLUMNS : SQL_LIST_COLUMNS, ret_reply);
 }
-
-bool next_id(struct json_iterator *rows, uint64_t *ret_id)
-{
-	struct slice row;
-	uint64_t id = json_next(rows, NULL, &row) ? (uint64_t)json_number(json_at(row, 0)) : 0;
-	if (id != 0)
-		*ret_id = id;
-	return id != 0;
-}

@@ -30,8 +30,6 @@ int ask_instances(struct context *context, const struct instance_filter *filter,
                   struct reply *ret_reply);
 /* The same with the columns of `workflow list`. */
 int ask_instance_list(struct context *context, const struct instance_filter *filter, struct reply *ret_reply);
-/* Takes the first column of the next row. */
-bool next_id(struct json_iterator *rows, uint64_t *ret_id);
 
 /* workflow_bulk.c: applies an action of wire/instance_actions.h to the instance that the first value names, or with --all
  * to those that match the filters. The command needs BULK_FLAGS. */

@@ -17,17 +17,15 @@ int find_instance(struct context *context, const char *word, uint64_t *ret_id)
 	}
 	bool prefixed = strncmp(word, "key:", 4) == 0;
 	struct instance_filter filter = {.key = prefixed ? word + 4 : word};
-	struct json_iterator rows;
 	struct reply reply;
 	if (!check_text(word, "the workflow's key"))
 		return EXIT_USAGE;
 	int code = ask_instances(context, &filter, "id", &reply);
 	if (code != 0)
 		return code;
-	json_iterate(&rows, reply.payload);
-	bool found = next_id(&rows, ret_id);
+	*ret_id = (uint64_t)json_number(json_at(json_at(reply.payload, 0), 0));
 	reply_finish(&reply);
-	if (found)
+	if (*ret_id != 0)
 		return 0;
 	fprintf(stderr, "clusterctl: there is no workflow with the key \"%s\"%s\n", filter.key,
 	        prefixed ? "" : ", and a workflow id must be a positive integer");
@@ -82,19 +80,14 @@ static void print_list(struct context *context, const struct reply *list)
 	struct buffer rows = BUFFER_EMPTY;
 	struct buffer reason = BUFFER_EMPTY;
 	struct json_writer json = {.out = &rows};
-	struct slice key;
 	size_t asks_left = context->consistency == CLUSTERD_LOCAL ? 0 : EXPLAINED_MAX;
 	json_begin_array(&json, NULL);
 	JSON_EACH (row, list->payload) {
-		struct json_iterator cells;
-		struct slice cell;
-		long long id = 0;
+		struct slice cell = {0};
+		long long id = json_number(json_at(row, 0));
 		buffer_clear(&reason);
 		json_begin_array(&json, NULL);
-		json_iterate(&cells, row);
-		for (size_t i = 0; json_next(&cells, &key, &cell); i++) {
-			if (i == 0)
-				json_integer(cell, 1, INT64_MAX, &id);
+		for (size_t i = 0; json_step(row, &cell); i++) {
 			if (asks_left > 0 && strcmp(header.columns[i], "state") == 0 && slice_is(cell, "\"running\""))
 				asks_left = ask_holdup(context, (uint64_t)id, &reason) ? asks_left - 1 : 0;
 			json_write_raw(&json, NULL, cell);
@@ -178,14 +171,12 @@ int run_workflow_count(struct context *context, const struct arguments *argument
 static int select_by_filter(struct context *context, struct instance_filter *filter, uint64_t *ids, size_t *count)
 {
 	for (bool more = true; more && *count < filter->limit;) {
-		struct json_iterator rows;
 		struct reply reply;
 		int code = ask_instances(context, filter, "id", &reply);
 		if (code != 0)
 			return code;
-		json_iterate(&rows, reply.payload);
-		while (*count < filter->limit && next_id(&rows, &filter->before_id))
-			ids[(*count)++] = filter->before_id;
+		for (struct slice row = {0}; *count < filter->limit && json_step(reply.payload, &row);)
+			ids[(*count)++] = filter->before_id = (uint64_t)json_number(json_at(row, 0));
 		more = reply.response->rows->truncated;
 		reply_finish(&reply);
 	}

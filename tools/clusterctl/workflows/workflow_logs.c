@@ -70,12 +70,9 @@ static void print_item(struct printer *printer, struct slice item)
 
 static void print_page(struct printer *printer, struct slice page)
 {
-	struct json_iterator items;
-	struct slice key, item;
 	struct slice missing = json_get(page, "unavailable");
 	printer->printed = false;
-	json_iterate(&items, json_get(page, "items"));
-	for (; json_next(&items, &key, &item); printer->count++) {
+	for (struct slice item = {0}; json_step(json_get(page, "items"), &item); printer->count++) {
 		printer->printed = true;
 		if (printer->context->form == OUTPUT_TABLE)
 			print_item(printer, item);

@@ -153,44 +153,40 @@ static void print_instance(const struct timeline *timeline, const struct code_de
 	enum { COUNT = sizeof instance_columns / sizeof instance_columns[0] };
 	const char *columns[COUNT + 5 + OPTION_COLUMNS_MAX];
 	static const char *const no_keys[COUNT] = {NULL};
-	Clusterd__Wire__Rows header = CLUSTERD__WIRE__ROWS__INIT;
-	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	struct buffer rows = BUFFER_EMPTY;
 	struct json_writer json = {.out = &rows};
 	memcpy(columns, instance_columns, sizeof instance_columns);
-	header.columns = unconst(columns);
-	header.n_columns = COUNT;
-	response.rows = &header;
+	size_t count = COUNT;
 	json_begin_array(&json, NULL);
 	json_begin_array(&json, NULL);
 	write_instance(&json, timeline, no_keys);
 	if (timeline->queue != NULL) {
-		columns[header.n_columns++] = "queue";
+		columns[count++] = "queue";
 		json_write_string(&json, NULL, timeline->queue);
 	}
 	if (timeline->phase != NULL) {
-		columns[header.n_columns++] = "phase";
+		columns[count++] = "phase";
 		json_write_string(&json, NULL, timeline->phase);
 	}
-	header.n_columns += instance_options_add(&details->options, columns + header.n_columns, &json);
+	count += instance_options_add(&details->options, columns + count, &json);
 	if (details->parent != 0) {
-		columns[header.n_columns++] = "parent";
+		columns[count++] = "parent";
 		json_write_uint(&json, NULL, details->parent);
 	}
 	if (timeline->waiting != NULL) {
 		struct buffer text = BUFFER_EMPTY;
-		columns[header.n_columns++] = "waiting";
+		columns[count++] = "waiting";
 		buffer_format(&text, "%s: %s", timeline->reason, timeline->waiting);
 		json_write_slice(&json, NULL, buffer_slice(&text));
 		buffer_finish(&text);
 	}
 	if (timeline->due_ms != 0) {
-		columns[header.n_columns++] = "due_ms";
+		columns[count++] = "due_ms";
 		json_write_int(&json, NULL, timeline->due_ms);
 	}
 	json_end_array(&json);
 	json_end_array(&json);
-	output_record(OUTPUT_TABLE, &(struct reply){.response = &response, .payload = buffer_slice(&rows)}, stdout);
+	output_record(OUTPUT_TABLE, ROWS(columns, count, buffer_slice(&rows)), stdout);
 	buffer_finish(&rows);
 }
 

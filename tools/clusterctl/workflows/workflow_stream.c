@@ -56,11 +56,7 @@ static void print_for_people(struct printer *printer, struct slice chunk)
 
 static void print_page(struct printer *printer, struct slice items)
 {
-	struct json_iterator chunks;
-	struct slice key;
-	struct slice chunk;
-	json_iterate(&chunks, items);
-	for (; json_next(&chunks, &key, &chunk); printer->count++) {
+	for (struct slice chunk = {0}; json_step(items, &chunk); printer->count++) {
 		if (printer->context->form == OUTPUT_TABLE)
 			print_for_people(printer, chunk);
 		else if (printer->context->form == OUTPUT_JSONL)
