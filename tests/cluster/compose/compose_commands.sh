@@ -1,7 +1,7 @@
 #!/bin/bash
 # The everyday commands `exec`, `cp`, `run` and `pull`, and the keys `internal`, `cpus` and `restart` with replicas.
 #   compose_commands.sh CLUSTERD CLUSTERCTL
-# shellcheck disable=SC2016,SC2034,SC2154 # commands for the tasks; variables of the sourced file
+# shellcheck disable=SC2015,SC2016,SC2034,SC2154 # commands for the tasks; variables of the sourced file
 CLUSTERD=$1 CLUSTERCTL=$2
 # shellcheck source=/dev/null
 . "$(dirname "$0")/compose_lib.sh"
@@ -61,6 +61,8 @@ same "- is an archive" "$(compose cp web:/etc/renamed - | tar -xO renamed)" one
 compose cp web:/missing nothing 2>/dev/null
 same "a missing source fails, and creates nothing" "$? $(ls nothing 2>/dev/null)" "1 "
 has "so does a missing directory" "$(compose cp tree/file web:/missing/ 2>&1)" "there is no directory /missing/"
+compose cp web:/tmp/tree/link link && compose cp web:/tmp/tree back || fail "cp has failed"
+same "a link stays one, and a directory goes into one that exists" "$(readlink link) $(cat back/tree/file)" "file one"
 compose cp tree/file pair:/copy || fail "cp has failed"
 same "every replica gets a copy" "$(inside_of --task 0 pair cat /copy) $(inside_of --task 1 pair cat /copy)" "one one"
 

@@ -97,21 +97,22 @@ static int find_destination(struct compose *compose, struct place source, const 
 	return EXIT_FAILED;
 }
 
-/* Renames the top of every path in an archive, so a task cannot write beside the destination, whatever it sends. */
-static const char *rename_option(struct compose *compose, const char *name)
+/* Replaces what `pattern` matches in each path of an archive, but not in the targets of symbolic links. */
+static const char *rename_option(struct compose *compose, const char *pattern, const char *name)
 {
 	char *escaped = arena_alloc(&compose->arena, 2 * strlen(name) + 1);
 	for (char *at = escaped; *name != '\0'; *at++ = *name++) {
 		if (strchr("\\&,", *name) != NULL)
 			*at++ = '\\';
 	}
-	return compose_format(&compose->arena, "--transform=s,^[^/]*,%s,S", escaped);
+	return compose_format(&compose->arena, "--transform=s,%s,%s,S", pattern, escaped);
 }
 
-static int run_as_root(struct compose *compose, const char *const *task, const char *const *argv, int input, int output)
+static int run_as_root(struct compose *compose, const char *const *task, struct exec_call call)
 {
-	struct exec_call call = {.argv = argv, .user = "0", .directory = "/", .input = input, .output = output};
-	while (argv[call.argc] != NULL)
+	call.user = "0";
+	call.directory = "/";
+	while (call.argv[call.argc] != NULL)
 		call.argc++;
 	int code = run_beside(compose, task, call);
 	if (code == 127)
@@ -119,12 +120,25 @@ static int run_as_root(struct compose *compose, const char *const *task, const c
 	return code;
 }
 
+/* Evaluates a condition of the shell about the path $0 in the task. */
+static int test_path(struct compose *compose, const char *const *task, const char *condition, const char *path,
+                     bool *ret_holds)
+{
+	const char *script = compose_format(&compose->arena, "%s || exit 10", condition);
+	int code = run_as_root(compose, task,
+	                       (struct exec_call){.argv = PROGRAM_ARGV("sh", "-c", script, path),
+	                                          .input = -1,
+	                                          .output = STDERR_FILENO});
+	*ret_holds = code == EXIT_DONE;
+	return code == 10 ? EXIT_DONE : code;
+}
+
 /* Pipes the output of one tar into the other. */
 static int connect_tars(struct compose *compose, const char *const *task, const char *const *local,
                         const char *const *remote, bool uploads)
 {
 	static const char *const env[] = {"PATH=/usr/local/bin:/usr/bin:/bin", NULL}; /* without TAR_OPTIONS */
-	struct program *tar;
+	struct program *tar = NULL;
 	int ends[2];
 	if (pipe2(ends, O_CLOEXEC) != 0) {
 		fprintf(stderr, "clusterctl: cannot create a pipe: %s\n", strerror(errno));
@@ -137,9 +151,13 @@ static int connect_tars(struct compose *compose, const char *const *task, const 
 	                                  .message = program_print_message};
 	bool started = program_start(&call, &tar, &compose->context->error) == 0;
 	close(ends[uploads]);
-	int code = started ? run_as_root(compose, task, remote, uploads ? ends[0] : -1,
-	                                 uploads ? STDERR_FILENO : ends[1])
-	                   : report(compose->context);
+	const struct exec_call other = {.argv = remote,
+	                                .input = uploads ? ends[0] : -1,
+	                                .output = uploads ? STDERR_FILENO : ends[1],
+	                                .partner = tar};
+	int code = started ? run_as_root(compose, task, other) : report(compose->context);
+	if (started && code != EXIT_DONE)
+		program_wait(tar, 0); /* it may have said why */
 	close(ends[!uploads]);
 	if (started && code != EXIT_DONE)
 		program_destroy(tar);
@@ -155,28 +173,29 @@ static int upload(struct compose *compose, const char *const *task, const char *
 	struct stat status;
 	bool keeps = flag_value(compose->arguments, "--archive") != NULL;
 	if (strcmp(from, "-") == 0)
-		return run_as_root(compose, task, PROGRAM_ARGV("tar", "-xf", "-", "-C", to), STDIN_FILENO,
-		                   STDERR_FILENO);
+		return run_as_root(
+			compose, task,
+			(struct exec_call){.argv = PROGRAM_ARGV("tar", "-xf", "-", "-C", to), .output = STDERR_FILENO});
 	if (lstat(from, &status) != 0) {
 		fprintf(stderr, "clusterctl: cannot read %s: %s\n", from, strerror(errno));
 		return EXIT_FAILED;
 	}
-	int code = run_as_root(compose, task, PROGRAM_ARGV("sh", "-c", "[ -d \"$0\" ] || exit 10", to), -1,
-	                       STDERR_FILENO);
-	if (code == EXIT_DONE || code == 10)
-		code = find_destination(compose, source, to, code == EXIT_DONE, &target);
-	else
-		return code;
+	bool is_directory;
+	int code = test_path(compose, task, "[ -d \"$0\" ]", to, &is_directory);
+	if (code == EXIT_DONE)
+		code = find_destination(compose, source, to, is_directory, &target);
 	if (code != EXIT_DONE)
 		return code;
 	return connect_tars(compose, task,
 	                    PROGRAM_ARGV("tar", "--create", "--file=-", "--numeric-owner", "--no-unquote",
-	                                 rename_option(compose, target.name), "-C", source.directory,
+	                                 rename_option(compose, "^[^/]*", target.name), "-C", source.directory,
 	                                 compose_format(&compose->arena, "--add-file=%s", source.name),
 	                                 keeps ? NULL : "--owner=0", "--group=0"),
 	                    PROGRAM_ARGV("tar", "-xf", "-", "-C", target.directory), true);
 }
 
+/* Whatever archive the task sends, it stays within the destination: a directory is unpacked inside it, and otherwise every
+ * member gets its name. */
 static int download(struct compose *compose, const char *const *task, const char *from, const char *to)
 {
 	struct place source = place_of(compose, from);
@@ -185,16 +204,28 @@ static int download(struct compose *compose, const char *const *task, const char
 	bool keeps = flag_value(compose->arguments, "--archive") != NULL;
 	const char *const *remote = PROGRAM_ARGV("tar", "-cf", "-", "-C", source.directory, "--", source.name);
 	if (strcmp(to, "-") == 0)
-		return run_as_root(compose, task, remote, -1, STDOUT_FILENO);
-	int code = find_destination(compose, source, to, stat(to, &status) == 0 && S_ISDIR(status.st_mode), &target);
+		return run_as_root(compose, task,
+		                   (struct exec_call){.argv = remote, .input = -1, .output = STDOUT_FILENO});
+	bool is_tree;
+	int code = test_path(compose, task, "[ -d \"$0\" ] && [ ! -L \"$0\" ]", from, &is_tree);
+	if (code == EXIT_DONE)
+		code = find_destination(compose, source, to, stat(to, &status) == 0 && S_ISDIR(status.st_mode),
+		                        &target);
 	if (code != EXIT_DONE)
 		return code;
-	return connect_tars(compose, task,
-	                    PROGRAM_ARGV("tar", "--extract", "--file=-", "--ignore-zeros", "--numeric-owner",
-	                                 rename_option(compose, target.name), "-C", target.directory,
-	                                 keeps ? "--same-owner" : "--no-same-owner",
-	                                 keeps ? NULL : "--no-same-permissions"),
-	                    remote, false);
+	const char *top = compose_format(&compose->arena, "%s/%s", target.directory, target.name);
+	if (is_tree && mkdir(top, 0700) != 0 &&
+	    (errno != EEXIST || lstat(top, &status) != 0 || !S_ISDIR(status.st_mode))) {
+		fprintf(stderr, "clusterctl: cannot create the directory %s: %s\n", top, strerror(errno));
+		return EXIT_FAILED;
+	}
+	return connect_tars(
+		compose, task,
+		PROGRAM_ARGV("tar", "--extract", "--file=-", "--ignore-zeros", "--numeric-owner", "--no-unquote",
+	                     is_tree ? "--delay-directory-restore" : rename_option(compose, "^.*", target.name), "-C",
+	                     is_tree ? top : target.directory, keeps ? "--same-owner" : "--no-same-owner",
+	                     keeps ? NULL : "--no-same-permissions"),
+		is_tree ? PROGRAM_ARGV("tar", "-cf", "-", "-C", from, ".") : remote, false);
 }
 
 /* The colon of SERVICE:PATH, or NULL for a path of this machine. */

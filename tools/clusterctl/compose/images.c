@@ -211,13 +211,13 @@ static int describe_pulled(struct compose *compose, const struct compose_job *jo
 	return EXIT_DONE;
 }
 
-static bool is_forced(const struct compose *compose)
+/* --force-recreate applies to the services that are named, or else to all. */
+static bool is_forced(const struct compose *compose, const char *service)
 {
-	for (int i = 0; i < compose->arguments->given_count; i++) {
-		if (strcmp(compose->arguments->given[i].flag->name, "--force-recreate") == 0)
-			return true;
-	}
-	return false;
+	const struct arguments *arguments = compose->arguments;
+	const struct compose_words named = {unconst(arguments->values), (size_t)arguments->value_count, 0};
+	return arguments->command->run == run_compose_up && flag_value(arguments, "--force-recreate") != NULL &&
+	       (named.count == 0 || compose_words_have(&named, service));
 }
 
 /* An upgrade must not restart a service. So one whose newest version was registered under release 0.4 keeps the text of
@@ -228,13 +228,14 @@ static int keep_adopted(struct compose *compose)
 		"SELECT p.name FROM job_setting AS p WHERE p.setting = 'project.name' AND p.value = ?1"
 		" AND p.version = (SELECT max(version) FROM process WHERE name = p.name) AND NOT EXISTS"
 		" (SELECT 1 FROM job_setting WHERE name = p.name AND version = p.version AND setting = "
-	        "'project.format')";
+		"'project.format')";
 	const struct compose_project *project = &compose->project;
 	struct compose_words *adopted = &compose->input.adopted;
 	struct compose_words old;
 	int code = compose_query(compose, sql, NULL, &old);
 	for (const struct compose_job *job = project->jobs; job < project->jobs + project->job_count; job++) {
-		if (job->has_new_keys && compose_is_selected(compose, job) && compose_words_have(&old, job->name))
+		if (job->has_new_keys && !is_forced(compose, job->service) && compose_is_selected(compose, job) &&
+		    compose_words_have(&old, job->name))
 			compose_words_add(adopted, &compose->arena,
 			                  arena_string(&compose->arena, slice_of(job->service)));
 	}
@@ -288,7 +289,7 @@ int compose_learn_images(struct compose *compose, bool asks_cluster, bool builds
 	if (code == EXIT_DONE && compose->stage != NULL) /* The volumes of release 0.4 need their sources in it. */
 		code = compose_stage(compose, NULL);
 	bool applies = asks_cluster && compose->arguments->command->run != run_compose_convert;
-	return code == EXIT_DONE && applies && !is_forced(compose) ? keep_adopted(compose) : code;
+	return code == EXIT_DONE && applies ? keep_adopted(compose) : code;
 }
 
 static int pull(struct compose *compose)

@@ -32,11 +32,13 @@ struct run {
 static int exit_code_of(const char *const *row)
 {
 	long signal = strtol(row[SIGNAL], NULL, 10);
+	if (signal > 0 && row[ERROR][0] != '\0')
+		fprintf(stderr, "clusterctl: %s\n", row[ERROR]);
 	if (signal > 0)
 		return EXIT_SIGNAL + (int)signal;
 	if (row[CODE][0] != '\0' && row[CODE][0] != '-')
 		return (int)strtol(row[CODE], NULL, 10);
-	fprintf(stderr, "clusterctl: the command has not run: %s\n",
+	fprintf(stderr, "clusterctl: the command has not run to its end: %s\n",
 	        row[ERROR][0] != '\0' ? row[ERROR] : "its job was stopped");
 	return EXIT_FAILED;
 }

@@ -52,6 +52,8 @@ static void look_at_input(struct session *session)
 static int exchange(struct session *session, Clusterd__Wire__Request *request, struct slice payload, struct reply *ret_reply)
 {
 	struct context *context = session->context;
+	if (session->call->partner != NULL)
+		program_wait(session->call->partner, 0);
 	session->asked = client_clock(context->client);
 	int code = client_ask(context->client, request, payload, ret_reply, &context->error);
 	if (code == 0 && ret_reply->response->body_case != CLUSTERD__WIRE__RESPONSE__BODY_EXEC) {
@@ -196,6 +198,8 @@ static int converse(struct session *session)
 	for (;;) {
 		if (code != 0) {
 			exec_terminal_restore();
+			if (attaches && code == ERR_NOT_FOUND)
+				error_set(&context->error, code, "the connection to the task is lost, because its node has restarted");
 			return report(context);
 		}
 		bool quiet = reply.payload.size == 0 && reply.response->exec->input_taken == session->input_offset;

@@ -5,6 +5,7 @@
 #include "command.h"
 
 #include "base/arena.h"
+#include "process/program.h"
 
 /* clang-format off */
 #define EXEC_FLAGS \
@@ -27,7 +28,8 @@ struct exec_call {
 	bool terminal;
 	int input; /* descriptors; -1: there is no input */
 	int output;
-	msec deadline; /* on the client's clock; 0: none */
+	struct program *partner; /* at their other end; its messages are passed on meanwhile. May be NULL. */
+	msec deadline;           /* on the client's clock; 0: none */
 };
 
 /* Returns the command's exit code, or that of an error, which it has printed. An attached task gives EXIT_DONE when it has
