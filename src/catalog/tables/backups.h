@@ -20,7 +20,7 @@
 
 /* One JSON array of the volumes, or of the one that ?1 names as JOB/NAME.TASK; see node/backups/plan.h. The users of a
  * volume are the jobs that mount it. Their methods are those of their newest versions, so that a change of the setting
- * needs no restart of their tasks. */
+ * needs no restart of their tasks. The empty volume that ties a Compose service of release 0.4 to its node needs none. */
 #define BACKUP_VOLUMES_SQL \
 	"WITH newest AS MATERIALIZED (SELECT p.name, coalesce(active.version, max(p.version)) AS version," \
 	"  active.version IS NOT NULL AS active FROM process AS p LEFT JOIN" \
@@ -33,8 +33,10 @@
 	" SELECT json_group_array(json(volume)) FROM (SELECT json_object('job', v.job, 'name', v.name, 'task', v.task," \
 	" 'node', v.node, 'node_id', (SELECT max(id) FROM node WHERE name = v.node AND state = 'alive')," \
 	" 'users', (SELECT json_group_array(json_object('name', m.name, 'active', m.active," \
-	"  'method', json((SELECT e.value FROM job_setting AS s, json_each(s.value) AS e" \
-	"   WHERE s.name = m.name AND s.version = m.version AND s.setting = 'backup' AND e.key = v.name))," \
+	"  'method', json((SELECT iif(s.setting = 'backup', e.value, json_object('method', 'live'))" \
+	"   FROM job_setting AS s, json_each(s.value) AS e WHERE s.name = m.name AND s.version = m.version" \
+	"   AND s.setting IN ('backup', 'volumes') AND e.key = v.name" \
+	"   AND (s.setting = 'backup' OR e.value = '/.compose-node') ORDER BY s.setting))," \
 	"  'allocation', (SELECT max(a.id) FROM job AS j CROSS JOIN allocation AS a ON a.job = j.id" \
 	"   WHERE j.finished_ms IS NULL AND j.name = m.name AND a.finished_ms IS NULL AND a.state = 'running'" \
 	"   AND iif(v.job = j.name, a.task = v.task, EXISTS (SELECT 1 FROM job_setting WHERE name = j.name" \

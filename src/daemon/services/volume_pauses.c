@@ -7,6 +7,7 @@
 #include "executor/tasks/volume_files.h"
 #include "executor/tasks/volume_records.h"
 
+#include <stdlib.h>
 #include <unistd.h>
 #include <utlist.h>
 
@@ -31,9 +32,10 @@ static void end_pause(void *context)
 }
 
 /* Returns NULL if the volume cannot be locked. */
-static struct volume_pause *begin_pause(struct volume_pause **pauses, struct loop *loop, const char *path)
+static struct volume_pause *begin_pause(struct volume_pause **pauses, struct loop *loop, const char *path, bool of_job)
 {
-	int hold = volume_exists(path) ? volume_hold(path) : -1;
+	bool possible = of_job ? volume_make_parents(path, NULL) == 0 : volume_exists(path);
+	int hold = possible ? volume_hold(path) : -1;
 	if (hold < 0)
 		return NULL;
 	struct volume_pause *pause = mem_zero(sizeof *pause);
@@ -48,7 +50,10 @@ int volume_pauses_change(struct volume_pause **pauses, struct loop *loop, struct
                          struct error *error)
 {
 	struct json_writer json = {.out = out};
-	char *path = volume_path(directory, slice_of(body->job), slice_of(body->name), body->task);
+	uint64_t job = body->name[0] == '/' ? strtoull(body->user, NULL, 10) : 0;
+	char *path = body->name[0] == '/'
+	                     ? task_pause_path(directory, job)
+	                     : volume_path(directory, slice_of(body->job), slice_of(body->name), body->task);
 	struct volume_pause *pause = *pauses;
 	int code = 0;
 	while (pause != NULL && strcmp(pause->path, path) != 0)
@@ -57,9 +62,10 @@ int volume_pauses_change(struct volume_pause **pauses, struct loop *loop, struct
 	if (body->action == CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_RESUME) {
 		if (pause != NULL)
 			end_pause(pause);
-	} else if (pause != NULL || (pause = begin_pause(pauses, loop, path)) != NULL) {
+	} else if (pause != NULL || (pause = begin_pause(pauses, loop, path, job != 0)) != NULL) {
 		loop_timer_set(pause->timer, loop_now(loop) + LEASE_MS);
-		bool running = body->user[0] != '\0'
+		bool running = job != 0 ? allocations_stop_job_for_backup(allocations, job)
+		               : body->user[0] != '\0'
 		                       ? allocations_stop_for_backup(allocations, slice_of(body->user), EVERY_TASK)
 		                       : allocations_stop_for_backup(allocations, slice_of(body->job), body->task);
 		json_write_bool(&json, "running", running);

@@ -43,6 +43,7 @@ struct volume_service {
 	struct allocations *allocations;
 	char *directory;
 	uint64_t member;
+	bool strict;
 	desk_answer *answer; /* NULL: it is being destroyed */
 	void *context;
 	struct jobs *thread;
@@ -389,6 +390,29 @@ static int prepare(struct errand *errand, const Clusterd__Wire__VolumeFiles *bod
 	return action == ACTION(DELETE) || (action == ACTION(EXPORT) && !errand->live) ? take_volume(errand, body) : 0;
 }
 
+/* A backup also reads the directories that tasks mount. A strict node shows those only to the tasks, with their rights. */
+static int prepare_host_path(struct errand *errand, const Clusterd__Wire__VolumeFiles *body)
+{
+	struct volume_service *service = errand->service;
+	struct error *error = &errand->error;
+	if (body->action == ACTION(PAUSE) || body->action == ACTION(RESUME))
+		return volume_pauses_change(&service->pauses, service->loop, service->allocations, service->directory,
+		                            body, &errand->data, error);
+	if (body->action != ACTION(MEASURE) && body->action != ACTION(EXPORT))
+		return error_set(error, ERR_INVALID, "%s is a path of the host, and not a volume", body->name);
+	if (body->action == ACTION(EXPORT) && service->strict)
+		return error_set(error, ERR_DENIED,
+		                 "its node has the option sandbox-strict; save it with a command, or `skip` it");
+	if (!volume_exists(body->name))
+		return error_set(error, ERR_NOT_FOUND, "its node has no such directory");
+	errand->action = body->action;
+	errand->live = true;
+	errand->transfer = service->next_id++;
+	errand->path = mem_string(body->name);
+	errand->work = body->action == ACTION(MEASURE) ? measure : begin_transfer;
+	return 0;
+}
+
 /* An upload is applied by renaming its files. */
 static bool is_on_other_disk(const char *path, const char *directory)
 {
@@ -455,6 +479,8 @@ int volume_service_request(struct volume_service *service, uint64_t connection, 
 		buffer_append_slice(&errand->data, payload);
 	} else if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_MEASURE_VOLUME) {
 		errand->code = prepare(errand, request->measure_volume, ACTION(MEASURE));
+	} else if (request->begin_volume->name[0] == '/') {
+		errand->code = prepare_host_path(errand, request->begin_volume);
 	} else {
 		errand->code = prepare(errand, request->begin_volume, request->begin_volume->action);
 	}
@@ -552,6 +578,7 @@ int volume_service_create(struct loop *loop, const struct config *config, uint64
 	service->allocations = allocations;
 	service->directory = directory;
 	service->member = member;
+	service->strict = config->sandbox_strict;
 	service->answer = answer;
 	service->context = context;
 	service->sweep = loop_timer_create(loop, sweep_due, service);

@@ -4,6 +4,7 @@
 #include "executor/tasks/allocations_internal.h"
 
 #include "base/log.h"
+#include "base/memory.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -45,4 +46,21 @@ bool allocations_stop_for_backup(struct allocations *allocations, struct slice j
 		}
 	}
 	return running;
+}
+
+bool allocations_stop_job_for_backup(struct allocations *allocations, uint64_t job)
+{
+	bool running = false;
+	for (struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
+		if (task->supervised != NULL && task->facts.job == job) {
+			task_stop_for_copy(task);
+			running = true;
+		}
+	}
+	return running;
+}
+
+char *task_pause_path(const char *volume_directory, uint64_t job)
+{
+	return mem_format("%s/job-%llu", volume_directory, (unsigned long long)job);
 }

@@ -9,6 +9,10 @@
 /* Sends the stop signal to a task of a job with volumes, or to EVERY_TASK of it on this node. The leader starts them
  * again as after any exit. Returns whether one has yet to exit. */
 bool allocations_stop_for_backup(struct allocations *allocations, struct slice job, uint32_t index);
+/* The same for a job that mounts a host path, by its id. */
+bool allocations_stop_job_for_backup(struct allocations *allocations, uint64_t job);
+/* While this path is held like a volume, no task of that job starts. The caller frees it. */
+char *task_pause_path(const char *volume_directory, uint64_t job);
 
 struct task;
 void task_stop_for_copy(struct task *task); /* the same for one task */

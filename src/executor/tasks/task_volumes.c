@@ -100,7 +100,10 @@ static bool is_unavailable(struct task *task, const struct allocation_order *ord
 	char before[sizeof task->text];
 	memcpy(before, task->text, sizeof before);
 	task->text[0] = '\0';
-	task->wait = TASK_WAIT_NONE;
+	char *pause = task_pause_path(task->allocations->options.volume_directory, order->job);
+	task->wait = volume_is_held(pause) ? TASK_WAIT_VOLUME_EXPORTED : TASK_WAIT_NONE;
+	describe_wait(task, "that is a path of the host");
+	mem_free(pause);
 	for (uint32_t i = 0; i < order->volume_count && task->wait == TASK_WAIT_NONE; i++) {
 		char *path = path_of(task, order, i);
 		struct slice import = order->volumes[i].import;
@@ -163,8 +166,9 @@ bool task_volumes_wait(struct task *task)
 {
 	struct allocations *allocations = task->allocations;
 	const struct allocation_order *order = &task->hold->order;
-	if (order->volume_count == 0 || (!has_writer(allocations, order->job_name, order->task) &&
-	                                 !is_unavailable(task, order) && activate_imports(task, order)))
+	if (order->volume_count + order->isolation.container.mount_count == 0 ||
+	    (!has_writer(allocations, order->job_name, order->task) && !is_unavailable(task, order) &&
+	     activate_imports(task, order)))
 		return false;
 	task_starts_done(allocations->starts, &task->start);
 	if (task->again == NULL)

@@ -2,7 +2,7 @@
  * jobs but only one copy, so what one of them says must not silently take data from another. */
 #include "node/backups/plan.h"
 
-#include "base/json.h"
+#include "base/json_reader.h"
 #include "base/json_writer.h"
 #include "workflow/job.h"
 
@@ -40,31 +40,20 @@ const char *backup_format_in(struct arena *arena, const char *format, ...)
 
 const char *backup_text_in(struct arena *arena, struct slice value)
 {
-	struct buffer text = BUFFER_EMPTY;
-	if (json_kind(value) == JSON_STRING)
-		json_unquote(&text, value);
-	else if (json_kind(value) != JSON_NULL)
-		buffer_append_slice(&text, value);
-	const char *kept = arena_string(arena, slice_of(buffer_string(&text)));
-	buffer_finish(&text);
-	return kept;
+	enum json_kind kind = json_kind(value);
+	return kind == JSON_STRING || kind == JSON_NULL ? json_keep(arena, value) : arena_string(arena, value);
 }
 
 const char *backup_member_in(struct arena *arena, struct slice object, const char *name)
 {
-	struct slice value;
-	bool found = json_kind(object) == JSON_OBJECT && json_member(object, slice_of(name), &value);
-	return found ? backup_text_in(arena, value) : "";
+	return backup_text_in(arena, json_get(object, name));
 }
 
 static struct users read_users(struct arena *arena, struct slice array)
 {
 	static const char *const methods[] = {"skip", "", "live", "stop", "command"};
 	struct users users = {arena_alloc(arena, (json_count(array) + 1) * sizeof *users.all), 0};
-	struct json_iterator iterator;
-	struct slice key;
-	struct slice object;
-	for (json_iterate(&iterator, array); json_next(&iterator, &key, &object);) {
+	JSON_EACH (object, array) {
 		struct user *user = &users.all[users.count++];
 		*user = (struct user){.name = backup_member_in(arena, object, "name"),
 		                      .active = strcmp(backup_member_in(arena, object, "active"), "1") == 0,
@@ -175,12 +164,9 @@ static struct backup_plan plan_volume(struct arena *arena, const struct backup_v
 
 size_t backup_plan_volumes(struct arena *arena, struct slice listing, struct backup_volume **ret_volumes)
 {
-	struct json_iterator rows;
-	struct slice key;
-	struct slice row;
 	size_t count = 0;
 	*ret_volumes = arena_alloc(arena, (json_count(listing) + 1) * sizeof **ret_volumes);
-	for (json_iterate(&rows, listing); json_next(&rows, &key, &row);) {
+	JSON_EACH (row, listing) {
 		struct backup_volume *volume = &(*ret_volumes)[count++];
 		*volume = (struct backup_volume){.job = backup_member_in(arena, row, "job"),
 		                                 .name = backup_member_in(arena, row, "name"),

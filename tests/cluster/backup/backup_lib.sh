@@ -29,3 +29,22 @@ task_runs() { # JOB
 	is a 1 "SELECT count(*) AS n FROM allocation AS a JOIN job AS j ON j.id = a.job
 		WHERE j.name = '$1' AND a.state = 'running'"
 }
+has_problem() { of a problems | grep -q -- "$1"; }
+# Nodes that start afterwards run the shell commands on standard input before restic.
+wrap_restic() {
+	mkdir bin
+	printf '#!/bin/sh\n%s\nexec %s "$@"\n' "$(cat)" "$(command -v restic)" >bin/restic
+	chmod +x bin/restic
+	PATH=$work/bin:$PATH
+}
+backup_process() { # the id of the one that belongs to this test, without its children
+	local pid
+	for pid in $(grep -lsx clusterd-backup /proc/[0-9]*/comm | cut -d / -f 3); do
+		[[ $(readlink "/proc/$pid/cwd") = "$work"/* ]] || continue
+		grep -qx clusterd-backup "/proc/$(cut -d ' ' -f 4 "/proc/$pid/stat")/comm" || echo "$pid"
+	done
+}
+recipe() { # NAME: the block of the manual that follows this mark
+	awk -v mark="<!-- recipe: $1 -->" '$0 == mark { found = 1 } found && /^```/ { if (inside++) exit; next } inside' \
+		"$here/../../../docs/operations/backup.md"
+}

@@ -6,7 +6,6 @@ CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/backup_lib.sh"
 installed restic || exit 77
 
-has_problem() { of a problems | grep -q "$1"; }
 problem_count() { # NODE
 	curl -sS -H "Authorization: Bearer $(cat "$1/token")" "$(head -n 1 "$1/http-endpoint")/metrics" | grep '^clusterd_problems '
 }
@@ -19,14 +18,9 @@ await_search() {
 }
 
 # A run does not end while the file `hold` exists.
-mkdir bin
-cat >bin/restic <<END
-#!/bin/sh
+wrap_restic <<END
 while [ "\$1" = forget ] && [ -e "$work/hold" ]; do sleep 0.1; done
-exec $(command -v restic) "\$@"
 END
-chmod +x bin/restic
-PATH=$work/bin:$PATH
 
 start a --http 127.0.0.1:0
 start b --role agent --join "$(address_of a)" --http 127.0.0.1:0

@@ -11,7 +11,7 @@
 #ifndef CLUSTERD_DAEMON_BACKUPS_RUN_BACKUP_H
 #define CLUSTERD_DAEMON_BACKUPS_RUN_BACKUP_H
 
-#include "base/json.h"
+#include "base/json_reader.h"
 #include "catalog/tables/backups.h"
 #include "client/clusterd.h"
 #include "node/backups/plan.h"
@@ -188,6 +188,11 @@ int backup_verify_part(struct backup *backup, const struct backup_snapshots *sna
 
 /* Fills BACKUP_DIRECTORY in the stage. Fails only without a catalog, and counts anything else that is missing. */
 int backup_copy_cluster(struct backup *backup, unsigned *failures);
+
+/* ---- host_paths.c ---- */
+
+/* The paths that have a method, as volumes whose name starts with a slash. It prints those that are left out. */
+int backup_list_host_paths(struct backup *backup, struct backup_volume **ret_paths, size_t *ret_count);
 
 /* ---- volume_copy.c ---- */
 

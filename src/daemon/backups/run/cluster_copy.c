@@ -231,11 +231,8 @@ static int download_store(struct backup *backup, const char *node, struct backup
 
 static bool lists_store(struct backup *backup, struct slice extensions)
 {
-	struct json_iterator iterator;
-	struct slice key;
-	struct slice extension;
 	bool found = false;
-	for (json_iterate(&iterator, extensions); json_next(&iterator, &key, &extension);)
+	JSON_EACH (extension, extensions)
 		found = found || strcmp(backup_member(backup, extension, "name"), "store") == 0;
 	return found;
 }
@@ -246,14 +243,10 @@ static int save_store(struct backup *backup)
 {
 	static const char away_sql[] = "SELECT value FROM kv WHERE key = ?1"
 				       " AND NOT EXISTS (SELECT 1 FROM node WHERE name = kv.value AND state = 'alive')";
-	struct json_iterator iterator;
-	struct slice key;
-	struct slice name;
 	const char *nodes;
 	const char *away;
 	int code = backup_query(backup, "SELECT json_group_array(name) FROM node WHERE state = 'alive'", NULL, &nodes);
-	for (json_iterate(&iterator, slice_of(code == EXIT_SUCCESS ? nodes : "[]"));
-	     json_next(&iterator, &key, &name);) {
+	JSON_EACH (name, slice_of(code == EXIT_SUCCESS ? nodes : "[]")) {
 		const char *node = backup_text(backup, name);
 		if (call_service(backup, node, "clusterd", "extensions", SLICE("")) != 0)
 			code = backup_fail("cannot look for the store on %s: %s", node, backup->error.text);

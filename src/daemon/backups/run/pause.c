@@ -61,21 +61,20 @@ static int await_turn(struct backup *backup, const struct backup_volume *volume,
 	return code;
 }
 
-/* Begins or renews the pause for each job. */
-static int ask_for_pause(struct backup *backup, const struct backup_volume *volume, bool *ret_running)
+/* Begins, renews or ends the pause for each job. A node knows the tasks that mount a host path by their job's id. */
+static int ask_for_pause(struct backup *backup, const struct backup_volume *volume, uint32_t action, bool *ret_running)
 {
-	struct json_iterator jobs;
-	struct slice key;
-	struct slice job;
+	static const char sql[] = "SELECT max(id) FROM job WHERE finished_ms IS NULL AND name = ?1";
 	struct slice answer;
 	*ret_running = false;
-	for (json_iterate(&jobs, slice_of(volume->plan.stopped)); json_next(&jobs, &key, &job);) {
+	JSON_EACH (job, slice_of(volume->plan.stopped)) {
 		const char *user = is_shared(volume) ? backup_text(backup, job) : "";
-		if (backup_ask_volume(backup, volume, VOLUME_ACTION(PAUSE), user, &answer) != 0)
-			return backup_fail("%s", backup->error.text);
-		*ret_running = *ret_running || strcmp(backup_member(backup, answer, "running"), "true") == 0;
+		if ((volume->name[0] == '/' && backup_query(backup, sql, user, &user) != EXIT_SUCCESS) ||
+		    backup_ask_volume(backup, volume, action, user, &answer) != 0)
+			return ERR_IO;
+		*ret_running = *ret_running || json_get_bool(answer, "running");
 	}
-	return EXIT_SUCCESS;
+	return 0;
 }
 
 struct keeper {
@@ -91,8 +90,9 @@ static int keep_paused(void *context)
 	bool running;
 	keeper->backup->client = NULL;
 	for (bool stopped = false;; stopped = !running) {
-		if (ask_for_pause(keeper->backup, keeper->volume, &running) != EXIT_SUCCESS || (running && stopped) ||
-		    (!running && !stopped && write(STDOUT_FILENO, "", 1) != 1))
+		if (ask_for_pause(keeper->backup, keeper->volume, VOLUME_ACTION(PAUSE), &running) != 0)
+			return backup_fail("%s", keeper->backup->error.text);
+		if ((running && stopped) || (!running && !stopped && write(STDOUT_FILENO, "", 1) != 1))
 			return EXIT_FAILURE;
 		backup_sleep(running ? BACKUP_POLL_MS : RENEW_MS);
 	}
@@ -129,11 +129,11 @@ bool backup_pause_holds(struct backup_pause *pause)
 
 void backup_end_pause(struct backup *backup, struct backup_pause *pause)
 {
-	struct slice unused;
+	bool unused;
 	if (pause->volume == NULL)
 		return;
 	program_destroy(pause->keeper);
-	backup_ask_volume(backup, pause->volume, VOLUME_ACTION(RESUME), "", &unused); /* otherwise the pause expires */
+	ask_for_pause(backup, pause->volume, VOLUME_ACTION(RESUME), &unused); /* otherwise the pause expires */
 	pause->keeper = NULL;
 	pause->volume = NULL;
 }

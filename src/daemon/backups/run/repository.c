@@ -34,11 +34,8 @@ static struct backup_snapshot read_snapshot(struct backup *backup, struct slice 
 	struct backup_snapshot snapshot = {.snapshot = backup_member(backup, object, "id"),
 	                                   .origin = backup_member(backup, object, "hostname")};
 	struct slice tags = SLICE("[]");
-	struct json_iterator iterator;
-	struct slice key;
-	struct slice value;
 	json_member(object, SLICE("tags"), &tags);
-	for (json_iterate(&iterator, tags); json_next(&iterator, &key, &value);) {
+	JSON_EACH (value, tags) {
 		const char *tag = backup_text(backup, value);
 		if (after(tag, "backup=") != NULL)
 			snapshot.id = after(tag, "backup=");
@@ -64,15 +61,12 @@ static int newest_first(const void *left, const void *right)
 
 int backup_read_snapshots(struct backup *backup, struct backup_snapshots *ret_snapshots)
 {
-	struct json_iterator iterator;
 	struct slice array;
-	struct slice key;
-	struct slice object;
 	int code = restic_array(backup, "read the repository",
 	                        WORDS("snapshots", "--no-lock", "--json", "--tag", "clusterd"), &array);
 	struct backup_snapshot *all = arena_alloc(&backup->arena, (json_count(array) + 1) * sizeof *all);
 	size_t count = 0;
-	for (json_iterate(&iterator, array); json_next(&iterator, &key, &object);) {
+	JSON_EACH (object, array) {
 		all[count] = read_snapshot(backup, object);
 		count += all[count].id != NULL;
 	}

@@ -39,15 +39,6 @@ int backup_tell(struct backup *backup, Clusterd__Wire__Request *request, struct 
 	return backup->report != NULL ? backup->report(backup) : backup_fail("%s", backup->error.text);
 }
 
-static struct slice first_of(struct slice array, struct slice otherwise)
-{
-	struct json_iterator iterator;
-	struct slice key;
-	struct slice value;
-	json_iterate(&iterator, array);
-	return json_next(&iterator, &key, &value) ? value : otherwise;
-}
-
 int backup_query(struct backup *backup, const char *sql, const char *parameter, const char **ret_text)
 {
 	Clusterd__Wire__Query body = CLUSTERD__WIRE__QUERY__INIT;
@@ -59,7 +50,7 @@ int backup_query(struct backup *backup, const char *sql, const char *parameter, 
 	if (code == EXIT_SUCCESS && backup->response->rows->truncated)
 		return backup_fail("the answer to a query of the catalog is too large");
 	if (code == EXIT_SUCCESS)
-		*ret_text = backup_text(backup, first_of(first_of(backup->payload, SLICE("[]")), SLICE("null")));
+		*ret_text = backup_text(backup, json_at(json_at(backup->payload, 0), 0));
 	return code;
 }
 
@@ -117,11 +108,12 @@ int backup_ask_volume(struct backup *backup, const struct backup_volume *volume,
 	body.user = BACKUP_FIELD(user);
 	body.action = action;
 	body.live = action == VOLUME_ACTION(EXPORT) && volume->plan.live;
-	/* Measuring many files takes long. */
-	int code = action == VOLUME_ACTION(MEASURE)
-	                   ? backup_ask_patiently(backup, BACKUP_REQUEST(MEASURE_VOLUME, measure_volume, &body),
-	                                          SLICE(""))
-	                   : backup_ask(backup, BACKUP_REQUEST(BEGIN_VOLUME, begin_volume, &body), SLICE(""));
+	/* Measuring many files takes long. A host path needs the permission of the other request. */
+	bool measures = action == VOLUME_ACTION(MEASURE);
+	int code = ask(backup,
+	               measures && volume->name[0] != '/' ? BACKUP_REQUEST(MEASURE_VOLUME, measure_volume, &body)
+	                                                  : BACKUP_REQUEST(BEGIN_VOLUME, begin_volume, &body),
+	               SLICE(""), measures ? CLUSTERD_NO_TIMEOUT : backup->timeout_ms);
 	if (code == 0)
 		*ret_object = slice_of(arena_string(&backup->arena, backup->payload));
 	return code;

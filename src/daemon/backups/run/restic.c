@@ -19,9 +19,9 @@
 
 /* A call that deletes has all of these, and any other those after the first three. */
 static const struct program_rule rules[] = {
-	{.text = "403 Forbidden", .code = ERR_DENIED, .stops = true, .meaning = REFUSES_TO_DELETE},
-	{.text = "Access Denied", .code = ERR_DENIED, .stops = true, .meaning = REFUSES_TO_DELETE},
-	{.text = "unable to remove", .code = ERR_DENIED, .meaning = REFUSES_TO_DELETE},
+	{.text = "403 Forbidden", .code = ERR_UNSUPPORTED, .stops = true},
+	{.text = "Access Denied", .code = ERR_UNSUPPORTED, .stops = true},
+	{.text = "unable to remove", .code = ERR_UNSUPPORTED},
 	{.text = "repository is already locked",
          .code = ERR_CONFLICT,
          .meaning = "another program uses the repository"},
@@ -108,7 +108,7 @@ static void show_message(void *context, const char *line)
 static int check_removal(void *context, struct error *error)
 {
 	const struct attempt *attempt = context;
-	return attempt->kept && attempt->call->deletes ? error_set(error, ERR_DENIED, REFUSES_TO_DELETE) : 0;
+	return attempt->kept && attempt->call->deletes ? error_set(error, ERR_UNSUPPORTED, REFUSES_TO_DELETE) : 0;
 }
 
 /* restic shares the position in the file. */
@@ -209,9 +209,10 @@ int backup_try_restic(struct backup *backup, struct restic_call call)
 		} else if (code != 0 && attempt.temporary && retries < RETRIES) {
 			fprintf(stderr, "%s; trying again\n", backup->error.text);
 			backup_sleep(RETRY_DELAY_MS << retries++);
+		} else if (code == ERR_UNSUPPORTED && call.deletes) {
+			remove_stale_locks(backup); /* restic may have been ended while it had the exclusive one */
+			return error_set(&backup->error, code, REFUSES_TO_DELETE);
 		} else {
-			if (code == ERR_DENIED && call.deletes)
-				remove_stale_locks(backup); /* restic was ended while it had the exclusive one */
 			return code;
 		}
 	}

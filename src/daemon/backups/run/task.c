@@ -118,14 +118,10 @@ static int act(struct backup *backup, const char *job, struct slice request)
 {
 	const char *words[REQUEST_WORDS + 1] = {""};
 	size_t count = 0;
-	struct json_iterator iterator;
-	struct slice key;
-	struct slice word;
 	if (json_check(request, NULL) != 0 || json_kind(json_trim(request)) != JSON_ARRAY)
 		return backup_fail("the request of a backup job must be a JSON array");
-	json_iterate(&iterator, json_trim(request));
-	while (count < REQUEST_WORDS && json_next(&iterator, &key, &word))
-		words[count++] = backup_text(backup, word);
+	for (; count < REQUEST_WORDS && count < json_count(json_trim(request)); count++)
+		words[count] = backup_text(backup, json_at(json_trim(request), count));
 	if (strcmp(words[0], "open") == 0)
 		return backup_open_repository(backup);
 	int code = await_turn(backup);

@@ -12,13 +12,10 @@
 /* Returns an ERR_ code. restic cannot know that the snapshots of a backup belong together. */
 static int check_volumes(struct backup *backup, const struct backup_snapshot *last, const struct backup_snapshot *end)
 {
-	struct json_iterator iterator;
 	struct slice manifest;
-	struct slice key;
-	struct slice entry;
 	if (backup_read_manifest(backup, last, &manifest) != EXIT_SUCCESS)
 		return ERR_IO;
-	for (json_iterate(&iterator, manifest); json_next(&iterator, &key, &entry);) {
+	JSON_EACH (entry, manifest) {
 		const char *wanted = backup_member(backup, entry, "snapshot");
 		const struct backup_snapshot *part = last + 1;
 		while (part < end && backup_is_same(part, last) && strncmp(part->snapshot, wanted, strlen(wanted)) != 0)

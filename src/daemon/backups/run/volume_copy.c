@@ -65,12 +65,9 @@ static int begin_command(struct command_run *run, const struct backup_volume *vo
 	struct backup *backup = run->backup;
 	Clusterd__Wire__BeginExec body = CLUSTERD__WIRE__BEGIN_EXEC__INIT;
 	struct slice exec = SLICE("[]");
-	struct json_iterator iterator;
-	struct slice key;
-	struct slice word;
 	json_member(volume->plan.command, SLICE("exec"), &exec);
 	body.argv = arena_alloc(&backup->arena, json_count(exec) * sizeof *body.argv);
-	for (json_iterate(&iterator, exec); json_next(&iterator, &key, &word);)
+	JSON_EACH (word, exec)
 		body.argv[body.n_argv++] = BACKUP_FIELD(backup_text(backup, word));
 	body.allocation = strtoull(volume->plan.allocation, NULL, 10);
 	run->next.node = body.node = volume->node_id;

@@ -63,14 +63,26 @@ static int read_source(struct backup *backup, void *context, struct backup_strea
 	return code;
 }
 
+/* Commas separate the tags. Several nodes may have a path of the same name. */
+static const char *tags_of(struct saving *saving, const struct backup_volume *volume)
+{
+	struct backup *backup = saving->backup;
+	char *tag = BACKUP_FIELD(
+		volume->name[0] == '/'
+			? backup_format(backup, "path=%s:%s", volume->node, volume->name)
+			: backup_format(backup, "volume=%s/%s.%s", volume->job, volume->name, volume->task));
+	for (char *at = tag; (at = strchr(at, ',')) != NULL;)
+		*at = '_';
+	return backup_format(backup, "clusterd,backup=%s,%s", saving->id, tag);
+}
+
 /* Uploads a local copy, or streams the volume if `copy` is 0. */
 static int upload(struct saving *saving, const struct backup_volume *volume, int copy)
 {
 	struct backup *backup = saving->backup;
 	struct source source = {.saving = saving, .volume = volume};
 	const char *output = "";
-	const char *tags = backup_format(backup, "clusterd,backup=%s,volume=%s/%s.%s", saving->id, volume->job,
-	                                 volume->name, volume->task);
+	const char *tags = tags_of(saving, volume);
 	struct restic_call call = {.words = WORDS("backup", "--quiet", "--json", "--host", saving->origin, "--tag",
 	                                          tags, "--stdin", "--stdin-filename", BACKUP_ARCHIVE),
 	                           .ret_output = &output,
@@ -162,30 +174,39 @@ static int plan_again(struct backup *backup, struct backup_volume *volume)
 }
 
 /* Commands need their task, so the volumes that need a stop come in a second pass. */
-int backup_save_volumes(struct backup *backup, const char *origin, const char *id, struct buffer *manifest,
-                        struct backup_tally *tally)
+static int save_all(struct saving *saving, int (*list)(struct backup *, struct backup_volume **, size_t *))
 {
-	struct saving saving = {
-		.backup = backup, .origin = origin, .id = id, .manifest = {.out = manifest}, .tally = tally};
+	struct backup *backup = saving->backup;
 	struct backup_volume *volumes;
 	size_t count;
 	size_t stop_count = 0;
-	int code = backup_list_volumes(backup, &volumes, &count);
+	int code = list(backup, &volumes, &count);
 	const struct backup_volume **stops = arena_alloc(&backup->arena, (count + 1) * sizeof(struct backup_volume *));
-	json_begin_array(&saving.manifest, NULL);
 	for (size_t i = 0; i < count && code == EXIT_SUCCESS; i++) {
 		stops[stop_count] = &volumes[i];
 		code = plan_again(backup, &volumes[i]);
 		if (volumes[i].plan.method == BACKUP_STOP)
 			stop_count++;
 		else if (code == EXIT_SUCCESS)
-			code = save_together(&saving, stops + stop_count, 1);
+			code = save_together(saving, stops + stop_count, 1);
 	}
 	for (size_t first = 0, end = 0; first < stop_count && code == EXIT_SUCCESS; first = end) {
 		while (end < stop_count && share_a_stop(stops[first], stops[end]))
 			end++;
-		code = save_together(&saving, stops + first, end - first);
+		code = save_together(saving, stops + first, end - first);
 	}
+	return code;
+}
+
+int backup_save_volumes(struct backup *backup, const char *origin, const char *id, struct buffer *manifest,
+                        struct backup_tally *tally)
+{
+	struct saving saving = {
+		.backup = backup, .origin = origin, .id = id, .manifest = {.out = manifest}, .tally = tally};
+	json_begin_array(&saving.manifest, NULL);
+	int code = save_all(&saving, backup_list_volumes);
+	if (code == EXIT_SUCCESS)
+		code = save_all(&saving, backup_list_host_paths);
 	json_end_array(&saving.manifest);
 	return code;
 }
