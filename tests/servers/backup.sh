@@ -135,13 +135,7 @@ run=$!
 until_true "the run stops a task" test -e stopping
 rm slow
 starts=$(wc -l <c-volumes/cache/data.0/starts)
-task_pid() { # the process of this test's backup task whose parent is its supervisor
-	grep -lszxF task /proc/[0-9]*/cmdline | cut -d / -f 3 | while read -r pid; do
-		[[ $(readlink "/proc/$pid/cwd") = "$work"/* ]] || continue
-		[ "$(cat "/proc/$(cut -d ' ' -f 4 "/proc/$pid/stat")/comm")" = clusterctl ] || echo "$pid"
-	done
-}
-kill -9 "$(task_pid)" || fail "cannot kill the run"
+kill -9 "$(backup_process)" || fail "cannot kill the run"
 wait $run && fail "a killed run succeeds"
 is_noticed
 has_started_again() { [ "$(wc -l <c-volumes/cache/data.0/starts)" -gt "$starts" ]; }

@@ -16,7 +16,7 @@ declare -A programs=(
 	[skopeo]="skopeo --version cluster/images/image_registry.sh cluster/images/image_faults.sh"
 	[runc]="runc --version cluster/images/containers.sh"
 	[bubblewrap]="bwrap --version cluster/jobs/templates_sandbox.sh cluster/security/isolation.sh"
-	[restic]="restic version cluster/backup/backup_repository.sh"
+	[restic]="restic version cluster/backup/backup_repository.sh cluster/backup/backup_trouble.sh"
 	[caddy]="caddy version cluster/ingress/ingress.sh"
 	[docker-compose]="docker-compose version servers/compose_versions.sh"
 )

@@ -1,0 +1,2 @@
+clusterd_cluster_test(backup_trouble 600)
+set_tests_properties(cluster/backup_trouble PROPERTIES LABELS long)
