@@ -74,7 +74,7 @@ foreach(function raft_step configuration_quorum cluster_number replica_applicabl
     node_calls_offer code_signal_arrived stops_hold catalog_queue_first catalog_queue_join
     apply_start running_is_ending instance_key_check_retry schedule_adopt_retry
     requests_end request_reply redelivery_describe catalog_build_is_used
-    apply_project catalog_project_put catalog_project_read projects_turn
+    apply_project catalog_project_put catalog_project_read projects_turn job_run
     machine_time_before machine_jumped_since apply_correct_clock catalog_writer_put
     stop_if_unwanted placing_lead placing_effect scheduler_allocated node_use_has_room groups_turn drains_turn periodic_turn
     updates_turn losses_turn fences_expiry apply_stop_allocations node_use_set

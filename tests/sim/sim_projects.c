@@ -113,7 +113,7 @@ bool projects_busy(const struct sim_client *client)
 #define JOB(name, settings)                                             \
 	"job app_" name " { project = {name: \"app\", service: \"" name \
 	"\"} backoff = 50ms backoff_max = 400ms " settings " }\n"
-#define SERVICE "type = service stop_grace = 2s update = {stop_first: true, min_healthy: 0s, drain: 0s, deadline: 1h} "
+#define SERVICE "type = service stop_grace = 2s update = {min_healthy: 300ms, drain: 0s, deadline: 1h} "
 
 void projects_fill(const struct client_request *request, Clusterd__Wire__Request *message)
 {
@@ -208,7 +208,23 @@ void projects_audit(struct sim *sim, sqlite3 *database)
 		audit_expect_nothing(sim, database, always, sizeof always / sizeof always[0]);
 }
 
-/* --- injected bugs, and the check of a refused command --- */
+int __real_job_run(struct machine *machine, const struct definition *definition, struct job **ret_job);
+int __wrap_job_run(struct machine *machine, const struct definition *definition, struct job **ret_job);
+
+/* Only the steps of projects call it from another file. */
+int __wrap_job_run(struct machine *machine, const struct definition *definition, struct job **ret_job)
+{
+	const struct job *database = slice_is(definition->name, "app_migrate")
+	                                     ? machine_job_named(machine, SLICE("app_db"))
+	                                     : NULL;
+	for (const struct allocation *one = database != NULL ? database->allocations : NULL; one != NULL;
+	     one = allocation_next(one)) {
+		if (one->definition != database->definition)
+			sim_fail(sim_running,
+			         "a migration starts while allocation %" PRIu64 " has the outgoing database", one->id);
+	}
+	return __real_job_run(machine, definition, ret_job);
+}
 
 int __real_apply_project(struct machine *machine, const struct command *command, struct answer *ret_answer);
 int __wrap_apply_project(struct machine *machine, const struct command *command, struct answer *ret_answer);
@@ -221,6 +237,8 @@ int __wrap_apply_project(struct machine *machine, const struct command *command,
 		sim_fail(sim_running, "a refused file has left its definitions");
 	return code;
 }
+
+/* --- injected bugs --- */
 
 int __real_catalog_project_put(struct catalog *catalog, const struct project *project);
 int __wrap_catalog_project_put(struct catalog *catalog, const struct project *project);
