@@ -10,6 +10,8 @@
 
 #define POLL_MS 100
 
+static const char has_failed[] = "has failed or was stopped; run it again";
+
 bool job_has_healthy_task(const struct node *node, const struct job *job)
 {
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
@@ -43,7 +45,7 @@ static const char *unmet(const struct node *node, const struct job *job, struct 
 		return "has not completed yet";
 	if (last.id == 0)
 		return job->started_ms != 0 ? NULL : "has not been run";
-	return last.completed || !is_rolling_out(job) ? NULL : "has failed or was stopped; run it again";
+	return last.completed || !is_rolling_out(job) ? NULL : has_failed;
 }
 
 /* The same for the condition `started`, which stays met after the needed job has ended. */
@@ -97,6 +99,16 @@ bool job_awaits_others(const struct node *node, const struct job *job, struct bu
 		buffer_format(why, "the tasks of job %" PRIu64 ", which has the same name, are still stopping",
 		              earlier->id);
 	return earlier != NULL;
+}
+
+struct slice job_failed_need(const struct node *node, const struct job *job)
+{
+	const struct job_settings *settings = job->definition->job;
+	for (uint32_t i = is_past_its_needs(node, job) ? settings->need_count : 0; i < settings->need_count; i++) {
+		if ((settings->started_needs >> i & 1) == 0 && unmet(node, job, settings->needs[i]) == has_failed)
+			return settings->needs[i];
+	}
+	return SLICE("");
 }
 
 void job_order_poll(struct node *node, uint64_t job)

@@ -218,6 +218,7 @@ const char *plan_why(const struct node *node, const struct job *job, struct buff
 /* job_order.c */
 /* Whether the job's tasks have to wait for another job. Appends the reason to `why`, unless that is NULL. */
 bool job_awaits_others(const struct node *node, const struct job *job, struct buffer *why);
+struct slice job_failed_need(const struct node *node, const struct job *job); /* a batch job that holds it; empty: none */
 bool job_order_holds(struct node *node, const struct job *job); /* the same, and reviews the hold until it ends */
 void job_order_poll(struct node *node, uint64_t job); /* reviews its hold and tries to place it again, shortly */
 void job_order_turn(struct node *node);

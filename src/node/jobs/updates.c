@@ -283,6 +283,15 @@ static bool is_late(const struct review *review)
 	return review->now - known->progress.at >= review->policy->deadline;
 }
 
+/* An update that waits for a failed job would keep the old version from restarting a task. Returns that job, if so. */
+static struct slice blocks_restart(const struct review *review)
+{
+	const struct job *job = review->job;
+	bool waits = job->rollout.state == ROLLOUT_RUNNING && job->rollout.kind == ROLLOUT_KIND_UPDATE &&
+	             job->rollout.previous != NULL && job->waiting != NULL;
+	return waits ? job_failed_need(review->node, job) : SLICE("");
+}
+
 /* Proposes the next state of the rollout, if it has reached one. Returns whether it still has to be watched. */
 static bool judge(const struct review *review)
 {
@@ -290,13 +299,18 @@ static bool judge(const struct review *review)
 	enum rollout_state state = job->rollout.state;
 	bool active = state == ROLLOUT_RUNNING || state == ROLLOUT_REVERTING;
 	bool may_recover = state == ROLLOUT_FAILED && job_placed_definition(job) == job->definition;
-	char reason[160];
+	struct slice failed = blocks_restart(review);
+	char reason[256];
 	if ((active || may_recover) && is_complete(review)) {
 		decide(review, ROLLOUT_COMPLETE, "");
 	} else if (state == ROLLOUT_RUNNING && canaries_are_ready(review)) {
 		decide(review, ROLLOUT_PAUSE, "");
 	} else if (state == ROLLOUT_PAUSED && canary_is_gone(review)) {
 		decide(review, ROLLOUT_RESUME, "");
+	} else if (failed.size != 0) {
+		snprintf(reason, sizeof reason, "a task had to restart while the update waited for job %.*s, which has failed",
+		         SLICE_ARGS(failed));
+		decide(review, ROLLOUT_FAIL, reason);
 	} else if (active && is_late(review)) {
 		snprintf(reason, sizeof reason, "no new task of version %u %s within the deadline of %lld ms",
 		         job->definition->version,

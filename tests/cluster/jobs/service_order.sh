@@ -70,6 +70,21 @@ until_true "the task has started" test -s "$work/pids/web.0"
 of a job stop web
 listed web 0 || fail "a stopping task is still listed"
 
+shop() { # VERSION COMMAND
+	run shop "job schema { exec = [\"$2\"] retries = 0 } job shop { type = service needs = \"schema\" backoff = 100ms
+		exec = [\"sh\", \"-c\", \"echo \$\$ >$work/pids/shop.$1; exec sleep 300\"] update = {min_healthy: 0s, drain: 0s} }"
+}
+shop 1 true >/dev/null
+settled shop >/dev/null
+shop 2 false >/dev/null
+until_true "an update waits for a failed job" waits_for shop "it needs job schema, which has failed"
+until_true "the old task is there" test -s "$work/pids/shop.1"
+kill "$(pids_of shop)"
+until_true "a task that exits meanwhile restarts with its old version" listed shop 1 "AND version = 1 AND allocation >
+	(SELECT min(id) FROM allocation WHERE job = endpoint.job_id)"
+has "and the update has failed" "$(of a job rollout shop 2>&1)" "waited for job schema"
+of a job stop shop
+
 canary() { run app "job app { type = service count = $2 exec = [\"sleep\", \"$1\"] update = {min_healthy: 200ms, $3} }"; }
 canary 301 2 "canary: 1" >/dev/null
 settled app >/dev/null
