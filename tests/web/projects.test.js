@@ -58,6 +58,26 @@ it("groups the jobs of each project", async () => {
   await page.locator("h1", { hasText: "shop_db" }).waitFor();
 });
 
+it("restarts, reverts and takes down a project", async () => {
+  const blog = page.locator("section", { has: page.locator("h2", { hasText: "blog" }) });
+  const value = async (statement) => Object.values((await cluster.json("a", "sql", statement))[0] ?? {})[0];
+  const confirm = async (button, label) => {
+    await blog.getByRole("button", { name: button }).click();
+    await page.getByRole("button", { name: label }).click();
+  };
+  await open("Projects");
+  await confirm("Restart", "Restart project");
+  await until("a restart", async () => (await value("SELECT count(*) FROM rollout WHERE kind = 'restart'")) === 1);
+  await run("compose", "-p", "blog", "down");
+  await run("compose", "-p", "blog", "revert");
+  await confirm("Revert", "Revert project");
+  await until("the revision without services", async () => (await value("SELECT revision FROM project")) === 4);
+  await blog.waitFor({ state: "detached" });
+  await run("compose", "-p", "blog", "revert", "1");
+  await confirm("Down", "Take project down");
+  await blog.waitFor({ state: "detached" });
+});
+
 it("shows the members of a network", async () => {
   await open("Networks");
   const [{ address }] = await cluster.json("a", "sql", "SELECT address FROM network_service");

@@ -1,25 +1,18 @@
-// The active jobs of each Compose project, and the routes and networks that lead to jobs.
-import { sql } from "../lib/api.js";
+// The services of each Compose project with its actions, and the routes and networks that lead to jobs.
+import { getAll, path, post, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
-import { count } from "../lib/format.js";
+import { count, timestamp } from "../lib/format.js";
 import { href } from "../lib/view.js";
+import { confirmAction, field } from "../components/dialog.js";
 import { live } from "../components/live.js";
 import { table } from "../components/table.js";
 import * as ui from "../components/widgets.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
+/** @typedef {import("../lib/view.js").View} View */
 
 const ROWS_MAX = 1000;
 
-/** The tasks of a worker job belong to its builds, which are its children. */
-const SERVICES = `
-  SELECT p.value AS project, s.value AS service, j.id, j.name, j.type, j.state,
-    (SELECT count(*) FROM allocation WHERE state = 'running'
-      AND job IN (SELECT j.id UNION ALL SELECT id FROM job WHERE parent = j.id)) AS running
-  FROM job AS j
-  CROSS JOIN job_setting AS p ON p.name = j.name AND p.version = j.version AND p.setting = 'project.name'
-  CROSS JOIN job_setting AS s ON s.name = j.name AND s.version = j.version AND s.setting = 'project.service'
-  WHERE j.finished_ms IS NULL AND j.parent IS NULL ORDER BY project, service, j.id`;
 const ROUTES = `
   SELECT host, path, job AS name, job_id AS id, port_name,
     (SELECT count(*) FROM endpoint AS e WHERE e.job = r.job AND e.port_name = r.port_name) AS healthy
@@ -42,7 +35,7 @@ const cardsBy = (rows, column, body) =>
  * @param {string} title @param {string} statement @param {(rows: Row[]) => Node | Node[]} content
  * @param {() => Node} none
  */
-const listPage = (title, statement, content, none) => (/** @type {import("../lib/view.js").View} */ view) => [
+const listPage = (title, statement, content, none) => (/** @type {View} */ view) => [
   ui.pageHeader(title),
   live(
     view,
@@ -55,25 +48,83 @@ const listPage = (title, statement, content, none) => (/** @type {import("../lib
   ),
 ];
 
-export const projectsPage = listPage(
-  "Projects",
-  SERVICES,
-  (rows) =>
-    cardsBy(rows, "project", (services) =>
-      table(
-        services,
-        [
-          ["Service", ({ service }) => ui.clip(service), "narrow"],
-          ["State", ({ state }) => ui.badge(state)],
-          ["Type", ({ type }) => h("span", { class: "chip" }, type), "optional"],
-          ["Job", ({ name }) => ui.muted(name), "fill optional"],
-          ["Tasks", ({ running }) => count(running), "number"],
-        ],
-        { key: ({ id }) => id, address: ({ id }) => href(["jobs", id]) },
-      ),
-    ),
-  () => ui.empty("project", "No project is running", ui.command("clusterctl compose up")),
-);
+/**
+ * Each request names the revision that was shown, so it cannot act on a later one.
+ * @param {View} view @param {Row} project
+ */
+function projectActions(view, { name, revision, revisions }) {
+  /** @param {string} action @param {object} [body] */
+  const send = (action, body = {}) =>
+    post(path`projects/${name}/${action}`, JSON.stringify(body), { expected: revision });
+  /** @type {Row[]} */
+  const earlier = revisions.filter((/** @type {Row} */ row) => row.revision < revision).reverse();
+  const restart = () =>
+    confirmAction(view, {
+      title: `Restart ${name}`,
+      body: h("p", {}, "The tasks of all services are replaced, in the order of their dependencies."),
+      label: "Restart project",
+      success: `Restarting ${name}`,
+      action: () => send("restart"),
+    });
+  const revert = () => {
+    const options = earlier.map((row) =>
+      h("option", { value: row.revision }, `${row.revision}: ${row.action}, ${timestamp(row.time_ms)}`),
+    );
+    const select = h("select", {}, options);
+    confirmAction(view, {
+      title: `Revert ${name}`,
+      body: field("Revision", select, `It is at revision ${revision} now. Secrets and volumes stay as they are.`),
+      label: "Revert project",
+      success: `Reverting ${name}`,
+      action: () => send("revert", { revision: Number(select.value) }),
+    });
+  };
+  const down = () =>
+    confirmAction(view, {
+      title: `Take ${name} down`,
+      body: h("p", {}, "All services are stopped and removed. Volumes are kept."),
+      label: "Take project down",
+      success: `Taking ${name} down`,
+      danger: true,
+      action: () => send("down"),
+    });
+  return h(
+    "div",
+    { class: "actions" },
+    ui.changeButton("Restart", "retry", restart, "small"),
+    earlier.length > 0 && ui.changeButton("Revert", "revert", revert, "small"),
+    ui.changeButton("Down", "stop", down, "small danger"),
+  );
+}
+
+/** @param {Row[]} services */
+const servicesTable = (services) =>
+  table(
+    services,
+    [
+      ["Service", ({ service }) => ui.clip(service), "narrow"],
+      ["State", ({ state, step }) => ui.badge(["waiting", "blocked"].includes(step) ? step : (state ?? "expired"))],
+      ["Type", ({ type }) => type && h("span", { class: "chip" }, type), "optional"],
+      ["Job", ({ name, reason }) => ui.muted(ui.clip(reason ? `${name}: ${reason}` : name)), "fill optional"],
+      ["Tasks", ({ running }) => count(running), "number"],
+    ],
+    { key: ({ id, name }) => id ?? name, address: ({ id }) => (id === null ? "" : href(["jobs", id])) },
+  );
+
+/** @param {View} view */
+export const projectsPage = (view) => [
+  ui.pageHeader("Projects"),
+  live(
+    view,
+    () => getAll("projects"),
+    (projects) =>
+      projects.length > 0
+        ? projects.map((project) =>
+            ui.card(project.name, servicesTable(project.services), projectActions(view, project)),
+          )
+        : ui.card(null, ui.empty("project", "No project is running", ui.command("clusterctl compose up"))),
+  ),
+];
 
 export const routesPage = listPage(
   "Routes",
