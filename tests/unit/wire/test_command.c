@@ -221,6 +221,16 @@ static void assignments_signals_settings_and_nodes_come_back(void **state)
 	assert_true(slice_equal(decoded.image.name, command.image.name) && slice_is(decoded.image.manifests, "[]") &&
 	            slice_is(decoded.image.description, "{}"));
 
+	command = command_of(COMMAND_PROJECT);
+	command.registering.project = &(struct project_change){
+		PROJECT_REVERT, SLICE("shop"), true, 4, 3, {&SLICE("a"), 1}, {&SLICE("b"), 1}, {&SLICE("c"), 1}, true, SLICE("[]"),
+		&(struct project_item){SLICE("pw"), SLICE("new"), SLICE("old")}, 1};
+	const struct project_change *change = there_and_back(&command, &arena).registering.project;
+	assert_true(change->action == PROJECT_REVERT && slice_is(change->name, "shop") && change->conditional &&
+	            change->expected == 4 && change->revert_to == 3 && change->remove_orphans && slice_is(change->volumes, "[]"));
+	assert_true(slice_is(change->services.all[0], "a") && slice_is(change->remove.all[0], "b") &&
+	            slice_is(change->recreate.all[0], "c") && slice_is(change->items->equal, "old"));
+
 	command = command_of(COMMAND_CLAIM_FILE);
 	command.claim_file.hash = SLICE("0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef");
 	command.claim_file.owner = SLICE("Cart*");

@@ -1,0 +1,205 @@
+/* Commands to projects, and their steps. The order in which the leader takes steps is in cluster/compose_project. */
+#include "coordinator/state/cluster/secrets.h"
+#include "job_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#define JOB(name, settings) "job shop_" name " { project = {name: \"shop\", service: \"" name "\"} " settings " }\n"
+#define DB JOB("db", "type = service exec = [\"db\"]")
+#define WEB(word) JOB("web", "type = service exec = [\"" word "\"] secrets = {PW: \"pw\"}")
+#define MIGRATE JOB("migrate", "exec = [\"migrate\"]")
+#define NAMES(name) ((struct project_names){&SLICE(name), 1})
+#define STEPS "SELECT service, step FROM project_service WHERE state = 'waiting' ORDER BY 1"
+#define RUNNING "SELECT name, version, count FROM job WHERE finished_ms IS NULL ORDER BY 1"
+
+static int changes(struct machine_fixture *fixture, const char *source, struct project_change change)
+{
+	struct command_file file = {SLICE("test.flow"), slice_of(source != NULL ? source : "")};
+	struct command command = {.kind = COMMAND_PROJECT};
+	change.name = SLICE("shop");
+	command.registering.files = &file;
+	command.registering.file_count = source != NULL;
+	command.registering.project = &change;
+	asks(fixture, &command);
+	return fixture->answer.code;
+}
+
+static void ups(struct machine_fixture *fixture, const char *source)
+{
+	assert_int_equal(changes(fixture, source, (struct project_change){0}), 0);
+}
+
+static void controls(struct machine_fixture *fixture, enum project_action action)
+{
+	assert_int_equal(changes(fixture, NULL, (struct project_change){.action = action}), 0);
+}
+
+static uint64_t entry_of(struct machine_fixture *fixture)
+{
+	return strtoull(tells(fixture, "SELECT entry FROM project"), NULL, 10);
+}
+
+static void advances_as_of(struct machine_fixture *fixture, uint64_t entry)
+{
+	const struct project_item all[] = {
+		{.name = SLICE("shop_db")}, {.name = SLICE("shop_migrate")}, {.name = SLICE("shop_web")}};
+	changes(fixture, NULL,
+	        (struct project_change){.action = PROJECT_ADVANCE, .expected = entry, .items = all, .item_count = 3});
+}
+
+static void advances(struct machine_fixture *fixture)
+{
+	advances_as_of(fixture, entry_of(fixture));
+}
+
+static void a_refused_command_changes_nothing(void **state)
+{
+	static const char all[] =
+		"SELECT (SELECT count(*) FROM process), (SELECT count(*) FROM secret),"
+		" (SELECT count(*) FROM project_revision), (SELECT group_concat(step || state) FROM project_service)";
+	struct machine_fixture *fixture = *state;
+	const struct project_item secret = {SLICE("pw"), SLICE("sealed"), SLICE("")};
+	struct project_change change = {.items = &secret, .item_count = 1, .remove = NAMES("db")};
+	ups(fixture, DB);
+	advances(fixture);
+	runs(fixture, "job shop_other { type = service exec = [\"x\"] }");
+	assert_tells(fixture, all, "2|0|1|updone");
+	assert_int_equal(changes(fixture, WEB("1") JOB("db", "exec = [\"now a batch job\"]"), change), ERR_CONFLICT);
+	assert_int_equal(changes(fixture, WEB("1") JOB("other", "type = service exec = [\"x\"]"), change),
+	                 ERR_CONFLICT);
+	assert_int_equal(changes(fixture, WEB("1") "job alone { exec = [\"x\"] }", change), ERR_INVALID);
+	assert_int_equal(changes(fixture, WEB("1") "job {", change), ERR_INVALID);
+	change.conditional = true;
+	assert_int_equal(changes(fixture, WEB("1"), change), ERR_CONFLICT);
+	assert_tells(fixture, all, "2|0|1|updone");
+	change.expected = 1;
+	assert_int_equal(changes(fixture, WEB("1"), change), 0);
+	assert_tells(fixture, all, "3|1|2|removewaiting,recreatewaiting");
+}
+
+static void a_job_changes_only_with_its_step(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	ups(fixture, WEB("1"));
+	advances(fixture);
+	ups(fixture, WEB("2"));
+	uint64_t decided = entry_of(fixture);
+	ups(fixture, WEB("3"));
+	advances_as_of(fixture, decided);
+	assert_tells(fixture, RUNNING, "shop_web|1|1");
+	advances(fixture);
+	assert_tells(fixture, RUNNING, "shop_web|3|1");
+}
+
+static void a_step_does_not_undo_a_later_job_run(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	ups(fixture, WEB("1"));
+	runs(fixture, WEB("2"));
+	advances(fixture);
+	assert_tells(fixture, RUNNING, "shop_web|2|1");
+}
+
+static void start_keeps_a_scaled_count_and_up_does_not(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	ups(fixture, DB);
+	advances(fixture);
+	scales(fixture, 1, 3);
+	controls(fixture, PROJECT_STOP);
+	advances(fixture);
+	assert_tells(fixture, RUNNING, "");
+	controls(fixture, PROJECT_START);
+	advances(fixture);
+	assert_tells(fixture, RUNNING, "shop_db|1|3");
+	ups(fixture, DB);
+	advances(fixture);
+	assert_tells(fixture, RUNNING, "shop_db|1|1");
+	assert_tells(fixture, "SELECT revision FROM project", "1");
+}
+
+static void a_batch_job_runs_again_only_with_a_change(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	ups(fixture, MIGRATE WEB("1"));
+	advances(fixture);
+	ups(fixture, MIGRATE WEB("1"));
+	assert_tells(fixture, STEPS, "migrate|up,web|up");
+	ups(fixture, MIGRATE WEB("2"));
+	assert_tells(fixture, STEPS, "migrate|recreate,web|up");
+	assert_tells(fixture, RUNNING, "shop_web|1|1");
+}
+
+/* The leader compares the values, but another entry may replace the secret before this one is applied. */
+static void a_secret_is_unchanged_only_if_its_envelope_still_is(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	struct project_item secret = {SLICE("pw"), SLICE("first"), SLICE("")};
+	const struct project_change change = {.items = &secret, .item_count = 1};
+	changes(fixture, DB WEB("1"), change);
+	advances(fixture);
+	secret = (struct project_item){SLICE("pw"), SLICE("second"), SLICE("first")};
+	changes(fixture, DB WEB("1"), change);
+	assert_tells(fixture, STEPS, "db|up,web|up");
+	secret.equal = SLICE("an earlier one");
+	changes(fixture, DB WEB("1"), change);
+	assert_tells(fixture, STEPS, "db|up,web|recreate");
+	assert_int_equal(changes(fixture, NULL, (struct project_change){.action = PROJECT_REVERT}), 0);
+	assert_true(slice_is(machine_secret(fixture->machine, SLICE("pw")), "second"));
+}
+
+static void ten_revisions_are_kept(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	char source[256];
+	for (int i = 1; i <= 12; i++) {
+		snprintf(source, sizeof source, "%s" WEB("%d"), i == 12 ? DB : "", i);
+		ups(fixture, source);
+	}
+	advances(fixture);
+	assert_tells(fixture, "SELECT min(revision), max(revision) FROM project_revision", "3|12");
+	assert_int_equal(changes(fixture, NULL, (struct project_change){.action = PROJECT_REVERT, .revert_to = 2}),
+	                 ERR_NOT_FOUND);
+	asks(fixture,
+	     &(struct command){.kind = COMMAND_JOB_CONTROL,
+	                       .job_control = {.action = JOB_ACTION_PRUNE, .job_name = SLICE("shop_web"), .task = 9}});
+	assert_int_equal(changes(fixture, NULL, (struct project_change){.action = PROJECT_REVERT, .revert_to = 3}),
+	                 ERR_CONFLICT);
+	assert_int_equal(changes(fixture, NULL, (struct project_change){.action = PROJECT_REVERT, .revert_to = 4}), 0);
+	advances(fixture);
+	assert_tells(fixture, RUNNING, "shop_web|4|1");
+}
+
+static void jobs_of_an_earlier_release_are_adopted(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fixture->version = FEATURE_PROJECTS - 1;
+	runs(fixture, JOB("former", "exec = [\"x\"]")
+	                      MIGRATE JOB("web", "type = service exec = [\"x\"] needs = \"shop_migrate\""));
+	assert_tells(fixture, "SELECT count(*) FROM project_service", "0");
+	fixture->version = 0;
+	controls(fixture, PROJECT_DOWN);
+	assert_tells(fixture, "SELECT action, value ->> 'service' FROM project_revision, json_each(services)",
+	             "adopt|migrate,adopt|web");
+	assert_tells(fixture, STEPS, "former|remove,migrate|remove,web|remove");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		MACHINE_TEST(a_refused_command_changes_nothing),
+		MACHINE_TEST(a_job_changes_only_with_its_step),
+		MACHINE_TEST(a_step_does_not_undo_a_later_job_run),
+		MACHINE_TEST(start_keeps_a_scaled_count_and_up_does_not),
+		MACHINE_TEST(a_batch_job_runs_again_only_with_a_change),
+		MACHINE_TEST(a_secret_is_unchanged_only_if_its_envelope_still_is),
+		MACHINE_TEST(ten_revisions_are_kept),
+		MACHINE_TEST(jobs_of_an_earlier_release_are_adopted),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
