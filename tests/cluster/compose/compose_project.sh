@@ -71,6 +71,8 @@ same "after $count killed clients, the project has changed at once" "$(state)" "
 started "the cluster has finished the rollout alone" "db 4 migrate 4 web 4"
 must_up 4
 echo 'third password' >password
+same "run leaves the secret of running services alone" \
+	"$("$CLUSTERCTL" compose --json shop4.json run --no-deps web cat /run/secrets/pw 2>/dev/null </dev/null)" "second password"
 must_up 4
 started "a new secret restarts its services in order, and once" "db 4 migrate 4 web 4"
 

@@ -100,7 +100,7 @@ int compose_change(struct compose *compose, enum project_action action, struct c
 void compose_print(const struct compose *compose, struct buffer *out);
 int compose_register(struct compose *compose, struct slice text, enum registration_mode mode, struct buffer *ret_json);
 /* Stores those that the text names. */
-int compose_put_secrets(struct compose *compose, struct slice text, struct compose_words *changed);
+int compose_put_secrets(struct compose *compose, struct slice text);
 /* The id of the service's job, or NULL if that has ended or is stopping. */
 int compose_find_running(struct compose *compose, const struct compose_job *job, const char **ret_id);
 /* Starts or updates the selected services. For `compose run`, it updates none that is running. */

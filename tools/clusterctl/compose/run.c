@@ -144,7 +144,7 @@ static int register_run(struct compose *compose, struct compose_one_off *one_off
 	if (code == EXIT_DONE)
 		code = compose_stage(compose, NULL);
 	if (code == EXIT_DONE)
-		code = compose_put_secrets(compose, text, &(struct compose_words){0});
+		code = compose_put_secrets(compose, text);
 	if (code == EXIT_DONE)
 		code = compose_register(compose, text, REGISTRATION_RUN, ret_json);
 	return code;

@@ -52,13 +52,32 @@ static bool is_named(struct compose *compose, struct slice text, const char *sec
 	return named;
 }
 
+/* A new value would restart the services that have the secret, which `compose run` was not asked to do. */
+static int is_in_use(struct compose *compose, const char *secret, bool *ret_in_use)
+{
+	const struct compose_project *project = &compose->project;
+	struct compose_words stored;
+	const char *running = NULL;
+	int code = compose_query(compose, "SELECT ?1 FROM secret WHERE name = ?2", secret, &stored);
+	for (size_t i = 0; i < project->job_count && stored.count > 0 && running == NULL && code == EXIT_DONE; i++) {
+		if (is_named(compose, slice_of(project->jobs[i].text), secret))
+			code = compose_find_running(compose, &project->jobs[i], &running);
+	}
+	*ret_in_use = running != NULL;
+	return code;
+}
+
 static int find_secrets(struct compose *compose, struct slice text, struct project_files *files)
 {
 	const struct compose_project *project = &compose->project;
 	files->secrets = arena_alloc(&compose->arena, (project->secret_count + 1) * sizeof *files->secrets);
 	for (const struct compose_secret *from = project->secrets; from < project->secrets + project->secret_count;
 	     from++) {
-		if (!is_named(compose, text, from->name))
+		bool skips = !is_named(compose, text, from->name);
+		int code = !skips && compose->input.one_off != NULL ? is_in_use(compose, from->name, &skips) : EXIT_DONE;
+		if (code != EXIT_DONE)
+			return code;
+		if (skips)
 			continue;
 		Clusterd__Wire__ProjectSecret *secret = arena_alloc(&compose->arena, sizeof *secret);
 		clusterd__wire__project_secret__init(files->secrets[files->secret_count++] = secret);
@@ -71,11 +90,10 @@ static int find_secrets(struct compose *compose, struct slice text, struct proje
 	return EXIT_USAGE;
 }
 
-int compose_put_secrets(struct compose *compose, struct slice text, struct compose_words *changed)
+int compose_put_secrets(struct compose *compose, struct slice text)
 {
 	struct project_files files = {0};
 	int code = find_secrets(compose, text, &files);
-	(void)changed;
 	for (size_t i = 0; i < files.secret_count && code == EXIT_DONE; i++) {
 		struct slice value = {(const char *)files.secrets[i]->value.data, files.secrets[i]->value.len};
 		if (client_ask(compose->context->client,
@@ -98,13 +116,11 @@ static const struct compose_job *job_named(const struct compose_project *project
 /* The selected services without a replica, and with --remove-orphans those that the file no longer has. */
 static int find_removals(struct compose *compose, struct compose_words *ret_services)
 {
-	static const char sql[] = "SELECT job_name, service, max(runs) FROM (SELECT j.name AS job_name, s.value AS "
-	                          "service, 1 AS runs FROM " PROJECT_JOBS
-				  " WHERE j.finished_ms IS NULL AND j.state <> 'stopping' AND j.parent IS NULL AND "
-	                          "s.value NOT LIKE '% (run)'"
-				  " UNION ALL SELECT job_name, service, state = 'waiting' FROM project_service WHERE "
-	                          "project = ?1 AND target > 0)"
-				  " GROUP BY job_name";
+	static const char sql[] =
+		"SELECT job_name, service, max(runs) FROM (SELECT j.name AS job_name, s.value AS service, 1 AS runs"
+		" FROM " PROJECT_JOBS " WHERE j.finished_ms IS NULL AND j.state <> 'stopping' AND j.parent IS NULL"
+		" AND s.value NOT LIKE '% (run)' UNION ALL SELECT job_name, service, state = 'waiting'"
+		" FROM project_service WHERE project = ?1 AND target > 0) GROUP BY job_name";
 	bool removes_orphans = flag_value(compose->arguments, "--remove-orphans") != NULL;
 	struct compose_words cells;
 	int code = compose_query(compose, sql, NULL, &cells);
