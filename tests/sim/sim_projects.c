@@ -7,6 +7,7 @@
 #include "sim/sim_projects.h"
 
 #include "base/json_reader.h"
+#include "coordinator/state/internal.h"
 #include "coordinator/state/projects/projects.h"
 #include "node/projects/projects.h"
 #include "sim/sim_audit.h"
@@ -226,6 +227,22 @@ int __wrap_job_run(struct machine *machine, const struct definition *definition,
 	return __real_job_run(machine, definition, ret_job);
 }
 
+/* The audit sees only some states, so each file is also checked right after its entry. */
+static void check_stored(struct machine *machine, struct slice file)
+{
+	struct project project;
+	int code = catalog_project_read(machine->catalog, SLICE("app"), &project);
+	for (size_t i = 0; i < project.count && code == 0; i++) {
+		const struct project_service *service = &project.services[i];
+		struct slice source =
+			registry_find(machine_registry(machine), service->job_name, service->target)->source;
+		if (service->target == 0 || memmem(file.data, file.size, source.data, source.size) == NULL)
+			sim_fail(sim_running, "a file has been applied without its service %.*s",
+			         SLICE_ARGS(service->name));
+	}
+	project_finish(&project);
+}
+
 int __real_apply_project(struct machine *machine, const struct command *command, struct answer *ret_answer);
 int __wrap_apply_project(struct machine *machine, const struct command *command, struct answer *ret_answer);
 
@@ -235,6 +252,8 @@ int __wrap_apply_project(struct machine *machine, const struct command *command,
 	int code = __real_apply_project(machine, command, ret_answer);
 	if (code == 0 && ret_answer->code != 0 && machine_unit_count(machine) != units)
 		sim_fail(sim_running, "a refused file has left its definitions");
+	if (code == 0 && ret_answer->code == 0 && command->registering.file_count > 0)
+		check_stored(machine, command->registering.files[0].text);
 	return code;
 }
 

@@ -125,9 +125,9 @@ int run_compose_control(struct context *context, const struct arguments *argumen
 static int list_revisions(struct compose *compose)
 {
 	static const char sql[] =
-		"SELECT revision, action, time_ms, (SELECT group_concat((value ->> 'service') || '@' || (value ->> "
-	        "'version'), ' ')"
-		" FROM json_each(services)) AS services FROM project_revision WHERE project = ?1 ORDER BY revision";
+		"SELECT revision, action, time_ms,"
+		" (SELECT group_concat((value ->> 'service') || '@' || (value ->> 'version'), ' ')"
+		"  FROM json_each(services)) AS services FROM project_revision WHERE project = ?1 ORDER BY revision";
 	struct reply reply;
 	int code = compose_read_revision(compose);
 	if (code == EXIT_DONE && (code = ask_query(compose->context, sql, &compose->name, 1, &reply)) == EXIT_DONE) {

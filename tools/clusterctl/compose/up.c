@@ -74,7 +74,8 @@ static int find_secrets(struct compose *compose, struct slice text, struct proje
 	for (const struct compose_secret *from = project->secrets; from < project->secrets + project->secret_count;
 	     from++) {
 		bool skips = !is_named(compose, text, from->name);
-		int code = !skips && compose->input.one_off != NULL ? is_in_use(compose, from->name, &skips) : EXIT_DONE;
+		int code = !skips && compose->input.one_off != NULL ? is_in_use(compose, from->name, &skips)
+		                                                    : EXIT_DONE;
 		if (code != EXIT_DONE)
 			return code;
 		if (skips)
