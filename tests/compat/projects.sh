@@ -16,6 +16,15 @@ for version in 1 2 3; do write_project $version; done
 client=$old must_up 1
 started "release 0.4 runs the project" "db 1 migrate 1 web 1"
 client=$old shop exec db sh -c 'echo row >/data/table'
+# limited CLIENT VALUE OPTION...: applies a project with keys that release 0.4 ignores, and prints the services that have them.
+limited() {
+	local box='"image": "box", "command": ["sleep", "1000"]'
+	echo "{\"name\": \"keys\", \"services\": {\"a\": {$box, \"cpus\": 1}, \"c\": {$box, \"cpus\": 1, \"environment\": {\"V\": \"$2\"}},
+		\"b\": {$box, \"restart\": \"no\", \"scale\": 2, \"depends_on\": {\"a\": {}}}}}" >keys.json
+	"$1" --timeout 90s compose --json keys.json up "${@:3}" >"$work/up" 2>&1 || cat "$work/up"
+	value_of a "SELECT name FROM process WHERE source GLOB '*cpu_limit*' OR source GLOB '*end_alone*' ORDER BY name" | xargs
+}
+same "it ignores some keys" "$(limited "$old" 1)" ""
 has "the new client refuses its servers" "$(up 2)" "needs release 0.5 on every server"
 has "also for down" "$(shop down)" "needs release 0.5 on every server"
 
@@ -23,9 +32,15 @@ stop_member a
 restart a
 until_true "the cluster is upgraded" is a 6 "SELECT value FROM meta WHERE key = 'machine_version'"
 before=$(allocations)
+same "the upgrade does not apply them" "$(limited "$CLUSTERCTL" 1)$(allocations)" "$before"
+has "and up says so" "$(cat "$work/up")" "services.a.cpus: it takes effect with the service's next update"
+same "an update of the service does" "$(limited "$CLUSTERCTL" 2)" keys_c
+same "and so does --force-recreate" "$(limited "$CLUSTERCTL" 2 --force-recreate b)" "keys_b keys_c"
+"$CLUSTERCTL" compose -p keys down 2>/dev/null
+before=$(allocations)
 must_up 1
 same "an unchanged up starts nothing" "$(allocations) $(grep -c unchanged "$work/up")" "$before 3"
-same "the project is adopted" "$(value_of a "SELECT action || json_array_length(services) AS s FROM project_revision")" adopt3
+same "the project is adopted" "$(value_of a "SELECT action || json_array_length(services) AS s FROM project_revision WHERE project = 'shop'")" adopt3
 must_up 2
 started "it is updated" "migrate 2 web 2"
 shop revert >"$work/up" || fail "$(cat "$work/up")"

@@ -89,12 +89,19 @@ pair_state() {
 end_replica 0 3
 until_true "a replica exits" has_tasks app_pair 1
 same "it is not restarted, and the other goes on" "$(pair_state)" "running 2 0"
-of a job restart app_pair >/dev/null
-until_true "a restart brings it back" has_tasks app_pair 2 "a.id > $(tasks_of app_pair | head -n 1)"
-until_true "and completes" eval '[ "$(value_of a "SELECT state FROM rollout WHERE kind = '"'restart'"'")" = completed ]'
+has "ps shows that" "$(compose ps | grep '^pair')" "exited (3)"
+other=$(tasks_of app_pair)
+for command in up start; do
+	compose $command pair >"$work/up" 2>&1 || fail "$(cat "$work/up")"
+	same "$command starts it again, and leaves the other" "$(tasks_of app_pair | wc -l) $(tasks_of app_pair | head -n 1)" "2 $other"
+	end_replica 0 3
+	until_true "it exits again" has_tasks app_pair 1
+done
+compose restart pair >"$work/up" 2>&1 || fail "$(cat "$work/up")"
+same "a restart replaces both" "$(tasks_of app_pair "a.id > $other" | wc -l)" 2
 end_replica 1 0
 end_replica 0 0
-until_true "the service ends with its last replica" eval '[ "$(pair_state)" = "stopped 4 0" ]'
+until_true "the service ends with its last replica" eval '[ "$(pair_state)" = "stopped 6 0" ]'
 
 # --- pull, and the digest that `missing` and `never` take
 file=tags.json

@@ -39,7 +39,10 @@ static const char sql[] =
 	"= 'update', coalesce(nullif(r.reason, ''), (SELECT 'task ' || task || ' has '"
 	"  || coalesce('failed: ' || nullif(error, ''), 'exited with code ' || exit_code) FROM allocation"
 	"  WHERE job = j.id AND version = j.version AND finished_ms IS NOT NULL AND state <> 'stopped'"
-	"  ORDER BY id DESC LIMIT 1)), j.count,"
+	"  ORDER BY id DESC LIMIT 1)),"
+	/* A replica that has exited for good is not awaited. */
+	" min(j.count, j.count - j.next_task + (SELECT count(*) FROM job_task WHERE job = j.id)"
+	"  + (SELECT count(*) FROM allocation WHERE job = j.id AND finished_ms IS NULL)),"
 	" (SELECT count(DISTINCT allocation) FROM endpoint WHERE job_id = j.id),"
 	" (SELECT count(*) FROM allocation WHERE job = j.id AND state = 'running'),"
 	" (SELECT min(id) FROM allocation WHERE job = j.id AND state = 'running' AND healthy = 0"

@@ -115,6 +115,14 @@ static int start(struct machine *machine, struct job *job, enum rollout_kind kin
 	return code != 0 ? code : save(machine, job);
 }
 
+int rollout_revive_tasks(struct machine *machine, struct job *job)
+{
+	if (!job_has_ended_tasks(machine, job))
+		return 0;
+	int code = tasks_revive(machine, job);
+	return code != 0 ? code : save(machine, job);
+}
+
 static bool has_rollouts(const struct machine *machine, const struct job *job)
 {
 	return machine->version >= FEATURE_ROLLOUTS && job_kind(job) != JOB_BATCH && job_kind(job) != JOB_PERIODIC;

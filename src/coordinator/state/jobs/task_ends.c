@@ -29,17 +29,33 @@ int task_end_alone(struct machine *machine, struct job *job, struct text *take_r
 	return 0;
 }
 
+static bool has_ended(const struct job *job, uint32_t task)
+{
+	const struct allocation *allocation;
+	const struct job_task *waiting;
+	HASH_FIND(by_task, job->allocations, &task, sizeof task, allocation);
+	HASH_FIND(hh, job->waiting, &task, sizeof task, waiting);
+	return allocation == NULL && waiting == NULL;
+}
+
+bool job_has_ended_tasks(const struct machine *machine, const struct job *job)
+{
+	if (machine->version < FEATURE_ATTACHED_JOBS || job_kind(job) != JOB_SERVICE || job_is_build(job))
+		return false;
+	for (uint32_t task = 0; task < job->next_task; task++) {
+		if (has_ended(job, task))
+			return true;
+	}
+	return false;
+}
+
 int tasks_revive(struct machine *machine, struct job *job)
 {
 	int code = 0;
-	if (machine->version < FEATURE_ATTACHED_JOBS || job_kind(job) != JOB_SERVICE || job_is_build(job))
+	if (!job_has_ended_tasks(machine, job))
 		return 0;
 	for (uint32_t task = 0; task < job->next_task && code == 0; task++) {
-		const struct allocation *allocation;
-		const struct job_task *waiting;
-		HASH_FIND(by_task, job->allocations, &task, sizeof task, allocation);
-		HASH_FIND(hh, job->waiting, &task, sizeof task, waiting);
-		if (allocation == NULL && waiting == NULL)
+		if (has_ended(job, task))
 			code = catalog_task_put(
 				machine->catalog,
 				&(struct catalog_task){.job = job->id, .task = task_wait(job, task)->task});

@@ -9,7 +9,10 @@
 int jobs_key_removed(struct machine *machine, struct slice key);
 /* The job ends with its last task, as failed if that has a reason. */
 int task_end_alone(struct machine *machine, struct job *job, struct text *take_reason);
-/* Makes the tasks that have ended alone wait for a node again. */
+bool job_has_ended_tasks(const struct machine *machine, const struct job *job);
+/* Makes them wait for a node again. The leader learns of that from a change of the job's rollout, so outside the start of
+ * one, use the second function (job_rollouts.c). */
 int tasks_revive(struct machine *machine, struct job *job);
+int rollout_revive_tasks(struct machine *machine, struct job *job);
 
 #endif

@@ -5,6 +5,7 @@
 #include "base/json_writer.h"
 #include "catalog/tables/jobs/job_history.h"
 #include "coordinator/state/cluster/secrets.h"
+#include "coordinator/state/jobs/task_ends.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -99,12 +100,13 @@ static bool plan_service(struct plan *plan, struct project_service *service, con
 	set_step(plan, service, recreates ? STEP_RECREATE : STEP_UP);
 	service->target = definition->version;
 	respond(plan, service,
-	        job == NULL                  ? "started"
-	        : differs                    ? "updated"
-	        : job_update_has_failed(job) ? "retried"
-	        : for_secret                 ? "secret"
-	        : recreates                  ? "restarted"
-	                                     : "unchanged");
+	        job == NULL                               ? "started"
+	        : differs                                 ? "updated"
+	        : job_update_has_failed(job)              ? "retried"
+	        : for_secret                              ? "secret"
+	        : recreates                               ? "restarted"
+	        : job_has_ended_tasks(plan->machine, job) ? "started"
+	                                                  : "unchanged");
 	return is_forced || (differs && !is_under_way);
 }
 
@@ -301,7 +303,8 @@ static int revert(struct plan *plan, struct slice adopted)
 static void plan_start(struct plan *plan, struct project_service *service, bool is_named)
 {
 	bool restarts = plan->change->action == PROJECT_RESTART;
-	bool runs = job_named(plan->machine, service->job_name) != NULL;
+	const struct job *named = job_named(plan->machine, service->job_name);
+	bool runs = named != NULL;
 	const struct job *job = machine_job(plan->machine, service->job);
 	const struct definition *last = service->version != 0 ? registry_find(plan->machine->registry,
 	                                                                      service->job_name, service->version)
@@ -309,6 +312,9 @@ static void plan_start(struct plan *plan, struct project_service *service, bool 
 	if (service->state == STEP_WAITING && project_step_updates(service)) {
 		service->step = restarts && runs ? STEP_RECREATE : service->step;
 		respond(plan, service, runs ? "updated" : "started");
+	} else if (runs && !restarts && job_has_ended_tasks(plan->machine, named)) {
+		set_step(plan, service, STEP_START);
+		respond(plan, service, "started");
 	} else if (runs ? !restarts : job != NULL && job->state != JOB_STOPPING) { /* or a batch job that still runs */
 		plan_keep(plan, service);
 		respond(plan, service, "kept");

@@ -2,6 +2,7 @@
 #include "coordinator/state/projects/internal.h"
 
 #include "catalog/tables/jobs/builds.h"
+#include "coordinator/state/jobs/task_ends.h"
 
 int project_cancel_step(struct machine *machine, const struct definition *definition)
 {
@@ -87,6 +88,8 @@ static int run(struct machine *machine, struct project *project, struct project_
 	buffer_finish(&warnings);
 	if (code == 0 && restarts)
 		code = restart(machine, job);
+	if (code == 0)
+		code = rollout_revive_tasks(machine, job);
 	service->job = job->id;
 	service->version = definition->version;
 	service->count = project_step_updates(service) ? definition->job->count : service->count;
@@ -105,7 +108,7 @@ static void block(struct project *project, struct project_service *service, stru
 static int take_step(struct machine *machine, struct project *project, struct project_service *service)
 {
 	const struct definition *definition = project_step_definition(machine, service);
-	const struct job *job = job_named(machine, service->job_name);
+	struct job *job = job_named(machine, service->job_name);
 	struct error refusal = {0};
 	service->state = STEP_DONE;
 	service->count = job != NULL ? job->count : service->count;
@@ -115,7 +118,9 @@ static int take_step(struct machine *machine, struct project *project, struct pr
 	/* `job restart` would try a failed update again, but this restart is of the version that serves. */
 	if (job != NULL && service->step == STEP_RESTART && !job_update_has_failed(job))
 		return restart(machine, job);
-	if (definition == NULL || service->step == STEP_KEEP || (job != NULL && service->step == STEP_START) ||
+	if (job != NULL && service->step == STEP_START)
+		return rollout_revive_tasks(machine, job);
+	if (definition == NULL || service->step == STEP_KEEP ||
 	    (definition->job->type == JOB_BATCH && service->step == STEP_UP))
 		return 0;
 	int code = project_check_version(machine, definition, &refusal);
