@@ -151,7 +151,15 @@ static bool check_start_options(struct exchange *exchange)
 		reply_invalid(exchange, "queue must not be empty; omit it to use no queue");
 	else if (parameter_find(exchange, "deadline") != NULL && parameter_number(exchange, "deadline") == 0)
 		reply_invalid(exchange, "deadline must be longer than 0; omit it to set no deadline");
+	else if (parameter_find(exchange, "debounce") != NULL && parameter_number(exchange, "debounce") == 0)
+		reply_invalid(exchange, "debounce must be longer than 0; omit it to start at once");
 	return exchange->request != NULL;
+}
+
+static void start_many(struct exchange *exchange)
+{
+	if (check_start_options(exchange))
+		handle_native(exchange);
 }
 
 static void start(struct exchange *exchange)
@@ -397,6 +405,13 @@ static void fork_instance(struct exchange *exchange)
 	QUERY("deadline", AS_DURATION, "Cancel the instance if it takes longer than this", .field = "deadline_ms"), \
 	QUERY("at", AS_NUMBER, "Do not begin before this time, in ms since 1970", .field = "at_ms"), \
 	QUERY("delay", AS_DURATION, "Do not begin before this much time has passed", .field = "delay_ms")
+#define KEY_OPTIONS \
+	QUERY("reuse_key", AS_BOOL, "Start a new instance if the one with this key has finished or is cleaning up", \
+	      .field = "reuse_key"), \
+	QUERY("debounce", AS_DURATION, "Begin when no start with this key has come for this long, with the last arguments", \
+	      .field = "debounce_ms"), \
+	QUERY("debounce_max", AS_DURATION, "But at most this long after the first; default: ten times `debounce`", \
+	      .field = "debounce_max_ms")
 
 const struct route workflow_routes[] = {
 	{"POST", "/v1/workflows/{name}/start", "startWorkflow", "Start a workflow, and optionally wait for its result", start,
@@ -404,9 +419,11 @@ const struct route workflow_routes[] = {
 	 .response = "Outcome{id:integer,state:" INSTANCE_STATE_SHAPE ",result?:any,error?:string,warning?:string}",
 	 .parameters = PARAMETERS(
 		PATH("name", AS_TEXT, "The name of the workflow", .field = "process"), WAIT, START_OPTIONS,
-		QUERY("key", AS_TEXT, "The instance's unique key; default: the Idempotency-Key; empty: none"),
-		QUERY("reuse_key", AS_BOOL, "Start a new instance if the one with this key has finished or is cleaning up",
-		      .field = "reuse_key"))},
+		QUERY("key", AS_TEXT, "The instance's unique key; default: the Idempotency-Key; empty: none"), KEY_OPTIONS)},
+	{"POST", "/v1/workflows/{name}/starts", "startWorkflows", "Start up to 1,000 instances of a workflow", start_many,
+	 .request = BODY(START_MANY), .body = "[{args?:object,key?:string}]",
+	 .response = "{items:[{id?:integer,warning?:string,error?:string}]}",
+	 .parameters = PARAMETERS(PATH("name", AS_TEXT, "The name of the workflow", .field = "process"), START_OPTIONS, KEY_OPTIONS)},
 	{"POST", "/v1/workflows/{name}/signals/{signal}", "signalWithStart",
 	 "Signal the unfinished instance with a key, starting it if there is none", signal_with_start,
 	 .request = BODY(START_WITH), .response = "{id:integer,started:boolean}",

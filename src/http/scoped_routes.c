@@ -3,6 +3,7 @@
  * tables that catalog/scoped_query.c limits. */
 #include "http/internal.h"
 
+/* clang-format off */
 static const char *const app_routes[] = {
 	"startWorkflow",  "signalWithStart", "sendSignal",     "sendRequest",       "requestWithStart",
 	"getRequest",     "listRequests",    "cancelInstance", "terminateInstance", "pauseInstance",
@@ -12,7 +13,9 @@ static const char *const app_routes[] = {
 	"readJournal",    "listStreams",     "listChunks",     "followChunks",      "createInstanceLink",
 	"streamEvents",   "getKey",          "putKey",         "deleteKey",         "listKeys",
 	"watchKeys",      "transact",        "grantLease",     "renewLease",        "revokeLease",
-	"acquireLock",    "releaseLock",     "uploadFile",     "downloadFile",      NULL};
+	"acquireLock",    "releaseLock",     "uploadFile",     "downloadFile",      "startWorkflows",
+	NULL};
+/* clang-format on */
 
 static const char *const worker_route_names[] = {"appendChunks",      "createCallLink", "declare",      "poll",
                                                  "readJournalOfCall", "uploadFile",     "downloadFile", NULL};

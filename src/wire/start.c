@@ -13,5 +13,7 @@ void start_attach(Clusterd__Wire__Request *request, Clusterd__Wire__Start *start
 	                                              : CLUSTERD__WIRE__REQUEST__BODY_START;
 	if (start->ask || start->redeliver || start->labels[0] != '\0' || start->deadline_ms != 0)
 		request->body_case = CLUSTERD__WIRE__REQUEST__BODY_START_EXTENDED;
+	if (start->debounce_ms != 0 || start->debounce_max_ms != 0)
+		request->body_case = CLUSTERD__WIRE__REQUEST__BODY_START_DEBOUNCED;
 	request->start = start;
 }

@@ -1,12 +1,16 @@
-/* A start is sent as one of three requests with the same body. A node ignores fields that it does not know, but refuses
+/* A start is sent as one of four requests with the same body. A node ignores fields that it does not know, but refuses
  * an unknown request. So a start that must not lose its options on an older node is sent as `start_with`, or as
- * `start_extended` if they came with release 0.4. */
+ * `start_extended` if they came with release 0.4, or as `start_debounced`. */
 #ifndef CLUSTERD_WIRE_START_H
 #define CLUSTERD_WIRE_START_H
 
 #include "proto/wire.pb-c.h"
 
 #include <stdbool.h>
+
+/* The limits of one `start_many`, which the servers apply without a pause. */
+#define START_MANY_MAX 1000
+#define START_MANY_BYTES_MAX (12u << 20)
 
 bool start_has_options(const Clusterd__Wire__Start *start);
 /* Makes `start`, whose fields are all set, the body of the request. */

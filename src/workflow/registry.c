@@ -462,7 +462,8 @@ static int declare_unit(struct registry *registry, uint64_t version, struct unit
 		return result;
 	uint32_t since = as_newest ? FEATURE_DECLARE_NEWEST : FEATURE_CODE_WORKFLOWS;
 	for (uint32_t i = 0; i < registration->count && since < FEATURE_PLAIN_TASKS; i++)
-		since = definitions[i].step != NULL ? FEATURE_PLAIN_TASKS : definitions[i].schedule != NULL ? FEATURE_CODE_SCHEDULES : since;
+		since = definitions[i].step != NULL ? FEATURE_PLAIN_TASKS
+		        : definitions[i].schedule != NULL ? FEATURE_CODE_SCHEDULES : since;
 	if (since > version)
 		return error_set(error, ERR_VERSION, "plain tasks need state machine version %d; upgrade all servers first",
 		                 FEATURE_PLAIN_TASKS);

@@ -244,6 +244,17 @@ class Api(NodeTest):
         for query in ("queue=", "at=1700000000", "at=4102444800000&delay=1s", "reuse_key=true"):
             self.refused(400, "invalid", "POST", f"{start}?{query}")
 
+    def test_many_starts(self) -> None:
+        path = "/v1/workflows/Approve/starts"
+        first, again, other = self.node.post(path + "?delay=1h", [{"key": "m"}, {"args": {}, "key": "m"}, {}])["items"]
+        self.assertEqual((again, other), (first, {"id": first["id"] + 1}))
+        for body in {}, [1], [{"arguments": {}}], [{"key": "\0"}]:
+            self.refused(400, "invalid", "POST", path, body)
+        self.refused(400, "invalid", "POST", path + "?debounce=1s", [{}])
+        self.assertIn("at most 1000", self.node.request("POST", path, [{}] * 1001).json["detail"])
+        repeats = [self.node.post(path, [{}, {}], "two starts") for _ in range(2)]
+        self.assertEqual(repeats, [{"items": [{"id": first["id"] + 2}, {"id": first["id"] + 3}]}] * 2)
+
     def test_signal_with_start(self) -> None:
         path = "/v1/workflows/Approve/signals/answer?key=box&delay=1h"
         first = self.node.post(path, {"args": {}, "value": "yes"})

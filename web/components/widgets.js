@@ -35,7 +35,10 @@ const TONES = [
   ],
   ["active", ["running", "start", "call"]],
   ["waiting", ["ready", "backoff", "pending", "placed", "stopping", "paused", "suspect", "draining", "waiting"]],
-  ["waiting", ["reverting", "reverted", "attempt_lost", "queued", "delayed", "cancelling", "blocked", "waking"]],
+  [
+    "waiting",
+    ["reverting", "reverted", "attempt_lost", "queued", "delayed", "debounced", "cancelling", "blocked", "waking"],
+  ],
 ];
 
 /** The color and icon for a state of any kind of row. @param {string} state @returns {Tone} */

@@ -13,6 +13,18 @@ static int prepare(struct catalog *catalog, enum statement_id id, uint64_t insta
 	return result;
 }
 
+int catalog_instance_replace(struct catalog *catalog, const struct catalog_instance *instance)
+{
+	sqlite3_stmt *statement;
+	int result = prepare(catalog, STATEMENT_INSTANCE_REPLACE, instance->id, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 2, instance->version);
+	bind_text(statement, 3, instance->args);
+	bind_time(statement, 4, instance->due_ms);
+	return statement_run(catalog, statement);
+}
+
 int catalog_label_set(struct catalog *catalog, uint64_t instance, struct slice name, struct slice value)
 {
 	sqlite3_stmt *statement;

@@ -18,6 +18,9 @@ struct catalog_deadline {
 	bool exceeded;
 };
 
+/* Writes the version, the arguments and the end of the delay of an instance that has not begun. */
+int catalog_instance_replace(struct catalog *catalog, const struct catalog_instance *instance);
+
 int catalog_deadline_put(struct catalog *catalog, uint64_t instance, const struct catalog_deadline *deadline);
 int catalog_deadline_read(struct catalog *catalog, uint64_t instance, struct catalog_deadline *ret_deadline);
 

@@ -18,6 +18,7 @@
 	X(STATEMENT_DEADLINE_READ, "SELECT duration_ms, due_ms, exceeded FROM instance_deadline WHERE instance = ?1") \
 	X(STATEMENT_RANGE_LABELS, "DELETE FROM instance_label WHERE instance BETWEEN ?1 AND ?2") \
 	X(STATEMENT_RANGE_DEADLINES, "DELETE FROM instance_deadline WHERE instance BETWEEN ?1 AND ?2") \
+	X(STATEMENT_INSTANCE_REPLACE, "UPDATE pi_instance SET version = ?2, args = ?3, due_ms = ?4 WHERE id = ?1") \
 	X(STATEMENT_DATE_PUT, "INSERT OR IGNORE INTO instance_date VALUES (?1, ?2, ?3)") \
 	X(STATEMENT_DATE_READ, "SELECT 1 FROM instance_date WHERE instance = ?1 AND due_ms = ?2 AND ref = ?3") \
 	X(STATEMENT_DATES_PASSED, "DELETE FROM instance_date WHERE instance = ?1 AND due_ms <= ?2") \

@@ -149,7 +149,7 @@ int command_execute(struct machine *machine, const struct command *command, stru
 	int code = 0;
 	switch (command->kind) {
 	case COMMAND_START:
-		return apply_in_scope(machine, command, apply_start, ret_answer, error);
+		return apply_starts(machine, command, ret_answer, error);
 	case COMMAND_RESULTS:
 		return apply_results(machine, command, error);
 	case COMMAND_CHUNKS:

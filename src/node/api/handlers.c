@@ -26,6 +26,8 @@ static const struct request_handler handlers[] = {
 	[BODY(SIGNAL)] = {.handle = request_signal},
 	[BODY(ASK)] = {.handle = request_ask_instance},
 	[BODY(START_EXTENDED)] = {.handle = request_start_extended},
+	[BODY(START_DEBOUNCED)] = {.handle = request_start},
+	[BODY(START_MANY)] = {.handle = request_start},
 	[BODY(AWAIT_REPLY)] = {.handle = request_await_reply},
 	[BODY(CONTROL)] = {.handle = request_control, .frees_space = true},
 	[BODY(EXPLAIN_INSTANCE)] = {.handle = request_explain_instance},

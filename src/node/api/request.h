@@ -54,6 +54,9 @@ void request_propose(const struct request *request, struct command *command);
 
 /* Refuses it: there is no workflow or job (`what`) with this name, or not this version of it. */
 void request_unknown(const struct request *request, const char *what, struct slice name, uint32_t version);
+/* Checks the key and the JSON arguments of a workflow or job, and puts the accepted ones in an empty buffer. */
+int accept_start_args(const struct node *node, const struct definition *definition, const char *key, struct slice json,
+                      struct buffer *ret_args, struct error *error);
 /* The arguments of a workflow or job that is to begin: the payload, or words that a person typed. false: they or the key are refused, which
  * was answered. `ret_warning` may be NULL. */
 bool request_args(const struct request *request, const struct definition *definition, const char *key, char **words,

@@ -232,29 +232,33 @@ void request_unknown(const struct request *request, const char *what, struct sli
 		request_refuse(request, ERR_NOT_FOUND, "there is no %s %.*s", what, SLICE_ARGS(name));
 }
 
+int accept_start_args(const struct node *node, const struct definition *definition, const char *key, struct slice json,
+                      struct buffer *ret_args, struct error *error)
+{
+	uint32_t limit = machine_settings(node->machine)->value_max;
+	if (strlen(key) > KEY_MAX)
+		return error_set(error, ERR_LIMIT, "idempotency key must be at most %d bytes, not %zu", KEY_MAX, strlen(key));
+	int code = json.size <= limit ? definition_accept_args(definition, json, ret_args, error) : 0;
+	size_t size = json.size <= limit ? ret_args->size : json.size; /* defaults are filled in */
+	if (code == 0 && size > limit)
+		return error_set(error, ERR_LIMIT, "the arguments have %zu bytes; at most %u are allowed (setting value_max)",
+		                 size, limit);
+	return code;
+}
+
 bool request_args(const struct request *request, const struct definition *definition, const char *key, char **words,
                   size_t word_count, struct buffer *ret_args, struct buffer *ret_warning)
 {
 	struct error error = {0};
 	struct buffer written = BUFFER_EMPTY;
 	struct slice json = request->payload.size != 0 ? request->payload : SLICE("{}");
-	uint32_t limit = machine_settings(request->node->machine)->value_max;
 	int code = 0;
-	if (strlen(key) > KEY_MAX)
-		code = error_set(&error, ERR_LIMIT, "idempotency key must be at most %d bytes, not %zu", KEY_MAX,
-		                 strlen(key));
-	if (code == 0 && word_count != 0) {
+	if (word_count != 0) {
 		code = arguments_from_words(definition, (const char *const *)words, word_count, &written, ret_warning, &error);
 		json = buffer_slice(&written);
 	}
-	size_t size = json.size;
-	if (code == 0 && size <= limit) {
-		code = definition_accept_args(definition, json, ret_args, &error);
-		size = ret_args->size; /* defaults are filled in */
-	}
-	if (code == 0 && size > limit)
-		code = error_set(&error, ERR_LIMIT,
-		                 "the arguments have %zu bytes; at most %u are allowed (setting value_max)", size, limit);
+	if (code == 0)
+		code = accept_start_args(request->node, definition, key, json, ret_args, &error);
 	if (code != 0)
 		request_refuse(request, code, "%s", error.text);
 	buffer_finish(&written);

@@ -2,18 +2,21 @@
  * proposed, so the state machine only sees valid ones. */
 #include "node/api/access.h"
 #include "node/api/handlers.h"
+#include "node/api/scope_rules.h"
 
-#include "base/json.h"
+#include "base/json_reader.h"
 #include "base/json_writer.h"
 #include "base/labels.h"
 #include "base/name_patterns.h"
 #include "coordinator/state/instances/cleanup.h"
 #include "coordinator/state/instances/signals.h"
 #include "wire/start.h"
+#include "workflow/code/members.h"
 
 #include <inttypes.h>
 
 #define PRIORITY_MAX 1000
+#define DEBOUNCES_BY_DEFAULT 10
 #define WAITING_FOUND_MAX 1000000
 #define DELAY_MAX_MS (UINT64_C(100) * 365 * 24 * 3600 * 1000) /* 100 years */
 #define TIME_MIN_MS UINT64_C(100000000000)                    /* 1973; a lower number is a time in seconds */
@@ -90,6 +93,29 @@ static bool add_signal(const struct request *request, const struct definition *r
 	return accepted;
 }
 
+/* Proposes the command with the options of the request. */
+static void propose_with_options(const struct request *request, const struct definition *workflow,
+                                 struct command *command, struct buffer *warning)
+{
+	const Clusterd__Wire__Start *body = request->message->start;
+	command->start.process = workflow->name;
+	command->start.version = workflow->version;
+	command->start.key = slice_of(body->key);
+	command->start.priority = body->priority;
+	command->start.queue = slice_of(body->queue);
+	command->start.labels = slice_of(body->labels);
+	command->start.deadline = (msec)body->deadline_ms;
+	command->start.at = (msec)body->at_ms;
+	command->start.delay = (msec)body->delay_ms;
+	command->start.debounce = (msec)body->debounce_ms;
+	command->start.debounce_max = (msec)(body->debounce_max_ms != 0 ? body->debounce_max_ms
+	                                                                : DEBOUNCES_BY_DEFAULT * body->debounce_ms);
+	node_calls_start_warning(request->node, workflow, warning);
+	if (versions_current(request->node) >= FEATURE_ARGUMENT_WARNINGS)
+		command->start.warning = buffer_slice(warning);
+	request_propose(request, command);
+}
+
 static void propose_start(const struct request *request, const struct definition *workflow)
 {
 	const Clusterd__Wire__Start *body = request->message->start;
@@ -99,7 +125,8 @@ static void propose_start(const struct request *request, const struct definition
 	bool signals = body->signal[0] != '\0';
 	struct holder holder = find_holder(request, workflow);
 	command.start.reuse_key = body->reuse_key || signals;
-	bool repeats = holder.workflow != NULL && !(holder.finished && command.start.reuse_key);
+	bool repeats = holder.workflow != NULL && body->debounce_ms == 0 &&
+	               !(holder.finished && command.start.reuse_key);
 	/* A repeat is compared with the first start, so it must get the defaults that the first start got. */
 	if (repeats && !signals && holder.workflow != workflow &&
 	    request_args_fit(request, holder.workflow, body->words, body->n_words)) {
@@ -108,23 +135,117 @@ static void propose_start(const struct request *request, const struct definition
 	}
 	if (request_args(request, workflow, body->key, body->words, body->n_words, &args, &warning) &&
 	    (!signals || add_signal(request, repeats ? holder.workflow : workflow, &command))) {
-		command.start.process = workflow->name;
-		command.start.version = workflow->version;
-		command.start.key = slice_of(body->key);
 		command.start.args = buffer_slice(&args);
-		command.start.priority = body->priority;
-		command.start.queue = slice_of(body->queue);
-		command.start.labels = slice_of(body->labels);
-		command.start.deadline = (msec)body->deadline_ms;
-		command.start.at = (msec)body->at_ms;
-		command.start.delay = (msec)body->delay_ms;
-		node_calls_start_warning(request->node, workflow, &warning);
-		if (versions_current(request->node) >= FEATURE_ARGUMENT_WARNINGS)
-			command.start.warning = buffer_slice(&warning);
-		request_propose(request, &command);
+		propose_with_options(request, workflow, &command, &warning);
 	}
 	buffer_finish(&warning);
 	buffer_finish(&args);
+}
+
+/* Appends an item of `start_many` as the log carries it. `scope` is NULL unless the token has one. */
+static int accept_item(const struct request *request, const struct definition *workflow, const struct credential *scope,
+                       struct slice item, struct json_writer *out, struct error *error)
+{
+	static const char *const names[] = {"args", "key", NULL};
+	const Clusterd__Wire__Start *body = request->message->start;
+	struct slice members[2];
+	struct slice key = SLICE("");
+	struct arena arena = {0};
+	struct buffer args = BUFFER_EMPTY;
+	int code = members_read(item, names, members, error);
+	if (code == 0)
+		code = member_text(&arena, "key", members[1], &key, error);
+	key.data = arena_string(&arena, key);
+	if (code == 0 &&
+	    (strlen(key.data) != key.size || (key.size == 0 && (body->reuse_key || body->debounce_ms != 0))))
+		code = error_set(error, ERR_INVALID, "it needs a key, which is text without NUL characters");
+	if (code == 0 && scope != NULL)
+		code = scope_check_shared_name(scope, body->process, "key", key.data, error);
+	if (code == 0)
+		code = accept_start_args(request->node, workflow, key.data,
+		                         member_given(members[0]) ? members[0] : SLICE("{}"), &args, error);
+	json_begin_object(out, NULL);
+	json_write_slice(out, "key", key);
+	json_write_raw(out, "args", buffer_slice(&args));
+	json_end_object(out);
+	buffer_finish(&args);
+	arena_finish(&arena);
+	return code;
+}
+
+static int accept_items(const struct request *request, const struct definition *workflow,
+                        const struct credential *scope, struct buffer *out, struct error *error)
+{
+	struct json_writer json = {.out = out};
+	size_t index = 0;
+	if (request->payload.size == 0 || json_check(request->payload, NULL) != 0 ||
+	    json_kind(json_trim(request->payload)) != JSON_ARRAY)
+		return error_set(error, ERR_INVALID,
+		                 "the starts must be a JSON array of objects with `args` and `key`");
+	json_begin_array(&json, NULL);
+	JSON_EACH (item, json_trim(request->payload)) {
+		if (accept_item(request, workflow, scope, item, &json, error) != 0)
+			return error_prefix(error, "the start at index %zu", index);
+		if (++index > START_MANY_MAX || out->size > START_MANY_BYTES_MAX)
+			return error_set(error, ERR_LIMIT,
+			                 "one request can have at most %d starts and %u MiB; send several",
+			                 START_MANY_MAX, START_MANY_BYTES_MAX >> 20);
+	}
+	json_end_array(&json);
+	return 0;
+}
+
+static void propose_starts(const struct request *request, const struct definition *workflow)
+{
+	const struct credential *scope = request_is_scoped(request) ? scope_credential(request) : NULL;
+	struct buffer items = BUFFER_EMPTY;
+	struct buffer shape = BUFFER_EMPTY;
+	struct buffer warning = BUFFER_EMPTY;
+	struct command command = {.kind = COMMAND_START};
+	struct error error;
+	if (request_is_scoped(request) && scope == NULL)
+		return;
+	if (workflow->argument_files.size != 0)
+		buffer_format(&shape, "[{\"args\":%.*s}]", SLICE_ARGS(workflow->argument_files));
+	if (accept_items(request, workflow, scope, &items, &error) != 0) {
+		request_refuse(request, error.code, "%s", error.text);
+	} else if (request_files_ready(request, buffer_slice(&shape), buffer_slice(&items))) {
+		command.start.many = true;
+		command.start.args = buffer_slice(&items);
+		command.start.reuse_key = request->message->start->reuse_key;
+		propose_with_options(request, workflow, &command, &warning);
+	}
+	buffer_finish(&items);
+	buffer_finish(&shape);
+	buffer_finish(&warning);
+}
+
+static bool is_many(const struct request *request)
+{
+	return request->message->body_case == CLUSTERD__WIRE__REQUEST__BODY_START_MANY;
+}
+
+static bool check_debounce_and_many(const struct request *request)
+{
+	const Clusterd__Wire__Start *body = request->message->start;
+	bool signals = body->signal[0] != '\0' || body->redeliver || body->ask;
+	if (body->debounce_ms == 0 && body->debounce_max_ms == 0 && !is_many(request))
+		return true;
+	if (is_many(request) && (signals || body->wait || body->key[0] != '\0' || body->n_words != 0))
+		request_refuse(request, ERR_INVALID, "many starts cannot wait, or share a signal, a key or arguments");
+	else if (body->debounce_ms > DELAY_MAX_MS || body->debounce_max_ms > DELAY_MAX_MS)
+		request_refuse(request, ERR_INVALID, "a start can be delayed by at most 100 years");
+	else if (body->debounce_max_ms != 0 && (body->debounce_ms == 0 || body->debounce_ms > body->debounce_max_ms))
+		request_refuse(request, ERR_INVALID,
+		               "the maximum of a debounce needs a debounce that is no longer than it");
+	else if (body->debounce_ms != 0 && (signals || body->at_ms != 0 || body->delay_ms != 0))
+		request_refuse(request, ERR_INVALID, "a debounced start cannot have a time, a delay or a signal");
+	else if (body->key[0] == '\0' && !is_many(request))
+		request_refuse(request, ERR_INVALID, "a debounced start needs a key");
+	else
+		return request_supported(request, FEATURE_PLAIN_TASKS,
+		                         is_many(request) ? "starting many" : "a debounce");
+	return false;
 }
 
 static bool check_start_options(const struct request *request)
@@ -144,7 +265,7 @@ static bool check_start_options(const struct request *request)
 		               body->at_ms);
 	else if (body->delay_ms > DELAY_MAX_MS || body->at_ms > (uint64_t)node_time(request->node) + DELAY_MAX_MS)
 		request_refuse(request, ERR_INVALID, "a start can be delayed by at most 100 years");
-	else if (body->key[0] == '\0' && (body->reuse_key || body->signal[0] != '\0'))
+	else if (body->key[0] == '\0' && !is_many(request) && (body->reuse_key || body->signal[0] != '\0'))
 		request_refuse(request, ERR_INVALID, "a start that %s needs a key",
 		               body->reuse_key ? "reuses its key" : "sends a signal");
 	else if (body->signal[0] == '\0' && (body->signal_key[0] != '\0' || body->signal_value.len != 0))
@@ -182,8 +303,8 @@ void request_start(const struct request *request)
 	else if (workflow->kind != DEFINITION_WORKFLOW)
 		request_refuse(request, ERR_INVALID, "%s is a %s; only a workflow can be started", body->process,
 		               definition_kind_name(workflow->kind));
-	else if (check_labels_and_deadline(request) && check_start_options(request))
-		propose_start(request, workflow);
+	else if (check_labels_and_deadline(request) && check_debounce_and_many(request) && check_start_options(request))
+		(is_many(request) ? propose_starts : propose_start)(request, workflow);
 }
 
 /* --- controlling --- */

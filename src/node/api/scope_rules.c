@@ -142,6 +142,8 @@ static int check_app(const struct credential *credential, const Clusterd__Wire__
 	case BODY(START):
 	case BODY(START_WITH):
 	case BODY(START_EXTENDED):
+	case BODY(START_DEBOUNCED):
+	case BODY(START_MANY): /* The handler checks the keys of its items. */
 		return check_start(credential, message->start, error);
 	case BODY(ASK): /* The handlers of these two check the instance of a key and of a request. */
 	case BODY(AWAIT_REPLY):

@@ -287,8 +287,8 @@ int declarations_read(struct arena *arena, struct slice json, struct definition 
 	*ret_definitions = arena_alloc(arena, (total + 1) * sizeof **ret_definitions);
 	*ret_count = 0;
 	for (enum list list = STEPS; list < LIST_COUNT && code == 0; list++)
-		code = read_list(arena, lists[list], list, list != STEPS && ret_newest != NULL, *ret_definitions, ret_count,
-		                 error);
+		code = read_list(arena, lists[list], list, list != STEPS && ret_newest != NULL, *ret_definitions,
+		                 ret_count, error);
 	return code;
 }
 

@@ -45,7 +45,9 @@
 	"signal the unfinished workflow with --key, starting it if there is none"}, \
 	{"--signal-value", NULL, "JSON", "value of that signal"}, \
 	{"--redeliver", NULL, NULL, "if the workflow ends without receiving that signal, send it to a new one, once"}, \
-	{"--signal-key", NULL, "KEY", "key of that signal"}
+	{"--signal-key", NULL, "KEY", "key of that signal"}, \
+	{"--debounce", NULL, "DURATION", "begin when no start with --key has come for DURATION, with the last arguments"}, \
+	{"--debounce-max", NULL, "DURATION", "but at most DURATION after the first (default: ten times --debounce)"}
 /* clang-format on */
 
 static const struct command_line commands[] = {
@@ -109,7 +111,7 @@ static const struct command_line commands[] = {
 	{
 		.words = "workflow start",
 		.usage = "NAME [ARG…]",
-		.summary = "start a workflow and print its id",
+		.summary = "start a workflow or a plain task, and print its id",
 		.example = "clusterctl workflow start Ship '{\"id\": 7}' --key order-7",
 		.values_min = 1,
 		.values_max = -1,
@@ -121,6 +123,9 @@ static const struct command_line commands[] = {
 				PRIORITY_FLAG,
 				ARGS_FLAG,
 				START_FLAGS,
+				{"--each", NULL, "FILE",
+                                 "start one for each line of FILE (- for stdin), a JSON object of arguments; with "
+                                 "--key, line N gets the key KEY-N"},
 			},
 		.run = run_start,
 	},

@@ -54,6 +54,8 @@ int show_instance(struct context *context, uint64_t id, bool all);
 int start_workflow(struct context *context, const char *name, const struct arguments *arguments, uint64_t *ret_id);
 /* The id of a started workflow or job. Prints the warning of the response, if it has one. */
 uint64_t started_id(const Clusterd__Wire__Started *started);
+/* Sends `body` for each line of the file, and prints the ids. Returns 0 or an ERR_. */
+int start_each(struct context *context, Clusterd__Wire__Start *body, const char *path);
 /* Reads a whole file, or standard input for "-". */
 int read_file_or_stdin(const char *path, size_t limit, struct buffer *out, struct error *error);
 /* The same for a JSON value, which it checks. */

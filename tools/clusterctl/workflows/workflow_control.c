@@ -57,12 +57,22 @@ static int read_text_option(const struct arguments *arguments, const char *optio
 	return 0;
 }
 
+static int read_duration_option(const struct arguments *arguments, const char *option, uint64_t *ret_ms,
+                                struct error *error)
+{
+	const char *text = flag_value(arguments, option);
+	msec ms = 0;
+	if (text != NULL && (parser_duration(slice_of(text), &ms) != 0 || ms == 0))
+		return error_set(error, ERR_INVALID, "%s must be a duration such as 90s or 2h, not \"%s\"", option,
+		                 text);
+	*ret_ms = (uint64_t)ms;
+	return 0;
+}
+
 static int read_waiting_options(const struct arguments *arguments, Clusterd__Wire__Start *body, struct error *error)
 {
 	const char *at = flag_value(arguments, "--at");
 	const char *delay = flag_value(arguments, "--delay");
-	const char *deadline = flag_value(arguments, "--deadline");
-	msec deadline_ms = 0;
 	msec at_ms = 0;
 	msec delay_ms = 0;
 	if (at != NULL && (parser_duration(slice_of(at), &at_ms) == 0 || !parse_time(at, 0, &at_ms)))
@@ -72,10 +82,10 @@ static int read_waiting_options(const struct arguments *arguments, Clusterd__Wir
 			at);
 	if (delay != NULL && strcmp(delay, "0") != 0 && parser_duration(slice_of(delay), &delay_ms) != 0)
 		return error_set(error, ERR_INVALID, "--delay must be a duration such as 90s or 2h, not \"%s\"", delay);
-	if (deadline != NULL && (parser_duration(slice_of(deadline), &deadline_ms) != 0 || deadline_ms == 0))
-		return error_set(error, ERR_INVALID, "--deadline must be a duration such as 90s or 2h, not \"%s\"",
-		                 deadline);
-	body->deadline_ms = (uint64_t)deadline_ms;
+	if (read_duration_option(arguments, "--deadline", &body->deadline_ms, error) != 0 ||
+	    read_duration_option(arguments, "--debounce", &body->debounce_ms, error) != 0 ||
+	    read_duration_option(arguments, "--debounce-max", &body->debounce_max_ms, error) != 0)
+		return error->code;
 	body->at_ms = (uint64_t)at_ms;
 	body->delay_ms = (uint64_t)delay_ms;
 	return read_text_option(arguments, "--queue", &body->queue, error);
@@ -96,6 +106,12 @@ static int read_signal_options(const struct arguments *arguments, Clusterd__Wire
 	return code;
 }
 
+/* `clusterctl run` does not have this option. */
+static const char *each_path(const struct arguments *arguments)
+{
+	return arguments->command->run == run_start ? flag_value(arguments, "--each") : NULL;
+}
+
 static int read_start_options(const struct arguments *arguments, Clusterd__Wire__Start *body, struct buffer *json,
                               struct error *error)
 {
@@ -114,6 +130,9 @@ static int read_start_options(const struct arguments *arguments, Clusterd__Wire_
 	if (path != NULL && arguments->value_count > 1)
 		return error_set(error, ERR_INVALID,
 		                 "pass the arguments either on the command line or with --args, not both");
+	if (each_path(arguments) != NULL &&
+	    (path != NULL || arguments->value_count > 1 || flag_value(arguments, "--wait") != NULL))
+		return error_set(error, ERR_INVALID, "--each cannot be combined with other arguments or with --wait");
 	body->key = unconst(key != NULL ? key : "");
 	body->priority = (int32_t)priority;
 	body->words = unconst(arguments->values + 1);
@@ -153,13 +172,15 @@ int start_workflow(struct context *context, const char *name, const struct argum
 		                        json.size != 0 ? &payload : NULL);
 	body.process = process;
 	start_attach(&request, &body);
+	const char *each = each_path(arguments);
 	if (code == 0)
-		code = client_ask(context->client, &request, payload, &reply, &context->error);
+		code = each != NULL ? start_each(context, &body, each)
+		                    : client_ask(context->client, &request, payload, &reply, &context->error);
 	mem_free(process);
 	arena_finish(&uploaded);
 	buffer_finish(&labels);
 	buffer_finish(&json);
-	if (code != 0)
+	if (code != 0 || each != NULL)
 		return code;
 	if (reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED)
 		*ret_id = started_id(reply.response->started);
@@ -177,7 +198,8 @@ int run_start(struct context *context, const struct arguments *arguments)
 		return report(context);
 	if (flag_value(arguments, "--wait") != NULL)
 		return await_end(context, id);
-	printf("%" PRIu64 "\n", id);
+	if (each_path(arguments) == NULL)
+		printf("%" PRIu64 "\n", id);
 	return EXIT_DONE;
 }
 

@@ -9,7 +9,8 @@
 static inline const struct definition *machine_limiting_version(struct machine *machine,
                                                                 const struct definition *process)
 {
-	const struct definition *newest = definition_to_call(registry_find(machine_registry(machine), process->name, 0));
+	const struct definition *newest = definition_to_call(
+		registry_find(machine_registry(machine), process->name, 0));
 	return newest != NULL && newest->kind == DEFINITION_PROCESS ? newest : process;
 }
 

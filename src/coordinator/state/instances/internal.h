@@ -57,6 +57,9 @@ int scopes_prepare_retry(struct machine *machine, const struct command *command,
                          struct answer *ret_answer, struct error *error);
 
 /* starts.c; see also starts.h */
+/* Applies the one or many starts of a command, within the scope of its token. */
+int apply_starts(struct machine *machine, const struct command *command, struct answer *ret_answer,
+                 struct error *error);
 int apply_start(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error);
 
 /* reducer.c */

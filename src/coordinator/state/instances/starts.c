@@ -11,7 +11,10 @@
 
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/jobs/internal.h"
+#include "base/json_reader.h"
+#include "base/json_writer.h"
 #include "catalog/tables/control.h"
+#include "coordinator/state/cluster/access.h"
 #include "coordinator/state/instances/cleanup.h"
 #include "coordinator/state/instances/control.h"
 #include "coordinator/state/instances/deadlines.h"
@@ -21,6 +24,7 @@
 #include "coordinator/state/instances/queues.h"
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/signals.h"
+#include "coordinator/state/instances/start_warning.h"
 
 #include <inttypes.h>
 
@@ -40,9 +44,14 @@ static int set_timer(struct machine *machine, uint64_t instance, msec due)
 
 /* --- queues --- */
 
+static bool is_in_queue(const struct running *running, struct slice queue)
+{
+	return running->queue != NULL && slice_equal(text_slice(running->queue), queue);
+}
+
 bool queue_refuses_child(const struct running *parent, struct slice queue)
 {
-	return parent->queue != NULL && slice_equal(text_slice(parent->queue), queue);
+	return is_in_queue(parent, queue);
 }
 
 static int stay_queued(struct machine *machine, struct running *running)
@@ -255,7 +264,7 @@ static int start_new(struct machine *machine, const struct command *command, uin
                      struct first_signal *signal, struct answer *ret_answer, struct error *error)
 {
 	struct slice name = command->start.process;
-	const struct instance_origin origin = {
+	struct instance_origin origin = {
 		.workflow = registry_find(machine->registry, name, command->start.version),
 		.key = command->start.key,
 		.args = command->start.args,
@@ -266,6 +275,8 @@ static int start_new(struct machine *machine, const struct command *command, uin
 		.deadline = command->start.deadline,
 		.due_ms = command->start.delay != 0 ? machine->now + command->start.delay : command->start.at,
 	};
+	if (command->start.debounce != 0)
+		origin.due_ms = machine->now + command->start.debounce;
 	if (origin.workflow == NULL) {
 		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no workflow %.*s", SLICE_ARGS(name));
 		return 0;
@@ -295,6 +306,52 @@ static int start_new(struct machine *machine, const struct command *command, uin
 	return catalog_failed(machine, running_begin_or_wait(machine, running), error);
 }
 
+/* The deadline counts from the end of the delay, so it moves too. */
+static int delay_again(struct machine *machine, struct running *running, const struct command *command)
+{
+	bool exceeded;
+	struct catalog_instance row;
+	int code = catalog_instance_read(machine->catalog, running->id, &row);
+	if (code != 0)
+		return code;
+	msec due = msec_earlier(machine->now + command->start.debounce, row.started_ms + command->start.debounce_max);
+	code = catalog_timer_delete(machine->catalog, running->due_ms, running->id, OWN_TIMER);
+	running->due_ms = due > machine->now ? due : machine->now;
+	if (code == 0)
+		code = set_timer(machine, running->id, running->due_ms);
+	if (code == 0)
+		code = deadline_finish(machine, running, &exceeded);
+	return code != 0 ? code : deadline_restart(machine, running);
+}
+
+/* Gives its arguments to the instance with the key, which has not begun. If that is queued already it keeps its place, so
+ * that at most one instance waits for the one that runs. */
+static int debounce(struct machine *machine, const struct command *command, struct running *running)
+{
+	const struct definition *workflow = registry_find(machine->registry, command->start.process,
+	                                                  command->start.version);
+	int code = running->phase == PHASE_DELAYED ? delay_again(machine, running, command) : 0;
+	if (workflow != running->workflow) {
+		running->workflow = workflow;
+		if (running->build != NULL)
+			instance_set_build(machine, running, NULL, 0, SLICE(""));
+		instance_bind(machine, running, NULL);
+	}
+	text_release(running->args);
+	running->args = text_create(command->start.args);
+	const struct catalog_instance row = {.id = running->id,
+	                                     .version = workflow->version,
+	                                     .args = command->start.args,
+	                                     .due_ms = running->due_ms};
+	if (code == 0)
+		code = catalog_instance_replace(machine->catalog, &row);
+	if (code == 0)
+		code = files_give(machine, running->id, workflow->name, command->start.args);
+	return code != 0 ? code
+	                 : history_format(machine, running->id, "debounced", 0, "{\"due_ms\":%" PRId64 "}",
+	                                  running->due_ms);
+}
+
 static int start_or_find(struct machine *machine, const struct command *command, struct first_signal *signal,
                          struct answer *ret_answer, struct error *error)
 {
@@ -307,10 +364,20 @@ static int start_or_find(struct machine *machine, const struct command *command,
 		return start_new(machine, command, 0, signal, ret_answer, error);
 	if (found != 0 && found != ERR_CONFLICT)
 		return catalog_failed(machine, found, error);
-	if (command->start.reuse_key) {
+	if (command->start.reuse_key || command->start.debounce != 0) {
 		int code = machine_load(machine, id, &holder, error);
 		if (code != 0 || holder == NULL || running_is_ending(machine, holder, command->start.signal))
 			return code != 0 ? code : start_new(machine, command, id, signal, ret_answer, error);
+	}
+	if (command->start.debounce != 0 && found == 0) {
+		if (!running_waits(holder) || holder->step != 0)
+			return start_new(machine, command, id, signal, ret_answer, error);
+		/* Another queue makes it a different request, which is reported below. */
+		int code = command->start.queue.size == 0 || is_in_queue(holder, command->start.queue)
+		                   ? debounce(machine, command, holder)
+		                   : 0;
+		if (code != 0)
+			return catalog_failed(machine, code, error);
 	}
 	answer_known(machine, found, key, id, "started another workflow", name, ret_answer);
 	if (found != 0 || holder == NULL || command->start.signal.size == 0)
@@ -327,5 +394,50 @@ int apply_start(struct machine *machine, const struct command *command, struct a
 	int code = start_or_find(machine, command, &signal, ret_answer, error);
 	buffer_finish(&signal.key);
 	buffer_finish(&signal.value);
+	return code;
+}
+
+/* --- many starts in one command --- */
+
+static void write_answer(struct json_writer *json, const struct answer *answer)
+{
+	bool refused = answer->code != 0 ||
+	               (answer->existed && answer->text != NULL && start_warning_is_conflict(answer->text->data));
+	json_begin_object(json, NULL);
+	if (!refused)
+		json_write_uint(json, "id", answer->number);
+	if (answer->text != NULL)
+		json_write_slice(json, refused ? "error" : "warning", text_slice(answer->text));
+	json_end_object(json);
+}
+
+int apply_starts(struct machine *machine, const struct command *command, struct answer *ret_answer, struct error *error)
+{
+	if (!command->start.many)
+		return apply_in_scope(machine, command, apply_start, ret_answer, error);
+	struct command one = *command;
+	struct buffer key = BUFFER_EMPTY;
+	struct buffer answers = BUFFER_EMPTY;
+	struct json_writer json = {.out = &answers};
+	int code = 0;
+	json_begin_object(&json, NULL);
+	json_begin_array(&json, "items");
+	JSON_EACH (item, command->start.args) {
+		struct answer answer = {0};
+		json_get_text(item, "key", &key);
+		one.start.key = buffer_slice(&key);
+		one.start.args = json_get(item, "args");
+		if (code == 0)
+			code = apply_in_scope(machine, &one, apply_start, &answer, error);
+		write_answer(&json, &answer);
+		text_release(answer.text);
+		one.start.warning = SLICE(""); /* Once is enough. */
+	}
+	json_end_array(&json);
+	json_end_object(&json);
+	/* With `existed`, an idempotency key keeps the text. */
+	*ret_answer = (struct answer){.existed = true, .text = text_create(buffer_slice(&answers))};
+	buffer_finish(&key);
+	buffer_finish(&answers);
 	return code;
 }
