@@ -78,3 +78,22 @@ async def callers(client: clusterd.Client, other: clusterd.AsyncClient, order: O
     await other.cancel("again")  # wrong
     Simulation().run(checkout, 5)  # wrong
     return text
+
+
+@worker.task(retries=1, schedule="@daily")
+async def report(days: int = 1) -> str:
+    return "report"
+
+
+@worker.task
+def total(order: Order) -> int:
+    return order.cents
+
+
+async def tasks(ctx: clusterd.Context, client: clusterd.Client, other: clusterd.AsyncClient, order: Order) -> None:
+    text: str = client.run(report, 7) + await other.run(report) + await ctx.start(report) + await ctx.call(report)
+    number: int = client.start(total, order, key=text, debounce=30) + client.run(total, order) + total(order)
+    number = client.start_many(total, [{"order": order}])[0] + client.start(checkout, order, debounce_max=number)
+    text = client.run(total, order)  # wrong
+    ctx.call(total, "order")  # wrong
+    client.start(charge, order)  # wrong

@@ -99,3 +99,14 @@ worker.workflow("Typed", async (ctx) => {
   // @ts-expect-error: a label is a string
   ctx.label("n", checked.value.n);
 });
+
+export async function tasks(ctx: Context): Promise<number> {
+  const count = worker.task("Count", async ({ text }: { text: string }) => text.length, { retries: 1 });
+  const ids: number[] = await client.startMany(count, [{ text: "a" }], { keys: ["a"], debounceMs: 1 });
+  await client.startMany("Count", [{ text: "a" }]);
+  // @ts-expect-error: the text is a string
+  await client.startMany(count, [{ text: 1 }]);
+  // @ts-expect-error: a step cannot be started
+  await client.start(charge, { cents: 1 });
+  return ids.length + (await client.run(count, { text: "a" })) + (await ctx.call(count, { text: "a" }));
+}

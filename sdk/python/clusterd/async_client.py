@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec
 
     from .context import Context
+    from .definitions import Task
 
     P = ParamSpec("P")
 
@@ -83,6 +84,7 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
     waiting = _awaited(Client.waiting)
     published = _awaited(Client.published)
     signal = _awaited(Client.signal)
+    start_many = _awaited(Client.start_many)
     signal_with_start = _awaited(Client.signal_with_start)
     cancel = _awaited(Client.cancel)
     terminate = _awaited(Client.terminate)
@@ -130,7 +132,8 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
         self, workflow: Callable[[Context], Awaitable[T]], /, *, timeout: float | None = ..., key: str = ...,
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
+        debounce_max: Seconds | None = ...
     ) -> T: ...
 
     @overload
@@ -138,7 +141,8 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
         self, workflow: Callable[[Context, A], Awaitable[T]], a: A, /, *, timeout: float | None = ..., key: str = ...,
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
+        debounce_max: Seconds | None = ...
     ) -> T: ...
 
     @overload
@@ -146,7 +150,8 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
         self, workflow: Callable[[Context, A, B], Awaitable[T]], a: A, b: B, /, *, timeout: float | None = ...,
         key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
         delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
-        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
+        debounce: Seconds | None = ..., debounce_max: Seconds | None = ...
     ) -> T: ...
 
     @overload
@@ -154,7 +159,8 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
         self, workflow: Callable[[Context, A, B, C], Awaitable[T]], a: A, b: B, c: C, /, *, timeout: float | None = ...,
         key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
         delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
-        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
+        debounce: Seconds | None = ..., debounce_max: Seconds | None = ...
     ) -> T: ...
 
     @overload
@@ -162,7 +168,8 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
         self, workflow: Callable[..., Awaitable[T]], /, *, named: Arguments, timeout: float | None = ...,
         key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
         delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
-        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
+        debounce: Seconds | None = ..., debounce_max: Seconds | None = ...
     ) -> T: ...
 
     @overload
@@ -170,8 +177,17 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
         self, workflow: str, args: Arguments | None = None, *, timeout: float | None = ..., key: str = ...,
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
+        debounce_max: Seconds | None = ...
     ) -> Any: ...
+
+    @overload
+    async def run(
+        self, workflow: Task[..., Coroutine[Any, Any, T]], args: Any = ..., *more: Any, **options: Any
+    ) -> T: ...
+
+    @overload
+    async def run(self, workflow: Task[..., T], args: Any = ..., *more: Any, **options: Any) -> T: ...
 
     async def run(
         self, workflow: Any, args: Any = ..., *more: Any, timeout: float | None = None, **options: Any

@@ -28,6 +28,7 @@ from .values import MILLISECOND, from_tagged, to_json
 if TYPE_CHECKING:
     from typing_extensions import ParamSpec
 
+    from .definitions import Task
     from .execution import Execution
 
     P = ParamSpec("P")
@@ -335,6 +336,22 @@ class Context:
         delay: Seconds | None = ..., priority: int | None = ..., detached: bool = ...,
         labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
     ) -> Child[Any]:
+        ...
+
+    @overload
+    def start(
+        self, workflow: Task[..., Coroutine[Any, Any, T]], /, *args: Any, named: Arguments | None = ...,
+        key: str | None = ..., queue: str | None = ..., delay: Seconds | None = ..., priority: int | None = ...,
+        detached: bool = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+    ) -> Child[T]:
+        ...
+
+    @overload
+    def start(
+        self, workflow: Task[..., T], /, *args: Any, named: Arguments | None = ...,
+        key: str | None = ..., queue: str | None = ..., delay: Seconds | None = ..., priority: int | None = ...,
+        detached: bool = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+    ) -> Child[T]:
         ...
 
     def start(

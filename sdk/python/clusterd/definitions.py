@@ -13,7 +13,7 @@ import functools
 import inspect
 import re
 import typing
-from typing import Any, Callable, Mapping, NamedTuple, Sequence
+from typing import TYPE_CHECKING, Any, Callable, Mapping, NamedTuple, Protocol, Sequence, TypeVar
 
 from . import values
 from .converters import converter_for
@@ -29,6 +29,19 @@ Arguments = Mapping[str, Any]
 ATTRIBUTE = "__clusterd__"
 SCALARS: dict[Any, str] = {str: "text", int: "number", float: "number", bool: "bool", datetime.timedelta: "number"}
 Parameter = inspect.Parameter
+
+if TYPE_CHECKING:
+    from typing_extensions import ParamSpec
+
+    P = ParamSpec("P")
+    R = TypeVar("R", covariant=True)
+
+    class Task(Protocol[P, R]):
+        """What `@worker.task` returns, for type checkers."""
+
+        __clusterd__: Definition
+
+        def __call__(self, *args: P.args, **named: P.kwargs) -> R: ...
 
 
 def derive_name(function: Callable[..., Any]) -> str:
@@ -56,7 +69,7 @@ class Schedule:
 
 
 class Definition:
-    """`kind` is "workflow", "step", or "process" for a function that serves a process of a .flow file."""
+    """`kind` is "workflow", "step", "task", or "process" for a function that serves a process of a .flow file."""
 
     def __init__(
         self, kind: str, name: str, function: Callable[..., Any], settings: Arguments | None = None,
@@ -135,10 +148,11 @@ class Definition:
             raise TypeError(f"cannot declare {self.name}: {error}") from None
         if not self.is_open:
             declared["parameters"] = self._members()
-        if self.kind == "workflow":
-            declared.update({name: value for name, value in self.settings.items() if name not in ("pinned", "move")})
-        elif self.settings:
-            declared["settings"] = self.settings
+        settings = {name: value for name, value in self.settings.items() if name not in ("pinned", "move")}
+        if "schedule" in settings:
+            declared["schedule"] = settings.pop("schedule")
+        if settings:
+            declared["settings"] = settings
         return declared
 
     def offer(self) -> dict[str, Any]:
@@ -191,8 +205,8 @@ def definition_of(function: Any, kind: str) -> Definition:
     if not callable(function):
         raise TypeError(f"expected a {kind} function or its name, but got {function!r}")
     found: Definition = getattr(function, ATTRIBUTE, None) or Definition(kind, derive_name(function), function)
-    if (found.kind == "workflow") != (kind == "workflow"):
-        use = "ctx.start" if found.kind == "workflow" else "ctx.call in a workflow"
+    if (found.kind == "workflow") != (kind == "workflow") and found.kind != "task":
+        use = "ctx.start" if found.kind == "workflow" else "ctx.call in a workflow, or declare it with @worker.task"
         raise TypeError(f"{found.name} is a {found.kind}, not a {kind}; use {use}")
     return found
 

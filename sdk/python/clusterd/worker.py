@@ -7,7 +7,7 @@ import contextlib
 import functools
 import multiprocessing
 import os
-from typing import Any, Awaitable, Callable, Literal, NamedTuple, Sequence, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Awaitable, Callable, Literal, NamedTuple, Sequence, TypeVar, overload
 
 from . import logs, signals
 from .activations import read_journal
@@ -23,6 +23,9 @@ from .pool import PoolServer
 from .step_loop import StepLoop, serve_beside
 from .threads import in_thread, notify
 from .transport import Seconds, encode
+
+if TYPE_CHECKING:
+    from .definitions import P, R, Task
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 Workflow = TypeVar("Workflow", bound=Callable[..., Awaitable[Any]])
@@ -139,9 +142,7 @@ class Worker:
         """
         if move not in (None, "automatic", "never") or (pinned and move == "automatic"):
             raise ValueError(f'move must be "never", or "automatic" for a workflow that is not pinned, not {move!r}')
-        times = Schedule(schedule) if isinstance(schedule, str) else schedule
-        settings = {"schedule": None if times is None else times._members(), "pinned": pinned or None, "move": move}
-        return self._decorate("workflow", target, settings)
+        return self._decorate("workflow", target, {**_scheduled(schedule), "pinned": pinned or None, "move": move})
 
     @overload
     def step(self, function: Function, /) -> Function:
@@ -156,12 +157,7 @@ class Worker:
     ) -> Callable[[Function], Function]:
         ...
 
-    def step(
-        self, target: Any = None, /, *, retries: int | None = None, timeout: Seconds | None = None,
-        start_timeout: Seconds | None = None, heartbeat: Seconds | None = None, backoff: Seconds | None = None,
-        backoff_max: Seconds | None = None, concurrency: int | None = None, rate: str | None = None,
-        limit_by: str | None = None,
-    ) -> Any:
+    def step(self, target: Any = None, /, **settings: Any) -> Any:
         """A decorator that declares a function as a process, for `ctx.call`. It is named like a workflow.
 
         Args:
@@ -178,11 +174,24 @@ class Worker:
             TypeError: The function has parameters without names.
             ValueError: The name is invalid or in use.
         """
-        return self._decorate("step", target, {
-            "retries": retries, "concurrency": concurrency, "rate": rate, "timeout_ms": optional_ms(timeout),
-            "start_timeout_ms": optional_ms(start_timeout), "heartbeat_ms": optional_ms(heartbeat),
-            "backoff_ms": optional_ms(backoff), "backoff_max_ms": optional_ms(backoff_max), "limit_by": limit_by,
-        })
+        return self._decorate("step", target, _step_settings(**settings))
+
+    @overload
+    def task(self, function: Callable[P, R], /) -> Task[P, R]:
+        ...
+
+    @overload
+    def task(
+        self, name: str | None = None, /, *, schedule: str | Schedule | None = ..., **settings: Any
+    ) -> Callable[[Callable[P, R]], Task[P, R]]:
+        ...
+
+    def task(self, target: Any = None, /, *, schedule: str | Schedule | None = None, **settings: Any) -> Any:
+        """A decorator for a step that can also be started like a workflow: `client.start(send_mail, user)`.
+
+        It takes the settings of `step`, and a `schedule` as `workflow` does.
+        """
+        return self._decorate("task", target, {**_step_settings(**settings), **_scheduled(schedule)})
 
     @overload
     def process(self, name: str, /) -> Callable[[Function], Function]:
@@ -217,6 +226,8 @@ class Worker:
             f"{kind}s": [each.declaration() for each in self.definitions.values() if each.kind == kind]
             for kind in ("step", "workflow")
         }
+        if tasks := [each.declaration() for each in self.definitions.values() if each.kind == "task"]:
+            body["tasks"] = tasks  # A node of release 0.4 refuses this member.
         if _in_build():
             body["pinned"] = [each.name for each in self.definitions.values() if each.settings.get("pinned")]
             moves = {name: move for name, each in self.definitions.items() if (move := each.settings.get("move"))}
@@ -349,6 +360,23 @@ class Worker:
         stop = self._stop
         if stop is not None:
             stop()
+
+
+def _scheduled(schedule: str | Schedule | None) -> dict[str, Any]:
+    times = Schedule(schedule) if isinstance(schedule, str) else schedule
+    return {"schedule": None if times is None else times._members()}
+
+
+def _step_settings(
+    *, retries: int | None = None, timeout: Seconds | None = None, start_timeout: Seconds | None = None,
+    heartbeat: Seconds | None = None, backoff: Seconds | None = None, backoff_max: Seconds | None = None,
+    concurrency: int | None = None, rate: str | None = None, limit_by: str | None = None,
+) -> dict[str, Any]:
+    return {
+        "retries": retries, "concurrency": concurrency, "rate": rate, "timeout_ms": optional_ms(timeout),
+        "start_timeout_ms": optional_ms(start_timeout), "heartbeat_ms": optional_ms(heartbeat),
+        "backoff_ms": optional_ms(backoff), "backoff_max_ms": optional_ms(backoff_max), "limit_by": limit_by,
+    }
 
 
 def _in_pool() -> bool:

@@ -1,9 +1,21 @@
-// Applies an action to all instances that match a filter, one page at a time.
+// Applies an action to all instances that match a filter, one page at a time, and starts many instances.
 import { randomUUID } from "node:crypto";
 import { checkOptions } from "./definitions.js";
-import { checkFilter, filterQuery, idempotency, type ListOptions } from "./options.js";
+import { ApiError } from "./errors.js";
+import {
+  checkFilter,
+  filterQuery,
+  idempotency,
+  START_SETTINGS,
+  startQuery,
+  type ListOptions,
+  type StartManyOptions,
+} from "./options.js";
 import { route, withQuery, type Transport } from "./transport.js";
 import { pack, type Warn } from "./values.js";
+
+const BATCH_STARTS = 1000;
+const BATCH_CHARACTERS = 1 << 20; // After which a request takes no further start.
 
 export type BulkAction = "retry" | "cancel" | "terminate" | "pause" | "resume" | "signal" | "fork" | "delete" | "move";
 
@@ -77,4 +89,43 @@ export async function bulk(
     after = page.next ?? undefined;
   } while (after !== undefined);
   return result;
+}
+
+type Started = { id?: number; warning?: string; error?: string };
+
+export async function startMany(
+  name: string,
+  all: Iterable<unknown>,
+  options: StartManyOptions,
+  post: (path: string, body: string) => Promise<{ items: Started[] }>,
+  warn: Warn,
+): Promise<number[]> {
+  checkOptions("startMany()", options, [...START_SETTINGS, "keys", "reuseKey", "debounceMs", "debounceMaxMs"]);
+  const { keys, reuseKey } = options;
+  const key = (index: number) => JSON.stringify(keys ? keys[index] : "");
+  const texts = Array.from(all, (args, index) => `{"args":${pack(args, "the arguments", warn)},"key":${key(index)}}`);
+  if (keys && keys.length !== texts.length)
+    throw new RangeError(`there are ${keys.length} keys for ${texts.length} starts`);
+  const query = { ...startQuery(options), key: undefined, reuse_key: reuseKey ? "true" : undefined };
+  const path = withQuery(route`/v1/workflows/${name}/starts`, query);
+  const answers: Started[] = [];
+  try {
+    while (answers.length < texts.length) {
+      let size = 0;
+      const fits = (text: string) => (size += text.length) - text.length < BATCH_CHARACTERS;
+      const batch = texts.slice(answers.length, answers.length + BATCH_STARTS).filter(fits);
+      answers.push(...(await post(path, `[${batch.join(",")}]`)).items);
+    }
+    for (const { warning } of answers) if (warning) console.error(`warning: ${warning}`);
+    const refused = answers.filter(({ error }) => error);
+    if (refused.length === 0) return answers.map(({ id }) => id!);
+    throw new ApiError(409, {
+      code: "conflict",
+      detail: `${refused.length} starts were refused: ${refused[0]!.error}`,
+    });
+  } catch (error) {
+    if (error instanceof Error && answers.length > 0 && answers.length < texts.length)
+      error.message = `after the first ${answers.length} starts: ${error.message}`;
+    throw Object.assign(error as object, { ids: answers.map(({ id }) => id) });
+  }
 }

@@ -2,7 +2,7 @@
 import type { IncomingMessage } from "node:http";
 import type { AgentOptions } from "node:https";
 import { basename, resolve } from "node:path";
-import { bulk, type BulkAction, type BulkOptions, type BulkResult } from "./bulk.js";
+import { bulk, startMany, type BulkAction, type BulkOptions, type BulkResult } from "./bulk.js";
 import { sendBundle, type RegisterOptions } from "./bundle.js";
 import { checkOptions, integerIn, nameOf, type Arguments, type NoInference, type Workflow } from "./definitions.js";
 import { ApiError, ClusterdError, TimeoutError, WorkflowError } from "./errors.js";
@@ -33,6 +33,7 @@ import type {
   Schedule,
   SignalOptions,
   SignalWithStartOptions,
+  StartManyOptions,
   StartOptions,
   WaitOptions,
 } from "./options.js";
@@ -202,6 +203,17 @@ export class Client {
   start(workflow: string, args?: object, options?: StartOptions): Promise<number>;
   async start(workflow: string | Workflow<never>, args: unknown = {}, options: StartOptions = {}): Promise<number> {
     return (await this.#start(workflow, args, options)).id;
+  }
+
+  /**
+   * Starts an instance for each object of arguments, 1,000 in one request, and returns their ids.
+   * @throws An error whose member `ids` has the ids so far, with undefined for each start that was refused.
+   */
+  startMany<Args>(workflow: Workflow<Args> | string, all: Iterable<NoInference<Args>>, options: StartManyOptions = {}) {
+    const name = nameOf(workflow);
+    const post = (path: string, body: string) =>
+      this.#wrap<never>("start", name, (headers) => this.#write({ method: "POST", path, body, headers }));
+    return startMany(name, all, options, post, warnOnce);
   }
 
   /**

@@ -25,7 +25,7 @@ type Validation<Output> =
 
 /** What `worker.workflow` returns. Pass it to `client.run` or `ctx.start` instead of a name to have the types checked. */
 export interface Workflow<Args = unknown, Result = unknown> {
-  readonly kind: "workflow";
+  readonly kind: "workflow" | "task";
   readonly name: string;
   /** Only carries the types. It is never set. */
   readonly types?: (args: Args) => Result;
@@ -33,11 +33,14 @@ export interface Workflow<Args = unknown, Result = unknown> {
 
 /** What `worker.step` returns. Pass it to `ctx.call` instead of a name to have the types checked. */
 export interface Step<Args = unknown, Result = unknown> {
-  readonly kind: "step";
+  readonly kind: "step" | "task";
   readonly name: string;
   /** Only carries the types. It is never set. */
   readonly types?: (args: Args) => Result;
 }
+
+/** What `worker.task` returns. It can be started like a workflow, and called like a step. */
+export type Task<Args = unknown, Result = unknown> = Workflow<Args, Result> & Step<Args, Result>;
 
 /** Keeps TypeScript from widening `T` to fit a wrong argument. */
 export type NoInference<T> = [T][T extends unknown ? 0 : never];

@@ -10,7 +10,7 @@ export type { Context } from "./code/context.js";
 export * from "./code/handles.js";
 export { registerConverter } from "./converters.js";
 export type { Converted, Converter } from "./converters.js";
-export type { RetryOptions, Schema, Step, StepSettings, Workflow } from "./definitions.js";
+export type { RetryOptions, Schema, Step, StepSettings, Task, Workflow } from "./definitions.js";
 export {
   ApiError,
   CancelledError,
@@ -37,6 +37,7 @@ export type {
   SignalOptions,
   SignalWithStartOptions,
   Start,
+  StartManyOptions,
   StartOptions,
   WaitOptions,
 } from "./options.js";

@@ -5,7 +5,8 @@ import { encode } from "./values.js";
 
 const LABEL_NAME = /^[\w./:-]{1,64}$/;
 const LABEL_BYTES = 256;
-const START_OPTIONS = ["workflow", "args", "version", "priority", "queue", "delayMs", "at", "labels", "deadlineMs"];
+export const START_SETTINGS = ["version", "priority", "queue", "delayMs", "at", "labels", "deadlineMs"];
+const START_OPTIONS = ["workflow", "args", ...START_SETTINGS];
 const FILTERS = [
   "state",
   "workflow",
@@ -45,6 +46,15 @@ export interface StartOptions {
   labels?: Record<string, string>;
   /** Cancel the instance if it has not ended after this time. */
   deadlineMs?: number;
+  /** Begin when no start with this key has come for this long, with the arguments of the last one. */
+  debounceMs?: number;
+  /** But at most this long after the first one. The default is ten times `debounceMs`. */
+  debounceMaxMs?: number;
+}
+
+export interface StartManyOptions extends Omit<StartOptions, "key"> {
+  /** The key of each instance, which makes a repeated call harmless. */
+  keys?: readonly string[];
 }
 
 /** The instance to start if no unfinished one has the key. */
@@ -163,7 +173,11 @@ export function startQuery(options: StartOptions): Query {
   const { key = "", version, priority, queue, at, delayMs, labels, deadlineMs } = options;
   const delay = delayMs === undefined ? undefined : duration(delayMs);
   const deadline = optionalDuration("deadlineMs", deadlineMs);
-  return { key, version, priority, queue, at: at?.valueOf(), delay, labels: labelsParameter(labels), deadline };
+  return {
+    ...{ key, version, priority, queue, at: at?.valueOf(), delay, labels: labelsParameter(labels), deadline },
+    debounce: optionalDuration("debounceMs", options.debounceMs),
+    debounce_max: optionalDuration("debounceMaxMs", options.debounceMaxMs),
+  };
 }
 
 /** Returns the key of the instance that a `start` option is for. */

@@ -12,6 +12,7 @@ import type {
   Step,
   StepFunction,
   StepSettings,
+  Task,
   Workflow,
   WorkflowCode,
   WorkflowFunction,
@@ -76,11 +77,15 @@ interface WorkflowOptions {
   move?: "automatic" | "never";
 }
 
+type TaskOptions = StepSettings & Pick<WorkflowOptions, "parameters" | "schedule">;
+
 /** The functions of a worker. */
 export interface Functions {
   readonly handlers: Map<string, Handler>;
   readonly workflows: Map<string, WorkflowCode>;
   readonly settings: Map<string, StepSettings>;
+  /** The steps that are tasks, with the rest of their declarations. */
+  readonly tasks: Map<string, object>;
   readonly middleware: readonly Middleware[];
 }
 
@@ -149,7 +154,7 @@ export class Worker {
     if (!Number.isInteger(concurrency) || concurrency < 1) throw new RangeError("concurrency must be at least 1");
     if (!Number.isInteger(cache) || cache < 0) throw new RangeError("cache must be a whole number, or 0 for none");
     middleware = checkMiddleware(middleware);
-    this.functions = { handlers: new Map(), workflows: new Map(), settings: new Map(), middleware };
+    this.functions = { handlers: new Map(), workflows: new Map(), settings: new Map(), tasks: new Map(), middleware };
     this.#client = client;
     this.#concurrency = concurrency;
     this.#cache = cache;
@@ -207,6 +212,28 @@ export class Worker {
     this.functions.handlers.set(name, schema ? checked : body);
     this.functions.settings.set(name, settings);
     return { kind: "step", name };
+  }
+
+  /**
+   * Declares a step that can also be started like a workflow: `client.start(sendMail, { user })`.
+   * @param options The settings of `step`, and `parameters` and `schedule` as for `workflow`.
+   */
+  task<Input, Args, Result>(
+    name: string,
+    body: StepFunction<Args, Result>,
+    options: TaskOptions & { schema: Schema<Input, Args> },
+  ): Task<Input, Awaited<Result>>;
+  task<Args, Result>(
+    name: string,
+    body: StepFunction<Args, Result>,
+    options?: TaskOptions & { schema?: undefined },
+  ): Task<Args, Awaited<Result>>;
+  task(name: string, body: StepFunction<unknown, unknown>, options: TaskOptions & { schema?: Schema } = {}): Task {
+    const { parameters, schedule, ...settings } = options;
+    const declared = { parameters, schedule: schedule === undefined ? undefined : scheduleMembers(schedule) };
+    this.step(name, body, settings as StepSettings);
+    this.functions.tasks.set(name, declared);
+    return { kind: "task", name };
   }
 
   /**
@@ -270,19 +297,21 @@ export class Worker {
   }
 
   async #declare(signal?: AbortSignal): Promise<Definition[]> {
-    const steps = [...this.functions.settings].map(([name, settings]) => ({
-      name,
-      settings: declaredSettings(settings),
-    }));
+    const steps: object[] = [];
+    let tasks: object[] | undefined; // 0.4 refuses this member.
+    for (const [name, settings] of this.functions.settings) {
+      const task = this.functions.tasks.get(name);
+      (task ? (tasks ??= []) : steps).push({ name, settings: declaredSettings(settings), ...task });
+    }
     const workflows = this.#declarations;
-    if (steps.length + workflows.length === 0 && !isBuild()) return [];
+    if (steps.length + workflows.length === 0 && !tasks && !isBuild()) return [];
     const pinned = isBuild() ? this.#pinned : undefined;
     const move = isBuild() && this.#moves.size > 0 ? Object.fromEntries(this.#moves) : undefined; // 0.4 refuses it.
     const newest = process.env.CLUSTERD_DECLARE_NEWEST === "1" ? { newest: true } : {};
     const request = {
       method: "POST",
       path: "/v1/declarations",
-      body: encode({ steps, workflows, pinned, move, ...newest }),
+      body: encode({ steps, workflows, tasks, pinned, move, ...newest }),
       isNew: workflows.some(({ schedule }) => schedule),
     };
     type Response = { processes: Definition[]; diagnostics?: { message: string }[] };

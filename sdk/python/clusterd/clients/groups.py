@@ -174,7 +174,7 @@ class Groups(Base):
 
     @needs_new_release
     def schedule(
-        self, name: str, cron: str, workflow: str | Callable[..., Awaitable[Any]], /, *args: Any,
+        self, name: str, cron: str, workflow: str | Callable[..., Any], /, *args: Any,
         named: Arguments | None = None, timezone: str | None = None, overlap: str | None = None,
         catch_up: bool | None = None,
     ) -> int:

@@ -4,28 +4,34 @@ from __future__ import annotations
 
 import contextlib
 import datetime
+import itertools
 import time
 from typing import (
-    TYPE_CHECKING, Any, Awaitable, Callable, Generic, Mapping, NamedTuple, Sequence, TypeVar, cast, overload,
+    TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Generic, Iterable, Mapping, NamedTuple, Sequence, TypeVar, cast,
+    overload,
 )
 
-from ..definitions import Arguments, Target, target_of
-from ..errors import Error
+from ..definitions import Arguments, Target, definition_of, target_of
+from ..errors import APIError, Error
 from ..failures import workflow_error
 from ..roundtrip import to_checked_json
 from ..targets import Instance, Signal, checked_labels
 from ..transport import Seconds, duration, encode, poll_seconds, quote, time_limit, timestamp, with_query
 from ..values import from_json, to_json
-from .base import Base, StrPath, as_text, warn_about
+from .base import Base, StrPath, as_text, pass_on_warning, warn_about
 
 if TYPE_CHECKING:
     from ..context import Context
+    from ..definitions import Task
 
 A = TypeVar("A")
 B = TypeVar("B")
 C = TypeVar("C")
 R = TypeVar("R")
 T = TypeVar("T")
+
+BATCH_STARTS = 1000
+BATCH_BYTES = 2 << 20  # After which a request takes no further start.
 
 
 class Started(NamedTuple):
@@ -39,14 +45,15 @@ def prepare_start(
     workflow: Any, values: Sequence[Any], *, named: Arguments | None = None, key: str = "", version: int | None = None,
     priority: int | None = None, queue: str | None = None, delay: Seconds | None = None,
     at: datetime.datetime | None = None, labels: Mapping[str, str] | None = None, deadline: Seconds | None = None,
+    debounce: Seconds | None = None, debounce_max: Seconds | None = None,
 ) -> tuple[Target, dict[str, Any]]:
     """Also returns the query parameters that all routes which start an instance take."""
+    lengths = {"delay": delay, "deadline": deadline, "debounce": debounce, "debounce_max": debounce_max}
     return target_of(workflow, "workflow", values, named), {
         "key": as_text("key", key), "version": version, "priority": priority, "queue": as_text("queue", queue),
-        "delay": None if delay is None else duration(delay),
         "at": None if at is None else timestamp(at),
         "labels": encode(checked_labels(labels)) if labels else None,
-        "deadline": None if deadline is None else duration(deadline),
+        **{name: duration(length) for name, length in lengths.items() if length is not None},
     }
 
 
@@ -60,7 +67,8 @@ class Starting(Generic[R]):
         self, workflow: Callable[[Context], Awaitable[T]], /, *, key: str = ..., version: int | None = ...,
         priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
+        debounce_max: Seconds | None = ...
     ) -> R: ...
 
     @overload
@@ -68,7 +76,8 @@ class Starting(Generic[R]):
         self, workflow: Callable[[Context, A], Awaitable[T]], a: A, /, *, key: str = ..., version: int | None = ...,
         priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
+        debounce_max: Seconds | None = ...
     ) -> R: ...
 
     @overload
@@ -76,7 +85,8 @@ class Starting(Generic[R]):
         self, workflow: Callable[[Context, A, B], Awaitable[T]], a: A, b: B, /, *, key: str = ...,
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
+        debounce_max: Seconds | None = ...
     ) -> R: ...
 
     @overload
@@ -84,7 +94,8 @@ class Starting(Generic[R]):
         self, workflow: Callable[[Context, A, B, C], Awaitable[T]], a: A, b: B, c: C, /, *, key: str = ...,
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
+        debounce_max: Seconds | None = ...
     ) -> R: ...
 
     @overload
@@ -92,7 +103,8 @@ class Starting(Generic[R]):
         self, workflow: Callable[..., Awaitable[T]], /, *, named: Arguments, key: str = ..., version: int | None = ...,
         priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
+        debounce_max: Seconds | None = ...
     ) -> R: ...
 
     @overload
@@ -100,8 +112,12 @@ class Starting(Generic[R]):
         self, workflow: str, args: Arguments | None = None, *, key: str = ..., version: int | None = ...,
         priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
+        debounce_max: Seconds | None = ...
     ) -> R: ...
+
+    @overload
+    def start(self, workflow: Task[..., Any], args: Any = ..., *more: Any, **options: Any) -> R: ...
 
     def start(
         self, workflow: Any, args: Any = ..., *more: Any, key: str = "", version: int | None = None,
@@ -110,7 +126,7 @@ class Starting(Generic[R]):
         """Starts a workflow: `start(checkout, order)` or `start("Checkout", {"order": order})`.
 
         Args:
-            workflow: A workflow function followed by its arguments, or a name followed by a dictionary of them.
+            workflow: A workflow function or task followed by its arguments, or a name followed by a dictionary of them.
             named: Arguments of a workflow function by name.
             key: A unique name for the instance. If an instance has it already, nothing is started.
             version: The version of the workflow. Default: the newest.
@@ -123,6 +139,8 @@ class Starting(Generic[R]):
             signal: A Signal for the unfinished instance with this key. If there is none, one is started with it.
             labels: Text by which `instances` finds it, such as {"customer": "4711"}.
             deadline: Seconds, or a timedelta, after which the instance is cancelled. A delay does not count.
+            debounce: Begin when no start with this key has come for this long, with the arguments of the last one.
+            debounce_max: But at most this long after the first one. Default: ten times `debounce`.
 
         Returns:
             The id of the new instance, or of the one that has the key.
@@ -160,7 +178,7 @@ class Starts(Base, Starting[int]):
     ) -> tuple[dict[str, Any], Any]:
         """Returns the instance's row and the type of its result."""
         (name, arguments, hint, _), query = prepare_start(workflow, values, **options)
-        is_new = redeliver or query["labels"] or query["deadline"]
+        is_new = redeliver or query["labels"] or query.get("deadline")
         if signal is None:
             if redeliver:
                 raise TypeError("redeliver needs a signal")
@@ -180,6 +198,44 @@ class Starts(Base, Starting[int]):
         body = {"args": arguments, "value": to_checked_json(signal.value, Any, f"the signal {signal.name}")}
         with self._needing_new_release(is_new):
             return {**self._post("signal", signal.name, path, encode(body), idempotency_key), "state": "running"}, hint
+
+    def start_many(
+        self, /, workflow: str | Callable[..., Any], arguments: Iterable[Arguments], *,
+        keys: Iterable[str] | None = None, reuse_key: bool = False, **options: Any,
+    ) -> list[int]:
+        """Starts an instance for each dictionary of arguments, 1,000 in one request, and returns their ids.
+
+        `keys` has the key of each, which makes a repeated call harmless. The other options are as for `start`.
+
+        Raises:
+            Error: Its attribute `ids` has the ids so far, with None for each start that was refused.
+        """
+        if wrong := sorted(options.keys() & {"key", "named"}):
+            raise TypeError(f"start_many takes no {wrong[0]}")
+        items: list[dict[str, Any]] = [{"args": target_of(workflow, "workflow", (), each)[1]} for each in arguments]
+        keys = [""] * len(items) if keys is None else keys
+        given = [str(as_text("key", "" if key is None else key)) for key in keys]
+        if len(given) != len(items):
+            raise ValueError(f"there are {len(given)} keys for {len(items)} starts")
+        texts = [encode({**item, "key": key}) for item, key in zip(items, given)]
+        name = workflow if isinstance(workflow, str) else definition_of(workflow, "workflow").name
+        query = {**prepare_start(name, (), **options)[1], "key": None, "reuse_key": "true" if reuse_key else None}
+        path = with_query(f"/v1/workflows/{quote(name)}/starts", **query)
+        answers: list[dict[str, Any]] = []
+        try:
+            while len(answers) < len(texts):
+                batch = texts[len(answers):len(answers) + BATCH_STARTS]
+                count = 1 + sum(size < BATCH_BYTES for size in itertools.accumulate(map(len, batch)))
+                body = b"[%b]" % b",".join(batch[:count])
+                answers += map(pass_on_warning, self._post("start", name, path, body, None)["items"])
+            if refused := [each["error"] for each in answers if "error" in each]:
+                raise APIError(409, {"code": "conflict", "detail": f"{len(refused)} starts were refused: {refused[0]}"})
+        except Error as error:
+            vars(error)["ids"] = [each.get("id") for each in answers]
+            if 0 < len(answers) < len(texts):
+                error.args = (f"after the first {len(answers)} starts: {error}",)
+            raise
+        return [each["id"] for each in answers]
 
     def signal_with_start(
         self, /, workflow: str | Callable[..., Awaitable[Any]], *args: Any, key: str, signal: Signal,
@@ -202,7 +258,8 @@ class Starts(Base, Starting[int]):
         self, workflow: Callable[[Context], Awaitable[T]], /, *, timeout: float | None = ..., key: str = ...,
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
+        debounce_max: Seconds | None = ...
     ) -> T: ...
 
     @overload
@@ -210,7 +267,8 @@ class Starts(Base, Starting[int]):
         self, workflow: Callable[[Context, A], Awaitable[T]], a: A, /, *, timeout: float | None = ..., key: str = ...,
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
+        debounce_max: Seconds | None = ...
     ) -> T: ...
 
     @overload
@@ -218,7 +276,8 @@ class Starts(Base, Starting[int]):
         self, workflow: Callable[[Context, A, B], Awaitable[T]], a: A, b: B, /, *, timeout: float | None = ...,
         key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
         delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
-        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
+        debounce: Seconds | None = ..., debounce_max: Seconds | None = ...
     ) -> T: ...
 
     @overload
@@ -226,7 +285,8 @@ class Starts(Base, Starting[int]):
         self, workflow: Callable[[Context, A, B, C], Awaitable[T]], a: A, b: B, c: C, /, *, timeout: float | None = ...,
         key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
         delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
-        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
+        debounce: Seconds | None = ..., debounce_max: Seconds | None = ...
     ) -> T: ...
 
     @overload
@@ -234,7 +294,8 @@ class Starts(Base, Starting[int]):
         self, workflow: Callable[..., Awaitable[T]], /, *, named: Arguments, timeout: float | None = ...,
         key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
         delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
-        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
+        debounce: Seconds | None = ..., debounce_max: Seconds | None = ...
     ) -> T: ...
 
     @overload
@@ -242,8 +303,15 @@ class Starts(Base, Starting[int]):
         self, workflow: str, args: Arguments | None = None, *, timeout: float | None = ..., key: str = ...,
         version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
         at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
+        debounce_max: Seconds | None = ...
     ) -> Any: ...
+
+    @overload
+    def run(self, workflow: Task[..., Coroutine[Any, Any, T]], args: Any = ..., *more: Any, **options: Any) -> T: ...
+
+    @overload
+    def run(self, workflow: Task[..., T], args: Any = ..., *more: Any, **options: Any) -> T: ...
 
     def run(
         self, workflow: Any, args: Any = ..., *more: Any, key: str = "", timeout: float | None = None, **options: Any

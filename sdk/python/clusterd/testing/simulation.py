@@ -22,8 +22,8 @@ from ..calls import Call, Result, convert_output, encode_step_result, failure_of
 from ..cancellation import is_delayed
 from ..context import EPOCH
 from ..defaults import RUN_NAME
-from ..definitions import ATTRIBUTE, Definition, definition_of
-from ..errors import Error, NondeterminismError
+from ..definitions import ATTRIBUTE, Definition, Target, definition_of
+from ..errors import Error, NondeterminismError, StepError
 from ..execution import Blocked, Entry, Execution, replay
 from ..logs import collecting
 from ..middleware import around_step
@@ -186,7 +186,7 @@ class Simulation:
 
     def _create(self, definition: Definition, arguments: Any, options: Entry) -> State:
         number = len(self._instances) + 1
-        execution = Execution(definition, number)
+        execution = Execution(_around_task(definition) if definition.kind == "task" else definition, number)
         self._instances[number] = instance = State(number, execution, options.get("queue"))
         instance.labels.update(options.get("labels", {}))
 
@@ -481,6 +481,21 @@ class Simulation:
                 self._cancel(instance)
 
         self._later(0 if self._seed is None else self._random.randrange(1000), report)
+
+
+def _around_task(task: Definition) -> Definition:
+    """Returns a workflow that does what the cluster does for a plain task."""
+
+    async def run(ctx: Context, /, **arguments: Any) -> Any:
+        try:
+            return await ctx._invoke("call", Target(task.name, to_json(arguments), task.result, task))
+        except StepError as error:
+            failure = {"error": error.message, "type": error.type, "traceback": error.traceback}
+            ctx._execution.end("fail", {**failure, "details": to_json(error.details)})
+
+    workflow = Definition("workflow", task.name, run)
+    workflow.hints = {"return": task.result}
+    return workflow
 
 
 def _drop(instances: dict[int, State]) -> None:

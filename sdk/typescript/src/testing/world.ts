@@ -2,6 +2,8 @@
 import { randomUUID } from "node:crypto";
 import type { Call } from "../calls.js";
 import { checks } from "../code/checks.js";
+import type { WorkflowCode } from "../definitions.js";
+import type { StepError } from "../errors.js";
 import { checkLabels, type StartOptions } from "../options.js";
 import { loadInspector } from "../runtime.js";
 import { catchStrayErrors } from "../strays.js";
@@ -58,7 +60,7 @@ export class World {
     const { key, queue, delayMs, labels, deadlineMs, reuseKey } = placement;
     const existing = key ? this.#keys.get(key) : undefined;
     if (existing && (existing.state === "running" || !reuseKey)) return { model: existing, existed: true };
-    const code = this.functions.workflows.get(workflow);
+    const code = this.functions.workflows.get(workflow) ?? this.#aroundTask(workflow);
     if (!code) return undefined;
     const model = new Model(this, this.#instances.length + 1, workflow, code);
     this.#instances.push(model);
@@ -74,6 +76,16 @@ export class World {
     if (delayMs) this.later(delayMs, enqueue);
     else enqueue();
     return { model, existed: false };
+  }
+
+  /** A workflow that does what the cluster does for a plain task. */
+  #aroundTask(name: string): WorkflowCode | undefined {
+    if (!this.functions.tasks.has(name)) return undefined;
+    const fail = ({ type, message, details }: StepError) => {
+      throw Object.assign(new Error(message), { name: type, details });
+    };
+    const middleware = this.functions.middleware.map((each) => ({ step: each.step?.bind(each) }));
+    return { body: async (ctx, args) => ctx.call(name, args).catch(fail), middleware };
   }
 
   /** Handles events up to a time, until `done` is true. Events of the same time share an activation. */
