@@ -195,6 +195,24 @@ static void take_event(void *context, uint64_t seq, struct json_iterator *cells)
 		causes->last_ended = call->ref;
 }
 
+/* From the start, and from each end that led to a call, until the workflow went on. Calls with one cause are adjacent. */
+static msec time_between_calls(const struct timeline *timeline, uint32_t last_ended)
+{
+	msec begun = timeline->due_ms > timeline->started_ms ? timeline->due_ms : timeline->started_ms;
+	msec total = 0;
+	bool open = false;
+	for (size_t i = 0; i <= timeline->count; i++) {
+		const struct timeline_call *call = i < timeline->count ? &timeline->calls[i] : NULL;
+		const struct timeline_call *cause = timeline_find(timeline, call != NULL ? call->cause : last_ended);
+		msec from = cause != NULL ? timeline_call_end(timeline, cause) : begun;
+		msec to = call != NULL ? call->called_ms : timeline->end_ms;
+		if (to > from && (call != NULL ? i == 0 || call->cause != call[-1].cause : !open))
+			total += to - from;
+		open = open || (call != NULL && timeline_call_end(timeline, call) == timeline->end_ms);
+	}
+	return total;
+}
+
 int timeline_mark_critical_path(struct timeline_source source, struct timeline *timeline)
 {
 	struct causes causes = {timeline, 0};
@@ -204,6 +222,7 @@ int timeline_mark_critical_path(struct timeline_source source, struct timeline *
 	for (struct timeline_call *call = timeline_find(timeline, causes.last_ended); call != NULL && !call->critical;
 	     call = timeline_find(timeline, call->cause))
 		call->critical = true;
+	timeline->between_ms = time_between_calls(timeline, causes.last_ended);
 	return code;
 }
 

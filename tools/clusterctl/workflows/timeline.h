@@ -30,6 +30,7 @@ struct timeline {
 	const char *reason, *waiting; /* why a workflow function waits for a worker */
 	msec started_ms, finished_ms, due_ms;
 	msec end_ms;                 /* finished_ms, or else the present */
+	msec between_ms;             /* waited to be continued, mostly for a worker; set with the critical path */
 	struct timeline_call *calls; /* ordered by ref */
 	size_t count;
 	size_t capacity;

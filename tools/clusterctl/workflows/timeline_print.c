@@ -93,7 +93,7 @@ static void print_summary(const struct timeline *timeline)
 	struct buffer text = BUFFER_EMPTY;
 	struct json_writer json = {.out = &text};
 	char duration[DURATION_TEXT_SIZE];
-	msec waited = 0;
+	msec waited = timeline->between_ms;
 	msec ran = 0;
 	for (size_t i = 0; i < timeline->count; i++) {
 		waited += timeline_wait_ms(timeline, &timeline->calls[i]);
@@ -111,6 +111,8 @@ static void print_summary(const struct timeline *timeline)
 	json_write_string(&json, "elapsed", duration_text(timeline->end_ms - timeline->started_ms, duration));
 	json_write_uint(&json, "calls", timeline->count);
 	json_write_string(&json, "total wait", duration_text(waited, duration));
+	if (timeline->between_ms > 0)
+		json_write_string(&json, "between calls", duration_text(timeline->between_ms, duration));
 	json_write_string(&json, "total run", duration_text(ran, duration));
 	json_end_object(&json);
 	output_object(OUTPUT_TABLE, buffer_slice(&text), stdout);
@@ -192,6 +194,7 @@ static void print_json(const struct timeline *timeline)
 	json_write_int(&json, "started_ms", timeline->started_ms);
 	timeline_write_time(&json, "finished_ms", timeline->finished_ms);
 	json_write_int(&json, "elapsed_ms", timeline->end_ms - timeline->started_ms);
+	json_write_int(&json, "between_calls_ms", timeline->between_ms);
 	write_wait(&json, timeline->reason, timeline->waiting);
 	json_begin_array(&json, "calls");
 	for (size_t i = 0; i < timeline->count; i++)
