@@ -2,9 +2,11 @@
 groups:
   - name: clusterd
     rules:
-      # One alert for each line of `clusterctl problems`. It has the labels kind, subject and severity.
+      # One alert for each line of `clusterctl problems` that is not acknowledged. It has the labels kind, subject and severity.
       - alert: ClusterdProblem
-        expr: max by (job, kind, subject, severity) (clusterd_problem_start_time_seconds)
+        expr: >
+          max by (job, kind, subject, severity) (clusterd_problem_start_time_seconds)
+          unless max by (job, kind, subject, severity) (clusterd_problem_acknowledged_until_seconds) > time()
         annotations:
           summary: "{{ $labels.kind }}: {{ $labels.subject }}. `clusterctl problems` has the cause and a remedy."
 

@@ -11,8 +11,18 @@ enum node_fault {
 	FAULT_SNAPSHOT_OVERDUE = 32,
 	FAULT_LOGS_STUCK = 64,    /* the receiver of forwarded logs takes nothing */
 	FAULT_LOGS_DROPPED = 128, /* output was recently deleted before it was forwarded */
+	/* Of a file system other than the data directory's. KEY_FAULT_DISK says which one, and what is wrong with it. */
+	FAULT_OTHER_DISK_LOW = 256,
+	FAULT_OTHER_DISK_FULL = 512,
+	FAULT_DAMAGED = 1024,  /* it has stopped, because its log or catalog is damaged */
+	FAULT_REPAIRED = 2048, /* it has the directory `damaged`, which a repair leaves */
 };
 
 #define DISK_LOW_MIB 1024
+
+/* Keys of gossip with a few words about a fault. They are empty or absent without one. */
+#define KEY_FAULT_DISK "disk-fault"
+#define KEY_FAULT_NETWORK "net-fault"
+#define FAULT_DETAIL_MAX 130 /* bytes, since all that a node says of itself must fit in a datagram */
 
 #endif

@@ -19,6 +19,8 @@ struct problem_row {
 	msec ended_ms;          /* 0: it lasts */
 	bool announced;         /* a notice has told of its beginning */
 	bool deleted;           /* in a change: the row is to be deleted */
+	msec announced_ms;      /* when a notice last told of it; 0: not known. Neither of these is in the log. */
+	msec acknowledged_until_ms;
 };
 
 #endif

@@ -17,6 +17,7 @@
 #include "catalog/schema7/files.h"
 #include "catalog/schema7/images.h"
 #include "catalog/schema7/links.h"
+#include "catalog/schema7/problems.h"
 #include "catalog/schema7/projects.h"
 
 #include <assert.h>
@@ -438,6 +439,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	SCHEMA_6_EXPIRED_JOBS SCHEMA_6_BUILDS SCHEMA_6_NETWORKS SCHEMA_6_ROUTES,
 
 	/* 7. Nothing new is written until the cluster uses state machine version 6. */
+	SCHEMA_7_PROBLEMS
 	SCHEMA_7_BUILDS SCHEMA_7_FILES SCHEMA_7_IMAGES SCHEMA_7_LINKS SCHEMA_7_PROJECTS,
 };
 

@@ -227,9 +227,9 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_JOBS_OPEN] = "SELECT " JOB_COLUMNS " FROM job WHERE finished_ms IS NULL ORDER BY id",
 	/* Of the oldest, those whose allocations are gone: not one after another until there are so many. */
 	[STATEMENT_JOBS_EXPIRE] = "DELETE FROM job WHERE id IN (SELECT id FROM (SELECT id FROM job INDEXED BY job_finished"
-				  " WHERE finished_ms < ?1 ORDER BY finished_ms, id LIMIT ?2) AS old"
+				  " WHERE finished_ms < ?1" JOB_IS_NOT_KEPT " ORDER BY finished_ms, id LIMIT ?2) AS old"
 				  " WHERE NOT EXISTS (SELECT 1 FROM allocation WHERE job = old.id))",
-	[STATEMENT_JOB_EXPIRED] = "SELECT 1 FROM job INDEXED BY job_finished WHERE finished_ms < ?1 LIMIT 1",
+	[STATEMENT_JOB_EXPIRED] = "SELECT 1 FROM job INDEXED BY job_finished WHERE finished_ms < ?1" JOB_IS_NOT_KEPT " LIMIT 1",
 	[STATEMENT_ALLOCATION_PUT] = "INSERT OR REPLACE INTO allocation (" ALLOCATION_COLUMNS ") VALUES (?1, ?2, ?3, ?4, ?5, ?6,"
 				     " ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18, ?19, ?20)",
 	[STATEMENT_ALLOCATIONS_OPEN] = "SELECT " ALLOCATION_COLUMNS " FROM allocation WHERE finished_ms IS NULL ORDER BY id",

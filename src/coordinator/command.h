@@ -349,6 +349,7 @@ struct command {
 			const struct problem_row *rows;
 			size_t count;
 			struct slice workflow, args; /* of a notice; empty: there is none */
+			msec acknowledged_until_ms;  /* not 0: it only acknowledges the problem of its one row */
 		} problems;
 		struct {
 			uint64_t instance;

@@ -232,6 +232,8 @@ static void work_enqueue(struct dispatch *dispatch, struct work *work, msec now)
 	msec start_timeout = queue->process->settings.start_timeout;
 	work->since = now;
 	lane_add(dispatch, work);
+	if (work->options.urgent && queue->state == QUEUE_BLOCKED)
+		dispatch_queue_enter(dispatch, queue, QUEUE_RUNNABLE);
 	if (start_timeout != 0)
 		work_set_deadline(dispatch, work, now + start_timeout, EXPIRY_START);
 }
@@ -379,7 +381,7 @@ static struct work *lane_next(struct dispatch *dispatch, const struct lane *lane
 	for (; entry != NULL; entry = fair_queue_next(entry)) {
 		struct work *work = (struct work *)entry;
 		enum duty duty = lane->queue->process->duty;
-		struct place *place = duty == DUTY_CALL ? best_place(lane->queue, work->options.before) : duty_place(work);
+		struct place *place = duty == DUTY_CALL ? best_place(lane->queue, &work->options) : duty_place(work);
 		if (place != NULL) {
 			*ret_place = place;
 			return work;

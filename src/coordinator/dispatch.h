@@ -103,6 +103,7 @@ struct ready_options {
 	uint32_t turn;
 	const void *group;               /* see dispatch_groups.c; NULL: none */
 	bool is_new;                     /* it has just become ready, so no earlier leader has handed it out since */
+	bool urgent;                     /* it may use one slot for `exec` more than a node has */
 };
 /* A call is ready. `attempt` is the number its next attempt will have. Known ones are ignored. */
 void dispatch_ready(struct dispatch *dispatch, msec now, struct call_id call, const struct definition *process,
@@ -193,8 +194,9 @@ msec dispatch_started(const struct dispatch *dispatch, struct call_id call);
 msec dispatch_oldest_queued(const struct dispatch *dispatch);
 /* A process that calls wait for and that no place serves at all: for `status`. Empty: none. */
 struct slice dispatch_unserved(const struct dispatch *dispatch);
-/* Visits the first call of each queue that no place serves, with the length of that queue. */
-void dispatch_each_unserved(const struct dispatch *dispatch,
+/* Visits the first call of each queue that no place serves, or in which that call has waited for a free place since
+ * before `patience_from`, with the length of that queue. */
+void dispatch_each_unserved(const struct dispatch *dispatch, msec patience_from,
                             void (*each)(void *context, uint64_t instance, uint32_t ref, size_t count), void *context);
 
 #endif

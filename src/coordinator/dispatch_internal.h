@@ -155,6 +155,6 @@ bool place_serves(const struct place *place, const struct definition *process);
 /* It is of the queue's group, serves its process and can get its secrets. */
 bool place_accepts(const struct dispatch *dispatch, const struct place *place, const struct waiting *queue);
 /* The best place with free capacity, or NULL. `before` is the node where the call's last attempt failed, or NULL. */
-struct place *best_place(const struct waiting *queue, const struct place_site *before);
+struct place *best_place(const struct waiting *queue, const struct ready_options *options);
 
 #endif

@@ -106,15 +106,17 @@ static bool queue_goes_elsewhere(const struct waiting *queue, const struct place
 	return false;
 }
 
-struct place *best_place(const struct waiting *queue, const struct place_site *before)
+struct place *best_place(const struct waiting *queue, const struct ready_options *options)
 {
+	const struct place_site *before = options->before;
 	bool elsewhere = before != NULL && queue_goes_elsewhere(queue, before);
 	struct place *best = NULL;
 	struct place *again = NULL;
 	for (size_t i = 0; i < queue->place_count; i++) {
 		struct place *place = queue->places[i];
 		struct place **found = elsewhere && place->site == before ? &again : &best;
-		if (place->running < place->credit && (*found == NULL || place_is_better(place, *found)))
+		bool reserve = options->urgent && place->kind == PLACE_EXEC && place->credit > 0;
+		if (place->running < place->credit + reserve && (*found == NULL || place_is_better(place, *found)))
 			*found = place;
 	}
 	return best != NULL || site_fails(before) ? best : again;

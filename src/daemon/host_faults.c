@@ -1,10 +1,12 @@
 /* Finds what only this machine can know to be wrong with its node (base/node_faults.h). */
 #include "daemon/host_internal.h"
 
-#include "base/node_faults.h"
+#include "base/memory.h"
+#include "daemon/storage/patrol.h"
 #include "net/address.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <sys/socket.h>
 
 /* An advertised address that the machine has never had belongs to a router, and a name follows the machine. */
@@ -20,8 +22,15 @@ static bool has_lost_address(struct host *host)
 
 void host_review_faults(struct host *host)
 {
+	if (host->other_disks == NULL) {
+		char *volumes = volume_directory_of(host->config);
+		host->other_disks = other_disks_create(host->config->data_dir, volumes);
+		mem_free(volumes);
+	}
+	host->disks = other_disks_review(host->other_disks, loop_now(host->loop));
 	int64_t room = disk_free_space(host->disk);
-	unsigned faults = local_backups_faults(host->backups) | log_forwarder_faults(host->forwarder);
+	unsigned faults = host->disks.faults | local_backups_faults(host->backups) |
+	                  log_forwarder_faults(host->forwarder);
 	if (room >= 0 && room < (int64_t)DISK_LOW_MIB << 20)
 		faults |= FAULT_DISK_LOW;
 	if (has_lost_address(host))
@@ -29,4 +38,18 @@ void host_review_faults(struct host *host)
 	if (http_certificate_expires(host->http))
 		faults |= FAULT_CERTIFICATE_EXPIRES;
 	node_set_faults(host->node, faults);
+	node_set_fault_detail(host->node, KEY_FAULT_DISK, host->disks.detail);
+}
+
+void host_faults_status(const struct host *host, struct buffer *out)
+{
+	if (host->other_disks != NULL && host->disks.volume_free_bytes >= 0)
+		buffer_format(out, ",\"volume_free_bytes\":%" PRId64, host->disks.volume_free_bytes);
+}
+
+void host_announce_damage(struct host *host)
+{
+	if (host->failure.code == ERR_CORRUPT || patrol_has_condemned(host->upkeep.patrol) ||
+	    (host->failure.code != 0 && catalog_foreign_write(host->catalog)))
+		node_announce_damage(host->node);
 }

@@ -24,6 +24,7 @@
 #include "daemon/transport/network.h"
 #include "daemon/transport/policy_files.h"
 #include "executor/programs/programs.h"
+#include "daemon/storage/other_disks.h"
 #include "daemon/storage/reader.h"
 #include "daemon/storage/snapshots.h"
 #include "daemon/tidings.h"
@@ -61,6 +62,8 @@ struct host {
 	struct dns *dns; /* NULL without --dns */
 	struct router_control *router;
 	struct doctor *doctor;
+	struct other_disks *other_disks; /* NULL until the first look for faults */
+	struct disks_report disks;
 	struct zones *zones;
 	struct extensions *extensions;
 	struct node *node;
@@ -157,5 +160,7 @@ enum isolation_level host_isolation_level(const struct host *host); /* tries the
 
 /* host_faults.c */
 void host_review_faults(struct host *host);
+void host_faults_status(const struct host *host, struct buffer *out);
+void host_announce_damage(struct host *host); /* after the loop has stopped, if that was the reason */
 
 #endif

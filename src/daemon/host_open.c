@@ -270,6 +270,8 @@ void host_close(struct host *host)
 	file_keeper_destroy(host->file_keeper);
 	log_service_destroy(host->logs);
 	host->logs = NULL;
+	other_disks_destroy(host->other_disks);
+	host->other_disks = NULL;
 	doctor_destroy(host->doctor);
 	host->doctor = NULL;
 	executor_destroy(host->executor);

@@ -2,10 +2,12 @@
 #include "daemon/host_internal.h"
 
 #include "base/memory.h"
+#include "base/node_faults.h"
 
-static void on_report(void *context, const char *state)
+static void on_report(void *context, const char *state, const char *problem)
 {
 	node_set_network_state(((struct host *)context)->node, state);
+	node_set_fault_detail(((struct host *)context)->node, KEY_FAULT_NETWORK, problem);
 }
 
 void host_open_router(struct host *host)

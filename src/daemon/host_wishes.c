@@ -221,6 +221,11 @@ static void host_call_abandon(void *context, struct call_id call)
 	executor_abandon(host->executor, (struct executor_key){call.instance, call.ref, call.attempt});
 }
 
+static void host_call_expedite(void *context, struct call_id call)
+{
+	executor_expedite(((struct host *)context)->executor, (struct executor_key){call.instance, call.ref, call.attempt});
+}
+
 static void host_call_limit(void *context, struct call_id call, msec timeout, msec heartbeat)
 {
 	struct host *host = context;
@@ -318,6 +323,7 @@ static void host_status(void *context, struct buffer *out)
 	int64_t free_bytes = disk_free_space(host->disk);
 	if (free_bytes >= 0)
 		buffer_format(out, ",\"disk_free_bytes\":%" PRId64, free_bytes);
+	host_faults_status(host, out);
 	network_status(host->network, out);
 	router_control_status(host->router, out);
 	discovery_status(host->discovery, out);
@@ -432,6 +438,7 @@ const struct node_host host_wishes = {
 	.calls.start = host_call_start,
 	.calls.abandon = host_call_abandon,
 	.calls.limit = host_call_limit,
+	.calls.expedite = host_call_expedite,
 	.calls.replicate = host_replicate,
 	.calls.not_compiled = host_not_compiled,
 	.images.resolve = host_resolve_image,

@@ -37,6 +37,7 @@ static const struct status_metric status_metrics[] = {
 	{"log_bytes", "clusterd_raft_log_bytes", "The size of the Raft log on disk."},
 	{"catalog_wal_bytes", "clusterd_catalog_wal_bytes", "The size of the catalog's SQLite WAL."},
 	{"disk_free_bytes", "clusterd_disk_free_bytes", "Free space in the data directory's file system."},
+	{"volume_free_bytes", "clusterd_volume_disk_free_bytes", "Free space in the file system of the volumes."},
 	{"resident_bytes", "process_resident_memory_bytes", "Resident memory size in bytes."},
 };
 /* clang-format on */
@@ -242,6 +243,7 @@ static void write_jobs(struct buffer *out, const struct node *node)
 	static const char *const families[][2] = {
 		{"clusterd_job_tasks_desired", "Tasks that a service or system job should have."},
 		{"clusterd_job_tasks_healthy", "Tasks of a service or system job that are running and healthy."},
+		{"clusterd_job_task_failures_total", "Tasks of a service or system job that have failed."},
 		{"clusterd_job_last_run_failed", "Whether the last finished run of a periodic job failed."},
 		{"clusterd_job_last_success_timestamp_seconds", "When a run of a periodic job last completed, or 0."},
 	};
@@ -249,11 +251,11 @@ static void write_jobs(struct buffer *out, const struct node *node)
 	size_t total = node_job_metrics(node, jobs, JOBS_MAX);
 	size_t count = total < JOBS_MAX ? total : JOBS_MAX;
 	for (size_t family = 0; family < sizeof families / sizeof *families; family++) {
-		describe(out, families[family][0], "gauge", families[family][1]);
+		describe(out, families[family][0], family == 2 ? "counter" : "gauge", families[family][1]);
 		for (const struct job_metrics *job = jobs; job < jobs + count; job++) {
-			const int64_t values[] = {job->desired, job->healthy, job->last_failed,
+			const int64_t values[] = {job->desired, job->healthy, job->failures, job->last_failed,
 			                          job->last_success_ms / 1000};
-			if (job->periodic == (family >= 2))
+			if (job->periodic == (family >= 3))
 				buffer_format(out, "%s{name=\"%.*s\"} %" PRId64 "\n", families[family][0],
 				              SLICE_ARGS(job->name), values[family]);
 		}
@@ -265,6 +267,7 @@ static void write_jobs(struct buffer *out, const struct node *node)
 
 struct problem_series {
 	struct buffer *out;
+	bool of_acknowledgements;
 	size_t count;
 };
 
@@ -272,13 +275,13 @@ static void write_problem(void *context, const struct problem_row *row)
 {
 	struct problem_series *series = context;
 	struct buffer label = BUFFER_EMPTY;
-	if (row->ended_ms != 0)
+	msec time = series->of_acknowledgements ? row->acknowledged_until_ms : row->since_ms;
+	if (row->ended_ms != 0 || (series->of_acknowledgements && time == 0))
 		return;
 	char *subject = mem_format("%.*s", SLICE_ARGS(row->subject));
-	buffer_format(series->out,
-	              "clusterd_problem_start_time_seconds{kind=\"%.*s\",%s,severity=\"%.*s\"} %" PRId64 "\n",
-	              SLICE_ARGS(row->kind), format_label(&label, "subject", subject), SLICE_ARGS(row->severity),
-	              row->since_ms / 1000);
+	buffer_format(series->out, "clusterd_problem_%s_seconds{kind=\"%.*s\",%s,severity=\"%.*s\"} %" PRId64 "\n",
+	              series->of_acknowledgements ? "acknowledged_until" : "start_time", SLICE_ARGS(row->kind),
+	              format_label(&label, "subject", subject), SLICE_ARGS(row->severity), time / 1000);
 	series->count++;
 	mem_free(subject);
 	buffer_finish(&label);
@@ -287,6 +290,8 @@ static void write_problem(void *context, const struct problem_row *row)
 static void write_problems(struct buffer *out, const struct node *node)
 {
 	struct problem_series series = {.out = out};
+	describe(out, "clusterd_problem_acknowledged_until_seconds", "gauge", "Until when a problem is acknowledged.");
+	node_visit_problems(node, write_problem, &(struct problem_series){.out = out, .of_acknowledgements = true});
 	describe(out, "clusterd_problem_start_time_seconds", "gauge", "When each problem of the cluster began.");
 	if (node_visit_problems(node, write_problem, &series))
 		write_gauge(out, "clusterd_problems", "Problems of the cluster, on a server that is ready.",

@@ -55,6 +55,7 @@ struct job_metrics {
 	bool periodic;
 	uint32_t desired; /* tasks; not of a periodic job */
 	uint32_t healthy;
+	uint32_t failures;
 	bool last_failed; /* of a periodic job */
 	msec last_success_ms;
 };

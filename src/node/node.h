@@ -168,6 +168,8 @@ struct node_host {
 		void (*abandon)(void *context, struct call_id call); /* followed by node_call_stopped, perhaps at once */
 		/* After `start`: enforce these limits (node_call_renew, node_call_timed_out). NULL: the leader does. */
 		void (*limit)(void *context, struct call_id call, msec timeout, msec heartbeat);
+		/* After `start`: it may use one slot more than there are. May be NULL. */
+		void (*expedite)(void *context, struct call_id call);
 		/* Copy the files, which `source` probably has, to a majority of the voters; then node_files_replicated. NULL: no files. */
 		void (*replicate)(void *context, uint64_t token, const struct file_ids *files, uint64_t source, const uint64_t *voters,
 		                  size_t voter_count);
@@ -435,6 +437,9 @@ bool node_return_pages(struct node *node);
 int node_tag(struct node *node, const char *tags, struct error *error);
 void node_set_isolation_level(struct node *node, enum isolation_level level);
 void node_set_faults(struct node *node, unsigned faults);              /* a sum of enum node_fault */
+void node_set_fault_detail(struct node *node, const char *key, const char *text); /* a key of base/node_faults.h */
+/* The node has stopped because its data is damaged. Tells a few other members so, who pass it on. */
+void node_announce_damage(struct node *node);
 void node_set_network_obstacle(struct node *node, const char *reason); /* why it cannot run `network`; "": it can */
 void node_set_network_state(struct node *node, const char *state);     /* a few words for `node status` */
 void node_set_backups(struct node *node, const char *list); /* "SECONDS:BYTES" for each snapshot, separated by spaces */

@@ -33,6 +33,9 @@ struct look {
 	struct problem_rows stored, changes;
 	struct buffer receiver; /* the setting notice_workflow */
 	struct buffer notice;   /* the arguments of that workflow, if there is something to announce */
+	struct notice_reminders reminders;
+	bool has_more;       /* news that the notice has no room for */
+	bool refusal_is_new; /* the last notice has failed, and that is not stored yet */
 	struct catalog_failures workflow;
 	int code;
 };
@@ -55,7 +58,8 @@ static void take_failed_workflow(void *context, const struct catalog_failures *f
 {
 	struct look *look = context;
 	look->workflow = *failures;
-	if (look->code == 0 && rule_workflow_fails(failures))
+	if (look->code == 0 && rule_workflow_fails(failures) &&
+	    !slice_equal(failures->name, buffer_slice(&look->receiver)))
 		look->code = catalog_last_failed_instance(look->node->catalog, failures->name, take_failed_instance,
 		                                          look);
 }
@@ -65,7 +69,7 @@ static void prepare_notice(struct look *look, struct problem_rows *announced)
 {
 	struct buffer unused = BUFFER_EMPTY;
 	struct error why;
-	notice_write(&look->stored, &look->notice, announced);
+	look->has_more = notice_write(&look->stored, look->reminders, &look->notice, announced);
 	if (machine_accept_notice(look->node->machine, buffer_slice(&look->receiver), buffer_slice(&look->notice),
 	                          &unused, &why) == NULL) {
 		problem_add(&look->found, PROBLEM_NOTICES_FAILING, SLICE("notices"), "%s", why.text);
@@ -74,23 +78,38 @@ static void prepare_notice(struct look *look, struct problem_rows *announced)
 	buffer_finish(&unused);
 }
 
+/* The problem ends when a later notice is delivered, which may be the one that tells of it. */
+static void take_refused_notice(void *context, const struct catalog_failures *notice)
+{
+	struct look *look = context;
+	struct problem *problem = problem_add(&look->found, PROBLEM_NOTICES_FAILING, SLICE("notices"),
+	                                      "a notice was refused, and is lost: %.*s", SLICE_ARGS(notice->error));
+	problem->instance = notice->id;
+	problem->certain = look->refusal_is_new = true;
+	for (size_t i = 0; i < look->stored.count; i++)
+		look->refusal_is_new = look->refusal_is_new && !notice_row_is_failure(&look->stored.all[i]);
+}
+
 static int find_all(struct look *look)
 {
 	struct node *node = look->node;
-	msec since = node_time(node) > FAILURES_WINDOW_MS ? node_time(node) - FAILURES_WINDOW_MS : 0;
+	msec quiet = machine_settings(node->machine)->problem_quiet;
+	msec since = node_time(node) > quiet ? node_time(node) - quiet : 0;
 	cluster_find_problems(node, placing_is_connected, &look->found);
 	calls_find_problems(node, &look->found);
 	int code = jobs_find_problems(node, since, &look->found);
 	if (code == 0)
 		code = backups_find_problems(node, &look->found);
-	if (code == 0)
-		code = catalog_failed_workflows(node->catalog, since, take_failed_workflow, look);
+	if (code == 0) /* Workflows are counted by the minute. */
+		code = catalog_failed_workflows(node->catalog, since - since % 60000, take_failed_workflow, look);
+	if (code == 0 && look->receiver.size != 0)
+		code = catalog_failed_last_in_queue(node->catalog, SLICE(NOTICE_QUEUE), take_refused_notice, look);
 	return code != 0 ? code : look->code;
 }
 
 static void propose(struct node *node, const struct problem_rows *rows, struct slice workflow, struct slice args)
 {
-	struct command command = {.kind = COMMAND_PROBLEMS, .problems = {rows->all, rows->count, workflow, args}};
+	struct command command = {.kind = COMMAND_PROBLEMS, .problems = {rows->all, rows->count, workflow, args, 0}};
 	node_propose(node, &command, true);
 	node->problems->proposed_index = raft_last_index(node->raft);
 }
@@ -103,21 +122,25 @@ static int decide(struct look *look, msec now)
 	struct problem_rows announced = {0};
 	const struct tracker_moment moment = {now, node_time(node), machine_settings(node->machine)->problem_after,
 	                                      look->receiver.size != 0};
-	bool has_news = moment.notices && notice_is_wanted(&look->stored);
+	msec patience = HELD_NEWS_FACTOR * (moment.after > 1000 ? moment.after : 1000);
+	if (machine_version(node->machine) >= FEATURE_LASTING_PROBLEMS)
+		look->reminders = (struct notice_reminders){moment.wall,
+		                                            machine_settings(node->machine)->problem_repeat, patience};
+	bool has_news = moment.notices && notice_is_wanted(&look->stored, look->reminders);
 	uint64_t undelivered = 0;
 	int code = has_news ? catalog_queue_first(node->catalog, SLICE(NOTICE_QUEUE), &undelivered) : 0;
 	watch->news_since = has_news ? msec_earlier(watch->news_since, now) : MSEC_NEVER;
 	if (has_news)
 		prepare_notice(look, &announced);
-	if (undelivered != 0 &&
-	    now - watch->news_since > HELD_NEWS_FACTOR * (moment.after > 1000 ? moment.after : 1000))
+	if (undelivered != 0 && now - watch->news_since > patience)
 		problem_add(&look->found, PROBLEM_NOTICES_FAILING, SLICE("notices"),
 		            "notices wait for workflow %" PRIu64 ", the previous one, to finish", undelivered)
 			->instance = undelivered;
 	tracker_step(&watch->tracker, moment, &look->found, &look->stored, &look->changes);
-	if (code == 0 && look->notice.size != 0 && undelivered == 0 && now - watch->news_since >= moment.after / 3) {
+	if (code == 0 && look->notice.size != 0 && undelivered == 0 && !look->refusal_is_new &&
+	    now - watch->news_since >= moment.after / 3) {
 		propose(node, &announced, buffer_slice(&look->receiver), buffer_slice(&look->notice));
-		watch->news_since = MSEC_NEVER;
+		watch->news_since = look->has_more ? now - moment.after / 3 : MSEC_NEVER;
 	} else if (code == 0 && look->changes.count != 0) {
 		propose(node, &look->changes, SLICE(""), SLICE(""));
 	}

@@ -63,6 +63,7 @@ static const struct request_type types[] = {
 	[BODY(CANCEL)]           = {"cancel",         REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(RETRY)]            = {"retry",          REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(FORK)]             = {"fork",           REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(ACKNOWLEDGE_PROBLEM)] = {"acknowledge_problem", REQUEST_WRITE, ROUTE_LEADER, never,        PERMISSION_WRITE},
 	[BODY(SET_QUEUE_LIMIT)]  = {"set_queue_limit", REQUEST_WRITE,  ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(FIND_WAITING)]     = {"find_waiting",   REQUEST_READ,    ROUTE_LEADER,     never,          PERMISSION_READ},
 	[BODY(MOVE_INSTANCE)]    = {"move_instance",  REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},

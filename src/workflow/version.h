@@ -107,6 +107,7 @@ enum {
 	FEATURE_FILE_LINKS = 6,    /* symbolic links among the attachments */
 	FEATURE_FIRST_BUILD = 6,   /* an instance stays on the build that it began on */
 	FEATURE_KNOWN_IMAGES = 6,  /* the cluster remembers the configuration of each digest */
+	FEATURE_LASTING_PROBLEMS = 6, /* they outlast `retention`, are repeated, and can be acknowledged */
 	FEATURE_LINK_OWNERS = 6,   /* a link belongs to one cluster, and records its issuer */
 	FEATURE_PRIVATE_FILES = 6, /* uploads that are not in the table `file`, and that `read` cannot download */
 	FEATURE_PLAIN_TASKS = 6,   /* steps that can be started, many starts in one command, and debouncing */

@@ -692,6 +692,7 @@ class Api(NodeTest):
         in_test_code |= {"listBuilds", "moveInstance"}  # test_worker_jobs.py
         in_test_code |= {"correctBuild"}  # test_builds.py
         in_test_code |= {"readLogs"}  # test_logs.py
+        in_test_code |= {"acknowledgeProblem"}  # problems/notices.py
         in_test_services = {"discoverRoutes", "discoverTargets", "listTasks"}
         self.assertEqual(documented - harness.succeeded - in_test_code - in_test_services, {"removeMember"})
 

@@ -19,6 +19,8 @@ process Two() -> Number
 workflow Both() -> [Number] { [One(), Two()] }
 workflow Shout() -> Number { fail "<!channel> & \\"quotes\\"" }
 workflow Tell(notice: Json) -> Json { notice }
+process Hang() -> () { exec = ["sleep", "600"] }
+workflow Hog() -> () { Hang() }
 """
 
 
@@ -41,7 +43,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
-        status = self.server.status
+        status = 200 if self.path.endswith("/beat") else self.server.status
+        if body.startswith("{") and (len(json.loads(body)["text"]) > 2000 or "] job_failed poison" in body):
+            status = 400
         if status == 200:
             self.server.accepted.append((self.path, self.headers.get_content_type(), body))
         self.send_response(status)
@@ -91,6 +95,66 @@ class Notices(NodeTest):
             self.assertEqual([name for name in sum(receiver.told(part), []) if name in ("One", "Two")], ["One", "Two"])
         for path in self.root.rglob("*"):
             self.assertFalse(path.is_file() and TOKEN.encode() in path.read_bytes(), path)
+
+    def test_a_busy_cluster_and_a_choosy_receiver(self) -> None:
+        node = self.start("busy", "--exec-slots", "1")
+        node.await_ready()
+        receiver = self.prepare(node, "0s")
+        run(node, "notices", "enable", "--url-secret", "hook")
+        hogs = [run(node, "workflow", "start", "Hog") for _ in range(2)]
+        until(lambda: node.get("/v1/status")["calls_running"] == 1)
+        self.assertEqual(run(node, "notices", "test"), "The notice was delivered.")
+
+        def fail(*names: str) -> None:
+            command = json.dumps(["sh", "-c", f"echo '{'<' * 100}' >&2; exit 1"])
+            node.post("/v1/jobs", "\n".join(f"job {name} {{ retries = 0  exec = {command} }}" for name in names))
+
+        def told(part: str = "began") -> list[str]:
+            return sum(receiver.told(part), [])
+
+        names = [f"import_{i}" for i in range(8)]
+        fail(*names)
+        until(lambda: set(names) <= set(told()))
+        fail("poison")
+        until(lambda: "notices" in told("ended"))
+        self.assertRegex("".join(receiver.bodies("hook")), "a notice was refused.*status 400")
+        self.assertEqual(node.sql("SELECT count(*) FROM pi_call WHERE process = 'Hang' AND state = 'running'"), [[1]])
+        for name in ["poison", *names]:
+            node.post("/v1/jobs", f'job {name} {{ exec = ["true"] }}')
+        for hog in hogs:
+            run(node, "workflow", "terminate", hog)
+        until(lambda: not listed(node))
+
+        # A receiver that refuses everything silences the heartbeat.
+        run(node, "heartbeat", "enable", "--url-secret", "beat", "--schedule", "@every 1s")
+        until(lambda: receiver.bodies("beat"))
+        receiver.status = 404
+        node.post("/v1/jobs", 'job db { type = service  retries = 0  exec = ["false"] }')
+        until(lambda: ("service_failed", "db") in listed(node) and "suspended" in run(node, "notices", "status"))
+        beat = "FROM job WHERE name = 'clusterd_heartbeat' AND parent IS NULL"
+        until(lambda: node.sql(f"SELECT 1 {beat} AND next_ms < strftime('%s') * 1000 - 2000"))
+        receiver.status = 200
+        beats = len(receiver.bodies("beat"))
+        run(node, "notices", "resend")
+        until(lambda: "db" in told() and len(receiver.bodies("beat")) > beats + 1)
+        run(node, "heartbeat", "disable")
+
+        # The failed service is repeated until it is acknowledged, and outlasts the other jobs.
+        run(node, "setting", "set", "problem_repeat", "1s")
+        until(lambda: "[still critical] service_failed db" in receiver.bodies("hook")[-1])
+        until(lambda: list(listed(node)) == [("service_failed", "db")])
+        self.assertIn("no problem service_failed web", node.ctl("problems", "acknowledge", "service_failed", "web").stderr)
+        self.assertEqual(node.ctl("problems", "--check").returncode, 1)
+        run(node, "problems", "acknowledge", "service_failed", "db", "--for", "1h")
+        self.assertIn("acknowledged until", run(node, "problems", "--check"))
+        self.assertIn("_acknowledged_until_seconds{kind=\"service_failed\"", node.request("GET", "/metrics").body.decode())
+        run(node, "setting", "set", "problem_quiet", "1s")
+        run(node, "setting", "set", "retention", "1s")
+        until(lambda: node.sql("SELECT name FROM job") == [["db"]], 90)
+        node.post("/v1/problems/acknowledge", {"kind": "service_failed", "subject": "db", "duration": "0s"})
+        self.assertEqual(node.ctl("problems", "--check").returncode, 1)
+        run(node, "job", "stop", "db")
+        until(lambda: "db" in told("ended") and not node.sql("SELECT 1 FROM job"), 90)
 
     def test_receivers(self) -> None:
         node = self.start("alone")

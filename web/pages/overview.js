@@ -132,7 +132,7 @@ function addressOf({ kind, subject, instance, job }) {
 
 /** @param {Row} problem */
 function problemRow(problem) {
-  const { kind, subject, severity, cause, remedy, since_ms: since } = problem;
+  const { kind, subject, severity, cause, remedy, since_ms: since, acknowledged_until_ms: until } = problem;
   const address = addressOf(problem);
   const tone = severity === "critical" ? "bad" : "waiting";
   return h(
@@ -146,6 +146,7 @@ function problemRow(problem) {
       muted(capitalize(cause)),
       muted(remedy),
       since && muted(`For ${duration(Math.max(now() - since, 0))}`),
+      until > now() && muted(`Acknowledged for another ${duration(until - now())}`),
     ),
   );
 }

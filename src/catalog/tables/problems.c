@@ -3,7 +3,7 @@
 
 #include "catalog/statement.h"
 
-int catalog_problem_change(struct catalog *catalog, const struct problem_row *row)
+int catalog_problem_change(struct catalog *catalog, const struct problem_row *row, bool keeps_job)
 {
 	sqlite3_stmt *statement;
 	int result = statement_get(catalog, row->deleted ? STATEMENT_PROBLEM_DELETE : STATEMENT_PROBLEM_PUT,
@@ -21,8 +21,23 @@ int catalog_problem_change(struct catalog *catalog, const struct problem_row *ro
 		bind_id(statement, 8, row->job);
 		bind_time(statement, 9, row->ended_ms);
 		bind_number(statement, 10, row->announced);
+		bind_time(statement, 11, row->announced_ms);
+		bind_id(statement, 12, keeps_job ? row->job : 0);
 	}
 	return statement_run(catalog, statement);
+}
+
+int catalog_problem_acknowledge(struct catalog *catalog, struct slice kind, struct slice subject, msec until)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_PROBLEM_ACKNOWLEDGE, &statement);
+	if (result != 0)
+		return result;
+	bind_name(statement, 1, kind);
+	bind_name(statement, 2, subject);
+	bind_time(statement, 3, until);
+	result = statement_run(catalog, statement);
+	return result != 0 ? result : sqlite3_changes(catalog->database) > 0;
 }
 
 int catalog_problems(struct catalog *catalog, void (*each)(void *context, const struct problem_row *row), void *context)
@@ -43,6 +58,8 @@ int catalog_problems(struct catalog *catalog, void (*each)(void *context, const 
 			.job = column_number(statement, 7),
 			.ended_ms = (msec)column_number(statement, 8),
 			.announced = column_number(statement, 9) != 0,
+			.announced_ms = (msec)column_number(statement, 10),
+			.acknowledged_until_ms = (msec)column_number(statement, 11),
 		};
 		each(context, &row);
 	}
@@ -112,6 +129,50 @@ int catalog_last_failed_instance(struct catalog *catalog, struct slice workflow,
 int catalog_failed_jobs(struct catalog *catalog, msec since, catalog_failures_visitor *each, void *context)
 {
 	return visit_failures(catalog, STATEMENT_FAILED_JOBS, (uint64_t)since, SLICE(""), each, context);
+}
+
+int catalog_failed_services(struct catalog *catalog, catalog_failures_visitor *each, void *context)
+{
+	return visit_failures(catalog, STATEMENT_FAILED_SERVICES, 0, SLICE(""), each, context);
+}
+
+int catalog_blocked_projects(struct catalog *catalog, catalog_failures_visitor *each, void *context)
+{
+	return visit_failures(catalog, STATEMENT_BLOCKED_PROJECTS, 0, SLICE(""), each, context);
+}
+
+int catalog_failed_service_stop(struct catalog *catalog, uint64_t job)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_FAILED_SERVICE_STOP, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, job);
+	return statement_run(catalog, statement);
+}
+
+int catalog_failed_last_in_queue(struct catalog *catalog, struct slice queue, catalog_failures_visitor *each,
+                                 void *context)
+{
+	return visit_failures(catalog, STATEMENT_FAILED_LAST_IN_QUEUE, 0, queue, each, context);
+}
+
+int catalog_crashes(struct catalog *catalog, uint64_t job, msec since, msec ret_times[CRASHES_COUNTED],
+                    struct buffer *last)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_CRASHES, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, job);
+	bind_number(statement, 2, (uint64_t)since);
+	for (size_t i = 0; i < CRASHES_COUNTED && (result = statement_row(catalog, statement)) == 1; i++) {
+		ret_times[i] = (msec)column_number(statement, 0);
+		if (i == 0)
+			buffer_append_slice(last, column_text(statement, 1));
+	}
+	statement_end(statement);
+	return result < 0 ? result : 0;
 }
 
 int catalog_failed_last_run(struct catalog *catalog, uint64_t job, catalog_failures_visitor *each, void *context)

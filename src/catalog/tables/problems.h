@@ -6,10 +6,16 @@
 #include "base/problem_row.h"
 
 #define NOTICE_WORKFLOW_SETTING "notice_workflow"
+/* A condition on the table job, for the statements that expire its rows. */
+#define JOB_IS_NOT_KEPT " AND id NOT IN (SELECT kept_job FROM problem_record WHERE kept_job IS NOT NULL)"
 
 /* clang-format off */
 #define PROBLEM_STATEMENTS(X) \
-	X(STATEMENT_PROBLEM_PUT, "INSERT OR REPLACE INTO problem_record VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)") \
+	X(STATEMENT_PROBLEM_PUT, "INSERT INTO problem_record VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, NULL, ?12)" \
+	  " ON CONFLICT DO UPDATE SET severity = ?3, cause = ?4, remedy = ?5, since_ms = ?6, instance = ?7, job = ?8," \
+	  " ended_ms = ?9, announced = ?10, announced_ms = coalesce(?11, announced_ms), kept_job = ?12") \
+	X(STATEMENT_PROBLEM_ACKNOWLEDGE, "UPDATE problem_record SET acknowledged_until_ms = ?3" \
+	  " WHERE kind = ?1 AND subject = ?2 AND ended_ms IS NULL") \
 	X(STATEMENT_PROBLEM_DELETE, "DELETE FROM problem_record WHERE kind = ?1 AND subject = ?2") \
 	X(STATEMENT_PROBLEMS, "SELECT * FROM problem_record ORDER BY kind, subject") \
 	X(STATEMENT_PROBLEMS_UNANNOUNCE, "UPDATE problem_record SET announced = 0 WHERE ended_ms IS NULL") \
@@ -24,9 +30,24 @@
 	  " WHERE process = ?2 AND (state = 'failed' OR state = 'stuck') ORDER BY id DESC LIMIT 1") \
 	X(STATEMENT_FAILED_JOBS, "SELECT * FROM (SELECT name, max(id) AS last, substr(error, 1, 1000), count(*), 0, 0" \
 	  "  FROM job INDEXED BY job_failed" \
-	  "  WHERE state = 'failed' AND parent IS NULL AND instance IS NULL AND finished_ms >= ?1 GROUP BY name) AS f" \
+	  "  WHERE state = 'failed' AND parent IS NULL AND instance IS NULL AND finished_ms >= ?1 AND type = 'batch'" \
+	  "  GROUP BY name) AS f" \
 	  " WHERE NOT EXISTS (SELECT 1 FROM job WHERE name = f.name AND parent IS NULL AND id > f.last" \
 	  "  AND (state = 'completed' OR type <> 'batch')) ORDER BY 1") \
+	X(STATEMENT_FAILED_SERVICES, "SELECT name, id, substr(error, 1, 1000), 1, 0, 0 FROM job AS f" \
+	  " INDEXED BY job_failed_service WHERE state = 'failed' AND parent IS NULL AND type <> 'batch' AND id > ?1" \
+	  " AND NOT EXISTS (SELECT 1 FROM job WHERE name = f.name AND parent IS NULL AND id > f.id)" \
+	  " AND NOT EXISTS (SELECT 1 FROM expired_job WHERE name = f.name AND id > f.id) ORDER BY 1") \
+	X(STATEMENT_FAILED_SERVICE_STOP, "UPDATE job SET state = 'stopped'" \
+	  " WHERE id = ?1 AND state = 'failed' AND parent IS NULL AND type <> 'batch'") \
+	X(STATEMENT_BLOCKED_PROJECTS, "SELECT project, ?1, min(service || ': ' || coalesce(reason, '')), count(*), 0, 0" \
+	  " FROM project_service WHERE state = 'blocked' GROUP BY project ORDER BY 1") \
+	X(STATEMENT_CRASHES, "SELECT finished_ms, coalesce(substr(error, 1, 1000), 'signal ' || nullif(exit_signal, 0)," \
+	  " 'exit code ' || exit_code, '') FROM allocation INDEXED BY allocation_ended" \
+	  " WHERE job = ?1 AND finished_ms > ?2 AND state = 'failed' AND NOT backup_stop ORDER BY finished_ms DESC") \
+	X(STATEMENT_FAILED_LAST_IN_QUEUE, "SELECT process, id, substr(error, 1, 1000), 1, 0, 0 FROM (SELECT * FROM pi_instance" \
+	  " INDEXED BY pi_instance_queue WHERE queue = ?2 AND state IN ('completed', 'failed', 'stuck')" \
+	  " ORDER BY id DESC LIMIT 1) WHERE state <> 'completed'") \
 	X(STATEMENT_FAILED_LAST_RUN, "SELECT name, id, substr(error, 1, 1000), 1, 0, 0 FROM (SELECT * FROM job" \
 	  " WHERE parent = ?1 AND state IN ('completed', 'failed') ORDER BY id DESC LIMIT 1) WHERE state = 'failed'") \
 	X(STATEMENT_BACKUP_STOPS, "SELECT task FROM allocation AS a INDEXED BY allocation_ended" \
@@ -38,7 +59,10 @@
 
 struct catalog;
 
-int catalog_problem_change(struct catalog *catalog, const struct problem_row *row);
+/* It leaves the acknowledgement alone, and so `announced_ms` if that is 0. `keeps_job`: the row's job does not expire. */
+int catalog_problem_change(struct catalog *catalog, const struct problem_row *row, bool keeps_job);
+/* Returns 1, or 0 if there is no such problem. */
+int catalog_problem_acknowledge(struct catalog *catalog, struct slice kind, struct slice subject, msec until);
 int catalog_problems(struct catalog *catalog, void (*each)(void *context, const struct problem_row *row),
                      void *context);
 /* Marks all current problems as not announced. */
@@ -59,10 +83,24 @@ typedef void catalog_failures_visitor(void *context, const struct catalog_failur
 int catalog_failed_workflows(struct catalog *catalog, msec since, catalog_failures_visitor *each, void *context);
 int catalog_last_failed_instance(struct catalog *catalog, struct slice workflow, catalog_failures_visitor *each,
                                  void *context);
-/* Each job that has failed since that time, unless a later one of its name has made up for it. */
+/* Each batch job that has failed since that time, unless a later one of its name has made up for it. */
 int catalog_failed_jobs(struct catalog *catalog, msec since, catalog_failures_visitor *each, void *context);
+/* Each other job that has failed, and is the newest of its name. */
+int catalog_failed_services(struct catalog *catalog, catalog_failures_visitor *each, void *context);
+/* Changes the state of such a job to `stopped`. Other jobs are left alone. */
+int catalog_failed_service_stop(struct catalog *catalog, uint64_t job);
+/* Each project with blocked services, with their number and the reason of one. */
+int catalog_blocked_projects(struct catalog *catalog, catalog_failures_visitor *each, void *context);
+/* The last instance of the queue that has run to its end, if it has failed. */
+int catalog_failed_last_in_queue(struct catalog *catalog, struct slice queue, catalog_failures_visitor *each,
+                                 void *context);
 /* The last finished run of a periodic job, if it has failed. */
 int catalog_failed_last_run(struct catalog *catalog, uint64_t job, catalog_failures_visitor *each, void *context);
+
+#define CRASHES_COUNTED 3
+/* When the job's last tasks that failed after `since` did so, the newest first. Appends how the newest one ended. */
+int catalog_crashes(struct catalog *catalog, uint64_t job, msec since, msec ret_times[CRASHES_COUNTED],
+                    struct buffer *last);
 
 /* Each task of the job whose last finished attempt was stopped for a backup, during an active batch job named `during`. */
 int catalog_backup_stops(struct catalog *catalog, uint64_t job, struct slice during,

@@ -24,7 +24,7 @@ void rule_workflow(struct problem_list *list, const struct catalog_failures *fai
 	uint64_t failed = failures->failed - failures->retried;
 	uint64_t all = failed + failures->completed;
 	problem_add(list, PROBLEM_WORKFLOW_FAILING, failures->name,
-	            "%" PRIu64 " of %" PRIu64 " instance%s failed in the last hour: %.*s", failed, all, plural(all),
+	            "%" PRIu64 " of %" PRIu64 " instance%s failed recently: %.*s", failed, all, plural(all),
 	            SLICE_ARGS(failures->error))
 		->instance = failures->id;
 }
@@ -38,6 +38,7 @@ void rule_calls(struct problem_list *list, const struct held_calls *calls)
 		[HELD_BLOCKED] = {PROBLEM_WORKFLOW_BLOCKED, "instance", "is blocked", "are blocked"},
 		[HELD_NO_WORKER] = {PROBLEM_NO_WORKER, "call", "waits", "wait"},
 		[HELD_NO_PLACE] = {PROBLEM_STEP_UNPLACEABLE, "call", "waits", "wait"},
+		[HELD_NO_SLOT] = {PROBLEM_STEP_WAITING, "call", "waits", "wait"},
 		[HELD_FAILING] = {PROBLEM_STEP_FAILING, "call", "keeps failing", "keep failing"},
 	};
 	struct problem *problem;
@@ -60,11 +61,17 @@ static void rule_rollout(struct problem_list *list, const struct job_facts *job)
 	if (job->rolling == ROLLING_PAUSED)
 		problem_add(list, PROBLEM_ROLLOUT_PAUSED, job->name, "the canaries are healthy, and await promotion")
 			->job = job->id;
-	else if (job->rolling == ROLLING_FAILED || job->rolling == ROLLING_REVERTED)
-		problem_add(list, PROBLEM_ROLLOUT_FAILED, job->name, "the rollout failed%s: %.*s",
-		            job->rolling == ROLLING_REVERTED ? " and was reverted" : "",
-		            SLICE_ARGS(job->why_rollout_failed))
-			->job = job->id;
+	if (job->rolling != ROLLING_FAILED && job->rolling != ROLLING_REVERTED)
+		return;
+	struct problem *problem = problem_add(list, PROBLEM_ROLLOUT_FAILED, job->name, "the rollout failed%s: %.*s",
+	                                      job->rolling == ROLLING_REVERTED ? " and was reverted" : "",
+	                                      SLICE_ARGS(job->why_rollout_failed));
+	problem->job = job->id;
+	if (job->rolling == ROLLING_FAILED && job->has_previous)
+		problem_remedy(list, problem,
+		               "Run a corrected version; see `clusterctl job status %" PRIu64
+		               "`. To go back instead, run: clusterctl job revert %" PRIu64,
+		               job->id, job->id);
 }
 
 /* Tasks are expected to be missing during a rollout, which has a deadline of its own. */
@@ -88,6 +95,27 @@ static const char *in_one_line(struct problem_list *list, struct slice error)
 	for (char *at = line; (at = strchr(at, '\n')) != NULL;)
 		*at = ' ';
 	return line;
+}
+
+/* No quiet period lies between the crashes, so the problem ends only with one. */
+void rule_crashes(struct problem_list *list, const struct job_facts *job, const msec times[CRASHES_COUNTED],
+                  struct slice last, msec quiet, msec now)
+{
+	for (size_t i = 0; i < CRASHES_COUNTED; i++) {
+		if (times[i] == 0 || (i == 0 ? now : times[i - 1]) - times[i] >= quiet)
+			return;
+	}
+	problem_add(list, PROBLEM_SERVICE_CRASHING, job->name,
+	            "its tasks have failed %d times or more, most recently: %s", CRASHES_COUNTED,
+	            in_one_line(list, last))
+		->job = job->id;
+}
+
+void rule_failed_service(struct problem_list *list, const struct catalog_failures *failures)
+{
+	problem_add(list, PROBLEM_SERVICE_FAILED, failures->name, "the job has failed, and is not restarted: %s",
+	            in_one_line(list, failures->error))
+		->job = failures->id;
 }
 
 /* The jobs that `clusterctl backup` runs for a user have told that user of their failure. */
@@ -114,10 +142,15 @@ void rule_failed_run(struct problem_list *list, const struct catalog_failures *r
 void rule_backup(struct problem_list *list, uint64_t job, bool paused, msec second_due_ms, msec now)
 {
 	bool late = second_due_ms != 0 && now > second_due_ms;
-	if (paused || (late && problem_find(list, PROBLEM_BACKUP_FAILED, SLICE("repository")) == NULL))
-		problem_add(list, PROBLEM_BACKUP_OVERDUE, SLICE("repository"), "%s",
-		            paused ? "backups are paused" : "two scheduled times have passed without a finished backup")
-			->job = job;
+	if (!paused && (!late || problem_find(list, PROBLEM_BACKUP_FAILED, SLICE("repository")) != NULL))
+		return;
+	struct problem *problem = problem_add(list, PROBLEM_BACKUP_OVERDUE, SLICE("repository"), "%s",
+	                                      paused ? "backups are paused"
+	                                             : "two scheduled times have passed without a finished backup");
+	problem->job = job;
+	if (paused)
+		problem_remedy(list, problem,
+		               "Unless another cluster uses the repository, run: clusterctl backup resume");
 }
 
 /* --- nodes --- */
@@ -139,13 +172,33 @@ static void rule_snapshots_and_logs(struct problem_list *list, const struct node
 		            "within the last ten minutes, output was deleted before it could be forwarded");
 }
 
+static void rule_disks(struct problem_list *list, const struct node_facts *node)
+{
+	struct slice other = node->disk_fault.size != 0 ? node->disk_fault : SLICE("a disk of the node lacks room");
+	if (node->refuses)
+		problem_add(list, PROBLEM_DISK_FULL, node->name,
+		            "the node rejects new work, because its disk is full or another program holds its catalog");
+	else if (node->faults & FAULT_DISK_LOW)
+		problem_add(list, PROBLEM_DISK_LOW, node->name, "less than %d MiB are free for the data directory",
+		            DISK_LOW_MIB);
+	if (node->faults & (FAULT_OTHER_DISK_LOW | FAULT_OTHER_DISK_FULL))
+		problem_add(list, node->faults & FAULT_OTHER_DISK_FULL ? PROBLEM_DISK_FULL : PROBLEM_DISK_LOW,
+		            node->name, "%.*s", SLICE_ARGS(other));
+	if (node->sync_ms > 0)
+		problem_add(list, PROBLEM_DISK_SLOW, node->name, "a sync takes about %lld ms",
+		            (long long)node->sync_ms);
+}
+
 /* What an absent node has last said of itself is out of date, except that it may explain the absence. */
 void rule_node(struct problem_list *list, const struct node_facts *node)
 {
 	if (node->faults & FAULT_ADDRESS_LOST)
 		problem_add(list, PROBLEM_ADDRESS_CHANGED, node->name,
 		            "the node advertises %.*s, which its machine no longer has", SLICE_ARGS(node->address));
-	if (!node->responds || !node->reached)
+	if (node->faults & FAULT_DAMAGED)
+		problem_add(list, PROBLEM_NODE_DAMAGED, node->name,
+		            "the node has stopped, because it found its catalog or its log damaged or changed");
+	else if ((!node->responds || !node->reached) && !node->excused)
 		problem_add(list, PROBLEM_NODE_UNREACHABLE, node->name, "%s at %.*s",
 		            node->responds ? "the node gossips, but the leader cannot connect to it"
 		                           : "the node does not respond",
@@ -153,14 +206,12 @@ void rule_node(struct problem_list *list, const struct node_facts *node)
 	if (!node->responds)
 		return;
 	rule_snapshots_and_logs(list, node);
-	if (node->refuses)
-		problem_add(list, PROBLEM_DISK_FULL, node->name,
-		            "the node rejects new work, because its disk is full or another program holds its catalog");
-	else if (node->faults & FAULT_DISK_LOW)
-		problem_add(list, PROBLEM_DISK_LOW, node->name, "less than %d MiB are free", DISK_LOW_MIB);
-	if (node->sync_ms > 0)
-		problem_add(list, PROBLEM_DISK_SLOW, node->name, "a sync takes about %lld ms",
-		            (long long)node->sync_ms);
+	rule_disks(list, node);
+	if (node->faults & FAULT_REPAIRED)
+		problem_add(list, PROBLEM_NODE_REPAIRED, node->name,
+		            "the node found damaged files, and has replaced them");
+	if (node->network_fault.size != 0)
+		problem_add(list, PROBLEM_NETWORK_FAILING, node->name, "%.*s", SLICE_ARGS(node->network_fault));
 	if (llabs(node->clock_ahead) > CLOCK_TOLERANCE_MS)
 		problem_add(list, PROBLEM_CLOCK_WRONG, node->name, "the clock is %lld s %s the other servers",
 		            (llabs(node->clock_ahead) + 500) / 1000, node->clock_ahead > 0 ? "ahead of" : "behind");

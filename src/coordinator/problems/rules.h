@@ -7,8 +7,7 @@
 #include "catalog/tables/problems.h"
 #include "coordinator/problems/list.h"
 
-#define FAILURES_WINDOW_MS 3600000 /* a failure counts for this long */
-#define FAILING_ATTEMPTS 3         /* of a step that is still being retried */
+#define FAILING_ATTEMPTS 3 /* of a step that is still being retried */
 #define CLOCK_TOLERANCE_MS 10000
 
 /* Periodic jobs of clusterctl whose failures have kinds of their own. */
@@ -21,7 +20,7 @@ void rule_workflow(struct problem_list *list, const struct catalog_failures *fai
 
 /* Calls of one name that are held up in the same way. */
 struct held_calls {
-	enum { HELD_BLOCKED, HELD_NO_WORKER, HELD_NO_PLACE, HELD_FAILING } how;
+	enum { HELD_BLOCKED, HELD_NO_WORKER, HELD_NO_PLACE, HELD_NO_SLOT, HELD_FAILING } how;
 	struct slice name;
 	size_t count;
 	uint64_t instance; /* one of them */
@@ -39,8 +38,13 @@ struct job_facts {
 	struct slice why_unplaced;
 	enum { ROLLING_NOT, ROLLING_ON, ROLLING_PAUSED, ROLLING_FAILED, ROLLING_REVERTED } rolling;
 	struct slice why_rollout_failed;
+	bool has_previous; /* a version to go back to */
 };
 void rule_job(struct problem_list *list, const struct job_facts *job);
+/* `times`: of the last crashes, the newest first; 0: there was none. */
+void rule_crashes(struct problem_list *list, const struct job_facts *job, const msec times[CRASHES_COUNTED],
+                  struct slice last, msec quiet, msec now);
+void rule_failed_service(struct problem_list *list, const struct catalog_failures *failures);
 void rule_failed_job(struct problem_list *list, const struct catalog_failures *failures);
 void rule_failed_run(struct problem_list *list, const struct catalog_failures *run);
 /* Call it after rule_failed_run. `second_due_ms` is the second scheduled time after the last success, or 0. */
@@ -51,7 +55,9 @@ struct node_facts {
 	bool responds; /* to gossip */
 	bool reached;  /* by the leader's connection */
 	bool refuses;  /* new work */
+	bool excused;  /* it was drained, and has not been away for long */
 	unsigned faults;
+	struct slice disk_fault, network_fault;
 	msec sync_ms;     /* 0: its disk is not slow */
 	msec clock_ahead; /* of most servers; 0 if that is not known */
 };

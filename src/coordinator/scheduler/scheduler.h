@@ -105,6 +105,8 @@ msec scheduler_deadline(const struct scheduler *scheduler);
 uint32_t scheduler_waiting(const struct scheduler *scheduler, uint64_t job); /* 0: all jobs together */
 /* How many tasks are due, and fit nowhere; not of a system job. */
 uint32_t scheduler_without_room(const struct scheduler *scheduler, uint64_t job);
+/* Whether they would not fit even if all batch tasks and all tasks of worker jobs ended. */
+bool scheduler_is_stuck(const struct scheduler *scheduler, uint64_t job);
 /* Whether a node lacks the system job that had it or has room for it, and can run tasks. So does one that is about to get it. */
 bool scheduler_system_is_missed(const struct scheduler *scheduler, uint64_t job);
 

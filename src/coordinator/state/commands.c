@@ -97,8 +97,6 @@ static int execute_upkeep(struct machine *machine, const struct command *command
 		return 0;
 	case COMMAND_EXPIRE:
 		return apply_expire(machine);
-	case COMMAND_PROBLEMS:
-		return apply_problems(machine, command);
 	case COMMAND_IMAGE:
 		return apply_image(machine, command);
 	case COMMAND_NODE:
@@ -114,6 +112,8 @@ static int execute_configuration(struct machine *machine, const struct command *
 	switch (command->kind) {
 	case COMMAND_QUEUE_LIMIT:
 		return apply_queue_limit(machine, command, ret_answer);
+	case COMMAND_PROBLEMS:
+		return apply_problems(machine, command, ret_answer);
 	case COMMAND_REGISTER:
 		return apply_register(machine, command, ret_answer);
 	case COMMAND_PROJECT:
@@ -168,6 +168,7 @@ int command_execute(struct machine *machine, const struct command *command, stru
 	case COMMAND_SIGNAL:
 		return apply_signal_or_warn(machine, command, ret_answer, error);
 	case COMMAND_QUEUE_LIMIT:
+	case COMMAND_PROBLEMS:
 	case COMMAND_REGISTER:
 	case COMMAND_PROJECT:
 	case COMMAND_SET_SETTING:
@@ -182,7 +183,6 @@ int command_execute(struct machine *machine, const struct command *command, stru
 	case COMMAND_COMPARE:
 	case COMMAND_CORRECT_CLOCK:
 	case COMMAND_EXPIRE:
-	case COMMAND_PROBLEMS:
 	case COMMAND_IMAGE:
 	case COMMAND_NODE:
 	case COMMAND_CONFIGURATION:

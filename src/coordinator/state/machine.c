@@ -44,6 +44,8 @@ static const struct machine_settings default_settings = {
 	.retention_count = 1000000,
 	.lost_after = 20000,
 	.problem_after = 30000,
+	.problem_quiet = 3600 * 1000,
+	.problem_repeat = 24 * 3600 * 1000,
 	.audit_retention = 365 * 24 * 3600 * 1000ll,
 	.audit_count = 100000,
 	.network_range = NETWORK_RANGE_DEFAULT,
@@ -82,6 +84,8 @@ static const struct setting_rule setting_rules[] = {
 	{SETTING(require_tls), 0, 1, false, FEATURE_ENCRYPTION}, /* a range up to 1 is true or false */
 	{SETTING(paused), 0, 1, false, FEATURE_CLUSTER_PAUSE},
 	{SETTING(allow_plaintext_peers), 0, 1, false, FEATURE_ENCRYPTION},
+	{SETTING(problem_quiet), 1000, 24 * 3600 * 1000, true, FEATURE_LASTING_PROBLEMS},
+	{SETTING(problem_repeat), 1000, 365ll * 24 * 3600 * 1000, true, FEATURE_LASTING_PROBLEMS},
 };
 
 bool setting_is_duration(const char *name)

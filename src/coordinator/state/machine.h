@@ -45,6 +45,8 @@ struct machine_settings {
 	msec audit_retention;       /* audit_retention: default 365 d; since version 3 */
 	uint64_t audit_count; /* audit_count: rows of the audit table that are kept; default 100,000; since version 3 */
 	msec problem_after; /* problem_after: how long a passing condition lasts before it is a problem; since version 5 */
+	msec problem_quiet;  /* problem_quiet: how long a failure counts; default 1 h; since version 6 */
+	msec problem_repeat; /* problem_repeat: between notices of a critical problem; default 1 d; since version 6 */
 	struct ipv4_range network_range; /* network_range: of all cluster networks; since version 5 */
 };
 

@@ -36,7 +36,7 @@
 struct router_control {
 	struct job job; /* first */
 	struct loop *loop;
-	void (*report)(void *context, const char *state);
+	void (*report)(void *context, const char *state, const char *problem);
 	void *context;
 	char *path;
 	int directory; /* -1 until it is needed */
@@ -235,7 +235,7 @@ static void report_status(struct router_control *control)
 	         : kind[0] != '\0' ? " (problem)"
 	                           : "problem");
 	if (control->report != NULL)
-		control->report(control->context, state);
+		control->report(control->context, state, buffer_string(&problem));
 	if (strcmp(buffer_string(&problem), control->logged.text) != 0) {
 		log_write(problem.size != 0 ? LOG_WARNING : LOG_INFO, "network", "%s",
 		          problem.size != 0 ? problem.data : "the problem is over");

@@ -11,12 +11,12 @@ struct router_control;
 /* The strings are copied. Addresses are IP:PORT. */
 struct router_options {
 	const char *tasks_directory;
-	const char *node;                                 /* its advertised address */
-	const char *http;                                 /* a URL; NULL: it has none */
-	const char *dns;                                  /* NULL: likewise */
-	uint16_t port;                                    /* of the tunnel; 0: the default */
-	uint32_t mtu;                                     /* of the tasks; 0: it follows the routes */
-	void (*report)(void *context, const char *state); /* from the loop; a few words, or "" without a router */
+	const char *node; /* its advertised address */
+	const char *http; /* a URL; NULL: it has none */
+	const char *dns;  /* NULL: likewise */
+	uint16_t port;    /* of the tunnel; 0: the default */
+	uint32_t mtu;     /* of the tasks; 0: it follows the routes */
+	void (*report)(void *context, const char *state, const char *problem); /* from the loop; both may be "" */
 	void *context;
 };
 

@@ -115,6 +115,11 @@ void patrol_condemn(struct patrol *patrol, const struct error *cause)
 	patrol->alarm(patrol->context, &error);
 }
 
+bool patrol_has_condemned(const struct patrol *patrol)
+{
+	return patrol->condemned;
+}
+
 struct patrol *patrol_create(struct loop *loop, struct disk *disk, const char *directory, patrol_alarm *alarm,
                              void *context)
 {

@@ -17,6 +17,7 @@ struct patrol *patrol_create(struct loop *loop, struct disk *disk, const char *d
                              void *context);
 /* Reports damage in the catalog that something else has found. The next start replaces the catalog. */
 void patrol_condemn(struct patrol *patrol, const struct error *cause);
+bool patrol_has_condemned(const struct patrol *patrol);
 /* After the disk and the catalog were closed. NULL is fine. */
 void patrol_destroy(struct patrol *patrol);
 

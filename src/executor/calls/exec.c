@@ -20,6 +20,7 @@ struct exec_call {
 	char traceparent[TRACEPARENT_SIZE + 1];
 	struct piped *child; /* NULL: waits */
 	bool placed;         /* its stored files are in its directory */
+	bool urgent;
 	struct buffer printed;
 	bool too_much;
 	char *name;              /* in the log */
@@ -253,8 +254,8 @@ static void start(struct exec_call *call)
 void exec_pump(struct executor *executor)
 {
 	struct call *call;
-	while (loop_now(executor->loop) >= executor->exec_again && executor->exec_running_count < executor->options.exec_slots
-	       && (call = TAILQ_FIRST(&executor->exec_waiting)) != NULL) {
+	while (loop_now(executor->loop) >= executor->exec_again && (call = TAILQ_FIRST(&executor->exec_waiting)) != NULL &&
+	       executor->exec_running_count < executor->options.exec_slots + exec_call_of(call)->urgent) {
 		if (executor->exec_started >= STARTS_PER_TURN) {
 			executor_turn(executor);
 			return;
@@ -265,6 +266,20 @@ void exec_pump(struct executor *executor)
 	}
 	if (executor->exec_started > 0)
 		executor_turn(executor); /* counts anew */
+}
+
+void executor_expedite(struct executor *executor, struct executor_key key)
+{
+	struct call *call = call_find(executor, key);
+	struct call *waiting = TAILQ_FIRST(&executor->exec_waiting);
+	while (waiting != NULL && waiting != call)
+		waiting = TAILQ_NEXT(waiting, waiting);
+	if (waiting == NULL)
+		return;
+	exec_call_of(call)->urgent = true;
+	TAILQ_REMOVE(&executor->exec_waiting, call, waiting);
+	TAILQ_INSERT_HEAD(&executor->exec_waiting, call, waiting);
+	exec_pump(executor);
 }
 
 void exec_placed(struct call *call)

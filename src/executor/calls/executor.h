@@ -86,6 +86,8 @@ void executor_start(struct executor *executor, struct executor_key key, const st
 /* Makes the executor enforce the time limits of a call that was started. They count only while a child has the call.
  * `heartbeat` may be 0. */
 void executor_limit(struct executor *executor, struct executor_key key, msec timeout, msec heartbeat);
+/* A call with `exec` that was started goes first, and may use one slot more than there are. */
+void executor_expedite(struct executor *executor, struct executor_key key);
 /* Cancelled or timed out: SIGTERM, after the grace SIGKILL (exec); a pool child gets {"call":…,"cancel":true} and, if it has
  * not answered within the grace, is killed when nothing else runs in it, otherwise the answer is ignored. `finished` is not
  * called for it. Unknown keys are ignored. */

@@ -41,6 +41,9 @@ static const struct request_handler handlers[] = {
 
 	/* The catalog */
 	[BODY(CORRECT_TIME)] = {.handle = request_correct_time, .frees_space = true, .audit = {"time correct", NULL}},
+	[BODY(ACKNOWLEDGE_PROBLEM)] = {.handle = request_acknowledge_problem,
+                                       .frees_space = true,
+                                       .audit = {"problems acknowledge", "subject"}},
 	[BODY(SET_SETTING)] = {.handle = request_set_setting, .frees_space = true, .audit = {"setting set", "name"}},
 	[BODY(QUERY)] = {.handle = request_query},
 	[BODY(SAVE_SNAPSHOT)] = {.handle = request_save_snapshot, .audit = {"snapshot save", NULL}},

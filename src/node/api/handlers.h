@@ -60,6 +60,7 @@ void request_catalog_watch(const struct request *request);
 void request_register(const struct request *request);
 void request_describe_image(const struct request *request);
 void request_set_setting(const struct request *request);
+void request_acknowledge_problem(const struct request *request);
 
 /* requests_replies.c */
 void request_ask_instance(const struct request *request);

@@ -119,13 +119,27 @@ static void forget(const struct request *request, const char *who)
 		request_refuse(request, ERR_NOT_FOUND, "there is no member %s", who);
 }
 
+/* It loses its seat, if it has one, and then its row. */
+static void remove_failed(const struct request *request, uint64_t id, const char *name)
+{
+	struct node *node = request->node;
+	uint64_t before = raft_last_index(node->raft);
+	if (cluster_is_seated(node, id) && !begin_change(request, RAFT_REMOVE, id, name))
+		return;
+	roster_remove(node, id);
+	if (raft_last_index(node->raft) > before)
+		request_wait(request, WAIT_CONFIGURATION, raft_last_index(node->raft), 0, 0);
+	else
+		respond_text(request, SLICE(""));
+}
+
 void request_remove(const struct request *request)
 {
 	const char *who = request->message->remove->member;
 	struct gossip_member member;
 	uint64_t forgotten = find_forgotten(request->node, who);
 	if (forgotten != 0) {
-		change(request, RAFT_REMOVE, forgotten, who);
+		remove_failed(request, forgotten, who);
 		return;
 	}
 	if (!find_gone(request->node, who, &member) && !cluster_find(request->node, who, &member)) {
@@ -139,7 +153,7 @@ void request_remove(const struct request *request)
 			member.name);
 		return;
 	}
-	change(request, RAFT_REMOVE, member.id, member.name);
+	remove_failed(request, member.id, member.name);
 }
 
 /* First there is one voter more, so that none is missed meanwhile; then the other loses its vote (roster.c), and that is the answer. */

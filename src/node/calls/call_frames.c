@@ -36,6 +36,7 @@ void frames_send_order(struct node *node, uint64_t member, const struct call_ord
 	message.normal_words = order->words == WORDS_NORMAL;
 	if (order->traceparent.size != 0)
 		message.traceparent = (char *)(uintptr_t)order->traceparent.data;
+	message.urgent = order->urgent;
 	message.started_ms = (uint64_t)order->started_ms;
 	message.lineage = (char *)(uintptr_t)node_lineage(node);
 	message.secrets = (ProtobufCBinaryData){order->secrets.size, (uint8_t *)(uintptr_t)order->secrets.data};
@@ -266,6 +267,7 @@ static void take_order(struct node *node, uint64_t member, const Clusterd__Wire_
 		.words = message->normal_words ? WORDS_NORMAL : WORDS_AS_WRITTEN,
 		.traceparent = slice_of(message->traceparent),
 		.started_ms = (msec)message->started_ms,
+		.urgent = message->urgent,
 		.secrets = {(const char *)message->secrets.data, message->secrets.len},
 	});
 	text_release(args);

@@ -16,7 +16,14 @@ struct search {
 	struct problem_list *list;
 	struct group *groups[HELD_FAILING + 1]; /* by name */
 	struct buffer why;
+	msec now;
 };
+
+bool call_is_of_notice(const struct call *call)
+{
+	struct slice queue = call->owner->queue != NULL ? text_slice(call->owner->queue) : SLICE("");
+	return slice_is(queue, NOTICE_QUEUE) || slice_is(queue, NOTICE_TEST_QUEUE);
+}
 
 /* The oldest instance stands for its group, so that the cause does not change with every look. */
 static void count_calls(struct search *search, const struct call *call, struct held_calls calls)
@@ -24,7 +31,7 @@ static void count_calls(struct search *search, const struct call *call, struct h
 	struct arena *arena = &search->list->arena;
 	struct group *group;
 	calls.instance = call->owner->id;
-	calls.of_notice = call->owner->queue != NULL && slice_is(text_slice(call->owner->queue), NOTICE_QUEUE);
+	calls.of_notice = call_is_of_notice(call);
 	if (calls.of_notice && calls.count == 1) {
 		rule_calls(search->list, &calls);
 		return;
@@ -62,12 +69,15 @@ static void take_unserved(void *context, uint64_t instance, uint32_t ref, size_t
 	if (call == NULL)
 		return;
 	buffer_clear(&search->why);
-	bool lacks_worker = strcmp(explain_unserved(search->node, call, &search->why), "no_worker") == 0;
-	count_calls(search, call,
-	            (struct held_calls){.how = lacks_worker ? HELD_NO_WORKER : HELD_NO_PLACE,
-	                                .name = name_of(call),
-	                                .count = count,
-	                                .why = buffer_slice(&search->why)});
+	struct held_calls calls = {.how = HELD_NO_SLOT, .name = name_of(call), .count = count};
+	if (dispatch_obstacle(search->node->calls->dispatch, search->now, instance, ref) != OBSTACLE_NO_PLACE)
+		buffer_append_string(&search->why, "no slot has been free for longer than problem_quiet");
+	else if (strcmp(explain_unserved(search->node, call, &search->why), "no_worker") == 0)
+		calls.how = HELD_NO_WORKER;
+	else
+		calls.how = HELD_NO_PLACE;
+	calls.why = buffer_slice(&search->why);
+	count_calls(search, call, calls);
 }
 
 /* An attempt that has been running for long is taken to be succeeding. */
@@ -104,8 +114,9 @@ static void take_troubled(struct search *search, const struct call *call)
 
 void calls_find_problems(struct node *node, struct problem_list *list)
 {
-	struct search search = {.node = node, .list = list};
-	dispatch_each_unserved(node->calls->dispatch, take_unserved, &search);
+	struct search search = {.node = node, .list = list, .now = node->host->clock.now(node->context)};
+	msec patience_from = search.now - machine_settings(node->machine)->problem_quiet;
+	dispatch_each_unserved(node->calls->dispatch, patience_from, take_unserved, &search);
 	for (const struct call *call = machine_troubled_calls(node->machine); call != NULL;
 	     call = LIST_NEXT(call, trouble_link)) {
 		if (call->kind == INSTANCE_CALL_PROCESS && call->state < CALL_DONE && !call->owner->paused &&

@@ -22,6 +22,7 @@ struct call_order {
 	struct slice traceparent; /* of the instance, with a NUL behind it; empty: none */
 	msec started_ms;          /* of the instance */
 	struct slice secrets;    /* a bundle of wire/crypto/user_secret.h; empty: none */
+	bool urgent;             /* see ready_options */
 };
 
 /* Runner to leader: what became of it. */

@@ -131,7 +131,8 @@ static void offer_attempt(struct node *node, const struct call *call, struct cal
 	struct build_route route = builds_route(node, call);
 	bool paused = route.held || call_is_paused(call) || stops_hold(node, call);
 	struct ready_options options = {sites_before(node, call), call->owner->priority, paused, cause == OFFER_REFUSED,
-	                                affinity.worker,          affinity.turn,         route.build, cause == OFFER_READY};
+	                                affinity.worker,          affinity.turn,         route.build, cause == OFFER_READY,
+	                                call_is_of_notice(call)};
 	dispatch_ready(node->calls->dispatch, node->host->clock.now(node->context), id, call->process, options);
 }
 
@@ -300,6 +301,7 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 		.words = is_trial ? WORDS_NORMAL : running_word_form(call->owner),
 		.traceparent = is_trial ? SLICE("") : running_traceparent(node->machine, call->owner),
 		.started_ms = is_trial ? 0 : call->owner->started_ms,
+		.urgent = !is_trial && call_is_of_notice(call),
 	};
 	struct buffer secrets = BUFFER_EMPTY;
 	if (process->settings.secrets.count > 0) {

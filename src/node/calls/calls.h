@@ -54,6 +54,7 @@ int node_calls_accept(struct node *node, const struct call *call, struct slice v
 void node_calls_recorded(struct node *node, const struct command *command);
 
 /* call_problems.c, on the leader */
+bool call_is_of_notice(const struct call *call); /* its instance delivers one */
 void calls_find_problems(struct node *node, struct problem_list *list);
 
 /* calls_status.c */

@@ -53,6 +53,7 @@ struct run {
 	enum word_form words;
 	struct text *secrets; /* NULL: none */
 	struct text *traceparent;
+	bool urgent;
 	uint64_t timeout_ms;
 	uint64_t heartbeat_ms;
 	msec until;

@@ -295,6 +295,20 @@ void cluster_set(struct node *node, const char *key, const char *value)
 	cluster_change(node, GOSSIP_SET, slice_of(key), slice_of(value));
 }
 
+/* The tick lies far enough ahead that the next round of updates is due. */
+void cluster_say_last(struct node *node, const char *key, const char *value)
+{
+	struct gossip_event event = event_of(node, GOSSIP_SET);
+	struct gossip_effects effects;
+	msec now = node->host->clock.now(node->context);
+	event.key = slice_of(key);
+	event.value = slice_of(value);
+	gossip_step(node->gossip, now, &event, &effects);
+	event.kind = GOSSIP_TICK;
+	gossip_step(node->gossip, now + GOSSIP_PROBE_MS, &event, &effects);
+	send_datagrams(node, &effects);
+}
+
 void cluster_doubt(struct node *node, uint64_t member)
 {
 	struct gossip_event event = event_of(node, GOSSIP_DOUBT);

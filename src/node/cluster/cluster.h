@@ -111,6 +111,7 @@ void releases_status(const struct node *node, struct buffer *out);
 /* roster.c */
 void roster_begin_term(struct node *node);
 /* Has the row of one that is dead deleted. False: it may not go, having a seat or tasks that have not ended, or there is none. */
+void roster_remove(struct node *node, uint64_t id); /* forgets a failed member, now or when its tasks have ended */
 bool roster_forget(struct node *node, uint64_t id);
 uint64_t roster_displaced(const struct node *node); /* the voter that is being replaced; 0: none */
 /* Demotes a voter whose replacement was promoted; node_on_voter_replaced follows. */

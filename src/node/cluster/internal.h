@@ -87,6 +87,11 @@ struct cluster {
 
 /* cluster.c */
 void cluster_say_left(struct node *node); /* for good: it stops when enough others have heard it */
+void cluster_say_last(struct node *node, const char *key,
+                      const char *value); /* sent at once, by a node that has stopped */
+struct node_use;
+bool cluster_has_successor(const struct node *node, const struct node_use *use); /* a live member has its name */
+bool roster_is_removed(const struct node *node, uint64_t id); /* its row goes when its tasks have ended */
 int cluster_change(struct node *node, enum gossip_event_kind kind, struct slice key,
                    struct slice value); /* GOSSIP_SET, GOSSIP_DELETE */
 /* Makes the identity durable; cluster_identified follows when it is. */

@@ -1,6 +1,7 @@
 /* Collects the facts about nodes, for coordinator/problems/rules.h, and gossips the faults of this one. */
 #include "node/cluster/internal.h"
 
+#include "base/utf8.h"
 #include "coordinator/problems/rules.h"
 #include "coordinator/state/jobs/jobs.h"
 
@@ -19,7 +20,29 @@ void node_set_faults(struct node *node, unsigned faults)
 	cluster_set(node, KEY_FAULTS, text);
 }
 
-static bool was_replaced(const struct node *node, const struct node_use *use)
+/* A text that does not fit among the node's tags is left out. */
+void node_set_fault_detail(struct node *node, const char *key, const char *text)
+{
+	struct gossip_member self;
+	struct slice known = SLICE("");
+	struct slice detail = {text, strnlen(text, FAULT_DETAIL_MAX)};
+	while (!utf8_is_text(detail))
+		detail.size--;
+	if (node->failed || !gossip_find(node->gossip, node->id, &self))
+		return;
+	gossip_value(&self, key, &known);
+	if (!slice_equal(known, detail))
+		cluster_change(node, detail.size != 0 ? GOSSIP_SET : GOSSIP_DELETE, slice_of(key), detail);
+}
+
+void node_announce_damage(struct node *node)
+{
+	char text[12];
+	snprintf(text, sizeof text, "%u", FAULT_DAMAGED);
+	cluster_say_last(node, KEY_FAULTS, text);
+}
+
+bool cluster_has_successor(const struct node *node, const struct node_use *use)
 {
 	struct gossip_member other;
 	return gossip_find_name(node->gossip, use->name, &other) && other.id != use->id && gossip_is_live(&other);
@@ -36,6 +59,11 @@ static void look_at_node(const struct node *node, const struct node_use *use, bo
 		facts.address = slice_of(member.address);
 		facts.refuses = !cluster_has_room(&member);
 		facts.faults = (unsigned)cluster_number(&member, KEY_FAULTS, UINT32_MAX);
+		gossip_value(&member, KEY_FAULT_DISK, &facts.disk_fault);
+		gossip_value(&member, KEY_FAULT_NETWORK, &facts.network_fault);
+		msec away = gossip_is_live(&member) ? 0 : node->host->clock.now(node->context) - member.since;
+		facts.excused = use->drain == DRAIN_DONE && (member.state != GOSSIP_ALIVE || !use->alive) &&
+		                away < machine_settings(node->machine)->problem_quiet;
 		facts.sync_ms = slow_disks_sync_time(&member);
 		facts.clock_ahead = cluster_is_seated(node, use->id) ? clocks_ahead_of_most(node, use->id) : 0;
 	}
@@ -45,7 +73,8 @@ static void look_at_node(const struct node *node, const struct node_use *use, bo
 void cluster_find_problems(const struct node *node, member_test *is_connected, struct problem_list *list)
 {
 	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
-		if (use->alive || (!use->left && strcmp(use->name, NODE_OF_BACKUP) != 0 && !was_replaced(node, use)))
+		if (use->alive || (!use->left && strcmp(use->name, NODE_OF_BACKUP) != 0 &&
+		                   !cluster_has_successor(node, use) && !roster_is_removed(node, use->id)))
 			look_at_node(node, use, is_connected(node, use->id), list);
 	}
 	rule_cluster(list, machine_settings(node->machine)->paused, node_time(node) - node_wall(node));

@@ -24,6 +24,7 @@ struct noted {
 	uint64_t generation;
 	uint64_t version;
 	const char *state;
+	bool removed; /* by an operator */
 	UT_hash_handle hh;
 };
 
@@ -91,6 +92,7 @@ static bool note(struct node *node, const struct gossip_member *member)
 	noted->generation = member->generation;
 	noted->version = member->version;
 	noted->state = state;
+	noted->removed = noted->removed && !gossip_is_live(member);
 	propose_row(node, member, state);
 	return true;
 }
@@ -138,17 +140,40 @@ bool roster_forget(struct node *node, uint64_t id)
 	return true;
 }
 
-/* Who is written down as alive, and was gone before all who knew it were started anew, has failed. Who has failed, and was forgotten, comes
- * back as a new one or not at all; but what people have said of it (a drain) is kept for it, unless it has left for good. */
+void roster_remove(struct node *node, uint64_t id)
+{
+	struct noted *noted = noted_find(node, id);
+	if (noted != NULL)
+		noted->removed = true;
+	roster_forget(node, id);
+}
+
+bool roster_is_removed(const struct node *node, uint64_t id)
+{
+	const struct noted *noted = noted_find(node, id);
+	return noted != NULL && noted->removed;
+}
+
+/* A node that has failed is a problem, so its row stays until it is removed or another node has its name. */
+static bool is_missed(const struct node *node, const struct catalog_node *row)
+{
+	return versions_current(node) >= FEATURE_LASTING_PROBLEMS && !slice_is(row->name, NODE_OF_BACKUP) &&
+	       !cluster_has_successor(node, machine_node(node->machine, row->id));
+}
+
+/* Who is written down as alive, and was gone before all who knew it were started anew, has failed. What people have said of a failed node
+ * (a drain) is kept for it, unless it has left for good. */
 static void judge_unknown(void *context, const struct catalog_node *row)
 {
 	struct node *node = context;
 	struct gossip_member member;
+	if (roster_is_removed(node, row->id))
+		roster_forget(node, row->id);
 	if (gossip_find(node->gossip, row->id, &member))
 		return;
 	if (slice_is(row->state, "alive"))
 		fail(node, row);
-	else if (slice_is(row->state, "left") || (row->eligible && row->drain.size == 0))
+	else if (slice_is(row->state, "left") || (row->eligible && row->drain.size == 0 && !is_missed(node, row)))
 		roster_forget(node, row->id);
 }
 

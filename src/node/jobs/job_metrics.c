@@ -19,6 +19,7 @@ void job_count_tasks(const struct node *node, const struct job *job, struct job_
 		job_count_tasks(node, child, metrics);
 	if (job_kind(job) == JOB_WORKER)
 		return;
+	metrics->failures += job->failed;
 	metrics->desired += system ? HASH_CNT(by_task, job->allocations) +
 	                                     scheduler_waiting(node->placing->scheduler, job->id)
 	                           : job->count;

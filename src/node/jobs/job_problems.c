@@ -1,6 +1,7 @@
 /* Collects the facts about jobs, for coordinator/problems/rules.h. */
 #include "node/jobs/placing_internal.h"
 
+#include "catalog/tables/jobs/job_history.h"
 #include "catalog/tables/jobs/services.h"
 #include "coordinator/problems/rules.h"
 
@@ -9,40 +10,78 @@ static void take_failed_job(void *context, const struct catalog_failures *failur
 	rule_failed_job(context, failures);
 }
 
+static void take_failed_service(void *context, const struct catalog_failures *failures)
+{
+	rule_failed_service(context, failures);
+}
+
+static void take_blocked_project(void *context, const struct catalog_failures *project)
+{
+	problem_add(context, PROBLEM_PROJECT_BLOCKED, project->name,
+	            "services that were not started or updated: %" PRIu64 "; %.*s", project->failed,
+	            SLICE_ARGS(project->error));
+}
+
 static void take_failed_run(void *context, const struct catalog_failures *run)
 {
 	rule_failed_run(context, run);
 }
 
-static int look_at_schedule(const struct node *node, const struct job *job, struct problem_list *list)
-{
-	if (job->schedule.paused)
-		return 0;
-	if (job->error != NULL)
-		problem_add(list, PROBLEM_SCHEDULE_FAILING, job->definition->name, "%s", job->error->data)->job =
-			job->id;
-	return job->failed > 0 ? catalog_failed_last_run(node->catalog, job->id, take_failed_run, list) : 0;
-}
-
-/* A success that is older than `retention` has been deleted, so the count begins no earlier. */
-static int look_at_backups(const struct node *node, const struct job *job, struct problem_list *list)
+/* The second scheduled time after `time`, or 0. */
+static msec second_time_after(const struct node *node, const struct job *job, msec time)
 {
 	const struct job_settings *settings = job->definition->job;
 	struct timetable timetable;
 	struct timetable_fault fault;
 	struct timetable_zone zone;
 	struct error unused;
+	bool known = timetable_parse(settings->schedule, &timetable, &fault) &&
+	             node_zone(node, settings->timezone, &zone, &unused) == 0;
+	for (int i = 0; i < 2 && time != 0; i++)
+		time = known ? timetable_next(&timetable, &zone, time) : 0;
+	return time;
+}
+
+/* A run that never ends keeps all later ones from starting, unless runs may overlap or replace each other. */
+static void look_at_runs(const struct node *node, const struct job *job, struct problem_list *list)
+{
+	enum job_overlap overlap = job->definition->job->overlap;
+	const struct job *run = LIST_FIRST(&job->runs);
+	if (run == NULL || overlap == JOB_OVERLAP_ALLOW || overlap == JOB_OVERLAP_REPLACE ||
+	    node_time(node) - run->submitted_ms < machine_settings(node->machine)->problem_quiet)
+		return;
+	msec second = second_time_after(node, job, run->submitted_ms);
+	if (second != 0 && second < node_time(node))
+		problem_add(list, PROBLEM_SCHEDULE_OVERDUE, job->definition->name,
+		            "two scheduled times have passed while run %" PRIu64 " has not ended", run->id)
+			->job = run->id;
+}
+
+static int look_at_schedule(const struct node *node, const struct job *job, struct problem_list *list)
+{
+	if (job->schedule.paused)
+		return 0;
+	if (job->error != NULL) {
+		struct problem *problem = problem_add(list, PROBLEM_SCHEDULE_FAILING, job->definition->name, "%s",
+		                                      job->error->data);
+		problem->job = job->id;
+		problem_remedy(list, problem, "Install the package tzdata on all servers.");
+	}
+	if (!slice_is(job->definition->name, BACKUP_JOB_NAME))
+		look_at_runs(node, job, list);
+	return job->failed > 0 ? catalog_failed_last_run(node->catalog, job->id, take_failed_run, list) : 0;
+}
+
+/* A success that is older than `retention` has been deleted, so the count begins no earlier. */
+static int look_at_backups(const struct node *node, const struct job *job, struct problem_list *list)
+{
 	bool failed;
 	msec time = 0;
 	msec kept_from = node_time(node) - machine_settings(node->machine)->retention;
 	int code = catalog_last_runs(node->catalog, job->id, &failed, &time);
 	if (time == 0)
 		time = job->completed > 0 && kept_from > job->submitted_ms ? kept_from : job->submitted_ms;
-	bool known = timetable_parse(settings->schedule, &timetable, &fault) &&
-	             node_zone(node, settings->timezone, &zone, &unused) == 0;
-	for (int i = 0; i < 2 && time != 0; i++)
-		time = known ? timetable_next(&timetable, &zone, time) : 0;
-	rule_backup(list, job->id, job->schedule.paused, time, node_time(node));
+	rule_backup(list, job->id, job->schedule.paused, second_time_after(node, job, time), node_time(node));
 	return code;
 }
 
@@ -55,7 +94,8 @@ static uint32_t count_unplaced(const struct node *node, const struct job *job)
 
 static void describe_rollout(const struct node *node, const struct rollout *rollout, struct job_facts *facts)
 {
-	bool recent = node_time(node) - rollout->finished_ms < FAILURES_WINDOW_MS;
+	bool recent = node_time(node) - rollout->finished_ms < machine_settings(node->machine)->problem_quiet;
+	facts->has_previous = rollout->previous != NULL && rollout->state == ROLLOUT_FAILED;
 	facts->why_rollout_failed = rollout->reason != NULL ? text_slice(rollout->reason) : SLICE("");
 	if (rollout->state == ROLLOUT_RUNNING)
 		facts->rolling = ROLLING_ON;
@@ -96,6 +136,23 @@ static int excuse_planned_stops(const struct node *node, const struct job *job, 
 	return catalog_backup_stops(node->catalog, job->id, SLICE(BACKUP_JOB_NAME), excuse_task, &stops);
 }
 
+/* Crashes before the end of the last rollout belong to that, or to other tasks than today's. */
+static int look_at_crashes(const struct node *node, const struct job *job, const struct job_facts *facts,
+                           struct problem_list *list)
+{
+	struct buffer last = BUFFER_EMPTY;
+	msec times[CRASHES_COUNTED] = {0};
+	msec quiet = machine_settings(node->machine)->problem_quiet;
+	msec since = node_time(node) - CRASHES_COUNTED * quiet;
+	if (job->failed < CRASHES_COUNTED || facts->rolling == ROLLING_ON || facts->rolling == ROLLING_FAILED)
+		return 0;
+	int code = catalog_crashes(node->catalog, job->id,
+	                           since > job->rollout.finished_ms ? since : job->rollout.finished_ms, times, &last);
+	rule_crashes(list, facts, times, buffer_slice(&last), quiet, node_time(node));
+	buffer_finish(&last);
+	return code;
+}
+
 static int look_at_service(const struct node *node, const struct job *job, struct problem_list *list)
 {
 	struct buffer why = BUFFER_EMPTY;
@@ -114,19 +171,40 @@ static int look_at_service(const struct node *node, const struct job *job, struc
 	describe_rollout(node, &job->rollout, &facts);
 	rule_job(list, &facts);
 	buffer_finish(&why);
-	return code;
+	return code != 0 ? code : look_at_crashes(node, job, &facts, list);
 }
 
-/* A batch job that waits for its turn on a busy cluster is no problem. One that would not start on an idle one is. */
+/* A needed job that has yet to start or to complete either does so, or has a problem of its own. */
+static bool waits_in_vain(const struct node *node, const struct job *job)
+{
+	const struct job_settings *settings = job->definition->job;
+	for (uint32_t i = 0; i < settings->need_count; i++) {
+		struct catalog_job_outcome last;
+		const struct job *needed = machine_job_named(node->machine, settings->needs[i]);
+		if (needed != NULL ? needed->started_ms == 0 || job_kind(needed) == JOB_PERIODIC
+		                   : catalog_job_newest(node->catalog, settings->needs[i], &last) != 0 || last.active)
+			return false;
+	}
+	return true;
+}
+
+/* A batch job that waits for its turn on a busy cluster is no problem. One whose turn never comes is. */
 static void look_at_batch(const struct node *node, const struct job *job, struct problem_list *list)
 {
 	struct buffer why = BUFFER_EMPTY;
 	struct error error;
 	struct job_facts facts = {.name = job->definition->name, .id = job->id};
 	facts.unplaced = count_unplaced(node, job) + homes_count_waiting(node, job);
-	if (facts.unplaced > 0 && job_explain_secrets(node, job, &why) == NULL && !homes_explain(node, job, &why) &&
-	    placing_check(node, job->definition->job, &error) != 0)
-		buffer_append_string(&why, error.text);
+	if (facts.unplaced == 0)
+		return;
+	if (job_explain_secrets(node, job, &why) == NULL && !homes_explain(node, job, &why)) {
+		if (placing_check(node, job->definition->job, &error) != 0)
+			buffer_append_string(&why, error.text);
+		else if (scheduler_is_stuck(node->placing->scheduler, job->id))
+			scheduler_explain(node->placing->scheduler, job->id, &why);
+		else if (waits_in_vain(node, job))
+			job_awaits_others(node, job, &why);
+	}
 	facts.why_unplaced = buffer_slice(&why);
 	if (why.size != 0)
 		rule_job(list, &facts);
@@ -151,6 +229,10 @@ int jobs_find_problems(struct node *node, msec since, struct problem_list *list)
 			code = look_at_backups(node, job, list);
 	}
 	table_finish(&examined);
+	if (code == 0)
+		code = catalog_failed_services(node->catalog, take_failed_service, list);
+	if (code == 0)
+		code = catalog_blocked_projects(node->catalog, take_blocked_project, list);
 	return code != 0 ? code : catalog_failed_jobs(node->catalog, since, take_failed_job, list);
 }
 

@@ -1,6 +1,8 @@
 #include "node/jobs/placing_internal.h"
 
 #include "base/memory.h"
+#include "catalog/tables/problems.h"
+#include "coordinator/problems/notice.h"
 #include "cron/timetable.h"
 #include "workflow/backup_jobs.h"
 
@@ -10,6 +12,7 @@
 
 #define LOOK_AT_LEAST_MS 20000 /* the wall's clock may be set */
 #define ZONE_RETRY_MS 1000
+#define HEARTBEAT_RETRY_MS 1000
 #define DEQUEUE_RETRY_MS 100
 
 /* What was proposed for a job, until it is applied. */
@@ -134,6 +137,20 @@ void periodic_effect(struct node *node, const struct effect *effect)
 		forget(node->placing, job->id); /* the same time is proposed again when the zone is available */
 }
 
+static void find_failing_notices(void *context, const struct problem_row *row)
+{
+	*(bool *)context |= notice_row_is_failure(row);
+}
+
+/* While notices fail, only the silence of the heartbeat can tell anybody. */
+static bool is_silenced(const struct node *node, const struct job *job)
+{
+	bool failing = false;
+	if (slice_is(job->definition->name, HEARTBEAT_JOB))
+		catalog_problems(node->catalog, find_failing_notices, &failing); /* the next write reports an error */
+	return failing;
+}
+
 void periodic_turn(struct node *node)
 {
 	struct placing *placing = node->placing;
@@ -153,6 +170,10 @@ void periodic_turn(struct node *node)
 		if (slice_is(job->definition->name, BACKUP_JOB))
 			stop_outdated_backups(node, job);
 		msec wait = job->next_ms - wall;
+		if (wait <= 0 && is_silenced(node, job)) {
+			placing->periodic_at = msec_earlier(placing->periodic_at, now + HEARTBEAT_RETRY_MS);
+			continue;
+		}
 		if (schedule_may_dequeue(job) && !dequeuing &&
 		    (job->schedule.queued != 0 || wait > 0 || job->next_ms == 0))
 			propose_dequeue(node, job);

@@ -11,6 +11,7 @@ void command_problems_encode(const struct command *command, struct arena *arena,
 	clusterd__log__problems__init(message);
 	message->workflow = to_bytes(command->problems.workflow);
 	message->args = to_bytes(command->problems.args);
+	message->acknowledged_until_ms = command->problems.acknowledged_until_ms;
 	message->n_rows = command->problems.count;
 	message->rows = arena_alloc(arena, message->n_rows * sizeof *message->rows);
 	for (size_t i = 0; i < message->n_rows; i++) {
@@ -68,6 +69,9 @@ int command_problems_decode(const Clusterd__Log__Problems *message, struct arena
 	command->problems.count = message->n_rows;
 	command->problems.workflow = to_slice(message->workflow);
 	command->problems.args = to_slice(message->args);
+	command->problems.acknowledged_until_ms = message->acknowledged_until_ms;
+	if (message->acknowledged_until_ms != 0 && message->n_rows != 1)
+		return error_set(error, ERR_CORRUPT, "a log entry has an invalid acknowledgement");
 	if (command->problems.workflow.size != 0 && json_check(command->problems.args, NULL) != 0)
 		return error_set(error, ERR_CORRUPT, "a log entry has an invalid notice");
 	return 0;

@@ -283,7 +283,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO instance_date VALUES (1, 1, 0)",
 		"INSERT INTO instance_fork VALUES (2, 1)",
 		"INSERT INTO workflow_activity VALUES (0, 'p', 1, 0, 0, 0, 0, 0, 0)",
-		"INSERT INTO problem_record VALUES ('k', 's', 'warning', 'c', 'r', 1, NULL, NULL, NULL, 0)",
+		"INSERT INTO problem_record VALUES ('k', 's', 'warning', 'c', 'r', 1, NULL, NULL, NULL, 0, NULL, NULL, NULL)",
 		"INSERT INTO network_address VALUES (1, 'task', 1, 'n', 'j')",
 		"INSERT INTO network_tunnel VALUES (1, 1, 'k')",
 		"INSERT INTO request VALUES (1, 1, 1, 'n', 1, 'pending', 0, 1, NULL, NULL, NULL, NULL, '', NULL, NULL)",

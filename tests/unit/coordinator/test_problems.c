@@ -1,5 +1,6 @@
 /* The rules for problems, their beginning and end over time, and the text of notices. */
-#include "base/json.h"
+#include "base/json_reader.h"
+#include "base/memory.h"
 #include "base/utf8.h"
 #include "coordinator/problems/notice.h"
 #include "coordinator/problems/rules.h"
@@ -64,6 +65,25 @@ static void jobs(void **state)
 	}
 }
 
+static void crashes_count_until_a_quiet_period(void **state)
+{
+	(void)state;
+	static const struct {
+		msec times[CRASHES_COUNTED], now;
+		const char *expected;
+	} cases[] = {
+		{{20, 10, 0}, 20, ""},    {{30, 20, 10}, 129, "service_crashing web;"},
+		{{30, 20, 10}, 130, ""},  {{129, 30, 20}, 200, "service_crashing web;"},
+		{{130, 30, 20}, 130, ""}, {{140, 130, 30}, 140, ""},
+	};
+	struct problem_list list = {0};
+	for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+		rule_crashes(&list, &(struct job_facts){.name = SLICE("web")}, cases[i].times, SLICE("signal 9"), 100,
+		             cases[i].now);
+		assert_found(&list, cases[i].expected);
+	}
+}
+
 static void nodes(void **state)
 {
 	(void)state;
@@ -79,6 +99,13 @@ static void nodes(void **state)
 		{{.responds = true, .reached = true, .faults = FAULT_DISK_LOW}, "disk_low a;"},
 		{{.responds = true, .reached = true, .faults = FAULT_DISK_LOW, .refuses = true}, "disk_full a;"},
 		{{.responds = true, .reached = true, .faults = FAULT_CERTIFICATE_EXPIRES}, "certificate a;"},
+		{{.excused = true}, ""},
+		{{.faults = FAULT_DAMAGED, .excused = true}, "node_damaged a;"},
+		{{.responds = true, .reached = true, .faults = FAULT_REPAIRED}, "node_repaired a;"},
+		{{.responds = true, .reached = true, .faults = FAULT_OTHER_DISK_LOW}, "disk_low a;"},
+		{{.responds = true, .reached = true, .faults = FAULT_OTHER_DISK_FULL | FAULT_DISK_LOW},
+	         "disk_low a;disk_full a;"},
+		{{.responds = true, .reached = true, .network_fault = {"mtu", 3}}, "network_failing a;"},
 	};
 	struct problem_list list = {0};
 	for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
@@ -145,6 +172,7 @@ struct world {
 	struct problem_rows table;
 	msec now;
 	bool notices;
+	struct notice_reminders reminders;
 	size_t writes;
 };
 
@@ -186,8 +214,10 @@ static void assert_notice(struct world *world, size_t began, size_t ended)
 	struct problem_rows changes = {0};
 	struct slice notice = {0};
 	struct slice part;
-	assert_true(notice_is_wanted(&world->table));
-	notice_write(&world->table, &args, &changes);
+	assert_true(notice_is_wanted(&world->table, world->reminders));
+	notice_write(&world->table, world->reminders, &args, &changes);
+	for (size_t i = 0; i < changes.count; i++)
+		changes.all[i].announced_ms = world->reminders.now;
 	assert_true(json_check(buffer_slice(&args), NULL) == 0 &&
 	            json_member(buffer_slice(&args), SLICE("notice"), &notice));
 	assert_true(json_member(notice, SLICE("began"), &part) && json_count(part) == began);
@@ -237,7 +267,7 @@ static void a_new_leader_repeats_nothing(void **state)
 	world.writes = 0;
 	pass(&world, PROBLEM_SETTLE_MS, NULL);
 	pass(&world, 2 * AFTER_MS, "cause");
-	assert_true(world.writes == 0 && !notice_is_wanted(&world.table));
+	assert_true(world.writes == 0 && !notice_is_wanted(&world.table, world.reminders));
 	pass(&world, AFTER_MS, NULL);
 	tracker_finish(&world.tracker);
 	pass(&world, AFTER_MS, NULL);
@@ -257,25 +287,76 @@ static void news_waits_for_the_next_notice(void **state)
 	assert_notice(&world, 1, 0);
 	pass(&world, AFTER_MS, NULL);
 	pass(&world, 2 * AFTER_MS, "it is back before its end was told");
-	assert_false(notice_is_wanted(&world.table));
+	assert_false(notice_is_wanted(&world.table, world.reminders));
 	finish(&world);
 }
 
-static void a_notice_is_bounded(void **state)
+static bool is_wanted_at(struct world *world, msec now)
+{
+	world->reminders.now = now;
+	return notice_is_wanted(&world->table, world->reminders);
+}
+
+static void critical_problems_are_repeated_unless_acknowledged(void **state)
+{
+	(void)state;
+	struct world world = {.notices = true, .reminders = {.now = 1000, .every = 100, .probing = 10}};
+	pass(&world, 2 * AFTER_MS, "cause");
+	assert_notice(&world, 1, 0);
+	assert_false(is_wanted_at(&world, 1099));
+	assert_true(is_wanted_at(&world, 1100));
+	assert_notice(&world, 1, 0);
+	assert_false(is_wanted_at(&world, 1199));
+	world.table.all[0].severity = SLICE("warning");
+	assert_false(is_wanted_at(&world, 1400));
+	world.table.all[0].severity = SLICE("critical");
+	world.table.all[0].acknowledged_until_ms = 1500;
+	assert_false(is_wanted_at(&world, 1499));
+	world.table.all[0].severity = SLICE("warning");
+	assert_true(is_wanted_at(&world, 1500));
+	assert_notice(&world, 1, 0);
+	assert_false(is_wanted_at(&world, 9000));
+	world.table.all[0].kind = SLICE("notices_failing");
+	assert_true(!is_wanted_at(&world, 1509) && is_wanted_at(&world, 1510));
+	finish(&world);
+}
+
+static void long_news_is_split_and_nothing_is_left_out(void **state)
 {
 	(void)state;
 	struct world world = {0};
-	char name[16];
-	for (int i = 0; i <= NOTICE_PROBLEMS_MAX; i++) {
+	struct buffer cause = BUFFER_EMPTY;
+	size_t told = 0;
+	for (int i = 0; i < 300; i++) {
+		char name[16];
 		snprintf(name, sizeof name, "n%d", i);
 		struct slice text = slice_of(name);
-		problem_rows_add(
-			&world.table,
-			&(struct problem_row){
-				.kind = text, .subject = text, .severity = text, .cause = text, .remedy = text});
+		buffer_append_string(&cause, "&é");
+		problem_rows_add(&world.table,
+		                 &(struct problem_row){text, text, text, buffer_slice(&cause), text, .job = 1});
 	}
-	assert_notice(&world, NOTICE_PROBLEMS_MAX, 0);
-	assert_notice(&world, 1, 0);
+	for (bool more = true; more;) {
+		struct buffer args = BUFFER_EMPTY;
+		struct buffer text = BUFFER_EMPTY;
+		struct problem_rows changes = {0};
+		more = notice_write(&world.table, world.reminders, &args, &changes);
+		struct slice notice = json_get(buffer_slice(&args), "notice");
+		size_t escaped = strlen(json_get_text(notice, "text", &text));
+		for (size_t i = 0; i < text.size; i++)
+			escaped += text.data[i] == '&' ? strlen("amp;") : 0;
+		assert_true(escaped <= 2000 && utf8_is_text(buffer_slice(&text)));
+		JSON_EACH (problem, json_get(notice, "began")) {
+			char *subject = mem_format(" %s: ", json_get_text(problem, "subject", &cause));
+			assert_non_null(strstr(buffer_string(&text), subject));
+			mem_free(subject);
+			told++;
+		}
+		apply(&world, &changes);
+		buffer_finish(&args);
+		buffer_finish(&text);
+	}
+	assert_true(told == 300 && !notice_is_wanted(&world.table, world.reminders));
+	buffer_finish(&cause);
 	finish(&world);
 }
 
@@ -284,6 +365,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_workflow_fails_above_a_tenth),
 		cmocka_unit_test(jobs),
+		cmocka_unit_test(crashes_count_until_a_quiet_period),
 		cmocka_unit_test(nodes),
 		cmocka_unit_test(a_failed_backup_is_not_overdue_as_well),
 		cmocka_unit_test(faults_of_snapshots_and_logs_are_problems_of_their_node),
@@ -291,7 +373,8 @@ int main(void)
 		cmocka_unit_test(a_problem_begins_late_and_outlasts_short_gaps),
 		cmocka_unit_test(a_new_leader_repeats_nothing),
 		cmocka_unit_test(news_waits_for_the_next_notice),
-		cmocka_unit_test(a_notice_is_bounded),
+		cmocka_unit_test(critical_problems_are_repeated_unless_acknowledged),
+		cmocka_unit_test(long_news_is_split_and_nothing_is_left_out),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

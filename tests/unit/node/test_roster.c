@@ -391,6 +391,19 @@ static void rows_of_those_that_nobody_knows_any_more_go(void **state)
 	node_fixture_compare(&world->fixture);
 }
 
+/* Its problem must not end by itself. */
+static void row_of_a_failed_node_stays_until_it_is_removed(void **state)
+{
+	struct placing_world *world = *state;
+	world->fixture.node->cluster->autopilot.judge_at = 0;
+	world->fixture.node->replica->machine_raised = FEATURE_LASTING_PROBLEMS;
+	note_node_as(world, 10, "agent", "{}", "failed");
+	node_fixture_pass(&world->fixture, JUDGED_MS + 60000);
+	assert_true(is_written_down(world, 10));
+	assert_int_equal(remove_member(world, "agent"), 0);
+	assert_false(is_written_down(world, 10));
+}
+
 static void dead_one_without_a_seat_is_removed_and_who_watches_hears_of_it(void **state)
 {
 	struct placing_world *world = *state;
@@ -504,6 +517,7 @@ int main(void)
 		TEST(who_has_a_vote_waits_until_it_is_taken),
 		TEST(who_leaves_stays_when_it_is_needed_after_all),
 		TEST(rows_of_those_that_nobody_knows_any_more_go),
+		TEST(row_of_a_failed_node_stays_until_it_is_removed),
 		TEST(dead_one_without_a_seat_is_removed_and_who_watches_hears_of_it),
 		TEST(changes_that_are_applied_together_are_all_answered),
 		TEST(change_that_another_leader_does_not_know_is_to_be_asked_for_again),

@@ -37,7 +37,7 @@ static void problems_come_back(void **state)
 	(void)state;
 	struct arena arena = {0};
 	struct buffer body = BUFFER_EMPTY;
-	struct problem_row row = {SLICE("k"), SLICE("s"), SLICE("v"), SLICE("c"), SLICE("r"), 1, 2, 3, 4, true, false};
+	struct problem_row row = {SLICE("k"), SLICE("s"), SLICE("v"), SLICE("c"), SLICE("r"), 1, 2, 3, 4, .announced = true};
 	struct command command = command_of(COMMAND_PROBLEMS);
 	command.problems.rows = &row;
 	command.problems.count = 1;
@@ -47,6 +47,8 @@ static void problems_come_back(void **state)
 	const struct problem_row *got = back.problems.rows;
 	assert_true(back.problems.count == 1 && slice_is(back.problems.workflow, "Tell") && slice_is(got->remedy, "r"));
 	assert_true(got->since_ms == 1 && got->instance == 2 && got->job == 3 && got->ended_ms == 4 && got->announced);
+	command.problems.acknowledged_until_ms = 5;
+	assert_int_equal(there_and_back(&command, &arena).problems.acknowledged_until_ms, 5);
 	row.cause = SLICE("\xff");
 	command_encode(&command, &arena, &body);
 	assert_int_equal(command_decode(buffer_slice(&body), &arena, &back, NULL), ERR_CORRUPT);

@@ -8,8 +8,18 @@ static const struct command_line commands[] = {
 		.usage = "",
 		.summary = "list what is wrong in the cluster, each with its cause, a remedy and its start time",
 		.example = "clusterctl problems",
-		.flags = {{"--check", NULL, NULL, "exit with 1 if there is a problem"}},
+		.flags = {{"--check", NULL, NULL, "exit with 1 if there is a problem that is not acknowledged"}},
 		.run = run_problems,
+	},
+	{
+		.words = "problems acknowledge",
+		.usage = "KIND SUBJECT",
+		.summary = "stop the reminders and alerts of a problem for a time",
+		.example = "clusterctl problems acknowledge node_unreachable c --for 3d",
+		.values_min = 2,
+		.values_max = 2,
+		.flags = {{"--for", NULL, "DURATION", "how long (default: 1d); 0s ends the acknowledgement"}},
+		.run = run_problems_acknowledge,
 	},
 	{
 		.words = "doctor",
@@ -37,6 +47,13 @@ static const struct command_line commands[] = {
 		.summary = "send a notice now, and wait until it is delivered",
 		.example = "clusterctl notices test",
 		.run = run_notices_test,
+	},
+	{
+		.words = "notices resend",
+		.usage = "",
+		.summary = "give up a notice that is not delivered, and send all current problems again",
+		.example = "clusterctl notices resend",
+		.run = run_notices_resend,
 	},
 	{
 		.words = "notices status",

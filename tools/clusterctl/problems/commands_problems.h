@@ -8,15 +8,17 @@ struct context;
 extern const struct command_topic commands_problems;
 
 int run_problems(struct context *context, const struct arguments *arguments);
+int run_problems_acknowledge(struct context *context, const struct arguments *arguments);
 int run_doctor(struct context *context, const struct arguments *arguments);
 int run_notices_enable(struct context *context, const struct arguments *arguments);
 int run_notices_disable(struct context *context, const struct arguments *arguments);
 int run_notices_status(struct context *context, const struct arguments *arguments);
+int run_notices_resend(struct context *context, const struct arguments *arguments);
 int run_notices_test(struct context *context, const struct arguments *arguments);
 int run_heartbeat_enable(struct context *context, const struct arguments *arguments);
 int run_heartbeat_disable(struct context *context, const struct arguments *arguments);
 
-/* Connects, and fails unless the cluster keeps a list of problems. Returns an exit code. */
-int need_problems(struct context *context);
+/* Connects, and fails unless the cluster keeps a list of problems. Returns an exit code. `ret_version` may be NULL. */
+int need_problems(struct context *context, long long *ret_version);
 
 #endif

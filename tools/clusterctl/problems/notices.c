@@ -1,11 +1,11 @@
-/* The commands `notices` and `heartbeat`. They only register the definitions of senders.c and change the setting
+/* The commands `notices` and `heartbeat`. They only register the definitions of apps/notices.h and change the setting
  * notice_workflow; the leader does the rest (coordinator/problems/notice.h). */
-#include "senders.h"
-
+#include "ask.h"
 #include "jobs/job_query.h"
 
-#include "base/json.h"
+#include "apps/notices.h"
 #include "coordinator/problems/notice.h"
+#include "wire/start.h"
 
 #include <string.h>
 
@@ -61,33 +61,50 @@ static int register_sender(struct context *context, struct buffer *take_text, en
 
 static int terminate(struct context *context, uint64_t instance)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Control body = CLUSTERD__WIRE__CONTROL__INIT;
-	struct reply reply;
-	body.instance = instance;
-	body.action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_TERMINATE;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_CONTROL;
-	request.control = &body;
-	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
-	if (code == 0)
-		reply_finish(&reply);
+	int code = try_ask(context,
+	                   REQUEST(control, Control, .instance = instance,
+	                           .action = CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_TERMINATE),
+	                   NULL);
 	return code == 0 || code == ERR_CONFLICT ? EXIT_DONE : report(context); /* it may just have finished */
 }
 
 /* A notice that the previous receiver has not taken would hold up all later ones. */
 static int set_receiver(struct context *context, const char *workflow)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__SetSetting body = CLUSTERD__WIRE__SET_SETTING__INIT;
 	uint64_t undelivered = 0;
-	body.name = (char *)(uintptr_t) "notice_workflow";
-	body.value = (char *)(uintptr_t)workflow;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_SET_SETTING;
-	request.set_setting = &body;
 	int code = ask_number(context, "SELECT " SQL_UNDELIVERED, NULL, &undelivered);
 	if (code == EXIT_DONE)
-		code = ask_simple(context, &request, SLICE(""));
+		code = ask(context,
+		           REQUEST(set_setting, SetSetting, .name = unconst("notice_workflow"),
+		                   .value = unconst(workflow)),
+		           NULL);
 	return code == EXIT_DONE && undelivered != 0 ? terminate(context, undelivered) : code;
+}
+
+/* Fails unless notices are enabled. Returns an exit code. */
+static int need_receiver(struct context *context, struct buffer *workflow)
+{
+	struct buffer row = BUFFER_EMPTY;
+	int code = need_problems(context, NULL);
+	if (code == EXIT_DONE && query_row(context, "SELECT " SQL_RECEIVER, NULL, 0, &row) != 0)
+		code = report(context);
+	if (code == EXIT_DONE && *row_text(&row, 0, workflow) == '\0') {
+		fputs("clusterctl: notices are not enabled\nSee: clusterctl notices enable --help\n", stderr);
+		code = EXIT_FAILED;
+	}
+	buffer_finish(&row);
+	return code;
+}
+
+int run_notices_resend(struct context *context, const struct arguments *arguments)
+{
+	struct buffer workflow = BUFFER_EMPTY;
+	(void)arguments;
+	int code = need_receiver(context, &workflow);
+	if (code == EXIT_DONE)
+		code = set_receiver(context, buffer_string(&workflow));
+	buffer_finish(&workflow);
+	return code;
 }
 
 int run_notices_enable(struct context *context, const struct arguments *arguments)
@@ -101,10 +118,10 @@ int run_notices_enable(struct context *context, const struct arguments *argument
 		return usage("--format must be json or text, and needs --url-secret");
 	if (workflow != NULL && !check_text(workflow, "--workflow"))
 		return EXIT_USAGE;
-	int code = need_problems(context);
+	int code = need_problems(context, NULL);
 	if (code == EXIT_DONE && secret != NULL && (code = need_secret(context, secret)) == EXIT_DONE) {
 		struct buffer text = BUFFER_EMPTY;
-		senders_write_webhook(secret, format != NULL && strcmp(format, "text") == 0, &text);
+		notices_write_webhook(secret, format != NULL && strcmp(format, "text") == 0, &text);
 		code = register_sender(context, &text, REGISTRATION_ONLY);
 	}
 	return code == EXIT_DONE ? set_receiver(context, secret != NULL ? WEBHOOK_WORKFLOW : workflow) : code;
@@ -113,7 +130,7 @@ int run_notices_enable(struct context *context, const struct arguments *argument
 int run_notices_disable(struct context *context, const struct arguments *arguments)
 {
 	(void)arguments;
-	int code = need_problems(context);
+	int code = need_problems(context, NULL);
 	return code == EXIT_DONE ? set_receiver(context, "") : code;
 }
 
@@ -126,13 +143,15 @@ int run_notices_status(struct context *context, const struct arguments *argument
 				  " AS undelivered_instance,"
 				  " (SELECT error FROM pi_call WHERE instance = " SQL_UNDELIVERED
 				  " AND error IS NOT NULL) AS error,"
-				  " iif(" SQL_HEARTBEAT ", 'enabled', 'disabled') AS heartbeat,"
+				  " CASE WHEN " SQL_HEARTBEAT " IS NULL THEN 'disabled' WHEN EXISTS"
+				  " (SELECT 1 FROM problem WHERE kind = 'notices_failing') THEN 'suspended'"
+				  " ELSE 'enabled' END AS heartbeat,"
 				  " (SELECT finished_ms FROM job WHERE parent = " SQL_HEARTBEAT
 				  " AND state = 'completed'"
 				  "  ORDER BY id DESC LIMIT 1) AS heartbeat_ms";
 	struct reply reply;
 	(void)arguments;
-	int code = need_problems(context);
+	int code = need_problems(context, NULL);
 	if (code == EXIT_DONE)
 		code = ask_query(context, sql, NULL, 0, &reply);
 	if (code != EXIT_DONE)
@@ -150,8 +169,8 @@ static int start_test(struct context *context, const char *workflow, uint64_t *r
 	Clusterd__Wire__Start body = CLUSTERD__WIRE__START__INIT;
 	struct reply reply;
 	body.process = (char *)(uintptr_t)workflow;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_START;
-	request.start = &body;
+	body.queue = unconst(NOTICE_TEST_QUEUE);
+	start_attach(&request, &body);
 	struct slice args = SLICE("{\"notice\":{\"text\":\"This is a test of clusterd's notices.\",\"began\":[],"
 	                          "\"ended\":[]}}");
 	if (client_ask(context->client, &request, args, &reply, &context->error) != 0)
@@ -194,20 +213,12 @@ static int await_test(struct context *context, uint64_t instance)
 
 int run_notices_test(struct context *context, const struct arguments *arguments)
 {
-	struct buffer row = BUFFER_EMPTY;
 	struct buffer workflow = BUFFER_EMPTY;
 	uint64_t instance = 0;
 	(void)arguments;
-	int code = need_problems(context);
-	if (code == EXIT_DONE && query_row(context, "SELECT " SQL_RECEIVER, NULL, 0, &row) != 0)
-		code = report(context);
-	if (code == EXIT_DONE && *row_text(&row, 0, &workflow) == '\0') {
-		fputs("clusterctl: notices are not enabled\nSee: clusterctl notices enable --help\n", stderr);
-		code = EXIT_FAILED;
-	}
+	int code = need_receiver(context, &workflow);
 	if (code == EXIT_DONE)
 		code = start_test(context, buffer_string(&workflow), &instance);
-	buffer_finish(&row);
 	buffer_finish(&workflow);
 	return code == EXIT_DONE ? await_test(context, instance) : code;
 }
@@ -221,26 +232,23 @@ int run_heartbeat_enable(struct context *context, const struct arguments *argume
 	struct buffer text = BUFFER_EMPTY;
 	if (secret == NULL)
 		return usage("give --url-secret SECRET");
-	int code = need_problems(context);
+	int code = need_problems(context, NULL);
 	if (code == EXIT_DONE)
 		code = need_secret(context, secret);
 	if (code != EXIT_DONE)
 		return code;
-	senders_write_heartbeat(secret, schedule != NULL ? schedule : "* * * * *", &text);
+	notices_write_heartbeat(HEARTBEAT_JOB, secret, schedule != NULL ? schedule : "* * * * *", &text);
 	return register_sender(context, &text, REGISTRATION_RUN);
 }
 
 int run_heartbeat_disable(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__StopJob body = CLUSTERD__WIRE__STOP_JOB__INIT;
+	uint64_t job = 0;
 	(void)arguments;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_STOP_JOB;
-	request.stop_job = &body;
 	int code = need_client(context);
 	if (code == EXIT_DONE)
-		code = ask_number(context, "SELECT " SQL_HEARTBEAT, NULL, &body.job);
-	if (code == EXIT_DONE && body.job == 0)
+		code = ask_number(context, "SELECT " SQL_HEARTBEAT, NULL, &job);
+	if (code == EXIT_DONE && job == 0)
 		fputs("clusterctl: the heartbeat is not enabled\n", stderr);
-	return code == EXIT_DONE && body.job != 0 ? ask_simple(context, &request, SLICE("")) : code;
+	return code == EXIT_DONE && job != 0 ? ask(context, REQUEST(stop_job, StopJob, .job = job), NULL) : code;
 }

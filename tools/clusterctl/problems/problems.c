@@ -1,17 +1,18 @@
-/* `clusterctl problems`, which prints the view of that name. */
+/* `clusterctl problems`, which prints the view of that name, and `problems acknowledge`. */
+#include "ask.h"
 #include "jobs/job_query.h"
 
-#include "base/json.h"
+#include "base/memory.h"
+#include "lang/parser.h"
 #include "workflow/version.h"
 
-enum column { KIND, SUBJECT, SEVERITY, CAUSE, REMEDY, SINCE };
+enum column { KIND, SUBJECT, SEVERITY, CAUSE, REMEDY, SINCE, INSTANCE, JOB, ACKNOWLEDGED };
 
-#define SQL_PROBLEMS(since)                                     \
-	"SELECT kind, subject, severity, cause, remedy, " since \
-	" FROM problem ORDER BY severity, since_ms, kind, subject"
+#define SQL_ACKNOWLEDGED "iif(acknowledged_until_ms > strftime('%s') * 1000 + 999, acknowledged_until_ms, NULL)"
+#define ACKNOWLEDGED_DEFAULT_MS (24 * 3600 * 1000)
 
 /* Until then the view is missing or empty, which must not be taken for health. */
-int need_problems(struct context *context)
+int need_problems(struct context *context, long long *ret_version)
 {
 	struct buffer row = BUFFER_EMPTY;
 	int code = need_client(context);
@@ -23,6 +24,8 @@ int need_problems(struct context *context)
 		      stderr);
 		code = EXIT_FAILED;
 	}
+	if (ret_version != NULL)
+		*ret_version = row_number(&row, 0);
 	buffer_finish(&row);
 	return code;
 }
@@ -30,45 +33,66 @@ int need_problems(struct context *context)
 /* Causes and remedies are sentences, which do not fit into the columns of a table. */
 static void print_paragraphs(struct slice rows)
 {
-	struct buffer row = BUFFER_EMPTY;
 	struct buffer text = BUFFER_EMPTY;
-	struct json_iterator iterator;
-	struct slice key;
-	struct slice cells;
-	for (json_iterate(&iterator, rows); json_next(&iterator, &key, &cells);) {
-		printf("%s", row.size != 0 ? "\n" : "");
-		buffer_clear(&row);
-		buffer_append_slice(&row, cells);
-		printf("[%s] ", row_text(&row, SEVERITY, &text));
-		printf("%s ", row_text(&row, KIND, &text));
-		printf("%s\n", row_text(&row, SUBJECT, &text));
-		printf("  since:  %s UTC\n", row_text(&row, SINCE, &text));
-		printf("  cause:  %s\n", row_text(&row, CAUSE, &text));
-		printf("  remedy: %s\n", row_text(&row, REMEDY, &text));
+	const char *gap = "";
+	JSON_EACH (row, rows) {
+		printf("%s[%s] ", gap, json_text(json_at(row, SEVERITY), &text));
+		printf("%s ", json_text(json_at(row, KIND), &text));
+		printf("%s\n", json_text(json_at(row, SUBJECT), &text));
+		printf("  since:  %s UTC", json_text(json_at(row, SINCE), &text));
+		if (*json_text(json_at(row, ACKNOWLEDGED), &text) != '\0')
+			printf(", acknowledged until %s UTC", buffer_string(&text));
+		printf("\n  cause:  %s\n", json_text(json_at(row, CAUSE), &text));
+		printf("  remedy: %s\n", json_text(json_at(row, REMEDY), &text));
+		gap = "\n";
 	}
-	if (row.size == 0)
+	if (*gap == '\0')
 		puts("No problems.");
-	buffer_finish(&row);
 	buffer_finish(&text);
 }
 
 int run_problems(struct context *context, const struct arguments *arguments)
 {
 	bool for_people = context->form == OUTPUT_TABLE;
+	long long version;
 	struct reply reply;
-	int code = need_problems(context);
-	if (code == EXIT_DONE)
-		code = ask_query(context,
-		                 for_people ? SQL_PROBLEMS("datetime(since_ms / 1000, 'unixepoch')")
-		                            : SQL_PROBLEMS("since_ms, instance, job"),
-		                 NULL, 0, &reply);
+	int code = need_problems(context, &version);
+	if (code != EXIT_DONE)
+		return code;
+	const char *before = for_people ? "datetime(" : "";
+	const char *after = for_people ? " / 1000, 'unixepoch')" : "";
+	char *sql = mem_format("SELECT kind, subject, severity, cause, remedy, %ssince_ms%s, instance, job, %s%s%s AS"
+	                       " acknowledged_until_ms FROM problem ORDER BY severity, since_ms, kind, subject",
+	                       before, after, before, version >= FEATURE_LASTING_PROBLEMS ? SQL_ACKNOWLEDGED : "NULL",
+	                       after);
+	code = ask_query(context, sql, NULL, 0, &reply);
+	mem_free(sql);
 	if (code != EXIT_DONE)
 		return code;
 	if (for_people)
 		print_paragraphs(reply.payload);
 	else
 		output_rows(context->form, &reply, stdout);
-	bool failed = flag_value(arguments, "--check") != NULL && json_count(reply.payload) > 0;
+	JSON_EACH (row, reply.payload) {
+		if (flag_value(arguments, "--check") != NULL && json_kind(json_at(row, ACKNOWLEDGED)) == JSON_NULL)
+			code = EXIT_FAILED;
+	}
 	reply_finish(&reply);
-	return failed ? EXIT_FAILED : EXIT_DONE;
+	return code;
+}
+
+int run_problems_acknowledge(struct context *context, const struct arguments *arguments)
+{
+	const char *given = flag_value(arguments, "--for");
+	msec duration = ACKNOWLEDGED_DEFAULT_MS;
+	if (given != NULL && parser_duration(slice_of(given), &duration) != 0) {
+		fprintf(stderr, "clusterctl: --for must be a duration such as 4h or 3d, not \"%s\"\n", given);
+		return EXIT_USAGE;
+	}
+	if (!check_text(arguments->values[0], "the kind") || !check_text(arguments->values[1], "the subject"))
+		return EXIT_USAGE;
+	return ask(context,
+	           REQUEST(acknowledge_problem, AcknowledgeProblem, .kind = unconst(arguments->values[0]),
+	                   .subject = unconst(arguments->values[1]), .duration_ms = (uint64_t)duration),
+	           NULL);
 }

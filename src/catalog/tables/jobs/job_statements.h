@@ -36,7 +36,7 @@
 	  " WHERE name = ?1 AND parent IS NULL ORDER BY id DESC LIMIT 1)" \
 	  " UNION ALL SELECT id, completed, 0 FROM expired_job WHERE name = ?1 ORDER BY 1 DESC LIMIT 1") \
 	X(STATEMENT_JOBS_REMEMBER, "INSERT INTO expired_job SELECT name, id, state = 'completed' FROM" \
-	  " (SELECT name, id, state, parent FROM job INDEXED BY job_finished WHERE finished_ms < ?1" \
+	  " (SELECT name, id, state, parent FROM job INDEXED BY job_finished WHERE finished_ms < ?1" JOB_IS_NOT_KEPT \
 	  " ORDER BY finished_ms, id LIMIT ?2) WHERE parent IS NULL" \
 	  " ON CONFLICT DO UPDATE SET id = excluded.id, completed = excluded.completed WHERE excluded.id > id") \
 	X(STATEMENT_RESTART_PUT, "INSERT OR REPLACE INTO node_restart VALUES (?1, ?2)") \

@@ -51,9 +51,22 @@ int problems_set_notice_workflow(struct machine *machine, struct slice name, str
 	return code != 0 ? code : catalog_problems_unannounce(machine->catalog);
 }
 
-/* If the workflow has just changed and cannot take the notice, no problem is marked as announced. */
-int apply_problems(struct machine *machine, const struct command *command)
+static int acknowledge(struct machine *machine, const struct problem_row *row, msec until, struct answer *ret_answer)
 {
+	int found = catalog_problem_acknowledge(machine->catalog, row->kind, row->subject, until);
+	if (found == 0)
+		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no problem %.*s %.*s; see `clusterctl problems`",
+		                           SLICE_ARGS(row->kind), SLICE_ARGS(row->subject));
+	return found < 0 ? found : 0;
+}
+
+/* If the workflow has just changed and cannot take the notice, no problem is marked as announced. */
+int apply_problems(struct machine *machine, const struct command *command, struct answer *ret_answer)
+{
+	if (command->problems.acknowledged_until_ms != 0)
+		return acknowledge(machine, command->problems.rows, command->problems.acknowledged_until_ms,
+		                   ret_answer);
+	bool lasting = machine->version >= FEATURE_LASTING_PROBLEMS;
 	struct buffer args = BUFFER_EMPTY;
 	struct error unused;
 	struct instance_origin origin = {.queue = SLICE(NOTICE_QUEUE), .priority = NOTICE_PRIORITY};
@@ -66,8 +79,11 @@ int apply_problems(struct machine *machine, const struct command *command)
 	origin.args = buffer_slice(&args);
 	if (origin.workflow != NULL)
 		code = machine_start_instance(machine, &origin, &id);
-	for (size_t i = 0; i < command->problems.count && code == 0 && (!has_notice || origin.workflow != NULL); i++)
-		code = catalog_problem_change(machine->catalog, &command->problems.rows[i]);
+	for (size_t i = 0; i < command->problems.count && code == 0 && (!has_notice || origin.workflow != NULL); i++) {
+		struct problem_row row = command->problems.rows[i];
+		row.announced_ms = has_notice && lasting ? machine->now : 0;
+		code = catalog_problem_change(machine->catalog, &row, lasting);
+	}
 	buffer_finish(&args);
 	return code;
 }

@@ -4,6 +4,7 @@
 #include "coordinator/state/jobs/internal.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "catalog/tables/problems.h"
 #include "catalog/tables/jobs/builds.h"
 #include "coordinator/state/jobs/job_files.h"
 #include "coordinator/state/projects/projects.h"
@@ -490,6 +491,9 @@ int apply_stop_job(struct machine *machine, const struct command *command, struc
 {
 	struct slice reason = command->stop_job.reason;
 	struct job *job = job_asked(machine, command->stop_job.job, true, ret_answer);
+	/* A service that has failed is a problem until its owner says that it is no longer wanted. */
+	if (job == NULL && ret_answer->code == 0 && reason.size == 0 && machine->version >= FEATURE_LASTING_PROBLEMS)
+		return catalog_failed_service_stop(machine->catalog, command->stop_job.job);
 	if (job == NULL || job->state == JOB_STOPPING || job_refuse_if_build(job, ret_answer))
 		return 0;
 	ret_answer->number = job->id;

@@ -1,12 +1,13 @@
-/* See senders.h. The URL is a credential. It reaches curl through a pipe and never through a command line, and curl's
+/* See notices.h. The URL is a credential. It reaches curl through a pipe and never through a command line, and curl's
  * own messages are not shown, because they quote parts of it, which masking would miss. */
-#include "senders.h"
+#include "apps/notices.h"
 
+#include "apps/job_text.h"
 #include "base/json.h"
 
-/* Its arguments are more options for curl. */
+/* Its arguments are more options for curl. It exits with 65 if the server refuses the request for good. */
 #define REQUEST_FUNCTION                                                                                       \
-	"fail() { echo \"$1\" >&2; exit 1; }\n"                                                                \
+	"fail() { echo \"$1\" >&2; exit ${2:-1}; }\n"                                                          \
 	"request() {\n"                                                                                        \
 	"  case $URL in\n"                                                                                     \
 	"  *[[:space:]\\\"\\\\]*) fail 'the URL in the secret has a space, a quote or a backslash' ;;\n"       \
@@ -18,7 +19,8 @@
 	"    curl -q -K - -s --globoff --max-time 20 -o /dev/null -w '%{http_code}' \"$@\")\n"                 \
 	"  case $?/$status in\n"                                                                               \
 	"  */2[0-9]*) ;;\n"                                                                                    \
-	"  0/*) fail \"the server answered with the HTTP status $status\" ;;\n"                                \
+	"  0/408 | 0/429 | 0/[!4]*) fail \"the server answered with the HTTP status $status\" ;;\n"            \
+	"  0/*) fail \"the server answered with the HTTP status $status\" 65 ;;\n"                             \
 	"  6/*) fail 'cannot resolve the host of the URL' ;;\n"                                                \
 	"  7/*) fail 'cannot connect to the server' ;;\n"                                                      \
 	"  28/*) fail 'the server did not answer within 20 s' ;;\n"                                            \
@@ -33,23 +35,19 @@ static const char post_json[] = REQUEST_FUNCTION "cat >body && request -H 'Conte
 static const char post_text[] = REQUEST_FUNCTION "printf %s \"$1\" >body && request "
 						 "-H 'Content-Type: text/plain; charset=utf-8' --data-binary @body";
 
-static void write_command(const char *script, const char *more_words, const char *secret, struct buffer *out)
-{
-	buffer_append_string(out, "  exec = [\"sh\", \"-c\", ");
-	json_quote(out, slice_of(script));
-	buffer_format(out, "%s]\n  secrets = {URL: ", more_words);
-	json_quote(out, slice_of(secret));
-	buffer_append_string(out, "}\n  timeout = 30s\n");
-}
-
 /* Slack reads <…> as a link or a mention, and a cause may quote any text. */
-void senders_write_webhook(const char *secret, bool as_text, struct buffer *out)
+void notices_write_webhook(const char *secret, bool as_text, struct buffer *out)
 {
-	buffer_append_string(out, "process ClusterdPostNotice(text: Text, began: Json, ended: Json) -> () {\n");
-	write_command(as_text ? post_text : post_json, as_text ? ", \"sh\", text" : "", secret, out);
+	buffer_append_string(out, "process ClusterdPostNotice(text: Text, began: Json, ended: Json) -> () {\n"
+	                          "  exec = [\"sh\", \"-c\", ");
+	json_quote(out, slice_of(as_text ? post_text : post_json));
+	buffer_format(out, "%s]\n  secrets = {URL: ", as_text ? ", \"sh\", text" : "");
+	json_quote(out, slice_of(secret));
 	buffer_format(out,
+	              "}\n  timeout = 30s\n"
 	              "  stdout = none\n"
 	              "  retries = unlimited\n"
+	              "  fatal_exit_codes = [65]\n"
 	              "}\n"
 	              "workflow " WEBHOOK_WORKFLOW "(notice: {text: Text, began: Json, ended: Json}) -> () {\n"
 	              "  ClusterdPostNotice(%s, notice.began, notice.ended)\n"
@@ -59,11 +57,13 @@ void senders_write_webhook(const char *secret, bool as_text, struct buffer *out)
 	                        "\">\"), \"&gt;\")");
 }
 
-void senders_write_heartbeat(const char *secret, const char *schedule, struct buffer *out)
+void notices_write_heartbeat(const char *name, const char *secret, const char *schedule, struct buffer *out)
 {
-	buffer_append_string(out, "job " HEARTBEAT_JOB " {\n  type = periodic\n  schedule = ");
-	json_quote(out, slice_of(schedule));
-	buffer_append_char(out, '\n');
-	write_command(REQUEST_FUNCTION "request", "", secret, out);
-	buffer_append_string(out, "}\n");
+	struct job_text *job = job_text_begin(name);
+	job_text_set(job, "type", "periodic");
+	job_text_set(job, "schedule", "%s", job_text_quote(job, schedule));
+	job_text_set_list(job, "exec", (const char *[]){"sh", "-c", REQUEST_FUNCTION "request"}, 3);
+	job_text_set(job, "secrets", "{URL: %s}", job_text_quote(job, secret));
+	job_text_set(job, "timeout", "30s");
+	job_text_end(job, out);
 }

@@ -1,0 +1,23 @@
+/* The request that acknowledges a problem. The list itself is read with SQL. */
+#include "node/api/handlers.h"
+
+#include "base/utf8.h"
+
+#define DURATION_MAX_MS (365 * 24 * 3600 * 1000ull)
+
+void request_acknowledge_problem(const struct request *request)
+{
+	const Clusterd__Wire__AcknowledgeProblem *body = request->message->acknowledge_problem;
+	const struct problem_row row = {.kind = slice_of(body->kind), .subject = slice_of(body->subject)};
+	struct command command = {.kind = COMMAND_PROBLEMS, .problems = {.rows = &row, .count = 1}};
+	if (body->duration_ms > DURATION_MAX_MS) {
+		request_refuse(request, ERR_INVALID, "a problem can be acknowledged for at most 365 days");
+	} else if (row.kind.size == 0 || row.kind.size + row.subject.size > PROBLEM_TEXT_MAX ||
+	           !utf8_is_text(row.kind) || !utf8_is_text(row.subject)) {
+		request_refuse(request, ERR_INVALID,
+		               "give the kind and the subject as `clusterctl problems` shows them");
+	} else if (request_supported(request, FEATURE_LASTING_PROBLEMS, "acknowledging a problem")) {
+		command.problems.acknowledged_until_ms = node_time(request->node) + (msec)body->duration_ms;
+		request_propose(request, &command);
+	}
+}
