@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs a Compose file, those of the tutorial and the README, and examples/stack, with Docker Compose and podman. Needs root.
+# Runs Compose files, those of the tutorial and the README, and examples/stack, and moves one in from podman. Needs root.
 . "$(dirname "$0")/../build_lib.sh"
 
 PATH=$PWD/build/compose/bin:$PATH
@@ -10,7 +10,7 @@ if ! hash docker-compose 2>/dev/null; then
 fi
 quietly build/servers.log tests/servers/build_images.sh build/servers
 # For Traefik: micromamba create --prefix build/traefik --channel conda-forge traefik
-for test in servers/compose.sh servers/tutorial.sh servers/readme.sh stack/stack.sh; do
+for test in servers/compose.sh servers/moving_in.sh servers/tutorial.sh servers/readme.sh stack/stack.sh; do
 	PATH=$PWD/build/traefik/bin:$PATH bash "$PWD/tests/$test" "$PWD/build/dev/src/daemon/clusterd" \
 		"$PWD/build/dev/tools/clusterctl/clusterctl" "$PWD/build/servers" || exit 1
 done
