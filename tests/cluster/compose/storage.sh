@@ -146,6 +146,21 @@ down
 name=split top='' define "$(service web "$(bind "$srv/music" /music), $(bind "$srv/photos/one" /one)")"
 refused "paths on two nodes are refused" "$srv/music is on a; $srv/photos/one is on b"
 
+# --- Volumes that are filled from `files`, as in release 0.4
+name=old top=''
+mkdir code && echo 1 | tee code/main >note
+old() { define "$(service web "$(bind code /code), $(bind note /note)" "${1:-}")"; }
+old
+compose convert --dir "$work/old" >/dev/null && of a job run "$work/old/compose.flow" >/dev/null
+until_true "the old form runs" in_service web 'echo task | tee /code/cache >/note'
+echo 2 >code/main
+up
+same "it keeps its content, with a warning" "$(grep -c 'code differs' "$work/up") $(in_service web 'cat /code/main')" "1 1"
+old '"x-clusterd": {"seed": {"code": "sync", "note": "once"}}'
+up
+same "until it has a seed" "$(in_service web 'echo $(cat /code/main /code/cache /note)')" "2 task task"
+down
+
 # --- An external volume
 name=external
 top='"volumes": {"index": {"name": "media", "external": true}},' define "$(service web "$index")"

@@ -7,7 +7,6 @@
 #include "base/memory.h"
 
 #include <stdlib.h>
-#include <unistd.h>
 #include <xxhash.h>
 
 #define IS_BIND_VOLUME "v.job = 'all-jobs' AND instr(v.name, substr(?1 || '_bind', 1, 16)) = 1"
@@ -175,6 +174,7 @@ static int plan_import(struct compose *compose, struct plan *plan)
 	const struct compose_import *import = plan->import;
 	const char *known = compose_pair_value(&compose->input.import_names, import->volume);
 	struct state state = {"", false, true}; /* if the node does not answer */
+	struct stat status;
 	char digest[ARCHIVE_DIGEST_SIZE];
 	plan->files.import = unconst(known != NULL ? known : "");
 	ask_state(compose, plan, false, &state);
@@ -182,9 +182,14 @@ static int plan_import(struct compose *compose, struct plan *plan)
 	if (state.applied[0] != '\0' || (is_fresh && !state.uploaded))
 		plan->files.import = unconst(state.applied);
 	const char *base = is_fresh ? "" : plan->files.import;
-	bool is_missing = access(import->source, F_OK) != 0;
-	if (is_missing || (!is_fresh && (strcmp(import->seed, "once") == 0 || compose->input.one_off != NULL)))
+	if (stat(import->source, &status) != 0)
 		return EXIT_DONE;
+	if (!is_fresh && (strcmp(import->seed, "once") == 0 || compose->input.one_off != NULL)) {
+		/* A single file from release 0.4 has had no import, but its mounts must know that it is one. */
+		if (base[0] == '\0' && !S_ISDIR(status.st_mode))
+			plan->files.import = unconst("none" COMPOSE_FILE_IMPORT);
+		return EXIT_DONE;
+	}
 	int code = archive_select(compose, import, &plan->pack, digest);
 	if (code != EXIT_DONE || strncmp(base, digest, strlen(digest)) == 0)
 		return code;
