@@ -43,7 +43,7 @@ def intended_roles(route: str) -> set[str]:
         return set(ROLES)
     if route.startswith("POST /v1/workers/") or route in ("GET /v1/workers/journal", "POST /v1/files"):
         return {"work", "write", "admin"}
-    if re.fullmatch(ADMINISTRATIVE, route):
+    if re.fullmatch(ADMINISTRATIVE, route) or re.fullmatch(r"DELETE /v1/volumes/.*|GET /v1/volumes/.*/archive", route):
         return {"admin"}
     if route.startswith("GET ") or route in ("POST /v1/sql", "POST /v1/login/codes"):
         return {"read", "write", "admin"}

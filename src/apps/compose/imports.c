@@ -5,6 +5,8 @@
  * `files` keeps that form (mounts.c), unless the file gives it a `seed`. */
 #include "apps/compose/internal.h"
 
+#include <assert.h>
+
 static bool is(const char *text, const char *word)
 {
 	return strcmp(text, word) == 0;
@@ -223,7 +225,9 @@ void mount_import(struct service *service, struct value *mount, const char *targ
 {
 	struct translator *translator = service->translator;
 	struct arena *arena = translator->arena;
-	const struct compose_import *import = import_of(translator, import_root(translator, source));
+	const char *root = import_root(translator, source);
+	assert(root != NULL);
+	const struct compose_import *import = import_of(translator, root);
 	const char *name = compose_pair_value(&translator->input->import_names, import->volume);
 	const char *part = source + strlen(import->source);
 	if (part[0] != '\0')

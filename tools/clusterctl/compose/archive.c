@@ -117,6 +117,7 @@ static int stream(struct context *context, struct program_call call, Clusterd__W
 
 int archive_upload(struct compose *compose, const struct pack *pack, Clusterd__Wire__VolumeFiles *begin)
 {
+	static const char to_content[] = "--transform=s/.*/" COMPOSE_FILE_CONTENT "/"; /* only for a single file */
 	static const char *const env[] = {NULL}; /* TAR_OPTIONS must not apply */
 	struct context *context = compose->context;
 	const char *source = pack->entries[0]->path;
@@ -135,7 +136,7 @@ int archive_upload(struct compose *compose, const struct pack *pack, Clusterd__W
 	const char *const argv[] = {"tar", "--create", "--file=-", "--format=posix", "--numeric-owner", "--sparse",
 	                            "--xattrs", "--xattrs-include=user.*", "--xattrs-include=system.posix_acl_*",
 	                            "--no-recursion", "--null", "--files-from=-", is_file ? "--dereference" : NULL,
-	                            "--transform=s/.*/" COMPOSE_FILE_CONTENT "/", NULL};
+	                            to_content, NULL};
 	/* clang-format on */
 	const struct program_call call = {.argv = argv,
 	                                  .env = env,

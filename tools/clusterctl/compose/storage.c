@@ -148,7 +148,7 @@ static int refuse_merge(struct compose *compose, const struct plan *plan, const 
 /* `base` is the name of the volume's last import, or "". */
 static int plan_change(struct compose *compose, struct plan *plan, const char *base, const char *digest, bool is_fresh)
 {
-	struct state state;
+	struct state state = {.applied = ""};
 	bool syncs = strcmp(plan->import->seed, "sync") == 0;
 	plan->files.sync = syncs;
 	plan->files.import = compose_format(&compose->arena, "%s-%08x%s", digest,
@@ -305,7 +305,7 @@ int compose_report_storage(struct compose *compose)
 	/* A task may have changed a volume between the check and its restart. */
 	for (const struct compose_import *import = compose->project.imports; import != NULL; import = import->next) {
 		struct plan plan = {.import = import};
-		struct state state;
+		struct state state = {.applied = ""};
 		const char *name = compose_pair_value(&compose->input.import_names, import->volume);
 		if (!is_mounted(compose, import->volume) || locate(compose, import->volume, NULL, &plan) != EXIT_DONE)
 			continue;
