@@ -435,6 +435,10 @@ class Simulation:
 
     # Steps
 
+    def _loses_result(self, instance: State, step: str) -> bool:
+        """The crash test overrides this."""
+        return False
+
     def _attempt(self, instance: State, command: Entry, number: int) -> None:
         ref, name = command["ref"], command["name"]
         if ref not in instance.open:
@@ -467,6 +471,9 @@ class Simulation:
         if command["op"] != "start":
             instance.attempted.add(ref)
         result = contextvars.copy_context().run(_invoke, call, around_step(middleware, call, function), convert)
+        if isinstance(result, bytes) and command["op"] != "start" and self._loses_result(instance, name):
+            self._attempt(instance, command, number + 1)
+            return
 
         def report() -> None:
             instance.running.discard(ref)

@@ -6,7 +6,7 @@ import type { Chunk } from "../records.js";
 import { decode, pack, unpack, type Json } from "../values.js";
 import type { Worker } from "../worker.js";
 import type { Model, Reply } from "./model.js";
-import { World, type TestStartOptions } from "./world.js";
+import { FAULTS, World, type Faults, type TestStartOptions } from "./world.js";
 
 export interface TestClusterOptions {
   /** Functions that replace steps, processes and `ctx.run`s of these names. That of a run gets `{}` as its arguments. */
@@ -17,6 +17,8 @@ export interface TestClusterOptions {
   now?: Date | number;
   /** The virtual time that an attempt of a step takes. The default is 0. */
   stepMs?: (name: string, call: Call) => number;
+  /** Not part of the stable interface. */
+  [FAULTS]?: Faults;
 }
 
 /** An instance in a TestCluster. */
@@ -97,6 +99,11 @@ export class TestCluster {
     const until = this.#world.now + ms;
     await this.#world.proceed(until, () => false);
     this.#world.now = Math.max(this.#world.now, until);
+  }
+
+  /** Lets time pass until all instances have ended or wait for good. Not part of the stable interface. */
+  [FAULTS](): Promise<void> {
+    return this.#world.proceed(Infinity, () => this.#world.hasEnded);
   }
 
   /**

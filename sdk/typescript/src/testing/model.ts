@@ -213,11 +213,17 @@ export class Model {
   async activate(): Promise<void> {
     if (this.state !== "running" || (this.#cancel === "asked" && this.#running.size > 0)) return;
     if (this.#cancel === "asked") this.#recordMessage();
-    const execution = this.#execution!;
     let first = this.#outcomes.length;
     while (first > 0 && this.#outcomes[first - 1]!.seq > this.#answered) first--;
     if (first === this.#outcomes.length) return this.#recordMessage();
-    let outcomes = this.#outcomes.slice(first).map(({ text }) => decode(text) as Outcome);
+    const read = () => this.#outcomes.slice(first).map(({ text }) => decode(text) as Outcome);
+    let outcomes = read();
+    if (this.#crashesAfter(outcomes)) {
+      this.#execution!.onRun = undefined;
+      await this.#execution!.deliver(read());
+      await this.#forget();
+    }
+    const execution = this.#execution!;
     if (delayedCancel(outcomes)) ({ outcomes } = await placeCancel(execution, this.#journal()));
     // A cancellation that has arrived keeps new runs from starting, as in a cluster, where it comes with these outcomes.
     execution.onRun = (run) => {
@@ -235,6 +241,28 @@ export class Model {
       this.#carryOut(decode(textOf(command, 2)) as Command, command.run);
     for (const attempt of this.#held.splice(0)) this.world.later(0, attempt);
     this.#recordMessage();
+  }
+
+  /** Lets the crash test cancel the workflow at its next wait, or crash before its next commands are recorded. */
+  #crashesAfter(outcomes: Outcome[]): boolean {
+    if (outcomes.some(({ type }) => type === "cancel")) return false;
+    const step = this.#operations.get((outcomes.at(-1) as { ref?: number }).ref ?? 0)?.name ?? this.workflow;
+    if (this.world.strikes("cancel", step)) this.world.later(0, () => this.world.instance(1)!.cancel());
+    return this.world.strikes("replay", step);
+  }
+
+  /** Replaces the function in memory with a replay of the journal. */
+  async #forget(): Promise<void> {
+    const fresh = this.#execution!.fresh();
+    this.#execution =
+      this.#outcomes[0]!.seq > this.#answered ? fresh : await replay(fresh, this.#journal(), this.#answered);
+    if (fresh.blocked) throw new NondeterminismError(fresh.blocked.message);
+  }
+
+  /** Lets the crash test strike between the effect of a step and its result. Tells whether the step runs again. */
+  #losesResult(step: string): "crash" | "repeat" | undefined {
+    if (this.world.strikes("interrupt", step)) this.world.instance(1)!.cancel();
+    return (["crash", "repeat"] as const).filter((kind) => this.world.strikes(kind, step))[0];
   }
 
   /** Stores chunks at once, and makes up links. */
@@ -385,7 +413,11 @@ export class Model {
       this.#attempted.set(ref, name);
       if (run && !command.interruptible) this.#running.add(ref);
       this.#endsAt.set(ref, this.world.now + ms);
-      const ended = await result;
+      let ended = await result;
+      const fault = typeof ended === "string" && this.#losesResult(name);
+      if (fault === "crash") await this.#forget();
+      if (fault === "crash" && run) run = await this.#replayer!.find(call.source!, ref, name);
+      if (fault) ended = await this.#attempt(name, ref, ++number, this.#workOf(name, run, args)!).result;
       this.world.later(ms, () => finish(number, ended));
     };
     const finish = (number: number, result: Result) => {

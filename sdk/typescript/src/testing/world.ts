@@ -14,9 +14,18 @@ import { Model } from "./model.js";
 export type TestStartOptions = Pick<StartOptions, "key" | "queue" | "delayMs" | "labels" | "deadlineMs">;
 type Placement = TestStartOptions & { reuseKey?: boolean };
 
+/** The option of a TestCluster, and its method, that only the crash test uses. */
+export const FAULTS = Symbol("faults");
+export type FaultKind = "repeat" | "replay" | "crash" | "cancel" | "interrupt";
+export interface Faults {
+  lineage: string;
+  /** Is called wherever such a fault is possible, and tells whether it happens. */
+  strikes(kind: FaultKind, step: string): boolean;
+}
+
 export class World {
   now: number;
-  readonly lineage = randomUUID();
+  readonly lineage: string;
   readonly attempts: string[] = [];
   /** The instances that need an activation. */
   readonly awake = new Set<Model>();
@@ -33,6 +42,7 @@ export class World {
     readonly options: TestClusterOptions,
   ) {
     this.now = +(options.now ?? Date.now());
+    this.lineage = options[FAULTS]?.lineage ?? randomUUID();
     this.replaced = new Map(Object.entries(options.steps ?? {}));
     checks.enabled = true;
     catchStrayErrors();
@@ -40,6 +50,14 @@ export class World {
 
   instance(id: number | string): Model | undefined {
     return typeof id === "string" ? this.#keys.get(id) : this.#instances[id - 1];
+  }
+
+  strikes(kind: FaultKind, step: string): boolean {
+    return this.options[FAULTS]?.strikes(kind, step) ?? false;
+  }
+
+  get hasEnded(): boolean {
+    return this.#instances.every(({ state }) => state !== "running");
   }
 
   /** The time until a worker is there. */
