@@ -68,7 +68,7 @@ same "every replica gets a copy" "$(inside_of --task 0 pair cat /copy) $(inside_
 
 # --- run
 same "a run is the task's own process, with its limits" "$(compose run web sh -c 'echo $$ $(ulimit -n)' </dev/null 2>/dev/null)" "1 99"
-same "input and output are exact" "$(compose run -i web cat <tree/-large 2>/dev/null | cmp - tree/-large 2>&1)" ""
+same "input and output are exact" "$(compose run -i web cat <tree/-large 2>/dev/null | cmp - single 2>&1)" ""
 has "it can have a terminal" "$(echo typed | compose run -it web sh -c 'read -r line; [ -t 1 ] && echo "got $line"' 2>&1)" "got typed"
 has "a program that is missing is named" "$(compose run web missing </dev/null 2>&1)" "could not be executed: missing"
 
