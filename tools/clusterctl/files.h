@@ -53,6 +53,8 @@ int await_end_with_files(struct context *context, uint64_t id, const char *direc
 int save_backup_files(struct context *context, const char *backup, bool include);
 /* Copies BACKUP.files into the store of a restored data directory, and warns about missing files. */
 int restore_backup_files(const char *backup, const char *data_dir, struct error *error);
+/* How many of the stored files that the backup refers to are not in the data directory. */
+size_t count_missing_files(const char *backup, const char *data_dir);
 
 /* worker_files.c: the store of `worker run`. Transfers use blocking requests, so they wait for the main loop. */
 

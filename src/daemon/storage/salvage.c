@@ -10,10 +10,16 @@
 #include "store/lock.h"
 #include "wire/commands/command.h"
 
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
+#include <sys/sendfile.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#define HASH_DIGITS 64
 #define BATCH_ENTRIES 1000u /* in one transaction */
 
 struct salvaging {
@@ -161,6 +167,51 @@ static void remove_work(const char *work)
 	}
 }
 
+static bool link_or_copy(int from, int to, const char *name)
+{
+	if (linkat(from, name, to, name, 0) == 0)
+		return true;
+	int source = openat(from, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+	int target = source >= 0 ? openat(to, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1;
+	ssize_t sent = target >= 0 ? 1 : -1;
+	while (sent > 0)
+		sent = sendfile(target, source, NULL, 1u << 30);
+	bool done = sent == 0 && fsync(target) == 0;
+	if (target >= 0)
+		close(target);
+	if (source >= 0)
+		close(source);
+	return done;
+}
+
+/* Fills FILE.files, as `snapshot save --with-files` does. A restore checks the hashes. */
+static int save_files(const char *data_dir, const char *file, struct error *error)
+{
+	char *programs = mem_format("%s/programs", data_dir);
+	char *path = mem_format("%s.files", file);
+	DIR *from = opendir(programs);
+	int to = -1;
+	int code = 0;
+	for (const struct dirent *entry; code == 0 && from != NULL && (entry = readdir(from)) != NULL;) {
+		const char *name = entry->d_name;
+		if (strlen(name) != HASH_DIGITS)
+			continue;
+		if (to < 0 && ((mkdir(path, 0700) != 0 && errno != EEXIST) || (to = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0))
+			code = error_set(error, ERR_IO, "cannot create %s: %s", path, strerror(errno));
+		else if ((unlinkat(to, name, 0) != 0 && errno != ENOENT) || !link_or_copy(dirfd(from), to, name))
+			log_write(LOG_WARNING, "store", "cannot copy %s/%s to %s: %s", programs, name, path, strerror(errno));
+	}
+	if (to >= 0) {
+		fsync(to);
+		close(to);
+	}
+	if (from != NULL)
+		closedir(from);
+	mem_free(programs);
+	mem_free(path);
+	return code;
+}
+
 int salvage(const char *data_dir, const char *file, struct salvaged *ret_salvaged, struct error *error)
 {
 	struct remains remains;
@@ -182,6 +233,8 @@ int salvage(const char *data_dir, const char *file, struct salvaged *ret_salvage
 		code = complete_copy(&remains, work, &salvaged, error);
 	if (code == 0)
 		code = report_losses(&remains, salvaged.index, error);
+	if (code == 0)
+		code = save_files(data_dir, file, error);
 	if (code == 0)
 		code = catalog_copy(work, file, error);
 	remove_work(work);

@@ -6,6 +6,7 @@
 #include "files.h"
 #include "wire/crypto/digest.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -168,32 +169,63 @@ static int restore_file(const char *backup, const char *store, const char *hash,
 	return code;
 }
 
+size_t count_missing_files(const char *backup, const char *data_dir)
+{
+	struct file_ids files = {0};
+	struct error error;
+	size_t count;
+	size_t missing = list_files(backup, &files, &count, &error) != 0;
+	for (size_t i = 0; i < files.count; i++) {
+		char *path = mem_format("%s/programs/%s", data_dir, files.all[i].hash);
+		missing += files.all[i].size != FILE_SIZE_UNKNOWN && access(path, F_OK) != 0;
+		mem_free(path);
+	}
+	file_ids_finish(&files);
+	return missing;
+}
+
+/* It takes every file that is there, because the catalog does not list the programs of jobs. */
+static int restore_all(const char *backup, DIR *files, const char *data_dir, struct error *error)
+{
+	struct stat owner = {0};
+	char *store = mem_format("%s/programs", data_dir);
+	int code = 0;
+	if (stat(data_dir, &owner) != 0 || mkdir(store, 0700) != 0 ||
+	    (geteuid() == 0 && lchown(store, owner.st_uid, owner.st_gid) != 0))
+		code = error_set(error, ERR_IO, "cannot create %s: %s", store, strerror(errno));
+	for (const struct dirent *entry; code == 0 && (entry = readdir(files)) != NULL;) {
+		code = strlen(entry->d_name) == DIGEST_SIZE - 1
+		               ? restore_file(backup, store, entry->d_name, &owner, error)
+		               : 0;
+		if (code == ERR_NOT_FOUND)
+			fprintf(stderr, "clusterctl: %s.files/%s is damaged\n", backup, entry->d_name);
+		code = code == ERR_NOT_FOUND ? 0 : code;
+	}
+	if (code == 0 && (file_sync_directory(store) != 0 || file_sync_directory(data_dir) != 0))
+		code = error_set(error, ERR_IO, "cannot sync %s: %s", store, strerror(errno));
+	mem_free(store);
+	return code;
+}
+
 int restore_backup_files(const char *backup, const char *data_dir, struct error *error)
 {
 	struct file_ids files = {0};
-	struct stat owner = {0};
 	size_t count;
-	size_t missing = 0;
-	char *store = mem_format("%s/programs", data_dir);
+	char *path = mem_format("%s.files", backup);
+	DIR *directory = opendir(path);
 	int code = list_files(backup, &files, &count, error);
-	if (code == 0 && files.count > 0 &&
-	    (stat(data_dir, &owner) != 0 || mkdir(store, 0700) != 0 ||
-	     (geteuid() == 0 && lchown(store, owner.st_uid, owner.st_gid) != 0)))
-		code = error_set(error, ERR_IO, "cannot create %s: %s", store, strerror(errno));
-	for (size_t i = 0; i < files.count && code == 0; i++) {
-		code = restore_file(backup, store, files.all[i].hash, &owner, error);
-		missing += code == ERR_NOT_FOUND && files.all[i].size != FILE_SIZE_UNKNOWN;
-		code = code == ERR_NOT_FOUND ? 0 : code;
-	}
-	if (code == 0 && files.count > 0 && (file_sync_directory(store) != 0 || file_sync_directory(data_dir) != 0))
-		code = error_set(error, ERR_IO, "cannot sync %s: %s", store, strerror(errno));
-	if (code == 0 && missing > 0)
+	if (code == 0 && directory != NULL)
+		code = restore_all(backup, directory, data_dir, error);
+	size_t missing = code == 0 ? count_missing_files(backup, data_dir) : 0;
+	if (missing > 0)
 		fprintf(stderr,
 		        "clusterctl: %zu of the %zu stored files that the backup refers to are missing or damaged in "
-		        "%s.files; "
+		        "%s; "
 		        "steps that need them will fail\n",
-		        missing, count, backup);
+		        missing, count, path);
+	if (directory != NULL)
+		closedir(directory);
 	file_ids_finish(&files);
-	mem_free(store);
+	mem_free(path);
 	return code;
 }
