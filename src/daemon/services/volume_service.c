@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "daemon/services/volume_archive.h"
 #include "daemon/services/volume_pauses.h"
+#include "executor/files/file_io.h"
 #include "executor/tasks/volume_files.h"
 #include "executor/tasks/volume_records.h"
 #include "net/jobs.h"
@@ -15,6 +16,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <glob.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
@@ -331,7 +333,10 @@ static int take_volume(struct errand *errand, const Clusterd__Wire__VolumeFiles 
 	struct error *error = &errand->error;
 	bool exports = errand->action == ACTION(EXPORT);
 	const char *alternative = exports ? ", or accept an inconsistent copy with --live" : "";
-	if (allocations_use_volume(allocations, slice_of(body->job), slice_of(body->name), body->task))
+	struct volume_record record;
+	volume_record_read(errand->path, &record);
+	bool replaced = record.outdated && record.writer[0] == '\0'; /* no task has had it under this name */
+	if (!replaced && allocations_use_volume(allocations, slice_of(body->job), slice_of(body->name), body->task))
 		return error_set(error, ERR_CONFLICT, "the task is running; stop its job first%s", alternative);
 	pid_t stray = allocations_stray_writer(allocations, errand->path, 0);
 	if (stray != 0)
@@ -349,6 +354,34 @@ static int take_volume(struct errand *errand, const Clusterd__Wire__VolumeFiles 
 		return error_set(error, ERR_IO, "cannot delete %s: %s", errand->path, strerror(errno));
 	volume_record_remove(errand->path);
 	return 0;
+}
+
+/* The copy that is no longer the volume is marked first, so that no restart of the node adds it to the catalog. */
+static int swap(struct errand *errand, const Clusterd__Wire__VolumeFiles *body)
+{
+	const struct volume_service *service = errand->service;
+	const struct volume_record outdated = {.member = service->member, .outdated = true};
+	struct slice job = slice_of(body->job);
+	if (!volume_name_is_valid(slice_of(body->other)) || strcmp(body->other, body->name) == 0)
+		return error_set(&errand->error, ERR_INVALID, "a swap needs the name of another volume");
+	char *other = volume_path(service->directory, job, slice_of(body->other), body->task);
+	int code = 0;
+	if (allocations_use_volume(service->allocations, job, slice_of(body->name), body->task) ||
+	    allocations_use_volume(service->allocations, job, slice_of(body->other), body->task) ||
+	    allocations_stray_writer(service->allocations, errand->path, 0) != 0 || volume_is_held(errand->path))
+		code = error_set(&errand->error, ERR_CONFLICT,
+		                 "a task or an export uses the volume; stop its job with `job stop --wait`");
+	else if (!volume_exists(other))
+		code = error_set(&errand->error, ERR_NOT_FOUND, "the node has no directory %s", other);
+	else if ((code = volume_record_write(other, &outdated, &errand->error)) == 0 &&
+	         renameat2(AT_FDCWD, other, AT_FDCWD, errand->path, RENAME_EXCHANGE) != 0)
+		code = error_set(&errand->error, ERR_IO, "cannot exchange %s and %s: %s", errand->path, other,
+		                 strerror(errno));
+	*strrchr(other, '/') = '\0';
+	if (code == 0 && file_sync_directory(other) != 0)
+		log_write(LOG_WARNING, "jobs", "cannot sync %s: %s", other, strerror(errno));
+	mem_free(other);
+	return code;
 }
 
 static int prepare(struct errand *errand, const Clusterd__Wire__VolumeFiles *body, uint32_t action)
@@ -369,6 +402,10 @@ static int prepare(struct errand *errand, const Clusterd__Wire__VolumeFiles *bod
 	if (action == ACTION(PAUSE) || action == ACTION(RESUME))
 		return volume_pauses_change(&service->pauses, service->loop, service->allocations, service->directory,
 		                            body, &errand->data, error);
+	if (action == ACTION(SWAP)) {
+		errand->path = volume_path(service->directory, slice_of(body->job), slice_of(body->name), body->task);
+		return swap(errand, body);
+	}
 	if (action >= sizeof works / sizeof *works)
 		return error_set(error, ERR_INVALID, "unknown volume action %u", action);
 	errand->action = action;

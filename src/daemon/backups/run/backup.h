@@ -261,8 +261,11 @@ struct backup_selection {
 	const char *volume; /* JOB/NAME; "": all that are missing */
 	const char *task;
 	const char *node;
+	bool replace;               /* the one volume may exist */
+	struct slice *ret_manifest; /* gets that of the chosen backup; may be NULL */
 };
 
+const char *backup_time_name(struct backup *backup); /* the present time, as in 20260301T020000Z */
 int backup_restore_volumes(struct backup *backup, const struct backup_selection *selection);
 
 /* ---- task.c ---- */

@@ -2,6 +2,10 @@
  * repository's password. */
 #include "daemon/backups/run/backup.h"
 
+#include "base/json_reader.h"
+
+#include <time.h>
+
 #define PIECE_SIZE (1U << 20)
 
 struct history {
@@ -67,9 +71,34 @@ static int send_archive(struct backup *backup, void *context, struct backup_stre
 	return code;
 }
 
+const char *backup_time_name(struct backup *backup)
+{
+	char name[32];
+	struct tm parts;
+	strftime(name, sizeof name, "%Y%m%dT%H%M%SZ", gmtime_r(&(time_t){time(NULL)}, &parts));
+	return backup_format(backup, "%s", name);
+}
+
+/* Returns an ERR_ code. `beside` has the restored files, and afterwards the old ones. */
+static int swap(struct backup *backup, const struct backup_volume *volume, const struct backup_volume *beside)
+{
+	Clusterd__Wire__VolumeFiles body = CLUSTERD__WIRE__VOLUME_FILES__INIT;
+	body.node = beside->node_id;
+	body.job = BACKUP_FIELD(volume->job);
+	body.name = BACKUP_FIELD(volume->name);
+	body.other = BACKUP_FIELD(beside->name);
+	body.task = (uint32_t)strtoul(volume->task, NULL, 10);
+	body.action = VOLUME_ACTION(SWAP);
+	int code = backup_ask(backup, BACKUP_REQUEST(BEGIN_VOLUME, begin_volume, &body), SLICE(""));
+	fprintf(stderr, "%s; remove it with `clusterctl volume delete %s %s --task %s --node %s`\n",
+	        code == 0 ? "the old copy is kept" : "the other copy is kept", volume->job, beside->name, volume->task,
+	        volume->node);
+	return code;
+}
+
 /* Does what `volume import` does, with the archive of one of restic's snapshots. */
 static int import_snapshot(struct backup *backup, const struct backup_volume *volume, const char *node,
-                           const char *snapshot)
+                           const char *snapshot, bool replace)
 {
 	static const char sql[] = "SELECT max(id) FROM node WHERE name = ?1 AND state = 'alive'";
 	static const char path[] = "/" BACKUP_ARCHIVE;
@@ -83,6 +112,8 @@ static int import_snapshot(struct backup *backup, const struct backup_volume *vo
 		return backup_fail("cannot restore %s: there is no live node named %s; see `clusterctl node status`",
 		                   volume->label, node);
 	import.next.node = import.volume.node_id = strtoull(id, NULL, 10);
+	if (replace)
+		import.volume.name = backup_format(backup, "%.100s-old-%s", volume->name, backup_time_name(backup));
 	change.job = BACKUP_FIELD(volume->job);
 	change.name = BACKUP_FIELD(volume->name);
 	change.task = (uint32_t)strtoul(volume->task, NULL, 10);
@@ -94,16 +125,19 @@ static int import_snapshot(struct backup *backup, const struct backup_volume *vo
 	if (code == 0)
 		code = backup_ask_patiently(backup, BACKUP_REQUEST(CONTINUE_VOLUME, continue_volume, &import.next),
 		                            SLICE(""));
+	if (code == 0 && replace)
+		code = swap(backup, volume, &import.volume);
+	import.volume.name = volume->name;
 	if (code == 0)
 		code = backup_ask_volume(backup, &import.volume, VOLUME_ACTION(ADOPT), "", &unused);
-	if (code == 0)
+	if (code == 0 && !replace)
 		code = backup_ask(backup, BACKUP_REQUEST(CHANGE_VOLUME, change_volume, &change), SLICE(""));
 	return code == 0 ? EXIT_SUCCESS : backup_fail("cannot restore %s: %s", volume->label, backup->error.text);
 }
 
 /* `node` may be "", for the node that had it. A skipped volume is only created for the sake of a whole cluster. */
 static int import(struct backup *backup, const struct history *history, const struct backup_volume *volume,
-                  const char *node, bool alone)
+                  const char *node, bool alone, bool replace)
 {
 	struct slice entry = SLICE("{}");
 	const char *id = "";
@@ -117,7 +151,7 @@ static int import(struct backup *backup, const struct history *history, const st
 			"let the task start empty with `clusterctl volume forget`",
 			id, volume->label);
 	node = node[0] != '\0' ? node : backup_member(backup, entry, "node");
-	code = import_snapshot(backup, volume, node, backup_member(backup, entry, "snapshot"));
+	code = import_snapshot(backup, volume, node, backup_member(backup, entry, "snapshot"), replace);
 	if (code == EXIT_SUCCESS && skipped)
 		fprintf(stderr, "created %s empty on %s, because the backup %s has skipped it\n", volume->label, node,
 		        id);
@@ -139,36 +173,49 @@ static int restore_if_missing(struct backup *backup, const struct history *histo
 		return backup_fail("cannot restore %s: its node %s is not alive; start it, or name another with --node",
 		                   volume->label, volume->node);
 	if (volume->node_id == 0)
-		return import(backup, history, volume, selection->node, alone);
+		return import(backup, history, volume, selection->node, alone, false);
 	int code = backup_ask_volume(backup, volume, VOLUME_ACTION(MEASURE), "", &unused);
 	if (code == ERR_NOT_FOUND)
 		return import(backup, history, volume,
-		              alone && selection->node[0] != '\0' ? selection->node : volume->node, alone);
+		              alone && selection->node[0] != '\0' ? selection->node : volume->node, alone, false);
 	if (code != 0)
 		return backup_fail("cannot restore %s: %s", volume->label, backup->error.text);
+	JSON_EACH (user, slice_of(selection->replace ? volume->users : "")) {
+		if (json_get_number(user, "allocation") != 0)
+			return backup_fail("%s is in use; run `clusterctl job stop %s --wait` first", volume->label,
+			                   backup_member(backup, user, "name"));
+	}
+	if (alone && selection->replace)
+		return import(backup, history, volume, volume->node, true, true);
 	if (alone)
 		return backup_fail(
-			"%s exists on %s, and a restore never overwrites a volume; stop the job and remove it "
-			"with `clusterctl volume delete` first",
+			"%s exists on %s, and a restore never overwrites a volume; stop the job, and add --replace",
 			volume->label, volume->node);
 	fprintf(stderr, "kept %s, which exists on %s\n", volume->label, volume->node);
 	return EXIT_SUCCESS;
 }
 
-/* A restored cluster takes its volumes from the backup that its catalog came from. */
+/* A restored cluster takes its volumes from the backup that its catalog came from. A salvaged catalog may name a run that
+ * has left no backup; the newest one before it is then used. */
 static int open_history(struct backup *backup, const char *id, struct history *history)
 {
 	const char *origin = "";
+	const char *current = "";
 	bool paused = false;
 	int code = id[0] == '\0' ? backup_get(backup, BACKUP_KEY_ORIGIN, &origin) : EXIT_SUCCESS;
 	if (code == EXIT_SUCCESS && id[0] == '\0')
 		code = backup_is_paused(backup, &paused);
 	if (code == EXIT_SUCCESS && paused)
-		code = backup_get(backup, BACKUP_KEY_CURRENT, &id);
+		code = backup_get(backup, BACKUP_KEY_CURRENT, &current);
 	if (code == EXIT_SUCCESS)
 		code = backup_read_snapshots(backup, &history->snapshots);
+	for (size_t i = 0; code == EXIT_SUCCESS && id[0] == '\0' && i < history->snapshots.count; i++) {
+		const struct backup_snapshot *one = &history->snapshots.all[i];
+		if (one->is_last && strcmp(one->origin, origin) == 0 && strcmp(one->id, current) <= 0)
+			id = one->id;
+	}
 	if (code == EXIT_SUCCESS)
-		code = backup_choose(&history->snapshots, id, origin, &history->chosen);
+		code = backup_choose(&history->snapshots, id[0] != '\0' ? id : current, origin, &history->chosen);
 	return code != EXIT_SUCCESS ? code : backup_read_manifest(backup, history->chosen, &history->manifest);
 }
 
@@ -184,7 +231,7 @@ static int restore_one(struct backup *backup, const struct history *history, con
 		if (strcmp(volumes[i].label, wanted.label) == 0)
 			return restore_if_missing(backup, history, &volumes[i], selection);
 	}
-	return import(backup, history, &wanted, selection->node, true);
+	return import(backup, history, &wanted, selection->node, true, false);
 }
 
 int backup_restore_volumes(struct backup *backup, const struct backup_selection *selection)
@@ -198,6 +245,8 @@ int backup_restore_volumes(struct backup *backup, const struct backup_selection 
 		code = backup_list_volumes(backup, &volumes, &count);
 	if (code != EXIT_SUCCESS)
 		return code;
+	if (selection->ret_manifest != NULL)
+		*selection->ret_manifest = history.manifest;
 	if (selection->volume[0] != '\0')
 		return restore_one(backup, &history, volumes, count, selection);
 	if (count == 0)
