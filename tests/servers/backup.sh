@@ -152,23 +152,19 @@ for job in db cache tick; do of a job stop $job >/dev/null && of a job wait $job
 for name in a b c; do kill_member $name; done
 rm -rf a b c a-volumes b-volumes c-volumes tick cache
 
-steps=0
-while read -r -u 3 command; do
-	command=${command//--data-dir new/--data-dir a}
-	case $command in
-	"clusterd "*)
-		start a
-		start b --join "$(address_of a)"
-		start c --join "$(address_of a)"
-		until_true "the three nodes are back" is a 3 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
-		[ ! -e b-volumes/db/data.0 ] || fail "PostgreSQL has started without its volume"
-		;;
-	clusterctl*) eval "$command" >restore.log 2>&1 || fail "$command" ;;
-	*) continue ;;
-	esac
-	steps=$((steps + 1))
-done 3< <(sed -n '/^## Restore$/,/^## /s/^\$ //p' "$source/docs/operations/backup.md" | grep -e '--data-dir new')
-same "the manual's steps have run" $steps 5
+recover=$(sed -n '/^## Restore a cluster$/,/^## /s/^\$ \(clusterctl recover .*\) -- .*/\1/p' "$source/docs/operations/recovery.md")
+recover=${recover//--data-dir new/--data-dir a}
+eval "$recover" >restore.log 2>&1 &
+recovery=$!
+until_true "the manual's command waits for the node" grep -q "^Waiting for" restore.log
+start a
+wait $recovery && fail "the recovery succeeds without two of the nodes"
+start b --join "$(address_of a)"
+start c --join "$(address_of a)"
+until_true "the three nodes are back" is a 3 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
+[ ! -e b-volumes/db/data.0 ] || fail "PostgreSQL has started without its volume"
+eval "$recover" >restore.log 2>&1 || fail "$recover: $(cat restore.log)"
+backup resume >/dev/null || fail "cannot resume the backups"
 
 until_true "PostgreSQL runs again" query "SELECT"
 same "it has the rows of the last backup" "$(query "SELECT count(*), max(n) FROM item")" "10001|10001"

@@ -25,6 +25,15 @@ struct backup_command {
 /* Runs another command of clusterctl in this process. */
 int backup_command(struct backup *backup, struct backup_command call);
 
+/* ---- restore.c ---- */
+
+#define STORE_FILE "extensions/store/store.db" /* in a data directory */
+
+/* Makes --data-dir from BACKUP_CATALOG in the stage, and from the store at this path if there is one. */
+int backup_install_cluster(struct backup *backup, const char *store);
+/* Downloads a backup to the stage, and does the same. `id` may be "", and `ret_manifest` NULL. */
+int backup_restore_cluster(struct backup *backup, const char *id, struct slice *ret_manifest);
+
 /* ---- dispatch.c ---- */
 
 /* Starts one of the backup jobs, prints its messages as they come, and waits for it. `request` is NULL for BACKUP_JOB. */

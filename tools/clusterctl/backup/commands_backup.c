@@ -66,6 +66,7 @@ static const struct command_line commands[] = {
 			{"--paused", NULL, NULL, "start no job, schedule or step until `setting set paused false`"},
 			{"--volumes", NULL, NULL, "restore every volume that is missing"},
 			{"--volume", NULL, "JOB/NAME", "restore this volume, which must not exist"},
+			{"--replace", NULL, NULL, "it may exist, unused: restore beside it, swap the two, and keep the old one"},
 			{"--task", NULL, "N", "the task whose volume it is (default 0)"},
 			{"--node", NULL, "NAME", "the node that gets it; with --volumes, those whose node is not alive"},
 		},
@@ -77,6 +78,20 @@ static const struct command_line commands[] = {
 		.summary = "let a restored cluster take backups and remove old ones again",
 		.example = "clusterctl backup resume",
 		.run = run_backup_resume,
+	},
+	{
+		.words = "recover",
+		.usage = "[ID] [-- COMMAND…]",
+		.summary = "rebuild a lost cluster in --data-dir, whose node COMMAND starts, and list what is still paused or missing",
+		.example = "clusterctl recover --data-dir /var/lib/clusterd --repository /mnt/backups -- systemctl start clusterd",
+		.values_max = 1,
+		.flags = {
+			REPOSITORY_FLAGS,
+			{"--from", NULL, "DIR", "take the catalog and files from this stopped server; it may be --data-dir itself"},
+			{"--paused", NULL, NULL, "start no job, schedule or step until `setting set paused false`"},
+			{"--node", NULL, "NAME", "the node that gets the volumes of nodes that are not alive"},
+		},
+		.run = run_recover,
 	},
 	{
 		.words = "backup task",

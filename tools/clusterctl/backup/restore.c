@@ -1,12 +1,12 @@
-/* `clusterctl backup restore`. A cluster is restored in two steps: its first data directory without a node, and its
- * volumes once the nodes run. In between, the catalog knows that the volumes exist, so their tasks wait for them. */
+/* `clusterctl backup restore`, which has the steps of recover.c one by one. A cluster is restored in two: its first data
+ * directory without a node, and its volumes once the nodes run. In between, the catalog knows that the volumes exist, so
+ * their tasks wait for them. */
 #include "backup.h"
 
-#include "base/json.h"
+#include "base/json_reader.h"
 #include "executor/files/file_io.h"
 #include "files.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -28,14 +28,12 @@ static bool copy_content(int from, int to)
 	return size == 0 && fsync(to) == 0;
 }
 
-/* Copies a file to `name` in the data directory, with that directory's owner, unless it is there already. */
-static int install(struct backup *backup, const char *source, const char *name, mode_t mode)
+/* Copies a file to `name` in the data directory, with that directory's owner. */
+static int install(struct backup *backup, const char *source, const char *name)
 {
 	const char *root = context_of(backup)->data_dir;
 	char *path = arena_string(&backup->arena, slice_of(backup_format(backup, "%s/%s", root, name)));
 	struct stat owner;
-	if (access(path, F_OK) == 0)
-		return EXIT_DONE;
 	bool done = stat(root, &owner) == 0;
 	for (char *slash = path + strlen(root); done && (slash = strchr(slash + 1, '/')) != NULL; *slash = '/') {
 		*slash = '\0';
@@ -43,7 +41,7 @@ static int install(struct backup *backup, const char *source, const char *name, 
 		       (geteuid() != 0 || lchown(path, owner.st_uid, owner.st_gid) == 0);
 	}
 	int from = done ? open(source, O_RDONLY | O_CLOEXEC) : -1;
-	int to = from >= 0 ? open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode) : -1;
+	int to = from >= 0 ? open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1;
 	done = to >= 0 && copy_content(from, to) && (geteuid() != 0 || fchown(to, owner.st_uid, owner.st_gid) == 0);
 	int code = done ? EXIT_DONE
 	                : backup_fail("cannot write %s: %s; empty %s and restore again", path, strerror(errno), root);
@@ -54,53 +52,58 @@ static int install(struct backup *backup, const char *source, const char *name, 
 	return code;
 }
 
-/* Adds what `snapshot restore` does not know of: submitted programs and the store. */
-static int install_rest(struct backup *backup)
+int backup_install_cluster(struct backup *backup, const char *store)
 {
-	const char *files = backup_format(backup, "%s/" BACKUP_CATALOG ".files", backup->stage);
-	const char *store = backup_format(backup, "%s/" BACKUP_STORE, backup->stage);
-	DIR *directory = opendir(files);
-	int code = EXIT_DONE;
-	for (const struct dirent *entry;
-	     code == EXIT_DONE && directory != NULL && (entry = readdir(directory)) != NULL;) {
-		if (entry->d_name[0] != '.')
-			code = install(backup, backup_format(backup, "%s/%s", files, entry->d_name),
-			               backup_format(backup, "programs/%s", entry->d_name), 0555);
-	}
-	if (directory != NULL)
-		closedir(directory);
+	const char *log = backup_format(backup, "%s-wal", store);
+	bool paused = flag_value(arguments_of(backup), "--paused") != NULL;
+	int code = backup_command(backup, (struct backup_command){.command = "snapshot restore",
+	                                                          .words = WORDS(backup_staged(backup, BACKUP_CATALOG)),
+	                                                          .options = paused ? WORDS("--paused", "") : NULL});
 	if (code != EXIT_DONE || access(store, F_OK) != 0)
 		return code;
 	fprintf(stderr, "The backup has the store. Load that extension on this node, and then on the others.\n");
-	return install(backup, store, "extensions/store/store.db", 0600);
+	code = install(backup, store, STORE_FILE);
+	return code != EXIT_DONE || access(log, F_OK) != 0 ? code : install(backup, log, STORE_FILE "-wal");
 }
 
 static void print_next_steps(struct backup *backup, struct slice manifest)
 {
-	struct json_iterator iterator;
-	struct slice key;
-	struct slice entry;
 	if (json_count(manifest) > 0)
 		fprintf(stderr,
 		        "The tasks of these volumes wait. Start their nodes, and run `clusterctl backup restore "
 		        "--volumes`:\n");
-	for (json_iterate(&iterator, manifest); json_next(&iterator, &key, &entry);)
-		fprintf(stderr, "  %s/%s of task %s on %s\n", backup_member(backup, entry, "job"),
-		        backup_member(backup, entry, "name"), backup_member(backup, entry, "task"),
-		        backup_member(backup, entry, "node"));
+	JSON_EACH (entry, manifest) {
+		const char *name = backup_member(backup, entry, "name");
+		const char *node = backup_member(backup, entry, "node");
+		if (name[0] == '/')
+			fprintf(stderr, "  (no task waits for the host path %s on %s; restore it by hand)\n", name,
+			        node);
+		else
+			fprintf(stderr, "  %s/%s of task %s on %s\n", backup_member(backup, entry, "job"), name,
+			        backup_member(backup, entry, "task"), node);
+	}
 	fprintf(stderr, "Backups and their pruning are paused until you run `clusterctl backup resume`.\n");
 }
 
-static int restore_cluster(struct backup *backup, const char *id, bool paused)
+/* A damaged backup is never replaced by an older one unasked, because that loses data. */
+static void name_earlier_backup(const struct backup_snapshots *snapshots, const struct backup_snapshot *last)
+{
+	for (const struct backup_snapshot *one = last + 1; one < snapshots->all + snapshots->count; one++) {
+		if (one->is_last && strcmp(one->origin, last->origin) == 0) {
+			fprintf(stderr, "If this backup is damaged, repeat the command with the one before it: %s\n",
+			        one->id);
+			return;
+		}
+	}
+}
+
+int backup_restore_cluster(struct backup *backup, const char *id, struct slice *ret_manifest)
 {
 	const struct backup_snapshot *last = NULL;
 	struct backup_snapshots snapshots;
-	struct slice manifest;
 	int code = backup_read_snapshots(backup, &snapshots);
 	if (code == EXIT_DONE)
 		code = backup_choose(&snapshots, id, "", &last);
-	if (code == EXIT_DONE)
-		code = backup_read_manifest(backup, last, &manifest);
 	if (code == EXIT_DONE)
 		code = backup_need_stage(backup, getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/var/tmp");
 	if (code != EXIT_DONE)
@@ -110,17 +113,11 @@ static int restore_cluster(struct backup *backup, const char *id, bool paused)
 		backup,
 		(struct restic_call){.words = WORDS("restore", "--no-lock", last->snapshot, "--target", backup->stage),
 	                             .purpose = backup_format(backup, "download the backup to %s", backup->stage)});
-	if (code == EXIT_DONE)
-		code = backup_command(
-			backup, (struct backup_command){
-					.command = "snapshot restore",
-					.words = WORDS(backup_format(backup, "%s/" BACKUP_CATALOG, backup->stage)),
-					.options = paused ? WORDS("--paused", "") : NULL});
-	if (code == EXIT_DONE)
-		code = install_rest(backup);
-	if (code == EXIT_DONE)
-		print_next_steps(backup, manifest);
-	return code;
+	if (code == EXIT_DONE && ret_manifest != NULL)
+		code = backup_read_manifest(backup, last, ret_manifest);
+	if (code != EXIT_DONE)
+		name_earlier_backup(&snapshots, last);
+	return code != EXIT_DONE ? code : backup_install_cluster(backup, backup_staged(backup, BACKUP_STORE));
 }
 
 /* --- the command --- */
@@ -142,6 +139,8 @@ static const char *find_fault(struct backup *backup, bool whole)
 		return "--volume takes JOB/NAME, as in db/data";
 	if (task != NULL && (volume == NULL || task[0] == '\0' || task[strspn(task, "0123456789")] != '\0'))
 		return "--task takes a number, and needs --volume";
+	if (flag_value(arguments, "--replace") != NULL && (volume == NULL || flag_value(arguments, "--node") != NULL))
+		return "--replace needs --volume, and cannot be combined with --node";
 	if (!whole)
 		return flag_value(arguments, "--paused") != NULL ? "--paused only applies to a whole cluster" : NULL;
 	if (flag_value(arguments, "--node") != NULL)
@@ -157,8 +156,11 @@ static int restore(struct backup *backup)
 {
 	const struct arguments *arguments = arguments_of(backup);
 	struct backup_selection selection = {arguments->value_count > 0 ? arguments->values[0] : "",
-	                                     value_of(arguments, "--volume"), value_of(arguments, "--task"),
-	                                     value_of(arguments, "--node")};
+	                                     value_of(arguments, "--volume"),
+	                                     value_of(arguments, "--task"),
+	                                     value_of(arguments, "--node"),
+	                                     flag_value(arguments, "--replace") != NULL,
+	                                     NULL};
 	bool whole = flag_value(arguments, "--volume") == NULL && flag_value(arguments, "--volumes") == NULL;
 	const char *fault = find_fault(backup, whole);
 	if (fault != NULL) {
@@ -166,13 +168,15 @@ static int restore(struct backup *backup)
 		return EXIT_USAGE;
 	}
 	if (flag_value(arguments, "--repository") == NULL)
-		return backup_run_tool(
-			backup, WORDS("restore", selection.id, selection.volume, selection.task, selection.node));
+		return backup_run_tool(backup, WORDS("restore", selection.id, selection.volume, selection.task,
+		                                     selection.node, selection.replace ? "replace" : NULL));
+	struct slice manifest;
 	int code = backup_use_repository(backup);
-	if (code != EXIT_DONE)
-		return code;
-	return whole ? restore_cluster(backup, selection.id, flag_value(arguments, "--paused") != NULL)
-	             : backup_restore_volumes(backup, &selection);
+	if (code != EXIT_DONE || !whole)
+		return code != EXIT_DONE ? code : backup_restore_volumes(backup, &selection);
+	if ((code = backup_restore_cluster(backup, selection.id, &manifest)) == EXIT_DONE)
+		print_next_steps(backup, manifest);
+	return code;
 }
 
 int run_backup_restore(struct context *context, const struct arguments *arguments)

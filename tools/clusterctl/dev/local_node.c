@@ -41,7 +41,7 @@ static char *find_beside_self(void)
 	return NULL;
 }
 
-static char *find_daemon(void)
+char *local_node_find_daemon(void)
 {
 	const char *chosen = getenv("CLUSTERD_PROGRAM");
 	if (chosen != NULL && chosen[0] != '\0') {
@@ -87,7 +87,7 @@ static bool is_configured(const char *variable)
 
 bool local_node_start(struct monitor *monitor, const char *data_dir)
 {
-	char *program = find_daemon();
+	char *program = local_node_find_daemon();
 	if (program == NULL)
 		return false;
 	const char *words[6] = {program, "--data-dir", data_dir};

@@ -1,0 +1,291 @@
+/* `clusterctl recover`. It makes the first data directory of a new cluster, from a repository or from a surviving server,
+ * waits for its node, restores the volumes through the cluster, and lists what is left to do. It keeps no state: once the
+ * node runs, the same command continues with the volumes. */
+#include "backup.h"
+
+#include "ask.h"
+#include "base/memory.h"
+#include "dev/local_node.h"
+#include "files.h"
+#include "store/lock.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <spawn.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define ANSWER_MS 1000
+
+struct recovery {
+	struct backup *backup;
+	const char *directory;
+	struct buffer list; /* what is paused or missing, a line each */
+	bool missing;
+};
+
+#define NOTE_PAUSED(recovery, ...) buffer_format(&(recovery)->list, "  " __VA_ARGS__)
+#define NOTE_MISSING(recovery, ...) ((recovery)->missing = true, NOTE_PAUSED(recovery, __VA_ARGS__))
+
+/* --- from a surviving server --- */
+
+static void print_message(void *context, const char *line)
+{
+	(void)context;
+	fprintf(stderr, "%s\n", line);
+}
+
+static int salvage(struct backup *backup, const char *from, const char *file)
+{
+	char *daemon = local_node_find_daemon();
+	struct program_call call = {.argv = WORDS(daemon, "--data-dir", from, "--salvage", file),
+	                            .message = print_message};
+	int code = daemon == NULL ? EXIT_FAILED : EXIT_DONE;
+	if (code == EXIT_DONE && program_run(&call, &backup->error) != 0)
+		code = backup_fail("cannot salvage %s: %s", from, backup->error.text);
+	mem_free(daemon);
+	return code;
+}
+
+/* If the survivor is to be recovered in its own place, moves it aside. The volumes lie outside it, and stay. */
+static int make_room(struct backup *backup, const char *directory, const char **from)
+{
+	char path[PATH_MAX];
+	struct stat old, new;
+	if (stat(*from, &old) != 0 || stat(directory, &new) != 0 || old.st_dev != new.st_dev ||
+	    old.st_ino != new.st_ino) {
+		fprintf(stderr,
+		        "The volumes stay where they are, by default in %s-volumes; give that to the node as "
+		        "--volume-dir.\n",
+		        *from);
+		return EXIT_DONE;
+	}
+	if (realpath(directory, path) == NULL ||
+	    rename(path, *from = backup_format(backup, "%s.before-%s", path, backup_time_name(backup))) != 0)
+		return backup_fail("cannot move %s aside: %s; recover into another --data-dir", directory,
+		                   strerror(errno));
+	fprintf(stderr, "The old data directory is now %s. Delete it when the new cluster works.\n", *from);
+	if (mkdir(path, old.st_mode & 07777) != 0 || (geteuid() == 0 && chown(path, old.st_uid, old.st_gid) != 0))
+		return backup_fail("cannot create %s: %s", path, strerror(errno));
+	return EXIT_DONE;
+}
+
+static int restore_survivor(struct backup *backup, const char *directory, const char *from)
+{
+	int code = backup_need_stage(backup, getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/var/tmp");
+	if (code == EXIT_DONE && mkdir(backup_staged(backup, BACKUP_DIRECTORY), 0700) != 0)
+		code = backup_fail("cannot create a directory in %s: %s", backup->stage, strerror(errno));
+	if (code == EXIT_DONE)
+		code = salvage(backup, from, backup_staged(backup, BACKUP_CATALOG));
+	if (code == EXIT_DONE)
+		code = make_room(backup, directory, &from);
+	return code != EXIT_DONE ? code : backup_install_cluster(backup, backup_format(backup, "%s/" STORE_FILE, from));
+}
+
+/* --- the node --- */
+
+/* It gets a session of its own, so that it outlives this command and its terminal. */
+static int start_node(const char *const *argv, char **environment, pid_t *ret_pid)
+{
+	posix_spawnattr_t attributes;
+	posix_spawn_file_actions_t files;
+	posix_spawnattr_init(&attributes);
+	posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID);
+	posix_spawn_file_actions_init(&files);
+	posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+	posix_spawn_file_actions_adddup2(&files, STDERR_FILENO, STDOUT_FILENO);
+	int failure = posix_spawnp(ret_pid, argv[0], &files, &attributes, unconst(argv), environment);
+	posix_spawn_file_actions_destroy(&files);
+	posix_spawnattr_destroy(&attributes);
+	return failure == 0 ? EXIT_DONE
+	                    : backup_fail("cannot run %s: %s; start the node, and repeat this command", argv[0],
+	                                  strerror(failure));
+}
+
+static int await_node(struct context *context, const char *const *argv, char **environment)
+{
+	struct client_options options = client_options_of(context);
+	msec deadline = context->timeout_given ? backup_clock() + context->timeout : MSEC_NEVER;
+	pid_t starter = 0;
+	int status = 0;
+	if (argv != NULL && start_node(argv, environment, &starter) != EXIT_DONE)
+		return EXIT_FAILED;
+	if (argv == NULL)
+		fputs("Waiting for that node. If you interrupt this, repeat it when the node runs.\n", stderr);
+	options.timeout = ANSWER_MS;
+	while (status == 0 && backup_clock() < deadline) {
+		struct client *client = NULL;
+		bool listens = client_open(&options, &client, &context->error) == 0;
+		client_close(client);
+		if (listens)
+			return EXIT_DONE;
+		if (starter != 0)
+			waitpid(starter, &status, WNOHANG);
+		backup_sleep(BACKUP_POLL_MS);
+	}
+	backup_fail("the node has not started; start it, and repeat this command");
+	return status != 0 ? EXIT_FAILED : EXIT_TIME;
+}
+
+/* A node is ready before the catalog lists it. Until then its volumes would count as away. */
+static int await_listing(struct backup *backup)
+{
+	static const char sql[] = "SELECT 1 FROM node WHERE name = ?1 AND state = 'alive'";
+	struct waiting waiting = {.context = context_of(backup), .interval = BACKUP_POLL_MS};
+	const char *name = "";
+	const char *listed = "";
+	int code = ask(waiting.context, REQUEST(status, Status, .wait_ready = true), NULL);
+	if (code == EXIT_DONE)
+		code = backup_status(backup, "node", &name);
+	while (code == EXIT_DONE && (code = backup_query(backup, sql, name, &listed)) == EXIT_DONE && listed[0] == '\0')
+		code = wait_more(&waiting, "repeat this command when the node is ready");
+	return code;
+}
+
+/* --- what is left --- */
+
+static int note_volumes(struct recovery *recovery, struct slice manifest)
+{
+	struct backup *backup = recovery->backup;
+	struct backup_volume *volumes;
+	struct slice unused;
+	size_t count;
+	int code = backup_list_volumes(backup, &volumes, &count);
+	for (size_t i = 0; code == EXIT_DONE && i < count; i++) {
+		const struct backup_volume *volume = &volumes[i];
+		if (volume->node_id == 0)
+			NOTE_MISSING(recovery,
+			             "%s: its node %s is away; repeat this with that node, or with --repository and "
+			             "--node\n",
+			             volume->label, volume->node);
+		else if (backup_ask_volume(backup, volume, VOLUME_ACTION(MEASURE), "", &unused) != 0)
+			NOTE_MISSING(recovery,
+			             "%s: it is not on %s; `clusterctl backup restore ID --volume %s/%s --task %s` "
+			             "takes it from "
+			             "another backup\n",
+			             volume->label, volume->node, volume->job, volume->name, volume->task);
+	}
+	JSON_EACH (entry, manifest) {
+		if (backup_member(backup, entry, "name")[0] == '/')
+			NOTE_PAUSED(
+				recovery,
+				"host path %s on %s: restore it by hand; see \"Host paths\" in the manual on backups\n",
+				backup_member(backup, entry, "name"), backup_member(backup, entry, "node"));
+	}
+	return code;
+}
+
+static int note_cluster(struct recovery *recovery)
+{
+	struct backup *backup = recovery->backup;
+	const char *text;
+	bool paused = false;
+	int code = backup_query(backup, "SELECT value FROM meta WHERE key = 'awaited_nodes'", NULL, &text);
+	JSON_EACH (name, slice_of(text))
+		NOTE_MISSING(recovery,
+		             "node %s: start it with an empty data directory and --join, or give it up with "
+		             "`clusterctl member "
+		             "remove %s`\n",
+		             backup_text(backup, name), backup_text(backup, name));
+	if (code == EXIT_DONE)
+		code = backup_tell(backup, REQUEST(list_secrets, ListSecrets, NO_FIELDS), SLICE(""));
+	JSON_EACH (secret, code == EXIT_DONE ? json_get(backup->payload, "items") : SLICE("")) {
+		if (!json_get_bool(secret, "readable"))
+			NOTE_MISSING(recovery, "secret %s: give the nodes the old cluster secret, or put it again\n",
+			             backup_member(backup, secret, "name"));
+	}
+	if (access(backup_format(backup, "%s/" STORE_FILE, recovery->directory), F_OK) == 0)
+		NOTE_PAUSED(recovery,
+		            "the store: unless you have, load that extension on this node, and then on the others\n");
+	if (code == EXIT_DONE)
+		code = backup_query(backup, "SELECT 1 FROM setting WHERE name = 'paused' AND value = 'true'", NULL,
+		                    &text);
+	if (code == EXIT_DONE && text[0] != '\0')
+		NOTE_PAUSED(recovery, "jobs, schedules and steps: run `clusterctl setting set paused false`\n");
+	if (code == EXIT_DONE && (code = backup_query(backup, BACKUP_SCHEDULE_SQL, NULL, &text)) == EXIT_DONE &&
+	    text[0] != '\0')
+		code = backup_is_paused(backup, &paused);
+	if (paused)
+		NOTE_PAUSED(recovery, "backups: when all data is back, run `clusterctl backup resume`\n");
+	return code;
+}
+
+/* --- the command --- */
+
+static int make_cluster(struct recovery *recovery, const char *id, char **environment)
+{
+	struct backup *backup = recovery->backup;
+	const struct arguments *arguments = arguments_of(backup);
+	const char *from = flag_value(arguments, "--from");
+	const char **argv = arena_alloc(&backup->arena, ((size_t)arguments->rest_count + 1) * sizeof *argv);
+	for (int i = 0; i < arguments->rest_count; i++)
+		argv[i] = arguments->rest[i];
+	int code = from != NULL ? restore_survivor(backup, recovery->directory, from)
+	                        : backup_restore_cluster(backup, id, NULL);
+	if (code != EXIT_DONE)
+		return code;
+	size_t lost = count_missing_files(backup_staged(backup, BACKUP_CATALOG), recovery->directory);
+	if (lost > 0)
+		NOTE_MISSING(recovery, "%zu stored files: deploy or upload them again\n", lost);
+	return await_node(context_of(backup), argv[0] != NULL ? argv : NULL, environment);
+}
+
+/* Only a cluster that a restore has made can be continued with. */
+static int check_running_node(struct backup *backup, const char *directory)
+{
+	const char *restored = "";
+	fprintf(stderr, "A node runs in %s, so its catalog is kept.\n", directory);
+	if (backup_query(backup, "SELECT 1 FROM meta WHERE key = 'restored_jobs'", NULL, &restored) == EXIT_DONE &&
+	    restored[0] != '\0')
+		return EXIT_DONE;
+	return backup_fail(
+		"that node is not part of a working, recovered cluster; to replace its cluster, stop all nodes first");
+}
+
+static int recover(struct backup *backup)
+{
+	struct context *context = context_of(backup);
+	const struct arguments *arguments = arguments_of(backup);
+	struct recovery recovery = {.backup = backup, .directory = context->data_dir};
+	struct slice manifest = SLICE("");
+	const char *node = flag_value(arguments, "--node");
+	struct backup_selection selection = {arguments->value_count > 0 ? arguments->values[0] : "", "", "",
+	                                     node != NULL ? node : "", .ret_manifest = &manifest};
+	bool has_repository = flag_value(arguments, "--repository") != NULL;
+	if (context->data_dir == NULL ||
+	    strcmp(context->address, backup_format(backup, "%s/clusterd.sock", context->data_dir)) != 0 ||
+	    (!has_repository && (flag_value(arguments, "--from") == NULL || node != NULL || selection.id[0] != '\0' ||
+	                         flag_value(arguments, "--password-file") != NULL))) {
+		backup_fail("give --data-dir and no --address, and --repository or --from; ID, --node and "
+		            "--password-file need --repository");
+		return EXIT_USAGE;
+	}
+	size_t count = 0; /* The node must not inherit the variables that are set for restic. */
+	while (environ[count] != NULL)
+		count++;
+	char **environment = memcpy(arena_alloc(&backup->arena, (count + 1) * sizeof *environ), environ,
+	                            count * sizeof *environ);
+	int code = has_repository ? backup_use_repository(backup) : EXIT_DONE;
+	if (code == EXIT_DONE)
+		code = lock_is_held(context->data_dir) ? check_running_node(backup, context->data_dir)
+		                                       : make_cluster(&recovery, selection.id, environment);
+	if (code == EXIT_DONE)
+		code = await_listing(backup);
+	if (code == EXIT_DONE && has_repository)
+		recovery.missing |= backup_restore_volumes(backup, &selection) != EXIT_DONE;
+	if (code == EXIT_DONE && (code = note_volumes(&recovery, manifest)) == EXIT_DONE)
+		code = note_cluster(&recovery);
+	if (code == EXIT_DONE)
+		fprintf(stderr, "%s\n%s",
+		        recovery.list.size > 0 ? "Still paused or missing:" : "Nothing is paused or missing.",
+		        buffer_string(&recovery.list));
+	buffer_finish(&recovery.list);
+	return code != EXIT_DONE ? code : recovery.missing ? EXIT_FAILED : EXIT_DONE;
+}
+
+int run_recover(struct context *context, const struct arguments *arguments)
+{
+	return backup_with(context, arguments, recover);
+}
