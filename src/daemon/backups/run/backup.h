@@ -71,6 +71,8 @@ int backup_need_stage(struct backup *backup, const char *parent);
 const char *backup_staged(struct backup *backup, const char *name); /* its path */
 msec backup_clock(void);                                            /* monotonic */
 void backup_sleep(msec time);
+/* Returns the result of `work`, which runs at a low priority in a task, as do the programs that it starts. */
+int backup_in_background(struct backup *backup, int (*work)(struct backup *backup, void *context), void *context);
 extern const char *backup_message_prefix;
 int backup_fail(const char *format, ...) __attribute__((format(printf, 1, 2))); /* returns EXIT_FAILURE */
 /* The first message of backup_fail, or "". */
@@ -186,8 +188,9 @@ int backup_verify_part(struct backup *backup, const struct backup_snapshots *sna
 
 /* ---- cluster_copy.c ---- */
 
-/* Fills BACKUP_DIRECTORY in the stage. Fails only without a catalog, and counts anything else that is missing. */
-int backup_copy_cluster(struct backup *backup, unsigned *failures);
+/* Fills BACKUP_DIRECTORY in the stage. Fails only without a catalog, and counts anything else that is missing in the
+ * unsigned `failures`. */
+int backup_copy_cluster(struct backup *backup, void *failures);
 
 /* ---- host_paths.c ---- */
 

@@ -265,11 +265,11 @@ static int save_store(struct backup *backup)
 	                   away);
 }
 
-int backup_copy_cluster(struct backup *backup, unsigned *failures)
+int backup_copy_cluster(struct backup *backup, void *failures)
 {
 	if (save_catalog(backup) != EXIT_SUCCESS)
 		return EXIT_FAILURE;
-	*failures += save_files(backup) != EXIT_SUCCESS;
-	*failures += save_store(backup) != EXIT_SUCCESS;
+	*(unsigned *)failures += save_files(backup) != EXIT_SUCCESS;
+	*(unsigned *)failures += save_store(backup) != EXIT_SUCCESS;
 	return EXIT_SUCCESS;
 }

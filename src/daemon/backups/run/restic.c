@@ -146,8 +146,9 @@ static int run_with_stream(struct backup *backup, struct program_call how, struc
 	return ended != 0 ? ended : code;
 }
 
-static int run_once(struct backup *backup, struct attempt *attempt)
+static int run_once(struct backup *backup, void *context)
 {
+	struct attempt *attempt = context;
 	const struct restic_call *call = attempt->call;
 	struct buffer output = BUFFER_EMPTY;
 	struct program *program;
@@ -200,7 +201,7 @@ int backup_try_restic(struct backup *backup, struct restic_call call)
 	unsigned retries = 0;
 	for (msec lock_delay = 0;;) {
 		struct attempt attempt = {.call = &call};
-		int code = run_once(backup, &attempt);
+		int code = backup_in_background(backup, run_once, &attempt);
 		if (code == ERR_CONFLICT && !call.is_urgent && backup_clock() + lock_delay < backup->lock_deadline) {
 			fprintf(stderr, "waiting for the lock of the repository\n");
 			backup_sleep(lock_delay);

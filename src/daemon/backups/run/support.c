@@ -4,7 +4,12 @@
 #include <errno.h>
 #include <ftw.h>
 #include <poll.h>
+#include <pthread.h>
+#include <sys/resource.h>
 #include <time.h>
+#include <unistd.h>
+
+#define NICENESS 10
 
 const char *backup_message_prefix = "clusterctl: ";
 static struct buffer first_failure;
@@ -51,6 +56,32 @@ msec backup_clock(void)
 void backup_sleep(msec time)
 {
 	poll(NULL, 0, (int)time);
+}
+
+struct background {
+	struct backup *backup;
+	int (*work)(struct backup *backup, void *context);
+	void *context;
+	int result;
+};
+
+static void *run_background(void *context)
+{
+	struct background *call = context;
+	setpriority(PRIO_PROCESS, (id_t)gettid(), NICENESS);
+	call->result = call->work(call->backup, call->context);
+	return NULL;
+}
+
+/* A priority cannot be raised again, and the copy for which a service is stopped must not have a low one. Hence the thread. */
+int backup_in_background(struct backup *backup, int (*work)(struct backup *backup, void *context), void *context)
+{
+	struct background call = {backup, work, context, 0};
+	pthread_t thread;
+	if (backup->job == NULL || pthread_create(&thread, NULL, run_background, &call) != 0)
+		return work(backup, context);
+	pthread_join(thread, NULL);
+	return call.result;
 }
 
 int backup_fail(const char *format, ...)

@@ -84,7 +84,7 @@ int backup_take(struct backup *backup, const char *const *keep)
 	char id[32];
 	int code = begin(backup, &origin, id, sizeof id);
 	if (code == EXIT_SUCCESS)
-		code = backup_copy_cluster(backup, &tally.failed);
+		code = backup_in_background(backup, backup_copy_cluster, &tally.failed);
 	if (code == EXIT_SUCCESS)
 		code = backup_save_volumes(backup, origin, id, &manifest, &tally);
 	if (code == EXIT_SUCCESS)

@@ -9,13 +9,11 @@
 #include <limits.h>
 #include <signal.h>
 #include <sys/prctl.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #define REQUEST_WORDS 6
 #define REQUEST_TIMEOUT_MS 60000
 #define APPROVAL_DIGITS 32
-#define NICENESS 10
 #define CAUSE_SIZE 160 /* fits into the error of a task */
 
 static int connect_to_node(struct backup *backup)
@@ -97,7 +95,6 @@ static int prepare(struct backup *backup, msec started)
 		setenv("RESTIC_CACHE_DIR", backup_staged(backup, "cache"), 1);
 		setenv("TMPDIR", backup->stage, 1);
 	}
-	setpriority(PRIO_PROCESS, 0, NICENESS);
 	signal(SIGPIPE, SIG_IGN);
 	return code;
 }
