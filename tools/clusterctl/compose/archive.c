@@ -118,7 +118,7 @@ static int stream(struct context *context, struct program_call call, Clusterd__W
 int archive_upload(struct compose *compose, const struct pack *pack, Clusterd__Wire__VolumeFiles *begin)
 {
 	static const char to_content[] = "--transform=s/.*/" COMPOSE_FILE_CONTENT "/"; /* only for a single file */
-	static const char *const env[] = {NULL}; /* TAR_OPTIONS must not apply */
+	static const char *const env[] = {NULL};                                       /* TAR_OPTIONS must not apply */
 	struct context *context = compose->context;
 	const char *source = pack->entries[0]->path;
 	bool is_file = !S_ISDIR(pack->entries[0]->status.st_mode);
