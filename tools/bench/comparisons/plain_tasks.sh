@@ -1,9 +1,9 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # variables shared with tools/bench/compare
 # Plain tasks that are started in batches, against Celery and BullMQ on Redis. A durable Redis syncs each write, as
-# clusterd always does. All systems store their results.
+# clusterd always does. Celery stores only the last result of a batch, and the others store all.
 
 measure_plain_tasks() { # py|mjs clusterd|celery|bullmq [durable]
-	local program=(node "$programs/queues.mjs" "$2") sync=()
+	local program=(node "${programs:-}/queues.mjs" "$2") sync=()
 	[ "$1" = mjs ] || program=(/usr/bin/python3 -B "$root/tools/bench/plain_tasks/queues.py" "$2")
 	export PYTHONPATH=$root/sdk/python C_FORCE_ROOT=1 DURABLE=$(($# == 3))
 	if [ "$2" = clusterd ]; then

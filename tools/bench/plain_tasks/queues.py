@@ -47,7 +47,10 @@ def with_celery(is_worker: bool) -> Start:
         sys.exit()
 
     def start() -> Callable[[], Any]:
-        last = celery.group(task.s(n) for n in range(BATCH))().results[-1]
+        # A client subscribes to each result that it does not ignore, which would cost more than the task.
+        with app.producer_or_acquire() as producer:
+            for n in range(BATCH):
+                last = task.apply_async([n], producer=producer, ignore_result=n < BATCH - 1)
         return lambda: last.get(interval=0.001)
 
     return start

@@ -43,7 +43,8 @@ int task_continue(struct machine *machine, struct running *running)
 	else if (call != NULL && call->state >= CALL_DONE)
 		code = end(machine, running, call->state == CALL_FAILED, text_slice(call->result), &arena);
 	else if (call == NULL && (code = operation_read(machine, &arena, running->id, TASK_REF, &row)) == 0)
-		code = end(machine, running, slice_is(row.state, "failed"), row.result, &arena); /* A fork reuses it. */
+		code = end(machine, running, slice_is(row.state, "failed"), row.result,
+		           &arena); /* It has left memory. */
 	arena_finish(&arena);
 	return code;
 }
