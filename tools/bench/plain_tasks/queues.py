@@ -40,7 +40,9 @@ def with_celery(is_worker: bool) -> Start:
     import celery  # type: ignore[import]
 
     app = celery.Celery("bench", broker="redis://127.0.0.1", backend="redis://127.0.0.1")
-    app.conf.task_acks_late = os.environ["DURABLE"] == "1"
+    if os.environ["DURABLE"] == "1":
+        # Short tasks gain nothing from a limit on prefetching.
+        app.conf.update(task_acks_late=True, worker_prefetch_multiplier=0)
     task = app.task(name="add")(add)
     if is_worker:
         app.worker_main(["worker", "--concurrency=8", "--loglevel=ERROR"])
