@@ -12,7 +12,7 @@
 #define SUBJECT_MAX 256
 #define REMEDY_MAX 800
 
-/* In a remedy, $S stands for the subject, $I for the instance and $J for the job. */
+/* In a remedy, $S stands for the subject, $W for the same as a word of the shell, $I for the instance and $J for the job. */
 /* clang-format off */
 static const struct kind {
 	const char *name;
@@ -58,7 +58,7 @@ static const struct kind {
 	[PROBLEM_PROJECT_BLOCKED] = {"project_blocked", true, true,
 		"Correct the service that has failed. Then run `clusterctl compose up` again, or `clusterctl compose revert`."},
 	[PROBLEM_NODE_UNREACHABLE] = {"node_unreachable", true, false,
-		"Start the node or repair its network. If it is gone for good, run: clusterctl member remove $S"},
+		"Start the node or repair its network. If it is gone for good, run: clusterctl member remove $W"},
 	[PROBLEM_NODE_DAMAGED] = {"node_damaged", true, true,
 		"Start the daemon on $S again. It repairs its files, or its log says what to do."},
 	[PROBLEM_NODE_REPAIRED] = {"node_repaired", false, true,
@@ -84,9 +84,9 @@ static const struct kind {
 	[PROBLEM_BACKUP_OVERDUE] = {"backup_overdue", true, false,
 		"Find out what holds up the backups. See: clusterctl job status $J"},
 	[PROBLEM_REPOSITORY_DAMAGED] = {"repository_damaged", true, true,
-		"Repair the repository with restic, or use a new one. See: clusterctl backup status"},
+		"Repair the repository with restic, or use a new one. See: clusterctl backup verify"},
 	[PROBLEM_VOLUME_UNPROTECTED] = {"volume_unprotected", false, false,
-		"Choose how the volume is backed up. See: clusterctl backup status"},
+		"Choose how the volume is backed up. See: clusterctl volume list"},
 	[PROBLEM_SNAPSHOT_FAILING] = {"snapshot_failing", true, false,
 		"The node's log has the details. Correct the cause, and the node tries again within five minutes."},
 	[PROBLEM_LOG_FORWARDING] = {"log_forwarding", false, false,
@@ -172,6 +172,17 @@ void problem_remedy(struct problem_list *list, struct problem *problem, const ch
 		problem->remedy = keep_line(list, slice_of(remedy), REMEDY_MAX);
 }
 
+/* The name of a node can be any text of up to 64 bytes. */
+static void append_word(struct buffer *out, struct slice word)
+{
+	bool plain = strspn(word.data, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-") ==
+	             word.size;
+	buffer_append_string(out, plain ? "" : "'");
+	for (size_t i = 0; i < word.size; i++)
+		buffer_append_slice(out, word.data[i] == '\'' ? SLICE("'\\''") : (struct slice){word.data + i, 1});
+	buffer_append_string(out, plain ? "" : "'");
+}
+
 struct problem_row problem_describe(struct problem_list *list, const struct problem *problem)
 {
 	const struct kind *kind = &kinds[problem->kind];
@@ -182,6 +193,8 @@ struct problem_row problem_describe(struct problem_list *list, const struct prob
 			buffer_append_char(&remedy, *at);
 		else if (*++at == 'S')
 			buffer_append_slice(&remedy, problem->subject);
+		else if (*at == 'W')
+			append_word(&remedy, problem->subject);
 		else
 			buffer_format(&remedy, "%" PRIu64, *at == 'I' ? problem->instance : problem->job);
 	}

@@ -131,7 +131,8 @@ static void excuse_task(void *context, uint32_t task)
 static int excuse_planned_stops(const struct node *node, const struct job *job, struct job_facts *facts)
 {
 	struct planned_stops stops = {node, job, facts};
-	if (facts->healthy >= facts->desired || job->definition->job->volume_count == 0)
+	if (facts->healthy >= facts->desired ||
+	    (job->definition->job->volume_count == 0 && job->definition->job->backup.size == 0))
 		return 0;
 	return catalog_backup_stops(node->catalog, job->id, SLICE(BACKUP_JOB_NAME), excuse_task, &stops);
 }

@@ -162,6 +162,8 @@ static void the_list_is_bounded_and_its_texts_are_plain(void **state)
 		assert_true(row.cause.size <= PROBLEM_CAUSE_MAX + 3 && utf8_is_text(row.cause));
 		assert_true(row.remedy.size > 0 && memchr(row.remedy.data, '$', row.remedy.size) == NULL);
 	}
+	const struct problem *odd = problem_add(&list, PROBLEM_NODE_UNREACHABLE, SLICE("it's; x"), "gone");
+	assert_non_null(strstr(problem_describe(&list, odd).remedy.data, "member remove 'it'\\''s; x'"));
 	problem_list_finish(&list);
 }
 

@@ -88,6 +88,8 @@ void nodes_release(struct machine *machine);
 /* job_rows.c */
 int jobs_load(struct machine *machine, struct error *error);
 int jobs_flush(struct machine *machine);
+/* A service that has failed is a problem until its owner stops it. Other jobs are left alone. */
+int job_stop_failed(struct machine *machine, uint64_t id);
 void jobs_release(struct machine *machine);
 struct job *job_add(struct machine *machine, uint64_t id, const struct definition *definition, uint64_t parent,
                     enum job_state state);

@@ -487,13 +487,18 @@ struct job *job_asked(struct machine *machine, uint64_t id, bool may_be_over, st
 	return NULL;
 }
 
+int job_stop_failed(struct machine *machine, uint64_t id)
+{
+	int code = jobs_flush(machine); /* it may have failed a moment ago */
+	return code != 0 ? code : catalog_failed_service_stop(machine->catalog, id);
+}
+
 int apply_stop_job(struct machine *machine, const struct command *command, struct answer *ret_answer)
 {
 	struct slice reason = command->stop_job.reason;
 	struct job *job = job_asked(machine, command->stop_job.job, true, ret_answer);
-	/* A service that has failed is a problem until its owner says that it is no longer wanted. */
 	if (job == NULL && ret_answer->code == 0 && reason.size == 0 && machine->version >= FEATURE_LASTING_PROBLEMS)
-		return catalog_failed_service_stop(machine->catalog, command->stop_job.job);
+		return job_stop_failed(machine, command->stop_job.job);
 	if (job == NULL || job->state == JOB_STOPPING || job_refuse_if_build(job, ret_answer))
 		return 0;
 	ret_answer->number = job->id;

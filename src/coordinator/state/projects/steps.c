@@ -113,8 +113,10 @@ static int take_step(struct machine *machine, struct project *project, struct pr
 	service->state = STEP_DONE;
 	service->count = job != NULL ? job->count : service->count;
 	service->version = service->step == STEP_REMOVE ? 0 : service->version;
-	if (project_step_stops(service))
-		return project_stop_jobs(machine, project, service->job_name);
+	if (project_step_stops(service)) {
+		int code = job == NULL ? job_stop_failed(machine, service->job) : 0;
+		return code != 0 ? code : project_stop_jobs(machine, project, service->job_name);
+	}
 	/* `job restart` would try a failed update again, but this restart is of the version that serves. */
 	if (job != NULL && service->step == STEP_RESTART && !job_update_has_failed(job))
 		return restart(machine, job);
