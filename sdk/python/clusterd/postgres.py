@@ -1,0 +1,337 @@
+"""Steps that commit once in your PostgreSQL database, and an outbox that starts workflows in your transactions.
+
+It uses the connections of psycopg 3 without importing it. The TypeScript SDK has the same tables and statements.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import inspect
+import threading
+import urllib.parse
+import uuid
+import weakref
+from typing import Any, Awaitable, Callable, ContextManager, Generic, Iterator, Protocol, TypeVar, cast
+
+from .calls import Call, current_call
+from .client import Client
+from .clients.base import as_text, once, pass_on_warning
+from .errors import APIError, Error, NonRetryableError
+from .logs import log
+from .roundtrip import to_checked_tags
+from .targets import Instance, Key
+from .transport import Seconds, encode, encode_value, milliseconds, parse_json
+from .values import from_tagged
+
+__all__ = ["AsyncDatabase", "Database", "Outbox", "UnknownOutcomeError"]
+
+T = TypeVar("T")
+R = TypeVar("R", covariant=True)
+
+POLL_SECONDS = 0.1
+RETRY_SECONDS = 1.0
+PRUNE_BATCH = 500
+REFUSALS = {
+    "invalid", "type_mismatch", "forbidden", "not_found", "conflict", "already_exists", "idempotency_conflict",
+    "too_large",
+}
+
+TABLES = """DO $$ BEGIN
+PERFORM pg_advisory_xact_lock(hashtext('clusterd_outbox'));
+CREATE TABLE IF NOT EXISTS clusterd_step (
+    step text, key text, result text, lineage text NOT NULL, instance text NOT NULL,
+    updated_at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (step, key));
+CREATE TABLE IF NOT EXISTS clusterd_outbox (
+    id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+    path text NOT NULL CHECK (path ~ '^/v1/(workflows|instances)/[^/?]+/(start|signals/[^/?]+)([?]|$)'),
+    body text NOT NULL, state text NOT NULL DEFAULT 'pending', error text, instance text,
+    idempotency_key uuid NOT NULL DEFAULT gen_random_uuid(), marker text,
+    updated_at timestamptz NOT NULL DEFAULT now());
+IF to_regclass('clusterd_outbox_open') IS NULL THEN
+    CREATE INDEX clusterd_outbox_open ON clusterd_outbox (id) WHERE state IN ('pending', 'sending');
+END IF;
+END $$"""
+# The commit must wait for the disk, and its warning about replication must reach the client.
+DURABLE = """set_config('client_min_messages', 'warning', true),
+    set_config('synchronous_commit', replace(current_setting('synchronous_commit'), 'off', 'on'), true)"""
+# It waits for an attempt that is in progress. It writes even if it finds a row, so that the commit waits for a standby.
+# The result is empty if an attempt's function has committed by itself, and then must not run again.
+BEGIN_STEP = """INSERT INTO clusterd_step (step, key, lineage, instance) VALUES (%s, %s, %s, %s)
+    ON CONFLICT (step, key) DO UPDATE SET lineage = excluded.lineage, instance = excluded.instance, updated_at = now(),
+    result = coalesce(clusterd_step.result, '') RETURNING result, pg_current_xact_id()::text"""
+END_STEP = f"""UPDATE clusterd_step SET result = %s WHERE step = %s AND key = %s AND pg_current_xact_id()::text = %s
+    AND result IS DISTINCT FROM '' RETURNING {DURABLE}"""
+OPEN_ROWS = "SELECT id FROM clusterd_outbox WHERE state IN ('pending', 'sending') ORDER BY id LIMIT 100"
+CLAIM_ROW = f"""UPDATE clusterd_outbox SET state = 'sending', marker = CASE state WHEN 'pending' THEN %s ELSE marker END
+    WHERE id = %s AND state IN ('pending', 'sending') RETURNING {DURABLE}"""
+# The timeout frees the row of a relay that is frozen.
+LOCK_ROW = """SELECT path, body, idempotency_key::text, marker,
+    set_config('idle_in_transaction_session_timeout', '2min', true)
+    FROM clusterd_outbox WHERE id = %s AND state = 'sending' FOR UPDATE"""
+END_ROW = "UPDATE clusterd_outbox SET state = %s, error = %s, instance = %s, updated_at = now() WHERE id = %s"
+LINEAGE = "SELECT value FROM meta WHERE key IN ('lineage_id', 'cluster_id') ORDER BY key DESC LIMIT 1"
+GONE = """SELECT value FROM json_each(?1) WHERE CASE WHEN value LIKE 'key:%'
+    THEN NOT EXISTS (SELECT 1 FROM pi_instance i WHERE i.key = substr(value, 5))
+    ELSE NOT EXISTS (SELECT 1 FROM pi_instance i WHERE i.id = CAST(value AS INTEGER)) END"""
+
+_has_used_its_key: weakref.WeakSet[Call] = weakref.WeakSet()
+
+
+class UnknownOutcomeError(Error):
+    """PostgreSQL has committed a transaction, but no standby has confirmed it, so a failover may lose it."""
+
+
+def _cursor(connection: Any) -> Any:
+    return connection.cursor(row_factory=lambda _: tuple)
+
+
+@contextlib.contextmanager
+def _confirmed(connection: Any) -> Iterator[None]:
+    """Surrounds a transaction. It recognizes the warning by its source, because the text may be translated."""
+    if connection.info.transaction_status != 0:
+        raise NonRetryableError("the connection is already in a transaction; `connect` must give an idle one")
+    warnings: list[str] = []
+
+    def note(notice: Any) -> None:
+        if notice.source_function == "SyncRepWaitForLSN":
+            warnings.append(notice.message_primary)
+
+    connection.add_notice_handler(note)
+    try:
+        yield
+    finally:
+        connection.remove_notice_handler(note)
+    if warnings:
+        raise UnknownOutcomeError(f"no standby has confirmed the commit, so its outcome is unknown: {warnings[0]}")
+
+
+def _execute(connection: Any, statement: str, *parameters: object) -> list[Any]:
+    """Runs a statement in a transaction of its own."""
+    with _confirmed(connection), connection.transaction():
+        cursor = _cursor(connection).execute(statement, parameters or None)
+        return list(cursor) if cursor.description else []
+
+
+class _Step:
+    """What the plain and the async form of a transactional step share."""
+
+    def __init__(self, work: Callable[..., Any], key: object) -> None:
+        self.call, self.is_keyed = current_call(), key is not None
+        self.scope = getattr(work, "__globals__", {})
+        if key == "":
+            raise NonRetryableError("the key of a transaction cannot be empty")
+        self.name = (self.call.process, self.call.idempotency_key if key is None else str(as_text("key", key)))
+        self.row = (*self.name, self.call._assignment.get("lineage", ""), str(self.call.instance))
+        self.result: str | None = None
+
+    def __enter__(self) -> _Step:
+        if not self.is_keyed:
+            if self.call in _has_used_its_key:
+                raise NonRetryableError("a step can have one transaction without a key; give each a key, or a step")
+            _has_used_its_key.add(self.call)
+        return self
+
+    def __exit__(self, kind: object, *_: object) -> None:
+        if kind and not self.is_keyed:  # The step may try again.
+            _has_used_its_key.discard(self.call)
+
+    def encode(self, value: object) -> str:
+        if inspect.isawaitable(value):
+            raise NonRetryableError("the function of the transaction is async; use AsyncDatabase")
+        return encode_value(to_checked_tags(value, self.scope, "the result")).decode()
+
+    def value(self) -> Any:
+        if self.result is None:
+            raise NonRetryableError("the function has ended its transaction; it must not commit or roll back")
+        return from_tagged(parse_json(self.result), self.scope)
+
+
+class AsyncDatabase:
+    """Transactional steps that are async. `connect` is like `pool.connection` of an AsyncConnectionPool.
+
+    It may also be `lambda: psycopg.AsyncConnection.connect(url)`.
+    """
+
+    def __init__(self, connect: Callable[[], Any]) -> None:
+        self._connect = connect
+
+    async def transact(self, work: Callable[[Any], Awaitable[T]], *, key: str | None = None) -> T:
+        """The same as Database.transact."""
+        with _Step(work, key) as step:
+            opened = self._connect()
+            async with await opened if inspect.isawaitable(opened) else opened as connection:
+                with _confirmed(connection):
+                    async with connection.transaction():
+                        cursor = _cursor(connection)
+                        result, transaction = await (await cursor.execute(BEGIN_STEP, step.row)).fetchone()
+                        result = step.encode(await work(connection)) if result is None else result
+                        if (await cursor.execute(END_STEP, (result, *step.name, transaction))).rowcount:
+                            step.result = result
+        return cast(T, step.value())
+
+
+class Database:
+    """Your database. `connect` gives an idle connection in a `with` block.
+
+    That is `pool.connection` of a ConnectionPool, or `lambda: psycopg.connect(url)`.
+    """
+
+    def __init__(self, connect: Callable[[], ContextManager[Any]]) -> None:
+        self._connect = connect
+
+    def create_tables(self) -> None:
+        """Creates the tables clusterd_step and clusterd_outbox, unless they exist."""
+        with self._connect() as connection:
+            _execute(connection, TABLES)
+
+    def transact(self, work: Callable[[Any], T], *, key: str | None = None) -> T:
+        """Inside a step, calls `work(connection)` in a transaction that also records its result.
+
+        If an attempt has already committed, it returns that result instead. An exception rolls everything back.
+
+        Args:
+            key: Commit once among all steps with this name and key. Default: the step's idempotency key.
+
+        Raises:
+            UnknownOutcomeError: Let it fail the attempt. The next one waits for a standby.
+        """
+        with _Step(work, key) as step, self._connect() as connection, _confirmed(connection), connection.transaction():
+            cursor = _cursor(connection)
+            result, transaction = cursor.execute(BEGIN_STEP, step.row).fetchone()
+            result = step.encode(work(connection)) if result is None else result
+            if cursor.execute(END_STEP, (result, *step.name, transaction)).rowcount:
+                step.result = result
+        return cast(T, step.value())
+
+    def relay(self, client: Client, stop: threading.Event | None = None) -> None:
+        """Delivers the rows of the outbox in order, until `stop` is set. It logs other failures, and tries again.
+
+        Raises:
+            APIError: The client's token is invalid, or may not write the key outbox/relay.
+        """
+        stop = stop or threading.Event()
+        while not stop.is_set():
+            try:
+                with self._connect() as connection:
+                    while not stop.is_set():
+                        if not _deliver(connection, client):
+                            stop.wait(POLL_SECONDS)
+            except Exception as error:
+                if isinstance(error, APIError) and error.status in (401, 403):
+                    raise
+                log.warning("the outbox relay has failed, and will try again: %s", error)
+                stop.wait(RETRY_SECONDS)
+
+    def prune(self, client: Client, age: Seconds) -> int:
+        """Deletes the results and the delivered rows that are older than `age` and whose instance is gone.
+
+        The client needs the role `read`, because an instance outside a scope looks as if it were gone.
+
+        Returns:
+            The number of deleted rows.
+        """
+        lineage, count = client.sql(LINEAGE)[0]["value"], 0
+        with self._connect() as connection:
+            for table, column, value in ("step", "lineage", lineage), ("outbox", "state", "delivered"):
+                old = f"FROM clusterd_{table} WHERE {column} = %s AND updated_at < now() - %s::interval"
+                given = value, f"{milliseconds(age)} ms"
+                found = [row[0] for row in _execute(connection, f"SELECT DISTINCT instance {old}", *given)]
+                batches = (encode(found[at:at + PRUNE_BATCH]).decode() for at in range(0, len(found), PRUNE_BATCH))
+                gone = [row["value"] for batch in batches for row in client.sql(GONE, batch)]
+                delete = f"DELETE {old} AND instance IN (SELECT unnest(%s::text[])) RETURNING 1"
+                count += _execute(connection, f"WITH d AS ({delete}) SELECT count(*) FROM d", *given, gone)[0][0]
+        return count
+
+
+def _marker(client: Client, key: str) -> str:
+    """Writes to the cluster with an idempotency key, and returns that key with the response.
+
+    The cluster forgets idempotency keys oldest first, and keeps those of each token apart. So while a repeat gives the
+    same marker, the cluster also remembers every row that has been sent since, and it is safe to send one again.
+    """
+    return f"{key} {client.transport.write('PUT', '/v1/kv/outbox/relay', b'', once(key))['version']}"
+
+
+def _deliver(connection: Any, client: Client) -> bool:
+    """Returns False if the outbox has no open rows. Relays take turns at each row, which keeps the order."""
+    numbers = _execute(connection, OPEN_ROWS)
+    marker = _marker(client, uuid.uuid4().hex) if numbers else ""
+    for number, in numbers:
+        _execute(connection, CLAIM_ROW, marker, number)
+        with connection.transaction():
+            for path, body, key, first, _ in _cursor(connection).execute(LOCK_ROW, [number]).fetchall():
+                is_safe = first == marker or first == _marker(client, first.split()[0]) or _has_started(client, path)
+                state, error, instance = _send(client, path, body, key) if is_safe else (
+                    "unknown", "it may have been delivered, and the cluster no longer remembers", None
+                )
+                if error:
+                    log.error("row %d of clusterd_outbox is set aside as %s: %s", number, state, error)
+                connection.execute(END_ROW, (state, error, instance, number))
+    return bool(numbers)
+
+
+def _has_started(client: Client, path: str) -> bool:
+    """Whether this is a start that has no effect, because an instance has its key."""
+    route, _, text = path.partition("?")
+    query = dict(urllib.parse.parse_qsl(text))
+    if route.split("/")[4] != "start" or "key" not in query or query.keys() & {"reuse_key", "debounce"}:
+        return False
+    try:
+        return bool(client.instance(Key(query["key"])))
+    except APIError as error:
+        if error.code != "not_found":
+            raise
+        return False
+
+
+def _send(client: Client, path: str, body: str, key: str) -> tuple[str, str | None, str | None]:
+    """Returns the row's state, error and instance."""
+    try:
+        response = pass_on_warning(client.transport.write("POST", path, body.encode(), once(key)))
+    except APIError as error:
+        if error.code not in REFUSALS:
+            raise
+        return "refused", str(error), None
+    return "delivered", None, str(response.get("id") or urllib.parse.unquote(path.split("/")[3]))
+
+
+class _Executor(Protocol[R]):
+    def execute(self, query: Any, params: Any, /) -> R: ...
+
+
+class _Recorder(Client):
+    """Keeps the request that a client would send."""
+
+    def __init__(self) -> None:
+        self.row = "", ""
+
+    def _post(
+        self, operation: str, name: str, path: str, body: bytes, idempotency_key: str | None, wait: float = 0.0
+    ) -> Any:
+        if idempotency_key is not None:
+            raise TypeError("the outbox takes no idempotency_key, because each row has its own")
+        self.row = path, body.decode()
+        return {"id": 0}
+
+
+class Outbox(Generic[T]):
+    """Starts and signals workflows if your transaction commits. `Database.relay` then delivers the requests.
+
+    Args:
+        connection: The connection or a cursor of that transaction, also of Django. If it is async, await each method.
+    """
+
+    def __init__(self, connection: _Executor[T]) -> None:
+        self._connection = connection
+
+    def _write(self, send: Callable[[Any], object]) -> T:
+        send(recorder := _Recorder())
+        return self._connection.execute("INSERT INTO clusterd_outbox (path, body) VALUES (%s, %s)", recorder.row)
+
+    def start(self, workflow: str | Callable[..., Any], /, *args: Any, **options: Any) -> T:
+        """Takes the arguments of Client.start. Give the instance a `key` to find it later."""
+        return self._write(lambda client: client.start(workflow, *args, **options))
+
+    def signal(self, instance: Instance, name: str, value: Any = None, *, key: Any = None) -> T:
+        """Takes the arguments of Client.signal."""
+        return self._write(lambda client: client.signal(instance, name, value, key=key))

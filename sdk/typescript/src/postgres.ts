@@ -1,0 +1,295 @@
+// Steps that commit once in your PostgreSQL database, and an outbox that starts workflows in your transactions. It uses
+// a pool of `pg` without importing it. The Python SDK has the same tables and statements.
+import { randomUUID } from "node:crypto";
+import { currentCall } from "./ambient.js";
+import type { Attempt, Call } from "./calls.js";
+import { Client } from "./client.js";
+import type { Arguments, NoInference, Workflow } from "./definitions.js";
+import { ApiError, ClusterdError, NonRetryableError } from "./errors.js";
+import { idempotency, type InstanceId, type SignalWithStartOptions, type StartOptions } from "./options.js";
+import { sleep } from "./timers.js";
+import type { Request } from "./transport.js";
+import { decode, packExact, unpackExact } from "./values.js";
+
+const POLL_MS = 100;
+const RETRY_MS = 1000;
+const PRUNE_BATCH = 500;
+const REFUSALS = /^(invalid|type_mismatch|forbidden|not_found|(idempotency_)?conflict|already_exists|too_large)$/;
+
+const TABLES = `DO $$ BEGIN
+PERFORM pg_advisory_xact_lock(hashtext('clusterd_outbox'));
+CREATE TABLE IF NOT EXISTS clusterd_step (
+    step text, key text, result text, lineage text NOT NULL, instance text NOT NULL,
+    updated_at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (step, key));
+CREATE TABLE IF NOT EXISTS clusterd_outbox (
+    id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+    path text NOT NULL CHECK (path ~ '^/v1/(workflows|instances)/[^/?]+/(start|signals/[^/?]+)([?]|$)'),
+    body text NOT NULL, state text NOT NULL DEFAULT 'pending', error text, instance text,
+    idempotency_key uuid NOT NULL DEFAULT gen_random_uuid(), marker text,
+    updated_at timestamptz NOT NULL DEFAULT now());
+IF to_regclass('clusterd_outbox_open') IS NULL THEN
+    CREATE INDEX clusterd_outbox_open ON clusterd_outbox (id) WHERE state IN ('pending', 'sending');
+END IF;
+END $$`;
+// The commit must wait for the disk, and its warning about replication must reach the client.
+const DURABLE = `set_config('client_min_messages', 'warning', true),
+    set_config('synchronous_commit', replace(current_setting('synchronous_commit'), 'off', 'on'), true)`;
+// It waits for an attempt that is in progress. It writes even if it finds a row, so that the commit waits for a standby.
+// The result is empty if an attempt's function has committed by itself, and then must not run again.
+const BEGIN_STEP = `INSERT INTO clusterd_step (step, key, lineage, instance) VALUES ($1, $2, $3, $4)
+    ON CONFLICT (step, key) DO UPDATE SET lineage = excluded.lineage, instance = excluded.instance, updated_at = now(),
+    result = coalesce(clusterd_step.result, '') RETURNING result, pg_current_xact_id()::text`;
+const END_STEP = `UPDATE clusterd_step SET result = $1 WHERE step = $2 AND key = $3 AND pg_current_xact_id()::text = $4
+    AND result IS DISTINCT FROM '' RETURNING ${DURABLE}`;
+const OPEN_ROWS = `SELECT id FROM clusterd_outbox WHERE state IN ('pending', 'sending') ORDER BY id LIMIT 100`;
+const CLAIM_ROW = `UPDATE clusterd_outbox SET state = 'sending', marker = CASE state WHEN 'pending' THEN $1 ELSE marker END
+    WHERE id = $2 AND state IN ('pending', 'sending') RETURNING ${DURABLE}`;
+// The timeout frees the row of a relay that is frozen.
+const LOCK_ROW = `SELECT path, body, idempotency_key::text, marker,
+    set_config('idle_in_transaction_session_timeout', '2min', true)
+    FROM clusterd_outbox WHERE id = $1 AND state = 'sending' FOR UPDATE`;
+const END_ROW = `UPDATE clusterd_outbox SET state = $1, error = $2, instance = $3, updated_at = now() WHERE id = $4`;
+const LINEAGE = `SELECT value FROM meta WHERE key IN ('lineage_id', 'cluster_id') ORDER BY key DESC LIMIT 1`;
+const GONE = `SELECT value FROM json_each(?1) WHERE CASE WHEN value LIKE 'key:%'
+    THEN NOT EXISTS (SELECT 1 FROM pi_instance i WHERE i.key = substr(value, 5))
+    ELSE NOT EXISTS (SELECT 1 FROM pi_instance i WHERE i.id = CAST(value AS INTEGER)) END`;
+
+/** A `Client` or `PoolClient` of `pg`. */
+export interface Queryable {
+  query(text: string, values?: unknown[]): Promise<{ rows: unknown[] }>;
+}
+
+/** A `PoolClient` of `pg`. */
+export interface Connection extends Queryable {
+  on(event: "notice" | "error", listener: (notice: object) => void): unknown;
+  off(event: "notice" | "error", listener: (notice: object) => void): unknown;
+  release(destroy?: boolean): void;
+}
+
+/** A `Pool` of `pg`. The second signature lets TypeScript infer the type of its connections. */
+export interface Pool<C> {
+  connect(): Promise<C>;
+  connect(callback: never): void;
+}
+
+/** PostgreSQL has committed a transaction, but no standby has confirmed it, so a failover may lose it. */
+export class UnknownOutcomeError extends ClusterdError {
+  override name = "UnknownOutcomeError";
+}
+
+type Row = Record<string, string>;
+type Delivery = [state: string, error: string | null, instance: string | null];
+
+const hasUsedItsKey = new WeakSet<Call>();
+const UNKNOWN: Delivery = ["unknown", "it may have been delivered, and the cluster no longer remembers", null];
+
+async function rowsOf(connection: Queryable, text: string, ...values: unknown[]): Promise<Row[]> {
+  return (await connection.query(text, values)).rows as Row[];
+}
+
+/**
+ * Your database.
+ * @example
+ * const database = new Database(new pg.Pool());
+ * worker.step("Pay", ({ id }) => database.transact(async (db) => void (await db.query(PAY, [id]))));
+ */
+export class Database<C extends Connection = Connection> {
+  constructor(private readonly pool: Pool<C>) {}
+
+  /** It recognizes the warning about replication by its source, because the text may be translated. */
+  async #transaction<T>(work: (connection: C) => Promise<T>): Promise<T> {
+    const connection = await this.pool.connect();
+    let warning: string | undefined;
+    let isBroken = false;
+    const note = ({ routine, message }: { routine?: string; message?: string }) => {
+      if (routine === "SyncRepWaitForLSN") warning = message;
+    };
+    const fail = () => void (isBroken = true); // Without a listener, a lost connection would end the process.
+    connection.on("notice", note);
+    connection.on("error", fail);
+    try {
+      await connection.query("BEGIN");
+      const result = await work(connection);
+      await connection.query("COMMIT");
+      if (warning === undefined) return result;
+    } catch (error) {
+      await connection.query("ROLLBACK").catch(fail);
+      throw error;
+    } finally {
+      connection.off("notice", note);
+      connection.release(isBroken);
+      connection.off("error", fail);
+    }
+    throw new UnknownOutcomeError(`no standby has confirmed the commit, so its outcome is unknown: ${warning}`);
+  }
+
+  #execute(text: string, ...values: unknown[]): Promise<Row[]> {
+    return this.#transaction((connection) => rowsOf(connection, text, ...values));
+  }
+
+  /** Creates the tables clusterd_step and clusterd_outbox, unless they exist. */
+  async createTables(): Promise<void> {
+    await this.#execute(TABLES);
+  }
+
+  /**
+   * Inside a step, calls `work` in a transaction that also records its result. If an attempt has already committed, it
+   * returns that result instead. An exception rolls everything back.
+   * @param options With `key`, it commits once among all steps with this name and key. The default is the step's
+   * idempotency key.
+   * @throws UnknownOutcomeError, which should fail the attempt. The next one waits for a standby.
+   */
+  async transact<T>(work: (connection: C) => T | Promise<T>, { key }: { key?: string } = {}): Promise<T> {
+    const call = currentCall() as Attempt;
+    if (key !== undefined && (typeof key !== "string" || key === ""))
+      throw new NonRetryableError("the key of a transaction must be a string, and cannot be empty");
+    if (!key && hasUsedItsKey.has(call))
+      throw new NonRetryableError("a step can have one transaction without a key; give each a key, or a step");
+    const name = [call.process, key ?? call.idempotencyKey];
+    if (!key) hasUsedItsKey.add(call);
+    try {
+      return await this.#transaction(async (connection) => {
+        const [row] = await rowsOf(connection, BEGIN_STEP, ...name, call.origin.lineage ?? "", call.instance);
+        const result = row!.result ?? packExact(await work(connection), "the result", call.warnOnce.bind(call));
+        if ((await rowsOf(connection, END_STEP, result, ...name, row!.pg_current_xact_id)).length === 0)
+          throw new NonRetryableError("the function has ended its transaction; it must not commit or roll back");
+        return unpackExact(decode(result)) as T;
+      });
+    } catch (error) {
+      if (!key) hasUsedItsKey.delete(call); // The step may try again.
+      throw error;
+    }
+  }
+
+  /**
+   * Delivers the rows of the outbox in order, until `signal` is aborted. It logs other failures, and tries again.
+   * @throws ApiError if the client's token is invalid, or may not write the key outbox/relay.
+   */
+  async relay(client: Client, { signal }: { signal?: AbortSignal } = {}): Promise<void> {
+    while (!signal?.aborted) {
+      try {
+        if (!(await this.#deliver(client))) await sleep(POLL_MS);
+      } catch (error) {
+        if (error instanceof ApiError && [401, 403].includes(error.status)) throw error;
+        console.error(`warning: the outbox relay has failed, and will try again: ${String(error)}`);
+        await sleep(RETRY_MS);
+      }
+    }
+  }
+
+  /** Returns false if the outbox has no open rows. Relays take turns at each row, which keeps the order. */
+  async #deliver(client: Client): Promise<boolean> {
+    const open = await this.#execute(OPEN_ROWS);
+    const marker = open.length > 0 ? await markerOf(client, randomUUID()) : "";
+    for (const { id } of open) {
+      await this.#execute(CLAIM_ROW, marker, id);
+      await this.#transaction(async (connection) => {
+        const [row] = await rowsOf(connection, LOCK_ROW, id);
+        if (!row) return;
+        const isRemembered =
+          row.marker === marker || row.marker === (await markerOf(client, row.marker!.split(" ")[0]!));
+        const isSafe = isRemembered || (await hasStarted(client, row.path!));
+        const [state, error, instance] = isSafe ? await send(client, row) : UNKNOWN;
+        if (error) console.error(`row ${id} of clusterd_outbox is set aside as ${state}: ${error}`);
+        await connection.query(END_ROW, [state, error, instance, id]);
+      });
+    }
+    return open.length > 0;
+  }
+
+  /**
+   * Deletes the results and the delivered rows that are older than `ageMs` and whose instance is gone. The client needs
+   * the role `read`, because an instance outside a scope looks as if it were gone.
+   * @returns The number of deleted rows.
+   */
+  async prune(client: Client, ageMs: number): Promise<number> {
+    const [lineage] = await client.sql<Row>(LINEAGE);
+    let count = 0;
+    for (const [rows, value] of [
+      ["step WHERE lineage", lineage!.value],
+      ["outbox WHERE state", "delivered"],
+    ]) {
+      const old = `FROM clusterd_${rows} = $1 AND updated_at < now() - $2::interval`;
+      const given = [value, `${ageMs} ms`];
+      const found = (await this.#execute(`SELECT DISTINCT instance ${old}`, ...given)).map((row) => row.instance);
+      const gone: unknown[] = [];
+      for (let at = 0; at < found.length; at += PRUNE_BATCH)
+        for (const row of await client.sql(GONE, JSON.stringify(found.slice(at, at + PRUNE_BATCH))))
+          gone.push(row.value);
+      const remove = `DELETE ${old} AND instance IN (SELECT unnest($3::text[])) RETURNING 1`;
+      count += Number((await this.#execute(`WITH d AS (${remove}) SELECT count(*) FROM d`, ...given, gone))[0]!.count);
+    }
+    return count;
+  }
+}
+
+/**
+ * Writes to the cluster with an idempotency key, and returns that key with the response. The cluster forgets idempotency
+ * keys oldest first, and keeps those of each token apart. So while a repeat gives the same marker, the cluster also
+ * remembers every row that has been sent since, and it is safe to send one again.
+ */
+async function markerOf(client: Client, key: string): Promise<string> {
+  const request = { method: "PUT", path: "/v1/kv/outbox/relay", body: "", headers: idempotency(key) };
+  return `${key} ${(await client.transport.write<{ version: number }>(request)).version}`;
+}
+
+/** Whether this is a start that has no effect, because an instance has its key. */
+async function hasStarted(client: Client, path: string): Promise<boolean> {
+  const [route, text] = path.split("?");
+  const query = new URLSearchParams(text);
+  const key = query.get("key");
+  if (route!.split("/")[4] !== "start" || !key || query.has("reuse_key") || query.has("debounce")) return false;
+  return client.instance({ key }).then(Boolean, (error: unknown) => {
+    if (error instanceof ApiError && error.code === "not_found") return false;
+    throw error;
+  });
+}
+
+async function send(client: Client, { path = "", body, idempotency_key }: Row): Promise<Delivery> {
+  try {
+    const request = { method: "POST", path, body, headers: idempotency(idempotency_key) };
+    const { id, warning } = await client.transport.write<{ id?: number; warning?: string }>(request);
+    if (warning) console.error(`warning: ${warning}`);
+    return ["delivered", null, String(id ?? decodeURIComponent(path.split("/")[3]!))];
+  } catch (error) {
+    if (error instanceof ApiError && REFUSALS.test(error.code)) return ["refused", error.message, null];
+    throw error;
+  }
+}
+
+/**
+ * Starts and signals workflows if your transaction commits. `Database.relay` then delivers the requests. The methods
+ * take the arguments of those of Client. Give an instance a `key` to find it later.
+ */
+export class Outbox {
+  readonly #recorder = new Client({ urls: "outbox.invalid", token: "none" }); // It never connects.
+
+  /** @param connection The one on which the transaction has begun. */
+  constructor(connection: Queryable) {
+    if ("idleCount" in connection) throw new TypeError("an Outbox needs the connection of a transaction, not a pool");
+    this.#recorder.transport.write = async <T>({ path, body, headers = {} }: Request) => {
+      if (Object.keys(headers).length > 0)
+        throw new TypeError("the outbox takes no idempotencyKey, because each row has its own");
+      await connection.query("INSERT INTO clusterd_outbox (path, body) VALUES ($1, $2)", [path, body]);
+      return {} as T;
+    };
+  }
+
+  start<Args>(workflow: Workflow<Args>, ...rest: Arguments<Args, StartOptions>): Promise<void>;
+  start(workflow: string, args?: object, options?: StartOptions): Promise<void>;
+  async start(workflow: string | Workflow<never>, args?: unknown, options?: StartOptions): Promise<void> {
+    await this.#recorder.start(workflow as string, args as object, options);
+  }
+
+  signal(instance: InstanceId, name: string, value?: unknown, options?: { key?: unknown }): Promise<void> {
+    return this.#recorder.signal(instance, name, value, options);
+  }
+
+  async signalWithStart<Args = object>(
+    workflow: Workflow<Args> | string,
+    args: NoInference<Args>,
+    options: Omit<SignalWithStartOptions, "idempotencyKey">,
+  ): Promise<void> {
+    await this.#recorder.signalWithStart(workflow as string, args as object, options);
+  }
+}

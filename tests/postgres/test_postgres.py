@@ -1,0 +1,216 @@
+"""Transactional steps and the outbox of both SDKs, with a real PostgreSQL. TRANSFERS sizes the largest test."""
+
+import os
+import subprocess
+from pathlib import Path
+
+import psycopg
+import pytest
+from clusterd import Key, WorkflowError
+from clusterd.postgres import Outbox
+from scenario_cluster import kill
+from support import until
+
+TRANSFERS = int(os.environ.get("TRANSFERS", 2000))
+ROUNDS = 10
+STATES = "SELECT state FROM clusterd_outbox ORDER BY id"
+
+
+def case(system, name, **arguments):
+    return system.client.run("Case", {"name": name, **arguments}, timeout=120)
+
+
+def settled(system):
+    until(lambda: not {"pending", "sending"} & set(system.column(STATES)))
+    return system.column(STATES)
+
+
+def test_transfers_commit_once_under_kills(system):
+    client, token = system.client, system.relay_token()
+    crashes = {"CRASH_EVERY": str(max(TRANSFERS // 10, 25))}  # The worker also kills itself right after a commit.
+    workers = [system.start_worker(**crashes) for _ in range(2)]
+    relays = [system.start("relay", CLUSTERD_TOKEN=token) for _ in range(2)]
+
+    def committed():
+        workers[:] = [each if each.poll() is None else system.start("worker", **crashes) for each in workers]
+        assert [each.poll() for each in relays] == [None, None]
+        return system.column("SELECT count(*) FROM ledger")[0]
+
+    for turn in range(ROUNDS):
+        first, end = (1 + TRANSFERS * each // ROUNDS for each in (turn, turn + 1))
+        system.run("produce", first, end)
+        until(lambda: committed() >= first, 300)
+        system.column("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'program'")
+        kill(workers[turn % 2])
+        kill(relays[turn % 2])
+        relays[turn % 2] = system.start("relay", CLUSTERD_TOKEN=token)
+        if turn % 3 == 1:
+            system.cluster.start(system.cluster.kill_leader())
+    until(lambda: committed() >= TRANSFERS and client.count(workflow="Transfer", state="completed") >= TRANSFERS, 900)
+
+    numbers = range(1, TRANSFERS + 1)
+    assert settled(system) == ["delivered"] * (TRANSFERS + 2 * len(numbers[::2]))
+    assert system.column("SELECT n FROM ledger ORDER BY n") == list(numbers)
+    balances = [-sum(n for n in numbers if n % 5 == each) for each in range(5)]
+    balances += [sum(n for n in numbers if n % 7 == each) for each in range(7)]
+    assert system.column("SELECT cents FROM account ORDER BY id") == balances
+    entries = system.column("SELECT id FROM ledger ORDER BY n")
+    results = sorted((each["args"]["n"], each["result"]) for each in client.instances(workflow="Transfer"))
+    assert results == [(n, [entry, [0, 1] if n % 2 else []]) for n, entry in zip(numbers, entries)]
+
+
+def test_results_and_keys(system):
+    system.start_worker()
+    assert case(system, "exact") is True
+    assert [case(system, "plain", key=key) for key in "aab"] == [2, 2, 3]
+    assert case(system, "plain", key="a", step="another") == 4
+    assert system.column("SELECT id FROM ledger ORDER BY id") == [1, 2, 3, 4]
+
+
+def test_mistakes_fail_the_step(system):
+    system.start_worker()
+    for name, message, rows in [
+        ("raises", "", 0), ("unstorable", "the result", 0), ("rolls back", "must not commit or roll back", 0),
+        ("twice", "one transaction without a key", 1), ("commits", "must not commit or roll back", 2),
+    ]:
+        with pytest.raises(WorkflowError, match=message or None) as caught:
+            case(system, name)
+        assert system.column("SELECT count(*) FROM ledger") == [rows], name
+    system.client.retry(caught.value.instance)
+    with pytest.raises(WorkflowError, match="must not commit"):
+        system.client.wait(caught.value.instance, 120)
+    assert system.column("SELECT count(*) FROM ledger") == [2]
+
+
+def test_a_commit_without_a_standby_is_not_a_result(system, tmp_path):
+    def require(names):
+        system.connection.execute(f"ALTER SYSTEM SET synchronous_standby_names = '{names}'")
+        system.connection.execute("SELECT pg_reload_conf()")
+
+    def waits():
+        return system.column("SELECT backend_xid::text FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
+
+    def cancel_wait():
+        system.column("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
+
+    # These settings would hide the warning, and skip the wait.
+    system.start_worker(PGOPTIONS="-c client_min_messages=error -c synchronous_commit=off")
+    system.stack.callback(require, "")
+    require("standby")
+    (tmp_path / "probe").write_text("UPDATE account SET cents = 0")  # It commits until the setting has taken effect.
+    probe = subprocess.Popen(["pgbench", "-n", "-T", "120", "-f", tmp_path / "probe"], env=system.environment)
+    system.stack.callback(kill, probe)
+    until(waits)
+    kill(probe)
+    cancel_wait()
+    until(lambda: not waits())
+
+    instance = system.client.start("Case", {"name": "plain"})
+    first = until(waits)
+    cancel_wait()
+    until(lambda: waits() not in ([], first))  # The retry has found the row, and waits too.
+    assert system.client.instance(instance)["state"] == "running"
+    cancel_wait()
+    with pytest.raises(WorkflowError, match="UnknownOutcomeError"):
+        system.client.wait(instance, 120)
+
+    system.client.retry(instance)
+    until(waits)
+    command = ["pg_receivewal", "--synchronous", "-D", tmp_path, "-d", "application_name=standby"]
+    system.stack.callback(kill, subprocess.Popen(command, env=system.environment))
+    assert system.client.wait(instance, 120) == 1
+    assert system.column("SELECT id FROM ledger") == [1]
+
+
+def test_late_commits_and_refusals(system):
+    system.start_worker()
+    system.start("relay", CLUSTERD_TOKEN=system.relay_token())
+    system.run("notes")
+    assert settled(system) == ["delivered"] * 2
+    assert system.client.wait(Key("notes-é/1"), 120) == ["'%s $1"]
+    assert system.client.count(labels={"a": "b"}) == 1
+
+    slow, outbox = system.connect(), Outbox(system.connection)
+    Outbox(slow).signal(Key("notes-2"), "note", "late")
+    outbox.start("Missing")
+    outbox.start("Case", {"name": "plain"})  # It is outside the scope.
+    outbox.start("Notes", key="notes-2")
+    outbox.signal(Key("notes-2"), "note", "early")
+    assert settled(system)[2:] == ["refused", "refused", "delivered", "delivered"]
+    missing, forbidden = system.column("SELECT error FROM clusterd_outbox WHERE state = 'refused' ORDER BY id")
+    assert "Missing" in missing and "permission denied" in forbidden
+    system.run("tables")  # It does not wait for the open transaction.
+    slow.commit()
+    outbox.signal(Key("notes-2"), "note", "end")
+    assert system.client.wait(Key("notes-2"), 120) == ["early", "late"]
+    with pytest.raises(psycopg.errors.CheckViolation):
+        system.connection.execute("INSERT INTO clusterd_outbox (path, body) VALUES ('/v1/instances/1/cancel', '')")
+
+
+def test_a_row_that_was_sent_but_not_marked(system):
+    system.start_worker()
+    system.connection.execute("""
+        CREATE SEQUENCE failures;
+        CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'no %', nextval('failures'); END $$;
+        CREATE TRIGGER fail BEFORE UPDATE ON clusterd_outbox FOR EACH ROW
+            WHEN (NEW.state = 'delivered') EXECUTE FUNCTION fail()""")
+    outbox, token = Outbox(system.connection), system.relay_token()
+
+    def deliver(write, second_token):
+        """Another token makes the cluster forget the first delivery, as a day would."""
+        system.connection.execute("ALTER SEQUENCE failures RESTART; ALTER TABLE clusterd_outbox ENABLE TRIGGER fail")
+        write()
+        relay = system.start("relay", CLUSTERD_TOKEN=token)
+        until(lambda: system.column("SELECT last_value FROM failures")[0] >= 2)
+        kill(relay)
+        system.connection.execute("ALTER TABLE clusterd_outbox DISABLE TRIGGER fail")
+        relay = system.start("relay", CLUSTERD_TOKEN=second_token)
+        state = settled(system)[-1]
+        kill(relay)
+        return state
+
+    before = system.client.count(workflow="Notes")
+    assert deliver(lambda: outbox.start("Notes", key="notes-3"), system.relay_token()) == "delivered"
+    assert deliver(lambda: outbox.signal(Key("notes-3"), "note", 1), token) == "delivered"
+    assert deliver(lambda: outbox.signal(Key("notes-3"), "note", 2), system.relay_token()) == "unknown"
+    system.client.signal(Key("notes-3"), "note", "end")
+    assert system.client.wait(Key("notes-3"), 120) == [1, 2]
+    assert system.client.count(workflow="Notes") == before + 1
+    outbox.start("Notes")
+    assert system.start("relay", CLUSTERD_TOKEN=system.token(role="app", workflows="Notes")).wait(120) == 1
+    assert system.column(STATES)[-1] == "pending"
+
+
+def test_pruning_needs_age_and_a_deleted_instance(system):
+    client, outbox = system.client, Outbox(system.connection)
+    system.start_worker()
+    system.start("relay")
+    for name in "kept", "gone", "foreign":
+        outbox.start("Case", {"name": "plain", "key": name}, key=name)
+    for name in "notes-kept", "notes-gone":
+        outbox.start("Notes", key=name)
+        outbox.signal(Key(name), "note", "end")
+    outbox.start("Missing")
+    settled(system)
+    for name in "kept", "gone", "foreign", "notes-gone":
+        client.wait(Key(name), 120)
+        if name != "kept":
+            client.delete_instance(Key(name))
+    system.connection.execute("UPDATE clusterd_step SET lineage = 'another cluster' WHERE key = 'foreign'")
+    with pytest.raises(subprocess.CalledProcessError):
+        system.run("prune", 0, CLUSTERD_TOKEN=system.relay_token())
+    reader = system.token(role="read")
+    assert system.run("prune", 3600, CLUSTERD_TOKEN=reader) == "0\n"
+    assert system.run("prune", 0, CLUSTERD_TOKEN=reader) == "5\n"
+    assert system.column("SELECT key FROM clusterd_step ORDER BY key") == ["foreign", "kept"]
+    assert system.column("SELECT id FROM clusterd_outbox ORDER BY id") == [1, 4, 5, 8]
+
+
+def test_the_guide(server):
+    root = Path(__file__).parents[2]
+    with psycopg.connect(host=server["PGHOST"], user="app", dbname="postgres", autocommit=True) as connection:
+        connection.execute("CREATE DATABASE guide")
+    environment = {**os.environ, **server, "PGDATABASE": "guide", "RUN_DOCS_BY": "tests/postgres/test_postgres.py"}
+    programs = [Path(os.environ[name]).parent for name in ("CLUSTERD_PROGRAM", "CLUSTERCTL")]
+    command = [root / "tests/docs/run_docs.sh", root / "docs/guides/postgres.md", root, *programs]
+    subprocess.run(command, env=environment, check=True)

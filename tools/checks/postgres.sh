@@ -1,0 +1,27 @@
+#!/bin/bash
+# Transactional steps and the outbox of both SDKs with a real PostgreSQL, including TRANSFERS (2,000) transfers under kills.
+. "$(dirname "$0")/../build_lib.sh"
+
+tools/bootstrap --python --node
+if ! /usr/bin/python3 -c 'import django, psycopg, psycopg2' 2>/dev/null; then
+	as_root=()
+	[ "$(id -u)" -eq 0 ] || as_root=(sudo)
+	quietly build/postgres.log "${as_root[@]}" apt-get update
+	quietly build/postgres.log "${as_root[@]}" apt-get install -y --no-install-recommends python3-{django,psycopg,psycopg2}
+fi
+[ -d build/pg/node_modules/@types/pg ] ||
+	quietly build/postgres.log npm install --prefix build/pg --no-audit --no-fund pg@8.23.1 @types/pg@8.23.1
+
+# Installing Debian's server would start a service, so it is used only if it is there.
+programs=$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -n 1)
+if [ ! -x "$programs/postgres" ]; then
+	hash micromamba 2>/dev/null || { echo "this step needs PostgreSQL, or micromamba to install it" >&2 && exit 1; }
+	server=$(mktemp -d) # not in the source tree, which the database's user may be unable to read
+	trap 'rm -rf "$server"' EXIT
+	chmod 755 "$server"
+	quietly build/postgres.log micromamba create -y -p "$server/env" -c conda-forge postgresql
+	programs=$server/env/bin
+fi
+
+build dev clusterd clusterctl
+tests/postgres/run.sh "$PWD/build/dev/src/daemon/clusterd" "$PWD/build/dev/tools/clusterctl/clusterctl" "$programs"
