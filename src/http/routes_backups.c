@@ -6,7 +6,18 @@
 #include "node/backups/plan.h"
 #include "workflow/backup_jobs.h"
 
-#define VALUE_OF(key) "(SELECT CAST(value AS TEXT) FROM kv WHERE key = '" key "')"
+/* clang-format off */
+static const char status_sql[] =
+	"WITH state AS (SELECT key, CAST(value AS TEXT) AS value FROM kv"
+	"  WHERE key IN ('" BACKUP_KEY_VERIFIED "', '" BACKUP_KEY_DAMAGE "'))"
+	" SELECT j.id AS job, j.next_ms, coalesce((SELECT paused FROM schedule WHERE job = j.id), 0) AS paused,"
+	" (SELECT max(id) FROM job WHERE parent = j.id AND finished_ms IS NULL) AS current_run,"
+	" last.id AS last_run, last.state AS last_state, last.error AS last_error, last.finished_ms AS last_ms,"
+	" (SELECT CAST(value ->> 'time_ms' AS INTEGER) FROM state WHERE key = '" BACKUP_KEY_VERIFIED "'"
+	"  AND json_valid(value)) AS verified_ms, (SELECT value FROM state WHERE key = '" BACKUP_KEY_DAMAGE "') AS damage"
+	" FROM (SELECT 1) LEFT JOIN job AS j ON j.finished_ms IS NULL AND j.type = 'periodic' AND j.name = '" BACKUP_JOB "'"
+	" LEFT JOIN job AS last ON last.id = (SELECT max(id) FROM job WHERE parent = j.id AND state IN ('completed', 'failed'))";
+/* clang-format on */
 
 static void list_backups(struct exchange *exchange)
 {
@@ -17,19 +28,7 @@ static void list_backups(struct exchange *exchange)
 
 static void get_status(struct exchange *exchange)
 {
-	struct query query = query_begin(
-		"SELECT j.id AS job, j.next_ms, coalesce((SELECT paused FROM schedule WHERE job = j.id), 0) AS paused,"
-		" (SELECT max(id) FROM job WHERE parent = j.id AND finished_ms IS NULL) AS current_run,"
-		" last.id AS last_run, last.state AS last_state, last.error AS last_error, last.finished_ms AS last_ms,"
-		" (SELECT CAST(CAST(value AS TEXT) ->> 'time_ms' AS INTEGER) FROM kv WHERE key = '" BACKUP_KEY_VERIFIED
-		"'"
-		"  AND json_valid(CAST(value AS TEXT))) AS verified_ms, " VALUE_OF(
-			BACKUP_KEY_DAMAGE) " AS damage"
-					   " FROM (SELECT 1) LEFT JOIN job AS j ON j.finished_ms IS NULL AND j.type = "
-	                                   "'periodic' AND j.name = '" BACKUP_JOB "'"
-					   " LEFT JOIN job AS last ON last.id = (SELECT max(id) FROM job WHERE parent "
-	                                   "= j.id"
-					   "  AND state IN ('completed', 'failed'))");
+	struct query query = query_begin(status_sql);
 	query_reply_row(exchange, &query, "status of", "backups");
 }
 

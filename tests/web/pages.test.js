@@ -2,7 +2,7 @@
 // both themes, and at the width of a phone. The tests run in order and share one browser tab. If SCREENSHOTS names a
 // directory, the last test saves a picture of each page there.
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { after, afterEach, before, describe, it } from "node:test";
@@ -300,6 +300,20 @@ describe("the pages of the web UI", () => {
     await shows("td", /\d KiB/);
   });
 
+  it("takes a backup, and names the volume that has no method", async () => {
+    await link("Backups").click();
+    await shows(".empty", "No backups are scheduled");
+    await shows("tr", /data\.0None.*no job has a `backup` method/);
+    const words = ["--data-dir", join(cluster.directory, NODE), "secret", "put", "password"];
+    execFileSync(process.env.CLUSTERCTL, words, { input: "a password" });
+    const repository = ["--repository", join(cluster.directory, "repository"), "--password-secret", "password"];
+    await run("backup", "configure", ...repository, "--no-prune", "--schedule", "0 2 29 2 *");
+    await button("Back up now").click();
+    await confirm("Start");
+    await page.locator("tr", { hasText: /Z\s*Complete/ }).waitFor({ timeout: 4 * TIMEOUT_MS });
+    await shows(".facts", /Last runCompleted/);
+  });
+
   it("returns to the scroll position on Back", async () => {
     await page.setViewportSize({ ...DESKTOP, height: 300 });
     await open("/workflows");
@@ -403,7 +417,7 @@ describe("the pages of the web UI", () => {
     ];
     for (const [address, ...names] of pages) {
       await open(address);
-      for (const name of names) await page.getByRole("button", { name, exact: true, disabled: true }).waitFor();
+      for (const name of names) await page.getByRole("button", { name, exact: true, disabled: true }).first().waitFor();
       assert.equal(await page.locator("main [type=checkbox]").count(), 0);
     }
   });

@@ -1,6 +1,7 @@
 #!/bin/bash
 # An uploaded image and the build of a worker job come back from a backup, although their sources are gone.
 # Usage: backup_builds.sh CLUSTERD CLUSTERCTL
+# shellcheck disable=SC2034 # used by the sourced file
 CLUSTERD=$1 CLUSTERCTL=$2
 source=$(cd "$(dirname "$0")/../../.." && pwd)
 # shellcheck source=tests/cluster/images/images_lib.sh

@@ -170,7 +170,7 @@ int archive_check_begin(struct backup *backup, struct archive_check *check)
 	                                   "--xattrs-include=*",
 	                                   "--file=-",
 	                                   NULL};
-	int ends[2];
+	int ends[2] = {-1, -1};
 	*check = (struct archive_check){.listing = fopen(backup_staged(backup, "listing"), "w+e")};
 	int code = check->listing != NULL && pipe2(ends, O_CLOEXEC) == 0
 	                   ? 0
