@@ -74,7 +74,7 @@ class Logs(NodeTest):
         return [json.loads(line) for line in response.body.splitlines() if line]
 
     def directory(self, node: Node, job: str) -> Path:
-        [[allocation]] = self.a.sql(f"SELECT max(a.id) FROM allocation a JOIN job j ON j.id = a.job WHERE name = '{job}'")
+        [[allocation]] = self.a.sql(f"SELECT max(a.id) FROM allocation a, job j WHERE j.id = a.job AND name = '{job}'")
         return node.directory / "allocations" / str(allocation)
 
     def test_order_and_filters(self) -> None:
@@ -105,7 +105,8 @@ class Logs(NodeTest):
             self.text("logs", "--project", "shop", "web"), f"{iso(second)} web-0 | two\n{iso(fourth)} web-0 | four\n"
         )
         self.assertEqual(
-            self.text("compose", "logs", "-p", "shop"), "db-0 | one\nweb-0 | two\ndb-0 | Three\nweb-0 | four\ndb-0 | five\n"
+            self.text("compose", "logs", "-p", "shop"),
+            "db-0 | one\nweb-0 | two\ndb-0 | Three\nweb-0 | four\ndb-0 | five\n",
         )
         self.assertEqual(self.text("job", "logs", "shop_web"), "two\n")
 
@@ -139,7 +140,8 @@ class Logs(NodeTest):
         self.say("followed", "four")
         self.text("job", "stop", "followed")
         self.assertEqual(follower.wait(60), 0)
-        self.assertEqual([line.split()[-1] for line in output.read_text().splitlines()], ["one", "two", "unfinished", "four"])
+        words = [line.split()[-1] for line in output.read_text().splitlines()]
+        self.assertEqual(words, ["one", "two", "unfinished", "four"])
         self.assertEqual([line.get("text", line) for line in events], ["two", "four", {"complete": True}])
 
     def test_large_output(self) -> None:

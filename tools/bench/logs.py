@@ -3,7 +3,7 @@
 
     tools/bench/logs.py BUILD_DIRECTORY [MEGABYTES]
 
-The target is at most 3 times the CPU time of grep, counting the client and the node. The exit code says whether it is met.
+The target is at most 3 times the CPU time of grep, counting the client and the node. It exits with 1 above that.
 """
 
 from __future__ import annotations

@@ -65,7 +65,7 @@ has "and its volume" "$list" "volume on_b/data of task 0: its node b is away"
 has "and the backups" "$list" "backup resume"
 same "and nothing else" "$(wc -l <<<"$list")" 4
 same "the newest state is kept" "$(of a kv get color)" green
-[ -f a.before-*/catalog.db ] || fail "the old directory is gone"
+ls a.before-*/catalog.db >/dev/null || fail "the old directory is gone"
 until_true "the survivor's job has its file and its volume" starts_are a-volumes/on_a "start start start"
 start b --role agent --join "$(address_of a)"
 until_true "b has joined" is a 2 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
@@ -73,7 +73,7 @@ succeeds "the same command continues" "restored volume on_b/data" of a recover -
 until_true "the other job runs on its restored volume" starts_are b-volumes/on_b "start start"
 
 same "the old copy has not become a volume" "$(of a volume list | grep -c 'data-old.*outdated')" 1
-# shellcheck disable=SC2046 # the words of the printed command
+# shellcheck disable=SC2046,SC2016 # the words of the printed command
 of a $(sed -n 's/.*`clusterctl \(volume delete .*\)`/\1/p' <<<"$output") || fail "cannot delete the old copy"
 same "the printed command deletes it" "$(ls a-volumes/on_a)" data.0
 
@@ -82,7 +82,7 @@ head -c 32 /dev/urandom | base64 >"$secret"
 recover_into c "${direct[@]}" --paused --node c && fail "recover succeeds without the old nodes"
 has "it lists the secret" "$(cat recover.log)" "secret password: give"
 has "and the pause" "$(tail -n 2 recover.log)" "setting set paused false"
-starts_are c-volumes/on_a start && starts_are c-volumes/on_b start || fail "the volumes are not on the named node"
+same "the named node has the volumes" "$(cat c-volumes/on_[ab]/data.0/starts | xargs)" "start start"
 
 fails "a node that does not start is reported" "has not started" of d recover "${direct[@]}" -- false
 fails "a directory with data is refused" "is not empty" of d recover "${direct[@]}"
