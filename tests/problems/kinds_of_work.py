@@ -75,6 +75,10 @@ class KindsOfWork(PlacesTest):
         self.assertEqual(json.loads(run(self.node, "workflow", "metrics", "order", "-o", "json"))["reason"], "mismatch")
         self.deploy("reserve")
         self.node.ctl("workflow", "retry", "order")
+        run(self.node, "workflow", "wait", "order")
+        report = json.loads(run(self.node, "workflow", "metrics", "order", "-o", "json"))
+        in_calls = sum(call["elapsed_ms"] for call in report["calls"])
+        self.assertTrue(0 < report["between_calls_ms"] == report["elapsed_ms"] - in_calls, report)
 
     def fall_ill(self) -> None:
         self.mend("health")

@@ -85,9 +85,12 @@ fi
 same "it is still the same session" "$(tasks_of session) $(sort -u "$work/b/allocations/$session/work/echoes" | wc -l)" "$session 1"
 
 # --- A path that loses packets
+of a setting set problem_after 0s >/dev/null
 has_problem() { timeout=2s of "$1" status -o json | grep -q "\"network_problem\":\"[^\"]*$2"; }
 inside c nft add rule inet faults losses udp dport 9191 meta length '>' 1300 drop
 until_true "the status reports the loss of large packets" has_problem a "do not reach node c"
+is_listed() { of a problems | grep -A 2 'network_failing a' | grep -q "set a lower network-mtu"; }
+until_true "which is a problem of the cluster" is_listed
 inside c nft add rule inet faults losses udp dport 9191 drop
 until_true "and a closed port" has_problem a "node c does not answer"
 inside c nft flush chain inet faults losses
