@@ -10,6 +10,7 @@ CLUSTERD=$1 CLUSTERCTL=$2 names=(a "${@:3}")
 command -v strace >/dev/null || skip "strace is not installed"
 patience=60
 begin_cluster "${names[@]}"
+of a setting set problem_after 0s >/dev/null
 prepare_project
 write_project 1
 must_up 1
@@ -33,6 +34,7 @@ touch "$gate/broken"
 has "up fails" "$(up 3; echo "exit $?")" "exit 1"
 started "the new web service does not start" "migrate 3"
 until_true "ps says why" eval 'shop ps | grep -q "^web: .*it needs migrate, which has failed"'
+until_true "and it is a problem" eval 'of a problems | grep -A 2 "project_blocked shop" | grep -q "web: .*migrate"'
 for name in "${names[@]}"; do kill_member "$name"; done
 mapfile -t tasks < <(pgrep -f -- "^sh -c echo .*: $gate\$")
 kill -9 "${tasks[@]}"
@@ -46,6 +48,7 @@ rm "$gate/broken"
 
 # --- revert and restart need no file
 shop revert 1 >"$work/up" || fail "$(cat "$work/up")"
+until_true "the problem ends" is a 0 "SELECT count(*) AS n FROM problem WHERE kind = 'project_blocked'"
 started "revert returns to a revision, in order" "db 1 migrate 1 web 1"
 same "and is a revision itself" "$(shop revert --list | awk 'NR > 1 { print $2 }' | xargs)" "up up up revert"
 has "an unknown revision is refused" "$(shop revert 9)" "no such revision"
