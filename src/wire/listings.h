@@ -52,7 +52,7 @@
 	"  (SELECT count(*) FROM chosen WHERE finished_ms IS NULL), 0, 0," \
 	"  (SELECT min(value) FROM word WHERE value NOT IN (SELECT word FROM chosen)), '', '' WHERE ?4 = '0'" \
 	" UNION ALL SELECT a.id, a.node, a.task, a.finished_ms IS NULL, a.started_ms IS NOT NULL," \
-	"  coalesce(a.started_ms, a.placed_ms), f.label, j.name, coalesce(n.name, CAST(a.node AS TEXT))" \
+	"  coalesce(a.started_ms, a.placed_ms), f.label, j.name, n.name" \
 	" FROM family AS f CROSS JOIN allocation AS a ON a.job = f.id CROSS JOIN job AS j ON j.id = f.id" \
 	" LEFT JOIN node AS n ON n.id = a.node" \
 	" WHERE a.id > CAST(?4 AS INTEGER) AND a.placed_ms <= CAST(?7 AS INTEGER) AND (a.finished_ms IS NULL" \

@@ -405,9 +405,12 @@ void log_merge_fail(struct log_merge *merge, int code, const char *text)
 		*node = (struct failed_node){.id = stream->task->numbers[NODE]};
 	}
 	if (!node->told && stream->task->numbers[STARTED]) {
-		merge->warning = merge->incomplete = node->told = true;
-		error_set(&merge->error, code, "cannot read the logs on node %s: %s", text_of(stream->task, NODE_NAME),
-		          text);
+		const char *name = text_of(stream->task, NODE_NAME);
+		merge->warning = node->told = true;
+		/* The logs of a former member are as final a loss as deleted ones. */
+		merge->incomplete = merge->incomplete || name[0] != '\0' || merge->query.by_task != NULL;
+		error_set(&merge->error, code, "cannot read the logs on %s%s: %s",
+		          name[0] != '\0' ? "node " : "a former member", name, text);
 	}
 	/* Only a failure that took time, or that would repeat, keeps the node's other tasks from being asked for. */
 	if (code != ERR_NOT_FOUND && node->told)

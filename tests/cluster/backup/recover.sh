@@ -67,6 +67,7 @@ same "and nothing else" "$(wc -l <<<"$list")" 4
 same "the newest state is kept" "$(of a kv get color)" green
 ls a.before-*/catalog.db >/dev/null || fail "the old directory is gone"
 until_true "the survivor's job has its file and its volume" starts_are a-volumes/on_a "start start start"
+succeeds "the logs of the old members are only a warning" "a former member" of a logs on_a
 start b --role agent --join "$(address_of a)"
 until_true "b has joined" is a 2 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
 succeeds "the same command continues" "restored volume on_b/data" of a recover --from "$work/a" "${direct[@]}"
