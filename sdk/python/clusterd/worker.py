@@ -157,7 +157,12 @@ class Worker:
     ) -> Callable[[Function], Function]:
         ...
 
-    def step(self, target: Any = None, /, **settings: Any) -> Any:
+    def step(
+        self, target: Any = None, /, *, retries: int | None = None, timeout: Seconds | None = None,
+        start_timeout: Seconds | None = None, heartbeat: Seconds | None = None, backoff: Seconds | None = None,
+        backoff_max: Seconds | None = None, concurrency: int | None = None, rate: str | None = None,
+        limit_by: str | None = None,
+    ) -> Any:
         """A decorator that declares a function as a process, for `ctx.call`. It is named like a workflow.
 
         Args:
@@ -174,7 +179,10 @@ class Worker:
             TypeError: The function has parameters without names.
             ValueError: The name is invalid or in use.
         """
-        return self._decorate("step", target, _step_settings(**settings))
+        return self._decorate("step", target, _step_settings(
+            retries=retries, timeout=timeout, start_timeout=start_timeout, heartbeat=heartbeat, backoff=backoff,
+            backoff_max=backoff_max, concurrency=concurrency, rate=rate, limit_by=limit_by,
+        ))
 
     @overload
     def task(self, function: Callable[P, R], /) -> Task[P, R]:
