@@ -44,12 +44,16 @@ function scheduleCard(view, status) {
   const run = (/** @type {number} */ id, /** @type {string} */ state) => ui.link(href(["jobs", id]), ui.badge(state));
   return ui.card(
     ui.link(href(["jobs", status.job]), "Schedule"),
-    ui.facts([
-      ["Next run", status.paused ? ui.badge("paused") : ui.time(status.next_ms)],
-      ["Current run", status.current_run && run(status.current_run, "running")],
-      ["Last run", status.last_run && [run(status.last_run, status.last_state), " ", ui.time(status.last_ms)]],
-      ["Last verification", ui.time(status.verified_ms)],
-    ]),
+    h(
+      "div",
+      { class: "padded" },
+      ui.facts([
+        ["Next run", status.paused ? ui.badge("paused") : ui.time(status.next_ms)],
+        ["Current run", status.current_run && run(status.current_run, "running")],
+        ["Last run", status.last_run && [run(status.last_run, status.last_state), " ", ui.time(status.last_ms)]],
+        ["Last verification", ui.time(status.verified_ms)],
+      ]),
+    ),
     h(
       "div",
       { class: "actions" },

@@ -13,6 +13,7 @@ cd "$work" || exit 1
 mkdir -p jobs
 printf 'correct horse' >password.txt
 
+clusterctl() { "$CLUSTERCTL" "$@"; } # for commands of the manual; the nodes need none in their PATH
 backup() { "$CLUSTERCTL" --data-dir "$work/a" backup "$@" 2>&1; }
 succeeds() { # WHAT PART COMMAND...: the command succeeds, and its output has PART
 	local output
