@@ -249,7 +249,7 @@ void audit_empty(struct server *server)
 		"SELECT 'a signal of workflow ' || instance || ' is left' FROM signal",
 		"SELECT 'request ' || id || ' is left' FROM request",
 		"SELECT 'the parent of workflow ' || instance || ' is left' FROM instance_parent",
-		"SELECT 'job ' || id || ' is left' FROM job",
+		"SELECT 'job ' || id || ' is left' FROM job WHERE id NOT IN (SELECT job FROM problem WHERE kind = 'service_failed')",
 		"SELECT 'allocation ' || id || ' is left' FROM allocation",
 		"SELECT 'task ' || task || ' of job ' || job || ' waits' FROM job_task",
 	};

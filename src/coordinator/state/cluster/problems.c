@@ -82,7 +82,9 @@ int apply_problems(struct machine *machine, const struct command *command, struc
 	for (size_t i = 0; i < command->problems.count && code == 0 && (!has_notice || origin.workflow != NULL); i++) {
 		struct problem_row row = command->problems.rows[i];
 		row.announced_ms = has_notice && lasting ? machine->now : 0;
-		code = catalog_problem_change(machine->catalog, &row, lasting);
+		/* The failure of a one-off job is no state, so it may expire with the job. */
+		bool keeps_job = lasting && row.ended_ms == 0 && !slice_is(row.kind, "job_failed");
+		code = catalog_problem_change(machine->catalog, &row, keeps_job);
 	}
 	buffer_finish(&args);
 	return code;
