@@ -7,6 +7,7 @@
 #include "sim/sim_topics.h"
 
 #include "base/memory.h"
+#include "catalog/tables/problems.h"
 #include "node/node_internal.h"
 
 #include <assert.h>
@@ -244,16 +245,25 @@ static bool all_done(const struct sim *sim)
 	return clients_done(sim) && keys_done(sim) && topics_done(sim) && converged(sim) && machines_spread(sim) && jobs_done(sim);
 }
 
+/* A problem keeps its job from expiring. Only that of a failed service may last when all jobs have ended. */
+static void find_ending_problem(void *context, const struct problem_row *row)
+{
+	*(bool *)context |= row->job != 0 && !slice_is(row->kind, "service_failed") && !slice_is(row->kind, "job_failed");
+}
+
 static bool empty(const struct sim *sim)
 {
+	bool ending = false;
 	if (!all_done(sim))
 		return false;
 	for (uint32_t i = 0; i < sim->server_count; i++) {
 		if (server_has_log(sim->servers[i]) && (catalog_finished_before(sim->servers[i]->catalog, MSEC_NEVER) != 0 ||
 		                                       catalog_jobs_finished_before(sim->servers[i]->catalog, MSEC_NEVER) != 0))
 			return false;
+		if (server_has_log(sim->servers[i]))
+			catalog_problems(sim->servers[i]->catalog, find_ending_problem, &ending);
 	}
-	return true;
+	return !ending;
 }
 
 static bool thinned(const struct sim *sim)
