@@ -108,10 +108,10 @@ enum {
 	FEATURE_FIRST_BUILD = 6,   /* an instance stays on the build that it began on */
 	FEATURE_KNOWN_IMAGES = 6,  /* the cluster remembers the configuration of each digest */
 	FEATURE_LASTING_PROBLEMS = 6, /* they outlast `retention`, are repeated, and can be acknowledged */
-	FEATURE_LINK_OWNERS = 6,   /* a link belongs to one cluster, and records its issuer */
-	FEATURE_PRIVATE_FILES = 6, /* uploads that are not in the table `file`, and that `read` cannot download */
-	FEATURE_PLAIN_TASKS = 6,   /* steps that can be started, many starts in one command, and debouncing */
-	FEATURE_PROJECTS = 6,      /* a project is one object, with revisions and an order */
+	FEATURE_LINK_OWNERS = 6,      /* a link belongs to one cluster, and records its issuer */
+	FEATURE_PRIVATE_FILES = 6,    /* uploads that are not in the table `file`, and that `read` cannot download */
+	FEATURE_PLAIN_TASKS = 6,      /* steps that can be started, many starts in one command, and debouncing */
+	FEATURE_PROJECTS = 6,         /* a project is one object, with revisions and an order */
 	FEATURE_REGISTRY_LOGINS = 6,
 	FEATURE_RELEASED_FILES = 6, /* a released build keeps no list of files */
 	FEATURE_SCHEDULE_STOPS = 6, /* stopping a worker job stops the schedules that its workflows declare */
