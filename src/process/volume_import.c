@@ -19,6 +19,7 @@
 
 #define RECORD "record" /* in an upload */
 #define BEGUN "begun"   /* in an active upload: the volume may be partly changed */
+#define KEEPS "keeps"   /* there too: the volume had files, but no record */
 #define NO_LINK (O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
 #define DEPTH_MAX 256
 #define CHANGED 1
@@ -48,6 +49,7 @@ struct walk {
 	struct record old, new;
 	size_t matched;
 	bool trusts_stamps;
+	bool keeps; /* nothing that exists is replaced */
 	const char *top;
 	struct error *error;
 };
@@ -315,6 +317,8 @@ static int move_in(struct walk *walk, const struct place *place)
 	if (is_same && !is_directory)
 		return 0;
 	bool exists = fstatat(place->twin, place->name, &present, AT_SYMLINK_NOFOLLOW) == 0;
+	if (exists && walk->keeps && !(is_directory && S_ISDIR(present.st_mode)))
+		return 0;
 	if (exists && S_ISDIR(present.st_mode) != is_directory) {
 		if (!set_aside(walk, place))
 			return check(walk, place->name, false);
@@ -328,12 +332,26 @@ static int move_in(struct walk *walk, const struct place *place)
 	if (twin < 0)
 		return check(walk, place->name, false);
 	int code = visit_entries(walk, place, twin, move_in);
-	if (code == 0 && (!is_same || !exists))
+	if (code == 0 && (!exists || !(is_same || walk->keeps)))
 		code = check(walk, place->name, imitate(twin, &place->status));
 	if (is_same && !exists)
 		unlinkat(place->twin, place->name, AT_REMOVEDIR); /* a task has deleted it, and nothing new is in it */
 	close(twin);
 	return code;
+}
+
+/* A sync deletes nothing, so its record keeps the entries that it lacks. If they return, that alone is no change. */
+static int inherit_entries(struct walk *walk, const char *upload)
+{
+	char *path = mem_format("%s/" RECORD, upload);
+	FILE *file = fopen(path, "r+be");
+	bool done = file != NULL &&
+	            fseek(file, (long)(sizeof(struct header) + walk->new.count * sizeof(struct entry)), SEEK_SET) == 0;
+	for (size_t i = 0; done && i < walk->old.count; i++)
+		done = record_find(&walk->new, walk->old.entries[i].key) != NULL ||
+		       fwrite(&walk->old.entries[i], sizeof(struct entry), 1, file) == 1;
+	mem_free(path);
+	return check(walk, RECORD, file != NULL && fclose(file) == 0 && done);
 }
 
 /* The client has had the volume compared in full. The second comparison finds what has changed since, and must be fast,
@@ -342,7 +360,10 @@ static int apply(struct walk *walk, const char *path, int active)
 {
 	bool syncs = walk->new.header.sync != 0;
 	walk->trusts_stamps = true;
-	int code = syncs || faccessat(active, BEGUN, F_OK, 0) == 0 ? 0 : compare_volume(walk);
+	int code = (syncs && walk->old.count > 0) || faccessat(active, BEGUN, F_OK, 0) == 0 ? 0 : compare_volume(walk);
+	if (code == CHANGED && syncs)
+		code = check(walk, KEEPS, mkdirat(active, KEEPS, 0700) == 0 || errno == EEXIST);
+	walk->keeps = faccessat(active, KEEPS, F_OK, 0) == 0;
 	if (code != 0)
 		return code == CHANGED ? 0 : code;
 	char *content = mem_format("%s/" IMPORT_CONTENT, path);
@@ -354,6 +375,8 @@ static int apply(struct walk *walk, const char *path, int active)
 		code = visit_top(walk, walk->top, -1, prune);
 	if (code == 0)
 		code = visit_top(walk, content, volume, move_in);
+	if (code == 0 && syncs)
+		code = inherit_entries(walk, path);
 	if (code == 0)
 		code = check(walk, RECORD,
 		             syncfs(volume) == 0 && renameat(active, RECORD, AT_FDCWD, applied) == 0 &&

@@ -7,6 +7,7 @@
  *
  * A record lists what an import contained. Only files that differ from the previous record are moved in. Without `sync`,
  * the files that the client has removed are deleted too, and the upload is discarded if tasks have changed the volume.
+ * Without a previous record nothing shows who has changed a file, so `sync` then only adds what the volume lacks.
  *
  * These functions block. `volume` is the path of the volume's directory. */
 #ifndef CLUSTERD_PROCESS_VOLUME_IMPORT_H

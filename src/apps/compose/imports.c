@@ -5,7 +5,9 @@
  * `files` keeps that form (mounts.c), unless the file gives it a `seed`. */
 #include "apps/compose/internal.h"
 
-#include <assert.h>
+#include <stdlib.h>
+
+#define HASH_SIZE 9 /* at the end of a volume's name, with its `-` */
 
 static bool is(const char *text, const char *word)
 {
@@ -94,7 +96,7 @@ static void read_seeds(struct service *service, struct bind *first, const struct
 		const char *target = is_mapping ? target_named(service, seed) : NULL;
 		bool found = false;
 		for (struct bind *bind = first; bind < end; bind++) {
-			if (bind->writes && (target == NULL || is(mount_target(translator, bind->mount), target))) {
+			if (target == NULL ? bind->writes : is(mount_target(translator, bind->mount), target)) {
 				set_seed(translator, bind, seed);
 				found = true;
 			}
@@ -135,11 +137,12 @@ const char *import_root(struct translator *translator, const char *source)
 	     path = path_clean(translator, compose_format(translator->arena, "%s/..", path))) {
 		const char *name = bind_volume_name(translator, path);
 		bool is_written = has_writer(translator, path);
-		if (compose_words_have(&input->shared_volumes, name) &&
-		    (path == source || is_written || root != NULL)) {
-			bool is_old = compose_words_have(&input->old_volumes, name) &&
-			              (!input->imports || seed_of(translator, path)[0] == '\0');
-			return is_old ? root : path;
+		if (compose_words_have(&input->shared_volumes, name)) {
+			if (!compose_words_have(&input->old_volumes, name) ||
+			    (input->imports && seed_of(translator, path)[0] != '\0'))
+				return path;
+			if (path == source || is_written || root != NULL)
+				return root;
 		}
 		root = is_written && input->imports ? path : root;
 		if (is(path, "/") || (input->world.is_link != NULL && input->world.is_link(path)))
@@ -175,8 +178,12 @@ static void add_import(struct translator *translator, const struct bind *bind)
 	struct compose_import *import = root != NULL ? import_of(translator, root) : NULL;
 	if (import != NULL && import->seed[0] == '\0' && !has_writer(translator, root))
 		import->seed = bind->seed;
-	if (bind->seed[0] != '\0' && import == NULL)
+	if (bind->seed[0] != '\0' && import == NULL && !bind->writes)
+		refuse(translator, bind->mount, "this path is configuration and in no volume, so remove its `seed`");
+	else if (bind->seed[0] != '\0' && import == NULL)
 		warn(translator, bind->mount, "`seed` has no effect on a volume that is filled from `files`");
+	else if (is(bind->seed, "once") && is(import->seed, "sync") && !is(root, bind->source))
+		compose_words_add(&import->kept, translator->arena, bind->source);
 	else if (bind->seed[0] != '\0' && !is(import->seed, bind->seed))
 		refuse(translator, bind->mount, "its volume stands for all of %s, so that path needs `seed: %s` too",
 		       root, bind->seed);
@@ -190,6 +197,110 @@ static void add_import(struct translator *translator, const struct bind *bind)
 			is_mounted = is_mounted || compose_path_within(translator->binds[k].source, hidden.all[i]);
 		if (!is_mounted)
 			compose_words_add(&import->omitted, translator->arena, hidden.all[i]);
+	}
+}
+
+/* ---- The volumes that the file does not name ---- */
+
+/* Tries the usual characters in place of each `-` from `at` on, until the text has the hash. */
+/* NOLINTNEXTLINE(misc-no-recursion): `depth` limits it */
+static bool restore_text(const char *text, char *at, unsigned hash, int depth)
+{
+	if ((at = strchr(at, '-')) == NULL)
+		return name_hash(text) == hash;
+	for (const char *other = "/.-"; *other != '\0' && depth > 0; other++) {
+		*at = *other;
+		if (restore_text(text, at + 1, hash, depth - 1))
+			return true;
+	}
+	return false;
+}
+
+/* The inverse of bind_volume_name. NULL if the name has lost too much of the path. */
+static const char *source_of_volume(struct translator *translator, const char *name)
+{
+	size_t start = strlen(translator->project->name) + strlen("_bind");
+	if (strlen(name) <= start + HASH_SIZE)
+		return NULL;
+	size_t end = strlen(name) - HASH_SIZE;
+	char *text = arena_string(translator->arena, (struct slice){name, end});
+	if (!restore_text(text, text + start, (unsigned)strtoul(name + end + 1, NULL, 16), 10))
+		return NULL;
+	const char *source = path_clean(translator, compose_format(translator->arena, ".%s", text + start));
+	return is(bind_volume_name(translator, source), name) ? source : NULL;
+}
+
+/* For a volume whose path is not known, so only the start of its name tells. */
+static bool may_lie_within(struct translator *translator, const char *name, const char *source)
+{
+	const char *outer = bind_volume_name(translator, source);
+	size_t size = compose_path_within(translator->input->directory, source)
+	                      ? strlen(translator->project->name) + strlen("_bind-")
+	                      : strlen(outer) - HASH_SIZE + 1;
+	return strncmp(name, outer, size) == 0;
+}
+
+static bool is_named(struct translator *translator, const char *name)
+{
+	bool found = false;
+	for (size_t i = 0; i < translator->bind_count; i++)
+		found = found || is(bind_volume_name(translator, translator->binds[i].source), name);
+	for (const struct compose_import *import = translator->project->imports; import != NULL; import = import->next)
+		found = found || is(import->volume, name);
+	return found;
+}
+
+static bool has_volume(struct translator *translator, const char *source)
+{
+	return compose_words_have(&translator->input->shared_volumes, bind_volume_name(translator, source));
+}
+
+/* Such a volume still stands for its path, so a mount around it gets it too, with the seed of the nearest one. A volume
+ * of release 0.4 is a separate copy, which only a new volume around it takes over. */
+static void add_unnamed(struct translator *translator, const char *name)
+{
+	const char *source = source_of_volume(translator, name);
+	bool is_old = compose_words_have(&translator->input->old_volumes, name);
+	const struct bind *around = NULL;
+	for (const struct bind *bind = translator->binds; bind < translator->binds + translator->bind_count; bind++) {
+		const char *root = import_root(translator, bind->source);
+		if ((source != NULL ? lies_below(source, bind->source)
+		                    : may_lie_within(translator, name, bind->source)) &&
+		    (!is_old || (root != NULL && !has_volume(translator, root))) &&
+		    (around == NULL || lies_below(bind->source, around->source)))
+			around = bind;
+	}
+	if (source == NULL && around != NULL)
+		refuse(translator, around->mount,
+		       "the volume %s may hold the data of a path within %s; mount that path too, or run `clusterctl "
+		       "volume delete all-jobs %s`",
+		       name, around->source, name);
+	else if (source != NULL && (around != NULL || !is_old))
+		import_of(translator, source)->seed = around != NULL ? around->seed : "";
+}
+
+/* Whether only links make `path` lie within `outer`, or at another place there than its spelling says. */
+static bool is_linked_into(struct translator *translator, const char *path, const char *outer)
+{
+	const char *real = translator->input->world.resolve(translator->arena, path);
+	const char *real_outer = translator->input->world.resolve(translator->arena, outer);
+	return compose_path_within(real, real_outer) &&
+	       !(compose_path_within(path, outer) && is(path + strlen(outer), real + strlen(real_outer)));
+}
+
+/* A volume goes by the spelling of its path, so that it outlives the source. No data may therefore get a second one. */
+static void check_links(struct translator *translator, const struct bind *bind)
+{
+	for (const struct compose_import *import = translator->project->imports; import != NULL;
+	     import = import->next) {
+		if ((is_linked_into(translator, bind->source, import->source) ||
+		     (bind->writes && is_linked_into(translator, import->source, bind->source))) &&
+		    !(has_volume(translator, bind->source) && has_volume(translator, import->source)))
+			refuse(translator, bind->mount,
+			       "through a symbolic link, %s has files of the volume for %s, but would be a separate "
+			       "copy; "
+			       "reach both by the same path",
+			       bind->source, import->source);
 	}
 }
 
@@ -214,26 +325,33 @@ void translate_binds(struct translator *translator)
 		read_own_seed(translator, &translator->binds[i]);
 	for (size_t i = 0; i < translator->bind_count; i++)
 		add_import(translator, &translator->binds[i]);
+	for (size_t i = 0; i < translator->input->shared_volumes.count; i++) {
+		if (!is_named(translator, translator->input->shared_volumes.all[i]))
+			add_unnamed(translator, translator->input->shared_volumes.all[i]);
+	}
+	for (size_t i = 0; i < translator->bind_count && translator->input->world.resolve != NULL; i++)
+		check_links(translator, &translator->binds[i]);
 	for (struct compose_import *import = translator->project->imports; import != NULL; import = import->next)
 		imports_within(translator, import->source, &import->omitted);
 }
 
 /* ---- Their mounts ---- */
 
-void mount_import(struct service *service, struct value *mount, const char *target, const char *source,
-                  const char *access)
+void mount_import(struct service *service, struct value *mount, const char *target, const char *root,
+                  const char *source, const char *access)
 {
 	struct translator *translator = service->translator;
 	struct arena *arena = translator->arena;
-	const char *root = import_root(translator, source);
-	assert(root != NULL);
 	const struct compose_import *import = import_of(translator, root);
 	const char *name = compose_pair_value(&translator->input->import_names, import->volume);
 	const char *part = source + strlen(import->source);
-	if (part[0] != '\0')
+	if (part[0] != '\0') {
 		compose_words_add(&service->parts, arena, target_of(translator, target));
-	else if (name != NULL && strstr(name, COMPOSE_FILE_IMPORT) != NULL)
+		compose_words_add(&service->job->parts, arena, import->volume);
+		compose_words_add(&service->job->parts, arena, source);
+	} else if (name != NULL && strstr(name, COMPOSE_FILE_IMPORT) != NULL) {
 		part = COMPOSE_FILE_CONTENT;
+	}
 	mount_shared(service, mount, target, import->volume,
 	             compose_format(arena, ", import: %s%s%s%s", quote(arena, name != NULL ? name : ""),
 	                            part[0] != '\0' ? ", path: " : "",
@@ -255,6 +373,6 @@ void mount_imports_within(struct service *service, struct value *mount, const ch
 			is_hidden = is_hidden || (lies_below(inner, target) && compose_path_within(place, inner));
 		}
 		if (!is_hidden)
-			mount_import(service, mount, place, roots.all[i], access);
+			mount_import(service, mount, place, roots.all[i], roots.all[i], access);
 	}
 }

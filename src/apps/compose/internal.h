@@ -148,8 +148,8 @@ bool has_writer(const struct translator *translator, const char *source);
 const char *import_root(struct translator *translator, const char *source);
 /* Adds the sources of the imported volumes that lie within `source`. */
 void imports_within(struct translator *translator, const char *source, struct compose_words *roots);
-void mount_import(struct service *service, struct value *mount, const char *target, const char *source,
-                  const char *access);
+void mount_import(struct service *service, struct value *mount, const char *target, const char *root,
+                  const char *source, const char *access);
 /* Mounts the imported volumes that lie within a bind mount's source at their places below its target. */
 void mount_imports_within(struct service *service, struct value *mount, const char *source, const char *access);
 /* The key in the job's `backup` for an entry of that in the file. */

@@ -360,7 +360,7 @@ static void translate_relative(struct service *service, struct value *mount, con
 	} else if (kind == PATH_MISSING && !may_create(translator, mount)) {
 		refuse(translator, mount, "%s does not exist, and create_host_path is false", source);
 	} else if ((is_written || service_can_have_volume(service)) && import_root(translator, source) != NULL) {
-		mount_import(service, mount, target, source, access);
+		mount_import(service, mount, target, import_root(translator, source), source, access);
 	} else if (is_written || reads_earlier_copy(service, mount, name)) {
 		const char *seed = has_files ? compose_format(arena, ", file: %s", mount_ship(service, mount, source))
 		                             : "";

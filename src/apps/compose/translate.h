@@ -52,7 +52,8 @@ struct compose_world {
 	/* The files and directories at or below `source` that are sent, in the order of their names. */
 	struct compose_entries (*list)(void *context, struct arena *arena, const char *source,
 	                               const struct compose_words *omitted);
-	bool (*is_link)(const char *path); /* may be NULL */
+	bool (*is_link)(const char *path);                             /* may be NULL */
+	const char *(*resolve)(struct arena *arena, const char *path); /* follows its links; may be NULL */
 };
 
 /* `compose run`: one more job, which is made from a service. */
@@ -107,6 +108,7 @@ struct compose_import {
 	const char *source;
 	const char *seed; /* "once", "sync" or "" */
 	struct compose_words omitted;
+	struct compose_words kept; /* paths with `once` in a volume with `sync`: only its first import has them */
 	struct compose_import *next;
 };
 
@@ -132,6 +134,7 @@ struct compose_job {
 	struct compose_words externals;     /* pairs of a shared volume that must exist and its key in the file */
 	struct compose_words anonymous;     /* its own volumes */
 	struct compose_words shared;        /* its shared volumes */
+	struct compose_words parts;         /* pairs of an imported volume and a mounted path within its source */
 	struct compose_words paths;         /* absolute ones that tie it to a machine */
 	struct compose_words created_paths; /* those of them that are created if they are missing */
 	bool needs_node;                    /* it has such paths, and the file names no node */

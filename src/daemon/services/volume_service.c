@@ -73,6 +73,7 @@ struct errand {
 	bool live;
 	char import[VOLUME_IMPORT_SIZE_MAX + 1];
 	bool sync;
+	char *part; /* a path in the volume, about which the client asks */
 	bool compare;
 	uint64_t transfer;
 	uint64_t offset;
@@ -143,6 +144,8 @@ static int describe_import(struct errand *errand)
 	json_write_string(&json, "applied", applied);
 	json_write_bool(&json, "uploaded", volume_import_find(errand->path, slice_of(errand->import)) != IMPORT_ABSENT);
 	json_write_bool(&json, "changed", changed > 0);
+	json_write_bool(&json, "lacks_part",
+	                errand->part != NULL && access(errand->part, F_OK) != 0 && errno == ENOENT);
 	json_end_object(&json);
 	return changed < 0 ? changed : 0;
 }
@@ -295,6 +298,7 @@ static void errand_done(struct job *job)
 		close(errand->hold);
 	buffer_finish(&errand->data);
 	mem_free(errand->temporary);
+	mem_free(errand->part);
 	mem_free(errand->path);
 	mem_free(errand);
 }
@@ -482,6 +486,8 @@ static int prepare_for_writer(struct errand *errand, const Clusterd__Wire__Volum
 	errand->compare = body->compare;
 	errand->transfer = service->next_id++;
 	errand->path = volume_path(service->directory, SLICE(SHARED_VOLUME_JOB), slice_of(body->name), 0);
+	if (body->host_path[0] != '\0')
+		errand->part = mem_format("%s/%s", errand->path, body->host_path);
 	errand->temporary = mem_format("%s/%s%" PRIu64, service->directory, service->prefix, errand->transfer);
 	snprintf(errand->import, sizeof errand->import, "%s", body->import);
 	if (uploads && is_on_other_disk(errand->path, service->directory))

@@ -123,6 +123,38 @@ rm -r "$volume/db" && ln -s "$PWD/elsewhere" "$volume/db"
 refused "a part that has become a link is not mounted" "leads through a link"
 down
 
+# --- A path finds the volumes that exist, whatever the file mounted before
+name=known
+once='"x-clusterd": {"seed": "once"}'
+mkdir -p var/{my-db.1/sub,é} var-old && echo 1 | tee var/my-db.1/sub/rows >var-old/rows && ln -s var/my-db.1 alias
+define "$(service web "$(bind var/my-db.1 /db), $(bind var-old /old), $(bind var/é /e)" "$once")"
+up
+in_service web 'echo task >/db/sub/rows'
+down
+define "$(service web "$(bind var /var)" "$once")"
+refused "a volume whose name does not show its path must be mounted" "may hold the data of a path within"
+define "$(service web "$(bind var /var), $(bind var/é /e)" "$once")" "$(service reader "$(bind var/my-db.1/sub /sub ro)")"
+up
+same "a wider path and a read-only part show the volume" "$(in_service web 'cat /var/my-db.1/sub/rows') $(in_service reader 'cat /sub/rows')" "task task"
+echo new >var/conf
+define "$(service web "$(bind var /var), $(bind var/é /e), $(bind var/conf /conf ro)" "$once")"
+refused "a new file in a volume with once is not replaced by a directory" "lacks it"
+define "$(service web "$(bind alias /db)")"
+refused "a link does not get a second volume" "through a symbolic link"
+down
+
+name=mixed
+mkdir -p blog/up && echo 1 | tee blog/{code,up/photo} >/dev/null
+define "$(service web "$(bind blog /blog), $(bind blog/up /up)" '"x-clusterd": {"seed": {"./blog": "sync", "./blog/up": "once"}}')"
+up
+echo 2 >blog/up/photo
+up
+same "a change below once is not imported" "$(grep -c importing "$work/up")" 0
+echo 2 >blog/code
+up
+same "while the path around it is synced" "$(in_service web 'echo $(cat /blog/code /blog/up/photo /up/photo)')" "2 1 1"
+down
+
 # --- Absolute paths.
 name=paths
 compose() { "$CLUSTERCTL" --timeout 60s compose --json "$work/project.json" "$@" </dev/null 2>&1; }
@@ -158,7 +190,10 @@ up
 same "it keeps its content, with a warning" "$(grep -c 'code differs' "$work/up") $(in_service web 'cat /code/main')" "1 1"
 old '"x-clusterd": {"seed": {"code": "sync", "note": "once"}}'
 up
-same "until it has a seed" "$(in_service web 'echo $(cat /code/main /code/cache /note)')" "2 task task"
+same "its first sync replaces nothing, and says so" "$(grep -c 'keeps every file' "$work/up") $(in_service web 'cat /code/main')" "1 1"
+echo 3 >code/main
+up
+same "later changes are copied" "$(in_service web 'echo $(cat /code/main /code/cache /note)')" "3 task task"
 down
 
 # --- An external volume

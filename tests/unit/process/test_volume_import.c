@@ -97,6 +97,20 @@ static void content_without_a_record_is_kept(void **state)
 	shell("grep -q restored v/a");
 }
 
+static void sync_replaces_only_what_the_client_is_known_to_have_changed(void **state)
+{
+	(void)state;
+	shell("mkdir -m 750 v/d && echo task | tee v/a v/b >v/d/f");
+	activate("one", true, "mkdir d && echo 1 | tee a b new >d/f");
+	apply("one");
+	shell("test \"$(cd v && echo $(grep -r . *; stat -c %a d))\" = 'a:task b:task d/f:task new:1 750'");
+	activate("two", true, "echo 2 >a");
+	apply("two");
+	activate("three", true, "echo 1 >b");
+	apply("three");
+	shell("test $(cat v/a)$(cat v/b) = 2task");
+}
+
 static void files_and_directories_replace_each_other(void **state)
 {
 	(void)state;
@@ -138,6 +152,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(what_counts_as_a_change, begin, end),
 		cmocka_unit_test_setup_teardown(a_late_change_discards_the_upload, begin, end),
 		cmocka_unit_test_setup_teardown(content_without_a_record_is_kept, begin, end),
+		cmocka_unit_test_setup_teardown(sync_replaces_only_what_the_client_is_known_to_have_changed, begin,
+	                                        end),
 		cmocka_unit_test_setup_teardown(files_and_directories_replace_each_other, begin, end),
 		cmocka_unit_test_setup_teardown(sync_follows_no_link_and_revives_nothing, begin, end),
 		cmocka_unit_test_setup_teardown(an_interrupted_import_continues, begin, end),

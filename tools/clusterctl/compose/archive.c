@@ -53,18 +53,33 @@ static void leave_out_secret(struct pack *pack, const char *path)
 	}
 }
 
-int archive_select(struct compose *compose, const struct compose_import *import, struct pack *pack,
+bool archive_is_kept(const struct compose_import *import, const char *path)
+{
+	for (size_t i = 0; i < import->kept.count; i++) {
+		if (compose_path_within(path, import->kept.all[i]))
+			return true;
+	}
+	return false;
+}
+
+int archive_select(struct compose *compose, const struct compose_import *import, bool is_first, struct pack *pack,
                    char ret_digest[ARCHIVE_DIGEST_SIZE])
 {
 	struct error *error = &compose->context->error;
-	int code = compose_select_source(compose, import->source, &import->omitted, true, pack, error);
+	struct compose_words omitted = {0};
+	for (size_t i = 0; i < import->omitted.count; i++)
+		compose_words_add(&omitted, &compose->arena, import->omitted.all[i]);
+	for (size_t i = 0; i < import->kept.count && !is_first; i++)
+		compose_words_add(&omitted, &compose->arena, import->kept.all[i]);
+	int code = compose_select_source(compose, import->source, &omitted, true, pack, error);
 	for (size_t i = 0; i < compose->project.secret_paths.count; i++)
 		leave_out_secret(pack, compose->project.secret_paths.all[i]);
 	XXH3_state_t *state = XXH3_createState();
 	XXH3_128bits_reset(state);
 	for (size_t i = 0; i < pack->count && code == 0; i++) {
 		const struct pack_entry *entry = pack->entries[i];
-		if (entry->kind != PACK_LEFT_OUT && !digest_entry(state, entry, entry->path + strlen(import->source)))
+		if (entry->kind != PACK_LEFT_OUT && !archive_is_kept(import, entry->path) &&
+		    !digest_entry(state, entry, entry->path + strlen(import->source)))
 			code = error_set(error, ERR_IO, "cannot read %.200s: %s", entry->path, strerror(errno));
 	}
 	XXH128_hash_t hash = XXH3_128bits_digest(state);

@@ -167,6 +167,15 @@ static bool is_link(const char *path)
 	return lstat(path, &status) == 0 && S_ISLNK(status.st_mode);
 }
 
+/* NOLINTNEXTLINE(misc-no-recursion): the length of a path limits the depth */
+static const char *resolve(struct arena *arena, const char *path)
+{
+	char real[PATH_MAX];
+	if (realpath(path, real) != NULL)
+		return arena_string(arena, slice_of(real));
+	return compose_path_clean(arena, resolve(arena, compose_path_clean(arena, path, "..")), strrchr(path, '/') + 1);
+}
+
 static bool read_secret(void *context, const char *path, struct buffer *ret_content)
 {
 	return inspect(context, path) == PATH_FILE &&
@@ -354,8 +363,9 @@ int compose_load(struct compose *compose)
 	if (code == EXIT_DONE)
 		code = path != NULL ? read_given(compose, path, &json) : read_from_compose(compose, &json);
 	compose->input.json = keep(compose, &json);
-	compose->input.world = (struct compose_world){compose,        inspect,    read_secret,       read_variable,
-	                                              describe_image, find_unfit, compose_list_sent, is_link};
+	compose->input.world = (struct compose_world){compose,           inspect,        read_secret,
+	                                              read_variable,     describe_image, find_unfit,
+	                                              compose_list_sent, is_link,        resolve};
 	compose->input.imports = strcmp(compose->arguments->command->words, "compose convert") != 0;
 	return code == EXIT_DONE ? compose_retranslate(compose) : code;
 }

@@ -17,6 +17,7 @@ struct state {
 	const char *applied;
 	bool uploaded;
 	bool changed;
+	bool lacks_part; /* the one in `files.host_path` */
 };
 
 struct plan {
@@ -127,7 +128,8 @@ static int ask_state(struct compose *compose, struct plan *plan, bool compare, s
 	if (code != 0)
 		return code;
 	*ret_state = (struct state){json_keep(&compose->arena, json_get(reply.payload, "applied")),
-	                            json_get_bool(reply.payload, "uploaded"), json_get_bool(reply.payload, "changed")};
+	                            json_get_bool(reply.payload, "uploaded"), json_get_bool(reply.payload, "changed"),
+	                            json_get_bool(reply.payload, "lacks_part")};
 	reply_finish(&reply);
 	return 0;
 }
@@ -162,9 +164,43 @@ static int plan_change(struct compose *compose, struct plan *plan, const char *b
 		return refuse_merge(compose, plan, "nothing has been changed");
 	if (!is_fresh && state.applied[0] == '\0')
 		fprintf(stderr,
-		        "warning: the volume of %s has no record of an earlier import, so all files are copied\n",
+		        "warning: the volume of %s has no record of an earlier import, so it keeps every file that it "
+		        "has, "
+		        "and gets only those that it lacks\nUse `clusterctl compose cp` for files that you have "
+		        "already changed. "
+		        "Later changes are copied as usual.\n",
 		        plan->import->source);
 	plan->uploads = !state.uploaded;
+	return EXIT_DONE;
+}
+
+/* A task would find an empty directory in place of a path that the volume lacks, and that no import brings. */
+static int check_parts(struct compose *compose, struct plan plan, bool is_left_alone)
+{
+	const struct compose_import *import = plan.import;
+	const struct compose_job *job;
+	for (size_t i = 0; (job = compose_job_at(compose, i)) != NULL; i++) {
+		for (size_t k = 0; compose_will_run(compose, job) && k < job->parts.count; k += 2) {
+			const char *path = job->parts.all[k + 1];
+			struct state state = {0};
+			if (strcmp(job->parts.all[k], import->volume) != 0 ||
+			    !(is_left_alone || archive_is_kept(import, path)))
+				continue;
+			plan.files.host_path = unconst(path + strlen(import->source));
+			if (ask_state(compose, &plan, false, &state) != 0 || !state.lacks_part)
+				continue;
+			enum compose_path kind = compose->input.world.inspect(compose, path);
+			if (kind != PATH_FILE && kind != PATH_DIRECTORY)
+				continue;
+			fprintf(stderr,
+			        "clusterctl: %s mounts %s, but the volume of %s lacks it, and `seed: once` or `run` "
+			        "imports nothing more\nNothing has changed. Move it out of that directory, or put it "
+			        "into "
+			        "the volume with `clusterctl compose cp`.\n",
+			        job->service, path, import->source);
+			return EXIT_FAILED;
+		}
+	}
 	return EXIT_DONE;
 }
 
@@ -173,25 +209,30 @@ static int plan_import(struct compose *compose, struct plan *plan)
 {
 	const struct compose_import *import = plan->import;
 	const char *known = compose_pair_value(&compose->input.import_names, import->volume);
-	struct state state = {"", false, true}; /* if the node does not answer */
+	struct state state = {.applied = "", .changed = true}; /* if the node does not answer */
 	struct stat status;
 	char digest[ARCHIVE_DIGEST_SIZE];
 	plan->files.import = unconst(known != NULL ? known : "");
-	ask_state(compose, plan, false, &state);
+	bool answers = ask_state(compose, plan, false, &state) == 0;
 	bool is_fresh = state.applied[0] == '\0' && !state.changed;
 	if (state.applied[0] != '\0' || (is_fresh && !state.uploaded))
 		plan->files.import = unconst(state.applied);
 	const char *base = is_fresh ? "" : plan->files.import;
 	if (stat(import->source, &status) != 0)
 		return EXIT_DONE;
-	if (!is_fresh && (strcmp(import->seed, "once") == 0 || compose->input.one_off != NULL)) {
+	bool is_left_alone = strcmp(import->seed, "once") == 0 || compose->input.one_off != NULL;
+	if (!is_fresh && answers && check_parts(compose, *plan, is_left_alone) != EXIT_DONE)
+		return EXIT_FAILED;
+	if (!is_fresh && is_left_alone) {
 		/* A single file from release 0.4 has had no import, but its mounts must know that it is one. */
 		if (base[0] == '\0' && !S_ISDIR(status.st_mode))
 			plan->files.import = unconst("none" COMPOSE_FILE_IMPORT);
 		return EXIT_DONE;
 	}
-	int code = archive_select(compose, import, &plan->pack, digest);
-	if (code != EXIT_DONE || strncmp(base, digest, strlen(digest)) == 0)
+	int code = archive_select(compose, import, is_fresh, &plan->pack, digest);
+	/* A volume that was moved or restored gets a new record at once, so that the next change is recognized. */
+	bool needs_record = answers && state.applied[0] == '\0' && !state.uploaded && strcmp(import->seed, "sync") == 0;
+	if (code != EXIT_DONE || (strncmp(base, digest, strlen(digest)) == 0 && !needs_record))
 		return code;
 	return plan_change(compose, plan, base, digest, is_fresh);
 }

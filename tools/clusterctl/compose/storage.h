@@ -46,9 +46,11 @@ int compose_select_source(const struct compose *compose, const char *source, con
 
 /* ---- archive.c ---- */
 
-/* Lists the files of an import in an empty pack. The digest covers their names, owners, modes and contents. */
-int archive_select(struct compose *compose, const struct compose_import *import, struct pack *pack,
+/* Lists the files of an import in an empty pack. The digest covers their names, owners, modes and contents, except
+ * for the kept paths. */
+int archive_select(struct compose *compose, const struct compose_import *import, bool is_first, struct pack *pack,
                    char ret_digest[ARCHIVE_DIGEST_SIZE]);
+bool archive_is_kept(const struct compose_import *import, const char *path);
 /* `begin` is the request that starts the upload. */
 int archive_upload(struct compose *compose, const struct pack *pack, Clusterd__Wire__VolumeFiles *begin);
 
