@@ -141,6 +141,7 @@ static void print_effect(struct machine_fixture *fixture, const struct effect *e
 	case EFFECT_VOLUME_LEFT:
 	case EFFECT_PAUSE_CHANGED:
 	case EFFECT_FAILING:
+	case EFFECT_PROJECT_CHANGED:
 	case EFFECT_TOPIC_CHANGED:
 	case EFFECT_OWNED_LEFT:
 	case EFFECT_GROWN:
