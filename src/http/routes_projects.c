@@ -7,9 +7,10 @@
 	"state:string?,version:integer?,running:integer,step:(done|waiting|blocked|cancelled)?,reason:string?}]," \
 	"revisions:[{revision:integer,action:(adopt|up|down|revert),time_ms:integer,"                             \
 	"services:[{service:string,job:string,version:integer}]}]}"
-#define CHANGE_MEMBERS                                                                                               \
-	"revision:integer,services:[ServiceChange{service:string,job:string,previous_count?:integer,count?:integer," \
-	"change:(started|updated|retried|secret|restarted|unchanged|kept|stopped)}],diagnostics:[" DIAGNOSTIC_SHAPE  \
+#define CHANGE_MEMBERS                                                                                              \
+	"revision:integer,reverted_to?:integer,"                                                                    \
+	"services:[ServiceChange{service:string,job:string,previous_count?:integer,count?:integer,"                 \
+	"change:(started|updated|retried|secret|restarted|unchanged|kept|stopped)}],diagnostics:[" DIAGNOSTIC_SHAPE \
 	"]"
 #define CHANGE_SHAPE "ProjectChange{" CHANGE_MEMBERS "}"
 
@@ -112,7 +113,11 @@ static void control(struct exchange *exchange)
 	fill_change(exchange, body, action);
 	if (action != PROJECT_DOWN && action != PROJECT_REVERT)
 		body->services = parameter_array(exchange, "services", read_service, &body->n_services);
-	sources_send(exchange);
+	if (exchange->request != NULL && body->n_services == 0 && action != PROJECT_DOWN && action != PROJECT_REVERT &&
+	    parameter_find(exchange, "services") != NULL)
+		reply_invalid(exchange, "services is empty; name a service, or leave it out to mean all");
+	else
+		sources_send(exchange);
 }
 
 #define NAME PATH("name", AS_TEXT, "The name of the project")
@@ -143,7 +148,7 @@ const struct route project_routes[] = {
 	{"POST", "/v1/projects/{name}/revert", "revertProject", "Return to an earlier revision", control,
 	 .request = BODY(CHANGE_PROJECT), .response = CHANGE_SHAPE,
 	 .parameters = PARAMETERS(NAME, EXPECTED,
-		MEMBER("revision", AS_NUMBER, "The revision; default: the one before the newest", .field = "revert_to"))},
+		MEMBER("revision", AS_NUMBER, "The revision; default: the last earlier one that was rolled out", .field = "revert_to"))},
 	{.method = NULL},
 };
 /* clang-format on */

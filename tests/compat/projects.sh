@@ -28,15 +28,30 @@ same "it ignores some keys" "$(limited "$old" 1)" ""
 has "the new client refuses its servers" "$(up 2)" "needs release 0.5 on every server"
 has "also for down" "$(shop down)" "needs release 0.5 on every server"
 
+# linked CLIENT DATABASE: applies a project with a secret inside a variable.
+linked() {
+	echo "{\"name\": \"url\", \"secrets\": {\"pw\": {\"file\": \"$PWD/password\"}}, \"services\": {\"a\": {\"image\": \"box\",
+		\"command\": [\"sleep\", \"1000\"], \"secrets\": [{\"source\": \"pw\"}], \"environment\": {\"URL\": \"first password@$2\"}}}}" >url.json
+	"$1" --timeout 90s compose --json url.json up >"$work/up" 2>&1 || fail "$(cat "$work/up")"
+}
+url() { "$CLUSTERCTL" compose -p url exec a sh -c 'echo $URL' </dev/null; }
+linked "$old" one
+
 stop_member a
 restart a
 until_true "the cluster is upgraded" is a 6 "SELECT value FROM meta WHERE key = 'machine_version'"
 before=$(allocations)
+linked "$CLUSTERCTL" one
 same "the upgrade does not apply them" "$(limited "$CLUSTERCTL" 1)$(allocations)" "$before"
 has "and up says so" "$(cat "$work/up")" "services.a.cpus: it takes effect with the service's next update"
 same "an update of the service does" "$(limited "$CLUSTERCTL" 2)" keys_c
 same "and so does --force-recreate" "$(limited "$CLUSTERCTL" 2 --force-recreate b)" "keys_b keys_c"
 "$CLUSTERCTL" compose -p keys down 2>/dev/null
+linked "$CLUSTERCTL" two
+same "the text around a secret is updated" "$(url)" "first password@two"
+"$CLUSTERCTL" compose -p url revert 2>/dev/null
+same "and reverted" "$(url)" "first password@one"
+"$CLUSTERCTL" compose -p url down 2>/dev/null
 before=$(allocations)
 must_up 1
 same "an unchanged up starts nothing" "$(allocations) $(grep -c unchanged "$work/up")" "$before 3"

@@ -536,6 +536,7 @@ class Api(NodeTest):
         shows(("db", 1, 1), ("web", 1, 1))
         self.assertEqual(changes("restart", {"services": ["db"]}), ["restarted"])
         self.refused(404, "not_found", "POST", "/v1/projects/shop/stop", {"services": ["nope"]})
+        self.refused(400, "invalid", "POST", "/v1/projects/shop/stop", {"services": []})
         self.assertEqual(changes("stop", {"services": ["web"]}), ["stopped"])
         shows(("db", 1, 1), ("web", 1, 0))
         self.assertEqual(changes("start"), ["kept", "started"])

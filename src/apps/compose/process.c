@@ -15,6 +15,31 @@ static void add_words(struct service *service, struct compose_words *words, stru
 	}
 }
 
+/* Splits `run --entrypoint` at blanks, with the quotes and backslashes of a shell. */
+static void split_words(struct service *service, struct compose_words *words, const char *text)
+{
+	struct arena *arena = service->translator->arena;
+	while (*(text += strspn(text, " \t\r\n")) != '\0') {
+		char *word = arena_string(arena, slice_of(text));
+		char *end = word;
+		char open = '\0';
+		for (; *text != '\0' && (open != '\0' || strchr(" \t\r\n", *text) == NULL); text++) {
+			if (*text == '\\' && open != '\'' && text[1] != '\0')
+				*end++ = *++text;
+			else if (*text == open)
+				open = '\0';
+			else if (open == '\0' && (*text == '"' || *text == '\''))
+				open = *text;
+			else
+				*end++ = *text;
+		}
+		*end = '\0';
+		if (open != '\0')
+			refuse(service->translator, service->value, "--entrypoint has a quote that is not closed");
+		compose_words_add(words, arena, word);
+	}
+}
+
 /* An entry point of the service, even an empty one, also discards the image's command. */
 static void translate_command(struct service *service)
 {
@@ -25,9 +50,9 @@ static void translate_command(struct service *service)
 	struct compose_words words = {0};
 	bool given = one_off != NULL && one_off->entry_point != NULL;
 	bool replaces = given || entry_point->kind != JSON_NULL;
-	if (given && one_off->entry_point[0] != '\0')
-		compose_words_add(&words, arena, one_off->entry_point);
-	else if (!given)
+	if (given)
+		split_words(service, &words, one_off->entry_point);
+	else
 		add_words(service, &words, entry_point);
 	for (size_t i = 0; one_off != NULL && i < one_off->command.count; i++)
 		compose_words_add(&words, arena, one_off->command.all[i]);

@@ -99,17 +99,43 @@ void translate_secret_values(struct translator *translator)
 	translator->declared_secrets = translator->project->secret_count;
 }
 
-/* Whether the value of a secret occurs in the text. A final line ending does not count. */
+/* A final line ending does not count where a value is searched for. */
+static struct slice without_line_end(struct slice value)
+{
+	while (value.size > 1 && (value.data[value.size - 1] == '\n' || value.data[value.size - 1] == '\r'))
+		value.size--;
+	return value;
+}
+
 static bool has_secret(const struct translator *translator, const char *text)
 {
 	for (size_t i = 0; i < translator->declared_secrets; i++) {
-		struct slice value = translator->project->secrets[i].value;
-		while (value.size > 1 && (value.data[value.size - 1] == '\n' || value.data[value.size - 1] == '\r'))
-			value.size--;
+		struct slice value = without_line_end(translator->project->secrets[i].value);
 		if (memmem(text, strlen(text), value.data, value.size) != NULL)
 			return true;
 	}
 	return false;
+}
+
+/* The hash of the text with the name of each secret in place of its value, so it tells nothing about a value. */
+static unsigned hash_around_secrets(const struct translator *translator, const char *text)
+{
+	const struct compose_secret *secrets = translator->project->secrets;
+	struct buffer form = BUFFER_EMPTY;
+	for (size_t at = 0, hidden = 0; text[at] != '\0'; at++) {
+		for (size_t i = 0; i < translator->declared_secrets; i++) {
+			struct slice value = without_line_end(secrets[i].value);
+			if (strncmp(text + at, value.data, value.size) != 0)
+				continue;
+			buffer_format(&form, "\1%s\1", secrets[i].name);
+			hidden = at + value.size > hidden ? at + value.size : hidden;
+		}
+		if (at >= hidden)
+			buffer_append_slice(&form, (struct slice){text + at, 1});
+	}
+	unsigned hash = name_hash(buffer_string(&form));
+	buffer_finish(&form);
+	return hash;
 }
 
 void secrets_check_text(struct translator *translator, struct value *from, const char *text)
@@ -141,8 +167,14 @@ void translate_variable(struct service *service, struct value *from, const char 
 		setting_put(service, "env", name, "%s", quote(arena, text));
 		return;
 	}
-	const char *secret = secret_name(translator, compose_format(arena, "%s.%s.%s", service->value->key,
-	                                                            service->one_off != NULL ? "run" : "env", name));
+	const char *secret = compose_format(arena, "%s.%s.%s", service->value->key,
+	                                    service->one_off != NULL ? "run" : "env", name);
+	/* The text around the values belongs to the version, so another text is another secret. */
+	if (service->one_off == NULL && !compose_words_have(&translator->input->adopted, service->value->key)) {
+		secret = compose_format(arena, "%s.%08x", secret, hash_around_secrets(translator, text));
+		service->job->has_new_keys = true;
+	}
+	secret = secret_name(translator, secret);
 	add_secret(translator, from, secret, slice_of(text));
 	setting_put(service, "secrets", name, "%s", quote(arena, secret));
 	/* Only the change of a template restarts a task. */

@@ -10,7 +10,7 @@
 	") STRICT, WITHOUT ROWID;" \
 	"CREATE TABLE project_revision (" \
 	"  project TEXT NOT NULL, revision INTEGER NOT NULL, action TEXT NOT NULL, time_ms INTEGER NOT NULL," \
-	"  services TEXT NOT NULL, PRIMARY KEY (project, revision)" \
+	"  services TEXT NOT NULL, rolled_out INTEGER NOT NULL, PRIMARY KEY (project, revision)" \
 	") STRICT, WITHOUT ROWID;" \
 	"CREATE TABLE project_service (" \
 	"  job_name TEXT PRIMARY KEY, project TEXT NOT NULL, service TEXT NOT NULL, target INTEGER NOT NULL," \

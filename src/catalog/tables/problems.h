@@ -33,7 +33,9 @@
 	  "  WHERE state = 'failed' AND parent IS NULL AND instance IS NULL AND finished_ms >= ?1 AND type = 'batch'" \
 	  "  GROUP BY name) AS f" \
 	  " WHERE NOT EXISTS (SELECT 1 FROM job WHERE name = f.name AND parent IS NULL AND id > f.last" \
-	  "  AND (state = 'completed' OR type <> 'batch')) ORDER BY 1") \
+	  "  AND (state = 'completed' OR type <> 'batch'))" \
+	  " AND NOT EXISTS (SELECT 1 FROM project_service WHERE job_name = f.name AND step = 'remove' AND job >= f.last)" \
+	  " ORDER BY 1") \
 	X(STATEMENT_FAILED_SERVICES, "SELECT name, id, substr(error, 1, 1000), 1, 0, 0 FROM job AS f" \
 	  " INDEXED BY job_failed_service WHERE state = 'failed' AND parent IS NULL AND type <> 'batch' AND id > ?1" \
 	  " AND NOT EXISTS (SELECT 1 FROM job WHERE name = f.name AND parent IS NULL AND id > f.id)" \
@@ -41,7 +43,8 @@
 	X(STATEMENT_FAILED_SERVICE_STOP, "UPDATE job SET state = 'stopped'" \
 	  " WHERE id = ?1 AND state = 'failed' AND parent IS NULL AND type <> 'batch'") \
 	X(STATEMENT_BLOCKED_PROJECTS, "SELECT project, ?1, min(service || ': ' || coalesce(reason, '')), count(*), 0, 0" \
-	  " FROM project_service WHERE state = 'blocked' GROUP BY project ORDER BY 1") \
+	  " FROM project_service WHERE state = 'blocked' OR reason IS NOT NULL AND step NOT IN ('up', 'recreate')" \
+	  " GROUP BY project ORDER BY 1") \
 	X(STATEMENT_CRASHES, "SELECT finished_ms, coalesce(substr(error, 1, 1000), 'signal ' || nullif(exit_signal, 0)," \
 	  " 'exit code ' || exit_code, '') FROM allocation INDEXED BY allocation_ended" \
 	  " WHERE job = ?1 AND finished_ms > ?2 AND state = 'failed' AND NOT backup_stop ORDER BY finished_ms DESC") \
@@ -83,13 +86,13 @@ typedef void catalog_failures_visitor(void *context, const struct catalog_failur
 int catalog_failed_workflows(struct catalog *catalog, msec since, catalog_failures_visitor *each, void *context);
 int catalog_last_failed_instance(struct catalog *catalog, struct slice workflow, catalog_failures_visitor *each,
                                  void *context);
-/* Each batch job that has failed since that time, unless a later one of its name has made up for it. */
+/* Each batch job that has failed since that time, unless a later one of its name has made up for it, or its project has removed it. */
 int catalog_failed_jobs(struct catalog *catalog, msec since, catalog_failures_visitor *each, void *context);
 /* Each other job that has failed, and is the newest of its name. */
 int catalog_failed_services(struct catalog *catalog, catalog_failures_visitor *each, void *context);
 /* Changes the state of such a job to `stopped`. Other jobs are left alone. */
 int catalog_failed_service_stop(struct catalog *catalog, uint64_t job);
-/* Each project with blocked services, with their number and the reason of one. */
+/* Each project with blocked or unfinished updates, with their number and the reason of one. */
 int catalog_blocked_projects(struct catalog *catalog, catalog_failures_visitor *each, void *context);
 /* The last instance of the queue that has run to its end, if it has failed. */
 int catalog_failed_last_in_queue(struct catalog *catalog, struct slice queue, catalog_failures_visitor *each,

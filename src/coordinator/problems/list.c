@@ -56,7 +56,7 @@ static const struct kind {
 	[PROBLEM_ROLLOUT_PAUSED] = {"rollout_paused", false, false,
 		"Go back with `clusterctl job revert $J`, or run: clusterctl job promote $J"},
 	[PROBLEM_PROJECT_BLOCKED] = {"project_blocked", true, true,
-		"Correct the service that has failed. Then run `clusterctl compose up` again, or `clusterctl compose revert`."},
+		"Correct any service that has failed. Then run `clusterctl compose up` again, or `clusterctl compose revert`."},
 	[PROBLEM_NODE_UNREACHABLE] = {"node_unreachable", true, false,
 		"Start the node or repair its network. If it is gone for good, run: clusterctl member remove $W"},
 	[PROBLEM_NODE_DAMAGED] = {"node_damaged", true, true,

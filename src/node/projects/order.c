@@ -89,6 +89,10 @@ static enum verdict judge_start(const struct node *node, const struct project *p
 		if (other->entry == service->entry && other->step == STEP_REMOVE && other->state != STEP_CANCELLED &&
 		    machine_job(node->machine, other->job) != NULL)
 			verdict = AWAITS_JOB;
+		/* Nothing is updated under a migration of an earlier command. */
+		if (other->entry == service->entry && other->step == STEP_RECREATE && other->state == STEP_WAITING &&
+		    project_batch_is_busy(node->machine, other))
+			verdict = AWAITS_JOB;
 	}
 	for (uint32_t i = 0; definition != NULL && i < definition->job->need_count && verdict != FAILED; i++) {
 		const struct project_service *needed = project_service_of(project, definition->job->needs[i]);

@@ -92,17 +92,56 @@ wait $tracer
 has "it is refused" "$? $(tail -n 1 "$work/loser")" "1 clusterctl: another command has changed the project shop"
 started "only the second file has run" "db 6 migrate 6 web 6"
 
+# --- Migrations that are under way, and the way back from failed ones
+for version in 7 8 9; do
+	write_project $version 6
+	sed -i "s|^ \"web\": {|&\"environment\": {\"URL\": \"third password@db$version\"}, |" shop$version.json
+done
+url() { shop exec web sh -c 'echo $URL'; }
+touch "$gate/hold"
+must_up 8 --no-wait
+started "a migration is held" "migrate 8"
+up 7 >"$work/second" &
+until_true "a second up says that it waits" grep -q "migrate: the update waits" "$work/second"
+rm "$gate/hold"
+wait $! || fail "$(cat "$work/second")"
+started "and then goes on" "migrate 7 web 7"
+same "no migration was interrupted" "$(value_of a "SELECT count(*) AS n FROM job WHERE name = 'shop_migrate' AND state = 'stopped'")" 0
+touch "$gate/hold"
+must_up 8 --no-wait
+started "another one is held" "migrate 8"
+shop stop migrate web >/dev/null
+rm "$gate/hold"
+has "start warns of the dropped update" "$(shop start)" "web: its update is unfinished"
+has "ps shows the interrupted migration" "$(shop ps)" "migrate: its update is unfinished"
+until_true "and so does problems" is a 1 "SELECT count(*) AS n FROM problem WHERE kind = 'project_blocked'"
+same "the old version has its own text around a secret" "$(url)" "third password@db7"
+touch "$gate/broken"
+up 9 >/dev/null
+rm "$gate/broken"
+shop revert >"$work/up" || fail "$(cat "$work/up")"
+started "revert skips revisions that were not rolled out" "web 7 migrate 9 migrate 7"
+must_up 7
+same "the file of that revision is then no change" "$(grep -c unchanged "$work/up") $(cat "$gate/log")" "3 "
+same "run splits its entry point" \
+	"$("$CLUSTERCTL" compose --json shop7.json run --no-deps --entrypoint "sh -c 'echo \$0'" web word 2>/dev/null </dev/null)" word
+must_up 6
+started "the earlier file is an update" "migrate 6 web 6"
+same "the variables of kept revisions remain" "$(value_of a "SELECT count(*) AS n FROM secret WHERE name GLOB '*.URL.*'")" 3
+
 # --- Flags, and commands outside the project
 must_up 6 --force-recreate --no-deps web
 started "--force-recreate --no-deps replaces one service" "web 6"
-touch "$gate/sick"
+touch "$gate/sick" "$gate/broken"
 must_up 5 --no-wait
 started "another update begins" "db 5"
 of a job stop shop_web >/dev/null
 rm "$gate/sick"
 until_true "its other steps are done" is a 0 "SELECT count(*) AS n FROM project_service WHERE state = 'waiting'"
 started "it does not undo job stop" "migrate 5"
+until_true "the migration's failure is a problem" is a 1 "SELECT count(*) AS n FROM problem WHERE kind = 'job_failed'"
 shop down --volumes >"$work/down" || fail "$(cat "$work/down")"
 has "down --volumes needs no file" "$(cat "$work/down")" "shop_data: deleted"
+until_true "down ends it" is a 0 "SELECT count(*) AS n FROM problem WHERE kind = 'job_failed'"
 has "start does not undo down" "$(shop start)" "the project shop is down"
 finish

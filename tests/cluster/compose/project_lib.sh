@@ -1,6 +1,6 @@
 # A project with a database, a migration and a web service, for the tests of its order and its upgrade. Source it after
 # compose_lib.sh. Each task appends "SERVICE VERSION" to $gate/log when it starts. The database is healthy unless
-# $gate/sick exists, and a migration fails if $gate/broken exists.
+# $gate/sick exists, and a migration waits while $gate/hold exists, and fails if $gate/broken does.
 # shellcheck shell=bash disable=SC2016,SC2034,SC2154 # commands for the tasks; variables of the sourced files
 gate=$work/jobs/gate
 prepare_project() {
@@ -20,7 +20,7 @@ write_project() {
   "command": ["sh", "-c", "echo db ${2:-1} >>/gate/log; touch /tmp/up; sleep 1000; : $gate"],
   "healthcheck": {"test": ["CMD-SHELL", "test -e /tmp/up -a ! -e /gate/sick"], "interval": "500ms", "retries": 100}},
  "migrate": {$box], "depends_on": {"db": {"condition": "service_healthy"}},
-  "command": ["sh", "-c", "echo migrate $1 >>/gate/log; test ! -e /gate/broken"]},
+  "command": ["sh", "-c", "echo migrate $1 >>/gate/log; while test -e /gate/hold; do sleep 0.1; done; test ! -e /gate/broken"]},
  "web": {$box], "restart": "always", "secrets": [{"source": "pw"}],
   "depends_on": {"migrate": {"condition": "service_completed_successfully"}},
   "command": ["sh", "-c", "echo web $1 >>/gate/log; sleep 1000; : $gate"]}}}

@@ -206,7 +206,8 @@ static void copy_to_nowhere_is_an_error_and_leaves_nothing(void **state)
 	assert_int_equal(catalog_copy(fixture->path, path, &fixture->error), ERR_IO);
 	assert_non_null(strstr(fixture->error.text, "absent/copy.db"));
 	mem_free(path);
-	assert_int_equal(catalog_copy(fixture->path, fixture->directory, &fixture->error), ERR_IO); /* a directory is there */
+	assert_int_equal(catalog_copy(fixture->path, fixture->directory, &fixture->error),
+	                 ERR_IO); /* a directory is there */
 	path = mem_format("%s.partial", fixture->directory);
 	assert_int_not_equal(access(path, F_OK), 0);
 	mem_free(path);
@@ -232,8 +233,9 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO file VALUES ('b', 0, x'')",
 		"INSERT INTO private_file VALUES ('a', 1, NULL, x'00')",
 		"INSERT INTO process VALUES ('p', 1, 'process', 's', 't', 1, 1)",
-		("INSERT INTO pi_instance VALUES (1, NULL, 'p', 1, 'running', '', NULL, NULL, 1, NULL, 0, 0, 0, 0, NULL, NULL, NULL,"
-		 " NULL, NULL, NULL, NULL, NULL)"),
+		("INSERT INTO pi_instance VALUES (1, NULL, 'p', 1, 'running', '', NULL, NULL, 1, NULL, 0, 0, 0, 0, "
+	         "NULL, NULL, NULL,"
+	         " NULL, NULL, NULL, NULL, NULL)"),
 		"UPDATE pi_instance SET queue = 'q'",
 		"UPDATE pi_instance SET build = 1",
 		"INSERT INTO build (job, build, state, created_ms) VALUES ('j', 1, 'current', 1)",
@@ -241,7 +243,8 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO image VALUES ('i', '{}', '{}', 1)",
 		"UPDATE pi_instance SET key = ''",
 		"UPDATE pi_instance SET args = NULL, result = ''",
-		"INSERT INTO pi_call VALUES (1, 1, 'p', 'ready', NULL, NULL, NULL, 0, NULL, 1, NULL, 'process', 1, 0, 0, NULL, NULL, 0, 0)",
+		"INSERT INTO pi_call VALUES (1, 1, 'p', 'ready', NULL, NULL, NULL, 0, NULL, 1, NULL, 'process', 1, 0, "
+	        "0, NULL, NULL, 0, 0)",
 		"INSERT INTO rate_window VALUES ('p', 1, 1)",
 		"INSERT INTO pi_checkpoint VALUES (1, 1, 1, '[]', 1, NULL, x'00')",
 		"INSERT INTO idempotency_key VALUES (1, 'k', 'f', 1, 0, 0, NULL)",
@@ -254,12 +257,15 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO signal VALUES (1, 'n', 'k', 1, 'v')",
 		"UPDATE signal SET name = 'nk', key = ''",
 		"INSERT INTO session (id, opened_ms, answered_below, answers) VALUES (1, 1, 1, '')",
-		"INSERT INTO node (id, name, role, state, generation, eligible) VALUES (1, 'n', 'server', 'alive', 1, 1)",
+		"INSERT INTO node (id, name, role, state, generation, eligible) VALUES (1, 'n', 'server', 'alive', 1, "
+	        "1)",
 		"UPDATE node SET eligible = 0",
-		("INSERT INTO job (id, name, version, type, state, count, running, completed, failed, lost, submitted_ms, next_task)"
+		("INSERT INTO job (id, name, version, type, state, count, running, completed, failed, lost, "
+	         "submitted_ms, next_task)"
 	         " VALUES (1, 'j', 1, 'batch', 'pending', 1, 0, 0, 0, 0, 1, 0)"),
 		"UPDATE job SET parent = 7",
-		"INSERT INTO allocation VALUES (1, 1, 0, 1, 1, 'placed', 1, NULL, NULL, NULL, NULL, NULL, 1, NULL, NULL, 0, 0, 0, NULL, 0)",
+		"INSERT INTO allocation VALUES (1, 1, 0, 1, 1, 'placed', 1, NULL, NULL, NULL, NULL, NULL, 1, NULL, "
+	        "NULL, 0, 0, 0, NULL, 0)",
 		"UPDATE allocation SET window_ms = 1",
 		"INSERT INTO job_task VALUES (1, 0, 1, 0, NULL, NULL)",
 		"INSERT INTO rollout VALUES (1, 'update', 'running', 2, 1, NULL, 1, NULL, 0, 0, 1, 1)",
@@ -283,7 +289,8 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO instance_date VALUES (1, 1, 0)",
 		"INSERT INTO instance_fork VALUES (2, 1)",
 		"INSERT INTO workflow_activity VALUES (0, 'p', 1, 0, 0, 0, 0, 0, 0)",
-		"INSERT INTO problem_record VALUES ('k', 's', 'warning', 'c', 'r', 1, NULL, NULL, NULL, 0, NULL, NULL, NULL)",
+		"INSERT INTO problem_record VALUES ('k', 's', 'warning', 'c', 'r', 1, NULL, NULL, NULL, 0, NULL, NULL, "
+	        "NULL)",
 		"INSERT INTO network_address VALUES (1, 'task', 1, 'n', 'j')",
 		"INSERT INTO network_tunnel VALUES (1, 1, 'k')",
 		"INSERT INTO request VALUES (1, 1, 1, 'n', 1, 'pending', 0, 1, NULL, NULL, NULL, NULL, '', NULL, NULL)",
@@ -301,7 +308,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO schedule_skip VALUES (1, 1, 1, 1, 1, 'paused', NULL)",
 		"INSERT INTO volume VALUES ('j', 'data', 0, 'n', 1)",
 		"INSERT INTO project VALUES ('p', 1, 1, NULL)",
-		"INSERT INTO project_revision VALUES ('p', 1, 'up', 1, '[]')",
+		"INSERT INTO project_revision VALUES ('p', 1, 'up', 1, '[]', 0)",
 		"INSERT INTO project_service VALUES ('j', 'p', 's', 1, 1, 1, NULL, 1, 'up', 'done', NULL)",
 		"INSERT INTO job_setting VALUES ('j', 1, 'image', 'i')",
 	};

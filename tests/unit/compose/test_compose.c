@@ -1,5 +1,6 @@
 /* The translation of Compose projects. To keep the texts readable, they have ' in place of ". */
 #include <stdarg.h>
+#include <stdio.h>
 #include <stddef.h>
 #include <setjmp.h>
 #include <stdint.h>
@@ -210,7 +211,7 @@ static void a_secret_stays_out_of_texts_and_files(void **state)
 	          " 'volumes': [{'type': 'bind', 'source': '/p/src', 'target': '/src'}]",
 	          "");
 	assert_false(has(0, PASSWORD));
-	assert_true(has(0, "secrets = {'URL': 'p.a.env.URL'}"));
+	assert_true(has(0, "secrets = {'URL': 'p.a.env.URL."));
 	assert_true(compose_words_have(&project.files[project.file_count - 1].omitted, "/p/src/pw.txt"));
 }
 
@@ -225,6 +226,21 @@ static void so_does_a_short_secret(void **state)
 		translate("'secrets': [{'source': 's'}], 'environment': {'URL': 'db://pw12@db'}", "");
 		assert_false(has(0, "pw1"));
 	}
+}
+
+static void a_variable_is_named_by_the_text_around_its_secret(void **state)
+{
+	(void)state;
+	secret_value = "first";
+	translate("'secrets': [{'source': 's'}], 'environment': {'URL': 'db://first@one'}", "");
+	char name[64];
+	snprintf(name, sizeof name, "%s", project.secrets[1].name);
+	secret_value = "the second\n";
+	translate("'secrets': [{'source': 's'}], 'environment': {'URL': 'db://the second@one'}", "");
+	assert_string_equal(project.secrets[1].name, name);
+	translate("'secrets': [{'source': 's'}], 'environment': {'URL': 'db://the second@two'}", "");
+	assert_string_not_equal(project.secrets[1].name, name);
+	secret_value = PASSWORD;
 }
 
 static void so_do_the_arguments_of_run(void **state)
@@ -487,6 +503,7 @@ int main(void)
 		cmocka_unit_test_teardown(an_image_adds_its_volumes_and_check, finish),
 		cmocka_unit_test_teardown(a_secret_stays_out_of_texts_and_files, finish),
 		cmocka_unit_test_teardown(so_does_a_short_secret, finish),
+		cmocka_unit_test_teardown(a_variable_is_named_by_the_text_around_its_secret, finish),
 		cmocka_unit_test_teardown(so_do_the_arguments_of_run, finish),
 		cmocka_unit_test_teardown(only_internal_networks_close_a_service, finish),
 		cmocka_unit_test_teardown(an_adopted_service_keeps_its_text, finish),

@@ -149,8 +149,46 @@ static void a_secret_is_unchanged_only_if_its_envelope_still_is(void **state)
 	secret.equal = SLICE("an earlier one");
 	changes(fixture, DB WEB("1"), change);
 	assert_tells(fixture, STEPS, "db|up,web|recreate");
-	assert_int_equal(changes(fixture, NULL, (struct project_change){.action = PROJECT_REVERT}), 0);
+	assert_int_equal(changes(fixture, NULL, (struct project_change){.action = PROJECT_REVERT, .revert_to = 1}), 0);
 	assert_true(slice_is(machine_secret(fixture->machine, SLICE("pw")), "second"));
+}
+
+static void a_variable_of_an_earlier_release_is_not_replaced_under_its_version(void **state)
+{
+	static const char source[] = JOB("web", "type = service exec = [\"x\"] secrets = {URL: \"shop.web.env.URL\"}");
+	struct machine_fixture *fixture = *state;
+	struct project_item secret = {SLICE("shop.web.env.URL"), SLICE("first"), SLICE("")};
+	const struct project_change change = {.items = &secret, .item_count = 1};
+	assert_int_equal(changes(fixture, source, change), 0);
+	advances(fixture);
+	assert_int_equal(changes(fixture, source, change), ERR_CONFLICT);
+	secret.equal = SLICE("first");
+	assert_int_equal(changes(fixture, source, change), 0);
+}
+
+static void start_takes_dependencies_along_and_down_does_not(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	ups(fixture, DB JOB("web", "type = service exec = [\"x\"] needs = \"shop_db\""));
+	advances(fixture);
+	controls(fixture, PROJECT_STOP);
+	advances(fixture);
+	changes(fixture, NULL, (struct project_change){.action = PROJECT_START, .services = NAMES("web")});
+	assert_tells(fixture, STEPS, "db|start,web|start");
+	advances(fixture);
+	changes(fixture, NULL, (struct project_change){.action = PROJECT_DOWN, .services = NAMES("web")});
+	assert_tells(fixture, STEPS, "web|remove");
+}
+
+static void start_reports_a_service_that_has_never_started(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	ups(fixture, DB);
+	controls(fixture, PROJECT_STOP);
+	advances(fixture);
+	controls(fixture, PROJECT_START);
+	advances(fixture);
+	assert_tells(fixture, "SELECT state FROM project_service", "blocked");
 }
 
 static void ten_revisions_are_kept(void **state)
@@ -198,6 +236,9 @@ int main(void)
 		MACHINE_TEST(start_keeps_a_scaled_count_and_up_does_not),
 		MACHINE_TEST(a_batch_job_runs_again_only_with_a_change),
 		MACHINE_TEST(a_secret_is_unchanged_only_if_its_envelope_still_is),
+		MACHINE_TEST(a_variable_of_an_earlier_release_is_not_replaced_under_its_version),
+		MACHINE_TEST(start_takes_dependencies_along_and_down_does_not),
+		MACHINE_TEST(start_reports_a_service_that_has_never_started),
 		MACHINE_TEST(ten_revisions_are_kept),
 		MACHINE_TEST(jobs_of_an_earlier_release_are_adopted),
 	};

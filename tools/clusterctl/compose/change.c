@@ -77,20 +77,47 @@ int compose_show(struct compose *compose, struct slice json, bool waits)
 	return waits ? compose_follow(compose, &changes) : EXIT_DONE;
 }
 
+/* A variable has the values that its secrets had at the last `up` with its text. */
+static void warn_of_old_values(struct compose *compose)
+{
+	static const char sql[] =
+		"WITH used AS (SELECT service, v.name, v.updated_ms FROM project_service AS s"
+		" JOIN process AS p ON p.name = job_name AND p.version = target"
+		" JOIN secret AS v ON v.name GLOB ?1 || '.*.env.*' AND instr(source, '\"' || v.name || '\"')"
+		" WHERE project = ?1) SELECT service, used.name, min(s.name) FROM used JOIN secret AS s"
+		" ON s.name GLOB ?1 || '.*' AND s.name NOT GLOB '*.env.*' AND s.name NOT GLOB '*.run.*'"
+		" AND s.version > 1 AND s.updated_ms > used.updated_ms GROUP BY 1, 2";
+	struct compose_words cells = {0};
+	compose_query(compose, sql, NULL, &cells);
+	for (size_t i = 0; i < cells.count; i += 3)
+		fprintf(stderr,
+		        "warning: %s: the variable in %s is older than the secret %s; if it contains that, run `up` "
+		        "with this revision's file to give it the new value\n",
+		        cells.all[i], cells.all[i + 1], cells.all[i + 2]);
+}
+
 int compose_change(struct compose *compose, enum project_action action, struct compose_words services,
                    uint64_t revert_to)
 {
 	Clusterd__Wire__ProjectChange change = CLUSTERD__WIRE__PROJECT_CHANGE__INIT;
 	struct buffer json = BUFFER_EMPTY;
+	for (size_t i = 0; i < services.count; i++) {
+		if (!check_text(services.all[i], "the service"))
+			return EXIT_USAGE;
+	}
 	change.action = action;
 	change.revert_to = revert_to;
 	change.services = compose_names(services, &change.n_services);
 	int code = compose_read_revision(compose);
-	/* "The revision before the newest" must mean the same to the user and to the cluster. */
+	/* The default revision must be the same to the user and to the cluster. */
 	change.conditional = action == PROJECT_REVERT;
 	change.expected = compose->revision;
 	if (code == EXIT_DONE)
 		code = compose_send(compose, &change, &json);
+	if (code == EXIT_DONE && action == PROJECT_REVERT) {
+		fprintf(stderr, "returning to revision %lld\n", json_get_number(buffer_slice(&json), "reverted_to"));
+		warn_of_old_values(compose);
+	}
 	if (code == EXIT_DONE)
 		code = compose_show(compose, buffer_slice(&json), true);
 	if (code == EXIT_DONE && (action == PROJECT_DOWN || action == PROJECT_STOP) &&
@@ -105,10 +132,6 @@ static int control(struct compose *compose)
 {
 	const struct arguments *arguments = compose->arguments;
 	const char *words = arguments->command->words;
-	for (int i = 0; i < arguments->value_count; i++) {
-		if (!check_text(arguments->values[i], "the service"))
-			return EXIT_USAGE;
-	}
 	int code = compose_find_name(compose);
 	enum project_action action = strcmp(words, "compose stop") == 0    ? PROJECT_STOP
 	                             : strcmp(words, "compose start") == 0 ? PROJECT_START

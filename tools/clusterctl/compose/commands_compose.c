@@ -50,9 +50,10 @@ static const struct command_line commands[] = {
 	},
 	{
 		.words = "compose down",
-		.usage = "",
-		.summary = "stop all services of a project, and keep its volumes",
+		.usage = "[SERVICE…]",
+		.summary = "stop and remove the services of a project, and keep its volumes",
 		.example = "clusterctl compose down",
+		.values_max = -1,
 		.flags =
 			{
 				PROJECT_FLAGS("-f"),
@@ -74,7 +75,7 @@ static const struct command_line commands[] = {
 	{
 		.words = "compose start",
 		.usage = "[SERVICE…]",
-		.summary = "start stopped services with the versions that they had",
+		.summary = "start stopped services and those that they need, with the versions that they had",
 		.example = "clusterctl compose -p shop start web",
 		.values_max = -1,
 		.flags = {PROJECT_FLAGS("-f")},
@@ -86,13 +87,14 @@ static const struct command_line commands[] = {
 		.summary = "replace the tasks of services, without changing their versions",
 		.example = "clusterctl compose -p shop restart web",
 		.values_max = -1,
-		.flags = {PROJECT_FLAGS("-f")},
+		.flags = {PROJECT_FLAGS("-f"),
+                          {"--no-deps", NULL, NULL, "accepted as in Compose; this is the default"}},
 		.run = run_compose_control,
 	},
 	{
 		.words = "compose revert",
 		.usage = "[REVISION]",
-		.summary = "return a project to an earlier revision (default: the one before the newest)",
+		.summary = "return a project to an earlier revision (default: the last that was rolled out)",
 		.example = "clusterctl compose -p shop revert",
 		.values_max = 1,
 		.flags = {PROJECT_FLAGS("-f"), {"--list", NULL, NULL, "only list the revisions that are kept"}},
@@ -103,7 +105,8 @@ static const struct command_line commands[] = {
 		.usage = "",
 		.summary = "list the tasks of a project, with their nodes and published ports",
 		.example = "clusterctl compose ps",
-		.flags = {PROJECT_FLAGS("-f")},
+		.flags = {PROJECT_FLAGS("-f"),
+                          {"--all", "-a", NULL, "accepted as in Compose; exited tasks are always listed"}},
 		.run = run_compose_ps,
 	},
 	{
@@ -131,6 +134,7 @@ static const struct command_line commands[] = {
 			{
 				PROJECT_FLAGS("-f"),
 				{"--task", NULL, "N", "the replica, counted from 0 (default: the first that runs)"},
+				{"--index", NULL, "N", "the same, counted from 1 as in Compose"},
 				{"--no-tty", "-T", NULL, "give the command no terminal, even if this is one"},
 				{"--tty", "-t", NULL, "give the command a terminal, even if this is none"},
 				{"--interactive", "-i", NULL, "accepted as in Compose; input is always passed on"},
@@ -151,6 +155,7 @@ static const struct command_line commands[] = {
 				PROJECT_FLAGS("-f"),
 				{"--task", NULL, "N",
                                  "the replica, counted from 0 (default: from the first, or to all)"},
+				{"--index", NULL, "N", "the same, counted from 1 as in Compose"},
 				{"--archive", "-a", NULL, "keep the owners of the files"},
 			},
 		.run = run_compose_cp,
@@ -182,7 +187,7 @@ static const struct command_line commands[] = {
 				BUILD_FLAGS,
 				{"--no-deps", NULL, NULL, "do not start the services that it depends on"},
 				{"--env", "-e", "NAME=VALUE", "set a variable; may be repeated"},
-				{"--entrypoint", NULL, "PROGRAM", "replace the entry point"},
+				{"--entrypoint", NULL, "COMMAND", "replace the entry point; it is split into words"},
 				{"--user", "-u", "USER", "run as this user"},
 				{"--workdir", "-w", "DIR", "start in this directory"},
 				{"--interactive", "-i", NULL, "pass standard input on, even if it is not a terminal"},

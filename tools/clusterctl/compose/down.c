@@ -1,6 +1,8 @@
 /* `compose down`. One request stops the project. The files of volumes are on their nodes, so --volumes asks those next. */
 #include "compose.h"
 
+#include "ask.h"
+
 /* One-off tasks are not among the services that are followed. */
 static int await_one_offs(struct compose *compose)
 {
@@ -57,12 +59,17 @@ static int down(struct compose *compose)
 	const struct arguments *arguments = compose->arguments;
 	bool deletes = flag_value(arguments, "--volumes") != NULL;
 	bool has_file = flag_value(arguments, "--file") != NULL || flag_value(arguments, "--json") != NULL;
+	struct compose_words services = {unconst(arguments->values), (size_t)arguments->value_count, 0};
+	if (deletes && services.count > 0) {
+		fprintf(stderr, "clusterctl: --volumes is for the whole project; use `volume delete` for one volume\n");
+		return EXIT_USAGE;
+	}
 	int code = flag_value(arguments, "--file") != NULL || (deletes && has_file) ? compose_load(compose)
 	                                                                            : compose_find_name(compose);
 	if (code == EXIT_DONE && deletes && compose->project.name == NULL)
 		code = find_own_volumes(compose);
 	if (code == EXIT_DONE)
-		code = compose_change(compose, PROJECT_DOWN, (struct compose_words){0}, 0);
+		code = compose_change(compose, PROJECT_DOWN, services, 0);
 	if (code == EXIT_DONE)
 		code = await_one_offs(compose);
 	return code == EXIT_DONE && deletes ? delete_volumes(compose) : code;

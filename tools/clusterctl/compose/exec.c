@@ -2,6 +2,8 @@
  * in the task, so every path is resolved within the task and no link there can lead to a file of its node. */
 #include "exec.h"
 
+#include "base/json.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -27,8 +29,15 @@ static int find_tasks(struct compose *compose, const char *service, struct compo
 				  " WHERE s.value = ?2 AND j.finished_ms IS NULL AND a.state = 'running'"
 				  " ORDER BY a.stopping, a.task, a.id DESC";
 	const char *task = flag_value(compose->arguments, "--task");
+	const char *index = flag_value(compose->arguments, "--index");
 	struct compose_words cells = {0};
+	long long number = 0;
 	*ret_tasks = (struct compose_words){0};
+	if (index != NULL && (task != NULL || json_integer(slice_of(index), 1, INT32_MAX, &number) != 0)) {
+		fprintf(stderr, "clusterctl: give either --index with a number from 1, or --task\n");
+		return EXIT_USAGE;
+	}
+	task = index != NULL ? compose_format(&compose->arena, "%lld", number - 1) : task;
 	int code = check_text(service, "the service") ? compose_find_name(compose) : EXIT_USAGE;
 	if (code == EXIT_DONE)
 		code = compose_query(compose, sql, service, &cells);

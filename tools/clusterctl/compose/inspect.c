@@ -16,9 +16,11 @@
 static int report_steps(struct compose *compose)
 {
 	static const char sql[] =
-		"SELECT service, iif(state = 'blocked', 'the last change did not reach it: ' || reason,"
-		" 'its change waits for other services') FROM project_service"
-		" WHERE project = ?1 AND state IN ('waiting', 'blocked') ORDER BY 1";
+		"SELECT service, CASE state WHEN 'blocked' THEN 'the last change did not reach it: ' || reason"
+		" WHEN 'waiting' THEN 'its change waits for other services' ELSE 'its update is unfinished: ' || "
+	        "reason END"
+		" FROM project_service WHERE project = ?1 AND (state IN ('waiting', 'blocked')"
+		" OR reason IS NOT NULL AND step NOT IN ('up', 'recreate')) ORDER BY 1";
 	struct compose_words cells = {0};
 	int code = cluster_has_feature(compose->context, FEATURE_PROJECTS) == 1
 	                   ? compose_query(compose, sql, NULL, &cells)

@@ -150,10 +150,15 @@ static enum verdict judge_step(const char *const *row, struct watched *watched, 
 		return say(out, FAILED, is_over ? "not started" : "not updated", row[STEP_REASON]);
 	if (is(row, STEP_STATE, "waiting")) {
 		watched->since = now;
+		if (is(row, STEP, "recreate") && is(row, TYPE, "batch") && is(row, STATE, "running"))
+			return say(out, WAITING, "the update waits for its earlier run, which only `stop` interrupts",
+			           "");
 		return is(row, AWAITS_PROMOTION, "1") ? say(out, READY, "continues after the promotion", "") : WAITING;
 	}
-	if (!watched->has_warned)
+	if (!watched->has_warned && (is(row, STEP, "up") || is(row, STEP, "recreate")))
 		fputs(row[STEP_REASON], stderr);
+	else if (!watched->has_warned && !is(row, STEP_REASON, ""))
+		fprintf(stderr, "warning: %s: its update is unfinished: %s\n", row[SERVICE], row[STEP_REASON]);
 	watched->has_warned = true;
 	return is(row, STATE, "") ? say(out, READY, "completed", "")
 	                          : judge(row, watched, now, out); /* it may have expired */

@@ -5,7 +5,10 @@
 #include "ask.h"
 #include "workflows/registration.h"
 
+#include "catalog/tables/jobs/projects.h"
 #include "client/client.h"
+
+#define SEND_AGAIN (-1) /* in place of an exit code */
 
 void compose_print(const struct compose *compose, struct buffer *out)
 {
@@ -20,6 +23,31 @@ void compose_print(const struct compose *compose, struct buffer *out)
 	}
 }
 
+static int report_secrets_denied(struct context *context)
+{
+	int code = report(context);
+	fprintf(stderr, "The project has secrets, and sending them needs the role admin even if they are unchanged: a "
+	                "comparison would confirm a guess.\nUse such a token, or have them stored with `clusterctl "
+	                "secret put`, declare them as `external`, and keep their values out of variables.\n");
+	return code;
+}
+
+/* Only the cluster can tell that a variable with a secret has changed. That is an update of a service which has kept the
+ * text of release 0.4, so it no longer does. */
+static bool drops_adopted(struct compose *compose)
+{
+	struct compose_words *adopted = &compose->input.adopted;
+	for (size_t i = 0; i < adopted->count; i++) {
+		const char *start = compose_format(&compose->arena, "the service %s" PROJECT_OLD_VARIABLE,
+		                                   adopted->all[i]);
+		if (strstr(compose->context->error.text, start) != NULL) {
+			adopted->all[i] = adopted->all[--adopted->count];
+			return true;
+		}
+	}
+	return false;
+}
+
 static int send_text(struct compose *compose, struct slice text, struct project_files files,
                      enum registration_mode mode, struct buffer *ret_json)
 {
@@ -30,6 +58,10 @@ static int send_text(struct compose *compose, struct slice text, struct project_
 	int code = register_project(context, compose_format(&compose->arena, "%s/" COMPOSE_FLOW, compose->stage), text,
 	                            files, mode, ret_json);
 	client_set_timeout(context->client, context->timeout);
+	if (code == ERR_CONFLICT && files.change != NULL && drops_adopted(compose))
+		return SEND_AGAIN;
+	if (code == ERR_DENIED && files.secret_count > 0)
+		return report_secrets_denied(context);
 	return code == 0 ? EXIT_DONE : report(context);
 }
 
@@ -218,18 +250,39 @@ static int send_project(struct compose *compose, struct buffer *ret_json)
 	return code;
 }
 
+/* Each text of a variable with a secret is a secret of its own. Those that only forgotten versions name are deleted. */
+static void delete_old_variables(struct compose *compose)
+{
+	static const char sql[] =
+		"WITH own AS MATERIALIZED (SELECT job_name, target, s.version, job, p.version AS named, source"
+		" FROM project_service AS s JOIN process AS p ON p.name = job_name WHERE project = ?1)"
+		" SELECT s.name FROM secret AS s JOIN own ON instr(source, '\"' || s.name || '\"')"
+		" WHERE s.name GLOB ?1 || '.*.env.*.*' GROUP BY s.name HAVING NOT max(named IN (target, own.version)"
+		" OR named IN (SELECT version FROM allocation WHERE job = own.job AND finished_ms IS NULL)"
+		" OR named IN (SELECT value ->> 'version' FROM project_revision, json_each(services)"
+		"  WHERE project = ?1 AND value ->> 'job' = job_name))";
+	struct compose_words names = {0};
+	if (compose->project.secret_count > 0 && compose->revision > PROJECT_REVISIONS_KEPT)
+		compose_query(compose, sql, NULL, &names);
+	for (size_t i = 0; i < names.count; i++) /* If it fails, the next `up` tries again. */
+		try_ask(compose->context, REQUEST(delete_secret, DeleteSecret, .name = unconst(names.all[i])), NULL);
+}
+
 int compose_apply(struct compose *compose, bool waits)
 {
 	struct buffer json = BUFFER_EMPTY;
 	int code = compose_prepare_storage(compose);
 	if (code != EXIT_DONE || compose->selected.count == 0)
 		return code;
-	code = send_project(compose, &json);
+	while ((code = send_project(compose, &json)) == SEND_AGAIN &&
+	       (code = compose_retranslate(compose)) == EXIT_DONE && (code = compose_stage(compose, NULL)) == EXIT_DONE)
+		continue;
 	if (compose->input.one_off == NULL)
 		compose_unstage(compose); /* a signal may end the wait */
 	if (code == EXIT_DONE) {
 		code = compose_show(compose, buffer_slice(&json), waits);
 		report_taken_routes(compose);
+		delete_old_variables(compose);
 		if (waits && compose_report_storage(compose) != EXIT_DONE)
 			code = EXIT_FAILED;
 	}

@@ -155,6 +155,28 @@ int catalog_project_revision_read(struct catalog *catalog, struct project *proje
 	return end(row, result);
 }
 
+int catalog_project_mark_rolled_out(struct catalog *catalog, const struct project *project)
+{
+	sqlite3_stmt *row;
+	int result = begin(catalog, STATEMENT_PROJECT_ROLLED_OUT, project->name, &row);
+	if (result != 0)
+		return result;
+	bind_number(row, 2, project->revision);
+	return statement_run(catalog, row);
+}
+
+int catalog_project_last_rolled_out(struct catalog *catalog, const struct project *project, uint64_t *ret_revision)
+{
+	sqlite3_stmt *row;
+	int result = begin(catalog, STATEMENT_PROJECT_LAST_ROLLED_OUT, project->name, &row);
+	if (result != 0)
+		return result;
+	bind_number(row, 2, project->revision);
+	result = statement_row(catalog, row);
+	*ret_revision = result == 1 ? column_number(row, 0) : 0;
+	return end(row, result);
+}
+
 int catalog_project_revision_put(struct catalog *catalog, const struct project *project, const char *action, msec now,
                                  struct slice services)
 {

@@ -17,11 +17,17 @@
 	X(STATEMENT_PROJECT_SERVICE_PUT, \
 	  "INSERT OR REPLACE INTO project_service VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)") \
 	X(STATEMENT_PROJECT_SERVICE_READ, "SELECT job, version, state = 'waiting' FROM project_service WHERE job_name = ?1") \
-	X(STATEMENT_PROJECT_SERVICE_CANCEL, "UPDATE project_service SET state = 'cancelled', reason = NULL" \
-	  " WHERE job_name = ?1 AND state IN ('waiting', 'blocked')") \
+	X(STATEMENT_PROJECT_SERVICE_CANCEL, "UPDATE project_service SET state = iif(state = 'done', state, 'cancelled')," \
+	  " reason = NULL WHERE job_name = ?1") \
 	X(STATEMENT_PROJECT_NEXT_WAITING, "SELECT min(project) FROM project_service WHERE state = 'waiting' AND project > ?1") \
 	X(STATEMENT_PROJECT_REVISION_READ, "SELECT services FROM project_revision WHERE project = ?1 AND revision = ?2") \
-	X(STATEMENT_PROJECT_REVISION_PUT, "INSERT INTO project_revision VALUES (?1, ?2, ?3, ?4, ?5)") \
+	X(STATEMENT_PROJECT_REVISION_PUT, "INSERT INTO project_revision VALUES (?1, ?2, ?3, ?4, ?5, ?3 = 'adopt')") \
+	X(STATEMENT_PROJECT_ROLLED_OUT, "UPDATE project_revision SET rolled_out = 1 WHERE project = ?1 AND revision = ?2" \
+	  " AND NOT EXISTS (SELECT 1 FROM project_service AS s CROSS JOIN job AS j ON j.id = s.job" \
+	  "  CROSS JOIN rollout AS r ON r.job = j.id WHERE s.project = ?1 AND s.target > 0 AND j.finished_ms IS NOT NULL" \
+	  "  AND j.state <> 'completed' AND r.kind <> 'restart' AND r.state <> 'completed')") \
+	X(STATEMENT_PROJECT_LAST_ROLLED_OUT, \
+	  "SELECT max(revision) FROM project_revision WHERE project = ?1 AND revision < ?2 AND rolled_out") \
 	X(STATEMENT_PROJECT_REVISIONS_PRUNE, "DELETE FROM project_revision WHERE project = ?1 AND revision <= ?2 - ?3")
 /* clang-format on */
 
@@ -55,7 +61,8 @@ struct project_service {
 	uint64_t entry;   /* the log index of the command that gave it its step */
 	enum project_step step;
 	enum step_state state;
-	struct slice reason; /* why it is blocked, or the warnings of its step */
+	/* Why it is blocked. Otherwise the warnings of a step that updates, or why an earlier such step is unfinished. */
+	struct slice reason;
 };
 
 struct project {
@@ -77,7 +84,7 @@ int catalog_project_put(struct catalog *catalog, const struct project *project);
 int catalog_project_service_put(struct catalog *catalog, struct slice project, const struct project_service *service);
 /* Reads only `job`, `version`, and whether `state` is STEP_WAITING. All are 0 if there is no such row. */
 int catalog_project_service_read(struct catalog *catalog, struct slice job_name, struct project_service *ret_service);
-/* Cancels the step of this job's service, unless it is done. */
+/* Cancels the step of this job's service, unless it is done, and forgets its `reason`. */
 int catalog_project_service_cancel(struct catalog *catalog, struct slice job_name);
 /* Replaces `name` by that of the next project with a waiting step, in the arena. After the last, its data is NULL. */
 int catalog_project_next_waiting(struct catalog *catalog, struct arena *arena, struct slice *name);
@@ -85,6 +92,10 @@ int catalog_project_next_waiting(struct catalog *catalog, struct arena *arena, s
 /* `services` is a JSON array of {service, job, version}. Its data is NULL if the revision is not kept. */
 int catalog_project_revision_read(struct catalog *catalog, struct project *project, uint64_t revision,
                                   struct slice *ret_services);
+/* Marks the newest revision, unless one of its stored services has ended without completing its rollout. */
+int catalog_project_mark_rolled_out(struct catalog *catalog, const struct project *project);
+/* The last revision before the newest that has that mark; 0: there is none. */
+int catalog_project_last_rolled_out(struct catalog *catalog, const struct project *project, uint64_t *ret_revision);
 /* Adds the revision `project->revision`, and deletes those that are too old. */
 int catalog_project_revision_put(struct catalog *catalog, const struct project *project, const char *action, msec now,
                                  struct slice services);

@@ -9,6 +9,7 @@
 
 #include <assert.h>
 #include <inttypes.h>
+#include <stdio.h>
 
 struct plan {
 	struct machine *machine;
@@ -17,6 +18,7 @@ struct plan {
 	struct project *project;
 	struct error refusal;
 	bool secrets_change;
+	uint64_t reverted_to;
 	struct json_writer json; /* the response, within its array `services` */
 };
 
@@ -34,12 +36,26 @@ static bool has_step(const struct plan *plan, const struct project_service *serv
 	return service->entry == plan->machine->applied_index;
 }
 
+/* Why the service's last update is unfinished, once it has a step that does not update it. Empty: it is not. */
+static struct slice why_unfinished(const struct plan *plan, const struct project_service *service,
+                                   enum project_step step)
+{
+	const struct job *job = machine_job(plan->machine, service->job);
+	if (step == STEP_STOP && job != NULL && job_kind(job) == JOB_BATCH)
+		return SLICE("it was stopped before it had completed");
+	if (!project_step_updates(service) || service->state == STEP_BLOCKED)
+		return service->reason;
+	bool is_pending = service->state == STEP_WAITING && service->version != service->target;
+	return is_pending ? SLICE("it was stopped before its update") : SLICE("");
+}
+
 static void set_step(const struct plan *plan, struct project_service *service, enum project_step step)
 {
+	bool settles = step == STEP_UP || step == STEP_RECREATE || step == STEP_REMOVE;
+	service->reason = settles ? SLICE("") : why_unfinished(plan, service, step);
 	service->step = step;
 	service->state = STEP_WAITING;
 	service->entry = plan->machine->applied_index;
-	service->reason = SLICE("");
 }
 
 static void respond(struct plan *plan, const struct project_service *service, const char *change)
@@ -73,16 +89,22 @@ static bool is_new_secret(const struct plan *plan, const struct project_item *se
 	return secret->equal.size == 0 || !slice_equal(secret->equal, machine_secret(plan->machine, secret->name));
 }
 
+static bool changes_secret(const struct plan *plan, struct slice name)
+{
+	for (size_t i = 0; i < plan->change->item_count; i++) {
+		if (slice_equal(name, plan->change->items[i].name))
+			return is_new_secret(plan, &plan->change->items[i]);
+	}
+	return false;
+}
+
 static bool restarts_for_secret(const struct plan *plan, const struct job_settings *job)
 {
 	if (job->templates.count > 0 && job->templates.on_change != TEMPLATE_CHANGE_RESTART)
 		return false;
-	for (size_t i = 0; i < plan->change->item_count; i++) {
-		for (uint32_t k = 0; k < job->secrets.count; k++) {
-			if (slice_equal(job->secrets.items[k].name, plan->change->items[i].name) &&
-			    is_new_secret(plan, &plan->change->items[i]))
-				return true;
-		}
+	for (uint32_t i = 0; i < job->secrets.count; i++) {
+		if (changes_secret(plan, job->secrets.items[i].name))
+			return true;
 	}
 	return false;
 }
@@ -94,7 +116,8 @@ static bool plan_service(struct plan *plan, struct project_service *service, con
 	bool is_under_way = service->state == STEP_WAITING && project_step_updates(service) &&
 	                    service->target == definition->version;
 	bool is_forced = is_listed(plan->change->recreate, service->name);
-	bool for_secret = restarts_for_secret(plan, definition->job);
+	bool for_secret = restarts_for_secret(plan, definition->job) &&
+	                  (job == NULL || restarts_for_secret(plan, job->definition->job));
 	bool recreates = is_forced || for_secret || (service->step == STEP_RECREATE && service->state != STEP_DONE);
 	bool differs = job == NULL || job->definition != definition || job_retries_build(job);
 	set_step(plan, service, recreates ? STEP_RECREATE : STEP_UP);
@@ -150,7 +173,8 @@ static int plan_versions(struct plan *plan, const struct registered *versions, s
 		set_step(plan, service, runs ? STEP_RECREATE : STEP_UP);
 		service->target = versions[i].definition->version;
 		respond(plan, service, runs ? "started" : "unchanged");
-		code = runs ? project_stop_jobs(plan->machine, plan->project, service->job_name) : 0;
+		if (runs && !project_batch_is_busy(plan->machine, service))
+			code = project_stop_jobs(plan->machine, plan->project, service->job_name);
 	}
 	return code;
 }
@@ -168,6 +192,26 @@ static void plan_keep(struct plan *plan, struct project_service *service)
 		service->entry = plan->machine->applied_index;
 	else
 		set_step(plan, service, STEP_KEEP);
+}
+
+/* Release 0.4 kept a variable that contains a secret under one name for all versions. A new text would reach the running
+ * version at once, and the old one would be lost. The client answers this refusal with a name for the new text. */
+static int check_variables(const struct plan *plan, const struct definition *definition, struct error *refusal)
+{
+	const struct job_settings *job = definition->job;
+	char name[256];
+	for (uint32_t i = 0; i < job->secrets.count && job_named(plan->machine, definition->name) != NULL; i++) {
+		const struct secret_use *use = &job->secrets.items[i];
+		snprintf(name, sizeof name, "%.*s.%.*s.env.%.*s", SLICE_ARGS(job->project),
+		         SLICE_ARGS(job->project_service), SLICE_ARGS(use->variable));
+		if (slice_is(use->name, name) && machine_secret(plan->machine, use->name).size != 0 &&
+		    changes_secret(plan, use->name))
+			return error_set(refusal, ERR_CONFLICT,
+			                 "the service %.*s" PROJECT_OLD_VARIABLE
+			                 "; give the new text of %.*s another name",
+			                 SLICE_ARGS(job->project_service), SLICE_ARGS(use->name));
+	}
+	return 0;
 }
 
 /* The projects my-app and my_app would have the same jobs, and so the same anonymous volumes. */
@@ -191,7 +235,8 @@ static int check_definition(const struct plan *plan, const struct definition *de
 		                 "the job name %.*s already belongs to %s%.*s; choose another project name",
 		                 SLICE_ARGS(definition->name),
 		                 owner.size != 0 ? "the project " : "a job outside any project", SLICE_ARGS(owner));
-	return job_check_run(plan->machine, definition, refusal);
+	int code = check_variables(plan, definition, refusal);
+	return code != 0 ? code : job_check_run(plan->machine, definition, refusal);
 }
 
 static int check_up(struct plan *plan, struct error *refusal)
@@ -233,6 +278,21 @@ static int put_secrets(struct plan *plan)
 	return code;
 }
 
+/* The registry compares a text only with its newest version, which after a revert is not the one that the project has. */
+static int prefer_target(const struct plan *plan, struct registered *entry)
+{
+	const struct project_service *service = project_service_of(plan->project, entry->definition->name);
+	if (service == NULL || service->target == 0)
+		return 0;
+	const struct definition *target = registry_find(plan->machine->registry, service->job_name, service->target);
+	struct error refusal = {0};
+	if (target == entry->definition || target->fingerprint != entry->definition->fingerprint)
+		return 0;
+	int code = project_check_version(plan->machine, target, &refusal);
+	entry->definition = refusal.code == 0 ? target : entry->definition;
+	return code;
+}
+
 static int up(struct plan *plan, struct buffer *diagnostics)
 {
 	struct registration registration = {0};
@@ -244,7 +304,9 @@ static int up(struct plan *plan, struct buffer *diagnostics)
 		if ((code = register_unit(plan->machine, plan->command, &registration, diagnostics, &answer)) != 0)
 			return code;
 		assert(answer.code == 0);
-		code = plan_versions(plan, registration.entries, registration.count);
+		for (uint32_t i = 0; i < registration.count && code == 0; i++)
+			code = prefer_target(plan, &registration.entries[i]);
+		code = code != 0 ? code : plan_versions(plan, registration.entries, registration.count);
 		registration_finish(&registration);
 	}
 	EACH_SERVICE (service, plan->project) {
@@ -265,16 +327,17 @@ static int up(struct plan *plan, struct buffer *diagnostics)
 static int revert(struct plan *plan, struct slice adopted)
 {
 	struct project *project = plan->project;
-	uint64_t revision = plan->change->revert_to != 0 ? plan->change->revert_to : project->revision - 1;
+	uint64_t revision = plan->change->revert_to;
+	int code = revision == 0 ? catalog_project_last_rolled_out(plan->machine->catalog, project, &revision) : 0;
 	struct slice services = revision == 1 ? adopted : (struct slice){0};
-	int code = services.data == NULL
-	                   ? catalog_project_revision_read(plan->machine->catalog, project, revision, &services)
-	                   : 0;
+	if (code == 0 && services.data == NULL)
+		code = catalog_project_revision_read(plan->machine->catalog, project, revision, &services);
 	if (code == 0 && services.data == NULL)
 		error_set(&plan->refusal, revision == 0 ? ERR_CONFLICT : ERR_NOT_FOUND,
-		          "the project %.*s is at revision %" PRIu64 ", and has no %s revision; the last %d are kept",
+		          "the project %.*s is at revision %" PRIu64 ", and has no %s; the last %d are kept",
 		          SLICE_ARGS(project->name), project->revision,
-		          plan->change->revert_to != 0 ? "such" : "earlier", PROJECT_REVISIONS_KEPT);
+		          plan->change->revert_to != 0 ? "such revision" : "earlier revision that was rolled out",
+		          PROJECT_REVISIONS_KEPT);
 	if (code != 0 || services.data == NULL)
 		return code;
 	struct registered *versions = arena_alloc(&project->arena, (project->count + 1) * sizeof *versions);
@@ -290,6 +353,7 @@ static int revert(struct plan *plan, struct slice adopted)
 	project_set_targets(project, present);
 	if (code != 0 || plan->refusal.code != 0)
 		return code;
+	plan->reverted_to = revision;
 	code = plan_versions(plan, versions, count);
 	EACH_SERVICE (service, project) {
 		if (!has_step(plan, service))
@@ -324,6 +388,10 @@ static void plan_start(struct plan *plan, struct project_service *service, bool 
 	} else if (is_named) {
 		error_set(&plan->refusal, ERR_CONFLICT, "the service %.*s has no version to start; use `up`",
 		          SLICE_ARGS(service->name));
+	} else if (last == NULL && service->target != 0 &&
+	           registry_find(plan->machine->registry, service->job_name, service->target)->job->type != JOB_BATCH) {
+		set_step(plan, service, STEP_START); /* which is blocked, while the others start */
+		respond(plan, service, "started");
 	} else {
 		plan_keep(plan, service); /* so that the order holds across it */
 	}
@@ -335,15 +403,34 @@ static bool is_present(const struct plan *plan, const struct project_service *se
 	return service->target != 0 || machine_job(plan->machine, service->job) != NULL || service->step == STEP_STOP;
 }
 
+/* Selects the service, and for `start` all that it needs. */
+static void select_service(const struct plan *plan, const struct project_service *service, bool *selected)
+{
+	if (service == NULL || selected[service - plan->project->services])
+		return;
+	selected[service - plan->project->services] = true;
+	uint32_t version = service->version != 0 ? service->version : service->target;
+	if (version == 0 || plan->change->action != PROJECT_START)
+		return;
+	const struct job_settings *job = registry_find(plan->machine->registry, service->job_name, version)->job;
+	for (uint32_t i = 0; i < job->need_count; i++)
+		select_service(plan, project_service_of(plan->project, job->needs[i]), selected);
+}
+
 static int control(struct plan *plan)
 {
 	const struct project_change *change = plan->change;
+	bool *selected = arena_alloc(&plan->project->arena, (plan->project->count + 1) * sizeof *selected);
+	bool is_for_all = change->services.count == 0;
 	bool any = false;
 	for (size_t i = 0; i < change->services.count; i++) {
 		bool found = false;
-		EACH_SERVICE (service, plan->project)
-			found = found ||
-			        (is_present(plan, service) && slice_equal(service->name, change->services.all[i]));
+		EACH_SERVICE (service, plan->project) {
+			if (!is_present(plan, service) || !slice_equal(service->name, change->services.all[i]))
+				continue;
+			select_service(plan, service, selected);
+			found = true;
+		}
 		if (!found) {
 			error_set(&plan->refusal, ERR_NOT_FOUND,
 			          "the project %.*s has no service \"%.*s\"; `up` adds one", SLICE_ARGS(change->name),
@@ -352,21 +439,23 @@ static int control(struct plan *plan)
 		}
 	}
 	EACH_SERVICE (service, plan->project) {
-		bool is_named = is_listed(change->services, service->name);
+		if (!is_for_all && !selected[service - plan->project->services])
+			continue;
 		if (change->action == PROJECT_DOWN)
 			plan_stop(plan, service, STEP_REMOVE);
-		else if (!is_present(plan, service) || (!is_named && change->services.count > 0))
+		else if (!is_present(plan, service))
 			continue;
 		else if (change->action == PROJECT_STOP)
 			plan_stop(plan, service, STEP_STOP);
 		else
-			plan_start(plan, service, is_named);
+			plan_start(plan, service, is_listed(change->services, service->name));
 		any = true;
 	}
 	if (!any && change->action != PROJECT_DOWN)
 		error_set(&plan->refusal, ERR_CONFLICT, "the project %.*s is down; use `up` or `revert`",
 		          SLICE_ARGS(change->name));
-	return change->action == PROJECT_DOWN ? project_stop_jobs(plan->machine, plan->project, SLICE("")) : 0;
+	bool stops_one_offs = change->action == PROJECT_DOWN && is_for_all;
+	return stops_one_offs ? project_stop_jobs(plan->machine, plan->project, SLICE("")) : 0;
 }
 
 /* --- the command --- */
@@ -405,8 +494,9 @@ static int change_project(struct plan *plan, struct buffer *diagnostics)
 	struct slice before = project_print_targets(project);
 	struct slice adopted = project->revision == 0 && !slice_is(before, "[]") ? before : (struct slice){0};
 	project->revision += adopted.data != NULL;
-	if (code != 0)
-		return code;
+	int is_rolled_out = code != 0 ? code : project_is_rolled_out(plan->machine, project);
+	if (is_rolled_out < 0)
+		return is_rolled_out;
 	if (change->action == PROJECT_UP)
 		code = up(plan, diagnostics);
 	else if (change->action == PROJECT_REVERT && project->revision > 0)
@@ -415,7 +505,10 @@ static int change_project(struct plan *plan, struct buffer *diagnostics)
 		code = control(plan);
 	else
 		error_set(&plan->refusal, ERR_NOT_FOUND, "there is no project %.*s", SLICE_ARGS(project->name));
-	return code != 0 || plan->refusal.code != 0 ? code : save(plan, adopted, before);
+	if (code != 0 || plan->refusal.code != 0)
+		return code;
+	code = is_rolled_out ? catalog_project_mark_rolled_out(plan->machine->catalog, project) : 0;
+	return code != 0 ? code : save(plan, adopted, before);
 }
 
 int apply_project(struct machine *machine, const struct command *command, struct answer *ret_answer)
@@ -432,6 +525,8 @@ int apply_project(struct machine *machine, const struct command *command, struct
 		                                              : change_project(&plan, &diagnostics);
 	json_end_array(&plan.json);
 	json_write_uint(&plan.json, "revision", project.revision);
+	if (plan.reverted_to != 0)
+		json_write_uint(&plan.json, "reverted_to", plan.reverted_to);
 	json_write_slice(&plan.json, "diagnostics", buffer_slice(&diagnostics));
 	json_end_object(&plan.json);
 	*ret_answer = plan.refusal.code != 0 ? answer_error(plan.refusal.code, "%s", plan.refusal.text)

@@ -108,6 +108,29 @@ int project_adopt(struct machine *machine, struct project *project)
 	return adoption.code;
 }
 
+int project_is_rolled_out(const struct machine *machine, const struct project *project)
+{
+	EACH_SERVICE (service, project) {
+		const struct job *job = machine_job(machine, service->job);
+		struct catalog_job_outcome last;
+		if (service->target == 0)
+			continue;
+		if (service->version != service->target ||
+		    (project_step_updates(service) ? service->state != STEP_DONE : service->reason.size != 0))
+			return 0;
+		int code = catalog_job_newest(machine->catalog, service->job_name, &last);
+		if (code != 0)
+			return code;
+		bool has_run = job == NULL || job->rollout.state == ROLLOUT_NONE ||
+		               job->rollout.state == ROLLOUT_COMPLETED || job->rollout.kind == ROLLOUT_KIND_RESTART;
+		if (registry_find(machine->registry, service->job_name, service->target)->job->type == JOB_BATCH)
+			has_run = last.completed || (job != NULL && job_kind(job) == JOB_PERIODIC);
+		if (!has_run)
+			return 0;
+	}
+	return 1;
+}
+
 struct slice project_print_targets(struct project *project)
 {
 	struct buffer text = BUFFER_EMPTY;

@@ -20,6 +20,12 @@ const struct definition *project_step_definition(const struct machine *machine, 
 	return version != 0 ? registry_find(machine->registry, service->job_name, version) : NULL;
 }
 
+bool project_batch_is_busy(const struct machine *machine, const struct project_service *service)
+{
+	const struct job *job = machine_job(machine, service->job);
+	return job != NULL && job_kind(job) == JOB_BATCH && job->allocations != NULL;
+}
+
 bool job_update_has_failed(const struct job *job)
 {
 	const struct rollout *rollout = &job->rollout;
@@ -84,7 +90,10 @@ static int run(struct machine *machine, struct project *project, struct project_
 	int code = job_run(machine, definition, &job);
 	if (code == 0)
 		code = build_deployed(machine, definition, &(struct command){0}, &warnings);
-	service->reason = (struct slice){arena_string(&project->arena, buffer_slice(&warnings)), warnings.size};
+	if (project_step_updates(service))
+		service->reason = (struct slice){arena_string(&project->arena, buffer_slice(&warnings)), warnings.size};
+	else if (definition->job->type == JOB_BATCH && definition->version == service->target)
+		service->reason = SLICE("");
 	buffer_finish(&warnings);
 	if (code == 0 && restarts)
 		code = restart(machine, job);
@@ -109,7 +118,15 @@ static int take_step(struct machine *machine, struct project *project, struct pr
 {
 	const struct definition *definition = project_step_definition(machine, service);
 	struct job *job = job_named(machine, service->job_name);
+	const struct job *earlier = machine_job(machine, service->job);
 	struct error refusal = {0};
+	if (service->step == STEP_RECREATE && earlier != NULL && job_kind(earlier) == JOB_BATCH) {
+		if (earlier->allocations != NULL)
+			return 0;
+		int code = project_stop_jobs(machine, project, service->job_name); /* between two attempts */
+		if (code != 0)
+			return code;
+	}
 	service->state = STEP_DONE;
 	service->count = job != NULL ? job->count : service->count;
 	service->version = service->step == STEP_REMOVE ? 0 : service->version;
@@ -122,6 +139,8 @@ static int take_step(struct machine *machine, struct project *project, struct pr
 		return restart(machine, job);
 	if (job != NULL && service->step == STEP_START)
 		return rollout_revive_tasks(machine, job);
+	if (definition == NULL && service->step != STEP_KEEP)
+		block(project, service, SLICE("no version of it has ever started; use `up`"));
 	if (definition == NULL || service->step == STEP_KEEP ||
 	    (definition->job->type == JOB_BATCH && service->step == STEP_UP))
 		return 0;
