@@ -17,8 +17,8 @@ static int report_steps(struct compose *compose)
 {
 	static const char sql[] =
 		"SELECT service, CASE state WHEN 'blocked' THEN 'the last change did not reach it: ' || reason"
-		" WHEN 'waiting' THEN 'its change waits for other services' ELSE 'its update is unfinished: ' || "
-	        "reason END"
+		" WHEN 'waiting' THEN 'its change waits for other services'"
+		" ELSE 'its update is unfinished: ' || reason END"
 		" FROM project_service WHERE project = ?1 AND (state IN ('waiting', 'blocked')"
 		" OR reason IS NOT NULL AND step NOT IN ('up', 'recreate')) ORDER BY 1";
 	struct compose_words cells = {0};
