@@ -5,11 +5,12 @@ from __future__ import annotations
 import http.server
 import json
 import os
+import subprocess
 import threading
 import unittest
 from typing import Any
 
-from harness import Node, NodeTest, leader_of, until
+from harness import CLUSTERCTL, Node, NodeTest, leader_of, until
 from places import listed, need, run
 
 TOKEN = "T0KEN-of-the-hook"
@@ -177,6 +178,19 @@ class Notices(NodeTest):
         # Each new receiver hears of the problem that is already there.
         run(node, "notices", "enable", "--url-secret", "hook")
         self.assertIn('&lt;!channel&gt; &amp; "quotes"', json.loads(until(lambda: receiver.bodies("hook"))[0])["text"])
+        # The role write changes nothing, by the command or by registering the names.
+        token = self.root / "write.token"
+        token.write_text(run(node, "token", "create", "writer", "--role", "write"))
+        (self.root / "post.flow").write_text('process ClusterdPostNotice() -> () { exec = ["true"] }')
+        (self.root / "notice.flow").write_text("workflow ClusterdNotice(notice: Json) -> Json { notice }")
+        before = run(node, "process", "list")
+        for words in (
+            ["notices", "enable", "--url-secret", "ntfy"],
+            *(["process", "register", str(self.root / name)] for name in ("post.flow", "notice.flow")),
+        ):
+            command = [CLUSTERCTL, "--address", node.line("endpoint"), "--token-file", str(token), *words]
+            self.assertIn("needs admin", subprocess.run(command, capture_output=True, text=True).stderr)
+            self.assertEqual(run(node, "process", "list"), before)
         run(node, "notices", "enable", "--url-secret", "ntfy", "--format", "text")
         self.assertRegex(until(lambda: receiver.bodies("ntfy"))[0], '(?s)^clusterd has .*Shout.*<!channel> & "quotes"')
         self.assertEqual(run(node, "notices", "test"), "The notice was delivered.")

@@ -140,3 +140,8 @@ bool notice_write(const struct problem_rows *stored, struct notice_reminders rem
 	buffer_finish(&text);
 	return more;
 }
+
+bool notice_owns_name(struct slice name)
+{
+	return slice_is(name, "ClusterdNotice") || slice_is(name, "ClusterdPostNotice");
+}

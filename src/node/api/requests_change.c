@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "coordinator/network_aliases.h"
+#include "coordinator/problems/notice.h"
 #include "coordinator/state/jobs/job_builds.h"
 #include "wire/content.h"
 #include "workflow/arguments.h"
@@ -85,6 +86,18 @@ static int check_jobs(const struct node *node, const struct registration *regist
 	return code;
 }
 
+static int check_notice_names(const struct request *request, const struct registration *registration,
+                              struct error *error)
+{
+	const Clusterd__Wire__Caller *caller = request->message->caller;
+	for (uint32_t i = 0; i < registration->count && caller != NULL; i++) {
+		if (notice_owns_name(registration->entries[i].definition->name))
+			return token_role_check(caller->name, caller->role, PERMISSION_ADMIN,
+			                        "changing the webhook of notices", error);
+	}
+	return 0;
+}
+
 /* The registration is tried before it is proposed, so that what the log gets is accepted as a rule. When it is only to be
  * checked, this is the answer. False: it was refused, which was answered, or it waits for a registry. */
 static bool check_registration(const struct request *request, const struct command *command, struct buffer *names)
@@ -111,7 +124,9 @@ static bool check_registration(const struct request *request, const struct comma
 	} else if (code == 0) {
 		const Clusterd__Wire__Register *body = request->message->register_;
 		schedules_warn(node->machine, &registration, body->run_jobs || body->plan, &diagnostics);
-		code = node_check_zones(node, &registration, &error);
+		code = check_notice_names(request, &registration, &error);
+		if (code == 0)
+			code = node_check_zones(node, &registration, &error);
 		if (code == 0)
 			code = builds_check_registration(node->machine, &registration, &error);
 		if (code == 0 && request->message->register_->plan)

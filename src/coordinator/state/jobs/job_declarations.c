@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/name_patterns.h"
 #include "base/utf8.h"
+#include "coordinator/problems/notice.h"
 #include "workflow/code/declaration.h"
 
 #include <assert.h>
@@ -271,6 +272,9 @@ static int check_owners(const struct machine *machine, const struct build *build
 				"permission denied: %.*s belongs to the worker job %.*s; choose another name, or "
 				"stop that job",
 				SLICE_ARGS(name->declared->name), SLICE_ARGS(owner->build->definition->name));
+		if (machine->version >= FEATURE_LASTING_PROBLEMS && notice_owns_name(name->declared->name))
+			return error_set(error, ERR_DENIED, "permission denied: %.*s is reserved for notices",
+			                 SLICE_ARGS(name->declared->name));
 		if (takes_over_outside_scope(machine, build, name->declared))
 			return error_set(
 				error, ERR_DENIED,
