@@ -35,7 +35,8 @@
  * ?2, with their runs and builds. If ?3 is not empty, only the unfinished ones and the newest attempts. Their ids are
  * above ?4, and above ?5 if they have finished. They may have run between the times ?6 and ?7.
  * The first page starts with a row that has 0, the highest id of any allocation, the numbers of jobs and of active ones,
- * and as its label a name that nothing has. */
+ * 0, when the first of these jobs was submitted (0 if one has expired), a name that nothing has, and the setting `retention`.
+ * A task counts as started if it has ended on its node, because the start of a short one is not reported. */
 #define LOG_TASKS \
 	"WITH word AS (SELECT value FROM json_each(?1))," \
 	" chosen AS (SELECT id, name AS label, name AS word, finished_ms FROM job" \
@@ -49,9 +50,14 @@
 	" family AS (SELECT id, label FROM chosen UNION SELECT r.id, label FROM chosen JOIN job AS r ON r.parent = chosen.id)," \
 	" newest AS (SELECT " RUN_OF("last") " FROM (SELECT max(id) AS last FROM chosen GROUP BY word))" \
 	" SELECT 0, (SELECT max(id) FROM allocation), (SELECT count(*) FROM chosen)," \
-	"  (SELECT count(*) FROM chosen WHERE finished_ms IS NULL), 0, 0," \
-	"  (SELECT min(value) FROM word WHERE value NOT IN (SELECT word FROM chosen)), '', '' WHERE ?4 = '0'" \
-	" UNION ALL SELECT a.id, a.node, a.task, a.finished_ms IS NULL, a.started_ms IS NOT NULL," \
+	"  (SELECT count(*) FROM chosen WHERE finished_ms IS NULL), 0," \
+	"  (SELECT min(submitted_ms) FROM job WHERE id IN (SELECT id FROM chosen)) * (NOT EXISTS (SELECT 1 FROM expired_job" \
+	"   WHERE ?2 = '' AND name IN word OR ?2 <> '' AND name IN (SELECT name FROM job_setting" \
+	"    WHERE setting = 'project.name' AND value = ?2)))," \
+	"  (SELECT min(value) FROM word WHERE value NOT IN (SELECT word FROM chosen))," \
+	"  (SELECT value || iif(value GLOB '*[0-9]', 'ms', '') FROM setting WHERE name = 'retention'), '' WHERE ?4 = '0'" \
+	" UNION ALL SELECT a.id, a.node, a.task, a.finished_ms IS NULL," \
+	"  a.started_ms IS NOT NULL OR coalesce(a.exit_code >= 0 OR a.exit_signal > 0, 0)," \
 	"  coalesce(a.started_ms, a.placed_ms), f.label, j.name, n.name" \
 	" FROM family AS f CROSS JOIN allocation AS a ON a.job = f.id CROSS JOIN job AS j ON j.id = f.id" \
 	" LEFT JOIN node AS n ON n.id = a.node" \

@@ -2,6 +2,7 @@
  * while no stream of the round has an empty buffer, so the top of the heap is the oldest line of all. */
 #include "wire/log_merge.h"
 
+#include "base/duration.h"
 #include "base/heap.h"
 #include "base/json_reader.h"
 #include "base/memory.h"
@@ -20,6 +21,7 @@
 #define RETRY_MS 10000           /* for a node that has failed */
 #define SKEW_MS 300000           /* allowed between the catalog's times and a node's clock */
 #define TIME_SIZE 8
+#define RETENTION_DEFAULT_MS (7 * 24 * 3600 * 1000ll) /* the catalog lists only settings that were changed */
 
 enum { ID, NODE, TASK, LIVE, STARTED, START_MS, LABEL, JOB, NODE_NAME, COLUMNS }; /* of LOG_TASKS */
 enum { NEWEST = 1, CHOSEN, ACTIVE };                                              /* of its first row */
@@ -134,6 +136,21 @@ static bool add_task(struct log_merge *merge, struct task *task)
 	return true;
 }
 
+/* Tasks are found through the catalog, which forgets them after `retention` even if their files are kept. */
+static void warn_of_retention(struct log_merge *merge, struct task *summary)
+{
+	int64_t retention = RETENTION_DEFAULT_MS;
+	if (text_of(summary, JOB)[0] != '\0' && duration_parse(slice_of(text_of(summary, JOB)), &retention) != 0)
+		return;
+	msec known_from = merge->now - retention;
+	if (merge->query.since == 0 || merge->query.since >= known_from ||
+	    (msec)summary->numbers[START_MS] >= known_from)
+		return;
+	merge->warning = true;
+	error_set(&merge->error, ERR_NOT_FOUND,
+	          "the period reaches back beyond the setting `retention`; tasks that ended before that are left out");
+}
+
 static void take_summary(struct log_merge *merge, struct task *row)
 {
 	const struct log_query *query = &merge->query;
@@ -141,8 +158,12 @@ static void take_summary(struct log_merge *merge, struct task *row)
 	merge->newest = row->numbers[NEWEST];
 	merge->following = query->follow && row->numbers[ACTIVE] > 0 &&
 	                   (query->until == 0 || merge->now <= query->until);
-	if (merge->listed || (row->numbers[CHOSEN] > 0 && unknown[0] == '\0'))
+	if (merge->listed)
 		return;
+	if (row->numbers[CHOSEN] > 0 && unknown[0] == '\0') {
+		warn_of_retention(merge, row);
+		return;
+	}
 	merge->phase = ENDED;
 	if (query->project == NULL && unknown[strspn(unknown, "0123456789")] == '\0')
 		error_set(&merge->error, ERR_NOT_FOUND, "there is no job with the id %s", unknown);

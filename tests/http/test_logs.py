@@ -122,6 +122,27 @@ class Logs(NodeTest):
         self.assertEqual(result.stderr, "clusterctl: the output of 1 ended task is no longer stored\n")
         self.assertEqual((result.returncode, result.stdout.count("\n")), (0, 1))
 
+    def test_short_tasks_and_forgotten_ones_are_warned_of(self) -> None:
+        node = self.start("forgetful", "--log-kept-count", "1")
+        node.await_ready()
+        (self.root / "short.flow").write_text('job short { exec = ["echo", "hello"] }')
+
+        def run_short() -> None:
+            self.assertEqual(node.ctl("job", "run", str(self.root / "short.flow"), "--wait").returncode, 0)
+
+        for _ in range(8):
+            run_short()
+        until(lambda: "the output of 7 ended tasks" in node.ctl("logs", "short").stderr)
+        self.assertNotIn("retention", node.ctl("logs", "short", "--since", "30d").stderr)
+        node.ctl("setting", "set", "retention", "1s")
+        until(lambda: not node.sql("SELECT 1 FROM job"))
+        node.ctl("setting", "set", "retention", "1h")
+        run_short()
+        result = node.ctl("logs", "short", "--since", "2h")
+        self.assertIn("beyond the setting `retention`", result.stderr)
+        self.assertEqual((result.returncode, result.stdout.count("hello")), (0, 1))
+        self.assertEqual(node.ctl("logs", "short", "--since", "30m").stderr, "")
+
     def test_follow(self) -> None:
         self.run_job("followed", "b")
         self.tell("followed", "printf 'one\\ntw'")
