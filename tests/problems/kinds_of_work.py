@@ -107,6 +107,20 @@ class KindsOfWork(PlacesTest):
         def batch() -> None:
             self.job("import", f"retries = 0  exec = {self.guard('batch')}")
 
+        def fail_after_a_success() -> None:
+            script = f"[ $0 = good ] || {{ until [ -e {self.root}/late ]; do sleep 0.1; done; echo why >&2; exit 1; }}"
+            settings = f'parameters = {{who: Text}}  retries = 0  exec = ["sh", "-c", "{script}", who]'
+            node.post("/v1/definitions", f"job invoice {{ {settings} }}")
+            run(node, "job", "dispatch", "invoice", "bad")
+            run(node, "job", "dispatch", "invoice", "good", "--wait")
+            self.mend("late")
+
+        def read_and_repeat() -> None:
+            remedy = listed(node)["job_failed", "invoice"]["remedy"]
+            self.assertIn("| why", run(node, *remedy.split("See: clusterctl ")[1].split()))
+            run(node, "job", "dispatch", "invoice", "good")
+
+        retried = f"retries = unlimited  backoff = 100ms  backoff_max = 1s  exec = {self.guard('sync')}"
         self.assertEqual(listed(node), {})
         self.check([
             Case("workflow_blocked", "Order", "1 instance is blocked: .*reserve", self.block, self.unblock),
@@ -124,6 +138,12 @@ class KindsOfWork(PlacesTest):
             Case("job_failed", "import", "no batch", batch, lambda: (self.mend("batch"), batch())),
             Case("job_unplaceable", "gpu", "1 task cannot start", lambda: self.service("gpu", more='on = "gpu"'),
                  ctl("job", "stop", "gpu")),
+            Case("job_failed", "invoice", "why", fail_after_a_success, read_and_repeat),
+            Case("job_failing", "sync", "no sync", lambda: self.job("sync", retried), lambda: self.mend("sync")),
+            Case("job_unplaceable", "proxy", 'without "edge"; What would help',
+                 lambda: self.job("proxy", 'type = system  on = "edge"  exec = ["sleep", "300"]'),
+                 lambda: (self.assertIn('without "edge"', run(node, "job", "status", "proxy")),
+                          run(node, "job", "stop", "proxy"))),
             Case("service_unhealthy", "sick", "0 of 1 tasks", self.fall_ill, lambda: self.mend("health")),
             Case("rollout_failed", "web", "the rollout failed",
                  lambda: self.update("web", "exit 1", more=NEVER_HEALTHY),

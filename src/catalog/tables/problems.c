@@ -180,6 +180,11 @@ int catalog_failed_last_run(struct catalog *catalog, uint64_t job, catalog_failu
 	return visit_failures(catalog, STATEMENT_FAILED_LAST_RUN, job, SLICE(""), each, context);
 }
 
+int catalog_failing_task(struct catalog *catalog, uint64_t job, catalog_failures_visitor *each, void *context)
+{
+	return visit_failures(catalog, STATEMENT_FAILING_TASK, job, SLICE(""), each, context);
+}
+
 int catalog_backup_stops(struct catalog *catalog, uint64_t job, struct slice during,
                          void (*each)(void *context, uint32_t task), void *context)
 {

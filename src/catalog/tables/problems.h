@@ -28,12 +28,12 @@
 	X(STATEMENT_LAST_FAILED_INSTANCE, "SELECT process, id, substr(error, 1, 1000), 1, 0, 0" \
 	  " FROM pi_instance INDEXED BY pi_instance_failed" \
 	  " WHERE process = ?2 AND (state = 'failed' OR state = 'stuck') ORDER BY id DESC LIMIT 1") \
-	X(STATEMENT_FAILED_JOBS, "SELECT * FROM (SELECT name, max(id) AS last, substr(error, 1, 1000), count(*), 0, 0" \
-	  "  FROM job INDEXED BY job_failed" \
+	X(STATEMENT_FAILED_JOBS, "SELECT name, last, (SELECT substr(error, 1, 1000) FROM job WHERE id = f.last), failed, 0, 0" \
+	  " FROM (SELECT name, max(id) AS last, max(finished_ms) AS last_ms, count(*) AS failed FROM job INDEXED BY job_failed" \
 	  "  WHERE state = 'failed' AND parent IS NULL AND instance IS NULL AND finished_ms >= ?1 AND type = 'batch'" \
 	  "  GROUP BY name) AS f" \
 	  " WHERE NOT EXISTS (SELECT 1 FROM job WHERE name = f.name AND parent IS NULL AND id > f.last" \
-	  "  AND (state = 'completed' OR type <> 'batch'))" \
+	  "  AND (state = 'completed' AND finished_ms >= f.last_ms OR type <> 'batch'))" \
 	  " AND NOT EXISTS (SELECT 1 FROM project_service WHERE job_name = f.name AND step = 'remove' AND job >= f.last)" \
 	  " ORDER BY 1") \
 	X(STATEMENT_FAILED_SERVICES, "SELECT name, id, substr(error, 1, 1000), 1, 0, 0 FROM job AS f" \
@@ -48,6 +48,11 @@
 	X(STATEMENT_CRASHES, "SELECT finished_ms, coalesce(substr(error, 1, 1000), 'signal ' || nullif(exit_signal, 0)," \
 	  " 'exit code ' || exit_code, '') FROM allocation INDEXED BY allocation_ended" \
 	  " WHERE job = ?1 AND finished_ms > ?2 AND state = 'failed' AND NOT backup_stop ORDER BY finished_ms DESC") \
+	X(STATEMENT_FAILING_TASK, "SELECT (SELECT name FROM job WHERE id = ?1), ?1, coalesce(substr(error, 1, 1000)," \
+	  " 'signal ' || exit_signal), count(*), 0, 0, max(id) FROM allocation INDEXED BY allocation_job" \
+	  " WHERE job = ?1 AND state = 'failed' AND NOT backup_stop AND task IN (SELECT task FROM job_task WHERE job = ?1" \
+	  "  UNION SELECT task FROM allocation INDEXED BY allocation_finished WHERE finished_ms IS NULL AND job = ?1)" \
+	  " GROUP BY task HAVING count(*) >= 3 LIMIT 1") \
 	X(STATEMENT_FAILED_LAST_IN_QUEUE, "SELECT process, id, substr(error, 1, 1000), 1, 0, 0 FROM (SELECT * FROM pi_instance" \
 	  " INDEXED BY pi_instance_queue WHERE queue = ?2 AND state IN ('completed', 'failed', 'stuck')" \
 	  " ORDER BY id DESC LIMIT 1) WHERE state <> 'completed'") \
@@ -101,6 +106,8 @@ int catalog_failed_last_in_queue(struct catalog *catalog, struct slice queue, ca
 int catalog_failed_last_run(struct catalog *catalog, uint64_t job, catalog_failures_visitor *each, void *context);
 
 #define CRASHES_COUNTED 3
+/* One unfinished task of the job that has failed that often, with its last error. */
+int catalog_failing_task(struct catalog *catalog, uint64_t job, catalog_failures_visitor *each, void *context);
 /* When the job's last tasks that failed after `since` did so, the newest first. Appends how the newest one ended. */
 int catalog_crashes(struct catalog *catalog, uint64_t job, msec since, msec ret_times[CRASHES_COUNTED],
                     struct buffer *last);

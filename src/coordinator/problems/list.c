@@ -40,16 +40,18 @@ static const struct kind {
 		"Look at the run with `clusterctl job status $J`. If it hangs, give the job a timeout, and run: "
 		"clusterctl job stop $J"},
 	[PROBLEM_JOB_FAILED] = {"job_failed", false, true,
-		"Correct the cause, and run the job again. See: clusterctl job logs $J"},
+		"Correct the cause, and run the job again. See: clusterctl logs $J"},
+	[PROBLEM_JOB_FAILING] = {"job_failing", false, false,
+		"Correct the cause, and the next attempt will succeed. See: clusterctl logs $J"},
 	[PROBLEM_JOB_UNPLACEABLE] = {"job_unplaceable", true, false,
 		"Provide what the job waits for, or let it ask for less. See: clusterctl job status $J"},
 	[PROBLEM_SERVICE_UNHEALTHY] = {"service_unhealthy", true, false,
 		"Correct why the tasks exit or fail their health check; see `clusterctl job status $J`. Then run: "
 		"clusterctl job restart $J"},
 	[PROBLEM_SERVICE_CRASHING] = {"service_crashing", false, true,
-		"Correct the cause; see `clusterctl job logs $J`. Then run: clusterctl job restart $J"},
+		"Correct the cause; see `clusterctl logs $J`. Then run: clusterctl job restart $J"},
 	[PROBLEM_SERVICE_FAILED] = {"service_failed", true, true,
-		"Correct the cause, and start the job again; see `clusterctl job logs $J`. If it is no longer needed, run: "
+		"Correct the cause, and start the job again; see `clusterctl logs $J`. If it is no longer needed, run: "
 		"clusterctl job stop $J"},
 	[PROBLEM_ROLLOUT_FAILED] = {"rollout_failed", false, true,
 		"Run a corrected version of the job. See: clusterctl job status $J"},

@@ -56,6 +56,21 @@ void rule_calls(struct problem_list *list, const struct held_calls *calls)
 
 /* --- jobs --- */
 
+/* A cause has one line, but all lines matter: of the end of stderr, or of the reasons why nodes do not suit. */
+static const char *in_one_line(struct problem_list *list, struct slice text)
+{
+	struct buffer line = BUFFER_EMPTY;
+	for (size_t i = 0; i < text.size; i++) {
+		if (text.data[i] != '\n')
+			buffer_append_char(&line, text.data[i]);
+		else if (i + 1 < text.size)
+			buffer_append_string(&line, i > 0 && strchr(".:", text.data[i - 1]) != NULL ? " " : "; ");
+	}
+	const char *kept = arena_string(&list->arena, slice_of(buffer_string(&line)));
+	buffer_finish(&line);
+	return kept;
+}
+
 static void rule_rollout(struct problem_list *list, const struct job_facts *job)
 {
 	if (job->rolling == ROLLING_PAUSED)
@@ -79,22 +94,13 @@ void rule_job(struct problem_list *list, const struct job_facts *job)
 {
 	rule_rollout(list, job);
 	if (job->unplaced > 0)
-		problem_add(list, PROBLEM_JOB_UNPLACEABLE, job->name, "%u task%s cannot start: %.*s", job->unplaced,
-		            plural(job->unplaced), SLICE_ARGS(job->why_unplaced))
+		problem_add(list, PROBLEM_JOB_UNPLACEABLE, job->name, "%u task%s cannot start: %s", job->unplaced,
+		            plural(job->unplaced), in_one_line(list, job->why_unplaced))
 			->job = job->id;
 	if (job->healthy + job->unplaced < job->desired && job->rolling != ROLLING_ON)
 		problem_add(list, PROBLEM_SERVICE_UNHEALTHY, job->name, "%u of %u tasks are healthy", job->healthy,
 		            job->desired)
 			->job = job->id;
-}
-
-/* A cause has one line, but a job's error ends with the end of stderr, whose last line matters most. */
-static const char *in_one_line(struct problem_list *list, struct slice error)
-{
-	char *line = arena_string(&list->arena, error);
-	for (char *at = line; (at = strchr(at, '\n')) != NULL;)
-		*at = ' ';
-	return line;
 }
 
 /* No quiet period lies between the crashes, so the problem ends only with one. */
@@ -115,6 +121,13 @@ void rule_failed_service(struct problem_list *list, const struct catalog_failure
 {
 	problem_add(list, PROBLEM_SERVICE_FAILED, failures->name, "the job has failed, and is not restarted: %s",
 	            in_one_line(list, failures->error))
+		->job = failures->id;
+}
+
+void rule_failing_task(struct problem_list *list, const struct catalog_failures *failures)
+{
+	problem_add(list, PROBLEM_JOB_FAILING, failures->name, "a task of job %" PRIu64 " keeps failing: %s",
+	            failures->id, in_one_line(list, failures->error))
 		->job = failures->id;
 }
 

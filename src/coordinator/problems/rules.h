@@ -45,6 +45,7 @@ void rule_job(struct problem_list *list, const struct job_facts *job);
 void rule_crashes(struct problem_list *list, const struct job_facts *job, const msec times[CRASHES_COUNTED],
                   struct slice last, msec quiet, msec now);
 void rule_failed_service(struct problem_list *list, const struct catalog_failures *failures);
+void rule_failing_task(struct problem_list *list, const struct catalog_failures *failures);
 void rule_failed_job(struct problem_list *list, const struct catalog_failures *failures);
 void rule_failed_run(struct problem_list *list, const struct catalog_failures *run);
 /* Call it after rule_failed_run. `second_due_ms` is the second scheduled time after the last success, or 0. */

@@ -263,12 +263,19 @@ static void write_pins(struct buffer *out, const struct scheduler *scheduler, co
 	}
 }
 
+/* Such a job has no task that could wait. Nodes that are down or drained do match. */
+static bool is_system_without_nodes(const struct scheduler *scheduler, const struct job *job)
+{
+	return job != NULL && job->settings != NULL && job_is_system(job) &&
+	       bits_next(job->shape->class->bits, 0, scheduler->slot_count) >= scheduler->slot_count;
+}
+
 void scheduler_explain(const struct scheduler *scheduler, uint64_t id, struct buffer *out)
 {
 	const struct job *job = scheduler_job_find(scheduler, id);
 	struct groups groups = {0};
 	uint32_t waiting = scheduler_waiting(scheduler, id), room = 0;
-	if (waiting == 0)
+	if (waiting == 0 && !is_system_without_nodes(scheduler, job))
 		return;
 	if (!job_is_system(job) && job->ready == 0) {
 		buffer_format(out, "%u %s %s until the time of the next attempt.\n", waiting, tasks(waiting),

@@ -10,6 +10,11 @@ static void take_failed_job(void *context, const struct catalog_failures *failur
 	rule_failed_job(context, failures);
 }
 
+static void take_failing_task(void *context, const struct catalog_failures *failures)
+{
+	rule_failing_task(context, failures);
+}
+
 static void take_failed_service(void *context, const struct catalog_failures *failures)
 {
 	rule_failed_service(context, failures);
@@ -168,6 +173,10 @@ static int look_at_service(const struct node *node, const struct job *job, struc
 	int code = excuse_planned_stops(node, job, &facts);
 	if (facts.unplaced > 0)
 		plan_why(node, job, &why);
+	if (job_kind(job) == JOB_SYSTEM && tasks.desired == 0) { /* It has a reason only if no node matches. */
+		scheduler_explain(node->placing->scheduler, job->id, &why);
+		facts.unplaced = why.size != 0;
+	}
 	facts.why_unplaced = buffer_slice(&why);
 	describe_rollout(node, &job->rollout, &facts);
 	rule_job(list, &facts);
@@ -226,6 +235,9 @@ int jobs_find_problems(struct node *node, msec since, struct problem_list *list)
 		else if (job->live == homes_count_waiting(node, job) && !job_is_workflow_run(job) &&
 		         table_add(&examined, (uintptr_t)job->definition, 1) == 1)
 			look_at_batch(node, job, list);
+		if (job_kind(job) == JOB_BATCH && job->failed >= CRASHES_COUNTED &&
+		    problem_find(list, PROBLEM_JOB_FAILING, job->definition->name) == NULL)
+			code = catalog_failing_task(node->catalog, job->id, take_failing_task, list);
 		if (code == 0 && job_kind(job) == JOB_PERIODIC && slice_is(job->definition->name, BACKUP_JOB_NAME))
 			code = look_at_backups(node, job, list);
 	}

@@ -244,7 +244,7 @@ const char *plan_why(const struct node *node, const struct job *job, struct buff
 		reason = "pulling";
 	if (reason == NULL)
 		scheduler_explain(node->placing->scheduler, job->id, why);
-	return reason;
+	return reason == NULL && waiting == 0 && why->size != 0 ? "no_node" : reason; /* a system job */
 }
 
 void plan_explain(const struct node *node, uint64_t id, struct buffer *out)
