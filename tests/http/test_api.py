@@ -58,6 +58,8 @@ class Api(NodeTest):
         cls.node = cls.start("solo", "--http-hosts", "proxy.test")
         cls.node.await_ready()
         cls.node.post("/v1/definitions", FLOWS)
+        os.makedirs(f"{cls.node.directory}-volumes", exist_ok=True)  # One metric needs this directory.
+        until(lambda: b"clusterd_volume_disk_free_bytes" in cls.node.request("GET", "/metrics").body)
 
     def refused(self, status: int, code: str, method: str, path: str, body: Any = None, headers: Any = None) -> Any:
         response = self.node.request(method, path, body, headers)
