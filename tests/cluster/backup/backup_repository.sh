@@ -36,7 +36,7 @@ until_true "the stopped task starts again" grep -q open b-volumes/stopped/two.0/
 until_true "and runs" task_runs stopped
 same "it was stopped once for both volumes" "$(wc -l <b-volumes/stopped/one.0/starts)" 2
 same "the other task was not stopped" "$(cat a-volumes/plain/copied.0/x)" copied
-has "the list counts the volumes" "$(backup list -o json)" '"volumes":6,"possibly_inconsistent":1'
+has "the list counts the volumes" "$(backup list -o json)" '"volumes":5,"possibly_inconsistent":1'
 
 fails "a volume is not overwritten" "never overwrites" backup restore --volume stopped/two --node a
 of a job stop stopped >/dev/null
@@ -52,7 +52,7 @@ same "which removes no backup" "$(backups_listed complete) $(backups_listed inco
 restart b --role agent --join "$(address_of a)"
 until_true "the node is back" is a 2 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
 of b extension load store >/dev/null 2>&1
-succeeds "the next run is complete" "with 6 volumes" backup run
+succeeds "the next run is complete" "with 5 volumes" backup run
 same "and applies the retention" "$(backups_listed complete) $(backups_listed incomplete)" "1 0"
 snapshots() { restic -r repository -p password.txt list snapshots --no-lock | wc -l; }
 same "also to the volumes" "$(snapshots)" 7
@@ -83,7 +83,7 @@ same "the stored file is back" "$(cat "a/programs/$(sha256sum <input.txt | cut -
 of a extension load store >/dev/null
 has "and the store" "$(of a store get things roof)" dry
 succeeds "backups are resumed" "" backup resume
-succeeds "and work" "with 6 volumes" backup run
+succeeds "and work" "with 5 volumes" backup run
 
 printf another | of a secret put other >/dev/null
 said=$(backup configure --repository "$work/repository" --password-secret other 2>&1) && fail "a wrong password is accepted"

@@ -33,7 +33,7 @@ static void record(struct saving *saving, const struct backup_volume *volume, co
 		fprintf(stderr, "%s%s %s\n", volume->label,
 		        plan->method == BACKUP_COMMAND ? ":" : " was copied live and is possibly inconsistent;",
 		        plan->doubt);
-	saving->tally->saved++;
+	saving->tally->saved += plan->method != BACKUP_SKIP;
 	saving->tally->failed += plan->conflicts;
 	saving->tally->inconsistent += plan->doubt != NULL;
 	json_begin_object(json, NULL);
