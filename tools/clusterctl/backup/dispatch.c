@@ -45,19 +45,33 @@ static bool print_messages(struct context *context, Clusterd__Wire__ReadOutput *
 	return size > 0;
 }
 
+/* Another node helps only if the job waits for a place, and not for something like a secret. */
+static void explain_wait(struct context *context, const char *name, uint64_t job)
+{
+	struct buffer told = BUFFER_EMPTY;
+	tell_obstacle(context, job, &told);
+	if (told.size == 0) {
+		tell_any_obstacle(context, job, name, &told);
+		if (told.size > 0)
+			fprintf(stderr, "To use another node, run `clusterctl backup configure` again with --node.\n");
+	}
+	buffer_finish(&told);
+}
+
 /* A task that is lost with its node starts again on another, so the messages may come from several. */
-static int follow(struct backup *backup, const char *name, const char *id)
+static int follow(struct backup *backup, const char *name, const char *id, bool attended)
 {
 	static const char sql[] =
-		"SELECT j.state, j.finished_ms, a.id, a.node, a.state = 'failed' AND a.exit_code = 1, j.error"
+		"SELECT j.state, j.finished_ms, a.id, a.node, a.state = 'failed' AND a.exit_code = 1, j.error,"
+		" EXISTS (SELECT 1 FROM kv WHERE key = '" BACKUP_KEY_QUESTION "' || j.id)"
 		" FROM job AS j LEFT JOIN allocation AS a ON a.job = j.id"
 		" WHERE j.id = CAST(?1 AS INTEGER) ORDER BY a.id DESC LIMIT 1";
 	struct context *context = context_of(backup);
 	struct waiting waiting = {.context = context, .interval = BACKUP_POLL_MS};
 	Clusterd__Wire__ReadOutput read = CLUSTERD__WIRE__READ_OUTPUT__INIT;
 	struct buffer row = BUFFER_EMPTY;
-	struct buffer told = BUFFER_EMPTY;
 	msec explain_at = backup_clock() + OBSTACLE_MS;
+	const char *consequence = attended ? "nothing more is restored" : "the job continues in the background";
 	int code;
 	read.standard_error = true;
 	read.size = PIECE_SIZE;
@@ -66,6 +80,8 @@ static int follow(struct backup *backup, const char *name, const char *id)
 			code = report(context);
 			break;
 		}
+		if (json_number(json_at(buffer_slice(&row), 6)) != 0)
+			backup_put(backup, backup_format(backup, BACKUP_KEY_QUESTION "%s", id), NULL);
 		uint64_t allocation = (uint64_t)json_number(json_at(buffer_slice(&row), 2));
 		read.offset = allocation == read.allocation ? read.offset : 0;
 		read.allocation = allocation;
@@ -74,14 +90,11 @@ static int follow(struct backup *backup, const char *name, const char *id)
 			continue;
 		if (json_is(json_at(buffer_slice(&row), 0), "pending") && backup_clock() >= explain_at) {
 			explain_at = MSEC_NEVER;
-			tell_any_obstacle(context, strtoull(id, NULL, 10), name, &told);
-			if (told.size > 0)
-				fprintf(stderr,
-				        "To use another node, run `clusterctl backup configure` again with --node.\n");
+			explain_wait(context, name, strtoull(id, NULL, 10));
 		}
 		code = EXIT_DONE;
 	} while (json_number(json_at(buffer_slice(&row), 1)) == 0 &&
-	         (code = wait_more(&waiting, "the job continues in the background")) == EXIT_DONE);
+	         (code = wait_more(&waiting, consequence)) == EXIT_DONE);
 	struct slice last = buffer_slice(&row);
 	bool explained = read.offset > 0 && json_number(json_at(last, 4)) != 0;
 	if (code == EXIT_DONE && !json_is(json_at(last, 0), "completed"))
@@ -89,7 +102,6 @@ static int follow(struct backup *backup, const char *name, const char *id)
 		                 : backup_fail("job %s is %s%s%s", id, json_keep(&backup->arena, json_at(last, 0)),
 		                               json_kind(json_at(last, 5)) == JSON_STRING ? ": " : "",
 		                               json_keep(&backup->arena, json_at(last, 5)));
-	buffer_finish(&told);
 	buffer_finish(&row);
 	return code;
 }
@@ -97,6 +109,8 @@ static int follow(struct backup *backup, const char *name, const char *id)
 int backup_dispatch(struct backup *backup, const char *job, const char *const *request)
 {
 	const char *words[] = {request != NULL ? backup_request_of(backup, request) : NULL};
+	bool attended = request != NULL && strcmp(request[0], "restore") == 0;
+	const char *key = attended ? backup_format(backup, BACKUP_ATTENDED "%08x%08x", arc4random(), arc4random()) : "";
 	struct reply reply;
 	const char *found;
 	int code = backup_query(backup, "SELECT name FROM process WHERE name = ?1", job, &found);
@@ -107,13 +121,13 @@ int backup_dispatch(struct backup *backup, const char *job, const char *const *r
 	if (code == EXIT_DONE)
 		code = ask(context_of(backup),
 		           REQUEST(dispatch_job, DispatchJob, .name = unconst(job), .words = unconst(words),
-		                   .n_words = request != NULL),
+		                   .n_words = request != NULL, .key = unconst(key)),
 		           &reply);
 	if (code != EXIT_DONE)
 		return code;
 	const char *id = backup_format(backup, "%llu", (unsigned long long)started_id(reply.response->started));
 	reply_finish(&reply);
-	return follow(backup, job, id);
+	return follow(backup, job, id, attended);
 }
 
 int backup_run_tool(struct backup *backup, const char *const *request)

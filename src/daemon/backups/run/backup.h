@@ -35,6 +35,12 @@
 #define BACKUP_SCHEDULE_SQL \
 	"SELECT id FROM job WHERE name = '" BACKUP_JOB "' AND type = 'periodic' AND finished_ms IS NULL"
 
+/* A restore acts only while its client waits for it. Before each change, the task puts BACKUP_KEY_QUESTION and its job's
+ * id as a key, and the client answers by deleting that. A lease would outlive a killed client. The job's own key starts with
+ * BACKUP_ATTENDED, unless the client is of release 0.4, which cannot answer and cannot replace a volume. */
+#define BACKUP_KEY_QUESTION "cluster_backup/question/"
+#define BACKUP_ATTENDED "attended-restore-"
+
 #define BACKUP_POLL_MS 100
 #define BACKUP_STALL_MS 300000 /* for which the repository may take no data */
 #define WORDS PROGRAM_ARGV

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #define PIECE_SIZE (1U << 20)
+#define ANSWER_MS 15000
 
 struct history {
 	struct backup_snapshots snapshots;
@@ -79,6 +80,27 @@ const char *backup_time_name(struct backup *backup)
 	return backup_format(backup, "%s", name);
 }
 
+/* Returns an ERR_ code. See BACKUP_KEY_QUESTION. */
+static int confirm_client(struct backup *backup)
+{
+	static const char sql[] = "SELECT 1 FROM job WHERE id = CAST(?1 AS INTEGER) AND key GLOB '" BACKUP_ATTENDED
+				  "*'";
+	const char *open = "";
+	int code = backup->job != NULL ? backup_query(backup, sql, backup->job, &open) : EXIT_SUCCESS;
+	if (code == EXIT_SUCCESS && open[0] == '\0')
+		return 0;
+	const char *key = backup_format(backup, BACKUP_KEY_QUESTION "%s", backup->job);
+	if (code == EXIT_SUCCESS)
+		code = backup_put(backup, key, "open");
+	for (msec left = ANSWER_MS; code == EXIT_SUCCESS && left > 0; left -= BACKUP_POLL_MS) {
+		backup_sleep(BACKUP_POLL_MS);
+		if ((code = backup_get(backup, key, &open)) == EXIT_SUCCESS && open[0] == '\0')
+			return 0;
+	}
+	backup_put(backup, key, NULL);
+	return error_set(&backup->error, ERR_CLOSED, "the command that asked for it no longer answers");
+}
+
 /* Returns an ERR_ code. `beside` has the restored files, and afterwards the old ones. */
 static int swap(struct backup *backup, const struct backup_volume *volume, const struct backup_volume *beside)
 {
@@ -89,7 +111,9 @@ static int swap(struct backup *backup, const struct backup_volume *volume, const
 	body.other = BACKUP_FIELD(beside->name);
 	body.task = (uint32_t)strtoul(volume->task, NULL, 10);
 	body.action = VOLUME_ACTION(SWAP);
-	int code = backup_ask(backup, BACKUP_REQUEST(BEGIN_VOLUME, begin_volume, &body), SLICE(""));
+	int code = confirm_client(backup);
+	if (code == 0)
+		code = backup_ask(backup, BACKUP_REQUEST(BEGIN_VOLUME, begin_volume, &body), SLICE(""));
 	fprintf(stderr, "%s; remove it with `clusterctl volume delete %s %s --task %s --node %s`\n",
 	        code == 0 ? "the old copy is kept" : "the other copy is kept", volume->job, beside->name, volume->task,
 	        volume->node);
@@ -122,6 +146,8 @@ static int import_snapshot(struct backup *backup, const struct backup_volume *vo
 	                             (struct restic_call){.words = WORDS("dump", "--no-lock", "--", snapshot, path),
 	                                                  .drain = send_archive,
 	                                                  .context = &import});
+	if (code == 0 && !replace)
+		code = confirm_client(backup);
 	if (code == 0)
 		code = backup_ask_patiently(backup, BACKUP_REQUEST(CONTINUE_VOLUME, continue_volume, &import.next),
 		                            SLICE(""));
@@ -240,6 +266,8 @@ int backup_restore_volumes(struct backup *backup, const struct backup_selection 
 	struct backup_volume *volumes;
 	size_t count;
 	size_t failed = 0;
+	if (confirm_client(backup) != 0)
+		return backup_fail("nothing was restored: %s", backup->error.text);
 	int code = open_history(backup, selection->id, &history);
 	if (code == EXIT_SUCCESS)
 		code = backup_list_volumes(backup, &volumes, &count);
