@@ -144,10 +144,14 @@ void rule_failed_job(struct problem_list *list, const struct catalog_failures *f
 void rule_failed_run(struct problem_list *list, const struct catalog_failures *run)
 {
 	const char *error = in_one_line(list, run->error);
+	struct slice last = run->error; /* a failed backup ends its output with the cause */
+	for (const char *end; (end = memchr(last.data, '\n', last.size > 0 ? last.size - 1 : 0)) != NULL;)
+		last = (struct slice){end + 1, last.size - (size_t)(end + 1 - last.data)};
 	if (slice_is(run->name, CERTIFICATES_JOB))
 		problem_add(list, PROBLEM_CERTIFICATE, SLICE("ingress"), "%s", error)->job = run->id;
 	else if (slice_is(run->name, BACKUP_JOB_NAME))
-		problem_add(list, PROBLEM_BACKUP_FAILED, SLICE("repository"), "%s", error)->job = run->id;
+		problem_add(list, PROBLEM_BACKUP_FAILED, SLICE("repository"), "%s", in_one_line(list, last))->job =
+			run->id;
 	else
 		problem_add(list, PROBLEM_SCHEDULE_FAILING, run->name, "the last run failed: %s", error)->job = run->id;
 }

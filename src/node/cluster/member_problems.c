@@ -1,9 +1,10 @@
 /* Collects the facts about nodes, for coordinator/problems/rules.h, and gossips the faults of this one. */
 #include "node/cluster/internal.h"
 
+#include "base/json_reader.h"
 #include "base/utf8.h"
 #include "coordinator/problems/rules.h"
-#include "coordinator/state/jobs/jobs.h"
+#include "coordinator/state/jobs/awaited_nodes.h"
 
 #include <stdio.h>
 
@@ -70,6 +71,26 @@ static void look_at_node(const struct node *node, const struct node_use *use, bo
 	rule_node(list, &facts);
 }
 
+/* A restored cluster depends on the nodes of its backup, although they are not its members yet. */
+static void look_at_awaited_nodes(const struct node *node, struct problem_list *list)
+{
+	struct buffer names = BUFFER_EMPTY;
+	struct gossip_member member;
+	machine_awaited_nodes(node->machine, &names); /* the next read of this search reports a failure */
+	JSON_EACH (item, names.size != 0 ? buffer_slice(&names) : SLICE("[]")) {
+		const char *name = json_keep(&list->arena, item);
+		if (strcmp(name, NODE_OF_BACKUP) == 0 || gossip_find_name(node->gossip, name, &member))
+			continue;
+		problem_remedy(list,
+		               problem_add(list, PROBLEM_NODE_UNREACHABLE, slice_of(name),
+		                           "the node has not joined since the restore, and may have volumes"),
+		               "Start it with an empty data directory and --join. If it is gone for good, run: "
+		               "clusterctl member remove %s",
+		               name);
+	}
+	buffer_finish(&names);
+}
+
 void cluster_find_problems(const struct node *node, member_test *is_connected, struct problem_list *list)
 {
 	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
@@ -77,5 +98,6 @@ void cluster_find_problems(const struct node *node, member_test *is_connected, s
 		                   !cluster_has_successor(node, use) && !roster_is_removed(node, use->id)))
 			look_at_node(node, use, is_connected(node, use->id), list);
 	}
+	look_at_awaited_nodes(node, list);
 	rule_cluster(list, machine_settings(node->machine)->paused, node_time(node) - node_wall(node));
 }

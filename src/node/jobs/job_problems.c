@@ -1,6 +1,7 @@
 /* Collects the facts about jobs, for coordinator/problems/rules.h. */
 #include "node/jobs/placing_internal.h"
 
+#include "catalog/tables/backups.h"
 #include "catalog/tables/jobs/job_history.h"
 #include "catalog/tables/jobs/services.h"
 #include "coordinator/problems/rules.h"
@@ -77,16 +78,28 @@ static int look_at_schedule(const struct node *node, const struct job *job, stru
 	return job->failed > 0 ? catalog_failed_last_run(node->catalog, job->id, take_failed_run, list) : 0;
 }
 
+/* Backups are paused with their schedule, and in any cluster but the one that may take them. Returns 1, 0 or an ERR_ code. */
+static int backups_are_paused(const struct node *node, const struct job *job)
+{
+	struct buffer allowed = BUFFER_EMPTY;
+	struct catalog_key key;
+	int code = catalog_key_read(node->catalog, SLICE(BACKUP_KEY_CLUSTER), &key, &allowed);
+	bool restored = allowed.size != 0 && !slice_is(buffer_slice(&allowed), node->identity.cluster_id);
+	buffer_finish(&allowed);
+	return code < 0 ? code : restored || job->schedule.paused;
+}
+
 /* A success that is older than `retention` has been deleted, so the count begins no earlier. */
 static int look_at_backups(const struct node *node, const struct job *job, struct problem_list *list)
 {
 	bool failed;
 	msec time = 0;
 	msec kept_from = node_time(node) - machine_settings(node->machine)->retention;
-	int code = catalog_last_runs(node->catalog, job->id, &failed, &time);
+	int paused = backups_are_paused(node, job);
+	int code = paused < 0 ? paused : catalog_last_runs(node->catalog, job->id, &failed, &time);
 	if (time == 0)
 		time = job->completed > 0 && kept_from > job->submitted_ms ? kept_from : job->submitted_ms;
-	rule_backup(list, job->id, job->schedule.paused, second_time_after(node, job, time), node_time(node));
+	rule_backup(list, job->id, paused == 1, second_time_after(node, job, time), node_time(node));
 	return code;
 }
 
@@ -132,13 +145,16 @@ static void excuse_task(void *context, uint32_t task)
 		stops->facts->unplaced--;
 }
 
-/* A task that the running backup has stopped is not expected until that run ends, unless it fails meanwhile. */
+/* A task that the running backup has stopped is not expected until that run ends, unless it fails meanwhile.
+ * Why a task has ended is known only once its end is applied. */
 static int excuse_planned_stops(const struct node *node, const struct job *job, struct job_facts *facts)
 {
 	struct planned_stops stops = {node, job, facts};
 	if (facts->healthy >= facts->desired ||
 	    (job->definition->job->volume_count == 0 && job->definition->job->backup.size == 0))
 		return 0;
+	for (const struct allocation *one = job->allocations; one != NULL; one = one->by_task.next)
+		facts->healthy += one->phase == ALLOCATION_RUNS && placing_is_ending(node->placing, one->id);
 	return catalog_backup_stops(node->catalog, job->id, SLICE(BACKUP_JOB_NAME), excuse_task, &stops);
 }
 

@@ -55,7 +55,8 @@ has "a job that runs during a stop is reported" "$output" "the job unaware_2 kee
 same "every job that asks for a stop gets one" "$(stops both_1) $(stops both_2) $(stops unaware_2)" "1 1 0"
 has "a job whose files a dump leaves out is reported" "$output" "may lack the files of dumped_2"
 same "without the command's task, the files are saved" "$(saved idle)" "./ ./file"
-has "the list counts the reports" "$(backup list -o json)" '"volumes":6,"possibly_inconsistent":3'
+has "the run does not count the skipped volume" "$output" "with 5 volumes"
+has "nor does the list, which counts the reports" "$(backup list -o json)" '"volumes":5,"possibly_inconsistent":3'
 remove {skipped,wanted,unaware,both,dumped}_{1,2} idle_2
 
 pair torn "$dump" live
@@ -122,7 +123,7 @@ refused below "below a symbolic link"
 refused link "only a symbolic link"
 has "an ordinary one is not" "$output" "because 7 of its parts"
 until_true "the failure is a problem" eval 'of a problems | grep -q odd/'
-has "whose cause does not begin within a word" "$(of a problems)" "exit code 1: … "
+has "whose cause is whole" "$(of a problems)" "cause:  cannot run the backup command of volume odd/below"
 remove odd
 
 # --- Commands that hang

@@ -40,6 +40,10 @@ job_file dump "job dump { type = service nodes = [\"a\"] volumes = {data: \"data
 run_job a dump >/dev/null
 until_true "the task runs" task_runs dump
 fails "a missing dump fails the run" "is incomplete" backup run
+until_true "which is a problem" has_problem backup_failed
+cause=$(of a problems | grep -A 2 backup_failed | grep cause:)
+has "whose cause is the first failure" "$cause" "cause:  cannot run the backup command of volume dump/data"
+same "only once" "$(grep -o 'No such file' <<<"$cause" | wc -l)" 1
 fails "that backup does not pass as verified" "no complete backup" backup verify
 echo content >dump.txt
 succeeds "an agent takes a backup" "with 1 volume" backup run
@@ -62,6 +66,7 @@ job_file rest 'job rest { type = service nodes = ["a"] volumes = {data: "data"} 
 	exec = ["sh", "-c", "echo $$ >data/pid; exec sleep 1000"] update = {min_healthy: 100ms} }'
 run_job a rest >/dev/null
 of a job rollout rest --wait >/dev/null 2>&1
+await_search # Its start may have been a problem, of which no notice must tell.
 echo 'workflow Tell(notice: Json) -> Json { notice }' >tell.flow
 of a process register tell.flow >/dev/null
 of a notices enable --workflow Tell >/dev/null

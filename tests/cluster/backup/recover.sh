@@ -20,6 +20,11 @@ recover_into() { # NODE OPTION...
 	wait $recovery
 }
 
+# A download does not begin while the file `hold` exists.
+wrap_restic <<END
+while [ "\$1" = dump ] && [ -e "$work/hold" ]; do touch "$work/held"; sleep 0.1; done
+END
+
 start a
 of a status --wait >/dev/null
 start b --role agent --join "$(address_of a)"
@@ -32,6 +37,14 @@ until_true "the catalog knows both volumes" is a 2 "SELECT count(*) AS n FROM vo
 of a secret put password <password.txt >/dev/null
 succeeds "backups are configured" created backup configure "${direct[@]:0:2}" --password-secret password --schedule @yearly
 succeeds "a backup is taken" "with 2 volumes" backup run
+of a setting set problem_after 0s
+of a secret delete password >/dev/null
+"$CLUSTERCTL" --data-dir "$work/a" backup verify >waiting.log 2>&1 &
+waiting=$!
+until_true "a missing secret is named" grep -q password waiting.log
+of a secret put password <password.txt >/dev/null
+wait $waiting || fail "the verification has failed: $(cat waiting.log)"
+same "and no other node is advised" "$(grep -c -- --node waiting.log)" 0
 fails "a working cluster is not recovered" "stop all nodes first" of a recover --from "$work/a"
 
 # --- One volume
@@ -40,6 +53,16 @@ replace=(restore --volume on_a/data --replace)
 fails "a volume in use is not replaced" "job stop on_a --wait" backup "${replace[@]}" "${direct[@]}"
 fails "--replace needs one volume" "needs --volume" backup restore --volumes --replace
 of a job stop on_a --wait || fail "cannot stop the job"
+touch hold
+"$CLUSTERCTL" --data-dir "$work/a" backup "${replace[@]}" >/dev/null 2>&1 &
+client=$!
+until_true "a restore has begun" test -e held
+kill -9 $client
+rm hold
+until_true "its job ends" is a 0 "SELECT count(*) AS n FROM job WHERE name = 'cluster_backup_tool' AND finished_ms IS NULL"
+starts_are a-volumes/on_a "start bad" || fail "a restore has acted without its client"
+# shellcheck disable=SC2046,SC2016 # the words of the printed command
+of a $(of a logs cluster_backup_tool 2>&1 | sed -n 's/.*`clusterctl \(volume delete .*\)`/\1/p') || fail "cannot delete its copy"
 output=$(backup "${replace[@]}") || fail "cannot replace the volume: $output"
 starts_are a-volumes/on_a start || fail "the volume is not restored"
 same "the old copy is kept" "$(cat a-volumes/on_a/data-old-*.0/starts | xargs)" "start bad"
@@ -64,12 +87,15 @@ has "it lists the node" "$list" "node b: start it"
 has "and its volume" "$list" "volume on_b/data of task 0: its node b is away"
 has "and the backups" "$list" "backup resume"
 same "and nothing else" "$(wc -l <<<"$list")" 4
+until_true "the node is a problem" has_problem "node_unreachable b"
+until_true "and so are the paused backups" has_problem "backups are paused"
 same "the newest state is kept" "$(of a kv get color)" green
 ls a.before-*/catalog.db >/dev/null || fail "the old directory is gone"
 until_true "the survivor's job has its file and its volume" starts_are a-volumes/on_a "start start start"
 succeeds "the logs of the old members are only a warning" "a former member" of a logs on_a
 start b --role agent --join "$(address_of a)"
 until_true "b has joined" is a 2 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
+until_true "which ends its problem" eval '! has_problem node_unreachable'
 succeeds "the same command continues" "restored volume on_b/data" of a recover --from "$work/a" "${direct[@]}"
 until_true "the other job runs on its restored volume" starts_are b-volumes/on_b "start start"
 

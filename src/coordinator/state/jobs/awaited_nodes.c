@@ -8,6 +8,11 @@
 #define NAMES "awaited_nodes"
 #define FIRST_NEW_JOB "restored_jobs" /* the jobs of the backup have lower ids */
 
+int machine_awaited_nodes(const struct machine *machine, struct buffer *names)
+{
+	return catalog_meta_text(machine->catalog, NAMES, names);
+}
+
 /* Returns 1 if `name` is awaited, 0 if not, or an ERR_ code. Appends the array of the other names to `others`. */
 static int find(const struct machine *machine, struct slice name, struct buffer *others)
 {

@@ -6,6 +6,7 @@
 
 #include "coordinator/state/jobs/jobs.h"
 
+int machine_awaited_nodes(const struct machine *machine, struct buffer *names); /* appends a JSON array, or nothing */
 bool machine_awaits_node(const struct machine *machine, struct slice name);
 /* Whether the job may not get a new volume yet. Appends the name of an awaited node to `name`, unless that is NULL. */
 bool machine_awaits_volumes(const struct machine *machine, const struct job *job, struct buffer *name);
