@@ -393,6 +393,21 @@ static bool is_on_every_node(const char *path)
 	return false;
 }
 
+static void warn_of_imports(struct translator *translator, struct value *mount, const char *source)
+{
+	const struct compose_world *world = &translator->input->world;
+	for (const struct compose_import *import = translator->project->imports;
+	     import != NULL && world->resolve != NULL; import = import->next) {
+		const char *real = world->resolve(translator->arena, source);
+		const char *imported = world->resolve(translator->arena, import->source);
+		if (compose_path_within(real, imported) || compose_path_within(imported, real))
+			warn(translator, value_peek(mount, "source"),
+			     "%s does not share changes with the volume that %s is imported into; to share them, mount "
+			     "that by its relative path here too",
+			     source, import->source);
+	}
+}
+
 static void translate_absolute(struct service *service, struct value *mount, const char *access)
 {
 	struct translator *translator = service->translator;
@@ -408,6 +423,7 @@ static void translate_absolute(struct service *service, struct value *mount, con
 	else if (name[0] == '\0')
 		refuse(translator, mount,
 		       "the host's root cannot be mounted; mount the directories that the service needs");
+	warn_of_imports(translator, mount, source);
 	const char *node = compose_pair_value(&translator->input->placements, service->job->service);
 	if (!common && strcmp(service->type, "system") != 0)
 		compose_words_add(&service->job->paths, translator->arena, source);

@@ -381,6 +381,10 @@ static int swap(struct errand *errand, const Clusterd__Wire__VolumeFiles *body)
 	         renameat2(AT_FDCWD, other, AT_FDCWD, errand->path, RENAME_EXCHANGE) != 0)
 		code = error_set(&errand->error, ERR_IO, "cannot exchange %s and %s: %s", errand->path, other,
 		                 strerror(errno));
+	char *applied = mem_format("%s" IMPORT_APPLIED, errand->path);
+	if (code == 0)
+		unlink(applied); /* it describes the other copy */
+	mem_free(applied);
 	*strrchr(other, '/') = '\0';
 	if (code == 0 && file_sync_directory(other) != 0)
 		log_write(LOG_WARNING, "jobs", "cannot sync %s: %s", other, strerror(errno));

@@ -153,6 +153,27 @@ same "a change below once is not imported" "$(grep -c importing "$work/up")" 0
 echo 2 >blog/code
 up
 same "while the path around it is synced" "$(in_service web 'echo $(cat /blog/code /blog/up/photo /up/photo)')" "2 1 1"
+define "$(service web "$(bind blog /blog)" '"x-clusterd": {"seed": "sync"}')"
+echo 3 >blog/code && mkdir -p blog/lib/.git && touch blog/lib/.git/config
+has "run says that its files are old" "$(compose run web true)" "blog has changed"
+up
+same "once outlasts its mount, and .git stays out" "$(in_service web 'echo $(cat /blog/code /blog/up/photo; ls -A /blog/lib)')" "3 1"
+of a kv delete "$(grep -o 'clusterd/once/[^`]*' "$work/up")"
+up
+same "until its key is deleted" "$(in_service web 'cat /blog/up/photo')" 2
+down
+of a volume delete all-jobs "$(value_of a "SELECT name FROM volume WHERE name GLOB 'mixed_*'")"
+has "revert refuses a deleted volume" "$("$CLUSTERCTL" --timeout 60s compose -p mixed revert 2>&1)" "has been deleted"
+
+name=apart
+mkdir "$srv/lib" && echo 1 >"$srv/lib/f" && ln -s "$srv/lib" lib
+define "$(service migrate "$(bind lib /lib1)" '"command": ["grep", "1", "/lib1/f"]')" "$(service web "$(bind lib /lib1), $(bind "$srv/lib" /lib2)" \
+	'"depends_on": {"migrate": {"condition": "service_completed_successfully"}}')"
+up
+has "an absolute path is not the import" "$(cat "$work/up")" "does not share changes with the volume"
+has "nor is another project's mount" "$(cat "$work/up")" "lib is outside the project"
+echo 2 >lib/f
+refused "a failed migration leaves new files" "web keeps its old version, but already has the new files"
 down
 
 # --- Absolute paths.

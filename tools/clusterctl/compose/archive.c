@@ -62,6 +62,42 @@ bool archive_is_kept(const struct compose_import *import, const char *path)
 	return false;
 }
 
+static bool has_mount_within(const struct compose *compose, const char *path)
+{
+	const struct compose_job *job;
+	for (size_t i = 0; (job = compose_job_at(compose, i)) != NULL; i++) {
+		for (size_t k = 1; k < job->parts.count; k += 2) {
+			if (compose_path_within(job->parts.all[k], path))
+				return true;
+		}
+	}
+	return false;
+}
+
+/* Within a path with `once`, a repository is the application's data. A directory's entries follow it in the pack. */
+static void leave_out_histories(const struct compose *compose, const struct compose_import *import, struct pack *pack)
+{
+	const char *history = NULL;
+	for (size_t i = 1; i < pack->count && strcmp(import->seed, "once") != 0; i++) {
+		struct pack_entry *entry = pack->entries[i];
+		if (entry->kind == PACK_LEFT_OUT)
+			continue;
+		if (history != NULL && compose_path_within(entry->path, history)) {
+			entry->remark = NULL;
+		} else if (strcmp(strrchr(entry->path, '/'), "/.git") == 0 && !archive_is_kept(import, entry->path) &&
+		           !has_mount_within(compose, entry->path)) {
+			history = entry->path;
+			entry->remark =
+				"belongs to Git; if it is data, give its path `seed: once` before the first import";
+		} else {
+			continue;
+		}
+		pack->file_count -= entry->kind != PACK_DIRECTORY;
+		pack->bytes -= entry->kind == PACK_FILE ? (uint64_t)entry->status.st_size : 0;
+		entry->kind = PACK_LEFT_OUT;
+	}
+}
+
 int archive_select(struct compose *compose, const struct compose_import *import, bool is_first, struct pack *pack,
                    char ret_digest[ARCHIVE_DIGEST_SIZE])
 {
@@ -72,6 +108,7 @@ int archive_select(struct compose *compose, const struct compose_import *import,
 	for (size_t i = 0; i < import->kept.count && !is_first; i++)
 		compose_words_add(&omitted, &compose->arena, import->kept.all[i]);
 	int code = compose_select_source(compose, import->source, &omitted, true, pack, error);
+	leave_out_histories(compose, import, pack);
 	for (size_t i = 0; i < compose->project.secret_paths.count; i++)
 		leave_out_secret(pack, compose->project.secret_paths.all[i]);
 	XXH3_state_t *state = XXH3_createState();

@@ -10,6 +10,7 @@
 #include <xxhash.h>
 
 #define IS_BIND_VOLUME "v.job = 'all-jobs' AND instr(v.name, substr(?1 || '_bind', 1, 16)) = 1"
+#define ONCE_KEY "clusterd/once/" /* followed by a volume, and a path in it that has had `seed: once` */
 #define HAS_SETTING(prefix) "EXISTS (SELECT 1 FROM job_setting WHERE setting = '" prefix "' || v.name)"
 
 /* What a volume's node says about it. */
@@ -21,7 +22,8 @@ struct state {
 };
 
 struct plan {
-	const struct compose_import *import;
+	struct compose_import *import;
+	struct compose_words new_keys, old_keys; /* of ONCE_KEY, to put and to delete */
 	const char *node;
 	Clusterd__Wire__VolumeFiles files; /* its `node` is 0 if the volume has no live one */
 	struct pack pack;
@@ -204,6 +206,59 @@ static int check_parts(struct compose *compose, struct plan plan, bool is_left_a
 	return EXIT_DONE;
 }
 
+/* `once` within `sync` is a fact about the data, so it outlasts the service that states it, until the volume is new. */
+static int recall_kept(struct compose *compose, struct plan *plan, bool is_fresh)
+{
+	static const char sql[] = "SELECT key FROM kv WHERE key > ?2 || '/' AND key < ?2 || '0' AND ?1 <> ''";
+	struct arena *arena = &compose->arena;
+	struct compose_import *import = plan->import;
+	const char *prefix = compose_format(arena, ONCE_KEY "%s", import->volume);
+	struct compose_words keys = {0};
+	int code = compose_query(compose, sql, prefix, &keys);
+	for (size_t i = 0; i < import->kept.count; i++) {
+		const char *key = compose_format(arena, "%s%s", prefix, import->kept.all[i] + strlen(import->source));
+		if (!compose_words_have(&keys, key))
+			compose_words_add(&plan->new_keys, arena, key);
+	}
+	for (size_t i = 0; i < keys.count; i++) {
+		const char *path = compose_format(arena, "%s%s", import->source, keys.all[i] + strlen(prefix));
+		if (compose_words_have(&import->kept, path))
+			continue;
+		if (is_fresh) {
+			compose_words_add(&plan->old_keys, arena, keys.all[i]);
+		} else if (strcmp(import->seed, "sync") == 0) {
+			compose_words_add(&import->kept, arena, path);
+			fprintf(stderr,
+			        "%s keeps its earlier `seed: once`; to sync it, run `clusterctl kv delete %s`\n", path,
+			        keys.all[i]);
+		}
+	}
+	return code;
+}
+
+static void warn_of_old_files(struct compose *compose, struct plan *plan, const char *base)
+{
+	char digest[ARCHIVE_DIGEST_SIZE];
+	if (archive_select(compose, plan->import, false, &plan->pack, digest) == EXIT_DONE &&
+	    strncmp(base, digest, strlen(digest)) != 0)
+		fprintf(stderr,
+		        "warning: %s has changed, but `run` uses its volume as it is; `clusterctl compose up` imports "
+		        "the change\n",
+		        plan->import->source);
+}
+
+/* The cluster does not know the sources of other projects, so any path outside this one may be theirs too. */
+static void warn_of_outside(struct compose *compose, const char *source)
+{
+	const struct compose_world *world = &compose->input.world;
+	if (!compose_path_within(world->resolve(&compose->arena, source),
+	                         world->resolve(&compose->arena, compose->input.directory)))
+		fprintf(stderr,
+		        "warning: %s is outside the project, which gets a copy of its own; to share it with another "
+		        "project, use an absolute path or an external volume in both\n",
+		        source);
+}
+
 /* Sets the name in `files.import`. `compose run` only fills a volume that is new. */
 static int plan_import(struct compose *compose, struct plan *plan)
 {
@@ -218,6 +273,10 @@ static int plan_import(struct compose *compose, struct plan *plan)
 	if (state.applied[0] != '\0' || (is_fresh && !state.uploaded))
 		plan->files.import = unconst(state.applied);
 	const char *base = is_fresh ? "" : plan->files.import;
+	if (recall_kept(compose, plan, is_fresh) != EXIT_DONE)
+		return EXIT_FAILED;
+	if (is_fresh)
+		warn_of_outside(compose, import->source);
 	if (stat(import->source, &status) != 0)
 		return EXIT_DONE;
 	bool is_left_alone = strcmp(import->seed, "once") == 0 || compose->input.one_off != NULL;
@@ -227,6 +286,8 @@ static int plan_import(struct compose *compose, struct plan *plan)
 		/* A single file from release 0.4 has had no import, but its mounts must know that it is one. */
 		if (base[0] == '\0' && !S_ISDIR(status.st_mode))
 			plan->files.import = unconst("none" COMPOSE_FILE_IMPORT);
+		if (strcmp(import->seed, "once") != 0)
+			warn_of_old_files(compose, plan, base);
 		return EXIT_DONE;
 	}
 	int code = archive_select(compose, import, is_fresh, &plan->pack, digest);
@@ -258,7 +319,12 @@ static int carry_out(struct compose *compose, const struct compose_words *homes,
 	for (struct plan *plan = plans; plan < plans + count && code == EXIT_DONE; plan++) {
 		compose_words_add(&compose->input.import_names, &compose->arena, plan->files.name);
 		compose_words_add(&compose->input.import_names, &compose->arena, plan->files.import);
-		if (!plan->uploads)
+		for (size_t i = 0; i < plan->new_keys.count && code == EXIT_DONE; i++)
+			code = ask(compose->context, REQUEST(put, Put, .key = unconst(plan->new_keys.all[i])), NULL);
+		for (size_t i = 0; i < plan->old_keys.count && code == EXIT_DONE; i++)
+			code = ask(compose->context,
+			           REQUEST(delete_key, DeleteKey, .key = unconst(plan->old_keys.all[i])), NULL);
+		if (!plan->uploads || code != EXIT_DONE)
 			continue;
 		pack_print_remarks(&plan->pack);
 		fprintf(stderr, "importing %s to %s: %zu file%s, %llu KiB\n", plan->import->source, plan->node,
@@ -279,7 +345,7 @@ static int import_all(struct compose *compose, const struct compose_words *homes
 	int code = EXIT_DONE;
 	if (!context->timeout_given)
 		client_set_timeout(context->client, MSEC_NEVER); /* a node takes long to read many files */
-	for (const struct compose_import *import = compose->project.imports; import != NULL && code == EXIT_DONE;
+	for (struct compose_import *import = compose->project.imports; import != NULL && code == EXIT_DONE;
 	     import = import->next) {
 		if (!is_mounted(compose, import->volume))
 			continue;
@@ -331,7 +397,24 @@ static void report_old_volume(struct compose *compose, const char *service, cons
 	reply_finish(&reply);
 }
 
-int compose_report_storage(struct compose *compose)
+/* A volume has one content for all versions, so the task that has failed has already brought the new files. */
+static void report_old_versions(struct compose *compose, const struct compose_import *import, const char *applied)
+{
+	static const char sql[] =
+		"SELECT DISTINCT s.value, i.value FROM " PROJECT_JOBS " JOIN job_setting AS i ON i.name = j.name"
+		" AND i.version = j.version AND i.setting = 'import.' || ?2 WHERE j.finished_ms IS NULL";
+	struct compose_words cells = {0};
+	compose_query(compose, sql, import->volume, &cells);
+	for (size_t i = 0; i < cells.count; i += 2) {
+		if (strcmp(cells.all[i + 1], applied) != 0)
+			fprintf(stderr,
+			        "warning: %s keeps its old version, but already has the new files of %s; to undo that, "
+			        "restore the old files there and run `up`\n",
+			        cells.all[i], import->source);
+	}
+}
+
+int compose_report_storage(struct compose *compose, bool has_failed)
 {
 	struct compose_words seen = {0};
 	const struct compose_job *job;
@@ -344,7 +427,7 @@ int compose_report_storage(struct compose *compose)
 		}
 	}
 	/* A task may have changed a volume between the check and its restart. */
-	for (const struct compose_import *import = compose->project.imports; import != NULL; import = import->next) {
+	for (struct compose_import *import = compose->project.imports; import != NULL; import = import->next) {
 		struct plan plan = {.import = import};
 		struct state state = {.applied = ""};
 		const char *name = compose_pair_value(&compose->input.import_names, import->volume);
@@ -354,6 +437,8 @@ int compose_report_storage(struct compose *compose)
 		if (name != NULL && ask_state(compose, &plan, false, &state) == 0 && state.applied[0] != '\0' &&
 		    strcmp(state.applied, name) != 0 && !state.uploaded)
 			code = refuse_merge(compose, &plan, "the services run with the volume as it was");
+		else if (has_failed && state.applied[0] != '\0')
+			report_old_versions(compose, import, state.applied);
 	}
 	return code;
 }

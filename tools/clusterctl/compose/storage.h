@@ -25,8 +25,9 @@ int compose_learn_storage(struct compose *compose);
 /* Checks the storage of the selected services, uploads what their volumes need, and translates again. An upload has no
  * effect until the new text of a job names it. */
 int compose_prepare_storage(struct compose *compose);
-/* After the services have started: reports the volumes that have kept a content other than their source's. */
-int compose_report_storage(struct compose *compose);
+/* After the services have started: reports the volumes that have kept a content other than their source's, and if
+ * the start has failed, the old versions that have new files. */
+int compose_report_storage(struct compose *compose, bool has_failed);
 /* The job at this position, where the one-off job follows the services; NULL after the last. */
 const struct compose_job *compose_job_at(const struct compose *compose, size_t index);
 bool compose_will_run(const struct compose *compose, const struct compose_job *job);

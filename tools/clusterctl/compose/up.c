@@ -283,7 +283,7 @@ int compose_apply(struct compose *compose, bool waits)
 		code = compose_show(compose, buffer_slice(&json), waits);
 		report_taken_routes(compose);
 		delete_old_variables(compose);
-		if (waits && compose_report_storage(compose) != EXIT_DONE)
+		if (waits && compose_report_storage(compose, code != EXIT_DONE) != EXIT_DONE)
 			code = EXIT_FAILED;
 	}
 	buffer_finish(&json);

@@ -2,6 +2,7 @@
 #include "coordinator/state/projects/internal.h"
 
 #include "catalog/tables/jobs/builds.h"
+#include "catalog/tables/jobs/job_volumes.h"
 #include "coordinator/state/jobs/task_ends.h"
 
 int project_cancel_step(struct machine *machine, const struct definition *definition)
@@ -32,6 +33,24 @@ bool job_update_has_failed(const struct job *job)
 	return rollout->state == ROLLOUT_FAILED && rollout->kind == ROLLOUT_KIND_UPDATE && rollout->previous != NULL;
 }
 
+/* An import goes with its volume, and a task that names it would wait for ever. */
+static int check_imports(const struct machine *machine, const struct definition *definition, struct error *refusal)
+{
+	struct buffer node = BUFFER_EMPTY;
+	int code = 0;
+	for (uint32_t i = 0; i < definition->job->volume_count && code == 0; i++) {
+		const struct catalog_volume volume = {SLICE(SHARED_VOLUME_JOB), definition->job->volumes[i].name, 0};
+		if (definition->job->volumes[i].import.size != 0)
+			code = catalog_volume_read(machine->catalog, &volume, &node, &(bool){false});
+		if (code == ERR_NOT_FOUND)
+			error_set(refusal, ERR_CONFLICT,
+			          "the volume %.*s of job %.*s has been deleted; run `up` to import its source again",
+			          SLICE_ARGS(definition->job->volumes[i].name), SLICE_ARGS(definition->name));
+	}
+	buffer_finish(&node);
+	return code == ERR_NOT_FOUND ? 0 : code;
+}
+
 int project_check_version(const struct machine *machine, const struct definition *definition, struct error *refusal)
 {
 	int released = catalog_version_is_released(machine->catalog, definition->name, definition->version);
@@ -41,7 +60,7 @@ int project_check_version(const struct machine *machine, const struct definition
 		          definition->version, SLICE_ARGS(definition->name));
 	else if (released == 0)
 		job_check_run(machine, definition, refusal);
-	return released < 0 ? released : 0;
+	return released < 0 ? released : refusal->code == 0 ? check_imports(machine, definition, refusal) : 0;
 }
 
 int project_stop_jobs(struct machine *machine, const struct project *project, struct slice job_name)
