@@ -71,6 +71,22 @@ static bool add_secrets(const struct request *request, struct arena *arena, stru
 	return valid;
 }
 
+/* A check of secrets alone says for each, in order, whether storing it would change it. */
+static void compare_secrets(const struct request *request, struct arena *arena, struct project_change *change)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer json = {.out = &text};
+	if (!add_secrets(request, arena, change))
+		return;
+	json_begin_object(&json, NULL);
+	json_begin_array(&json, "secrets");
+	for (size_t i = 0; i < change->item_count; i++)
+		json_write_string(&json, NULL, change->items[i].equal.size != 0 ? "unchanged" : "changed");
+	json_end_array(&json);
+	json_end_object(&json);
+	respond_text(request, keep(arena, &text));
+}
+
 void request_project(const struct request *request)
 {
 	bool applies = request->message->body_case == BODY(APPLY_PROJECT);
@@ -107,6 +123,8 @@ void request_project(const struct request *request)
 		.kind = COMMAND_PROJECT, .registering = {.project = &change}, .audit.object = change.name};
 	if (!applies)
 		request_propose(request, &command);
+	else if (request->message->apply_project->check_only && request->message->apply_project->n_files == 0)
+		compare_secrets(request, &arena, &change);
 	else if (add_secrets(request, &arena, &change))
 		request_register_as(request, command);
 	arena_finish(&arena);

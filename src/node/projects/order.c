@@ -76,9 +76,57 @@ static enum verdict judge_need(const struct node *node, const struct project_ser
 	return judge_job(node, needed, ready);
 }
 
+/* A service that is removed goes on serving until the batch jobs that it needs have completed, as it would for an update. */
+struct hold {
+	bool is_held;
+	enum verdict verdict; /* of those jobs */
+	struct slice cause;   /* the one with that verdict */
+	bool goes_first;      /* it is such a job, or one of them needs it */
+};
+
+static void mark_needs(const struct node *node, const struct project *project, const struct project_service *service,
+                       bool *marks)
+{
+	if (service == NULL || marks[service - project->services])
+		return;
+	marks[service - project->services] = true;
+	const struct definition *definition = project_step_definition(node->machine, service);
+	for (uint32_t i = 0; definition != NULL && i < definition->job->need_count; i++)
+		mark_needs(node, project, project_service_of(project, definition->job->needs[i]), marks);
+}
+
+/* One for each service. */
+static struct hold *find_holds(const struct node *node, struct project *project)
+{
+	struct hold *holds = arena_alloc(&project->arena, (project->count + 1) * sizeof *holds);
+	bool *first = arena_alloc(&project->arena, project->count + 1);
+	for (size_t i = 0; i < project->count; i++) {
+		const struct project_service *removed = &project->services[i];
+		if (removed->step != STEP_REMOVE || machine_job(node->machine, removed->job) == NULL)
+			continue;
+		bool *needed = arena_alloc(&project->arena, project->count);
+		mark_needs(node, project, removed, needed);
+		for (size_t k = 0; k < project->count; k++) {
+			const struct project_service *batch = &project->services[k];
+			const struct definition *definition = project_step_definition(node->machine, batch);
+			const struct job *job = machine_job(node->machine, batch->job);
+			if (!needed[k] || batch->target == 0 || batch->entry < removed->entry || definition == NULL ||
+			    definition->job->type != JOB_BATCH || (job != NULL && job_kind(job) != JOB_BATCH))
+				continue;
+			enum verdict verdict = judge_need(node, batch, true, true);
+			if (verdict >= holds[i].verdict)
+				holds[i] = (struct hold){true, verdict, batch->name, false};
+			mark_needs(node, project, batch, first);
+		}
+	}
+	for (size_t i = 0; i < project->count; i++)
+		holds[i].goes_first = first[i];
+	return holds;
+}
+
 /* Only a new version is kept from starting by a failure. The services that a command removes end first, because those
  * that replace them may have the same ports and volumes. */
-static enum verdict judge_start(const struct node *node, const struct project *project,
+static enum verdict judge_start(const struct node *node, const struct project *project, const struct hold *holds,
                                 const struct project_service *service, struct slice *ret_failed)
 {
 	const struct definition *definition = project_step_definition(node->machine, service);
@@ -86,9 +134,16 @@ static enum verdict judge_start(const struct node *node, const struct project *p
 	enum verdict verdict = earlier != NULL && earlier->state == JOB_STOPPING ? AWAITS_JOB : READY;
 	for (const struct project_service *other = project->services; other < project->services + project->count;
 	     other++) {
-		if (other->entry == service->entry && other->step == STEP_REMOVE && other->state != STEP_CANCELLED &&
-		    machine_job(node->machine, other->job) != NULL)
+		const struct hold *hold = &holds[other - project->services];
+		bool yields = other->entry == service->entry && other->step == STEP_REMOVE &&
+		              other->state != STEP_CANCELLED && machine_job(node->machine, other->job) != NULL &&
+		              !(hold->is_held && holds[service - project->services].goes_first);
+		if (yields && other->state != STEP_BLOCKED)
 			verdict = AWAITS_JOB;
+		if (yields && other->state == STEP_BLOCKED && earlier == NULL) { /* It may be the replacement. */
+			*ret_failed = hold->is_held ? hold->cause : other->name;
+			return FAILED;
+		}
 		/* Nothing is updated under a migration of an earlier command. */
 		if (other->entry == service->entry && other->step == STEP_RECREATE && other->state == STEP_WAITING &&
 		    project_batch_is_busy(node->machine, other))
@@ -116,13 +171,18 @@ static bool needs(const struct definition *definition, struct slice job_name)
 	return false;
 }
 
-static enum verdict judge_stop(const struct node *node, const struct project *project,
-                               const struct project_service *service)
+static enum verdict judge_stop(const struct node *node, const struct project *project, const struct hold *holds,
+                               const struct project_service *service, struct slice *ret_failed)
 {
+	const struct hold *hold = &holds[service - project->services];
 	enum verdict verdict = READY;
+	*ret_failed = hold->cause;
+	if (hold->verdict != READY)
+		return hold->verdict;
 	for (const struct project_service *other = project->services; other < project->services + project->count;
 	     other++) {
 		if (other->entry < service->entry || !project_step_stops(other) ||
+		    (holds[other - project->services].verdict != READY && !hold->is_held) ||
 		    !needs(project_step_definition(node->machine, other), service->job_name))
 			continue;
 		if (other->state == STEP_WAITING)
@@ -152,18 +212,20 @@ static void advance(struct node *node, struct project *project)
 	const struct project_service *first = NULL;
 	bool awaits_one_off = is_stopping_one_off(node, project->name);
 	bool awaits_job = false;
+	const struct hold *holds = find_holds(node, project);
 	for (const struct project_service *service = project->services; service < project->services + project->count;
 	     service++) {
 		struct slice failed = SLICE("");
 		if (service->state != STEP_WAITING)
 			continue;
-		enum verdict verdict = !project_step_stops(service) ? judge_start(node, project, service, &failed)
-		                       : awaits_one_off             ? AWAITS_JOB
-		                                                    : judge_stop(node, project, service);
+		enum verdict verdict = !project_step_stops(service)
+		                               ? judge_start(node, project, holds, service, &failed)
+		                       : awaits_one_off ? AWAITS_JOB
+		                                        : judge_stop(node, project, holds, service, &failed);
 		first = first != NULL ? first : service;
 		awaits_job = awaits_job || verdict == AWAITS_JOB;
 		if (verdict == FAILED) {
-			char *reason = mem_format("it needs %.*s, which has failed or was stopped", SLICE_ARGS(failed));
+			char *reason = mem_format(PROJECT_NEEDS_FAILED, SLICE_ARGS(failed));
 			items[change.item_count].value = slice_of(arena_string(&project->arena, slice_of(reason)));
 			mem_free(reason);
 		}

@@ -75,7 +75,11 @@ started "the cluster has finished the rollout alone" "db 4 migrate 4 web 4"
 must_up 4
 echo 'third password' >password
 same "run leaves the secret of running services alone" \
-	"$("$CLUSTERCTL" compose --json shop4.json run --no-deps web cat /run/secrets/pw 2>/dev/null </dev/null)" "second password"
+	"$("$CLUSTERCTL" compose --json shop4.json run --no-deps web cat /run/secrets/pw 2>"$work/run" </dev/null)" "second password"
+has "and says so" "$(cat "$work/run")" "the secret shop.pw has changed"
+shop cp web:/run/secrets/pw copied
+same "cp gives the content of a secret" "$(cat copied)" "second password"
+has "or warns" "$(shop cp web:/run/secrets all)" "copied as links"
 must_up 4
 started "a new secret restarts its services in order, and once" "db 4 migrate 4 web 4"
 
@@ -128,6 +132,22 @@ same "run splits its entry point" \
 must_up 6
 started "the earlier file is an update" "migrate 6 web 6"
 same "the variables of kept revisions remain" "$(value_of a "SELECT count(*) AS n FROM secret WHERE name GLOB '*.URL.*'")" 3
+
+# --- A role that is too low, and a renamed service whose migration fails
+of a token create writer --role write >"$work/writer"
+writer() { inside a "$CLUSTERCTL" --address "$(address_of a)" --token-file "$work/writer" compose "$@" 2>&1 </dev/null; }
+before=$(value_of a "SELECT entry FROM project")
+has "down --volumes needs admin" "$(writer -p shop down --volumes)" "Nothing has changed"
+has "so does a run that stores a secret" "$(writer --json shop9.json run web true)" "needs the role admin"
+same "neither has changed the project" "$(value_of a "SELECT entry FROM project")" "$before"
+sed 's/^ "web":/ "app":/' shop6.json >shop10.json
+touch "$gate/broken"
+up 10 --remove-orphans >/dev/null
+until_true "the removal is blocked" eval 'shop ps | grep -q "^web: .*it needs migrate"'
+same "and the old service still runs" "$(shop exec web echo here)" here
+rm "$gate/broken"
+must_up 6 --remove-orphans
+started "the new one has never started" "migrate 6 migrate 6"
 
 # --- Flags, and commands outside the project
 must_up 6 --force-recreate --no-deps web

@@ -1,4 +1,5 @@
 /* Commands to projects, and their steps. The order in which the leader takes steps is in cluster/compose_project. */
+#include "catalog/tables/jobs/projects.h"
 #include "coordinator/state/cluster/secrets.h"
 #include "job_fixture.h"
 
@@ -191,6 +192,49 @@ static void start_reports_a_service_that_has_never_started(void **state)
 	assert_tells(fixture, "SELECT state FROM project_service", "blocked");
 }
 
+static void what_a_run_starts_is_no_revision(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	ups(fixture, WEB("1"));
+	changes(fixture, DB, (struct project_change){.services = NAMES(PROJECT_FOR_RUN)});
+	controls(fixture, PROJECT_RESTART);
+	assert_tells(fixture, "SELECT revision FROM project", "1");
+	ups(fixture, DB WEB("1"));
+	assert_tells(fixture, "SELECT revision FROM project", "2");
+}
+
+static void revert_skips_a_revision_with_the_same_versions(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	const struct project_item secret = {SLICE("other"), SLICE("sealed"), SLICE("")};
+	runs(fixture, WEB("1"));
+	controls(fixture, PROJECT_DOWN);
+	advances(fixture);
+	changes(fixture, NULL, (struct project_change){.items = &secret, .item_count = 1});
+	assert_tells(fixture, "SELECT rolled_out FROM project_revision", "1,1,0");
+	controls(fixture, PROJECT_REVERT);
+	assert_tells(fixture, "SELECT target FROM project_service", "1");
+}
+
+static void a_blocked_update_keeps_a_restart_and_blames_only_a_failure(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	const struct project_item web = {.name = SLICE("shop_web"),
+	                                 .value = SLICE("it needs migrate, which has failed or was stopped")};
+	ups(fixture, WEB("1"));
+	advances(fixture);
+	ups(fixture, WEB("2"));
+	controls(fixture, PROJECT_RESTART);
+	changes(fixture, NULL,
+	        (struct project_change){
+			.action = PROJECT_ADVANCE, .expected = entry_of(fixture), .items = &web, .item_count = 1});
+	assert_tells(fixture, "SELECT kind, version FROM rollout", "restart|1");
+	assert_tells(fixture, "SELECT service FROM project_service WHERE reason LIKE '%has failed%'", "web");
+	ups(fixture, MIGRATE);
+	advances(fixture);
+	assert_tells(fixture, "SELECT service FROM project_service WHERE reason LIKE '%started again%'", "web");
+}
+
 static void ten_revisions_are_kept(void **state)
 {
 	struct machine_fixture *fixture = *state;
@@ -239,6 +283,9 @@ int main(void)
 		MACHINE_TEST(a_variable_of_an_earlier_release_is_not_replaced_under_its_version),
 		MACHINE_TEST(start_takes_dependencies_along_and_down_does_not),
 		MACHINE_TEST(start_reports_a_service_that_has_never_started),
+		MACHINE_TEST(what_a_run_starts_is_no_revision),
+		MACHINE_TEST(revert_skips_a_revision_with_the_same_versions),
+		MACHINE_TEST(a_blocked_update_keeps_a_restart_and_blames_only_a_failure),
 		MACHINE_TEST(ten_revisions_are_kept),
 		MACHINE_TEST(jobs_of_an_earlier_release_are_adopted),
 	};

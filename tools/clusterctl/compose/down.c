@@ -27,8 +27,18 @@ static int find_own_volumes(struct compose *compose)
 	return code == EXIT_DONE && compose->project.volumes.count == 0 ? compose_load(compose) : code;
 }
 
+/* The cluster checks the role before it looks at the request, which names no volume. */
+static int check_role(struct compose *compose)
+{
+	if (try_ask(compose->context, REQUEST(begin_volume, VolumeFiles, NO_FIELDS), NULL) != ERR_DENIED)
+		return EXIT_DONE;
+	int code = report(compose->context);
+	fprintf(stderr, "Nothing has changed. Use a token with the role admin, or leave out --volumes.\n");
+	return code;
+}
+
 /* Compose never deletes the source of a bind mount, so the volumes that stand for those are kept. */
-static int delete_volumes(struct compose *compose)
+static int delete_volumes(struct compose *compose, bool only_checks)
 {
 	static const char sql[] =
 		"SELECT job, name, task FROM volume WHERE job IN"
@@ -40,9 +50,13 @@ static int delete_volumes(struct compose *compose)
 	struct compose_words cells;
 	int code = compose_query(compose, sql, NULL, &cells);
 	for (size_t i = 0; i < cells.count; i += 3) {
-		if (strcmp(cells.all[i], "all-jobs") == 0 &&
-		    !compose_words_have(&compose->project.volumes, cells.all[i + 1])) {
-			fprintf(stderr, "volume %s %s: kept\n", cells.all[i], cells.all[i + 1]);
+		bool keeps = strcmp(cells.all[i], "all-jobs") == 0 &&
+		             !compose_words_have(&compose->project.volumes, cells.all[i + 1]);
+		if (only_checks && !keeps)
+			return check_role(compose);
+		if (keeps) {
+			if (!only_checks)
+				fprintf(stderr, "volume %s %s: kept\n", cells.all[i], cells.all[i + 1]);
 			continue;
 		}
 		int result = compose_run_command(compose, "volume delete", (struct compose_words){cells.all + i, 2, 0},
@@ -68,11 +82,13 @@ static int down(struct compose *compose)
 	                                                                            : compose_find_name(compose);
 	if (code == EXIT_DONE && deletes && compose->project.name == NULL)
 		code = find_own_volumes(compose);
+	if (code == EXIT_DONE && deletes && (code = compose_read_revision(compose)) == EXIT_DONE)
+		code = delete_volumes(compose, true);
 	if (code == EXIT_DONE)
 		code = compose_change(compose, PROJECT_DOWN, services, 0);
 	if (code == EXIT_DONE)
 		code = await_one_offs(compose);
-	return code == EXIT_DONE && deletes ? delete_volumes(compose) : code;
+	return code == EXIT_DONE && deletes ? delete_volumes(compose, false) : code;
 }
 
 int run_compose_down(struct context *context, const struct arguments *arguments)

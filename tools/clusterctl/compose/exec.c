@@ -83,6 +83,8 @@ int run_compose_exec(struct context *context, const struct arguments *arguments)
 
 /* ---- cp ---- */
 
+#define TEMPLATES "/.clusterd-templates" /* where the links of secrets lead; see process/isolation/isolation.h */
+
 struct place {
 	const char *directory;
 	const char *name; /* in it; ".": its content */
@@ -211,12 +213,22 @@ static int download(struct compose *compose, const char *const *task, const char
 	struct place target;
 	struct stat status;
 	bool keeps = flag_value(compose->arguments, "--archive") != NULL;
-	const char *const *remote = PROGRAM_ARGV("tar", "-cf", "-", "-C", source.directory, "--", source.name);
+	bool is_secret; /* Its file is a link only so that it can be replaced. */
+	int code = test_path(compose, task,
+	                     "for file in " TEMPLATES "/*; do [ \"$0\" -ef \"$file\" ] && exit; done;"
+	                     " find \"$0\" -xdev -type l -exec ls -l {} + 2>/dev/null | grep -q '> " TEMPLATES
+	                     "/' 2>/dev/null && echo \"warning: the secrets in $0 are copied as links; copy each by its"
+	                     " own path\"; false",
+	                     from, &is_secret);
+	if (code != EXIT_DONE)
+		return code;
+	const char *const *remote = PROGRAM_ARGV("tar", is_secret ? "-chf" : "-cf", "-", "-C", source.directory, "--",
+	                                         source.name);
 	if (strcmp(to, "-") == 0)
 		return run_as_root(compose, task,
 		                   (struct exec_call){.argv = remote, .input = -1, .output = STDOUT_FILENO});
 	bool is_tree;
-	int code = test_path(compose, task, "[ -d \"$0\" ] && [ ! -L \"$0\" ]", from, &is_tree);
+	code = test_path(compose, task, "[ -d \"$0\" ] && [ ! -L \"$0\" ]", from, &is_tree);
 	if (code == EXIT_DONE)
 		code = find_destination(compose, source, to, stat(to, &status) == 0 && S_ISDIR(status.st_mode),
 		                        &target);

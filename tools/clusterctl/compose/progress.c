@@ -143,6 +143,8 @@ static enum verdict judge_step(const char *const *row, struct watched *watched, 
 	               is(row, STATE, "stopped");
 	if (stops != watched->stops || (is(row, STEP_STATE, "cancelled") && !stops))
 		return say(out, FAILED, "another command has changed it meanwhile", "");
+	if (stops && is(row, STEP_STATE, "blocked"))
+		return say(out, FAILED, "not stopped", row[STEP_REASON]);
 	if (stops)
 		return say(out, is_over ? READY : WAITING, is(row, STEP_STATE, "waiting") && !is_over ? "" : "stopping",
 		           "");

@@ -60,8 +60,6 @@ static int send_text(struct compose *compose, struct slice text, struct project_
 	client_set_timeout(context->client, context->timeout);
 	if (code == ERR_CONFLICT && files.change != NULL && drops_adopted(compose))
 		return SEND_AGAIN;
-	if (code == ERR_DENIED && files.secret_count > 0)
-		return report_secrets_denied(context);
 	return code == 0 ? EXIT_DONE : report(context);
 }
 
@@ -99,15 +97,14 @@ static int is_in_use(struct compose *compose, const char *secret, bool *ret_in_u
 	return code;
 }
 
-static int find_secrets(struct compose *compose, struct slice text, struct project_files *files)
+static int find_secrets(struct compose *compose, struct slice text, bool spares_used, struct project_files *files)
 {
 	const struct compose_project *project = &compose->project;
 	files->secrets = arena_alloc(&compose->arena, (project->secret_count + 1) * sizeof *files->secrets);
 	for (const struct compose_secret *from = project->secrets; from < project->secrets + project->secret_count;
 	     from++) {
 		bool skips = !is_named(compose, text, from->name);
-		int code = !skips && compose->input.one_off != NULL ? is_in_use(compose, from->name, &skips)
-		                                                    : EXIT_DONE;
+		int code = !skips && spares_used ? is_in_use(compose, from->name, &skips) : EXIT_DONE;
 		if (code != EXIT_DONE)
 			return code;
 		if (skips)
@@ -123,10 +120,50 @@ static int find_secrets(struct compose *compose, struct slice text, struct proje
 	return EXIT_USAGE;
 }
 
+/* Before anything changes: refuses a role that cannot store the secrets, and warns of the values that `run` leaves. */
+static int check_secrets(struct compose *compose)
+{
+	struct context *context = compose->context;
+	struct project_files files = {0};
+	struct buffer text = BUFFER_EMPTY;
+	struct reply reply;
+	bool is_run = compose->input.one_off != NULL;
+	compose_print(compose, &text);
+	buffer_append_string(&text, is_run ? compose->project.one_off.text : "");
+	int code = find_secrets(compose, buffer_slice(&text), false, &files);
+	buffer_finish(&text);
+	if (code != EXIT_DONE || files.secret_count == 0)
+		return code;
+	Clusterd__Wire__ProjectChange change = CLUSTERD__WIRE__PROJECT_CHANGE__INIT;
+	change.name = unconst(compose->name);
+	int result = try_ask(context,
+	                     REQUEST(apply_project, Register, .project = &change, .check_only = true,
+	                             .secrets = files.secrets, .n_secrets = files.secret_count),
+	                     &reply);
+	if (result != 0 && result != ERR_DENIED)
+		return report(context);
+	for (size_t i = 0; i < files.secret_count && code == EXIT_DONE; i++) {
+		bool stays = false;
+		if (result == 0 && !json_is(json_at(json_get(reply.payload, "secrets"), i), "changed"))
+			continue;
+		code = is_run ? is_in_use(compose, files.secrets[i]->name, &stays) : EXIT_DONE;
+		if (stays)
+			fprintf(stderr,
+			        "warning: the secret %s %s, but `run` keeps the value that running services have; "
+			        "`compose up` stores a new one\n",
+			        files.secrets[i]->name, result == 0 ? "has changed" : "may have changed");
+		else if (code == EXIT_DONE && result != 0)
+			code = report_secrets_denied(context);
+	}
+	if (result == 0)
+		reply_finish(&reply);
+	return code;
+}
+
 int compose_put_secrets(struct compose *compose, struct slice text)
 {
 	struct project_files files = {0};
-	int code = find_secrets(compose, text, &files);
+	int code = find_secrets(compose, text, true, &files);
 	for (size_t i = 0; i < files.secret_count && code == EXIT_DONE; i++) {
 		struct slice value = {(const char *)files.secrets[i]->value.data, files.secrets[i]->value.len};
 		if (client_ask(compose->context->client,
@@ -232,6 +269,8 @@ static int send_project(struct compose *compose, struct buffer *ret_json)
 	int code = is_up ? find_removals(compose, &removed) : compose_read_revision(compose);
 	if (code == EXIT_DONE && !is_up)
 		code = leave_running(compose, &running);
+	if (!is_up)
+		compose_words_add(&running, &compose->arena, PROJECT_FOR_RUN);
 	compose_print(compose, &text);
 	change.name = unconst(compose->name);
 	change.conditional = is_up;
@@ -242,7 +281,7 @@ static int send_project(struct compose *compose, struct buffer *ret_json)
 	if (is_up)
 		change.recreate = compose_names(find_recreated(compose), &change.n_recreate);
 	if (code == EXIT_DONE)
-		code = find_secrets(compose, buffer_slice(&text), &files);
+		code = find_secrets(compose, buffer_slice(&text), !is_up, &files);
 	if (code == EXIT_DONE)
 		code = text.size > 0 ? send_text(compose, buffer_slice(&text), files, REGISTRATION_RUN, ret_json)
 		                     : compose_send(compose, &change, ret_json);
@@ -271,7 +310,9 @@ static void delete_old_variables(struct compose *compose)
 int compose_apply(struct compose *compose, bool waits)
 {
 	struct buffer json = BUFFER_EMPTY;
-	int code = compose_prepare_storage(compose);
+	int code = check_secrets(compose);
+	if (code == EXIT_DONE)
+		code = compose_prepare_storage(compose);
 	if (code != EXIT_DONE || compose->selected.count == 0)
 		return code;
 	while ((code = send_project(compose, &json)) == SEND_AGAIN &&
@@ -328,7 +369,8 @@ static void tell_what_is_missing(const struct compose *compose, bool online, boo
 		fprintf(stderr, "warning: no cluster was asked about the images, so the text lacks their own volumes "
 		                "and health checks\n");
 	if (!staged && strstr(text, COMPOSE_GENERATED "/") != NULL)
-		fprintf(stderr, "warning: the text names files in " COMPOSE_GENERATED "/, which only --dir creates\n");
+		fprintf(stderr, "warning: the text names files in " COMPOSE_GENERATED "/, which only --dir creates; "
+		                "over HTTP, send them as the attachments of a bundle\n");
 	for (size_t i = 0; i < project->secret_count; i++)
 		fprintf(stderr, "warning: the jobs need the secret %s, which only `compose up` stores\n",
 		        project->secrets[i].name);

@@ -8,6 +8,9 @@
 #include <stdint.h>
 
 #define PROJECT_REVISIONS_KEPT 10
+/* Among the `services` of an `up`: it only starts what a one-off task needs, and so is no revision. */
+#define PROJECT_FOR_RUN "(run)"
+#define PROJECT_NEEDS_FAILED "it needs %.*s, which has failed or was stopped" /* the reason of a blocked step */
 
 /* clang-format off */
 #define PROJECT_STATEMENTS(X) \

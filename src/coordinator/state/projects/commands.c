@@ -31,6 +31,11 @@ static bool is_listed(struct project_names names, struct slice name)
 	return false;
 }
 
+static bool is_for_run(const struct plan *plan)
+{
+	return plan->change->action == PROJECT_UP && is_listed(plan->change->services, SLICE(PROJECT_FOR_RUN));
+}
+
 static bool has_step(const struct plan *plan, const struct project_service *service)
 {
 	return service->entry == plan->machine->applied_index;
@@ -151,7 +156,7 @@ static int is_batch_current(const struct plan *plan, const struct project_servic
 static int plan_versions(struct plan *plan, const struct registered *versions, size_t count)
 {
 	bool changes = plan->secrets_change;
-	bool has_service = plan->change->services.count > 0;
+	bool has_service = plan->change->services.count > (is_for_run(plan) ? 1U : 0U);
 	for (size_t i = 0; i < count; i++) {
 		const struct definition *definition = versions[i].definition;
 		struct project_service *service = project_service_add(plan->project, definition);
@@ -323,12 +328,29 @@ static int up(struct plan *plan, struct buffer *diagnostics)
 	return code != 0 ? code : put_secrets(plan);
 }
 
+/* The last revision that was rolled out and has other versions than the project has now; 0: there is none. */
+static int find_way_back(const struct plan *plan, uint64_t *ret_revision)
+{
+	struct catalog *catalog = plan->machine->catalog;
+	struct slice present = project_print_targets(plan->project);
+	struct slice services = present;
+	struct project later = {.name = plan->project->name, .revision = plan->project->revision + 1};
+	int code = 0;
+	while (code == 0 && later.revision != 0 && slice_equal(services, present)) {
+		code = catalog_project_last_rolled_out(catalog, &later, &later.revision);
+		if (code == 0)
+			code = catalog_project_revision_read(catalog, plan->project, later.revision, &services);
+	}
+	*ret_revision = later.revision;
+	return code;
+}
+
 /* `adopted` stands for the first revision, if that is not stored yet. */
 static int revert(struct plan *plan, struct slice adopted)
 {
 	struct project *project = plan->project;
 	uint64_t revision = plan->change->revert_to;
-	int code = revision == 0 ? catalog_project_last_rolled_out(plan->machine->catalog, project, &revision) : 0;
+	int code = revision == 0 ? find_way_back(plan, &revision) : 0;
 	struct slice services = revision == 1 ? adopted : (struct slice){0};
 	if (code == 0 && services.data == NULL)
 		code = catalog_project_revision_read(plan->machine->catalog, project, revision, &services);
@@ -336,7 +358,8 @@ static int revert(struct plan *plan, struct slice adopted)
 		error_set(&plan->refusal, revision == 0 ? ERR_CONFLICT : ERR_NOT_FOUND,
 		          "the project %.*s is at revision %" PRIu64 ", and has no %s; the last %d are kept",
 		          SLICE_ARGS(project->name), project->revision,
-		          plan->change->revert_to != 0 ? "such revision" : "earlier revision that was rolled out",
+		          plan->change->revert_to != 0 ? "such revision"
+		                                       : "earlier revision that was rolled out with other versions",
 		          PROJECT_REVISIONS_KEPT);
 	if (code != 0 || services.data == NULL)
 		return code;
@@ -375,6 +398,7 @@ static void plan_start(struct plan *plan, struct project_service *service, bool 
 	                                                      : NULL;
 	if (service->state == STEP_WAITING && project_step_updates(service)) {
 		service->step = restarts && runs ? STEP_RECREATE : service->step;
+		service->reason = restarts && runs ? SLICE(RESTART_IF_BLOCKED) : service->reason;
 		respond(plan, service, runs ? "updated" : "started");
 	} else if (runs && !restarts && job_has_ended_tasks(plan->machine, named)) {
 		set_step(plan, service, STEP_START);
@@ -460,7 +484,7 @@ static int control(struct plan *plan)
 
 /* --- the command --- */
 
-static int save(struct plan *plan, struct slice adopted, struct slice before)
+static int save(struct plan *plan, struct slice adopted, struct slice before, struct slice newest)
 {
 	static const char *const actions[PROJECT_ACTION_END] = {
 		[PROJECT_UP] = "up", [PROJECT_DOWN] = "down", [PROJECT_REVERT] = "revert"};
@@ -470,7 +494,9 @@ static int save(struct plan *plan, struct slice adopted, struct slice before)
 	int code = adopted.data != NULL
 	                   ? catalog_project_revision_put(machine->catalog, project, "adopt", machine->now, adopted)
 	                   : 0;
-	if (code == 0 && (plan->secrets_change || !slice_equal(before, after))) {
+	bool is_release = actions[plan->change->action] != NULL && (!is_for_run(plan) || project->revision == 0);
+	if (code == 0 && is_release &&
+	    (plan->secrets_change || !slice_equal(before, after) || !slice_equal(newest, after))) {
 		project->revision++;
 		code = catalog_project_revision_put(machine->catalog, project, actions[plan->change->action],
 		                                    machine->now, after);
@@ -494,7 +520,11 @@ static int change_project(struct plan *plan, struct buffer *diagnostics)
 	struct slice before = project_print_targets(project);
 	struct slice adopted = project->revision == 0 && !slice_is(before, "[]") ? before : (struct slice){0};
 	project->revision += adopted.data != NULL;
-	int is_rolled_out = code != 0 ? code : project_is_rolled_out(plan->machine, project);
+	struct slice newest = before; /* They differ once `run` has changed a version. */
+	if (code == 0 && project->revision > 0 && adopted.data == NULL)
+		code = catalog_project_revision_read(plan->machine->catalog, project, project->revision, &newest);
+	int is_rolled_out = code != 0 || !slice_equal(newest, before) ? code
+	                                                              : project_is_rolled_out(plan->machine, project);
 	if (is_rolled_out < 0)
 		return is_rolled_out;
 	if (change->action == PROJECT_UP)
@@ -508,7 +538,7 @@ static int change_project(struct plan *plan, struct buffer *diagnostics)
 	if (code != 0 || plan->refusal.code != 0)
 		return code;
 	code = is_rolled_out ? catalog_project_mark_rolled_out(plan->machine->catalog, project) : 0;
-	return code != 0 ? code : save(plan, adopted, before);
+	return code != 0 ? code : save(plan, adopted, before, newest);
 }
 
 int apply_project(struct machine *machine, const struct command *command, struct answer *ret_answer)

@@ -9,6 +9,9 @@
 	for (struct project_service *service = (project)->services, *end_ = service + (project)->count; \
 	     service < end_; service++)
 
+/* The `reason` of a waiting update which also stands for a later `restart`. */
+#define RESTART_IF_BLOCKED "it is restarted even if its update is blocked"
+
 /* revisions.c */
 /* Finds the service of this job, or adds it, which moves the others. */
 struct project_service *project_service_add(struct project *project, const struct definition *definition);

@@ -1,6 +1,7 @@
 /* Carries out the steps whose turn it is, with the same functions as `job run`, `job restart`, `job scale` and `job stop`. */
 #include "coordinator/state/projects/internal.h"
 
+#include "base/memory.h"
 #include "catalog/tables/jobs/builds.h"
 #include "catalog/tables/jobs/job_volumes.h"
 #include "coordinator/state/jobs/task_ends.h"
@@ -169,6 +170,21 @@ static int take_step(struct machine *machine, struct project *project, struct pr
 	return code != 0 || refusal.code != 0 ? code : run(machine, project, service, definition);
 }
 
+/* The services that `needed` has blocked stay as they are, but it is no longer to blame. */
+static int excuse(struct machine *machine, struct project *project, const struct project_service *needed)
+{
+	char *blame = mem_format(PROJECT_NEEDS_FAILED, SLICE_ARGS(needed->name));
+	int code = 0;
+	EACH_SERVICE (service, project) {
+		if (code != 0 || !slice_is(service->reason, blame))
+			continue;
+		service->reason = SLICE("a dependency held it back, and has been started again since; use `up`");
+		code = catalog_project_service_put(machine->catalog, project->name, service);
+	}
+	mem_free(blame);
+	return code;
+}
+
 int project_advance(struct machine *machine, struct project *project, const struct project_change *change)
 {
 	int code = 0;
@@ -179,10 +195,15 @@ int project_advance(struct machine *machine, struct project *project, const stru
 		struct project_service *service = project_service_of(project, item->name);
 		if (service == NULL || service->state != STEP_WAITING)
 			continue;
+		uint64_t earlier = service->job;
+		bool restarts = item->value.size != 0 && slice_is(service->reason, RESTART_IF_BLOCKED);
 		if (item->value.size != 0)
 			block(project, service, item->value);
-		else
+		service->step = restarts ? STEP_RESTART : service->step;
+		if (item->value.size == 0 || restarts)
 			code = take_step(machine, project, service);
+		if (code == 0 && service->job != earlier)
+			code = excuse(machine, project, service);
 		if (code == 0)
 			code = catalog_project_service_put(machine->catalog, project->name, service);
 	}
