@@ -81,13 +81,19 @@ int volume_archive_export(const char *path, bool live, struct volume_archive **r
 {
 	/* tar cannot restore these two times, and they would make each export of the same files differ. */
 	static const char headers[] = "--pax-option=exthdr.name=%d/PaxHeaders/%f,delete=atime,delete=ctime";
-	const char *const argv[] = {"tar",      "--create",
-	                            "--file=-", "--numeric-owner",
-	                            "--sparse", "--format=posix",
-	                            headers,    ATTRIBUTES,
-	                            "-C",       path,
-	                            ".",        NULL};
-	return start((struct volume_archive){.path = mem_string(path), .live = live}, argv, ret_archive, error);
+	struct stat status;
+	bool is_file = stat(path, &status) == 0 && S_ISREG(status.st_mode); /* a host path may be one */
+	const char *slash = strrchr(path, '/');
+	char *directory = is_file ? mem_format("%.*s/", (int)(slash - path), path) : mem_string(path);
+	char *name = mem_format(".%s", is_file ? slash : "");
+	const char *follow = is_file ? "--dereference" : NULL;
+	const char *const argv[] = {"tar",   "--create", "--file=-", "--numeric-owner", "--sparse", "--format=posix",
+	                            headers, ATTRIBUTES, "-C",       directory,         name,       follow,
+	                            NULL};
+	int code = start((struct volume_archive){.path = mem_string(path), .live = live}, argv, ret_archive, error);
+	mem_free(name);
+	mem_free(directory);
+	return code;
 }
 
 int volume_archive_import(const char *path, const char *staging, struct volume_archive **ret_archive,

@@ -448,8 +448,13 @@ static int prepare_host_path(struct errand *errand, const Clusterd__Wire__Volume
 	if (body->action == ACTION(EXPORT) && service->strict)
 		return error_set(error, ERR_DENIED,
 		                 "its node has the option sandbox-strict; save it with a command, or `skip` it");
-	if (!volume_exists(body->name))
-		return error_set(error, ERR_NOT_FOUND, "its node has no such directory");
+	struct stat status;
+	if (stat(body->name, &status) != 0)
+		return error_set(error, ERR_NOT_FOUND, "its node has no such directory or file");
+	if (!S_ISDIR(status.st_mode) && (!S_ISREG(status.st_mode) || body->action != ACTION(EXPORT)))
+		return error_set(
+			error, ERR_INVALID,
+			"it is not a directory; give a regular file `stop` or `live`, and anything else `skip`");
 	errand->action = body->action;
 	errand->live = true;
 	errand->transfer = service->next_id++;

@@ -1,6 +1,6 @@
 /* Checks the setting `backup`, which says how each volume of a job is saved. Only `clusterctl backup` acts on it, so it
  * is kept as the JSON text that the table job_setting shows: {"VOLUME": {"method": …, "exec": […], "file": …}}.
- * A key that starts with a slash is the `host` path of a mount. */
+ * A key that starts with a slash is the `host` path of a mount, or a `writable` path. */
 #include "base/json_writer.h"
 #include "workflow/check/check_settings.h"
 
@@ -49,18 +49,31 @@ static void take_command(const struct setting_context *context, const struct syn
 		setting_refuse(context, &volume->key, volume->value, "a command, as in {exec: [\"./dump\"]}");
 }
 
+static bool mounts_only_a_part(const struct job_settings *job, struct slice name)
+{
+	bool part = false;
+	for (const struct job_volume *volume = job->volumes; volume < job->volumes + job->volume_count; volume++) {
+		if (!slice_equal(volume->name, name))
+			continue;
+		if (volume->subpath.size == 0)
+			return false;
+		part = true;
+	}
+	return part;
+}
+
 static bool is_host_path(const struct setting_context *context, const struct syntax_name *key)
 {
-	const struct container_settings *container = &context->definition->job->isolation.container;
-	for (uint32_t i = 0; i < container->mount_count; i++) {
-		if (container->mounts[i].from == MOUNT_FROM_HOST &&
-		    slice_equal(container->mounts[i].source, key->text)) {
-			check_needs_version(context->checker, FEATURE_VOLUME_IMPORTS, key->span,
-			                    "a host path in `backup`");
-			return true;
-		}
-	}
-	return false;
+	const struct isolation_settings *isolation = &context->definition->job->isolation;
+	const struct container_mount *mounts = isolation->container.mounts;
+	bool found = false;
+	for (uint32_t i = 0; i < isolation->container.mount_count; i++)
+		found = found || (mounts[i].from == MOUNT_FROM_HOST && slice_equal(mounts[i].source, key->text));
+	for (uint32_t i = 0; i < isolation->writable_count; i++)
+		found = found || slice_equal(isolation->writable[i], key->text);
+	if (found)
+		check_needs_version(context->checker, FEATURE_VOLUME_IMPORTS, key->span, "a host path in `backup`");
+	return found;
 }
 
 static void take_volume(const struct setting_context *context, const struct syntax_entry *entry,
@@ -77,6 +90,10 @@ static void take_volume(const struct setting_context *context, const struct synt
 		diagnostics_error(diagnostics, entry->key.span, "the job has no volume `%.*s`",
 		                  SLICE_ARGS(entry->key.text));
 	} else if (entry->value->kind == SYNTAX_VALUE_OBJECT) {
+		if (mounts_only_a_part(job, entry->key.text))
+			diagnostics_error(diagnostics, entry->key.span,
+			                  "a command's output replaces the whole volume, but the job mounts only a "
+			                  "`path` of it; use `stop` or `live`, or give that part its own volume");
 		take_command(context, entry, json);
 	} else if (setting_choice(context, &entry->key, entry->value, methods, &method)) {
 		if (method == METHOD_STOP && (job->type != JOB_SERVICE || job->retries != JOB_UNLIMITED))

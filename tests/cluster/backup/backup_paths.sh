@@ -12,35 +12,51 @@ for name in sh sleep rm touch echo; do ln -s busybox base/bin/$name; done
 python3 "$here/../images/make_image.py" jobs/image.tar '{"Env": ["PATH=/bin"]}' base || fail "cannot build an image"
 service='type = service image = "oci-archive:image.tar"'
 chmod 711 "$work"
-mkdir -m 777 stopped dumped unnamed skipped viewed
+mkdir -m 777 stopped dumped unnamed skipped viewed a,b a_b written
 export RESTIC_REPOSITORY=$work/repository RESTIC_PASSWORD_FILE=$work/password.txt
 
 start a
 of a status --wait >/dev/null
 of a secret put pw <password.txt >/dev/null
-succeeds "a repository is created" "created" backup configure --repository "$work/repository" --password-secret pw --no-prune
+succeeds "a repository is created" "created" backup configure --repository "$work/repository" --password-secret pw --keep-last 1
+job_file part "job part { type = service exec = [\"true\"] mounts = {\"/m\": {volume: \"m\", shared: true, path: \"p\"}}
+	backup = {m: {exec: [\"dump\"]}} }"
+fails "a command cannot stand for more than its job mounts" "mounts only a" clusterctl --data-dir "$work/a" job run jobs/part.flow
+touch a,b/comma a_b/underscore
+echo saved >single
 # `dirty` exists only while the task runs.
 job_file db "job db { $service backoff = 1ms update = {min_healthy: 0s}
 	mounts = {\"/s\": {host: \"$work/stopped\"}, \"/d\": {host: \"$work/dumped\"}, \"/u\": {host: \"$work/unnamed\"},
 		\"/k\": {host: \"$work/skipped\"}, \"/v\": {host: \"$work/viewed\", read_only: true}}
-	backup = {\"$work/stopped\": stop, \"$work/dumped\": {exec: [\"echo\", \"a dump\"], file: \"dump\"}, \"$work/skipped\": skip}
+	writable = [\"$work/a,b\", \"$work/a_b\", \"$work/written\", \"$work/single\"]
+	backup = {\"$work/a,b\": live, \"$work/a_b\": live, \"$work/single\": stop,
+		\"$work/stopped\": stop, \"$work/dumped\": {exec: [\"echo\", \"a dump\"], file: \"dump\"}, \"$work/skipped\": skip}
 	exec = [\"sh\", \"-c\", \"cd /s; trap 'rm dirty; exit' TERM; touch dirty kept; sleep 1000 & wait\"] }"
 run_job a db >/dev/null
 until_true "the task runs" test -e stopped/kept
 output=$(backup run) || fail "the run has failed: $output"
-has "two paths are saved" "$output" "with 2 volumes"
-same "one is named as left out" "$(grep -o 'the path .* is left out' <<<"$output")" "the path $work/unnamed on a is left out"
+has "five paths are saved" "$output" "with 5 volumes"
+same "two are named as left out" "$(grep -o 'the path .* is left out' <<<"$output")" "the path $work/unnamed on a is left out
+the path $work/written on a is left out"
 until_true "the task is back" test -e stopped/dirty
 
 restore() { # PATH
 	local node=a path=$1
-	rm -r "$path" && mkdir "$path" && eval "$(recipe path)"
+	touch "$path/newer" && eval "$(recipe path)"
 }
 of a job stop db >/dev/null
 of a job wait db 2>/dev/null
+succeeds "the last copy of a stopped job's path is kept" "a:$work/stopped is not in this backup" backup run
+restore "$work/a,b" || fail "cannot restore a path with a comma"
+same "it has its own files" "$(ls a,b)" comma
+succeeds "no task of a restored cluster starts without its path" "setting set paused false" \
+	clusterctl backup restore --data-dir "$work/new" --repository "$work/repository" --password-file password.txt
 restore "$work/stopped" || fail "cannot restore a path"
 restore "$work/dumped" || fail "cannot restore a dump"
 same "the files were copied at rest" "$(ls stopped)" kept
+echo newer >single
+tag=path=a:$work/single path=$work/single eval "$(recipe file)"
+same "a single file is restored" "$(cat single)" saved
 same "the dump is there" "$(cat dumped/dump)" "a dump"
 
 stop_member a

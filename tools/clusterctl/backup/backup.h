@@ -29,8 +29,9 @@ int backup_command(struct backup *backup, struct backup_command call);
 
 #define STORE_FILE "extensions/store/store.db" /* in a data directory */
 
-/* Makes --data-dir from BACKUP_CATALOG in the stage, and from the store at this path if there is one. */
-int backup_install_cluster(struct backup *backup, const char *store);
+/* Makes --data-dir from BACKUP_CATALOG in the stage, and from the store at this path if there is one. The
+ * cluster is paused if `paused` or the option --paused says so. */
+int backup_install_cluster(struct backup *backup, const char *store, bool paused);
 /* Downloads a backup to the stage, and does the same. `id` may be "", and `ret_manifest` NULL. */
 int backup_restore_cluster(struct backup *backup, const char *id, struct slice *ret_manifest);
 

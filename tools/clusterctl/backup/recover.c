@@ -81,7 +81,8 @@ static int restore_survivor(struct backup *backup, const char *directory, const 
 		code = salvage(backup, from, backup_staged(backup, BACKUP_CATALOG));
 	if (code == EXIT_DONE)
 		code = make_room(backup, directory, &from);
-	return code != EXIT_DONE ? code : backup_install_cluster(backup, backup_format(backup, "%s/" STORE_FILE, from));
+	const char *store = backup_format(backup, "%s/" STORE_FILE, from);
+	return code != EXIT_DONE ? code : backup_install_cluster(backup, store, false);
 }
 
 /* --- the node --- */

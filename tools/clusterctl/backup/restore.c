@@ -52,10 +52,10 @@ static int install(struct backup *backup, const char *source, const char *name)
 	return code;
 }
 
-int backup_install_cluster(struct backup *backup, const char *store)
+int backup_install_cluster(struct backup *backup, const char *store, bool paused)
 {
 	const char *log = backup_format(backup, "%s-wal", store);
-	bool paused = flag_value(arguments_of(backup), "--paused") != NULL;
+	paused = paused || flag_value(arguments_of(backup), "--paused") != NULL;
 	int code = backup_command(backup, (struct backup_command){.command = "snapshot restore",
 	                                                          .words = WORDS(backup_staged(backup, BACKUP_CATALOG)),
 	                                                          .options = paused ? WORDS("--paused", "") : NULL});
@@ -75,10 +75,7 @@ static void print_next_steps(struct backup *backup, struct slice manifest)
 	JSON_EACH (entry, manifest) {
 		const char *name = backup_member(backup, entry, "name");
 		const char *node = backup_member(backup, entry, "node");
-		if (name[0] == '/')
-			fprintf(stderr, "  (no task waits for the host path %s on %s; restore it by hand)\n", name,
-			        node);
-		else
+		if (name[0] != '/')
 			fprintf(stderr, "  %s/%s of task %s on %s\n", backup_member(backup, entry, "job"), name,
 			        backup_member(backup, entry, "task"), node);
 	}
@@ -95,6 +92,20 @@ static void name_earlier_backup(const struct backup_snapshots *snapshots, const 
 			return;
 		}
 	}
+}
+
+/* No task waits for a host path, and one that started on an empty directory would look healthy. */
+static bool name_host_paths(const struct backup_snapshots *snapshots, const char *origin)
+{
+	bool found = false;
+	for (const struct backup_snapshot *one = snapshots->all; one < snapshots->all + snapshots->count; one++) {
+		if (strcmp(one->origin, origin) != 0 || !backup_is_newest_of_path(snapshots, one))
+			continue;
+		fprintf(stderr, "The cluster starts paused, so that you can first restore the host path %s by hand.\n",
+		        one->path);
+		found = true;
+	}
+	return found;
 }
 
 int backup_restore_cluster(struct backup *backup, const char *id, struct slice *ret_manifest)
@@ -115,9 +126,12 @@ int backup_restore_cluster(struct backup *backup, const char *id, struct slice *
 	                             .purpose = backup_format(backup, "download the backup to %s", backup->stage)});
 	if (code == EXIT_DONE && ret_manifest != NULL)
 		code = backup_read_manifest(backup, last, ret_manifest);
-	if (code != EXIT_DONE)
+	if (code != EXIT_DONE) {
 		name_earlier_backup(&snapshots, last);
-	return code != EXIT_DONE ? code : backup_install_cluster(backup, backup_staged(backup, BACKUP_STORE));
+		return code;
+	}
+	return backup_install_cluster(backup, backup_staged(backup, BACKUP_STORE),
+	                              name_host_paths(&snapshots, last->origin));
 }
 
 /* --- the command --- */

@@ -157,7 +157,8 @@ struct backup_snapshot {
 	const char *snapshot; /* restic's id */
 	const char *id;       /* of the backup: the time of its start, as in 20260301T020000Z */
 	const char *origin;
-	bool is_last; /* of its backup; only then are the following set */
+	const char *path; /* NODE:PATH as in its tag, if it has a host path; otherwise NULL */
+	bool is_last;     /* of its backup; only then are the following set */
 	bool complete;
 	unsigned volumes;
 	unsigned inconsistent; /* volumes that were copied live */
@@ -170,6 +171,8 @@ struct backup_snapshots {
 
 int backup_read_snapshots(struct backup *backup, struct backup_snapshots *ret_snapshots);
 bool backup_is_same(const struct backup_snapshot *a, const struct backup_snapshot *b); /* they are of one backup */
+/* Whether it is the newest copy of a host path. That is never removed, since no catalog row keeps the path in later backups. */
+bool backup_is_newest_of_path(const struct backup_snapshots *snapshots, const struct backup_snapshot *one);
 /* Finds the last snapshot of a backup. `id` and `origin` may be "", for the newest and for the only one. */
 int backup_choose(const struct backup_snapshots *snapshots, const char *id, const char *origin,
                   const struct backup_snapshot **ret_snapshot);

@@ -7,7 +7,8 @@
 #include "lang/parser.h"
 
 static const char jobs_sql[] =
-	"SELECT json_group_array(json_object('name', name, 'source', source)) FROM process WHERE instr(source, 'host')"
+	"SELECT json_group_array(json_object('name', name, 'source', source)) FROM process"
+	" WHERE (instr(source, 'host') OR instr(source, 'writable'))"
 	" AND (name, version) IN (SELECT name, max(version) FROM job WHERE finished_ms IS NULL GROUP BY name)";
 
 /* ?1 is [{job, path}]. A path belongs to the node on which each task of the job has last been placed. The result has the
@@ -29,24 +30,34 @@ static const char paths_sql[] =
 	"  'node_id', (SELECT max(id) FROM node WHERE name = user.node AND state = 'alive'),"
 	"  'users', json_group_array(json(user))) AS path FROM user GROUP BY node, user.path ORDER BY node, user.path)";
 
-static void write_mount(struct backup *backup, struct json_writer *json, struct slice job,
-                        const struct syntax_value *mount)
+static void write_path(struct backup *backup, struct json_writer *json, struct slice job,
+                       const struct syntax_value *value)
 {
-	const char *path = NULL;
-	bool read_only = false;
-	for (uint32_t i = 0; mount->kind == SYNTAX_VALUE_OBJECT && i < mount->entry_count; i++) {
-		const struct syntax_entry *entry = &mount->entries[i];
-		if (slice_is(entry->key.text, "host") && entry->value->kind == SYNTAX_VALUE_STRING)
-			path = json_keep(&backup->arena, entry->value->text);
-		if (slice_is(entry->key.text, "read_only"))
-			read_only = entry->value->kind == SYNTAX_VALUE_TRUE;
-	}
-	if (path == NULL || read_only || strncmp(path, "/dev/", strlen("/dev/")) == 0)
+	for (uint32_t i = 0; value->kind == SYNTAX_VALUE_LIST && i < value->item_count; i++)
+		write_path(backup, json, job, value->items[i]);
+	const char *path = value->kind == SYNTAX_VALUE_STRING ? json_keep(&backup->arena, value->text) : NULL;
+	if (path == NULL || strncmp(path, "/dev/", strlen("/dev/")) == 0)
 		return;
 	json_begin_object(json, NULL);
 	json_write_raw(json, "job", job);
 	json_write_string(json, "path", path);
 	json_end_object(json);
+}
+
+static void write_mount(struct backup *backup, struct json_writer *json, struct slice job,
+                        const struct syntax_value *mount)
+{
+	const struct syntax_value *path = NULL;
+	bool read_only = false;
+	for (uint32_t i = 0; mount->kind == SYNTAX_VALUE_OBJECT && i < mount->entry_count; i++) {
+		const struct syntax_entry *entry = &mount->entries[i];
+		if (slice_is(entry->key.text, "host"))
+			path = entry->value;
+		if (slice_is(entry->key.text, "read_only"))
+			read_only = entry->value->kind == SYNTAX_VALUE_TRUE;
+	}
+	if (path != NULL && !read_only)
+		write_path(backup, json, job, path);
 }
 
 static void write_mounts(struct backup *backup, struct json_writer *json, struct slice job)
@@ -60,6 +71,8 @@ static void write_mounts(struct backup *backup, struct json_writer *json, struct
 	                                                 : NULL;
 	for (uint32_t i = 0; settings != NULL && i < settings->count; i++) {
 		const struct syntax_value *mounts = settings->entries[i].value;
+		if (slice_is(settings->entries[i].key.text, "writable"))
+			write_path(backup, json, json_get(job, "name"), settings->entries[i].value);
 		if (!slice_is(settings->entries[i].key.text, "mounts") || mounts->kind != SYNTAX_VALUE_OBJECT)
 			continue;
 		for (uint32_t k = 0; k < mounts->entry_count; k++)

@@ -39,6 +39,8 @@ static struct backup_snapshot read_snapshot(struct backup *backup, struct slice 
 		const char *tag = backup_text(backup, value);
 		if (after(tag, "backup=") != NULL)
 			snapshot.id = after(tag, "backup=");
+		if (after(tag, "path=") != NULL)
+			snapshot.path = after(tag, "path=");
 		if (after(tag, "volumes=") != NULL)
 			snapshot.volumes = (unsigned)strtoul(after(tag, "volumes="), NULL, 10);
 		if (after(tag, "inconsistent=") != NULL)
@@ -173,6 +175,17 @@ bool backup_is_same(const struct backup_snapshot *a, const struct backup_snapsho
 	return strcmp(a->id, b->id) == 0 && strcmp(a->origin, b->origin) == 0;
 }
 
+bool backup_is_newest_of_path(const struct backup_snapshots *snapshots, const struct backup_snapshot *one)
+{
+	for (const struct backup_snapshot *newer = one; one->path != NULL && newer > snapshots->all;) {
+		newer--;
+		if (newer->path != NULL && strcmp(newer->path, one->path) == 0 &&
+		    strcmp(newer->origin, one->origin) == 0)
+			return false;
+	}
+	return one->path != NULL;
+}
+
 void backup_describe(struct json_writer *json, const struct backup_snapshot *last)
 {
 	struct tm start = {0};
@@ -222,7 +235,7 @@ static int forget_leftovers(struct backup *backup, const char *origin, const cha
 		struct backup_snapshot *one = &snapshots.all[i];
 		kept = one->complete ? one : kept;
 		if (strcmp(one->origin, origin) == 0 && strcmp(one->id, id) < 0 &&
-		    (kept == NULL || !backup_is_same(one, kept))) {
+		    (kept == NULL || !backup_is_same(one, kept)) && !backup_is_newest_of_path(&snapshots, one)) {
 			words[1 + count++] = one->snapshot;
 			one->is_last = false;
 		}

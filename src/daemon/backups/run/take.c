@@ -65,6 +65,14 @@ static int maintain(struct backup *backup, const char *origin, const char *id, b
 	struct backup_snapshots snapshots;
 	bool damaged = false;
 	int code = backup_read_snapshots(backup, &snapshots);
+	for (const struct backup_snapshot *one = snapshots.all; one < snapshots.all + snapshots.count; one++) {
+		if (strcmp(one->origin, origin) == 0 && strcmp(one->id, id) < 0 &&
+		    backup_is_newest_of_path(&snapshots, one))
+			fprintf(stderr,
+			        "the path %s is not in this backup; its copy of %s is kept until you run `restic "
+			        "forget %.8s`\n",
+			        one->path, one->id, one->snapshot);
+	}
 	if (code == EXIT_SUCCESS)
 		code = backup_publish_list(backup, &snapshots, origin);
 	if (code == EXIT_SUCCESS)

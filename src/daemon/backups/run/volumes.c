@@ -63,17 +63,19 @@ static int read_source(struct backup *backup, void *context, struct backup_strea
 	return code;
 }
 
-/* Commas separate the tags. Several nodes may have a path of the same name. */
+/* Commas separate the tags, so they are escaped as in a URL. Several nodes may have a path of the same name. */
 static const char *tags_of(struct saving *saving, const struct backup_volume *volume)
 {
 	struct backup *backup = saving->backup;
-	char *tag = BACKUP_FIELD(
-		volume->name[0] == '/'
-			? backup_format(backup, "path=%s:%s", volume->node, volume->name)
-			: backup_format(backup, "volume=%s/%s.%s", volume->job, volume->name, volume->task));
-	for (char *at = tag; (at = strchr(at, ',')) != NULL;)
-		*at = '_';
-	return backup_format(backup, "clusterd,backup=%s,%s", saving->id, tag);
+	struct buffer escaped = BUFFER_EMPTY;
+	const char *tag = volume->name[0] == '/'
+	                          ? backup_format(backup, "path=%s:%s", volume->node, volume->name)
+	                          : backup_format(backup, "volume=%s/%s.%s", volume->job, volume->name, volume->task);
+	for (; *tag != '\0'; tag++)
+		buffer_format(&escaped, *tag == ',' || *tag == '%' ? "%%%02X" : "%c", *tag);
+	const char *tags = backup_format(backup, "clusterd,backup=%s,%s", saving->id, buffer_string(&escaped));
+	buffer_finish(&escaped);
+	return tags;
 }
 
 /* Uploads a local copy, or streams the volume if `copy` is 0. */
