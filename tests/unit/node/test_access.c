@@ -321,7 +321,8 @@ static void every_request_with_an_app_token(void **state)
 	              SESSIONS FILES "start start_with wait cancel retry signal control explain_instance read_journal "
 	                             "read_chunks create_link get_link_url "
 	                             "read_logs watch put get delete_key list_keys watch_keys transact grant_lease "
-	                             "fork find_waiting ask start_extended await_reply keep_lease revoke_lease ");
+	                             "fork find_waiting ask start_extended await_reply keep_lease revoke_lease "
+	                             "start_debounced start_many ");
 }
 
 static void every_request_with_a_scoped_work_token(void **state)

@@ -45,7 +45,8 @@ static inline bool running_may_clean_up(const struct running *running)
 bool code_call_awaits_answer(const struct call *call);
 /* Whether a cancellation waits for the call, unless the leader reports that no worker was given it. */
 bool code_call_delays_cancel(const struct call *call);
-/* Whether it is a run of a function whose cancellation is pending, and can have begun only by being dispatched. */
+/* Whether it is a run of a function whose cancellation is pending, is no part of a cleanup, and can have begun only by
+ * being dispatched. */
 bool code_run_is_unwanted(const struct call *call);
 bool code_cancel_is_unanswered(const struct running *running);
 /* The open activation of a function for which no operation, answer or failed attempt is recorded, or else NULL. */

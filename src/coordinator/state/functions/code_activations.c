@@ -92,7 +92,7 @@ bool code_run_is_unwanted(const struct call *call)
 {
 	const struct code_state *state = call->owner->code;
 	return state != NULL && state->is.cancel == CANCEL_PENDING && call->process->duty == DUTY_RUN &&
-	       !has_begun(call) && call->ref >= state->maybe_begun_below;
+	       !call->cleanup && !has_begun(call) && call->ref >= state->maybe_begun_below;
 }
 
 static bool has_active_run(const struct running *running, bool only_begun)
