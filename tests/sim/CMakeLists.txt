@@ -92,15 +92,14 @@ if(CLUSTERD_SANITIZE) # which makes each seed take some ten times as long
   set(limit 1800)
 endif()
 set_tests_properties(sim/seeds sim/bites sim/cluster_bites PROPERTIES TIMEOUT ${limit})
-set_tests_properties(sim/seeds sim/cluster_bites PROPERTIES LABELS long)
-# 200 seeds in small parts, so that all cores are busy to the end. tools/test runs the first part.
+set_tests_properties(sim/seeds sim/bites sim/cluster_bites PROPERTIES LABELS long)
+# 200 seeds in small parts, so that all cores are busy to the end.
 foreach(first RANGE 1 197 4)
   add_test(NAME sim/cluster_${first} COMMAND clusterd-sim --nodes 3 --seed ${first} --seeds 4)
-  set_tests_properties(sim/cluster_${first} PROPERTIES TIMEOUT ${limit})
-  if(first GREATER 1)
-    set_tests_properties(sim/cluster_${first} PROPERTIES LABELS long)
-  endif()
+  set_tests_properties(sim/cluster_${first} PROPERTIES TIMEOUT ${limit} LABELS long)
 endforeach()
+add_test(NAME sim/cluster_short COMMAND clusterd-sim --nodes 3 --seed 1 --seeds 4 --seconds 120)
+set_tests_properties(sim/cluster_short PROPERTIES TIMEOUT ${limit})
 add_test(NAME sim/seeds_short COMMAND clusterd-sim --nodes 1 --seed 61 --seeds 4)
 add_test(NAME sim/says_how_to_replay COMMAND clusterd-sim --seeds 3 --restless --plant quorum-small --tail 0)
 set_tests_properties(sim/says_how_to_replay PROPERTIES

@@ -23,5 +23,5 @@ clusterd_unit_test(wal_lock catalog_fixture)
 target_link_options(test_wal_lock PRIVATE -Wl,--wrap=sqlite3_wal_checkpoint_v2)
 clusterd_unit_test(guard catalog_fixture)
 clusterd_unit_test(functions catalog_fixture)
-# Too slow for tools/test --quick, and for the usual time limit under a sanitizer.
-set_tests_properties(unit/catalog_faults PROPERTIES LABELS slow TIMEOUT 1800)
+# Too slow for tools/test, and for the usual time limit under a sanitizer.
+set_tests_properties(unit/catalog_faults PROPERTIES LABELS long TIMEOUT 1800)
