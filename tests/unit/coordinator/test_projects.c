@@ -75,6 +75,7 @@ static void a_refused_command_changes_nothing(void **state)
 	                 ERR_CONFLICT);
 	assert_int_equal(changes(fixture, WEB("1") "job alone { exec = [\"x\"] }", change), ERR_INVALID);
 	assert_int_equal(changes(fixture, WEB("1") "job {", change), ERR_INVALID);
+	assert_int_equal(changes(fixture, DB, change), ERR_INVALID); /* no service uses the secret */
 	change.conditional = true;
 	assert_int_equal(changes(fixture, WEB("1"), change), ERR_CONFLICT);
 	assert_tells(fixture, all, "2|0|1|updone");

@@ -244,6 +244,37 @@ static int check_definition(const struct plan *plan, const struct definition *de
 	return code != 0 ? code : job_check_run(plan->machine, definition, refusal);
 }
 
+static bool uses_secret(const struct definition *definition, struct slice name)
+{
+	for (uint32_t i = 0; definition != NULL && i < definition->job->secrets.count; i++) {
+		if (slice_equal(definition->job->secrets.items[i].name, name))
+			return true;
+	}
+	return false;
+}
+
+/* Secrets belong to the whole cluster, so a misspelt name could replace that of another application. */
+static int check_secret(const struct plan *plan, const struct registration *trial, struct slice name,
+                        struct error *refusal)
+{
+	bool used = false;
+	struct slice example = SLICE("");
+	for (uint32_t i = 0; i < trial->count; i++) {
+		const struct secret_uses *uses = &trial->entries[i].definition->job->secrets;
+		used = used || uses_secret(trial->entries[i].definition, name);
+		example = uses->count > 0 ? uses->items[uses->count - 1].name : example;
+	}
+	EACH_SERVICE (service, plan->project)
+		used = used ||
+		       (service->target != 0 &&
+		        uses_secret(registry_find(plan->machine->registry, service->job_name, service->target), name));
+	if (used)
+		return 0;
+	return error_set(refusal, ERR_INVALID, "no service of the project uses the secret %.*s; leave it out%s%.*s",
+	                 SLICE_ARGS(name), example.size > 0 ? ", or use a name that the jobs have, such as " : "",
+	                 SLICE_ARGS(example));
+}
+
 static int check_up(struct plan *plan, struct error *refusal)
 {
 	struct registration trial = {0};
@@ -265,6 +296,8 @@ static int check_up(struct plan *plan, struct error *refusal)
 		code = error_set(refusal, ERR_LIMIT, "a project can have at most %u services", PROJECT_SERVICES_MAX);
 	for (uint32_t i = 0; i < trial.count && code == 0; i++)
 		code = check_definition(plan, trial.entries[i].definition, refusal);
+	for (size_t i = 0; i < plan->change->item_count && code == 0; i++)
+		code = check_secret(plan, &trial, plan->change->items[i].name, refusal);
 	registration_finish(&trial);
 	return code;
 }
