@@ -205,6 +205,7 @@ mkdir code && echo 1 | tee code/main >note
 old() { define "$(service web "$(bind code /code), $(bind note /note)" "${1:-}")"; }
 old
 compose convert --dir "$work/old" >/dev/null && of a job run "$work/old/compose.flow" >/dev/null
+same "convert links only what the text names" "$(cd "$work/old" && echo *)" "code compose.flow note"
 until_true "the old form runs" in_service web 'echo task | tee /code/cache >/note'
 echo 2 >code/main
 up
@@ -213,6 +214,7 @@ old '"x-clusterd": {"seed": {"code": "sync", "note": "once"}}'
 up
 same "its first sync replaces nothing, and says so" "$(grep -c 'keeps every file' "$work/up") $(in_service web 'cat /code/main')" "1 1"
 echo 3 >code/main
+has "convert warns of a changed import" "$(compose convert)" "code has changed since its last import"
 up
 same "later changes are copied" "$(in_service web 'echo $(cat /code/main /code/cache /note)')" "3 task task"
 down

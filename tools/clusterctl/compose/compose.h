@@ -72,6 +72,8 @@ bool compose_is_selected(const struct compose *compose, const struct compose_job
 
 /* Makes a directory with links to the project's files, and with the generated ones. NULL asks for a temporary one. */
 int compose_stage(struct compose *compose, const char *directory);
+/* Of the links to the project's files, leaves only those that the text names. */
+int compose_trim_stage(struct compose *compose, struct slice text);
 int compose_write_file(const char *path, const char *content);
 void compose_unstage(struct compose *compose);
 

@@ -222,6 +222,33 @@ static bool belong_together(const struct compose *compose, const struct compose_
 	return false;
 }
 
+/* The task would wait for ever, because it can only run where its volumes are. */
+static int check_constraints(struct compose *compose, const struct compose_job *job)
+{
+	static const char sql[] =
+		"SELECT node FROM volume WHERE job = 'all-jobs' AND name = ?2 AND created AND ?1 <> ''";
+	const struct compose_job *bare = &(struct compose_job){.constraints = job->constraints};
+	struct group group = {&bare, 1, {0}};
+	int code = job->shared.count > 0 ? find_nodes(compose, &group) : EXIT_DONE;
+	for (size_t k = 0; k < group.nodes.count && code == EXIT_DONE; k += NODE_COLUMNS) {
+		const char **node = group.nodes.all + k;
+		for (size_t i = 0; i < job->shared.count && !is_set(node, NODE_SUITS) && code == EXIT_DONE; i++) {
+			struct compose_words home = {0};
+			code = compose_query(compose, sql, job->shared.all[i], &home);
+			if (!compose_words_have(&home, node[NODE_NAME]))
+				continue;
+			fprintf(stderr,
+			        "clusterctl: the constraints of %s exclude %s, which has its volume %s\n"
+			        "Nothing has changed. Allow that node, or move the volume first with `clusterctl "
+			        "volume "
+			        "export`, `delete` and `import`.\n",
+			        job->service, node[NODE_NAME], job->shared.all[i]);
+			code = EXIT_FAILED;
+		}
+	}
+	return code;
+}
+
 int compose_choose_nodes(struct compose *compose, struct compose_words *homes)
 {
 	static const char sql[] =
@@ -232,6 +259,10 @@ int compose_choose_nodes(struct compose *compose, struct compose_words *homes)
 	struct compose_words settled;
 	const struct compose_job *job;
 	int code = compose_query(compose, sql, NULL, &settled);
+	for (size_t i = 0; code == EXIT_DONE && (job = compose_job_at(compose, i)) != NULL; i++) {
+		if (compose_will_run(compose, job) && !is_directed(compose, &settled, job))
+			code = check_constraints(compose, job);
+	}
 	for (size_t first = 0; code == EXIT_DONE && (job = compose_job_at(compose, first)) != NULL; first++) {
 		if (grouped[first] || !compose_will_run(compose, job) || !is_directed(compose, &settled, job))
 			continue;

@@ -5,6 +5,7 @@
 #include "storage.h"
 
 #include "executor/files/file_io.h"
+#include "workflow/registry.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -222,6 +223,74 @@ static int remove_entry(const char *path, const struct stat *status, int kind, s
 	(void)walk;
 	remove(path);
 	return 0;
+}
+
+/* The paths in the stage that the text names, except for the generated ones. */
+static int find_named(struct compose *compose, struct slice text, struct compose_words *ret_paths)
+{
+	struct source_file source = {SLICE(COMPOSE_FLOW), text};
+	struct buffer names = BUFFER_EMPTY;
+	struct buffer diagnostics = BUFFER_EMPTY;
+	const char *generated = compose_path_clean(&compose->arena, compose->stage, COMPOSE_GENERATED);
+	int code = registry_attachments(&source, 1, &names, &diagnostics, &compose->context->error);
+	fputs(code != 0 ? buffer_string(&diagnostics) : "", stderr);
+	for (size_t at = 0; code == 0 && at < names.size; at += strlen(names.data + at) + 1) {
+		const char *archive = image_archive_path(slice_of(names.data + at)).data;
+		const char *path = compose_path_clean(&compose->arena, compose->stage,
+		                                      archive != NULL ? archive : names.data + at);
+		if (compose_path_within(path, compose->stage) && !compose_path_within(path, generated))
+			compose_words_add(ret_paths, &compose->arena, path);
+	}
+	buffer_finish(&diagnostics);
+	buffer_finish(&names);
+	return code == 0 ? EXIT_DONE : report(compose->context);
+}
+
+/* A link above a named path becomes a directory of links first, so nothing is removed through a link. */
+/* NOLINTNEXTLINE(misc-no-recursion): it only descends along the named paths */
+static int trim(struct compose *compose, const char *directory, const struct compose_words *named)
+{
+	struct arena *arena = &compose->arena;
+	DIR *listing = opendir(directory);
+	struct compose_words paths = {0};
+	int code = EXIT_DONE;
+	if (listing == NULL)
+		return fail(directory);
+	for (const struct dirent *entry; (entry = readdir(listing)) != NULL;) {
+		if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+			compose_words_add(&paths, arena, compose_path_clean(arena, directory, entry->d_name));
+	}
+	closedir(listing);
+	for (size_t i = 0; i < paths.count && code == EXIT_DONE; i++) {
+		const char *path = paths.all[i];
+		const char *name = path + strlen(compose->stage) + 1;
+		struct stat status;
+		if (strcmp(name, COMPOSE_GENERATED) == 0 || compose_words_have(named, path))
+			continue;
+		if (!contains_any(path, named)) {
+			code = nftw(path, remove_entry, 8, FTW_DEPTH | FTW_PHYS) == 0 ? EXIT_DONE : fail(path);
+			continue;
+		}
+		if (lstat(path, &status) != 0)
+			return fail(path);
+		if (S_ISLNK(status.st_mode))
+			code = unlink(path) != 0 || mkdir(path, 0755) != 0
+			               ? fail(path)
+			               : link_entries(compose,
+			                              compose_path_clean(arena, compose->input.directory, name), path,
+			                              &(struct compose_words){0});
+		code = code == EXIT_DONE ? trim(compose, path, named) : code;
+	}
+	return code;
+}
+
+int compose_trim_stage(struct compose *compose, struct slice text)
+{
+	struct compose_words named = {0};
+	int code = text.size > 0 ? find_named(compose, text, &named) : EXIT_DONE;
+	if (!compose_words_have(&named, compose->stage) && trim(compose, compose->stage, &named) != EXIT_DONE)
+		return EXIT_FAILED;
+	return code;
 }
 
 void compose_unstage(struct compose *compose)

@@ -308,6 +308,27 @@ static bool is_mounted(const struct compose *compose, const char *volume)
 	return false;
 }
 
+void compose_warn_of_imports(struct compose *compose)
+{
+	for (struct compose_import *import = compose->project.imports; import != NULL; import = import->next) {
+		const char *name = compose_pair_value(&compose->input.import_names, import->volume);
+		struct plan plan = {.import = import};
+		struct stat status;
+		char digest[ARCHIVE_DIGEST_SIZE];
+		if (!is_mounted(compose, import->volume) || strcmp(import->seed, "once") == 0 ||
+		    stat(import->source, &status) != 0)
+			continue;
+		bool is_known = name != NULL && recall_kept(compose, &plan, false) == EXIT_DONE &&
+		                archive_select(compose, import, false, &plan.pack, digest) == EXIT_DONE;
+		if (!is_known || strncmp(name, digest, strlen(digest)) != 0)
+			fprintf(stderr,
+			        "warning: %s %s, but the text keeps its volume as it is; only `clusterctl compose up` "
+			        "imports the files\n",
+			        import->source, is_known ? "has changed since its last import" : "may have changed");
+		pack_finish(&plan.pack);
+	}
+}
+
 static int carry_out(struct compose *compose, const struct compose_words *homes, struct plan *plans, size_t count)
 {
 	int code = EXIT_DONE;

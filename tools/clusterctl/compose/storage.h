@@ -25,6 +25,8 @@ int compose_learn_storage(struct compose *compose);
 /* Checks the storage of the selected services, uploads what their volumes need, and translates again. An upload has no
  * effect until the new text of a job names it. */
 int compose_prepare_storage(struct compose *compose);
+/* For `compose convert`, which uploads nothing: warns of each source that differs from the import that the text names. */
+void compose_warn_of_imports(struct compose *compose);
 /* After the services have started: reports the volumes that have kept a content other than their source's, and if
  * the start has failed, the old versions that have new files. */
 int compose_report_storage(struct compose *compose, bool has_failed);

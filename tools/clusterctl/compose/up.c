@@ -362,7 +362,7 @@ int run_compose_up(struct context *context, const struct arguments *arguments)
 
 /* ---- convert ---- */
 
-static void tell_what_is_missing(const struct compose *compose, bool online, bool staged, const char *text)
+static void tell_what_is_missing(struct compose *compose, bool online, bool staged, const char *text)
 {
 	const struct compose_project *project = &compose->project;
 	if (!online)
@@ -371,9 +371,17 @@ static void tell_what_is_missing(const struct compose *compose, bool online, boo
 	if (!staged && strstr(text, COMPOSE_GENERATED "/") != NULL)
 		fprintf(stderr, "warning: the text names files in " COMPOSE_GENERATED "/, which only --dir creates; "
 		                "over HTTP, send them as the attachments of a bundle\n");
-	for (size_t i = 0; i < project->secret_count; i++)
-		fprintf(stderr, "warning: the jobs need the secret %s, which only `compose up` stores\n",
-		        project->secrets[i].name);
+	for (size_t i = 0; i < project->secret_count; i++) {
+		const char *name = project->secrets[i].name;
+		bool is_variable = strstr(name, ".env.") != NULL && /* the form in which `secrets` names it */
+		                   strstr(text, compose_format(&compose->arena, ": \"%s\"", name)) != NULL;
+		fprintf(stderr, "warning: the jobs need the secret %s, which `compose up` or a bundle stores%s\n", name,
+		        is_variable ? "; it is the whole value of a variable that contains another secret, so a bundle "
+		                      "must supply it too whenever that changes"
+		                    : "");
+	}
+	if (online)
+		compose_warn_of_imports(compose);
 }
 
 static int convert(struct compose *compose)
@@ -393,9 +401,14 @@ static int convert(struct compose *compose)
 		code = compose_learn_images(compose, online, directory != NULL);
 	if (code == EXIT_DONE)
 		code = compose_judge(compose, true);
-	if (code != EXIT_DONE)
+	if (code == EXIT_DONE)
+		compose_print(compose, &text);
+	if (compose->keeps_stage && compose_trim_stage(compose, buffer_slice(&text)) != EXIT_DONE)
+		code = EXIT_FAILED;
+	if (code != EXIT_DONE) {
+		buffer_finish(&text);
 		return code;
-	compose_print(compose, &text);
+	}
 	tell_what_is_missing(compose, online, directory != NULL, buffer_string(&text));
 	if (directory != NULL)
 		code = compose_write_file(compose_format(&compose->arena, "%s/" COMPOSE_FLOW, directory),
