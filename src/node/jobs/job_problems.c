@@ -262,6 +262,11 @@ int jobs_find_problems(struct node *node, msec since, struct problem_list *list)
 		code = catalog_failed_services(node->catalog, take_failed_service, list);
 	if (code == 0)
 		code = catalog_blocked_projects(node->catalog, take_blocked_project, list);
+	for (struct problem *service = list->of_kind[PROBLEM_SERVICE_UNHEALTHY];
+	     service != NULL && machine_settings(node->machine)->paused; service = service->hh.next)
+		problem_remedy(list, service,
+		               "No task starts while the cluster is paused. To resume it, run: "
+		               "clusterctl setting set paused false");
 	return code != 0 ? code : catalog_failed_jobs(node->catalog, since, take_failed_job, list);
 }
 
