@@ -84,15 +84,48 @@ struct errand {
 
 /* --- on the thread ------------------------------------------------------------------------------------------------ */
 
+/* Before Linux 5.8, only the mount of another file system is noticed. */
+static bool is_mount_point(const char *path)
+{
+#ifdef STATX_ATTR_MOUNT_ROOT
+	struct statx status;
+	if (statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW, 0, &status) == 0 &&
+	    (status.stx_attributes_mask & STATX_ATTR_MOUNT_ROOT) != 0)
+		return (status.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+#endif
+	struct stat own;
+	struct stat above;
+	char *parent = mem_format("%s/..", path);
+	bool differs = lstat(path, &own) == 0 && S_ISDIR(own.st_mode) && stat(parent, &above) == 0 &&
+	               own.st_dev != above.st_dev;
+	mem_free(parent);
+	return differs;
+}
+
+/* A new file system has lost+found. */
+static bool is_empty(const char *path)
+{
+	DIR *directory = opendir(path);
+	bool empty = directory != NULL;
+	for (const struct dirent *entry; empty && (entry = readdir(directory)) != NULL;)
+		empty = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
+		        strcmp(entry->d_name, "lost+found") == 0;
+	if (directory != NULL)
+		closedir(directory);
+	return empty;
+}
+
 static int measure(struct errand *errand)
 {
 	uint64_t bytes = 0;
 	int code = volume_measure(errand->path, &bytes, &errand->error);
 	struct stat status = {0};
 	stat(errand->path, &status);
-	buffer_format(&errand->data, "{\"bytes\":%" PRIu64 ",\"differs\":%s,\"uid\":%u,\"gid\":%u,\"mode\":%u}", bytes,
+	buffer_format(&errand->data, "{\"bytes\":%" PRIu64 ",\"differs\":%s,\"uid\":%u,\"gid\":%u,\"mode\":%u", bytes,
 	              volume_differs_from_seed(errand->path) ? "true" : "false", status.st_uid, status.st_gid,
 	              status.st_mode & 07777);
+	buffer_format(&errand->data, ",\"empty\":%s,\"mounted\":%s}", is_empty(errand->path) ? "true" : "false",
+	              is_mount_point(errand->path) ? "true" : "false");
 	return code;
 }
 

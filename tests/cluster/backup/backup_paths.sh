@@ -52,7 +52,9 @@ same "it has its own files" "$(ls a,b)" comma
 succeeds "no task of a restored cluster starts without its path" "setting set paused false" \
 	clusterctl backup restore --data-dir "$work/new" --repository "$work/repository" --password-file password.txt
 restore "$work/stopped" || fail "cannot restore a path"
+mv dumped disk && ln -s disk dumped
 restore "$work/dumped" || fail "cannot restore a dump"
+same "a link stays a link" "$(readlink dumped) $(ls disk)" "disk dump"
 same "the files were copied at rest" "$(ls stopped)" kept
 echo newer >single
 tag=path=a:$work/single path=$work/single eval "$(recipe file)"

@@ -111,6 +111,17 @@ has "it lists the secret" "$(cat recover.log)" "secret password: give"
 has "and the pause" "$(tail -n 2 recover.log)" "setting set paused false"
 same "the named node has the volumes" "$(cat c-volumes/on_[ab]/data.0/starts | xargs)" "start start"
 
+# --- Directories that were there before
+mkdir -p f-volumes/on_a/data.0
+"$CLUSTERCTL" recover --data-dir "$work/f" "${direct[@]}" --paused >recover.log 2>&1 &
+recovery=$!
+until_true "recover waits for the node" grep -q "^Waiting for" recover.log
+start f --name a
+wait $recovery
+has "an empty directory is not the volume" "$(cat recover.log)" "on_a/data of task 0: not restored"
+succeeds "the remedy works" "restored volume" of f backup "${replace[@]}" "${direct[@]}"
+same "and ends the complaint" "$(of f recover "${direct[@]}" 2>&1 | grep -c 'task 0: not restored')" 0
+
 fails "a node that does not start is reported" "has not started" of d recover "${direct[@]}" -- false
 fails "a directory with data is refused" "is not empty" of d recover "${direct[@]}"
 fails "a source is needed" "--repository or --from" of e recover

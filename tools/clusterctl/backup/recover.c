@@ -1,6 +1,6 @@
 /* `clusterctl recover`. It makes the first data directory of a new cluster, from a repository or from a surviving server,
- * waits for its node, restores the volumes through the cluster, and lists what is left to do. It keeps no state: once the
- * node runs, the same command continues with the volumes. */
+ * waits for its node, restores the volumes through the cluster, and lists what is left to do. Its state is in the cluster: once
+ * the node runs, the same command continues with the volumes. */
 #include "backup.h"
 
 #include "ask.h"
@@ -147,11 +147,36 @@ static int await_listing(struct backup *backup)
 
 /* --- what is left --- */
 
+/* A directory that was there before may be a new disk, or be left from a drill. Only a survivor's cluster is expected to
+ * have its volumes in place. */
+static int note_existing(struct recovery *recovery, const struct backup_volume *volume, struct slice found)
+{
+	struct backup *backup = recovery->backup;
+	const struct arguments *arguments = arguments_of(backup);
+	const char *key = backup_restored_key(backup, volume);
+	const char *cluster = "";
+	const char *restored = "";
+	bool empty = json_get_bool(found, "empty");
+	if (flag_value(arguments, "--repository") == NULL || (flag_value(arguments, "--from") != NULL && !empty))
+		return EXIT_DONE;
+	int code = backup_status(backup, "cluster", &cluster);
+	if (code == EXIT_DONE)
+		code = backup_get(backup, key, &restored);
+	if (code == EXIT_DONE && strcmp(restored, cluster) != 0)
+		NOTE_MISSING(recovery,
+		             "%s: not restored, because %s already had a directory for it%s. Stop its job, and run "
+		             "`clusterctl backup restore --volume %s/%s --task %s --replace` with this --repository; "
+		             "or accept the directory with `clusterctl kv put %s %s`\n",
+		             volume->label, volume->node, empty ? ", which is empty" : "", volume->job, volume->name,
+		             volume->task, key, cluster);
+	return code;
+}
+
 static int note_volumes(struct recovery *recovery, struct slice manifest)
 {
 	struct backup *backup = recovery->backup;
 	struct backup_volume *volumes;
-	struct slice unused;
+	struct slice found;
 	size_t count;
 	int code = backup_list_volumes(backup, &volumes, &count);
 	for (size_t i = 0; code == EXIT_DONE && i < count; i++) {
@@ -161,12 +186,14 @@ static int note_volumes(struct recovery *recovery, struct slice manifest)
 			             "%s: its node %s is away; repeat this with that node, or with --repository and "
 			             "--node\n",
 			             volume->label, volume->node);
-		else if (backup_ask_volume(backup, volume, VOLUME_ACTION(MEASURE), "", &unused) != 0)
+		else if (backup_ask_volume(backup, volume, VOLUME_ACTION(MEASURE), "", &found) != 0)
 			NOTE_MISSING(recovery,
 			             "%s: it is not on %s; `clusterctl backup restore ID --volume %s/%s --task %s` "
 			             "takes it from "
 			             "another backup\n",
 			             volume->label, volume->node, volume->job, volume->name, volume->task);
+		else
+			code = note_existing(recovery, volume, found);
 	}
 	JSON_EACH (entry, manifest) {
 		if (backup_member(backup, entry, "name")[0] == '/')

@@ -278,6 +278,8 @@ struct backup_selection {
 };
 
 const char *backup_time_name(struct backup *backup); /* the present time, as in 20260301T020000Z */
+/* The key that has the id of the cluster into which the volume was last restored. */
+const char *backup_restored_key(struct backup *backup, const struct backup_volume *volume);
 int backup_restore_volumes(struct backup *backup, const struct backup_selection *selection);
 
 /* ---- task.c ---- */

@@ -161,6 +161,11 @@ static int import_snapshot(struct backup *backup, const struct backup_volume *vo
 	return code == 0 ? EXIT_SUCCESS : backup_fail("cannot restore %s: %s", volume->label, backup->error.text);
 }
 
+const char *backup_restored_key(struct backup *backup, const struct backup_volume *volume)
+{
+	return backup_format(backup, "cluster_backup/restored/%s/%s/%s", volume->job, volume->name, volume->task);
+}
+
 /* `node` may be "", for the node that had it. A skipped volume is only created for the sake of a whole cluster. */
 static int import(struct backup *backup, const struct history *history, const struct backup_volume *volume,
                   const char *node, bool alone, bool replace)
@@ -187,6 +192,9 @@ static int import(struct backup *backup, const struct history *history, const st
 		        *backup_member(backup, entry, "method") == '\0'
 		                ? "; it was copied live and is possibly inconsistent"
 		                : "");
+	const char *cluster;
+	if (code == EXIT_SUCCESS && (code = backup_status(backup, "cluster", &cluster)) == EXIT_SUCCESS)
+		code = backup_put(backup, backup_restored_key(backup, volume), cluster);
 	return code;
 }
 
@@ -194,18 +202,23 @@ static int restore_if_missing(struct backup *backup, const struct history *histo
                               const struct backup_selection *selection)
 {
 	bool alone = selection->volume[0] != '\0';
-	struct slice unused;
+	struct slice found;
 	if (volume->node_id == 0 && selection->node[0] == '\0')
 		return backup_fail("cannot restore %s: its node %s is not alive; start it, or name another with --node",
 		                   volume->label, volume->node);
 	if (volume->node_id == 0)
 		return import(backup, history, volume, selection->node, alone, false);
-	int code = backup_ask_volume(backup, volume, VOLUME_ACTION(MEASURE), "", &unused);
+	int code = backup_ask_volume(backup, volume, VOLUME_ACTION(MEASURE), "", &found);
 	if (code == ERR_NOT_FOUND)
 		return import(backup, history, volume,
 		              alone && selection->node[0] != '\0' ? selection->node : volume->node, alone, false);
 	if (code != 0)
 		return backup_fail("cannot restore %s: %s", volume->label, backup->error.text);
+	if (alone && json_get_bool(found, "mounted"))
+		return backup_fail(
+			"%s is a mount point on %s, which cannot be replaced; stop its job, unmount it, repeat "
+			"this with --replace, move the restored files to that disk, and mount it again",
+			volume->label, volume->node);
 	JSON_EACH (user, slice_of(selection->replace ? volume->users : "")) {
 		if (json_get_number(user, "allocation") != 0)
 			return backup_fail("%s is in use; run `clusterctl job stop %s --wait` first", volume->label,

@@ -54,6 +54,17 @@ static int record_pass(struct backup *backup, long part)
 	                  backup_format(backup, "{\"time_ms\":%lld,\"part\":%ld}", (long long)time(NULL) * 1000, part));
 }
 
+/* It is damage only if the cluster has listed a backup in this repository. */
+static int fail_empty(struct backup *backup)
+{
+	const char *list = "";
+	if (backup->job != NULL && backup_get(backup, BACKUP_KEY_LIST, &list) == EXIT_SUCCESS &&
+	    strchr(list, '{') != NULL)
+		backup_put(backup, BACKUP_KEY_DAMAGE,
+		           "the repository has lost all its backups; take one with `clusterctl backup run`");
+	return backup_fail("the repository has no backup; take one with `clusterctl backup run`");
+}
+
 int backup_verify(struct backup *backup)
 {
 	struct backup_snapshots snapshots;
@@ -62,8 +73,6 @@ int backup_verify(struct backup *backup)
 	int code = backup_read_snapshots(backup, &snapshots);
 	if (code == EXIT_SUCCESS && check(backup, &snapshots, 1, 1, false) != 0)
 		code = backup_fail("cannot verify the repository: %s", backup->error.text);
-	if (code == EXIT_SUCCESS && backup->job != NULL && (code = record_pass(backup, 0)) == EXIT_SUCCESS)
-		code = backup_put(backup, BACKUP_KEY_DAMAGE, NULL);
 	if (code != EXIT_SUCCESS)
 		return code;
 	for (size_t i = 0; i < snapshots.count; i++) {
@@ -71,7 +80,10 @@ int backup_verify(struct backup *backup)
 		incomplete += snapshots.all[i].is_last && !snapshots.all[i].complete;
 	}
 	if (count == 0)
-		return backup_fail("the repository has no backup; take one with `clusterctl backup run`");
+		return fail_empty(backup);
+	if (backup->job != NULL &&
+	    (record_pass(backup, 0) != EXIT_SUCCESS || backup_put(backup, BACKUP_KEY_DAMAGE, NULL) != EXIT_SUCCESS))
+		return EXIT_FAILURE;
 	if (incomplete == count)
 		return backup_fail("the repository's data is intact, but it has no complete backup; see "
 		                   "`clusterctl backup list`");
