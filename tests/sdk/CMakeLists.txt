@@ -27,3 +27,4 @@ endforeach()
 
 sdk_test(generated_closures_seeds ${CMAKE_CURRENT_SOURCE_DIR}/one_file.sh test_generated_closures.py)
 set_tests_properties(sdk/generated_closures_seeds PROPERTIES LABELS long ENVIRONMENT SEEDS=1-15)
+set_tests_properties(sdk/chat_page PROPERTIES LABELS long)

@@ -8,7 +8,7 @@ set_tests_properties(cluster/web_pages PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 7
 # Finding and repairing many instances, the charts, and an instance's requests, streams and links.
 add_test(NAME cluster/web_many
   COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> many)
-set_tests_properties(cluster/web_many PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 2)
+set_tests_properties(cluster/web_many PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 2 LABELS long)
 # Projects, routes and networks.
 add_test(NAME cluster/web_projects
   COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> projects)

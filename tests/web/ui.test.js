@@ -139,7 +139,7 @@ describe("the web UI", () => {
     await link("Graph").click();
     await shows(".node.bad", "Flaky");
     await shows(".node.unreached", "Echo");
-    await link("Logs").click();
+    await page.getByLabel("Tab").getByRole("link", { name: "Logs" }).click();
     await shows(".log-output", "Flaky (call 1), attempt 2");
     await link("History").click();
     await shows("td", "Call failed");
