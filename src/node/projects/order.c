@@ -19,8 +19,9 @@ enum verdict { READY, AWAITS_STEP, AWAITS_JOB, FAILED };
 static bool has_outdated_task(const struct job *job)
 {
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
-		if (allocation_is_outdated(one))
-			return job->rollout.state != ROLLOUT_COMPLETED; /* which may leave tasks on disabled nodes */
+		/* A completed rollout may leave tasks on disabled nodes, and a revert completes while tasks still stop. */
+		if (allocation_is_outdated(one) && (one->stopping || job->rollout.state != ROLLOUT_COMPLETED))
+			return true;
 	}
 	return false;
 }
