@@ -13,6 +13,7 @@ job_on() { # NODE
 starts_are() { [ "$(xargs 2>/dev/null <"$1/data.0/starts")" = "$2" ]; }
 # Starts `recover`, and then the node that it waits for. Its output is in recover.log.
 recover_into() { # NODE OPTION...
+	: >recover.log # The background command may empty it too late.
 	"$CLUSTERCTL" recover --data-dir "$work/$1" "${@:2}" >recover.log 2>&1 &
 	local recovery=$!
 	until_true "recover waits for the node" grep -q "^Waiting for" recover.log
@@ -41,7 +42,7 @@ of a setting set problem_after 0s
 of a secret delete password >/dev/null
 "$CLUSTERCTL" --data-dir "$work/a" backup verify >waiting.log 2>&1 &
 waiting=$!
-until_true "a missing secret is named" grep -q password waiting.log
+until_true "a missing secret is named" grep -qs password waiting.log
 of a secret put password <password.txt >/dev/null
 wait $waiting || fail "the verification has failed: $(cat waiting.log)"
 same "and no other node is advised" "$(grep -c -- --node waiting.log)" 0
@@ -113,6 +114,7 @@ same "the named node has the volumes" "$(cat c-volumes/on_[ab]/data.0/starts | x
 
 # --- Directories that were there before
 mkdir -p f-volumes/on_a/data.0
+: >recover.log
 "$CLUSTERCTL" recover --data-dir "$work/f" "${direct[@]}" --paused >recover.log 2>&1 &
 recovery=$!
 until_true "recover waits for the node" grep -q "^Waiting for" recover.log
