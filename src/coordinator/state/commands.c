@@ -225,5 +225,6 @@ int command_execute(struct machine *machine, const struct command *command, stru
 	case COMMAND_OPEN_SESSION:
 		break;
 	}
-	return code == 0 ? 0 : error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
+	return code == 0 ? 0
+	                 : error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 }

@@ -295,7 +295,8 @@ static const struct command_line commands[] = {
 		.values_max = -1,
 		.flags =
 			{
-				{"--project", "-p", "NAME", "the services of this Compose project: all, or those that are named"},
+				{"--project", "-p", "NAME",
+                                 "the services of this Compose project: all, or those that are named"},
 				LOG_FLAGS,
 			},
 		.run = run_logs,
