@@ -71,6 +71,7 @@ writers+=($!)
 
 of a secret put pw <password.txt >/dev/null
 succeeds "a repository is created" created backup configure --repository "$work/repository" --password-secret pw
+# shellcheck disable=SC2016 # evaluated in each attempt
 until_true "all are written to" eval '[[ $(on_postgresql "TABLE total") -gt 9 && $(on_mariadb "SELECT n FROM total") -gt 9 ]]'
 succeeds "they are saved under load" "with 3 volumes" backup run
 for pid in "${writers[@]}"; do lives "$pid" || fail "a database has refused a write during the backup"; done

@@ -40,6 +40,7 @@ wrap_restic() {
 }
 backup_process() { # the id of the one that belongs to this test, without its children
 	local pid
+	# shellcheck disable=SC2013 # the lines are numbers
 	for pid in $(grep -lsx clusterd-backup /proc/[0-9]*/comm | cut -d / -f 3); do
 		[[ $(readlink "/proc/$pid/cwd") = "$work"/* ]] || continue
 		grep -qx clusterd-backup "/proc/$(cut -d ' ' -f 4 "/proc/$pid/stat")/comm" || echo "$pid"
