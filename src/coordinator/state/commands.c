@@ -143,6 +143,11 @@ static int execute_key(struct machine *machine, const struct command *command, s
 	}
 }
 
+static int report_unwritten(const struct machine *machine, int code, struct error *error)
+{
+	return error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
+}
+
 int command_execute(struct machine *machine, const struct command *command, struct answer *ret_answer,
                     struct error *error)
 {
@@ -225,6 +230,5 @@ int command_execute(struct machine *machine, const struct command *command, stru
 	case COMMAND_OPEN_SESSION:
 		break;
 	}
-	return code == 0 ? 0
-	                 : error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
+	return code == 0 ? 0 : report_unwritten(machine, code, error);
 }
