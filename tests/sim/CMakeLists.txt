@@ -72,7 +72,7 @@ target_link_libraries(clusterd-sim PRIVATE clusterd_flags clusterd_node clusterd
 target_link_options(clusterd-sim PRIVATE -fno-lto)
 foreach(function raft_step configuration_quorum cluster_number replica_applicable node_propose clock_raise clocks_heard
     node_calls_offer code_signal_arrived stops_hold catalog_queue_first catalog_queue_join
-    apply_start running_is_ending instance_key_check_retry schedule_adopt_retry
+    apply_start apply_starts running_is_ending instance_key_check_retry schedule_adopt_retry
     requests_end request_reply redelivery_describe catalog_build_is_used
     apply_project catalog_project_put catalog_project_read projects_turn job_run
     machine_time_before machine_jumped_since apply_correct_clock catalog_writer_put

@@ -275,6 +275,10 @@ int __real_apply_start(struct machine *machine, const struct command *command, s
                        struct error *error);
 int __wrap_apply_start(struct machine *machine, const struct command *command, struct answer *answer,
                        struct error *error);
+int __real_apply_starts(struct machine *machine, const struct command *command, struct answer *answer,
+                        struct error *error);
+int __wrap_apply_starts(struct machine *machine, const struct command *command, struct answer *answer,
+                        struct error *error);
 bool __real_running_is_ending(const struct machine *machine, const struct running *running, struct slice signal);
 bool __wrap_running_is_ending(const struct machine *machine, const struct running *running, struct slice signal);
 int __real_instance_key_check_retry(struct machine *machine, uint64_t id, struct answer *ret_answer);
@@ -283,15 +287,26 @@ int __real_schedule_adopt_retry(struct machine *machine, uint64_t instance, stru
 int __wrap_schedule_adopt_retry(struct machine *machine, uint64_t instance, struct slice args, bool *ret_waits);
 
 /* No answer names the instance of a scheduled run, so the client learns of all its instances here. */
-int __wrap_apply_start(struct machine *machine, const struct command *command, struct answer *answer,
-                       struct error *error)
+static int note_start(int code, const struct command *command, const struct answer *answer)
 {
-	int code = __real_apply_start(machine, command, answer, error);
 	if (code == 0 && answer->code == 0 && slice_is(command->start.process, "Keyed"))
 		note_instance(&load.keyed, answer->number);
 	if (code == 0 && answer->code == 0 && slice_is(command->start.process, "Nightly"))
 		note_instance(&load.nightly, answer->number);
 	return code;
+}
+
+int __wrap_apply_start(struct machine *machine, const struct command *command, struct answer *answer,
+                       struct error *error)
+{
+	return note_start(__real_apply_start(machine, command, answer, error), command, answer);
+}
+
+/* A client's start calls apply_start within one file, where the linker cannot come between. */
+int __wrap_apply_starts(struct machine *machine, const struct command *command, struct answer *answer,
+                        struct error *error)
+{
+	return note_start(__real_apply_starts(machine, command, answer, error), command, answer);
 }
 
 bool __wrap_running_is_ending(const struct machine *machine, const struct running *running, struct slice signal)
