@@ -80,8 +80,8 @@ until_true() {
 	until "$@"; do
 		[ $SECONDS -lt $deadline ] || fail "$what: not within ${patience:-20} s"
 		# Each try starts programs, so quick polling would take the CPU from what it waits for.
-		[ $until_pause -ge 9 ] || until_pause=$((until_pause + 1))
-		sleep 0.0$until_pause
+		[ $until_pause -ge 20 ] || until_pause=$((until_pause + 1))
+		sleep ${until_pause}e-2
 	done
 	ok "$what"
 }
