@@ -4,9 +4,9 @@
 #include "base/memory.h"
 #include "base/node_faults.h"
 
-static void on_report(void *context, const char *state, const char *problem)
+static void on_report(void *context, const char *state, const char *problem, const char *answering)
 {
-	node_set_network_state(((struct host *)context)->node, state);
+	node_set_network_state(((struct host *)context)->node, state, answering);
 	node_set_fault_detail(((struct host *)context)->node, KEY_FAULT_NETWORK, problem);
 }
 

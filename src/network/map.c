@@ -70,6 +70,13 @@ static void parse_peer(struct network_map *map, struct line *line)
 	line->failed = line->failed || !tunnel_key_is_valid(slice_of(peer->key));
 }
 
+static void parse_away(struct network_map *map, struct line *line)
+{
+	line->failed = map->peer_count == 0;
+	if (!line->failed)
+		map->peers[map->peer_count - 1].away = take_number(line, INT64_MAX);
+}
+
 static void parse_service(struct network_map *map, struct line *line)
 {
 	struct map_service *service = &map->services[map->service_count++];
@@ -99,6 +106,31 @@ static void parse_task(struct network_map *map, struct line *line)
 	table_put(&map->members, map_member_key(task->network, task->address), 1);
 	if (task->router == map->router)
 		table_put(&map->addresses, task->id, task->address);
+}
+
+static void parse_standby(struct network_map *map, struct line *line)
+{
+	line->failed = map->task_count == 0;
+	if (!line->failed)
+		map->tasks[map->task_count - 1].standby = true;
+}
+
+static void parse_ingress(struct network_map *map, struct line *line)
+{
+	uint32_t router = take_address(line);
+	if (router == map->router)
+		map->has_ingress = true;
+	else
+		map->ingresses[map->ingress_count++] = router;
+}
+
+static void parse_upstream(struct network_map *map, struct line *line)
+{
+	struct map_upstream *upstream = &map->upstreams[map->upstream_count++];
+	upstream->address = take_address(line);
+	upstream->router = take_address(line);
+	upstream->outer = take_port(line);
+	upstream->inner = take_port(line);
 }
 
 static void parse_fixed(struct network_map *map, struct line *line)
@@ -160,6 +192,8 @@ static const struct {
 	{"endpoint", parse_endpoint}, {"unaddressed", parse_unaddressed},
 	{"daemon", parse_daemon},     {"mtu", parse_mtu},
 	{"closed", parse_closed},     {"fixed", parse_fixed},
+	{"standby", parse_standby},   {"away", parse_away},
+	{"ingress", parse_ingress},   {"upstream", parse_upstream},
 };
 
 /* Room for every line that starts with `kind`. */
@@ -183,6 +217,8 @@ int network_map_parse(struct slice text, struct network_map *ret_map, struct err
 	map.fixed = make_list(&map.arena, next, "fixed", sizeof *map.fixed);
 	map.ports = make_list(&map.arena, next, "port", sizeof *map.ports);
 	map.endpoints = make_list(&map.arena, next, "endpoint", sizeof *map.endpoints);
+	map.upstreams = make_list(&map.arena, next, "upstream", sizeof *map.upstreams);
+	map.ingresses = make_list(&map.arena, next, "ingress", sizeof *map.ingresses);
 	for (size_t number = 1; *next != '\0'; number++) {
 		struct line line = {next, false};
 		next += strcspn(next, "\n");

@@ -1,13 +1,17 @@
 /* The map of a node: all that it needs to know about the networks in which it has tasks. The leader derives it from the
- * catalog (node/jobs/network_maps.c), the daemon adds its own settings, and the router turns it into rules (rules.h)
+ * catalog (coordinator/network_maps.c), the daemon adds its own settings, and the router turns it into rules (rules.h)
  * and DNS answers (names.h). It is text, with one record on each line:
  *
  *   range FIRST/PREFIX
  *   self HOST ROUTER                    the two ends of the link between the host and its router
  *   peer ROUTER KEY PORT HOST NAME      another node
+ *   away NODE                           the daemon of the last peer is missing; the status says if its router answers
  *   service NETWORK ADDRESS JOB ALIAS…  a job in a network; those of one network are consecutive
  *   fixed ADDRESS                       another address of the last service, only within its network
  *   task ID ADDRESS ROUTER INDEX RANK   a task of the last service
+ *   standby                             the last task does not pass its check `serves`
+ *   ingress ROUTER                      a node that runs the ingress, possibly this one
+ *   upstream ADDRESS ROUTER OUTER INNER the ingress may connect to this task; it uses the port's published number
  *   port ID OUTER INNER ADDRESS         a task of this node publishes a port; 0.0.0.0: on the default address
  *   endpoint PORT ADDRESS               tasks may connect to this port of the host's loopback interface
  *   closed ID                           a task of this node may connect only to the tasks of its networks
@@ -43,6 +47,14 @@ struct map_task {
 	uint32_t index;
 	enum task_rank rank;
 	size_t network; /* of its service */
+	bool standby;   /* the service's address does not lead to it */
+};
+
+struct map_upstream {
+	uint32_t address;
+	uint32_t router;
+	uint16_t outer;
+	uint16_t inner;
 };
 
 struct map_service {
@@ -65,6 +77,7 @@ struct map_peer {
 	uint16_t port;
 	const char *host;
 	const char *name;
+	uint64_t away; /* the id of its node; 0: its daemon is not missing */
 };
 
 struct map_port {
@@ -89,7 +102,11 @@ struct network_map {
 	struct map_port *ports;
 	struct map_port *endpoints;
 	struct map_fixed *fixed;
+	struct map_upstream *upstreams;
+	uint32_t *ingresses; /* the routers of other nodes */
 	size_t peer_count, service_count, task_count, port_count, endpoint_count, fixed_count;
+	size_t upstream_count, ingress_count;
+	bool has_ingress;       /* this node runs it */
 	struct table addresses; /* of this node's tasks, by id; 0: it is unaddressed */
 	struct table closed;    /* has the addresses of this node's closed tasks */
 	struct table members;   /* has map_member_key for each task and network */

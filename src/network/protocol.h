@@ -10,6 +10,9 @@
 #define ROUTER_HOST "169.254.77.1"     /* leads to the host, and to the node's endpoints on its loopback interface */
 #define ROUTER_TASK_INTERFACE "eth0"
 
+/* The ingress runs with this group id, by which the host's rules know its sockets. Debian and systemd give it to nobody. */
+#define INGRESS_GROUP 65530
+
 /* This directory, within the directory of allocations, has the following files. */
 #define ROUTER_DIRECTORY "network"
 #define ROUTER_MAP "map"                 /* from the daemon (network/map.h); absent: the node needs no network */
@@ -32,5 +35,8 @@ struct router_reply {
 /* A member of the status. A router of release 0.4 has none. */
 #define ROUTER_GENERATION_KEY "network_router_generation"
 #define ROUTER_GENERATION 2
+/* Another one: the ids of the nodes that are `away` in the map, but whose routers answer. Each is between spaces. */
+#define ROUTER_ANSWERING_KEY "network_answering"
+#define ROUTER_ANSWERING_MAX 8 /* they must fit into gossip */
 
 #endif

@@ -26,6 +26,8 @@ void network_view_finish(struct network_view *view)
 
 static enum task_rank rank_of(const struct network_view *view, const struct map_task *task)
 {
+	if (task->standby)
+		return RANK_STARTING;
 	if (task->router != view->map.router)
 		return task->rank > RANK_DOUBTFUL && table_get(&view->silent, task->router, 0) != 0 ? RANK_DOUBTFUL
 		                                                                                    : task->rank;
@@ -72,6 +74,17 @@ void rules_destinations(const struct network_view *view, struct table *addresses
 	mem_free(backends);
 }
 
+void rules_reach(const struct network_view *view, struct table *tasks)
+{
+	const struct network_map *map = &view->map;
+	for (const struct map_upstream *one = map->upstreams; one < map->upstreams + map->upstream_count; one++)
+		table_put(tasks, one->address, table_get(&view->silent, one->router, 0) != 0 ? REACH_NONE : REACH_ALL);
+	for (const struct map_task *task = map->tasks; task < map->tasks + map->task_count; task++) {
+		enum task_reach reach = task->standby ? REACH_OWN_ADDRESS : REACH_ALL;
+		table_put(tasks, task->address, table_get(&view->silent, task->router, 0) != 0 ? REACH_NONE : reach);
+	}
+}
+
 /* --- Sets --- */
 
 /* Each element ends with a comma. nft accepts no empty list. This finishes `elements`. */
@@ -87,6 +100,13 @@ static void write_set(struct buffer *out, const char *declaration, const char *t
 static void begin_table(struct buffer *out, const char *name)
 {
 	buffer_format(out, "table ip %s\ndelete table ip %s\ntable ip %s {\n", name, name, name);
+}
+
+/* The trial loads all scripts together, so each needs its own `prefix`. */
+static void define_range(const struct network_map *map, const char *prefix, struct buffer *out)
+{
+	buffer_format(out, "define %s_range = " IPV4_FORMAT "/%u\ndefine %s_first = " IPV4_FORMAT "\n", prefix,
+	              IPV4_ARGS(map->range.first), map->range.prefix, prefix, IPV4_ARGS(map->range.first));
 }
 
 static int by_node_and_address(const void *left_task, const void *right_task)
@@ -159,6 +179,10 @@ static void write_tasks(const struct network_map *map, struct buffer *out)
 			buffer_format(&outbound, " " IPV4_FORMAT ",", IPV4_ARGS(address));
 		buffer_format(&own, " " IPV4_FORMAT " . " IPV4_FORMAT ",", IPV4_ARGS(address), IPV4_ARGS(address));
 	}
+	for (const struct map_upstream *one = map->upstreams; one < map->upstreams + map->upstream_count; one++) {
+		if (one->router != map->router)
+			buffer_format(&remote, " " IPV4_FORMAT ",", IPV4_ARGS(one->address));
+	}
 	write_set(out, "map clusterd_guards", "type ipv4_addr : verdict", &guards);
 	write_set(out, "set clusterd_local_tasks", "type ipv4_addr", &local);
 	write_set(out, "set clusterd_outbound", "type ipv4_addr", &outbound);
@@ -225,13 +249,74 @@ static void write_ports(const struct network_view *view, struct buffer *out)
 	write_set(out, "map clusterd_loopback_ports", "type inet_service : ipv4_addr . inet_service", &ports[1]);
 }
 
+/* An address may be listed twice, which nft accepts. */
+static void write_ingress(const struct network_map *map, struct buffer *out)
+{
+	struct buffer routers = BUFFER_EMPTY;
+	struct buffer upstreams = BUFFER_EMPTY;
+	struct buffer ports = BUFFER_EMPTY;
+	for (size_t i = 0; i < map->ingress_count; i++)
+		buffer_format(&routers, " " IPV4_FORMAT ",", IPV4_ARGS(map->ingresses[i]));
+	for (const struct map_upstream *one = map->upstreams; one < map->upstreams + map->upstream_count; one++) {
+		buffer_format(&upstreams, " " IPV4_FORMAT " . %u,", IPV4_ARGS(one->address), one->inner);
+		buffer_format(&ports, " " IPV4_FORMAT " . %u : " IPV4_FORMAT " . %u,", IPV4_ARGS(one->address),
+		              one->outer, IPV4_ARGS(one->address), one->inner);
+	}
+	write_set(out, "map clusterd_upstream_ports", "type ipv4_addr . inet_service : ipv4_addr . inet_service",
+	          &ports);
+	write_set(out, "set clusterd_ingress_routers", "type ipv4_addr", &routers);
+	write_set(out, "set clusterd_upstreams", "type ipv4_addr . inet_service", &upstreams);
+	buffer_format(out, "\tchain clusterd_from_ingress {%s }\n\tchain clusterd_to_upstream {%s",
+	              map->has_ingress ? " dnat ip to ip daddr . tcp dport map @clusterd_upstream_ports;" : "",
+	              map->has_ingress ? " " FROM_HOST " ip saddr $clusterd_first accept;" : "");
+	buffer_append_string(out, " iifname $clusterd_tunnel ip saddr @clusterd_ingress_routers accept; }\n");
+}
+
+static void write_reach(const struct network_view *view, struct buffer *out)
+{
+	struct buffer lists[REACH_ALL] = {BUFFER_EMPTY, BUFFER_EMPTY};
+	struct table tasks = {0};
+	rules_reach(view, &tasks);
+	for (size_t i = 0; i < tasks.capacity; i++) {
+		uint32_t address = (uint32_t)tasks.entries[i].key;
+		if (tasks.entries[i].used && tasks.entries[i].value != REACH_ALL)
+			buffer_format(&lists[tasks.entries[i].value], " " IPV4_FORMAT ",", IPV4_ARGS(address));
+	}
+	write_set(out, "set clusterd_silent_tasks", "type ipv4_addr", &lists[REACH_NONE]);
+	write_set(out, "set clusterd_standby_tasks", "type ipv4_addr", &lists[REACH_OWN_ADDRESS]);
+	table_finish(&tasks);
+}
+
+/* A connection of a local task is translated only if it goes to a service's address. */
+static const char router_forward_chain[] =
+	"\tchain clusterd_forward {\n"
+	"\t\ttype filter hook forward priority 0;\n"
+	"\t\t" CLAMP_SEGMENTS "\n"
+	"\t\tip daddr $clusterd_first ct direction reply accept\n"
+	"\t\t" TO_HOST " ip daddr $clusterd_range ip daddr != $clusterd_host goto clusterd_refuse\n"
+	"\t\tiifname $clusterd_tunnel oifname $clusterd_tunnel goto clusterd_refuse\n"
+	"\t\toifname $clusterd_tunnel ip daddr != @clusterd_remote_tasks ip daddr != @clusterd_ingress_routers"
+	" goto clusterd_refuse\n"
+	"\t\tmeta l4proto tcp ip daddr @clusterd_silent_tasks goto clusterd_refuse\n"
+	"\t\tmeta l4proto tcp ct status dnat ct reply ip saddr @clusterd_standby_tasks"
+	" ct original ip saddr @clusterd_local_tasks goto clusterd_refuse\n"
+	"\t\tct state established,related accept\n"
+	"\t\tct state invalid drop\n"
+	"\t\tip daddr . tcp dport @clusterd_upstreams jump clusterd_to_upstream\n"
+	"\t\t" FROM_HOST " ct status dnat accept\n"
+	"\t\t" FROM_HOST " ip saddr { $clusterd_host, $clusterd_first } tcp flags syn goto clusterd_refuse\n"
+	"\t\t" FROM_HOST " drop\n"
+	"\t\tip daddr vmap @clusterd_guards\n"
+	"\t\tip saddr @clusterd_outbound " TO_HOST " accept\n"
+	"\t\tgoto clusterd_refuse\n"
+	"\t}\n";
+
 /* The reverse path filter has already dropped packets with a false source. No chain relies on its policy, because a new
  * chain gets that only after its rules. */
 void rules_for_router(const struct network_view *view, const char *tunnel, struct buffer *out)
 {
 	const struct network_map *map = &view->map;
-	buffer_format(out, "define clusterd_range = " IPV4_FORMAT "/%u\n", IPV4_ARGS(map->range.first),
-	              map->range.prefix);
+	define_range(map, "clusterd", out);
 	buffer_format(out, "define clusterd_host = " IPV4_FORMAT "\n", IPV4_ARGS(map->host));
 	buffer_format(out, "define clusterd_router = " IPV4_FORMAT "\n", IPV4_ARGS(map->router));
 	buffer_format(out, "define clusterd_tunnel = \"%s\"\ndefine clusterd_probes = %d\n", tunnel, RULES_PROBE_PORT);
@@ -241,9 +326,15 @@ void rules_for_router(const struct network_view *view, const char *tunnel, struc
 	write_tasks(map, out);
 	write_services(view, out);
 	write_ports(view, out);
+	write_ingress(map, out);
+	write_reach(view, out);
+	buffer_format(out, "\tchain clusterd_output { type filter hook output priority -300; meta mark %d notrack; }\n",
+	              RULES_RESET_MARK);
+	buffer_append_string(out, router_forward_chain);
 	buffer_append_string(
 		out,
 		"\tchain clusterd_from_host {\n"
+		"\t\tip saddr $clusterd_first goto clusterd_from_ingress\n"
 		"\t\tip daddr != $clusterd_router accept\n"
 		"\t\t" TRANSPORT " dnat ip to th dport map @clusterd_ports\n"
 		"\t\tip saddr $clusterd_host " TRANSPORT " dnat ip to th dport map @clusterd_loopback_ports\n"
@@ -259,21 +350,8 @@ void rules_for_router(const struct network_view *view, const char *tunnel, struc
 		"\tchain clusterd_postrouting {\n"
 		"\t\ttype nat hook postrouting priority 100;\n"
 		"\t\t" TO_HOST " snat to $clusterd_router\n"
+		"\t\tip saddr $clusterd_first snat to $clusterd_router\n"
 		"\t\tip saddr . ip daddr @clusterd_to_itself snat to $clusterd_router\n"
-		"\t}\n"
-		"\tchain clusterd_forward {\n"
-		"\t\ttype filter hook forward priority 0;\n"
-		"\t\t" TO_HOST " ip daddr $clusterd_range ip daddr != $clusterd_host goto clusterd_refuse\n"
-		"\t\tiifname $clusterd_tunnel oifname $clusterd_tunnel goto clusterd_refuse\n"
-		"\t\toifname $clusterd_tunnel ip daddr != @clusterd_remote_tasks goto clusterd_refuse\n"
-		"\t\t" CLAMP_SEGMENTS "\n"
-		"\t\tct state established,related accept\n"
-		"\t\tct state invalid drop\n"
-		"\t\t" FROM_HOST " ct status dnat accept\n"
-		"\t\t" FROM_HOST " drop\n"
-		"\t\tip daddr vmap @clusterd_guards\n"
-		"\t\tip saddr @clusterd_outbound " TO_HOST " accept\n"
-		"\t\tgoto clusterd_refuse\n"
 		"\t}\n"
 		"\tchain clusterd_input {\n"
 		"\t\ttype filter hook input priority 0;\n"
@@ -322,8 +400,16 @@ void rules_for_host(const struct network_view *view, const char *link, struct bu
 	buffer_format(out, "define clusterd_host_end = " IPV4_FORMAT "\n", IPV4_ARGS(view->map.host));
 	buffer_format(out, "define clusterd_router_end = " IPV4_FORMAT "\n", IPV4_ARGS(view->map.router));
 	buffer_format(out, "define clusterd_link = \"%s\"\n", link);
+	define_range(&view->map, "clusterd_host", out);
 	begin_table(out, link);
 	write_host_sets(view, out);
+	/* The table outlasts a killed router, but the route does not. Requests must not take the default route then. */
+	buffer_append_string(out, "\tchain clusterd_to_tasks {");
+	if (view->map.has_ingress)
+		buffer_format(out,
+		              " meta skgid %d oifname $clusterd_link snat to $clusterd_host_first; meta skgid %d drop;",
+		              INGRESS_GROUP, INGRESS_GROUP);
+	buffer_append_string(out, " }\n");
 	buffer_append_string(
 		out,
 		"\tchain clusterd_publish {\n"
@@ -343,6 +429,8 @@ void rules_for_host(const struct network_view *view, const char *link, struct bu
 		"\t}\n"
 		"\tchain clusterd_postrouting {\n"
 		"\t\ttype nat hook postrouting priority 100;\n"
+		"\t\tip daddr $clusterd_host_range ip daddr != { $clusterd_host_end, $clusterd_router_end }"
+		" jump clusterd_to_tasks\n"
 		"\t\toifname $clusterd_link ip saddr { 127.0.0.0/8, $clusterd_router_end } snat to $clusterd_host_end\n"
 		"\t\tip saddr $clusterd_router_end masquerade\n"
 		"\t}\n"
@@ -390,6 +478,11 @@ void rules_for_tunnel(const struct network_map *map, const char *private_key, co
 		for (size_t k = first; k < map->task_count && tasks[k].router == peer->router; k++) {
 			if (k == first || tasks[k].address != tasks[k - 1].address)
 				buffer_format(out, "AllowedIPs = " IPV4_FORMAT "/32\n", IPV4_ARGS(tasks[k].address));
+		}
+		for (size_t k = 0; k < map->upstream_count; k++) {
+			if (map->upstreams[k].router == peer->router)
+				buffer_format(out, "AllowedIPs = " IPV4_FORMAT "/32\n",
+				              IPV4_ARGS(map->upstreams[k].address));
 		}
 	}
 	table_finish(&firsts);

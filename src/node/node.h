@@ -441,7 +441,8 @@ void node_set_fault_detail(struct node *node, const char *key, const char *text)
 /* The node has stopped because its data is damaged. Tells a few other members so, who pass it on. */
 void node_announce_damage(struct node *node);
 void node_set_network_obstacle(struct node *node, const char *reason); /* why it cannot run `network`; "": it can */
-void node_set_network_state(struct node *node, const char *state);     /* a few words for `node status` */
+/* A few words for `node status`, and the router's ROUTER_ANSWERING_KEY. */
+void node_set_network_state(struct node *node, const char *state, const char *answering);
 void node_set_backups(struct node *node, const char *list); /* "SECONDS:BYTES" for each snapshot, separated by spaces */
 
 /* No new calls, no new requests; ready to stop when node_quiet. */

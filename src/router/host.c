@@ -1,4 +1,4 @@
-/* What the router keeps in the host's own network: one interface with one route, one nftables table, and two rules in
+/* What the router keeps in the host's own network: one interface with its routes, one nftables table, and two rules in
  * the FORWARD chain of iptables if that chain could drop its packets. All are named after the interface. */
 #include "router/kernel.h"
 
@@ -114,6 +114,7 @@ static int configure_link(const char *link, struct error *error)
 static int remove_link(struct kernel *kernel, struct error *error)
 {
 	kernel->host.address = kernel->host.router = kernel->host.mtu = 0;
+	kernel->host.routes_range = false;
 	return command_delete_link(kernel, kernel->namespaces.host, kernel->host.link, error);
 }
 
@@ -142,8 +143,10 @@ int host_link_apply(struct kernel *kernel, const struct network_map *map, struct
 		code = command_ip(kernel->namespaces.router, error,
 		                  "link set lo up\naddress replace " ROUTER_GATEWAY "/32 dev lo\n"
 		                  "address replace " IPV4_FORMAT " peer " IPV4_FORMAT " dev " RULES_HOST_LINK "\n"
-		                  "link set " RULES_HOST_LINK " up\n",
-		                  IPV4_ARGS(map->router), IPV4_ARGS(map->host));
+		                  "link set " RULES_HOST_LINK " up\nroute replace " IPV4_FORMAT " via " IPV4_FORMAT
+		                  "\n",
+		                  IPV4_ARGS(map->router), IPV4_ARGS(map->host), IPV4_ARGS(map->range.first),
+		                  IPV4_ARGS(map->host));
 	if (code != 0)
 		return code;
 	host->address = map->host;
@@ -151,8 +154,21 @@ int host_link_apply(struct kernel *kernel, const struct network_map *map, struct
 	return 0;
 }
 
-/* Through this route, a lower MTU also reaches the tasks that are already attached. */
-int host_route_apply(struct kernel *kernel, struct error *error)
+/* Deleting a route is not idempotent, so it is added first. */
+static int route_range(struct kernel *kernel, const struct network_map *map, struct error *error)
+{
+	char route[96];
+	snprintf(route, sizeof route, IPV4_FORMAT "/%u via " IPV4_FORMAT " dev %s\n", IPV4_ARGS(map->range.first),
+	         map->range.prefix, IPV4_ARGS(map->router), kernel->host.link);
+	int code = command_ip(kernel->namespaces.host, error, "route replace %s%s%s", route,
+	                      map->has_ingress ? "" : "route delete ", map->has_ingress ? "" : route);
+	if (code == 0)
+		kernel->host.routes_range = map->has_ingress;
+	return code;
+}
+
+/* Through the default route, a lower MTU also reaches the tasks that are already attached. */
+int host_route_apply(struct kernel *kernel, const struct network_map *map, struct error *error)
 {
 	struct host_side *host = &kernel->host;
 	uint32_t mtu = kernel->mtu < PLAIN_MTU ? kernel->mtu : PLAIN_MTU;
@@ -161,7 +177,7 @@ int host_route_apply(struct kernel *kernel, struct error *error)
 	                                         "route replace default via " IPV4_FORMAT " mtu %u\n",
 	                                         IPV4_ARGS(host->address), mtu);
 	host->mtu = code == 0 ? mtu : 0;
-	return code;
+	return code == 0 && host->routes_range != map->has_ingress ? route_range(kernel, map, error) : code;
 }
 
 /* --- iptables --- */

@@ -56,6 +56,7 @@ int probes_open(struct router *router, struct error *error);
 /* Probes the peers of the map with packets of this size too; `now` also those that are not due. */
 void probes_follow(struct router *router, uint32_t mtu, bool now);
 void probes_find_silent(const struct router *router, struct table *routers);
+void probes_list_answering(const struct router *router, struct buffer *out); /* see ROUTER_ANSWERING_KEY */
 /* Returns the number of peers that answer, and describes the first one that has a problem. */
 size_t probes_summarize(const struct router *router, struct error *problem);
 

@@ -62,6 +62,7 @@ int kernel_finish(struct kernel *kernel, struct error *error)
 	int other = host_remove(kernel, error);
 	network_view_finish(&kernel->applied);
 	buffer_finish(&kernel->rules);
+	table_finish(&kernel->changed);
 	return other != 0 ? other : code;
 }
 
@@ -189,7 +190,7 @@ static int apply_map(struct kernel *kernel, struct kernel_round *round)
 		return code;
 	kernel->mtu = host_task_mtu(map);
 	round->peers_changed = tunnel_apply(kernel, map, &round->problem) == 1;
-	code = host_route_apply(kernel, &round->failure);
+	code = host_route_apply(kernel, map, &round->failure);
 	if (code != 0)
 		return code;
 	for (size_t i = 0; i < round->task_count; i++)
@@ -201,6 +202,7 @@ static int apply_map(struct kernel *kernel, struct kernel_round *round)
 		forget_all_flows(kernel, view);
 	if (round->problem.code == 0)
 		round->problem = kernel->stale_flows;
+	resets_apply(kernel, view, round->verify, &round->problem);
 	return 0;
 }
 

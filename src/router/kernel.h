@@ -57,6 +57,7 @@ struct host_side {
 	uint32_t address; /* of the link's two ends; 0: there is no link */
 	uint32_t router;
 	uint32_t mtu;          /* of the router's default route */
+	bool routes_range;     /* the host has a route to the tasks, for the ingress */
 	bool forwards;         /* the chains of iptables have been adjusted */
 	struct buffer rules;   /* as they were loaded */
 	struct buffer listing; /* and as nft printed them then */
@@ -70,6 +71,7 @@ struct kernel {
 	struct tunnel tunnel;
 	uint32_t mtu;             /* of the tasks */
 	struct error stale_flows; /* why some UDP flows could not be forgotten; verifying tries again */
+	struct table changed;     /* the addresses of tasks whose reach has changed since the last verification */
 	uint32_t links;           /* the number of tasks' interfaces so far */
 };
 
@@ -87,12 +89,17 @@ int kernel_finish(struct kernel *kernel, struct error *error);
 int host_link_apply(struct kernel *kernel, const struct network_map *map, struct error *error);
 /* The MTU of tasks, as far as the map's option and the host's default routes decide it. */
 uint32_t host_task_mtu(const struct network_map *map);
-/* Gives the router its default route, with the MTU of the tasks. */
-int host_route_apply(struct kernel *kernel, struct error *error);
+/* Gives the router its default route, with the MTU of the tasks, and the host of an ingress its route to the tasks. */
+int host_route_apply(struct kernel *kernel, const struct network_map *map, struct error *error);
 void host_rules_apply(struct kernel *kernel, struct kernel_round *round);
 /* Forgets every UDP flow of the host that has to do with the tasks. */
 void host_forget_flows(struct kernel *kernel, const struct network_view *view);
 int host_remove(struct kernel *kernel, struct error *error);
+
+/* ---- resets.c ---- */
+
+/* Ends the idle TCP connections that the rules of `view` no longer let through. Call it after they are loaded. */
+void resets_apply(struct kernel *kernel, const struct network_view *view, bool verify, struct error *problem);
 
 /* ---- tunnel.c ---- */
 

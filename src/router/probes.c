@@ -6,11 +6,13 @@
 #include "base/memory.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <netinet/in.h>
 
 #define EARLY_MS 250 /* between probes, while a new peer has not answered */
 #define PROBE_MS 2000
 #define SILENT_MS 7000
+#define SILENT_PROBES 3 /* these must be unanswered too, or else a pause of this machine would reset connections */
 #define HEADERS_SIZE 28 /* of IP and UDP */
 #define ASK 'q'
 #define ANSWER 'a'
@@ -20,6 +22,7 @@ struct peer {
 	msec added_at;
 	msec small_at; /* when each kind of probe last came back; 0: never */
 	msec large_at;
+	uint32_t unanswered;
 	bool silent;
 	bool loses_large;
 };
@@ -42,7 +45,7 @@ static struct peer *find_peer(const struct probes *probes, uint32_t router)
 static void judge(struct router *router, struct peer *peer)
 {
 	msec limit = loop_now(router->loop) - SILENT_MS;
-	bool silent = peer->added_at < limit && peer->small_at < limit;
+	bool silent = peer->added_at < limit && peer->small_at < limit && peer->unanswered >= SILENT_PROBES;
 	bool loses_large = peer->added_at < limit && peer->large_at < limit;
 	if (silent != peer->silent)
 		router_changed(router);
@@ -65,10 +68,14 @@ static void on_datagram(void *context, bool readable, bool writable)
 	if (peer != NULL && bytes[0] == ASK) {
 		bytes[0] = ANSWER;
 		sendto(router->probes->socket, bytes, (size_t)size, 0, (void *)&from, from_size);
+		if (peer->silent &&
+		    size > 1) /* It is back, and its tasks should not be refused until the next probe. */
+			sendto(router->probes->socket, (char[]){ASK}, 1, 0, (void *)&from, from_size);
 	} else if (peer != NULL) {
 		if (peer->small_at == 0)
 			router_status_changed(router);
 		peer->small_at = loop_now(router->loop);
+		peer->unanswered = 0;
 		if (size > 1)
 			peer->large_at = peer->small_at;
 		judge(router, peer);
@@ -87,6 +94,7 @@ static void on_timer(void *context)
 		sendto(probes->socket, bytes, 1, 0, (const void *)&to, sizeof to);
 		sendto(probes->socket, bytes, probes->mtu - HEADERS_SIZE, 0, (const void *)&to, sizeof to);
 		judge(router, peer);
+		peer->unanswered++;
 		early = early || (peer->small_at == 0 && !peer->silent);
 	}
 	if (probes->count > 0)
@@ -135,6 +143,18 @@ void probes_find_silent(const struct router *router, struct table *routers)
 	for (size_t i = 0; i < router->probes->count; i++) {
 		if (router->probes->peers[i].silent)
 			table_put(routers, router->probes->peers[i].router, 1);
+	}
+}
+
+void probes_list_answering(const struct router *router, struct buffer *out)
+{
+	const struct network_map *map = &router->map;
+	size_t count = 0;
+	for (const struct map_peer *known = map->peers; known < map->peers + map->peer_count; known++) {
+		const struct peer *peer = find_peer(router->probes, known->router);
+		if (known->away != 0 && peer != NULL && peer->small_at != 0 && !peer->silent &&
+		    count++ < ROUTER_ANSWERING_MAX)
+			buffer_format(out, "%s%" PRIu64 " ", count == 1 ? " " : "", known->away);
 	}
 }
 

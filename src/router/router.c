@@ -47,6 +47,7 @@ static struct {
 static void write_status(const struct error *fatal)
 {
 	struct buffer text = BUFFER_EMPTY;
+	struct buffer answering = BUFFER_EMPTY;
 	struct json_writer json = {.out = &text};
 	struct error problem = fatal != NULL                  ? *fatal
 	                       : state.map_problem.code != 0  ? state.map_problem
@@ -60,7 +61,11 @@ static void write_status(const struct error *fatal)
 		json_write_uint(&json, "network_mtu", state.last.mtu);
 		json_write_uint(&json, "network_peers", state.router.map.peer_count);
 		json_write_uint(&json, "network_peers_reached", probes_summarize(&state.router, &problem));
+		probes_list_answering(&state.router, &answering);
 	}
+	if (answering.size != 0)
+		json_write_string(&json, ROUTER_ANSWERING_KEY, buffer_string(&answering));
+	buffer_finish(&answering);
 	json_write_string(&json, "network_problem", problem.text);
 	json_end_object(&json);
 	file_replace(ROUTER_STATUS, buffer_slice(&text), 0600);

@@ -11,7 +11,7 @@
  *   attachments.c  the connections of monitors
  *   resolver.c     DNS; upstream.c passes queries on
  *   probes.c       whether peers can be reached
- *   kernel.c       on a thread, makes the kernel match the map; with host.c, tunnel.c and commands.c
+ *   kernel.c       on a thread, makes the kernel match the map; with host.c, tunnel.c, resets.c and commands.c
  *   trial.c        in the daemon, finds out whether a router would work */
 #ifndef CLUSTERD_ROUTER_ROUTER_H
 #define CLUSTERD_ROUTER_ROUTER_H

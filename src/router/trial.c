@@ -20,7 +20,8 @@
 static const char sample_map[] = "range 10.213.0.0/16\nself 10.213.0.1 10.213.0.2\nendpoint 9189 127.0.0.1\n"
 				 "service sample 10.213.0.3 web\n"
 				 "task 1 10.213.0.4 10.213.0.2 0 3\ntask 2 10.213.0.5 10.213.0.6 1 3\n"
-				 "port 1 8080 80 0.0.0.0\nport 1 8081 80 127.0.0.1\n";
+				 "port 1 8080 80 0.0.0.0\nport 1 8081 80 127.0.0.1\n"
+				 "ingress 10.213.0.2\ningress 10.213.0.6\nupstream 10.213.0.5 10.213.0.6 8080 80\n";
 
 static void write_sample(struct buffer *out)
 {

@@ -36,7 +36,7 @@
 struct router_control {
 	struct job job; /* first */
 	struct loop *loop;
-	void (*report)(void *context, const char *state, const char *problem);
+	void (*report)(void *context, const char *state, const char *problem, const char *answering);
 	void *context;
 	char *path;
 	int directory; /* -1 until it is needed */
@@ -163,6 +163,9 @@ static const char *why_replace(const struct router_control *control)
 	const struct buffer *map = &control->work.map;
 	if (memmem(map->data, map->size, "\nclosed ", 8) != NULL || memmem(map->data, map->size, "\nfixed ", 7) != NULL)
 		return "it does not know the setting `outbound`, or an address as an alias";
+	if (memmem(map->data, map->size, "\nstandby", 8) != NULL ||
+	    memmem(map->data, map->size, "\ningress ", 9) != NULL)
+		return "it does not know the setting `serves`, or the ingress";
 	if (control->mtu != 0 && control->mtu != mtu)
 		return "it does not know the option network-mtu";
 	return router_old_names_are_refused() ? "this version of nft refuses its rules" : NULL;
@@ -223,7 +226,9 @@ static void report_status(struct router_control *control)
 	char text[STATUS_SIZE];
 	struct buffer problem = BUFFER_EMPTY;
 	struct slice status = read_status(control, text);
+	struct buffer answering = BUFFER_EMPTY;
 	struct slice tunnel;
+	struct slice value;
 	char state[48];
 	find_problem(control, status, &problem);
 	const char *kind = !json_member(status, SLICE("network_tunnel"), &tunnel) ? ""
@@ -234,8 +239,11 @@ static void report_status(struct router_control *control)
 	         problem.size == 0 ? ""
 	         : kind[0] != '\0' ? " (problem)"
 	                           : "problem");
+	if (json_member(status, SLICE(ROUTER_ANSWERING_KEY), &value) && json_kind(value) == JSON_STRING)
+		json_unquote(&answering, value);
 	if (control->report != NULL)
-		control->report(control->context, state, buffer_string(&problem));
+		control->report(control->context, state, buffer_string(&problem), buffer_string(&answering));
+	buffer_finish(&answering);
 	if (strcmp(buffer_string(&problem), control->logged.text) != 0) {
 		log_write(problem.size != 0 ? LOG_WARNING : LOG_INFO, "network", "%s",
 		          problem.size != 0 ? problem.data : "the problem is over");
@@ -351,7 +359,7 @@ void router_control_status(const struct router_control *control, struct buffer *
 	struct slice value;
 	json_iterate(&members, status);
 	while (json_next(&members, &key, &value)) {
-		if (!slice_is(key, "network_problem"))
+		if (!slice_is(key, "network_problem") && !slice_is(key, ROUTER_ANSWERING_KEY))
 			buffer_format(out, ",\"%.*s\":%.*s", SLICE_ARGS(key), SLICE_ARGS(value));
 	}
 	find_problem(control, status, &problem);

@@ -16,7 +16,8 @@ struct router_options {
 	const char *dns;  /* NULL: likewise */
 	uint16_t port;    /* of the tunnel; 0: the default */
 	uint32_t mtu;     /* of the tasks; 0: it follows the routes */
-	void (*report)(void *context, const char *state, const char *problem); /* from the loop; both may be "" */
+	/* From the loop. Each text may be "". `answering` is described in network/protocol.h. */
+	void (*report)(void *context, const char *state, const char *problem, const char *answering);
 	void *context;
 };
 

@@ -114,9 +114,10 @@ void node_set_network_obstacle(struct node *node, const char *reason)
 		node_on_member_updated(node, node->id);
 }
 
-void node_set_network_state(struct node *node, const char *state)
+void node_set_network_state(struct node *node, const char *state, const char *answering)
 {
 	announce(node, KEY_NETWORK, state);
+	announce(node, KEY_ANSWERING, answering);
 }
 
 void node_set_backups(struct node *node, const char *list)

@@ -215,9 +215,34 @@ static void mtu_is_within_its_limits(void **state)
 	assert_int_equal(view.map.mtu, 1200);
 }
 
+static void a_standby_gets_no_connection_of_its_service(void **state)
+{
+	(void)state;
+	has_map(WEB "task 1 10.9.0.1" HERE "0 3\nstandby\ntask 2 10.9.0.2" THERE "1 1\n");
+	assert_has(router_rules(), "clusterd_backends { type mark : ipv4_addr; elements = { 0 : 10.9.0.2, }");
+	assert_has(router_rules(), "clusterd_standby_tasks { type ipv4_addr; elements = { 10.9.0.1, }");
+	has_map(WEB "task 1 10.9.0.1" HERE "0 3\nstandby\n");
+	assert_has(router_rules(), "clusterd_backends { type mark : ipv4_addr; }");
+}
+
+static void only_a_node_of_the_ingress_lets_its_group_in(void **state)
+{
+	(void)state;
+	has_map(HEAD "ingress 10.9.0.211\nupstream 10.9.0.1" HERE "20000 80\n");
+	assert_has(router_rules(), "clusterd_ingress_routers { type ipv4_addr; elements = { 10.9.0.211, }");
+	assert_null(strstr(router_rules(), "ip saddr $clusterd_first accept"));
+	assert_null(strstr(host_rules(), "skgid"));
+	has_map(HEAD "ingress 10.9.0.201\nupstream 10.9.0.1" THERE "20000 80\n");
+	assert_has(router_rules(), "ip saddr $clusterd_first accept");
+	assert_has(router_rules(), "clusterd_remote_tasks { type ipv4_addr; elements = { 10.9.0.1, }");
+	assert_has(host_rules(), "skgid 65530");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_teardown(a_standby_gets_no_connection_of_its_service, teardown),
+		cmocka_unit_test_teardown(only_a_node_of_the_ingress_lets_its_group_in, teardown),
 		cmocka_unit_test_teardown(addresses_and_ranges_are_strict, teardown),
 		cmocka_unit_test_teardown(malformed_map_is_refused_and_a_newer_one_is_not, teardown),
 		cmocka_unit_test_teardown(service_leads_to_its_best_tasks, teardown),
