@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "catalog/tables/jobs/networks.h"
+#include "coordinator/state/jobs/networks.h"
 #include "network/map.h"
 
 #include <inttypes.h>
@@ -33,6 +34,9 @@ struct network_maps {
 	size_t member_count, member_capacity;
 	struct network_text *networks;
 	size_t network_count, network_capacity;
+	const struct job *ingress; /* NULL: none runs, or only that of release 0.4 */
+	bool has_routes;           /* a job in a network has one, and `ingress` runs */
+	struct table routed;       /* has the nodes that run a task of such a job */
 };
 
 static void add_members(struct network_maps *maps, const struct definition *definition,
@@ -145,6 +149,29 @@ static int print_networks(struct network_maps *maps)
 	return code;
 }
 
+static bool is_routed(const struct job *job, const struct definition *version, uint32_t port)
+{
+	return version->job->networks.count > 0 &&
+	       slice_equal(job->definition->job->route.port, version->job->ports[port].name);
+}
+
+/* A job without tasks counts too, so that a node of the ingress keeps its router while the only task restarts. */
+static void find_routes(struct network_maps *maps)
+{
+	for (const struct member *member = maps->members; member < maps->members + maps->member_count; member++) {
+		const struct allocation *allocation = member->allocation;
+		const struct job *job = allocation != NULL ? allocation->job
+		                                           : machine_job_named(maps->machine, member->definition->name);
+		for (uint32_t i = 0; i < member->definition->job->port_count; i++) {
+			if (!is_routed(job, member->definition, i))
+				continue;
+			maps->has_routes = true;
+			if (allocation != NULL)
+				table_put(&maps->routed, allocation->node, 1);
+		}
+	}
+}
+
 int network_maps_create(const struct machine *machine, struct catalog *catalog, struct network_maps **ret_maps)
 {
 	struct network_maps *maps = mem_zero(sizeof *maps);
@@ -153,6 +180,9 @@ int network_maps_create(const struct machine *machine, struct catalog *catalog, 
 	for (const struct job *job = machine_jobs_named(machine); job != NULL; job = job->by_name.next)
 		add_members(maps, job->definition, NULL);
 	int code = catalog_addresses(catalog, 0, take_address, maps);
+	maps->ingress = networks_ingress(machine);
+	if (maps->ingress != NULL)
+		find_routes(maps);
 	if (maps->member_count > 0)
 		qsort(maps->members, maps->member_count, sizeof *maps->members, compare_members);
 	if (code == 0)
@@ -173,6 +203,7 @@ void network_maps_destroy(struct network_maps *maps)
 	table_finish(&maps->tasks);
 	table_finish(&maps->hosts);
 	table_finish(&maps->routers);
+	table_finish(&maps->routed);
 	mem_free(maps->members);
 	mem_free(maps->networks);
 	mem_free(maps);
@@ -193,6 +224,8 @@ static void print_ports(const struct network_maps *maps, const struct node_use *
 		for (uint32_t i = 0; i < job->port_count; i++) {
 			uint16_t outer = allocation->ports[i];
 			uint16_t inner = job->isolation.inner_ports[i];
+			if (maps->ingress != NULL && (job->networks.route_only >> i & 1) != 0)
+				continue;
 			if (job->networks.count > 0)
 				buffer_format(out, "port %" PRIu64 " %u %u " IPV4_FORMAT "\n", allocation->id, outer,
 				              inner != 0 ? inner : outer, IPV4_ARGS(job->port_addresses[i]));
@@ -202,23 +235,89 @@ static void print_ports(const struct network_maps *maps, const struct node_use *
 	}
 }
 
-/* A peer that has not announced its key yet is left out until it has. */
-static int print_peer(const struct network_maps *maps, const struct node_use *peer, struct buffer *out)
+bool network_maps_task_stays(const struct allocation *allocation)
 {
-	struct catalog_tunnel tunnel = {0};
-	uint32_t router = table_get(&maps->routers, peer->id, 0);
-	int code = catalog_tunnel_of(maps->catalog, peer->id, &tunnel);
-	if (tunnel.port != 0 && peer->host[0] != '\0' && peer->host[strcspn(peer->host, " \n")] == '\0')
-		buffer_format(out, "peer " IPV4_FORMAT " %s %u %s %.*s\n", IPV4_ARGS(router), tunnel.key, tunnel.port,
-		              peer->host, (int)strcspn(peer->name, "\n"), peer->name);
-	return code;
+	const struct job_settings *job = allocation->definition->job;
+	return job->networks.count > 0 && job->volume_count > 0 && !job->fence && !job->fail_lost &&
+	       !allocation_is_unwanted(allocation);
 }
 
-static bool needs_map(const struct node_use *node)
+static bool has_staying_task(const struct node_use *node)
 {
 	const struct allocation *allocation;
 	TAILQ_FOREACH (allocation, &node->allocations, of_node) {
-		if (allocation->definition->job->networks.count > 0)
+		if (network_maps_task_stays(allocation))
+			return true;
+	}
+	return false;
+}
+
+/* A peer that has not announced its key yet is left out until it has. */
+static int print_peer(const struct network_maps *maps, const struct node_use *peer, struct table *seen,
+                      struct buffer *out)
+{
+	struct catalog_tunnel tunnel = {0};
+	if (table_add(seen, peer->id, 1) != 1)
+		return 0;
+	uint32_t router = table_get(&maps->routers, peer->id, 0);
+	int code = catalog_tunnel_of(maps->catalog, peer->id, &tunnel);
+	if (tunnel.port == 0 || peer->host[0] == '\0' || peer->host[strcspn(peer->host, " \n")] != '\0')
+		return code;
+	buffer_format(out, "peer " IPV4_FORMAT " %s %u %s %.*s\n", IPV4_ARGS(router), tunnel.key, tunnel.port,
+	              peer->host, (int)strcspn(peer->name, "\n"), peer->name);
+	if (!peer->alive && has_staying_task(peer))
+		buffer_format(out, "away %" PRIu64 "\n", peer->id);
+	return code;
+}
+
+static void print_upstreams(const struct network_maps *maps, const struct node_use *node, struct buffer *out)
+{
+	const struct allocation *allocation;
+	uint32_t router = table_get(&maps->routers, node->id, 0);
+	TAILQ_FOREACH (allocation, &node->allocations, of_node) {
+		const struct job_settings *job = allocation->definition->job;
+		uint32_t address = table_get(&maps->tasks, allocation->id, 0);
+		for (uint32_t i = 0; i < job->port_count && address != 0; i++) {
+			uint16_t outer = allocation->ports[i];
+			uint16_t inner = job->isolation.inner_ports[i];
+			if (is_routed(allocation->job, allocation->definition, i))
+				buffer_format(out, "upstream " IPV4_FORMAT " " IPV4_FORMAT " %u %u\n",
+				              IPV4_ARGS(address), IPV4_ARGS(router), outer, inner != 0 ? inner : outer);
+		}
+	}
+}
+
+/* The nodes of the ingress and those that have routed tasks are each other's peers. */
+static int print_ingress(const struct network_maps *maps, const struct node_use *node, struct table *seen,
+                         struct buffer *out)
+{
+	bool is_ingress = false;
+	bool has_upstreams = table_get(&maps->routed, node->id, 0) != 0;
+	int code = 0;
+	for (const struct allocation *one = maps->ingress->allocations; one != NULL && code == 0;
+	     one = allocation_next(one)) {
+		uint32_t router = table_get(&maps->routers, one->node, 0);
+		if (one->use->left || router == 0 || (one->use != node && !has_upstreams))
+			continue;
+		is_ingress = is_ingress || one->use == node;
+		buffer_format(out, "ingress " IPV4_FORMAT "\n", IPV4_ARGS(router));
+		code = print_peer(maps, one->use, seen, out);
+	}
+	for (const struct node_use *use = machine_nodes(maps->machine); use != NULL && code == 0; use = use->hh.next) {
+		if (table_get(&maps->routed, use->id, 0) == 0 || (use != node && !is_ingress))
+			continue;
+		print_upstreams(maps, use, out);
+		code = print_peer(maps, use, seen, out);
+	}
+	return code;
+}
+
+static bool needs_map(const struct network_maps *maps, const struct node_use *node)
+{
+	const struct allocation *allocation;
+	TAILQ_FOREACH (allocation, &node->allocations, of_node) {
+		if (allocation->definition->job->networks.count > 0 ||
+		    (maps->has_routes && allocation->job == maps->ingress))
 			return !node->left;
 	}
 	return false;
@@ -226,7 +325,7 @@ static bool needs_map(const struct node_use *node)
 
 int network_maps_print(const struct network_maps *maps, const struct node_use *node, struct buffer *out)
 {
-	if (!needs_map(node))
+	if (!needs_map(maps, node))
 		return 0;
 	const struct ipv4_range range = machine_settings(maps->machine)->network_range;
 	uint32_t host = table_get(&maps->hosts, node->id, 0);
@@ -243,10 +342,12 @@ int network_maps_print(const struct network_maps *maps, const struct node_use *n
 		buffer_append_slice(out, buffer_slice(&network->text));
 		for (size_t k = network->first_member; k < network->end_member && code == 0; k++) {
 			const struct allocation *allocation = maps->members[k].allocation;
-			if (allocation != NULL && table_add(&seen, allocation->node, 1) == 1)
-				code = print_peer(maps, allocation->use, out);
+			if (allocation != NULL)
+				code = print_peer(maps, allocation->use, &seen, out);
 		}
 	}
+	if (code == 0 && maps->has_routes)
+		code = print_ingress(maps, node, &seen, out);
 	print_ports(maps, node, out);
 	table_finish(&seen);
 	return code;

@@ -10,6 +10,7 @@
 #define JOB_ALIASES_MAX 16U /* in `aliases`, and in each network */
 #define NETWORK_NAME_SIZE_MAX 63U
 #define NETWORK_ALIAS_SIZE_MAX 253U
+#define INGRESS_JOB "clusterd_ingress"
 #define TAG_NO_NETWORKS "clusterd.no-networks" /* the leader gives it to nodes that cannot attach tasks to networks */
 
 struct job_network {
@@ -23,7 +24,8 @@ struct job_networks {
 	uint32_t count;
 	struct slice *aliases; /* in all of them */
 	uint32_t alias_count;
-	bool closed; /* `outbound = false` */
+	bool closed;         /* `outbound = false` */
+	uint32_t route_only; /* bit N: port N is not published while the ingress runs */
 };
 
 #endif

@@ -121,13 +121,40 @@ static bool in_host_network(const struct service *service)
 	return strcmp(value_peek(service->value, "network_mode")->text, "host") == 0;
 }
 
+/* The port is given by its number or its name. */
+static bool has_metrics_on(const struct service *service, long long port, const char *name)
+{
+	const char *text = value_peek(value_peek(service->extension, "metrics"), "port")->text;
+	long long number = 0;
+	return strcmp(text, name) == 0 || (json_integer(slice_of(text), 0, INT32_MAX, &number) == 0 && number == port);
+}
+
+/* As takes_new_key, for something that has no key in the file. */
+static bool may_close(struct service *service, long long port)
+{
+	bool adopted = compose_words_have(&service->translator->input->adopted, service->value->key);
+	if (adopted)
+		warn(service->translator, service->value,
+		     "its routed port %lld stays published until its next update; for now, use `up --force-recreate`",
+		     port);
+	service->job->has_new_keys = service->job->has_new_keys || !adopted;
+	return !adopted;
+}
+
+/* The ports of the file are there already, so a new one is for a route or for the metrics. */
 const char *translate_port_name(struct service *service, const char *number)
 {
 	long long port = 0;
 	json_integer(slice_of(number), 0, INT32_MAX, &port);
 	const char *name = compose_format(service->translator->arena, "p%lld", port);
-	if (!compose_words_have(&ports_of(service)->keys, name))
-		setting_put(service, "ports", name, in_host_network(service) ? "%lld" : "{to: %lld}", port);
+	if (compose_words_have(&ports_of(service)->keys, name))
+		return name;
+	if (in_host_network(service))
+		setting_put(service, "ports", name, "%lld", port);
+	else
+		setting_put(service, "ports", name, "{to: %lld%s}", port,
+		            has_metrics_on(service, port, name) || !may_close(service, port) ? ""
+		                                                                             : ", route_only: true");
 	return name;
 }
 

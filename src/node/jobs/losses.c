@@ -2,12 +2,18 @@
  * placements. Its allocations are lost when it has stayed away for `lost_after`. The same applies to a node that gossips
  * while the leader has no connection to it. A fenced allocation is lost when its deadline has certainly passed
  * (fences.c), whatever gossip says. All times count from no earlier than the start of this leader's term, so a change of
- * leader can only delay the decision. */
+ * leader can only delay the decision.
+ *
+ * A task with a volume cannot move, so losing it would only cut it off from its network. It is kept for as long as only
+ * the daemon is missing, which is known because the node's router still answers those of other nodes. */
 #include "node/jobs/placing_internal.h"
+
+#include "coordinator/network_maps.h"
 
 #define RECHECK_MS 1000   /* the setting may change */
 #define CONTINUE_MS 100   /* after a full command, or while entries are being applied */
 #define RECONNECT_MS 5000 /* one broken connection must not cost a live node its tasks, even with lost_after = 0s */
+#define ROUTER_MS 8000    /* for word that a router answers; the daemon that gives it may restart */
 
 static void note_absence(struct tenant *tenant, const struct node_use *use, msec now)
 {
@@ -42,6 +48,11 @@ static msec lost_at(const struct node *node, const struct tenant *tenant, const 
 	}
 	if (slice_is(slice_of(allocation->use->name), NODE_OF_BACKUP))
 		return 0; /* it cannot join this cluster */
+	if (network_maps_task_stays(allocation)) {
+		msec seen = tenant->router_seen > tenant->absent_since ? tenant->router_seen : tenant->absent_since;
+		if (seen + ROUTER_MS > tenant->absent_since + wait)
+			return seen + ROUTER_MS;
+	}
 	return allocation_is_unwanted(allocation) && wait == 0 ? 0 : tenant->absent_since + wait;
 }
 
@@ -75,6 +86,8 @@ static void check_node(struct node *node, const struct node_use *use, msec now)
 		return;
 	bool abandoned = !use->alive && !TAILQ_EMPTY(&use->allocations);
 	const char *ended = abandoned ? restarts_ended_tasks(node, tenant, use) : NULL;
+	if (abandoned && networks_router_answers(node, use->id))
+		tenant->router_seen = now;
 	TAILQ_FOREACH (allocation, &use->allocations, of_node) {
 		msec at = ended != NULL && !allocation->definition->job->fence ? 0 : lost_at(node, tenant, allocation);
 		if (at > now) {

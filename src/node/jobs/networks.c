@@ -7,6 +7,9 @@
 #include "node/jobs/placing_internal.h"
 #include "wire/bytes.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #define PART_SIZE (1U << 20)
 #define ROUND_MS 20
 #define ROUND_BYTES_PER_MS 10000 /* large maps are sent less often */
@@ -43,6 +46,20 @@ int networks_check(const struct node *node, const struct job_settings *settings,
 }
 
 /* --- The leader --- */
+
+bool networks_router_answers(const struct node *node, uint64_t member)
+{
+	struct gossip_member other;
+	char word[32];
+	size_t size = (size_t)snprintf(word, sizeof word, " %" PRIu64 " ", member);
+	for (uint64_t id = 0; gossip_next(node->gossip, id, &other); id = other.id) {
+		struct slice list = SLICE("");
+		gossip_value(&other, KEY_ANSWERING, &list);
+		if (other.state == GOSSIP_ALIVE && memmem(list.data, list.size, word, size) != NULL)
+			return true;
+	}
+	return false;
+}
 
 static bool has_network(const struct allocation *allocation)
 {

@@ -20,6 +20,8 @@ void networks_announced(struct node *node, uint64_t member, const Clusterd__Wire
 /* ERR_UNSUPPORTED: the job has `network`, and no member can run it. */
 int networks_check(const struct node *node, const struct job_settings *settings, struct error *error);
 bool networks_are_unavailable(const struct node *node, uint64_t member);
+/* Whether a live node says that the router of this one, whose daemon is missing, still answers. */
+bool networks_router_answers(const struct node *node, uint64_t member);
 
 /* On any node. `parts` collects a map that takes several messages. */
 void networks_take_map(struct node *node, struct buffer *parts, const Clusterd__Wire__NetworkMap *message);

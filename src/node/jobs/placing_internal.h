@@ -64,6 +64,7 @@ struct tenant {
 	size_t pull_capacity;
 	bool absent;                    /* the catalog does not list it as alive */
 	msec absent_since;              /* when this leader first saw that */
+	msec router_seen;               /* when another node last said that its router answers */
 	msec down_since;                /* when the last connection to it was closed */
 	uint64_t failures;              /* node_use.failures at that time */
 	msec fences_from;               /* no deadline of its fenced tasks counts from later than this */

@@ -135,6 +135,8 @@ void job_forwarded_port(const struct setting_context *context, const struct synt
 			setting_integer(context, &entry->key, entry->value, 0, UINT16_MAX, ret_number);
 		else if (slice_is(entry->key.text, "address") && context->checker->version >= FEATURE_NETWORKS)
 			job_port_address(context, entry);
+		else if (slice_is(entry->key.text, "route_only") && context->checker->version >= FEATURE_PROJECTS)
+			job_port_route_only(context, entry);
 		else
 			diagnostics_error(diagnostics, entry->key.span, "a port has `to` and `port`, but no `%.*s`",
 			                  SLICE_ARGS(entry->key.text));

@@ -186,6 +186,7 @@ void job_target(struct setting_context *context, const struct syntax_setting *se
 void job_network(struct setting_context *context, const struct syntax_setting *setting);
 void job_aliases(struct setting_context *context, const struct syntax_setting *setting);
 void job_port_address(const struct setting_context *context, const struct syntax_entry *entry); /* of the next port */
+void job_port_route_only(const struct setting_context *context, const struct syntax_entry *entry);
 /* Takes `tcp: 5432` or `http: 80` of a job in a network. Returns false if the entry is not of that form. */
 bool job_health_private_port(const struct setting_context *context, const struct syntax_entry *entry);
 

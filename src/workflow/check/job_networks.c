@@ -120,6 +120,14 @@ void job_port_address(const struct setting_context *context, const struct syntax
 		setting_refuse(context, &entry->key, entry->value, expected);
 }
 
+void job_port_route_only(const struct setting_context *context, const struct syntax_entry *entry)
+{
+	struct job_settings *job = context->definition->job;
+	need_network(context, entry->key.span, "a port's `route_only`");
+	if (setting_switch(context, &entry->key, entry->value))
+		job->networks.route_only |= 1U << job->port_count;
+}
+
 bool job_health_private_port(const struct setting_context *context, const struct syntax_entry *entry)
 {
 	uint32_t number = 0;

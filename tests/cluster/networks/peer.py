@@ -1,6 +1,6 @@
 """Servers and clients for the tests of cluster networks. A client prints the answer, or the name of its error.
 
-    serve PORT                answers TCP and UDP with "ALLOCATION CLIENT", and then echoes the connection
+    serve PORT [HOST OTHER]   answers TCP and UDP with "ALLOCATION CLIENT", and then echoes the connection
     http PORT                 answers every request with its allocation
     name_server ADDRESS       answers every query, over UDP and TCP, with the address 192.0.2.7
     ask HOST PORT [COUNT]     prints the distinct answers
@@ -8,6 +8,7 @@
     bulk HOST PORT            sends 1 MB and gets it back
     segment HOST PORT         prints the size of the largest packets of a connection
     hold HOST PORT            echoes a line every 50 ms over one connection, and counts them in the file `echoes`
+    idle HOST PORT            opens a connection, prints the answer, and then waits without sending until it ends
     load HOST PORT            sends requests until the file `enough` exists, and prints "FAILED of SENT"
     ping HOST
     resolve NAME
@@ -51,13 +52,15 @@ def answer_datagrams(host: str, port: int, answer: Callable[[bytes, str], bytes]
     threading.Thread(target=run, daemon=True).start()
 
 
-def serve(port: str, host: str = "0.0.0.0") -> None:
+def serve(port: str, host: str = "0.0.0.0", other_port: str = "") -> None:
     def handle(connection: socket.socket, client: str) -> None:
         connection.sendall(f"{ALLOCATION} {client}\n".encode())
         while data := connection.recv(65536):
             connection.sendall(data)
 
     answer_datagrams(host, int(port), lambda _, client: f"{ALLOCATION} {client}".encode())
+    if other_port:
+        threading.Thread(target=accept, args=(host, int(other_port), handle), daemon=True).start()
     accept(host, int(port), handle)
 
 
@@ -127,6 +130,14 @@ def hold(host: str, port: str) -> None:
             connection.sendall(b"line\n")
             echoes.write(reader.readline().decode())
             time.sleep(0.05)
+
+
+def idle(host: str, port: str) -> None:
+    with connect(host, port) as connection:
+        connection.settimeout(300)
+        reader = connection.makefile()
+        print(reader.readline().strip(), flush=True)
+        print(reader.readline() or "closed")
 
 
 def load(host: str, port: str) -> None:

@@ -107,18 +107,41 @@ int networks_add_job(struct machine *machine, const struct definition *definitio
 	return assign_services(machine, definition, &full);
 }
 
+const struct job *networks_ingress(const struct machine *machine)
+{
+	const struct job *job = machine_job_named(machine, SLICE(INGRESS_JOB));
+	return machine->version >= FEATURE_PROJECTS && job != NULL && job_kind(job) == JOB_SYSTEM ? job : NULL;
+}
+
+static int assign_node(struct machine *machine, uint64_t node, bool *full)
+{
+	const struct address_owner host = {.kind = ADDRESS_OF_HOST, .id = node};
+	const struct address_owner router = {.kind = ADDRESS_OF_ROUTER, .id = node};
+	int code = assign(machine, &host, table_mix(node), full);
+	return code == 0 ? assign(machine, &router, table_mix(node), full) : code;
+}
+
+static int assign_ingress(struct machine *machine)
+{
+	const struct job *ingress = networks_ingress(machine);
+	const struct allocation *one = ingress != NULL ? ingress->allocations : NULL;
+	bool full = false;
+	int code = 0;
+	for (; one != NULL && code == 0; one = allocation_next(one))
+		code = assign_node(machine, one->node, &full);
+	return code;
+}
+
 /* A task's search starts at its id, so an address is reused only after all the others have been. */
 int networks_add_task(struct machine *machine, const struct allocation *allocation)
 {
-	const struct address_owner host = {.kind = ADDRESS_OF_HOST, .id = allocation->node};
-	const struct address_owner router = {.kind = ADDRESS_OF_ROUTER, .id = allocation->node};
 	const struct address_owner task = {.kind = ADDRESS_OF_TASK, .id = allocation->id};
 	bool full = false;
 	if (allocation->definition->job->networks.count == 0)
-		return 0;
-	int code = assign(machine, &host, table_mix(allocation->node), &full);
-	if (code == 0)
-		code = assign(machine, &router, table_mix(allocation->node), &full);
+		return job_kind(allocation->job) == JOB_SYSTEM && allocation->job == networks_ingress(machine)
+		               ? assign_node(machine, allocation->node, &full)
+		               : 0;
+	int code = assign_node(machine, allocation->node, &full);
 	if (code == 0)
 		code = assign_services(machine, allocation->definition, &full);
 	return code == 0 ? assign(machine, &task, allocation->id, &full) : code;
@@ -187,5 +210,7 @@ int networks_set_range(struct machine *machine, struct slice value, struct answe
 	}
 	*current = range;
 	int code = changes ? catalog_addresses_clear(machine->catalog) : 0;
+	if (code == 0)
+		code = assign_ingress(machine);
 	return code == 0 ? catalog_setting_set(machine->catalog, SLICE(NETWORK_RANGE_SETTING), value) : code;
 }

@@ -17,6 +17,8 @@
 
 /* These fail only if the catalog does, and do nothing for a job without `network`. */
 int networks_add_job(struct machine *machine, const struct definition *definition);
+/* The job of the ingress, whose nodes get addresses too. NULL: there is none, or it is the service of release 0.4. */
+const struct job *networks_ingress(const struct machine *machine);
 int networks_add_task(struct machine *machine, const struct allocation *allocation);
 int networks_remove_task(struct machine *machine, const struct allocation *allocation);
 
