@@ -356,6 +356,7 @@ struct catalog_allocation {
 	uint32_t attempt;
 	struct slice ports; /* a JSON array; NULL: none */
 	bool checked, healthy;
+	bool has_serves, serving;
 	bool ended;         /* exit_code and exit_signal count */
 	int exit_code, exit_signal;
 	struct slice error; /* NULL: none */

@@ -94,6 +94,8 @@ struct allocation_order {
 	msec deadline; /* on the node's clock: the task is killed then unless this is extended; 0: it is not fenced */
 	struct allocation_call call;
 	struct job_check check;
+	struct job_check serving_check;
+	struct slice keys; /* as in struct job_settings */
 	uint32_t workers;
 	bool serves;             /* it is a task of a worker job */
 	enum task_output output; /* of a batch job: reported with the end, when the exit code is 0 */
@@ -133,6 +135,9 @@ enum task_wait {
 #define ALLOCATION_VOLUME_EXPORTED "waiting for the export of the volume "
 #define ALLOCATION_VOLUME_STRAY "waiting for a task of another data directory to release the volume "
 
+/* The result of the check `serves`. Sent in a TaskReport message. */
+enum task_serving { TASK_SERVING_UNKNOWN, TASK_SERVING_NO, TASK_SERVING_YES };
+
 struct allocation_report {
 	uint64_t id;
 	uint64_t job;
@@ -141,10 +146,11 @@ struct allocation_report {
 	enum task_wait wait; /* STARTING */
 	bool checked;        /* RUNNING: it has a health check that has answered */
 	bool healthy;
-	bool outdated; /* RUNNING: a template has changed, and it needs a restart */
-	bool lost;     /* ENDED: nobody knows how */
-	bool declined; /* and `lost`: the node gave it back without starting it */
-	int exit_code; /* ENDED; −1: by a signal, or not started */
+	enum task_serving serving; /* RUNNING */
+	bool outdated;             /* RUNNING: a template has changed, and it needs a restart */
+	bool lost;                 /* ENDED: nobody knows how */
+	bool declined;             /* and `lost`: the node gave it back without starting it */
+	int exit_code;             /* ENDED; −1: by a signal, or not started */
 	int exit_signal;
 	bool told;        /* ENDED: it was told to before it did */
 	bool backup_stop; /* and `told`: so that a backup could copy its volumes */

@@ -200,6 +200,7 @@ enum command_allocation_event {
 	ALLOCATION_EVENT_REGISTERED, /* of a group: it has said that it is there */
 	ALLOCATION_EVENT_ENDED,
 	ALLOCATION_EVENT_LOST,       /* its node was declared dead, or does not know it */
+	ALLOCATION_EVENT_SERVING,    /* `healthy` is the result of the check `serves`; since FEATURE_REPLICAS */
 	ALLOCATION_EVENT_END,
 };
 
@@ -449,6 +450,7 @@ struct command {
 			struct slice member;
 			enum drain_state state;
 			msec within; /* UNDER_WAY: how long batch tasks may go on */
+			bool force;  /* UNDER_WAY: however many replicas it leaves down */
 		} drain;
 		struct {
 			uint64_t job;

@@ -2,6 +2,8 @@
  * `metrics` in that of Prometheus's http_sd. Without a quorum both routes fail, and these programs keep what they have. */
 #include "http/internal.h"
 
+#include "wire/listings.h"
+
 #define ROWS_MAX 100000
 
 /* clang-format off */
@@ -20,7 +22,8 @@
 
 #define TARGETS \
 	"SELECT " HOST_PORT ", coalesce(" SETTING("metrics.path") ", '/metrics'), e.job, CAST(e.task AS TEXT), e.node" \
-	" FROM endpoint AS e WHERE e.port_name = " SETTING("metrics.port") " ORDER BY e.job, e.task, e.allocation"
+	" FROM " HEALTHY_ENDPOINTS " AS e WHERE e.port_name = " SETTING("metrics.port") \
+	" ORDER BY e.job, e.task, e.allocation"
 /* clang-format on */
 
 static void split_row(struct slice row, struct slice *cells, size_t count)

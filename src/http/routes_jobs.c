@@ -16,7 +16,7 @@
 	",attempt:integer,ports:any,healthy:integer?,exit_code:integer?,exit_signal:integer?,"                        \
 	"error:string?,placed_ms:integer,started_ms:integer?,finished_ms:integer?,registered:integer,stopping:"       \
 	"integer,"                                                                                                    \
-	"failures:integer,window_ms:integer?,backup_stop:integer}"
+	"failures:integer,window_ms:integer?,backup_stop:integer,serving?:integer?}"
 #define ROLLOUT_ACTION_CORRECT 4 /* as RolloutJob numbers it */
 #define LOG_BYTES_DEFAULT (256u << 10)
 

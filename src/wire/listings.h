@@ -9,6 +9,8 @@
 #ifndef CLUSTERD_WIRE_LISTINGS_H
 #define CLUSTERD_WIRE_LISTINGS_H
 
+#include "catalog/endpoint_query.h"
+
 /* clang-format off */
 
 /* The job that the name ?1 means: the newest active one, or else the newest one. Runs of a periodic job do not count.
@@ -88,6 +90,13 @@
 	"(a.finished_ms IS NULL OR a.id IN (SELECT max(id) FROM allocation WHERE job IN " JOB_AND_BUILDS " GROUP BY job, task)" \
 	" AND (a.state <> 'stopped' OR j.finished_ms IS NOT NULL))"
 
+/* allocation.serving of `a`, which a server of release 0.4 lacks; see NEWER_BUILD_COLUMN. */
+#define ALLOCATION_SERVING "(SELECT (SELECT serving FROM allocation WHERE id = a.id) FROM (SELECT NULL AS serving))"
+
+/* Like the view `endpoint`, but with all healthy tasks of a job with `serves`. It is no view, so that it works on a server
+ * of release 0.4. */
+#define HEALTHY_ENDPOINTS "(" ENDPOINTS_WHERE("(a.healthy OR NOT p.checked)") ")"
+
 /* The endpoints of the job with the id ?1, or of all jobs with the name ?1, as in DNS. */
 #define ENDPOINT_LISTING \
 	"SELECT * FROM endpoint WHERE job_id IN (SELECT id FROM job INDEXED BY job_finished" \
@@ -100,7 +109,7 @@
 	"SELECT r.*, j.name, CASE j.type WHEN 'system' THEN j.running WHEN 'worker' THEN (SELECT coalesce(max(count), 0)" \
 	"  FROM job WHERE parent = j.id AND version = j.version AND finished_ms IS NULL) ELSE j.count END AS desired," \
 	" (SELECT count(DISTINCT a.task) " ROLLOUT_TASKS " AND NOT a.stopping AND " ROLLOUT_IS_CURRENT ") AS updated," \
-	" (SELECT count(DISTINCT e.task) FROM endpoint AS e JOIN allocation AS a ON a.id = e.allocation" \
+	" (SELECT count(DISTINCT e.task) FROM " HEALTHY_ENDPOINTS " AS e JOIN allocation AS a ON a.id = e.allocation" \
 	"  WHERE e.job_id IN " JOB_AND_BUILDS " AND " ROLLOUT_IS_CURRENT ") AS healthy," \
 	" (SELECT count(*) " ROLLOUT_TASKS " AND NOT (" ROLLOUT_IS_CURRENT ")) AS outdated" \
 	" FROM rollout AS r JOIN job AS j ON j.id = r.job WHERE r.job = CAST(?1 AS INTEGER)"

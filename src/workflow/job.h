@@ -87,6 +87,7 @@ struct job_update {
 #define JOB_TAG_BEFORE_0_5 "clusterd.before-0.5"
 #define JOB_CPU_LIMIT_MIN 10u /* the kernel's least quota, in thousandths of a processor */
 #define JOB_ATTACHED_KEY "clusterd/compose/" /* followed by its name: an `attached` job is stopped when this key is deleted */
+#define JOB_KEYS_PREFIX "clusterd/jobs/" /* followed by its name and a slash: the keys of a job with `keys` */
 
 /* The node turns a JOB_CHECK_IMAGE into a JOB_CHECK_EXEC. Until then, 0 in one of its numbers stands for the image's. */
 enum job_check_kind { JOB_CHECK_NONE, JOB_CHECK_EXEC, JOB_CHECK_TCP, JOB_CHECK_HTTP, JOB_CHECK_IMAGE };
@@ -190,6 +191,7 @@ struct job_settings {
 	uint32_t count; /* tasks; SYSTEM: 1, on each node. default 1 */
 
 	enum job_placement placement;
+	uint32_t max_per_node; /* tasks; 0: no limit */
 	struct slice *nodes; /* names, ids or hosts; none twice. PINNED: all of them; else only these may be taken */
 	uint32_t node_count;
 	struct job_tag *on;
@@ -218,6 +220,8 @@ struct job_settings {
 	bool stop_alone;        /* `stop_children = false`: the signal goes to the command, not to its process group */
 	msec stop_grace;        /* from it to SIGKILL; default 10 s */
 	struct job_check check; /* `health = {tcp: "http", interval: 5s}`; SERVICE, SYSTEM */
+	struct job_check serves; /* unless its kind is NONE, it alone selects the tasks that the job's name leads to */
+	struct slice keys;       /* the prefix of the keys that its tasks get a token for; empty: none */
 
 	/* `group = restart | stop`: its tasks are one group (Strymon's worker groups): all are placed and begun together, and the
 	 * job runs when all of them have registered. */

@@ -114,6 +114,7 @@ enum {
 	FEATURE_PROJECTS = 6,         /* a project is one object, with revisions and an order */
 	FEATURE_REGISTRY_LOGINS = 6,
 	FEATURE_RELEASED_FILES = 6, /* a released build keeps no list of files */
+	FEATURE_REPLICAS = 6,       /* `max_per_node`, `serves`, `keys`, and `any_replica` of a backup */
 	FEATURE_SCHEDULE_STOPS = 6, /* stopping a worker job stops the schedules that its workflows declare */
 	FEATURE_VOLUME_IMPORTS = 6, /* `import` and `path` of a mount, `volume create`, and `backup` of a host path */
 };

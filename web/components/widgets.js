@@ -12,6 +12,7 @@ import { icon } from "./icons.js";
 /** @type {[Tone, string[]][]} */
 const TONES = [
   ["good", ["complete", "completed", "done", "alive", "healthy", "in_use", "result", "return", "replied", "current"]],
+  ["good", ["serving"]],
   [
     "bad",
     [

@@ -21,9 +21,10 @@ const FILTERS = new Map([
 ]);
 
 /** @param {Row} allocation */
-function stateOf({ state, healthy, stopping, finished_ms }) {
+function stateOf({ state, healthy, serving, stopping, finished_ms }) {
   if (finished_ms !== null) return state;
   if (stopping) return "stopping";
+  if (serving && healthy !== 0) return "serving";
   return state === "running" && healthy !== null ? (healthy ? "healthy" : "unhealthy") : state;
 }
 

@@ -101,6 +101,9 @@ void rule_job(struct problem_list *list, const struct job_facts *job)
 		problem_add(list, PROBLEM_SERVICE_UNHEALTHY, job->name, "%u of %u tasks are healthy", job->healthy,
 		            job->desired)
 			->job = job->id;
+	else if (job->none_serves && job->rolling != ROLLING_ON)
+		problem_add(list, PROBLEM_SERVICE_UNHEALTHY, job->name, "no task passes the check `serves`")->job =
+			job->id;
 }
 
 /* No quiet period lies between the crashes, so the problem ends only with one. */

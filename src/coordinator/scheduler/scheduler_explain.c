@@ -15,6 +15,7 @@ enum reason {
 	REASON_LACKS_TAG,
 	REASON_HAS_TAG,
 	REASON_HAS_ONE,
+	REASON_AT_LIMIT,
 	REASON_CPU,
 	REASON_MEMORY,
 	REASON_PORT,
@@ -67,6 +68,8 @@ static struct group reason_of(const struct scheduler *scheduler, const struct jo
 		group.reason = REASON_INELIGIBLE;
 	else if (distinct && tally(scheduler, job, slot) > 0)
 		group.reason = REASON_HAS_ONE;
+	else if (quota(scheduler, job, slot) == 0)
+		group.reason = REASON_AT_LIMIT;
 	else if (node->cpu - node->cpu_used < request->cpu)
 		group.reason = REASON_CPU;
 	else if (node->memory - node->memory_used < request->memory)
@@ -197,6 +200,9 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 	case REASON_HAS_ONE:
 		buffer_append_string(out, "already runs a task of this job");
 		break;
+	case REASON_AT_LIMIT:
+		buffer_format(out, "max_per_node: already runs %u of this job's tasks", job->settings->max_per_node);
+		break;
 	case REASON_ROOM:
 	case REASON_COUNT:
 		buffer_append_string(out, "has capacity");
@@ -216,6 +222,7 @@ static void write_help(struct buffer *out, const struct group *group)
 		[REASON_LACKS_TAG] = "a node with that tag, or a job that does not ask for it",
 		[REASON_HAS_TAG] = "a node without that tag",
 		[REASON_HAS_ONE] = "more nodes, or fewer tasks",
+		[REASON_AT_LIMIT] = "more nodes, fewer tasks, or a higher max_per_node",
 		[REASON_CPU] = "more nodes, or asking for less cpu",
 		[REASON_MEMORY] = "more nodes, or asking for less memory",
 		[REASON_PORT] = "another port, or a free one",

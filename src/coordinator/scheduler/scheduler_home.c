@@ -41,6 +41,22 @@ uint32_t home_slot(const struct scheduler *scheduler, struct job *job, uint32_t 
 	return suits(scheduler, job, task, slot) ? slot : NO_SLOT;
 }
 
+void homes_reserve(struct scheduler *scheduler, const struct job *job, int sign)
+{
+	if (job->settings->max_per_node == 0 || job->settings->volume_count == 0 || scheduler->find_home == NULL)
+		return;
+	for (uint32_t task = 0; task < job->whole; task++) {
+		if (!task_is_ready(job, task) &&
+		    table_get(&scheduler->singles, pair_key(job->slot, task), NO_SLOT) != SINGLE_DELAYED)
+			continue;
+		struct scheduler_home home = scheduler->find_home(scheduler->home_context, job->id, task);
+		uint32_t slot = home.required && home.node != 0 ? table_get(&scheduler->node_slots, home.node, NO_SLOT)
+		                                                : NO_SLOT;
+		if (slot != NO_SLOT)
+			table_add(&scheduler->tallies, pair_key(job->slot, slot), sign);
+	}
+}
+
 bool scheduler_can_stay(struct scheduler *scheduler, uint64_t allocation, const struct job_settings *settings)
 {
 	uint32_t slot = table_get(&scheduler->allocation_slots, allocation, NO_SLOT);
@@ -53,7 +69,9 @@ bool scheduler_can_stay(struct scheduler *scheduler, uint64_t allocation, const 
 		return false;
 	struct shape *shape = shape_hold(scheduler, settings);
 	allocation_set_aside(scheduler, slot);
-	bool fits = bit_get(shape->class->bits, node) && node_fits(scheduler, &shape->key.request, node);
+	bool fits = bit_get(shape->class->bits, node) && node_fits(scheduler, &shape->key.request, node) &&
+	            (settings->max_per_node == 0 || tally(scheduler, scheduler->jobs[scheduler->allocations[slot].job],
+	                                                  node) < settings->max_per_node);
 	allocation_put_back(scheduler, slot);
 	shape_release(scheduler, shape);
 	return fits;

@@ -198,6 +198,7 @@ struct scheduler {
 	msec now; /* of the last scheduler_next */
 	scheduler_home_finder *find_home;
 	void *home_context;
+	const struct job *planned_for; /* during a plan: its allocations count towards `max_per_node`; may be NULL */
 
 	struct node **nodes; /* by slot; NULL: free */
 	struct room *rooms;
@@ -399,6 +400,22 @@ static inline uint32_t tally(const struct scheduler *scheduler, const struct job
 	return table_get(&scheduler->tallies, pair_key(job->slot, node), 0);
 }
 
+/* How many more tasks of the job its `max_per_node` allows on the node. */
+static inline uint32_t quota(const struct scheduler *scheduler, const struct job *job, uint32_t node)
+{
+	uint32_t limit = job->settings->max_per_node;
+	if (limit == 0)
+		return UINT32_MAX;
+	uint32_t there = tally(scheduler, job, node);
+	there += scheduler->planned_for != NULL ? tally(scheduler, scheduler->planned_for, node) : 0;
+	return there < limit ? limit - there : 0;
+}
+
+static inline bool job_fits(const struct scheduler *scheduler, const struct job *job, uint32_t node)
+{
+	return node_fits(scheduler, job_request(job), node) && quota(scheduler, job, node) > 0;
+}
+
 /* --- scheduler_system.c --------------------------------------------------------------------------------------------- */
 
 /* The number of the node that has it, or that it gets now. */
@@ -425,6 +442,9 @@ void eviction_undo(struct scheduler *scheduler, uint32_t placement);
 
 /* The slot of the task's home, if that node suits the job; else NO_SLOT. `ret_required`: no other node will do. */
 uint32_t home_slot(const struct scheduler *scheduler, struct job *job, uint32_t task, bool *ret_required);
+/* Adds `sign` to the tallies for each task that waits for the node of its volumes. Under `max_per_node`, a task without
+ * volumes must not take its place there. */
+void homes_reserve(struct scheduler *scheduler, const struct job *job, int sign);
 
 /* --- scheduler_place.c ---------------------------------------------------------------------------------------------- */
 

@@ -99,7 +99,7 @@ static void look_at(struct scheduler *scheduler, struct look *look, uint32_t fro
 			continue;
 		for (slot = bits_next(bits, slot, end); slot < end && look->seen < SAMPLE;
 		     slot = bits_next(bits, slot + 1, end)) {
-			if (!node_fits(scheduler, request, slot))
+			if (!job_fits(scheduler, look->job, slot))
 				continue;
 			any = true;
 			consider(scheduler, look, slot);
@@ -222,7 +222,7 @@ static bool place_pinned(struct scheduler *scheduler, struct job *job)
 	for (size_t i = 0; i < job->range_count; i++) {
 		uint32_t task = job->ranges[i].from;
 		for (; task < job->ranges[i].to && task < job->settings->node_count; task++) {
-			if (pins[task] == NO_SLOT || !node_fits(scheduler, job_request(job), pins[task]))
+			if (pins[task] == NO_SLOT || !job_fits(scheduler, job, pins[task]))
 				continue;
 			outbox_add(scheduler, place(scheduler, job, task, pins[task]));
 			return true;
@@ -238,13 +238,18 @@ static bool place_at_home(struct scheduler *scheduler, struct job *job)
 		for (uint32_t task = job->ranges[i].from; task < job->ranges[i].to; task++) {
 			bool required;
 			uint32_t slot = home_slot(scheduler, job, task, &required);
-			if (slot == NO_SLOT || !node_fits(scheduler, job_request(job), slot))
-				slot = required ? NO_SLOT : find(scheduler, job);
+			if (slot != NO_SLOT && !job_fits(scheduler, job, slot))
+				slot = NO_SLOT;
+			if (!required) {
+				homes_reserve(scheduler, job, 1);
+				slot = slot != NO_SLOT && job_fits(scheduler, job, slot) ? slot : find(scheduler, job);
+				homes_reserve(scheduler, job, -1);
+			}
 			if (slot != NO_SLOT) {
 				outbox_add(scheduler, place(scheduler, job, task, slot));
 				return true;
 			}
-			if (!required)
+			if (!required && job->settings->max_per_node == 0)
 				return false; /* no node has room */
 		}
 	}
@@ -259,7 +264,7 @@ static bool may_hold_replacement(const struct scheduler *scheduler, struct job *
 	if (settings->placement == JOB_PINNED && (task >= settings->node_count || job_pins(scheduler, job)[task] != slot))
 		return false;
 	return (settings->placement != JOB_RANDOM || tally(scheduler, job, slot) == 0) &&
-	       node_fits(scheduler, job_request(job), slot);
+	       job_fits(scheduler, job, slot);
 }
 
 bool scheduler_place_replacement(struct scheduler *scheduler, uint64_t allocation, struct scheduler_placement *ret_placement)
@@ -299,7 +304,7 @@ bool scheduler_is_uneven(const struct scheduler *scheduler, uint64_t id)
 	for (uint32_t slot = 0; slot < scheduler->slot_count; slot++) {
 		uint32_t there = tally(scheduler, job, slot);
 		most = there > most ? there : most;
-		if (there < fewest && bit_get(job->shape->class->bits, slot) && node_fits(scheduler, job_request(job), slot))
+		if (there < fewest && bit_get(job->shape->class->bits, slot) && job_fits(scheduler, job, slot))
 			fewest = there;
 	}
 	return most > 1 && fewest < most - 1;
@@ -335,8 +340,10 @@ static bool place_group(struct scheduler *scheduler, struct job *job, uint64_t *
 	uint32_t end = scheduler->slot_count, wanted = job->ready;
 	uint64_t room = 0;
 	for (uint32_t slot = bits_next(bits, 0, end); slot < end && room < wanted;
-	     slot = bits_next(bits, slot + 1, end))
-		room += node_capacity(scheduler, job_request(job), slot);
+	     slot = bits_next(bits, slot + 1, end)) {
+		uint32_t capacity = node_capacity(scheduler, job_request(job), slot);
+		room += capacity < quota(scheduler, job, slot) ? capacity : quota(scheduler, job, slot);
+	}
 	if (room < wanted) {
 		*ret_missing = wanted - room;
 		return false;

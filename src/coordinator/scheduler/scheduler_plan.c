@@ -60,6 +60,16 @@ size_t scheduler_plan(struct scheduler *scheduler, const struct job_settings *se
 	return written;
 }
 
+/* Plans further tasks of a job that keeps its allocations. Returns whether the first of them has a place. */
+static bool plan_beside(struct scheduler *scheduler, const struct job *job, const struct job_settings *settings,
+                        uint32_t tasks, struct scheduler_placement *ret_place)
+{
+	scheduler->planned_for = job;
+	bool found = scheduler_plan(scheduler, settings, tasks, ret_place, 1, NULL) == 1;
+	scheduler->planned_for = NULL;
+	return found;
+}
+
 /* How many nodes have room for one, and none of the job. */
 static uint32_t nodes_without(struct scheduler *scheduler, uint64_t id, const struct job_settings *settings)
 {
@@ -80,7 +90,7 @@ bool scheduler_can_move(struct scheduler *scheduler, uint64_t job, const struct 
 		return false;
 	if (settings->placement == JOB_RANDOM)
 		return nodes_without(scheduler, job, settings) >= tasks;
-	return scheduler_plan(scheduler, settings, tasks, &place, 1, NULL) == 1 && place.victim_count == 0;
+	return plan_beside(scheduler, scheduler_job_find(scheduler, job), settings, tasks, &place) && place.victim_count == 0;
 }
 
 static uint32_t nodes_that_suit(const struct scheduler *scheduler, const struct shape *shape)
@@ -125,7 +135,7 @@ static bool finds_place(struct scheduler *scheduler, uint32_t slot, const struct
 		asked.nodes += gone->task;
 		asked.node_count = 1;
 	}
-	return scheduler_plan(scheduler, &asked, tasks, &place, 1, NULL) == 1;
+	return plan_beside(scheduler, scheduler->jobs[gone->job], &asked, tasks, &place);
 }
 
 /* Of the job, that go: those from `slot` on, and before `end`. */

@@ -53,7 +53,7 @@ static uint32_t price(const struct scheduler *scheduler, const struct job *job, 
 	uint32_t price = 0, most = job->priority > PREEMPTION_DISTANCE ? job->priority - PREEMPTION_DISTANCE : 0;
 	if (!node_is_usable(node) || node->level_count == 0 || node->levels[0].priority > most)
 		return 0;
-	if (!ports_could_be_had(scheduler, node, request, most, &price))
+	if (quota(scheduler, job, slot) == 0 || !ports_could_be_had(scheduler, node, request, most, &price))
 		return 0;
 	struct room short_of = shortage(node, request);
 	for (size_t i = 0; i < node->level_count && (short_of.cpu > 0 || short_of.memory > 0); i++) {
@@ -238,10 +238,12 @@ uint32_t preempt(struct scheduler *scheduler, struct job *job)
 		for (uint32_t task = job->ranges[i].from; task < job->ranges[i].to; task++) {
 			bool required;
 			uint32_t home = home_slot(scheduler, job, task, &required);
+			homes_reserve(scheduler, job, !required);
 			for (uint32_t slot = bits_next(bits, 0, end); slot < end; slot = bits_next(bits, slot + 1, end)) {
 				if (!required || slot == home)
 					bargain_look(&bargain, slot, price(scheduler, job, slot));
 			}
+			homes_reserve(scheduler, job, -!required);
 			if (bargain.price != 0)
 				return strike(scheduler, job, task, &bargain);
 		}

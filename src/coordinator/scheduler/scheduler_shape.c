@@ -158,7 +158,7 @@ static void request_make(struct request *request, const struct job_settings *set
 struct shape *shape_hold(struct scheduler *scheduler, const struct job_settings *settings)
 {
 	bool own = settings->type == JOB_SYSTEM || settings->group || settings->placement == JOB_RANDOM ||
-	           settings->placement == JOB_PINNED || job_has_homes(settings);
+	           settings->placement == JOB_PINNED || job_has_homes(settings) || settings->max_per_node != 0;
 	struct shape_key key;
 	struct shape *shape = NULL;
 	memset(&key, 0, sizeof key);

@@ -48,7 +48,7 @@ static void take_up(struct allocations *allocations, uint64_t id)
 		supervised_stop(task->supervised);
 	}
 	task_secrets_load(task);
-	if (task->facts.secrets_lost && task->facts.check.kind == JOB_CHECK_EXEC)
+	if (task->facts.secrets_lost && task_checks_by_command(&task->facts))
 		task_stop_because(task, "secrets", "its health check needs values that this node can no longer decrypt");
 }
 

@@ -26,6 +26,7 @@ struct task_isolation {
 	bool sandbox;
 	bool network; /* of its own */
 	bool serves;  /* it is a task of a worker job, which has a token even if it is not isolated */
+	struct slice keys; /* the prefix that its token is for, even if it is not isolated; empty: none */
 	bool in_cluster_network;
 	struct slice image;   /* its directory; empty: none */
 	bool image_directory; /* these three are as in struct isolation_request */
@@ -46,8 +47,8 @@ struct task_facts {
 	struct slice prepared_job; /* the job's name if it has `prepare`; else empty */
 	uint32_t prepared_version;
 	struct task_isolation isolation;
-	struct job_check check;
-	uint16_t check_port;           /* its number */
+	struct job_check check;         /* here, `private_port` always has the number of the port */
+	struct job_check serving_check; /* likewise */
 	const char **check_env;        /* of a check that is a command: the same as the task's; NULL at the end */
 	struct secret_values *secrets; /* held; NULL: none. They are in neither `check_env` nor the file `order` */
 	bool secrets_lost;             /* they could not be decrypted after a restart */
@@ -95,6 +96,11 @@ void task_hold_destroy(struct task_hold *hold);                       /* NULL is
 bool task_is_among(uint64_t id, const uint64_t *known, size_t count); /* in ascending order */
 /* A second name, in `work`, of the file that all tasks of this program on this node have: it takes no room. None: nothing. ERR_IO. */
 int task_place_program(const struct job_program *program, const char *from, const char *work, struct error *error);
+
+static inline bool task_checks_by_command(const struct task_facts *facts)
+{
+	return facts->check.kind == JOB_CHECK_EXEC || facts->serving_check.kind == JOB_CHECK_EXEC;
+}
 
 /* ---- task_starts.c ---- */
 
@@ -204,7 +210,8 @@ void task_templates_destroy(struct task *task);
 struct health;
 struct health_handler {
 	void (*changed)(void *context, bool healthy);
-	/* It has failed too often; `why`: "GET http://127.0.0.1:4711/up: connection refused". Not called again. */
+	/* It has failed too often; `why`: "GET http://127.0.0.1:4711/up: connection refused". Not called again.
+	 * If it is NULL, `changed` is called instead, and not for the failures before. */
 	void (*unwell)(void *context, const char *why);
 };
 /* The addresses on which a task may listen, in the order in which checks try them. Their ports have no meaning. */
@@ -214,10 +221,10 @@ struct health_hosts {
 };
 /* 127.0.0.1, ::1, and the node's own address (HOST:PORT). Blocks if that is a host name. */
 void health_find_hosts(const char *node_address, struct health_hosts *ret_hosts);
-/* `hosts`, `facts` and `directory` are held. `since`: when it started, on the loop's clock. */
+/* `hosts`, `facts`, `check` and `directory` are held. `since`: when it started, on the loop's clock. */
 struct health *health_create(struct loop *loop, struct children *children, const struct health_hosts *hosts,
-                             const struct task_facts *facts, const char *directory, msec since,
-                             const struct health_handler *handler, void *context);
+                             const struct task_facts *facts, const struct job_check *check, const char *directory,
+                             msec since, const struct health_handler *handler, void *context);
 void health_destroy(struct health *health); /* also from inside; NULL is fine */
 
 /* ---- task_output.c ---- */
@@ -296,6 +303,8 @@ struct task {
 	struct supervised_streams *streams; /* those of its client, until it has started */
 	struct supervised *supervised;
 	struct health *health;
+	struct health *serving_check;
+	enum task_serving serving;
 	struct loop_timer *timeout;
 	struct loop_timer *again; /* the machine could not give what its start takes; NULL: it always could */
 	msec refused;             /* since when; 0: it could */

@@ -21,6 +21,7 @@ struct health {
 	struct loop *loop;
 	struct children *children;
 	const struct task_facts *facts;
+	const struct job_check *check;
 	const struct health_hosts *hosts;
 	struct health_hosts own; /* of a task in a cluster network */
 	size_t host;             /* the one that is tried now, and first in the next check */
@@ -59,7 +60,7 @@ static void clean_up(struct health *health)
 static struct address target(const struct health *health)
 {
 	struct address address = health->hosts->all[health->host];
-	address_set_port(&address, health->facts->check_port);
+	address_set_port(&address, health->check->private_port);
 	return address;
 }
 
@@ -72,7 +73,7 @@ static void format_target(const struct health *health, char ret_text[ADDRESS_TEX
 /* What was looked at, for people. */
 static void describe(const struct health *health, struct buffer *out)
 {
-	const struct job_check *check = &health->facts->check;
+	const struct job_check *check = health->check;
 	char address[ADDRESS_TEXT_SIZE];
 	format_target(health, address);
 	if (check->kind == JOB_CHECK_HTTP)
@@ -97,7 +98,7 @@ static void end_look(struct health *health)
 {
 	clean_up(health);
 	health->looking = false;
-	loop_timer_set(health->timer, loop_now(health->loop) + health->facts->check.interval);
+	loop_timer_set(health->timer, loop_now(health->loop) + health->check->interval);
 }
 
 static void succeed(struct health *health)
@@ -111,9 +112,15 @@ static void fail(struct health *health, const char *why)
 {
 	struct buffer text = BUFFER_EMPTY;
 	end_look(health);
-	if (loop_now(health->loop) < health->since + health->facts->check.grace)
+	if (loop_now(health->loop) < health->since + health->check->grace)
 		return; /* it may still be starting */
-	if (health->facts->check.no_restart || ++health->failures < health->facts->check.failures) {
+	if (health->handler.unwell == NULL) {
+		health->failures += health->failures < health->check->failures;
+		if (health->failures == health->check->failures)
+			set_healthy(health, false);
+		return;
+	}
+	if (health->check->no_restart || ++health->failures < health->check->failures) {
 		set_healthy(health, false);
 		return;
 	}
@@ -146,7 +153,7 @@ static void on_ended(void *context, const struct child_exit *how)
 		return;
 	}
 	if (health->late)
-		buffer_format(&text, "timed out after %lld ms", (long long)health->facts->check.timeout);
+		buffer_format(&text, "timed out after %lld ms", (long long)health->check->timeout);
 	else
 		output_exit(&text, how, piped_complaints(health->command));
 	fail(health, buffer_string(&text));
@@ -156,7 +163,7 @@ static void on_ended(void *context, const struct child_exit *how)
 static void look_by_command(struct health *health)
 {
 	static const struct piped_handler handler = {.printed = on_printed, .ended = on_ended};
-	const struct job_check *check = &health->facts->check;
+	const struct job_check *check = health->check;
 	struct arena arena = {0};
 	struct error error;
 	char *work = mem_format("%s/work", health->directory);
@@ -223,7 +230,7 @@ static void ask(struct health *health)
 	format_target(health, address);
 	buffer_format(&request,
 	              "GET %.*s HTTP/1.1\r\nHost: %s\r\nUser-Agent: clusterd\r\nConnection: close\r\n\r\n",
-	              SLICE_ARGS(health->facts->check.path), address);
+	              SLICE_ARGS(health->check->path), address);
 	ssize_t size = send(health->connection, request.data, request.size, MSG_NOSIGNAL | MSG_DONTWAIT);
 	bool sent = size == (ssize_t)request.size;
 	buffer_finish(&request);
@@ -263,7 +270,7 @@ static void on_connection(void *context, bool readable, bool writable)
 	getsockopt(health->connection, SOL_SOCKET, SO_ERROR, &failure, &size);
 	if (failure != 0)
 		try_next_host(health, failure);
-	else if (health->facts->check.kind == JOB_CHECK_TCP)
+	else if (health->check->kind == JOB_CHECK_TCP)
 		succeed(health);
 	else
 		ask(health);
@@ -303,8 +310,8 @@ static void on_timer(void *context)
 	if (!health->looking) {
 		health->looking = true;
 		health->tried = 0;
-		loop_timer_set(health->timer, loop_now(health->loop) + health->facts->check.timeout);
-		if (health->facts->check.kind == JOB_CHECK_EXEC)
+		loop_timer_set(health->timer, loop_now(health->loop) + health->check->timeout);
+		if (health->check->kind == JOB_CHECK_EXEC)
 			look_by_command(health);
 		else
 			look_by_connection(health);
@@ -312,7 +319,7 @@ static void on_timer(void *context)
 		health->late = true;
 		piped_kill(health->command); /* its end follows */
 	} else {
-		snprintf(text, sizeof text, "no response within %lld ms", (long long)health->facts->check.timeout);
+		snprintf(text, sizeof text, "no response within %lld ms", (long long)health->check->timeout);
 		fail(health, text);
 	}
 }
@@ -334,17 +341,17 @@ void health_find_hosts(const char *node_address, struct health_hosts *ret_hosts)
 }
 
 struct health *health_create(struct loop *loop, struct children *children, const struct health_hosts *hosts,
-                             const struct task_facts *facts, const char *directory, msec since,
-                             const struct health_handler *handler, void *context)
+                             const struct task_facts *facts, const struct job_check *check, const char *directory,
+                             msec since, const struct health_handler *handler, void *context)
 {
-	if (facts->check.kind == JOB_CHECK_NONE ||
-	    (facts->check.kind == JOB_CHECK_EXEC && facts->check.exec_count == 0))
+	if (check->kind == JOB_CHECK_NONE || (check->kind == JOB_CHECK_EXEC && check->exec_count == 0))
 		return NULL;
 	struct health *health = mem_zero(sizeof *health);
 	health->loop = loop;
 	health->children = children;
 	health->hosts = hosts;
 	health->facts = facts;
+	health->check = check;
 	health->directory = directory;
 	health->handler = *handler;
 	health->context = context;

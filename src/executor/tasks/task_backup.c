@@ -16,7 +16,7 @@ bool task_is_backup(const struct allocation_order *order)
 	       isolation->sandbox == SANDBOX_OFF && isolation->user.size == 0 && isolation->image.name.size == 0 &&
 	       order->check.kind == JOB_CHECK_NONE && order->file_count == 0 && order->program.path.size == 0 &&
 	       order->templates == NULL && order->volume_count == 0 && order->prepare.command.size == 0 &&
-	       !order->serves;
+	       !order->serves && order->serving_check.kind == JOB_CHECK_NONE && order->keys.size == 0;
 }
 
 static const char *keep(struct arena *arena, char *take_text)

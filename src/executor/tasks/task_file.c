@@ -18,13 +18,30 @@
 
 /* ---- What is kept ---- */
 
+static struct job_check keep_check(const struct allocation_order *order, const struct job_check *given, struct arena *arena)
+{
+	struct job_check check = *given;
+	check.exec = arena_alloc(arena, check.exec_count * sizeof *check.exec);
+	for (uint32_t i = 0; i < check.exec_count; i++) {
+		struct slice word = given->exec[i].literal;
+		check.exec[i] = (struct command_word){{arena_string(arena, word), word.size}, -1, NULL};
+	}
+	check.path = (struct slice){arena_string(arena, check.path), check.path.size};
+	if (check.private_port == 0 && check.port < order->port_count) {
+		uint16_t inner = order->isolation.in_cluster_network ? order->isolation.inner_ports[check.port] : 0;
+		check.private_port = inner != 0 ? inner : order->ports[check.port].number;
+	}
+	return check;
+}
+
 void task_facts_of(const struct allocations_options *options, const struct allocation_order *order, const char *home,
                    struct arena *arena, struct task_facts *ret_facts)
 {
 	struct task_facts facts = {.job = order->job,
 	                           .task = order->task,
 	                           .timeout = order->timeout,
-	                           .check = order->check,
+	                           .check = keep_check(order, &order->check, arena),
+	                           .serving_check = keep_check(order, &order->serving_check, arena),
 	                           .output = order->output,
 	                           .output_max = order->output_max,
 	                           .cpu = order->cpu,
@@ -32,7 +49,6 @@ void task_facts_of(const struct allocations_options *options, const struct alloc
 	                           .memory = order->memory,
 	                           .processes = order->processes > 0 ? order->processes : options->processes,
 	                           .disk = order->disk > 0 ? order->disk : options->disk};
-	struct job_check *check = &facts.check;
 	if (order->isolation.image.name.size != 0)
 		facts.root_disk = order->isolation.root_disk > 0 ? order->isolation.root_disk : options->disk;
 	if (order->prepare.command.size != 0) {
@@ -48,33 +64,18 @@ void task_facts_of(const struct allocations_options *options, const struct alloc
 	}
 	facts.result_path = slice_of(arena_string(arena, order->call.result_path));
 	facts.result_files = slice_of(arena_string(arena, order->call.result_files));
-	if (check->kind == JOB_CHECK_EXEC || check->kind == JOB_CHECK_IMAGE) {
-		check->exec = arena_alloc(arena, check->exec_count * sizeof *check->exec);
-		for (uint32_t i = 0; i < check->exec_count; i++) {
-			struct slice word = order->check.exec[i].literal;
-			check->exec[i] = (struct command_word){{arena_string(arena, word), word.size}, -1, NULL};
-		}
+	if (task_checks_by_command(&facts) || facts.check.kind == JOB_CHECK_IMAGE)
 		facts.check_env = task_environment(options, order, home, arena);
-	} else if (check->kind != JOB_CHECK_NONE) {
-		facts.check_port = check->port < order->port_count ? order->ports[check->port].number : 0;
-		if (check->private_port != 0)
-			facts.check_port = check->private_port;
-		else if (order->isolation.in_cluster_network && check->port < order->port_count &&
-		         order->isolation.inner_ports[check->port] != 0)
-			facts.check_port = order->isolation.inner_ports[check->port];
-		check->path = (struct slice){arena_string(arena, check->path), check->path.size};
-	}
 	*ret_facts = facts;
 }
 
-static void print_check(struct buffer *out, const struct task_facts *facts)
+static void print_check(struct buffer *out, const char *name, const struct job_check *check, const char **env)
 {
-	const struct job_check *check = &facts->check;
 	buffer_format(out,
-	              ",\"check\":{\"kind\":%d,\"port\":%d,\"interval_ms\":%lld,\"timeout_ms\":%lld,\"failures\":%u,"
+	              ",\"%s\":{\"kind\":%d,\"port\":%d,\"interval_ms\":%lld,\"timeout_ms\":%lld,\"failures\":%u,"
 	              "\"grace_ms\":%lld",
-	              (int)check->kind, (int)facts->check_port, (long long)check->interval, (long long)check->timeout,
-	              check->failures, (long long)check->grace);
+	              name, (int)check->kind, (int)check->private_port, (long long)check->interval,
+	              (long long)check->timeout, check->failures, (long long)check->grace);
 	if (check->no_restart)
 		buffer_append_string(out, ",\"no_restart\":1");
 	buffer_append_string(out, ",\"path\":");
@@ -86,10 +87,10 @@ static void print_check(struct buffer *out, const struct task_facts *facts)
 		json_quote(out, check->exec[i].literal);
 	}
 	buffer_append_string(out, "],\"env\":[");
-	for (size_t i = 0; facts->check_env != NULL && facts->check_env[i] != NULL; i++) {
+	for (size_t i = 0; env != NULL && env[i] != NULL; i++) {
 		if (i > 0)
 			buffer_append_char(out, ',');
-		json_quote(out, slice_of(facts->check_env[i]));
+		json_quote(out, slice_of(env[i]));
 	}
 	buffer_append_string(out, "]}");
 }
@@ -178,7 +179,13 @@ int task_facts_write(const char *directory, const struct allocation_order *order
 	}
 	if (facts->result_files.size != 0)
 		buffer_format(&text, ",\"result_files\":%.*s", SLICE_ARGS(facts->result_files));
-	print_check(&text, facts);
+	if (facts->isolation.keys.size != 0) {
+		buffer_append_string(&text, ",\"keys\":");
+		json_quote(&text, facts->isolation.keys);
+	}
+	print_check(&text, "check", &facts->check, facts->check_env);
+	if (facts->serving_check.kind != JOB_CHECK_NONE)
+		print_check(&text, "serving_check", &facts->serving_check, NULL);
 	buffer_append_string(&text, "}\n");
 	int code = task_write_file(directory, "order", buffer_slice(&text), error);
 	buffer_finish(&text);
@@ -221,13 +228,11 @@ static struct slice *strings(struct slice object, const char *name, struct arena
 	return list;
 }
 
-static void parse_check(struct slice object, struct arena *arena, struct task_facts *facts)
+static void parse_check(struct slice object, struct arena *arena, struct job_check *check)
 {
-	struct job_check *check = &facts->check;
 	struct slice value;
-	uint32_t count;
 	check->kind = (enum job_check_kind)number(object, "kind");
-	facts->check_port = (uint16_t)number(object, "port");
+	check->private_port = (uint16_t)number(object, "port");
 	check->interval = number(object, "interval_ms");
 	check->timeout = number(object, "timeout_ms");
 	check->failures = (uint32_t)number(object, "failures");
@@ -239,6 +244,17 @@ static void parse_check(struct slice object, struct arena *arena, struct task_fa
 	check->exec = arena_alloc(arena, (check->exec_count + 1) * sizeof *check->exec);
 	for (uint32_t i = 0; i < check->exec_count; i++)
 		check->exec[i] = (struct command_word){words[i], -1, NULL};
+}
+
+static void parse_checks(struct slice order, struct arena *arena, struct task_facts *facts)
+{
+	struct slice object;
+	uint32_t count;
+	if (json_member(order, SLICE("serving_check"), &object) && json_kind(object) == JSON_OBJECT)
+		parse_check(object, arena, &facts->serving_check);
+	if (!json_member(order, SLICE("check"), &object) || json_kind(object) != JSON_OBJECT)
+		return;
+	parse_check(object, arena, &facts->check);
 	const struct slice *env = strings(object, "env", arena, &count);
 	facts->check_env = arena_alloc(arena, ((size_t)count + 1) * sizeof *facts->check_env);
 	for (uint32_t i = 0; i < count; i++)
@@ -273,8 +289,9 @@ int task_facts_read(const char *directory, struct arena *arena, struct task_fact
 			.disk = (uint64_t)number(object, "disk"),
 			.root_disk = (uint64_t)number(object, "root_disk"),
 		};
-		if (json_member(object, SLICE("check"), &check) && json_kind(check) == JSON_OBJECT)
-			parse_check(check, arena, &facts);
+		parse_checks(object, arena, &facts);
+		if (json_member(object, SLICE("keys"), &check) && json_kind(check) == JSON_STRING)
+			facts.isolation.keys = string(check, arena);
 		if (number(object, "volumes") != 0 && json_member(object, SLICE("name"), &check) &&
 		    json_kind(check) == JSON_STRING)
 			facts.volume_job = string(check, arena);
@@ -391,7 +408,9 @@ const char **task_environment(const struct allocations_options *options, const s
 	variables_set(&variables, SLICE("CLUSTERD_NODE"), slice_of(options->node_name));
 	variables_set(&variables, SLICE("CLUSTERD_ADDRESS"), task_network_node_address(order, options->address, arena));
 	snprintf(url, sizeof url, "http://127.0.0.1:%u", options->http_port);
-	if (order->serves)
+	if (order->keys.size != 0)
+		variables_set(&variables, SLICE("CLUSTERD_KEYS"), order->keys);
+	if (order->serves || order->keys.size != 0)
 		variables_set(&variables, SLICE("CLUSTERD_URL"), task_network_node_address(order, url, arena));
 	variables_set(&variables, SLICE("CLUSTERD_SOCKET"), slice_of(options->socket));
 	for (uint32_t i = 0; i < order->env_count; i++)

@@ -74,6 +74,8 @@ struct task_hold *task_hold_create(const struct allocation_order *order)
 	kept->prepare.kept = builds;
 	kept->prepare.command = keep(arena, order->prepare.command);
 	keep_check(arena, &order->check, &kept->check);
+	keep_check(arena, &order->serving_check, &kept->serving_check);
+	kept->keys = keep(arena, order->keys);
 	kept->isolation = isolation_settings_copy(&order->isolation, arena);
 	kept->program.path = keep(arena, order->program.path);
 	kept->program.hash = keep(arena, order->program.hash);

@@ -31,6 +31,11 @@ static bool is_isolated(const struct task_isolation *isolation)
 	return isolation->sandbox || isolation->user.size != 0;
 }
 
+static bool uses_http(const struct task_isolation *isolation)
+{
+	return isolation->serves || isolation->keys.size != 0;
+}
+
 /* The file is not synced. If a power failure leaves it incomplete, no task is running that needs the old key. */
 static int load_key(struct allocations *allocations, struct error *error)
 {
@@ -74,7 +79,7 @@ void task_token_announce(const struct task *task, bool valid)
 	const struct allocations *allocations = task->allocations;
 	if (task->facts.isolation.token != NULL && allocations->token_changed != NULL)
 		allocations->token_changed(allocations->context, task->id, slice_of(task->facts.isolation.token),
-		                           task->facts.isolation.serves, valid);
+		                           task->facts.isolation.serves, task->facts.isolation.keys, valid);
 }
 
 void allocations_watch_tokens(struct allocations *allocations, allocations_token_changed *changed)
@@ -82,7 +87,8 @@ void allocations_watch_tokens(struct allocations *allocations, allocations_token
 	struct error error;
 	allocations->token_changed = changed;
 	for (struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
-		if (task->supervised == NULL || !(is_isolated(&task->facts.isolation) || task->facts.isolation.serves))
+		if (task->supervised == NULL ||
+		    !(is_isolated(&task->facts.isolation) || uses_http(&task->facts.isolation)))
 			continue;
 		if (derive_token(task, &error) != 0)
 			log_write(LOG_WARNING, "jobs", "allocation %" PRIu64 " has lost its token: %s", task->id,
@@ -119,8 +125,9 @@ int task_isolation_plan(struct task *task, const struct allocation_order *order,
 	const struct isolation_policy *policy = &allocations->options.isolation;
 	struct isolation_request request;
 	task->facts.isolation.serves = order->serves;
+	task->facts.isolation.keys = slice_of(arena_string(&task->arena, order->keys));
 	int code = 0;
-	if (order->serves)
+	if (uses_http(&task->facts.isolation))
 		code = allocations->ask_http_port(allocations->http_context, &allocations->options.http_port, error);
 	if (code == 0 && task_asks_for_dns(order) && (order->isolation.network || order->isolation.in_cluster_network))
 		code = error_set(error, ERR_INVALID,
@@ -130,7 +137,7 @@ int task_isolation_plan(struct task *task, const struct allocation_order *order,
 	if (code != 0)
 		return code;
 	if (!isolation_applies(policy, &order->isolation))
-		return order->serves ? derive_token(task, error) : 0;
+		return uses_http(&task->facts.isolation) ? derive_token(task, error) : 0;
 	code = isolation_choose(policy, &order->isolation, &task->arena, &request, error);
 	if (code != 0)
 		return code;
@@ -164,7 +171,7 @@ static void describe_network(const struct allocations *allocations, const struct
 	request->port_count = order->port_count;
 	request->tasks_directory = slice_of(allocations->directory);
 	request->node_address = slice_of(options->address);
-	request->node_http_port = order->serves ? options->http_port : 0;
+	request->node_http_port = order->serves || order->keys.size != 0 ? options->http_port : 0;
 	request->node_dns = options->isolation.dns;
 	request->port_low = options->isolation.port_low;
 	request->port_high = options->isolation.port_high;

@@ -42,6 +42,7 @@ static void report(struct task *task)
 		.wait = task->wait,
 		.checked = task->checked,
 		.healthy = task->healthy,
+		.serving = task->serving,
 		.outdated = task_templates_outdated(task),
 		.lost = task->lost,
 		.declined = task->declined,

@@ -61,6 +61,13 @@ static void close_streams(struct task *task)
 	task->streams = NULL;
 }
 
+static void end_checks(struct task *task)
+{
+	health_destroy(task->health);
+	health_destroy(task->serving_check);
+	task->health = task->serving_check = NULL;
+}
+
 void task_release(struct task *task)
 {
 	HASH_DELETE(hh, task->allocations->tasks, task);
@@ -69,7 +76,7 @@ void task_release(struct task *task)
 	if (task->dirty)
 		TAILQ_REMOVE(&task->allocations->dirty, task, link);
 	task_hold_destroy(task->hold);
-	health_destroy(task->health);
+	end_checks(task);
 	loop_timer_destroy(task->timeout);
 	loop_timer_destroy(task->again);
 	task_files_destroy(task);
@@ -105,8 +112,7 @@ static void set_ended(struct task *task)
 	task_starts_done(task->allocations->starts, &task->start);
 	if (task->ended_ms == 0)
 		task->ended_ms = loop_wall(task->allocations->loop);
-	health_destroy(task->health);
-	task->health = NULL;
+	end_checks(task);
 	loop_timer_destroy(task->timeout);
 	task->timeout = NULL;
 }
@@ -146,8 +152,7 @@ void task_stop(struct task *task)
 		task->state = ALLOCATION_STOPPING;
 		task_note(task);
 	}
-	health_destroy(task->health);
-	task->health = NULL;
+	end_checks(task);
 	if (task->supervised != NULL)
 		supervised_stop(task->supervised);
 }
@@ -176,6 +181,13 @@ static void on_health(void *context, bool healthy)
 	task_note(task);
 }
 
+static void on_serving(void *context, bool serving)
+{
+	struct task *task = context;
+	task->serving = serving ? TASK_SERVING_YES : TASK_SERVING_NO;
+	task_note(task);
+}
+
 static void on_unwell(void *context, const char *why)
 {
 	struct task *task = context;
@@ -196,6 +208,7 @@ void task_exceeded(void *context, uint64_t id, const char *what, const char *why
 static void on_started(void *context, int pid, msec started_ms, msec ran)
 {
 	static const struct health_handler handler = {on_health, on_unwell};
+	static const struct health_handler serving_handler = {on_serving, NULL};
 	struct task *task = context;
 	struct allocations *allocations = task->allocations;
 	msec since = loop_now(allocations->loop) - ran;
@@ -209,7 +222,10 @@ static void on_started(void *context, int pid, msec started_ms, msec ran)
 	if (!task->stopping) {
 		task->state = ALLOCATION_RUNNING;
 		task->health = health_create(allocations->loop, allocations->children, &allocations->hosts,
-		                             &task->facts, task->directory, since, &handler, task);
+		                             &task->facts, &task->facts.check, task->directory, since, &handler, task);
+		task->serving_check = health_create(allocations->loop, allocations->children, &allocations->hosts,
+		                                    &task->facts, &task->facts.serving_check, task->directory, since,
+		                                    &serving_handler, task);
 		if (task->facts.timeout > 0) {
 			task->timeout = loop_timer_create(allocations->loop, on_timeout, task);
 			loop_timer_set(task->timeout, since + task->facts.timeout);

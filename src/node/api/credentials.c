@@ -302,6 +302,16 @@ void node_add_worker_credential(struct node *node, const struct token_key *key, 
 	explicit_bzero(&credential, sizeof credential);
 }
 
+void node_add_keys_credential(struct node *node, const struct token_key *key, uint64_t allocation, struct slice prefix)
+{
+	struct credential credential = {
+		.key = *key, .kind = CREDENTIAL_TASK, .role = TOKEN_ROLE_APP, .allocation = allocation};
+	snprintf(credential.name, sizeof credential.name, "allocation %" PRIu64, allocation);
+	snprintf(credential.scope.keys, sizeof credential.scope.keys, "%.*s", SLICE_ARGS(prefix));
+	put(node, &credential);
+	explicit_bzero(&credential, sizeof credential);
+}
+
 void node_remove_task_credential(struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE])
 {
 	struct entry *entry = entry_find(node->api->credentials, identity);

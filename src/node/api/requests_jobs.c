@@ -91,6 +91,7 @@ void request_drain_node(const struct request *request)
 	command.drain.member = slice_of(command.drain.node == 0 ? body->member : "");
 	command.drain.state = body->cancel ? DRAIN_NONE : DRAIN_UNDER_WAY;
 	command.drain.within = (msec)body->within_ms;
+	command.drain.force = body->force != 0;
 	request_propose(request, &command);
 }
 

@@ -28,6 +28,13 @@ const struct credential *scope_credential(const struct request *request)
 	/* Only its own node knows the token of a task, and has checked it. */
 	if (caller->kind == CREDENTIAL_TASK && caller->role == worker_task_credential.role)
 		return &worker_task_credential;
+	if (caller->kind == CREDENTIAL_TASK && caller->role == TOKEN_ROLE_APP) {
+		struct credential *own = &request->node->api->task_credential;
+		*own = (struct credential){.kind = CREDENTIAL_TASK, .role = TOKEN_ROLE_APP};
+		snprintf(own->name, sizeof own->name, "%s", caller->name);
+		snprintf(own->scope.keys, sizeof own->scope.keys, "%s", caller->keys);
+		return own;
+	}
 	if (caller->identity.len == TOKEN_IDENTITY_SIZE)
 		credential = node_credential(request->node, caller->identity.data);
 	if (credential != NULL && credential->role == caller->role)

@@ -56,6 +56,15 @@ static bool others_have_moved(const struct node_use *use)
 	return true;
 }
 
+/* A serving task goes after those of its job that do not serve, or one of them might take over just before it stops. */
+static bool waits_for_standby(const struct allocation *allocation)
+{
+	const struct allocation *other = allocation->serving ? allocation->job->allocations : NULL;
+	while (other != NULL && (other->serving || other->use->drain != DRAIN_UNDER_WAY || !other->use->alive))
+		other = allocation_next(other);
+	return other != NULL;
+}
+
 static bool is_moved(struct placing *placing, const struct allocation *allocation, bool late, bool last)
 {
 	const struct job *job = allocation->job;
@@ -66,7 +75,7 @@ static bool is_moved(struct placing *placing, const struct allocation *allocatio
 		return last;
 	case JOB_SERVICE:
 		if (allocation->definition->job->volume_count > 0)
-			return others_have_moved(allocation->use);
+			return others_have_moved(allocation->use) && !waits_for_standby(allocation);
 		updates_wake(placing, job->id); /* which moves the tasks of other services */
 		return job->definition->job->group && may_move(placing, job);
 	default:

@@ -15,7 +15,8 @@ static const char has_failed[] = "has failed or was stopped; run it again";
 bool job_has_healthy_task(const struct node *node, const struct job *job)
 {
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
-		if (!allocation_is_unwanted(one) && updates_is_healthy(node->placing, one))
+		if (!allocation_is_unwanted(one) && updates_is_healthy(node->placing, one) &&
+		    (one->serving || one->definition->job->serves.kind == JOB_CHECK_NONE))
 			return true;
 	}
 	return false;
@@ -38,7 +39,9 @@ static const char *unmet(const struct node *node, const struct job *job, struct 
 	if (needed != NULL && job_kind(needed) == JOB_WORKER)
 		return needed->state == JOB_RUNNING ? NULL : "has no current build yet";
 	if (needed != NULL)
-		return job_has_healthy_task(node, needed) ? NULL : "has no healthy task";
+		return job_has_healthy_task(node, needed)                       ? NULL
+		       : needed->definition->job->serves.kind != JOB_CHECK_NONE ? "has no healthy task that serves"
+		                                                                : "has no healthy task";
 	if (newest == NULL || newest->kind != DEFINITION_JOB || newest->job->type != JOB_BATCH)
 		return "is not running";
 	if (catalog_job_newest(node->catalog, name, &last) != 0 || last.active)

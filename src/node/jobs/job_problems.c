@@ -158,6 +158,36 @@ static int excuse_planned_stops(const struct node *node, const struct job *job, 
 	return catalog_backup_stops(node->catalog, job->id, SLICE(BACKUP_JOB_NAME), excuse_task, &stops);
 }
 
+static bool is_drained(const struct node *node, const char *name)
+{
+	const struct node_use *use = machine_nodes(node->machine);
+	while (use != NULL && (use->drain == DRAIN_NONE || use->left || strcmp(use->name, name) != 0))
+		use = use->hh.next;
+	return use != NULL;
+}
+
+/* A replica is not expected while the node of its volumes is drained. */
+static void look_at_replicas(const struct node *node, const struct job *job, struct job_facts *facts)
+{
+	struct volume_home home;
+	if (job->definition->job->serves.kind == JOB_CHECK_NONE)
+		return;
+	facts->none_serves = facts->healthy > 0;
+	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one))
+		facts->none_serves = facts->none_serves && (!one->serving || !one->use->alive) &&
+		                     one->definition->job->serves.kind != JOB_CHECK_NONE;
+	for (uint32_t task = 0; task < job->count && job->definition->job->volume_count > 0; task++) {
+		const struct allocation *one;
+		HASH_FIND(by_task, job->allocations, &task, sizeof task, one);
+		if ((one != NULL && updates_is_healthy(node->placing, one)) ||
+		    machine_volume_home(node->machine, job->definition, task, &home) != 0 ||
+		    !is_drained(node, home.node))
+			continue;
+		facts->desired -= facts->desired > 0;
+		facts->unplaced -= one == NULL && facts->unplaced > 0;
+	}
+}
+
 /* Crashes before the end of the last rollout belong to that, or to other tasks than today's. */
 static int look_at_crashes(const struct node *node, const struct job *job, const struct job_facts *facts,
                            struct problem_list *list)
@@ -187,6 +217,7 @@ static int look_at_service(const struct node *node, const struct job *job, struc
 		facts.unplaced = count_unplaced(node, job) + homes_count_waiting(node, job);
 	}
 	int code = excuse_planned_stops(node, job, &facts);
+	look_at_replicas(node, job, &facts);
 	if (facts.unplaced > 0)
 		plan_why(node, job, &why);
 	if (job_kind(job) == JOB_SYSTEM && tasks.desired == 0) { /* It has a reason only if no node matches. */

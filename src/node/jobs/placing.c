@@ -46,6 +46,7 @@ static void clear(struct placing *placing)
 	worker_jobs_clear(placing);
 	traffic_clear(placing);
 	table_finish(&placing->volume_waits);
+	table_finish(&placing->serving);
 	buffer_finish(&placing->volume_claims);
 	templates_clear(placing);
 	placing->groups.count = placing->awaiting.count = 0;
@@ -458,6 +459,7 @@ void placing_effect(struct node *node, const struct effect *effect)
 		placing_forget_pending(placing, effect->allocation, true);
 		scheduler_released(placing->scheduler, effect->allocation);
 		homes_note_start(placing, effect->allocation, TASK_WAIT_NONE, SLICE(""));
+		table_remove(&placing->serving, effect->allocation);
 		placing->order_at = 0; /* a job may have waited for this */
 		allocation_effect(placing, effect);
 		task_effect(node, effect);

@@ -143,6 +143,7 @@ struct placing {
 		uint64_t index;
 	} mark;
 	struct table volume_waits;   /* why the nodes of these allocations cannot give them their volumes (homes.c) */
+	struct table serving;      /* by allocation: what was last proposed about its check `serves` */
 	struct buffer volume_claims; /* see volume_copies.c */
 	bool volumes_listed;         /* a tenant has that flag */
 	struct templated *templated; /* jobs that have templates */

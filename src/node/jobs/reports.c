@@ -76,6 +76,17 @@ void placing_set_health(struct placing *placing, uint64_t id, bool healthy)
 				.id = id, .event = ALLOCATION_EVENT_CHECKED, .exit_code = -1, .healthy = healthy});
 }
 
+/* A report is compared with the last proposal, because it may undo one that has not been applied yet. */
+static void set_serving(struct placing *placing, const struct allocation *allocation, bool serving)
+{
+	if (table_get(&placing->serving, allocation->id, allocation->serving) == serving)
+		return;
+	table_put(&placing->serving, allocation->id, serving);
+	change(placing,
+	       &(struct command_allocation){
+		       .id = allocation->id, .event = ALLOCATION_EVENT_SERVING, .exit_code = -1, .healthy = serving});
+}
+
 void placing_cannot_order(struct placing *placing, uint64_t id)
 {
 	const struct slice text = SLICE("what a node has to be told of it is too much for one message");
@@ -161,6 +172,8 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 			what.healthy = report->healthy != 0;
 			change(placing, &what);
 		}
+		if (report->serving != TASK_SERVING_UNKNOWN)
+			set_serving(placing, allocation, report->serving == TASK_SERVING_YES);
 		stop_if_unwanted(placing, allocation);
 		break;
 	case TASK_ENDED:

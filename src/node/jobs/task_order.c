@@ -138,9 +138,9 @@ static void pack_lists(const struct allocation *allocation, Clusterd__Wire__Task
 	}
 }
 
-static void pack_check(const struct job_check *check, Clusterd__Wire__TaskOrder *order, struct arena *arena)
+static Clusterd__Wire__TaskCheck *pack_check(const struct job_check *check, struct arena *arena)
 {
-	Clusterd__Wire__TaskCheck *packed = order->check = arena_alloc(arena, sizeof *packed);
+	Clusterd__Wire__TaskCheck *packed = arena_alloc(arena, sizeof *packed);
 	clusterd__wire__task_check__init(packed);
 	packed->kind = (uint32_t)check->kind;
 	pack_words(check->exec, check->exec_count, &packed->n_exec, &packed->exec, arena);
@@ -152,6 +152,7 @@ static void pack_check(const struct job_check *check, Clusterd__Wire__TaskOrder 
 	packed->failures = check->failures;
 	packed->no_restart = check->no_restart;
 	packed->grace_ms = (uint64_t)check->grace;
+	return packed;
 }
 
 static ProtobufCBinaryData *pack_slices(const struct slice *slices, uint32_t count, struct arena *arena)
@@ -261,7 +262,9 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 	order->begun = allocation->phase == ALLOCATION_RUNS;
 	pack_command(allocation, machine, order, arena);
 	pack_lists(allocation, order, arena);
-	pack_check(&settings->check, order, arena);
+	order->check = pack_check(&settings->check, arena);
+	order->serving_check = settings->serves.kind != JOB_CHECK_NONE ? pack_check(&settings->serves, arena) : NULL;
+	order->keys = to_bytes(settings->keys);
 	pack_volumes(allocation, machine, order, arena);
 	pack_isolation(&settings->isolation, order, arena);
 	if (settings->group)
@@ -299,6 +302,7 @@ size_t task_order_elements(const Clusterd__Wire__TaskOrder *order)
 	       order->n_ports + (order->templates != NULL ? 1 + order->templates->n_files : 0) +
 	       (order->isolation != NULL ? packed_isolation_elements(order->isolation) : 0) + order->n_volumes +
 	       order->n_volume_imports + order->n_volume_subpaths + order->n_volume_seeds +
+	       (order->serving_check != NULL ? 1 + order->serving_check->n_exec : 0) +
 	       (order->check != NULL ? order->check->n_exec : 0) + (order->program != NULL ? order->program->n_at : 0);
 }
 
@@ -306,7 +310,7 @@ int task_order_check(const struct job_settings *settings, uint32_t tasks, struct
 {
 	uint64_t own = UINT64_C(1) + settings->exec_count + settings->env_count + settings->file_count +
 	               settings->port_count + isolation_elements(&settings->isolation) + settings->check.exec_count +
-	               settings->program.at_count;
+	               settings->program.at_count + settings->serves.exec_count;
 	if (own > TASK_ORDER_ELEMENTS_MAX)
 		return error_set(error, ERR_LIMIT,
 		                 "a task has %" PRIu64
@@ -447,10 +451,11 @@ static bool sizes_fit(const Clusterd__Wire__TaskOrder *packed)
 
 int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *arena, struct allocation_order *ret_order)
 {
-	struct job_check check;
+	struct job_check check, serving_check;
 	struct job_program program;
 	struct isolation_settings isolation;
 	if (!sizes_fit(packed) || unpack_check(packed->check, arena, &check) != 0 ||
+	    unpack_check(packed->serving_check, arena, &serving_check) != 0 ||
 	    unpack_program(packed->program, arena, &program) != 0 ||
 	    unpack_isolation(packed->isolation, arena, &isolation) != 0)
 		return ERR_INVALID;
@@ -503,6 +508,8 @@ int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *are
 		.stop_grace = (msec)packed->stop_grace_ms,
 		.timeout = (msec)packed->timeout_ms,
 		.check = check,
+		.serving_check = serving_check,
+		.keys = to_slice(packed->keys),
 		.workers = packed->workers,
 		.serves = packed->serves != 0,
 		.prepare = {to_slice(packed->prepare), packed->prepare_hash, packed->kept_builds, (uint32_t)packed->n_kept_builds},

@@ -19,6 +19,7 @@ struct task_report {
 	uint64_t id;
 	enum task_state state;
 	enum task_wait wait;
+	enum task_serving serving;
 	bool checked, healthy, outdated;
 	int exit_code, exit_signal;
 	bool told, declined, backup_stop;
@@ -109,6 +110,7 @@ void node_task_report(struct node *node, const struct allocation_report *report)
 				 .wait = report->wait,
 				 .checked = report->checked,
 				 .healthy = report->healthy,
+				 .serving = report->serving,
 				 .outdated = report->outdated,
 				 .exit_code = report->exit_code,
 				 .exit_signal = report->exit_signal,
@@ -234,6 +236,7 @@ static Clusterd__Wire__TaskReport *pack(const struct task_report *report, struct
 	packed->state = (uint32_t)report->state;
 	packed->checked = report->checked;
 	packed->healthy = report->healthy;
+	packed->serving = report->serving;
 	packed->outdated = report->outdated;
 	packed->wait = report->wait;
 	packed->exit_code = report->exit_code;

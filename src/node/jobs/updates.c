@@ -14,6 +14,9 @@
 #define POLL_MS 100       /* for capacity, health and time */
 #define SLOW_POLL_MS 1000 /* when no rollout is making progress */
 
+/* Tasks are replaced in this order. */
+enum turn { TURN_UNHEALTHY, TURN_HEALTHY, TURN_SERVING, TURNS };
+
 /* One pass over the tasks of a job. */
 struct review {
 	struct node *node;
@@ -37,8 +40,8 @@ struct review {
 	bool in_flux;                          /* a task has two allocations, or one on a draining node */
 	bool moving;                           /* an allocation is stopping, or is about to leave a draining node */
 	bool any_new;                          /* this rollout has started an allocation that has not ended */
-	bool any_candidate[2];                 /* to be replaced: unhealthy, healthy */
-	const struct allocation *candidate[2]; /* the first of each after known->passed */
+	bool any_candidate[TURNS];             /* to be replaced */
+	const struct allocation *candidate[TURNS]; /* the first of each after known->passed */
 };
 
 bool updates_is_healthy(struct placing *placing, const struct allocation *allocation)
@@ -127,9 +130,10 @@ static void review_pair(struct review *review, const struct allocation *old, con
 
 static void note_candidate(struct review *review, const struct allocation *allocation, bool healthy)
 {
-	review->any_candidate[healthy] = true;
-	if (review->candidate[healthy] == NULL && allocation->id > review->known->passed)
-		review->candidate[healthy] = allocation;
+	enum turn turn = allocation->serving ? TURN_SERVING : healthy ? TURN_HEALTHY : TURN_UNHEALTHY;
+	review->any_candidate[turn] = true;
+	if (review->candidate[turn] == NULL && allocation->id > review->known->passed)
+		review->candidate[turn] = allocation;
 }
 
 static void review_single(struct review *review, const struct allocation *allocation)
@@ -230,7 +234,10 @@ static bool replace(const struct review *review, const struct allocation *old)
  * of one does not fit, the next one is tried in the next pass. */
 static void replace_next(const struct review *review)
 {
-	const struct allocation *next = review->candidate[!review->any_candidate[false]];
+	enum turn turn = TURN_UNHEALTHY;
+	while (turn < TURN_SERVING && !review->any_candidate[turn])
+		turn++;
+	const struct allocation *next = review->candidate[turn];
 	bool trial = review->rolling && review->outdated > 0; /* the new version still has to prove itself */
 	uint32_t limit = review->job->definition->job->group ? 1 : review->policy->max_parallel;
 	if (review->busy + (trial ? review->warming : 0) >= limit || review->now < review->known->retry_at)

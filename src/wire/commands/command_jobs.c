@@ -123,6 +123,7 @@ void command_jobs_encode(const struct command *command, struct arena *arena, Clu
 		entry->drain->state = (uint32_t)command->drain.state;
 		entry->drain->within_ms = (uint64_t)command->drain.within;
 		entry->drain->member = to_bytes(command->drain.member);
+		entry->drain->force = command->drain.force;
 		break;
 	case COMMAND_JOB_DUE:
 		clusterd__log__job_due__init(entry->job_due = arena_alloc(arena, sizeof *entry->job_due));
@@ -233,6 +234,7 @@ static int decode_drain(const Clusterd__Log__Drain *drain, struct command *comma
 	command->drain.member = to_slice(drain->member);
 	command->drain.state = (enum drain_state)drain->state;
 	command->drain.within = (msec)drain->within_ms;
+	command->drain.force = drain->force != 0;
 	return 0;
 }
 

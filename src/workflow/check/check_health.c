@@ -1,6 +1,6 @@
 #include "workflow/check/check_settings.h"
 
-/* `health = {tcp: "http", interval: 5s}` */
+/* `health = {tcp: "http", interval: 5s}`, and `serves`, which has the entries before `grace`. */
 
 #define HTTP_PATH_SIZE_MAX 1024u
 
@@ -21,12 +21,13 @@ enum {
 static const char *const entry_names[ENTRY_COUNT] = {"exec",     "tcp",     "http",     "path",
                                                      "interval", "timeout", "failures", "grace", "restart", "image"};
 
-static void find_entry(const struct setting_context *context, const struct syntax_entry *entry,
+static void find_entry(const struct setting_context *context, struct slice setting, const struct syntax_entry *entry,
                        const struct syntax_entry **found)
 {
 	struct suggestion suggestion;
 	suggestion_init(&suggestion, entry->key.text);
-	size_t count = context->checker->version >= FEATURE_CONTAINERS   ? ENTRY_COUNT
+	size_t count = slice_is(setting, "serves")                       ? ENTRY_GRACE
+	               : context->checker->version >= FEATURE_CONTAINERS ? ENTRY_COUNT
 	               : context->checker->version >= FEATURE_STOP_FIRST ? ENTRY_IMAGE
 	                                                                 : ENTRY_RESTART;
 	for (size_t i = 0; i < count; i++) {
@@ -37,14 +38,15 @@ static void find_entry(const struct setting_context *context, const struct synta
 		suggestion_try(&suggestion, slice_of(entry_names[i]));
 	}
 	struct diagnostic *diagnostic = diagnostics_error(context->checker->diagnostics, entry->key.span,
-	                                                  "`health` has no `%.*s`", SLICE_ARGS(entry->key.text));
+	                                                  "`%.*s` has no `%.*s`", SLICE_ARGS(setting),
+	                                                  SLICE_ARGS(entry->key.text));
 	if (suggestion.nearest.size != 0)
 		diagnostics_hint(context->checker->diagnostics, diagnostic, "did you mean `%.*s`?",
 		                 SLICE_ARGS(suggestion.nearest));
 	else
 		diagnostics_hint(context->checker->diagnostics, diagnostic,
-		                 "it has exec, tcp or http, and path, interval, timeout, failures, grace%s",
-		                 count > ENTRY_RESTART ? ", restart" : "");
+		                 "it has exec, tcp or http, and path, interval, timeout, failures%s%s",
+		                 count > ENTRY_GRACE ? ", grace" : "", count > ENTRY_RESTART ? ", restart" : "");
 }
 
 /* Which of `ports`. */
@@ -101,7 +103,8 @@ static void take_kind(const struct setting_context *context, const struct syntax
 		if (first != NULL) {
 			struct diagnostic *diagnostic = diagnostics_error(context->checker->diagnostics,
 			                                                  found[i]->key.span,
-			                                                  "`health` takes only one of exec, tcp and http");
+			                                                  "`%.*s` takes only one of exec, tcp and http",
+			                                                  SLICE_ARGS(setting->key.text));
 			diagnostics_note(context->checker->diagnostics, diagnostic, first->key.span, "the other one");
 		}
 		first = found[i];
@@ -109,12 +112,13 @@ static void take_kind(const struct setting_context *context, const struct syntax
 		if (i == ENTRY_EXEC)
 			setting_command(context, &found[i]->key, found[i]->value, false, &check->exec,
 			                &check->exec_count);
-		else if (!job_health_private_port(context, found[i]))
+		else if (!job_health_private_port(context, found[i], check))
 			take_port(context, found[i], check);
 	}
 	if (first == NULL) {
 		struct diagnostic *diagnostic = diagnostics_error(context->checker->diagnostics, setting->value->span,
-		                                                  "`health` needs one of exec, tcp and http");
+		                                                  "`%.*s` needs one of exec, tcp and http",
+		                                                  SLICE_ARGS(setting->key.text));
 		diagnostics_hint(context->checker->diagnostics, diagnostic,
 		                 "{tcp: \"http\"}, {http: \"http\", path: \"/up\"} or {exec: [\"./check\"]}");
 	}
@@ -151,24 +155,18 @@ static void take_image(const struct setting_context *context, const struct synta
 	use_image(context, image->key.span, check);
 }
 
-void job_health(struct setting_context *context, const struct syntax_setting *setting)
+/* `check` has the defaults. */
+static void take_check(struct setting_context *context, const struct syntax_setting *setting, struct job_check *check)
 {
 	const struct syntax_value *value = setting->value;
 	const struct syntax_entry *found[ENTRY_COUNT] = {NULL};
-	struct job_check *check = &context->definition->job->check;
-	if (value->kind == SYNTAX_VALUE_LOWER && slice_is(value->text, "image")) {
-		use_image(context, value->span, check);
-		return;
-	}
 	if (value->kind != SYNTAX_VALUE_OBJECT) {
 		setting_refuse(context, &setting->key, value,
 		               "{tcp: \"http\"}, {http: \"http\", path: \"/up\"} or {exec: [\"./check\"]}");
 		return;
 	}
 	for (uint32_t i = 0; i < value->entry_count; i++)
-		find_entry(context, &value->entries[i], found);
-	*check = (struct job_check){
-		.path = SLICE("/"), .interval = 10 * 1000, .timeout = 2 * 1000, .failures = 3, .grace = 10 * 1000};
+		find_entry(context, setting->key.text, &value->entries[i], found);
 	if (found[ENTRY_IMAGE] != NULL)
 		take_image(context, found, check);
 	else
@@ -189,4 +187,23 @@ void job_health(struct setting_context *context, const struct syntax_setting *se
 	if (found[ENTRY_FAILURES] != NULL)
 		setting_integer(context, &found[ENTRY_FAILURES]->key, found[ENTRY_FAILURES]->value, 1,
 		                JOB_CHECK_FAILURES_MAX, &check->failures);
+}
+
+void job_health(struct setting_context *context, const struct syntax_setting *setting)
+{
+	struct job_check *check = &context->definition->job->check;
+	*check = (struct job_check){
+		.path = SLICE("/"), .interval = 10 * 1000, .timeout = 2 * 1000, .failures = 3, .grace = 10 * 1000};
+	if (setting->value->kind == SYNTAX_VALUE_LOWER && slice_is(setting->value->text, "image"))
+		use_image(context, setting->value->span, check);
+	else
+		take_check(context, setting, check);
+}
+
+void job_serves(struct setting_context *context, const struct syntax_setting *setting)
+{
+	struct job_settings *job = context->definition->job;
+	job->serves = (struct job_check){.path = SLICE("/"), .interval = 1000, .timeout = 2 * 1000, .failures = 1};
+	take_check(context, setting, &job->serves);
+	job_avoid_tag(context, job, JOB_TAG_BEFORE_0_5);
 }

@@ -172,6 +172,7 @@ const struct setting_rule job_rules[] = {
 	{"placement", job_placement, false, COUNTED, "it runs one task on every matching node"},
 	{.name = "nodes", .apply = job_nodes},
 	{.name = "on", .apply = job_on},
+	{"max_per_node", job_max_per_node, FEATURE_REPLICAS, COUNTED, "it runs one task on every matching node"},
 	{.name = "secrets", .apply = job_secrets, .since = FEATURE_SECRETS},
 	{.name = "datacenter", .apply = job_datacenter},
 	{.name = "priority", .apply = job_priority},
@@ -195,6 +196,7 @@ const struct setting_rule job_rules[] = {
 	{.name = "stop_signal", .apply = job_stop_signal},
 	{.name = "stop_grace", .apply = job_stop_grace},
 	{"health", job_health, false, SERVICE, "it runs to completion; use `timeout` to stop a hung attempt"},
+	{"serves", job_serves, FEATURE_REPLICAS, SERVICE, "only services and system jobs receive traffic"},
 	{"group", job_group, false, COUNTED, "its nodes change over time, but the tasks of a group start together"},
 	{"register_timeout", job_register_timeout, false, COUNTED, "only a `group` registers"},
 	{.name = "workers", .apply = job_workers},
@@ -235,6 +237,7 @@ const struct setting_rule job_rules[] = {
 	{.name = "allow_calls", .apply = job_allow_calls, .since = FEATURE_ALLOW_CALLS},
 	{.name = "ulimits", .apply = job_ulimits, .since = FEATURE_CONTAINERS},
 	{.name = "sysctls", .apply = job_sysctls, .since = FEATURE_CONTAINERS},
+	{.name = "keys", .apply = job_keys, .since = FEATURE_REPLICAS},
 };
 const size_t job_rule_count = sizeof job_rules / sizeof job_rules[0];
 

@@ -188,7 +188,8 @@ void job_aliases(struct setting_context *context, const struct syntax_setting *s
 void job_port_address(const struct setting_context *context, const struct syntax_entry *entry); /* of the next port */
 void job_port_route_only(const struct setting_context *context, const struct syntax_entry *entry);
 /* Takes `tcp: 5432` or `http: 80` of a job in a network. Returns false if the entry is not of that form. */
-bool job_health_private_port(const struct setting_context *context, const struct syntax_entry *entry);
+bool job_health_private_port(const struct setting_context *context, const struct syntax_entry *entry,
+                             struct job_check *check);
 
 /* job_volumes.c; after the isolation settings, `update`, `group` and `overlap` */
 void job_volumes(struct setting_context *context, const struct syntax_setting *setting);
@@ -249,6 +250,11 @@ void job_program(struct setting_context *context, const struct syntax_setting *s
 
 /* check_health.c; after job_ports */
 void job_health(struct setting_context *context, const struct syntax_setting *setting);
+void job_serves(struct setting_context *context, const struct syntax_setting *setting);
+
+/* job_replicas.c */
+void job_max_per_node(struct setting_context *context, const struct syntax_setting *setting);
+void job_keys(struct setting_context *context, const struct syntax_setting *setting); /* after all settings */
 
 /* check_bound.c */
 /* The batch job that a process is bound to. False: it is none, or does not fit, which is reported. */

@@ -128,12 +128,13 @@ void job_port_route_only(const struct setting_context *context, const struct syn
 		job->networks.route_only |= 1U << job->port_count;
 }
 
-bool job_health_private_port(const struct setting_context *context, const struct syntax_entry *entry)
+bool job_health_private_port(const struct setting_context *context, const struct syntax_entry *entry,
+                             struct job_check *check)
 {
 	uint32_t number = 0;
 	if (entry->value->kind != SYNTAX_VALUE_NUMBER || settings_get(context, "network") == NULL)
 		return false;
 	setting_integer(context, &entry->key, entry->value, 1, UINT16_MAX, &number);
-	context->definition->job->check.private_port = (uint16_t)number;
+	check->private_port = (uint16_t)number;
 	return true;
 }

@@ -129,6 +129,7 @@ void job_check_worker(const struct setting_context *context)
 	refuse(context, "volumes", "`volumes`, because its builds run side by side");
 	refuse(context, "fence", "`fence`, because its builds run side by side");
 	refuse(context, "on_lost", "`on_lost`, because a lost task is always replaced");
+	refuse(context, "serves", "`serves`, because its tasks fetch their work themselves");
 	if (job->update.stop_first == JOB_STOP_FIRST_ON)
 		refuse(context, "update", "`stop_first`, because the old build serves until the new one is healthy");
 	if (job->placement == JOB_PINNED || job->placement == JOB_RANDOM)

@@ -93,6 +93,7 @@ static const struct command_line commands[] = {
                                  "how long to wait before stopping the remaining tasks (default 1h)"},
 				{"--cancel", NULL, NULL, "cancel the drain and use the node again"},
 				{"--detach", NULL, NULL, "do not wait for the drain to finish"},
+				{"--force", NULL, NULL, "drain even if too many replicas of a job would be down"},
 			},
 		.run = run_node_drain,
 	},

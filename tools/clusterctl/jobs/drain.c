@@ -30,7 +30,7 @@ static const char unhealthy_sql[] = "SELECT count(*) FROM (SELECT DISTINCT a.job
 				    " CROSS JOIN job AS j ON j.id = r.job CROSS JOIN allocation AS a ON a.job = j.id"
 				    " WHERE j.type = 'service' AND j.state <> 'stopping' AND a.task < j.count"
 				    " AND a.node = CAST(?1 AS INTEGER) AND a.id >= CAST(?2 AS INTEGER)"
-				    " EXCEPT SELECT job_id, task FROM endpoint)";
+				    " EXCEPT SELECT job_id, task FROM " HEALTHY_ENDPOINTS ")";
 
 /* Those of them that cannot leave the node. A server of an earlier release lacks the table. */
 static const char bound_sql[] = "SELECT count(*) FROM (SELECT DISTINCT a.job, a.task FROM rollout AS r"
@@ -39,7 +39,7 @@ static const char bound_sql[] = "SELECT count(*) FROM (SELECT DISTINCT a.job, a.
 				" WHERE j.type = 'service' AND j.state <> 'stopping' AND a.task < j.count"
 				" AND a.node = CAST(?1 AS INTEGER) AND a.id >= CAST(?2 AS INTEGER)"
 				" AND v.node = (SELECT name FROM node WHERE id = a.node)"
-				" EXCEPT SELECT job_id, task FROM endpoint)";
+				" EXCEPT SELECT job_id, task FROM " HEALTHY_ENDPOINTS ")";
 
 struct drain {
 	struct context *context;
@@ -181,6 +181,7 @@ int run_node_drain(struct context *context, const struct arguments *arguments)
 	body.member = unconst(arguments->values[0]);
 	body.within_ms = (uint64_t)within;
 	body.cancel = flag_value(arguments, "--cancel") != NULL;
+	body.force = flag_value(arguments, "--force") != NULL;
 	Clusterd__Wire__Request *request = REQUEST_WITH(drain_node, &body);
 	if (body.cancel || flag_value(arguments, "--detach") != NULL)
 		return ask_simple(context, request, SLICE(""));

@@ -279,6 +279,18 @@ static int print_tasks(struct context *context, const char *const *parameters)
 		parameters);
 }
 
+/* It prints nothing unless a task has the check `serves`. */
+static int print_serving(struct context *context, const char *const *parameters)
+{
+	return print_part(context, "Serving",
+	                  "SELECT a.task, a.id AS allocation, coalesce(n.name, a.node) AS node, iif(a.id IN"
+	                  " (SELECT allocation FROM endpoint WHERE job_id = a.job), 'yes', 'no') AS serving"
+	                  " FROM allocation AS a LEFT JOIN node AS n ON n.id = a.node"
+	                  " WHERE a.job = CAST(?1 AS INTEGER) AND a.finished_ms IS NULL"
+	                  " AND " ALLOCATION_SERVING " IS NOT NULL ORDER BY 4 DESC, 1 LIMIT 40",
+	                  parameters);
+}
+
 /* What has happened last, the newest first: read from the attempts. */
 static int print_events(struct context *context, const char *const *parameters)
 {
@@ -408,6 +420,8 @@ int run_job_status(struct context *context, const struct arguments *arguments)
 		print_usage(context, &job);
 	if (code == EXIT_DONE)
 		code = print_tasks(context, parameters);
+	if (code == EXIT_DONE)
+		code = print_serving(context, parameters);
 	return code != EXIT_DONE ? code : print_events(context, parameters);
 }
 

@@ -173,6 +173,10 @@ int catalog_allocation_put(struct catalog *catalog, const struct catalog_allocat
 	bind_number(statement, 18, allocation->failures);
 	bind_time(statement, 19, allocation->window_ms);
 	bind_number(statement, 20, allocation->backup_stop);
+	if (allocation->has_serves)
+		bind_number(statement, 21, allocation->serving);
+	else
+		bind_id(statement, 21, 0);
 	return statement_run(catalog, statement);
 }
 
@@ -195,6 +199,7 @@ int catalog_allocations_open(struct catalog *catalog,
 			.ports = column_text(statement, 7),
 			.checked = sqlite3_column_type(statement, 8) != SQLITE_NULL,
 			.healthy = column_number(statement, 8) != 0,
+			.serving = column_number(statement, 20) != 0,
 			.error = column_text(statement, 11),
 			.placed_ms = (msec)column_number(statement, 12),
 			.started_ms = (msec)column_number(statement, 13),

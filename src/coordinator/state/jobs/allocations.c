@@ -495,6 +495,9 @@ static int apply_change(struct machine *machine, const struct command_allocation
 		allocation->healthy = change->healthy;
 		allocation->checked_ms = machine->now;
 		break;
+	case ALLOCATION_EVENT_SERVING:
+		allocation->serving = change->healthy;
+		break;
 	case ALLOCATION_EVENT_REGISTERED:
 		note_registered(machine, allocation);
 		break;

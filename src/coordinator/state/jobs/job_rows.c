@@ -213,6 +213,8 @@ static int write_allocation(struct machine *machine, const struct allocation *al
 		.attempt = allocation->attempt,
 		.checked = allocation->checked,
 		.healthy = allocation->healthy,
+		.has_serves = allocation->definition->job->serves.kind != JOB_CHECK_NONE,
+		.serving = allocation->serving && !allocation->exit.known,
 		.ended = allocation->exit.known,
 		.exit_code = allocation->exit.code,
 		.exit_signal = allocation->exit.signal,
@@ -333,6 +335,7 @@ static int allocation_loaded(void *context, const struct catalog_allocation *row
 	allocation->attempt = row->attempt;
 	allocation->checked = row->checked;
 	allocation->healthy = row->healthy;
+	allocation->serving = row->serving;
 	allocation->registered = row->registered;
 	allocation->stopping = row->stopping;
 	allocation->exit.error = row->error.data != NULL ? text_create(row->error) : NULL;

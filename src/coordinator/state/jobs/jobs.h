@@ -60,6 +60,7 @@ struct allocation {
 	enum allocation_phase phase;
 	bool healthy;    /* it runs, and what checks it says so; true where nothing does */
 	bool checked;    /* there was an answer of a check */
+	bool serving;    /* its version has `serves`, and that check passes */
 	bool registered; /* of a group: it has said that it is there */
 	bool stopping;   /* it was told to end: by an update, a drain, its group, to make room */
 	uint64_t node;

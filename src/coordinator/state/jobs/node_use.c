@@ -176,6 +176,49 @@ int apply_eligible(struct machine *machine, const struct command *command, struc
 const char *const drain_state_names[] = {
 	[DRAIN_NONE] = "", [DRAIN_UNDER_WAY] = "draining", [DRAIN_DONE] = "drained"};
 
+static bool stays_in_use(const struct node_use *use, const struct node_use *drained)
+{
+	return use != drained && use->alive && use->drain == DRAIN_NONE;
+}
+
+/* How many tasks of a service are down once all drains have ended, including that of `drained`, which may be NULL. */
+static uint32_t replicas_down(const struct machine *machine, const struct job *job, const struct node_use *drained)
+{
+	const struct job_settings *settings = job->definition->job;
+	bool can_move = settings->volume_count == 0 && settings->placement != JOB_PINNED;
+	uint64_t room = 0;
+	uint32_t up = 0;
+	for (const struct allocation *one = job->allocations; one != NULL; one = one->by_task.next)
+		up += one->task < job->count && one->phase == ALLOCATION_RUNS && !one->stopping && one->use->alive &&
+		      (one->healthy || one->definition->job->check.kind == JOB_CHECK_NONE) &&
+		      (can_move || stays_in_use(one->use, drained));
+	for (const struct node_use *use = machine->nodes; use != NULL; use = use->hh.next)
+		room += stays_in_use(use, drained) ? settings->max_per_node : 0;
+	return job->count - (settings->max_per_node != 0 && room < up ? (uint32_t)room : up);
+}
+
+/* Apply decides this, so that two concurrent drains cannot both be accepted. */
+static bool refuses_drain(const struct machine *machine, const struct node_use *use, struct answer *ret_answer)
+{
+	const struct allocation *one;
+	TAILQ_FOREACH (one, &use->allocations, of_node) {
+		const struct job *job = one->job;
+		const struct job_settings *settings = job->definition->job;
+		if (settings->serves.kind == JOB_CHECK_NONE || job_kind(job) != JOB_SERVICE || job->state == JOB_STOPPING)
+			continue;
+		uint32_t down = replicas_down(machine, job, use);
+		if (down <= settings->update.max_parallel || down == replicas_down(machine, job, NULL))
+			continue;
+		*ret_answer = answer_error(ERR_CONFLICT,
+		                           "draining %s would leave %u of the %u replicas of %.*s down, and its "
+		                           "max_parallel is %u; bring the others back first, or use --force",
+		                           use->name, down, job->count, SLICE_ARGS(job->definition->name),
+		                           settings->update.max_parallel);
+		return true;
+	}
+	return false;
+}
+
 int apply_drain(struct machine *machine, const struct command *command, struct answer *ret_answer)
 {
 	struct node_use *use = node_asked(machine, command->drain.node, command->drain.member, ret_answer);
@@ -184,6 +227,8 @@ int apply_drain(struct machine *machine, const struct command *command, struct a
 		return 0;
 	if (state == DRAIN_DONE && (use->drain != DRAIN_UNDER_WAY || !TAILQ_EMPTY(&use->allocations)))
 		return 0; /* it is not, or not any more */
+	if (state == DRAIN_UNDER_WAY && !command->drain.force && refuses_drain(machine, use, ret_answer))
+		return 0;
 	use->drain = state;
 	if (state != DRAIN_DONE)
 		use->drain_until = state == DRAIN_UNDER_WAY ? machine->now + command->drain.within : 0;

@@ -6,6 +6,8 @@
 #include "workflow/job.h"
 #include "workflow/version.h"
 
+#include <stdio.h>
+
 static bool is_mounted_before(const struct job_settings *job, uint32_t index)
 {
 	for (uint32_t i = 0; i < index; i++) {
@@ -59,6 +61,8 @@ int service_settings_store(struct catalog *catalog, const struct definition *def
 	struct buffer networks = BUFFER_EMPTY;
 	print_networks(&job->networks, &networks);
 	bool has_node = machine_version >= FEATURE_VOLUME_IMPORTS && job->project.size != 0 && job->node_count == 1;
+	char limit[16];
+	snprintf(limit, sizeof limit, "%u", job->max_per_node);
 	const struct {
 		const char *name;
 		struct slice value;
@@ -78,6 +82,8 @@ int service_settings_store(struct catalog *catalog, const struct definition *def
 	         job->project.size != 0 && machine_version >= FEATURE_ATTACHED_JOBS ? SLICE("2") : SLICE("")},
 		{"project.node", has_node ? job->nodes[0] : SLICE("")},
 		{"backup", job->backup},
+		{"keys", job->keys},
+		{"max_per_node", job->max_per_node != 0 ? slice_of(limit) : SLICE("")},
 	};
 	int code = 0;
 	for (size_t i = 0; i < sizeof rows / sizeof *rows && code == 0; i++) {
