@@ -142,14 +142,14 @@ static struct backup_plan plan_volume(struct arena *arena, const struct backup_v
 	struct users users = read_users(arena, slice_of(volume->users));
 	const struct user *leader = find_leader(users);
 	size_t skips = 0;
-	bool in_use = false;
 	for (size_t i = 0; i < users.count; i++) {
 		skips += users.all[i].need == NEED_SKIP;
-		in_use = in_use || users.all[i].active;
+		plan.in_use = plan.in_use || users.all[i].active;
 	}
+	plan.any_replica = leader != NULL && json_get_bool(slice_of(leader->entry), "any_replica");
 	if (skips > 0 && skips == users.count)
 		plan.method = BACKUP_SKIP;
-	else if (leader == NULL && !in_use)
+	else if (leader == NULL && !plan.in_use)
 		plan.live = false; /* files that nobody writes need no method */
 	else if (leader == NULL && skips > 0)
 		plan.doubt = "it is only skipped if every job that mounts it says `skip`";

@@ -15,6 +15,8 @@ struct backup_plan {
 	const char *allocation; /* in which the command runs */
 	const char *doubt;      /* why the copy may not serve every job; may be NULL */
 	bool conflicts;         /* the doubt is that the jobs' methods contradict each other, which fails the run */
+	bool any_replica;       /* the copy of one task's volume can be restored for every task */
+	bool in_use;            /* an active job mounts it */
 };
 
 struct backup_volume {
@@ -26,6 +28,7 @@ struct backup_volume {
 	const char *users; /* the jobs that mount it: a JSON array of {name, active, method, allocation} */
 	const char *label; /* for messages */
 	struct backup_plan plan;
+	bool is_done; /* for the run: it was dealt with together with another replica */
 };
 
 /* `listing` is the result of BACKUP_VOLUMES_SQL. Returns the number of volumes. */

@@ -15,6 +15,15 @@ static bool is_file_name(struct slice name)
 	       !slice_is(name, ".") && !slice_is(name, "..");
 }
 
+static bool is_own_volume(const struct job_settings *job, struct slice name)
+{
+	for (uint32_t i = 0; i < job->volume_count; i++) {
+		if (slice_equal(job->volumes[i].name, name))
+			return !job->volumes[i].shared;
+	}
+	return false;
+}
+
 static void take_command(const struct setting_context *context, const struct syntax_entry *volume,
                          struct json_writer *json)
 {
@@ -35,9 +44,16 @@ static void take_command(const struct setting_context *context, const struct syn
 			for (uint32_t k = 0; k < count; k++)
 				json_write_slice(json, NULL, words[k]);
 			json_end_array(json);
+		} else if (slice_is(entry->key.text, "any_replica") && context->checker->version >= FEATURE_REPLICAS) {
+			json_write_bool(json, "any_replica", setting_switch(context, &entry->key, entry->value));
+			if (!is_own_volume(context->definition->job, volume->key.text))
+				diagnostics_error(context->checker->diagnostics, entry->key.span,
+				                  "`any_replica` needs a volume of which each task has its own");
 		} else if (!slice_is(entry->key.text, "file")) {
 			diagnostics_error(context->checker->diagnostics, entry->key.span,
-			                  "a backup command has exec and file, not `%.*s`",
+			                  context->checker->version < FEATURE_REPLICAS
+			                          ? "a backup command has exec and file, not `%.*s`"
+			                          : "a backup command has exec, file and any_replica, not `%.*s`",
 			                  SLICE_ARGS(entry->key.text));
 		} else if (setting_text(context, &entry->key, entry->value, file, &name)) {
 			if (!is_file_name(name))

@@ -67,7 +67,7 @@ static const struct command_line commands[] = {
 			{"--volumes", NULL, NULL, "restore every volume that is missing"},
 			{"--volume", NULL, "JOB/NAME", "restore this volume, which must not exist"},
 			{"--replace", NULL, NULL, "it may exist, unused: restore beside it, swap the two, and keep the old one"},
-			{"--task", NULL, "N", "the task whose volume it is (default 0)"},
+			{"--task", NULL, "N", "the task whose volume it is (default 0; with any_replica, all)"},
 			{"--node", NULL, "NAME", "the node that gets it; with --volumes, those whose node is not alive"},
 		},
 		.run = run_backup_restore,

@@ -260,6 +260,15 @@ struct backup_tally {
 int backup_save_volumes(struct backup *backup, const char *origin, const char *id, struct buffer *manifest,
                         struct backup_tally *tally);
 
+/* ---- job_keys.c ---- */
+
+/* Stores a JSON array of the keys of the volume's job, as [KEY, VALUE IN HEX], or "" if the job has no `keys`. */
+int backup_read_keys(struct backup *backup, const struct backup_volume *volume, const char **ret_keys);
+/* Replaces the job's keys by those of an entry of a manifest, if it has any. */
+int backup_restore_keys(struct backup *backup, struct slice entry);
+/* The same, unless another volume of the job has data, which the present keys describe. */
+int backup_restore_keys_if_alone(struct backup *backup, const struct backup_volume *volume, struct slice entry);
+
 /* ---- take.c ---- */
 
 /* `keep` has restic's retention options. Without any, nothing is removed. */

@@ -13,25 +13,31 @@ struct history {
 	struct backup_snapshots snapshots;
 	const struct backup_snapshot *chosen;
 	struct slice manifest; /* of the chosen backup */
+	bool only_checks;      /* nothing is imported */
 };
 
-static bool find_entry(struct backup *backup, struct slice manifest, const struct backup_volume *volume,
-                       struct slice *ret_entry)
+static bool is_replica_of(struct slice entry, const struct backup_volume *volume)
 {
-	struct json_iterator iterator;
-	struct slice key;
-	for (json_iterate(&iterator, manifest); json_next(&iterator, &key, ret_entry);) {
-		if (strcmp(backup_member(backup, *ret_entry, "job"), volume->job) == 0 &&
-		    strcmp(backup_member(backup, *ret_entry, "name"), volume->name) == 0 &&
-		    strcmp(backup_member(backup, *ret_entry, "task"), volume->task) == 0)
-			return true;
+	return json_is(json_get(entry, "job"), volume->job) && json_is(json_get(entry, "name"), volume->name);
+}
+
+/* A replica that did not exist at the time of the backup gets the copy of another. */
+static bool find_entry(struct slice manifest, const struct backup_volume *volume, struct slice *ret_entry)
+{
+	bool found = false;
+	JSON_EACH (entry, manifest) {
+		if (is_replica_of(entry, volume) && (json_is(json_get(entry, "task"), volume->task) ||
+		                                     (!found && json_get_bool(entry, "any_replica")))) {
+			*ret_entry = entry;
+			found = true;
+		}
 	}
-	return false;
+	return found;
 }
 
 /* A backup may lack a volume because its node was away, or because it was deleted. The one before it is then used. */
 static int find_copy(struct backup *backup, const struct history *history, const struct backup_volume *volume,
-                     const char **ret_id, struct slice *ret_entry)
+                     const char **ret_id, struct slice *ret_manifest, struct slice *ret_entry)
 {
 	const struct backup_snapshot *end = history->snapshots.all + history->snapshots.count;
 	struct slice manifest = history->manifest;
@@ -41,7 +47,8 @@ static int find_copy(struct backup *backup, const struct history *history, const
 		if (one != history->chosen && backup_read_manifest(backup, one, &manifest) != EXIT_SUCCESS)
 			return EXIT_FAILURE;
 		*ret_id = one->id;
-		if (find_entry(backup, manifest, volume, ret_entry))
+		*ret_manifest = manifest;
+		if (find_entry(manifest, volume, ret_entry))
 			return EXIT_SUCCESS;
 	}
 	return backup_fail("no backup up to %s has %s", history->chosen->id, volume->label);
@@ -172,8 +179,8 @@ static int import(struct backup *backup, const struct history *history, const st
 {
 	struct slice entry = SLICE("{}");
 	const char *id = "";
-	int code = find_copy(backup, history, volume, &id, &entry);
-	if (code != EXIT_SUCCESS)
+	int code = find_copy(backup, history, volume, &id, &(struct slice){0}, &entry);
+	if (code != EXIT_SUCCESS || history->only_checks)
 		return code;
 	bool skipped = strcmp(backup_member(backup, entry, "method"), "skip") == 0;
 	if (skipped && alone)
@@ -181,8 +188,15 @@ static int import(struct backup *backup, const struct history *history, const st
 			"the backup %s has skipped %s; name an earlier one from `clusterctl backup list`, or "
 			"let the task start empty with `clusterctl volume forget`",
 			id, volume->label);
+	if (node[0] == '\0' && !json_is(json_get(entry, "task"), volume->task))
+		return backup_fail("the backup %s has no node for %s; name one with --node", id, volume->label);
 	node = node[0] != '\0' ? node : backup_member(backup, entry, "node");
-	code = import_snapshot(backup, volume, node, backup_member(backup, entry, "snapshot"), replace);
+	/* A task that waits for a missing volume starts as soon as that is there. */
+	code = replace || skipped ? EXIT_SUCCESS : backup_restore_keys_if_alone(backup, volume, entry);
+	if (code == EXIT_SUCCESS)
+		code = import_snapshot(backup, volume, node, backup_member(backup, entry, "snapshot"), replace);
+	if (code == EXIT_SUCCESS && replace)
+		code = backup_restore_keys_if_alone(backup, volume, entry);
 	if (code == EXIT_SUCCESS && skipped)
 		fprintf(stderr, "created %s empty on %s, because the backup %s has skipped it\n", volume->label, node,
 		        id);
@@ -258,6 +272,39 @@ static int open_history(struct backup *backup, const char *id, struct history *h
 	return code != EXIT_SUCCESS ? code : backup_read_manifest(backup, history->chosen, &history->manifest);
 }
 
+/* Gives every replica its copy: those that have a volume now, and those that had one in `manifest`. A replica that kept
+ * newer data would overrule the others, so nothing is changed unless all of the former can be restored. */
+static int restore_replicas(struct backup *backup, struct history history, struct slice manifest,
+                            struct backup_volume wanted, const struct backup_selection *selection)
+{
+	struct backup_volume *volumes;
+	struct slice any = {0};
+	size_t count;
+	int code = backup_list_volumes(backup, &volumes, &count);
+	if (selection->node[0] != '\0')
+		return backup_fail("this restores every replica of %s; with --node, name one with --task",
+		                   selection->volume);
+	for (size_t i = 0; i < 2 * count && code == EXIT_SUCCESS; i++) {
+		const struct backup_volume *volume = &volumes[i % count];
+		history.only_checks = i < count;
+		if (strcmp(volume->job, wanted.job) == 0 && strcmp(volume->name, wanted.name) == 0)
+			code = restore_if_missing(backup, &history, volume, selection);
+	}
+	if (code == EXIT_SUCCESS && selection->replace && find_entry(manifest, &wanted, &any))
+		code = backup_restore_keys(backup, any);
+	JSON_EACH (entry, code == EXIT_SUCCESS ? manifest : SLICE("")) {
+		size_t i = 0;
+		wanted.task = backup_member(backup, entry, "task");
+		wanted.label = backup_format(backup, "volume %s of task %s", selection->volume, wanted.task);
+		while (i < count && strcmp(volumes[i].label, wanted.label) != 0)
+			i++;
+		if (i == count && is_replica_of(entry, &wanted) &&
+		    import(backup, &history, &wanted, "", true, false) != EXIT_SUCCESS)
+			code = EXIT_FAILURE;
+	}
+	return code;
+}
+
 static int restore_one(struct backup *backup, const struct history *history, const struct backup_volume *volumes,
                        size_t count, const struct backup_selection *selection)
 {
@@ -266,6 +313,13 @@ static int restore_one(struct backup *backup, const struct history *history, con
 	                               .name = selection->volume + slash + (selection->volume[slash] != '\0'),
 	                               .task = selection->task[0] != '\0' ? selection->task : "0"};
 	wanted.label = backup_format(backup, "volume %s of task %s", selection->volume, wanted.task);
+	struct slice manifest = {0};
+	struct slice entry = SLICE("{}");
+	if (selection->task[0] == '\0' &&
+	    find_copy(backup, history, &wanted, &(const char *){NULL}, &manifest, &entry) != EXIT_SUCCESS)
+		return EXIT_FAILURE;
+	if (json_get_bool(entry, "any_replica"))
+		return restore_replicas(backup, *history, manifest, wanted, selection);
 	for (size_t i = 0; i < count; i++) {
 		if (strcmp(volumes[i].label, wanted.label) == 0)
 			return restore_if_missing(backup, history, &volumes[i], selection);

@@ -3,8 +3,10 @@
  * streamed to restic instead. A copy is a file without a name, so it cannot outlive the run. */
 #include "daemon/backups/run/backup.h"
 
+#include "base/json_reader.h"
 #include "base/json_writer.h"
 #include "base/node_faults.h"
+#include "wire/listings.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,6 +23,8 @@ struct saving {
 	struct backup_tally *tally;
 	struct backup_pause pause;
 	bool repository_in_doubt; /* an upload has failed */
+	const char *keys;         /* from backup_read_keys, before the present volume is copied */
+	const char *snapshot;     /* of the last volume that was saved */
 };
 
 static void record(struct saving *saving, const struct backup_volume *volume, const char *snapshot)
@@ -43,6 +47,11 @@ static void record(struct saving *saving, const struct backup_volume *volume, co
 	json_write_string(json, "node", volume->node);
 	json_write_string(json, "method", backup_plan_method(plan));
 	json_write_string(json, "snapshot", snapshot);
+	if (plan->any_replica)
+		json_write_bool(json, "any_replica", true);
+	if (saving->keys[0] != '\0')
+		json_write_raw(json, "keys", slice_of(saving->keys));
+	saving->snapshot = snapshot;
 	json_end_object(json);
 }
 
@@ -137,10 +146,10 @@ static int save_together(struct saving *saving, const struct backup_volume *cons
 {
 	struct backup *backup = saving->backup;
 	int *copies = arena_alloc(&backup->arena, count * sizeof *copies);
-	int code = EXIT_SUCCESS;
+	int code = backup_read_keys(backup, volumes[0], &saving->keys);
 	if (volumes[0]->node_id == 0)
 		code = backup_fail("cannot read %s: its node %s is not alive", volumes[0]->label, volumes[0]->node);
-	else if (volumes[0]->plan.method == BACKUP_STOP)
+	else if (code == EXIT_SUCCESS && volumes[0]->plan.method == BACKUP_STOP)
 		code = backup_begin_pause(backup, volumes[0], &saving->pause);
 	for (size_t i = 0; i < count; i++)
 		saving->tally->failed += code != EXIT_SUCCESS ||
@@ -175,6 +184,46 @@ static int plan_again(struct backup *backup, struct backup_volume *volume)
 	return code;
 }
 
+static bool are_replicas(const struct backup_volume *a, const struct backup_volume *b)
+{
+	return strcmp(a->job, b->job) == 0 && strcmp(a->name, b->name) == 0;
+}
+
+/* Tries the healthy replicas of the volume until one is saved, and records that copy for all. A serving one comes first,
+ * because the others may lag behind it. */
+static int save_any_replica(struct saving *saving, struct backup_volume *first, const struct backup_volume *end)
+{
+	static const char sql[] =
+		"SELECT json_group_array(task) FROM (SELECT task FROM " HEALTHY_ENDPOINTS " WHERE job = ?1"
+		" GROUP BY task ORDER BY task NOT IN (SELECT task FROM endpoint WHERE job = ?1), task)";
+	struct backup *backup = saving->backup;
+	struct backup_volume copy = *first;
+	unsigned failed = saving->tally->failed;
+	const char *tasks;
+	int code = backup_query(backup, sql, first->job, &tasks);
+	saving->snapshot = NULL;
+	JSON_EACH (task, slice_of(tasks)) {
+		if (code != EXIT_SUCCESS || saving->snapshot != NULL)
+			break;
+		copy = (struct backup_volume){
+			.job = first->job, .name = first->name, .task = backup_text(backup, task)};
+		if ((code = plan_again(backup, &copy)) == EXIT_SUCCESS && copy.plan.method == BACKUP_COMMAND)
+			code = save_together(saving, &(const struct backup_volume *){&copy}, 1);
+	}
+	saving->tally->failed = failed + (saving->snapshot == NULL);
+	if (saving->snapshot == NULL)
+		backup_fail("cannot read volume %s/%s: no healthy replica could be saved", first->job, first->name);
+	for (struct backup_volume *other = first; other < end; other++) {
+		if (!are_replicas(first, other))
+			continue;
+		other->plan = copy.plan;
+		other->is_done = true;
+		if (saving->snapshot != NULL && strcmp(other->task, copy.task) != 0)
+			record(saving, other, saving->snapshot);
+	}
+	return code;
+}
+
 /* Commands need their task, so the volumes that need a stop come in a second pass. */
 static int save_all(struct saving *saving, int (*list)(struct backup *, struct backup_volume **, size_t *))
 {
@@ -185,9 +234,13 @@ static int save_all(struct saving *saving, int (*list)(struct backup *, struct b
 	int code = list(backup, &volumes, &count);
 	const struct backup_volume **stops = arena_alloc(&backup->arena, (count + 1) * sizeof(struct backup_volume *));
 	for (size_t i = 0; i < count && code == EXIT_SUCCESS; i++) {
+		if (volumes[i].is_done)
+			continue;
 		stops[stop_count] = &volumes[i];
 		code = plan_again(backup, &volumes[i]);
-		if (volumes[i].plan.method == BACKUP_STOP)
+		if (code == EXIT_SUCCESS && volumes[i].plan.any_replica && volumes[i].plan.in_use)
+			code = save_any_replica(saving, &volumes[i], volumes + count);
+		else if (volumes[i].plan.method == BACKUP_STOP)
 			stop_count++;
 		else if (code == EXIT_SUCCESS)
 			code = save_together(saving, stops + stop_count, 1);

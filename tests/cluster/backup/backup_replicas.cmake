@@ -1,0 +1,2 @@
+clusterd_cluster_test(backup_replicas 600)
+set_tests_properties(cluster/backup_replicas PROPERTIES LABELS long)

@@ -1,0 +1,68 @@
+#!/bin/bash
+# A backup of one healthy replica counts for all, and is restored together with the job's keys.
+# Usage: backup_replicas.sh CLUSTERD CLUSTERCTL
+CLUSTERD=$1 CLUSTERCTL=$2
+# shellcheck source=tests/cluster/backup/backup_lib.sh
+. "$(dirname "$0")/backup_lib.sh"
+installed restic || exit 77
+
+start a --http 127.0.0.1:0
+for name in b c; do start $name --role agent --join "$(address_of a)" --http 127.0.0.1:0; done
+until_true "the nodes are known" capacity_is_known a 3
+until_true "the cluster supports it" is a 1 "SELECT value >= 6 AS n FROM meta WHERE key = 'machine_version'"
+of a secret put pw <password.txt >/dev/null
+succeeds "a repository is created" "created" backup configure --password-secret pw --repository "$work/repository" --node a
+
+# Task N serves while the file primary.N exists, and its dump fails while broken.N does.
+job_file db "job db { type = service count = 3 max_per_node = 1 keys = true volumes = {d: \"d\"}
+  placement = pinned nodes = [\"a\", \"b\", \"c\"] exec = [\"sleep\", \"1000\"] update = {min_healthy: 0s}
+  serves = {exec: [\"sh\", \"-c\", \"test -e $work/primary.\$CLUSTERD_TASK\"], timeout: 1m}
+  backup = {d: {exec: [\"sh\", \"-c\", \"test ! -e $work/broken.\$CLUSTERD_TASK && tar -cC d/ .\"], any_replica: true}} }"
+run() { until_true "the replicas run" running_are a "$(run_job a db)" 3; }
+stop() { of a job stop db --wait >/dev/null 2>&1; }
+write() { for name in a:0 b:1 c:2; do echo "$1${name#*:}" >"${name%:*}-volumes/db/d.${name#*:}/data"; done; }
+data() { cat {a,b,c}-volumes/db/d.?/data | xargs; }
+keys() { value_of a "SELECT substr(key, 18) || '=' || hex(value) AS k FROM kv WHERE key GLOB 'clusterd/jobs/db/*'" | xargs; }
+change_keys() { for key in state later; do of a kv put clusterd/jobs/db/$key x >/dev/null; done; }
+
+touch primary.1
+run
+until_true "one serves" is a 1 "SELECT task FROM endpoint"
+write first
+printf '\0\377' | of a kv put clusterd/jobs/db/state - >/dev/null
+of a kv put clusterd/jobs/db/leader x --lease "$(of a lease grant --ttl 1h)" >/dev/null
+succeeds "a backup counts for all replicas" "with 3 volumes" backup run
+same "but has one copy" "$(restic -r repository -p password.txt snapshots --json | grep -o 'volume=[^"]*')" volume=db/d.1
+
+write second
+change_keys
+fails "nothing is restored under a running job" "is in use" backup restore --volume db/d --replace
+stop
+succeeds "one replica is restored" "task 2 on c" backup restore --volume db/d --task 2 --replace
+same "from the copy of another" "$(data)" "second0 second1 first1"
+same "the keys still describe the others" "$(keys)" "later=78 leader=78 state=78"
+succeeds "all replicas are restored" "restored the keys of db" backup restore --volume db/d --replace
+same "from the same copy" "$(data)" "first1 first1 first1"
+same "with the keys of that time, without those that had a lease" "$(keys)" state=00FF
+
+for task in 0 1 2; do of a volume delete db d --task $task; done
+of a kv delete --prefix clusterd/jobs/db/ >/dev/null
+succeeds "after the deletion of all, one replica is restored" "task 1 on b" backup restore --volume db/d --task 1
+same "and the keys tell the empty ones that there is data" "$(keys)" state=00FF
+of a volume delete db d --task 1
+succeeds "all get their former nodes" "task 2 on c" backup restore --volume db/d
+same "and the data" "$(data)" "first1 first1 first1"
+
+run
+write third
+touch broken.1
+kill_member c
+until_true "a node has failed" is a 1 "SELECT count(*) AS n FROM node WHERE state = 'failed'"
+succeeds "a backup needs neither it nor the serving replica" "with 3 volumes" backup run
+same "and is complete" "$(backups_listed complete)" 2
+touch broken.0
+fails "it fails if no replica can be saved" "no healthy replica could be saved" backup run
+of a job stop db >/dev/null
+fails "no replica is replaced while one is away" "is " backup restore --volume db/d --replace
+same "so the data is unchanged" "$(data)" "third0 third1 third2"
+finish
