@@ -46,8 +46,6 @@ static const struct rule {
 	{"services/-/deploy/update_config/max_failure_ratio", true, "the first failure ends an update"},
 	{"services/-/deploy/restart_policy/window", true, "every failure counts"},
 	{"services/-/deploy/placement/preferences", true, "replicas are spread over the nodes"},
-	{"services/-/deploy/placement/max_replicas_per_node", true,
-         "replicas are spread over the nodes, without a limit"},
 	{"services/-/build/cache_*", true, "only the builder's local cache is used"},
 	{"services/-/build/tags", true, "the image is sent to the cluster, and not tagged"},
 	{"services/-/build/platforms", true, "the image is built for one platform; set the service's `platform`"},

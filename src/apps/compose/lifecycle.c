@@ -277,6 +277,27 @@ static void translate_update(struct service *service, msec patience)
 		warn(translator, action, "an update that fails is paused");
 }
 
+/* Release 0.4 ignored this key, so a limit that cannot be met must not keep a service from running. */
+static void translate_limit(struct service *service)
+{
+	struct translator *translator = service->translator;
+	struct compose_job *job = service->job;
+	struct value *key = value_get(value_get(value_get(service->value, "deploy"), "placement"),
+	                              "max_replicas_per_node");
+	long long limit = value_number(translator, key, 0);
+	const char *obstacle = compose_pair_value(&translator->input->unlimited, job->service);
+	if (limit <= 0 || service->one_off != NULL || is(service->type, "system"))
+		return;
+	if (service->count > limit && (service->places.count > 0 || job->needs_node))
+		obstacle = "the replicas share a volume or a path, and so a node; see `per_replica` in x-clusterd";
+	if (obstacle != NULL) {
+		warn(translator, key, "it has no effect, because %s", obstacle);
+	} else if (takes_new_key(service, key)) {
+		setting_set(service, "max_per_node", "%lld", limit);
+		job->max_per_node = limit;
+	}
+}
+
 static void translate_needs(struct service *service)
 {
 	struct translator *translator = service->translator;
@@ -316,6 +337,7 @@ void translate_lifecycle(struct service *service)
 		refuse(service->translator, value_peek(service->value, "ports"),
 		       "the replicas share a volume and so a node, where only one can have a port; "
 		       "leave out the host's port, or use a `route`");
+	translate_limit(service);
 	translate_needs(service);
 	translate_restart(service);
 	translate_update(service, translate_health(service));

@@ -56,17 +56,24 @@ void mount_shared(struct service *service, struct value *from, const char *targe
 	mount_add(service, from, target, compose_format(arena, "volume: \"%s\", shared: true%s", name, more));
 }
 
+/* A volume of which each task has its own. */
+static void mount_own(struct service *service, struct value *from, const char *target, const char *name,
+                      const char *more)
+{
+	struct arena *arena = service->translator->arena;
+	compose_words_add(&service->job->anonymous, arena, name);
+	note_stored(service, target, name);
+	service->has_volume = true;
+	mount_add(service, from, target, compose_format(arena, "volume: \"%s\"%s", name, more));
+}
+
 static void mount_anonymous(struct service *service, struct value *from, const char *target, const char *more)
 {
 	struct arena *arena = service->translator->arena;
 	const char *name = target_of(service->translator, target) + 1;
 	if (service->one_off != NULL)
 		name = compose_format(arena, "%s-%s", name, service->one_off->unique);
-	name = safe_name(arena, name, "-_", VOLUME_NAME_SIZE_MAX);
-	compose_words_add(&service->job->anonymous, arena, name);
-	note_stored(service, target, name);
-	service->has_volume = true;
-	mount_add(service, from, target, compose_format(arena, "volume: \"%s\"%s", name, more));
+	mount_own(service, from, target, safe_name(arena, name, "-_", VOLUME_NAME_SIZE_MAX), more);
 }
 
 /* ---- Named volumes ---- */
@@ -91,6 +98,49 @@ void translate_volume_names(struct translator *translator)
 	}
 }
 
+static bool is_per_replica(const struct service *service, const char *volume)
+{
+	EACH (item, value_peek(service->extension, "per_replica")) {
+		if (strcmp(item->text, volume) == 0)
+			return true;
+	}
+	return false;
+}
+
+static bool mounts_volume(const struct service *service, const char *volume)
+{
+	EACH (mount, value_peek(service->value, "volumes")) {
+		if (strcmp(value_peek(mount, "type")->text, "volume") == 0 &&
+		    strcmp(value_peek(mount, "source")->text, volume) == 0)
+			return volume[0] != '\0';
+	}
+	return false;
+}
+
+static void check_per_replica(struct service *service)
+{
+	struct translator *translator = service->translator;
+	struct value *list = value_peek(service->extension, "per_replica");
+	if (list->kind != JSON_NULL && list->kind != JSON_ARRAY)
+		refuse(translator, list, "it must be a list of the service's named volumes");
+	EACH (item, list) {
+		if (!mounts_volume(service, item->text))
+			refuse(translator, item, "the service mounts no named volume %s", item->text);
+		if (!value_is_empty(
+			    value_peek(value_peek(value_peek(translator->root, "volumes"), item->text), "external")))
+			refuse(translator, item, "an external volume is one directory, which the replicas would share");
+		for (struct service *other = translator->services; other < translator->services + translator->count;
+		     other++) {
+			if (other->value != service->value && mounts_volume(other, item->text))
+				refuse(translator, item,
+				       "%s also mounts this volume, and would not see the replicas' files",
+				       other->value->key);
+		}
+		if (service->one_off != NULL)
+			warn(translator, item, "`run` gets an empty volume; use `exec` to work with a replica's files");
+	}
+}
+
 static void translate_volume(struct service *service, struct value *mount, const char *access)
 {
 	struct translator *translator = service->translator;
@@ -106,10 +156,12 @@ static void translate_volume(struct service *service, struct value *mount, const
 	if (source[0] == '\0' && target[0] != '\0' && target[1] == ':')
 		refuse(translator, mount, "Compose takes %s for one Windows path; give the volume a longer name",
 		       target);
-	else if (source[0] == '\0')
+	else if (source[0] == '\0' || (service->one_off != NULL && is_per_replica(service, source)))
 		mount_anonymous(service, mount, target, more);
 	else if (volume->parent == NULL)
 		refuse(translator, mount, "the volume %s is not declared; add it to `volumes`", source);
+	else if (is_per_replica(service, source))
+		mount_own(service, mount, target, volume_name(translator, volume), more);
 	else
 		mount_shared(service, mount, target, volume_name(translator, volume), more);
 }
@@ -544,6 +596,7 @@ void translate_mounts(struct service *service)
 		else
 			translate_absolute(service, mount, access);
 	}
+	check_per_replica(service);
 	translate_memory(service);
 	translate_devices(service);
 	translate_image_volumes(service);

@@ -135,7 +135,8 @@ static bool is_scalar_as_text(const char *setting, const struct value *value)
 		"count",         "priority",  "cpu",      "cpu_limit", "outbound",       "end_alone",
 		"memory",        "processes", "disk",     "root_disk", "retries",        "ulimits",
 		"ports",         "update",    "health",   "init",      "read_only_root", "restart_on_success",
-		"stop_children", "fence",     "catch_up", NULL};
+		"stop_children", "fence",     "catch_up", "serves",    "keys",           "max_per_node",
+		NULL};
 	struct slice text = slice_of(value->text);
 	bool is_number = isdigit((unsigned char)value->text[0]) &&
 	                 value->text[strspn(value->text, "0123456789.")] == '\0' && json_check(text, NULL) == 0;
@@ -205,6 +206,8 @@ void settings_extend(struct service *service)
 	                                       "backup",
 	                                       "on_lost",
 	                                       "end_alone",
+	                                       "serves",
+	                                       "keys",
 	                                       NULL};
 	struct translator *translator = service->translator;
 	value_accept(service->extension);
@@ -215,7 +218,8 @@ void settings_extend(struct service *service)
 	EACH (item, service->extension) {
 		bool merges = item->kind == JSON_OBJECT ? is_among(item->key, objects)
 		                                        : item->kind == JSON_ARRAY && is_among(item->key, lists);
-		if ((service->one_off != NULL && is_among(item->key, not_once)) || strcmp(item->key, "seed") == 0)
+		if ((service->one_off != NULL && is_among(item->key, not_once)) || strcmp(item->key, "seed") == 0 ||
+		    strcmp(item->key, "per_replica") == 0)
 			continue;
 		if (!is_word(item->key) || strcmp(item->key, "project") == 0) {
 			refuse(translator, item, "this is not a job setting that a service can have; remove it");

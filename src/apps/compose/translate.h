@@ -83,6 +83,7 @@ struct compose_input {
 	bool imports;                        /* new ones are imported; otherwise the text needs no upload of its own */
 	struct compose_words import_names;   /* pairs of a volume and the import that its mounts name */
 	struct compose_words placements; /* pairs of a service and the node of its absolute paths; "": not chosen yet */
+	struct compose_words unlimited;  /* pairs of a service and why its max_replicas_per_node cannot be met */
 };
 
 struct compose_secret {
@@ -141,6 +142,7 @@ struct compose_job {
 	const char *constraints;            /* a JSON object with its settings `nodes`, `on` and `datacenter` */
 	struct compose_check check;
 	const char *count;            /* of its tasks, if the file fixes that; otherwise NULL */
+	long long max_per_node;       /* from max_replicas_per_node; 0: none */
 	unsigned depth;               /* greater than that of the services that it needs */
 	struct compose_words secrets; /* of the cluster, which its templates read */
 	bool restarts_on_change;      /* of those secrets */

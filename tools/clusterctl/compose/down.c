@@ -68,6 +68,28 @@ static int delete_volumes(struct compose *compose, bool only_checks)
 	return code;
 }
 
+/* A service's keys describe the data of its replicas. While any of that remains, a replica with a new volume could take
+ * their absence for a first start. */
+static int delete_keys(struct compose *compose)
+{
+	static const char sql[] =
+		"SELECT DISTINCT k.value FROM job_setting AS p JOIN job_setting AS k USING (name, version)"
+		" WHERE p.setting = 'project.name' AND p.value = ?1 AND k.setting = 'keys'"
+		" AND EXISTS (SELECT 1 FROM kv WHERE key >= k.value AND key < rtrim(k.value, '/') || '0')"
+		" AND NOT EXISTS (SELECT 1 FROM job WHERE name = p.name AND finished_ms IS NULL)"
+		" AND NOT EXISTS (SELECT 1 FROM volume AS v WHERE v.job = p.name OR v.job = 'all-jobs' AND EXISTS"
+		"  (SELECT 1 FROM job_setting WHERE name = p.name AND setting = 'shared_volume.' || v.name"
+		"   AND version = (SELECT max(version) FROM process WHERE name = p.name)))";
+	struct compose_words prefixes;
+	int code = compose_query(compose, sql, NULL, &prefixes);
+	for (size_t i = 0; i < prefixes.count && code == EXIT_DONE; i++) {
+		code = kv_delete_prefix(compose->context, prefixes.all[i], &(uint64_t){0});
+		if (code == EXIT_DONE)
+			fprintf(stderr, "keys %s: deleted\n", prefixes.all[i]);
+	}
+	return code;
+}
+
 static int down(struct compose *compose)
 {
 	const struct arguments *arguments = compose->arguments;
@@ -88,7 +110,9 @@ static int down(struct compose *compose)
 		code = compose_change(compose, PROJECT_DOWN, services, 0);
 	if (code == EXIT_DONE)
 		code = await_one_offs(compose);
-	return code == EXIT_DONE && deletes ? delete_volumes(compose, false) : code;
+	if (code == EXIT_DONE && deletes && (code = delete_volumes(compose, false)) == EXIT_DONE)
+		code = delete_keys(compose);
+	return code;
 }
 
 int run_compose_down(struct context *context, const struct arguments *arguments)

@@ -4,6 +4,7 @@
 #include "jobs/logs.h"
 #include "workflows/registration.h"
 
+#include "wire/listings.h"
 #include "workflow/version.h"
 
 /* The unfinished jobs, and the newest of each service, unless it is a one-off task. */
@@ -42,10 +43,11 @@ static int ps(struct compose *compose)
 		"  WHEN a.exit_code >= 0 THEN 'exited (' || a.exit_code "
 		"|| ')' ELSE a.state END AS state,"
 		" CASE WHEN a.finished_ms IS NULL AND n.state = 'alive'"
-		"  THEN CASE a.healthy WHEN 1 THEN 'healthy' WHEN 0 THEN 'unhealthy' END END AS health,"
+		"  THEN nullif(trim(CASE a.healthy WHEN 1 THEN 'healthy' WHEN 0 THEN 'unhealthy' ELSE '' END"
+		"   || iif(" ALLOCATION_SERVING " AND NOT a.stopping, ', serving', ''), ', '), '') END AS health,"
 		" (SELECT group_concat(e.address || ':' || e.port || '->' || CASE WHEN e.port_name GLOB 'p[0-9]*'"
-		"   THEN CAST(substr(e.port_name, 2) AS INTEGER) ELSE e.port_name END, ', ') FROM endpoint AS e WHERE "
-		"e.allocation = a.id) AS ports"
+		"   THEN CAST(substr(e.port_name, 2) AS INTEGER) ELSE e.port_name END, ', ')"
+		"  FROM " HEALTHY_ENDPOINTS " AS e WHERE e.allocation = a.id) AS ports"
 		" FROM " PROJECT_JOBS " LEFT JOIN allocation AS a ON " OF_JOB
 		" AND (a.finished_ms IS NULL OR a.job = j.id AND a.state <> 'stopped'"
 		"  AND a.id = (SELECT max(id) FROM allocation WHERE job = j.id AND task = a.task)) LEFT JOIN node AS n "

@@ -249,6 +249,71 @@ static int check_constraints(struct compose *compose, const struct compose_job *
 	return code;
 }
 
+/* A new service waits for more nodes. One that runs without the limit keeps running without it, and gets a warning. */
+static int check_limit(struct compose *compose, const struct compose_job *job)
+{
+	static const char sql[] =
+		"SELECT (SELECT count(*) FROM volume WHERE job = ?2 GROUP BY name, node ORDER BY 1 DESC LIMIT 1)"
+		" FROM process AS p WHERE name = ?2 AND ?1 <> ''"
+		" AND version = (SELECT max(version) FROM process WHERE name = ?2) AND NOT EXISTS"
+		" (SELECT 1 FROM job_setting WHERE name = ?2 AND version = p.version AND setting = 'max_per_node')";
+	const struct compose_job *bare = &(struct compose_job){.constraints = job->constraints};
+	struct group group = {&bare, 1, {0}};
+	struct compose_words most;
+	long long room = 0;
+	int code = compose_query(compose, sql, job->name, &most);
+	if (code != EXIT_DONE || most.count == 0 || (code = find_nodes(compose, &group)) != EXIT_DONE)
+		return code;
+	for (size_t k = 0; k < group.nodes.count; k += NODE_COLUMNS)
+		room += is_set(group.nodes.all + k, NODE_SUITS) ? job->max_per_node : 0;
+	const char *obstacle = strtoll(most.all[0], NULL, 10) > job->max_per_node
+	                               ? "one node has the volumes of more replicas; move those first"
+	                       : job->count != NULL && strtoll(job->count, NULL, 10) > room
+	                               ? "there are too few nodes for the replicas"
+	                               : NULL;
+	if (obstacle != NULL) {
+		compose_words_add(&compose->input.unlimited, &compose->arena,
+		                  arena_string(&compose->arena, slice_of(job->service)));
+		compose_words_add(&compose->input.unlimited, &compose->arena, obstacle);
+	}
+	return EXIT_DONE;
+}
+
+int compose_check_limits(struct compose *compose)
+{
+	int code = EXIT_DONE;
+	for (size_t i = 0; i < compose->project.job_count && code == EXIT_DONE; i++) {
+		if (compose->project.jobs[i].max_per_node > 0)
+			code = check_limit(compose, &compose->project.jobs[i]);
+	}
+	return code;
+}
+
+int compose_check_sharing(struct compose *compose, const struct compose_job *job)
+{
+	static const char sql[] = "SELECT name FROM volume WHERE job = ?2 AND created AND ?1 <> ''";
+	struct compose_words own = {0};
+	struct compose_words shared = {0};
+	int code = job->shared.count > 0 ? compose_query(compose, sql, job->name, &own) : EXIT_DONE;
+	if (code == EXIT_DONE && job->anonymous.count > 0)
+		code = compose_query(compose, sql, "all-jobs", &shared);
+	for (size_t i = 0; i < job->shared.count + job->anonymous.count && code == EXIT_DONE; i++) {
+		bool shares = i < job->shared.count;
+		const char *name = shares ? job->shared.all[i] : job->anonymous.all[i - job->shared.count];
+		if (!compose_words_have(shares ? &own : &shared, name) ||
+		    !compose_words_have(&compose->project.volumes, name))
+			continue;
+		fprintf(stderr,
+		        "clusterctl: %s would start without its data, because the volume %s was created %s "
+		        "`per_replica`\n"
+		        "Nothing has changed. Undo that change, or move the files with `clusterctl volume export`, "
+		        "`import` and `delete`.\n",
+		        job->service, name, shares ? "with" : "without");
+		code = EXIT_FAILED;
+	}
+	return code;
+}
+
 int compose_choose_nodes(struct compose *compose, struct compose_words *homes)
 {
 	static const char sql[] =

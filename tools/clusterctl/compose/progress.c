@@ -6,6 +6,7 @@
 
 #include "base/json.h"
 #include "base/json_writer.h"
+#include "wire/listings.h"
 
 #include <stdlib.h>
 
@@ -43,7 +44,7 @@ static const char sql[] =
 	/* A replica that has exited for good is not awaited. */
 	" min(j.count, j.count - j.next_task + (SELECT count(*) FROM job_task WHERE job = j.id)"
 	"  + (SELECT count(*) FROM allocation WHERE job = j.id AND finished_ms IS NULL)),"
-	" (SELECT count(DISTINCT allocation) FROM endpoint WHERE job_id = j.id),"
+	" (SELECT count(DISTINCT allocation) FROM " HEALTHY_ENDPOINTS " WHERE job_id = j.id),"
 	" (SELECT count(*) FROM allocation WHERE job = j.id AND state = 'running'),"
 	" (SELECT min(id) FROM allocation WHERE job = j.id AND state = 'running' AND healthy = 0"
 	"  AND version = j.version AND NOT stopping),"

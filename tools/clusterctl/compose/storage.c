@@ -80,7 +80,7 @@ int compose_learn_storage(struct compose *compose)
 		if (compose->project.jobs[i].needs_node)
 			code = learn_placement(compose, &compose->project.jobs[i]);
 	}
-	return code;
+	return code == EXIT_DONE ? compose_check_limits(compose) : code;
 }
 
 /* Sets `node` and `files`. `home` is the node that has been chosen for a new volume, or NULL. */
@@ -391,8 +391,10 @@ int compose_prepare_storage(struct compose *compose)
 	struct compose_words homes = {0};
 	const struct compose_job *job;
 	int code = EXIT_DONE;
-	for (size_t i = 0; code == EXIT_DONE && (job = compose_job_at(compose, i)) != NULL; i++)
-		code = compose_will_run(compose, job) ? check_externals(compose, job) : EXIT_DONE;
+	for (size_t i = 0; code == EXIT_DONE && (job = compose_job_at(compose, i)) != NULL; i++) {
+		if (compose_will_run(compose, job) && (code = check_externals(compose, job)) == EXIT_DONE)
+			code = compose_check_sharing(compose, job);
+	}
 	if (code == EXIT_DONE && (code = compose_choose_nodes(compose, &homes)) == EXIT_DONE)
 		code = import_all(compose, &homes);
 	if (code == EXIT_DONE)

@@ -38,6 +38,10 @@ bool compose_will_run(const struct compose *compose, const struct compose_job *j
 
 /* Completes `input.placements`, and adds pairs of a volume and the node on which it must be reserved to `homes`. */
 int compose_choose_nodes(struct compose *compose, struct compose_words *homes);
+/* Notes in the input which services cannot get their max_replicas_per_node. */
+int compose_check_limits(struct compose *compose);
+/* Fails if `per_replica` was added or removed for a volume that has data. */
+int compose_check_sharing(struct compose *compose, const struct compose_job *job);
 /* Says which absolute paths are missing on the node of their service. */
 int compose_report_paths(struct compose *compose);
 

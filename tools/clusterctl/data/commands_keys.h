@@ -2,6 +2,8 @@
 #ifndef CLUSTERCTL_COMMANDS_KEYS_H
 #define CLUSTERCTL_COMMANDS_KEYS_H
 
+#include <stdint.h>
+
 struct arguments;
 struct context;
 
@@ -10,6 +12,7 @@ extern const struct command_topic commands_keys;
 int run_kv_put(struct context *context, const struct arguments *arguments);
 int run_kv_get(struct context *context, const struct arguments *arguments);
 int run_kv_delete(struct context *context, const struct arguments *arguments);
+int kv_delete_prefix(struct context *context, const char *prefix, uint64_t *count); /* adds the deleted keys */
 int run_kv_list(struct context *context, const struct arguments *arguments);
 int run_kv_watch(struct context *context, const struct arguments *arguments);
 int run_lease_grant(struct context *context, const struct arguments *arguments);

@@ -169,11 +169,23 @@ static void print_deleted(enum output_form form, const char *prefix, uint64_t co
 	buffer_finish(&object);
 }
 
-static int delete_prefix(struct context *context, const struct arguments *arguments, const char *prefix)
+int kv_delete_prefix(struct context *context, const char *prefix, uint64_t *count)
 {
 	struct clusterd_error error;
-	uint64_t count = 0;
 	char *after = NULL;
+	int code;
+	do
+		code = delete_batch(context, prefix, &after, count, &error);
+	while (code == 0 && after != NULL);
+	mem_free(after);
+	if (code != 0 && *count > 0)
+		fprintf(stderr, "clusterctl: stopped after deleting %" PRIu64 " keys; run the command again to continue\n", *count);
+	return code == 0 ? EXIT_DONE : report_failure(context, &error);
+}
+
+static int delete_prefix(struct context *context, const struct arguments *arguments, const char *prefix)
+{
+	uint64_t count = 0;
 	if (arguments->value_count > 0 || flag_value(arguments, "--if-version") != NULL) {
 		fprintf(stderr, "clusterctl: --prefix cannot be used with KEY or --if-version\n");
 		return EXIT_USAGE;
@@ -185,19 +197,9 @@ static int delete_prefix(struct context *context, const struct arguments *argume
 	if (!check_text(prefix, "the prefix"))
 		return EXIT_USAGE;
 	int code = need_client(context);
-	if (code != 0)
-		return code;
-	do
-		code = delete_batch(context, prefix, &after, &count, &error);
-	while (code == 0 && after != NULL);
-	mem_free(after);
-	if (code == 0) {
+	if (code == 0 && (code = kv_delete_prefix(context, prefix, &count)) == EXIT_DONE)
 		print_deleted(context->form, prefix, count);
-		return EXIT_DONE;
-	}
-	if (count > 0)
-		fprintf(stderr, "clusterctl: stopped after deleting %" PRIu64 " keys; run the command again to continue\n", count);
-	return report_failure(context, &error);
+	return code;
 }
 
 int run_kv_delete(struct context *context, const struct arguments *arguments)

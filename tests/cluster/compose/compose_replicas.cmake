@@ -1,0 +1,2 @@
+clusterd_cluster_test(compose_replicas 600)
+set_tests_properties(cluster/compose_replicas PROPERTIES LABELS long)

@@ -1,0 +1,63 @@
+#!/bin/bash
+# A replicated service in Compose: a volume for each replica, a limit for each node, `serves`, and keys that go with the volumes.
+#   compose_replicas.sh CLUSTERD CLUSTERCTL
+# shellcheck disable=SC2016,SC2034,SC2154 # commands for the tasks; variables of the sourced file
+CLUSTERD=$1 CLUSTERCTL=$2
+# shellcheck source=/dev/null
+. "$(dirname "$0")/compose_lib.sh"
+patience=60
+begin_cluster a b c
+make_busybox_layer
+make_image box.tar '{"StopSignal": "KILL"}' base
+push box.tar library/box:latest
+
+# Each replica serves the files of its volume on port 80, and is the primary if one of them says so.
+write_project() { # PER_REPLICA LIMIT_OF_WEB
+	cat >project.json <<END
+{"name": "shop", "volumes": {"data": {"name": "shop_data"}}, "services": {
+ "db": {"image": "box", "restart": "always", "volumes": [{"type": "volume", "source": "data", "target": "/data"}],
+  "command": ["httpd", "-f", "-h", "/data"], "deploy": {"replicas": 3, "placement": {"max_replicas_per_node": 1}},
+  "x-clusterd": {"per_replica": $1, "keys": true, "serves": {"http": 80, "path": "/primary", "timeout": "30s"}}},
+ "web": {"image": "box", "restart": "always", "command": ["sleep", "1000"],
+  "deploy": {"replicas": 4, "placement": {"max_replicas_per_node": $2}}}}}
+END
+}
+shop() { "$CLUSTERCTL" --timeout 90s compose --json project.json "$@" 2>&1 </dev/null; }
+keys() { value_of a "SELECT key FROM kv WHERE key GLOB 'clusterd/jobs/*'"; }
+limit_of() { value_of a "SELECT value FROM job_setting WHERE name = 'shop_$1' AND setting = 'max_per_node'"; }
+
+write_project '["date"]' 0
+has "an unknown volume is refused" "$(shop up)" "the service mounts no named volume date"
+write_project '["data"]' 0
+output=$(shop up) || fail "up has failed: $output"
+same "each replica has a volume, on its own node" \
+	"$(value_of a "SELECT job || '/' || name || '@' || node AS v FROM volume ORDER BY node" | xargs)" \
+	"shop_db/shop_data@a shop_db/shop_data@b shop_db/shop_data@c"
+shop exec --index 2 db touch /data/primary
+until_true "the second replica serves" is a 1 "SELECT task FROM endpoint WHERE job = 'shop_db'"
+same "ps shows it" "$(shop ps -o jsonl | grep '"health":"serving"' | grep -o '"task":.')" '"task":1'
+output=$(shop exec db sh -c 'wget -qO- --header "Authorization: Bearer $CLUSTERD_TOKEN" --header "Content-Type: application/json" \
+	--post-data "{\"then\": [{\"key\": \"${CLUSTERD_KEYS}state\", \"value\": \"x\"}]}" $CLUSTERD_URL/v1/transactions')
+same "a task in a network writes its keys: $output" "$(keys)" clusterd/jobs/shop_db/state
+
+write_project '["data"]' 1
+has "a running service gets a warning for a limit that it cannot meet" "$(shop up)" "there are too few nodes"
+same "and not the limit" "$(limit_of web)" ""
+write_project '["data"]' 2
+output=$(shop up) || fail "up has failed: $output"
+same "it gets one that it can meet" "$(limit_of web)" 2
+write_project '[]' 2
+has "the replicas do not get an empty shared volume instead" "$(shop up)" 'was created with `per_replica`'
+
+write_project '["data"]' 2
+shop down >/dev/null || fail "down has failed"
+same "down keeps the keys" "$(keys)" clusterd/jobs/shop_db/state
+stop_member c
+until_true "a node is away" is a 2 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
+shop down --volumes >/dev/null && fail "a volume on it was deleted"
+same "the keys stay while one volume does" "$(keys)" clusterd/jobs/shop_db/state
+restart c
+until_true "the node is back" is a 3 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
+has "down --volumes removes them" "$(shop down --volumes)" "keys clusterd/jobs/shop_db/: deleted"
+same "all of them" "$(keys)" ""
+finish
