@@ -48,7 +48,7 @@ stop_job client
 
 # --- Ports follow their programs, although only one forwarder watches the host
 server='ports = {http: {to: 80}} update = {drain: 0s} stop_grace = 0s
-	exec = ["sh", "-c", "while :; do until [ -e go ]; do sleep 0.1; done; busybox httpd -f -p 80 & echo $! >pid; wait; done"]'
+	exec = ["sh", "-c", "while :; do until [ -e go ]; do sleep 0.1; done; sh -c \"echo \\$\\$ >pid; exec busybox httpd -f -p 80\"; done"]'
 port_of() { running "$1" ports | tr -d '[]'; }
 answers() { [ "$(peer connect 127.0.0.1 "$(port_of "$1")")" = "$2" ]; }
 reaches() { [ "$(beside "$1" "busybox nc 127.0.0.1 $(port_of "$2") -e true 2>/dev/null && echo yes || echo no")" = "$3" ]; }
@@ -60,7 +60,7 @@ for name in first second third; do
 done
 until_true "a task reaches one that started later" reaches second third yes
 stop_job first
-beside third 'rm go; kill $(cat pid)'
+said=$(beside third 'rm go && kill $(cat pid)') || fail "cannot end the program: $said"
 until_true "a port closes with its program" eval '! ss -Hltn "sport = :$(port_of third)" | grep -q .'
 until_true "also for other tasks, after the first forwarder has gone" reaches second third no
 beside third 'touch go'
