@@ -19,14 +19,6 @@ until_true "the tasks run" eval 'has_tasks app 1 && has_tasks db 1 healthy && ha
 app=$(tasks_of app) db=$(tasks_of db)
 app_process=$(pgrep -f 'peer.py serve 80$' | tail -n 1)
 
-# connect FILE HOST PORT: the file gets a second line when the connection ends.
-connect() {
-	nsenter -t "$app_process" -n /usr/bin/python3 -SE peer.py idle "$2" "$3" >"$1" &
-	until_true "the connection $1 is open" grep -q '^[0-9]' "$1"
-}
-is_reset() { grep -q ConnectionResetError "$1"; }
-has_failed() { [ "$(value_of a "SELECT state FROM node WHERE name = '$1'")" = failed ]; }
-is_open() { [ "$(wc -l <"$1")" = 1 ]; }
 connections_of() { nsenter -t "$(pgrep -f "peer.py serve $1\$" | tail -n 1)" -n ss -Htn state established "src :$1 and not dst 127.0.0.1" | wc -l; }
 until_true "the database answers" answers "$db" peer_in "$app" ask db 5432
 connect by_name "$(service_address back db)" 5432

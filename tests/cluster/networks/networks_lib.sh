@@ -52,6 +52,14 @@ task_address() { value_of a "SELECT address FROM network_task WHERE allocation =
 service_address() { value_of a "SELECT address FROM network_service WHERE network = '$1' AND job = '$2'"; }
 router_of() { pgrep -f -- "--router-1 $work/$1/"; }
 status_is() { [ "$(status_field "$1" "$2")" = "$3" ]; } # NODE FIELD VALUE
+# connect FILE HOST PORT: from the network of $app_process. The file gets a second line when the connection ends.
+connect() {
+	nsenter -t "$app_process" -n /usr/bin/python3 -SE peer.py idle "$2" "$3" >"$1" &
+	until_true "the connection $1 is open" grep -q '^[0-9]' "$1"
+}
+is_reset() { grep -q ConnectionResetError "$1"; }
+has_failed() { [ "$(value_of a "SELECT state FROM node WHERE name = '$1'")" = failed ]; }
+is_open() { [ "$(wc -l <"$1")" = 1 ]; }
 stop_all() {
 	local name
 	for name in $(value_of a "SELECT name FROM job WHERE finished_ms IS NULL"); do
