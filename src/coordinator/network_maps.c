@@ -127,6 +127,8 @@ static void print_task(const struct network_maps *maps, const struct allocation 
 	uint32_t router = table_get(&maps->routers, allocation->node, 0);
 	buffer_format(&network->text, "task %" PRIu64 " " IPV4_FORMAT " " IPV4_FORMAT " %u %d\n", allocation->id,
 	              IPV4_ARGS(address), IPV4_ARGS(router), allocation->task, (int)rank_of(allocation));
+	if (allocation->definition->job->serves.kind != JOB_CHECK_NONE && !allocation->serving)
+		buffer_append_string(&network->text, "standby\n");
 	table_put(&network->nodes, allocation->node, 1);
 }
 
