@@ -143,6 +143,7 @@ bool scheduler_place_replacement(struct scheduler *scheduler, uint64_t allocatio
 struct scheduler_home {
 	uint64_t node; /* 0: none */
 	bool required;
+	uint64_t later; /* without `node`: the one that has its volumes, which are still in use; 0: none */
 };
 typedef struct scheduler_home scheduler_home_finder(void *context, uint64_t job, uint32_t task);
 void scheduler_set_homes(struct scheduler *scheduler, scheduler_home_finder *find, void *context);

@@ -43,15 +43,15 @@ uint32_t home_slot(const struct scheduler *scheduler, struct job *job, uint32_t 
 
 void homes_reserve(struct scheduler *scheduler, const struct job *job, int sign)
 {
-	if (job->settings->max_per_node == 0 || job->settings->volume_count == 0 || scheduler->find_home == NULL)
+	if (!job_reserves_homes(job) || scheduler->find_home == NULL)
 		return;
 	for (uint32_t task = 0; task < job->whole; task++) {
 		if (!task_is_ready(job, task) &&
 		    table_get(&scheduler->singles, pair_key(job->slot, task), NO_SLOT) != SINGLE_DELAYED)
 			continue;
 		struct scheduler_home home = scheduler->find_home(scheduler->home_context, job->id, task);
-		uint32_t slot = home.required && home.node != 0 ? table_get(&scheduler->node_slots, home.node, NO_SLOT)
-		                                                : NO_SLOT;
+		uint64_t node = home.required && home.node != 0 ? home.node : home.later;
+		uint32_t slot = node != 0 ? table_get(&scheduler->node_slots, node, NO_SLOT) : NO_SLOT;
 		if (slot != NO_SLOT)
 			table_add(&scheduler->tallies, pair_key(job->slot, slot), sign);
 	}

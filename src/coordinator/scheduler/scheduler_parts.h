@@ -445,6 +445,10 @@ uint32_t home_slot(const struct scheduler *scheduler, struct job *job, uint32_t 
 /* Adds `sign` to the tallies for each task that waits for the node of its volumes. Under `max_per_node`, a task without
  * volumes must not take its place there. */
 void homes_reserve(struct scheduler *scheduler, const struct job *job, int sign);
+static inline bool job_reserves_homes(const struct job *job)
+{
+	return job->settings->max_per_node != 0 && job->settings->volume_count != 0;
+}
 
 /* --- scheduler_place.c ---------------------------------------------------------------------------------------------- */
 

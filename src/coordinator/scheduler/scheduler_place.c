@@ -234,12 +234,15 @@ static bool place_pinned(struct scheduler *scheduler, struct job *job)
 /* A task that waits for its home does not hold up the others. */
 static bool place_at_home(struct scheduler *scheduler, struct job *job)
 {
+	bool is_full = false; /* for tasks without a home; those with one may have a place reserved */
 	for (size_t i = 0; i < job->range_count; i++) {
 		for (uint32_t task = job->ranges[i].from; task < job->ranges[i].to; task++) {
 			bool required;
 			uint32_t slot = home_slot(scheduler, job, task, &required);
 			if (slot != NO_SLOT && !job_fits(scheduler, job, slot))
 				slot = NO_SLOT;
+			if (!required && is_full)
+				continue;
 			if (!required) {
 				homes_reserve(scheduler, job, 1);
 				slot = slot != NO_SLOT && job_fits(scheduler, job, slot) ? slot : find(scheduler, job);
@@ -249,7 +252,8 @@ static bool place_at_home(struct scheduler *scheduler, struct job *job)
 				outbox_add(scheduler, place(scheduler, job, task, slot));
 				return true;
 			}
-			if (!required && job->settings->max_per_node == 0)
+			is_full = is_full || !required;
+			if (is_full && !job_reserves_homes(job))
 				return false; /* no node has room */
 		}
 	}

@@ -53,9 +53,9 @@ struct scheduler_home homes_find(void *context, uint64_t id, uint32_t task)
 	if (writer != NULL && writer->use != use)
 		job_order_poll(node, id); /* its end frees nothing that the scheduler waits for */
 	if (writer != NULL || (volumes.bound != 0 && use == NULL))
-		return nowhere;
+		return (struct scheduler_home){.required = true, .later = use != NULL ? use->id : 0};
 	if (use != NULL)
-		return (struct scheduler_home){use->id, true};
+		return (struct scheduler_home){.node = use->id, .required = true};
 	/* This is only a preference, so a failed read must not keep the task from running. */
 	return catalog_task_last_node(node->catalog, id, task, &home.node) == 0 ? home : (struct scheduler_home){0};
 }
@@ -205,7 +205,7 @@ static struct scheduler_home find_planned(void *context, uint64_t id, uint32_t t
 	if (machine_volume_home(plan->node->machine, plan->definition, task, &home) != 0 || home.bound == 0)
 		return (struct scheduler_home){0};
 	const struct node_use *use = home.split ? NULL : live_node_named(plan->node, home.node);
-	return (struct scheduler_home){use != NULL ? use->id : 0, true};
+	return (struct scheduler_home){.node = use != NULL ? use->id : 0, .required = true};
 }
 
 size_t homes_plan(const struct node *node, uint64_t job, const struct definition *definition, uint32_t tasks,

@@ -240,7 +240,10 @@ static void replace_next(const struct review *review)
 	const struct allocation *next = review->candidate[turn];
 	bool trial = review->rolling && review->outdated > 0; /* the new version still has to prove itself */
 	uint32_t limit = review->job->definition->job->group ? 1 : review->policy->max_parallel;
-	if (review->busy + (trial ? review->warming : 0) >= limit || review->now < review->known->retry_at)
+	/* The replicas that are left may be just enough for a quorum. */
+	bool counts_missing = review->job->definition->job->serves.kind != JOB_CHECK_NONE && turn != TURN_UNHEALTHY;
+	uint32_t down = review->busy + (counts_missing ? job_missing(review->job) : 0);
+	if (down + (trial ? review->warming : 0) >= limit || review->now < review->known->retry_at)
 		return;
 	if (trial && review->canary_phase && review->fresh + review->leaving >= review->policy->canary)
 		return;

@@ -53,6 +53,14 @@ of a volume delete db d --task 1
 succeeds "all get their former nodes" "task 2 on c" backup restore --volume db/d
 same "and the data" "$(data)" "first1 first1 first1"
 
+change_keys
+rm -r c-volumes/db/d.2
+succeeds "the volume of a lost disk is restored" "restored volume db/d of task 2" backup restore --volumes
+same "without the keys" "$(keys)" "later=78 state=78"
+rm -r {a,b,c}-volumes/db/d.?
+succeeds "those of all disks are" "restored the keys of db" backup restore --volumes
+same "with them" "$(keys) $(data)" "state=00FF first1 first1 first1"
+
 run
 write third
 touch broken.1
@@ -63,6 +71,7 @@ same "and is complete" "$(backups_listed complete)" 2
 touch broken.0
 fails "it fails if no replica can be saved" "no healthy replica could be saved" backup run
 of a job stop db >/dev/null
-fails "no replica is replaced while one is away" "is " backup restore --volume db/d --replace
+until_true "the other replicas stop" is a 0 "SELECT count(*) AS n FROM allocation WHERE finished_ms IS NULL AND task < 2"
+fails "no replica is replaced while one is away" "its node c is not alive" backup restore --volume db/d --replace
 same "so the data is unchanged" "$(data)" "third0 third1 third2"
 finish

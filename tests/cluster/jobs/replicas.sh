@@ -19,9 +19,10 @@ until_true "the cluster supports it" is a 1 "SELECT value >= 6 AS n FROM meta WH
 of a setting set problem_after 0s >/dev/null
 
 # Task N serves while $work/primary.N exists. It notes its start and its environment.
-run_db() { # VERSION
+run_db() { # VERSION [DEADLINE]
 	job_file db "job db { type = service count = 3 max_per_node = 1 placement = pack keys = true
-	  volumes = {d: \"d\"} ports = [\"sql\"] update = {min_healthy: 0s, drain: 0s} env = {V: \"$1\"}
+	  volumes = {d: \"d\"} ports = [\"sql\"] update = {min_healthy: 0s, drain: 0s, deadline: ${2:-5m}}
+	  env = {V: \"$1\"}
 	  exec = [\"sh\", \"-c\", \"env >$work/env.\$CLUSTERD_TASK; echo \$CLUSTERD_TASK >>$work/starts.\$V; exec sleep 1000\"]
 	  serves = {exec: [\"sh\", \"-c\", \"test -e $work/primary.\$CLUSTERD_TASK\"], interval: 500ms, timeout: 1m} }"
 	db=$(run_job a db)
@@ -82,6 +83,11 @@ is a 1 "SELECT count(drain) AS n FROM node" || fail "the refused drain has begun
 of a node drain "$first" 2>/dev/null || fail "the first drain cannot be repeated"
 touch "$work/primary.2"
 until_true "a drained replica is no problem" no_problem
+before=$(value_of a "SELECT max(id) AS n FROM allocation")
+run_db 4 1s
+of a job rollout db --wait >/dev/null 2>&1 && fail "an update has not waited for the drained replica"
+is a 2 "SELECT count(*) AS n FROM allocation WHERE job = $db AND id <= $before AND state = 'running' AND NOT stopping" ||
+	fail "an update has stopped a second replica"
 of a node drain "$(node_of 1)" --force 2>/dev/null || fail "a forced drain fails"
 running_are a "$db" 1 || fail "the forced drain has not stopped its replica"
 of a node eligibility "$first" --disable >/dev/null

@@ -289,6 +289,29 @@ static void an_adopted_service_keeps_its_text(void **state)
 	assert_int_equal(project.warnings.count, 2);
 }
 
+#define LIMITED "'restart': 'always', 'deploy': {'replicas': 3, 'placement': {'max_replicas_per_node': 1}}"
+#define MOUNTS(volume) "'volumes': [{'type': 'volume', 'source': '" volume "', 'target': '/d'}]"
+
+static void replicas_have_their_own_nodes_and_volumes(void **state)
+{
+	(void)state;
+	translate(LIMITED ", " MOUNTS("v") ", 'x-clusterd': {'per_replica': ['v']}", "");
+	assert_true(has(0, "max_per_node = 1") && has(0, "{volume: 'p_v', copy: true}"));
+	assert_int_equal(project.warnings.count + project.refusals.count, 0);
+	translate(MOUNTS("v") ", 'x-clusterd': {'per_replica': ['v']}", ", 'b': {'image': 'i', " MOUNTS("v") "}");
+	assert_int_equal(project.refusals.count, 1);
+	translate(MOUNTS("e") ", 'x-clusterd': {'per_replica': ['e']}", "");
+	assert_int_equal(project.refusals.count, 1);
+
+	translate(LIMITED ", " MOUNTS("v"), "");
+	assert_false(has(0, "max_per_node"));
+	assert_int_equal(project.warnings.count, 1);
+	compose_words_add(&adopted, &arena, "a");
+	translate(LIMITED, "");
+	assert_false(has(0, "max_per_node"));
+	assert_int_equal(project.warnings.count, 1);
+}
+
 #define BINDS(source, bind) "{'type': 'bind', 'source': '" source "', 'target': '" source "', 'bind': {" bind "}}"
 
 static void create_host_path_holds_with_every_version(void **state)
@@ -510,6 +533,7 @@ int main(void)
 		cmocka_unit_test_teardown(so_do_the_arguments_of_run, finish),
 		cmocka_unit_test_teardown(only_internal_networks_close_a_service, finish),
 		cmocka_unit_test_teardown(an_adopted_service_keeps_its_text, finish),
+		cmocka_unit_test_teardown(replicas_have_their_own_nodes_and_volumes, finish),
 		cmocka_unit_test_teardown(create_host_path_holds_with_every_version, finish),
 		cmocka_unit_test_teardown(volumes_that_must_meet_get_an_anchor, finish),
 		cmocka_unit_test_teardown(nested_sources_get_a_warning, finish),
