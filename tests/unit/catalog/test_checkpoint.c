@@ -265,8 +265,9 @@ static void every_table_and_column_changes_the_hash(void **state)
 	         " VALUES (1, 'j', 1, 'batch', 'pending', 1, 0, 0, 0, 0, 1, 0)"),
 		"UPDATE job SET parent = 7",
 		"INSERT INTO allocation VALUES (1, 1, 0, 1, 1, 'placed', 1, NULL, NULL, NULL, NULL, NULL, 1, NULL, "
-	        "NULL, 0, 0, 0, NULL, 0)",
+	        "NULL, 0, 0, 0, NULL, 0, NULL)",
 		"UPDATE allocation SET window_ms = 1",
+		"UPDATE allocation SET serving = 1",
 		"INSERT INTO job_task VALUES (1, 0, 1, 0, NULL, NULL)",
 		"INSERT INTO rollout VALUES (1, 'update', 'running', 2, 1, NULL, 1, NULL, 0, 0, 1, 1)",
 		"INSERT INTO job_port VALUES (1, 1, 0, 'http', 0)",
