@@ -4,6 +4,7 @@
 #include "base/traceparent.h"
 #include "wire/crypto/digest.h"
 #include "wire/message.h"
+#include "wire/protobuf.h"
 #include "wire/request.h"
 
 #include <assert.h>
@@ -417,14 +418,16 @@ void client_run(struct http *http)
 	struct http_client *client = http->client;
 	struct delivery *delivery;
 	while ((delivery = STAILQ_FIRST(&client->deliveries)) != NULL) {
-		Clusterd__Wire__Response *response = clusterd__wire__response__unpack(
-			NULL, delivery->message_size, (const uint8_t *)buffer_string(&delivery->bytes));
+		struct arena arena = {0};
+		struct slice bytes = {buffer_string(&delivery->bytes), delivery->message_size};
+		const Clusterd__Wire__Response *response = (const void *)protobuf_decode(
+			&clusterd__wire__response__descriptor, bytes, &arena);
 		assert(response != NULL);
 		if (delivery->stream == SESSION_STREAM)
 			session_opened(client, response);
 		else
 			deliver(client, delivery, response);
-		clusterd__wire__response__free_unpacked(response, NULL);
+		arena_finish(&arena);
 		delivery_free(client, delivery);
 	}
 }
