@@ -18,13 +18,19 @@ void buffer_clear(struct buffer *buffer)
 	buffer->size = 0;
 }
 
-char *buffer_reserve(struct buffer *buffer, size_t size)
+/* Apart from buffer_reserve, so that the functions below inline that. */
+static __attribute__((noinline)) char *grow(struct buffer *buffer, size_t size)
 {
 	assert(size < SIZE_MAX - buffer->size);
 	size_t needed = buffer->size + size;
-	if (needed > buffer->capacity || buffer->data == NULL)
-		mem_grow(buffer->data, buffer->capacity, needed > ROOM_MIN ? needed : ROOM_MIN);
+	mem_grow(buffer->data, buffer->capacity, needed > ROOM_MIN ? needed : ROOM_MIN);
 	return buffer->data + buffer->size;
+}
+
+char *buffer_reserve(struct buffer *buffer, size_t size)
+{
+	bool fits = buffer->data != NULL && size <= buffer->capacity - buffer->size;
+	return fits ? buffer->data + buffer->size : grow(buffer, size);
 }
 
 void buffer_append(struct buffer *buffer, const void *data, size_t size)
