@@ -4,6 +4,7 @@
 
 #include "base/json_writer.h"
 #include "catalog/statement.h"
+#include "catalog/tables/pending.h"
 
 static int prepare(struct catalog *catalog, enum statement_id id, uint64_t instance, sqlite3_stmt **ret_statement)
 {
@@ -63,6 +64,8 @@ int catalog_deadline_put(struct catalog *catalog, uint64_t instance, const struc
 	int result = prepare(catalog, STATEMENT_DEADLINE_PUT, instance, &statement);
 	if (result != 0)
 		return result;
+	if (instance > catalog->deadlines_up_to)
+		catalog->deadlines_up_to = instance;
 	bind_number(statement, 2, (uint64_t)deadline->duration);
 	bind_number(statement, 3, (uint64_t)deadline->due);
 	bind_number(statement, 4, deadline->exceeded);
@@ -73,6 +76,9 @@ int catalog_deadline_read(struct catalog *catalog, uint64_t instance, struct cat
 {
 	sqlite3_stmt *statement;
 	*ret_deadline = (struct catalog_deadline){0};
+	/* An instance whose row is pending was created through this handle. */
+	if (instance > catalog->deadlines_up_to && pending_instance(catalog->pending, instance) != NULL)
+		return 0;
 	int result = prepare(catalog, STATEMENT_DEADLINE_READ, instance, &statement);
 	if (result != 0)
 		return result;
