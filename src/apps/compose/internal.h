@@ -26,6 +26,7 @@ struct setting {
 	const char *value;
 	struct compose_words keys; /* none for a list */
 	struct compose_words values;
+	struct name_index *index; /* of the keys, or of a list's values */
 	struct setting *next;
 };
 

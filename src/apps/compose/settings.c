@@ -2,6 +2,8 @@
  * it cannot add a setting. */
 #include "apps/compose/internal.h"
 
+#include "base/name_index.h"
+
 #include <ctype.h>
 
 #define WORD_CHARACTERS "abcdefghijklmnopqrstuvwxyz_"
@@ -85,16 +87,14 @@ void setting_put(struct service *service, const char *name, const char *key, con
 	buffer_formatv(&text, format, arguments);
 	va_end(arguments);
 	const char *value = keep(arena, &text);
-	for (size_t i = 0; key != NULL && i < setting->keys.count; i++) {
-		if (strcmp(setting->keys.all[i], key) == 0) {
-			setting->values.all[i] = value;
-			return;
-		}
+	size_t at = name_index_add(&setting->index, arena, slice_of(key != NULL ? key : value), setting->values.count);
+	if (at < setting->values.count) {
+		setting->values.all[at] = value;
+		return;
 	}
 	if (key != NULL)
 		compose_words_add(&setting->keys, arena, key);
-	if (key != NULL || !compose_words_have(&setting->values, value))
-		compose_words_add(&setting->values, arena, value);
+	compose_words_add(&setting->values, arena, value);
 }
 
 static bool is_word(const char *text)

@@ -94,7 +94,7 @@ const char *const *secret_values_environment(const struct secret_values *values,
 		return env;
 	while (env[count] != NULL)
 		count++;
-	struct variables variables = {arena, arena_alloc(arena, (count + values->count + 1) * sizeof(char *)), 0};
+	struct variables variables = {arena, arena_alloc(arena, (count + values->count + 1) * sizeof(char *)), 0, NULL};
 	for (size_t i = 0; i < count; i++) {
 		if (!is_replaced(values, env[i]))
 			variables.list[variables.count++] = env[i];

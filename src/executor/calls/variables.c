@@ -1,17 +1,17 @@
 #include "executor/calls/variables.h"
 
+#include "base/name_index.h"
+
 #include <stdio.h>
 #include <string.h>
 
 void variables_set(struct variables *variables, struct slice name, struct slice value)
 {
-	size_t place = 0;
 	char *text = arena_alloc(variables->arena, name.size + value.size + 2);
 	memcpy(text, name.data, name.size);
 	text[name.size] = '=';
 	memcpy(text + name.size + 1, value.data, value.size);
-	while (place < variables->count && strncmp(variables->list[place], text, name.size + 1) != 0)
-		place++;
+	size_t place = name_index_add(&variables->index, variables->arena, (struct slice){text, name.size}, variables->count);
 	variables->list[place] = text;
 	variables->count += place == variables->count;
 }

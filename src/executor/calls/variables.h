@@ -11,6 +11,7 @@ struct variables {
 	struct arena *arena;
 	const char **list;
 	size_t count;
+	struct name_index *index; /* of those that variables_set has added */
 };
 
 /* A later one of the same name replaces an earlier one. The list has room. */
