@@ -30,11 +30,11 @@ patience=40 until_true "without its daemon, a task without a volume is lost" has
 until_true "it leaves the network, and its client learns that" is_reset to_cache
 same "a task with a volume stays" "$(tasks_of db)" "$db"
 answers "$db" peer_in "$app" ask db 5432 || fail "its name does not lead to it"
-is_open by_name && is_open direct || fail "a connection has ended with the daemon: $(cat by_name direct)"
+{ is_open by_name && is_open direct; } || fail "a connection has ended with the daemon: $(cat by_name direct)"
 restart b --role agent --join "$(address_of a)"
 until_true "the daemon is back" has_tasks cache 1
 same "the task has not been restarted" "$(tasks_of db)" "$db"
-is_open by_name && is_open direct || fail "a connection has ended with the restart: $(cat by_name direct)"
+{ is_open by_name && is_open direct; } || fail "a connection has ended with the restart: $(cat by_name direct)"
 
 isolate b
 patience=25 until_true "connections to an unreachable machine are reset" eval 'is_reset by_name && is_reset direct'

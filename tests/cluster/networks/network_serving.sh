@@ -33,7 +33,7 @@ for task in "$far" "$near"; do
 		leads_to "$far" || fail "the name has left a task whose daemon is missing"
 		restart b --role agent --join "$(address_of a)"
 		until_true "and is back" eval '! has_failed b && within "$far" true'
-		leads_to "$far" && is_open "by_name$far" || fail "the restart of a daemon has disturbed its task"
+		{ leads_to "$far" && is_open "by_name$far"; } || fail "the restart of a daemon has disturbed its task"
 	fi
 	within "$task" 'rm primary'
 	until_true "a connection by name is reset when it stops serving" is_reset "by_name$task"
