@@ -20,6 +20,7 @@
 #include "catalog/schema7/problems.h"
 #include "catalog/schema7/projects.h"
 #include "catalog/schema7/replicas.h"
+#include "catalog/schema7/streams.h"
 
 #include <assert.h>
 
@@ -441,6 +442,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 
 	/* 7. Nothing new is written until the cluster uses state machine version 6. */
 	SCHEMA_7_PROBLEMS
+	SCHEMA_7_STREAMS
 	SCHEMA_7_REPLICAS
 	SCHEMA_7_BUILDS SCHEMA_7_FILES SCHEMA_7_IMAGES SCHEMA_7_LINKS SCHEMA_7_PROJECTS,
 };

@@ -107,10 +107,11 @@ extern const struct route cluster_routes[], definition_routes[], workflow_routes
 #define STREAM_LIST LIST_OF("Stream{name:string,chunks:integer,bytes:integer}")
 #define CHUNK_PAGE                                                                                      \
 	"ChunkPage{items:[Chunk{position:integer,ref:integer,attempt:integer,value:any}],next:integer," \
-	"more:boolean,state:string,finished:boolean}"
+	"more:boolean,state:string,finished:boolean,held?:boolean}"
 #define PUBLISHED_LIST LIST_OF("Published{name:string,value:any,time_ms:integer}")
 #define STREAM_NAME PATH("name", AS_TEXT, "The name of the stream")
 #define AFTER_CHUNK QUERY("after", AS_NUMBER, "Start after the chunk at this position; default: 0")
+#define SUCCESSFUL QUERY("successful", AS_BOOL, "Omit the chunks of failed attempts, and hold back those of open calls")
 #define LAST_CHUNK HEADER("Last-Event-ID", "The position of the last chunk received; it overrides `after`")
 #define INSTANCE \
 	PATH("id", AS_NUMBER, "The id of the instance, or key:KEY", .field = "instance", .shape = "integer|string")

@@ -61,6 +61,7 @@ static Clusterd__Wire__ReadChunks *prepare_read(struct exchange *exchange, uint6
 	body->instance = exchange->id;
 	body->stream = parameter_text(exchange, "name");
 	body->after = after;
+	body->successful = parameter_number(exchange, "successful") != 0;
 	return body;
 }
 
@@ -74,7 +75,7 @@ void list_chunks(struct exchange *exchange)
 
 /* The exchange's one native request is sent again for each page, so its arena does not grow. */
 struct follower {
-	struct loop_timer *timer; /* while too much output is waiting */
+	struct loop_timer *timer; /* while too much output is waiting, or the next chunks are held back */
 	msec comment_at;
 };
 
@@ -128,22 +129,25 @@ static void on_timer(void *context)
 		read_next(exchange);
 }
 
-/* The state machine has stored each value on one line. Returns the position of the last chunk. */
-static uint64_t append_events(struct buffer *out, struct slice page, uint64_t position)
+/* The state machine has stored each value on one line. Returns the position after which to continue. */
+static uint64_t append_events(struct buffer *out, struct slice page)
 {
 	struct json_iterator chunks;
 	struct slice key;
 	struct slice chunk;
 	json_iterate(&chunks, json_get(page, "items"));
 	while (json_next(&chunks, &key, &chunk))
-		buffer_format(out, "id: %" PRIu64 "\ndata: %.*s\n\n", ++position, SLICE_ARGS(chunk));
-	return position;
+		buffer_format(out, "id: %.*s\ndata: %.*s\n\n", SLICE_ARGS(json_get(chunk, "position")),
+		              SLICE_ARGS(chunk));
+	return (uint64_t)json_get_number(page, "next");
 }
 
 static void take_page(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice page)
 {
 	(void)response;
 	Clusterd__Wire__ReadChunks *body = exchange->native.message.read_chunks;
+	struct follower *follower = exchange->state;
+	msec now = loop_now(exchange->http->loop);
 	struct buffer events = BUFFER_EMPTY;
 	if (!exchange->streaming) {
 		if (!reply_stream_begin(exchange, "text/event-stream", -1))
@@ -151,15 +155,19 @@ static void take_page(struct exchange *exchange, const Clusterd__Wire__Response 
 		buffer_append_string(&events, ": connected\n\n");
 	}
 	if (page.size != 0)
-		body->after = append_events(&events, page, body->after);
+		body->after = append_events(&events, page);
 	bool ends = page.size != 0 && slice_is(json_get(page, "finished"), "true") &&
 	            slice_is(json_get(page, "more"), "false");
 	if (ends)
 		buffer_format(&events, "event: end\ndata: {\"state\":%.*s}\n\n", SLICE_ARGS(json_get(page, "state")));
 	if (events.size != 0)
 		write_text(exchange, buffer_slice(&events), ends ? reply_stream_end : read_next);
-	else
+	else if (page.size == 0 || !json_get_bool(page, "held"))
 		read_next(exchange);
+	else if (now >= follower->comment_at)
+		write_comment(exchange);
+	else /* The end of a call wakes no reader. */
+		loop_timer_set(follower->timer, now + BUSY_MS);
 	if (ends)
 		reply_stream_end(exchange);
 	buffer_finish(&events);
@@ -217,10 +225,10 @@ const struct route chunk_routes[] = {
 	 .request = BODY(QUERY), .response = STREAM_LIST, .parameters = PARAMETERS(INSTANCE, CONSISTENCY)},
 	{"GET", "/v1/instances/{id}/streams/{name}", "followChunks", "Follow a stream as Server-Sent Events", get_events,
 	 .request = BODY(READ_CHUNKS), .response = "text/event-stream",
-	 .parameters = PARAMETERS(INSTANCE, STREAM_NAME, AFTER_CHUNK, LAST_CHUNK)},
+	 .parameters = PARAMETERS(INSTANCE, STREAM_NAME, AFTER_CHUNK, SUCCESSFUL, LAST_CHUNK)},
 	{"GET", "/v1/instances/{id}/streams/{name}/chunks", "listChunks", "Read a page of a stream", get_chunks,
 	 .request = BODY(READ_CHUNKS), .response = CHUNK_PAGE,
-	 .parameters = PARAMETERS(INSTANCE, STREAM_NAME, AFTER_CHUNK, CONSISTENCY)},
+	 .parameters = PARAMETERS(INSTANCE, STREAM_NAME, AFTER_CHUNK, SUCCESSFUL, CONSISTENCY)},
 	{"POST", "/v1/workers/chunks", "appendChunks", "Append what a worker's calls have written to their streams",
 	 append_chunks, .request = BODY(APPEND_CHUNKS),
 	 .response = "{refused:[{batch:integer,reason:(stale|limit),message:string}]}",

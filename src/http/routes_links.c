@@ -353,9 +353,9 @@ const struct route link_routes[] = {
 	 .links = READ, .response = STREAM_LIST, .parameters = PARAMETERS(LINK)},
 	{"GET", "/v1/links/{link}/streams/{name}", "followChunksByLink", "Follow a stream as Server-Sent Events",
 	 follow_chunks, .links = READ, .response = "text/event-stream",
-	 .parameters = PARAMETERS(LINK, STREAM_NAME, AFTER_CHUNK, LAST_CHUNK)},
+	 .parameters = PARAMETERS(LINK, STREAM_NAME, AFTER_CHUNK, SUCCESSFUL, LAST_CHUNK)},
 	{"GET", "/v1/links/{link}/streams/{name}/chunks", "listChunksByLink", "Read a page of a stream", list_chunks,
-	 .links = READ, .response = CHUNK_PAGE, .parameters = PARAMETERS(LINK, STREAM_NAME, AFTER_CHUNK)},
+	 .links = READ, .response = CHUNK_PAGE, .parameters = PARAMETERS(LINK, STREAM_NAME, AFTER_CHUNK, SUCCESSFUL)},
 	{.method = NULL},
 };
 /* clang-format on */

@@ -64,7 +64,12 @@ async function load(id, inCode, values) {
     addBuilds([instance]),
   ]);
   Object.assign(instance, { args, result });
-  const distinct = new Map(waits?.items.map((call) => [`${call.process} ${call.args}`, call]));
+  // A wait for several names has no name of its own, and lists them in `args`.
+  const named = (/** @type {Row} */ call) =>
+    call.process
+      ? call
+      : JSON.parse(call.args).map((/** @type {string} */ process) => ({ ...call, process, args: "null" }));
+  const distinct = new Map(waits?.items.flatMap(named).map((call) => [`${call.process} ${call.args}`, call]));
   return { instance, calls: calls.items, waits: [...distinct.values()], signals, explanation, forks, moves };
 }
 

@@ -54,7 +54,7 @@ function stream(view, id, name) {
       const source = ref === 0 ? "The function" : `Call ${ref}${attempt > 1 ? `, attempt ${attempt}` : ""}`;
       return h("span", { "data-key": ref }, h("b", {}, source), text);
     });
-    const status = more ? "Loading…" : finished ? "The instance has finished" : "Following";
+    const status = more ? "Loading…" : finished ? "The stream has ended" : "Following";
     return h(
       "div",
       { class: "log" },

@@ -195,9 +195,11 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
         """See Client.run. Cancelling this ends the wait, but not the workflow."""
         return await in_thread(lambda: self.blocking.run(workflow, args, *more, timeout=timeout, **options))
 
-    def stream(self, instance: Instance, name: str, *, after: int = 0, type: Any = Any) -> AsyncIterator[Chunk]:
+    def stream(
+        self, instance: Instance, name: str, *, after: int = 0, type: Any = Any, successful: bool = False
+    ) -> AsyncIterator[Chunk]:
         """See Client.stream. A reader needs a connection, but no thread."""
-        prepare = functools.partial(self.blocking._stream_feed, instance, name, after, type)
+        prepare = functools.partial(self.blocking._stream_feed, instance, name, after, type, successful)
         return follow_async(self.blocking.transport, prepare, blocks=isinstance(instance, Key))
 
     def events(

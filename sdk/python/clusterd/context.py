@@ -10,7 +10,9 @@ import inspect
 import os
 import threading
 import uuid
-from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Mapping, NoReturn, Type, TypeVar, overload
+from typing import (
+    TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Mapping, NoReturn, Sequence, Type, TypeVar, overload,
+)
 
 from .asyncio_private import running_loop
 from .calls import Call, current_call, running_call
@@ -415,28 +417,36 @@ class Context:
 
     @overload
     def request(
-        self, name: str, type: Type[T], *, key: Any = ..., timeout: Seconds | None = ...
+        self, name: str | Sequence[str], type: Type[T], *, key: Any = ..., timeout: Seconds | None = ...
     ) -> Pending[Request[T]]:
         ...
 
     @overload
     def request(
-        self, name: str, type: object = ..., *, key: Any = ..., timeout: Seconds | None = ...
+        self, name: str | Sequence[str], type: object = ..., *, key: Any = ..., timeout: Seconds | None = ...
     ) -> Pending[Request[Any]]:
         ...
 
-    def request(self, name: str, type: Any = Any, *, key: Any = None, timeout: Seconds | None = None) -> Any:
+    def request(
+        self, name: str | Sequence[str], type: Any = Any, *, key: Any = None, timeout: Seconds | None = None
+    ) -> Any:
         """Waits for the next request, which shares one queue with the signals. The arguments are as for `signal`.
 
             request = await ctx.request("add", str)
             request.reply(request.value.upper())
 
-        A request whose value does not fit `type` is refused, and the wait continues.
+        A request whose value does not fit `type` is refused, and the wait continues. With a list of names, and no
+        `key`, it gives the oldest request that has one of them. Later code may add names without a mismatch.
 
         Returns:
             An operation that gives a Request. It raises TimeoutError after `timeout`.
         """
-        wait: Any = self.signal(name, type, key=key, timeout=timeout)
+        if isinstance(name, str) or not isinstance(name, Sequence):
+            wait: Any = self.signal(name, type, key=key, timeout=timeout)
+        elif key is not None or not 1 <= len(name) <= 64:
+            raise ValueError("a wait for several requests needs 1 to 64 names, and takes no key")
+        else:
+            wait = self._issue("signal", "", names=list(name), timeout_ms=optional_ms(timeout))
         wait.replies = True
         wait._expect(type, f"the request {name}")
         return wait
@@ -566,7 +576,11 @@ class Context:
             if execution.seq > execution.after and not execution.ended:
                 execution.chunks.append(Written(stream, text, offset, seq))
 
-        return Stream(name, write)
+        def close() -> None:
+            execution.check_caller()
+            execution.tell("close", {"name": name})
+
+        return Stream(name, write, close)
 
     def label(self, name: str, value: str | None) -> None:
         """Sets a label, by which Client.instances finds the instance. None removes it."""

@@ -451,18 +451,20 @@ class Execution:
     def _resolve(self, operation: Operation[Any], outcome: Entry) -> None:
         error: BaseException
         if outcome["type"] == "result":
+            if not (name := operation.name or outcome.get("name")):  # This code may wait for more names.
+                return self._wait_again(operation)
             if "traceparent" in outcome and not self.replaying:
                 for listener in self.on_traced_message:
-                    listener(operation.name, outcome["traceparent"])
+                    listener(name, outcome["traceparent"])
             try:
                 data, hints = outcome.get("value"), [operation.hint] if operation.op == "signal" else []
                 value = self._convert(data, operation.convert, None if operation.hint is Any else hints)
                 if isinstance(operation, Wait):
                     if operation.hint is not Any and (lost := dropped_member(data, value)):
-                        self.warn(f"the signal {operation.name}{lost} is not a field of its type, and was dropped")
+                        self.warn(f"the signal {name}{lost} is not a field of its type, and was dropped")
                     self.taken[operation.ref], operation.observed = operation, operation.listeners > 0
                     operation.request = outcome.get("request")
-                    value = Request(self, outcome, value) if operation.replies else value
+                    value = Request(self, outcome, name, value) if operation.replies else value
                 operation.set_result(value)
                 return
             except Blocked:
@@ -477,7 +479,8 @@ class Execution:
         else:
             failure = outcome["error"]
             if operation.op == "signal" and failure["cause"] == "timeout":
-                error = SignalTimeout(f"the signal {operation.name} did not arrive in time")
+                names = operation.name or " or ".join(operation.members["names"])
+                error = SignalTimeout(f"the signal {names} did not arrive in time")
             elif operation.op == "ask" and failure["cause"] == "timeout":
                 error = SignalTimeout(f"the reply to {operation.name} did not arrive in time")
             elif operation.op == "ask" and failure["cause"] in ("refused", "unanswered"):

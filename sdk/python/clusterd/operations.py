@@ -31,8 +31,9 @@ RANGES = {
 
 def encode_command(op: str, name: str, members: Mapping[str, Any]) -> bytes:
     """Raises TypeError or ValueError if the cluster would refuse it."""
-    if not isinstance(name, str) or not 1 <= len(name.encode()) <= 256:
-        raise ValueError(f"the name of a {op} must be text of 1 to 256 bytes, but is {name!r:.300}")
+    for each in members.get("names", [name]):
+        if not isinstance(each, str) or not 1 <= len(each.encode()) <= 256:
+            raise ValueError(f"the name of a {op} must be text of 1 to 256 bytes, but is {each!r:.300}")
     for member, value in members.items():
         if member in RANGES and not (type(value) is int and RANGES[member][0] <= value <= RANGES[member][1]):
             low, high = RANGES[member]
@@ -41,7 +42,7 @@ def encode_command(op: str, name: str, members: Mapping[str, Any]) -> bytes:
 
 
 def _command(op: str, name: str, /, **members: Any) -> bytes:
-    is_nameless = op in ("sleep", "stop", "identify", "await")
+    is_nameless = op in ("sleep", "stop", "identify", "await") or "names" in members
     return encode_value({"op": op, **({} if is_nameless else {"name": name}), **members})
 
 

@@ -19,11 +19,12 @@ T = TypeVar("T")
 class Request(Generic[T]):
     """What `ctx.request` gives. The function may run steps before it replies.
 
-    `value` is what the caller has sent, and `traceparent` its trace context, if any. If the caller has sent a plain
+    `name` and `value` are what the caller has sent, and `traceparent` its trace context, if any. If it has sent a plain
     signal, the reply goes nowhere.
     """
 
-    def __init__(self, execution: Execution, outcome: Mapping[str, Any], value: T) -> None:
+    def __init__(self, execution: Execution, outcome: Mapping[str, Any], name: str, value: T) -> None:
+        self.name = name
         self.value = value
         self.traceparent: str | None = outcome.get("traceparent")
         self._execution = execution

@@ -40,25 +40,32 @@ class Chunk(NamedTuple):
 class Stream:
     """A named sequence of chunks that belongs to an instance. Clients read it with Client.stream."""
 
-    def __init__(self, name: str, write: Callable[[str, bytes], None]) -> None:
+    def __init__(self, name: str, write: Callable[[str, bytes], None], close: Callable[[], None] | None = None) -> None:
         if not isinstance(name, str) or not 1 <= len(name.encode()) <= NAME_BYTES or "\0" in name:
             raise NonRetryableError(
                 f"the name of a stream must be text of 1 to {NAME_BYTES} bytes, but is {name!r:.200}"
             )
         self._name = name
         self._write = write
+        self._close = close
 
     def write(self, value: Any) -> None:
         """Appends a chunk, without waiting for the cluster.
 
         Raises:
             TypeError: The value has no JSON form.
-            NonRetryableError: It has more than 256 KiB, or the stream is full.
+            NonRetryableError: It has more than 256 KiB, or the stream is full or closed.
         """
         text = encode_value(value if type(value) is str else to_checked_json(value, Any, "the chunk"))
         if len(text) > CHUNK_BYTES:
             raise NonRetryableError(f"a chunk may have {CHUNK_BYTES} bytes, but this one has {len(text)}; divide it")
         self._write(self._name, text)
+
+    def close(self) -> None:
+        """Ends the stream for its readers and writers. It then no longer counts towards the limit of 100 streams."""
+        if self._close is None:
+            raise NonRetryableError("a step may be retried, so it cannot close a stream; use ctx.stream(name).close()")
+        self._close()
 
 
 class Written(NamedTuple):

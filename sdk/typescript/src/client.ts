@@ -425,17 +425,19 @@ export class Client {
   }
 
   /**
-   * Yields the chunks of a stream in order, each once, across node failures. It stops when the instance has ended.
+   * Yields the chunks of a stream in order, each once, across node failures. It stops when the stream or the instance ends.
    * @param options `after` is the `position` of the last chunk that the caller has. Aborting `signal` throws its reason.
+   * `successful` omits the chunks of failed attempts. Those of a step then come when it has succeeded.
    */
   async *stream<T = unknown>(
     instance: InstanceId,
     name: string,
-    options: { after?: number; signal?: AbortSignal } = {},
+    options: { after?: number; signal?: AbortSignal; successful?: boolean } = {},
   ): AsyncGenerator<Chunk<T>> {
-    checkOptions("stream()", options, ["after", "signal"]);
+    checkOptions("stream()", options, ["after", "signal", "successful"]);
+    const query = { successful: options.successful ? "true" : undefined };
     const path = route`/v1/instances/${await this.#resolve(instance)}/streams/${name}`;
-    for await (const chunk of follow<Chunk>(this.transport, path, {}, { ...options, isNew: true }))
+    for await (const chunk of follow<Chunk>(this.transport, path, query, { ...options, isNew: true }))
       yield { ...chunk, value: unpack(chunk.value) as T };
   }
 

@@ -15,6 +15,8 @@ export interface Stream<T = unknown> {
    * @throws TypeError for a value that JSON cannot hold, and NonRetryableError for one of more than 256 KiB.
    */
   write(value: T): void;
+  /** Ends the stream for its readers and writers, so that it no longer counts towards the limit of 100. Not in a step. */
+  close(): void;
 }
 
 /** Consecutive chunks of one stream. */
@@ -42,12 +44,22 @@ export interface Uplink {
   link(call: CallId, members: object): Promise<string>;
 }
 
+function refuseToClose(): never {
+  throw new NonRetryableError("a step may be retried, so it cannot close a stream; use ctx.stream(name).close()");
+}
+
 /** Returns a stream that checks each value, and passes on its JSON. */
-export function openStream<T>(name: string, warn: Warn, write: (text: string) => void): Stream<T> {
+export function openStream<T>(
+  name: string,
+  warn: Warn,
+  write: (text: string) => void,
+  close: () => void = refuseToClose,
+): Stream<T> {
   if (typeof name !== "string" || name === "" || Buffer.byteLength(name) > NAME_BYTES)
     throw new NonRetryableError(`the name of a stream must be a string of 1 to ${NAME_BYTES} bytes`);
   encode(name, "the name of the stream");
   return {
+    close,
     write(value) {
       const text = pack(value, "the chunk", warn);
       const bytes = Buffer.byteLength(text);

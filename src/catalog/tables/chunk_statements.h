@@ -5,11 +5,18 @@
 /* clang-format off */
 #define CHUNK_STATEMENTS(X) \
 	X(STATEMENT_STREAM_READ, \
-	  "SELECT number, chunks, bytes, repeat_from FROM stream WHERE instance = ?1 AND name = ?2") \
-	X(STATEMENT_STREAM_COUNT, "SELECT count(*) FROM stream WHERE instance = ?1") \
+	  "SELECT number, chunks, bytes, repeat_from, closed_seq FROM stream WHERE instance = ?1 AND name = ?2") \
+	X(STATEMENT_STREAM_COUNT, "SELECT (SELECT count(*) FROM stream INDEXED BY stream_open" \
+	  " WHERE instance = ?1 AND closed_seq = 0), (SELECT max(stream) FROM stream_chunk WHERE instance = ?1)") \
 	X(STATEMENT_STREAM_PUT, \
-	  "INSERT OR REPLACE INTO stream (instance, number, chunks, bytes, repeat_from, name)" \
-	  " VALUES (?1, ?2, ?3, ?4, ?5, ?6)") \
+	  "INSERT INTO stream (instance, number, chunks, bytes, repeat_from, name)" \
+	  " VALUES (?1, ?2, ?3, ?4, ?5, ?6)" \
+	  " ON CONFLICT DO UPDATE SET number = ?2, chunks = ?3, bytes = ?4, repeat_from = ?5") \
+	X(STATEMENT_STREAM_CLOSE, "INSERT INTO stream VALUES (?1, ?3, 0, 0, 0, 0, ?2)" \
+	  " ON CONFLICT DO UPDATE SET closed_seq = ?2 WHERE closed_seq = 0") \
+	X(STATEMENT_STREAMS_REOPEN, "UPDATE stream SET closed_seq = 0 WHERE instance = ?1 AND closed_seq > ?2") \
+	X(STATEMENT_STREAMS_CLOSE_LIKE, "INSERT INTO stream SELECT ?1, name, 0, 0, 0, 0, -1 FROM stream" \
+	  " WHERE instance = ?2 AND closed_seq <> 0 AND closed_seq < ?3 ON CONFLICT DO UPDATE SET closed_seq = -1") \
 	X(STATEMENT_STREAMS_REPEAT, "UPDATE stream SET repeat_from = coalesce((SELECT min(position) FROM stream_chunk" \
 	  " WHERE instance = ?1 AND stream = number AND ref = 0 AND turn = ?2), 0) WHERE instance = ?1") \
 	X(STATEMENT_STREAMS_DELETE, "DELETE FROM stream WHERE instance = ?1 AND ?2 > 0") \
@@ -29,6 +36,8 @@
 	X(STATEMENT_WRITER_READ, "SELECT turn, attempt, chunks FROM stream_writer WHERE instance = ?1 AND ref = ?2") \
 	X(STATEMENT_WRITER_PUT, \
 	  "INSERT OR REPLACE INTO stream_writer (instance, ref, turn, attempt, chunks) VALUES (?1, ?2, ?3, ?4, ?5)") \
+	X(STATEMENT_WRITERS_RAISE, "UPDATE stream_writer SET attempt = attempt + 1 WHERE instance = ?1 AND ref IN" \
+	  " (SELECT ref FROM pi_call WHERE instance = ?1 AND ref >= ?2 AND state <> 'done')") \
 	X(STATEMENT_WRITERS_DELETE, "DELETE FROM stream_writer WHERE instance = ?1 AND ref IN" \
 	  " (SELECT ref FROM stream_writer WHERE instance = ?1 ORDER BY ref LIMIT ?2)") \
 	X(STATEMENT_RANGE_WRITERS, "DELETE FROM stream_writer WHERE instance BETWEEN ?1 AND ?2")

@@ -34,17 +34,34 @@ static int read_numbers(struct catalog *catalog, sqlite3_stmt *statement, uint64
 
 int catalog_stream_read(struct catalog *catalog, uint64_t instance, struct slice name, struct catalog_stream *ret_row)
 {
-	uint64_t *const columns[] = {&ret_row->number, &ret_row->chunks, &ret_row->bytes, &ret_row->repeat_from};
+	uint64_t *const columns[] = {&ret_row->number, &ret_row->chunks, &ret_row->bytes, &ret_row->repeat_from,
+	                             &ret_row->closed_seq};
 	sqlite3_stmt *statement;
 	int result = prepare(catalog, STATEMENT_STREAM_READ, &instance, 1, &name, &statement);
-	return result != 0 ? result : read_numbers(catalog, statement, columns, 4);
+	return result != 0 ? result : read_numbers(catalog, statement, columns, 5);
 }
 
-int catalog_stream_count(struct catalog *catalog, uint64_t instance, uint64_t *ret_count)
+int catalog_stream_count(struct catalog *catalog, uint64_t instance, uint64_t *ret_open, uint64_t *ret_highest)
 {
+	uint64_t *const columns[] = {ret_open, ret_highest};
 	sqlite3_stmt *statement;
 	int result = prepare(catalog, STATEMENT_STREAM_COUNT, &instance, 1, NULL, &statement);
-	return result != 0 ? result : read_numbers(catalog, statement, &ret_count, 1);
+	return result != 0 ? result : read_numbers(catalog, statement, columns, 2);
+}
+
+int catalog_stream_close(struct catalog *catalog, uint64_t instance, struct slice name, uint64_t seq)
+{
+	return put(catalog, STATEMENT_STREAM_CLOSE, (const uint64_t[]){instance, seq}, 2, &name);
+}
+
+int catalog_streams_reopen(struct catalog *catalog, uint64_t instance, uint64_t after_seq)
+{
+	return put(catalog, STATEMENT_STREAMS_REOPEN, (const uint64_t[]){instance, after_seq}, 2, NULL);
+}
+
+int catalog_streams_close_like(struct catalog *catalog, uint64_t instance, uint64_t origin, uint64_t before_seq)
+{
+	return put(catalog, STATEMENT_STREAMS_CLOSE_LIKE, (const uint64_t[]){instance, origin, before_seq}, 3, NULL);
 }
 
 int catalog_stream_put(struct catalog *catalog, uint64_t instance, struct slice name, const struct catalog_stream *row)
@@ -117,4 +134,9 @@ int catalog_writer_put(struct catalog *catalog, uint64_t instance, uint32_t ref,
 {
 	const uint64_t numbers[] = {instance, ref, row->turn, row->attempt, row->chunks};
 	return put(catalog, STATEMENT_WRITER_PUT, numbers, 5, NULL);
+}
+
+int catalog_writers_raise_failed(struct catalog *catalog, uint64_t instance, uint64_t first_ref)
+{
+	return put(catalog, STATEMENT_WRITERS_RAISE, (const uint64_t[]){instance, first_ref}, 2, NULL);
 }

@@ -5,10 +5,11 @@
 #include "catalog/catalog.h"
 
 struct catalog_stream {
-	uint64_t number; /* within its instance, from 1 */
+	uint64_t number; /* within its instance, from 1; 0: it has no chunks */
 	uint64_t chunks;
 	uint64_t bytes;
 	uint64_t repeat_from; /* the position from which the function may write its chunks again; 0: none */
+	uint64_t closed_seq;  /* 0: it is open. catalog_stream_put does not change it. */
 };
 
 /* Consecutive chunks of one attempt. */
@@ -27,7 +28,13 @@ struct catalog_writer {
 };
 
 int catalog_stream_read(struct catalog *catalog, uint64_t instance, struct slice name, struct catalog_stream *ret_row);
-int catalog_stream_count(struct catalog *catalog, uint64_t instance, uint64_t *ret_count);
+/* Gives the number of open streams, and the highest `number` of all. */
+int catalog_stream_count(struct catalog *catalog, uint64_t instance, uint64_t *ret_open, uint64_t *ret_highest);
+/* Creates the stream if necessary. One that is closed already keeps its `closed_seq`. */
+int catalog_stream_close(struct catalog *catalog, uint64_t instance, struct slice name, uint64_t seq);
+int catalog_streams_reopen(struct catalog *catalog, uint64_t instance, uint64_t after_seq);
+/* Closes the streams that `origin` has closed before a position. catalog_streams_reopen leaves them closed. */
+int catalog_streams_close_like(struct catalog *catalog, uint64_t instance, uint64_t origin, uint64_t before_seq);
 int catalog_stream_put(struct catalog *catalog, uint64_t instance, struct slice name, const struct catalog_stream *row);
 /* Sets `repeat_from` of each stream to the first chunk that the function has written to it in this turn. */
 int catalog_streams_repeat(struct catalog *catalog, uint64_t instance, uint64_t turn);
@@ -43,5 +50,7 @@ int catalog_chunks_of_instance(struct catalog *catalog, uint64_t instance,
 
 int catalog_writer_read(struct catalog *catalog, uint64_t instance, uint32_t ref, struct catalog_writer *ret_row);
 int catalog_writer_put(struct catalog *catalog, uint64_t instance, uint32_t ref, const struct catalog_writer *row);
+/* Adds one to `attempt` of the writers from this ref on whose calls have no result. */
+int catalog_writers_raise_failed(struct catalog *catalog, uint64_t instance, uint64_t first_ref);
 
 #endif

@@ -77,7 +77,8 @@ void request_read_chunks(const struct request *request)
 		request_refuse(request, ERR_INVALID, "the name of a stream must have 1 to %d bytes", STREAM_NAME_MAX);
 		return;
 	}
-	int found = machine_read_chunks(request->node->machine, body->instance, stream, body->after, &page);
+	int found = machine_read_chunks(request->node->machine, body->instance, stream, body->after, body->successful,
+	                                &page);
 	if (found == ERR_NOT_FOUND)
 		request_refuse(request, found, "there is no workflow with the id %" PRIu64, body->instance);
 	else if (found < 0)

@@ -157,6 +157,10 @@ static const char *explain_call(const struct node *node, const struct call *call
 		buffer_format(message, "sleeping for another %lld s", seconds_until(node, call->due_ms));
 		return "sleep";
 	}
+	if (call->kind == INSTANCE_CALL_SIGNAL && call->name.size == 0) {
+		buffer_format(message, "waiting for one of the signals %.*s", SLICE_ARGS(text_slice(call->args)));
+		return "signal";
+	}
 	if (call->kind == INSTANCE_CALL_SIGNAL) {
 		buffer_format(message, "waiting for the signal \"%.*s\"", SLICE_ARGS(call->name));
 		if (!slice_is(text_slice(call->args), "null"))

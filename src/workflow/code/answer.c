@@ -13,8 +13,8 @@
 #define PRIORITY_MAX 1000
 
 const char *const code_op_names[CODE_OP_COUNT + 1] = {
-	"run",     "call",   "sleep", "signal",  "start", "send",   "stop", "identify",  "ask",     "await",
-	"changed", "cancel", "reply", "publish", "label", "return", "fail", "cancelled", "restart", NULL,
+	"run",    "call",  "sleep",   "signal", "start", "send",   "stop", "identify",  "ask",     "await", "changed",
+	"cancel", "reply", "publish", "label",  "close", "return", "fail", "cancelled", "restart", NULL,
 };
 
 /* clang-format off */
@@ -22,7 +22,7 @@ enum {
 	OP, REF, NAME, OUTPUT, VALUE, ARGS, KEY, MS, UNTIL, TIMEOUT, DELAY, QUEUE, PRIORITY, DETACHED, CHILD, INSTANCE,
 	RETRIES, BACKOFF, BACKOFF_MAX, STARTED, ERROR, TYPE, TRACEBACK, RETRY, TIMED_OUT, SETTLED, COMPENSATED,
 	DETAILS, CAUSED_BY, CLEANUP, INSTANCE_KEY, WORKFLOW, REDELIVER, TRACEPARENT, REQUEST,
-	INTERRUPTIBLE, CONCURRENCY, RATE, LIMIT_BY, LABELS, DEADLINE, DRAWS, MEMBERS
+	INTERRUPTIBLE, CONCURRENCY, RATE, LIMIT_BY, LABELS, DEADLINE, DRAWS, NAMES, MEMBERS
 };
 
 static const char *const member_names[MEMBERS + 1] = {
@@ -30,7 +30,7 @@ static const char *const member_names[MEMBERS + 1] = {
 	"priority", "detached", "child", "instance", "retries", "backoff_ms", "backoff_max_ms", "started", "error",
 	"type", "traceback", "retry", "timed_out", "settled", "compensated", "details", "caused_by", "cleanup",
 	"instance_key", "workflow", "redeliver", "traceparent", "request",
-	"interruptible", "concurrency", "rate", "limit_by", "labels", "deadline_ms", "draws", NULL,
+	"interruptible", "concurrency", "rate", "limit_by", "labels", "deadline_ms", "draws", "names", NULL,
 };
 
 #define HAS(member) (UINT64_C(1) << (member))
@@ -61,6 +61,7 @@ static const struct {
 	[CODE_REPLY] = {HAS(REQUEST), 0, HAS(VALUE) | HAS(ERROR) | HAS(TYPE) | HAS(DETAILS)},
 	[CODE_PUBLISH] = {HAS(NAME), 0, HAS(VALUE)},
 	[CODE_LABEL] = {HAS(NAME), 0, HAS(VALUE)},
+	[CODE_CLOSE] = {HAS(NAME), 0, 0},
 	[CODE_RETURN] = {0, 0, HAS(VALUE)},
 	[CODE_FAIL] = {HAS(ERROR), 0, EXCEPTION | HAS(SETTLED) | HAS(COMPENSATED)},
 	[CODE_CANCELLED] = {0, 0, 0},
@@ -130,7 +131,12 @@ static const char *alternatives(uint64_t version, enum code_op op)
 
 static int check_shape(uint64_t version, enum code_op op, const struct slice *values, struct error *error)
 {
-	uint64_t allowed = HAS(OP) | shapes[op].required | shapes[op].either | shapes[op].optional;
+	uint64_t required = shapes[op].required;
+	uint64_t allowed = HAS(OP) | required | shapes[op].either | shapes[op].optional;
+	if (op == CODE_SIGNAL && member_given(values[NAMES])) {
+		required = HAS(REF);
+		allowed = HAS(OP) | HAS(REF) | HAS(NAMES) | HAS(TIMEOUT);
+	}
 	if (op < CODE_CHANGED)
 		allowed |= HAS(DRAWS);
 	if (op == CODE_SEND && version < FEATURE_REQUESTS)
@@ -140,7 +146,7 @@ static int check_shape(uint64_t version, enum code_op op, const struct slice *va
 		bool given = member_given(values[i]);
 		if (given && (allowed & HAS(i)) == 0)
 			return error_set(error, ERR_INVALID, "%s has no member %s", code_op_names[op], member_names[i]);
-		if (!given && (shapes[op].required & HAS(i)) != 0)
+		if (!given && (required & HAS(i)) != 0)
 			return error_set(error, ERR_INVALID, "%s needs %s", code_op_names[op], member_names[i]);
 		either += given && (shapes[op].either & HAS(i)) != 0;
 	}
@@ -225,7 +231,8 @@ static int read_texts(struct arena *arena, const struct slice *values, struct co
 	command->error = code_error_cut(command->error);
 	if ((shapes[command->op].required & HAS(NAME)) == 0)
 		command->name = slice_of(code_op_names[command->op]);
-	if (code == 0 && (command->name.size == 0 || command->name.size > NAME_SIZE_MAX))
+	if (code == 0 && !member_given(values[NAMES]) &&
+	    (command->name.size == 0 || command->name.size > NAME_SIZE_MAX))
 		return error_set(error, ERR_INVALID, "name must have 1 to %d bytes", NAME_SIZE_MAX);
 	return code;
 }
@@ -255,6 +262,25 @@ static int read_values(const struct slice *values, struct code_command *command,
 	return 0;
 }
 
+static int read_names(struct arena *arena, struct slice names, struct code_command *command, struct error *error)
+{
+	struct json_iterator items;
+	struct slice key;
+	struct slice item;
+	if (!member_given(names))
+		return 0;
+	command->key = names;
+	if (json_kind(names) != JSON_ARRAY || json_count(names) == 0 || json_count(names) > WAIT_NAMES_MAX)
+		return error_set(error, ERR_INVALID, "names must be an array of 1 to %d names", WAIT_NAMES_MAX);
+	for (json_iterate(&items, names); json_next(&items, &key, &item);) {
+		struct slice name = SLICE("");
+		if (member_text(arena, "names", item, &name, error) != 0 || name.size == 0 || name.size > NAME_SIZE_MAX)
+			return error_set(error, ERR_INVALID, "each of names must be text of 1 to %d bytes",
+			                 NAME_SIZE_MAX);
+	}
+	return 0;
+}
+
 static int check_receiver(const struct slice *values, const struct code_command *command, struct error *error)
 {
 	bool starts = command->workflow.size != 0;
@@ -269,6 +295,8 @@ static int check_receiver(const struct slice *values, const struct code_command 
 
 static bool op_exists(uint64_t version, enum code_op op)
 {
+	if (op == CODE_CLOSE)
+		return version >= FEATURE_CLOSED_STREAMS;
 	if (op == CODE_LABEL)
 		return version >= FEATURE_LABELS;
 	if (op == CODE_ASK || op == CODE_AWAIT || op == CODE_REPLY)
@@ -290,6 +318,8 @@ static int read_command(struct arena *arena, uint64_t version, struct slice json
 	                               .backoff_max_ms = -1,
 	                               .retry = true};
 	memcpy(names, member_names, sizeof names);
+	if (version < FEATURE_SEVERAL_NAMES)
+		names[NAMES] = NULL;
 	if (version < FEATURE_ERROR_DETAILS)
 		names[DETAILS] = NULL;
 	int code = members_read(json, names, values, error);
@@ -302,7 +332,9 @@ static int read_command(struct arena *arena, uint64_t version, struct slice json
 	if ((code = check_shape(version, command.op, values, error)) != 0 ||
 	    (code = read_numbers(values, &command, error)) != 0 || (code = read_flags(values, &command, error)) != 0 ||
 	    (code = read_texts(arena, values, &command, error)) != 0 ||
-	    (code = read_values(values, &command, error)) != 0 || (code = check_receiver(values, &command, error)) != 0)
+	    (code = read_values(values, &command, error)) != 0 ||
+	    (code = check_receiver(values, &command, error)) != 0 ||
+	    (code = read_names(arena, values[NAMES], &command, error)) != 0)
 		return code;
 	*ret_command = command;
 	return 0;

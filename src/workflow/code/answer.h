@@ -10,6 +10,7 @@
 
 #define ANSWER_COMMANDS_MAX 2000
 #define ANSWER_SIZE_MAX (12u << 20) /* so that it fits into a log entry together with other results */
+#define WAIT_NAMES_MAX 64
 #define ANSWER_TOKEN_MAX 64
 #define ERROR_MESSAGE_MAX 4096
 #define ERROR_TYPE_MAX 256
@@ -34,6 +35,7 @@ enum code_op {
 	CODE_REPLY,
 	CODE_PUBLISH,
 	CODE_LABEL,
+	CODE_CLOSE,
 	/* Final commands. */
 	CODE_RETURN,
 	CODE_FAIL,
@@ -59,7 +61,7 @@ struct code_command {
 	struct slice json;  /* the whole command */
 	struct slice name;  /* plain text */
 	struct slice value; /* JSON: `args`, `value` or `output`. A run that has not succeeded has no data here. */
-	struct slice key;   /* JSON for a signal; plain text for a child */
+	struct slice key;   /* JSON for a signal, or its `names` if `name` is empty; plain text for a child */
 	struct slice queue;
 	struct slice labels; /* of a child, as JSON that has not been checked; empty: none */
 	msec deadline;       /* of a child; 0: none */

@@ -198,7 +198,7 @@ static void write_name(struct json_writer *json, const struct timeline_call *cal
 	const char *const *kind = plain;
 	while (*kind != NULL && strcmp(*kind, call->kind) != 0)
 		kind++;
-	if (*kind == NULL && strcmp(call->kind, call->process) != 0)
+	if ((*kind == NULL || call->process[0] == '\0') && strcmp(call->kind, call->process) != 0)
 		buffer_format(&text, "%s%s", call->kind, call->process[0] != '\0' ? " " : "");
 	buffer_append_string(&text, call->process);
 	json_write_string(json, NULL, buffer_string(&text));

@@ -64,20 +64,23 @@ class Applications(Base):
                 raise request_error(row["state"], row["error"], row["instance"])
             return from_json(row.get("value"), type, "the reply")
 
-    def stream(self, instance: Instance, name: str, *, after: int = 0, type: Any = Any) -> Iterator[Chunk]:
-        """Yields the chunks of a stream in order, each once and across node failures, until the instance has ended.
+    def stream(
+        self, instance: Instance, name: str, *, after: int = 0, type: Any = Any, successful: bool = False
+    ) -> Iterator[Chunk]:
+        """Yields the chunks of a stream in order, each once and across node failures, until it or the instance ends.
 
         Args:
             after: The `position` of the last chunk that the caller already has.
             type: The type to convert the values to. Default: plain JSON.
+            successful: Omit the chunks of failed attempts. Those of a step then come when it has succeeded.
         """
         with self._needing_new_release():
-            yield from follow(self.transport, self._stream_feed(instance, name, after, type))
+            yield from follow(self.transport, self._stream_feed(instance, name, after, type, successful))
 
-    def _stream_feed(self, instance: Instance, name: str, after: int, hint: Any) -> Feed:
+    def _stream_feed(self, instance: Instance, name: str, after: int, hint: Any, successful: bool) -> Feed:
         return Feed(self._path(self._id(instance), f"/streams/{quote(name)}"), after, lambda item: Chunk(
             from_json(item["value"], hint, "the chunk"), item["position"], item["ref"], item["attempt"]
-        ))
+        ), successful="true" if successful else None)
 
     @needs_new_release
     def link(

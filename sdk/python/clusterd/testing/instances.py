@@ -7,7 +7,7 @@ import json
 import math
 from typing import TYPE_CHECKING, Any, Callable, Generic, TypeVar, cast
 
-from ..errors import Error, WorkflowError
+from ..errors import Error, NonRetryableError, WorkflowError
 from ..execution import Entry, Execution
 from ..failures import request_error, workflow_error
 from ..logs import Log, log
@@ -42,9 +42,11 @@ class Chunks(Output):
 
     def __init__(self, instance: State, ref: int, attempt: int) -> None:
         super().__init__(None)
-        self._streams, self._ref, self._attempt = instance.streams, ref, attempt
+        self._streams, self._closed, self._ref, self._attempt = instance.streams, instance.closed, ref, attempt
 
     def write(self, stream: str, text: bytes) -> None:
+        if stream in self._closed:
+            raise NonRetryableError(f"the stream \"{stream}\" is closed")
         chunks = self._streams.setdefault(stream, [])
         chunks.append(Chunk(json.loads(text), len(chunks) + 1, self._ref, self._attempt))
 
@@ -83,6 +85,7 @@ class State:
     published: dict[str, Any] = dataclasses.field(default_factory=dict)
     labels: dict[str, str] = dataclasses.field(default_factory=dict)
     streams: dict[str, list[Chunk]] = dataclasses.field(default_factory=dict)
+    closed: set[str] = dataclasses.field(default_factory=set)
     requests: dict[int, Message] = dataclasses.field(default_factory=dict)  # Those that it owes a reply, by their ids.
     reason: str | None = None  # Why it was cancelled, if nobody asked for that.
     log: _Log = dataclasses.field(default_factory=_Log)

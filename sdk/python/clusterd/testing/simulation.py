@@ -267,6 +267,8 @@ class Simulation:
         op, ref = command["op"], command.get("ref", 0)
         if op == "publish":
             instance.published[command["name"]] = from_json(command["value"])
+        elif op == "close":
+            instance.closed.add(command["name"])
         elif op == "label":
             instance.labels[command["name"]] = command["value"]
             if command["value"] is None:
@@ -287,7 +289,8 @@ class Simulation:
         elif not ref:
             self._end(instance, command)
         else:
-            instance.operations[ref] = {"type": "operation", "ref": ref, "op": op, "name": command.get("name", op)}
+            name = "" if "names" in command else command.get("name", op)
+            instance.operations[ref] = {"type": "operation", "ref": ref, "op": op, "name": name}
             instance.journal.append(instance.operations[ref])
             if op != "changed":
                 instance.open[ref] = command
@@ -423,11 +426,11 @@ class Simulation:
             return None
         waits = [each for each in instance.open.values() if each["op"] == "signal"]
         for (position, signal), wait in itertools.product(enumerate(instance.signals if waits else ()), waits):
-            if (wait["name"], wait.get("key")) == (signal.name, signal.key):
+            if signal.name in wait.get("names", [wait.get("name")]) and wait.get("key") == signal.key:
                 ref = wait["ref"]
                 del instance.signals[position], instance.open[ref]
                 instance.taken[ref] = signal
-                outcome = {"type": "result", "ref": ref, "value": signal.value}
+                outcome = {"type": "result", "ref": ref, "name": signal.name, "value": signal.value}
                 if signal.answer:  # The ref of the wait serves as the id of the request.
                     instance.requests[ref], outcome["request"] = signal, ref
                 return outcome

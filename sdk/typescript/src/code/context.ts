@@ -328,13 +328,14 @@ export class Context<Args = object> {
   }
 
   /**
-   * Waits for the next request with this name. Signals and requests have one order.
-   * @returns The request, with its `value`, `reply` and `refuse`.
+   * Waits for the next request with this name. Signals and requests have one order. With an array of names, and no
+   * `key`, it gives the oldest request that has one of them. Later code may add names without a mismatch.
+   * @returns The request, with its `name`, `value`, `reply` and `refuse`.
    * @throws TimeoutError after `timeoutMs`.
    * @example const request = await ctx.request<string>("add"); request.reply(items.push(request.value));
    */
   request<T = unknown, Reply = unknown>(
-    name: string,
+    name: string | readonly string[],
     options: SignalWaitOptions<T> = {},
   ): Operation<Request<T, Reply>> {
     checkOptions("ctx.request()", options, ["key", "timeoutMs", "schema"]);
@@ -342,33 +343,35 @@ export class Context<Args = object> {
   }
 
   #receive<T, Given>(
-    name: string,
+    names: string | readonly string[],
     { key, timeoutMs, schema }: SignalWaitOptions<T>,
     give: (received: Received<T>) => Given,
   ): Operation<Given> {
-    const members = `,"name":${encodeName(name)}${member("key", key)}`;
+    const several = Array.isArray(names);
+    if (several && (key !== undefined || names.length < 1 || names.length > 64))
+      throw new TypeError("a wait for several requests needs 1 to 64 names, and takes no key");
+    const name = several ? "" : (names as string);
+    const members = several
+      ? `,"names":[${names.map((one) => encodeName(one))}]`
+      : `,"name":${encodeName(name)}${member("key", key)}`;
     const convert = (_: unknown, outcome: Success) => {
-      const received = new Received<T>(outcome, this.#execution);
-      return schema ? received : give(received);
+      const received = new Received<T>(outcome.name ?? name, outcome, this.#execution);
+      return schema || several ? received : give(received);
     };
     const issue = <U>(ms: number | undefined) =>
       this.#issue<U>("signal", name, members + member("timeout_ms", ms), { convert });
     const limitMs = wholeNumber("timeoutMs", timeoutMs);
-    if (!schema) return issue<Given>(limitMs);
+    if (!schema && !several) return issue<Given>(limitMs);
     let wait = issue<Received<T>>(limitMs);
     const startedMs = this.#execution.timeMs;
     const firstValid = async (): Promise<Given> => {
       for (;;) {
         const received = await wait;
         try {
-          received.value = await this.#execution.validate(
-            schema,
-            received.value,
-            `signal ${name}`,
-            wait[REF],
-            received.strict,
-          );
-          return give(received);
+          const what = `signal ${received.name}`;
+          if (schema && received.name)
+            received.value = await this.#execution.validate(schema, received.value, what, wait[REF], received.strict);
+          if (received.name) return give(received); // Without one, the cluster asks for the names that this code has.
         } catch (error) {
           this.log(`ignored a signal: ${describe(error).message}`);
           received.refuseAsInvalid(error);
@@ -458,7 +461,8 @@ export class Context<Args = object> {
 
   /** Returns a stream of this instance. A replay does not repeat its chunks. Inside a run, use `call.stream`. */
   stream<T = unknown>(name: string): Stream<T> {
-    return openStream(name, this.#execution.warn, (text) => this.#durable.write(name, text));
+    const close = () => this.#durable.tell("close", member("name", name), "closing a stream");
+    return openStream(name, this.#execution.warn, (text) => this.#durable.write(name, text), close);
   }
 
   /** Adds a line, formatted as by `console.log`, to `workflow logs`. A replay does not repeat it. */

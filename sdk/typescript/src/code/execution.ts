@@ -264,7 +264,8 @@ export class Execution {
       if (open && isStep(open) && outcome.type === "failure" && outcome.error.cause === "timeout")
         this.interrupted.push(open.name);
       if (open && outcome.type === "result" && outcome.traceparent && !this.isRepeating)
-        for (const middleware of this.code.middleware) middleware[RECEIVED]?.(this, open.name, outcome.traceparent);
+        for (const middleware of this.code.middleware)
+          middleware[RECEIVED]?.(this, outcome.name ?? open.name, outcome.traceparent);
       if (outcome.ref >= this.#nextRef) this.#differ(outcome.ref, this.#state());
       else if (outcome.type === "result") open?.resolve(outcome);
       else open?.reject(errorOf(open, outcome.error));

@@ -58,6 +58,7 @@ export interface AskOptions extends Omit<SendOptions, "redeliver"> {
 
 /** What `ctx.request` gives. The function may run steps before it replies. If a plain signal has come, no caller waits. */
 export interface Request<T = unknown, Reply = unknown> {
+  readonly name: string;
   readonly value: T;
   /** The W3C trace context of the caller, if any. */
   readonly traceparent: string | undefined;

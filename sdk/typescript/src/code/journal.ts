@@ -13,7 +13,15 @@ export interface Failure {
 
 export type Outcome = { seq: number; time_ms: number } & (
   | { type: "start"; args: unknown; first_ref: number; seed: string }
-  | { type: "result"; ref: number; value: unknown; request?: number; traceparent?: string; strict?: boolean }
+  | {
+      type: "result";
+      ref: number;
+      name?: string;
+      value: unknown;
+      request?: number;
+      traceparent?: string;
+      strict?: boolean;
+    }
   | { type: "failure"; ref: number; error: Failure }
   | { type: "cancel"; interrupted?: string[]; since?: number; /** Set by `placeCancel`. */ overtaken?: number[] }
 );

@@ -17,7 +17,11 @@ export class Received<T> implements Request<T> {
   readonly #execution: Execution;
   #hasReply = false;
 
-  constructor(outcome: Success, execution: Execution) {
+  constructor(
+    readonly name: string,
+    outcome: Success,
+    execution: Execution,
+  ) {
     this.value = unpack(outcome.value) as T;
     this.traceparent = outcome.traceparent;
     this.strict = outcome.strict === true;

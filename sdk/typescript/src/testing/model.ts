@@ -22,6 +22,7 @@ interface Command {
   args: unknown;
   value: unknown;
   key?: unknown;
+  names?: string[];
   child: number;
   instance?: number;
   output?: unknown;
@@ -94,7 +95,8 @@ export class Model {
   readonly #begun = new Map<number, Begun>(); // Runs that have started at their call.
   readonly #attempted = new Map<number, string>(); // Open steps that have had an attempt.
   readonly #messages: Message[] = []; // Those that are not in the journal yet.
-  readonly #waits = new Map<number, Omit<Signal, "value">>();
+  readonly #waits = new Map<number, { names: string[]; key: string }>();
+  readonly #closed = new Set<string>();
   readonly #taken = new Map<number, Signal>();
   readonly #unanswered = new Map<number, Signal>(); // Requests, by the ref of the wait that has taken them.
   readonly #children = new Map<number, { model: Model; attached: boolean }>();
@@ -182,14 +184,20 @@ export class Model {
         this.#cancelSeq = this.#seq;
       };
     }
-    for (const [ref, { name, key }] of this.#waits) {
-      if (message.name !== name || message.key !== key) continue;
+    for (const [ref, { names, key }] of this.#waits) {
+      if (!names.includes(message.name) || message.key !== key) continue;
       return () => {
         this.#waits.delete(ref);
         this.#open.delete(ref);
         this.#taken.set(ref, message);
         if (message.respond) this.#unanswered.set(ref, message);
-        this.#record({ type: "result", ref, value: message.value, request: message.respond && ref });
+        this.#record({
+          type: "result",
+          ref,
+          name: message.name,
+          value: message.value,
+          request: message.respond && ref,
+        });
       };
     }
     return undefined;
@@ -269,6 +277,8 @@ export class Model {
   #uplink(ref: number, attempt: number): Uplink {
     const send = (outbox: Outbox) => {
       for (const batch of outbox.batches.splice(0)) {
+        if (this.#closed.has(batch.stream))
+          return outbox.refuse({ reason: "limit", message: `the stream "${batch.stream}" is closed` });
         const chunks = this.streams.get(batch.stream) ?? [];
         this.streams.set(batch.stream, chunks);
         for (const text of batch.values)
@@ -316,6 +326,7 @@ export class Model {
     if (op === "publish") return void this.published.set(name, command.value);
     if (op === "label")
       return void (command.value === null ? this.labels.delete(name) : this.labels.set(name, command.value as string));
+    if (op === "close") return void this.#closed.add(name);
     if (op === "reply") return this.#reply(command);
     if (op === "return") return this.#end("completed", command.value);
     if (op === "cancelled" || (op === "restart" && this.#cancel === "recorded")) return this.#end("cancelled");
@@ -325,7 +336,7 @@ export class Model {
       this.failure = { cause: "error", message, type, traceback, details, caused_by };
       return this.#end("failed");
     }
-    this.#operations.set(ref, { type: "operation", ref, op, name: name ?? op });
+    this.#operations.set(ref, { type: "operation", ref, op, name: command.names ? "" : (name ?? op) });
     this.#nextRef = ref + 1;
     if (op !== "changed") this.#open.add(ref);
     if (op === "run" && !run) this.#resolve(ref, command.output);
@@ -362,8 +373,8 @@ export class Model {
     }
   }
 
-  #wait({ ref, name, key, timeout_ms }: Command): void {
-    this.#waits.set(ref, { name, key: encodePlain(key) });
+  #wait({ ref, name, names = [name], key, timeout_ms }: Command): void {
+    this.#waits.set(ref, { names, key: encodePlain(key) });
     if (timeout_ms === undefined) return;
     const expire = () => this.#waits.delete(ref) && this.#reject(ref, { cause: "timeout", message: "timed out" });
     this.#setTimer(timeout_ms, expire);

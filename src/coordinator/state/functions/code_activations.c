@@ -10,6 +10,7 @@
 #include "base/json.h"
 #include "base/json_writer.h"
 #include "catalog/tables/code.h"
+#include "coordinator/state/instances/chunks.h"
 #include "coordinator/state/instances/labels.h"
 #include "coordinator/state/instances/requests.h"
 #include "workflow/code/run_settings.h"
@@ -469,6 +470,8 @@ static int restart(struct machine *machine, struct running *running, const struc
 	}
 	if (code == 0)
 		code = requests_forget(machine, running);
+	if (code == 0)
+		code = chunks_end_journal(machine, running->id, state->is.first_ref);
 	struct call *call = operation_create(machine, running, (uint32_t)state->is.next_ref++, CODE_RESTART,
 	                                     command->name);
 	call->args = text_create(command->value);
@@ -494,6 +497,8 @@ static int apply_other(struct machine *machine, struct running *running, const s
 		return request_reply(machine, running, command);
 	case CODE_LABEL:
 		return label(machine, running, command);
+	case CODE_CLOSE:
+		return chunks_close(machine, running->id, command->name, running->code->is.until);
 	case CODE_PUBLISH:
 		return publish(machine, running, command);
 	case CODE_RETURN:

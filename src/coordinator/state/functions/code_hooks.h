@@ -42,7 +42,10 @@ void code_call_loaded(struct call *call, const struct catalog_call *row);
 struct retry_policy call_retry_policy(const struct call *call); /* of any call of a process */
 
 /* code_messages.c */
-int code_signal_arrived(struct machine *machine, struct call *wait, struct slice key, struct slice value);
+int code_signal_arrived(struct machine *machine, struct call *wait, struct slice name, struct slice key,
+                        struct slice value);
+/* A signal without a key has been queued, because no open wait has its name. */
+int code_signal_unmatched(struct machine *machine, struct running *running);
 
 /* code_journal.c: these two close a call and add its outcome to the journal. */
 int code_call_returned(struct machine *machine, struct call *call, struct text *take_result, struct slice metadata);

@@ -178,7 +178,8 @@ bool operation_was_denied(const struct machine *machine, const struct catalog_ca
 /* code_journal.c */
 void journal_start(struct code_state *state, struct slice args);
 /* Closes a wait with the signal at `seq`. */
-int journal_signal(struct machine *machine, struct call *wait, uint64_t seq, struct text *take_value);
+int journal_signal(struct machine *machine, struct call *wait, struct slice name, uint64_t seq,
+                   struct text *take_value);
 int journal_raise_cancel(struct machine *machine, struct code_state *state);
 
 #endif

@@ -63,6 +63,7 @@ static void write_outcome(struct json_writer *json, uint64_t seq, msec time, uin
 		copy_member(json, detail, "since");
 	}
 	if (ref != 0 && detail.size != 0) {
+		copy_member(json, detail, "name");
 		copy_member(json, detail, "request");
 		copy_member(json, detail, "traceparent");
 		copy_member(json, detail, "strict");
@@ -132,11 +133,13 @@ int code_call_returned(struct machine *machine, struct call *call, struct text *
 	return record(machine, call->owner->code, "return", call, &detail);
 }
 
-int journal_signal(struct machine *machine, struct call *wait, uint64_t seq, struct text *take_value)
+int journal_signal(struct machine *machine, struct call *wait, struct slice name, uint64_t seq, struct text *take_value)
 {
 	close_call(machine, wait, CALL_DONE, take_value);
 	struct json_writer detail = begin_detail(machine);
 	json_write_uint(&detail, "step", wait->step);
+	if (wait->name.size == 0)
+		json_write_slice(&detail, "name", name);
 	if (seq < wait->owner->code->is.moved_seq) /* It was sent to another build, so this one must not drop it. */
 		json_write_bool(&detail, "strict", true);
 	int code = signal_received(machine, wait->owner, seq, &detail);
@@ -252,7 +255,7 @@ static void write_given(struct json_writer *json, const struct catalog_journal_r
 {
 	static const char *const members[] = {"args", "key", "value", "child", "instance", "instance_key"};
 	enum code_op op = operation_of_kind(row->kind);
-	if (row->value.size == 0 || op == CODE_RUN || op == CODE_SLEEP)
+	if (row->value.size == 0 || op == CODE_RUN || op == CODE_SLEEP || row->name.size == 0)
 		return;
 	json_begin_object(json, "given");
 	if (op == CODE_CALL || op == CODE_SIGNAL) {

@@ -7,9 +7,13 @@
  * nothing.
  *
  * A wait has the position of its next signal in `queued_seq`. That is not stored: `started_ms` marks the waits for which
- * loading must look it up. A timer that has fired keeps its position in `attempt`. */
+ * loading must look it up. A timer that has fired keeps its position in `attempt`.
+ *
+ * A replay does not compare the names of a wait for several, so newer code may have more than the open wait. A signal that
+ * nothing matches therefore ends such a wait without a name, and the function waits again with the names that it has now. */
 #include "coordinator/state/functions/code_internal.h"
 
+#include "base/json.h"
 #include "base/memory.h"
 #include "coordinator/state/instances/signals.h"
 
@@ -35,13 +39,30 @@ static bool has_fired(const struct call *call)
 
 /* --- recording --- */
 
-/* A wait keeps the position of its signal in place of an attempt's number, so that it can give the signal back. */
-static int give_signal(struct machine *machine, struct call *wait, uint64_t seq, struct text *take_value)
+static void list_first(struct call *wait, struct slice name)
+{
+	struct buffer names = BUFFER_EMPTY;
+	struct slice listed = text_slice(wait->args);
+	buffer_append_char(&names, '[');
+	json_quote(&names, name);
+	buffer_format(&names, ",%.*s", (int)listed.size - 1, listed.data + 1);
+	text_release(wait->args);
+	wait->args = text_create(buffer_slice(&names));
+	buffer_finish(&names);
+}
+
+/* So that a wait can give its signal back, it keeps the position in place of an attempt's number, and puts the name before
+ * its list of names. A `seq` of 0 ends it without a signal. */
+static int give_signal(struct machine *machine, struct call *wait, struct slice name, uint64_t seq,
+                       struct text *take_value)
 {
 	int code = wait->due_ms != 0 ? catalog_timer_delete(machine->catalog, wait->due_ms, wait->owner->id, wait->ref)
 	                             : 0;
 	wait->attempt = seq;
-	int recorded = journal_signal(machine, wait, seq, take_value);
+	if (seq != 0 && wait_has_several_names(wait))
+		list_first(wait, name);
+	int recorded = seq != 0 ? journal_signal(machine, wait, name, seq, take_value)
+	                        : code_call_returned(machine, wait, take_value, SLICE(""));
 	if (is_ordered(machine))
 		wait->owner->code->is.last_message = wait->owner->code->is.latest;
 	return code != 0 ? code : recorded;
@@ -50,10 +71,23 @@ static int give_signal(struct machine *machine, struct call *wait, uint64_t seq,
 static int give_queued_signal(struct machine *machine, struct call *wait)
 {
 	uint64_t seq = wait->queued_seq;
+	struct buffer name = BUFFER_EMPTY;
+	struct buffer value = BUFFER_EMPTY;
 	bool taken = false;
+	int code = wait_has_several_names(wait) ? signal_peek_several(machine, wait, &name)
+	                                        : signal_take(machine, wait, &taken);
+	if (code == 0 && name.size != 0) {
+		code = catalog_signal_pop(machine->catalog, wait->owner->id, buffer_slice(&name), SLICE("null"),
+		                          &value);
+		taken = code == 0;
+	}
 	wait->queued_seq = 0;
-	int code = signal_take(machine, wait, &taken);
-	return code == 0 && taken ? give_signal(machine, wait, seq, wait->result) : code;
+	if (code == 0 && taken)
+		code = give_signal(machine, wait, buffer_slice(&name), seq,
+		                   name.size != 0 ? text_create(buffer_slice(&value)) : wait->result);
+	buffer_finish(&name);
+	buffer_finish(&value);
+	return code;
 }
 
 static int give_timer(struct machine *machine, struct call *call)
@@ -125,7 +159,7 @@ static int advance_waits(struct machine *machine, struct running *running, uint6
 	for (struct call *call = running->calls; call != NULL && code == 0; call = call->next) {
 		if (!is_open_wait(call) || call->queued_seq != taken)
 			continue;
-		if (first == NULL)
+		if (first == NULL || wait_has_several_names(first) || wait_has_several_names(call))
 			code = signal_peek(machine, call);
 		else
 			call->queued_seq = first->queued_seq;
@@ -187,26 +221,39 @@ int messages_load(struct machine *machine, struct code_state *state)
 	return code;
 }
 
-static int hold_signal(struct machine *machine, struct call *wait, struct slice key, struct slice value)
+static int hold_signal(struct machine *machine, struct call *wait, struct slice name, struct slice key,
+                       struct slice value)
 {
-	struct buffer own = BUFFER_EMPTY;
-	int code = catalog_signal_push(machine->catalog, wait->owner->id, wait->name, key, machine->history_seq, value);
+	int code = catalog_signal_push(machine->catalog, wait->owner->id, name, key, machine->history_seq, value);
 	for (struct call *call = wait->owner->calls; call != NULL && code == 0; call = call->next) {
-		if (is_open_wait(call) && call->queued_seq == 0 && slice_equal(call->name, wait->name) &&
-		    slice_equal(signal_key(machine, text_slice(call->args), &own), key))
+		if (is_open_wait(call) && call->queued_seq == 0 && wait_matches(machine, call, name, key))
 			code = message_look_up(machine, call);
 	}
-	buffer_finish(&own);
 	return code;
 }
 
-int code_signal_arrived(struct machine *machine, struct call *wait, struct slice key, struct slice value)
+int code_signal_arrived(struct machine *machine, struct call *wait, struct slice name, struct slice key,
+                        struct slice value)
 {
 	struct code_state *state = wait->owner->code;
 	if (is_ordered(machine) && (state->is.latest != state->is.answered || state->is.cancel == CANCEL_PENDING))
-		return hold_signal(machine, wait, key, value);
-	int code = give_signal(machine, wait, machine->history_seq, text_create(value));
+		return hold_signal(machine, wait, name, key, value);
+	int code = give_signal(machine, wait, name, machine->history_seq, text_create(value));
 	return code != 0 ? code : code_continue(machine, state->owner);
+}
+
+int code_signal_unmatched(struct machine *machine, struct running *running)
+{
+	bool ended = false;
+	int code = 0;
+	for (struct call *call = running->calls; call != NULL && code == 0; call = call->next) {
+		if (!is_open_wait(call) || !wait_has_several_names(call) || call->queued_seq != 0 || has_fired(call) ||
+		    running->code->is.cancel == CANCEL_PENDING)
+			continue;
+		code = give_signal(machine, call, SLICE(""), 0, text_create(SLICE("null")));
+		ended = true;
+	}
+	return code != 0 || !ended ? code : code_continue(machine, running);
 }
 
 int message_timer_fired(struct machine *machine, struct call *call)

@@ -327,10 +327,22 @@ static int give_signal_back(struct machine *machine, struct running *running, co
 	wait->args = text_create(row->args);
 	wait->called_ms = row->called_ms;
 	wait->attempt = row->attempt;
+	struct buffer name = BUFFER_EMPTY;
+	struct slice key = SLICE("null");
+	if (wait_has_several_names(wait)) {
+		struct json_iterator names;
+		struct slice first;
+		json_iterate(&names, row->args);
+		json_next(&names, &(struct slice){0}, &first);
+		json_unquote(&name, first);
+	} else {
+		buffer_append_slice(&name, wait->name);
+		key = signal_key(machine, row->args, &own);
+	}
 	int code = call_cancel(machine, wait);
 	if (code == 0)
-		code = catalog_signal_push(machine->catalog, running->id, wait->name,
-		                           signal_key(machine, row->args, &own), row->attempt, row->result);
+		code = catalog_signal_push(machine->catalog, running->id, buffer_slice(&name), key, row->attempt,
+		                           row->result);
 	buffer_finish(&own);
 	if (code == 0)
 		code = signal_given_back(machine, running, row->attempt);
@@ -339,11 +351,12 @@ static int give_signal_back(struct machine *machine, struct running *running, co
 	bool taken = false;
 	for (struct call *other = running->calls; other != NULL && code == 0 && !taken; other = other->next) {
 		if (other->kind == INSTANCE_CALL_SIGNAL && other->state == CALL_RUNNING &&
-		    slice_equal(other->name, wait->name)) {
+		    wait_has_name(other, buffer_slice(&name))) {
 			code = message_look_up(machine, other);
 			taken = other->state != CALL_RUNNING;
 		}
 	}
+	buffer_finish(&name);
 	return code;
 }
 
@@ -352,7 +365,8 @@ static int cancel_closed(struct machine *machine, struct running *running, uint3
 	struct arena arena = {0};
 	struct catalog_call row;
 	int code = operation_read(machine, &arena, running->id, ref, &row);
-	if (code == 0 && row.ref != 0 && slice_is(row.kind, "signal") && slice_is(row.state, "done"))
+	if (code == 0 && row.ref != 0 && slice_is(row.kind, "signal") && slice_is(row.state, "done") &&
+	    (row.process.size != 0 || row.attempt != 0))
 		code = give_signal_back(machine, running, &row);
 	arena_finish(&arena);
 	return code;

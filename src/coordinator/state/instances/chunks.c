@@ -9,14 +9,16 @@
  * They are compared with the stored ones instead, from the stream's `repeat_from` on, until the first that is not there.
  *
  * Once an attempt has written, earlier attempts of its call can neither write nor succeed. The chunks with the highest
- * attempt are therefore the ones that belong to the result. */
+ * attempt are therefore the ones that belong to the result. If an attempt succeeds without writing, `attempt` of the
+ * writer is raised, so that no chunk has it. */
 #include "coordinator/state/instances/chunks.h"
 
 #include "base/json.h"
 #include "base/json_writer.h"
 #include "catalog/tables/chunks.h"
+#include "catalog/tables/code.h"
 #include "coordinator/state/functions/code_hooks.h"
-#include "coordinator/state/internal.h"
+#include "coordinator/state/instances/internal.h"
 
 #include <assert.h>
 
@@ -139,7 +141,9 @@ int chunks_expect_repeats(struct machine *machine, uint64_t instance, uint64_t a
 	struct catalog_writer writer;
 	if (machine->version < FEATURE_STREAMS)
 		return 0;
-	int code = catalog_writer_read(machine->catalog, instance, 0, &writer);
+	int code = catalog_streams_reopen(machine->catalog, instance, answered);
+	if (code == 0)
+		code = catalog_writer_read(machine->catalog, instance, 0, &writer);
 	if (code != 0 || writer.turn <= answered)
 		return code;
 	writer.chunks = 0;
@@ -154,10 +158,11 @@ static int check_limits(struct machine *machine, const struct command_chunks *ba
                         struct catalog_stream *stream, struct error *why)
 {
 	uint64_t bytes = stream->bytes;
+	uint64_t open = 0;
 	struct slice key;
 	struct slice value = SLICE("");
 	if (stream->number == 0) {
-		int code = catalog_stream_count(machine->catalog, batch->instance, &stream->number);
+		int code = catalog_stream_count(machine->catalog, batch->instance, &open, &stream->number);
 		if (code != 0)
 			return code;
 		stream->number++;
@@ -166,8 +171,12 @@ static int check_limits(struct machine *machine, const struct command_chunks *ba
 		bytes += value.size + 1;
 	if (batch->stream.size == 0 || batch->stream.size > STREAM_NAME_MAX)
 		error_set(why, ERR_LIMIT, "the name of a stream must have 1 to %d bytes", STREAM_NAME_MAX);
-	else if (stream->number > INSTANCE_STREAMS_MAX)
-		error_set(why, ERR_LIMIT, "an instance can have at most %d streams", INSTANCE_STREAMS_MAX);
+	else if (stream->closed_seq != 0 && bytes > stream->bytes)
+		error_set(why, ERR_LIMIT, "the stream \"%.*s\" is closed", SLICE_ARGS(batch->stream));
+	else if (open >= INSTANCE_STREAMS_MAX)
+		error_set(why, ERR_LIMIT, "an instance can have at most %d streams%s", INSTANCE_STREAMS_MAX,
+		          machine->version < FEATURE_CLOSED_STREAMS ? ""
+		                                                    : " open; close those that it no longer needs");
 	else if (value.size > CHUNK_SIZE_MAX)
 		error_set(why, ERR_LIMIT, "a chunk has %zu bytes, but at most 256 KiB are allowed", value.size);
 	else if (bytes > STREAM_SIZE_MAX)
@@ -295,17 +304,71 @@ int apply_chunks(struct machine *machine, const struct command *command, struct 
 int chunks_supersede(struct machine *machine, const struct call *call, uint64_t attempt)
 {
 	struct catalog_writer writer;
-	if (machine->version < FEATURE_STREAMS || attempt == call->attempt)
+	if (machine->version < FEATURE_STREAMS || (attempt == call->attempt && call->attempts == 1))
 		return 0;
 	int code = catalog_writer_read(machine->catalog, call->owner->id, call->ref, &writer);
-	return code != 0 ? code : writer.turn > attempt;
+	if (code != 0 || writer.turn == 0 || writer.turn == attempt)
+		return code;
+	if (writer.turn > attempt)
+		return attempt != call->attempt;
+	writer.attempt++;
+	return machine->version < FEATURE_CLOSED_STREAMS
+	               ? 0
+	               : catalog_writer_put(machine->catalog, call->owner->id, call->ref, &writer);
+}
+
+/* Retention deletes the calls of earlier journals, so the writers have to say which of them did not succeed. */
+int chunks_end_journal(struct machine *machine, uint64_t instance, uint64_t first_ref)
+{
+	uint64_t open = 0;
+	uint64_t streams = 0;
+	int code = machine->version >= FEATURE_CLOSED_STREAMS
+	                   ? catalog_stream_count(machine->catalog, instance, &open, &streams)
+	                   : 0;
+	if (code != 0 || streams == 0 || (code = machine_flush_calls(machine)) != 0)
+		return code;
+	return catalog_writers_raise_failed(machine->catalog, instance, first_ref);
+}
+
+int chunks_close(struct machine *machine, uint64_t instance, struct slice stream, uint64_t until)
+{
+	effect_add(machine, EFFECT_CHUNKS, instance);
+	return catalog_stream_close(machine->catalog, instance, stream, until);
 }
 
 /* --- reading --- */
 
+struct verdict {
+	bool is_open;
+	bool has_failed;
+};
+
+static void judge_call(void *context, const struct catalog_call *row)
+{
+	struct verdict *verdict = context;
+	verdict->has_failed = slice_is(row->state, "failed") || slice_is(row->state, "cancelled");
+	verdict->is_open = !verdict->has_failed && !slice_is(row->state, "done");
+}
+
+int chunks_successful_attempt(struct machine *machine, uint64_t instance, uint32_t ref, uint64_t *ret_attempt)
+{
+	struct verdict verdict = {0};
+	struct catalog_writer writer;
+	int code = catalog_call_read(machine->catalog, instance, ref, judge_call, &verdict);
+	if (code != 0 || (code = catalog_writer_read(machine->catalog, instance, ref, &writer)) != 0)
+		return code;
+	*ret_attempt = verdict.has_failed ? 0 : writer.turn != 0 ? writer.attempt : EVERY_ATTEMPT;
+	return verdict.is_open;
+}
+
 struct page {
 	struct json_writer json;
+	struct machine *machine;
+	uint64_t instance;
 	uint64_t last; /* the position that the reader has */
+	bool successful;
+	size_t skipped; /* in bytes */
+	int held;       /* 1: the next chunks are those of an attempt that may still succeed; or the catalog's code */
 };
 
 static bool add_to_page(void *context, const struct catalog_chunks *row)
@@ -314,11 +377,23 @@ static bool add_to_page(void *context, const struct catalog_chunks *row)
 	struct json_iterator values;
 	struct slice key;
 	struct slice value;
+	uint64_t attempt = EVERY_ATTEMPT;
+	int open = page->successful && row->ref != 0
+	                   ? chunks_successful_attempt(page->machine, page->instance, row->ref, &attempt)
+	                   : 0;
+	bool counts = attempt == EVERY_ATTEMPT || attempt == row->attempt;
+	if (open < 0 || (open == 1 && counts)) {
+		page->held = open;
+		return false;
+	}
+	page->skipped += counts ? 0 : row->values.size;
 	json_iterate(&values, row->values);
 	for (uint64_t position = row->position; json_next(&values, &key, &value); position++) {
 		if (position <= page->last)
 			continue;
 		page->last = position;
+		if (!counts)
+			continue;
 		json_begin_object(&page->json, NULL);
 		json_write_uint(&page->json, "position", position);
 		json_write_uint(&page->json, "ref", row->ref);
@@ -326,27 +401,37 @@ static bool add_to_page(void *context, const struct catalog_chunks *row)
 		json_write_raw(&page->json, "value", value);
 		json_end_object(&page->json);
 	}
-	return page->json.out->size < CHUNK_PAGE_SIZE;
+	return page->json.out->size + page->skipped < CHUNK_PAGE_SIZE;
 }
 
 int machine_read_chunks(struct machine *machine, uint64_t instance, struct slice stream, uint64_t after,
-                        struct buffer *out)
+                        bool successful, struct buffer *out)
 {
-	struct page page = {{.out = out}, after};
+	struct page page = {.json = {.out = out},
+	                    .machine = machine,
+	                    .instance = instance,
+	                    .last = after,
+	                    .successful = successful};
 	struct catalog_stream found;
 	struct catalog_instance row;
 	json_begin_object(&page.json, NULL);
 	json_begin_array(&page.json, "items");
 	int code = catalog_stream_read(machine->catalog, instance, stream, &found);
+	if (code == 0 && after < found.chunks && successful)
+		code = machine_flush_calls(machine);
 	if (code == 0 && after < found.chunks)
 		code = catalog_chunks_from(machine->catalog, instance, found.number, after + 1, add_to_page, &page);
-	if (code != 0 || (code = catalog_instance_read(machine->catalog, instance, &row)) != 0)
+	if (code != 0 || (code = page.held) < 0 ||
+	    (code = catalog_instance_read(machine->catalog, instance, &row)) != 0)
 		return code;
+	bool ended = row.finished_ms != 0 || found.closed_seq != 0;
 	json_end_array(&page.json);
 	json_write_uint(&page.json, "next", page.last);
-	json_write_bool(&page.json, "more", page.last < found.chunks);
+	json_write_bool(&page.json, "more", page.last < found.chunks && !page.held);
+	if (page.held)
+		json_write_bool(&page.json, "held", true);
 	json_write_slice(&page.json, "state", row.state);
-	json_write_bool(&page.json, "finished", row.finished_ms != 0);
+	json_write_bool(&page.json, "finished", ended && !page.held);
 	json_end_object(&page.json);
-	return page.last > after || row.finished_ms != 0;
+	return after < found.chunks || ended;
 }

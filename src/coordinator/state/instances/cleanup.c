@@ -22,8 +22,7 @@ static bool cleanup_waits_for(const struct running *running, struct slice signal
 	if (function != NULL && (function->is.cancel != CANCEL_RAISED || function->activation != NULL))
 		return false;
 	for (const struct call *call = running->calls; call != NULL; call = call->next) {
-		if (call->kind == INSTANCE_CALL_SIGNAL && call->state == CALL_RUNNING &&
-		    slice_equal(call->name, signal))
+		if (call->kind == INSTANCE_CALL_SIGNAL && call->state == CALL_RUNNING && wait_has_name(call, signal))
 			return true;
 	}
 	return false;

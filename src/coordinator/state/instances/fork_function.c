@@ -43,6 +43,8 @@ static struct slice keep_detail(struct fork *fork, const struct catalog_fork_eve
 		return slice_of(arena_string(&fork->arena, event->detail));
 	json_begin_object(&json, NULL);
 	json_write_raw(&json, "now", member);
+	if (json_member(event->detail, SLICE("name"), &member))
+		json_write_raw(&json, "name", member);
 	json_end_object(&json);
 	struct slice detail = slice_of(arena_string(&fork->arena, buffer_slice(&text)));
 	buffer_finish(&text);

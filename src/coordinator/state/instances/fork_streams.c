@@ -6,6 +6,7 @@
 
 #include "base/json.h"
 #include "catalog/tables/chunks.h"
+#include "coordinator/state/instances/chunks.h"
 
 struct fork_chunks {
 	struct slice stream;
@@ -51,12 +52,23 @@ int fork_plan_streams(struct fork *fork)
 	                                  &(struct selection){.fork = fork});
 }
 
+/* The fork lacks the calls of earlier journals, so its writers say which of their chunks count. */
+static int copy_writer(struct fork *fork, uint64_t instance, uint32_t ref)
+{
+	struct catalog_writer writer = {.turn = 1};
+	int code = chunks_successful_attempt(fork->machine, fork->origin.id, ref, &writer.attempt);
+	if (code < 0 || writer.attempt == EVERY_ATTEMPT)
+		return code < 0 ? code : 0;
+	return catalog_writer_put(fork->machine->catalog, instance, ref, &writer);
+}
+
 int fork_copy_streams(struct fork *fork, const struct running *running)
 {
 	struct catalog *catalog = fork->machine->catalog;
 	struct catalog_stream stream = {.number = 1};
 	struct catalog_writer function = {.attempt = 1};
-	int code = 0;
+	bool is_new = fork->machine->version >= FEATURE_CLOSED_STREAMS;
+	int code = is_new ? catalog_streams_close_like(catalog, running->id, fork->origin.id, fork->from_seq) : 0;
 	for (const struct fork_chunks *copy = fork->chunks; copy != NULL && code == 0; copy = copy->next) {
 		struct catalog_chunks row = copy->row;
 		row.position = stream.chunks + 1;
@@ -65,6 +77,8 @@ int fork_copy_streams(struct fork *fork, const struct running *running)
 		stream.chunks += json_count(row.values);
 		stream.bytes += row.values.size - 1;
 		code = catalog_chunks_put(catalog, running->id, stream.number, &row);
+		if (code == 0 && is_new && row.ref != 0)
+			code = copy_writer(fork, running->id, row.ref);
 		if (code != 0 || (copy->next != NULL && slice_equal(copy->next->stream, copy->stream)))
 			continue;
 		code = catalog_stream_put(catalog, running->id, copy->stream, &stream);

@@ -59,8 +59,9 @@ static int open_sleep(struct machine *machine, struct call *call)
 int signal_peek(struct machine *machine, struct call *call)
 {
 	struct buffer own = BUFFER_EMPTY;
-	int code = catalog_signal_peek(machine->catalog, call->owner->id, call->name, signal_stored_key(machine, call, &own),
-	                               &call->queued_seq);
+	int code = wait_has_several_names(call) ? signal_peek_several(machine, call, &own)
+	           : catalog_signal_peek(machine->catalog, call->owner->id, call->name, signal_stored_key(machine, call, &own),
+	                                 &call->queued_seq);
 	buffer_finish(&own);
 	return code;
 }
@@ -570,17 +571,14 @@ int apply_timers(struct machine *machine, struct error *error)
 static struct call *waiting_signal(const struct machine *machine, const struct running *running, struct slice name,
                                    struct slice key)
 {
-	struct buffer own = BUFFER_EMPTY;
 	struct call *found = NULL;
 	for (struct call *call = running->calls; call != NULL; call = call->next) {
 		if (call->kind == INSTANCE_CALL_SIGNAL && call->state == CALL_RUNNING &&
 		    (call->due_ms == 0 || runs_code(running)) &&
-		    slice_equal(call->name, name) &&
-		    slice_equal(signal_key(machine, text_slice(call->args), &own), key) &&
+		    wait_matches(machine, call, name, key) &&
 		    (found == NULL || call->ref < found->ref))
 			found = call;
 	}
-	buffer_finish(&own);
 	return found;
 }
 
@@ -607,7 +605,9 @@ int apply_signal(struct machine *machine, const struct command *command, struct 
 		code = catalog_signal_push(machine->catalog, id, command->signal.name, key, machine->history_seq,
 		                           command->signal.value);
 	else if (runs_code(running))
-		code = code_signal_arrived(machine, call, key, command->signal.value);
+		code = code_signal_arrived(machine, call, command->signal.name, key, command->signal.value);
+	if (code == 0 && call == NULL && runs_code(running) && !running->failing && slice_is(key, "null"))
+		code = code_signal_unmatched(machine, running);
 	buffer_finish(&own);
 	if (call == NULL || runs_code(running))
 		return catalog_failed(machine, code, error);

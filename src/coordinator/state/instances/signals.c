@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "catalog/tables/replay.h"
+#include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/internal.h"
 #include "workflow/types/number.h"
 
@@ -218,4 +219,61 @@ struct slice signal_stored_key(struct machine *machine, const struct call *wait,
 	    catalog_signal_peek(machine->catalog, wait->owner->id, wait->name, written, &seq) == 0 && seq != 0)
 		return written;
 	return key;
+}
+
+bool wait_has_several_names(const struct call *wait)
+{
+	return wait->name.size == 0 && runs_code(wait->owner);
+}
+
+static bool next_name(struct json_iterator *names, struct buffer *name)
+{
+	struct slice key;
+	struct slice item;
+	buffer_clear(name);
+	if (!json_next(names, &key, &item))
+		return false;
+	json_unquote(name, item);
+	return true;
+}
+
+bool wait_has_name(const struct call *wait, struct slice name)
+{
+	struct json_iterator names;
+	struct buffer own = BUFFER_EMPTY;
+	bool found = false;
+	if (!wait_has_several_names(wait))
+		return slice_equal(wait->name, name);
+	for (json_iterate(&names, text_slice(wait->args)); !found && next_name(&names, &own);)
+		found = slice_equal(buffer_slice(&own), name);
+	buffer_finish(&own);
+	return found;
+}
+
+bool wait_matches(const struct machine *machine, const struct call *wait, struct slice name, struct slice key)
+{
+	struct buffer own = BUFFER_EMPTY;
+	struct slice wanted = wait_has_several_names(wait) ? SLICE("null") : text_slice(wait->args);
+	bool matches = wait_has_name(wait, name) && slice_equal(signal_key(machine, wanted, &own), key);
+	buffer_finish(&own);
+	return matches;
+}
+
+int signal_peek_several(struct machine *machine, struct call *wait, struct buffer *out_name)
+{
+	struct json_iterator names;
+	struct buffer name = BUFFER_EMPTY;
+	int code = 0;
+	wait->queued_seq = 0;
+	for (json_iterate(&names, text_slice(wait->args)); code == 0 && next_name(&names, &name);) {
+		uint64_t seq = 0;
+		code = catalog_signal_peek(machine->catalog, wait->owner->id, buffer_slice(&name), SLICE("null"), &seq);
+		if (seq == 0 || (wait->queued_seq != 0 && seq > wait->queued_seq))
+			continue;
+		wait->queued_seq = seq;
+		buffer_clear(out_name);
+		buffer_append_slice(out_name, buffer_slice(&name));
+	}
+	buffer_finish(&name);
+	return code;
 }

@@ -24,4 +24,12 @@ struct slice signal_key(const struct machine *machine, struct slice json, struct
 /* The key under which the catalog has the next signal for a wait, if it has any. */
 struct slice signal_stored_key(struct machine *machine, const struct call *wait, struct buffer *own);
 
+/* A function's wait for several names has an empty name and no key. Its `args` are the names, as a JSON array. */
+bool wait_has_several_names(const struct call *wait);
+bool wait_has_name(const struct call *wait, struct slice name);
+/* `key` comes from signal_key. */
+bool wait_matches(const struct machine *machine, const struct call *wait, struct slice name, struct slice key);
+/* For a wait for several names: sets `queued_seq` to the oldest signal for it, and gives that signal's name. */
+int signal_peek_several(struct machine *machine, struct call *wait, struct buffer *out_name);
+
 #endif
