@@ -52,6 +52,7 @@ void list_streams(struct exchange *exchange)
 {
 	struct query query = query_begin("SELECT name, chunks, bytes FROM stream");
 	query_add_number(exchange, &query, "WHERE instance = ?", (int64_t)exchange->id);
+	query_filter(exchange, &query, "AND name > ?", "after");
 	query_reply_list(exchange, &query, "ORDER BY name");
 }
 
@@ -222,7 +223,7 @@ static void get_events(struct exchange *exchange)
 /* clang-format off */
 const struct route chunk_routes[] = {
 	{"GET", "/v1/instances/{id}/streams", "listStreams", "List the streams of an instance", get_streams,
-	 .request = BODY(QUERY), .response = STREAM_LIST, .parameters = PARAMETERS(INSTANCE, CONSISTENCY)},
+	 .request = BODY(QUERY), .response = STREAM_LIST, .parameters = PARAMETERS(INSTANCE, PAGE(AS_TEXT))},
 	{"GET", "/v1/instances/{id}/streams/{name}", "followChunks", "Follow a stream as Server-Sent Events", get_events,
 	 .request = BODY(READ_CHUNKS), .response = "text/event-stream",
 	 .parameters = PARAMETERS(INSTANCE, STREAM_NAME, AFTER_CHUNK, SUCCESSFUL, LAST_CHUNK)},

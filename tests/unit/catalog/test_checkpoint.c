@@ -295,7 +295,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO network_address VALUES (1, 'task', 1, 'n', 'j')",
 		"INSERT INTO network_tunnel VALUES (1, 1, 'k')",
 		"INSERT INTO request VALUES (1, 1, 1, 'n', 1, 'pending', 0, 1, NULL, NULL, NULL, NULL, '', NULL, NULL)",
-		"INSERT INTO stream VALUES (1, 's', 1, 1, 1, 1)",
+		"INSERT INTO stream VALUES (1, 's', 1, 1, 1, 1, 1)",
 		"INSERT INTO stream_chunk VALUES (1, 1, 1, 1, 1, 1, '[1]')",
 		"INSERT INTO stream_writer VALUES (1, 1, 1, 1, 1)",
 		"INSERT INTO link_revocation VALUES ('t', 1)",
