@@ -1,4 +1,5 @@
-// A chat agent whose tokens stream to a browser through a link. It asks for an approval, and has a "stop" button.
+// An agent of the Vercel AI SDK whose tokens stream to a browser through a link.
+// It asks for an approval, and has a "stop" button.
 // This program is both the worker and the web server of the page. The browser talks to it only to start a chat.
 //
 //   clusterd --http-origins http://127.0.0.1:8000 &
@@ -6,31 +7,38 @@
 import { readFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
-import { setTimeout as sleep } from "node:timers/promises";
+import { generateText, isStepCount, tool } from "ai";
 import { Client, Worker } from "clusterd";
+import { durable } from "clusterd/ai";
+import { z } from "zod";
+import { model } from "./model.mjs";
 
-const TOKEN_MS = Number(process.env.TOKEN_MS ?? 50);
 const BODY_BYTES = 65536;
 const FILES = { "/": ["page.html", "text/html"], "/page.js": ["page.js", "text/javascript"] };
 
-// Stands for a language model that streams its answer.
-async function generate(call, text) {
-  const stream = call.stream("chat");
-  for (const token of text.match(/\S+\s*/g)) {
-    await sleep(TOKEN_MS, undefined, { signal: call.signal });
-    stream.write(token);
-  }
-}
+const search = tool({
+  description: "Searches the library",
+  inputSchema: z.object({ question: z.string() }),
+  execute: () => "The library has 3 books about that. ",
+});
 
-async function converse(ctx, question) {
-  const say = (name, text) => ctx.run(name, (call) => generate(call, text), { interruptible: true });
-  await say("plan", `You asked: ${question} I would like to look that up. `);
-  ctx.stream("chat").write({ approve: await ctx.link("approve"), text: "May I search the library?" });
-  const approved = (await ctx.signal("approve")) === true;
-  ctx.stream("chat").write({ approved });
-  if (!approved) return "declined";
-  await say("answer", "The library has 3 books about that. ");
-  return "answered";
+async function converse(ctx, prompt) {
+  let approved = true;
+  async function approve({ id }) {
+    ctx.stream("chat").write({ approve: await ctx.link("approve", { key: id }), text: "May I search the library?" });
+    approved = (await ctx.signal("approve", { key: id })) === true;
+    ctx.stream("chat").write({ approved });
+    return approved;
+  }
+  const generate = durable(ctx, generateText, { stream: "chat", approve });
+  await generate({
+    model,
+    prompt,
+    tools: { search },
+    toolApproval: { search: "user-approval" },
+    stopWhen: isStepCount(2),
+  });
+  return approved ? "answered" : "declined";
 }
 
 const client = new Client();

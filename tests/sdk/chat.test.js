@@ -79,7 +79,7 @@ for (const [language, [program, file]] of Object.entries(AGENTS)) {
       await press("Stop", "stopped");
       assert.doesNotMatch(await text(), /look that up/);
       const [{ id }] = await collect(node.client.list());
-      const plan = (await collect(node.client.calls(id))).find(({ process }) => process === "plan");
+      const plan = (await collect(node.client.calls(id))).find(({ process }) => ["plan", "model"].includes(process));
       assert.equal(plan.state, "cancelled");
     });
 

@@ -1,0 +1,166 @@
+// Makes `generateText` of the Vercel AI SDK durable. Its loop runs in the workflow function, with a model and tools whose
+// calls are steps. The caller passes the function in, so this module imports nothing of the framework.
+import type { Call } from "./calls.js";
+import type { Context } from "./code/context.js";
+import type { RunOptions } from "./code/handles.js";
+import { checkOptions, type Schema } from "./definitions.js";
+import { CancelledError, NonRetryableError } from "./errors.js";
+
+/** A call of a tool that needs an approval. */
+export interface Approval {
+  id: string;
+  tool: string;
+  input: unknown;
+}
+
+export interface DurableOptions {
+  /** The stream that gets the model's text, token by token. */
+  stream?: string;
+  /**
+   * Decides on a call that needs the user's approval, as part of the workflow function. By default it is published as
+   * "approval", and the signal "approve" with its id as the key decides: true or false.
+   */
+  approve?: (approval: Approval) => Promise<boolean>;
+  /** Options of `ctx.run` by the name of a step, which is "model" or that of a tool. */
+  steps?: Record<string, RunOptions>;
+}
+
+// eslint-disable-next-line @typescript-eslint/no-explicit-any -- The framework's types are not a dependency.
+type Foreign = Record<string, any>;
+type Step = (name: string, work: (call: Call) => unknown, defaults?: RunOptions) => Promise<unknown>;
+
+const BOOLEAN: Schema<unknown, boolean> = {
+  "~standard": {
+    version: 1,
+    validate: (value) => (typeof value === "boolean" ? { value } : { issues: [{ message: "must be true or false" }] }),
+  },
+};
+
+/**
+ * Returns a `generateText` for this workflow function, in which each call of the model and of a tool is a step.
+ * It throws StepError when the last attempt of a model call has failed, and CancelledError after a cancellation.
+ * @example const { text } = await durable(ctx, generateText, { stream: "tokens" })({ model, tools, prompt });
+ */
+export function durable<Generate extends (settings: never) => Promise<unknown>>(
+  ctx: Context<never>,
+  generateText: Generate,
+  options: DurableOptions = {},
+): Generate {
+  checkOptions("durable()", options, ["stream", "approve", "steps"]);
+  const { stream, steps = {}, approve = (approval) => awaitSignal(ctx, approval) } = options;
+  const generate = async (settings: Foreign) => {
+    for (const name of ["abortSignal", "timeout"])
+      if (settings[name] !== undefined)
+        throw new TypeError(`a replay cannot repeat the setting ${name}; use ctx.race(), or timeoutMs in \`steps\``);
+    // The framework gives the model any error of a tool as its result, so a cancellation is kept and thrown again.
+    let cancellation: CancelledError | undefined;
+    const step: Step = async (name, work, defaults) => {
+      try {
+        if (cancellation) throw cancellation;
+        return await ctx.run(name, work, { ...defaults, ...steps[name] });
+      } catch (error) {
+        if (error instanceof CancelledError) cancellation = error;
+        throw error;
+      }
+    };
+    const withModel = (given?: Foreign) =>
+      given?.model ? { ...given, model: durableModel(given.model, step, stream) } : given;
+    const result = await generateText({
+      ...withModel(settings),
+      tools: settings.tools && mapValues(settings.tools, (name, tool) => durableTool(name, tool, step)),
+      toolApproval: approvals(settings, approve),
+      prepareStep: settings.prepareStep && (async (state: unknown) => withModel(await settings.prepareStep(state))),
+    } as never);
+    if (cancellation) throw cancellation;
+    return result;
+  };
+  return generate as unknown as Generate;
+}
+
+function mapValues(object: Foreign, change: (name: string, value: Foreign) => unknown): Foreign {
+  return Object.fromEntries(Object.entries(object).map(([name, value]) => [name, change(name, value)]));
+}
+
+const durableModels = new WeakSet<object>();
+
+function durableModel(model: Foreign | string, step: Step, stream?: string): Foreign {
+  if (typeof model === "string") throw new TypeError(`pass a model object, such as gateway(${JSON.stringify(model)})`);
+  if (durableModels.has(model)) return model; // prepareStep has returned the one that it was given.
+  const ask = async (call: Call, request: Foreign) => {
+    try {
+      const result = await (stream === undefined ? model.doGenerate(request) : collect(model, request, call, stream));
+      const { id, modelId, timestamp } = result.response ?? {}; // The rest of it, and the request, repeat the chat.
+      return { ...result, request: undefined, response: { id, modelId, timestamp } };
+    } catch (error) {
+      const { isRetryable, message } = Object(error) as Foreign;
+      throw isRetryable === false ? new NonRetryableError(message, { cause: error }) : error;
+    }
+  };
+  const doGenerate = (request: Foreign) =>
+    step("model", (call) => ask(call, { ...request, abortSignal: call.signal }), { interruptible: true });
+  const { specificationVersion, provider, modelId, supportedUrls } = model;
+  const copy = { specificationVersion, provider, modelId, supportedUrls, doGenerate };
+  durableModels.add(copy);
+  return copy;
+}
+
+/** Streams a response, writes its text to the stream, and returns what `doGenerate` would have. */
+async function collect(model: Foreign, request: Foreign, call: Call, stream: string): Promise<Foreign> {
+  const result: Foreign = { content: [], warnings: [] };
+  const texts = new Map<string, Foreign>();
+  for await (const { type, ...part } of (await model.doStream(request)).stream) {
+    const [, kind, phase] = /^(text|reasoning)-(start|delta|end)$/.exec(type) ?? [];
+    if (kind) {
+      const { id, delta = "", ...rest } = part;
+      if (phase === "start") result.content.push(texts.set(kind + id, { type: kind, text: "" }).get(kind + id));
+      const text = texts.get(kind + id)!;
+      text.text += delta;
+      for (const [name, value] of Object.entries(rest)) text[name] = value ?? text[name];
+      if (kind === "text" && delta) call.stream(stream).write(delta);
+    } else if (type === "error") throw part.error;
+    else if (type === "response-metadata") result.response = { ...result.response, ...part };
+    else if (type === "stream-start" || type === "finish") Object.assign(result, part);
+    else if (!/^(tool-input-.*|raw|ping)$/.test(type)) result.content.push({ type, ...part });
+  }
+  if (!result.finishReason) throw new Error("the model's stream ended without a response");
+  return result;
+}
+
+function durableTool(name: string, tool: Foreign, step: Step): Foreign {
+  if (!tool.execute) return tool;
+  const work = async (call: Call, input: unknown, options: Foreign) => {
+    let output = await tool.execute(input, { ...options, abortSignal: call.signal });
+    if (Symbol.asyncIterator in Object(output)) for await (const latest of output) output = latest;
+    return output;
+  };
+  return { ...tool, execute: (input: unknown, options: Foreign) => step(name, (call) => work(call, input, options)) };
+}
+
+/** The framework would end its loop for the user's approval. With this setting, it waits for `approve` instead. */
+function approvals({ toolApproval, tools = {} }: Foreign, approve: (approval: Approval) => Promise<boolean>): unknown {
+  const decide = async (status: Foreign | string | undefined, approval: Approval) => {
+    if ((typeof status === "object" ? status.type : status) !== "user-approval") return status;
+    return (await approve(approval)) === true ? "approved" : "denied";
+  };
+  if (typeof toolApproval === "function")
+    return async (options: Foreign) => {
+      const { toolCallId: id, toolName: tool, input } = options.toolCall;
+      return decide(await toolApproval(options), { id, tool, input });
+    };
+  return mapValues(tools, (name, { needsApproval }) => async (input: unknown, options: Foreign) => {
+    const ask = (rule: unknown) =>
+      typeof rule === "function" ? rule(input, { ...options, context: options.toolContext }) : rule;
+    const rule = Object.hasOwn(toolApproval ?? {}, name) ? toolApproval[name] : undefined;
+    const status = rule ? await ask(rule) : (await ask(needsApproval)) ? "user-approval" : undefined;
+    return decide(status, { id: options.toolCallId, tool: name, input });
+  });
+}
+
+async function awaitSignal(ctx: Context<never>, approval: Approval): Promise<boolean> {
+  ctx.publish("approval", approval);
+  try {
+    return await ctx.signal("approve", { key: approval.id, schema: BOOLEAN });
+  } finally {
+    ctx.publish("approval", null);
+  }
+}

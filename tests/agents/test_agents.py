@@ -1,0 +1,159 @@
+"""Both adapters against a mock model and a real node. run.sh provides the frameworks."""
+
+import os
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import clusterd
+import pytest
+from clusterd.testing import Node
+from mock_model import MockModel
+
+HERE = Path(__file__).parent
+PYTHON = [sys.executable, str(HERE / "worker.py")]
+WORKERS = {
+    "openai-responses": (PYTHON, "responses"), "openai-chat": (PYTHON, "chat"), "vercel": (["node", "worker.mjs"], ""),
+}
+
+
+def until(condition):
+    deadline = time.monotonic() + 180
+    while not (value := condition()):
+        assert time.monotonic() < deadline
+        time.sleep(0.02)
+    return value
+
+
+class Setup:
+    def __init__(self, name, node, model):
+        self.name, self.client, self.model, self.directory, self.worker = name, node.client, model, node.directory, None
+
+    def kill(self):
+        if self.worker:
+            self.worker.kill()
+            self.worker.wait()
+
+    def replace_worker(self):
+        self.kill()
+        command, route = WORKERS[self.name]
+        variables = {"CLUSTERD_DATA_DIR": str(self.directory), "MODEL_URL": self.model.url, "MODEL_ROUTE": route}
+        inherited = {name: value for name, value in os.environ.items() if not name.startswith("CLUSTERD_")}
+        self.worker = subprocess.Popen(command, env={**inherited, **variables})
+
+    def start(self, script, **more):
+        return self.client.start("Assist", {"script": script, **more})
+
+    def approval(self, instance):
+        return until(lambda: self.client.published(instance).get("approval"))
+
+    def text(self, instance, **options):
+        return "".join(chunk.value for chunk in self.client.stream(instance, "tokens", **options))
+
+    def steps(self, instance):
+        calls = [each for each in self.client.calls(instance) if each["kind"] == "run"]
+        return [(each["process"], each["state"]) for each in calls if not each["process"].startswith("clusterd:")]
+
+
+@pytest.fixture(scope="module", params=WORKERS)
+def started(request):
+    with Node() as node, MockModel() as model:
+        setup = Setup(request.param, node, model)
+        try:
+            setup.replace_worker()
+            until(lambda: node.client.sql("SELECT 1 FROM process WHERE name = 'Assist'"))
+            yield setup
+        finally:
+            setup.kill()
+            model.shutdown()
+
+
+@pytest.fixture
+def setup(started):
+    started.model.reset()
+    return started
+
+
+def test_a_kill_at_every_step_repeats_only_that_step(setup):
+    labels = ["model 0", "search", "model 1", "weather", "model 2", "pay", "model 3"]
+    setup.model.holds = set(labels)
+    instance = setup.start("search;weather;pay")
+    for label in labels:
+        if label == "pay":
+            approval = setup.approval(instance)
+            setup.replace_worker()
+            assert (approval["tool"], setup.model.calls["pay"]) == ("pay", 0)
+            setup.client.signal(instance, "approve", True, key=approval["id"])
+        until(lambda: label in setup.model.held)
+        if label == "model 0":  # A token is readable while the model is still at work.
+            assert next(setup.client.stream(instance, "tokens")).value == "Turn 0"
+        setup.replace_worker()
+    assert setup.client.wait(instance, 180) == {"text": "All is done.", "tokens": 60}
+    assert setup.model.calls == dict.fromkeys(labels, 2)  # The call that was killed, and the one that finished.
+    assert setup.model.results == ["search worked", "weather worked", "pay worked"]
+    assert setup.text(instance).startswith("Turn 0Turn 0. ")
+    assert setup.text(instance, successful=True) == "Turn 0. Turn 1. Turn 2. All is done."
+
+
+def test_a_kill_spares_the_parallel_tool_that_has_finished(setup):
+    setup.model.holds = {"weather"}
+    instance = setup.start("weather,search,picture", stream=None)
+    until(lambda: setup.model.held and {("search", "done"), ("picture", "done")} <= set(setup.steps(instance)))
+    setup.replace_worker()
+    assert setup.client.wait(instance, 180) == {"text": "All is done.", "tokens": 30}
+    assert setup.model.calls == {"model 0": 1, "search": 1, "weather": 2, "model 1": 1}
+    assert "a cat" in str(setup.model.results[2]) and "drawing" not in str(setup.model.results)
+
+
+@pytest.mark.parametrize("way", ["setting", "function", "tool"])
+def test_a_declined_tool_does_not_run_and_only_a_boolean_decides(setup, way):
+    instance = setup.start("pay,search", **({"approval": way} if setup.name == "vercel" else {}))
+    for value in "yes", False:
+        setup.client.signal(instance, "approve", value, key="call-0-pay")
+    assert setup.client.wait(instance, 180)["text"] == "All is done."
+    assert setup.model.calls == {"model 0": 1, "search": 1, "model 1": 1}
+    assert setup.client.published(instance) == {"approval": None}
+
+
+@pytest.mark.parametrize("script, label, turns", [
+    ("search", "model 0", 10), ("weather", "weather", 10), ("weather", "weather", 1), ("weather,search", "weather", 10),
+    ("pay", None, 10),
+])
+def test_a_cancellation_ends_the_agent_and_runs_the_cleanup(setup, script, label, turns):
+    setup.model.holds = {label}
+    instance = setup.start(script, turns=turns)
+    until(lambda: setup.model.held) if label else setup.approval(instance)
+    setup.client.cancel(instance)
+    with pytest.raises(clusterd.WorkflowError):
+        setup.client.wait(instance, 180)
+    assert setup.client.instance(instance)["state"] == "cancelled"
+    steps = setup.steps(instance)
+    assert (steps[-1], [name for name, _ in steps].count("model")) == (("tidy", "done"), 1)
+    assert label is None or (label.split()[0], "cancelled") in steps
+
+
+def test_the_model_gets_the_error_of_a_tool_and_its_own_fails_the_instance(setup):
+    setup.model.failures = {"search": 500, "model 1": 500}
+    instance = setup.start("search")
+    with pytest.raises(clusterd.WorkflowError, match="out of order"):
+        setup.client.wait(instance, 180)
+    assert (setup.model.calls["model 0"], setup.model.calls["model 1"]) == (1, 3)
+    assert "worked" not in setup.model.results[0]
+
+
+def test_what_cannot_be_replayed_is_refused(setup):
+    with pytest.raises(clusterd.WorkflowError, match="cannot be a step|cannot repeat"):
+        setup.client.wait(setup.client.start("Unsupported"), 180)
+    assert not setup.model.calls
+
+
+@pytest.mark.parametrize("started", ["openai-responses"], indirect=True)
+def test_the_agents_of_handoffs_are_durable_too(setup):
+    instance = setup.start("transfer_to_back;refund;transfer_to_front;search")
+    approval = setup.approval(instance)
+    setup.replace_worker()
+    setup.client.signal(instance, "approve", True, key=approval["id"])
+    assert setup.client.wait(instance, 180)["text"] == "All is done."
+    assert set(setup.model.calls.values()) == {1}
+    assert [name for name, _ in setup.steps(instance) if name != "model"] == ["refund", "search", "tidy"]
