@@ -103,11 +103,10 @@ enum {
 	FEATURE_ATTACHED_JOBS = 6, /* also the settings `cpu_limit`, `outbound` and `end_alone` */
 	FEATURE_BACKUP_APPROVAL = 6,
 	FEATURE_BUILD_REPAIRS = 6, /* a build's origin, the correction of its environment, and reverts to five builds */
-	FEATURE_CLOSED_STREAMS = 6, /* also reading only the chunks of successful attempts */
-	FEATURE_EARLY_CANCEL = 6,   /* a cancellation does not wait for a function or a run that no worker was given */
-	FEATURE_FILE_LINKS = 6,     /* symbolic links among the attachments */
-	FEATURE_FIRST_BUILD = 6,    /* an instance stays on the build that it began on */
-	FEATURE_KNOWN_IMAGES = 6,   /* the cluster remembers the configuration of each digest */
+	FEATURE_EARLY_CANCEL = 6,  /* a cancellation does not wait for a function or a run that no worker was given */
+	FEATURE_FILE_LINKS = 6,    /* symbolic links among the attachments */
+	FEATURE_FIRST_BUILD = 6,   /* an instance stays on the build that it began on */
+	FEATURE_KNOWN_IMAGES = 6,  /* the cluster remembers the configuration of each digest */
 	FEATURE_LASTING_PROBLEMS = 6, /* they outlast `retention`, are repeated, and can be acknowledged */
 	FEATURE_LINK_OWNERS = 6,      /* a link belongs to one cluster, and records its issuer */
 	FEATURE_PRIVATE_FILES = 6,    /* uploads that are not in the table `file`, and that `read` cannot download */
@@ -118,6 +117,7 @@ enum {
 	FEATURE_REPLICAS = 6,       /* `max_per_node`, `serves`, `keys`, and `any_replica` of a backup */
 	FEATURE_SCHEDULE_STOPS = 6, /* stopping a worker job stops the schedules that its workflows declare */
 	FEATURE_SEVERAL_NAMES = 6,  /* one wait for signals of several names */
+	FEATURE_CLOSED_STREAMS = 6, /* also reading only the chunks of successful attempts */
 	FEATURE_VOLUME_IMPORTS = 6, /* `import` and `path` of a mount, `volume create`, and `backup` of a host path */
 };
 
