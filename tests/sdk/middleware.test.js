@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { spawnSync } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, Worker } from "clusterd";
@@ -81,4 +83,22 @@ test("a client warns that CLUSTERD_ADDRESS does not direct it", () => {
   };
   assert.match(warningWith({}), /^warning: CLUSTERD_ADDRESS is only for clusterctl.*set CLUSTERD_URL/);
   assert.equal(warningWith({ CLUSTERD_URL: "http://127.0.0.1:1" }), "");
+});
+
+test("a context applies only when it is named", () => {
+  const config = join(node.dataDir, "config");
+  mkdirSync(join(config, "clusterd/contexts"), { recursive: true });
+  writeFileSync(join(config, "clusterd/contexts/prod.json"), JSON.stringify({ url: "http://127.0.0.1:1", token: "t" }));
+  const chosen = (more, options = {}) => {
+    const env = { CLUSTERD_DATA_DIR: node.dataDir, XDG_CONFIG_HOME: config, ...more };
+    const program = `console.log(new (require('clusterd').Client)(${JSON.stringify(options)}).transport.node.url.href)`;
+    const { stdout, stderr } = spawnSync(process.execPath, ["-e", program], { env, encoding: "utf8" });
+    return stdout + stderr;
+  };
+  const local = `${node.client.transport.node.url.href}\n`;
+  assert.equal(chosen({}), local);
+  assert.equal(chosen({ CLUSTERD_CONTEXT: "prod" }), "http://127.0.0.1:1/\n");
+  assert.equal(chosen({ CLUSTERD_CONTEXT: "prod" }, { dataDir: node.dataDir }), local);
+  assert.match(chosen({ CLUSTERD_CONTEXT: "prod", CLUSTERD_URL: local }), /:1\/\nwarning: ignoring CLUSTERD_URL/);
+  assert.match(chosen({ CLUSTERD_CONTEXT: "prd" }), /cannot read the context prd/);
 });

@@ -1,5 +1,6 @@
 """Where the SDK looks for a local node, and for the program of one."""
 
+import json
 import os
 import sysconfig
 
@@ -45,6 +46,33 @@ def test_an_address_for_clusterctl_is_not_ignored_silently(tmp_path, monkeypatch
     monkeypatch.delenv("CLUSTERD_URL")
     clusterd.Client()
     assert "CLUSTERD_ADDRESS is ignored" in caplog.text
+
+
+def test_a_context_applies_only_when_it_is_named(tmp_path, monkeypatch, caplog):
+    def chosen(**options):
+        transport = clusterd.Client(**options).transport
+        return transport.node.url, transport.token
+
+    contexts = tmp_path / "clusterd" / "contexts"
+    contexts.mkdir(parents=True)
+    (contexts / "prod.json").write_text(json.dumps({"url": "http://prod.invalid", "token": "saved"}))
+    (contexts / "bare.json").write_text(json.dumps({"address": "prod.invalid:9189", "url": "", "token": "saved"}))
+    for name, text in {"http-endpoint": "http://local.invalid", "token": "local"}.items():
+        (tmp_path / name).write_text(text)
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    monkeypatch.setenv("CLUSTERD_DATA_DIR", str(tmp_path))
+    assert chosen() == ("http://local.invalid", "local")
+    monkeypatch.setenv("CLUSTERD_CONTEXT", "prod")
+    assert chosen() == ("http://prod.invalid", "saved")
+    assert chosen(urls="http://given.invalid") == ("http://given.invalid", "local")
+    assert chosen(data_dir=tmp_path) == ("http://local.invalid", "local")
+    monkeypatch.setenv("CLUSTERD_URL", "http://other.invalid")
+    assert chosen() == ("http://prod.invalid", "saved")
+    assert "ignoring CLUSTERD_URL" in caplog.text
+    for name, message in {"prd": "cannot read the context prd", "bare": "has no URL", "../x": "not the name"}.items():
+        monkeypatch.setenv("CLUSTERD_CONTEXT", name)
+        with pytest.raises(clusterd.Error, match=message):
+            clusterd.Client().get("color")
 
 
 def test_a_test_node_is_found_among_the_scripts_of_the_environment(tmp_path, monkeypatch):

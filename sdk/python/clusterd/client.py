@@ -15,6 +15,7 @@ from .clients.instances import Instances
 from .clients.jobs import Jobs
 from .clients.starts import Started, Starts
 from .clients.storage import PART_BYTES, Entry, File
+from .contexts import read_context
 from .errors import Error
 from .local import default_directory, read_line
 from .logs import log
@@ -30,11 +31,16 @@ def _find_cluster(
     ssl_context: ssl.SSLContext | None,
 ) -> Transport:
     environment = {} if data_dir else dict(os.environ)
+    if not urls and (name := environment.get("CLUSTERD_CONTEXT")):
+        urls, saved_token, trusted = read_context(name)
+        token, ssl_context = token or saved_token, ssl_context or trusted
+        for variable in filter(environment.get, ("CLUSTERD_URL", "CLUSTERD_TOKEN")):
+            log.warning("ignoring %s, because the context %s applies", variable, name)
     urls = urls or environment.get("CLUSTERD_URL")
     if not urls and environment.get("CLUSTERD_ADDRESS"):
         log.warning(
             "CLUSTERD_ADDRESS is ignored, because it is not an HTTP address; using a node on this machine. "
-            "Set CLUSTERD_URL to choose a cluster"
+            "Set CLUSTERD_URL or CLUSTERD_CONTEXT to choose a cluster"
         )
     token = token or environment.get("CLUSTERD_TOKEN")
     local = None
@@ -58,8 +64,9 @@ class Client(Starts, Instances, Applications, Groups, Jobs):
     with an `ssl_context` cannot be pickled.
 
     Args:
-        urls: The addresses of some nodes. Default: CLUSTERD_URL (comma-separated), or that of the local node.
-        token: Default: CLUSTERD_TOKEN, or that of the local node.
+        urls: The addresses of some nodes. Default: those of the context that CLUSTERD_CONTEXT names, CLUSTERD_URL
+            (comma-separated), or that of the local node.
+        token: Default: that of the context, CLUSTERD_TOKEN, or that of the local node.
         data_dir: The local node's data directory. Default: CLUSTERD_DATA_DIR, ./clusterd-data or /var/lib/clusterd.
         retry_for: For how many seconds a request is retried while no node is available.
         ssl_context: For HTTPS with your own certificate authority.

@@ -24,6 +24,7 @@ from typing import Any, Callable, ContextManager, Iterator, Mapping, Sequence, T
 
 from . import unset
 from .connection import Connection, Response
+from .contexts import Trust
 from .errors import APIError, UnavailableError, UnavailableInTime
 from .local import current_url
 from .logs import warn
@@ -269,9 +270,10 @@ class Transport:
         _transports.add(self)
 
     def __reduce__(self) -> tuple[Any, ...]:
-        if self._context is not None:
+        if self._context is not None and not isinstance(self._context, Trust):
             raise TypeError("a client with an ssl_context cannot be pickled; create the client in the other process")
-        return Transport, ([node.url for node in self._nodes], self.token, self.retry_for, None, self.node.directory)
+        urls = [node.url for node in self._nodes]
+        return Transport, (urls, self.token, self.retry_for, self._context, self.node.directory)
 
     def notice_fork(self) -> None:
         """Also called before each request, because a server written in C may fork without telling Python."""

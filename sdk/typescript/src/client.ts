@@ -5,11 +5,11 @@ import { basename, resolve } from "node:path";
 import { bulk, startMany, type BulkAction, type BulkOptions, type BulkResult } from "./bulk.js";
 import { sendBundle, type RegisterOptions } from "./bundle.js";
 import { checkOptions, integerIn, nameOf, type Arguments, type NoInference, type Workflow } from "./definitions.js";
+import { findCluster } from "./discovery.js";
 import { ApiError, ClusterdError, TimeoutError, WorkflowError } from "./errors.js";
 import { download, upload, type FileValue } from "./files.js";
 import { follow } from "./follow.js";
 import { Jobs, type JobChange } from "./jobs.js";
-import { defaultDirectory, readLine } from "./local.js";
 import { withLock, type Lock, type LockOptions } from "./lock.js";
 import { checkMiddleware, through, type ClientCall, type Middleware } from "./middleware.js";
 import {
@@ -50,13 +50,13 @@ import type {
 } from "./records.js";
 import { sendRequest } from "./requests.js";
 import { steadyNow } from "./timers.js";
-import { readBytes, route, Transport, waiting, withQuery, type Cluster, type Request } from "./transport.js";
+import { readBytes, route, Transport, waiting, withQuery, type Request } from "./transport.js";
 import { encode, pack, unpack, type Json } from "./values.js";
 
 export interface ClientOptions {
-  /** The nodes. The default is CLUSTERD_URL (comma-separated), or else the node in `dataDir`. */
+  /** The nodes. The default is the context that CLUSTERD_CONTEXT names, CLUSTERD_URL (comma-separated), or else the node in `dataDir`. */
   urls?: string | string[];
-  /** The default is CLUSTERD_TOKEN, or else the token in `dataDir`. */
+  /** The default is the context's, CLUSTERD_TOKEN, or else the token in `dataDir`. */
   token?: string;
   /** The data directory of a local node. The default is CLUSTERD_DATA_DIR, then ./clusterd-data, then that of the system service. */
   dataDir?: string;
@@ -104,26 +104,6 @@ function withArguments(args: unknown, value: string): string {
   return `{"args":${pack(args ?? {}, "the arguments", warnOnce)},"value":${value}}`;
 }
 
-function findCluster(options: ClientOptions): Cluster {
-  const environment = options.dataDir ? {} : process.env;
-  let urls = options.urls || environment.CLUSTERD_URL;
-  let token = options.token || environment.CLUSTERD_TOKEN;
-  let local: string | undefined;
-  if (!urls || !token) {
-    const directory = resolve(options.dataDir || environment.CLUSTERD_DATA_DIR || defaultDirectory());
-    if (!urls) local = directory;
-    if (!urls && environment.CLUSTERD_ADDRESS)
-      warnOnce(
-        `CLUSTERD_ADDRESS is only for clusterctl, so this program uses the node in ${directory}; ` +
-          "set CLUSTERD_URL to the HTTP address of the cluster",
-      );
-    urls ||= readLine(directory, "http-endpoint");
-    token ||= readLine(directory, "token");
-  }
-  const addresses = (typeof urls === "string" ? urls.split(",") : urls).map((url) => url.trim()).filter(Boolean);
-  return { urls: addresses, token: token.trim(), directory: local };
-}
-
 function precondition(version: number | undefined): Record<string, string> {
   if (version === undefined) return {};
   return version ? { "if-match": `"${version}"` } : { "if-none-match": "*" };
@@ -151,7 +131,7 @@ export class Client {
   constructor(options: ClientOptions = {}) {
     this.#middleware = checkMiddleware(options.middleware ?? []);
     const fixed = { ...options, dataDir: options.dataDir && resolve(options.dataDir) };
-    this.transport = new Transport(() => findCluster(fixed), options.retryForMs ?? 30000, options.tls);
+    this.transport = new Transport(() => findCluster(fixed, warnOnce), options.retryForMs ?? 30000, options.tls);
     this.jobs = new Jobs(this.transport);
   }
 

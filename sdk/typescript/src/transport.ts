@@ -38,6 +38,7 @@ export interface Cluster {
   urls: string[];
   token: string;
   directory?: string; // The data directory in which each new connection looks up the address.
+  ca?: string; // The certificates to trust, unless the options name others.
 }
 
 export interface Node {
@@ -148,7 +149,7 @@ export class Transport {
   #authorization = "";
   #directory?: string;
   readonly #find: () => Cluster;
-  readonly #tls: https.AgentOptions;
+  #tls: https.AgentOptions;
 
   /** While `find` throws ClusterdError, so does each request. A module that has a client can thus always be imported. */
   constructor(
@@ -170,7 +171,8 @@ export class Transport {
   }
 
   #connect(): Node {
-    const { urls, token, directory } = this.#find();
+    const { urls, token, directory, ca } = this.#find();
+    if (ca) this.#tls = { ...this.#tls, ca: this.#tls.ca ?? ca };
     this.#nodes = urls.map((url) => createNode(url, this.#tls));
     if (!this.#nodes[0]) throw new TypeError("at least one URL is required");
     [this.#authorization, this.#directory] = [`Bearer ${token}`, directory];
