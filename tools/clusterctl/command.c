@@ -1,5 +1,6 @@
 #include "command.h"
 
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,6 +19,7 @@ const struct flag global_flags[FLAGS_MAX + 1] = {
          "directory's token, or the token of your own secret)"},
 	{"--plaintext", NULL, NULL,
          "connect without TLS and send the token in clear text, for nodes that have not been upgraded (default: CLUSTERD_PLAINTEXT)"},
+	{"--context", NULL, "NAME", "use the addresses and token of this saved context (default: CLUSTERD_CONTEXT)"},
 };
 
 const struct command_topic *const command_topics[] = {
@@ -31,6 +33,7 @@ const struct command_topic *const command_topics[] = {
 	&commands_secrets,
 	&commands_topics,
 	&commands_cluster,
+	&commands_machines,
 	&commands_problems,
 	&commands_access,
 	&commands_catalog,
@@ -70,4 +73,14 @@ size_t flag_index(const struct flag *flags, const char *name)
 const char *flag_value(const struct arguments *arguments, const char *name)
 {
 	return arguments->flags[flag_index(arguments->command->flags, name)];
+}
+
+void print_error(const char *format, ...)
+{
+	va_list values;
+	va_start(values, format);
+	fputs("clusterctl: ", stderr);
+	vfprintf(stderr, format, values);
+	fputc('\n', stderr);
+	va_end(values);
 }

@@ -2,6 +2,7 @@
 #ifndef CLUSTERCTL_COMMAND_H
 #define CLUSTERCTL_COMMAND_H
 
+#include "base/arena.h"
 #include "client.h"
 #include "output.h"
 
@@ -46,6 +47,8 @@ struct context {
 	bool address_is_default;      /* no option or environment variable chose it */
 	const char *data_dir;         /* as given; NULL: not */
 	const char *token;            /* NULL: none was named */
+	const char *context_name;     /* of the saved context that applies; NULL: none */
+	struct arena arena;           /* lasts as long as the command */
 	bool plaintext;
 	enum output_form form;
 	bool form_given;
@@ -64,6 +67,7 @@ struct command_line {
 	struct flag flags[FLAGS_MAX + 1]; /* ended by name NULL */
 	int (*run)(struct context *context, const struct arguments *arguments);
 	bool command_follows; /* what comes after its last value is `rest`, even without "--" */
+	bool no_cluster;      /* the saved context is not read for it */
 };
 
 /* A section of --help. Commands that share their first word must be adjacent. */
@@ -83,6 +87,7 @@ struct command_topic {
 #include "jobs/commands_jobs.h"
 #include "ingress/commands_ingress.h"
 #include "data/commands_keys.h"
+#include "machines/commands_machines.h"
 #include "problems/commands_problems.h"
 #include "data/commands_secrets.h"
 #include "commands_shell.h"
@@ -110,6 +115,9 @@ char *token_beside_socket(const char *address);
 int need_client(struct context *context);
 /* Says what went wrong on stderr and gives the exit code for it. */
 int report(struct context *context);
+/* Prints "clusterctl: " and a line on stderr. The value of the macro is the exit code. */
+void print_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
+#define FAIL_WITH(exit_code, ...) (print_error(__VA_ARGS__), (exit_code))
 int report_failure(struct context *context, const struct clusterd_error *failure);
 /* How long a command that ends by itself may take, as libclusterd has it. */
 int timeout_of(const struct context *context);

@@ -10,6 +10,7 @@ static const struct command_line commands[] = {
 		.values_min = 1,
 		.values_max = 1,
 		.run = run_completion,
+		.no_cluster = true,
 	},
 	{
 		.words = "man",
@@ -21,6 +22,7 @@ static const struct command_line commands[] = {
 				{"--markdown", NULL, NULL, "print it in Markdown instead"},
 			},
 		.run = run_man,
+		.no_cluster = true,
 	},
 };
 

@@ -1,8 +1,10 @@
-/* Chooses a node when none is named; see default_node.h. */
+/* Chooses the node and the token; see default_node.h. */
 #include "default_node.h"
 
 #include "command.h"
+#include "machines/saved_context.h"
 
+#include "base/memory.h"
 #include "store/lock.h"
 
 #include <limits.h>
@@ -61,4 +63,103 @@ void tell_of_fallback(const struct context *context)
 	if (context->address_is_default && url != NULL && url[0] != '\0')
 		fprintf(stderr, "clusterctl: CLUSTERD_URL is only for the SDKs; using the node at %s (see --address)\n",
 		        context->address);
+}
+
+static char *socket_in(const char *directory)
+{
+	return mem_format("%s/clusterd.sock", directory);
+}
+
+/* --address, --data-dir, CLUSTERD_SOCKET (tasks have it), CLUSTERD_ADDRESS, CLUSTERD_DATA_DIR; NULL if none of them is set. */
+static char *find_address(const char *address, const char *data_dir)
+{
+	if (address != NULL)
+		return mem_string(address);
+	if (data_dir != NULL)
+		return socket_in(data_dir);
+	if (getenv("CLUSTERD_SOCKET") != NULL)
+		return mem_string(getenv("CLUSTERD_SOCKET"));
+	if (getenv("CLUSTERD_ADDRESS") != NULL)
+		return mem_string(getenv("CLUSTERD_ADDRESS"));
+	if (getenv("CLUSTERD_DATA_DIR") != NULL)
+		return socket_in(getenv("CLUSTERD_DATA_DIR"));
+	return NULL;
+}
+
+static int read_token(const char *path, char **ret_token)
+{
+	char line[512] = "";
+	FILE *file = fopen(path, "re");
+	if (file == NULL)
+		return ERR_NOT_FOUND;
+	bool got = fgets(line, sizeof line, file) != NULL;
+	fclose(file);
+	line[strcspn(line, "\r\n")] = '\0';
+	const char *token = line + (strncmp(line, "\xEF\xBB\xBF", 3) == 0 ? 3 : 0); /* a byte order mark */
+	token += strspn(token, " \t");
+	if (!got || token[0] == '\0')
+		return ERR_INVALID;
+	*ret_token = mem_format("%.*s", (int)strcspn(token, " \t"), token);
+	return 0;
+}
+
+char *token_beside_socket(const char *address)
+{
+	const char *slash = strrchr(address, '/');
+	char *token = NULL;
+	if (slash == NULL)
+		return NULL;
+	char *path = mem_format("%.*s/token", (int)(slash - address), address);
+	read_token(path, &token);
+	mem_free(path);
+	return token;
+}
+
+/* --token-file, CLUSTERD_TOKEN, the data directory's. NULL in `ret_token`: none of them, and it is that of the user's own secret. */
+static int find_token(const char *file, const char *data_dir, char **ret_token)
+{
+	const char *directory = data_dir != NULL ? data_dir : getenv("CLUSTERD_DATA_DIR");
+	*ret_token = NULL;
+	if (file != NULL) {
+		if (read_token(file, ret_token) == 0)
+			return 0;
+		fprintf(stderr, "clusterctl: cannot read a token from %s\n", file);
+		return EXIT_USAGE;
+	}
+	if (getenv("CLUSTERD_TOKEN") != NULL) {
+		*ret_token = mem_string(getenv("CLUSTERD_TOKEN"));
+	} else if (directory != NULL) {
+		char *path = mem_format("%s/token", directory);
+		read_token(path, ret_token);
+		mem_free(path);
+	}
+	return 0;
+}
+
+static const char *keep(struct context *context, char *take_text)
+{
+	const char *text = take_text != NULL ? arena_string(&context->arena, slice_of(take_text)) : NULL;
+	mem_free(take_text);
+	return text;
+}
+
+int choose_node(struct context *context, const struct command_line *command, const char *name, const char *address,
+                const char *token_file)
+{
+	const char *variable = getenv("CLUSTERD_CONTEXT");
+	bool names_node = address != NULL || context->data_dir != NULL;
+	if (name != NULL && (names_node || command->run == run_dev))
+		return FAIL_WITH(EXIT_USAGE,
+		                 "--context cannot be used with --address, --data-dir or dev, which name another node");
+	if (name == NULL && !names_node && variable != NULL && variable[0] != '\0')
+		name = variable;
+	char *token = NULL;
+	int code = name == NULL || token_file != NULL ? find_token(token_file, context->data_dir, &token) : 0;
+	context->context_name = name;
+	context->token = keep(context, token);
+	context->address = keep(context, find_address(address, context->data_dir));
+	context->address_is_default = context->address == NULL;
+	if (context->address_is_default)
+		context->address = default_address();
+	return code == 0 && name != NULL && !command->no_cluster ? saved_context_apply(context, &context->arena) : code;
 }

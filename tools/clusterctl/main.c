@@ -108,6 +108,9 @@ int need_client(struct context *context)
 	int code = report(context);
 	if (context->error.code == ERR_INVALID) /* no address at all */
 		return EXIT_USAGE;
+	if (context->context_name != NULL)
+		return FAIL_WITH(context->error.code == ERR_DENIED ? code : EXIT_UNREACHABLE,
+		                "the context %s applies; context set changes its addresses and token", context->context_name);
 	if (context->error.code == ERR_DENIED) {
 		if (strstr(context->error.text, "been revoked") != NULL && strstr(context->error.text, "default token") == NULL)
 			fprintf(stderr, "An administrator can check it with `clusterctl token list`, and replace it with "
@@ -123,77 +126,6 @@ int need_client(struct context *context)
 		tell_of_full_disk(context->address);
 	fprintf(stderr, "Is clusterd running? Specify the node with --data-dir DIR, --address HOST:PORT or CLUSTERD_ADDRESS.\n");
 	return EXIT_UNREACHABLE;
-}
-
-static char *socket_in(const char *directory)
-{
-	return mem_format("%s/clusterd.sock", directory);
-}
-
-/* --address, --data-dir, CLUSTERD_SOCKET (tasks have it), CLUSTERD_ADDRESS, CLUSTERD_DATA_DIR; NULL if none of them is set. */
-static char *find_address(const char *address, const char *data_dir)
-{
-	if (address != NULL)
-		return mem_string(address);
-	if (data_dir != NULL)
-		return socket_in(data_dir);
-	if (getenv("CLUSTERD_SOCKET") != NULL)
-		return mem_string(getenv("CLUSTERD_SOCKET"));
-	if (getenv("CLUSTERD_ADDRESS") != NULL)
-		return mem_string(getenv("CLUSTERD_ADDRESS"));
-	if (getenv("CLUSTERD_DATA_DIR") != NULL)
-		return socket_in(getenv("CLUSTERD_DATA_DIR"));
-	return NULL;
-}
-
-static int read_token(const char *path, char **ret_token)
-{
-	char line[512] = "";
-	FILE *file = fopen(path, "re");
-	if (file == NULL)
-		return ERR_NOT_FOUND;
-	bool got = fgets(line, sizeof line, file) != NULL;
-	fclose(file);
-	line[strcspn(line, "\r\n")] = '\0';
-	const char *token = line + (strncmp(line, "\xEF\xBB\xBF", 3) == 0 ? 3 : 0); /* a byte order mark */
-	token += strspn(token, " \t");
-	if (!got || token[0] == '\0')
-		return ERR_INVALID;
-	*ret_token = mem_format("%.*s", (int)strcspn(token, " \t"), token);
-	return 0;
-}
-
-char *token_beside_socket(const char *address)
-{
-	const char *slash = strrchr(address, '/');
-	char *token = NULL;
-	if (slash == NULL)
-		return NULL;
-	char *path = mem_format("%.*s/token", (int)(slash - address), address);
-	read_token(path, &token);
-	mem_free(path);
-	return token;
-}
-
-/* --token-file, CLUSTERD_TOKEN, the data directory's. NULL in `ret_token`: none of them, and it is that of the user's own secret. */
-static int find_token(const char *file, const char *data_dir, char **ret_token)
-{
-	const char *directory = data_dir != NULL ? data_dir : getenv("CLUSTERD_DATA_DIR");
-	*ret_token = NULL;
-	if (file != NULL) {
-		if (read_token(file, ret_token) == 0)
-			return 0;
-		fprintf(stderr, "clusterctl: cannot read a token from %s\n", file);
-		return EXIT_USAGE;
-	}
-	if (getenv("CLUSTERD_TOKEN") != NULL) {
-		*ret_token = mem_string(getenv("CLUSTERD_TOKEN"));
-	} else if (directory != NULL) {
-		char *path = mem_format("%s/token", directory);
-		read_token(path, ret_token);
-		mem_free(path);
-	}
-	return 0;
 }
 
 /* --- help ---------------------------------------------------------------------------------------------------------- */
@@ -659,18 +591,13 @@ static int run(int argc, char **argv)
 		print_command_help(command);
 		return EXIT_DONE;
 	}
-	char *address = find_address(global_value(&typed, "--address"), global_value(&typed, "--data-dir"));
-	char *token = NULL;
-	code = find_token(global_value(&typed, "--token-file"), global_value(&typed, "--data-dir"), &token);
-	context.address_is_default = address == NULL;
-	context.address = address != NULL ? address : default_address();
-	context.token = token;
 	context.plaintext = global_value(&typed, "--plaintext") != NULL;
+	code = choose_node(&context, command, global_value(&typed, "--context"), global_value(&typed, "--address"),
+	                   global_value(&typed, "--token-file"));
 	if (code == 0)
 		code = run_command(command, &typed, taken, &context);
 	client_close(context.client);
-	mem_free(address);
-	mem_free(token);
+	arena_finish(&context.arena);
 	return code;
 }
 

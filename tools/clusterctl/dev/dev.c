@@ -262,7 +262,8 @@ static char *choose_data_dir(const struct context *context)
 /* Code under development must not serve a real cluster by accident. */
 static void point_environment_at(const char *data_dir)
 {
-	static const char *const others[] = {"CLUSTERD_URL", "CLUSTERD_ADDRESS", "CLUSTERD_SOCKET", "CLUSTERD_TOKEN"};
+	static const char *const others[] = {"CLUSTERD_URL", "CLUSTERD_ADDRESS", "CLUSTERD_SOCKET", "CLUSTERD_TOKEN",
+	                                     "CLUSTERD_CONTEXT"};
 	for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
 		if (getenv(others[i]) != NULL)
 			fprintf(stderr, "dev: ignoring %s; unset it for other programs that should reach this node\n",

@@ -1,0 +1,118 @@
+# shellcheck shell=sh disable=SC2154 # see common.sh
+# Installs ./clusterd.deb, and starts a node. To join a cluster, it needs that cluster's secret in ./secret.
+config=/etc/clusterd/clusterd.conf
+mark=$data/added-to # names the cluster, also while the node is stopped or has not joined
+changed=/run/clusterd-restart
+as_root=/etc/systemd/system/clusterd.service.d/root.conf
+
+set_option() { # NAME VALUE
+	! grep -qxF "$1 = $2" $config || return 0
+	touch $changed
+	grep -v "^[[:space:]]*$1[[:space:]]*=" $config >$config.new || [ $? = 1 ]
+	[ -z "$2" ] || printf '%s = %s\n' "$1" "$2" >>$config.new
+	chmod --reference=$config $config.new && chown --reference=$config $config.new
+	sync $config.new && mv $config.new $config
+}
+
+make_certificate() {
+	names=IP:$advertise,DNS:$host
+	case $host in *:*) names=IP:$advertise,IP:$host ;; *[!0-9.]*) ;; *) names=IP:$advertise,IP:$host ;; esac
+	quietly openssl req -config /dev/null -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 3650 \
+		-subj "/CN=clusterd $(cat /proc/sys/kernel/random/uuid)" -addext "subjectAltName=$names" \
+		-addext basicConstraints=critical,CA:FALSE -keyout key.pem -out cert.pem
+	install -m 600 -o clusterd key.pem /etc/clusterd/self-signed.key
+	install -m 644 cert.pem /etc/clusterd/cert.new && sync -f /etc/clusterd && mv /etc/clusterd/cert.new /etc/clusterd/self-signed.pem
+}
+
+# A failed node can have had the same name, so doctor's exit code says nothing about this one.
+missing_packages() {
+	diagnosis=$(ctl doctor "$(status_of node)" -o jsonl 2>&1 | grep '"install":{') || fail "clusterctl doctor gave no report"
+	printf '%s\n' "$diagnosis" | sed -n 's/.*"install":{[^[]*\[\([^]]*\)\].*/\1/p' | tr -d '"' | tr , ' '
+}
+
+# Nothing changes before these checks have passed.
+stored=$(find "$data/" "$data-volumes/" -mindepth 1 -maxdepth 1 ! -name lost+found ! -path "$mark" 2>/dev/null || :)
+member_of=$(status_of cluster)
+if [ -n "$stored" ] && [ "$member_of" != "$cluster" ]; then
+	{ grep -qsxF "$cluster" "$mark" && { [ -n "$first" ] || [ -z "$member_of" ]; }; } ||
+		fail "$data or $data-volumes has data of another cluster, or of a stopped node that was set up by hand; nothing was changed"
+fi
+version=$(installed)
+[ ! -s clusterd.deb ] || offered=$(package_version)
+if [ -n "$stored" ] && [ -n "$version" ]; then
+	[ "${offered:-$version}" = "$version" ] || fail "the node has version $version; use machine upgrade to install $offered"
+else
+	version=${offered:-$version}
+	[ -n "$version" ] || fail "clusterd is not installed; name its Debian package with --package FILE"
+	dpkg --compare-versions "$version" ge "${cluster_version:-0}" || fail "$version is older than the cluster's $cluster_version"
+fi
+given_address=$advertise
+advertise=${advertise:-$(echo "${1:-${SSH_CONNECTION:-}}" | cut -sd' ' -f3)}
+if [ -z "$stored" ]; then
+	name=${name:-$(uname -n)}
+	[ -n "$first" ] || [ -s secret ] || fail "no machine of the context gave the cluster's secret; add a running member first"
+	case $given_address:$advertise in : | :127.* | :::1) fail "name an address that other nodes can reach with --advertise" ;; esac
+fi
+if [ -n "$name" ] && { [ -z "$stored" ] || [ -n "$member_of" ]; } && [ "$name" != "$(status_of node)" ]; then
+	case " $names_in_use " in *" $name "*) fail "a running node is already named $name; choose another with --name" ;; esac
+fi
+[ ! -s $as_root ] || root=
+if [ -n "$root" ] && ctl status -o json 2>/dev/null | grep -q '"tasks":[1-9]'; then
+	fail "the node has tasks, so it cannot switch to root; drain it first"
+fi
+
+if [ "$(installed)" != "$version" ]; then
+	say "installing clusterd $version"
+	apt_install --reinstall ./clusterd.deb
+fi
+if [ -z "$stored" ]; then
+	[ -n "$first" ] || install -m 600 -o clusterd secret /etc/clusterd/secret
+	set_option secret_file '"/etc/clusterd/secret"'
+	set_option expect ''
+	install -d -m 750 -o clusterd -g clusterd "$data"
+	echo "$cluster" >"$mark"
+fi
+if [ -z "$stored" ] || [ -n "$given_address" ]; then
+	case $advertise in
+	*:*) set_option listen '"[::]:9189"'; set_option advertise "\"[$advertise]:9189\"" ;;
+	*) set_option listen '"0.0.0.0:9189"'; set_option advertise "\"$advertise:9189\"" ;;
+	esac
+fi
+[ -z "$name" ] || set_option name "\"$name\""
+if [ -z "$stored" ] || { [ -z "$member_of" ] && [ -n "$join" ]; }; then set_option join "${join:+[$join]}"; fi
+if [ -n "$https" ]; then
+	command -v openssl >/dev/null || apt_install openssl
+	[ -e /etc/clusterd/self-signed.pem ] || make_certificate
+	case $host$advertise in *:*) set_option http '"[::]:9180"' ;; *) set_option http '"0.0.0.0:9180"' ;; esac
+	case $host in *:*) ;; *) set_option http_hosts "\"$host\"" ;; esac
+	set_option tls_cert '"/etc/clusterd/self-signed.pem"'
+	set_option tls_key '"/etc/clusterd/self-signed.key"'
+fi
+if [ -n "$root" ]; then
+	touch $changed
+	install -Dm 644 /usr/share/clusterd/root.conf $as_root
+fi
+sync -f /etc/clusterd "$data"
+quietly systemctl enable clusterd # which also reloads the units
+[ ! -e $changed ] || quietly systemctl stop clusterd
+rm -f $changed
+quietly systemctl start --no-block clusterd
+await_node
+member_of=$(status_of cluster)
+[ -n "$first" ] || [ "$member_of" = "$cluster" ] || fail "the node is in another cluster, $member_of"
+grep -qsxF "$member_of" "$mark" || echo "$member_of" >>"$mark"
+
+# Some packages are asked for only once others are there. Releases before 0.5 have no doctor.
+while dpkg --compare-versions "$version" ge 0.5; do
+	packages=$(missing_packages)
+	diagnosed=yes
+	{ [ -n "$packages" ] && [ "$packages" != "${tried:-}" ]; } || break
+	say "installing $packages"
+	case " $packages " in *" caddy "*) quietly systemctl mask caddy ;; esac # its service would take the ingress's ports
+	# shellcheck disable=SC2086 # a list
+	apt_install $packages
+	tried=$packages
+done
+[ -z "${diagnosed:-}" ] || ctl doctor "$(status_of node)" 2>&1 | sed -n 's/^ *\([a-z_]*\) *no: /not available: \1: /p' >&2 || :
+report ",\"token\":\"$(head -n 1 "$data/token")\""
+[ -z "$https" ] || cat /etc/clusterd/self-signed.pem

@@ -1,0 +1,320 @@
+/* `machine add`, `upgrade` and `forget`. The scripts beside this file do the work on each machine. This file decides
+ * their settings and order, and keeps the context. The cluster's secret is never stored here: it comes from a member. */
+#include "ask.h"
+#include "remote.h"
+#include "saved_context.h"
+
+#include "discovery/whole_file.h"
+#include "net/secret_file.h"
+#include "process/isolation/words.h"
+#include "workflow/secret_use.h"
+
+#include <arpa/inet.h>
+
+#define PACKAGE_SIZE_MAX (1 << 30)
+#define SECRET_SCRIPT \
+	"report\ncat \"$(sed -n 's/^ *secret_file *= *\"\\?\\([^\" ]*\\).*/\\1/p' /etc/clusterd/clusterd.conf)\"\n"
+
+/* Returns the next element of a list with commas, or NULL. */
+static const char *list_next(struct arena *arena, const char **list)
+{
+	struct slice item = {*list, strcspn(*list, ",")};
+	*list += item.size + (item.data[item.size] == ',');
+	return item.data[0] != '\0' ? arena_string(arena, item) : NULL;
+}
+
+static void list_append(struct arena *arena, const char **list, const char *separator, const char *item)
+{
+	*list = text_format(arena, "%s%s%s", *list, (*list)[0] != '\0' ? separator : "", item);
+}
+
+/* Removes the elements that are `start`, or that and a port. Returns whether there were any. */
+static bool list_remove(struct arena *arena, const char **list, const char *start, bool with_port)
+{
+	const char *rest = *list;
+	size_t length = strlen(start);
+	bool found = false;
+	*list = "";
+	for (const char *item; (item = list_next(arena, &rest)) != NULL;) {
+		if (strncmp(item, start, length) == 0 && item[length] == (with_port ? ':' : '\0'))
+			found = true;
+		else
+			list_append(arena, list, ",", item);
+	}
+	return found;
+}
+
+static const char *in_brackets(struct arena *arena, const char *host)
+{
+	return strchr(host, ':') != NULL ? text_format(arena, "[%s]", host) : host;
+}
+
+static const char *status_text(struct arena *arena, const struct remote_report *report, const char *name)
+{
+	return json_keep(arena, json_get(json_get(report->json, "status"), name));
+}
+
+static int read_package(struct context *context, const char *path, struct buffer *package)
+{
+	if (path != NULL && whole_file_read(path, PACKAGE_SIZE_MAX, package, &context->error) != 0)
+		return FAIL_WITH(EXIT_USAGE, "--package: %s", context->error.text);
+	if (path != NULL && strncmp(buffer_string(package), "!<arch>\ndebian-binary", 21) != 0)
+		return FAIL_WITH(EXIT_USAGE, "%s is not a Debian package", path);
+	return EXIT_DONE;
+}
+
+static int load_context(struct context *context, bool to_change, struct saved_context *ret_saved)
+{
+	if (context->context_name == NULL)
+		return FAIL_WITH(EXIT_USAGE, "name the cluster with --context NAME or CLUSTERD_CONTEXT");
+	return saved_context_load(context->context_name, to_change, &context->arena, ret_saved);
+}
+
+/* ---- add ---- */
+
+/* A context from `context set` does not know its cluster's id yet. A new cluster has none, so a random text marks its
+ * first machine, by which a repeated command knows it. */
+static int identify_cluster(struct context *context, struct saved_context *saved)
+{
+	struct buffer random = BUFFER_EMPTY;
+	struct reply reply;
+	if (saved->fields[SAVED_TOKEN][0] == '\0') {
+		int code = secret_file_generate(&random, &context->error) == 0 ? EXIT_DONE : report(context);
+		saved->fields[SAVED_CLUSTER] = text_format(&context->arena, "new-%.32s", buffer_string(&random));
+		buffer_finish(&random);
+		return code;
+	}
+	context->token = NULL;
+	int code = saved_context_apply(context, &context->arena);
+	if (code == 0)
+		code = ask(context, REQUEST(status, Status, .wait_ready = true), &reply);
+	if (code != 0)
+		return code;
+	saved->fields[SAVED_CLUSTER] = json_keep(&context->arena, json_get(reply.payload, "cluster"));
+	reply_finish(&reply);
+	return EXIT_DONE;
+}
+
+/* Gets the members and the secret from the first other machine that responds. The report is empty if none does. */
+static struct remote_report ask_member(struct context *context, const struct saved_context *saved, const char *target)
+{
+	struct remote_call call = {.settings = (const char *const[]){"patience", "10s", NULL}, .script = SECRET_SCRIPT};
+	struct remote_report report;
+	const char *rest = saved->fields[SAVED_MACHINES];
+	for (const char *other; (other = list_next(&context->arena, &rest)) != NULL;) {
+		if (strcmp(other, target) == 0)
+			continue;
+		if (remote_run(context, other, &call, &report) == 0 &&
+		    strcmp(status_text(&context->arena, &report, "cluster"), saved->fields[SAVED_CLUSTER]) == 0)
+			return report;
+		print_error("continuing without %s, which is not a running member of this cluster", other);
+	}
+	return (struct remote_report){.rest = ""};
+}
+
+static int record_machine(struct context *context, struct saved_context *saved, const char *target,
+                          const struct remote_report *report)
+{
+	struct arena *arena = &context->arena;
+	const char **fields = saved->fields;
+	const char *host = in_brackets(arena, report->host);
+	const char *address = status_text(arena, report, "address");
+	const char *port = strrchr(address, ':');
+	list_remove(arena, &fields[SAVED_MACHINES], target, false);
+	list_append(arena, &fields[SAVED_MACHINES], ",", target);
+	list_remove(arena, &fields[SAVED_ADDRESS], host, true);
+	list_append(arena, &fields[SAVED_ADDRESS], ",", text_format(arena, "%s%s", host, port != NULL ? port : ""));
+	if (report->rest[0] != '\0') {
+		list_remove(arena, &fields[SAVED_URL], text_format(arena, "https://%s", host), true);
+		list_append(arena, &fields[SAVED_URL], ",", text_format(arena, "https://%s:9180", host));
+	}
+	if (strstr(fields[SAVED_CA], report->rest) == NULL)
+		list_append(arena, &fields[SAVED_CA], "\n", report->rest);
+	if (fields[SAVED_TOKEN][0] == '\0')
+		fields[SAVED_TOKEN] = json_keep(arena, json_get(report->json, "token"));
+	fields[SAVED_CLUSTER] = status_text(arena, report, "cluster");
+	int code = saved_context_store(saved);
+	if (code == 0)
+		fprintf(stderr, "%s is ready at %s, in the cluster of the context %s\n",
+		        status_text(arena, report, "node"), address, context->context_name);
+	return code;
+}
+
+static int add(struct context *context, const struct arguments *arguments, struct saved_context *saved,
+               struct slice package)
+{
+	struct arena *arena = &context->arena;
+	const char *target = arguments->values[0];
+	bool print = flag_value(arguments, "--print") != NULL;
+	const char *host = NULL;
+	const char *join = "";
+	const char *names = "";
+	int code = remote_host(context, target, &host, NULL);
+	if (code == 0 && saved->fields[SAVED_CLUSTER][0] == '\0')
+		code = identify_cluster(context, saved);
+	if (code == 0 && !print)
+		code = saved_context_store(saved);
+	if (code != 0)
+		return code;
+	struct remote_report report = print ? (struct remote_report){.rest = ""} : ask_member(context, saved, target);
+	JSON_EACH (member, json_get(report.json, "members")) {
+		if (!json_is(json_get(member, "state"), "alive"))
+			continue;
+		list_append(arena, &names, " ", json_keep(arena, json_get(member, "name")));
+		if (json_is(json_get(member, "role"), "server"))
+			list_append(arena, &join, ", ",
+			            text_format(arena, "%.*s", SLICE_ARGS(json_get(member, "address"))));
+	}
+	for (const char *rest = saved->fields[SAVED_ADDRESS], *each; print && (each = list_next(arena, &rest)) != NULL;)
+		list_append(arena, &join, ", ", text_format(arena, "\"%s\"", each));
+	/* clang-format off */
+	const char *const settings[] = {
+		"cluster", saved->fields[SAVED_CLUSTER], "first", saved->fields[SAVED_TOKEN][0] == '\0' ? "yes" : "",
+		"cluster_version", status_text(arena, &report, "version"), "join", join, "names_in_use", names, "host", host,
+		"name", flag_value(arguments, "--name"), "advertise", flag_value(arguments, "--advertise"),
+		"root", flag_value(arguments, "--root") != NULL ? "yes" : "",
+		"https", flag_value(arguments, "--https") != NULL ? "yes" : "", NULL};
+	/* clang-format on */
+	struct remote_call call = {settings, script_add, slice_of(report.rest), package};
+	if (print)
+		return fputs(remote_script(context, &call), stdout) >= 0 ? EXIT_DONE : EXIT_FAILED;
+	code = remote_run(context, target, &call, &report);
+	return code == 0 ? record_machine(context, saved, target, &report) : code;
+}
+
+int run_machine_add(struct context *context, const struct arguments *arguments)
+{
+	const char *name = flag_value(arguments, "--name");
+	const char *advertise = flag_value(arguments, "--advertise");
+	struct buffer package = BUFFER_EMPTY;
+	struct saved_context saved;
+	struct in6_addr address;
+	if (name != NULL && !user_secret_name_is_valid(slice_of(name)))
+		return FAIL_WITH(EXIT_USAGE, "--name takes letters, digits, '_', '-' and '.'");
+	if (advertise != NULL && inet_pton(AF_INET, advertise, &address) != 1 &&
+	    inet_pton(AF_INET6, advertise, &address) != 1)
+		return FAIL_WITH(EXIT_USAGE, "--advertise takes an IP address without a port, not \"%s\"", advertise);
+	int code = read_package(context, flag_value(arguments, "--package"), &package);
+	if (code == 0)
+		code = load_context(context, true, &saved);
+	if (code == 0)
+		code = add(context, arguments, &saved, buffer_slice(&package));
+	buffer_finish(&package);
+	return code;
+}
+
+int run_machine_forget(struct context *context, const struct arguments *arguments)
+{
+	struct arena *arena = &context->arena;
+	struct saved_context saved;
+	const char *host = NULL;
+	int code = load_context(context, true, &saved);
+	if (code == 0)
+		code = remote_host(context, arguments->values[0], &host, NULL);
+	if (code != 0)
+		return code;
+	if (!list_remove(arena, &saved.fields[SAVED_MACHINES], arguments->values[0], false))
+		return FAIL_WITH(EXIT_FAILED, "the context has no machine %s; see clusterctl context list",
+		                 arguments->values[0]);
+	list_remove(arena, &saved.fields[SAVED_ADDRESS], in_brackets(arena, host), true);
+	list_remove(arena, &saved.fields[SAVED_URL], text_format(arena, "https://%s", in_brackets(arena, host)), true);
+	return saved_context_store(&saved);
+}
+
+/* ---- upgrade ---- */
+
+struct pending {
+	const char *target;
+	const char *node;
+};
+
+/* Checks that every machine responds, and that all are in one cluster, which is `cluster` unless that is empty. */
+static int inspect(struct context *context, const char *cluster, struct pending *machines, size_t count,
+                   struct remote_report *ret_report)
+{
+	struct remote_call call = {.settings = (const char *const[]){"patience", "10s", NULL}, .script = "report\n"};
+	for (size_t i = 0; i < count; i++) {
+		int code = remote_run(context, machines[i].target, &call, ret_report);
+		if (code != 0)
+			return FAIL_WITH(code, "nothing was upgraded, because %s is down", machines[i].target);
+		const char *found = status_text(&context->arena, ret_report, "cluster");
+		if (cluster[0] != '\0' && strcmp(cluster, found) != 0)
+			return FAIL_WITH(EXIT_FAILED, "nothing was upgraded, because %s is in another cluster",
+			                 machines[i].target);
+		cluster = found;
+		machines[i].node = status_text(&context->arena, ret_report, "node");
+	}
+	return EXIT_DONE;
+}
+
+static int upgrade(struct context *context, struct pending *machines, size_t count, struct slice package,
+                   struct remote_report *report)
+{
+	struct arena *arena = &context->arena;
+	bool has_snapshot = false;
+	for (size_t done = 0; done < count; done++) {
+		/* The leader is taken from the newest report, because it can change meanwhile. */
+		const char *leader = status_text(arena, report, "leader");
+		if (done + 1 < count && strcmp(machines[done].node, leader) == 0) {
+			struct pending last = machines[count - 1];
+			machines[count - 1] = machines[done];
+			machines[done] = last;
+		}
+		const char *voters = "";
+		JSON_EACH (member, json_get(report->json, "members")) {
+			if (json_is(json_get(member, "seat"), "voter"))
+				list_append(arena, &voters, " ",
+				            text_format(arena, "%s=%s", json_keep(arena, json_get(member, "name")),
+				                        json_keep(arena, json_get(member, "address"))));
+		}
+		const char *const settings[] = {"voters", voters, "snapshot", has_snapshot ? "" : "yes", NULL};
+		struct remote_call call = {.settings = settings, .script = script_upgrade, .package = package};
+		int code = remote_run(context, machines[done].target, &call, report);
+		if (code != 0)
+			return FAIL_WITH(code,
+			                 "the upgrade has stopped after %zu of %zu machines; repeat it to continue",
+			                 done, count);
+		has_snapshot = has_snapshot || json_get_bool(report->json, "upgraded");
+	}
+	const char *version = status_text(arena, report, "version");
+	JSON_EACH (member, json_get(report->json, "members")) {
+		const char *name = json_keep(arena, json_get(member, "name"));
+		bool covered = json_is(json_get(member, "version"), version) ||
+		               json_is(json_get(member, "state"), "left");
+		for (size_t i = 0; i < count; i++)
+			covered = covered || strcmp(machines[i].node, name) == 0;
+		if (!covered)
+			print_error("warning: %s was not among the machines, and does not run %s", name, version);
+	}
+	fprintf(stderr, "done; clusterctl doctor shows whether %s lacks any programs\n", version);
+	return EXIT_DONE;
+}
+
+int run_machine_upgrade(struct context *context, const struct arguments *arguments)
+{
+	struct saved_context saved = {.fields = {[SAVED_MACHINES] = "", [SAVED_CLUSTER] = ""}};
+	struct buffer package = BUFFER_EMPTY;
+	struct remote_report report = {0};
+	if (flag_value(arguments, "--package") == NULL)
+		return FAIL_WITH(EXIT_USAGE, "name the new Debian package with --package FILE");
+	int code = context->context_name != NULL ? load_context(context, false, &saved) : EXIT_DONE;
+	if (code != 0)
+		return code;
+	const char *list = arguments->value_count > 0 ? "" : saved.fields[SAVED_MACHINES];
+	struct pending *machines = arena_alloc(&context->arena,
+	                                       (strlen(list) + (size_t)arguments->value_count + 1) * sizeof *machines);
+	size_t count = 0;
+	for (; count < (size_t)arguments->value_count; count++)
+		machines[count].target = arguments->values[count];
+	while ((machines[count].target = list_next(&context->arena, &list)) != NULL)
+		count++;
+	if (count == 0)
+		return FAIL_WITH(EXIT_USAGE, "name the machines as USER@HOST…, or a context to which they were added");
+	code = read_package(context, flag_value(arguments, "--package"), &package);
+	if (code == 0)
+		code = inspect(context, saved.fields[SAVED_CLUSTER], machines, count, &report);
+	if (code == 0)
+		code = upgrade(context, machines, count, buffer_slice(&package), &report);
+	buffer_finish(&package);
+	return code;
+}

@@ -1,0 +1,31 @@
+/* Runs the scripts of this directory on a machine through the system's ssh. Scripts, secret and package all travel on
+ * standard input, so the remote command line is always the same. These functions print their errors, and return exit codes. */
+#ifndef CLUSTERCTL_MACHINES_REMOTE_H
+#define CLUSTERCTL_MACHINES_REMOTE_H
+
+#include "command.h"
+
+/* The build makes these from the files NAME.sh. */
+extern const char script_common[], script_add[], script_upgrade[];
+
+struct remote_call {
+	const char *const *settings; /* names and values of shell variables in turn; a NULL name ends them */
+	const char *script;          /* follows script_common */
+	struct slice secret;         /* becomes ./secret */
+	struct slice package;        /* becomes ./clusterd.deb */
+};
+
+/* What a script has printed, in the context's arena. */
+struct remote_report {
+	struct slice json;
+	const char *rest; /* the lines after it */
+	const char *host; /* the name or address to which ssh connects */
+};
+
+/* Asks ssh, which connects to nothing for this. `ret_checks_keys` may be NULL. */
+int remote_host(struct context *context, const char *target, const char **ret_host, bool *ret_checks_keys);
+const char *remote_script(struct context *context, const struct remote_call *call);
+int remote_run(struct context *context, const char *target, const struct remote_call *call,
+               struct remote_report *ret_report);
+
+#endif

@@ -1,0 +1,33 @@
+# shellcheck shell=sh disable=SC2154 # see common.sh
+# Replaces the node's package by ./clusterd.deb, if every voter is ready.
+version=$(package_version)
+running=$(status_of version)
+if [ "$(installed)" = "$version" ] && [ "$running" = "$(clusterd --version | cut -d' ' -f2)" ]; then
+	say "already runs $version"
+	report
+	exit
+fi
+dpkg --compare-versions "$version" ge "$(installed)" || fail "$version is older than $(installed); a node cannot be downgraded"
+apt_install --reinstall --download-only ./clusterd.deb
+
+# Gossip needs some seconds to notice a failure, so each voter is asked.
+for voter in $voters; do
+	ctl --address "${voter#*=}" status --wait >/dev/null ||
+		fail "the voter ${voter%%=*} is down or not ready; start it, or remove it with member remove"
+done
+if [ -n "$snapshot" ]; then
+	file=/var/backups/clusterd/before-$version-$(date -u +%Y%m%dT%H%M%SZ).db
+	install -d -m 700 /var/backups/clusterd
+	say "taking a snapshot"
+	ctl snapshot save "$file"
+fi
+
+# The package would restart a running node itself, and wait for it without a limit.
+say "upgrading from $running to $version"
+trap 'systemctl start --no-block clusterd' EXIT
+quietly systemctl stop clusterd
+apt_install --reinstall ./clusterd.deb
+trap - EXIT
+quietly systemctl start --no-block clusterd
+await_node
+report ',"upgraded":true'
