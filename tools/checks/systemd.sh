@@ -1,25 +1,48 @@
 #!/bin/bash
-# The Debian package under systemd and cgroup v2, in a virtual machine with Debian's kernel (needs root).
+# The Debian package under systemd: `machine add` and `upgrade` in namespaces, and cgroup v2 in a virtual machine (needs root).
 #
-# The guest is a minimal Debian of this machine's release, kept in build/systemd/root; remove that directory to get a new one. QEMU
-# emulates the CPU, so no virtualization support is needed. The guest has no network. It installs the package, runs
-# tests/systemd/guest.sh and powers off. CLUSTERD_PACKAGE names a package to test instead of building one.
+# Both parts use a minimal Debian of this machine's release, kept in build/systemd; remove that directory to get a new one. Neither
+# has a network. The part `machines` is tests/systemd/machines.sh. In the part `guest`, QEMU emulates the CPU, so no virtualization
+# support is needed; the guest installs the package, runs tests/systemd/guest.sh and powers off.
+#   CLUSTERD_SYSTEMD_PARTS   the parts to run (default: both)
+#   CLUSTERD_PACKAGE         a package to test instead of building one; tests/systemd/make_package.sh makes one from any build
+#   CLUSTERD_BUILD_0_4       a build of release 0.4; see tools/released-build
 . "$(dirname "$0")/../build_lib.sh"
 
 work=build/systemd
-root=$work/root
+parts=${CLUSTERD_SYSTEMD_PARTS:-machines guest}
 
 in_root() { chroot "$root" env DEBIAN_FRONTEND=noninteractive LC_ALL=C "$@"; }
+
+prepare_debian() {
+	# shellcheck source=/dev/null
+	[ -d "$root" ] || debootstrap --variant=minbase "$(. /etc/os-release && echo "$VERSION_CODENAME")" "$root" || return
+	sed -n 's|/debian \([a-z]*\) main|/debian-security \1-security main|p' "$root/etc/apt/sources.list" >"$root/etc/apt/sources.list.d/security.list"
+	printf '#!/bin/sh\nexit 101\n' | install /dev/stdin "$root/usr/sbin/policy-rc.d" # start no service on this machine
+	in_root apt-get update
+}
+
+# The machines have only systemd, sshd and sudo. They get all other packages from a repository on their own disk.
+prepare_machine() {
+	rm -rf "$root"
+	prepare_debian || return
+	in_root apt-get install -y --no-install-recommends systemd openssh-server sudo || return
+	in_root apt-get clean
+	in_root apt-get install -y --no-install-recommends --download-only libevent-2.1-7 libevent-core-2.1-7 libevent-extra-2.1-7 \
+		libevent-openssl-2.1-7 libprotobuf-c1 libsqlite3-0 bubblewrap skopeo curl runc slirp4netns passt iproute2 nftables \
+		conntrack iptables wireguard-tools wireguard-go restic caddy openssl tzdata ca-certificates || return
+	mkdir "$root/srv/packages" && mv "$root"/var/cache/apt/archives/*.deb "$root/srv/packages" || return
+	(cd "$root/srv/packages" && dpkg-scanpackages . >Packages) || return
+	rm -r "$root"/usr/sbin/policy-rc.d "$root"/etc/apt/sources.list.d/* "$root"/var/lib/apt/lists/* "$root"/etc/ssh/ssh_host_*
+	echo 'deb [trusted=yes] file:/srv/packages ./' >"$root/etc/apt/sources.list"
+	touch "$root.prepared"
+}
 
 # The kernel is only unpacked: Debian's cloud kernel has NVMe and ext4 built in, so the guest needs no initramfs. Images
 # need its modules, and on Debian 12 the bubblewrap of the security updates.
 prepare_root() {
 	local kernel
-	# shellcheck source=/dev/null
-	[ -d "$root" ] || debootstrap --variant=minbase "$(. /etc/os-release && echo "$VERSION_CODENAME")" "$root" || return
-	sed -n 's|/debian \([a-z]*\) main|/debian-security \1-security main|p' "$root/etc/apt/sources.list" >"$root/etc/apt/sources.list.d/security.list"
-	printf '#!/bin/sh\nexit 101\n' | install /dev/stdin "$root/usr/sbin/policy-rc.d" # start no service on this machine
-	in_root apt-get update || return
+	prepare_debian || return
 	in_root apt-get install -y --no-install-recommends systemd procps bubblewrap libevent-2.1-7 libevent-core-2.1-7 libevent-extra-2.1-7 \
 		libevent-openssl-2.1-7 libssl3 libprotobuf-c1 libsqlite3-0 libxxhash0 skopeo umoci passt udev kmod iproute2 docker-registry \
 		runc slirp4netns busybox-static nftables wireguard-tools conntrack iptables || return
@@ -33,32 +56,49 @@ prepare_root() {
 	mv "$work/kernel.new" "$work/kernel"
 }
 
+check_machines() {
+	root=$work/machine
+	if [ tools/checks/systemd.sh -nt "$root.prepared" ]; then
+		echo "Preparing the machines"
+		quietly "$work/prepare-machine.log" prepare_machine
+	fi
+	tests/systemd/make_package.sh "$(tools/released-build 0.4)" "$work/old.deb"
+	timeout 3600 tests/systemd/machines.sh "$root" "$work/old.deb" "$package"
+}
+
+check_guest() {
+	root=$work/root
+	if [ tools/checks/systemd.sh -nt "$work/kernel" ] || [ ! -d "$root" ]; then
+		echo "Preparing the guest"
+		quietly "$work/prepare.log" prepare_root
+	fi
+
+	cp "$package" "$root/root/clusterd.deb"
+	[ build/servers/mariadb.tar -nt tests/servers/build_images.sh ] || quietly "$work/servers.log" tests/servers/build_images.sh build/servers
+	cp tests/systemd/{guest,networks_lib}.sh tests/servers/servers_lib.sh build/servers/*.tar "$root/root/"
+	cp tests/systemd/guest.service "$root/etc/systemd/system/"
+	trap 'rm -f "$work/disk"' EXIT
+	quietly "$work/disk.log" mke2fs -F -t ext4 -d "$root" "$work/disk" 4G
+
+	echo "Booting the guest (console: $work/console.log)"
+	timeout 3600 qemu-system-x86_64 -accel tcg -m 1536 -nodefaults -nic none -display none -no-reboot \
+		-serial "file:$work/console.log" -serial "file:$work/test.log" -kernel "$work/kernel" \
+		-drive "file=$work/disk,format=raw,if=none,id=disk,cache=unsafe" -device nvme,drive=disk,serial=root \
+		-append "root=/dev/nvme0n1 rootwait rw console=ttyS0 panic=-1 init=/lib/systemd/systemd systemd.unit=guest.service" </dev/null
+	tr -d '\r' <"$work/test.log"
+	grep -q '^[0-9]* passed, 0 failed' "$work/test.log"
+}
+
 if [ "$(id -u)" -ne 0 ] || [ "$(dpkg --print-architecture)" != amd64 ]; then
 	echo "systemd: this step needs root (for debootstrap) on an amd64 machine" >&2
 	exit 1
 fi
 mkdir -p "$work"
-if [ tools/checks/systemd.sh -nt "$work/kernel" ] || [ ! -d "$root" ]; then
-	echo "Preparing the guest"
-	quietly "$work/prepare.log" prepare_root
-fi
-
 package=${CLUSTERD_PACKAGE:-}
 if [ -z "$package" ]; then
 	quietly "$work/release.log" tools/release deb
 	package=$(grep '^dist/.*\.deb$' "$work/release.log")
 fi
-cp "$package" "$root/root/clusterd.deb"
-[ build/servers/mariadb.tar -nt tests/servers/build_images.sh ] || quietly "$work/servers.log" tests/servers/build_images.sh build/servers
-cp tests/systemd/{guest,networks_lib}.sh tests/servers/servers_lib.sh build/servers/*.tar "$root/root/"
-cp tests/systemd/guest.service "$root/etc/systemd/system/"
-trap 'rm -f "$work/disk"' EXIT
-quietly "$work/disk.log" mke2fs -F -t ext4 -d "$root" "$work/disk" 4G
-
-echo "Booting the guest (console: $work/console.log)"
-timeout 3600 qemu-system-x86_64 -accel tcg -m 1536 -nodefaults -nic none -display none -no-reboot \
-	-serial "file:$work/console.log" -serial "file:$work/test.log" -kernel "$work/kernel" \
-	-drive "file=$work/disk,format=raw,if=none,id=disk,cache=unsafe" -device nvme,drive=disk,serial=root \
-	-append "root=/dev/nvme0n1 rootwait rw console=ttyS0 panic=-1 init=/lib/systemd/systemd systemd.unit=guest.service" </dev/null
-tr -d '\r' <"$work/test.log"
-grep -q '^[0-9]* passed, 0 failed' "$work/test.log"
+for part in $parts; do
+	"check_$part"
+done
