@@ -301,6 +301,16 @@ static void reply_graph(struct exchange *exchange, const Clusterd__Wire__Respons
 		reply_bytes(exchange, 200, "text/plain; charset=utf-8", payload);
 }
 
+static void get_limits(struct exchange *exchange)
+{
+	Clusterd__Wire__Inspect *body = native_bind(exchange);
+	body->what_case = CLUSTERD__WIRE__INSPECT__WHAT_PROCESS;
+	body->process = arena_alloc(&exchange->arena, sizeof *body->process);
+	clusterd__wire__inspect_process__init(body->process);
+	body->process->files = true;
+	native_send(&exchange->native, SLICE(""), reply_payload);
+}
+
 static void get_graph(struct exchange *exchange)
 {
 	Clusterd__Wire__Inspect *body = native_bind(exchange);
@@ -344,6 +354,8 @@ const struct route definition_routes[] = {
 	 .parameters = PARAMETERS(NAME, VERSION, CONSISTENCY,
 		QUERY("format", AS_TEXT, "json (the default), or dot or mermaid, which are sent as text/plain",
 		      .shape = "(json|dot|mermaid)"))},
+	{"GET", "/v1/limits", "getLimits", "Show the size above which an SDK moves a value to a file", get_limits,
+	 .request = BODY(INSPECT), .permission = PERMISSION_READ_OR_WORK, .response = "{value_max:integer}"},
 	{"POST", "/v1/jobs", "runJobs", "Register jobs and run them" BUNDLE_HELP, run_jobs,
 	 .request = BODY(REGISTER), .body = "text/plain", .other_body = BUNDLE_SHAPE,
 	 .response = "{jobs:[" JOB_CHANGE_SHAPE "]," DIAGNOSTICS "}",

@@ -4,6 +4,7 @@
 
 #include "base/hex.h"
 #include "base/utf8.h"
+#include "workflow/types/encoded_value.h"
 
 #include <ctype.h>
 #include <event2/http.h>
@@ -192,6 +193,11 @@ static void send_signal(struct exchange *exchange)
 	} else if ((type == NULL || strcasestr(type, "json") == NULL) && json_check(value, NULL) != 0) {
 		json_quote(&quoted, value);
 		value = keep(exchange, &quoted);
+	}
+	/* A value that no worker can decode would block the instance. */
+	if (json_check(value, NULL) == 0 && value_is_encoded(MACHINE_VERSION, value)) {
+		reply_invalid(exchange, "the value of a link's signal cannot have the member $encoded");
+		return;
 	}
 	Clusterd__Wire__Signal *body = native_prepare(exchange, &exchange->native, BODY(SIGNAL));
 	body->instance = exchange->id;

@@ -3,6 +3,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "workflow/types/encoded_value.h"
 
 const char *definition_kind_name(enum definition_kind kind)
 {
@@ -47,7 +48,8 @@ static int take_values(const struct definition *definition, struct slice json, s
 	return 0;
 }
 
-static int append_value(const struct param *param, struct slice value, struct buffer *out, struct error *error)
+static int append_value(uint64_t version, const struct definition *definition, const struct param *param,
+                        struct slice value, struct buffer *out, struct error *error)
 {
 	json_quote(out, param->name);
 	buffer_append_char(out, ':');
@@ -57,6 +59,12 @@ static int append_value(const struct param *param, struct slice value, struct bu
 		buffer_append_slice(out, param->default_json);
 		return 0;
 	}
+	if (value_is_encoded(version, value)) {
+		buffer_append_slice(out, value);
+		return definition->declared ? 0
+		                            : error_set(error, ERR_TYPE, "argument `%.*s` " ENCODED_FOR_FLOW,
+		                                        SLICE_ARGS(param->name));
+	}
 	int result = type_accept(param->type, value, TYPE_ARGUMENT, out, error);
 	if (result < 0 && error != NULL)
 		error_prefix(error, "argument `%.*s`", SLICE_ARGS(param->name));
@@ -65,6 +73,12 @@ static int append_value(const struct param *param, struct slice value, struct bu
 
 int definition_accept_args(const struct definition *definition, struct slice json, struct buffer *out,
                            struct error *error)
+{
+	return definition_accept_sent_args(0, definition, json, out, error);
+}
+
+int definition_accept_sent_args(uint64_t version, const struct definition *definition, struct slice json,
+                                struct buffer *out, struct error *error)
 {
 	size_t before = out->size;
 	int result = json_check(json, error);
@@ -83,7 +97,7 @@ int definition_accept_args(const struct definition *definition, struct slice jso
 	for (uint32_t i = 0; result == 0 && i < definition->param_count; i++) {
 		if (i > 0)
 			buffer_append_char(out, ',');
-		result = append_value(&definition->params[i], values[i], out, error);
+		result = append_value(version, definition, &definition->params[i], values[i], out, error);
 	}
 	buffer_append_char(out, '}');
 	if (result < 0)

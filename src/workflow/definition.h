@@ -185,5 +185,8 @@ static inline enum stdout_form process_output_form(const struct definition *proc
  * filled in, that an instance or call carries. `json` is an object; an unknown or missing parameter is ERR_TYPE. */
 int definition_accept_args(const struct definition *definition, struct slice json, struct buffer *out,
                            struct error *error);
+/* The same for arguments from an SDK, which may be encoded (types/encoded_value.h) at this state machine version. */
+int definition_accept_sent_args(uint64_t version, const struct definition *definition, struct slice json,
+                                struct buffer *out, struct error *error);
 
 #endif

@@ -294,7 +294,7 @@ int job_port_named(const struct job_settings *settings, struct slice name);
 int job_port_of_variable(const struct job_settings *settings, struct slice variable);
 
 /* Appends the arguments with which a periodic job starts `workflow` for the time `due`. ERR_TYPE: they do not fit. */
-int job_workflow_args(const struct job_settings *settings, const struct definition *workflow, msec due, struct buffer *out,
-                      struct error *error);
+int job_workflow_args(uint64_t version, const struct job_settings *settings, const struct definition *workflow, msec due,
+                      struct buffer *out, struct error *error);
 
 #endif

@@ -431,7 +431,7 @@ static int schedule_unit(struct registry *registry, uint64_t version, struct uni
 	struct definition *job = arena_alloc(&unit->arena, sizeof *job);
 	int result = schedule_read(&unit->arena, unit->source_text, job, error);
 	if (result == 0)
-		result = schedule_check_workflow(job, registry_find(registry, job->job->workflow, 0), error);
+		result = schedule_check_workflow(version, job, registry_find(registry, job->job->workflow, 0), error);
 	if (result != 0)
 		return result;
 	const struct definition *newest = registry_find(registry, job->name, 0);

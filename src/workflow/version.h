@@ -113,6 +113,7 @@ enum {
 	FEATURE_PLAIN_TASKS = 6,      /* steps that can be started, many starts in one command, and debouncing */
 	FEATURE_PROJECTS = 6,         /* a project is one object, with revisions and an order */
 	FEATURE_REGISTRY_LOGINS = 6,
+	FEATURE_ENCODED_VALUES = 6, /* values that an SDK has encrypted or moved to a file have no type */
 	FEATURE_RELEASED_FILES = 6, /* a released build keeps no list of files */
 	FEATURE_REPLICAS = 6,       /* `max_per_node`, `serves`, `keys`, and `any_replica` of a backup */
 	FEATURE_SCHEDULE_STOPS = 6, /* stopping a worker job stops the schedules that its workflows declare */

@@ -90,6 +90,7 @@ class Api(NodeTest):
         self.node.post("/v1/members/solo/promote")
         self.node.post("/v1/cluster/transfer", {"member": "solo"})
         self.refused(409, "conflict", "DELETE", "/v1/members/solo")
+        self.assertEqual(self.node.get("/v1/limits"), {"value_max": 1 << 20})
         self.node.ok("PUT", "/v1/settings/retention", {"value": "30d"})
         self.assertEqual(self.node.get("/v1/settings")["items"], [{"name": "retention", "value": "30d"}])
 

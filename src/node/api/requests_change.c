@@ -252,8 +252,10 @@ int accept_start_args(const struct node *node, const struct definition *definiti
 {
 	uint32_t limit = machine_settings(node->machine)->value_max;
 	if (strlen(key) > KEY_MAX)
-		return error_set(error, ERR_LIMIT, "idempotency key must be at most %d bytes, not %zu", KEY_MAX, strlen(key));
-	int code = json.size <= limit ? definition_accept_args(definition, json, ret_args, error) : 0;
+		return error_set(error, ERR_LIMIT, "idempotency key must be at most %d bytes, not %zu", KEY_MAX,
+		                 strlen(key));
+	uint64_t version = machine_version(node->machine);
+	int code = json.size <= limit ? definition_accept_sent_args(version, definition, json, ret_args, error) : 0;
 	size_t size = json.size <= limit ? ret_args->size : json.size; /* defaults are filled in */
 	if (code == 0 && size > limit)
 		return error_set(error, ERR_LIMIT, "the arguments have %zu bytes; at most %u are allowed (setting value_max)",
@@ -292,7 +294,8 @@ bool request_args_fit(const struct request *request, const struct definition *de
 		json = buffer_slice(&written);
 	}
 	if (code == 0)
-		code = definition_accept_args(definition, json, &accepted, &error);
+		code = definition_accept_sent_args(machine_version(request->node->machine), definition, json, &accepted,
+		                                   &error);
 	buffer_finish(&written);
 	buffer_finish(&accepted);
 	return code == 0;

@@ -212,6 +212,8 @@ int scope_check_request(const struct credential *credential, const Clusterd__Wir
 	case BODY(INSPECT): /* Only the signature, which says where the files are in a value. */
 		if (request_permission(message) != PERMISSION_READ_OR_WORK)
 			return deny(credential, message, error);
+		if (message->inspect->process->name[0] == '\0')
+			return 0;
 		return token_scope_check_name(credential, slice_of(message->inspect->process->name), error);
 	default:
 		return credential->role == TOKEN_ROLE_APP ? check_app(credential, message, from_http, error)

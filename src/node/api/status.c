@@ -86,6 +86,14 @@ void status_print(struct node *node, struct buffer *out)
 int inspect_process(struct node *node, const Clusterd__Wire__InspectProcess *what, struct buffer *out,
                     struct error *error)
 {
+	if (what->files && what->name[0] == '\0' && machine_version(node->machine) >= FEATURE_ENCODED_VALUES) {
+		/* What holds for the values of all processes. */
+		struct json_writer json = {.out = out};
+		json_begin_object(&json, NULL);
+		json_write_uint(&json, "value_max", machine_settings(node->machine)->value_max);
+		json_end_object(&json);
+		return 0;
+	}
 	const struct definition *definition = registry_find(machine_registry(node->machine), slice_of(what->name),
 	                                                    what->version);
 	if (definition == NULL && what->version != 0 &&

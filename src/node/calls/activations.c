@@ -12,9 +12,10 @@ static bool is_object(const struct text *json)
 	return json != NULL && json_check(text_slice(json), NULL) == 0 && json_kind(text_slice(json)) == JSON_OBJECT;
 }
 
-void activation_add_answer(struct node *node, struct call_id call, struct text *answer, struct text *metadata)
+void activation_add_answer(struct node *node, const struct call *call, struct call_id id, struct text *answer,
+                           struct text *metadata)
 {
-	struct returned returned = {.ref = call.ref, .attempt = call.attempt, .outcome = OUTCOME_RETURNED};
+	struct returned returned = {.ref = id.ref, .attempt = id.attempt, .outcome = OUTCOME_RETURNED};
 	struct error error = {0};
 	if (answer->size > ANSWER_SIZE_MAX)
 		error_set(&error, ERR_LIMIT, "a worker's answer has %u bytes; at most %u are allowed", answer->size,
@@ -27,10 +28,11 @@ void activation_add_answer(struct node *node, struct call_id call, struct text *
 		returned.outcome = OUTCOME_FAILED;
 		returned.cause = error.code == ERR_CLOSED ? CAUSE_ERROR : CAUSE_LIMIT;
 		returned.value = text_create(slice_of(error.text));
+		sequencer_add(node->calls->sequencer, id.instance, &returned);
 	} else {
 		returned.value = text_hold(answer);
+		files_add_result(node, call, &returned);
 	}
-	sequencer_add(node->calls->sequencer, call.instance, &returned);
 }
 
 struct text *exception_metadata(const struct call *call, struct text *metadata)

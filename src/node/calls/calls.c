@@ -1,7 +1,6 @@
 #include "node/calls/internal.h"
 
 #include "base/json.h"
-#include "base/mask.h"
 #include "base/memory.h"
 #include "base/word_hash.h"
 #include "catalog/tables/control.h"
@@ -389,27 +388,13 @@ static const char *metadata_fault(struct slice metadata)
 	return NULL;
 }
 
-int node_calls_accept(struct node *node, const struct call *call, struct slice value, struct error *error)
-{
-	uint32_t limit = machine_settings(node->machine)->value_max;
-	if (value.size > limit)
-		return error_set(error, ERR_LIMIT, "its output has %zu bytes; at most %u are allowed (setting value_max)",
-		                 value.size, limit);
-	buffer_clear(&node->scratch);
-	int code = type_accept(call->process->result, value, TYPE_OUTPUT, &node->scratch, error);
-	bool masked = code != 0 && memmem(value.data, value.size, MASK_REPLACEMENT, strlen(MASK_REPLACEMENT)) != NULL;
-	if (code != 0)
-		error_prefix(error, "its output is not of the declared type%s", masked ? MASKING_HINT : "");
-	return code != 0 ? ERR_TYPE : 0;
-}
-
 static void take_output(struct node *node, const struct call *call, struct call_id id, struct text *value,
                         struct text *metadata)
 {
 	struct error error = {0};
 	struct buffer *accepted = &node->scratch;
 	if (ref_is_activation(id.ref)) {
-		activation_add_answer(node, id, value, metadata);
+		activation_add_answer(node, call, id, value, metadata);
 		return;
 	}
 	const char *fault = metadata != NULL ? metadata_fault(text_slice(metadata)) : NULL;

@@ -78,7 +78,7 @@ static void check_arguments(struct check *check, const struct running *running, 
 	struct buffer args = BUFFER_EMPTY;
 	struct error why;
 	const struct definition *workflow = build_name(build, running->workflow->name)->declared;
-	bool fits = definition_accept_args(workflow, text_slice(running->args), &args, &why) == 0;
+	bool fits = definition_accept_sent_args(MACHINE_VERSION, workflow, text_slice(running->args), &args, &why) == 0;
 	count(check, running->id, fits ? SLICE("") : SLICE("error"), fits ? SLICE("") : slice_of(why.text));
 	buffer_finish(&args);
 }

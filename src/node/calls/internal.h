@@ -73,7 +73,8 @@ bool node_calls_holds_unseen_run(const struct node *node, const struct call *cal
 bool node_calls_only_unseen_runs(const struct node *node, const struct running *running);
 
 /* activations.c */
-void activation_add_answer(struct node *node, struct call_id call, struct text *answer, struct text *metadata);
+void activation_add_answer(struct node *node, const struct call *call, struct call_id id, struct text *answer,
+                           struct text *metadata);
 /* The part of a failure's metadata that the state machine needs, as a new reference, or NULL. */
 struct text *exception_metadata(const struct call *call, struct text *metadata);
 

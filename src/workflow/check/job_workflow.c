@@ -31,8 +31,8 @@ static void write_due_time(struct json_writer *json, msec due)
 	json_write_string(json, "scheduled", text);
 }
 
-int job_workflow_args(const struct job_settings *settings, const struct definition *workflow, msec due,
-                      struct buffer *out, struct error *error)
+int job_workflow_args(uint64_t version, const struct job_settings *settings, const struct definition *workflow,
+                      msec due, struct buffer *out, struct error *error)
 {
 	struct buffer args = BUFFER_EMPTY;
 	struct json_writer json = {.out = &args, .comma = json_count(settings->args) > 0};
@@ -40,7 +40,7 @@ int job_workflow_args(const struct job_settings *settings, const struct definiti
 	if (takes_due_time(workflow))
 		write_due_time(&json, due);
 	json_end_object(&json);
-	int code = definition_accept_args(workflow, buffer_slice(&args), out, error);
+	int code = definition_accept_sent_args(version, workflow, buffer_slice(&args), out, error);
 	buffer_finish(&args);
 	return code;
 }
@@ -126,7 +126,7 @@ void job_check_workflow(const struct setting_context *context)
 		return;
 	refuse_task_settings(context);
 	const struct definition *workflow = find_workflow(context->checker, job->workflow, named->value->span);
-	if (workflow != NULL && job_workflow_args(job, workflow, 0, &accepted, &error) != 0)
+	if (workflow != NULL && job_workflow_args(context->checker->version, job, workflow, 0, &accepted, &error) != 0)
 		diagnostics_error(context->checker->diagnostics, (args != NULL ? args : named)->value->span,
 		                  "invalid `args` for `%.*s`: %s", SLICE_ARGS(job->workflow), error.text);
 	buffer_finish(&accepted);

@@ -145,16 +145,17 @@ int schedule_read_own(struct arena *arena, struct slice json, struct definition 
 	buffer_finish(&name);
 	describe(arena, job);
 	workflow->schedule = job;
-	return schedule_check_workflow(job, workflow, error);
+	return schedule_check_workflow(0, job, workflow, error);
 }
 
-int schedule_check_workflow(const struct definition *job, const struct definition *workflow, struct error *error)
+int schedule_check_workflow(uint64_t version, const struct definition *job, const struct definition *workflow,
+                            struct error *error)
 {
 	struct buffer accepted = BUFFER_EMPTY;
 	struct slice name = utf8_cut(job->job->workflow, SCHEDULE_NAME_SIZE_MAX);
 	if (workflow == NULL || workflow->kind != DEFINITION_WORKFLOW)
 		return error_set(error, ERR_NOT_FOUND, "there is no workflow %.*s", SLICE_ARGS(name));
-	int code = job_workflow_args(job->job, workflow, 0, &accepted, error);
+	int code = job_workflow_args(version, job->job, workflow, 0, &accepted, error);
 	buffer_finish(&accepted);
 	return code != 0 ? error_prefix(error, "the arguments do not fit %.*s", SLICE_ARGS(name)) : 0;
 }

@@ -17,6 +17,7 @@ int schedule_read(struct arena *arena, struct slice json, struct definition *ret
 /* Reads the member `schedule` of a workflow's declaration into workflow->schedule. */
 int schedule_read_own(struct arena *arena, struct slice json, struct definition *workflow, struct error *error);
 /* Checks that the job can start `workflow`, which is NULL if no definition has the name. */
-int schedule_check_workflow(const struct definition *job, const struct definition *workflow, struct error *error);
+int schedule_check_workflow(uint64_t version, const struct definition *job, const struct definition *workflow,
+                            struct error *error);
 
 #endif

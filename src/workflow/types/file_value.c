@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/path.h"
 #include "base/utf8.h"
+#include "workflow/types/encoded_value.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -373,6 +374,15 @@ void file_ids_add_values(struct file_ids *ids, struct slice shape, struct slice 
 {
 	if (shape.size != 0)
 		file_values_map(shape, json, add_id, ids, NULL);
+	/* No string can contain this text, because it has quotes. */
+	const char *end = json.data + json.size;
+	for (const char *at = json.data; json.size != 0;) {
+		if ((at = memmem(at, (size_t)(end - at), ENCODED_FILE, strlen(ENCODED_FILE))) == NULL)
+			break;
+		const char *file = at + strlen(ENCODED_FILE) - 1;
+		at = json_skip_value(file, end);
+		add_id(ids, (struct slice){file, (size_t)(at - file)}, NULL);
+	}
 }
 
 static int compare_ids(const void *left, const void *right)

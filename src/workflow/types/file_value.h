@@ -83,6 +83,7 @@ int directory_value_read(struct slice json, struct buffer *ret_name, directory_v
 bool file_id_parse(struct slice text, struct file_id *ret_id);
 
 void file_ids_add(struct file_ids *ids, const struct file_id *id);
+/* Adds the Files that the shape locates in valid JSON, and those that hold encoded values. */
 void file_ids_add_values(struct file_ids *ids, struct slice shape, struct slice json);
 void file_ids_unique(struct file_ids *ids); /* sorts them and removes duplicates */
 void file_ids_finish(struct file_ids *ids);

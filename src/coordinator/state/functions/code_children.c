@@ -149,7 +149,8 @@ static void resolve_child(struct machine *machine, const struct running *parent,
 {
 	bool on_current = command->detached && machine->version >= FEATURE_FIRST_BUILD;
 	origin->workflow = on_current ? NULL : instance_own_child(machine, parent, command->name);
-	if (origin->workflow != NULL && definition_accept_args(origin->workflow, command->value, args, why) == 0 &&
+	if (origin->workflow != NULL &&
+	    definition_accept_sent_args(machine->version, origin->workflow, command->value, args, why) == 0 &&
 	    value_check_size(machine, "the arguments", buffer_slice(args), why) == 0) {
 		origin->build = parent->build;
 		return;

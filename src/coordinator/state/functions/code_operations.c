@@ -180,7 +180,8 @@ const struct definition *operation_resolve(struct machine *machine, const struct
 		const struct definition *definition = registry_find(machine->registry, command->name, version);
 		definition = kind == DEFINITION_PROCESS ? definition_to_call(definition) : definition;
 		if (definition->kind == kind &&
-		    definition_accept_args(definition, command->value, out, definition == newest ? why : &ignored) == 0)
+		    definition_accept_sent_args(machine->version, definition, command->value, out,
+		                                definition == newest ? why : &ignored) == 0)
 			return value_check_size(machine, "the arguments", buffer_slice(out), why) == 0 ? definition
 			                                                                               : NULL;
 	}
@@ -199,7 +200,8 @@ static int begin_call(struct machine *machine, struct call *call, const struct c
 	struct buffer args = BUFFER_EMPTY;
 	struct error why;
 	call->process = instance_own_step(machine, call->owner, command->name);
-	if (call->process == NULL || definition_accept_args(call->process, command->value, &args, &why) != 0 ||
+	if (call->process == NULL ||
+	    definition_accept_sent_args(machine->version, call->process, command->value, &args, &why) != 0 ||
 	    value_check_size(machine, "the arguments", buffer_slice(&args), &why) != 0) {
 		buffer_clear(&args);
 		call->process = operation_resolve(machine, command, DEFINITION_PROCESS, &args, &why);

@@ -6,10 +6,12 @@
 #include "coordinator/state/jobs/internal.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/deadlines.h"
 #include "coordinator/state/instances/fork.h"
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/jobs/job_moves.h"
+#include "workflow/types/encoded_value.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -68,6 +70,8 @@ static int back_off(struct machine *machine, struct call *call, const struct com
 	call->state = CALL_BACKOFF;
 	call_note_trouble(machine, call);
 	call->due_ms = machine->now + backoff_of(call);
+	if (call->lost != 0 && failure_is_unreadable(machine->version, returned->metadata))
+		call->due_ms = machine->now + delay_after(call->lost - 1); /* it uses no retry, so nothing else slows it */
 	failure_detail(machine, call, returned);
 	buffer_format(&machine->scratch, ",\"next_ms\":%lld}", (long long)call->due_ms);
 	effect_add(machine, EFFECT_TIMERS_CHANGED, call->owner->id);

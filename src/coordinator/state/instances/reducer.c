@@ -13,6 +13,7 @@
 #include "coordinator/state/instances/signals.h"
 #include "coordinator/state/instances/starts.h"
 #include "workflow/engine/timers.h"
+#include "workflow/types/encoded_value.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -371,13 +372,16 @@ static int take_returned(struct machine *machine, struct running *running, const
 	return call_return(machine, call, text_create(returned->value), returned->metadata);
 }
 
-/* A run whose worker could not reach it in a replay has not been attempted. */
-static bool missed_run(const struct call *call, const struct command_returned *returned)
+/* A run whose worker could not reach it in a replay has not been attempted. Nor has a step that it could not decode. */
+static bool was_missed(const struct machine *machine, const struct call *call, const struct command_returned *returned)
 {
 	struct slice type;
-	return call->process->duty != DUTY_CALL && returned->failed && failure_counts(call, returned) &&
-	       json_check(returned->metadata, NULL) == 0 && json_kind(returned->metadata) == JSON_OBJECT &&
-	       json_member(returned->metadata, SLICE("type"), &type) && slice_is(type, "\"Mismatch\"");
+	if (!returned->failed || !failure_counts(call, returned))
+		return false;
+	return failure_is_unreadable(machine->version, returned->metadata) ||
+	       (call->process->duty != DUTY_CALL && json_check(returned->metadata, NULL) == 0 &&
+	        json_kind(returned->metadata) == JSON_OBJECT && json_member(returned->metadata, SLICE("type"), &type) &&
+	        slice_is(type, "\"Mismatch\""));
 }
 
 static int take_for_code(struct machine *machine, struct running *running, struct command_returned returned,
@@ -389,7 +393,7 @@ static int take_for_code(struct machine *machine, struct running *running, struc
 		call_over(machine, running->id, returned.ref, returned.attempt);
 		return code_take_answer(machine, call, &returned, error);
 	}
-	if (open && missed_run(call, &returned)) {
+	if (open && was_missed(machine, call, &returned)) {
 		call->lost++;
 		returned.final = false;
 	}

@@ -7,6 +7,7 @@
 #include "catalog/tables/replay.h"
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/internal.h"
+#include "workflow/types/encoded_value.h"
 #include "workflow/types/number.h"
 
 #include <math.h>
@@ -86,6 +87,8 @@ int signal_accept(const struct machine *machine, const struct definition *workfl
 	int code = need_json("the value", value, error);
 	if (code == 0)
 		code = accept_key(signal->keys, key.size != 0 ? key : SLICE("null"), out_key, error);
+	if (code == 0 && !workflow->declared && value_is_encoded(machine->version, value))
+		code = error_set(error, ERR_TYPE, "the value " ENCODED_FOR_FLOW);
 	if (code == 0)
 		code = type_accept(signal->type, value, TYPE_ARGUMENT, out_value, error);
 	if (code == 0 && out_value->size > limit)

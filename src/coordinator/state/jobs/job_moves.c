@@ -339,8 +339,8 @@ static int request_move(struct machine *machine, struct running *running, bool f
 	else if (running->step > 1)
 		*ret_answer = answer_error(ERR_CONFLICT, "workflow %" PRIu64 " cannot move while its retry is queued",
 		                           running->id);
-	else if (definition_accept_args(build_name(current, running->workflow->name)->declared,
-	                                text_slice(running->args), &args, &why) != 0)
+	else if (definition_accept_sent_args(machine->version, build_name(current, running->workflow->name)->declared,
+	                                     text_slice(running->args), &args, &why) != 0)
 		*ret_answer = answer_error(ERR_CONFLICT, "workflow %" PRIu64 " cannot move: %s", running->id, why.text);
 	else
 		code = record_move(machine, running, current);

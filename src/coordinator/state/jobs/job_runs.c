@@ -69,7 +69,7 @@ static int start_workflow_run(struct machine *machine, struct job *periodic, con
 	struct error error = {0};
 	struct answer answer = {0};
 	bool fits = workflow != NULL && workflow->kind == DEFINITION_WORKFLOW
-	                    ? job_workflow_args(definition->job, workflow, due, &args, &error) == 0
+	                    ? job_workflow_args(machine->version, definition->job, workflow, due, &args, &error) == 0
 	                    : error_set(&error, ERR_NOT_FOUND, "it is no longer a workflow") == 0;
 	struct job_origin origin = {.key = key, .parent = periodic->id};
 	if (fits) {

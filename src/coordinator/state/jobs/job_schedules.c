@@ -371,7 +371,7 @@ void schedules_warn(const struct machine *machine, const struct registration *re
 		buffer_clear(&args);
 		if (workflow->kind != DEFINITION_WORKFLOW)
 			error_set(&error, ERR_TYPE, "it is no longer a workflow");
-		else if (job_workflow_args(settings, workflow, 0, &args, &error) == 0)
+		else if (job_workflow_args(machine->version, settings, workflow, 0, &args, &error) == 0)
 			continue;
 		buffer_format(
 			out,

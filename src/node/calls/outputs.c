@@ -1,0 +1,25 @@
+/* Checks the output of a call against its limit and its type, before the leader proposes it. */
+#include "base/json.h"
+#include "base/mask.h"
+#include "node/calls/internal.h"
+#include "workflow/types/encoded_value.h"
+
+int node_calls_accept(struct node *node, const struct call *call, struct slice value, struct error *error)
+{
+	uint32_t limit = machine_settings(node->machine)->value_max;
+	if (value.size > limit)
+		return error_set(error, ERR_LIMIT,
+		                 "its output has %zu bytes; at most %u are allowed (setting value_max)", value.size,
+		                 limit);
+	buffer_clear(&node->scratch);
+	if (call->process->declared && json_check(value, NULL) == 0 &&
+	    value_is_encoded(machine_version(node->machine), value)) {
+		buffer_append_slice(&node->scratch, value);
+		return call->owner->workflow->declared ? 0 : error_set(error, ERR_TYPE, "its output " ENCODED_FOR_FLOW);
+	}
+	int code = type_accept(call->process->result, value, TYPE_OUTPUT, &node->scratch, error);
+	bool masked = code != 0 && memmem(value.data, value.size, MASK_REPLACEMENT, strlen(MASK_REPLACEMENT)) != NULL;
+	if (code != 0)
+		error_prefix(error, "its output is not of the declared type%s", masked ? MASKING_HINT : "");
+	return code != 0 ? ERR_TYPE : 0;
+}
