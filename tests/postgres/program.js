@@ -1,13 +1,14 @@
 // The worker, the relay and the producer that test_postgres.py runs. program.py does the same in Python.
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
-import { Client, currentCall, Worker } from "clusterd";
+import { Client, currentCall, Encryption, Worker } from "clusterd";
 import { Database, Outbox } from "clusterd/postgres";
 import pg from "pg";
 
 const pool = new pg.Pool({ allowExitOnIdle: true }).on("error", () => {});
 const database = new Database(pool);
-const worker = new Worker({ concurrency: 4 });
+const codec = process.env.KEY ? new Encryption(process.env.KEY) : undefined;
+const worker = new Worker({ client: new Client({ codec }), concurrency: 4 });
 const MOVE = "UPDATE account SET cents = cents + $1 WHERE id = $2";
 const insert = async (db, n = 0) => (await db.query("INSERT INTO ledger (n) VALUES ($1) RETURNING id", [n])).rows[0].id;
 
@@ -57,12 +58,18 @@ worker.workflow("Case", (ctx, { name, key, step = "step" }) =>
 async function inTransaction(end, write) {
   const db = await pool.connect();
   await db.query("BEGIN");
-  await write(new Outbox(db));
+  await write(new Outbox(db, { codec }));
   await db.query(end);
   db.release();
 }
 
+const hidden = worker.workflow("Private", (ctx, { text }) => ctx.run("keep", () => database.transact(() => text)));
+
 const commands = {
+  private: (count) =>
+    inTransaction("COMMIT", (outbox) =>
+      outbox.start(hidden, { text: "secret".repeat(count) }, { key: `private-${count}` }),
+    ),
   tables: () => database.createTables(),
   worker: () => worker.run(),
   relay: () => database.relay(new Client()),

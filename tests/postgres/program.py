@@ -8,11 +8,13 @@ import sys
 import clusterd
 import psycopg
 import psycopg.rows
+from clusterd.encryption import Encryption
 from clusterd.postgres import AsyncDatabase, Database, Outbox
 
 database = Database(lambda: psycopg.connect(row_factory=psycopg.rows.dict_row))
 async_database = AsyncDatabase(psycopg.AsyncConnection.connect)
-worker = clusterd.Worker(concurrency=4)
+codec = Encryption(os.environ["KEY"]) if "KEY" in os.environ else None
+worker = clusterd.Worker(clusterd.Client(codec=codec), concurrency=4)
 INSERT = "INSERT INTO ledger (n) VALUES (%s) RETURNING id"
 MOVE = "UPDATE account SET cents = cents + %s WHERE id = %s"
 
@@ -94,6 +96,16 @@ async def case(ctx, name: str, key=None, step: str = "step"):
     return await ctx.run(step, lambda: CASES[name](key), retries=1, backoff=0.05)
 
 
+@worker.workflow
+async def private(ctx, text: str):
+    return await ctx.run("keep", lambda: database.transact(lambda _: text))
+
+
+def write_private(count):
+    with psycopg.connect() as connection:
+        Outbox(connection, codec=codec).start(private, "secret" * count, key=f"private-{count}")
+
+
 def produce(first, end):
     with psycopg.connect(autocommit=True) as connection:
         outbox = Outbox(connection)
@@ -115,7 +127,7 @@ def write_notes():
 
 commands = {
     "tables": database.create_tables, "worker": worker.run, "produce": produce, "notes": write_notes,
-    "relay": lambda: database.relay(clusterd.Client()),
+    "private": write_private, "relay": lambda: database.relay(clusterd.Client()),
     "prune": lambda seconds: print(database.prune(clusterd.Client(), seconds)),
 }
 commands[sys.argv[1]](*map(int, sys.argv[2:]))

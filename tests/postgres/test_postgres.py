@@ -6,7 +6,8 @@ from pathlib import Path
 
 import psycopg
 import pytest
-from clusterd import Key, WorkflowError
+from clusterd import Client, Key, WorkflowError
+from clusterd.encryption import Encryption
 from clusterd.postgres import Outbox
 from scenario_cluster import kill
 from support import until
@@ -179,6 +180,19 @@ def test_a_row_that_was_sent_but_not_marked(system):
     outbox.start("Notes")
     assert system.start("relay", CLUSTERD_TOKEN=system.token(role="app", workflows="Notes")).wait(120) == 1
     assert system.column(STATES)[-1] == "pending"
+
+
+def test_rows_are_encrypted_and_the_relay_stores_large_values_without_the_key(system):
+    key, counts = "A" * 43 + "=", (1, 300000)
+    system.start_worker(KEY=key)
+    for count in counts:
+        system.run("private", count, KEY=key)
+    system.start("relay", CLUSTERD_TOKEN=system.token(role="app", workflows="Private", keys="outbox/"))
+    assert settled(system) == ["delivered"] * 2
+    client = Client(*system.cluster.environment().values(), codec=Encryption(key))
+    assert [client.wait(Key(f"private-{count}"), 120) for count in counts] == ["secret" * count for count in counts]
+    rows = system.column("SELECT body FROM clusterd_outbox UNION ALL SELECT result FROM clusterd_step")
+    assert len(rows) == 4 and not any("secret" in row for row in rows)
 
 
 def test_pruning_needs_age_and_a_deleted_instance(system):

@@ -27,4 +27,6 @@ endforeach()
 
 sdk_test(generated_closures_seeds ${CMAKE_CURRENT_SOURCE_DIR}/one_file.sh test_generated_closures.py)
 set_tests_properties(sdk/generated_closures_seeds PROPERTIES LABELS long ENVIRONMENT SEEDS=1-15)
+sdk_test(encoded_values_long ${CMAKE_CURRENT_SOURCE_DIR}/encoded_values.sh)
+set_tests_properties(sdk/encoded_values_long PROPERTIES LABELS long ENVIRONMENT LONG=1)
 set_tests_properties(sdk/chat_page PROPERTIES LABELS long)

@@ -65,7 +65,7 @@ test("every value gets the same checks", async () => {
     (value) => client.bulk("signal", { key: "a" }, { signal: { name: "a", value } }),
   ]) {
     await assert.rejects(send("a\0"), /NUL/);
-    await assert.rejects(send("a".repeat(9 << 20)), { name: "RangeError" });
+    await assert.rejects(send("a".repeat(65 << 20)), { name: "RangeError" });
   }
 });
 

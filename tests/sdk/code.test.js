@@ -315,9 +315,8 @@ function badInput() {
     const faults = {
       Timer: [() => sleep(1), /not durable/],
       Unencodable: [async () => new Map(), /result is a Map/],
-      LargeResult: [async () => "x".repeat(2 << 20), /value_max/],
-      LargeStep: [(ctx) => ctx.run("large", () => "x".repeat(2 << 20)), /value_max/],
-      HugeStep: [(ctx) => ctx.run("huge", () => "x".repeat(20 << 20)), /value_max/],
+      HugeResult: [async () => "x".repeat(65 << 20), /the limit is 64 MiB/],
+      HugeStep: [(ctx) => ctx.run("huge", () => "x".repeat(65 << 20)), /the limit is 64 MiB/],
       Retries: [(ctx) => ctx.run("endless", () => 1, { retries: 1e9 }), /retries must be a whole number from 0/],
       Priority: [(ctx) => ctx.start("Good", {}, { priority: 5000 }), /priority must be a whole number from -1000/],
       NumericKey: [(ctx) => ctx.start("Good", {}, { key: 17 }), /key must be a string, but is 17/],

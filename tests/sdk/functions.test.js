@@ -217,7 +217,7 @@ test("mistakes get clear errors", async (t) => {
       (ctx) => ctx.run("url", () => new URL("http://localhost")),
       /url failed: TypeError: the result is an instance of URL/,
     ],
-    [(ctx) => ctx.run("huge", () => "x".repeat(9 << 20)), /value_max/],
+    [(ctx) => ctx.run("huge", () => "x".repeat(65 << 20)), /the limit is 64 MiB/],
     [
       (ctx) => ctx.run("slow", ({ signal }) => sleep(DAY, 0, { signal }), { timeoutMs: 5, retries: 0 }),
       /longer than 5 ms/,

@@ -555,7 +555,7 @@ async def misbehave(ctx, how: str):
     elif how == "unknown":
         await ctx.call("Missing")
     elif how == "large":
-        await ctx.run("large", lambda: "x" * 2_000_000)
+        await ctx.run("large", lambda: "x" * (65 << 20))
     elif how == "retries":
         await ctx.run("endless", int, retries=10 ** 9)
     elif how == "priority":
@@ -580,7 +580,7 @@ async def misbehave(ctx, how: str):
     ("nested", "not inside a step"),
     ("result", "lock has no JSON form"),
     ("unknown", "Missing"),
-    ("large", "value_max|limit"),
+    ("large", "the limit is 64 MiB"),
     ("retries", "retries must be a whole number from 0 to 1000000"),
     ("priority", "priority must be a whole number from -1000 to 1000"),
     ("sleep", "ms must be a whole number"),

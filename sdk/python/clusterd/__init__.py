@@ -4,12 +4,13 @@ from .async_client import AsyncClient
 from .calls import Call, current_call
 from .client import Client, Entry, File
 from .clients.groups import BulkResult
+from .coding import Codec
 from .context import Context
 from .converters import register_converter
 from .definitions import Schedule
 from .errors import (
     APIError, DefinitionWarning, Error, NondeterminismError, NonRetryableError, RequestError, StepError,
-    UnavailableError, WorkflowError,
+    UnavailableError, UnreadableValueError, WorkflowError,
 )
 from .lock import Lock
 from .middleware import ClientCall, Middleware
@@ -28,6 +29,7 @@ __all__ = [
     "Chunk",
     "Client",
     "ClientCall",
+    "Codec",
     "Context",
     "DefinitionWarning",
     "Entry",
@@ -48,6 +50,7 @@ __all__ = [
     "StepError",
     "Stream",
     "UnavailableError",
+    "UnreadableValueError",
     "Worker",
     "WorkflowError",
     "current_call",

@@ -177,6 +177,7 @@ class Workflows:
         await self._lock(instance)
         execution = self._cache.pop(instance, None)
         try:
+            await self._runner.decode(activation)
             if execution is not None and token and execution.token == token and outcomes is None:
                 outcomes = [each for each in (await self._journal(assignment, after))[0] if each["type"] != "operation"]
             delayed = is_delayed(outcomes or [], execution.seq if execution and execution.token == token else 0)
@@ -368,11 +369,11 @@ def _blocked(call: Call, error: Exception, level: int) -> bytes:
     return encode({"blocked": {"reason": getattr(error, "reason", "error"), "message": message}})
 
 
-def read_journal(request: Callable[[str], Any], path: str, after: int, **query: Any) -> tuple[list[Entry], int]:
+def read_journal(client: Client, path: str, after: int, **query: Any) -> tuple[list[Entry], int]:
     """Returns the entries after a position, and the position up to which the outcomes have been answered."""
     entries: list[Entry] = []
     while True:
-        page = request(with_query(path, after=after, **query))
+        page = client._coder.open(client.transport.request("GET", with_query(path, after=after, **query)))
         if page["entries"] and page["entries"][0]["type"] == "start":  # The instance may have restarted meanwhile.
             entries.clear()
         entries += page["entries"]

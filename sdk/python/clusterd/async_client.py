@@ -13,6 +13,7 @@ from typing import (
 from .client import Client
 from .clients.base import StrPath
 from .clients.starts import A, B, C, Starting, T
+from .coding import Codec
 from .definitions import Arguments
 from .following import follow_async
 from .lock import Lock
@@ -65,9 +66,11 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
     def __init__(
         self, urls: str | Sequence[str] | None = None, token: str | None = None, *, data_dir: StrPath | None = None,
         retry_for: float = 30.0, ssl_context: ssl.SSLContext | None = None, middleware: Sequence[Middleware] = (),
+        codec: Codec | None = None,
     ) -> None:
         self.blocking = Client(
-            urls, token, data_dir=data_dir, retry_for=retry_for, ssl_context=ssl_context, middleware=middleware
+            urls, token, data_dir=data_dir, retry_for=retry_for, ssl_context=ssl_context, middleware=middleware,
+            codec=codec,
         )
 
     async def __aenter__(self) -> AsyncClient:

@@ -21,9 +21,11 @@ from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Generator
 
 from . import failures
 from .client import Client, File, StrPath
+from .coding import has_encoded
 from .definitions import Definition
 from .errors import (
-    MESSAGE_CHARACTERS, APIError, Error, NondeterminismError, NonRetryableError, describe, leaves, storable
+    MESSAGE_CHARACTERS, APIError, Error, NondeterminismError, NonRetryableError, UnreadableValueError, describe, leaves,
+    storable,
 )
 from .logs import Log, Outbox, current_log, log, step_logger
 from .middleware import around_step
@@ -34,8 +36,8 @@ from .settings import is_initial
 from .signals import may_be_ctrl_c
 from .step_loop import StepLoop
 from .streams import Output, Sender, Stream
-from .threads import ParallelThreads
-from .transport import VALUE_BYTES, encode
+from .threads import ParallelThreads, in_thread
+from .transport import INLINE_BYTES, VALUE_BYTES, encode
 
 if TYPE_CHECKING:
     from .operations import Operation
@@ -196,7 +198,7 @@ def convert_output(convert: Callable[[Any], bytes], output: Any) -> Result:
     except Exception as error:  # The step has had its effect, so nothing here may lead to another attempt.
         return failure(f"the result cannot be sent as JSON: {error}", retry=False)
     if len(text) > VALUE_BYTES:
-        return failure(f"the result has {len(text)} bytes, more than any value_max allows; return a file", retry=False)
+        return failure(f"the result has {len(text)} bytes, but the limit is 64 MiB; return a file", retry=False)
     return text
 
 
@@ -331,7 +333,7 @@ class Runner:
         self.threads = ParallelThreads()
         self.running: dict[Any, Job] = {}
         self.outbox = Outbox() if client else None
-        self.sender = Sender(client.transport, worker) if client else None
+        self.sender = Sender(client.transport, worker, client._coder) if client else None
         self._worker = worker
         self._definitions = definitions
         self._vacant = self._concurrency = concurrency
@@ -366,7 +368,11 @@ class Runner:
         if definition is None:
             return failure(f"this program has no function for {call.process}", retry=False)
         try:
+            if definition.kind != "process":
+                await self.decode({"args": call._assignment["input"]})
             function = functools.partial(definition.function, **definition.decode(call._assignment["input"]))
+        except UnreadableValueError as error:  # The cluster counts no retry for this type.
+            return {**failure(str(error)), "type": type(error).__name__}
         except Exception as error:
             return {**failure_of(error), "retry": False}
         convert: Callable[[Any], bytes] = functools.partial(encode_step_result, definition)
@@ -374,7 +380,13 @@ class Runner:
         result = await self.attempt(call, wrapped, encode if definition.kind == "process" else convert).outcome()
         if definition.kind == "process" and isinstance(result, dict) and result.get("type") == "NonRetryableError":
             del result["type"]  # A .flow workflow sees the message as it was given.
+        if definition.kind == "process" and isinstance(result, bytes) and len(result) > INLINE_BYTES:
+            return failure(f"the result has {len(result)} bytes, more than any value_max allows; return a file", False)
         return result
+
+    async def decode(self, message: dict[str, Any]) -> None:
+        if self._client and has_encoded(message):
+            await in_thread(functools.partial(self._client._coder.open, message))
 
     def take_slot(self) -> bool:
         if not self._vacant or (self.pauses and not self.pauses.may_start()):

@@ -14,9 +14,11 @@ from .clients.groups import Groups
 from .clients.instances import Instances
 from .clients.jobs import Jobs
 from .clients.starts import Started, Starts
-from .clients.storage import PART_BYTES, Entry, File
+from .clients.storage import Entry
+from .coding import Codec
 from .contexts import read_context
 from .errors import Error
+from .files import PART_BYTES, File
 from .local import default_directory, read_line
 from .logs import log
 from .middleware import Middleware, checked
@@ -71,13 +73,15 @@ class Client(Starts, Instances, Applications, Groups, Jobs):
         retry_for: For how many seconds a request is retried while no node is available.
         ssl_context: For HTTPS with your own certificate authority.
         middleware: Runs around every call that starts a workflow, or sends a signal or a request.
+        codec: Encrypts all values, also those of a Worker with this client: `clusterd.encryption.Encryption(key)`.
     """
 
     def __init__(
         self, urls: str | Sequence[str] | None = None, token: str | None = None, *, data_dir: StrPath | None = None,
         retry_for: float = 30.0, ssl_context: ssl.SSLContext | None = None, middleware: Sequence[Middleware] = (),
+        codec: Codec | None = None,
     ) -> None:
-        self._middleware = checked(middleware)
+        self._middleware, self._codec = checked(middleware), codec
         directory = Path(data_dir).absolute() if data_dir else None
         find = functools.partial(_find_cluster, urls, token, directory, retry_for, ssl_context)
         try:

@@ -43,6 +43,10 @@ class UnavailableInTime(UnavailableError, TimeoutError):
     """The `timeout` of a client's call has passed without a response."""
 
 
+class UnreadableValueError(Error):
+    """A value is encrypted with a key that this program lacks, or its file cannot be read."""
+
+
 class WorkflowError(Error):
     """A workflow finished without a result. `state` tells how, for example "failed" or "cancelled".
 

@@ -21,6 +21,7 @@ import math
 import os
 import re
 import socket
+import sys
 import time
 import uuid
 from typing import Any, Mapping, NamedTuple
@@ -30,12 +31,12 @@ from .activations import Workflows, read_journal
 from .calls import Result, Runner, failure, render
 from .client import Client
 from .definitions import Definition
-from .errors import APIError
+from .errors import APIError, UnavailableError
 from .logs import Log, log
 from .pauses import Pauses
 from .step_loop import StepLoop
 from .threads import in_thread
-from .transport import CHECK_SECONDS, FAILURES, Node, Pinned, backoff, duration, encode, is_temporary
+from .transport import CHECK_SECONDS, FAILURES, Node, Pinned, backoff, duration, encode, is_temporary, parse_json
 
 WAIT_SECONDS = 4.0
 TIMEOUT_SECONDS = 7.0
@@ -52,6 +53,7 @@ HOST = re.compile(r'(?<![^\s"])host(?![^\s"])')  # The first of the details, whi
 @dataclasses.dataclass
 class _Held:
     step: tuple[int, int]  # Its instance and ref.
+    kind: str  # "activation", or the kind of its definition.
     result: Result | None = None
     alone: bool = False  # A batch with this result was refused, so it is now sent by itself.
     replaced: bool = False  # The result itself was refused, and was replaced by an error.
@@ -70,13 +72,15 @@ class Poller:
     def __init__(
         self, definitions: Mapping[str, Definition], concurrency: int, cache: int, client: Client, steps: StepLoop
     ) -> None:
+        self._client = client
         self._pauses = Pauses()
         self._worker = uuid.uuid4().hex
         self._runner = Runner(definitions, concurrency, client, self._finished, steps, self._worker)
         self._runner.pauses = self._pauses
         self._workflows = Workflows(self._runner, client, self._read_journal, cache)
         self._runner.serve_workflow = self._workflows.serve
-        self._transport = client.transport
+        self._transport, self._coder = client.transport, client._coder
+        self._kinds = {name: definition.kind for name, definition in definitions.items()}
         self._pinned = Pinned(self._transport, self._transport.node)
         self._target: Node | None = None  # Where it is moving.
         self._preparation: asyncio.Future[Any] | None = None
@@ -115,14 +119,38 @@ class Poller:
         self._wake.set()
 
     def _finished(self, call_id: str, result: Result) -> None:
-        if call_id in self._held:
-            self._held[call_id].result = self._unsent[call_id] = result
-            self._wake.set()
+        if (held := self._held.get(call_id)) is None:
+            return
+
+        def report(sealed: Result) -> None:
+            if self._held.get(call_id) is held:
+                held.result = self._unsent[call_id] = sealed
+                self._wake.set()
+
+        if held.kind != "process" and self._coder.changes(result if isinstance(result, bytes) else encode(result)):
+            sealing = in_thread(functools.partial(self._seal, call_id, held, result))
+            sealing.add_done_callback(lambda _: report(sealing.result()))
+        else:
+            report(result)
+
+    def _seal(self, call_id: str, held: _Held, result: Result) -> Result:
+        """Runs in a thread, because it may store files. It outlasts an outage, so that no step has to run again."""
+        while True:
+            try:
+                if isinstance(result, dict):
+                    return self._coder.seal(dict(result))
+                if held.kind == "activation":
+                    return encode(self._coder.seal(parse_json(result)))
+                return encode(self._coder.seal({"output": parse_json(result)})["output"])
+            except Exception as error:
+                if not (isinstance(error, UnavailableError) and call_id in self._held and self._stops < 2):
+                    failed = failure(f"cannot encode a value: {error}", retry=not isinstance(error, ValueError))
+                    blocked = {"blocked": {"reason": "error", "message": failed["error"]}}
+                    return encode(blocked) if held.kind == "activation" else failed
 
     def _read_journal(self, assignment: Mapping[str, Any], after: int) -> Any:
-        request = functools.partial(self._transport.request, "GET")
         query = {"worker": self._worker, "call": assignment["call"]}
-        return read_journal(request, "/v1/workers/journal", after, **query)
+        return read_journal(self._client, "/v1/workers/journal", after, **query)
 
     def _has_work(self) -> bool:
         now = time.monotonic()
@@ -243,7 +271,9 @@ class Poller:
             members.update(self._task, stopping=stopping)
         detailed = self._pinned.node is not self._old_node
         logs = self._runner.outbox.take() if self._runner.outbox else []
-        if detailed and logs:
+        if self._coder.codec:  # Logs may contain values.
+            sys.stderr.writelines(each["text"] for each in logs)
+        elif detailed and logs:
             members["logs"] = logs
         if self._target:
             members["concurrency"] = 0
@@ -311,7 +341,9 @@ class Poller:
         now = time.monotonic()
         for assignment in response["calls"]:
             if (call_id := assignment["call"]) not in self._held:
-                self._held[call_id] = _Held((assignment["instance"], assignment["ref"]))
+                kind = self._kinds.get(assignment["process"], "process")
+                kind = "activation" if kind == "workflow" and "activation" in assignment["input"] else kind
+                self._held[call_id] = _Held((assignment["instance"], assignment["ref"]), kind)
                 if assignment["heartbeat_ms"]:
                     self._heartbeats[call_id] = every = assignment["heartbeat_ms"] / 3000
                     self._heartbeat_at = min(self._heartbeat_at, now + every)

@@ -16,6 +16,7 @@ from typing import Any, Awaitable, Callable, ContextManager, Generic, Iterator, 
 from .calls import Call, current_call
 from .client import Client
 from .clients.base import as_text, once, pass_on_warning
+from .coding import Codec, Coder
 from .errors import APIError, Error, NonRetryableError
 from .logs import log
 from .roundtrip import to_checked_tags
@@ -123,6 +124,7 @@ class _Step:
         self.name = (self.call.process, self.call.idempotency_key if key is None else str(as_text("key", key)))
         self.row = (*self.name, self.call._assignment.get("lineage", ""), str(self.call.instance))
         self.result: str | None = None
+        self.coder = Coder(self.call._client._codec if self.call._client else None)
 
     def __enter__(self) -> _Step:
         if not self.is_keyed:
@@ -138,12 +140,12 @@ class _Step:
     def encode(self, value: object) -> str:
         if inspect.isawaitable(value):
             raise NonRetryableError("the function of the transaction is async; use AsyncDatabase")
-        return encode_value(to_checked_tags(value, self.scope, "the result")).decode()
+        return self.coder.wrap_text(encode_value(to_checked_tags(value, self.scope, "the result"))).decode()
 
     def value(self) -> Any:
         if self.result is None:
             raise NonRetryableError("the function has ended its transaction; it must not commit or roll back")
-        return from_tagged(parse_json(self.result), self.scope)
+        return from_tagged(self.coder.unwrap(parse_json(self.result)), self.scope)
 
 
 class AsyncDatabase:
@@ -287,7 +289,8 @@ def _has_started(client: Client, path: str) -> bool:
 def _send(client: Client, path: str, body: str, key: str) -> tuple[str, str | None, str | None]:
     """Returns the row's state, error and instance."""
     try:
-        response = pass_on_warning(client.transport.write("POST", path, body.encode(), once(key)))
+        sealed = client._coder.seal_request(path, body.encode(), is_wrapped=True)
+        response = pass_on_warning(client.transport.write("POST", path, sealed, once(key)))
     except APIError as error:
         if error.code not in REFUSALS:
             raise
@@ -302,15 +305,15 @@ class _Executor(Protocol[R]):
 class _Recorder(Client):
     """Keeps the request that a client would send."""
 
-    def __init__(self) -> None:
-        self.row = "", ""
+    def __init__(self, codec: Codec | None) -> None:
+        self.row, self._codec = ("", ""), codec
 
     def _post(
         self, operation: str, name: str, path: str, body: bytes, idempotency_key: str | None, wait: float = 0.0
     ) -> Any:
         if idempotency_key is not None:
             raise TypeError("the outbox takes no idempotency_key, because each row has its own")
-        self.row = path, body.decode()
+        self.row = path, Coder(self._codec).seal_request(path, body).decode()  # The relay stores large values.
         return {"id": 0}
 
 
@@ -319,13 +322,14 @@ class Outbox(Generic[T]):
 
     Args:
         connection: The connection or a cursor of that transaction, also of Django. If it is async, await each method.
+        codec: Encrypts the values in the row, so that the relay needs no key.
     """
 
-    def __init__(self, connection: _Executor[T]) -> None:
-        self._connection = connection
+    def __init__(self, connection: _Executor[T], *, codec: Codec | None = None) -> None:
+        self._connection, self._codec = connection, codec
 
     def _write(self, send: Callable[[Any], object]) -> T:
-        send(recorder := _Recorder())
+        send(recorder := _Recorder(self._codec))
         return self._connection.execute("INSERT INTO clusterd_outbox (path, body) VALUES (%s, %s)", recorder.row)
 
     def start(self, workflow: str | Callable[..., Any], /, *args: Any, **options: Any) -> T:

@@ -12,6 +12,7 @@ import functools
 import threading
 from typing import Any, Callable, Iterator, NamedTuple
 
+from .coding import Coder
 from .errors import APIError, Error, NonRetryableError, UnavailableError
 from .roundtrip import to_checked_json
 from .threads import Mailbox, in_thread
@@ -110,6 +111,8 @@ class Output:
                 self.add(Written(stream, text, self.count))
 
     def add(self, chunk: Written) -> None:
+        if self._sender and self._sender.coder.changes(chunk.text):
+            chunk = chunk._replace(text=self._sender.coder.wrap_text(chunk.text))
         self._chunks.append(chunk)
         self._bytes += len(chunk.text)
         self.count += 1
@@ -176,7 +179,8 @@ class Output:
 
 
 class Sender:
-    def __init__(self, transport: Transport, worker: str) -> None:
+    def __init__(self, transport: Transport, worker: str, coder: Coder) -> None:
+        self.coder = coder
         self.mailbox = Mailbox(asyncio.get_running_loop())
         self._transport = transport
         self._worker = worker

@@ -40,7 +40,8 @@ RESPONSE_SECONDS = 15.0  # A node waits up to 10 s for a leader before it respon
 GRACE_SECONDS = 1.0  # For the response to a wait that ends with the timeout of its call.
 IDLE_SECONDS = 30.0  # A node closes idle connections after 60 s.
 IDLE_CONNECTIONS = 64
-VALUE_BYTES = (8 << 20) + 1024  # The largest value_max, and the command around the value.
+INLINE_BYTES = (8 << 20) + 1024  # The largest value_max, and the command around the value.
+VALUE_BYTES = (64 << 20) + 1024  # The same for a value that goes into a stored file.
 VALUE_DEPTH = 100
 CHECK_SECONDS = 1.0  # How often an active client checks who leads, and how long a node may take to say it.
 NODE_HEADER = "Clusterd-Node"
@@ -63,7 +64,7 @@ def encode_value(value: Any) -> bytes:
     """Also refuses what would make a node refuse the whole request that carries the value."""
     text = encode(value)
     if len(text) > VALUE_BYTES:
-        raise ValueError(f"it has {len(text)} bytes, and no cluster takes more than {VALUE_BYTES}; use a file")
+        raise ValueError(f"it has {len(text)} bytes, but the limit is 64 MiB; use a file")
     if b"\\u0000" in text and b"\\u0000" in text.replace(b"\\\\", b""):
         raise ValueError("text cannot contain the character NUL; use bytes")
     if len(text) > VALUE_DEPTH and text.count(b"[") + text.count(b"{") > VALUE_DEPTH:

@@ -15,7 +15,7 @@ from .client import Client
 from .context import optional_ms
 from .definitions import ATTRIBUTE, Definition, Schedule, derive_name, guarded
 from .digests import digest
-from .errors import APIError, Error, UnavailableError
+from .errors import APIError, Error, UnavailableError, UnreadableValueError
 from .execution import Blocked, replay
 from .middleware import Middleware, checked
 from .poller import Poller
@@ -399,8 +399,9 @@ def _in_build() -> bool:
 def _check(client: Client, definition: Definition, row: dict[str, Any]) -> str | None:
     instance = row["id"]
     try:
-        request = functools.partial(client.transport.request, "GET")
-        journal, answered = read_journal(request, f"/v1/instances/{instance}/journal", 0)
+        journal, answered = read_journal(client, f"/v1/instances/{instance}/journal", 0)
+    except UnreadableValueError as error:
+        return str(error)
     except APIError as error:
         if error.status == 404:  # It has been deleted meanwhile.
             return None

@@ -10,12 +10,13 @@ import type { Client } from "./client.js";
 import type { Origin } from "./code/operations.js";
 import type { Source } from "./code/replayer.js";
 import type { Run } from "./code/run.js";
+import type { Coder } from "./coding.js";
 import { ClusterdError, describe, NonRetryableError, type Description } from "./errors.js";
 import type { FileValue } from "./files.js";
 import { through, type Middleware } from "./middleware.js";
 import { openStream, Outbox, type Stream, type Uplink } from "./outbox.js";
 import { clearTimeout, setTimeout, steadyNow } from "./timers.js";
-import { checkSize, encodePlain, pack, packExact, sendableText, unpack } from "./values.js";
+import { checkSize, encodePlain, INLINE_BYTES_MAX, pack, packExact, sendableText, unpack } from "./values.js";
 
 const LINE_CHARACTERS = 1 << 16;
 const UNSENT_LOG_CHARACTERS = 1 << 20;
@@ -119,7 +120,8 @@ export class Attempt implements Call {
   readonly attempt: number;
   readonly traceparent: string | undefined;
   readonly origin: Origin;
-  readonly outbox = new Outbox();
+  readonly outbox: Outbox;
+  readonly coder?: Coder;
   cancelled = false;
   cancelledAt = Infinity;
   /** These are for a `ctx.run`. It may begin before its call arrives, and `onCall` tells of that or of its cancellation. */
@@ -149,6 +151,7 @@ export class Attempt implements Call {
     this.traceparent = place.traceparent;
     this.#directory = place.directory;
     this.#client = client;
+    this.outbox = new Outbox((this.coder = client?.transport.coder));
   }
 
   get idempotencyKey(): string {
@@ -295,7 +298,7 @@ export class Attempt implements Call {
   #encode(output: unknown, { exact, plain }: Work): Result {
     this.#ended = true;
     try {
-      if (plain) return checkSize(encodePlain(output, "the result"), "the result");
+      if (plain) return checkSize(encodePlain(output, "the result"), "the result", INLINE_BYTES_MAX);
       const warn = (warning: string) => this.log(`warning: ${warning}`);
       return (exact ? packExact : pack)(output, "the result", warn);
     } catch (error) {

@@ -1,15 +1,16 @@
 // The client: workflows, events, files, SQL, keys and locks.
-import type { IncomingMessage } from "node:http";
 import type { AgentOptions } from "node:https";
 import { basename, resolve } from "node:path";
 import { bulk, startMany, type BulkAction, type BulkOptions, type BulkResult } from "./bulk.js";
 import { sendBundle, type RegisterOptions } from "./bundle.js";
+import { Coder, type Codec } from "./coding.js";
 import { checkOptions, integerIn, nameOf, type Arguments, type NoInference, type Workflow } from "./definitions.js";
 import { findCluster } from "./discovery.js";
 import { ApiError, ClusterdError, TimeoutError, WorkflowError } from "./errors.js";
 import { download, upload, type FileValue } from "./files.js";
 import { follow } from "./follow.js";
 import { Jobs, type JobChange } from "./jobs.js";
+import { listedEntry, precondition, readEntry, type StoredKey } from "./keys.js";
 import { withLock, type Lock, type LockOptions } from "./lock.js";
 import { checkMiddleware, through, type ClientCall, type Middleware } from "./middleware.js";
 import {
@@ -50,7 +51,7 @@ import type {
 } from "./records.js";
 import { sendRequest } from "./requests.js";
 import { steadyNow } from "./timers.js";
-import { readBytes, route, Transport, waiting, withQuery, type Request } from "./transport.js";
+import { route, Transport, waiting, withQuery, type Request } from "./transport.js";
 import { encode, pack, unpack, type Json } from "./values.js";
 
 export interface ClientOptions {
@@ -66,27 +67,15 @@ export interface ClientOptions {
   tls?: AgentOptions;
   /** Wraps the calls that start, signal or ask. */
   middleware?: readonly Middleware[];
+  /** Encrypts all values, also those of a Worker with this client: `new Encryption(key)`. */
+  codec?: Codec;
 }
 
 type Headers = Record<string, string>;
 type Progress = Pick<Instance, "id" | "state" | "result" | "error" | "failure">;
-type StoredKey = { key: string; version: number; value?: string; base64?: string };
 type LogPage = { items: LogRecord[]; next: string; more: boolean; unavailable: string[] };
 
 const warned = new Set<string>();
-
-/** Returns undefined unless the headers give the version, and prove that the body is the whole value. */
-async function readEntry(key: string, response: IncomingMessage): Promise<Entry | undefined> {
-  const { etag = "", "content-length": length, "content-type": type } = response.headers;
-  const value = await readBytes(response);
-  const version = /^(?:W\/)?"(\d+)"$/.exec(etag)?.[1];
-  if (!version || length !== String(value.length) || type !== "application/octet-stream") return undefined;
-  return { key, value, version: Number(version) };
-}
-
-function listedEntry({ key, version, value, base64 }: StoredKey): Entry {
-  return { key, version, value: base64 === undefined ? Buffer.from(value!) : Buffer.from(base64, "base64") };
-}
 
 /** Prints what a node says about a request that it has accepted. */
 function showWarning<T>(response: T): T {
@@ -102,11 +91,6 @@ function warnOnce(warning: string): void {
 
 function withArguments(args: unknown, value: string): string {
   return `{"args":${pack(args ?? {}, "the arguments", warnOnce)},"value":${value}}`;
-}
-
-function precondition(version: number | undefined): Record<string, string> {
-  if (version === undefined) return {};
-  return version ? { "if-match": `"${version}"` } : { "if-none-match": "*" };
 }
 
 /**
@@ -125,6 +109,7 @@ export class Client {
   readonly transport: Transport;
   /** Runs and inspects jobs. */
   readonly jobs: Jobs;
+  readonly #coder: Coder;
   readonly #middleware: readonly Middleware[];
 
   /** Needs no cluster. If neither the options, the environment nor a data directory name one, requests throw. */
@@ -132,6 +117,7 @@ export class Client {
     this.#middleware = checkMiddleware(options.middleware ?? []);
     const fixed = { ...options, dataDir: options.dataDir && resolve(options.dataDir) };
     this.transport = new Transport(() => findCluster(fixed, warnOnce), options.retryForMs ?? 30000, options.tls);
+    this.#coder = this.transport.coder = new Coder(options.codec, this.transport);
     this.jobs = new Jobs(this.transport);
   }
 
@@ -271,23 +257,24 @@ export class Client {
       if (steadyNow() >= deadline) throw new TimeoutError(`workflow ${progress.id} is still ${progress.state}`);
       progress = await this.#poll(progress.id, deadline);
     }
-    const { id, state, error } = progress;
-    if (state === "completed") return unpack(progress.result) as T;
+    const { id, state } = progress;
+    if (state === "completed") return unpack(await this.#coder.unwrap(progress.result)) as T;
     // The response to a start does not describe the error. If the instance cannot be read, its failure matters more.
     if (state === "failed" && !("failure" in progress))
       progress = await this.#poll(id, 0, deadline).catch(() => progress);
-    throw new WorkflowError(id, state, error, progress.failure);
+    const { error, failure } = await this.#coder.open({ error: progress.error, failure: progress.failure }, false);
+    throw new WorkflowError(id, state, error, failure);
   }
 
   /** Returns the state, arguments, result and times of an instance. */
   async instance(instance: InstanceId): Promise<Instance> {
-    return this.#poll(instance, 0, Infinity);
+    return this.#coder.show(await this.#poll(instance, 0, Infinity));
   }
 
   /** Yields the instances that match every given filter, newest first. */
   list(filter: ListOptions = {}): AsyncGenerator<Instance> {
     const query = filterQuery(filter);
-    return this.transport.list("/v1/instances", query, hasNewParameter(query));
+    return this.#coder.showAll(this.transport.list<Instance>("/v1/instances", query, hasNewParameter(query)));
   }
 
   /** Returns the number of instances that match every given filter. */
@@ -318,12 +305,14 @@ export class Client {
 
   /** Yields the steps, timers and waits of an instance, in the order in which they were called. */
   async *calls(instance: InstanceId): AsyncGenerator<CallRecord> {
-    yield* this.transport.list<CallRecord>(route`/v1/instances/${await this.#resolve(instance)}/calls`);
+    const path = route`/v1/instances/${await this.#resolve(instance)}/calls`;
+    yield* this.#coder.showAll(this.transport.list<CallRecord>(path));
   }
 
   /** Yields the events that an instance has had so far. Unlike `events`, it does not wait for more. */
   async *history(instance: InstanceId): AsyncGenerator<HistoryEvent> {
-    yield* this.transport.list<HistoryEvent>(route`/v1/instances/${await this.#resolve(instance)}/history`);
+    const path = route`/v1/instances/${await this.#resolve(instance)}/history`;
+    yield* this.#coder.showAll(this.transport.list<HistoryEvent>(path));
   }
 
   /**
@@ -352,7 +341,7 @@ export class Client {
     const path = route`/v1/instances/${await this.#resolve(instance)}/published`;
     const entries: [string, unknown][] = [];
     for await (const { name, value } of this.transport.list<{ name: string; value: unknown }>(path))
-      entries.push([name, unpack(value)]);
+      entries.push([name, unpack(await this.#coder.unwrap(value))]);
     return Object.fromEntries(entries) as Partial<T>;
   }
 
@@ -418,7 +407,7 @@ export class Client {
     const query = { successful: options.successful ? "true" : undefined };
     const path = route`/v1/instances/${await this.#resolve(instance)}/streams/${name}`;
     for await (const chunk of follow<Chunk>(this.transport, path, query, { ...options, isNew: true }))
-      yield { ...chunk, value: unpack(chunk.value) as T };
+      yield { ...chunk, value: unpack(await this.#coder.unwrap(chunk.value)) as T };
   }
 
   /** Returns an id, because a key may pass to another instance between two requests. */
@@ -590,12 +579,8 @@ export class Client {
         if (!(error instanceof ApiError && error.status === 403)) throw error;
       }
     }
-    yield* follow<HistoryEvent>(
-      this.transport,
-      "/v1/events",
-      { instance, type: options.types?.join() },
-      { after, isNew: Boolean(options.types) },
-    );
+    const [query, isNew] = [{ instance, type: options.types?.join() }, Boolean(options.types)];
+    yield* this.#coder.showAll(follow<HistoryEvent>(this.transport, "/v1/events", query, { after, isNew }));
   }
 
   /** Stores a local file in the cluster. Use the returned value in a workflow within ten minutes. */

@@ -43,6 +43,9 @@ export class UnavailableError extends ClusterdError {}
 /** The `timeoutMs` of a call has passed. If no node has responded, its `cause` is an UnavailableError. */
 export class TimeoutError extends ClusterdError {}
 
+/** A value is encrypted with a key that this program lacks, or its file cannot be read. */
+export class UnreadableValueError extends ClusterdError {}
+
 /** A workflow finished without a result. `state` tells how, for example "failed" or "cancelled". */
 export class WorkflowError extends ClusterdError {
   /** The name of the error that the function has thrown, or "" if there is none. */
@@ -173,6 +176,7 @@ const NAMES = new Map<unknown, string>(
     ClusterdError,
     ApiError,
     UnavailableError,
+    UnreadableValueError,
     TimeoutError,
     WorkflowError,
     NonRetryableError,

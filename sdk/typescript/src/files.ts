@@ -17,6 +17,43 @@ export interface FileValue {
   sha256: string;
 }
 
+type ReadPart = (offset: number, length: number) => Buffer | Promise<Buffer>;
+
+/** All parts must go to one node, so a retry starts again. */
+function sendParts(transport: Transport, whole: FileValue, read: ReadPart): Promise<FileValue> {
+  return transport.retry(async (node) => {
+    let progress: FileValue | { upload?: string; offset?: number } = {};
+    const pinned = new Pinned(transport, node, whole.size > PART_BYTES);
+    while (!("sha256" in progress)) {
+      const offset: number = progress.offset ?? 0;
+      const part = await read(offset, Math.min(PART_BYTES, whole.size - offset));
+      const target: string = withQuery("/v1/files", { ...whole, ...progress });
+      progress = await pinned.post(target, part, UPLOAD_SILENCE_MS);
+    }
+    return progress;
+  });
+}
+
+export function storeBytes(transport: Transport, data: Buffer, name: string): Promise<FileValue> {
+  const whole = { name, size: data.length, sha256: createHash("sha256").update(data).digest("hex") };
+  return sendParts(transport, whole, (offset, length) => data.subarray(offset, offset + length));
+}
+
+/** Reads a file of at most `limit` bytes into memory. */
+export function fetchBytes(transport: Transport, { sha256 }: FileValue, limit: number): Promise<Buffer> {
+  return transport.retry(async (node) => {
+    const parts: Buffer[] = [];
+    let size = 0;
+    for await (const chunk of chunks(await transport.open(node, { method: "GET", path: route`/v1/files/${sha256}` }))) {
+      if ((size += chunk.length) > limit) throw new ClusterdError(`the file ${sha256} has more than ${limit} bytes`);
+      parts.push(chunk);
+    }
+    const data = Buffer.concat(parts);
+    if (createHash("sha256").update(data).digest("hex") === sha256) return data;
+    throw new NetworkError(`the download of the file ${sha256} is incomplete`);
+  });
+}
+
 export async function upload(transport: Transport, path: string, name: string): Promise<FileValue> {
   const source = await open(path);
   try {
@@ -26,20 +63,11 @@ export async function upload(transport: Transport, path: string, name: string): 
       digest.update(chunk);
       size += chunk.length;
     }
-    const whole = { name, size, sha256: digest.digest("hex") };
-    // All parts must go to one node, so a retry starts again.
-    return await transport.retry(async (node) => {
-      let progress: FileValue | { upload?: string; offset?: number } = {};
-      const pinned = new Pinned(transport, node, size > PART_BYTES);
-      while (!("sha256" in progress)) {
-        const offset: number = progress.offset ?? 0;
-        const part = Buffer.allocUnsafe(Math.min(PART_BYTES, size - offset));
-        const { bytesRead } = await source.read(part, 0, part.length, offset);
-        if (bytesRead < part.length) throw new ClusterdError(`${path} was truncated during its upload`);
-        const target: string = withQuery("/v1/files", { ...whole, ...progress });
-        progress = await pinned.post(target, part, UPLOAD_SILENCE_MS);
-      }
-      return progress;
+    return await sendParts(transport, { name, size, sha256: digest.digest("hex") }, async (offset, length) => {
+      const part = Buffer.allocUnsafe(length);
+      const { bytesRead } = await source.read(part, 0, length, offset);
+      if (bytesRead < length) throw new ClusterdError(`${path} was truncated during its upload`);
+      return part;
     });
   } finally {
     await source.close();

@@ -8,9 +8,11 @@ export type { ClientOptions } from "./client.js";
 export type { Mismatch } from "./code/check.js";
 export type { Context } from "./code/context.js";
 export * from "./code/handles.js";
+export type { Codec } from "./coding.js";
 export { registerConverter } from "./converters.js";
 export type { Converted, Converter } from "./converters.js";
 export type { RetryOptions, Schema, Step, StepSettings, Task, Workflow } from "./definitions.js";
+export { Encryption } from "./encryption.js";
 export {
   ApiError,
   CancelledError,
@@ -21,6 +23,7 @@ export {
   StepError,
   TimeoutError,
   UnavailableError,
+  UnreadableValueError,
   WorkflowError,
 } from "./errors.js";
 export type { Cause } from "./errors.js";

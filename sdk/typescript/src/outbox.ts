@@ -1,5 +1,6 @@
 // Keeps the chunks that an attempt or a workflow function has written, until the cluster has stored them.
 import type { CallId } from "./calls.js";
+import { Coder } from "./coding.js";
 import { NonRetryableError } from "./errors.js";
 import { encode, pack, type Warn } from "./values.js";
 
@@ -84,6 +85,8 @@ export class Outbox {
   #unacknowledged = 0; // In bytes.
   #whenStored?: () => void;
 
+  constructor(private readonly coder = new Coder()) {}
+
   /** Begins to send the chunks as those of this call. */
   connect(uplink: Uplink, call: CallId): void {
     this.#uplink = uplink;
@@ -104,6 +107,7 @@ export class Outbox {
   write(stream: string, text: string, seq?: number): void {
     if (this.refusal?.reason === "limit") throw new NonRetryableError(this.refusal.message);
     if (this.refusal) return;
+    text = this.coder.wrapText(text);
     const bytes = Buffer.byteLength(text) + 1;
     if (this.#unacknowledged + bytes > UNSENT_BYTES)
       throw new RangeError(`more than ${UNSENT_BYTES} bytes of chunks are waiting to be sent`);

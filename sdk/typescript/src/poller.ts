@@ -134,7 +134,8 @@ export class Poller {
   }
 
   log(call: CallId, text: string, ref?: number): void {
-    if (this.#plain || !this.#held.has(call)) return void process.stderr.write(text);
+    // With a codec, logs stay here, because they may contain values.
+    if (this.#plain || this.#transport.coder.codec || !this.#held.has(call)) return void process.stderr.write(text);
     const last = this.#logs.at(-1);
     const same = last?.call === call && last.ref === ref;
     if (this.#logCharacters >= LOG_CHARACTERS) {

@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { currentCall } from "./ambient.js";
 import type { Attempt, Call } from "./calls.js";
 import { Client } from "./client.js";
+import { Coder, type Codec } from "./coding.js";
 import type { Arguments, NoInference, Workflow } from "./definitions.js";
 import { ApiError, ClusterdError, NonRetryableError } from "./errors.js";
 import { idempotency, type InstanceId, type SignalWithStartOptions, type StartOptions } from "./options.js";
@@ -150,10 +151,11 @@ export class Database<C extends Connection = Connection> {
     try {
       return await this.#transaction(async (connection) => {
         const [row] = await rowsOf(connection, BEGIN_STEP, ...name, call.origin.lineage ?? "", call.instance);
-        const result = row!.result ?? packExact(await work(connection), "the result", call.warnOnce.bind(call));
+        const [coder, warn] = [call.coder ?? new Coder(), call.warnOnce.bind(call)];
+        const result = row!.result ?? coder.wrapText(packExact(await work(connection), "the result", warn));
         if ((await rowsOf(connection, END_STEP, result, ...name, row!.pg_current_xact_id)).length === 0)
           throw new NonRetryableError("the function has ended its transaction; it must not commit or roll back");
-        return unpackExact(decode(result)) as T;
+        return unpackExact(await coder.unwrap(decode(result))) as T;
       });
     } catch (error) {
       if (!key) hasUsedItsKey.delete(call); // The step may try again.
@@ -247,7 +249,7 @@ async function hasStarted(client: Client, path: string): Promise<boolean> {
 
 async function send(client: Client, { path = "", body, idempotency_key }: Row): Promise<Delivery> {
   try {
-    const request = { method: "POST", path, body, headers: idempotency(idempotency_key) };
+    const request = { method: "POST", path, body, headers: idempotency(idempotency_key), isWrapped: true };
     const { id, warning } = await client.transport.write<{ id?: number; warning?: string }>(request);
     if (warning) console.error(`warning: ${warning}`);
     return ["delivered", null, String(id ?? decodeURIComponent(path.split("/")[3]!))];
@@ -264,12 +266,17 @@ async function send(client: Client, { path = "", body, idempotency_key }: Row): 
 export class Outbox {
   readonly #recorder = new Client({ urls: "outbox.invalid", token: "none" }); // It never connects.
 
-  /** @param connection The one on which the transaction has begun. */
-  constructor(connection: Queryable) {
+  /**
+   * @param connection The one on which the transaction has begun.
+   * @param options `codec` encrypts the values in the row, so that the relay needs no key.
+   */
+  constructor(connection: Queryable, { codec }: { codec?: Codec } = {}) {
+    const coder = new Coder(codec); // The relay stores large values.
     if ("idleCount" in connection) throw new TypeError("an Outbox needs the connection of a transaction, not a pool");
     this.#recorder.transport.write = async <T>({ path, body, headers = {} }: Request) => {
       if (Object.keys(headers).length > 0)
         throw new TypeError("the outbox takes no idempotencyKey, because each row has its own");
+      if (coder.changes(body as string)) body = await coder.sealRequest(path, body as string);
       await connection.query("INSERT INTO clusterd_outbox (path, body) VALUES ($1, $2)", [path, body]);
       return {} as T;
     };

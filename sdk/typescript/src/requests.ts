@@ -27,6 +27,7 @@ export async function sendRequest<T>(
       throw new TimeoutError(`workflow ${progress.instance} has not yet replied to request ${progress.id}`);
     progress = await transport.request({ method: "GET", ...waiting(route`/v1/requests/${progress.id}`, deadline) });
   }
+  await transport.coder.open(progress, progress.state === "replied");
   if (progress.state !== "replied") throw new RequestError(progress.state, progress.error!, progress.instance);
   return unpack(progress.value ?? null) as T;
 }

@@ -3,6 +3,7 @@ import { randomUUID } from "node:crypto";
 import http from "node:http";
 import https from "node:https";
 import { runningFunction } from "./code/turns.js";
+import type { Coder } from "./coding.js";
 import { ApiError, ClusterdError, TimeoutError, UnavailableError } from "./errors.js";
 import { currentUrl } from "./local.js";
 import { clearTimeout, setImmediate, setTimeout, sleep, steadyNow } from "./timers.js";
@@ -29,6 +30,7 @@ export interface Request {
   waitMs?: number; // How long the request asks the node to block.
   timeoutMs?: number; // The longest silence to accept, instead of the default.
   deadline?: number; // When the timeout of the whole call ends, as a time of `steadyNow()`.
+  isWrapped?: boolean; // Set if its values have been through an Outbox.
   isNew?: boolean; // Set if a node from before release 0.4 does not know its route or one of its parameters.
 }
 
@@ -141,6 +143,7 @@ function hasIdleConnection(node: Node): boolean {
 /** Requests go to one node until it fails or another is found to lead. */
 export class Transport {
   leader?: Node; // The node that led at the last check, unless it has failed since.
+  coder!: Coder; // The client sets it.
   #used = false;
   #denied = false; // This token may not read the status.
   #check?: NodeJS.Timeout;
@@ -382,8 +385,10 @@ export class Transport {
   }
 
   /** Sends a request that changes something. Its idempotency key makes it take effect once. */
-  write<T>(request: Request): Promise<T> {
-    return this.request({ ...request, headers: { "idempotency-key": randomUUID(), ...request.headers } });
+  async write<T>(request: Request): Promise<T> {
+    let { body } = request;
+    if (typeof body === "string") body = await this.coder.sealRequest(request.path, body, request.isWrapped);
+    return this.request({ ...request, body, headers: { "idempotency-key": randomUUID(), ...request.headers } });
   }
 }
 

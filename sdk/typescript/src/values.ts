@@ -12,7 +12,8 @@ import { converterOf, rebuild, type Converted, type Converter } from "./converte
 import { mask } from "./secrets.js";
 
 const DEPTH_MAX = 120; // A node accepts 128 levels, including those of the request.
-const VALUE_BYTES_MAX = 8 << 20;
+export const INLINE_BYTES_MAX = 8 << 20; // The largest value_max.
+export const VALUE_BYTES_MAX = 64 << 20; // For a value that goes into a stored file.
 const UNSENDABLE = /\0|\p{Surrogate}/u;
 const MAYBE_UNSENDABLE = /[\0\ud800-\udfff]/;
 const MAYBE_LARGE_INTEGER = /(?:^|[:,[\s])-?\d{16}/;
@@ -408,11 +409,10 @@ export function sendableText(text: string, charactersMax: number): string {
 }
 
 /** Returns an encoded value, or throws RangeError if no cluster accepts one of that size. */
-export function checkSize(text: string, what: string): string {
-  if (text.length * 3 <= VALUE_BYTES_MAX || Buffer.byteLength(text) <= VALUE_BYTES_MAX) return text;
-  throw new RangeError(
-    `the size of ${what} is ${Buffer.byteLength(text)} bytes, but value_max is at most ${VALUE_BYTES_MAX}; use a File`,
-  );
+export function checkSize(text: string, what: string, bytesMax = VALUE_BYTES_MAX): string {
+  if (text.length * 3 <= bytesMax || Buffer.byteLength(text) <= bytesMax) return text;
+  const limit = bytesMax === INLINE_BYTES_MAX ? `value_max is at most ${bytesMax}` : "the limit is 64 MiB";
+  throw new RangeError(`the size of ${what} is ${Buffer.byteLength(text)} bytes, but ${limit}; use a File`);
 }
 
 /** Encodes and checks an argument, a signal, a request, a reply, a result, a chunk or the details of an error. */

@@ -53,13 +53,15 @@ class Applications(Base):
         with time_limit(timeout) as deadline, around_client(self._middleware, "request", name) as headers:
             wait, headers = poll_seconds(deadline), {**headers, **once(idempotency_key)}
             path = with_query(path, **query, wait=duration(wait))
+            sealed = self._coder.seal_request(path, encode(body))
             with self._needing_new_release():
-                row = pass_on_warning(self.transport.write("POST", path, encode(body), headers, wait))
+                row = pass_on_warning(self.transport.write("POST", path, sealed, headers, wait))
             while row["state"] == "pending":
                 if time.monotonic() >= deadline:
                     late = f"workflow {row['instance']} has not replied to request {row['id']} yet, and still may"
                     raise TimeoutError(late)
                 row = self._await(f"/v1/requests/{row['id']}", deadline)
+            self._coder.open(row, strict=row["state"] == "replied")
             if row["state"] != "replied":
                 raise request_error(row["state"], row["error"], row["instance"])
             return from_json(row.get("value"), type, "the reply")
@@ -79,7 +81,8 @@ class Applications(Base):
 
     def _stream_feed(self, instance: Instance, name: str, after: int, hint: Any, successful: bool) -> Feed:
         return Feed(self._path(self._id(instance), f"/streams/{quote(name)}"), after, lambda item: Chunk(
-            from_json(item["value"], hint, "the chunk"), item["position"], item["ref"], item["attempt"]
+            from_json(self._coder.unwrap(item["value"]), hint, "the chunk"),
+            item["position"], item["ref"], item["attempt"]
         ), successful="true" if successful else None)
 
     @needs_new_release

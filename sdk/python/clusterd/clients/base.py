@@ -10,6 +10,7 @@ import warnings
 from pathlib import Path
 from typing import Any, Callable, Iterator, Mapping, Sequence, TypeVar, Union, cast
 
+from ..coding import Codec, Coder
 from ..errors import APIError, DefinitionWarning, Error
 from ..logs import log
 from ..middleware import Middleware, around_client
@@ -64,10 +65,19 @@ def needs_new_release(method: Method) -> Method:
 class Base:
     _find: Callable[[], Transport]
     _middleware: Sequence[Middleware]
+    _codec: Codec | None = None
 
     @functools.cached_property
     def transport(self) -> Transport:
         return self._find()
+
+    @property
+    def _coder(self) -> Coder:
+        return Coder(self._codec, self.transport)
+
+    def _shown(self, row: dict[str, Any]) -> dict[str, Any]:
+        """A row keeps the values that are in files, or that this client cannot decrypt, in their encoded form."""
+        return dict(without_marks(Coder(self._codec).open(row, strict=False)))
 
     @contextlib.contextmanager
     def _needing_new_release(self, needed: object = True) -> Iterator[None]:
@@ -90,6 +100,7 @@ class Base:
     ) -> Any:
         """Sends a start or a signal through the middleware."""
         with around_client(self._middleware, operation, name) as headers:
+            body = self._coder.seal_request(path, body)
             return pass_on_warning(self.transport.write("POST", path, body, {**headers, **once(idempotency_key)}, wait))
 
     def _submit(self, route: str, source: str, path: str, files: Mapping[str, StrPath] | None) -> Any:
@@ -106,7 +117,7 @@ class Base:
         left = float("inf") if limit is None else limit
         while left > 0:
             page = self.transport.request("GET", with_query(path, **filters, after=after, limit=min(left, 1000)))
-            yield from without_marks(page["items"])
+            yield from map(self._shown, page["items"])
             left -= len(page["items"])
             after = page["next"]
             if after is None:

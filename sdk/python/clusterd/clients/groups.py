@@ -7,6 +7,7 @@ import datetime
 import uuid
 from typing import Any, Awaitable, Callable, Iterator, Mapping
 
+from ..coding import Coder
 from ..definitions import Arguments, Schedule, definition_of, target_of
 from ..errors import Error
 from ..roundtrip import to_checked_json
@@ -137,7 +138,7 @@ class Groups(Base):
         parameters = _parameters(filter)
         if not parameters and not everything:
             raise TypeError(f"this would {action} every instance; give a filter, or everything=True")
-        body = encode(_bulk_body(action, signal, from_ref, force))
+        body = self._coder.seal_request("/v1/bulk", encode(_bulk_body(action, signal, from_ref, force)))
         headers = once(idempotency_key or (uuid.uuid4().hex if signal else None))
         # With this cursor, a first page that has to be repeated leaves out what it has started itself.
         after = self.transport.request("GET", with_query("/v1/instance-counts", **parameters, action=action))["cursor"]
@@ -185,7 +186,7 @@ class Groups(Base):
         """
         target = target_of(workflow, "workflow", args, named)
         times = Schedule(cron, timezone, overlap, catch_up)._members()
-        body = encode({**times, "workflow": target.name, "args": target.arguments})
+        body = encode(Coder(self._codec).seal({**times, "workflow": target.name, "args": dict(target.arguments)}))
         return int(warn_about(self.transport.write("PUT", f"/v1/schedules/{quote(name)}", body))["jobs"][0]["id"])
 
     def unschedule(self, name: str) -> None:

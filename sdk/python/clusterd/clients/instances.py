@@ -10,7 +10,6 @@ from ..following import Feed, follow
 from ..roundtrip import to_checked_json
 from ..targets import Instance
 from ..transport import encode, quote, with_query
-from ..unset import without_marks
 from ..values import from_json, to_json
 from .base import needs_new_release, pass_on_warning
 from .storage import Storage
@@ -23,7 +22,7 @@ def fork_members(from_ref: int | None, force: bool) -> dict[str, Any]:
 class Instances(Storage):
     def instance(self, instance: Instance) -> dict[str, Any]:
         """Returns an instance's `id`, `key`, `process`, `state`, `args`, `result`, `error`, `failure` and times."""
-        return dict(without_marks(self._poll(instance, 0)))
+        return self._shown(self._poll(instance, 0))
 
     def history(self, instance: Instance) -> Iterator[dict[str, Any]]:
         """Yields an instance's events so far. Unlike `events`, it does not wait for more."""
@@ -58,7 +57,7 @@ class Instances(Storage):
         path, after, values = self._path(self._id(instance), "/published"), None, {}
         while True:
             page = self.transport.request("GET", with_query(path, after=after))
-            values.update({item["name"]: from_json(item["value"]) for item in page["items"]})
+            values.update({item["name"]: from_json(self._coder.unwrap(item["value"])) for item in page["items"]})
             if (after := page.get("next")) is None:
                 return values
 
@@ -158,7 +157,7 @@ class Instances(Storage):
         elif after is None:
             after = self._last_seq()
         kinds = types if types is None or isinstance(types, str) else ",".join(types)
-        return Feed("/v1/events", after, without_marks, instance=instance, type=kinds)
+        return Feed("/v1/events", after, self._shown, instance=instance, type=kinds)
 
     def workers(self) -> list[dict[str, Any]]:
         """Returns the connected workers, with their host, the processes that they serve and their load."""

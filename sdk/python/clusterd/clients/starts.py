@@ -353,5 +353,6 @@ class Starts(Base, Starting[int]):
                 raise TimeoutError(f"workflow {row['id']} is still {row['state']}")
             row = self._poll(row["id"], deadline)
         if row["state"] != "completed":
-            raise workflow_error(row["id"], row["state"], row.get("error"), row.get("failure"))
-        return from_json(row["result"], hint, "the result")
+            ending = self._coder.open({"error": row.get("error"), "failure": row.get("failure")}, strict=False)
+            raise workflow_error(row["id"], row["state"], ending["error"], ending["failure"])
+        return from_json(self._coder.unwrap(row["result"]), hint, "the result")

@@ -8,25 +8,14 @@ import hashlib
 import re
 import uuid
 from pathlib import Path
-from typing import Any, Iterator, NamedTuple, TypedDict
+from typing import Any, Iterator, NamedTuple
 
 from ..connection import Response
 from ..errors import APIError, Error
+from ..files import CHUNK_BYTES, File, store
 from ..lock import Lock
-from ..transport import Node, Pinned, encode, quote, with_query
+from ..transport import Node, encode, quote
 from .base import Base, StrPath
-
-FILE_SECONDS = 120.0
-CHUNK_BYTES = 1 << 20
-PART_BYTES = 8 << 20
-
-
-class File(TypedDict):
-    """A value of the type File."""
-
-    name: str
-    size: int
-    sha256: str
 
 
 class Entry(NamedTuple):
@@ -74,25 +63,7 @@ class Storage(Base):
             OSError: The file cannot be opened.
         """
         with open(path, "rb") as source:
-            digest = hashlib.sha256()
-            while chunk := source.read(CHUNK_BYTES):
-                digest.update(chunk)
-            size = source.tell()
-            whole = {"name": name or Path(path).name, "size": size, "sha256": digest.hexdigest()}
-
-            def attempt(node: Node) -> File:
-                progress: Any = {}  # All parts must go to one node, so a retry starts again.
-                pinned = Pinned(self.transport, node, needed=size > PART_BYTES)
-                while "sha256" not in progress:
-                    source.seek(progress.get("offset", 0))
-                    target = with_query("/v1/files", **whole, **progress)
-                    part = source.read(PART_BYTES)
-                    if not part and size:
-                        raise Error(f"{path} was truncated during its upload")
-                    progress = pinned.post(target, part, FILE_SECONDS)
-                return File(name=progress["name"], size=progress["size"], sha256=progress["sha256"])
-
-            return self.transport.retry(attempt)
+            return store(self.transport, source, name or Path(path).name)
 
     def download(self, file: File, path: StrPath) -> Path:
         """Saves the content of a File value.

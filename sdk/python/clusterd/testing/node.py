@@ -14,6 +14,7 @@ import time
 from pathlib import Path
 
 from ..client import Client
+from ..coding import Codec
 from ..errors import Error
 from ..worker import Worker
 from .async_steps import shared_loop
@@ -37,12 +38,13 @@ class Node:
     Args:
         options: More command-line options for the node.
         program: The daemon. Default: the variable CLUSTERD_PROGRAM, or `clusterd` in PATH or in this environment.
+        codec: For `client`, and so for the workers that `serve` starts.
 
     Raises:
         Error: The daemon is not installed or does not start.
     """
 
-    def __init__(self, *options: str, program: str | None = None) -> None:
+    def __init__(self, *options: str, program: str | None = None, codec: Codec | None = None) -> None:
         program = program or os.environ.get("CLUSTERD_PROGRAM")
         found = shutil.which(program) if program else shutil.which("clusterd") or _installed_program()
         if found is None:
@@ -63,7 +65,7 @@ class Node:
                 if process.poll() is not None or time.monotonic() > deadline:
                     raise Error(f"the node did not start: {(root / 'log').read_text()[-2000:]}")
                 time.sleep(0.01)
-            self.client = stack.enter_context(Client(data_dir=self.directory))
+            self.client = stack.enter_context(Client(data_dir=self.directory, codec=codec))
             self.client.transport.request("GET", "/v1/health")
             self._stack = stack.pop_all()
 

@@ -1,7 +1,7 @@
 // Replays the unfinished instances of a cluster against this program's workflow functions, without any effect.
 import type { Client } from "../client.js";
 import type { WorkflowCode } from "../definitions.js";
-import { ApiError } from "../errors.js";
+import { ApiError, UnreadableValueError } from "../errors.js";
 import { route, type Transport } from "../transport.js";
 import { replay } from "./answer.js";
 import { Execution } from "./execution.js";
@@ -20,10 +20,11 @@ export interface Mismatch {
 async function mismatchOf(transport: Transport, execution: Execution): Promise<string | undefined> {
   try {
     const path = route`/v1/instances/${execution.instance}/journal`;
-    const journal = await readJournal((request) => transport.request(request), path, {});
+    const journal = await readJournal((request) => transport.request(request), transport.coder, path, {});
     return (await replay(execution, journal)).blocked?.message;
   } catch (error) {
     if (error instanceof ApiError && error.status === 404) return undefined; // It has ended and been deleted.
+    if (error instanceof UnreadableValueError) return error.message;
     throw error;
   }
 }

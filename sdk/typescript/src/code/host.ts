@@ -5,13 +5,13 @@ import { randomUUID } from "node:crypto";
 import { Attempt, failed, finishWith, resultMembers, startStep } from "../calls.js";
 import type { Assignment, Finish, Release, Result, Slots } from "../calls.js";
 import type { Client } from "../client.js";
-import { describe } from "../errors.js";
+import { describe, UnreadableValueError } from "../errors.js";
 import { ENDED } from "../middleware.js";
-import type { Outbox } from "../outbox.js";
+import { Outbox } from "../outbox.js";
 import type { Poller } from "../poller.js";
+import { blocked, serveCoded } from "../sealing.js";
 import { clearTimeout, queueMicrotask, setTimeout } from "../timers.js";
 import { HttpUplink } from "../uplink.js";
-import { encode, sendableText } from "../values.js";
 import type { Functions } from "../worker.js";
 import { ANSWER_COMMANDS, extend, replay, takeAnswer } from "./answer.js";
 import { delayedCancel, placeCancel } from "./cancellation.js";
@@ -70,11 +70,8 @@ interface Early {
   expiry?: NodeJS.Timeout;
 }
 
-function blocked(reason: string, message: string): string {
-  return encode({ blocked: { reason, message: sendableText(message, 4000) } });
-}
-
 function unreadable(error: unknown): string {
+  if (error instanceof UnreadableValueError) return blocked("error", error.message);
   return blocked("error", `the worker cannot read the journal: ${describe(error).message}`);
 }
 
@@ -146,7 +143,10 @@ export class Host {
 
   /** A poll inherits the async context of the step that caused it. Every call starts from that of the worker instead. */
   start(assignment: Assignment, finish: Finish): Release {
-    return this.#context.runInAsyncScope(this.#start, this, assignment, finish);
+    const start = (finish: Finish) => this.#context.runInAsyncScope(this.#start, this, assignment, finish);
+    const isFunction = this.functions.workflows.has(assignment.process);
+    if (!isFunction && !this.functions.settings.has(assignment.process)) return start(finish); // Of a .flow file.
+    return serveCoded(this.client.transport.coder, assignment, isFunction, start, finish);
   }
 
   #start(assignment: Assignment, finish: Finish): Release {
@@ -187,6 +187,7 @@ export class Host {
   #newExecution({ process, instance, traceparent, started_ms }: Assignment): Execution {
     const execution = new Execution(process, instance, this.functions.workflows.get(process)!);
     execution.origin = { traceparent, started_ms };
+    if (this.client.transport.coder.codec) execution.outbox = new Outbox(this.client.transport.coder);
     // The cluster may have sent the next activation already, if it has given up this one meanwhile.
     execution.onStall = (message) => {
       if (this.#stalled.size >= STALLED_MAX) this.#stalled.clear();
@@ -196,7 +197,8 @@ export class Host {
   }
 
   #read({ call }: Assignment, after = 0): Promise<Journal> {
-    return readJournal(this.session.read, "/v1/workers/journal", { worker: this.session.worker, call }, after);
+    const query = { worker: this.session.worker, call };
+    return readJournal(this.session.read, this.client.transport.coder, "/v1/workers/journal", query, after);
   }
 
   /** Reads the outcomes that a cached function lacks. Placing a delayed cancellation takes the whole journal. */

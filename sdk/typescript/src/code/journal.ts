@@ -1,4 +1,5 @@
 // The entries of an instance's journal, as docs/reference/code-protocol.md defines them, and how to read them.
+import type { Coder } from "../coding.js";
 import type { SentCause } from "../errors.js";
 import { withQuery, type Query, type Transport } from "../transport.js";
 
@@ -56,12 +57,18 @@ export function toJournal(entries: (Outcome | Recorded)[], answered: number): Jo
 }
 
 /** Reads all pages after a position. `read` sends one request. */
-export async function readJournal(read: Transport["request"], path: string, query: Query, after = 0): Promise<Journal> {
+export async function readJournal(
+  read: Transport["request"],
+  coder: Coder,
+  path: string,
+  query: Query,
+  after = 0,
+): Promise<Journal> {
   type Page = { entries: (Outcome | Recorded)[]; next: number; more: boolean; answered: number };
   const pages: Page["entries"][] = [];
   for (;;) {
     const page = await read<Page>({ method: "GET", path: withQuery(path, { ...query, after }) });
-    pages.push(page.entries);
+    pages.push((await coder.open(page)).entries);
     if (!page.more) return toJournal(pages.flat(), page.answered);
     after = page.next;
   }

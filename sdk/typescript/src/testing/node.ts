@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { Client } from "../client.js";
 import { checks } from "../code/checks.js";
+import type { Codec } from "../coding.js";
 import { ClusterdError } from "../errors.js";
 import { sleep, steadyNow } from "../timers.js";
 import type { Worker } from "../worker.js";
@@ -37,10 +38,10 @@ function installedProgram(): string | undefined {
 /**
  * Starts a cluster of one node, and waits until it is ready.
  * @param options `program` is the daemon: by default CLUSTERD_PROGRAM, or else `clusterd` in node_modules/.bin or
- * in PATH. `args` are more flags.
+ * in PATH. `args` are more flags. `codec` is for `client`, and so for the workers that `serve` starts.
  * @throws ClusterdError if the node does not start, with the end of its log.
  */
-export async function startNode(options: { program?: string; args?: string[] } = {}): Promise<TestNode> {
+export async function startNode(options: { program?: string; args?: string[]; codec?: Codec } = {}): Promise<TestNode> {
   checks.enabled = true;
   const program = options.program ?? (process.env.CLUSTERD_PROGRAM || installedProgram() || "clusterd");
   const directory = await mkdtemp(join(tmpdir(), "clusterd-test-"));
@@ -91,7 +92,7 @@ export async function startNode(options: { program?: string; args?: string[] } =
   const endpoint = join(dataDir, "http-endpoint");
   for (const deadline = steadyNow() + START_MS; !ended && steadyNow() < deadline; await sleep(10)) {
     if (!existsSync(endpoint) || !readFileSync(endpoint, "utf8").includes("\n")) continue;
-    client ??= new Client({ dataDir });
+    client ??= new Client({ dataDir, codec: options.codec });
     const health = client.transport.open(client.transport.node, { method: "GET", path: "/v1/health" });
     if (
       await health.then(

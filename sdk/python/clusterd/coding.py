@@ -1,0 +1,219 @@
+"""Encrypts values with the user's codec, and moves large ones to stored files.
+
+It works on the messages of the protocol as they leave and arrive, so the rest of the SDK sees only plain values.
+docs/reference/code-protocol.md has the format, which the TypeScript SDK shares.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import io
+import re
+from typing import Any, Iterator, Protocol
+
+from .errors import APIError, UnreadableValueError
+from .files import fetch, store
+from .transport import INLINE_BYTES, VALUE_BYTES, Transport, encode, parse_json
+
+MARK = "$encoded"
+HIDDEN = "(encoded)"  # In place of the message of a failure.
+UNREADABLE = "cannot decode a value"
+USUAL_BYTES = 1 << 20  # The default of value_max. Only for a larger value is the cluster asked for the setting.
+DETAILS_BYTES = 16 << 10
+REFERENCE_BYTES = 256
+PADDING = 16  # Otherwise the length would tell true from false.
+
+_ROUTE = re.compile(r"/v1/(?:(workflows)/[^/?]+/start|(instances)/[^/?]+/(?:signals|requests)/[^/?]+|[^?]*)(?:\?|$)")
+_HASH = re.compile("[0-9a-f]{64}")
+
+Record = dict[str, Any]
+
+
+class Codec(Protocol):
+    """Encrypts values. `encode` must give equal bytes for equal input, because the cluster compares arguments."""
+
+    def encode(self, data: bytes, /) -> bytes:
+        """Gets the JSON of a value."""
+
+    def decode(self, data: bytes, /) -> bytes:
+        """Raises an exception if it cannot restore that JSON."""
+
+
+def _is_encoded(value: Any) -> bool:
+    return type(value) is dict and MARK in value
+
+
+def _records(message: Record) -> Iterator[Record]:
+    """Yields a message, and those of its parts that may have values as members."""
+    yield message
+    for name in "activation", "commands", "entries", "given", "error", "failure":
+        part = message.get(name)
+        for each in part if type(part) is list else [part] if type(part) is dict else ():
+            yield from _records(each)
+
+
+def _groups(record: Record) -> Iterator[tuple[Record, list[str]]]:
+    """Yields the values that count together for value_max, as an object and the names of its members."""
+    if type(record.get("args")) is dict:
+        yield record["args"], list(record["args"])
+    for name in "value", "output", "result":
+        if name in record and record.get("op") != "label":
+            yield record, [name]
+
+
+def _files_in(value: Any) -> Iterator[tuple[str, int]]:
+    if type(value) is dict and {"name", "size"} <= value.keys() and _HASH.fullmatch(str(value.get("sha256"))):
+        yield from [(value["sha256"], value["size"])] if type(value["size"]) is int else ()
+    for part in value.values() if type(value) is dict else value if type(value) is list else ():
+        yield from _files_in(part)
+
+
+def _listed_files(value: Any, text: bytes) -> Record:
+    """The cluster keeps a file only while it can see a reference to it."""
+    found = sorted(set(_files_in(value))) if b'"sha256"' in text else []
+    return {"files": [{"name": "file", "size": size, "sha256": sha256} for sha256, size in found]} if found else {}
+
+
+def has_encoded(message: Record) -> bool:
+    return any(
+        _is_encoded(record.get("details")) or any(_is_encoded(holder[name]) for holder, names in _groups(record)
+                                                  for name in names)
+        for record in _records(message)
+    )
+
+
+class Coder:
+    """Without a transport, it neither stores nor fetches files."""
+
+    def __init__(self, codec: Codec | None, transport: Transport | None = None) -> None:
+        self.codec = codec
+        self._transport = transport
+
+    # Sending
+
+    def changes(self, text: bytes) -> bool:
+        """Whether `seal` may change the message that has this JSON."""
+        return self.codec is not None or len(text) > USUAL_BYTES or b'"$encoded"' in text
+
+    def wrap(self, value: Any) -> Any:
+        if self.codec is None:
+            return {MARK: [value]} if _is_encoded(value) else value
+        text = encode(value)
+        data = self.codec.encode(text + b" " * (-len(text) % PADDING))
+        return {MARK: base64.b64encode(data).decode(), **_listed_files(value, text)}
+
+    def wrap_text(self, text: bytes) -> bytes:
+        return encode(self.wrap(parse_json(text))) if self.changes(text) else text
+
+    def seal(self, message: Record, is_wrapped: bool = False) -> Record:
+        """Encodes the values of a message in place. With `is_wrapped`, those that look encoded are so already."""
+        for record in _records(message):
+            for holder, names in _groups(record):
+                for name in names:
+                    if not (is_wrapped and _is_encoded(holder[name])):
+                        holder[name] = self.wrap(holder[name])
+                self._fit(holder, names, holder is not record)
+            if type(record.get("error")) is str:
+                self._seal_failure(record)
+            if self.codec and "limit_by" in record:
+                record["limit_by"] = hashlib.sha256(self.codec.encode(encode(record["limit_by"]))).hexdigest()
+        blocked = message.get("blocked")
+        if self.codec and blocked and blocked["reason"] != "stalled" and not blocked["message"].startswith(UNREADABLE):
+            blocked["message"] = "the reason may contain values, so it is only in the worker's log"
+        return message
+
+    def seal_request(self, path: str, body: bytes, is_wrapped: bool = False) -> bytes:
+        """Takes a request that starts or signals instances. Raises ValueError for a value that is too large."""
+        if not self.changes(body):
+            return body
+        route, data = _ROUTE.match(path), parse_json(body)
+        name = route and ("args" if route[1] else "value" if route[2] else None)
+        messages = [{name: data}] if name else data if type(data) is list else [data]
+        for message in messages:
+            for holder, names in _groups(message) if len(body) > VALUE_BYTES and not is_wrapped else ():
+                if (size := sum(len(encode(holder[each])) for each in names)) > VALUE_BYTES:
+                    raise ValueError(f"the value has {size} bytes, but the limit is 64 MiB; use a file")
+            self.seal(message, is_wrapped)
+        return encode(messages[0][name] if name else data)
+
+    def _seal_failure(self, record: Record) -> None:
+        """All that may contain values becomes one value, in `details`."""
+        if not self.codec and not _is_encoded(record.get("details")):
+            return
+        private = {name: record.pop(name) for name in ("error", "traceback", "details", "caused_by") if name in record}
+        if record.get("type") == UnreadableValueError.__name__:
+            record["error"] = private["error"]
+            return
+        details = self.wrap(private) if self.codec else {MARK: [private]}
+        record.update(error=HIDDEN, details=self._store(details) if len(encode(details)) > DETAILS_BYTES else details)
+
+    def _fit(self, holder: Record, names: list[str], is_whole: bool) -> None:
+        size = len(encode(holder if is_whole else holder[names[0]]))
+        if size <= USUAL_BYTES or self._transport is None:
+            return
+        try:
+            limit = self._transport.request("GET", "/v1/limits")["value_max"]
+        except APIError as error:
+            if error.status not in (403, 404):
+                raise
+            if size > INLINE_BYTES:
+                raise ValueError(f"a value of {size} bytes exceeds value_max, and so needs release 0.5 on all servers")
+            return
+        for name in names if size > limit else ():
+            if len(encode(holder[name])) > max(limit // (2 * len(names)), REFERENCE_BYTES):
+                holder[name] = self._store(holder[name])
+
+    def _store(self, value: Any) -> Record:
+        assert self._transport is not None
+        if _is_encoded(value) and type(value[MARK]) is str:
+            return {**value, MARK: store(self._transport, io.BytesIO(base64.b64decode(value[MARK])), "encoded")}
+        value = value[MARK][0] if _is_encoded(value) else value
+        text = encode(value)
+        return {MARK: store(self._transport, io.BytesIO(text), "plain"), **_listed_files(value, text)}
+
+    # Receiving
+
+    def unwrap(self, value: Any) -> Any:
+        """Raises UnreadableValueError."""
+        if not _is_encoded(value):
+            return value
+        content = value[MARK]
+        try:
+            if type(content) is list:
+                return content[0]
+            if type(content) is str:
+                data = base64.b64decode(content, validate=True)
+            elif self._transport is None:
+                raise ValueError("it is in a file")
+            else:
+                data = fetch(self._transport, content, VALUE_BYTES + (1 << 20))
+            if type(content) is str or content["name"] != "plain":
+                if self.codec is None:
+                    raise ValueError("it is encrypted, and this program's client has no codec")
+                data = self.codec.decode(data)
+            return parse_json(data)
+        except Exception as error:
+            raise UnreadableValueError(f"{UNREADABLE}: {error}") from error
+
+    def open(self, message: Record, strict: bool = True) -> Record:
+        """Decodes the values of a message in place. Unless it is `strict`, it leaves those that it cannot decode."""
+        def unwrap(value: Any) -> Any:
+            try:
+                return self.unwrap(value)
+            except UnreadableValueError:
+                if strict:
+                    raise
+                return value
+
+        for record in list(_records(message)):
+            for holder, names in _groups(record):
+                for name in names:
+                    holder[name] = unwrap(holder[name])
+            if _is_encoded(details := record.get("details")) and (private := unwrap(details)) is not details:
+                del record["details"]
+                text = private.pop("error")
+                record.update(private, message=record["message"].replace(HIDDEN, text, 1))
+                if type(message.get("error")) is str:
+                    message["error"] = message["error"].replace(HIDDEN, text, 1)
+        return message

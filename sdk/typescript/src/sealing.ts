@@ -1,0 +1,50 @@
+// Surrounds the calls of a worker with its Coder. A call without encoded values takes no extra turn of the event loop.
+import { failed, resultMembers, type Assignment, type Finish, type Release, type Result } from "./calls.js";
+import { findEncoded, type Coder } from "./coding.js";
+import { describe, UnavailableError } from "./errors.js";
+import { decode, encodePlain, sendableText } from "./values.js";
+
+export function blocked(reason: string, message: string): string {
+  return encodePlain({ blocked: { reason, message: sendableText(message, 4000) } });
+}
+
+async function seal(coder: Coder, result: Result, isAnswer: boolean): Promise<Result> {
+  if (typeof result === "string" && isAnswer) return encodePlain(await coder.seal(decode(result) as never));
+  const { output, error, details } = await coder.seal(decode(`{${resultMembers(result, 2)}}`) as never);
+  if (typeof result === "string") return encodePlain(output);
+  if (error === result.message && !coder.codec) return result;
+  const extras = details === undefined ? "" : `,"details":${encodePlain(details)}`;
+  return { ...result, message: error as string, traceback: "", extras };
+}
+
+/** Calls `start` when the input of the call is decoded, and `finish` when its result is encoded. */
+export function serveCoded(
+  coder: Coder,
+  { input }: Assignment,
+  isFunction: boolean,
+  start: (finish: Finish) => Release,
+  finish: Finish,
+): Release {
+  const isAnswer = isFunction && "activation" in (input as object);
+  let isReleased = false;
+  let release: Release | undefined;
+  // It outlasts an outage, so that no step has to run again.
+  const finishSealed = (result: Result): void => {
+    if (!coder.changes(typeof result === "string" ? result : (result.extras ?? ""))) return finish(result);
+    seal(coder, result, isAnswer).then(finish, (error: unknown) => {
+      if (error instanceof UnavailableError && !isReleased) return finishSealed(result);
+      const message = `cannot encode a value: ${describe(error).message}`;
+      finish(isAnswer ? blocked("error", message) : failed(message, !(error instanceof RangeError)));
+    });
+  };
+  const message = isFunction ? (input as object) : { args: input };
+  if (findEncoded(message).length === 0) release = start(finishSealed);
+  else
+    coder.open(message).then(
+      () => isReleased || (release = start(finishSealed)),
+      // The cluster counts no retry for this type.
+      ({ message }: Error) =>
+        finish(isAnswer ? blocked("error", message) : failed(message, true, "UnreadableValueError")),
+    );
+  return (isTaken) => ((isReleased = true), release?.(isTaken));
+}

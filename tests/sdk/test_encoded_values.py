@@ -1,0 +1,240 @@
+"""Encrypted and large values. encoded_values.sh runs this file, with encoded_values.js as the other SDK."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import hashlib
+import os
+import subprocess
+import sys
+import urllib.error
+import urllib.request
+from pathlib import Path
+from typing import Any, Iterator
+
+import clusterd
+import pytest
+from clusterd.encryption import Encryption
+from clusterd.testing import Node, Simulation
+from support import until
+
+OLD, NEW = (base64.b64encode(bytes([number]) * 32).decode() for number in (1, 2))
+LARGE = 70000  # Repetitions of 16 bytes that exceed value_max.
+IS_LONG = "LONG" in os.environ
+LARGEST_MIB = 64 if IS_LONG else 9
+PATIENCE = 120
+worker = clusterd.Worker(cache=0)
+
+
+@worker.task(retries=0, backoff=0.05, backoff_max=0.05)
+def py_echo(text: str) -> str:
+    clusterd.current_call().logger.info("got %s", text[:20])
+    clusterd.current_call().stream("out").write(text[:20])
+    return text
+
+
+@worker.workflow
+async def py_child(ctx: clusterd.Context) -> Any:
+    request = await ctx.request("ask")
+    request.reply(request.value)
+    return await ctx.signal("go")
+
+
+@worker.workflow
+async def py_tour(ctx: clusterd.Context, text: str, again: bool = True) -> Any:
+    if again:
+        await ctx.restart(text, False)
+    child = ctx.start(py_child)
+    asked = await child.ask("ask", await ctx.call(py_echo, text))
+    await child.signal("go", await ctx.run("copy", lambda: asked, concurrency=1, limit_by=text[:20]))
+    ctx.publish("state", await child)
+    ctx.stream("out").write(text[:20])
+    refused = await ctx.request("ask")
+    refused.refuse(refused.value[:20], {"text": refused.value[:20]})
+    request = await ctx.request("ask")
+    request.reply(request.value)
+    return await ctx.signal("go")
+
+
+@worker.workflow
+async def py_fail(ctx: clusterd.Context, text: str) -> None:
+    def fail() -> None:
+        raise clusterd.NonRetryableError(text, details={"text": text * 700}) from ValueError(text)
+
+    await ctx.run("fail", fail)
+
+
+@worker.workflow
+async def py_keep(ctx: clusterd.Context, value: Any) -> Any:
+    return [await ctx.run("copy", lambda: value), await ctx.signal("go")]
+
+
+def connect(node: Node, *keys: str) -> clusterd.Client:
+    return clusterd.Client(data_dir=node.directory, codec=Encryption(*keys) if keys else None)
+
+
+def environment(node: Node, *keys: str, token: str = "") -> dict[str, str]:
+    url, own = ((node.directory / name).read_text().split()[0] for name in ("http-endpoint", "token"))
+    return {**os.environ, "CLUSTERD_URL": url, "CLUSTERD_TOKEN": token or own, "KEYS": ",".join(keys)}
+
+
+def clusterctl(node: Node, *words: str) -> str:
+    command = [os.environ["CLUSTERCTL"], "--data-dir", str(node.directory), *words]
+    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+@contextlib.contextmanager
+def serving(node: Node, prefix: str, *keys: str, token: str = "") -> Iterator[None]:
+    command = ["node", os.environ["PROGRAM"], "worker"] if prefix == "Js" else [sys.executable, __file__]
+    with subprocess.Popen(command, env=environment(node, *keys, token=token)) as process:
+        try:
+            until(lambda: any(each["pid"] == process.pid for each in node.client.workers()))
+            yield
+        finally:
+            process.terminate()
+
+
+def tour(client: clusterd.Client, prefix: str, size: int) -> None:
+    """Sends a value along every path. encoded_values.js does the same as a client."""
+    text = "secret-tour-text" * size
+    instance = client.start(f"{prefix}Tour", {"text": text})
+    until(lambda: client.published(instance))
+    with pytest.raises(clusterd.RequestError) as refused:
+        client.request(instance, "ask", text, timeout=PATIENCE)
+    assert (refused.value.message, refused.value.details) == (text[:20], {"text": text[:20]})
+    assert client.request(instance, "ask", text, timeout=PATIENCE) == text
+    assert client.published(instance) == {"state": text}
+    client.signal(instance, "go", text)
+    assert client.wait(instance, PATIENCE) == text
+    assert [chunk.value for chunk in client.stream(instance, "out")][-1] == text[:20]
+    large, small = client.start_many(f"{prefix}Echo", [{"text": text}, {"text": text[:20]}])
+    assert client.wait(client.fork(large), PATIENCE) == text
+    client.wait(small, PATIENCE)
+    assert [(call["args"], call["result"]) for call in client.calls(small)] == [({"text": text[:20]}, text[:20])]
+    with pytest.raises(clusterd.WorkflowError) as failed:
+        client.run(f"{prefix}Fail", {"text": text[:17]}, timeout=PATIENCE)
+    cause: Any = failed.value.__cause__
+    assert text[:17] in str(failed.value) and cause.message == cause.__cause__.message == text[:17]
+    assert cause.details["text"].startswith(text[:17] * 700)
+    odd = {"$encoded": "AAAA"}
+    signal = clusterd.Signal("go", odd)
+    assert client.run(f"{prefix}Keep", {"value": odd}, key=f"odd-{instance}", signal=signal, timeout=60) == [odd, odd]
+
+
+def files_with_secrets(*directories: Path) -> list[Path]:
+    paths = [path for directory in directories for path in directory.rglob("*") if path.is_file()]
+    assert len(paths) > 3
+    return [path for path in paths if b"secret-tour" in path.read_bytes()]
+
+
+def stored_files(node: Node) -> set[str]:
+    return {path.name for path in node.directory.rglob("?" * 64)}
+
+
+@pytest.mark.parametrize("size", [LARGE if IS_LONG else 2])
+@pytest.mark.parametrize("keys", [(NEW,), ()], ids=["codec", "plain"])
+def test_each_sdk_reads_the_others_values_and_the_cluster_has_none(
+    keys: tuple[str, ...], size: int, tmp_path: Path
+) -> None:
+    with Node() as node, serving(node, "Py", *keys), serving(node, "Js", *keys):
+        client = connect(node, *keys)
+        command = ["node", os.environ["PROGRAM"], "client", "Py", str(size)]
+        with subprocess.Popen(command, env=environment(node, *keys)) as other:
+            try:
+                tour(client, "Js", size)
+                assert other.wait(PATIENCE) == 0
+            finally:
+                other.kill()
+        large = "secret-tour-text" * LARGE
+        assert client.run("JsEcho", {"text": large}, timeout=PATIENCE) == large
+        client.schedule("often", "@every 1s", py_echo, "secret-tour-scheduled")
+        until(lambda: any(row["result"] == "secret-tour-scheduled" for row in client.instances(workflow="PyEcho")))
+        client.unschedule("often")
+        clusterctl(node, "snapshot", "save", str(tmp_path / "backup"))
+        assert (tmp_path / "backup").exists()
+        assert bool(files_with_secrets(node.directory.parent, tmp_path)) == (not keys)
+
+
+@pytest.mark.parametrize("prefix", ["Py", "Js"])
+def test_a_worker_without_the_key_drops_nothing_and_old_values_decode(prefix: str) -> None:
+    with Node() as node:
+        old = connect(node, OLD)
+        with serving(node, prefix, NEW):
+            waiting = node.client.start(f"{prefix}Keep", {"value": "plain"})
+            until(lambda: len(list(old.calls(waiting))) == 2)
+            old.signal(waiting, "go", "old")
+            until(lambda: any("lacks the key" in each["message"] for each in old.waiting(waiting)))
+            task = old.start(f"{prefix}Echo", {"text": "old"})
+            until(lambda: any(call["attempts"] > 3 for call in old.calls(task)))  # It has no retries.
+        with serving(node, prefix, NEW, OLD):
+            client = connect(node, NEW, OLD)
+            assert (client.wait(waiting, PATIENCE), client.wait(task, PATIENCE)) == (["plain", "old"], "old")
+        with pytest.raises(clusterd.UnreadableValueError, match="no codec"):
+            node.client.wait(task)
+        assert list(node.client.instance(task)["result"]) == ["$encoded"]
+
+
+def test_scoped_tokens_reach_the_files_of_their_values_alone() -> None:
+    with Node() as node:
+        def token(name: str, role: str, scope: str) -> str:
+            return clusterctl(node, "token", "create", name, "--role", role, "--workflows", scope).split()[0]
+
+        url = environment(node)["CLUSTERD_URL"]
+        app, other = (clusterd.Client(url, token(*each)) for each in [("a", "app", "PyEcho"), ("b", "app", "Other")])
+        with serving(node, "Py"):
+            pass
+        with serving(node, "Py", token=token("w", "work", "Py*")):
+            instance = app.start(py_echo, "x" * (2 << 20))
+            assert app.wait(instance, PATIENCE) == "x" * (2 << 20)
+        with pytest.raises(clusterd.UnreadableValueError):
+            other._coder.unwrap(app.instance(instance)["result"])
+
+
+def test_limits_comparisons_and_what_cannot_take_an_encoded_value(tmp_path: Path) -> None:
+    with Node(codec=Encryption(NEW)) as node:
+        node.serve(worker)
+        client, plain = node.client, connect(node)
+        assert client.start(py_keep, 1, key="once") == client.start(py_keep, 1, key="once")
+        with pytest.raises(clusterd.APIError, match="other arguments"):
+            client.start(py_keep, 2, key="once")
+        with pytest.raises(clusterd.APIError, match="no parameter"):
+            client.start("PyEcho", {"txet": ""})
+
+        (tmp_path / "file").write_bytes(b"content")
+        file = client.upload(tmp_path / "file")
+        stored = plain.instance(client.start(py_keep, [file]))["args"]["value"]
+        assert stored["files"] == [{**file, "name": "file"}]
+
+        client.register("workflow Flow(value: Json) -> Json { value }")
+        with pytest.raises(clusterd.APIError, match="a .flow file cannot read it"):
+            client.start("Flow", {"value": 1})
+        request = urllib.request.Request(client.link(clusterd.Key("once"), signal="go"), b'{"$encoded": "AAAA"}')
+        with pytest.raises(urllib.error.HTTPError, match="400"):
+            urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request)
+
+        before = stored_files(node)
+        with pytest.raises(ValueError, match="the limit is 64 MiB"):
+            client.start("PyKeep", {"value": "x" * (65 << 20)})
+        clusterctl(node, "setting", "set", "value_max", str(4 << 20))
+        assert plain.run("Flow", {"value": "x" * (2 << 20)}) == "x" * (2 << 20)
+        assert stored_files(node) == before
+        large = "x" * ((LARGEST_MIB << 20) - 2)
+        instance = plain.start("PyEcho", {"text": large}, delay=3600)
+        assert stored_files(node) - before == {hashlib.sha256(f'"{large}"'.encode()).hexdigest()}
+        assert plain._coder.unwrap(plain.instance(instance)["args"]["text"]) == large
+
+
+def test_a_changed_value_is_refused_and_a_simulation_takes_large_values() -> None:
+    data = Encryption(NEW).encode(b"value")
+    with pytest.raises(ValueError, match="has been changed"):
+        Encryption(NEW).decode(data[:-1] + bytes([data[-1] ^ 1]))
+    with pytest.raises(ValueError, match="32 bytes"):
+        Encryption(b"short")
+    assert Simulation().run(py_echo, "x" * (2 << 20)) == "x" * (2 << 20)
+
+
+if __name__ == "__main__":
+    given = os.environ["KEYS"]
+    worker._client = clusterd.Client(codec=Encryption(*given.split(",")) if given else None)
+    worker.run()
