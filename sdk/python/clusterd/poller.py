@@ -119,8 +119,9 @@ class Poller:
         self._wake.set()
 
     def _finished(self, call_id: str, result: Result) -> None:
-        if (held := self._held.get(call_id)) is None:
+        if call_id not in self._held:
             return
+        held = self._held[call_id]
 
         def report(sealed: Result) -> None:
             if self._held.get(call_id) is held:
