@@ -562,6 +562,8 @@ static void some_requests_need_less(void **state)
 	inspect->inspect->process = &process;
 	assert_int_equal(ask(world, WORK, inspect), ERR_DENIED);
 	process.files = true;
+	assert_int_equal(ask(world, WORK, inspect), 0); /* without a name, it asks for value_max */
+	process.name = (char *)(uintptr_t) "Missing";
 	assert_int_equal(ask(world, WORK, inspect), ERR_NOT_FOUND);
 }
 
