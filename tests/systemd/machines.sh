@@ -155,7 +155,7 @@ check "nothing was upgraded" 0 "0.4.0 0.4.0 0.4.0" versions
 on c systemctl start clusterd
 await has_voters 3
 for name in a b c; do
-	printf '[Service]\nExecStartPre=sh -c "test -e /run/repaired || clusterd --version | grep -F 0.4.0"\n' |
+	printf '[Service]\nExecStartPre=sh -c "test -e /repaired || clusterd --version | grep -F 0.4.0"\n' |
 		install -Dm 644 /dev/stdin "$work/$name/root/etc/systemd/system/clusterd.service.d/test.conf"
 done
 await production leader transfer a
@@ -165,7 +165,7 @@ check "the others were left alone" 0 "0.4.0 0.4.0 $new" versions
 snapshots=("$work"/?/root/var/backups/clusterd/before-"$new"-*.db)
 check "the snapshot has the data, and is of the old version" 0 $'blue\n5' \
 	sqlite3 -readonly "${snapshots[0]}" "SELECT value FROM kv; SELECT value FROM meta WHERE key = 'machine_version'"
-for name in a b c; do on $name touch /run/repaired; done
+for name in a b c; do on $name touch /repaired; done
 await has_voters 3
 await production leader transfer a
 check "it is repeated, and takes the leader last" 0 "*already runs $new*upgrading*"$'\n'"a: upgrading from 0.4.0 to $new"$'\ndone*' \
