@@ -20,6 +20,7 @@
 #include "catalog/schema7/problems.h"
 #include "catalog/schema7/projects.h"
 #include "catalog/schema7/replicas.h"
+#include "catalog/schema7/routes.h"
 #include "catalog/schema7/streams.h"
 
 #include <assert.h>
@@ -444,6 +445,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	SCHEMA_7_PROBLEMS
 	SCHEMA_7_STREAMS
 	SCHEMA_7_REPLICAS
+	SCHEMA_7_ROUTES
 	SCHEMA_7_BUILDS SCHEMA_7_FILES SCHEMA_7_IMAGES SCHEMA_7_LINKS SCHEMA_7_PROJECTS,
 };
 

@@ -153,8 +153,7 @@ static int print_networks(struct network_maps *maps)
 
 static bool is_routed(const struct job *job, const struct definition *version, uint32_t port)
 {
-	return version->job->networks.count > 0 &&
-	       slice_equal(job->definition->job->route.port, version->job->ports[port].name);
+	return version->job->networks.count > 0 && job_routes_to(job->definition->job, version->job->ports[port].name);
 }
 
 /* A job without tasks counts too, so that a node of the ingress keeps its router while the only task restarts. */

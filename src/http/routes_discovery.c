@@ -11,14 +11,22 @@
 	"(SELECT value FROM job_setting WHERE name = e.job AND version = e.version AND setting = '" name "')"
 #define HOST_PORT "printf(iif(instr(e.address, ':'), '[%s]:%d', '%s:%d'), e.address, e.port)"
 
-/* A job has several rules while a rollout changes its route. The older ones get their version as a suffix. */
+/* A part of the route whose port is in the row `p`. */
+#define PART(name) \
+	"(SELECT value FROM job_setting WHERE name = e.job AND version = e.version" \
+	" AND setting = replace(p.setting, 'port', '" name "'))"
+
+/* The second route of a job is called JOB-2, and so on. A route has several rules while a rollout changes it. The older
+ * ones get their version as a suffix. Only the ingress serves wildcard hosts and redirects. */
 #define ROUTES \
 	"SELECT job || iif(max(version) OVER same = max(version) OVER (PARTITION BY job), ''," \
-	"  '--' || max(version) OVER same) AS router, rule, url FROM (SELECT e.job, e.version, trim(" \
-	"  coalesce('Host(`' || " SETTING("route.host") " || '`)', '') ||" \
-	"  coalesce(' && PathPrefix(`' || " SETTING("route.path") " || '`)', ''), ' &') AS rule," \
-	"  'http://' || " HOST_PORT " AS url FROM endpoint AS e WHERE e.port_name = " SETTING("route.port") ")" \
-	" WINDOW same AS (PARTITION BY job, rule) ORDER BY router, url"
+	"  '--' || max(version) OVER same) AS router, rule, url FROM (SELECT" \
+	"  e.job || rtrim('-' || trim(p.setting, 'route.p'), '-') AS job, e.version, trim(" \
+	"  coalesce('Host(`' || " PART("host") " || '`)', '') ||" \
+	"  coalesce(' && PathPrefix(`' || " PART("path") " || '`)', ''), ' &') AS rule," \
+	"  'http://' || " HOST_PORT " AS url FROM endpoint AS e CROSS JOIN job_setting AS p ON p.name = e.job" \
+	"  AND p.version = e.version AND p.setting GLOB 'route.*port' AND p.value = e.port_name)" \
+	" WHERE NOT instr(rule, '*') WINDOW same AS (PARTITION BY job, rule) ORDER BY router, url"
 
 #define TARGETS \
 	"SELECT " HOST_PORT ", coalesce(" SETTING("metrics.path") ", '/metrics'), e.job, CAST(e.task AS TEXT), e.node" \

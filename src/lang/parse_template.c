@@ -11,7 +11,7 @@ bool parse_starts_input(const struct parser *p)
 {
 	return p->inputs != NULL && parse_kind(p, 1) == TOKEN_PAREN_OPEN && parse_touches(p, p->at + 1) &&
 	       (parse_is_word(p, 0, "endpoints") || parse_is_word(p, 0, "key") || parse_is_word(p, 0, "secret") ||
-	        parse_is_word(p, 0, "env") || parse_is_word(p, 0, "routes"));
+	        parse_is_word(p, 0, "env") || parse_is_word(p, 0, "routes") || parse_is_word(p, 0, "ingress_table"));
 }
 
 static bool take_argument(struct parser *p, void *context)

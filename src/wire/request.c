@@ -93,6 +93,7 @@ static const struct request_type types[] = {
 	/* Secrets */
 	[BODY(PUT_SECRET)]       = {"put_secret",     REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_ADMIN},
 	[BODY(DELETE_SECRET)]    = {"delete_secret",  REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_ADMIN},
+	[BODY(OPEN_INGRESS_SECRET)] = {"open_ingress_secret", REQUEST_READ, ROUTE_THIS_NODE, never,      PERMISSION_ADMIN},
 	[BODY(LIST_SECRETS)]     = {"list_secrets",   REQUEST_READ,    ROUTE_CONSISTENT, never,          PERMISSION_READ},
 
 	/* Keys and leases */

@@ -186,7 +186,8 @@ struct job_settings {
 	uint32_t env_count;
 	struct secret_uses secrets;
 	struct job_templates templates;
-	struct job_target route;
+	struct job_target *routes;
+	uint32_t route_count;
 	struct job_target metrics;
 	uint32_t count; /* tasks; SYSTEM: 1, on each node. default 1 */
 
@@ -292,6 +293,7 @@ bool job_is_zone_name(struct slice name);
 /* The index of the port with this name, or with this CLUSTERD_PORT_ variable; -1 if there is none. */
 int job_port_named(const struct job_settings *settings, struct slice name);
 int job_port_of_variable(const struct job_settings *settings, struct slice variable);
+bool job_routes_to(const struct job_settings *settings, struct slice port_name);
 
 /* Appends the arguments with which a periodic job starts `workflow` for the time `due`. ERR_TYPE: they do not fit. */
 int job_workflow_args(uint64_t version, const struct job_settings *settings, const struct definition *workflow, msec due,

@@ -32,3 +32,12 @@ int job_port_of_variable(const struct job_settings *settings, struct slice varia
 	}
 	return -1;
 }
+
+bool job_routes_to(const struct job_settings *settings, struct slice port_name)
+{
+	for (uint32_t i = 0; i < settings->route_count; i++) {
+		if (slice_equal(settings->routes[i].port, port_name))
+			return true;
+	}
+	return false;
+}

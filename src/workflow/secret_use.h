@@ -34,4 +34,19 @@ static inline bool user_secret_name_is_valid(struct slice name)
 	return name.size > 0 && name.size <= USER_SECRET_NAME_MAX;
 }
 
+/* The ingress keeps its keys and certificates among the secrets, under names that no setting accepts. */
+#define INGRESS_SECRET_PREFIX "ingress:"
+#define INGRESS_SECRET_NAME_MAX 512
+
+static inline bool is_ingress_secret(struct slice name)
+{
+	size_t size = sizeof INGRESS_SECRET_PREFIX - 1;
+	for (size_t i = 0; i < name.size; i++) {
+		if (name.data[i] <= ' ' || name.data[i] > '~')
+			return false;
+	}
+	return name.size > size && name.size <= INGRESS_SECRET_NAME_MAX &&
+	       slice_is((struct slice){name.data, size}, INGRESS_SECRET_PREFIX);
+}
+
 #endif

@@ -12,7 +12,14 @@
 
 struct span;
 
-enum template_input_kind { TEMPLATE_ENDPOINTS, TEMPLATE_KEY, TEMPLATE_SECRET, TEMPLATE_ENV, TEMPLATE_ROUTES };
+enum template_input_kind {
+	TEMPLATE_ENDPOINTS,
+	TEMPLATE_KEY,
+	TEMPLATE_SECRET,
+	TEMPLATE_ENV,
+	TEMPLATE_ROUTES,
+	TEMPLATE_INGRESS,
+};
 
 struct template_input {
 	enum template_input_kind kind;
@@ -42,11 +49,14 @@ struct job_templates {
 	int signal; /* TEMPLATE_CHANGE_SIGNAL */
 };
 
-/* `route` or `metrics`. */
+#define JOB_ROUTES_MAX 1000u
+
+/* One route, or `metrics`. */
 struct job_target {
-	struct slice port; /* its name; empty: the setting is absent */
-	struct slice host; /* may be empty */
-	struct slice path; /* may be empty */
+	struct slice port;     /* its name; empty for a redirect, and if `metrics` is absent */
+	struct slice host;     /* may be empty, or start with "*." */
+	struct slice path;     /* may be empty */
+	struct slice redirect; /* a URL, or empty */
 };
 
 #endif

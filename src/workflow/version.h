@@ -106,6 +106,7 @@ enum {
 	FEATURE_EARLY_CANCEL = 6,  /* a cancellation does not wait for a function or a run that no worker was given */
 	FEATURE_FILE_LINKS = 6,    /* symbolic links among the attachments */
 	FEATURE_FIRST_BUILD = 6,   /* an instance stays on the build that it began on */
+	FEATURE_INGRESS = 6,       /* on several nodes; also lists of routes, wildcard hosts and redirects */
 	FEATURE_KNOWN_IMAGES = 6,  /* the cluster remembers the configuration of each digest */
 	FEATURE_LASTING_PROBLEMS = 6, /* they outlast `retention`, are repeated, and can be acknowledged */
 	FEATURE_LINK_OWNERS = 6,      /* a link belongs to one cluster, and records its issuer */

@@ -1,6 +1,6 @@
 #!/bin/bash
 # A Compose project behind the ingress, and a backup of it, outlive the upgrade of their node from a release. An unchanged
-# `up` or `enable` then restarts nothing, and no certificate is ordered. tools/checks/upgrade.sh runs this.
+# `up` then restarts nothing, and `enable` orders no certificate. tools/checks/upgrade.sh runs this.
 #   applications.sh BUILD RELEASED_BUILD
 # shellcheck disable=SC2016,SC2034,SC2154 # commands for the tasks; variables shared with the sourced files
 new=$(realpath "$1") old=$(realpath "$2") compat=$(cd "$(dirname "$0")" && pwd)
@@ -45,8 +45,9 @@ until_true "the project is still served" is_served
 CLUSTERCTL=$old/tools/clusterctl/clusterctl up
 same "the old client's up restarts nothing" "$(tasks)" "$before"
 up
+same "neither does the new client's" "$(tasks)" "$before"
 enable_ingress
-same "neither do the new client's up and enable" "$(tasks)" "$before"
+until_true "the new ingress serves the project" is_served
 same "the migration has run once" "$(in_service db 'cat /data/runs')" "from the image"
 same "the network still resolves names" "$(in_service web 'wget -qO- db/first')" "from the image"
 

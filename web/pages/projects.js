@@ -14,7 +14,7 @@ import * as ui from "../components/widgets.js";
 const ROWS_MAX = 1000;
 
 const ROUTES = `
-  SELECT host, path, job AS name, job_id AS id, port_name,
+  SELECT host, path, job AS name, job_id AS id, port_name, redirect,
     (SELECT count(*) FROM endpoint AS e WHERE e.job = r.job AND e.port_name = r.port_name) AS healthy
   FROM route AS r ORDER BY host, path, id`;
 const MEMBERS = `
@@ -136,7 +136,7 @@ export const routesPage = listPage(
         ["Host", ({ host }) => (host ? ui.clip(host) : ui.muted("any")), "narrow"],
         ["Path", ({ path }) => path || "/", "fill"],
         ["Job", jobLink, "narrow"],
-        ["Port", ({ port_name }) => ui.clip(port_name), "optional"],
+        ["Port", ({ port_name, redirect }) => ui.clip(port_name ?? `redirect to ${redirect}`), "optional"],
         ["Healthy tasks", ({ healthy }) => count(healthy), "number"],
       ]),
     ),

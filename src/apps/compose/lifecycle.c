@@ -171,7 +171,10 @@ static void put_test(struct service *service, struct value *test)
 /* Without a check, a route would lead to a new task before it listens. */
 static void check_route(struct service *service)
 {
-	const struct value *port = value_peek(value_peek(service->extension, "route"), "port");
+	const struct value *routes = value_peek(service->extension, "route");
+	const struct value *port = value_peek(routes, "port");
+	for (size_t i = 0; routes->kind == JSON_ARRAY && i < routes->count && port->kind == JSON_NULL; i++)
+		port = value_peek(&routes->items[i], "port");
 	if (port->kind == JSON_NULL)
 		return;
 	bool number = port->text[0] >= '0' && port->text[0] <= '9';

@@ -154,7 +154,7 @@ static const char *print_value(struct service *service, const char *setting, str
 	static const char *const with_image[] = {"health", "directory", NULL};
 	struct arena *arena = service->translator->arena;
 	struct buffer out = BUFFER_EMPTY;
-	bool of_target = strcmp(value->key, "port") == 0 && value->parent->parent == service->extension &&
+	bool of_target = strcmp(value->key, "port") == 0 && value->parent != service->extension &&
 	                 (strcmp(setting, "route") == 0 || strcmp(setting, "metrics") == 0);
 	if (of_target && isdigit((unsigned char)value->text[0]))
 		return quote(arena, translate_port_name(service, value->text));

@@ -1,21 +1,95 @@
-/* Writes the job that runs Caddy, and the template of its Caddyfile. A reload of Caddy can drop connections, so the
- * template reads only routes(), and Caddy finds the tasks through SRV records of its node. Caddy watches the file itself,
- * because its administration port would be open to every program on the node. */
+/* Writes Caddy's configurations, in the JSON that both 2.6 and later versions accept. A reload would cut every WebSocket,
+ * so the front Caddy knows no route and no certificate. It asks the task that has started it, for each request and for each
+ * handshake. The administration port stays off, because it would be open to every program on the node. */
 #include "apps/ingress/caddy.h"
 
-#include "apps/job_text.h"
+#include "base/json_reader.h"
+#include "base/json_writer.h"
 
 #include <ctype.h>
-#include <inttypes.h>
 #include <string.h>
 
-/* Caddy 2.6 registers an account for each name that it starts with, all at once, and can then store the key of one with
- * the record of another. Every later request fails. With a key in place, all names register the same account. The
- * arguments are the account's path without a suffix, the email address, and Caddy's command. */
-static const char create_account_key[] = "set -e; if [ ! -s \"$1.json\" ]; then (umask 077; mkdir -p \"${1%/*}\"; "
-					 "openssl ecparam -name prime256v1 -genkey -noout -out \"$1.key\"; "
-					 "printf '{\"contact\": [\"mailto:%s\"]}' \"$2\" >\"$1.json\"); fi; "
-					 "shift 2; exec \"$@\"";
+/* Appends a text that has ' in place of ", with the next JSON value in place of each @. */
+static void fill(struct buffer *out, const char *text, const struct slice *values)
+{
+	for (; *text != '\0'; text++) {
+		if (*text == '@')
+			buffer_append_slice(out, *values++);
+		else
+			buffer_append_char(out, *text == '\'' ? '"' : *text);
+	}
+}
+
+#define COMMON                                                       \
+	"'admin': {'disabled': true, 'config': {'persist': false}}," \
+	"'storage': {'module': 'file_system', 'root': '" CADDY_STORAGE "'}"
+
+/* The response 204 names the tasks, and any other goes to the client. Each lookup has its own connection: Caddy keeps the
+ * address to dial in the request, so a pool could dial late, and take a connection to a task for one to this socket.
+ *
+ * A request is repeated only after a failed connect, because no method is called NONE. */
+static const char handlers[] =
+	"[{'handle': [{'handler': 'reverse_proxy', 'trusted_proxies': @, 'rewrite': {'method': 'GET'},"
+	" 'upstreams': [{'dial': 'unix/" CADDY_LOOKUP_SOCKET "'}],"
+	" 'transport': {'protocol': 'http', 'keep_alive': {'enabled': false}, 'compression': false},"
+	" 'headers': {'request': {'delete': ['Expect', 'Upgrade', 'Connection']}},"
+	" 'handle_response': [{'match': {'status_code': [204]}, 'routes': [{'handle': [{'handler': 'vars',"
+	"  'to1': '{http.reverse_proxy.header.To1}', 'to2': '{http.reverse_proxy.header.To2}',"
+	"  'to3': '{http.reverse_proxy.header.To3}'}]}]}]},"
+	"{'handler': 'reverse_proxy', 'trusted_proxies': @,"
+	" 'upstreams': [{'dial': '{http.vars.to1}'}, {'dial': '{http.vars.to2}'}, {'dial': '{http.vars.to3}'}],"
+	" 'load_balancing': {'selection_policy': {'policy': 'round_robin'}, 'try_duration': '10s',"
+	"  'try_interval': '50ms', 'retry_match': [{'method': ['NONE']}]},"
+	" 'transport': {'protocol': 'http', 'dial_timeout': '3s', 'response_header_timeout': @,"
+	"  'keep_alive': {'probe_interval': '2s', 'max_idle_conns_per_host': 64, 'idle_timeout': '2m'}}}]}]";
+
+/* Without an issuer of its own, the policy would get the public ones. It is never used, and leads nowhere. */
+static const char front[] =
+	"{" COMMON ", 'apps': {'tls': {'disable_ocsp_stapling': true, 'automation': {'policies': [{"
+	" 'issuers': [{'module': 'acme', 'ca': 'https://127.0.0.1:1/', 'test_ca': 'https://127.0.0.1:1/'}],"
+	" 'get_certificate': [{'via': 'http', 'url': @}]}]}},"
+	"'http': {'grace_period': '10s', 'http_port': @, 'https_port': @, 'servers': {"
+	" 'http': {'listen': [':@'], 'automatic_https': {'disable': true}, 'protocols': ['h1'], 'routes': @},"
+	" 'https': {'listen': [':@'], 'automatic_https': {'disable': true}, 'protocols': ['h1', 'h2'], 'routes': @,"
+	"  'tls_connection_policies': [{}]}}}}}";
+
+void caddy_write_front(struct slice options, const char *certificates_url, struct buffer *out)
+{
+	struct buffer routes = BUFFER_EMPTY;
+	struct buffer timeout = BUFFER_EMPTY;
+	struct buffer url = BUFFER_EMPTY;
+	struct slice proxies = json_get(options, "trusted_proxies");
+	struct slice http = json_get(options, "http_port");
+	struct slice https = json_get(options, "https_port");
+	buffer_format(&timeout, "\"%lldms\"", json_get_number(options, "response_timeout_ms"));
+	json_write_string(&(struct json_writer){.out = &url}, NULL, certificates_url);
+	fill(&routes, handlers, (struct slice[]){proxies, proxies, buffer_slice(&timeout)});
+	fill(out, front,
+	     (struct slice[]){buffer_slice(&url), http, https, http, buffer_slice(&routes), https,
+	                      buffer_slice(&routes)});
+	buffer_finish(&url);
+	buffer_finish(&timeout);
+	buffer_finish(&routes);
+}
+
+/* The authority asks the front Caddy of any node, so nobody uses the port on which this one solves challenges. */
+void caddy_write_order(struct slice settings, const char *host, unsigned port, struct buffer *out)
+{
+	static const char order[] =
+		"{" COMMON ", 'logging': {'logs': {'default': {'level': 'INFO', 'encoder': {'format': 'json'}}}},"
+		"'apps': {'tls': {'disable_ocsp_stapling': true, 'certificates': {'automate': ['@']},"
+		" 'automation': {'policies': [{'issuers': [{'module': 'acme', 'ca': @, 'test_ca': @, 'email': @,"
+		"  'trusted_roots_pem_files': [@], 'challenges': {'bind_host': '127.0.0.1',"
+		"   'http': {'alternate_port': @}, 'tls-alpn': {'disabled': true}}}]}]}}}}";
+	struct buffer number = BUFFER_EMPTY;
+	struct slice directory = json_get(settings, "directory");
+	bool has_root = json_kind(json_get(settings, "acme_root")) == JSON_STRING;
+	buffer_append_decimal(&number, port);
+	fill(out, order,
+	     (struct slice[]){slice_of(host), directory, directory, json_get(settings, "email"),
+	                      has_root ? SLICE("\"" CADDY_ACME_ROOT "\"") : SLICE(""), buffer_slice(&number)});
+	buffer_finish(&number);
+}
 
 /* As Caddy turns a text into the name of a file. */
 static void append_file_name(struct buffer *out, struct slice text)
@@ -31,147 +105,33 @@ static void append_file_name(struct buffer *out, struct slice text)
 	}
 }
 
-/* The directory in which Caddy keeps the accounts, and likewise the certificates, of the authority. */
-static void append_authority(struct buffer *out, const struct caddy_options *options)
+static void append_authority(struct slice settings, const char *kind, struct buffer *out)
 {
-	const char *url = options->directory + strlen("https://");
+	struct buffer text = BUFFER_EMPTY;
+	const char *url = json_get_text(settings, "directory", &text);
+	url += strncmp(url, "https://", strlen("https://")) == 0 ? strlen("https://") : 0;
 	struct slice authority = {url, strcspn(url, "?")};
 	while (authority.size > 0 && url[authority.size - 1] == '/')
 		authority.size--;
+	buffer_format(out, CADDY_STORAGE "/%s/", kind);
 	append_file_name(out, authority);
+	buffer_finish(&text);
 }
 
-static void set_command(const struct caddy_options *options, struct job_text *job)
+void caddy_account_path(struct slice settings, struct buffer *out)
 {
-	enum { ACCOUNT_WORDS = 6 };
-	struct buffer account = BUFFER_EMPTY;
-	if (options->email != NULL) {
-		buffer_append_string(&account, INGRESS_VOLUME "/caddy/acme/");
-		append_authority(&account, options);
-		buffer_append_string(&account, "/users/");
-		append_file_name(&account, slice_of(options->email));
-		buffer_append_char(&account, '/');
-		append_file_name(&account, (struct slice){options->email, strcspn(options->email, "@")});
-	}
-	const char *words[] = {"sh",
-	                       "-c",
-	                       create_account_key,
-	                       "sh",
-	                       buffer_string(&account),
-	                       options->email,
-	                       options->program,
-	                       "run",
-	                       "--config",
-	                       "Caddyfile",
-	                       "--adapter",
-	                       "caddyfile",
-	                       "--watch"};
-	size_t first = options->email != NULL ? 0 : ACCOUNT_WORDS;
-	job_text_set_list(job, "exec", words + first, sizeof words / sizeof *words - first);
-	buffer_finish(&account);
+	struct buffer text = BUFFER_EMPTY;
+	const char *email = json_get_text(settings, "email", &text);
+	append_authority(settings, "acme", out);
+	buffer_append_string(out, "/users/");
+	append_file_name(out, slice_of(email));
+	buffer_append_char(out, '/');
+	append_file_name(out, (struct slice){email, strcspn(email, "@")});
+	buffer_finish(&text);
 }
 
-void caddy_write_job(const struct caddy_options *options, struct buffer *out)
+void caddy_certificate_path(struct slice settings, const char *host, struct buffer *out)
 {
-	struct job_text *job = job_text_begin(INGRESS_JOB);
-	job_text_set(job, "type", "service");
-	set_command(options, job);
-	job_text_set_list(job, "nodes", &options->node, 1);
-	job_text_set(job, "priority", "90");
-	job_text_set(job, "ports", "{http: %u, https: %u}", options->http_port, options->https_port);
-	job_text_set(job, "env", "{CLUSTERD_DNS: \"node\", XDG_DATA_HOME: \"" INGRESS_VOLUME "\"}");
-	job_text_set(job, "volumes", "{" INGRESS_VOLUME ": \"" INGRESS_VOLUME "\"}");
-	job_text_set(job, "backup", "{" INGRESS_VOLUME ": live}");
-	job_text_set(job, "templates", "{\"Caddyfile\": \"" CADDY_TEMPLATE "\"}");
-	job_text_set(job, "on_change", "none");
-	if (options->has_acme_root)
-		job_text_set(job, "files", "[\"" CADDY_ACME_ROOT "\"]");
-	job_text_set(job, "health", "{tcp: \"http\", interval: 1s, failures: 10}");
-	job_text_set(job, "update", "{min_healthy: 1s, drain: 0s, auto_revert: true}");
-	job_text_set(job, "backoff_max", "5s");
-	job_text_set(job, "stop_grace", "15s");
-	job_text_end(job, out);
-}
-
-/* A logger that another log includes is left out of the default one, so it is named for both destinations. */
-static const char global_options[] = "\tadmin off\n"
-				     "\tskip_install_trust\n"
-				     "\tgrace_period 10s\n"
-				     "\tservers {\n"
-				     "\t\tprotocols h1 h2\n"
-				     "\t}\n"
-				     "\tlog certificates {\n"
-				     "\t\tinclude tls.obtain tls.renew\n"
-				     "\t\tformat json\n"
-				     "\t\toutput file " CADDY_TLS_LOG " {\n"
-				     "\t\t\troll_size 1MiB\n"
-				     "\t\t\troll_keep 1\n"
-				     "\t\t}\n"
-				     "\t}\n"
-				     "\tlog task {\n"
-				     "\t\tinclude tls.obtain tls.renew\n"
-				     "\t\toutput stderr\n"
-				     "\t}\n";
-
-/* The records are refreshed well within the default `drain`. A request is repeated only if no task has received it:
- * after a failed connect, or while there is no task to choose, as when the node's daemon restarts. */
-static const char proxy_snippet[] = "(proxy) {\n"
-				    "\treverse_proxy {args.0} {\n"
-				    "\t\tdynamic srv {args.1} {\n"
-				    "\t\t\trefresh 250ms\n"
-				    "\t\t\tresolvers {$CLUSTERD_DNS}\n"
-				    "\t\t}\n"
-				    "\t\ttransport http {\n"
-				    "\t\t\tresolvers {$CLUSTERD_DNS}\n"
-				    "\t\t}\n"
-				    "\t\tlb_try_duration 10s\n"
-				    "\t\tlb_retry_match {\n"
-				    "\t\t\texpression {http.reverse_proxy.upstream.address} == null\n"
-				    "\t\t}\n"
-				    "\t}\n"
-				    "}\n";
-
-/* The routes of one host are adjacent, with the longest path first. Caddy would refuse the whole file for a host that
- * has an empty label. No public authority signs an address, a single label, or a name in a reserved domain.
- * In Caddy 2.6 a snippet cannot begin with `import`, so any_host has a block of its own. */
-static const char sites[] =
-	"{{ {\n"
-	"  all = routes()\n"
-	"  lines = each r in all {\n"
-	"    f\"\\t\\timport proxy {r.path}* _{r.port_name}._tcp.{r.job}.service.clusterd.\\n\"\n"
-	"  }\n"
-	"  any_host = each i in range(len(all)) { if all[i].host == \"\" { lines[i] } else { \"\" } }\n"
-	"  end = \"\\t\\timport any_host\\n\\t}\\n}\\n\"\n"
-	"  hosts = each i in range(len(all)) {\n"
-	"    host = all[i].host\n"
-	"    labels = split(host, \".\")\n"
-	"    top = labels[len(labels) - 1]\n"
-	"    local = len(labels) == 1 || contains(\"0123456789\", top[0:1]) ||\n"
-	"      contains([\"localhost\", \"local\", \"internal\", \"test\", \"arpa\"], top)\n"
-	"    issuer = if local { \"tls internal\" } else { \"import issuer\" }\n"
-	"    begin = \"https://\" + host + \" {\\n\\t\" + issuer + \"\\n\\troute {\\n\"\n"
-	"    before = if i == 0 || all[i - 1].host != host { begin } else { \"\" }\n"
-	"    behind = if i == len(all) - 1 || all[i + 1].host != host { end } else { \"\" }\n"
-	"    if contains(labels, \"\") { \"\" } else { before + lines[i] + behind }\n"
-	"  }\n"
-	"  \"(any_host) {\\n\\troute {\\n\" + join(any_host, \"\") + \"\\t\\trespond 404\\n\\t}\\n}\\n\" +\n"
-	"    \"http:// {\\n\\troute {\\n\" + end + join(hosts, \"\")\n"
-	"} }}";
-
-void caddy_write_template(const struct caddy_options *options, struct buffer *out)
-{
-	buffer_format(out, "{\n\thttp_port %u\n\thttps_port %u\n\trenew_interval %" PRId64 "ms\n%s}\n(issuer) {\n",
-	              options->http_port, options->https_port, options->renew_check_ms, global_options);
-	if (options->email == NULL)
-		buffer_append_string(out, "\ttls internal\n");
-	else
-		buffer_format(out, "\ttls {\n\t\tissuer acme {\n\t\t\tdir %s\n\t\t\temail %s\n%s\t\t}\n\t}\n",
-		              options->directory, options->email,
-		              options->has_acme_root ? "\t\t\ttrusted_roots " CADDY_ACME_ROOT "\n" : "");
-	buffer_append_string(out, "}\n" CADDY_AUTHORITY_MARK " ");
-	if (options->email == NULL)
-		buffer_append_string(out, CADDY_OWN_AUTHORITY);
-	else
-		append_authority(out, options);
-	buffer_format(out, "\n%s%s", proxy_snippet, sites);
+	append_authority(settings, "certificates", out);
+	buffer_format(out, "/%s/%s", host, host);
 }

@@ -1,43 +1,42 @@
-/* The job that runs Caddy, and the files that Caddy writes. */
+/* The jobs of the ingress, and the configurations of the two kinds of Caddy that their tasks run. */
 #ifndef CLUSTERD_APPS_INGRESS_CADDY_H
 #define CLUSTERD_APPS_INGRESS_CADDY_H
 
 #include "base/buffer.h"
+#include "workflow/job.h" /* INGRESS_JOB */
 
-#define INGRESS_JOB "clusterd_ingress"
-#define INGRESS_VOLUME "data"
+#define ISSUER_JOB "clusterd_issuer"
+#define INGRESS_HEALTH_PATH "/.well-known/clusterd/health"
 
-/* The files that are sent with the job. */
-#define CADDY_TEMPLATE "Caddyfile.in"
+#define INGRESS_TEMPLATE "table.in"
+#define INGRESS_TEMPLATE_TEXT "{{ ingress_table() }}"
+#define INGRESS_TABLE_FILE "table.json"
+
+/* These are relative to Caddy's working directory, which only the daemon's user can enter. */
+#define CADDY_LOOKUP_SOCKET "lookup"
+#define CADDY_STORAGE "caddy"
 #define CADDY_ACME_ROOT "acme-root.pem"
-#define CADDY_HOSTS_TEMPLATE "hosts.in"
 
-/* In the task's working directory. */
-#define CADDY_CERTIFICATES INGRESS_VOLUME "/caddy/certificates"
-#define CADDY_OWN_ROOT INGRESS_VOLUME "/caddy/pki/authorities/local/root.crt"
-#define CADDY_TLS_LOG "tls.log"
+/* The answer to a lookup names this many tasks, in the headers To1, To2 and so on. Caddy tries another if one is dead. */
+#define CADDY_CHOICES 3
 
-/* A comment in the Caddyfile names the directory in CADDY_CERTIFICATES that `import issuer` stands for. */
-#define CADDY_AUTHORITY_MARK "#authority"
-#define CADDY_OWN_AUTHORITY "local"
-
-/* `email` and `directory` go into the Caddyfile as they are, so the caller must have checked their characters. */
-struct caddy_options {
-	const char *program;
-	const char *node;
-	const char *email; /* NULL: Caddy's own authority signs every certificate */
-	const char *directory;
-	bool has_acme_root;
-	unsigned http_port;
-	unsigned https_port;
-	int64_t renew_check_ms;
+/* jobs.c */
+struct ingress_jobs {
+	const char *clusterctl; /* the path to use on a node that has none in its PATH */
+	const char *nodes;      /* a JSON array of names; empty for all nodes */
+	const char *front;      /* the JSON object for caddy_write_front, which also has `program` */
+	const char *check_job;  /* the name of the job that reports problems */
+	bool has_issuer;
 };
+void ingress_write_jobs(const struct ingress_jobs *jobs, struct buffer *out);
 
-void caddy_write_job(const struct caddy_options *options, struct buffer *out);
-void caddy_write_template(const struct caddy_options *options, struct buffer *out);
-
-/* watch.c */
-extern const char caddy_hosts_template[];
-void caddy_write_watch(const char *name, const struct caddy_options *options, struct buffer *out);
+/* caddy.c */
+/* `options` has http_port, https_port, trusted_proxies and response_timeout_ms. */
+void caddy_write_front(struct slice options, const char *certificates_url, struct buffer *out);
+/* Orders one certificate. `settings` has directory, email and acme_root. */
+void caddy_write_order(struct slice settings, const char *host, unsigned port, struct buffer *out);
+/* Each appends a path in Caddy's storage, without the suffix .key, .crt or .json. */
+void caddy_account_path(struct slice settings, struct buffer *out);
+void caddy_certificate_path(struct slice settings, const char *host, struct buffer *out);
 
 #endif

@@ -363,7 +363,7 @@ static void judge_backups(struct verdict *verdict)
 static void judge_ingress(struct verdict *verdict)
 {
 	needs(verdict, CADDY);
-	needs(verdict, OPENSSL);
+	needs(verdict, CLUSTERCTL);
 }
 
 static void judge_time_zones(struct verdict *verdict)

@@ -306,6 +306,11 @@ static void take_frame(struct client *client, const struct frame *frame, struct 
 		error_set(&error, ERR_DENIED, "a secret cannot be put without TLS, and this value may have been seen on the network");
 		connection_fail(client->connection, &error, out);
 		client_end(client, &error);
+	} else if (frame->type == FRAME_REQUEST && is_plain_client(client) &&
+	           ((const Clusterd__Wire__Request *)message)->body_case == CLUSTERD__WIRE__REQUEST__BODY_OPEN_INGRESS_SECRET) {
+		error_set(&error, ERR_DENIED, "the certificates of the ingress cannot be read without TLS");
+		connection_fail(client->connection, &error, out);
+		client_end(client, &error);
 	} else if (frame->type == FRAME_REQUEST) {
 		node_request(service->node, client->id, frame->stream, (const Clusterd__Wire__Request *)message, frame->payload);
 	} else if (take_worker_frame(client, frame, message, &error) != 0) {

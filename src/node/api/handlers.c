@@ -58,6 +58,7 @@ static const struct request_handler handlers[] = {
                                  .frees_space = true,
                                  .audit = {"secret delete", "name"}},
 	[BODY(LIST_SECRETS)] = {.handle = request_list_secrets},
+	[BODY(OPEN_INGRESS_SECRET)] = {.handle = request_open_ingress_secret},
 
 	/* Keys and leases */
 	[BODY(PUT)] = {.handle = request_put, .form = ANSWER_WRITTEN},

@@ -143,6 +143,7 @@ bool request_seal_secret(const struct request *request);
 void request_put_secret(const struct request *request);
 void request_delete_secret(const struct request *request);
 void request_list_secrets(const struct request *request);
+void request_open_ingress_secret(const struct request *request);
 
 /* requests_sessions.c */
 void request_open_session(const struct request *request);

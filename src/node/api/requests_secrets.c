@@ -1,5 +1,5 @@
-/* The requests that put, delete and list users' secrets. No request returns a value. The node that receives a value
- * encrypts it immediately, so only an envelope is queued, forwarded or proposed. */
+/* The requests that put, delete and list users' secrets. No request returns a user's value. The node that receives a
+ * value encrypts it immediately, so only an envelope is queued, forwarded or proposed. */
 #include "base/json_writer.h"
 #include "catalog/tables/secrets.h"
 #include "coordinator/state/cluster/secrets.h"
@@ -13,19 +13,28 @@ static uint64_t next_nonce(const struct node *node)
 	return (uint64_t)node->host->clock.wall(node->context) << 16 ^ node->counts.requests;
 }
 
-static bool is_supported(const struct request *request)
+static bool is_supported(const struct request *request, struct slice name)
 {
-	bool supported = request->node->secret != NULL && versions_current(request->node) >= FEATURE_SECRETS;
+	unsigned needed = is_ingress_secret(name) ? FEATURE_INGRESS : FEATURE_SECRETS;
+	bool supported = request->node->secret != NULL && versions_current(request->node) >= needed;
 	if (!supported)
 		request_refuse(request, ERR_UNSUPPORTED,
-		               "secrets need state machine version %d; upgrade all servers first", FEATURE_SECRETS);
+		               "secrets need state machine version %u; upgrade all servers first", needed);
 	return supported;
+}
+
+/* A project brings secrets too, but does not need the role `admin`, so it cannot write those of the ingress. */
+static int check_name(const struct request *request, struct slice name, struct error *error)
+{
+	bool by_admin = request->message->body_case == CLUSTERD__WIRE__REQUEST__BODY_PUT_SECRET ||
+	                request->message->body_case == CLUSTERD__WIRE__REQUEST__BODY_DELETE_SECRET;
+	return by_admin && is_ingress_secret(name) ? 0 : user_secret_check_name(name, error);
 }
 
 bool secret_seal_received(const struct request *request, struct slice name, struct slice value, struct buffer *out)
 {
 	struct error error;
-	if (user_secret_check_name(name, &error) != 0 || user_secret_check_value(value, &error) != 0) {
+	if (check_name(request, name, &error) != 0 || user_secret_check_value(value, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
 		return false;
 	}
@@ -69,9 +78,9 @@ bool secret_seal_again(const struct request *request, struct slice name, struct 
 	struct node *node = request->node;
 	struct buffer value = BUFFER_EMPTY;
 	struct error error;
-	if (!is_supported(request))
+	if (!is_supported(request, name))
 		return false;
-	bool valid = user_secret_check_name(name, &error) == 0 &&
+	bool valid = check_name(request, name, &error) == 0 &&
 	             user_secret_open(node->secret, name, envelope, &value, &error) == 0 &&
 	             user_secret_check_value(buffer_slice(&value), &error) == 0;
 	if (valid) {
@@ -107,10 +116,25 @@ void request_delete_secret(const struct request *request)
 	struct command command = {.kind = COMMAND_DELETE_SECRET};
 	struct error error;
 	command.secret.name = slice_of(request->message->delete_secret->name);
-	if (user_secret_check_name(command.secret.name, &error) != 0)
+	if (check_name(request, command.secret.name, &error) != 0)
 		request_refuse(request, error.code, "%s", error.text);
-	else if (is_supported(request))
+	else if (is_supported(request, command.secret.name))
 		request_propose(request, &command);
+}
+
+/* The name is part of what an envelope authenticates, so this cannot open a user's secret. */
+void request_open_ingress_secret(const struct request *request)
+{
+	struct slice name = slice_of(request->message->open_ingress_secret->name);
+	struct buffer value = BUFFER_EMPTY;
+	struct error error;
+	if (!is_ingress_secret(name) || request->node->secret == NULL)
+		request_refuse(request, ERR_INVALID, "only the secrets of the ingress can be read");
+	else if (user_secret_open(request->node->secret, name, request->payload, &value, &error) != 0)
+		request_refuse(request, ERR_INVALID, "cannot decrypt %.*s: %s", SLICE_ARGS(name), error.text);
+	else
+		respond_text(request, buffer_slice(&value));
+	buffer_finish(&value);
 }
 
 struct listing {
@@ -124,6 +148,8 @@ static void write_row(void *context, const struct catalog_secret *row)
 	uint64_t key = envelope_key_id(row->envelope);
 	char key_text[17];
 	size_t index;
+	if (is_ingress_secret(row->name))
+		return;
 	snprintf(key_text, sizeof key_text, "%016" PRIx64, key);
 	json_begin_object(&listing->json, NULL);
 	json_write_slice(&listing->json, "name", row->name);

@@ -107,6 +107,8 @@ uint64_t templates_hash_inputs(const struct node *node, const struct definition 
 				write_endpoints(node, input, (struct endpoint_writer){.json = &json});
 			else if (input->kind == TEMPLATE_ROUTES)
 				write_routes(node, &json);
+			else if (input->kind == TEMPLATE_INGRESS)
+				catalog_ingress_table(node->catalog, &all);
 			else if (input->kind == TEMPLATE_SECRET)
 				buffer_append_slice(&all, machine_secret(node->machine, input->name));
 			else if (input->kind == TEMPLATE_KEY)
@@ -197,6 +199,8 @@ static int write_input(struct rendering *rendering, const struct template_input 
 	if (input->kind == TEMPLATE_KEY) {
 		found = catalog_key_read(node->catalog, input->name, &key, &value);
 		code = found < 0 ? found : 0;
+	} else if (input->kind == TEMPLATE_INGRESS) {
+		code = catalog_ingress_table(node->catalog, &value);
 	} else {
 		code = (input->kind == TEMPLATE_ENV ? read_variable : read_secret)(rendering, input->name, &value);
 	}

@@ -44,7 +44,7 @@ static uint64_t read_inputs(const struct node *node, struct templated *entry, co
 			const struct template_input *input = &templates->all[i].inputs[k];
 			if (input->kind == TEMPLATE_KEY)
 				template_reader_add(&node->placing->read_keys, &entry->reader, input->name);
-			else if (input->kind == TEMPLATE_ENDPOINTS || input->kind == TEMPLATE_ROUTES)
+			else if (input->kind != TEMPLATE_SECRET && input->kind != TEMPLATE_ENV)
 				entry->reads_services = true;
 		}
 	}

@@ -32,10 +32,10 @@ int command_secrets_decode(const Clusterd__Log__Entry *entry, struct command *co
 	bool valid = envelope_key_id(command->secret.envelope) != 0;
 	if (entry->command_case == CLUSTERD__LOG__ENTRY__COMMAND_PUT_SECRET) {
 		command->kind = COMMAND_PUT_SECRET;
-		valid = valid && user_secret_name_is_valid(name);
+		valid = valid && (user_secret_name_is_valid(name) || is_ingress_secret(name));
 	} else if (entry->command_case == CLUSTERD__LOG__ENTRY__COMMAND_DELETE_SECRET) {
 		command->kind = COMMAND_DELETE_SECRET;
-		valid = user_secret_name_is_valid(name);
+		valid = user_secret_name_is_valid(name) || is_ingress_secret(name);
 	} else {
 		command->kind = COMMAND_REENCRYPT;
 		valid = valid && utf8_is_text(name) && (slice_is(table, "secret") || slice_is(table, "token")) &&

@@ -1,6 +1,8 @@
-/* Checks the settings `route` and `metrics`, which tell a proxy and Prometheus about a job's tasks
+/* Checks the settings `route` and `metrics`, which tell the ingress, Traefik and Prometheus about a job's tasks
  * (http/routes_discovery.c). Their texts become part of a Traefik rule, so only harmless characters are allowed. */
 #include "workflow/check/check_settings.h"
+
+#include <strings.h>
 
 #define TEXT_SIZE_MAX 253
 
@@ -15,10 +17,35 @@ static bool consists_of(struct slice text, const char *punctuation)
 	return text.size > 0 && text.size <= TEXT_SIZE_MAX;
 }
 
+static bool starts_with(struct slice text, const char *prefix)
+{
+	return text.size > strlen(prefix) && memcmp(text.data, prefix, strlen(prefix)) == 0;
+}
+
+static void take_host(const struct setting_context *context, const struct syntax_entry *entry, struct slice *host)
+{
+	static const char due[] = "a host name such as \"shop.example.com\"";
+	if (!setting_text(context, &entry->key, entry->value, due, host))
+		return;
+	size_t wildcard = starts_with(*host, "*.") ? 2 : 0;
+	if (!consists_of((struct slice){host->data + wildcard, host->size - wildcard}, "-._"))
+		setting_refuse(context, &entry->key, entry->value, due);
+	else if (wildcard != 0)
+		check_needs_version(context->checker, FEATURE_INGRESS, entry->value->span, "a wildcard host");
+}
+
+static void take_redirect(const struct setting_context *context, const struct syntax_entry *entry, struct slice *url)
+{
+	static const char due[] = "a URL without a query, such as \"https://example.com\"";
+	check_needs_version(context->checker, FEATURE_INGRESS, entry->key.span, "`redirect`");
+	if (setting_text(context, &entry->key, entry->value, due, url) &&
+	    (!consists_of(*url, "-._~/:%[]") || !(starts_with(*url, "https://") || starts_with(*url, "http://"))))
+		setting_refuse(context, &entry->key, entry->value, due);
+}
+
 static void take_entry(const struct setting_context *context, const struct syntax_entry *entry, bool route,
                        struct job_target *target)
 {
-	static const char host[] = "a host name such as \"shop.example.com\"";
 	static const char path[] = "a path that starts with /, of letters, digits and -._~/";
 	struct diagnostics *diagnostics = context->checker->diagnostics;
 	const struct syntax_name *key = &entry->key;
@@ -28,30 +55,69 @@ static void take_entry(const struct setting_context *context, const struct synta
 			diagnostics_error(diagnostics, entry->value->span, "`ports` has no port `%.*s`",
 			                  SLICE_ARGS(target->port));
 	} else if (route && slice_is(key->text, "host")) {
-		if (setting_text(context, key, entry->value, host, &target->host) && !consists_of(target->host, "-._"))
-			setting_refuse(context, key, entry->value, host);
+		take_host(context, entry, &target->host);
+	} else if (route && slice_is(key->text, "redirect")) {
+		take_redirect(context, entry, &target->redirect);
 	} else if (slice_is(key->text, "path")) {
 		if (setting_text(context, key, entry->value, path, &target->path) &&
 		    (!consists_of(target->path, "-._~/") || target->path.data[0] != '/'))
 			setting_refuse(context, key, entry->value, path);
 	} else {
 		diagnostics_error(diagnostics, key->span, "`%s has %sport and path, not `%.*s`",
-		                  route ? "route`" : "metrics`", route ? "host, " : "", SLICE_ARGS(key->text));
+		                  route ? "route`" : "metrics`", route ? "host, redirect, " : "",
+		                  SLICE_ARGS(key->text));
 	}
+}
+
+static void take_target(const struct setting_context *context, const struct syntax_name *key,
+                        const struct syntax_value *value, bool route, struct job_target *target)
+{
+	struct diagnostics *diagnostics = context->checker->diagnostics;
+	size_t errors = diagnostics->error_count;
+	for (uint32_t i = 0; value->kind == SYNTAX_VALUE_OBJECT && i < value->entry_count; i++)
+		take_entry(context, &value->entries[i], route, target);
+	if (diagnostics->error_count != errors)
+		return;
+	if (target->port.size != 0 && target->redirect.size != 0)
+		diagnostics_error(diagnostics, value->span, "a route has a `port` or a `redirect`, but not both");
+	else if (target->port.size + target->redirect.size == 0 ||
+	         (route && target->host.size + target->path.size == 0))
+		setting_refuse(context, key, value,
+		               route ? "a port, and a host or path: {host: \"shop.example.com\", port: \"http\"}"
+		                     : "a port, and optionally a path: {port: \"http\"}");
+}
+
+static bool is_alike(struct slice a, struct slice b)
+{
+	return a.size == b.size && (a.size == 0 || strncasecmp(a.data, b.data, a.size) == 0);
 }
 
 void job_target(struct setting_context *context, const struct syntax_setting *setting)
 {
 	struct job_settings *job = context->definition->job;
+	struct checker *checker = context->checker;
 	const struct syntax_value *value = setting->value;
-	bool route = slice_is(setting->key.text, "route");
-	struct job_target *target = route ? &job->route : &job->metrics;
-	size_t errors = context->checker->diagnostics->error_count;
-	for (uint32_t i = 0; value->kind == SYNTAX_VALUE_OBJECT && i < value->entry_count; i++)
-		take_entry(context, &value->entries[i], route, target);
-	if (context->checker->diagnostics->error_count == errors &&
-	    (target->port.size == 0 || (route && target->host.size + target->path.size == 0)))
-		setting_refuse(context, &setting->key, value,
-		               route ? "a port, and a host or path: {host: \"shop.example.com\", port: \"http\"}"
-		                     : "a port, and optionally a path: {port: \"http\"}");
+	bool list = value->kind == SYNTAX_VALUE_LIST;
+	uint32_t count = list ? value->item_count : 1;
+	size_t errors = checker->diagnostics->error_count;
+	if (!slice_is(setting->key.text, "route")) {
+		take_target(context, &setting->key, value, false, &job->metrics);
+		return;
+	}
+	if (list)
+		check_needs_version(checker, FEATURE_INGRESS, value->span, "a list of routes");
+	if (!setting_fits(context, &setting->key, value, count, JOB_ROUTES_MAX))
+		return;
+	job->routes = arena_alloc(&checker->unit->arena, (count + 1) * sizeof *job->routes);
+	for (job->route_count = 0; job->route_count < count; job->route_count++) {
+		const struct syntax_value *item = list ? value->items[job->route_count] : value;
+		struct job_target *route = &job->routes[job->route_count];
+		take_target(context, &setting->key, item, true, route);
+		for (const struct job_target *other = job->routes; other < route; other++) {
+			if (checker->diagnostics->error_count == errors && is_alike(other->host, route->host) &&
+			    is_alike(other->path, route->path))
+				diagnostics_error(checker->diagnostics, item->span,
+				                  "an earlier route has the same host and path");
+		}
+	}
 }

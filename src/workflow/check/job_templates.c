@@ -86,12 +86,17 @@ static bool read_input(const struct setting_context *context, const struct synta
 	struct span *span = arena_alloc(&checker->unit->arena, sizeof *span);
 	struct template_input input = {.span = span};
 	*span = call->use->span;
-	if (slice_is(call->function, "routes")) {
-		check_needs_version(checker, FEATURE_ROUTES, *span, "`routes()`");
+	bool routes = slice_is(call->function, "routes");
+	if (routes || slice_is(call->function, "ingress_table")) {
+		check_needs_version(checker, routes ? FEATURE_ROUTES : FEATURE_INGRESS, *span,
+		                    routes ? "`routes()`" : "the ingress of this release");
 		if (call->argument_count != 0)
-			diagnostics_error(checker->diagnostics, *span, "`routes` takes no arguments");
-		*ret_input = (struct template_input){
-			.kind = TEMPLATE_ROUTES, .name = SLICE(""), .port = SLICE(""), .span = span};
+			diagnostics_error(checker->diagnostics, *span, "`%.*s` takes no arguments",
+			                  SLICE_ARGS(call->function));
+		*ret_input = (struct template_input){.kind = routes ? TEMPLATE_ROUTES : TEMPLATE_INGRESS,
+		                                     .name = SLICE(""),
+		                                     .port = SLICE(""),
+		                                     .span = span};
 		return call->argument_count == 0;
 	}
 	input.kind = slice_is(call->function, "endpoints") ? TEMPLATE_ENDPOINTS

@@ -24,6 +24,7 @@ refused "begins with https://" --email admin@example.com --acme-directory 10.77.
 refused "different numbers" --local --http-port 443
 refused "from 1s to 1d" --local --renew-check 0s
 refused "has no certificate" "${directory[@]}" --email admin@example.com --acme-root "$work/pebble.key"
+refused "must be an IP address" --local --trusted-proxy 10.0.0.0/33
 refused "there is no node named" --local --node elsewhere
 has "a refusal starts nothing" "$(of a ingress status 2>&1)" "not enabled"
 refused "needs the program /no/caddy" --local --caddy /no/caddy
@@ -32,17 +33,25 @@ quick='update = {min_healthy: 0s, drain: 0s}'
 web shop front "route = {host: \"Shop.example.com\", port: \"http\"} $quick"
 web shop_API api "route = {host: \"shop.example.com\", path: \"/api\", port: \"http\"} $quick"
 web everywhere any "route = {path: \"/any\", port: \"http\"} $quick"
-web wiki wiki "route = {host: \"wiki.internal\", path: \"/wiki\", port: \"http\"} $quick"
+web wiki wiki "route = [{host: \"wiki.internal\", path: \"/wiki\", port: \"http\"}, {host: \"$(address_in a)\", port: \"http\"},
+	{host: \"*.wiki.internal\", port: \"http\"}, {host: \"*.pages.example.com\", port: \"http\"},
+	{host: \"old.internal\", redirect: \"https://wiki.internal/wiki/\"}] $quick"
 for pair in twin:shop.example.com dotted:example.com. gap:a..example.com forbidden:forbidden.example.com blog:blog.example.com mail:mail.example.com; do
 	job_file idle "job ${pair%:*} { type = service  exec = [\"true\"]  on = \"absent\"  ports = [\"http\"]
 		route = {host: \"${pair#*:}\", port: \"http\"} }"
 	of a job run idle.flow >/dev/null 2>&1
 done
+acme+=(--trusted-proxy 127.0.0.0/8)
 timeout=2m of a ingress enable "${acme[@]}" || fail "the ingress does not start"
+same "the health URL answers for any host" "$(get http://10.0.0.1/.well-known/clusterd/health)" ok
 until_true "a host is served with the authority's certificate" serves https://shop.example.com/ front
 until_true "the longest path wins" serves https://shop.example.com/api/orders api
 same "HTTP leads to HTTPS" "$(get -w '%{redirect_url}' http://shop.example.com/a)" https://shop.example.com/a
 until_true "a route without a host is served over HTTP" serves http://other.example.com/any any
+same "a client cannot claim to have used HTTPS" "$(get -w '%{http_code}' -H 'X-Forwarded-Proto: https' http://shop.example.com/)" 308
+same "a trusted proxy can" "$(inside a curl -s -H 'X-Forwarded-Proto: https' -H 'Host: shop.example.com' http://127.0.0.1/)" front
+same "dots do not lead out of a path" "$(get --path-as-is -w '%{http_code}' http://other.example.com/any/%2e%2e/admin)" 404
+same "a path is no host" "$(get --path-as-is -w '%{http_code}' http://other.example.com//shop.example.com/)" 404
 same "anything else is not found" "$(get -w '%{http_code}' http://other.example.com/)" 404
 same "a request that a task has received is not repeated" \
 	"$(get -w '%{http_code}' -X POST https://shop.example.com/crash) $(of a job logs shop | grep -c crashed)" "502 1"
@@ -59,8 +68,27 @@ until_true "names without a task get their certificates" eval 'status_has blog P
 same "all names share one account" "$(grep -o 'now [0-9]* accounts' "$work/pebble.out" | sort -u)" "now 1 accounts"
 
 of a ingress status --root-certificate >>"$root"
-until_true "a local name has Caddy's own certificate" serves https://wiki.internal/wiki wiki
+until_true "a local name has a certificate of the local authority" serves https://wiki.internal/wiki wiki
 same "a route without a host also applies there" "$(get https://wiki.internal/any)" any
+same "an address is served" "$(get "https://$(address_in a)/")" wiki
+same "and so is a wildcard, in any case" "$(get https://One.Wiki.internal/)" wiki
+same "but only for one label" "$(get -k https://one.two.wiki.internal/ || echo $?)" 35
+same "a redirect keeps the path and the query" "$(get -w '%{redirect_url}' 'https://old.internal/a?b')" 'https://wiki.internal/wiki/a?b'
+
+has "a public wildcard needs an upload" "$(route_status wiki)" "ingress upload"
+openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=own -days 9 -addext 'subjectAltName=DNS:*.Pages.example.com' \
+	-keyout own.key -out own.pem 2>/dev/null
+has "another key is refused" "$(of a ingress upload own.pem "$work/pebble.key" 2>&1)" "does not belong"
+same "an upload names its hosts" "$(of a ingress upload own.pem own.key)" '*.pages.example.com'
+cat own.pem >>"$root"
+until_true "and is served" serves https://one.pages.example.com/ wiki
+of a ingress forget '*.pages.example.com'
+until_true "until it is forgotten" eval '! get -o /dev/null https://one.pages.example.com/'
+
+same "the keys are not among the users' secrets" "$(of a secret list -o jsonl)" ""
+job_file thief 'job thief { exec = ["env"]  secrets = {KEY: "ingress:authority"} }'
+has "and no job can name them" "$(of a job run thief.flow 2>&1)" "not the name of a secret"
+same "no file of the catalog or the log has one" "$(grep -rl --exclude-dir=private 'PRIVATE KEY-----$' "$work/a")" ""
 
 task=$(value_of a "SELECT allocation FROM endpoint WHERE job = 'clusterd_ingress' LIMIT 1")
 has "enabling it again succeeds" "$(of a ingress enable "${acme[@]}" 2>&1)" "Caddy listens"
@@ -76,5 +104,7 @@ same "and keeps the certificates" "$(serial_of shop.example.com)" "$serial"
 
 timeout=2m of a ingress enable --email admin@example.com --acme-directory https://10.77.0.1:14000/missing \
 	--acme-root "$work/pebble.pem" >/dev/null 2>&1 || fail "the ingress does not change its authority"
-has "the certificate of an earlier authority does not count" "$(route_status shop)" '"issuer":null'
+until_true "another authority is asked at once" status_has shop 'HTTP 404'
+same "until then, the earlier certificate is served" "$(serial_of shop.example.com)" "$serial"
+same "each name was ordered once" "$(orders)" 4
 finish

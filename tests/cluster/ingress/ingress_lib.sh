@@ -23,7 +23,7 @@ patience=90
 trap 'if [ $? = 1 ]; then explain_failure >&2; fi; cleanup_namespaces 2>/dev/null' EXIT
 explain_failure() {
 	timeout=5s of a ingress status
-	timeout=5s of a job logs clusterd_ingress --stderr | tail -n 15 | cut -c 1-600
+	for job in clusterd_ingress clusterd_issuer; do timeout=5s of a job logs $job --stderr | tail -n 15 | cut -c 1-600; done
 }
 
 # start_pebble SECONDS: an authority whose certificates last that long. It resolves every name to node a, and refuses
@@ -53,7 +53,7 @@ serial_of() { # HOST
 is_renewed() { local now && now=$(serial_of "$1") && [ "$now" != "$2" ]; } # HOST SERIAL
 route_status() { of a ingress status -o jsonl | grep -F "\"job\":\"$1\""; }  # JOB
 status_has() { route_status "$1" | grep -qF "$2"; }                          # JOB TEXT
-reloads() { of a job logs clusterd_ingress --stderr | grep -c 'config file changed'; }
+orders() { grep -c 'Added order' "$work/pebble.out"; }
 
 # web NAME TEXT SETTINGS: starts or updates a service that responds with that text.
 web() {

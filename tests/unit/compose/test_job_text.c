@@ -6,7 +6,6 @@
 #include <cmocka.h>
 
 #include "apps/deploy.h"
-#include "apps/ingress/caddy.h"
 #include "apps/submit.h"
 
 static void expect_text(struct buffer *take_text, const char *expected)
@@ -50,30 +49,11 @@ static void a_submitted_program_keeps_its_text(void **state)
 	                  "  workers = 3\n  group = stop\n  ports = [\"peer\"]\n}\n");
 }
 
-static void the_ingress_keeps_its_text(void **state)
-{
-	(void)state;
-	struct buffer out = BUFFER_EMPTY;
-	caddy_write_job(&(struct caddy_options){.program = "caddy", .node = "a", .http_port = 80, .https_port = 443},
-	                &out);
-	expect_text(&out,
-	            "job clusterd_ingress {\n  type = service\n"
-	            "  exec = [\"caddy\", \"run\", \"--config\", \"Caddyfile\", \"--adapter\", \"caddyfile\", "
-	            "\"--watch\"]\n"
-	            "  nodes = [\"a\"]\n  priority = 90\n  ports = {http: 80, https: 443}\n"
-	            "  env = {CLUSTERD_DNS: \"node\", XDG_DATA_HOME: \"data\"}\n  volumes = {data: \"data\"}\n"
-	            "  backup = {data: live}\n  templates = {\"Caddyfile\": \"Caddyfile.in\"}\n  on_change = none\n"
-	            "  health = {tcp: \"http\", interval: 1s, failures: 10}\n"
-	            "  update = {min_healthy: 1s, drain: 0s, auto_revert: true}\n  backoff_max = 5s\n  stop_grace = "
-	            "15s\n}\n");
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_deployment_keeps_its_text),
 		cmocka_unit_test(a_submitted_program_keeps_its_text),
-		cmocka_unit_test(the_ingress_keeps_its_text),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

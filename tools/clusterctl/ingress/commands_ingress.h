@@ -9,6 +9,9 @@ extern const struct command_topic commands_ingress;
 
 int run_ingress_enable(struct context *context, const struct arguments *arguments);
 int run_ingress_status(struct context *context, const struct arguments *arguments);
+int run_ingress_upload(struct context *context, const struct arguments *arguments);
+int run_ingress_forget(struct context *context, const struct arguments *arguments);
+int run_ingress_task(struct context *context, const struct arguments *arguments);
 int run_ingress_disable(struct context *context, const struct arguments *arguments);
 
 #endif

@@ -1,24 +1,40 @@
-/* `clusterctl ingress enable` and `disable`, which run and stop the job of apps/ingress/caddy.c. */
-#include "ask.h"
+/* `clusterctl ingress enable` and `disable`, which store the settings, and run and stop the jobs of apps/ingress/jobs.c. */
+#include "ingress.h"
 
 #include "jobs/job_query.h"
 
-#include "apps/ingress/caddy.h"
 #include "base/duration.h"
+#include "base/hex.h"
+#include "base/json_writer.h"
 #include "base/memory.h"
 #include "coordinator/problems/rules.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
-#include <openssl/pem.h>
+#include <limits.h>
+#include <openssl/sha.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #define DEFAULT_DIRECTORY "https://acme-v02.api.letsencrypt.org/directory"
 #define ALPHANUMERIC "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 #define WORD_SIZE_MAX 1024
-#define DAY_MS 86400000
 #define POLL_MS 100
+
+struct enabling {
+	struct context *context;
+	const struct arguments *arguments;
+	const char *program;
+	const char *email; /* NULL: the local authority signs every certificate */
+	const char *directory;
+	unsigned http_port, https_port;
+	msec renew_check_ms, response_timeout_ms;
+	struct buffer acme_root;
+	struct buffer nodes; /* a JSON array */
+	struct buffer settings;
+	struct ingress_table table; /* as it was before */
+	char *temporary;            /* a directory */
+};
 
 /* --- options --- */
 
@@ -40,25 +56,38 @@ static unsigned port_of(const char *text)
 	return port <= UINT16_MAX ? (unsigned)port : 0;
 }
 
-/* Returns what is wrong with them, or NULL. */
-static const char *read_options(const struct arguments *arguments, struct caddy_options *options)
+static bool is_address_range(const char *text)
 {
-	*options = (struct caddy_options){
-		.program = value_or(arguments, "--caddy", "caddy"),
-		.node = flag_value(arguments, "--node"),
-		.email = flag_value(arguments, "--email"),
-		.directory = value_or(arguments, "--acme-directory", DEFAULT_DIRECTORY),
-		.has_acme_root = flag_value(arguments, "--acme-root") != NULL,
-		.http_port = port_of(value_or(arguments, "--http-port", "80")),
-		.https_port = port_of(value_or(arguments, "--https-port", "443")),
-	};
+	struct in6_addr bytes;
+	const char *bits = strchr(text, '/');
+	char *address = mem_format("%.*s", (int)strcspn(text, "/"), text);
+	bool ipv6 = strchr(text, ':') != NULL;
+	bool valid = inet_pton(ipv6 ? AF_INET6 : AF_INET, address, &bytes) == 1;
+	mem_free(address);
+	return valid && (bits == NULL || strcmp(bits, "/0") == 0 ||
+	                 (bits[1] != '0' && port_of(bits + 1) != 0 && port_of(bits + 1) <= (ipv6 ? 128u : 32u)));
+}
+
+static bool read_duration(const char *text, msec least, msec *ret_duration)
+{
+	return duration_parse(slice_of(text), ret_duration) == 0 && *ret_duration >= least && *ret_duration <= DAY_MS;
+}
+
+/* Returns what is wrong with them, or NULL. */
+static const char *read_options(const struct arguments *arguments, struct enabling *options)
+{
+	options->program = value_or(arguments, "--caddy", "caddy");
+	options->email = flag_value(arguments, "--email");
+	options->directory = value_or(arguments, "--acme-directory", DEFAULT_DIRECTORY);
+	options->http_port = port_of(value_or(arguments, "--http-port", "80"));
+	options->https_port = port_of(value_or(arguments, "--https-port", "443"));
 	bool local = flag_value(arguments, "--local") != NULL;
 	const char *at = options->email != NULL ? strchr(options->email, '@') : NULL;
-	if (local &&
-	    (options->email != NULL || options->has_acme_root || flag_value(arguments, "--acme-directory") != NULL))
+	if (local && (options->email != NULL || flag_value(arguments, "--acme-root") != NULL ||
+	              flag_value(arguments, "--acme-directory") != NULL))
 		return "--local cannot be combined with --email, --acme-directory or --acme-root";
 	if (!local && options->email == NULL)
-		return "give --email ADDRESS for certificates from an ACME directory, or --local for Caddy's own";
+		return "give --email ADDRESS for certificates from an ACME directory, or --local for the cluster's own";
 	if (!local && (at == NULL || at == options->email || at[1] == '\0' ||
 	               !consists_of(options->email, ALPHANUMERIC "@.+-_=%")))
 		return "--email must be an address such as admin@example.com";
@@ -67,188 +96,277 @@ static const char *read_options(const struct arguments *arguments, struct caddy_
 		return "--acme-directory must be a URL that begins with https://";
 	if (options->http_port == 0 || options->https_port == 0 || options->http_port == options->https_port)
 		return "--http-port and --https-port must be different numbers from 1 to 65535";
-	if (duration_parse(slice_of(value_or(arguments, "--renew-check", "10m")), &options->renew_check_ms) != 0 ||
-	    options->renew_check_ms < 1000 || options->renew_check_ms > DAY_MS)
+	if (!read_duration(value_or(arguments, "--renew-check", "10m"), 1000, &options->renew_check_ms))
 		return "--renew-check must be a duration from 1s to 1d";
+	if (!read_duration(value_or(arguments, "--response-timeout", "0s"), 0, &options->response_timeout_ms))
+		return "--response-timeout must be a duration of up to 1d";
 	if (options->program[0] != '/' && (options->program[0] == '\0' || strchr(options->program, '/') != NULL))
-		return "--caddy must be the name of a program, or its absolute path on the node";
+		return "--caddy must be the name of a program, or its absolute path on the nodes";
+	if (flag_value(arguments, "--all-nodes") != NULL && flag_value(arguments, "--node") != NULL)
+		return "--all-nodes cannot be combined with --node";
+	for (const struct given_flag *given = arguments->given; given < arguments->given + arguments->given_count;
+	     given++) {
+		if (strcmp(given->flag->name, "--trusted-proxy") == 0 && !is_address_range(given->value))
+			return "--trusted-proxy must be an IP address, or a range such as 10.0.0.0/8";
+	}
 	return NULL;
 }
 
 /* Copies only the certificates, since such a file often has a private key as well. */
 static int read_acme_root(const char *path, struct buffer *out, struct error *error)
 {
-	FILE *file = fopen(path, "re");
-	if (file == NULL)
-		return error_set(error, ERR_IO, "cannot read %s: %s", path, strerror(errno));
-	BIO *copy = BIO_new(BIO_s_mem());
-	char *data;
-	for (X509 *certificate; (certificate = PEM_read_X509(file, NULL, NULL, NULL)) != NULL; X509_free(certificate))
-		PEM_write_bio_X509(copy, certificate);
-	long size = BIO_get_mem_data(copy, &data);
-	if (size > 0)
-		buffer_append(out, data, (size_t)size);
-	BIO_free(copy);
-	fclose(file);
-	return size > 0 ? 0 : error_set(error, ERR_INVALID, "%s has no certificate in PEM format", path);
+	struct buffer text = BUFFER_EMPTY;
+	int code = ingress_read_file(path, "", &text)
+	                   ? 0
+	                   : error_set(error, ERR_IO, "cannot read %s: %s", path, strerror(errno));
+	if (code == 0 && keys_copy_certificates(buffer_slice(&text), out) == 0)
+		code = error_set(error, ERR_INVALID, "%s has no certificate in PEM format", path);
+	buffer_finish(&text);
+	return code;
 }
 
-/* --- the node --- */
-
-static int ask_node_name(struct context *context, struct buffer *name)
+/* The values of an option that can be repeated. */
+static void write_given(struct json_writer *json, const char *key, const struct arguments *arguments,
+                        const char *option)
 {
+	json_begin_array(json, key);
+	for (int i = 0; i < arguments->given_count; i++) {
+		if (strcmp(arguments->given[i].flag->name, option) == 0)
+			json_write_string(json, NULL, arguments->given[i].value);
+	}
+	json_end_array(json);
+}
+
+/* --- the nodes --- */
+
+/* Without an option, the ingress stays where it was. That of release 0.4 was where its volume is. */
+static int choose_nodes(struct enabling *enabling)
+{
+	static const char sql[] = "WITH given AS (SELECT DISTINCT value FROM json_each(?1) ORDER BY 1)"
+				  " SELECT (SELECT min(value) FROM given WHERE value NOT IN (SELECT name FROM node)),"
+				  " coalesce(nullif((SELECT json_group_array(value) FROM given), '[]'), nullif(?2, ''),"
+				  "  (SELECT json_array(node) FROM volume WHERE job = '" INGRESS_JOB
+				  "'), json_array(?3))";
+	struct context *context = enabling->context;
+	struct slice before = json_get(table_value(&enabling->table, SETTINGS, ""), "nodes");
+	struct arena arena = {0};
+	struct buffer row = BUFFER_EMPTY;
 	struct reply reply;
 	int code = try_ask(context, REQUEST(status, Status, NO_FIELDS), &reply);
 	if (code != 0)
 		return code;
-	json_get_text(reply.payload, "node", name);
+	write_given(&(struct json_writer){.out = &enabling->nodes}, NULL, enabling->arguments, "--node");
+	const char *values[] = {buffer_string(&enabling->nodes),
+	                        flag_value(enabling->arguments, "--all-nodes") != NULL ? "[]"
+	                        : json_kind(before) == JSON_ARRAY                      ? arena_string(&arena, before)
+	                                                                               : "",
+	                        json_keep(&arena, json_get(reply.payload, "node"))};
 	reply_finish(&reply);
-	return 0;
-}
-
-/* A task stays with its volume, so any other node would make it wait forever. */
-static int choose_node(struct context *context, const char *wanted, struct buffer *node)
-{
-	static const char sql[] = "SELECT (SELECT node FROM volume WHERE job = '" INGRESS_JOB "'),"
-				  " EXISTS (SELECT 1 FROM node WHERE name = ?1)";
-	struct buffer row = BUFFER_EMPTY;
-	int code = query_row(context, sql, (const char *[]){wanted != NULL ? wanted : ""}, 1, &row);
-	const char *before = row_text(&row, 0, node);
-	if (code == 0 && wanted != NULL && row_number(&row, 1) == 0)
+	code = query_row(context, sql, values, sizeof values / sizeof *values, &row);
+	if (code == 0 && json_kind(json_at(buffer_slice(&row), 0)) == JSON_STRING)
 		code = error_set(&context->error, ERR_NOT_FOUND,
-		                 "there is no node named \"%s\"; see `clusterctl node list`", wanted);
-	else if (code == 0 && wanted != NULL && before[0] != '\0' && strcmp(before, wanted) != 0)
-		code = error_set(
-			&context->error, ERR_CONFLICT,
-			"the certificates are on node %s; run `clusterctl ingress disable`, and then move the volume "
-			"or give it up with `clusterctl volume forget " INGRESS_JOB " " INGRESS_VOLUME "`",
-			before);
-	else if (code == 0 && before[0] == '\0' && wanted != NULL)
-		buffer_append_string(node, wanted);
-	else if (code == 0 && before[0] == '\0')
-		code = ask_node_name(context, node);
+		                 "there is no node named \"%s\"; see `clusterctl node list`",
+		                 row_text(&row, 0, &enabling->nodes));
+	row_text(&row, 1, &enabling->nodes);
 	buffer_finish(&row);
+	arena_finish(&arena);
 	return code;
 }
 
-/* --- the job --- */
-
-static int write_file(const char *path, struct slice content, struct error *error)
+/* Such a node would pass its health check, and fail every request for the job. */
+static int check_networks(struct enabling *enabling)
 {
-	FILE *file = fopen(path, "we");
-	bool written = file != NULL && fwrite(content.data, 1, content.size, file) == content.size;
-	if (file != NULL && fclose(file) == 0 && written)
-		return 0;
-	return error_set(error, ERR_IO, "cannot write %s: %s", path, strerror(errno));
-}
-
-/* register_text reads the files of a job from a directory. */
-static int register_job(struct context *context, const struct caddy_options *options, struct slice root,
-                        struct buffer *json)
-{
-	char *directory = mem_format("%s/ingress.XXXXXX", getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/tmp");
-	int code = mkdtemp(directory) != NULL
-	                   ? 0
-	                   : error_set(&context->error, ERR_IO, "cannot create %s: %s", directory, strerror(errno));
-	char *template_path = mem_format("%s/" CADDY_TEMPLATE, directory);
-	char *root_path = mem_format("%s/" CADDY_ACME_ROOT, directory);
-	char *hosts_path = mem_format("%s/" CADDY_HOSTS_TEMPLATE, directory);
-	char *job_path = mem_format("%s/ingress.flow", directory);
-	struct buffer template = BUFFER_EMPTY;
-	struct buffer job = BUFFER_EMPTY;
-	caddy_write_template(options, &template);
-	caddy_write_job(options, &job);
-	caddy_write_watch(CERTIFICATES_JOB, options, &job);
-	if (code == 0)
-		code = write_file(hosts_path, slice_of(caddy_hosts_template), &context->error);
-	if (code == 0)
-		code = write_file(template_path, buffer_slice(&template), &context->error);
-	if (code == 0 && options->has_acme_root)
-		code = write_file(root_path, root, &context->error);
-	if (code == 0)
-		code = register_text(context, job_path, buffer_slice(&job), REGISTRATION_RUN, json);
-	unlink(template_path);
-	unlink(hosts_path);
-	unlink(root_path);
-	rmdir(directory);
-	buffer_finish(&job);
-	buffer_finish(&template);
-	mem_free(job_path);
-	mem_free(hosts_path);
-	mem_free(root_path);
-	mem_free(template_path);
-	mem_free(directory);
+	struct arena arena = {0};
+	struct reply reply;
+	int code = find_unreachable(enabling->context, buffer_slice(&enabling->nodes), &reply);
+	if (code != 0)
+		return code;
+	struct slice row = json_at(reply.payload, 0);
+	if (json_kind(row) == JSON_ARRAY)
+		code = error_set(
+			&enabling->context->error, ERR_CONFLICT,
+			"node %s cannot join private networks, so it would not reach job %s; see `clusterctl doctor`",
+			json_keep(&arena, json_at(row, 1)), json_keep(&arena, json_at(row, 0)));
+	arena_finish(&arena);
+	reply_finish(&reply);
 	return code;
 }
 
-static int follow_rollout(struct context *context, const struct caddy_options *options)
-{
-	struct job_ref job;
-	int code = find_job(context, INGRESS_JOB, &job);
-	if (code == EXIT_DONE)
-		code = show_rollout(context, &job, true);
-	if (code == EXIT_DONE)
-		fprintf(stderr, "Caddy listens on ports %u and %u of node %s.\nSee: clusterctl ingress status\n",
-		        options->http_port, options->https_port, options->node);
-	else if (code == EXIT_FAILED)
-		fprintf(stderr,
-		        "Node %s needs the program %s, and ports %u and %u must be free there. A port below 1024 needs "
-		        "root or CAP_NET_BIND_SERVICE.\nSee: clusterctl job logs " INGRESS_JOB " --stderr\n",
-		        options->node, options->program, options->http_port, options->https_port);
-	return code;
-}
+/* --- the secrets --- */
 
-int run_ingress_enable(struct context *context, const struct arguments *arguments)
+/* Each pair of a directory and an address has its own account. */
+static void write_settings(struct enabling *enabling)
 {
-	struct caddy_options options;
-	struct buffer root = BUFFER_EMPTY;
-	struct buffer node = BUFFER_EMPTY;
-	struct buffer json = BUFFER_EMPTY;
-	const char *fault = read_options(arguments, &options);
-	if (fault != NULL)
-		fprintf(stderr, "clusterctl: %s\n", fault);
-	if (fault != NULL || !check_text(options.program, "--caddy") ||
-	    (options.node != NULL && !check_text(options.node, "--node")))
-		return EXIT_USAGE;
-	int code = EXIT_DONE;
-	if (options.has_acme_root && read_acme_root(flag_value(arguments, "--acme-root"), &root, &context->error) != 0)
-		code = report(context);
-	if (code == EXIT_DONE)
-		code = need_client(context);
-	if (code == EXIT_DONE && choose_node(context, options.node, &node) != 0)
-		code = report(context);
-	options.node = buffer_string(&node);
-	if (code == EXIT_DONE && register_job(context, &options, buffer_slice(&root), &json) != 0)
-		code = report(context);
-	if (code == EXIT_DONE) {
-		print_warnings(buffer_slice(&json));
-		code = follow_rollout(context, &options);
+	struct json_writer json = {.out = &enabling->settings};
+	json_begin_object(&json, NULL);
+	json_write_raw(&json, "nodes", buffer_slice(&enabling->nodes));
+	json_write_string(&json, "program", enabling->program);
+	json_write_int(&json, "renew_check_ms", enabling->renew_check_ms);
+	if (enabling->email != NULL) {
+		unsigned char digest[SHA256_DIGEST_LENGTH];
+		char account[2 * sizeof digest + 1];
+		char *pair = mem_format("%s %s", enabling->directory, enabling->email);
+		hex_encode(SHA256((const unsigned char *)pair, strlen(pair), digest), sizeof digest, account);
+		mem_free(pair);
+		json_write_string(&json, "directory", enabling->directory);
+		json_write_string(&json, "email", enabling->email);
+		json_write_string(&json, "account", account);
+		json_write_string(&json, "acme_root",
+		                  enabling->acme_root.size != 0 ? buffer_string(&enabling->acme_root) : NULL);
 	}
-	buffer_finish(&json);
-	buffer_finish(&node);
-	buffer_finish(&root);
-	return code;
+	json_end_object(&json);
 }
 
-/* Waits for the end of the job, so that its ports and its volume are free afterwards. */
-static int stop_job(struct context *context, const char *name)
+static int store_secrets(struct enabling *enabling)
 {
-	static const char sql[] = "SELECT id FROM job WHERE name = ?1 AND parent IS NULL AND finished_ms IS NULL";
+	struct context *context = enabling->context;
+	struct ingress_table *table = &enabling->table;
+	struct slice settings = buffer_slice(&enabling->settings);
+	struct buffer account = BUFFER_EMPTY;
+	struct buffer value = BUFFER_EMPTY;
+	int code = table_secret(table, SETTINGS, "") == NULL ? import_volume(context, settings, enabling->temporary)
+	                                                     : 0;
+	if (code == 0)
+		code = table_query(context, table);
+	if (code == 0 && table_value(table, AUTHORITY, "").size == 0 && keys_sign(SLICE(""), NULL, &value))
+		code = secret_store(context, AUTHORITY, "", buffer_slice(&value));
+	buffer_clear(&value);
+	keys_create_account(&value);
+	if (code == 0 && enabling->email != NULL &&
+	    table_value(table, ACCOUNT, json_get_text(settings, "account", &account)).size == 0)
+		code = secret_store(context, ACCOUNT, buffer_string(&account), buffer_slice(&value));
+	buffer_finish(&value);
+	buffer_finish(&account);
+	return code != 0 ? code : secret_store(context, SETTINGS, "", settings);
+}
+
+/* --- the jobs --- */
+
+/* Waits for the end of the job, so that its ports are free afterwards. */
+static int stop_job(struct context *context, const char *name, const char *type)
+{
+	static const char sql[] =
+		"SELECT id FROM job WHERE name = ?1 AND type GLOB ?2 AND parent IS NULL AND finished_ms IS NULL";
+	const char *values[] = {name, type};
 	struct buffer row = BUFFER_EMPTY;
 	int code = EXIT_DONE;
-	if (query_row(context, sql, &name, 1, &row) != 0)
+	if (query_row(context, sql, values, 2, &row) != 0)
 		code = report(context);
-	else if (row.size == 0 && strcmp(name, INGRESS_JOB) == 0)
+	else if (row.size == 0 && strcmp(type, "*") == 0)
 		fprintf(stderr, "clusterctl: the ingress is not enabled\n");
 	if (row.size != 0)
 		code = ask_simple(context, REQUEST(stop_job, StopJob, .job = (uint64_t)row_number(&row, 0)), SLICE(""));
 	struct waiting waiting = {.context = context, .interval = POLL_MS};
 	while (code == EXIT_DONE && row.size != 0) {
 		code = wait_more(&waiting, "Caddy is still stopping");
-		if (code == EXIT_DONE && query_row(context, sql, &name, 1, &row) != 0)
+		if (code == EXIT_DONE && query_row(context, sql, values, 2, &row) != 0)
 			code = report(context);
 	}
 	buffer_finish(&row);
+	return code;
+}
+
+/* register_text reads the files of a job from a directory. */
+static int register_jobs(struct enabling *enabling)
+{
+	struct context *context = enabling->context;
+	struct buffer front = BUFFER_EMPTY;
+	struct buffer text = BUFFER_EMPTY;
+	struct buffer answer = BUFFER_EMPTY;
+	struct json_writer json = {.out = &front};
+	char own_path[PATH_MAX];
+	json_begin_object(&json, NULL);
+	json_write_string(&json, "program", enabling->program);
+	json_write_uint(&json, "http_port", enabling->http_port);
+	json_write_uint(&json, "https_port", enabling->https_port);
+	json_write_int(&json, "response_timeout_ms", enabling->response_timeout_ms);
+	write_given(&json, "trusted_proxies", enabling->arguments, "--trusted-proxy");
+	json_end_object(&json);
+	ingress_write_jobs(
+		&(struct ingress_jobs){realpath("/proc/self/exe", own_path) != NULL ? own_path : "clusterctl",
+	                               buffer_string(&enabling->nodes), buffer_string(&front), CERTIFICATES_JOB,
+	                               enabling->email != NULL},
+		&text);
+	char *path = mem_format("%s/ingress.flow", enabling->temporary);
+	int code = ingress_write_file(enabling->temporary, "/" INGRESS_TEMPLATE, SLICE(INGRESS_TEMPLATE_TEXT),
+	                              &context->error);
+	if (code == 0)
+		code = register_text(context, path, buffer_slice(&text), REGISTRATION_RUN, &answer);
+	if (code == 0)
+		print_warnings(buffer_slice(&answer));
+	mem_free(path);
+	buffer_finish(&answer);
+	buffer_finish(&text);
+	buffer_finish(&front);
+	return code;
+}
+
+/* Returns an exit code. */
+static int run_jobs(struct enabling *enabling)
+{
+	struct context *context = enabling->context;
+	struct job_ref job;
+	int code = stop_job(context, INGRESS_JOB, "service"); /* that of release 0.4 */
+	if (code == EXIT_DONE && register_jobs(enabling) != 0)
+		return report(context);
+	if (code == EXIT_DONE)
+		code = find_job(context, INGRESS_JOB, &job);
+	if (code == EXIT_DONE)
+		code = show_rollout(context, &job, true);
+	if (code == EXIT_DONE)
+		fprintf(stderr, "Caddy listens on ports %u and %u of %s%s.\nSee: clusterctl ingress status\n",
+		        enabling->http_port, enabling->https_port,
+		        enabling->nodes.size > 2 ? "the nodes " : "every node",
+		        enabling->nodes.size > 2 ? buffer_string(&enabling->nodes) : "");
+	else if (code == EXIT_FAILED)
+		fprintf(stderr,
+		        "Each node needs the program %s and clusterctl, and ports %u and %u must be free there. A port "
+		        "below 1024 "
+		        "needs root or CAP_NET_BIND_SERVICE.\nSee: clusterctl job logs " INGRESS_JOB " --stderr\n",
+		        enabling->program, enabling->http_port, enabling->https_port);
+	return code;
+}
+
+static int enable(struct enabling *enabling)
+{
+	struct context *context = enabling->context;
+	if (table_query(context, &enabling->table) != 0 || choose_nodes(enabling) != 0 || check_networks(enabling) != 0)
+		return report(context);
+	write_settings(enabling);
+	if (store_secrets(enabling) != 0)
+		return report(context);
+	int code = run_jobs(enabling);
+	struct slice before = table_value(&enabling->table, SETTINGS, "");
+	if (code == EXIT_FAILED && before.size != 0 && secret_store(context, SETTINGS, "", before) != 0)
+		report(context); /* A failed update is reverted, and so are its settings. */
+	return code == EXIT_DONE && enabling->email == NULL ? stop_job(context, ISSUER_JOB, "service") : code;
+}
+
+int run_ingress_enable(struct context *context, const struct arguments *arguments)
+{
+	struct enabling enabling = {.context = context, .arguments = arguments};
+	const char *fault = read_options(arguments, &enabling);
+	const char *root = flag_value(arguments, "--acme-root");
+	if (fault != NULL)
+		fprintf(stderr, "clusterctl: %s\n", fault);
+	if (fault != NULL || !check_text(enabling.program, "--caddy"))
+		return EXIT_USAGE;
+	int code = root == NULL || read_acme_root(root, &enabling.acme_root, &context->error) == 0
+	                   ? need_client(context)
+	                   : report(context);
+	enabling.temporary = mem_format("%s/ingress.XXXXXX", getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/tmp");
+	if (code == EXIT_DONE && mkdtemp(enabling.temporary) == NULL) {
+		error_set(&context->error, ERR_IO, "cannot create %s: %s", enabling.temporary, strerror(errno));
+		code = report(context);
+	} else if (code == EXIT_DONE) {
+		code = enable(&enabling);
+		ingress_remove_tree(enabling.temporary);
+	}
+	mem_free(enabling.temporary);
+	ingress_table_finish(&enabling.table);
+	buffer_finish(&enabling.settings);
+	buffer_finish(&enabling.nodes);
+	buffer_finish(&enabling.acme_root);
 	return code;
 }
 
@@ -257,6 +375,8 @@ int run_ingress_disable(struct context *context, const struct arguments *argumen
 	(void)arguments;
 	int code = need_client(context);
 	if (code == EXIT_DONE)
-		code = stop_job(context, CERTIFICATES_JOB);
-	return code == EXIT_DONE ? stop_job(context, INGRESS_JOB) : code;
+		code = stop_job(context, CERTIFICATES_JOB, "periodic");
+	if (code == EXIT_DONE)
+		code = stop_job(context, ISSUER_JOB, "service");
+	return code == EXIT_DONE ? stop_job(context, INGRESS_JOB, "*") : code;
 }

@@ -74,3 +74,16 @@ int catalog_routes(struct catalog *catalog, void (*each)(void *context, const st
 	statement_end(statement);
 	return result;
 }
+
+int catalog_ingress_table(struct catalog *catalog, struct buffer *out)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_INGRESS_TABLE, &statement);
+	if (result != 0)
+		return result;
+	result = statement_row(catalog, statement);
+	if (result == 1)
+		buffer_append_slice(out, column_text(statement, 0));
+	statement_end(statement);
+	return result < 0 ? result : 0;
+}

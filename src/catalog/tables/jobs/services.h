@@ -2,8 +2,9 @@
 #ifndef CLUSTERD_CATALOG_SERVICES_H
 #define CLUSTERD_CATALOG_SERVICES_H
 
-#include "base/slice.h"
+#include "base/buffer.h"
 #include "base/time.h"
+#include "catalog/tables/jobs/ingress_table.h"
 
 #include <stdint.h>
 
@@ -16,7 +17,8 @@
 	X(STATEMENT_ENDPOINTS, "SELECT address, port, node, task FROM endpoint WHERE job = ?1 AND port_name = ?2" \
 	  " ORDER BY address, port, node, task") \
 	X(STATEMENT_ROUTES, "SELECT coalesce(host, ''), coalesce(path, ''), job, port_name FROM route" \
-	  " ORDER BY host, length(path) DESC, path, job_id")
+	  " WHERE redirect IS NULL AND host GLOB '[*]*' IS NOT 1 ORDER BY host, length(path) DESC, path, job_id") \
+	X(STATEMENT_INGRESS_TABLE, INGRESS_TABLE_SQL)
 /* clang-format on */
 
 struct catalog;
@@ -45,8 +47,11 @@ struct catalog_route {
 	struct slice port_name;
 };
 
-/* Sorted by host, then with the longest path first, then with the oldest job first. */
+/* Sorted by host, then with the longest path first, then with the oldest job first. Redirects and wildcard hosts are
+ * left out, because a template of an earlier release does not expect them. */
 int catalog_routes(struct catalog *catalog, void (*each)(void *context, const struct catalog_route *route),
                    void *context);
+
+int catalog_ingress_table(struct catalog *catalog, struct buffer *out);
 
 #endif

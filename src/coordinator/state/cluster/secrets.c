@@ -52,7 +52,10 @@ struct slice machine_next_secret(const struct machine *machine, struct slice nam
 
 size_t machine_secret_count(const struct machine *machine)
 {
-	return HASH_COUNT(machine->secrets);
+	size_t count = 0;
+	for (const struct stored_secret *secret = machine->secrets; secret != NULL; secret = secret->hh.next)
+		count += !is_ingress_secret(text_slice(secret->name));
+	return count;
 }
 
 static void load_row(void *context, const struct catalog_secret *row)
@@ -75,7 +78,8 @@ void secrets_release(struct machine *machine)
 
 static int put(struct machine *machine, struct slice name, struct slice envelope, struct answer *ret_answer)
 {
-	if (find(machine, name) == NULL && HASH_COUNT(machine->secrets) >= USER_SECRETS_MAX) {
+	if (find(machine, name) == NULL && !is_ingress_secret(name) &&
+	    machine_secret_count(machine) >= USER_SECRETS_MAX) {
 		*ret_answer = answer_error(ERR_LIMIT, "the cluster has reached its limit of %d secrets; delete one",
 		                           USER_SECRETS_MAX);
 		return 0;

@@ -9,7 +9,7 @@
 struct slice machine_secret(const struct machine *machine, struct slice name);
 /* The name of the secret after this one, or with an empty name of the first; empty at the end. */
 struct slice machine_next_secret(const struct machine *machine, struct slice name);
-size_t machine_secret_count(const struct machine *machine);
+size_t machine_secret_count(const struct machine *machine); /* without those of the ingress */
 
 /* secret_users.c: {"warning": …} if a job or process uses the secret, otherwise NULL. */
 struct text *secret_users_warning(const struct machine *machine, struct slice name);

@@ -2,6 +2,7 @@
 #include "coordinator/state/jobs/service_settings.h"
 
 #include "base/json_writer.h"
+#include "base/memory.h"
 #include "catalog/tables/jobs/services.h"
 #include "workflow/job.h"
 #include "workflow/version.h"
@@ -51,6 +52,26 @@ static void print_networks(const struct job_networks *networks, struct buffer *o
 	json_end_object(&json);
 }
 
+/* The parts of the first route are route.PART, and those of the others route.2.PART and so on. */
+static int store_routes(struct catalog *catalog, const struct definition *definition)
+{
+	static const char *const parts[] = {"port", "host", "path", "redirect"};
+	int code = 0;
+	for (uint32_t i = 0; i < definition->job->route_count; i++) {
+		const struct job_target *route = &definition->job->routes[i];
+		const struct slice values[] = {route->port, route->host, route->path, route->redirect};
+		for (size_t k = 0; k < sizeof parts / sizeof *parts && code == 0; k++) {
+			char *name = i == 0 ? mem_format("route.%s", parts[k])
+			                    : mem_format("route.%u.%s", i + 1, parts[k]);
+			if (values[k].size != 0)
+				code = catalog_job_setting_put(catalog, definition->name, definition->version, name,
+				                               values[k]);
+			mem_free(name);
+		}
+	}
+	return code;
+}
+
 int service_settings_store(struct catalog *catalog, const struct definition *definition, uint64_t machine_version)
 {
 	const struct job_settings *job = definition->job;
@@ -67,9 +88,6 @@ int service_settings_store(struct catalog *catalog, const struct definition *def
 		const char *name;
 		struct slice value;
 	} rows[] = {
-		{"route.port", job->route.port},
-		{"route.host", job->route.host},
-		{"route.path", job->route.path},
 		{"metrics.port", job->metrics.port},
 		{"metrics.path", job->metrics.path},
 		{"image", job->isolation.image.name},
@@ -85,7 +103,7 @@ int service_settings_store(struct catalog *catalog, const struct definition *def
 		{"keys", job->keys},
 		{"max_per_node", job->max_per_node != 0 ? slice_of(limit) : SLICE("")},
 	};
-	int code = 0;
+	int code = store_routes(catalog, definition);
 	for (size_t i = 0; i < sizeof rows / sizeof *rows && code == 0; i++) {
 		if (rows[i].value.size != 0)
 			code = catalog_job_setting_put(catalog, definition->name, definition->version, rows[i].name,

@@ -1,0 +1,130 @@
+/* What the files of the ingress share. Private to this folder.
+ *
+ * `enable` stores its settings and runs three jobs, whose tasks are `clusterctl ingress task ROLE`:
+ *
+ *   serve  on each node: runs the front Caddy, and tells it where a request goes and which certificate to use (serve.c)
+ *   issue  once, fenced: runs a Caddy for each certificate that is due, and stores the result (issue.c)
+ *   check  periodically: fails if a certificate is missing or about to expire, which is a problem (status.c)
+ *
+ * No task keeps anything on its disk. The state is in secrets that no job setting can name (workflow/secret_use.h). */
+#ifndef CLUSTERCTL_INGRESS_INGRESS_H
+#define CLUSTERCTL_INGRESS_INGRESS_H
+
+#include "ask.h"
+
+#include "apps/ingress/caddy.h"
+
+#include <openssl/x509.h>
+#include <sys/types.h>
+#include <uthash.h>
+
+/* The kinds of secrets. The name of one is its kind, followed by a host where that ends in a colon. */
+#define SETTINGS \
+	"settings" /* JSON: nodes, program, renew_check_ms; for ACME also directory, email, acme_root, account */
+#define AUTHORITY "authority" /* the certificate and the key of the local authority */
+#define ACCOUNT "account:"    /* the key of an ACME account; `account` in the settings is the rest of its name */
+#define ISSUED "issued:"      /* a line with the ACME directory, then the chain and the key */
+#define UPLOADED "uploaded:"  /* the chain and the key, once for each of their names */
+#define ATTEMPT \
+	"attempt:" /* JSON: count, time_ms and error of orders without success, and the stamp of their settings */
+
+#define DAY_MS 86400000
+
+/* --- table.c --- */
+
+struct ingress_upstreams {
+	const char **addresses;
+	size_t count;
+	UT_hash_handle hh;
+};
+
+struct ingress_route {
+	const char *host, *path, *redirect, *job;  /* may be empty */
+	const struct ingress_upstreams *upstreams; /* NULL: there is no healthy task */
+	const struct ingress_route *next;          /* of the same host, with the longest path first */
+	UT_hash_handle hh;
+};
+
+struct ingress_secret {
+	char *name;
+	long long stamp; /* changes with the value */
+	struct buffer value;
+	bool listed;
+	UT_hash_handle hh;
+};
+
+/* It starts as all zero. */
+struct ingress_table {
+	struct ingress_route *routes;
+	size_t route_count;
+	struct ingress_route *hosts; /* the first route of each */
+	struct ingress_upstreams *upstreams;
+	struct ingress_secret *secrets;
+	struct arena arena; /* of all but the secrets */
+};
+
+enum certificate_source { FROM_NOWHERE, FROM_UPLOAD, FROM_LOCAL, FROM_ACME };
+
+/* These return an ERR_ code, with its message in the context. They run the loop while they wait for the node. */
+int table_load(struct context *context, struct ingress_table *table, struct slice text); /* INGRESS_TABLE_SQL */
+int table_query(struct context *context, struct ingress_table *table);
+int secret_store(struct context *context, const char *kind, const char *host, struct slice value);
+int secret_remove(struct context *context, const char *kind, const char *host);
+
+void ingress_table_finish(struct ingress_table *table);
+const struct ingress_secret *table_secret(const struct ingress_table *table, const char *kind, const char *host);
+struct slice table_value(const struct ingress_table *table, const char *kind, const char *host); /* may be empty */
+struct slice table_account(const struct ingress_table *table);                                   /* likewise */
+/* Looks for the host itself, and with `wildcard` for "*." in place of its first label. */
+const struct ingress_route *table_routes(const struct ingress_table *table, const char *host, bool wildcard);
+struct slice table_upload(const struct ingress_table *table, const char *host);
+enum certificate_source table_source(const struct ingress_table *table, const char *host);
+bool host_is_valid(const char *host);
+
+/* --- keys.c: all texts are PEM --- */
+
+X509 *keys_certificate(struct slice text); /* the first; NULL if there is none */
+EVP_PKEY *keys_key(struct slice text);
+size_t keys_copy_certificates(struct slice text, struct buffer *out); /* returns their number */
+void keys_append_key(EVP_PKEY *key, struct buffer *out);
+void keys_create_account(struct buffer *out);
+bool keys_append_thumbprint(struct slice account, struct buffer *out);
+/* Appends a new certificate and its key. `names` is like "DNS:a,IP:10.0.0.1", or NULL to create an authority. */
+bool keys_sign(struct slice authority, const char *names, struct buffer *out);
+/* The time at which only 1/`part` of its life is left; with 0, its end. Returns 0 if there is no certificate. */
+msec keys_time_left(struct slice text, int part);
+
+/* --- task.c --- */
+
+struct ingress_task {
+	struct context *context;
+	struct ingress_table table;
+	bool woken;   /* by any signal */
+	bool changed; /* INGRESS_TABLE_FILE has */
+	bool stopping;
+	pid_t caddy; /* 0: none runs */
+};
+
+/* Starts Caddy in the working directory. Its log goes to `log`, or if that is NULL to the task's. */
+int task_start_caddy(struct ingress_task *task, const char *program, struct slice configuration, const char *log);
+void task_pause(struct ingress_task *task, msec duration); /* or until a signal */
+void task_wake(struct ingress_task *task);
+void task_end_caddy(struct ingress_task *task, int signal);
+msec wall_time(void);
+bool ingress_read_file(const char *path, const char *suffix, struct buffer *out);
+int ingress_write_file(const char *path, const char *suffix, struct slice content, struct error *error);
+void ingress_remove_tree(const char *path);
+
+/* The roles return an ERR_ code. */
+int task_serve(struct ingress_task *task, struct slice options);
+int task_issue(struct ingress_task *task);
+int task_check(struct ingress_task *task);
+
+/* status.c: rows of a routed job in a network, and one of `nodes`, a JSON array, that cannot join networks. */
+int find_unreachable(struct context *context, struct slice nodes, struct reply *ret_reply);
+/* issue.c: stores the certificate of a host from Caddy's storage in `directory`. ERR_NOT_FOUND: there is none. */
+int store_issued(struct context *context, struct slice settings, const char *directory, const char *host);
+/* import.c: takes over the volume of an ingress of release 0.4, if there is one. `directory` is for temporary files. */
+int import_volume(struct context *context, struct slice settings, const char *directory);
+
+#endif

@@ -1,0 +1,214 @@
+/* The routes, upstreams and secrets of the ingress in memory, and the rules that choose a host's certificate. */
+#include "ingress.h"
+
+#include "jobs/job_query.h"
+
+#include "base/memory.h"
+#include "catalog/tables/jobs/ingress_table.h"
+#include "workflow/secret_use.h"
+
+#include <ctype.h>
+#include <openssl/crypto.h>
+
+static void clear_routes(struct ingress_table *table)
+{
+	HASH_CLEAR(hh, table->hosts);
+	HASH_CLEAR(hh, table->upstreams);
+	arena_finish(&table->arena);
+}
+
+static void load_routes(struct ingress_table *table, struct slice text)
+{
+	struct arena *arena = &table->arena;
+	clear_routes(table);
+	JSON_EACH (row, json_get(text, "upstreams")) {
+		struct ingress_upstreams *list = arena_alloc(arena, sizeof *list);
+		const char *port = json_keep(arena, json_at(row, 0));
+		list->addresses = arena_alloc(arena, json_count(json_at(row, 1)) * sizeof *list->addresses);
+		JSON_EACH (address, json_at(row, 1))
+			list->addresses[list->count++] = json_keep(arena, address);
+		HASH_ADD_KEYPTR(hh, table->upstreams, port, strlen(port), list);
+	}
+	table->routes = arena_alloc(arena, (json_count(json_get(text, "routes")) + 1) * sizeof *table->routes);
+	table->route_count = 0;
+	JSON_EACH (row, json_get(text, "routes")) {
+		struct ingress_route *route = &table->routes[table->route_count++];
+		struct ingress_upstreams *list;
+		const char *port = json_keep(arena, json_at(row, 4));
+		HASH_FIND_STR(table->upstreams, port, list);
+		route->upstreams = list;
+		route->host = json_keep(arena, json_at(row, 0));
+		route->path = json_keep(arena, json_at(row, 1));
+		route->redirect = json_keep(arena, json_at(row, 2));
+		route->job = json_keep(arena, json_at(row, 3));
+		if (route > table->routes && strcmp(route[-1].host, route->host) == 0)
+			route[-1].next = route;
+		else
+			HASH_ADD_KEYPTR(hh, table->hosts, route->host, strlen(route->host), route);
+	}
+}
+
+/* The node decrypts the envelope, so no key travels between nodes in the clear. A secret that was encrypted under another
+ * cluster secret counts as missing, and so is replaced. */
+static int fetch(struct context *context, struct ingress_secret *secret, long long stamp)
+{
+	struct buffer row = BUFFER_EMPTY;
+	struct buffer hex = BUFFER_EMPTY;
+	struct reply reply;
+	long size = 0;
+	char *name = mem_format(INGRESS_SECRET_PREFIX "%s", secret->name);
+	int code = query_row(context, "SELECT hex(envelope) FROM secret WHERE name = ?1", (const char *[]){name}, 1,
+	                     &row);
+	char *envelope = code == 0 && row.size != 0 ? (char *)OPENSSL_hexstr2buf(row_text(&row, 0, &hex), &size) : NULL;
+	if (envelope != NULL)
+		code = client_ask(context->client, REQUEST(open_ingress_secret, OpenIngressSecret, .name = name),
+		                  (struct slice){envelope, (size_t)size}, &reply, &context->error);
+	if (envelope != NULL && code == 0) {
+		buffer_clear(&secret->value);
+		buffer_append_slice(&secret->value, reply.payload);
+		secret->stamp = stamp;
+		reply_finish(&reply);
+	} else if (code == ERR_INVALID) {
+		fprintf(stderr, "clusterctl: warning: %s\n", context->error.text);
+		code = 0;
+	}
+	OPENSSL_free(envelope);
+	mem_free(name);
+	buffer_finish(&hex);
+	buffer_finish(&row);
+	return code;
+}
+
+static void drop_unlisted(struct ingress_table *table)
+{
+	for (struct ingress_secret *secret = table->secrets, *next; secret != NULL; secret = next) {
+		next = secret->hh.next;
+		if (secret->listed) {
+			secret->listed = false;
+			continue;
+		}
+		HASH_DELETE(hh, table->secrets, secret);
+		buffer_finish(&secret->value);
+		mem_free(secret->name);
+		mem_free(secret);
+	}
+}
+
+int table_load(struct context *context, struct ingress_table *table, struct slice text)
+{
+	struct buffer name = BUFFER_EMPTY;
+	int code = json_check(text, &context->error);
+	if (code != 0)
+		return code;
+	load_routes(table, text);
+	JSON_EACH (row, json_get(text, "secrets")) {
+		struct ingress_secret *secret = unconst(table_secret(table, json_text(json_at(row, 0), &name), ""));
+		if (secret == NULL) {
+			secret = mem_zero(sizeof *secret);
+			secret->name = mem_string(buffer_string(&name));
+			HASH_ADD_KEYPTR(hh, table->secrets, secret->name, name.size, secret);
+		}
+		secret->listed = true;
+		if (code == 0 && secret->stamp != json_number(json_at(row, 1)))
+			code = fetch(context, secret, json_number(json_at(row, 1)));
+	}
+	drop_unlisted(table);
+	buffer_finish(&name);
+	return code;
+}
+
+int table_query(struct context *context, struct ingress_table *table)
+{
+	struct buffer row = BUFFER_EMPTY;
+	struct buffer text = BUFFER_EMPTY;
+	int code = query_row(context, INGRESS_TABLE_SQL, NULL, 0, &row);
+	if (code == 0)
+		code = table_load(context, table, slice_of(row_text(&row, 0, &text)));
+	buffer_finish(&text);
+	buffer_finish(&row);
+	return code;
+}
+
+void ingress_table_finish(struct ingress_table *table)
+{
+	clear_routes(table);
+	drop_unlisted(table);
+}
+
+int secret_store(struct context *context, const char *kind, const char *host, struct slice value)
+{
+	char *name = mem_format(INGRESS_SECRET_PREFIX "%s%s", kind, host);
+	int code = client_ask(context->client, REQUEST(put_secret, PutSecret, .name = name), value, NULL,
+	                      &context->error);
+	mem_free(name);
+	return code;
+}
+
+int secret_remove(struct context *context, const char *kind, const char *host)
+{
+	char *name = mem_format(INGRESS_SECRET_PREFIX "%s%s", kind, host);
+	int code = try_ask(context, REQUEST(delete_secret, DeleteSecret, .name = name), NULL);
+	mem_free(name);
+	return code;
+}
+
+const struct ingress_secret *table_secret(const struct ingress_table *table, const char *kind, const char *host)
+{
+	struct ingress_secret *secret;
+	char *name = mem_format("%s%s", kind, host);
+	HASH_FIND_STR(table->secrets, name, secret);
+	mem_free(name);
+	return secret;
+}
+
+struct slice table_value(const struct ingress_table *table, const char *kind, const char *host)
+{
+	const struct ingress_secret *secret = table_secret(table, kind, host);
+	return secret != NULL && secret->value.size != 0 ? buffer_slice(&secret->value) : SLICE("");
+}
+
+struct slice table_account(const struct ingress_table *table)
+{
+	struct buffer name = BUFFER_EMPTY;
+	struct slice key = table_value(table, ACCOUNT,
+	                               json_get_text(table_value(table, SETTINGS, ""), "account", &name));
+	buffer_finish(&name);
+	return key;
+}
+
+const struct ingress_route *table_routes(const struct ingress_table *table, const char *host, bool wildcard)
+{
+	struct ingress_route *route;
+	char *pattern = wildcard ? mem_format("*%s", host + strcspn(host, ".")) : NULL;
+	const char *name = wildcard ? pattern : host;
+	HASH_FIND_STR(table->hosts, name, route);
+	mem_free(pattern);
+	return route;
+}
+
+struct slice table_upload(const struct ingress_table *table, const char *host)
+{
+	struct slice own = table_value(table, UPLOADED, host);
+	return own.size != 0 ? own : table_value(table, UPLOADED "*", host + strcspn(host, "."));
+}
+
+bool host_is_valid(const char *host)
+{
+	return host[0] != '\0' && host[0] != '.' && host[strlen(host) - 1] != '.' && strstr(host, "..") == NULL;
+}
+
+/* No public authority signs an address, a single label, or a name in a reserved domain. HTTP-01 proves no wildcard. */
+enum certificate_source table_source(const struct ingress_table *table, const char *host)
+{
+	static const char *const reserved[] = {".localhost", ".local", ".internal", ".test", ".arpa"};
+	const char *top = strrchr(host, '.');
+	if (!host_is_valid(host))
+		return FROM_NOWHERE;
+	if (table_upload(table, host).size != 0)
+		return FROM_UPLOAD;
+	bool local = top == NULL || isdigit((unsigned char)top[1]) ||
+	             json_kind(json_get(table_value(table, SETTINGS, ""), "directory")) != JSON_STRING;
+	for (size_t i = 0; i < sizeof reserved / sizeof *reserved && !local; i++)
+		local = strcmp(top, reserved[i]) == 0;
+	return local ? FROM_LOCAL : host[0] == '*' ? FROM_NOWHERE : FROM_ACME;
+}

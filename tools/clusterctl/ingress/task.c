@@ -1,0 +1,181 @@
+/* `clusterctl ingress task`, the program of the ingress's jobs: its signals, its private directory and its Caddy. */
+#include "ingress.h"
+
+#include "base/memory.h"
+#include "executor/files/file_io.h"
+#include "network/protocol.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <grp.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#define PRIVATE "private"
+#define CONFIGURATION "caddy.json"
+
+msec wall_time(void)
+{
+	struct timespec now;
+	clock_gettime(CLOCK_REALTIME, &now);
+	return (msec)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+bool ingress_read_file(const char *path, const char *suffix, struct buffer *out)
+{
+	enum { PIECE = 65536, SIZE_MAX_READ = 16 << 20 };
+	char *name = mem_format("%s%s", path, suffix);
+	int file = open(name, O_RDONLY | O_CLOEXEC);
+	ssize_t size = -1;
+	while (file >= 0 && out->size < SIZE_MAX_READ &&
+	       (size = file_read_all(file, buffer_reserve(out, PIECE), PIECE)) > 0)
+		out->size += (size_t)size;
+	if (size > 0)
+		errno = EFBIG;
+	if (file >= 0)
+		close(file);
+	mem_free(name);
+	return size == 0;
+}
+
+int ingress_write_file(const char *path, const char *suffix, struct slice content, struct error *error)
+{
+	char *name = mem_format("%s%s", path, suffix);
+	int file = name[0] == '/' || file_make_parents(AT_FDCWD, name) == 0
+	                   ? open(name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600)
+	                   : -1;
+	int code = file >= 0 && file_write_all(file, content) == 0
+	                   ? 0
+	                   : error_set(error, ERR_IO, "cannot write %s: %s", name, strerror(errno));
+	if (file >= 0)
+		close(file);
+	mem_free(name);
+	return code;
+}
+
+static int remove_entry(const char *path, const struct stat *status, int type, struct FTW *position)
+{
+	(void)status, (void)type, (void)position;
+	return remove(path);
+}
+
+void ingress_remove_tree(const char *path)
+{
+	nftw(path, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
+}
+
+/* The routers know the front Caddy by its group. A change of group clears the signal for the parent's death. */
+static void become_caddy(pid_t parent, const char *program, const char *log)
+{
+	int output = log != NULL ? open(log, O_WRONLY | O_APPEND | O_CLOEXEC) : STDERR_FILENO;
+	bool grouped = log != NULL || geteuid() != 0 || (setgroups(0, NULL) == 0 && setgid(INGRESS_GROUP) == 0);
+	if (!grouped)
+		fprintf(stderr, "clusterctl: warning: cannot set Caddy's group, so it reaches no private network: %s\n",
+		        strerror(errno));
+	if (dup2(output, STDERR_FILENO) >= 0 && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent &&
+	    setenv("XDG_DATA_HOME", ".", 1) == 0 && setenv("XDG_CONFIG_HOME", ".", 1) == 0)
+		execlp(program, program, "run", "--config", CONFIGURATION, (char *)NULL);
+	fprintf(stderr, "clusterctl: cannot run %s: %s\n", program, strerror(errno));
+	_exit(EXIT_FAILED);
+}
+
+int task_start_caddy(struct ingress_task *task, const char *program, struct slice configuration, const char *log)
+{
+	struct error *error = &task->context->error;
+	pid_t parent = getpid();
+	if (ingress_write_file(CONFIGURATION, "", configuration, error) != 0 ||
+	    (log != NULL && ingress_write_file(log, "", SLICE(""), error) != 0))
+		return ERR_IO;
+	pid_t child = fork();
+	if (child < 0)
+		return error_set(error, ERR_IO, "cannot start Caddy: %s", strerror(errno));
+	if (child == 0)
+		become_caddy(parent, program, log);
+	task->caddy = child;
+	return 0;
+}
+
+void task_pause(struct ingress_task *task, msec duration)
+{
+	client_await(task->context->client, &task->woken, client_clock(task->context->client) + duration);
+	task->woken = false;
+}
+
+void task_wake(struct ingress_task *task)
+{
+	task->woken = true;
+	loop_stop(client_loop(task->context->client));
+}
+
+/* The loop goes on, because the front Caddy finishes its requests. */
+void task_end_caddy(struct ingress_task *task, int signal)
+{
+	if (task->caddy != 0)
+		kill(task->caddy, signal);
+	while (task->caddy != 0)
+		task_pause(task, DAY_MS);
+}
+
+static void on_child(void *context)
+{
+	struct ingress_task *task = context;
+	task_wake(task);
+	if (task->caddy != 0 && waitpid(task->caddy, NULL, WNOHANG) == task->caddy)
+		task->caddy = 0;
+}
+
+static void on_change(void *context)
+{
+	struct ingress_task *task = context;
+	task->changed = true;
+	task_wake(task);
+}
+
+static void on_stop(void *context)
+{
+	struct ingress_task *task = context;
+	task->stopping = true;
+	task_wake(task);
+}
+
+static int run_service(struct ingress_task *task, const char *options)
+{
+	struct loop *loop = client_loop(task->context->client);
+	umask(077);
+	if (mkdir(PRIVATE, 0700) != 0 || chdir(PRIVATE) != 0)
+		return error_set(&task->context->error, ERR_IO, "cannot create a private directory: %s",
+		                 strerror(errno));
+	struct loop_signal *signals[] = {loop_signal_create(loop, SIGCHLD, on_child, task),
+	                                 loop_signal_create(loop, SIGHUP, on_change, task),
+	                                 loop_signal_create(loop, SIGTERM, on_stop, task)};
+	int code = options != NULL ? task_serve(task, slice_of(options)) : task_issue(task);
+	for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
+		loop_signal_destroy(signals[i]);
+	if (chdir("..") == 0) /* the directory of a task outlasts it */
+		ingress_remove_tree(PRIVATE);
+	return code;
+}
+
+int run_ingress_task(struct context *context, const struct arguments *arguments)
+{
+	struct ingress_task task = {.context = context, .changed = true};
+	const char *role = arguments->values[0];
+	const char *options = arguments->value_count > 1 ? arguments->values[1] : NULL;
+	bool checks = strcmp(role, "check") == 0;
+	if (getenv("CLUSTERD_ALLOCATION") == NULL || (options != NULL && json_check(slice_of(options), NULL) != 0) ||
+	    (!checks && strcmp(role, options != NULL ? "serve" : "issue") != 0)) {
+		fputs("clusterctl: only the jobs of `clusterctl ingress enable` run this command\n", stderr);
+		return EXIT_USAGE;
+	}
+	int code = need_client(context);
+	if (code == EXIT_DONE && (checks ? task_check(&task) : run_service(&task, options)) != 0)
+		code = report(context);
+	ingress_table_finish(&task.table);
+	return code;
+}
