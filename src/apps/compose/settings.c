@@ -131,12 +131,31 @@ static const char *key_of(struct service *service, const char *setting, struct v
 /* Compose makes a text of any value with a variable. These settings have no text that looks like a number or Boolean. */
 static bool is_scalar_as_text(const char *setting, const struct value *value)
 {
-	static const char *const settings[] = {
-		"count",         "priority",  "cpu",      "cpu_limit", "outbound",       "end_alone",
-		"memory",        "processes", "disk",     "root_disk", "retries",        "ulimits",
-		"ports",         "update",    "health",   "init",      "read_only_root", "restart_on_success",
-		"stop_children", "fence",     "catch_up", "serves",    "keys",           "max_per_node",
-		NULL};
+	static const char *const settings[] = {"count",
+	                                       "priority",
+	                                       "cpu",
+	                                       "cpu_limit",
+	                                       "outbound",
+	                                       "end_alone",
+	                                       "memory",
+	                                       "processes",
+	                                       "disk",
+	                                       "root_disk",
+	                                       "retries",
+	                                       "ulimits",
+	                                       "ports",
+	                                       "update",
+	                                       "health",
+	                                       "init",
+	                                       "read_only_root",
+	                                       "restart_on_success",
+	                                       "stop_children",
+	                                       "fence",
+	                                       "catch_up",
+	                                       "serves",
+	                                       "keys",
+	                                       "max_per_node",
+	                                       NULL};
 	struct slice text = slice_of(value->text);
 	bool is_number = isdigit((unsigned char)value->text[0]) &&
 	                 value->text[strspn(value->text, "0123456789.")] == '\0' && json_check(text, NULL) == 0;
@@ -184,31 +203,12 @@ void settings_extend(struct service *service)
 	static const char *const objects[] = {"env",       "secrets", "file_modes", "mounts",
 	                                      "templates", "ports",   "update",     NULL};
 	static const char *const lists[] = {"files", "aliases", NULL};
-	static const char *const not_once[] = {"type",
-	                                       "count",
-	                                       "route",
-	                                       "metrics",
-	                                       "health",
-	                                       "update",
-	                                       "ports",
-	                                       "aliases",
-	                                       "retries",
-	                                       "idle",
-	                                       "schedule",
-	                                       "timezone",
-	                                       "overlap",
-	                                       "catch_up",
-	                                       "workflows",
-	                                       "prepare",
-	                                       "retries_within",
-	                                       "restart_on_success",
-	                                       "on_change",
-	                                       "backup",
-	                                       "on_lost",
-	                                       "end_alone",
-	                                       "serves",
-	                                       "keys",
-	                                       NULL};
+	static const char *const not_once[] = {
+		"type",      "count",    "route",     "metrics",   "health",         "update",
+		"ports",     "aliases",  "retries",   "idle",      "schedule",       "timezone",
+		"overlap",   "catch_up", "workflows", "prepare",   "retries_within", "restart_on_success",
+		"on_change", "backup",   "on_lost",   "end_alone", "serves",         "keys",
+		NULL};
 	struct translator *translator = service->translator;
 	value_accept(service->extension);
 	if (service->extension->kind != JSON_OBJECT && service->extension->kind != JSON_NULL) {

@@ -36,6 +36,7 @@ same "each replica has a volume, on its own node" \
 shop exec --index 2 db touch /data/primary
 until_true "the second replica serves" is a 1 "SELECT task FROM endpoint WHERE job = 'shop_db'"
 same "ps shows it" "$(shop ps -o jsonl | grep '"health":"serving"' | grep -o '"task":.')" '"task":1'
+until_true "its name leads only there" shop exec web sh -c 'for i in 1 2 3 4 5 6 7 8 9; do timeout 20 wget -qO- db/primary || exit; done'
 output=$(shop exec db sh -c 'wget -qO- --header "Authorization: Bearer $CLUSTERD_TOKEN" --header "Content-Type: application/json" \
 	--post-data "{\"then\": [{\"key\": \"${CLUSTERD_KEYS}state\", \"value\": \"x\"}]}" $CLUSTERD_URL/v1/transactions')
 same "a task in a network writes its keys: $output" "$(keys)" clusterd/jobs/shop_db/state

@@ -1,6 +1,7 @@
 #!/bin/bash
 # A replicated service: `max_per_node`, `serves` and `keys`, in rollouts, drains and the list of problems.
 # Usage: replicas.sh CLUSTERD CLUSTERCTL
+# shellcheck disable=SC2016 # conditions for eval, and a message
 CLUSTERD=$1 CLUSTERCTL=$2
 # shellcheck source=tests/cluster/lib/node.sh
 . "$(dirname "$0")/../lib/node.sh"
