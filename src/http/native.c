@@ -4,7 +4,6 @@
 #include "base/traceparent.h"
 #include "wire/crypto/digest.h"
 #include "wire/message.h"
-#include "wire/protobuf.h"
 #include "wire/request.h"
 
 #include <assert.h>
@@ -418,16 +417,14 @@ void client_run(struct http *http)
 	struct http_client *client = http->client;
 	struct delivery *delivery;
 	while ((delivery = STAILQ_FIRST(&client->deliveries)) != NULL) {
-		struct arena arena = {0};
-		struct slice bytes = {buffer_string(&delivery->bytes), delivery->message_size};
-		const Clusterd__Wire__Response *response = (const void *)protobuf_decode(
-			&clusterd__wire__response__descriptor, bytes, &arena);
+		Clusterd__Wire__Response *response = clusterd__wire__response__unpack(
+			NULL, delivery->message_size, (const uint8_t *)buffer_string(&delivery->bytes));
 		assert(response != NULL);
 		if (delivery->stream == SESSION_STREAM)
 			session_opened(client, response);
 		else
 			deliver(client, delivery, response);
-		arena_finish(&arena);
+		clusterd__wire__response__free_unpacked(response, NULL);
 		delivery_free(client, delivery);
 	}
 }

@@ -1,12 +1,13 @@
 #include "wire/message.h"
 
 #include "proto/wire.pb-c.h"
-#include "wire/protobuf.h"
 
 #include <assert.h>
 #include <stdint.h>
 
-/* The bytes are walked once before they are decoded, so the decoder sees only what the checks below let through. */
+/* protobuf-c builds lists of all fields before it looks at them closely, and merges messages that are given twice by
+ * copying what they hold: fine for what a friend has sent. So the bytes are walked once beforehand, after which it sees
+ * only what the checks below let through. */
 struct scan {
 	struct slice bytes;
 	struct error *error;
@@ -83,6 +84,13 @@ static bool is_string(struct slice text)
 	return true;
 }
 
+static const ProtobufCFieldDescriptor *find_field(const ProtobufCMessageDescriptor *type, uint64_t tag)
+{
+	if (tag - 1 < type->n_fields && type->fields[tag - 1].id == tag) /* most types count their fields from 1 */
+		return &type->fields[tag - 1];
+	return tag <= UINT32_MAX >> 3 ? protobuf_c_message_descriptor_get_field(type, (unsigned)tag) : NULL;
+}
+
 /* Reads tag and length, moves `at` behind the field. */
 static int next_field(const struct scan *scan, const ProtobufCMessageDescriptor *type, size_t *at, size_t end,
                       struct found *found)
@@ -94,7 +102,7 @@ static int next_field(const struct scan *scan, const ProtobufCMessageDescriptor 
 		return malformed(scan, type, found->at, "invalid field tag");
 	found->tag = key >> 3;
 	found->wire_type = (unsigned)(key & 7);
-	found->field = protobuf_field(type, found->tag);
+	found->field = find_field(type, found->tag);
 	found->begin = *at;
 	switch (found->wire_type) {
 	case PROTOBUF_C_WIRE_TYPE_VARINT:
@@ -132,10 +140,30 @@ static int count_elements(struct scan *scan, const ProtobufCMessageDescriptor *t
 	return 0;
 }
 
+static unsigned wire_type_of(ProtobufCType type)
+{
+	switch (type) {
+	case PROTOBUF_C_TYPE_STRING:
+	case PROTOBUF_C_TYPE_BYTES:
+	case PROTOBUF_C_TYPE_MESSAGE:
+		return PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED;
+	case PROTOBUF_C_TYPE_FIXED32:
+	case PROTOBUF_C_TYPE_SFIXED32:
+	case PROTOBUF_C_TYPE_FLOAT:
+		return PROTOBUF_C_WIRE_TYPE_32BIT;
+	case PROTOBUF_C_TYPE_FIXED64:
+	case PROTOBUF_C_TYPE_SFIXED64:
+	case PROTOBUF_C_TYPE_DOUBLE:
+		return PROTOBUF_C_WIRE_TYPE_64BIT;
+	default:
+		return PROTOBUF_C_WIRE_TYPE_VARINT;
+	}
+}
+
 /* Numbers of a repeated field behind one another. */
 static int scan_packed(struct scan *scan, const ProtobufCMessageDescriptor *type, const struct found *found)
 {
-	unsigned wire_type = protobuf_wire_types[found->field->type];
+	unsigned wire_type = wire_type_of(found->field->type);
 	size_t size = found->end - found->begin;
 	size_t width = wire_type == PROTOBUF_C_WIRE_TYPE_32BIT ? 4 : 8;
 	size_t count = 0;
@@ -152,7 +180,7 @@ static int scan_packed(struct scan *scan, const ProtobufCMessageDescriptor *type
 			return bad_field(scan, type, found, "is truncated within a number");
 		count++;
 	}
-	/* Without numbers in it, it counts as one. */
+	/* Without numbers in it, it is not free either: protobuf-c notes where it was. */
 	return count_elements(scan, type, count != 0 ? count : 1);
 }
 
@@ -189,7 +217,7 @@ static int scan_field(struct scan *scan, const ProtobufCMessageDescriptor *type,
 {
 	const ProtobufCFieldDescriptor *field = found->field;
 	bool repeated = field->label == PROTOBUF_C_LABEL_REPEATED;
-	unsigned wire_type = protobuf_wire_types[field->type];
+	unsigned wire_type = wire_type_of(field->type);
 	if (repeated && found->wire_type == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED && wire_type != found->wire_type)
 		return scan_packed(scan, type, found);
 	if (found->wire_type != wire_type)
@@ -227,6 +255,17 @@ static int scan_message(struct scan *scan, const ProtobufCMessageDescriptor *typ
 	return 0;
 }
 
+static void *allocate(void *allocator_data, size_t size)
+{
+	return arena_try(allocator_data, size);
+}
+
+static void release(void *allocator_data, void *memory)
+{
+	(void)allocator_data; /* with the arena */
+	(void)memory;
+}
+
 static int unpack(struct scan *scan, const ProtobufCMessageDescriptor *descriptor, struct arena *arena,
                   ProtobufCMessage **ret_message)
 {
@@ -239,9 +278,11 @@ static int unpack(struct scan *scan, const ProtobufCMessageDescriptor *descripto
 		return code;
 	size_t limit = arena->limit;
 	size_t room = MESSAGE_MEMORY(bytes.size, scan->element_count);
+	ProtobufCAllocator allocator = {.alloc = allocate, .free = release, .allocator_data = arena};
 	if (limit == 0 || limit > arena->used + room)
 		arena->limit = arena->used + room;
-	ProtobufCMessage *message = protobuf_decode(descriptor, bytes, arena);
+	ProtobufCMessage *message =
+		protobuf_c_message_unpack(descriptor, &allocator, bytes.size, (const uint8_t *)bytes.data);
 	arena->limit = limit;
 	if (message == NULL)
 		return error_set(scan->error, ERR_LIMIT, "%s of %zu bytes needs too much memory to decode (limit %zu)",
@@ -272,41 +313,36 @@ int message_unpack_known(const ProtobufCMessageDescriptor *descriptor, struct sl
 
 void message_append(struct buffer *out, const ProtobufCMessage *message)
 {
-	protobuf_encode(out, message);
-}
-
-static bool fits(enum frame_type type, size_t size, const struct slice *payload, size_t payload_count)
-{
-	if (size > FRAME_MESSAGE_MAX)
-		return false;
-	size_t room = frame_size_max(type) - size;
-	for (size_t i = 0; i < payload_count; i++) {
-		if (payload[i].size > room)
-			return false;
-		room -= payload[i].size;
-	}
-	return true;
+	size_t size = protobuf_c_message_get_packed_size(message);
+	if (size == 0)
+		return;
+	size_t packed = protobuf_c_message_pack(message, (uint8_t *)buffer_reserve(out, size));
+	assert(packed == size);
+	out->size += packed;
 }
 
 bool message_fits(enum frame_type type, const ProtobufCMessage *message, struct slice payload)
 {
-	struct buffer bytes = BUFFER_EMPTY;
-	protobuf_encode(&bytes, message);
-	size_t size = bytes.size;
-	buffer_finish(&bytes);
-	return fits(type, size, &payload, 1);
+	size_t size = protobuf_c_message_get_packed_size(message);
+	return size <= FRAME_MESSAGE_MAX && payload.size <= frame_size_max(type) - size;
 }
 
 int message_frame_parts(struct buffer *out, enum frame_type type, uint32_t stream, const ProtobufCMessage *message,
                         const struct slice *payload, size_t payload_count)
 {
-	size_t at = frame_reserve(out);
-	if (message != NULL)
-		protobuf_encode(out, message);
-	if (!fits(type, out->size - at - FRAME_HEADER_SIZE, payload, payload_count)) {
-		out->size = at;
+	size_t size = message != NULL ? protobuf_c_message_get_packed_size(message) : 0;
+	if (size > FRAME_MESSAGE_MAX)
 		return ERR_LIMIT;
+	size_t room = frame_size_max(type) - size;
+	for (size_t i = 0; i < payload_count; i++) {
+		if (payload[i].size > room)
+			return ERR_LIMIT;
+		room -= payload[i].size;
 	}
+	buffer_reserve(out, FRAME_HEADER_SIZE + size);
+	size_t at = frame_reserve(out);
+	if (size != 0)
+		out->size += protobuf_c_message_pack(message, (uint8_t *)buffer_reserve(out, size));
 	frame_seal_parts(out, at, type, stream, payload, payload_count);
 	return 0;
 }

@@ -1,6 +1,5 @@
 clusterd_unit_test(frame clusterd_wire)
 clusterd_unit_test(message clusterd_wire)
-clusterd_unit_test(protobuf clusterd_wire)
 clusterd_unit_test(connection clusterd_wire)
 clusterd_unit_test(command clusterd_wire)
 clusterd_unit_test(command_keys clusterd_wire)
