@@ -5,6 +5,7 @@
 #include "workflows/registration.h"
 
 #include "wire/listings.h"
+#include "workflow/job.h"
 #include "workflow/version.h"
 
 /* The unfinished jobs, and the newest of each service, unless it is a one-off task. */
@@ -47,7 +48,10 @@ static int ps(struct compose *compose)
 		"   || iif(" ALLOCATION_SERVING " AND NOT a.stopping, ', serving', ''), ', '), '') END AS health,"
 		" (SELECT group_concat(e.address || ':' || e.port || '->' || CASE WHEN e.port_name GLOB 'p[0-9]*'"
 		"   THEN CAST(substr(e.port_name, 2) AS INTEGER) ELSE e.port_name END, ', ')"
-		"  FROM " HEALTHY_ENDPOINTS " AS e WHERE e.allocation = a.id) AS ports"
+		"  FROM " HEALTHY_ENDPOINTS " AS e WHERE e.allocation = a.id AND NOT EXISTS"
+		"  (SELECT 1 FROM job_setting AS o, job AS i WHERE o.name = e.job AND o.version = e.version"
+		"   AND o.setting = 'route_only.' || e.port_name AND i.name = '" INGRESS_JOB "'"
+		"   AND i.type = 'system' AND i.state IN ('pending', 'running'))) AS ports"
 		" FROM " PROJECT_JOBS " LEFT JOIN allocation AS a ON " OF_JOB
 		" AND (a.finished_ms IS NULL OR a.job = j.id AND a.state <> 'stopped'"
 		"  AND a.id = (SELECT max(id) FROM allocation WHERE job = j.id AND task = a.task)) LEFT JOIN node AS n "

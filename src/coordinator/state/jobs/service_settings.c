@@ -122,6 +122,13 @@ int service_settings_store(struct catalog *catalog, const struct definition *def
 				catalog, definition->name, definition->version, buffer_string(&volumes),
 				job->volumes[i].import.size != 0 ? job->volumes[i].import : SLICE(""));
 	}
+	for (uint32_t i = 0; i < job->port_count && code == 0; i++) {
+		buffer_clear(&networks);
+		buffer_format(&networks, "route_only.%.*s", SLICE_ARGS(job->ports[i].name));
+		if ((job->networks.route_only >> i & 1) != 0)
+			code = catalog_job_setting_put(catalog, definition->name, definition->version,
+			                               buffer_string(&networks), SLICE("true"));
+	}
 	buffer_finish(&volumes);
 	buffer_finish(&networks);
 	return code;
