@@ -104,7 +104,8 @@ extern const struct route cluster_routes[], definition_routes[], workflow_routes
 #define PAGE(cursor_type) LIMIT, QUERY("after", cursor_type, "The `next` of the previous page"), CONSISTENCY
 #define LIST_OF(item) "{items:[" item "],next:cursor}"
 #define FILES_SHAPE "[SourceFile{path:string,text?:string,base64?:string,executable?:boolean}]"
-#define STREAM_LIST LIST_OF("Stream{name:string,chunks:integer,bytes:integer}")
+#define STREAM_LIST "{items:[Stream{name:string,chunks:integer,bytes:integer}],next:null,more:boolean}"
+#define AFTER_STREAM QUERY("after", AS_TEXT, "Start after the stream with this name")
 #define CHUNK_PAGE                                                                                      \
 	"ChunkPage{items:[Chunk{position:integer,ref:integer,attempt:integer,value:any}],next:integer," \
 	"more:boolean,state:string,finished:boolean,held?:boolean}"

@@ -7,6 +7,7 @@
 
 #define COMMENT_MS 15000
 #define BUSY_MS 100
+#define STREAMS_PER_PAGE 100
 
 /* --- appending --- */
 
@@ -48,12 +49,30 @@ static void append_chunks(struct exchange *exchange)
 
 /* --- pages --- */
 
+/* Clients of release 0.4 were promised that `next` is null, so `more` says that the list goes on. */
+static void reply_streams(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	struct json_iterator rows;
+	struct slice key;
+	struct slice row;
+	json_begin_object(&exchange->json, NULL);
+	json_begin_array(&exchange->json, "items");
+	for (json_iterate(&rows, payload); json_next(&rows, &key, &row);)
+		row_write(&exchange->json, response->rows, row);
+	json_end_array(&exchange->json);
+	json_write_raw(&exchange->json, "next", SLICE("null"));
+	json_write_bool(&exchange->json, "more", response->rows->truncated);
+	json_end_object(&exchange->json);
+	reply_json(exchange);
+}
+
 void list_streams(struct exchange *exchange)
 {
 	struct query query = query_begin("SELECT name, chunks, bytes FROM stream");
 	query_add_number(exchange, &query, "WHERE instance = ?", (int64_t)exchange->id);
 	query_filter(exchange, &query, "AND name > ?", "after");
-	query_reply_list(exchange, &query, "ORDER BY name");
+	buffer_append_string(&query.sql, " ORDER BY name");
+	query_send(exchange, &query, STREAMS_PER_PAGE, reply_streams);
 }
 
 static Clusterd__Wire__ReadChunks *prepare_read(struct exchange *exchange, uint64_t after)
@@ -223,7 +242,7 @@ static void get_events(struct exchange *exchange)
 /* clang-format off */
 const struct route chunk_routes[] = {
 	{"GET", "/v1/instances/{id}/streams", "listStreams", "List the streams of an instance", get_streams,
-	 .request = BODY(QUERY), .response = STREAM_LIST, .parameters = PARAMETERS(INSTANCE, PAGE(AS_TEXT))},
+	 .request = BODY(QUERY), .response = STREAM_LIST, .parameters = PARAMETERS(INSTANCE, AFTER_STREAM, CONSISTENCY)},
 	{"GET", "/v1/instances/{id}/streams/{name}", "followChunks", "Follow a stream as Server-Sent Events", get_events,
 	 .request = BODY(READ_CHUNKS), .response = "text/event-stream",
 	 .parameters = PARAMETERS(INSTANCE, STREAM_NAME, AFTER_CHUNK, SUCCESSFUL, LAST_CHUNK)},

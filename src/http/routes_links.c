@@ -357,7 +357,7 @@ const struct route link_routes[] = {
 	 .parameters = PARAMETERS(LINK, QUERY("after", AS_TEXT, "The `next` of the previous page"))},
 	{"GET", "/v1/links/{link}/streams", "listStreamsByLink", "List the streams of the instance", get_streams,
 	 .links = READ, .response = STREAM_LIST,
-	 .parameters = PARAMETERS(LINK, LIMIT, QUERY("after", AS_TEXT, "The `next` of the previous page"))},
+	 .parameters = PARAMETERS(LINK, AFTER_STREAM)},
 	{"GET", "/v1/links/{link}/streams/{name}", "followChunksByLink", "Follow a stream as Server-Sent Events",
 	 follow_chunks, .links = READ, .response = "text/event-stream",
 	 .parameters = PARAMETERS(LINK, STREAM_NAME, AFTER_CHUNK, SUCCESSFUL, LAST_CHUNK)},

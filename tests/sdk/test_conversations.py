@@ -147,8 +147,11 @@ def test_closed_streams_end_their_readers_refuse_writers_and_leave_room():
         client, instance = node.client, node.client.start(chat, turns)
         for turn in range(turns) if "TURNS" in os.environ else (0, turns - 1):
             assert values(client, instance, f"turn-{turn}") == [turn]
-        listed = client.transport.request("GET", f"/v1/instances/{instance}/streams?after=turn-0&limit=1")
-        assert ([each["name"] for each in listed["items"]], listed["next"]) == (["turn-1"], "turn-1")
+        listed, page = [""], {"more": True}
+        while page["more"]:
+            page = client.transport.request("GET", f"/v1/instances/{instance}/streams?after={listed[-1]}")
+            listed += [each["name"] for each in page["items"]]
+        assert listed[1:] == sorted(f"turn-{turn}" for turn in range(turns))
         client.signal(instance, "bye")
         with pytest.raises(clusterd.WorkflowError, match='"turn-0" is closed'):
             client.wait(instance, 60)

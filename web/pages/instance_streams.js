@@ -67,13 +67,13 @@ function stream(view, id, name) {
 
 /** @param {View} view @param {number} id */
 export function streams(view, id) {
-  const choose = (/** @type {{items: Row[], next: unknown}} */ { items, next }) => {
+  const choose = (/** @type {{items: Row[], more: boolean}} */ { items, more }) => {
     if (items.length === 0) return ui.card(null, ui.empty("code", "This instance has no streams"));
     const current = items.find(({ name }) => name === view.get("stream"));
-    if (!current && !(next && view.get("stream"))) view.set({ stream: items[0].name });
+    if (!current && !(more && view.get("stream"))) view.set({ stream: items[0].name });
     const choices = items.map(({ name }) => /** @type {[string, string]} */ ([name, name]));
     const size = current && ui.muted(`${plural(current.chunks, "chunk")}, ${bytes(current.bytes)}`);
-    const rest = next
+    const rest = more
       ? ui.muted(`These are the first ${items.length}; clusterctl workflow stream ${id} lists all.`)
       : null;
     return h("div", { class: "toolbar" }, ui.choiceLinks(view, "segments", "stream", choices), size, rest);

@@ -464,7 +464,7 @@ class Execution:
                         self.warn(f"the signal {name}{lost} is not a field of its type, and was dropped")
                     self.taken[operation.ref], operation.observed = operation, operation.listeners > 0
                     operation.request = outcome.get("request")
-                    value = Request(self, outcome, name, value) if operation.replies else value
+                    value = Request(self, outcome, value, name) if operation.replies else value
                 operation.set_result(value)
                 return
             except Blocked:

@@ -23,7 +23,7 @@ class Request(Generic[T]):
     signal, the reply goes nowhere.
     """
 
-    def __init__(self, execution: Execution, outcome: Mapping[str, Any], name: str, value: T) -> None:
+    def __init__(self, execution: Execution, outcome: Mapping[str, Any], value: T, name: str = "") -> None:
         self.name = name
         self.value = value
         self.traceparent: str | None = outcome.get("traceparent")
