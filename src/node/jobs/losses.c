@@ -44,7 +44,11 @@ static msec lost_at(const struct node *node, const struct tenant *tenant, const 
 	if (!tenant->absent) {
 		msec elected = node->placing->leading_since;
 		msec since = tenant->down_since > elected ? tenant->down_since : elected;
-		return since + (wait > RECONNECT_MS ? wait : RECONNECT_MS);
+		msec at = since + (wait > RECONNECT_MS ? wait : RECONNECT_MS);
+		/* A daemon that returns is alive a moment before it is connected. */
+		bool returns = network_maps_task_stays(allocation) && tenant->router_seen != 0 &&
+		               tenant->router_seen + ROUTER_MS > at;
+		return returns ? tenant->router_seen + ROUTER_MS : at;
 	}
 	if (slice_is(slice_of(allocation->use->name), NODE_OF_BACKUP))
 		return 0; /* it cannot join this cluster */
