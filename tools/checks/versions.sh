@@ -17,7 +17,7 @@ declare -A programs=(
 	[runc]="runc --version cluster/images/containers.sh"
 	[bubblewrap]="bwrap --version cluster/jobs/templates_sandbox.sh cluster/security/isolation.sh"
 	[restic]="restic version cluster/backup/backup_repository.sh cluster/backup/backup_trouble.sh"
-	[caddy]="caddy version cluster/ingress/ingress.sh"
+	[caddy]="caddy version cluster/ingress/ingress.sh cluster/ingress/ingress_rollout.sh cluster/ingress/ingress_nodes.sh"
 	[docker-compose]="docker-compose version servers/compose_versions.sh"
 )
 

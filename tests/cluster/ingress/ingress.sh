@@ -76,11 +76,9 @@ same "but only for one label" "$(get -k https://one.two.wiki.internal/ || echo $
 same "a redirect keeps the path and the query" "$(get -w '%{redirect_url}' 'https://old.internal/a?b')" 'https://wiki.internal/wiki/a?b'
 
 has "a public wildcard needs an upload" "$(route_status wiki)" "ingress upload"
-openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=own -days 9 -addext 'subjectAltName=DNS:*.Pages.example.com' \
-	-keyout own.key -out own.pem 2>/dev/null
+own_certificate '*.Pages.example.com'
 has "another key is refused" "$(of a ingress upload own.pem "$work/pebble.key" 2>&1)" "does not belong"
 same "an upload names its hosts" "$(of a ingress upload own.pem own.key)" '*.pages.example.com'
-cat own.pem >>"$root"
 until_true "and is served" serves https://one.pages.example.com/ wiki
 of a ingress forget '*.pages.example.com'
 until_true "until it is forgotten" eval '! get -o /dev/null https://one.pages.example.com/'
@@ -98,6 +96,8 @@ same "neither restarts Caddy" "$(value_of a "SELECT DISTINCT allocation FROM end
 
 serial=$(serial_of shop.example.com)
 of a ingress disable || fail "the ingress does not stop"
+same "disable ends all of its jobs" "$(value_of a "SELECT name FROM job WHERE name GLOB 'clusterd_*' AND finished_ms IS NULL
+	AND parent IS NULL")" ""
 same "disable closes the port" "$(get https://shop.example.com/ || echo $?)" 7
 timeout=2m of a ingress enable "${acme[@]}" >/dev/null 2>&1 || fail "the ingress does not start again"
 same "and keeps the certificates" "$(serial_of shop.example.com)" "$serial"

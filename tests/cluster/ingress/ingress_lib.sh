@@ -1,16 +1,16 @@
 # For the tests of the ingress. Source it first, with CLUSTERD and CLUSTERCTL set. The script then runs in namespaces of
-# its own, without a route out (lib/namespaces_lib.sh). It is the client and the ACME authority, at 10.77.0.1. Caddy runs
-# on node `a`. A script that also needs compose_lib.sh sources that first.
+# its own, without a route out (lib/namespaces_lib.sh). It is the client and the ACME authority, at 10.77.0.1. Requests
+# go to node `$via`, or `a`. A script that also needs compose_lib.sh or networks_lib.sh sources that first.
 # shellcheck shell=bash disable=SC2034,SC2154 # variables that are shared with the other files
 ingress_here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=/dev/null
-[ -n "${compose_here:-}" ] || . "$ingress_here/../lib/namespaces_lib.sh"
+[ -n "${compose_here:-}${networks_here:-}" ] || . "$ingress_here/../lib/namespaces_lib.sh"
 # shellcheck source=/dev/null
 . "$ingress_here/../../unpacked_servers.sh"
 for program in caddy pebble pebble-challtestsrv curl openssl python3; do
 	command -v $program >/dev/null || skip "$program is not installed"
 done
-if [ -z "${compose_here:-}" ]; then
+if [ -z "${compose_here:-}${networks_here:-}" ]; then
 	for file in node.sh nodes.sh job_words.sh; do
 		# shellcheck source=/dev/null
 		. "$ingress_here/../lib/$file"
@@ -40,19 +40,27 @@ start_pebble() {
 		-defaultIPv4 "$(address_in a)" -defaultIPv6 '' >"$work/names.out" 2>&1 &
 	PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 pebble -config "$work/pebble.json" -dnsserver 127.0.0.1:8053 \
 		>"$work/pebble.out" 2>&1 &
+	pebble=$!
 	root=$work/root.pem
 	until_true "the authority runs" curl -sf --cacert "$work/pebble.pem" -o "$root" https://10.77.0.1:15000/roots/0
 	acme=(--email Admin+tls@example.com --acme-directory https://10.77.0.1:14000/dir --acme-root "$work/pebble.pem")
 }
 
-get() { curl -s --max-time 30 --cacert "$root" --connect-to "::$(address_in a):" "$@"; }
+get() { curl -s --max-time 30 --cacert "$root" --connect-to "::$(address_in "${via:-a}"):" "$@"; }
 serves() { [ "$(get "$1")" = "$2" ]; } # URL BODY
 serial_of() { # HOST
-	openssl s_client -connect "$(address_in a):443" -servername "$1" </dev/null 2>/dev/null | openssl x509 -noout -serial
+	openssl s_client -connect "$(address_in "${via:-a}"):443" -servername "$1" </dev/null 2>/dev/null | openssl x509 -noout -serial
 }
 is_renewed() { local now && now=$(serial_of "$1") && [ "$now" != "$2" ]; } # HOST SERIAL
 route_status() { of a ingress status -o jsonl | grep -F "\"job\":\"$1\""; }  # JOB
 status_has() { route_status "$1" | grep -qF "$2"; }                          # JOB TEXT
+resolve_to() { curl -sf -d "{\"ip\": \"$(address_in "$1")\"}" http://127.0.0.1:8055/set-default-ipv4; } # HOST
+# own_certificate NAME: writes own.pem and own.key, which clients then trust.
+own_certificate() {
+	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "/CN=own $RANDOM" -days 9 \
+		-addext "subjectAltName=DNS:$1" -keyout own.key -out own.pem 2>/dev/null
+	cat own.pem >>"$root"
+}
 orders() { grep -c 'Added order' "$work/pebble.out"; }
 
 # web NAME TEXT SETTINGS: starts or updates a service that responds with that text.

@@ -1,6 +1,7 @@
 """A service that responds with its argument, followed by the body of a POST request.
 
-For the path /crash it prints a line and closes the connection without a response.
+For the path /crash it prints a line and closes the connection without a response. After a request to upgrade to a
+WebSocket, it returns all that it receives.
 """
 
 import os
@@ -15,6 +16,12 @@ class Handler(BaseHTTPRequestHandler):
         body = sys.argv[1].encode() + self.rfile.read(int(self.headers.get("Content-Length", "0")))
         if self.path == "/crash":
             print("crashed", flush=True)
+            self.close_connection = True
+            return
+        if self.headers.get("Upgrade") == "websocket":
+            self.wfile.write(b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\r\n")
+            while data := self.connection.recv(4096):
+                self.wfile.write(data)
             self.close_connection = True
             return
         self.send_response(200)

@@ -49,6 +49,7 @@ struct ingress_secret {
 	char *name;
 	long long stamp; /* changes with the value */
 	struct buffer value;
+	msec renewal_ms; /* 0 until the issuer has parsed the value */
 	bool listed;
 	UT_hash_handle hh;
 };

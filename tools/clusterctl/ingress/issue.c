@@ -66,7 +66,18 @@ static int store_attempt(struct ingress_task *task, const char *host, struct sli
 
 enum outcome { PENDING, OBTAINED, FAILED };
 
-/* The authority's reason is in the first error that has a `problem`. Later ones say only that no challenge is left. */
+/* The authority's reason comes with "challenge failed". A later error says only that no other challenge is left. */
+static bool tells_failure(struct slice line, struct buffer *ret_reason)
+{
+	bool ends = json_is(json_get(line, "msg"), "challenge failed") ||
+	            json_is(json_get(line, "logger"), "tls.obtain");
+	if (!ends || !json_is(json_get(line, "level"), "error"))
+		return false;
+	if (*json_get_text(json_get(line, "problem"), "detail", ret_reason) == '\0')
+		json_get_text(line, "error", ret_reason); /* as in Caddy 2.6 */
+	return true;
+}
+
 static enum outcome read_outcome(bool exited, struct buffer *ret_reason)
 {
 	struct buffer log = BUFFER_EMPTY;
@@ -80,10 +91,7 @@ static enum outcome read_outcome(bool exited, struct buffer *ret_reason)
 			buffer_append_slice(ret_reason, line);
 		} else if (json_is(json_get(line, "msg"), "certificate obtained successfully")) {
 			outcome = OBTAINED;
-		} else if (json_is(json_get(line, "level"), "error") &&
-		           (*json_get_text(json_get(line, "problem"), "detail", ret_reason) != '\0' ||
-		            (*json_get_text(line, "error", ret_reason) != '\0' &&
-		             json_is(json_get(line, "logger"), "tls.obtain")))) {
+		} else if (tells_failure(line, ret_reason)) {
 			outcome = FAILED;
 		}
 	}
@@ -174,7 +182,12 @@ static msec renewal_time(const struct ingress_table *table, const char *host)
 	buffer_append_char(&directory, '\n');
 	bool current = issued.size > directory.size && memcmp(issued.data, directory.data, directory.size) == 0;
 	buffer_finish(&directory);
-	return current ? keys_time_left(issued, RENEWAL_PART) : 0;
+	if (!current)
+		return 0;
+	struct ingress_secret *secret = unconst(table_secret(table, ISSUED, host));
+	if (secret->renewal_ms == 0)
+		secret->renewal_ms = keys_time_left(issued, RENEWAL_PART);
+	return secret->renewal_ms;
 }
 
 /* The host that has failed least often among those that are due. Otherwise NULL, and `wake` is lowered to the next time. */

@@ -67,6 +67,7 @@ static int fetch(struct context *context, struct ingress_secret *secret, long lo
 		buffer_clear(&secret->value);
 		buffer_append_slice(&secret->value, reply.payload);
 		secret->stamp = stamp;
+		secret->renewal_ms = 0;
 		reply_finish(&reply);
 	} else if (code == ERR_INVALID) {
 		fprintf(stderr, "clusterctl: warning: %s\n", context->error.text);
