@@ -149,7 +149,7 @@ static void keys_become_settings(void **state)
 		{"'x-clusterd': {'count': '4 }'}", "count = '4 }'"},
 		{"'x-clusterd': {'env': {'n': '4'}}", "n: '4'"},
 		{"'environment': {'a': '1', 'b': '2', 'c': '3'}, 'x-clusterd': {'env': {'b': '4', 'd': '5'}}",
-		 "env = {a: '1', b: '4', c: '3', d: '5'}"},
+	         "env = {a: '1', b: '4', c: '3', d: '5'}"},
 		{"'x-clusterd': {'health': {'exec': ['true']}}", "exec: ['true']"},
 		{"'x-clusterd': {'type': 'a }'}", "type = 'a }'"},
 		{"'volumes': [{'type': 'bind', 'source': '/p/a.conf', 'target': '/c', 'read_only': true}]",
