@@ -72,6 +72,17 @@ class Services(NodeTest):
               == ["Host(`new"])
         self.assertCountEqual([e["allocation"] for e in self.get("/v1/endpoints/web")["items"]],
                               [e["allocation"] for e in endpoints], "a new route restarts nothing")
+        one = '{host: "%s", path: "/shop", port: "http"}'
+        several = WEB.replace(one, '[{host: "a", port: "http"}, {host: "*.a", port: "http"},'
+                              ' {host: "c", port: "admin"}, %s]')
+        self.run_job(several % '{host: "b", redirect: "https://a"}')
+        until(lambda: {name: r["rule"] for name, r in self.get("/v1/discovery/traefik")["http"]["routers"].items()}
+              == {"web": "Host(`a`)", "web-3": "Host(`c`)"})
+        for route, reason in [('{host: "A", port: "admin"}', "the same host and path"),
+                              ('{host: "b", redirect: "a"}', "takes a URL"),
+                              ('{host: "b.*", port: "http"}', "takes a host name"),
+                              ('{host: "b", port: "http", redirect: "https://a"}', "not both")]:
+            self.assertIn(reason, self.run_job(several % route))
         self.assertIn("takes a host name", self.run_job(WEB % "a`) || Host(`b"))
         self.assertIn("has no port `http`", self.run_job((WEB % "a").replace(', "http"]', "]")))
 

@@ -78,9 +78,10 @@ static void write_certificate(struct json_writer *json, struct slice text, const
 		return;
 	}
 	X509_NAME_get_text_by_NID(X509_get_issuer_name(certificate), NID_commonName, issuer, sizeof issuer);
-	json_write_string(json, "certificate", keys_time_left(text, 0) >= wall_time() ? "valid" : "expired");
+	msec end = keys_time_left(text, 0);
+	json_write_string(json, "certificate", end >= wall_time() ? "valid" : "expired");
 	json_write_string(json, "issuer", issuer);
-	json_write_int(json, "expires_ms", keys_time_left(text, 0));
+	json_write_int(json, "expires_ms", end);
 	X509_free(certificate);
 }
 
