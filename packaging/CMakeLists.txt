@@ -25,6 +25,7 @@ endif()
 
 install(FILES clusterd.service DESTINATION lib/systemd/system)
 install(FILES root.conf DESTINATION ${CMAKE_INSTALL_DATADIR}/clusterd)
+install(DIRECTORY ${CMAKE_SOURCE_DIR}/examples/postgres DESTINATION ${CMAKE_INSTALL_DATADIR}/clusterd PATTERN __pycache__ EXCLUDE)
 install(FILES clusterd.sysusers DESTINATION lib/sysusers.d RENAME clusterd.conf)
 install(FILES ${CMAKE_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright)
 # The configuration goes to /etc only for a system-wide prefix. That is decided during installation, because `cmake --install

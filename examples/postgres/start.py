@@ -1,0 +1,208 @@
+"""The entry point of a replica. It starts Patroni only when the volume has the database.
+
+Patroni by itself creates a database whenever its keys are missing, and waits forever when only its data is. Here a
+replica without the database waits, and says so to the others on Patroni's port. Any replica that does not say so
+may have the newest data, even if it is unreachable. A waiting replica does the first of these that applies:
+
+1. If there is a primary, it copies that.
+2. If another replica may have the data, it withdraws from Patroni's quorum, and waits for a primary.
+3. If a backup has been restored, the first replica that has it starts from it, with new keys.
+4. If no key says that a database exists, replica 0 creates one.
+
+A database becomes /data/current by a rename, so an interruption leaves no partial one.
+"""
+
+import http.client
+import json
+import os
+import shlex
+import shutil
+import subprocess
+import sys
+import threading
+import time
+from contextlib import closing, suppress
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+from patroni.dcs import SyncState
+from patroni.dcs.clusterd import Entry, Keys
+from patroni.exceptions import DCSError
+
+CURRENT, RESTORED, PARTIAL = Path("/data/current"), Path("/data/restored"), Path("/data/partial")
+PASSWORD_FILE = Path("/run/secrets/db_password")
+PORT = 8008
+JOB = os.environ["CLUSTERD_JOB_NAME"].replace("_", "-")
+NAMES = [f"{JOB}-{task}" for task in range(int(os.environ["CLUSTERD_TASKS"]))]
+NAME = f"{JOB}-{os.environ['CLUSTERD_TASK']}"
+keys = Keys(os.environ["CLUSTERD_KEYS"], timeout=10)
+
+
+def shared_settings() -> dict[str, object]:
+    words = shlex.split(os.environ.get("DB_SETTINGS", ""))
+    if not all("=" in word for word in words):
+        sys.exit("DB_SETTINGS must be words of the form NAME=VALUE")
+    return {
+        "ttl": 20, "loop_wait": 1, "retry_timeout": 9,
+        "synchronous_mode": "quorum", "synchronous_mode_strict": True, "failsafe_mode": True,
+        "maximum_lag_on_failover": 2 ** 62,  # The quorum decides, and restored data is older than the keys.
+        "member_slots_ttl": "30d",
+        "postgresql": {
+            "use_pg_rewind": True,
+            "parameters": {
+                "max_slot_wal_keep_size": "8GB",
+                # These end the transactions of a client whose machine has died.
+                "tcp_keepalives_idle": 10, "tcp_keepalives_interval": 2, "tcp_keepalives_count": 5,
+                **dict(word.split("=", 1) for word in words),
+            },
+        },
+    }
+
+
+def write_configuration() -> None:
+    password = PASSWORD_FILE.read_text()
+    account = {"username": "postgres", "password": password}
+    escaped = password.replace("\\", "\\\\").replace(":", "\\:")
+    Path(os.environ["PGPASSFILE"]).write_text(f"*:*:*:postgres:{escaped}\n")
+    Path(os.environ["PATRONICTL_CONFIG_FILE"]).write_text(json.dumps({
+        "scope": JOB, "name": NAME, "clusterd": {"prefix": keys.prefix},
+        "watchdog": {"mode": "off"},
+        "restapi": {"listen": f"0.0.0.0:{PORT}", "connect_address": f"{NAME}:{PORT}", "authentication": account},
+        "postgresql": {
+            "listen": "0.0.0.0:5432", "connect_address": f"{NAME}:5432", "data_dir": str(CURRENT),
+            "use_unix_socket": True, "use_unix_socket_repl": True, "pgpass": "/tmp/patroni.pgpass",
+            "authentication": {"superuser": account, "replication": account},
+            "parameters": {"unix_socket_directories": "/tmp"},
+            "pg_hba": [
+                f"{kind} {database} all {rule}" for database in ("all", "replication")
+                for kind, rule in (("local", "trust"), ("host", "all scram-sha-256"))
+            ],
+        },
+    }, ensure_ascii=False))
+
+
+def system_id(directory: Path) -> str:
+    return str(int.from_bytes((directory / "global/pg_control").read_bytes()[:8], sys.byteorder))
+
+
+def own_state(entries: dict[str, Entry]) -> str:
+    if not CURRENT.exists():
+        return "restored" if RESTORED.exists() else "empty"
+    # A volume that was imported, or saved while its task was stopped, may have another database than the keys describe.
+    is_foreign = "initialize" in entries and entries["initialize"].value != system_id(CURRENT)
+    return "restored" if is_foreign else "current"
+
+
+def state_of(name: str) -> str:
+    with suppress(OSError, http.client.HTTPException), closing(http.client.HTTPConnection(name, PORT, 2)) as connection:
+        connection.request("GET", "/primary")
+        response = connection.getresponse()
+        response.read()
+        return "primary" if response.status == 200 else response.getheader("Waiting", "current")
+    return "current"
+
+
+class Waiting(BaseHTTPRequestHandler):
+    state = ""
+
+    def do_GET(self) -> None:
+        self.send_response(503)
+        self.send_header("Waiting", self.state)
+        self.end_headers()
+
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+def rename_to_current(directory: Path) -> None:
+    directory.rename(CURRENT)
+    subprocess.run(["sync", CURRENT.parent], check=True)
+
+
+def create_database() -> None:
+    shutil.rmtree(PARTIAL, ignore_errors=True)
+    options = ["--data-checksums", "--auth=scram-sha-256", f"--pwfile={PASSWORD_FILE}", "--no-instructions"]
+    subprocess.run(["initdb", *options, PARTIAL], check=True)
+    rename_to_current(PARTIAL)
+
+
+def copy_database(primary: str) -> None:
+    shutil.rmtree(PARTIAL, ignore_errors=True)
+    subprocess.run(["pg_basebackup", "-cfast", "-Upostgres", "--no-password", "-h", primary, "-D", PARTIAL], check=True)
+    # Until it has run as a standby, Patroni takes the copy for a crashed primary, and recovers it as one.
+    (PARTIAL / "standby.signal").touch()
+    options = f"--listen_addresses= --hba_file={PARTIAL}/pg_hba.conf --ident_file={PARTIAL}/pg_ident.conf"
+    for action in "start", "stop":
+        subprocess.run(["pg_ctl", action, "--silent", "--timeout=86400", "-D", PARTIAL, "-o", options], check=True)
+    rename_to_current(PARTIAL)
+
+
+def require(names: list[str], entries: dict[str, Entry]) -> None:
+    """Makes Patroni compare all of these replicas before it promotes one, unless there is a leader."""
+    sync = {"leader": "none", "sync_standby": ",".join(names), "quorum": len(names) - 1}
+    versions: dict[str, int | None] = {"leader": 0, "sync": entries.get("sync", Entry()).version}
+    keys.write({"sync": json.dumps(sync), "failsafe": None}, versions)
+
+
+def advance(entries: dict[str, Entry]) -> str:
+    """Applies the rules above once, and returns what has happened."""
+    states = {name: Waiting.state if name == NAME else state_of(name) for name in NAMES}
+    primary, current, restored = ([n for n in NAMES if states[n] == s] for s in ("primary", "current", "restored"))
+    if primary:
+        if CURRENT.exists():
+            sys.exit(f"this volume has another database than the primary {primary[0]}; restore all replicas or none")
+        copy_database(primary[0])
+        return f"copied the database from {primary[0]}"
+    if current:
+        if set(SyncState.from_node(0, entries.get("sync", Entry()).value).members) & (set(NAMES) - set(current)):
+            require(current, entries)
+        return f"waiting for a primary; the data may be on {', '.join(current)}"
+    if restored[:1] == [NAME]:
+        directory = CURRENT if CURRENT.exists() else RESTORED
+        keys.write({**dict.fromkeys(entries), "initialize": system_id(directory)})
+        rename_to_current(directory)
+        return "starting from the restored backup"
+    if restored:
+        return f"waiting for {restored[0]} to start from the restored backup"
+    if "initialize" in entries:
+        return ("every replica has lost its data; restore a backup, or run `clusterctl compose down --volumes` to "
+                "start with an empty database")
+    if NAME != NAMES[0]:
+        return f"waiting for {NAMES[0]} to create the database"
+    create_database()
+    return "created an empty database"
+
+
+def wait_for_data() -> None:
+    server, last = None, ""
+    while True:
+        try:
+            entries = keys.read()
+            if (state := own_state(entries)) == "current":
+                keys.write({"config": json.dumps(shared_settings())})
+                if "sync" not in entries:
+                    require(NAMES, entries)
+                return
+            Waiting.state = state
+            if not server:
+                server = ThreadingHTTPServer(("", PORT), Waiting)
+                threading.Thread(target=server.serve_forever, daemon=True).start()
+            report = advance(entries)
+        except (DCSError, subprocess.CalledProcessError) as error:
+            report = f"trying again: {error}"
+        if report != last:
+            print(last := report, file=sys.stderr, flush=True)
+        time.sleep(0.5)
+
+
+def main() -> None:
+    if len(NAMES) < 3:
+        sys.exit("the database needs at least three replicas")
+    os.umask(0o077)
+    write_configuration()
+    wait_for_data()
+    shutil.rmtree(RESTORED, ignore_errors=True)
+    os.execvp("patroni", ["patroni", os.environ["PATRONICTL_CONFIG_FILE"]])
+
+
+main()
