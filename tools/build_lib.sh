@@ -27,3 +27,10 @@ build() { # PRESET [TARGET...]
 build_and_test() { # PRESET [CTEST OPTION...]
 	build "$1" && ctest --preset "$@" -j "$jobs"
 }
+
+need_compose() {
+	PATH=$PWD/build/compose/bin:$PATH
+	hash docker-compose 2>/dev/null && return
+	hash micromamba 2>/dev/null || { echo "this step needs docker-compose, or micromamba to install it" >&2 && exit 1; }
+	quietly build/compose.log micromamba create -y -p "$PWD/build/compose" -c conda-forge docker-compose
+}

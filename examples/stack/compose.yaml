@@ -1,47 +1,37 @@
-# A shop with PostgreSQL, a web service behind HTTPS, and a workflow worker. docs/guides/stack.md explains it.
+# A shop that survives the loss of any one of three machines. docs/guides/stack.md explains it.
 name: shop
 
-x-app: &app
-  build:
-    context: app
-    additional_contexts: {sdk: ../../sdk/python}
-    args: {BASE: "${BASE:-packages}"}
-  init: true
-  secrets: [password]
+include: [../postgres/compose.yaml]
 
 services:
-  db:
-    image: postgres:18
-    restart: always
-    environment: {POSTGRES_PASSWORD: "${DB_PASSWORD:?put DB_PASSWORD into .env}"}
-    secrets: [password]
-    volumes: [data:/var/lib/postgresql]
-    healthcheck: {test: pg_isready -h 127.0.0.1, interval: 1s, start_period: 1m}
-    x-clusterd:
-      backup: {data: stop} # a backup stops the database while it copies the volume
-
   migrate:
-    <<: *app
+    build: {context: app, additional_contexts: {sdk: ../../sdk/python}}
+    image: shop-app
+    init: true
     command: [python3, database.py]
+    secrets: [db_password]
     depends_on: {db: {condition: service_healthy}}
 
-  web:
-    <<: *app
-    command: [python3, web.py]
-    restart: always
-    depends_on: {migrate: {condition: service_completed_successfully}}
-    deploy: {replicas: 3}
-    x-clusterd:
-      route: {host: "${SHOP_HOST:-shop.localhost}", port: 8000}
-
   worker:
-    <<: *app
+    image: shop-app
+    init: true
     command: [python3, worker.py]
+    secrets: [db_password]
     depends_on: {migrate: {condition: service_completed_successfully}}
+    deploy: {replicas: 2, placement: {max_replicas_per_node: 1}}
     x-clusterd: {type: worker}
 
-volumes:
-  data:
+  web:
+    image: shop-app
+    init: true
+    command: [python3, web.py]
+    restart: always
+    secrets: [token]
+    depends_on: {worker: {condition: service_healthy}}
+    deploy: {replicas: 2, placement: {max_replicas_per_node: 1}}
+    x-clusterd:
+      keys: true # sets CLUSTERD_URL to the task's node
+      route: {host: "${SHOP_HOST:-shop.localhost}", port: 8000}
 
 secrets:
-  password: {environment: DB_PASSWORD}
+  token: {environment: SHOP_TOKEN}

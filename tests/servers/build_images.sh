@@ -1,5 +1,5 @@
 #!/bin/bash
-# Builds images of nginx, PostgreSQL, Redis, MariaDB and Python from Debian's packages. As in the official ones, a server's
+# Builds images of nginx, PostgreSQL, Redis and MariaDB from Debian's packages. As in the official ones, a server's
 # entry point starts as root, changes owners and switches users, logs are links to /dev/stdout, and the data directories
 # belong to the server's user. It needs root and apt, and installs nothing.
 #   build_images.sh DIRECTORY
@@ -73,8 +73,3 @@ unpack mariadb mariadb-server-core mariadb-client-core
 install -d -o 997 -g 997 mariadb/var/lib/mysql
 install -d -o 997 -g 997 -m 1777 mariadb/run/mysqld
 pack mariadb '"Cmd": ["mariadbd"]'
-
-# The base of examples/stack.
-python=$(apt-cache depends python3-minimal | sed -n 's/.*Depends: \(python3\.[0-9]*-minimal\)$/\1/p')
-unpack python python3-minimal "$python" python3-psycopg2
-python3 "$here/../cluster/images/make_image.py" "$out/python.tar" '{"Env": ["PATH=/usr/bin:/bin"]}' base python

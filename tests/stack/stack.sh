@@ -1,36 +1,23 @@
 #!/bin/bash
 # Runs examples/stack on three nodes behind HTTPS, while it is updated, a node is drained and a daemon is killed.
-#   stack.sh CLUSTERD CLUSTERCTL IMAGES, where IMAGES has the result of tests/servers/build_images.sh
+#   stack.sh CLUSTERD CLUSTERCTL IMAGES, where IMAGES has the result of build_debian.sh
 # shellcheck disable=SC2034,SC2154 # variables of the sourced files
 CLUSTERD=$1 CLUSTERCTL=$2 images=$(realpath "$3")
 stack_here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=/dev/null
-. "$stack_here/../cluster/compose/compose_lib.sh"
+. "$stack_here/shop_lib.sh"
 # shellcheck source=/dev/null
 . "$stack_here/../cluster/ingress/ingress_lib.sh"
-need_tunnels
-begin_cluster a b c
-confine_podman
+patience=300
+begin_machines "$images"
 start_pebble 60
-push "$images/postgres.tar" library/postgres:18
-push "$images/python.tar" library/python:latest
-(cd "$stack_here/../.." && cp -R --parents examples/{stack,traefik} sdk/python/clusterd "$work/jobs") || fail "cannot copy the example"
-cd examples/stack || exit 1
-printf 'DB_PASSWORD=example-password\nSHOP_HOST=shop.example.com\nBASE=python\n' >.env
-# The node that is drained must have neither the database nor Caddy.
-echo 'services: {db: {deploy: {placement: {constraints: [node.hostname == b]}}}}' >compose.override.yaml
+copy_examples
+echo SHOP_HOST=shop.example.com >>.env
+echo 'services: {web: {ports: ["8000"]}}' >compose.override.yaml # for Traefik
 
-compose() { "$CLUSTERCTL" --timeout 5m compose "$@" </dev/null; }
-up() { compose up --builder podman >"$work/up" 2>&1 || fail "up has failed: $(tail -n 30 "$work/up")"; }
-in_db() { compose -p shop exec db "$@"; }
-query() { in_db psql -U postgres -tAc "$1"; }
-web_nodes() { value_of a "SELECT node FROM endpoint WHERE job = 'shop_web'"; }
-has_left() { [ "$(web_nodes | wc -l)" = 3 ] && ! web_nodes | grep -qx "$1"; }
-ships() { # ORDER
-	local open="SELECT count(*) FROM orders WHERE id = $1 AND shipped IS NULL"
-	timeout=2m of a workflow wait "$(of a workflow start ShipOrders)" >/dev/null || fail "the workflow fails"
-	same "the worker has shipped order $1" "$(query "$open")" 0
-}
+in_db() { compose exec db "$@"; }
+web_nodes() { values "SELECT node FROM endpoint WHERE job = 'shop_web'"; }
+has_left() { [ "$(web_nodes | wc -l)" = 2 ] && ! web_nodes | grep -qx "$1"; }
 start_traefik() {
 	sed -i "s/:9181/:$(sed 's/.*://' "$work/a/http-endpoint")/
 		s/Bearer TOKEN/Bearer $(of a token create traefik --role read 2>/dev/null)/" ../traefik/traefik.yml
@@ -44,8 +31,6 @@ timeout=2m of a ingress enable "${acme[@]}" --node a --renew-check 1s || fail "t
 up
 until_true "the certificate is obtained" get -fo /dev/null -X POST https://shop.example.com/orders
 serial=$(serial_of shop.example.com)
-has "PostgreSQL has dropped its privileges" "$(in_db ps)" "postgres postgres"
-ships 1
 before=$(allocations)
 up
 same "a second up restarts nothing" "$(allocations)" "$before"
@@ -59,10 +44,11 @@ sed -i 's/^RELEASE = 1/RELEASE = 2/' app/web.py
 up
 requests_succeed "after an update"
 same "which has not restarted the database" "$(tasks_of shop_db)" "$database"
-has "c has a web task" "$(web_nodes)" c
-timeout=5m of a node drain c >/dev/null 2>&1 || fail "cannot drain c"
-until_true "the web tasks have moved" has_left c
+drained=$(web_nodes | grep -vxm 1 a)
+timeout=5m of a node drain "$drained" >/dev/null 2>&1 || fail "cannot drain $drained"
+until_true "the web tasks have moved" has_left "$drained"
 requests_succeed "after a drain"
+of a node drain "$drained" --cancel >/dev/null
 until_true "the certificate is renewed" is_renewed shop.example.com "$serial"
 requests_succeed "with the new certificate"
 if [ -n "${traefik_client:-}" ]; then
@@ -73,21 +59,20 @@ same "none of $(wc -l <"$work/requests") requests has failed" "$(grep '^failed' 
 same "both releases have served" "$(cut -d ' ' -f 3 "$work/requests" | sort -u | xargs)" "1 2"
 
 # --- No order is lost
-kill_member b
+until_whole
+kill_daemon b
 until_true "the others notice" all_see 2 alive a c
 until_true "ps does not call its tasks healthy" eval 'compose ps | grep -q "^db .* unreachable *$"'
-restart b
+start_daemon b
 until_true "the cluster recovers" agree a b c
-requests_succeed "after a restart of the database's daemon"
+requests_succeed "after a restart of a daemon"
 compose down 2>/dev/null
 up
 requests_succeed "after down and up"
 stop_client
-ships "$(query 'SELECT coalesce(min(id), 1) FROM orders WHERE shipped IS NULL')"
 same "no acknowledged order is lost" \
 	"$(comm -23 <(awk '$1 == "ok" { print $2 }' "$work"/*requests | sort) <(query 'SELECT id FROM orders' | sort))" ""
 in_db pg_amcheck -U postgres --install-missing --heapallindexed --parent-check postgres || fail "pg_amcheck finds damage"
 compose down 2>/dev/null
 of a ingress disable
-release_podman
 finish

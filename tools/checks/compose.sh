@@ -2,13 +2,10 @@
 # Runs Compose files, those of the tutorial and the README, and examples/stack, and moves one in from podman. Needs root.
 . "$(dirname "$0")/../build_lib.sh"
 
-PATH=$PWD/build/compose/bin:$PATH
 build dev clusterd clusterctl
-if ! hash docker-compose 2>/dev/null; then
-	hash micromamba 2>/dev/null || { echo "this step needs docker-compose, or micromamba to install it" >&2 && exit 1; }
-	quietly build/compose.log micromamba create -y -p "$PWD/build/compose" -c conda-forge docker-compose
-fi
+need_compose
 quietly build/servers.log tests/servers/build_images.sh build/servers
+quietly build/debian.log tests/stack/build_debian.sh build/servers
 # For Traefik: micromamba create --prefix build/traefik --channel conda-forge traefik
 for test in servers/compose.sh servers/moving_in.sh servers/tutorial.sh servers/readme.sh stack/stack.sh; do
 	PATH=$PWD/build/traefik/bin:$PATH bash "$PWD/tests/$test" "$PWD/build/dev/src/daemon/clusterd" \

@@ -1,10 +1,5 @@
-# BASE can name another image that has Python and psycopg2.
-ARG BASE=packages
-
-FROM debian:12-slim AS packages
-RUN apt-get update && apt-get install -y --no-install-recommends python3 python3-psycopg2
-
-FROM $BASE
+FROM debian:13-slim
+RUN apt-get update && apt-get install -y --no-install-recommends python3 python3-psycopg
 WORKDIR /app
 COPY --from=sdk clusterd clusterd
 COPY *.py ./

@@ -1,19 +1,23 @@
-"""The shop's database. Run as a program, this creates the table."""
+"""The shop's database. Run as a program, this creates the tables."""
 
-from contextlib import closing
 from pathlib import Path
+from typing import Any
 
-import psycopg2
+import psycopg
+from clusterd.postgres import Database
 
 
-def execute(statement: str, *parameters: object) -> list[int]:
-    """Commits one statement, and returns the first column of its result."""
-    password = Path("/run/secrets/password").read_text()
-    with closing(psycopg2.connect(host="db", user="postgres", password=password, connect_timeout=10)) as connection:
-        with connection, connection.cursor() as cursor:
-            cursor.execute(statement, parameters)
-            return [row[0] for row in cursor] if cursor.description else []
+def connect() -> psycopg.Connection[Any]:
+    """The name `db` leads to the primary."""
+    return psycopg.connect(
+        host="db", user="postgres", password=Path("/run/secrets/db_password").read_text(),
+        connect_timeout=2, target_session_attrs="read-write",
+    )
 
+
+database = Database(connect)
 
 if __name__ == "__main__":
-    execute("CREATE TABLE IF NOT EXISTS orders (id bigserial PRIMARY KEY, shipped timestamptz)")
+    database.create_tables()
+    with connect() as connection:
+        connection.execute("CREATE TABLE IF NOT EXISTS orders (id bigserial PRIMARY KEY, item text NOT NULL)")

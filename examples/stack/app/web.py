@@ -1,21 +1,31 @@
-"""The web service. A POST stores an order, and the response has its number and the release."""
+"""The web service. A POST orders the item in its body, and the response has the order's number and the release.
 
+A client that gets no answer repeats its request with the same Idempotency-Key, which orders nothing new.
+"""
+
+import uuid
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 
-from database import execute
+import clusterd
 
 RELEASE = 1
+client = clusterd.Client(token=Path("/run/secrets/token").read_text())
 
 
 class Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
-        self.rfile.read(int(self.headers.get("Content-Length", "0")))
-        (order,) = execute("INSERT INTO orders DEFAULT VALUES RETURNING id")
-        body = f"{order} {RELEASE}\n".encode()
-        self.send_response(200)
-        self.send_header("Content-Length", str(len(body)))
+        item = self.rfile.read(int(self.headers.get("Content-Length", "0"))).decode(errors="replace")
+        key = f"order-{self.headers.get('Idempotency-Key') or uuid.uuid4()}"
+        try:
+            status, text = 200, f"{client.run('Order', {'item': item}, key=key, timeout=30)} {RELEASE}\n"
+        except (clusterd.Error, TimeoutError) as error:
+            self.log_error("%s", error)
+            status, text = 503, "the order is not confirmed\n"
+        self.send_response(status)
+        self.send_header("Content-Length", str(len(text)))
         self.end_headers()
-        self.wfile.write(body)
+        self.wfile.write(text.encode())
 
 
 ThreadingHTTPServer(("", 8000), Handler).serve_forever()

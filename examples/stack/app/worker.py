@@ -1,27 +1,21 @@
-"""The worker. Each minute, a workflow ships the open orders. If a task dies, another continues where it was."""
+"""The worker. Each order is a workflow, so another task continues it if this one dies."""
 
 import clusterd
-from database import execute
+from database import database
 
 worker = clusterd.Worker()
 
 
-@worker.step(retries=10)
-def open_orders() -> list[int]:
-    return execute("SELECT id FROM orders WHERE shipped IS NULL ORDER BY id LIMIT 100")
+@worker.step(retries=1000, backoff=0.2, backoff_max=0.5)
+def store(item: str) -> int:
+    """Commits once. An attempt fails during a failover, or if no standby has confirmed the commit."""
+    insert = "INSERT INTO orders (item) VALUES (%s) RETURNING id"
+    return database.transact(lambda connection: connection.execute(insert, [item]).fetchone()[0])
 
 
-@worker.step(retries=10)
-def ship(order: int) -> None:
-    execute("UPDATE orders SET shipped = now() WHERE id = %s AND shipped IS NULL", order)
-
-
-@worker.workflow(schedule="* * * * *")
-async def ship_orders(ctx: clusterd.Context) -> int:
-    orders = await ctx.call(open_orders)
-    for order in orders:
-        await ctx.call(ship, order)
-    return len(orders)
+@worker.workflow
+async def order(ctx: clusterd.Context, item: str) -> int:
+    return await ctx.call(store, item)
 
 
 worker.run()

@@ -1,0 +1,231 @@
+#!/bin/bash
+# Tests what docs/guides/availability.md promises, with examples/stack on three machines.
+#   availability.sh CLUSTERD CLUSTERCTL IMAGES [PART...], where IMAGES has the result of build_debian.sh
+# The parts are the functions part_NAME below; the default is all. FAULTS (15) and SEED choose the random faults.
+# A pause that is too long fails the test at its end, so that one run measures them all.
+# shellcheck disable=SC2034,SC2154,SC2317 # variables of the sourced files; functions that are called by name
+CLUSTERD=$1 CLUSTERCTL=$2 images=$(realpath "$3")
+parts=("${@:4}")
+[ $# -gt 3 ] || parts=(update drain daemon faults power disk restore starts)
+guide=$(realpath "$(dirname "$0")/../../docs/guides/availability.md")
+# shellcheck source=/dev/null
+. "$(dirname "$0")/shop_lib.sh"
+too_long=()
+
+pause_is_within() { # SECONDS WHAT SINCE NODE...
+	local pause
+	orders_succeed "${@:4}"
+	pause=$(longest_pause "${@:3}")
+	echo "$2: orders paused for $pause s (limit $1 s, load $(cut -d ' ' -f 1 /proc/loadavg))"
+	[ "${pause/./}" -le "${1}0" ] || too_long+=("$2: $pause s")
+}
+follow_guide() { # NAME of a block
+	awk -v mark="<!-- recipe: $1 -->" '$0 == mark { found = 1 } found && /^```/ { if (inside++) exit; next } inside' "$guide" |
+		sed 's/compose up/& --builder podman/' >"$work/recipe"
+	[ -s "$work/recipe" ] || fail "the guide has no recipe $1"
+	bash -e "$work/recipe" </dev/null >"$work/recipe.out" 2>&1 || fail "the recipe $1 fails: $(tail "$work/recipe.out")"
+}
+must() { "$@" >"$work/must" 2>&1 || fail "$* has failed: $(tail "$work/must")"; }
+task_on() { current_tasks task "job_name = 'shop_db' AND node_name = '$1'"; }
+survivors_of() { read -ra survivors <<<"$(others_of "$1")" && use "${survivors[0]}"; }
+with_orders() {
+	start_orders
+	"$@"
+	stop_orders
+	check_orders
+}
+
+# --- Orders continue
+
+update() {
+	local since=$EPOCHREALTIME
+	sed -i 's/^RELEASE = 1/RELEASE = 2/' app/web.py
+	up
+	pause_is_within 6 "an update of the application" "$since" a b c
+	same "the new release serves" "$(awk '$3 == "ok" { release = $6 } END { print release }' "$work/orders")" 2
+	since=$EPOCHREALTIME
+	echo DB_SETTINGS=max_connections=120 >>.env
+	up
+	until_whole
+	pause_is_within 6 "an update of the database" "$since" a b c
+	same "which has changed its setting" "$(query 'SHOW max_connections')" 120
+}
+part_update() { with_orders update; }
+
+drain() {
+	local name since=$EPOCHREALTIME
+	name=$(primary_node)
+	survivors_of "$name"
+	must clusterctl --timeout 5m node drain "$name"
+	has "a second drain is refused" "$(clusterctl node drain "${survivors[1]}" 2>&1 || echo refused)" refused
+	orders_succeed "${survivors[@]}"
+	must clusterctl node drain "$name" --cancel
+	until_whole
+	pause_is_within 6 "a drain of the primary's node" "$since" "${survivors[@]}"
+}
+part_drain() { with_orders drain; }
+
+# Longer than Patroni's lease, and than `lost_after`.
+daemon() {
+	local name started since=$EPOCHREALTIME
+	name=$(primary_node) started=$(query 'SELECT pg_postmaster_start_time()')
+	survivors_of "$name"
+	kill_daemon "$name"
+	sleep 35
+	orders_succeed "${survivors[@]}"
+	start_daemon "$name"
+	until_whole
+	pause_is_within 35 "a killed daemon" "$since" "${survivors[@]}"
+	same "its primary has kept running" "$(query 'SELECT pg_postmaster_start_time()')" "$started"
+}
+part_daemon() { with_orders daemon; }
+
+# A fault lasts until the others have given the machine up, and orders succeed.
+fault() { # power_off|isolate NODE
+	local what since=$EPOCHREALTIME
+	what="$1 $2 (primary $(primary_node), leader $(status_field a leader))"
+	survivors_of "$2"
+	"$1" "$2"
+	sleep 30
+	orders_succeed "${survivors[@]}"
+	if [ "$1" = isolate ]; then heal; else power_on "$2"; fi
+	until_whole >/dev/null
+	orders_succeed "$2"
+	pause_is_within 35 "$what" "$since" "${survivors[@]}"
+}
+faults() {
+	local kinds=(power_off isolate) seed=${SEED:-$RANDOM} number
+	echo "SEED=$seed"
+	RANDOM=$seed
+	for ((number = 0; number < ${FAULTS:-15}; number++)); do
+		fault "${kinds[RANDOM % 2]}" "${machines[RANDOM % 3]}"
+	done
+}
+part_faults() { with_orders faults; }
+
+power() {
+	local since
+	power_off a b c
+	since=$EPOCHREALTIME
+	power_on a b c
+	pause_is_within 35 "a power failure of all machines" "$since" a b c
+	until_whole
+	isolate a && isolate b
+	sleep 30
+	since=$EPOCHREALTIME
+	heal
+	pause_is_within 35 "the end of a partition of all machines" "$since" a b c
+	until_whole
+}
+part_power() { with_orders power; }
+
+disk() {
+	local name task since=$EPOCHREALTIME
+	name=$(primary_node) && task=$(task_on "$name")
+	survivors_of "$name"
+	power_off "$name"
+	lose_disk "$name"
+	orders_succeed "${survivors[@]}"
+	power_on "$name"
+	until_true "the volume is missing" eval 'clusterctl volume list | grep -q "shop_data.* missing"'
+	task=$task follow_guide disk
+	until_whole
+	orders_succeed "$name"
+	pause_is_within 35 "the loss of the primary's disk" "$since" "${survivors[@]}"
+	same "the replica has the first order" \
+		"$(compose exec --task "$task" db psql -h /tmp -tAc 'SELECT min(id) FROM orders')" "$(query 'SELECT min(id) FROM orders')"
+}
+part_disk() { with_orders disk; }
+
+# --- Restores
+
+contents() { query 'SELECT count(*), md5(string_agg(item, id::text ORDER BY id)) FROM orders'; }
+back_up() {
+	with_orders true
+	saved=$(contents)
+	printf %s backup-password | must clusterctl secret put backup-password
+	must clusterctl backup configure --repository "$work/backups" --password-secret backup-password --schedule @yearly
+	must clusterctl --timeout 10m backup run
+}
+has_data() { # WHEN
+	same "the database has its data $1" "$(contents)" "$saved"
+	until_whole >/dev/null
+}
+
+part_restore() {
+	back_up
+	must query 'DELETE FROM orders'
+	follow_guide restore
+	has_data "after a restore"
+	with_orders true
+}
+
+restore() { must clusterctl --timeout 10m backup restore --volume shop_db/shop_data "$@"; }
+delete_volumes() { for task in "$@"; do must clusterctl volume delete shop_db shop_data --task "$task"; done; }
+# `up` has returned early, and a replica gives this reason.
+waits() { # WHEN REASON
+	local since
+	since=$(date -u +%FT%TZ)
+	must compose up --builder podman --no-wait
+	until_true "a replica waits $1" eval "compose logs db --since $since 2>&1 | grep -q '$2' || ! sleep 1"
+	sleep 10
+	same "and none serves" "$(primary_node)" ""
+}
+
+part_starts() {
+	local name task
+	back_up
+	must compose down
+	up
+	has_data "after down and up"
+
+	task=$(task_on "$(primary_node)")
+	must compose down
+	delete_volumes "$task" $(((task + 1) % 3))
+	up
+	has_data "that only one standby had"
+
+	# No key says that a database exists, and only a machine that is off has it.
+	name=$(current_tasks node_name "job_name = 'shop_db' AND task = 2")
+	must compose down
+	delete_volumes 0 1
+	must clusterctl kv delete --prefix clusterd/jobs/shop_db/
+	survivors_of "$name"
+	power_off "$name"
+	until_true "the others notice" all_see 2 alive "${survivors[@]}"
+	waits "for a machine that is off" "the data may be on shop-db-2"
+	power_on "$name"
+	until_whole
+	has_data "when that returns"
+
+	must compose down
+	delete_volumes 0 1 2
+	waits "when all volumes are gone" "every replica has lost its data"
+	follow_guide restore
+	has_data "after a restore over empty volumes"
+
+	must compose down --volumes
+	up
+	same "down --volumes and up give a new database" "$(query 'SELECT count(*) FROM orders')" 0
+	follow_guide restore
+	has_data "after a restore over another database"
+
+	must compose down --volumes
+	restore --task 2
+	up
+	has_data "after down --volumes and a restore of the last replica only"
+	with_orders true
+}
+
+for part in "${parts[@]}"; do
+	declare -F "part_$part" >/dev/null || fail "there is no part $part"
+done
+begin_shop "$images"
+for part in "${parts[@]}"; do
+	echo "--- $part"
+	"part_$part"
+done
+must compose down
+must clusterctl ingress disable
+[ ${#too_long[@]} = 0 ] || fail "these pauses were too long:$(printf '\n  %s' "${too_long[@]}")"
+finish
