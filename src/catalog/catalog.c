@@ -14,9 +14,6 @@
 #include <string.h>
 
 #define PAGE_SIZE 4096
-#define CACHE_SIZE_KIB 32768
-/* Pages. Dirty pages may exceed the cache up to this number, so that applying normally writes nothing before the commit. */
-#define CACHE_SPILL 16384
 #define BUSY_TIMEOUT_MS 100 /* for the short locks of readers that recover or begin */
 #define WAL_HEADER_SIZE 32
 #define WAL_FRAME_HEADER_SIZE 24
@@ -175,7 +172,7 @@ static int set_up(struct catalog *catalog)
 	/* What secure_delete costs buys nothing: whoever can read the free pages can read the others. */
 	int result = run(catalog,
 	                 "PRAGMA cache_size = -" STRING(CACHE_SIZE_KIB) ";"
-	                 "PRAGMA cache_spill = " STRING(CACHE_SPILL) ";"
+	                 "PRAGMA cache_spill = OFF;" /* applying writes nothing before the commit */
 	                 "PRAGMA temp_store = MEMORY;"
 	                 "PRAGMA mmap_size = 0;"
 	                 "PRAGMA secure_delete = OFF;"

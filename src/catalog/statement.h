@@ -199,6 +199,8 @@ struct recent {
 	uint64_t index;      /* of the entry that is being applied */
 };
 
+#define CACHE_SIZE_KIB 32768 /* of SQLite's pages; the changed pages of a transaction may exceed it */
+
 struct catalog {
 	struct recent recent;
 	sqlite3 *database;

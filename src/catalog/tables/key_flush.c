@@ -4,9 +4,12 @@
 
 #include "base/utf8.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define PREFETCH_DISTANCE 8
+#define KEYS_PER_RESIZE 512
+#define CACHE_ROOM_KIB 4096
 
 /* utf8_is_text, eight bytes at a time for as long as they are ASCII other than NUL. */
 static bool is_text(struct slice value)
@@ -163,11 +166,33 @@ static void prefetch(const struct key_buffer *buffer, size_t position)
 		__builtin_prefetch(row->value.data + at);
 }
 
+/* A failure costs only speed. */
+static void set_cache_size(struct catalog *catalog, int kib)
+{
+	char sql[48];
+	snprintf(sql, sizeof sql, "PRAGMA cache_size = -%d", kib);
+	sqlite3_exec(catalog->database, sql, NULL, NULL, NULL);
+}
+
+/* Once changed pages fill its cache, SQLite keeps no others, and would read the whole path from the root for each key.
+ * This drops the unchanged pages that exceed the usual size, and makes room for the next ones. */
+static void make_cache_room(struct catalog *catalog)
+{
+	int bytes = 0;
+	int unused;
+	set_cache_size(catalog, CACHE_SIZE_KIB);
+	sqlite3_db_status(catalog->database, SQLITE_DBSTATUS_CACHE_USED, &bytes, &unused, 0);
+	if (bytes / 1024 + CACHE_ROOM_KIB > CACHE_SIZE_KIB)
+		set_cache_size(catalog, bytes / 1024 + CACHE_ROOM_KIB);
+}
+
 int keys_flush(struct catalog *catalog, struct key_buffer *buffer)
 {
 	int result = 0;
 	for (size_t i = key_buffer_seek(buffer, SLICE("")); i < buffer->key_count && result == 0; i++) {
 		struct buffered_key *key = buffer->keys[i].key;
+		if ((i + 1) % KEYS_PER_RESIZE == 0)
+			make_cache_room(catalog);
 		prefetch(buffer, i);
 		result = write_key(catalog, key);
 		if (result == 0)
@@ -182,6 +207,8 @@ int keys_flush(struct catalog *catalog, struct key_buffer *buffer)
 		result = append_changes(catalog, buffer, position, count);
 		position += (size_t)count;
 	}
+	if (buffer->key_count >= KEYS_PER_RESIZE)
+		set_cache_size(catalog, CACHE_SIZE_KIB);
 	key_buffer_finish(buffer);
 	if (result != 0)
 		catalog->failed = result; /* writes that had been accepted are lost */

@@ -7,6 +7,7 @@
 #include "catalog_fixture.h"
 
 #include "base/memory.h"
+#include "catalog/statement.h"
 
 #include <stdio.h>
 
@@ -170,6 +171,32 @@ static void leases_have_keys_of_their_own(void **state)
 	buffer_finish(&key);
 }
 
+/* Writes every `stride`-th key in one transaction, and returns the number of pages that SQLite has read for it. */
+static int write_spread_keys(struct fixture *fixture, int count, int stride)
+{
+	static const char value[900]; /* four fit into a page */
+	int reads;
+	int unused;
+	must(fixture, catalog_begin(fixture->catalog));
+	for (int i = 0; i < count; i++) {
+		char key[16];
+		snprintf(key, sizeof key, "%08d", i * stride);
+		put(fixture, slice_of(key), (struct slice){value, sizeof value}, (uint64_t)stride);
+	}
+	must(fixture, catalog_commit(fixture->catalog));
+	sqlite3_db_status(fixture->catalog->database, SQLITE_DBSTATUS_CACHE_MISS, &reads, &unused, 1);
+	return reads;
+}
+
+static void commit_larger_than_the_cache_reads_each_page_about_once(void **state)
+{
+	struct fixture *fixture = *state;
+	const int pages = CACHE_SIZE_KIB / 4 * 3 / 2;
+	write_spread_keys(fixture, 5 * pages, 1);
+	int reads = write_spread_keys(fixture, pages, 5);
+	assert_in_range(reads, pages / 4, pages * 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, fixture_setup, fixture_teardown)
 
 int main(void)
@@ -180,6 +207,7 @@ int main(void)
 		TEST(key_that_is_not_there_is_no_error),
 		TEST(changes_are_found_by_version_and_go_from_the_front),
 		TEST(leases_have_keys_of_their_own),
+		TEST(commit_larger_than_the_cache_reads_each_page_about_once),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
