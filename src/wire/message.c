@@ -311,14 +311,21 @@ int message_unpack_known(const ProtobufCMessageDescriptor *descriptor, struct sl
 	return unpack(&scan, descriptor, arena, ret_message);
 }
 
+struct sink {
+	ProtobufCBuffer base;
+	struct buffer *out;
+};
+
+static void sink_append(ProtobufCBuffer *sink, size_t size, const uint8_t *data)
+{
+	buffer_append(((struct sink *)sink)->out, data, size);
+}
+
+/* Asking for the size first would visit each field of the type twice, whether it is set or not. */
 void message_append(struct buffer *out, const ProtobufCMessage *message)
 {
-	size_t size = protobuf_c_message_get_packed_size(message);
-	if (size == 0)
-		return;
-	size_t packed = protobuf_c_message_pack(message, (uint8_t *)buffer_reserve(out, size));
-	assert(packed == size);
-	out->size += packed;
+	struct sink sink = {{sink_append}, out};
+	protobuf_c_message_pack_to_buffer(message, &sink.base);
 }
 
 bool message_fits(enum frame_type type, const ProtobufCMessage *message, struct slice payload)
@@ -330,19 +337,17 @@ bool message_fits(enum frame_type type, const ProtobufCMessage *message, struct 
 int message_frame_parts(struct buffer *out, enum frame_type type, uint32_t stream, const ProtobufCMessage *message,
                         const struct slice *payload, size_t payload_count)
 {
-	size_t size = message != NULL ? protobuf_c_message_get_packed_size(message) : 0;
-	if (size > FRAME_MESSAGE_MAX)
-		return ERR_LIMIT;
-	size_t room = frame_size_max(type) - size;
-	for (size_t i = 0; i < payload_count; i++) {
-		if (payload[i].size > room)
-			return ERR_LIMIT;
-		room -= payload[i].size;
-	}
-	buffer_reserve(out, FRAME_HEADER_SIZE + size);
 	size_t at = frame_reserve(out);
-	if (size != 0)
-		out->size += protobuf_c_message_pack(message, (uint8_t *)buffer_reserve(out, size));
+	if (message != NULL)
+		message_append(out, message);
+	size_t size = out->size - at - FRAME_HEADER_SIZE;
+	bool fits = size <= FRAME_MESSAGE_MAX;
+	for (size_t i = 0; fits && i < payload_count; size += payload[i++].size)
+		fits = payload[i].size <= frame_size_max(type) - size;
+	if (!fits || size > frame_size_max(type)) {
+		out->size = at;
+		return ERR_LIMIT;
+	}
 	frame_seal_parts(out, at, type, stream, payload, payload_count);
 	return 0;
 }

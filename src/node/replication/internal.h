@@ -30,6 +30,7 @@ struct pending_read {
 struct replica {
 	struct clock clock;  /* stamps what is proposed: above all stamps in the log, as far as they are known */
 	struct tail tail;    /* entries in memory: unapplied ones, and some for followers that lag */
+	struct buffer made;  /* the entry that is being encoded */
 	uint64_t given;      /* to the disk: up to this index */
 	uint64_t batch_last; /* of the batch that is at the disk */
 	uint64_t batch_cuts; /* how often the log had been cut when it was given */

@@ -11,6 +11,7 @@
 /* The node as a replica: its log, and Raft, whose wishes it carries out. What Raft may not say before it is durable it does not say;
  * here everything is done in the order of its effects. */
 
+#define COPIED_MAX 4096 /* bytes; copying a smaller entry costs less than growing its buffer in steps */
 #define BATCH_BYTES (4u << 20) /* a batch for the disk takes no more entries once it has so many */
 #define TICKS_AT_ONCE 64
 /* The same for every election timeout, because other members may have the shortest. A turn a little before the next heartbeat is due
@@ -55,7 +56,15 @@ static struct buffer encode(struct node *node, struct command *command)
 	struct buffer body = BUFFER_EMPTY;
 	command->stamp = clock_next(&node->replica->clock, node_time(node) + machine_clock_offset(node->machine));
 	command->machine_version = versions_current(node);
-	command_encode(command, &node->encoding, &body);
+	struct buffer *made = &node->replica->made;
+	command_encode(command, &node->encoding, made);
+	if (made->size > COPIED_MAX) {
+		body = *made;
+		*made = BUFFER_EMPTY;
+	} else {
+		buffer_append_slice(&body, buffer_slice(made));
+		buffer_clear(made);
+	}
 	if (command_seals_links(command))
 		links_seal(node->secret, body.data, body.size);
 	arena_reset(&node->encoding);
@@ -557,6 +566,7 @@ void replica_destroy(struct node *node)
 	sending_destroy(node);
 	reads_destroy(node);
 	tail_finish(&node->replica->tail);
+	buffer_finish(&node->replica->made);
 	raft_destroy(node->raft);
 	standings_destroy(node);
 	clocks_destroy(node);
