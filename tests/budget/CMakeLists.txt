@@ -1,0 +1,18 @@
+# What a workflow, a function, a put, an exec step and a task cost a node, against the budget in counts.txt.
+add_executable(clusterd-counts main.c server.c)
+target_link_libraries(clusterd-counts PRIVATE clusterd_flags clusterd_node PkgConfig::SQLITE)
+target_link_options(clusterd-counts PRIVATE -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc)
+
+# Everything that decides how many instructions the same source executes. Debug information does not.
+string(TOUPPER "${CMAKE_BUILD_TYPE}" configuration)
+string(REGEX REPLACE " (-g[^ ]*|-pipe)" "" flags
+  " ${CMAKE_C_FLAGS} ${CMAKE_C_FLAGS_${configuration}} ${CLUSTERD_SANITIZE}")
+set(toolchain "${CMAKE_SYSTEM_PROCESSOR}, ${CMAKE_C_COMPILER_ID} ${CMAKE_C_COMPILER_VERSION} ${flags}")
+string(APPEND toolchain ", SQLite ${SQLITE_VERSION}, protobuf-c ${PROTOBUF_C_VERSION},")
+
+set(check ${CMAKE_CURRENT_SOURCE_DIR}/check.py $<TARGET_FILE:clusterd-counts> ${CMAKE_CURRENT_SOURCE_DIR}/counts.txt
+  ${toolchain})
+add_test(NAME budget/counts COMMAND ${check})
+add_test(NAME budget/detects COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_check.sh $<TARGET_FILE:clusterd-counts>)
+set_tests_properties(budget/counts PROPERTIES TIMEOUT 600)
+add_custom_target(budget COMMAND ${check} --rewrite DEPENDS clusterd-counts VERBATIM USES_TERMINAL)
