@@ -212,8 +212,9 @@ static int report_rows(struct bench *bench, struct error *error)
 int bench_machine(struct bench *bench, struct error *error)
 {
 	report_facts(bench);
-	int code = report_syncs(bench, error);
-	if (code == 0)
+	bool all = bench->check;
+	int code = all || (!bench->puts && bench_wants(bench, "machine/fdatasync")) ? report_syncs(bench, error) : 0;
+	if (code == 0 && (all || (!bench->puts && bench_wants(bench, "machine/sqlite-rows"))))
 		code = report_rows(bench, error);
 	return code;
 }
