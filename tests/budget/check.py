@@ -86,7 +86,8 @@ def main() -> int:
     counts = measure(options.program, named == toolchain, None)
     print(format_table(counts), end="")
     excesses = [f"{work}: {name} rose from {budget[work][name]:g} to {count:g}"
-                for work, row in counts.items() for name, count in row.items() if count > budget[work][name] * TOLERANCE]
+                for work, row in counts.items() for name, count in row.items()
+                if count > budget[work][name] * TOLERANCE]
     if excesses:
         print(*excesses, "If that is intended, run: cmake --build build/dev --target budget", sep="\n")
     return 1 if excesses else 0
