@@ -15,7 +15,11 @@ client = clusterd.Client(token=Path("/run/secrets/token").read_text())
 
 class Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
-        item = self.rfile.read(int(self.headers.get("Content-Length", "0"))).decode(errors="replace")
+        size = int(self.headers.get("Content-Length", "0"))
+        body = self.rfile.read(size)
+        if len(body) < size:  # The connection has broken.
+            return
+        item = body.decode(errors="replace")
         key = f"order-{self.headers.get('Idempotency-Key') or uuid.uuid4()}"
         try:
             status, text = 200, f"{client.run('Order', {'item': item}, key=key, timeout=30)} {RELEASE}\n"
