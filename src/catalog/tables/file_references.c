@@ -56,6 +56,7 @@ struct search {
 	sqlite3 *database;
 	file_reference_found *found;
 	void *context;
+	bool hides_sizes;
 };
 
 static size_t count_hex(const char *at, const char *end)
@@ -105,8 +106,10 @@ static void search_value(const struct search *search, const char *start, const c
 		if (count_hex(at, end) != HASH_DIGITS)
 			continue;
 		uint64_t size = size_before(start, word);
+		if (size == FILE_SIZE_UNKNOWN)
+			size = size_after(at + HASH_DIGITS, end);
 		search->found(search->context, (struct slice){at, HASH_DIGITS},
-		              size != FILE_SIZE_UNKNOWN ? size : size_after(at + HASH_DIGITS, end));
+		              search->hides_sizes ? FILE_SIZE_UNKNOWN : size);
 	}
 }
 
@@ -186,7 +189,8 @@ static int search_attachments(const struct search *search)
 	return code;
 }
 
-int catalog_file_references(const char *path, file_reference_found *found, void *context, struct error *error)
+int catalog_file_references(const char *path, bool for_backup, file_reference_found *found, void *context,
+                            struct error *error)
 {
 	struct search search = {.found = found, .context = context};
 	int result = sqlite_open_file(path, SQLITE_OPEN_READONLY, NULL, &search.database, error);
@@ -201,6 +205,9 @@ int catalog_file_references(const char *path, file_reference_found *found, void 
 	if (code ==
 	    SQLITE_OK) /* The hash in the source of a job is that of its program, which only active jobs keep. */
 		code = each_row(&search, "SELECT * FROM process WHERE kind <> 'job'", take_row);
+	search.hides_sizes = for_backup;
+	if (code == SQLITE_OK)
+		code = each_row(&search, "SELECT value FROM kv", take_row);
 	if (code != SQLITE_OK)
 		result = sqlite_read_failure(search.database, code, error, "read", path);
 	sqlite3_close(search.database);

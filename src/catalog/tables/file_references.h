@@ -1,11 +1,12 @@
-/* Finds the stored files that a catalog refers to. No table lists them: the values of retained instances, signals and
- * jobs are searched for File values, so a reference counts wherever a workflow has put it, also inside a Json value. */
+/* Finds the stored files that a catalog refers to. No table lists them: the values of retained instances, signals,
+ * jobs and keys are searched for File values, so a reference counts wherever it is, also inside a Json value. */
 #ifndef CLUSTERD_CATALOG_FILE_REFERENCES_H
 #define CLUSTERD_CATALOG_FILE_REFERENCES_H
 
 #include "base/error.h"
 #include "base/slice.h"
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* The size of something that has a member "sha256" but is not written like a File value. */
@@ -14,7 +15,9 @@
 /* `hash` is 64 hex digits. The same file may be reported many times. */
 typedef void file_reference_found(void *context, struct slice hash, uint64_t size);
 
-/* Reads the catalog or backup at `path` on a connection of its own; any thread may call it. */
-int catalog_file_references(const char *path, file_reference_found *found, void *context, struct error *error);
+/* Reads the catalog or backup at `path` on a connection of its own; any thread may call it. A key may name a file that
+ * the cluster does not have, which must not fail every backup. With `for_backup`, the files of keys therefore have no size. */
+int catalog_file_references(const char *path, bool for_backup, file_reference_found *found, void *context,
+                            struct error *error);
 
 #endif

@@ -56,7 +56,7 @@ static void add_file(void *context, struct slice hash, uint64_t size)
 static void search_run(struct job *job)
 {
 	struct search *search = (struct search *)job;
-	search->result = catalog_file_references(search->catalog_path, add_file, search, &search->error);
+	search->result = catalog_file_references(search->catalog_path, false, add_file, search, &search->error);
 	file_ids_unique(&search->files);
 }
 

@@ -1,5 +1,5 @@
 #!/bin/bash
-# A File is kept and backed up however it has entered a workflow.
+# A File is kept and backed up however it has entered a workflow or a key.
 # shellcheck disable=SC2034,SC2154 # variables of the sourced files
 CLUSTERD=$1 CLUSTERCTL=$2
 # shellcheck source=/dev/null
@@ -21,12 +21,14 @@ ctl workflow signal "$id" file "$(put queued)" || fail "the second signal is ref
 ctl workflow start Untyped "{\"inner\": [$(put nested)]}" >/dev/null || fail "the argument is refused"
 put sorted >/dev/null
 ctl workflow start Untyped "{\"name\":\"sorted\",\"sha256\":\"$(hash_of sorted)\",\"size\":7}" >/dev/null
+ctl kv put model "$(put keyed)" >/dev/null || fail "the key is refused"
+ctl kv put dangling "{\"name\":\"x\",\"size\":1,\"sha256\":\"$(hash_of ways.flow)\"}" >/dev/null
 put unused >/dev/null
 
 patience=60 until_true "a file that nothing refers to is deleted" test ! -e "$data/programs/$(hash_of unused)"
 has "a backup counts the others" "$(ctl snapshot save backup.db 2>&1)" "the 4 stored files"
 ctl snapshot save backup.db --with-files 2>/dev/null || fail "no backup"
-for file in received queued nested sorted; do
+for file in received queued nested sorted keyed; do
 	same "the $file file is kept" "$(ctl file get "$(hash_of $file)")" $file
 	same "and backed up" "$(cat "backup.db.files/$(hash_of $file)")" $file
 done

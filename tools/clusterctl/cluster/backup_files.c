@@ -27,7 +27,7 @@ static void add_file(void *context, struct slice hash, uint64_t size)
 static int list_files(const char *backup, struct file_ids *ret_files, size_t *ret_certain, struct error *error)
 {
 	size_t kept = 0;
-	int code = catalog_file_references(backup, add_file, ret_files, error);
+	int code = catalog_file_references(backup, true, add_file, ret_files, error);
 	file_ids_unique(ret_files);
 	*ret_certain = 0;
 	for (size_t i = 0; i < ret_files->count; i++) {

@@ -167,7 +167,7 @@ static int save_files(struct backup *backup)
 {
 	struct file_ids files = {0};
 	int result = add_programs(backup, &files);
-	if (catalog_file_references(backup_staged(backup, BACKUP_CATALOG), add_file, &files, &backup->error) != 0)
+	if (catalog_file_references(backup_staged(backup, BACKUP_CATALOG), true, add_file, &files, &backup->error) != 0)
 		result = backup_fail("cannot list the stored files: %s", backup->error.text);
 	file_ids_unique(&files);
 	for (const struct file_id *file = files.all; file != files.all + files.count; file++) {
