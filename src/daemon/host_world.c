@@ -220,7 +220,7 @@ static void prove_file(void *context, const unsigned char *identity, const char 
 void host_transfer(void *context, struct transfer *take_transfer)
 {
 	struct host *host = context;
-	programs_transfer(host->programs, take_transfer, !host->config->agent && node_only_server(host->node));
+	programs_transfer(host->programs, take_transfer);
 }
 
 const struct programs_handler host_programs_handler = {

@@ -14,7 +14,6 @@ struct transfer_item {
 	struct file_id id; /* when collecting, the store fills it in */
 	const char *path;
 	mode_t mode; /* its permissions */
-	bool linked; /* for the store: it is placed as a hard link */
 };
 
 struct transfer {
@@ -25,7 +24,7 @@ struct transfer {
 	const char *directory; /* that the paths are relative to */
 	const char *other;     /* collected paths may also lead into this directory; may be NULL */
 	bool disposable;       /* nothing uses the directories any more, so their files need not be copied */
-	bool isolated;         /* the step must not share a file with the store, so files are always copied */
+	bool isolated;         /* the step must not share a file with the store, so its results are copied */
 	bool lasting;          /* the placed files outlive a step, so no other transfer waits for their space */
 	const char *failure;   /* known from the start; the store only reports it */
 	struct slice shape;

@@ -150,7 +150,7 @@ static void is_written(struct job *job)
 	} else if (code != 0) {
 		ends(fetch, FETCH_FAILED);
 	} else if (fetch->part->offset == fetch->size) {
-		program_fetched(fetch->programs, fetch->hash);
+		program_came(fetch->programs, fetch->hash);
 		/* Only a program comes with the names of its sources. */
 		program_stored(fetch->programs, fetch->hash)->cached = fetch->programs->agent && fetch->at == NULL;
 		ends(fetch, FETCH_THERE);

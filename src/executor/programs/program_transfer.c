@@ -19,7 +19,6 @@
 #define FILE_COST (256 << 10)  /* what each file counts for in addition */
 #define READ_SIZE (256U << 10) /* of a read */
 #define LOOK_AHEAD 32          /* files that are checked or fetched at a time */
-#define LINK_SIZE (16U << 20)  /* larger files may be linked rather than copied */
 #define ROOM_POLL_MS 100
 #define LONE_TRIES 3 /* when the space seems to be there; a quota does not show in it */
 
@@ -32,7 +31,6 @@ struct move {
 	size_t end; /* placing: the items before this are in the store */
 	size_t announced;
 	bool fetching;  /* it waits for the item at `at` */
-	bool only_copy; /* no other node keeps the files */
 	uint64_t since; /* a ticket: only checks that began after it count */
 	bool queued;    /* it waits for disk space, and has nothing in its directory */
 	bool has_queued;
@@ -82,9 +80,6 @@ static int start_placing(struct move *move, const struct transfer_item *item, co
 	if (move->directory < 0 || move->from < 0)
 		return fail(move, "read the content of");
 	move->left = 0;
-	/* A link would have the store's permissions, which let everybody read. */
-	if (item->linked && (item->mode & S_IROTH) != 0 && file_link_below(stored, move->directory, item->path) == 0)
-		return 0;
 	move->to = file_create_below(move->directory, item->path, item->mode);
 	if (move->to < 0 || fchmod(move->to, item->mode) != 0)
 		return fail(move, "create");
@@ -203,28 +198,19 @@ static void run(struct job *job)
 
 /* ---- On the loop ---- */
 
-/* The bytes of the first `count` items that need space of their own. */
+/* The bytes of the first `count` items. */
 static uint64_t copied_bytes(const struct move *move, size_t count)
 {
 	uint64_t bytes = 0;
 	for (size_t i = 0; i < count && i < move->transfer->count; i++)
-		bytes += move->transfer->items[i].linked ? 0 : move->transfer->items[i].id.size;
-	return bytes;
-}
-
-/* On an agent, a linked file is deleted from the store after its step, so its space comes back, too. */
-static uint64_t occupied_bytes(const struct move *move)
-{
-	uint64_t bytes = copied_bytes(move, move->at);
-	for (size_t i = 0; i < move->at && move->programs->agent; i++)
-		bytes += move->transfer->items[i].linked ? move->transfer->items[i].id.size : 0;
+		bytes += move->transfer->items[i].id.size;
 	return bytes;
 }
 
 static void finish(struct move *move)
 {
 	if (!move->transfer->collects && !move->transfer->lasting && !move->programs->closing)
-		room_occupy(move->programs, move->transfer->directory, occupied_bytes(move));
+		room_occupy(move->programs, move->transfer->directory, copied_bytes(move, move->at));
 	TAILQ_REMOVE(&move->programs->moves, move, link);
 	if (move->transfer->collects && move->from >= 0)
 		program_remove(move->programs->jobs, move->part);
@@ -234,14 +220,6 @@ static void finish(struct move *move)
 	transfer_finish(move->transfer, move->error.code != 0 ? move->error.text : NULL);
 	mem_free(move->part);
 	mem_free(move);
-}
-
-/* A step can change a linked file in spite of its permissions, which damages the store's copy. So only a copy that was
- * fetched recently is linked: the node from which the file originates still has an intact one. */
-static bool may_link(const struct move *move, const struct file_id *file)
-{
-	return file->size >= LINK_SIZE && !move->only_copy && !move->transfer->isolated &&
-	       program_was_fetched(move->programs, file->hash);
 }
 
 /* Finds the next files that can be placed. Fetches those that are missing, and has the others checked. */
@@ -255,7 +233,7 @@ static void look_ahead(struct move *move)
 		else if (!program_is_verified(move->programs, id->hash, move->since))
 			program_start_check(move->programs, id->hash);
 		else if (move->end == i)
-			transfer->items[move->end++].linked = may_link(move, id);
+			move->end++;
 	}
 	move->fetching = move->end == move->at;
 }
@@ -372,24 +350,18 @@ static void proceed(struct move *move)
 static void on_done(struct job *job)
 {
 	struct move *move = (struct move *)job;
-	for (; move->announced < move->at; move->announced++) {
-		const struct file_id *file = &move->transfer->items[move->announced].id;
-		if (move->transfer->collects)
-			program_came(move->programs, file->hash);
-		else if (move->transfer->items[move->announced].linked)
-			program_lent(move->programs, file->hash);
-	}
+	for (; move->transfer->collects && move->announced < move->at; move->announced++)
+		program_came(move->programs, move->transfer->items[move->announced].id.hash);
 	proceed(move);
 }
 
-void programs_transfer(struct programs *programs, struct transfer *take_transfer, bool only_copy)
+void programs_transfer(struct programs *programs, struct transfer *take_transfer)
 {
 	struct move *move = mem_zero(sizeof *move);
 	move->job.run = run;
 	move->job.done = on_done;
 	move->programs = programs;
 	move->transfer = take_transfer;
-	move->only_copy = only_copy;
 	move->since = programs->ticket;
 	move->part = mem_format("%s/part.%" PRIu64, programs->directory, programs->next_part++);
 	move->end = take_transfer->collects ? take_transfer->count : 0;

@@ -39,7 +39,6 @@ static struct stored *add(struct programs *programs, const char *hash)
 		HASH_ADD_STR(programs->all, hash, program);
 	}
 	program->used = loop_now(programs->loop);
-	program->fetched_until = 0;
 	program->cached = false;
 	return program;
 }
@@ -50,25 +49,6 @@ void program_came(struct programs *programs, const char *hash)
 	program_remove(programs->jobs, aside);
 	mem_free(aside);
 	program_note_intact(programs, add(programs, hash));
-}
-
-void program_fetched(struct programs *programs, const char *hash)
-{
-	program_came(programs, hash);
-	program_stored(programs, hash)->fetched_until = loop_now(programs->loop) + programs->kept;
-}
-
-bool program_was_fetched(const struct programs *programs, const char *hash)
-{
-	const struct stored *program = program_stored(programs, hash);
-	return program != NULL && loop_now(programs->loop) < program->fetched_until;
-}
-
-void program_lent(struct programs *programs, const char *hash)
-{
-	struct stored *program = program_stored(programs, hash);
-	if (program != NULL)
-		program->lent = true;
 }
 
 static void forget(struct programs *programs, struct stored *program)
@@ -291,12 +271,6 @@ static void on_sweep(void *context)
 	room_occupied(programs); /* forgets the steps that have ended */
 	programs->handler.review(programs->context);
 	HASH_ITER (hh, programs->all, program, next) {
-		uint64_t size;
-		if (program->lent) { /* a damaged copy is discarded, so that it is fetched again */
-			program->lent = is_run(programs, program);
-			program_size(programs, program->hash, &size);
-			continue;
-		}
 		if (program->referenced || msec_earlier(now, programs->expire_until) - program->used < programs->kept)
 			continue;
 		if (is_run(programs, program))

@@ -70,8 +70,8 @@ void programs_want(struct programs *programs, const struct job_program *program)
 /* It stays. One that is not here is fetched, without haste. */
 void programs_keep(struct programs *programs, const struct job_program *program);
 
-/* Carries out a transfer, as a file_store does. `only_copy`: no other node keeps the files. */
-void programs_transfer(struct programs *programs, struct transfer *take_transfer, bool only_copy);
+/* Carries out a transfer, as a file_store does. */
+void programs_transfer(struct programs *programs, struct transfer *take_transfer);
 /* Has the voters fetch the files, of which there is at least one, preferably from the node `source`. */
 void programs_replicate(struct programs *programs, uint64_t token, const struct file_ids *files, uint64_t source,
                         const uint64_t *voters, size_t voter_count);

@@ -24,8 +24,6 @@
 struct stored {
 	char hash[DIGEST_SIZE];
 	msec used;
-	msec fetched_until; /* it came from another node, which keeps its copy at least until then; 0: it did not */
-	bool lent;       /* a step may have a hard link to it */
 	bool referenced; /* by the catalog */
 	bool cached;     /* an agent has fetched it for a step, and may delete it to make room */
 	uint64_t verified;       /* the ticket that was drawn when its hash was last computed; 0: never */
@@ -100,9 +98,6 @@ bool program_size(struct programs *programs, const char *hash, uint64_t *ret_siz
 uint32_t program_next_stream(struct programs *programs);
 char *program_path(const struct programs *programs, const char *hash); /* to be freed */
 void program_came(struct programs *programs, const char *hash);
-void program_fetched(struct programs *programs, const char *hash); /* instead of program_came */
-bool program_was_fetched(const struct programs *programs, const char *hash); /* recently */
-void program_lent(struct programs *programs, const char *hash);
 void program_refuse(struct programs *programs, uint64_t connection, uint32_t stream, int code, const char *format, ...)
 	__attribute__((format(printf, 5, 6)));
 /* 0; ERR_INVALID, ERR_LIMIT: it can be none. */

@@ -48,12 +48,12 @@ same "no call has failed" "$(of "$other" workflow history "$id" | grep -c _faile
 
 cat >spoil.flow <<'END'
 import File
-process Spoil(f: File) -> () { exec = ["sh", "-c", "chmod u+w \"$0\" && echo x >>\"$0\"", f] }
+process Spoil(f: File) -> () { exec = ["sh", "-c", "test $(stat -c %h \"$0\") = 1 && chmod u+w \"$0\" && echo x >>\"$0\"", f]  retries = 0 }
 process Size(f: File) -> Number { exec = ["stat", "-c", "%s", f] }
 workflow Main(f: File) -> [Number] { spoiled = each k in [1, 2, 3, 4] { Spoil(f) }  each n in [1, 2, 3, 4] { Size(f) after spoiled } }
 END
 head -c 17000000 /dev/urandom >large
-same "a large input survives steps that change it on every node" "$(of "$survivor" run spoil.flow large 2>/dev/null)" \
+same "each step on every node can change its own copy of a large input" "$(of "$survivor" run spoil.flow large 2>/dev/null)" \
 	"[17000000,17000000,17000000,17000000]"
 
 copies_equal() { diff <(ls "$survivor/programs") <(ls d/programs) >/dev/null; }
