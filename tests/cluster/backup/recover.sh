@@ -115,14 +115,23 @@ same "the named node has the volumes" "$(cat c-volumes/on_[ab]/data.0/starts | x
 # --- Directories that were there before
 mkdir -p f-volumes/on_a/data.0
 : >recover.log
-"$CLUSTERCTL" recover --data-dir "$work/f" "${direct[@]}" --paused >recover.log 2>&1 &
+"$CLUSTERCTL" recover --data-dir "$work/f" "${direct[@]}" >recover.log 2>&1 &
 recovery=$!
 until_true "recover waits for the node" grep -q "^Waiting for" recover.log
 start f --name a
 wait $recovery
 has "an empty directory is not the volume" "$(cat recover.log)" "on_a/data of task 0: not restored"
+is_paused() { is f 1 "SELECT count(*) AS n FROM setting WHERE name = 'paused' AND value = 'true'"; }
+is_paused || fail "tasks may start on that directory"
+fails "restoring the volumes alone says so, too" "on_a/data of task 0: not restored" of f backup restore --volumes "${direct[@]}"
 succeeds "the remedy works" "restored volume" of f backup "${replace[@]}" "${direct[@]}"
 same "and ends the complaint" "$(of f recover "${direct[@]}" 2>&1 | grep -c 'task 0: not restored')" 0
+is_paused || fail "the cluster is resumed before the node of a volume is back"
+of f recover "${direct[@]}" --node a >/dev/null 2>&1
+until_true "with all volumes, the job starts" starts_are f-volumes/on_a "start start"
+of f setting set paused true
+of f recover "${direct[@]}" >/dev/null 2>&1
+is_paused || fail "recover has ended a pause that is not its own"
 
 fails "a node that does not start is reported" "has not started" of d recover "${direct[@]}" -- false
 fails "a directory with data is refused" "is not empty" of d recover "${direct[@]}"

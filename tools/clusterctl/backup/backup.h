@@ -32,8 +32,9 @@ int backup_command(struct backup *backup, struct backup_command call);
 /* Makes --data-dir from BACKUP_CATALOG in the stage, and from the store at this path if there is one. The
  * cluster is paused if `paused` or the option --paused says so. */
 int backup_install_cluster(struct backup *backup, const char *store, bool paused);
-/* Downloads a backup to the stage, and does the same. `id` may be "", and `ret_manifest` NULL. */
-int backup_restore_cluster(struct backup *backup, const char *id, struct slice *ret_manifest);
+/* Downloads a backup to the stage, and does the same. `id` may be "", and `ret_manifest` NULL. Unless `ret_may_resume` is
+ * NULL, the cluster is paused in any case, and that tells whether nothing else has asked for the pause. */
+int backup_restore_cluster(struct backup *backup, const char *id, struct slice *ret_manifest, bool *ret_may_resume);
 
 /* ---- dispatch.c ---- */
 

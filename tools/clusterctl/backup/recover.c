@@ -1,6 +1,9 @@
 /* `clusterctl recover`. It makes the first data directory of a new cluster, from a repository or from a surviving server,
  * waits for its node, restores the volumes through the cluster, and lists what is left to do. Its state is in the cluster: once
- * the node runs, the same command continues with the volumes. */
+ * the node runs, the same command continues with the volumes.
+ *
+ * A task starts on any directory that is in the place of its volume. So a cluster from a repository starts paused, and is
+ * resumed when no volume is in doubt. A file in the data directory tells that pause from one that the user has asked for. */
 #include "backup.h"
 
 #include "ask.h"
@@ -18,12 +21,14 @@
 #include <unistd.h>
 
 #define ANSWER_MS 1000
+#define OWN_PAUSE "%s/paused-by-recover"
 
 struct recovery {
 	struct backup *backup;
 	const char *directory;
 	struct buffer list; /* what is paused or missing, a line each */
 	bool missing;
+	bool in_doubt; /* a volume has a directory that was not restored, or its node is away and may have one */
 };
 
 #define NOTE_PAUSED(recovery, ...) buffer_format(&(recovery)->list, "  " __VA_ARGS__)
@@ -153,22 +158,14 @@ static int note_existing(struct recovery *recovery, const struct backup_volume *
 {
 	struct backup *backup = recovery->backup;
 	const struct arguments *arguments = arguments_of(backup);
-	const char *key = backup_restored_key(backup, volume);
-	const char *cluster = "";
-	const char *restored = "";
-	bool empty = json_get_bool(found, "empty");
-	if (flag_value(arguments, "--repository") == NULL || (flag_value(arguments, "--from") != NULL && !empty))
+	const char *complaint = NULL;
+	if (flag_value(arguments, "--repository") == NULL ||
+	    (flag_value(arguments, "--from") != NULL && !json_get_bool(found, "empty")))
 		return EXIT_DONE;
-	int code = backup_status(backup, "cluster", &cluster);
-	if (code == EXIT_DONE)
-		code = backup_get(backup, key, &restored);
-	if (code == EXIT_DONE && strcmp(restored, cluster) != 0)
-		NOTE_MISSING(recovery,
-		             "%s: not restored, because %s already had a directory for it%s. Stop its job, and run "
-		             "`clusterctl backup restore --volume %s/%s --task %s --replace` with this --repository; "
-		             "or accept the directory with `clusterctl kv put %s %s`\n",
-		             volume->label, volume->node, empty ? ", which is empty" : "", volume->job, volume->name,
-		             volume->task, key, cluster);
+	int code = backup_check_existing(backup, volume, found, &complaint);
+	if (complaint != NULL)
+		NOTE_MISSING(recovery, "%s\n", complaint);
+	recovery->in_doubt |= complaint != NULL;
 	return code;
 }
 
@@ -181,6 +178,7 @@ static int note_volumes(struct recovery *recovery, struct slice manifest)
 	int code = backup_list_volumes(backup, &volumes, &count);
 	for (size_t i = 0; code == EXIT_DONE && i < count; i++) {
 		const struct backup_volume *volume = &volumes[i];
+		recovery->in_doubt |= volume->node_id == 0;
 		if (volume->node_id == 0)
 			NOTE_MISSING(recovery,
 			             "%s: its node %s is away; repeat this with that node, or with --repository and "
@@ -202,6 +200,24 @@ static int note_volumes(struct recovery *recovery, struct slice manifest)
 				"host path %s on %s: restore it by hand; see \"Host paths\" in the manual on backups\n",
 				backup_member(backup, entry, "name"), backup_member(backup, entry, "node"));
 	}
+	return code;
+}
+
+static int end_own_pause(struct recovery *recovery)
+{
+	struct backup *backup = recovery->backup;
+	const char *marker = backup_format(backup, OWN_PAUSE, recovery->directory);
+	if (access(marker, F_OK) != 0 || flag_value(arguments_of(backup), "--repository") == NULL ||
+	    flag_value(arguments_of(backup), "--paused") != NULL)
+		return EXIT_DONE;
+	if (recovery->in_doubt) {
+		fputs("The cluster is paused until this command finds every volume restored or accepted.\n", stderr);
+		return EXIT_DONE;
+	}
+	int code = backup_command(backup,
+	                          (struct backup_command){.command = "setting set", .words = WORDS("paused", "false")});
+	if (code == EXIT_DONE && unlink(marker) != 0)
+		code = backup_fail("cannot remove %s: %s", marker, strerror(errno));
 	return code;
 }
 
@@ -250,10 +266,13 @@ static int make_cluster(struct recovery *recovery, const char *id, char **enviro
 	const char **argv = arena_alloc(&backup->arena, ((size_t)arguments->rest_count + 1) * sizeof *argv);
 	for (int i = 0; i < arguments->rest_count; i++)
 		argv[i] = arguments->rest[i];
+	bool may_resume = false;
 	int code = from != NULL ? restore_survivor(backup, recovery->directory, from)
-	                        : backup_restore_cluster(backup, id, NULL);
+	                        : backup_restore_cluster(backup, id, NULL, &may_resume);
 	if (code != EXIT_DONE)
 		return code;
+	if (may_resume) /* If this fails, the pause is listed like any other. */
+		mknod(backup_format(backup, OWN_PAUSE, recovery->directory), S_IFREG | 0600, 0);
 	size_t lost = count_missing_files(backup_staged(backup, BACKUP_CATALOG), recovery->directory);
 	if (lost > 0)
 		NOTE_MISSING(recovery, "%zu stored files: deploy or upload them again\n", lost);
@@ -303,7 +322,9 @@ static int recover(struct backup *backup)
 		code = await_listing(backup);
 	if (code == EXIT_DONE && has_repository)
 		recovery.missing |= backup_restore_volumes(backup, &selection) != EXIT_DONE;
-	if (code == EXIT_DONE && (code = note_volumes(&recovery, manifest)) == EXIT_DONE)
+	if (code == EXIT_DONE)
+		code = note_volumes(&recovery, manifest);
+	if (code == EXIT_DONE && (code = end_own_pause(&recovery)) == EXIT_DONE)
 		code = note_cluster(&recovery);
 	if (code == EXIT_DONE)
 		fprintf(stderr, "%s\n%s",

@@ -108,7 +108,7 @@ static bool name_host_paths(const struct backup_snapshots *snapshots, const char
 	return found;
 }
 
-int backup_restore_cluster(struct backup *backup, const char *id, struct slice *ret_manifest)
+int backup_restore_cluster(struct backup *backup, const char *id, struct slice *ret_manifest, bool *ret_may_resume)
 {
 	const struct backup_snapshot *last = NULL;
 	struct backup_snapshots snapshots;
@@ -130,8 +130,10 @@ int backup_restore_cluster(struct backup *backup, const char *id, struct slice *
 		name_earlier_backup(&snapshots, last);
 		return code;
 	}
-	return backup_install_cluster(backup, backup_staged(backup, BACKUP_STORE),
-	                              name_host_paths(&snapshots, last->origin));
+	bool paused = name_host_paths(&snapshots, last->origin);
+	if (ret_may_resume != NULL)
+		*ret_may_resume = !paused && flag_value(arguments_of(backup), "--paused") == NULL;
+	return backup_install_cluster(backup, backup_staged(backup, BACKUP_STORE), paused || ret_may_resume != NULL);
 }
 
 /* --- the command --- */
@@ -188,7 +190,7 @@ static int restore(struct backup *backup)
 	int code = backup_use_repository(backup);
 	if (code != EXIT_DONE || !whole)
 		return code != EXIT_DONE ? code : backup_restore_volumes(backup, &selection);
-	if ((code = backup_restore_cluster(backup, selection.id, &manifest)) == EXIT_DONE)
+	if ((code = backup_restore_cluster(backup, selection.id, &manifest, NULL)) == EXIT_DONE)
 		print_next_steps(backup, manifest);
 	return code;
 }

@@ -287,8 +287,10 @@ struct backup_selection {
 };
 
 const char *backup_time_name(struct backup *backup); /* the present time, as in 20260301T020000Z */
-/* The key that has the id of the cluster into which the volume was last restored. */
-const char *backup_restored_key(struct backup *backup, const struct backup_volume *volume);
+/* For a volume whose directory exists in a restored cluster. `found` is its MEASURE. Sets `ret_complaint` to NULL if the
+ * directory was restored or accepted, and otherwise to a text with the remedies. */
+int backup_check_existing(struct backup *backup, const struct backup_volume *volume, struct slice found,
+                          const char **ret_complaint);
 int backup_restore_volumes(struct backup *backup, const struct backup_selection *selection);
 
 /* ---- task.c ---- */

@@ -168,9 +168,47 @@ static int import_snapshot(struct backup *backup, const struct backup_volume *vo
 	return code == 0 ? EXIT_SUCCESS : backup_fail("cannot restore %s: %s", volume->label, backup->error.text);
 }
 
-const char *backup_restored_key(struct backup *backup, const struct backup_volume *volume)
+/* The key that has the id of the cluster into which the volume was last restored. */
+static const char *restored_key(struct backup *backup, const struct backup_volume *volume)
 {
 	return backup_format(backup, "cluster_backup/restored/%s/%s/%s", volume->job, volume->name, volume->task);
+}
+
+int backup_check_existing(struct backup *backup, const struct backup_volume *volume, struct slice found,
+                          const char **ret_complaint)
+{
+	const char *key = restored_key(backup, volume);
+	const char *cluster = "";
+	const char *restored = "";
+	int code = backup_status(backup, "cluster", &cluster);
+	if (code == EXIT_SUCCESS)
+		code = backup_get(backup, key, &restored);
+	*ret_complaint = NULL;
+	if (code == EXIT_SUCCESS && strcmp(restored, cluster) != 0)
+		*ret_complaint = backup_format(
+			backup,
+			"%s: not restored, because %s already had a directory for it%s. Stop its job, and run "
+			"`clusterctl backup restore --volume %s/%s --task %s --replace` with this --repository; "
+			"or accept the directory with `clusterctl kv put %s %s`",
+			volume->label, volume->node, json_get_bool(found, "empty") ? ", which is empty" : "",
+			volume->job, volume->name, volume->task, key, cluster);
+	return code;
+}
+
+/* A cluster that was just restored expects its volumes from the backup. `recover` lists the others itself. */
+static int keep_existing(struct backup *backup, const struct backup_volume *volume, struct slice found,
+                         const struct backup_selection *selection)
+{
+	const char *complaint = NULL;
+	bool just_restored = false;
+	int code = selection->ret_manifest == NULL ? backup_is_paused(backup, &just_restored) : EXIT_SUCCESS;
+	if (just_restored)
+		code = backup_check_existing(backup, volume, found, &complaint);
+	if (complaint != NULL)
+		return backup_fail("%s", complaint);
+	if (code == EXIT_SUCCESS)
+		fprintf(stderr, "kept %s, which exists on %s\n", volume->label, volume->node);
+	return code;
 }
 
 /* `node` may be "", for the node that had it. A skipped volume is only created for the sake of a whole cluster. */
@@ -208,7 +246,7 @@ static int import(struct backup *backup, const struct history *history, const st
 		                : "");
 	const char *cluster;
 	if (code == EXIT_SUCCESS && (code = backup_status(backup, "cluster", &cluster)) == EXIT_SUCCESS)
-		code = backup_put(backup, backup_restored_key(backup, volume), cluster);
+		code = backup_put(backup, restored_key(backup, volume), cluster);
 	return code;
 }
 
@@ -244,8 +282,7 @@ static int restore_if_missing(struct backup *backup, const struct history *histo
 		return backup_fail(
 			"%s exists on %s, and a restore never overwrites a volume; stop the job, and add --replace",
 			volume->label, volume->node);
-	fprintf(stderr, "kept %s, which exists on %s\n", volume->label, volume->node);
-	return EXIT_SUCCESS;
+	return keep_existing(backup, volume, found, selection);
 }
 
 /* A restored cluster takes its volumes from the backup that its catalog came from. A salvaged catalog may name a run that
