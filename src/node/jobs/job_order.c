@@ -1,6 +1,6 @@
 /* The order in which jobs start. The tasks of a job are not placed until the jobs in its `needs` are ready. A job that
- * stops first also waits for the tasks of an earlier job of its name, which may still use its directories. The jobs
- * that wait are polled, because their conditions depend on health, nodes and finished jobs alike. */
+ * stops first or is fenced also waits for the tasks of an earlier job of its name, which must not run beside its own.
+ * The jobs that wait are polled, because their conditions depend on health, nodes and finished jobs alike. */
 #include "node/jobs/placing_internal.h"
 
 #include "catalog/tables/jobs/job_history.h"
@@ -63,10 +63,12 @@ static const char *unstarted(const struct node *node, const struct job *job, str
 	return catalog_job_newest(node->catalog, name, &last) == 0 && last.id != 0 ? NULL : "has not been run";
 }
 
+/* Batch jobs of one name may run side by side, so only one that is stopping precedes another. */
 static const struct job *predecessor(const struct node *node, const struct job *job)
 {
 	for (const struct job *other = machine_jobs(node->machine); other != job; other = other->hh.next) {
-		if (other->live > 0 && slice_equal(other->definition->name, job->definition->name))
+		if (other->live > 0 && (other->state == JOB_STOPPING || job_kind(job) != JOB_BATCH) &&
+		    slice_equal(other->definition->name, job->definition->name))
 			return other;
 	}
 	return NULL;
@@ -96,7 +98,8 @@ bool job_awaits_others(const struct node *node, const struct job *job, struct bu
 		if (reason != NULL)
 			return true;
 	}
-	bool exclusive = job_kind(job) != JOB_BATCH && job_stops_first(settings);
+	bool is_step = job->call.of.ref != 0;
+	bool exclusive = (settings->fence && !is_step) || (job_kind(job) != JOB_BATCH && job_stops_first(settings));
 	const struct job *earlier = exclusive ? predecessor(node, job) : NULL;
 	if (earlier != NULL && why != NULL)
 		buffer_format(why, "the tasks of job %" PRIu64 ", which has the same name, are still stopping",

@@ -186,6 +186,33 @@ static void stopped_fenced_task_is_not_lost_before_its_lease_ends(void **state)
 	assert_lost_after(world, 12000);
 }
 
+static void expect_next_job_after_the_lease(struct placing_world *world, const char *source)
+{
+	struct node *node = world->fixture.node;
+	runs_on_alice(world, source);
+	node_comes(world, BOB, "bob", "{}");
+	node_dies(world, ALICE, "alice");
+	node_propose(node, &(struct command){.kind = COMMAND_STOP_JOB, .stop_job = {.job = 1}}, true);
+	node_fixture_settle(&world->fixture);
+	run_job(world, source);
+	node_fixture_pass(&world->fixture, 11000);
+	assert_null(machine_allocation(node->machine, 2));
+	node_fixture_pass(&world->fixture, 1500);
+	node_fixture_pass(&world->fixture, 200);
+	assert_false(is_kept(world));
+	assert_non_null(machine_allocation(node->machine, 2));
+}
+
+static void fence_spans_a_stop_and_a_run(void **state)
+{
+	expect_next_job_after_the_lease(*state, FENCED);
+}
+
+static void fence_of_a_batch_job_spans_a_stop_and_a_run(void **state)
+{
+	expect_next_job_after_the_lease(*state, "job j { exec = [\"x\"] cpu = 1 fence = true lost_after = 10s }");
+}
+
 static void new_leader_waits_for_a_whole_lease(void **state)
 {
 	struct placing_world *world = *state;
@@ -212,6 +239,8 @@ int main(void)
 		TEST(fenced_task_is_ordered_only_with_a_committed_lease),
 		TEST(fenced_task_is_lost_after_its_last_lease_although_its_node_is_alive),
 		TEST(stopped_fenced_task_is_not_lost_before_its_lease_ends),
+		TEST(fence_spans_a_stop_and_a_run),
+		TEST(fence_of_a_batch_job_spans_a_stop_and_a_run),
 		TEST(new_leader_waits_for_a_whole_lease),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
