@@ -120,7 +120,8 @@ static void give_up(struct node *node, struct call_id call)
 static void offer_attempt(struct node *node, const struct call *call, struct call_id id, enum offer_cause cause)
 {
 	if (call_is_unwanted(call)) {
-		give_up(node, id);
+		if (cause == OFFER_READY || !orphan_await_unrecorded(node, call))
+			give_up(node, id);
 		return;
 	}
 	if (call->process->settings.pool_count > 0)
@@ -194,8 +195,10 @@ void node_calls_failing(struct node *node, uint64_t instance)
 			continue;
 		if (call->state <= CALL_RUNNING && dispatch_knows(calls->dispatch, instance, call->ref, &id.attempt) &&
 		    dispatch_where(calls->dispatch, id) == NULL) {
+			bool is_new = dispatch_is_new(calls->dispatch, instance, call->ref);
 			dispatch_withdraw(calls->dispatch, instance, call->ref);
-			give_up(node, id);
+			if (is_new || !orphan_await_unrecorded(node, call))
+				give_up(node, id);
 			continue;
 		}
 		if (call->state != CALL_RUNNING || call->started_ms != 0 || job == NULL || job->state == JOB_STOPPING)

@@ -87,6 +87,34 @@ void orphan_offer(struct node *node, struct orphan *orphan)
 		node_calls_offer(node, call, false);
 }
 
+static bool all_have_told(const struct node *node, const struct call *call, msec now)
+{
+	const struct site *site;
+	bool for_worker = call->process->settings.exec_count == 0 && call->process->settings.pool_count == 0;
+	TAILQ_FOREACH (site, &node->calls->sites.all, link) {
+		if (site->runs != NULL || (!site->reported && now < site->wait_until))
+			return false;
+	}
+	return !for_worker || now >= node->calls->stops.workers_back_at;
+}
+
+bool orphan_await_unrecorded(struct node *node, const struct call *call)
+{
+	struct call_id id = {call->owner->id, call->ref, call->attempt};
+	struct call_id known = id;
+	msec now = node->host->clock.now(node->context);
+	if (call->stop != INSTANCE_STOP_AWAIT_UNDO || call->state != CALL_READY || call->owner->failing)
+		return false;
+	if (dispatch_knows(node->calls->dispatch, id.instance, id.ref, &known.attempt) &&
+	    dispatch_where(node->calls->dispatch, known) != NULL)
+		return true;
+	if (all_have_told(node, call, now))
+		return false;
+	if (orphan_find(node, id.instance, id.ref) == NULL)
+		orphan_add(node, &node->calls->sites.refused, id)->until = now + SITE_REFUSED_MS;
+	return true;
+}
+
 void orphans_offer(struct node *node, struct orphan_list *list)
 {
 	struct orphan *next;

@@ -148,6 +148,9 @@ struct site *orphan_site(const struct node *node, struct call_id id); /* where i
 void orphan_remove(struct node *node, struct orphan *orphan);
 /* Gives up the attempt, and dispatches its call again. */
 void orphan_offer(struct node *node, struct orphan *orphan);
+/* Whether an unwanted call must be kept because it has an undo, and a former leader may have dispatched it without
+ * recording that. It is offered again shortly, until a node reports it or all have answered. */
+bool orphan_await_unrecorded(struct node *node, const struct call *call);
 void orphans_offer(struct node *node, struct orphan_list *list);
 /* It was refused: it is offered again some time later. */
 void sites_refused(struct node *node, struct call_id call);

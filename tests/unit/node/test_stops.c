@@ -15,6 +15,7 @@ static const char source[] = "process Here() -> () { exec = [\"use\"] }\n"
 			     "workflow Plain() -> () { Here() }\n"
 			     "workflow Local() -> () { Here() finally Next() }\n"
 			     "workflow Remote() -> () { There() finally Next() }\n"
+			     "workflow Saga() -> () { booked = There() undo Next()  booked }\n"
 			     "workflow Loser() -> () { race { Here() finally Next() -> ()  sleep(1s) -> () } }\n"
 			     "workflow Deadline() -> () { race { Here() -> ()  sleep(1s) -> Next() } }\n";
 
@@ -63,7 +64,8 @@ static bool next_has_started(struct world *world)
 	return world->fixture.call_count == 1 && slice_is(text_slice(world->fixture.calls[0].process), "Next");
 }
 
-static void far_node_reports(struct world *world)
+/* `run` may be NULL. */
+static void far_node_reports_run(struct world *world, Clusterd__Wire__Run *run)
 {
 	Clusterd__Wire__Places places = CLUSTERD__WIRE__PLACES__INIT;
 	places.term = world->fixture.term;
@@ -72,9 +74,16 @@ static void far_node_reports(struct world *world)
 	places.node = (char *)(uintptr_t) "far";
 	places.tags = (char *)(uintptr_t) "{\"far\":\"\"}";
 	places.exec_slots = 1;
+	places.runs = &run;
+	places.n_runs = run != NULL;
 	places.machine_version = MACHINE_VERSION;
 	node_fixture_hear(&world->fixture, FAR, FRAME_PLACES, 0, &places.base, SLICE(""));
 	node_fixture_settle(&world->fixture);
+}
+
+static void far_node_reports(struct world *world)
+{
+	far_node_reports_run(world, NULL);
 }
 
 static Clusterd__Wire__Abandon cancel_on_far_node(struct world *world)
@@ -274,6 +283,48 @@ static void a_pending_cancellation_does_not_hold_a_cleanup_run(void **state)
 	assert_int_equal(world->fixture.call_count, 1);
 }
 
+/* The log has the call as ready, and the far node has yet to answer the new leader. Returns an attempt of the former one. */
+static struct call_id cancel_saga_under_a_new_leader(struct world *world)
+{
+	struct call_id call = {1, 1, attempt_after(0, world->fixture.term)};
+	start(world, "Saga");
+	node_fixture_follow(&world->fixture, OTHER, world->fixture.term + 3);
+	node_peer_up(world->fixture.node, FAR);
+	node_fixture_lead(&world->fixture);
+	cancel(world);
+	node_fixture_pass(&world->fixture, 500);
+	return call;
+}
+
+static void a_call_that_a_former_leader_did_not_record_is_undone(void **state)
+{
+	struct world *world = *state;
+	struct call_id call = cancel_saga_under_a_new_leader(world);
+	struct call_result result = {.call = call, .value = text_create(SLICE("null"))};
+	Clusterd__Wire__Run run = CLUSTERD__WIRE__RUN__INIT;
+	run.instance = call.instance;
+	run.ref = call.ref;
+	run.attempt = call.attempt;
+	far_node_reports_run(world, &run);
+	node_fixture_pass(&world->fixture, 20000);
+	node_calls_result(world->fixture.node, FAR, &result);
+	text_release(result.value);
+	node_fixture_pass(&world->fixture, 2000);
+	assert_true(next_has_started(world));
+}
+
+static void a_call_with_an_undo_that_no_node_has_is_dropped(void **state)
+{
+	struct world *world = *state;
+	cancel_saga_under_a_new_leader(world);
+	assert_non_null(machine_find(world->fixture.node->machine, 1));
+	far_node_reports(world);
+	for (int i = 0; i < 20; i++)
+		node_fixture_pass(&world->fixture, 1000);
+	assert_null(machine_find(world->fixture.node->machine, 1));
+	assert_int_equal(world->fixture.call_count, 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -291,6 +342,8 @@ int main(void)
 		TEST(a_cleanup_waits_until_a_child_has_answered_its_cancellation),
 		TEST(a_pending_cancellation_does_not_hold_a_cleanup_run),
 		TEST(a_step_that_a_function_marks_as_a_cleanup_waits),
+		TEST(a_call_that_a_former_leader_did_not_record_is_undone),
+		TEST(a_call_with_an_undo_that_no_node_has_is_dropped),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
