@@ -22,10 +22,11 @@ static const struct instance_action *narrow(struct exchange *exchange, struct in
 	return (filter->only & ONLY_UNFORKED) == 0 || need_option_tables(exchange, "forking") ? action : NULL;
 }
 
-static void write_cursor(struct json_writer *json, const char *name, uint64_t after, uint64_t before)
+/* It begins with "q" while an action takes the queued instances first. */
+static void write_cursor(struct json_writer *json, const char *name, bool queued, uint64_t after, uint64_t before)
 {
 	struct buffer cursor = BUFFER_EMPTY;
-	buffer_format(&cursor, "%" PRIu64 "-%" PRIu64, after, before);
+	buffer_format(&cursor, "%s%" PRIu64 "-%" PRIu64, queued ? "q" : "", after, before);
 	json_write_slice(json, name, buffer_slice(&cursor));
 	buffer_finish(&cursor);
 }
@@ -44,7 +45,7 @@ static void counted(struct exchange *exchange, const Clusterd__Wire__Response *r
 	json_write_int(json, "count",
 	               row_first(payload, &row) ? row_number(row, filter->form == COUNT_ALL ? 0 : 2) : 0);
 	if (filter->form == COUNT_ALL && parameter_find(exchange, "action") != NULL && row_first(payload, &row))
-		write_cursor(json, "cursor", 0, (uint64_t)row_number(row, 1) + 1);
+		write_cursor(json, "cursor", false, 0, (uint64_t)row_number(row, 1) + 1);
 	if (filter->form != COUNT_ALL) {
 		columns.n_columns = 2;
 		json_begin_array(json, "groups");
@@ -94,7 +95,9 @@ struct bulk {
 	msec until;
 	struct outcome *page;
 	size_t count, handled;
-	bool more; /* after this page */
+	bool more;           /* after this page */
+	bool takes_queued;   /* the filter is narrowed to them for now; see action_takes_queued_first */
+	size_t queued_count; /* of the page's first instances, which that filter has found */
 };
 
 static void write_outcomes(struct json_writer *json, const struct bulk *bulk, const char *name, unsigned kind)
@@ -127,7 +130,8 @@ static void reply_page(struct exchange *exchange)
 	write_outcomes(json, bulk, "skipped", SKIPPED);
 	write_outcomes(json, bulk, "refused", REFUSED);
 	if (bulk->more || bulk->handled < bulk->count)
-		write_cursor(json, "next", bulk->page[bulk->handled - 1].id, bulk->filter.before_id);
+		write_cursor(json, "next", bulk->handled <= bulk->queued_count, bulk->page[bulk->handled - 1].id,
+		             bulk->filter.before_id);
 	else
 		json_write_null(json, "next");
 	json_end_object(json);
@@ -135,6 +139,7 @@ static void reply_page(struct exchange *exchange)
 }
 
 static void act_on_next(struct exchange *exchange);
+static void read_page(struct exchange *exchange);
 
 static void acted(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
 {
@@ -188,7 +193,14 @@ static bool refused(struct exchange *exchange, const Clusterd__Wire__Error *erro
 
 static void act_on_next(struct exchange *exchange)
 {
-	const struct bulk *bulk = exchange->state;
+	struct bulk *bulk = exchange->state;
+	if (bulk->takes_queued && bulk->handled == bulk->count && !bulk->more) {
+		bulk->takes_queued = false;
+		bulk->filter.phase = NULL;
+		bulk->filter.after_id = 0;
+		read_page(exchange);
+		return;
+	}
 	if (bulk->handled == bulk->count || (bulk->handled > 0 && loop_now(exchange->http->loop) > bulk->until)) {
 		reply_page(exchange);
 		return;
@@ -206,10 +218,15 @@ static void page_read(struct exchange *exchange, const Clusterd__Wire__Response 
 	struct json_iterator rows;
 	struct slice key;
 	struct slice row;
-	bulk->page = arena_alloc(&exchange->arena, (json_count(payload) + 1) * sizeof *bulk->page);
+	struct outcome *page = arena_alloc(&exchange->arena, (bulk->count + json_count(payload) + 1) * sizeof *page);
+	bulk->page = bulk->count != 0 ? memcpy(page, bulk->page, bulk->count * sizeof *page) : page;
 	for (json_iterate(&rows, payload); json_next(&rows, &key, &row);)
 		bulk->page[bulk->count++].id = (uint64_t)row_number(row, 0);
 	bulk->more = response->rows->truncated && bulk->count > 0;
+	if (bulk->takes_queued) {
+		bulk->queued_count = bulk->count;
+		bulk->more = bulk->more || bulk->count == page_limit(exchange);
+	}
 	bulk->until = loop_now(exchange->http->loop) + PAGE_MS;
 	act_on_next(exchange);
 }
@@ -218,9 +235,11 @@ static void read_page(struct exchange *exchange)
 {
 	struct bulk *bulk = exchange->state;
 	bulk->filter.form = LIST_OLDEST_FIRST;
-	bulk->filter.limit = page_limit(exchange) + 1;
+	bulk->filter.limit = page_limit(exchange) - (uint32_t)bulk->count + 1;
+	if (bulk->takes_queued)
+		bulk->filter.phase = "queued";
 	struct query query = filter_query(exchange, &bulk->filter, "id");
-	query_send(exchange, &query, page_limit(exchange), page_read);
+	query_send(exchange, &query, bulk->filter.limit - 1, page_read);
 }
 
 static void end_found(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
@@ -238,9 +257,12 @@ static void find_end(struct exchange *exchange)
 	query_send(exchange, &query, 1, end_found);
 }
 
-static bool read_cursor(struct exchange *exchange, struct instance_filter *filter)
+static bool read_cursor(struct exchange *exchange, struct bulk *bulk)
 {
+	struct instance_filter *filter = &bulk->filter;
 	const char *text = parameter_text(exchange, "after");
+	bulk->takes_queued = action_takes_queued_first(bulk->action, filter) && (text[0] < '1' || text[0] > '9');
+	text += bulk->takes_queued && text[0] == 'q';
 	size_t size = strcspn(text, "-");
 	long long after;
 	long long before;
@@ -324,7 +346,7 @@ static void bulk_action(struct exchange *exchange)
 		reply_invalid(exchange, "limit must be from 1 to %d", PAGE_SIZE_MAX);
 	else if (filter_read(exchange, &bulk->filter) && check_no_empty_filter(exchange, &bulk->filter) &&
 	         (bulk->action = narrow(exchange, &bulk->filter)) != NULL && read_options(exchange, bulk) &&
-	         read_cursor(exchange, &bulk->filter))
+	         read_cursor(exchange, bulk))
 		filter_resolve(exchange, bulk->filter.before_id != 0 ? read_page : find_end);
 }
 

@@ -51,8 +51,8 @@ static const struct instance_action actions[] = {
 	{"retry", "retried", .state = "failed", .reaches_children = true, .request = BODY(RETRY), .fill = fill_retry},
 	{"fork", "forked", .state = "failed", .takes_other_state = true, .only = ONLY_UNFORKED, .request = BODY(FORK),
 	 .fill = fill_fork},
-	{"cancel", "cancelled", .only = ONLY_UNFINISHED | ONLY_UNCANCELLED, .request = BODY(CANCEL)},
-	{"terminate", "terminated", .only = ONLY_UNFINISHED, .request = BODY(CONTROL), .fill = fill_terminate},
+	{"cancel", "cancelled", .only = ONLY_UNFINISHED | ONLY_UNCANCELLED, .ends = true, .request = BODY(CANCEL)},
+	{"terminate", "terminated", .only = ONLY_UNFINISHED, .ends = true, .request = BODY(CONTROL), .fill = fill_terminate},
 	{"pause", "paused", .state = "running", .request = BODY(CONTROL), .fill = fill_pause},
 	{"resume", "resumed", .state = "paused", .request = BODY(CONTROL), .fill = fill_resume},
 	{"move", "asked to move", .only = ONLY_UNFINISHED | ONLY_OLD_BUILDS, .request = BODY(MOVE_INSTANCE),
@@ -94,6 +94,11 @@ int action_narrow(const struct instance_action *action, struct instance_filter *
 		filter->state = action->state;
 	filter->only |= action->only;
 	return 0;
+}
+
+bool action_takes_queued_first(const struct instance_action *action, const struct instance_filter *filter)
+{
+	return action->ends && filter->queue != NULL && filter->phase == NULL;
 }
 
 /* The cluster's keys are global, so the one of a request names its action and its instance. */

@@ -31,6 +31,7 @@ struct instance_action {
 	bool takes_other_state; /* if the filter names one */
 	unsigned only;          /* see instance_query.h */
 	bool reaches_children;  /* so that a child which no longer matches counts as done */
+	bool ends;              /* the instance, so that the next one in its queue begins */
 	uint32_t request;       /* the type of its request, whose body has a field `instance` */
 	void (*fill)(void *body, const struct action_options *options); /* sets the other fields; may be NULL */
 };
@@ -39,6 +40,9 @@ struct instance_action {
 int action_find(const char *name, const struct instance_action **ret_action, struct error *error);
 /* Narrows a filter to the instances that need the action. ERR_INVALID: it asks for a state that the action never takes. */
 int action_narrow(const struct instance_action *action, struct instance_filter *filter, struct error *error);
+/* Whether a run must first take the instances with the phase `queued`, and then the others, so that none of them begins.
+ * That needs a filter by queue: otherwise a parent could see the end of its queued child, and react to it. */
+bool action_takes_queued_first(const struct instance_action *action, const struct instance_filter *filter);
 /* Fills in the request for one instance. It points into the arena and the options. Its payload is `options->value`. */
 void action_prepare(const struct instance_action *action, const struct action_options *options, uint64_t id,
                     struct arena *arena, Clusterd__Wire__Request *request);

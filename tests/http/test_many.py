@@ -123,6 +123,21 @@ class Many(NodeTest):
         self.assertEqual(len(self.ctl("workflow", "cancel", "--all", self.label).split()), 2)
         self.assertEqual((self.ids(state="cancelled"), self.ids(state="failed")), (running, [finished]))
 
+    def test_cancelling_a_queue_begins_nothing(self) -> None:
+        for queue, limit in ("cli", 0), ("one", 1), ("three", 3), ("many", 100):
+            first, *waiting = [self.begin("Waits", queue=queue) for _ in range(4)]
+            if limit:
+                pages = [self.bulk("cancel", queue=queue, limit=limit)]
+                while pages[-1]["next"] is not None:
+                    pages.append(self.bulk("cancel", queue=queue, limit=limit, after=pages[-1]["next"]))
+                self.assertLessEqual(max(len(page["done"]) for page in pages), limit)
+                done = [one["id"] for page in pages for one in page["done"]]
+            else:
+                done = list(map(int, self.ctl("workflow", "cancel", "--all", "--queue", queue).split()))
+            self.assertEqual(done, [*waiting, first])
+            begun = f"SELECT instance FROM pi_history WHERE kind = 'begin' AND instance >= {first}"
+            self.assertEqual(self.node.sql(begun), [[first]])
+
     def test_fork_deadline_and_activity(self) -> None:
         old = int(self.ctl("workflow", "start", "Twice", self.label, "--deadline=1h"))
         self.ctl("workflow", "signal", str(old), "go", '"first"')

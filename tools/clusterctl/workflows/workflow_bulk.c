@@ -213,13 +213,13 @@ static int act_on_match(struct run *run, uint64_t id)
 	return 0;
 }
 
-static int act_on_pages(struct run *run)
+static int act_on_phase(struct run *run, const char *phase)
 {
 	struct instance_filter page = run->filter;
 	int code = 0;
+	page.phase = phase;
 	page.form = LIST_OLDEST_FIRST;
 	page.limit = PAGE_SIZE;
-	run->reported = client_clock(run->context->client);
 	for (bool more = run->total > 0; more && code == 0;) {
 		struct reply reply;
 		if ((code = ask_instances(run->context, &page, "id", &reply)) != 0)
@@ -231,6 +231,15 @@ static int act_on_pages(struct run *run)
 		}
 		reply_finish(&reply);
 	}
+	return code;
+}
+
+static int act_on_pages(struct run *run)
+{
+	run->reported = client_clock(run->context->client);
+	int code = action_takes_queued_first(run->action, &run->filter) ? act_on_phase(run, "queued") : 0;
+	if (code == 0)
+		code = act_on_phase(run, run->filter.phase);
 	clear_progress(run);
 	fprintf(stderr, "%s %" PRIu64 " of %" PRIu64 " %sworkflows", run->action->past, run->done, run->total,
 	        run->state);
