@@ -81,10 +81,12 @@ static bool tell_result(struct exec_call *call, const struct child_exit *how)
 	} else if (read_value(call, &scratch, &value, &error) != 0) {
 		log_printed(call);
 		call_fail(&call->call, false, slice_of(error.text));
-	} else if (call_collect_files(&call->call, call->call.process->result_files, value, SLICE(""), NULL)) {
-		told = false;
 	} else {
-		call_succeed(&call->call, value, SLICE(""));
+		if (call->call.secrets != NULL)
+			call_warn_if_masked(&call->call, call->call.process->name, value);
+		told = !call_collect_files(&call->call, call->call.process->result_files, value, SLICE(""), NULL);
+		if (told)
+			call_succeed(&call->call, value, SLICE(""));
 	}
 	buffer_finish(&scratch);
 	return told;

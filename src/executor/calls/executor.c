@@ -79,6 +79,14 @@ void call_log(struct call *call, struct slice process, struct slice bytes)
 	step_log_write(call->log, bytes);
 }
 
+void call_warn_if_masked(struct call *call, struct slice process, struct slice result)
+{
+	if (memmem(result.data, result.size, MASK_REPLACEMENT, strlen(MASK_REPLACEMENT)) != NULL)
+		call_log(call, process,
+		         SLICE("clusterd: warning: the result has a mask, which replaces every occurrence of this "
+		               "step's secrets; the workflow does not get their values\n"));
+}
+
 static void tell(struct call *call, struct executor_result *result)
 {
 	struct executor *executor = call->executor;

@@ -246,6 +246,8 @@ static bool succeed_call(struct pool_child *child, struct pool_call *call, const
 	bool has_metadata = answer->metadata.data != NULL && json_kind(answer->metadata) == JSON_OBJECT;
 	struct slice metadata = has_metadata ? answer->metadata : SLICE("");
 	if (answer->output.size <= most) {
+		if (child->secrets != NULL)
+			call_warn_if_masked(&call->call, slice_of(child->pool->name), answer->output);
 		if (call_collect_files(&call->call, child->pool->result_files, answer->output, metadata, directory_of(child))) {
 			call->call.lender = child;
 			child->collecting++;

@@ -142,7 +142,8 @@ text="***, $(sum "$first")"
 for id in "${ids[@]}"; do
 	same "results are masked, and the steps had the value" "$(of a workflow wait "$id")" \
 		"[\"$text, core 0\",\"$text\",\"$text, core 0\"]"
-	logged=$(of a workflow logs "$id" | sed 's/^[^|]*| //; /^stderr/d' | tr -s ' ' | LC_ALL=C sort | uniq -c)
+	logged=$(of a workflow logs "$id" | sed 's/^[^|]*| //; /^stderr/d; /^clusterd: warning/d' | tr -s ' ' | LC_ALL=C sort | uniq -c)
+	same "a masked result of exec or a pool warns" "$(of a workflow logs "$id" | grep -c 'warning: the result')" 2
 	same "logs are masked" "$(tr -s ' \n' ' ' <<<"$logged")" " 4 > *** 2 split *** 1 stray *** 2 whole *** "
 done
 until_true "so is the node's log" grep -qF "stderr ***" "$work/w.log"
