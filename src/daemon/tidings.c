@@ -7,8 +7,22 @@
 
 #define SAME_MS 60000
 
+static void tell_correction(struct tidings *tidings, const struct node *node)
+{
+	msec offset = node_clock_offset(node);
+	if (tidings->knows_offset && offset > tidings->clock_offset)
+		log_write(LOG_WARNING, "cluster",
+		          "the cluster's time was set back by %lld s; scheduled times that have fired in that period "
+		          "will fire again",
+		          (long long)(offset - tidings->clock_offset) / 1000);
+	tidings->knows_offset = true;
+	tidings->clock_offset = offset;
+}
+
 void tidings_turn(struct tidings *tidings, const struct node *node)
 {
+	if (node_ready(node))
+		tell_correction(tidings, node);
 	uint64_t leader = node_leader(node);
 	uint64_t term = node_leader_term(node);
 	if (leader == tidings->leader && (leader == 0 || term == tidings->term))

@@ -10,9 +10,11 @@ struct tidings {
 	bool troubled;         /* when looked last */
 	struct error told;     /* the last problem; code 0: none, or it is over */
 	msec told_at;
+	bool knows_offset;
+	msec clock_offset;
 };
 
-/* At the end of each turn: a line when another leads. */
+/* At the end of each turn: a line when another leads, or the cluster's time was corrected. */
 void tidings_turn(struct tidings *tidings, const struct node *node);
 /* Now and then: a line for a problem that was there the last time, too, one a minute while only its numbers change, and one when all is
  * well again. */

@@ -455,6 +455,7 @@ bool node_ready(const struct node *node);
 bool node_requires_tls(const struct node *node); /* the setting require_tls; agents know it too */
 bool node_only_server(const struct node *node); /* of its group */
 uint64_t node_leader(const struct node *node); /* as far as it knows; 0: nobody */
+msec node_clock_offset(const struct node *node); /* the sum of all corrections of the cluster's time */
 uint64_t node_leader_term(const struct node *node);
 const char *node_leader_name(const struct node *node); /* "": nobody, or its name is not known */
 /* For a person: why it is not ready, or takes nothing new; "": it is well, or elects a leader just now. In `ret_problem`. */

@@ -17,6 +17,11 @@ const char *node_leader_name(const struct node *node)
 	return cluster_member_name(node, node_leader(node));
 }
 
+msec node_clock_offset(const struct node *node)
+{
+	return machine_clock_offset(node->machine);
+}
+
 uint64_t node_leader_term(const struct node *node)
 {
 	return node->agent ? runner_term(node) : raft_term(node->raft);

@@ -52,6 +52,7 @@ set_clocks +0
 until_true "the schedule follows the corrected clocks" schedule_is_due
 rm -f ticked
 until_true "and fires" test -e ticked
+until_true "the log warns of repeated times" grep -q "will fire again" "$work/a.log"
 same "the jump has deleted no history" "$(value_of a "SELECT state FROM pi_instance WHERE id = 1")" completed
 same "nor the audit table" "$(value_of a "SELECT count(*) AS n FROM audit WHERE object LIKE 'monthly%'")" 1
 same "a sleep from before keeps its time" "$(due_of "$long")" "$long_due"
@@ -88,7 +89,8 @@ until_true "its schedule is ahead" schedule_is_ahead
 set_clocks +0
 until_true "status suggests the command" tells "clusterctl time correct"
 of a token create brief --role read --ttl 1s >brief.token
-of a time correct || fail "the time is not corrected"
+output=$(of a time correct 2>&1) || fail "the time is not corrected"
+has "the command warns of repeated times" "$output" "will fire again"
 same "the problem is gone" "$(status_field a problem)" ""
 until_true "the schedule follows" schedule_is_due
 until_true "the token expires" refuses brief

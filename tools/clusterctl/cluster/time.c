@@ -5,5 +5,9 @@
 int run_time_correct(struct context *context, const struct arguments *arguments)
 {
 	(void)arguments;
-	return ask_simple(context, REQUEST(correct_time, CorrectTime, NO_FIELDS), SLICE(""));
+	int code = ask_simple(context, REQUEST(correct_time, CorrectTime, NO_FIELDS), SLICE(""));
+	if (code == 0)
+		fputs("clusterctl: warning: scheduled times that have fired while the time was ahead will fire again\n",
+		      stderr);
+	return code;
 }
