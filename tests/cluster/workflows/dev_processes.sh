@@ -27,6 +27,7 @@ mapfile -t processes < <(cat ../children && worker_pid)
 echo "# changed" >>worker.sh
 until_true "it is replaced all the same" has_started 4
 has "with a message" "$(cat "$log")" "killed the worker, which was still running 5 s after SIGTERM"
+has "that says what it costs" "$(cat "$log")" "uses up a retry"
 are_gone "${processes[@]}" || fail "the old worker or its children are left"
 
 note_processes

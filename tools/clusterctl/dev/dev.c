@@ -137,7 +137,9 @@ static void worker_ended(struct dev *dev)
 {
 	const struct monitor_result *result = dev->worker.result;
 	if (result->forced)
-		fprintf(stderr, "dev: killed the worker, which was still running %d s after SIGTERM\n",
+		fprintf(stderr,
+		        "dev: killed the worker, which was still running %d s after SIGTERM; "
+		        "each step that this has interrupted uses up a retry\n",
 		        WORKER_GRACE_MS / 1000);
 	if (dev->worker.stopping || dev->stopping)
 		return;
