@@ -113,6 +113,7 @@ enum {
 	FEATURE_PRIVATE_FILES = 6,    /* uploads that are not in the table `file`, and that `read` cannot download */
 	FEATURE_PLAIN_TASKS = 6,      /* steps that can be started, many starts in one command, and debouncing */
 	FEATURE_PROJECTS = 6,         /* a project is one object, with revisions and an order */
+	FEATURE_QUEUE_WARNINGS = 6,   /* when a queue goes on while steps or children are still stopping */
 	FEATURE_REGISTRY_LOGINS = 6,
 	FEATURE_ENCODED_VALUES = 6, /* values that an SDK has encrypted or moved to a file have no type */
 	FEATURE_RELEASED_FILES = 6, /* a released build keeps no list of files */

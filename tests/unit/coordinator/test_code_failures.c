@@ -78,6 +78,44 @@ static void a_child_key_with_other_arguments_warns(void **state)
 	assert_tells(*state, "SELECT ref FROM pi_history WHERE kind = 'child_warning'", "3");
 }
 
+#define QUEUE_WARNINGS "SELECT instance FROM pi_history WHERE kind = 'queue_warning'"
+
+/* Instance 2 has the turn in a queue, and instance 3 waits behind it. */
+static void two_share_a_queue(struct machine_fixture *fixture)
+{
+	struct command start = {.kind = COMMAND_START};
+	start.start.process = SLICE("Main");
+	start.start.args = SLICE("{}");
+	start.start.queue = SLICE("q");
+	function_starts(fixture);
+	machine_fixture_apply(fixture, &start);
+	machine_fixture_apply(fixture, &start);
+}
+
+static void a_queue_that_goes_on_beside_a_child_warns(void **state)
+{
+	two_share_a_queue(*state);
+	instance_answers(*state, 2, "{'op':'start','ref':1,'name':'Child'},{'op':'fail','error':'no'}");
+	assert_tells(*state, QUEUE_WARNINGS, "2");
+}
+
+static void a_queue_that_goes_on_beside_a_killed_step_warns(void **state)
+{
+	two_share_a_queue(*state);
+	instance_answers(*state, 2, "{'op':'call','ref':1,'name':'Step'}");
+	assigns(*state, 2, 1);
+	machine_fixture_apply(*state, &(struct command){.kind = COMMAND_CONTROL, .control = {2, CONTROL_TERMINATE}});
+	assert_tells(*state, QUEUE_WARNINGS, "2");
+}
+
+static void a_detached_child_is_no_reason_for_that_warning(void **state)
+{
+	two_share_a_queue(*state);
+	instance_answers(*state, 2, "{'op':'start','ref':1,'name':'Child','detached':true},{'op':'fail','error':'no'}");
+	assert_tells(*state, "SELECT state FROM pi_instance WHERE id = 2", "failed");
+	assert_tells(*state, QUEUE_WARNINGS, "");
+}
+
 static void an_older_cluster_refuses_details_as_it_did(void **state)
 {
 	struct machine_fixture *fixture = *state;
@@ -97,6 +135,9 @@ int main(void)
 		MACHINE_TEST(a_failed_result_brings_its_details),
 		MACHINE_TEST(a_failed_child_brings_its_details_and_cause),
 		MACHINE_TEST(a_child_key_with_other_arguments_warns),
+		MACHINE_TEST(a_queue_that_goes_on_beside_a_child_warns),
+		MACHINE_TEST(a_queue_that_goes_on_beside_a_killed_step_warns),
+		MACHINE_TEST(a_detached_child_is_no_reason_for_that_warning),
 		MACHINE_TEST(an_older_cluster_refuses_details_as_it_did),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

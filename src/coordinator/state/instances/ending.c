@@ -6,6 +6,7 @@
 #include "coordinator/state/jobs/internal.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "catalog/tables/code.h"
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/deadlines.h"
 #include "coordinator/state/instances/fork.h"
@@ -198,6 +199,20 @@ static int account_for_end(struct machine *machine, struct running *running, con
 	return code != 0 ? code : activity_count(machine, running, outcome);
 }
 
+/* Whether the end of the instance has to stop a running step or a child. */
+static int find_work(struct machine *machine, const struct running *running, bool *ret_found)
+{
+	int code = 0;
+	for (const struct call *call = running->calls; call != NULL && code == 0 && !*ret_found; call = call->next) {
+		struct catalog_link link = {0};
+		if (call->kind == INSTANCE_CALL_CHILD && call->state < CALL_DONE)
+			code = catalog_link_of_parent(machine->catalog, running->id, call->ref, &link);
+		*ret_found = (call->kind == INSTANCE_CALL_PROCESS && call->state == CALL_RUNNING) ||
+		             (link.started && !link.detached);
+	}
+	return code;
+}
+
 int running_finish(struct machine *machine, struct running *running, const char *state, const char *event,
                    struct text *take_result, struct text *take_error)
 {
@@ -217,12 +232,15 @@ int running_finish(struct machine *machine, struct running *running, const char 
 	effect->elapsed = machine->now - running->started_ms;
 	effect->result = take_result;
 	effect->error = take_error;
+	bool leaves_work = false;
+	if (code == 0 && running->queue != NULL)
+		code = find_work(machine, running, &leaves_work);
 	if (code == 0)
 		code = code_finishing(machine, running, effect, strcmp(event, "terminated") == 0);
 	if (code == 0)
 		code = cancel_calls(machine, running, true);
 	if (code == 0)
-		code = running_leave_queue(machine, running);
+		code = running_leave_queue(machine, running, leaves_work);
 	if (code == 0)
 		code = job_workflow_finished(machine, running->id, state, take_error);
 	/* Signals that no wait has consumed stay with the instance, to be shown. Earlier versions kept them only for a retry. */

@@ -114,7 +114,7 @@ int running_give_turn(struct machine *machine, uint64_t id)
 	return call_up(machine, id, false);
 }
 
-int running_leave_queue(struct machine *machine, struct running *running)
+int running_leave_queue(struct machine *machine, struct running *running, bool leaves_work)
 {
 	uint64_t next = 0;
 	if (running->phase == PHASE_DELAYED) {
@@ -122,6 +122,12 @@ int running_leave_queue(struct machine *machine, struct running *running)
 		return catalog_timer_delete(machine->catalog, running->due_ms, running->id, OWN_TIMER);
 	}
 	int code = running->queue != NULL ? queue_take_out(machine, text_slice(running->queue), running->id, &next) : 0;
+	if (code == 0 && next != 0 && leaves_work && machine->version >= FEATURE_QUEUE_WARNINGS)
+		code = history_format(
+			machine, running->id, "queue_warning", 0,
+			"{\"message\":\"workflow %" PRIu64
+			" gets its turn in the queue while steps or children of this one may still be stopping\"}",
+			next);
 	return code == 0 && next != 0 ? running_give_turn(machine, next) : code;
 }
 

@@ -37,8 +37,9 @@ int running_hold(struct machine *machine, struct running *running);
 int running_call_up(struct machine *machine, uint64_t id);
 /* The same for an instance that is known to have a turn in its queue. */
 int running_give_turn(struct machine *machine, uint64_t id);
-/* For an instance that finishes: gives up its delay or its place, and lets the next one in its queue begin. */
-int running_leave_queue(struct machine *machine, struct running *running);
+/* For an instance that finishes: gives up its delay or its place, and lets the next one in its queue begin.
+ * `leaves_work`: its end stops steps or children, which the next one may overlap. */
+int running_leave_queue(struct machine *machine, struct running *running, bool leaves_work);
 /* Handles an instance's own timer, the one without a call: its delay is over, or its turn has come. */
 int running_wake(struct machine *machine, struct running *running, struct error *error);
 
