@@ -94,17 +94,20 @@ void cart_answer(struct slice entries, uint64_t until, struct buffer *out)
 /* --- injected bugs --- */
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
-int __real_code_signal_arrived(struct machine *machine, struct call *wait, struct slice key, struct slice value);
-int __wrap_code_signal_arrived(struct machine *machine, struct call *wait, struct slice key, struct slice value);
+int __real_code_signal_arrived(struct machine *machine, struct call *wait, struct slice name, struct slice key,
+                               struct slice value);
+int __wrap_code_signal_arrived(struct machine *machine, struct call *wait, struct slice name, struct slice key,
+                               struct slice value);
 bool __real_stops_hold(const struct node *node, const struct call *call);
 bool __wrap_stops_hold(const struct node *node, const struct call *call);
 
-int __wrap_code_signal_arrived(struct machine *machine, struct call *wait, struct slice key, struct slice value)
+int __wrap_code_signal_arrived(struct machine *machine, struct call *wait, struct slice name, struct slice key,
+                               struct slice value)
 {
 	uint64_t version = machine->version;
 	if (sim_planted == PLANT_SIGNAL_OVERTAKES && slice_is(wait->name, "checkout"))
 		machine->version = FEATURE_MESSAGE_ORDER - 1;
-	int code = __real_code_signal_arrived(machine, wait, key, value);
+	int code = __real_code_signal_arrived(machine, wait, name, key, value);
 	machine->version = version;
 	return code;
 }
