@@ -78,8 +78,8 @@ class System:
         command = [*self.cluster.program, *map(str, arguments)]
         return subprocess.check_output(command, env={**self.environment, **variables}, text=True, timeout=300)
 
-    def start(self, command, **variables):
-        process = subprocess.Popen([*self.cluster.program, command], env={**self.environment, **variables})
+    def start(self, command, log=None, **variables):
+        process = subprocess.Popen([*self.cluster.program, command], env={**self.environment, **variables}, stderr=log)
         self.stack.callback(kill, process)
         return process
 

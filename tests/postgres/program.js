@@ -47,6 +47,11 @@ const cases = {
   raises: () => database.transact(async (db) => assert.fail(`after ${await insert(db)}`)),
   unstorable: () => database.transact(async (db) => (await insert(db)) && { function() {} }),
   twice: async () => [await database.transact(insert), await database.transact(insert)],
+  async "same key"() {
+    for (const key of "xyx") await database.transact(insert, { key });
+  },
+  isolation: (isolation) =>
+    database.transact(async (db) => (await db.query("SHOW transaction_isolation")).rows[0], { isolation }),
   commits: () => database.transact(async (db) => void (await insert(db), await db.query("COMMIT"))),
   "rolls back": () => database.transact(async (db) => void (await db.query("ROLLBACK"))),
 };
@@ -54,6 +59,8 @@ const cases = {
 worker.workflow("Case", (ctx, { name, key, step = "step" }) =>
   ctx.run(step, () => cases[name](key), { retries: 1, backoffMs: 50 }),
 );
+
+worker.workflow("Other", (ctx, { key }) => ctx.run("step", () => database.transact(insert, { key })));
 
 async function inTransaction(end, write) {
   const db = await pool.connect();

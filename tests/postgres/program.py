@@ -1,6 +1,8 @@
 """The worker, the relay and the producer that test_postgres.py runs. program.js does the same in JavaScript."""
 
+import contextlib
 import datetime
+import functools
 import os
 import signal
 import sys
@@ -80,12 +82,46 @@ def exact():
     return result == value
 
 
+@functools.cache
+def django_model():
+    import django
+    from django.conf import settings
+    from django.db import models
+    settings.configure(DATABASES={"default": {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres"}})
+    django.setup()
+
+    class Entry(models.Model):
+        n = models.IntegerField()
+
+        class Meta:
+            app_label, db_table = "bank", "ledger"
+
+    return Entry
+
+
+@contextlib.contextmanager
+def django_connection():
+    from django.db import connection, transaction
+    with transaction.atomic():
+        yield connection.connection
+
+
+def with_django(key):
+    entries = django_model().objects
+    return Database(django_connection).transact(lambda _: entries.get_or_create(n=7)[1], key=key)
+
+
 CASES = {
+    "django": with_django,
     "plain": lambda key: database.transact(insert, key=key),
     "exact": lambda _: exact(),
     "raises": lambda _: database.transact(lambda connection: insert(connection) / 0),
     "unstorable": lambda _: database.transact(lambda connection: insert(connection) and print),
     "twice": lambda _: [database.transact(insert), database.transact(insert)],
+    "same key": lambda _: [database.transact(insert, key=key) for key in "xyx"],
+    "isolation": lambda level: database.transact(
+        lambda connection: connection.execute("SHOW transaction_isolation").fetchone(), isolation=level
+    ),
     "commits": lambda _: database.transact(lambda connection: (insert(connection), connection.execute("COMMIT"))[0]),
     "rolls back": lambda _: database.transact(lambda connection: connection.execute("ROLLBACK") and None),
 }
@@ -94,6 +130,11 @@ CASES = {
 @worker.workflow
 async def case(ctx, name: str, key=None, step: str = "step"):
     return await ctx.run(step, lambda: CASES[name](key), retries=1, backoff=0.05)
+
+
+@worker.workflow
+async def other(ctx, key: str):
+    return await ctx.run("step", lambda: database.transact(insert, key=key))
 
 
 @worker.workflow

@@ -9,7 +9,7 @@ import pytest
 from clusterd import Client, Key, WorkflowError
 from clusterd.encryption import Encryption
 from clusterd.postgres import Outbox
-from scenario_cluster import kill
+from scenario_cluster import Cluster, kill
 from support import until
 
 TRANSFERS = int(os.environ.get("TRANSFERS", 2000))
@@ -66,6 +66,28 @@ def test_results_and_keys(system):
     assert [case(system, "plain", key=key) for key in "aab"] == [2, 2, 3]
     assert case(system, "plain", key="a", step="another") == 4
     assert system.column("SELECT id FROM ledger ORDER BY id") == [1, 2, 3, 4]
+    assert [system.client.run("Other", {"key": "a"}, timeout=120) for _ in range(2)] == [5, 5]
+
+
+def test_a_key_is_used_once_in_an_attempt(system):
+    system.start_worker()
+    with pytest.raises(WorkflowError, match="one for each key"):
+        case(system, "same key")
+    assert system.column("SELECT count(*) FROM ledger") == [2]
+
+
+def test_isolation(system):
+    system.start_worker()
+    assert case(system, "isolation", key="serializable") == {"transaction_isolation": "serializable"}
+    with pytest.raises(WorkflowError, match="must be one of"):
+        case(system, "isolation", key="strict")
+
+
+@pytest.mark.parametrize("cluster", ["python"], indirect=True)
+def test_the_orm_of_django(system):
+    system.start_worker()
+    assert [case(system, "django", key="a") for _ in range(2)] == [True, True]
+    assert system.column("SELECT n FROM ledger") == [7]
 
 
 def test_mistakes_fail_the_step(system):
@@ -133,19 +155,69 @@ def test_late_commits_and_refusals(system):
 
     slow, outbox = system.connect(), Outbox(system.connection)
     Outbox(slow).signal(Key("notes-2"), "note", "late")
-    outbox.start("Missing")
-    outbox.start("Case", {"name": "plain"})  # It is outside the scope.
+    outbox.signal(Key("nobody"), "note")
     outbox.start("Notes", key="notes-2")
     outbox.signal(Key("notes-2"), "note", "early")
-    assert settled(system)[2:] == ["refused", "refused", "delivered", "delivered"]
-    missing, forbidden = system.column("SELECT error FROM clusterd_outbox WHERE state = 'refused' ORDER BY id")
-    assert "Missing" in missing and "permission denied" in forbidden
+    assert settled(system)[2:] == ["refused", "delivered", "delivered"]
+    assert "nobody" in system.column("SELECT error FROM clusterd_outbox WHERE state = 'refused'")[0]
     system.run("tables")  # It does not wait for the open transaction.
     slow.commit()
     outbox.signal(Key("notes-2"), "note", "end")
     assert system.client.wait(Key("notes-2"), 120) == ["early", "late"]
     with pytest.raises(psycopg.errors.CheckViolation):
         system.connection.execute("INSERT INTO clusterd_outbox (path, body) VALUES ('/v1/instances/1/cancel', '')")
+
+
+def test_rows_wait_for_a_workflow_or_a_token(system, tmp_path):
+    outbox, log = Outbox(system.connection), tmp_path / "log"
+    system.start_worker()
+    outbox.start("Late", key="late-1")
+    outbox.start("Notes", key="order-17")  # The key is outside the scope.
+    for note in 1, 2, "end":
+        outbox.signal(Key("order-17"), "note", note)
+    for _ in range(100):  # As many as the relay reads at once.
+        outbox.signal(Key("late-1"), "note")
+    outbox.start("Notes")
+    token = system.token(name="late", role="app", workflows="Late,Notes", keys="outbox/")
+    relay = system.start("relay", system.stack.enter_context(log.open("w")), CLUSTERD_TOKEN=token)
+    until(lambda: system.column(STATES)[-1] == "delivered")
+    missing, forbidden, behind = system.column("SELECT error FROM clusterd_outbox ORDER BY id LIMIT 3")
+    assert "Late" in missing and "permission denied" in forbidden and behind == "it waits for row 2"
+    system.connection.execute("DELETE FROM clusterd_outbox WHERE id > 5")
+    system.client.register("workflow Late() -> Int { 1 }")
+    assert system.client.wait(until(lambda: next(system.client.instances(workflow="Late"), None))["id"], 120) == 1
+    assert [log.read_text().count(each) for each in (missing, forbidden)] == [1, 1]
+    kill(relay)
+    system.client.transport.request("DELETE", "/v1/tokens/late")
+    system.start("relay", CLUSTERD_TOKEN=system.token(name="late", role="app", workflows="*", keys="outbox/"))
+    assert settled(system) == ["delivered"] * 5
+    assert system.client.wait(Key("order-17"), 120) == [1, 2]
+
+
+def test_rows_that_a_restore_has_lost(system, tmp_path):
+    outbox, log, root, token = Outbox(system.connection), tmp_path / "log", system.cluster.root, system.relay_token()
+    system.start_worker()
+    relay = system.start("relay", CLUSTERD_TOKEN=token)
+    outbox.start("Notes", key="notes-saved")
+    settled(system)
+    outbox.signal(Key("notes-saved"), "note", 1)  # Once this is delivered, the first row has its last receipt.
+    settled(system)
+    control = os.environ["CLUSTERCTL"]
+    subprocess.run([control, "--data-dir", root / "a", "snapshot", "save", tmp_path / "copy"], check=True)
+    outbox.start("Notes", key="notes-lost")
+    assert settled(system) == ["delivered"] * 3
+    kill(relay)
+
+    subprocess.run([control, "snapshot", "restore", tmp_path / "copy", "--data-dir", tmp_path / "new"], check=True)
+    command = [os.environ["CLUSTERD_PROGRAM"], "--data-dir", tmp_path / "new", "--secret-file", root / "secret"]
+    command += ["--name", "new", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"]
+    system.stack.callback(kill, subprocess.Popen(command, stderr=subprocess.DEVNULL))
+    url = Cluster(tmp_path).line("new", "http-endpoint")
+    system.start("relay", system.stack.enter_context(log.open("w")), CLUSTERD_URL=url, CLUSTERD_TOKEN=token)
+    until(lambda: "UPDATE" in log.read_text() and system.column(STATES)[::2] == ["delivered", "lost"])
+    system.connection.execute(next(line for line in log.read_text().splitlines() if "UPDATE" in line))
+    assert settled(system) == ["delivered"] * 3
+    assert Client(url, token).instance(Key("notes-lost"))["state"] == "running"
 
 
 def test_a_row_that_was_sent_but_not_marked(system):
@@ -204,7 +276,7 @@ def test_pruning_needs_age_and_a_deleted_instance(system):
     for name in "notes-kept", "notes-gone":
         outbox.start("Notes", key=name)
         outbox.signal(Key(name), "note", "end")
-    outbox.start("Missing")
+    outbox.signal(Key("nobody"), "note")
     settled(system)
     for name in "kept", "gone", "foreign", "notes-gone":
         client.wait(Key(name), 120)

@@ -27,6 +27,19 @@ async function runsTasks(cluster) {
 
 test("a test cluster runs tasks", () => runsTasks(new TestCluster(worker)));
 
+test("a start warns once of each option that it ignores", async (t) => {
+  const node = await startNode();
+  t.after(node.stop);
+  await node.serve(worker);
+  const { mock } = t.mock.method(console, "error", () => {});
+  for (const jobId of "ab") await node.client.start(add, { a: 1 }, { delay: 5, jobId, reuseKey: false });
+  await node.client.run(add, { a: 1 }, { attempts: 2, timeoutMs: 60_000 });
+  await node.client.signalWithStart(both, {}, { key: "both", signal: "go", value: 1, lifo: true });
+  await new TestCluster(worker).run(add, { a: 1 }, { backoff: 1 });
+  const names = mock.calls.flatMap((call) => /ignores the option (\w+)/.exec(call.arguments[0])?.[1] ?? []);
+  assert.deepEqual(names, ["delay", "jobId", "attempts", "lifo", "backoff"]);
+});
+
 test("a node runs tasks", async (t) => {
   const node = await startNode();
   t.after(node.stop);

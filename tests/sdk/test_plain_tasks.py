@@ -187,3 +187,8 @@ def test_a_debounce_runs_after_the_instance_that_has_begun(client: clusterd.Clie
 def test_options_that_do_not_fit_a_debounce(client: clusterd.Client, options: dict[str, Any], message: str) -> None:
     with pytest.raises(clusterd.APIError, match=message):
         client.start(add, 1, **options)
+
+
+def test_an_argument_that_is_passed_as_an_option(client: clusterd.Client) -> None:
+    with pytest.raises(TypeError, match='no option a; .* named={"a": '):
+        client.start(add, a=1)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import inspect
+import itertools
 import threading
 import urllib.parse
 import uuid
@@ -32,6 +33,8 @@ R = TypeVar("R", covariant=True)
 POLL_SECONDS = 0.1
 RETRY_SECONDS = 1.0
 PRUNE_BATCH = 500
+POLLS_PER_CHECK = 10
+ISOLATIONS = ("read committed", "repeatable read", "serializable")
 REFUSALS = {
     "invalid", "type_mismatch", "forbidden", "not_found", "conflict", "already_exists", "idempotency_conflict",
     "too_large",
@@ -40,16 +43,17 @@ REFUSALS = {
 TABLES = """DO $$ BEGIN
 PERFORM pg_advisory_xact_lock(hashtext('clusterd_outbox'));
 CREATE TABLE IF NOT EXISTS clusterd_step (
-    step text, key text, result text, lineage text NOT NULL, instance text NOT NULL,
-    updated_at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (step, key));
+    workflow text, step text, key text, result text, lineage text NOT NULL, instance text NOT NULL,
+    updated_at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (workflow, step, key));
 CREATE TABLE IF NOT EXISTS clusterd_outbox (
     id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
     path text NOT NULL CHECK (path ~ '^/v1/(workflows|instances)/[^/?]+/(start|signals/[^/?]+)([?]|$)'),
     body text NOT NULL, state text NOT NULL DEFAULT 'pending', error text, instance text,
-    idempotency_key uuid NOT NULL DEFAULT gen_random_uuid(), marker text,
+    idempotency_key uuid NOT NULL DEFAULT gen_random_uuid(), marker text, receipt bigint,
     updated_at timestamptz NOT NULL DEFAULT now());
 IF to_regclass('clusterd_outbox_open') IS NULL THEN
     CREATE INDEX clusterd_outbox_open ON clusterd_outbox (id) WHERE state IN ('pending', 'sending');
+    CREATE INDEX clusterd_outbox_receipt ON clusterd_outbox (receipt) WHERE state = 'delivered';
 END IF;
 END $$"""
 # The commit must wait for the disk, and its warning about replication must reach the client.
@@ -57,25 +61,40 @@ DURABLE = """set_config('client_min_messages', 'warning', true),
     set_config('synchronous_commit', replace(current_setting('synchronous_commit'), 'off', 'on'), true)"""
 # It waits for an attempt that is in progress. It writes even if it finds a row, so that the commit waits for a standby.
 # The result is empty if an attempt's function has committed by itself, and then must not run again.
-BEGIN_STEP = """INSERT INTO clusterd_step (step, key, lineage, instance) VALUES (%s, %s, %s, %s)
-    ON CONFLICT (step, key) DO UPDATE SET lineage = excluded.lineage, instance = excluded.instance, updated_at = now(),
-    result = coalesce(clusterd_step.result, '') RETURNING result, pg_current_xact_id()::text"""
-END_STEP = f"""UPDATE clusterd_step SET result = %s WHERE step = %s AND key = %s AND pg_current_xact_id()::text = %s
-    AND result IS DISTINCT FROM '' RETURNING {DURABLE}"""
-OPEN_ROWS = "SELECT id FROM clusterd_outbox WHERE state IN ('pending', 'sending') ORDER BY id LIMIT 100"
-CLAIM_ROW = f"""UPDATE clusterd_outbox SET state = 'sending', marker = CASE state WHEN 'pending' THEN %s ELSE marker END
-    WHERE id = %s AND state IN ('pending', 'sending') RETURNING {DURABLE}"""
-# The timeout frees the row of a relay that is frozen.
-LOCK_ROW = """SELECT path, body, idempotency_key::text, marker,
-    set_config('idle_in_transaction_session_timeout', '2min', true)
+BEGIN_STEP = """INSERT INTO clusterd_step (workflow, step, key, lineage, instance) VALUES (%s, %s, %s, %s, %s)
+    ON CONFLICT (workflow, step, key) DO UPDATE SET lineage = excluded.lineage, instance = excluded.instance,
+    updated_at = now(), result = coalesce(clusterd_step.result, '') RETURNING result, pg_current_xact_id()::text"""
+END_STEP = f"""UPDATE clusterd_step SET result = %s WHERE (workflow, step, key) = (%s, %s, %s)
+    AND pg_current_xact_id()::text = %s AND result IS DISTINCT FROM '' RETURNING {DURABLE}"""
+# Rows with an error are tried again in turn, and have their own limit, so that they cannot crowd out new rows.
+OPEN_ROWS = """WITH open AS NOT MATERIALIZED (SELECT * FROM clusterd_outbox WHERE state IN ('pending', 'sending'))
+    (SELECT id, path FROM open WHERE error IS NULL ORDER BY id LIMIT 100) UNION ALL
+    (SELECT id, path FROM open WHERE error IS NOT NULL AND updated_at < now() - interval '1s'
+        ORDER BY updated_at, id LIMIT 100) ORDER BY id"""
+# A row stays pending while an earlier one for the same instance is open.
+CLAIM_ROW = f"""UPDATE clusterd_outbox o SET marker = CASE state WHEN 'pending' THEN %s ELSE marker END,
+    instance = target, updated_at = now(), (state, error) = (
+        SELECT CASE count(*) WHEN 0 THEN 'sending' ELSE 'pending' END, coalesce('it waits for row ' || min(id), o.error)
+        FROM clusterd_outbox WHERE o.state = 'pending' AND id < o.id AND instance = target
+        AND state IN ('pending', 'sending'))
+    FROM (SELECT %s::text AS target) t WHERE id = %s AND state IN ('pending', 'sending') RETURNING {DURABLE}"""
+# It frees the locks of a relay that is frozen.
+IDLE_LIMIT = "set_config('idle_in_transaction_session_timeout', '2min', true)"
+LOCK_ROW = f"""SELECT path, body, idempotency_key::text, marker, error, {IDLE_LIMIT}
     FROM clusterd_outbox WHERE id = %s AND state = 'sending' FOR UPDATE"""
-END_ROW = "UPDATE clusterd_outbox SET state = %s, error = %s, instance = %s, updated_at = now() WHERE id = %s"
+END_ROW = """UPDATE clusterd_outbox SET state = %s, error = %s, instance = coalesce(%s, instance), updated_at = now()
+    WHERE id = %s"""
+LOCK_RECEIPT = f"SELECT pg_advisory_xact_lock(hashtext('clusterd_receipt')), {IDLE_LIMIT}"
+LOSE_ROWS = "UPDATE clusterd_outbox SET state = 'lost' WHERE state = 'delivered' AND receipt > %s RETURNING id"
+STAMP_ROWS = "UPDATE clusterd_outbox SET receipt = %s WHERE id = ANY(%s)"
+LOST = """the cluster has been restored to a time before %d rows of clusterd_outbox were delivered; to send them again:
+    UPDATE clusterd_outbox SET state = 'pending' WHERE state = 'lost'"""
 LINEAGE = "SELECT value FROM meta WHERE key IN ('lineage_id', 'cluster_id') ORDER BY key DESC LIMIT 1"
 GONE = """SELECT value FROM json_each(?1) WHERE CASE WHEN value LIKE 'key:%'
     THEN NOT EXISTS (SELECT 1 FROM pi_instance i WHERE i.key = substr(value, 5))
     ELSE NOT EXISTS (SELECT 1 FROM pi_instance i WHERE i.id = CAST(value AS INTEGER)) END"""
 
-_has_used_its_key: weakref.WeakSet[Call] = weakref.WeakSet()
+_used_keys: weakref.WeakKeyDictionary[Call, set[str]] = weakref.WeakKeyDictionary()
 
 
 class UnknownOutcomeError(Error):
@@ -116,26 +135,30 @@ def _execute(connection: Any, statement: str, *parameters: object) -> list[Any]:
 class _Step:
     """What the plain and the async form of a transactional step share."""
 
-    def __init__(self, work: Callable[..., Any], key: object) -> None:
-        self.call, self.is_keyed = current_call(), key is not None
+    def __init__(self, work: Callable[..., Any], key: object, isolation: str | None) -> None:
+        self.call = current_call()
         self.scope = getattr(work, "__globals__", {})
         if key == "":
             raise NonRetryableError("the key of a transaction cannot be empty")
-        self.name = (self.call.process, self.call.idempotency_key if key is None else str(as_text("key", key)))
+        if isolation not in (None, *ISOLATIONS):
+            raise NonRetryableError(f"the isolation of a transaction must be one of {', '.join(ISOLATIONS)}")
+        self.setting = isolation and f"SET TRANSACTION ISOLATION LEVEL {isolation}"
+        self.key = self.call.idempotency_key if key is None else str(as_text("key", key))
+        # The name of a declared step is unique in the cluster, and that of a run only in its workflow.
+        self.name = (self.call._run._execution.definition.name if self.call._run else "", self.call.process, self.key)
         self.row = (*self.name, self.call._assignment.get("lineage", ""), str(self.call.instance))
         self.result: str | None = None
         self.coder = Coder(self.call._client._codec if self.call._client else None)
 
     def __enter__(self) -> _Step:
-        if not self.is_keyed:
-            if self.call in _has_used_its_key:
-                raise NonRetryableError("a step can have one transaction without a key; give each a key, or a step")
-            _has_used_its_key.add(self.call)
+        if self.key in _used_keys.setdefault(self.call, set()):
+            raise NonRetryableError("a step can have one transaction without a key, and one for each key")
+        _used_keys[self.call].add(self.key)
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:
-        if kind and not self.is_keyed:  # The step may try again.
-            _has_used_its_key.discard(self.call)
+        if kind:  # The step may try again.
+            _used_keys[self.call].discard(self.key)
 
     def encode(self, value: object) -> str:
         if inspect.isawaitable(value):
@@ -157,14 +180,18 @@ class AsyncDatabase:
     def __init__(self, connect: Callable[[], Any]) -> None:
         self._connect = connect
 
-    async def transact(self, work: Callable[[Any], Awaitable[T]], *, key: str | None = None) -> T:
+    async def transact(
+        self, work: Callable[[Any], Awaitable[T]], *, key: str | None = None, isolation: str | None = None
+    ) -> T:
         """The same as Database.transact."""
-        with _Step(work, key) as step:
+        with _Step(work, key, isolation) as step:
             opened = self._connect()
             async with await opened if inspect.isawaitable(opened) else opened as connection:
                 with _confirmed(connection):
                     async with connection.transaction():
                         cursor = _cursor(connection)
+                        if step.setting:
+                            await cursor.execute(step.setting)
                         result, transaction = await (await cursor.execute(BEGIN_STEP, step.row)).fetchone()
                         result = step.encode(await work(connection)) if result is None else result
                         if (await cursor.execute(END_STEP, (result, *step.name, transaction))).rowcount:
@@ -186,19 +213,23 @@ class Database:
         with self._connect() as connection:
             _execute(connection, TABLES)
 
-    def transact(self, work: Callable[[Any], T], *, key: str | None = None) -> T:
+    def transact(self, work: Callable[[Any], T], *, key: str | None = None, isolation: str | None = None) -> T:
         """Inside a step, calls `work(connection)` in a transaction that also records its result.
 
         If an attempt has already committed, it returns that result instead. An exception rolls everything back.
 
         Args:
-            key: Commit once among all steps with this name and key. Default: the step's idempotency key.
+            key: Commit once among the workflow's steps with this name and key. Default: the step's idempotency key.
+            isolation: "read committed", "repeatable read" or "serializable". Default: that of the connection.
 
         Raises:
             UnknownOutcomeError: Let it fail the attempt. The next one waits for a standby.
         """
-        with _Step(work, key) as step, self._connect() as connection, _confirmed(connection), connection.transaction():
+        step = _Step(work, key, isolation)
+        with step, self._connect() as connection, _confirmed(connection), connection.transaction():
             cursor = _cursor(connection)
+            if step.setting:
+                cursor.execute(step.setting)
             result, transaction = cursor.execute(BEGIN_STEP, step.row).fetchone()
             result = step.encode(work(connection)) if result is None else result
             if cursor.execute(END_STEP, (result, *step.name, transaction)).rowcount:
@@ -209,13 +240,15 @@ class Database:
         """Delivers the rows of the outbox in order, until `stop` is set. It logs other failures, and tries again.
 
         Raises:
-            APIError: The client's token is invalid, or may not write the key outbox/relay.
+            APIError: The client's token is invalid, or may not write keys under outbox/.
         """
         stop = stop or threading.Event()
         while not stop.is_set():
             try:
                 with self._connect() as connection:
-                    while not stop.is_set():
+                    for turn in itertools.takewhile(lambda _: not stop.is_set(), itertools.count()):
+                        if turn % POLLS_PER_CHECK == 0:
+                            _check_receipts(connection, client, [])
                         if not _deliver(connection, client):
                             stop.wait(POLL_SECONDS)
             except Exception as error:
@@ -254,22 +287,49 @@ def _marker(client: Client, key: str) -> str:
     return f"{key} {client.transport.write('PUT', '/v1/kv/outbox/relay', b'', once(key))['version']}"
 
 
+def _check_receipts(connection: Any, client: Client, numbers: list[int]) -> None:
+    """Sets aside the rows that a restore has lost, and then gives these rows a new receipt.
+
+    A receipt is a version of the key outbox/receipt. Only a restore takes that key back to an earlier version.
+    """
+    with connection.transaction():
+        connection.execute(LOCK_RECEIPT)
+        version = entry.version if (entry := client.get("outbox/receipt")) else 0
+        if lost := connection.execute(LOSE_ROWS, [version]).rowcount:
+            log.error(LOST, lost)
+        if numbers:
+            connection.execute(STAMP_ROWS, (client.put("outbox/receipt", "", if_version=version), numbers))
+
+
 def _deliver(connection: Any, client: Client) -> bool:
-    """Returns False if the outbox has no open rows. Relays take turns at each row, which keeps the order."""
-    numbers = _execute(connection, OPEN_ROWS)
-    marker = _marker(client, uuid.uuid4().hex) if numbers else ""
-    for number, in numbers:
-        _execute(connection, CLAIM_ROW, marker, number)
+    """Returns False if no row of the outbox is due. Relays take turns at each row, which keeps the order."""
+    paths = dict(_execute(connection, OPEN_ROWS))
+    if not paths:
+        return False
+    _check_receipts(connection, client, list(paths))  # The cluster may be lost before the second one.
+    marker = _marker(client, uuid.uuid4().hex)
+    for number in paths:
+        _execute(connection, CLAIM_ROW, marker, _target(paths[number]), number)
         with connection.transaction():
-            for path, body, key, first, _ in _cursor(connection).execute(LOCK_ROW, [number]).fetchall():
+            for path, body, key, first, known, _ in _cursor(connection).execute(LOCK_ROW, [number]).fetchall():
                 is_safe = first == marker or first == _marker(client, first.split()[0]) or _has_started(client, path)
                 state, error, instance = _send(client, path, body, key) if is_safe else (
                     "unknown", "it may have been delivered, and the cluster no longer remembers", None
                 )
-                if error:
-                    log.error("row %d of clusterd_outbox is set aside as %s: %s", number, state, error)
+                if error and (state, error) != ("pending", known):
+                    log.error("row %d of clusterd_outbox is %s: %s", number, state, error)
                 connection.execute(END_ROW, (state, error, instance, number))
-    return bool(numbers)
+    _check_receipts(connection, client, list(paths))
+    return True
+
+
+def _target(path: str) -> str | None:
+    """The instance that a row names: its id, or "key:" and its key."""
+    route, _, text = path.partition("?")
+    if route.startswith("/v1/instances/"):
+        return urllib.parse.unquote(route.split("/")[3])
+    key = dict(urllib.parse.parse_qsl(text)).get("key")
+    return key and f"key:{key}"
 
 
 def _has_started(client: Client, path: str) -> bool:
@@ -294,8 +354,10 @@ def _send(client: Client, path: str, body: str, key: str) -> tuple[str, str | No
     except APIError as error:
         if error.code not in REFUSALS:
             raise
-        return "refused", str(error), None
-    return "delivered", None, str(response.get("id") or urllib.parse.unquote(path.split("/")[3]))
+        # An operator can widen the token, or deploy the workflow that a start needs.
+        is_early = path.startswith("/v1/workflows/") and error.code in ("not_found", "type_mismatch")
+        return "pending" if is_early or error.code == "forbidden" else "refused", str(error), None
+    return "delivered", None, str(response.get("id") or _target(path))
 
 
 class _Executor(Protocol[R]):

@@ -25,6 +25,8 @@ import {
   scheduleMembers,
   signalKey,
   startQuery,
+  warnOnce,
+  warnOfUnknown,
 } from "./options.js";
 import type {
   InstanceId,
@@ -75,18 +77,11 @@ type Headers = Record<string, string>;
 type Progress = Pick<Instance, "id" | "state" | "result" | "error" | "failure">;
 type LogPage = { items: LogRecord[]; next: string; more: boolean; unavailable: string[] };
 
-const warned = new Set<string>();
-
 /** Prints what a node says about a request that it has accepted. */
 function showWarning<T>(response: T): T {
   const { warning } = Object(response) as { warning?: string };
   if (warning) console.error(`warning: ${warning}`);
   return response;
-}
-
-function warnOnce(warning: string): void {
-  if (!warned.has(warning)) console.error(`warning: ${warning}`);
-  warned.add(warning);
 }
 
 function withArguments(args: unknown, value: string): string {
@@ -149,6 +144,7 @@ export class Client {
 
   /** With a deadline, the request also waits for the end of the instance. */
   #start(workflow: string | Workflow<never>, args: unknown, options: StartOptions, end?: number): Promise<Progress> {
+    warnOfUnknown(options, end === undefined ? ["reuseKey"] : ["reuseKey", "timeoutMs"]);
     const query = { ...startQuery(options), reuse_key: options.reuseKey ? "true" : undefined };
     const path = route`/v1/workflows/${nameOf(workflow)}/start`;
     const target = end === undefined ? { path: withQuery(path, query) } : waiting(path, end, query);
@@ -216,6 +212,7 @@ export class Client {
     options: SignalWithStartOptions,
   ): Promise<{ id: number; started: boolean }>;
   async signalWithStart(workflow: string | Workflow<never>, args: unknown, options: SignalWithStartOptions) {
+    warnOfUnknown(options, ["signal", "value", "signalKey", "redeliver", "idempotencyKey"]);
     const query = {
       ...startQuery(options),
       signal_key: signalKey(options.signalKey),

@@ -169,6 +169,21 @@ export function optionalDuration(name: string, ms: number | undefined): string |
   return ms === undefined ? undefined : duration(wholeNumber(name, ms)!);
 }
 
+const warned = new Set<string>();
+
+export function warnOnce(warning: string): void {
+  if (!warned.has(warning)) console.error(`warning: ${warning}`);
+  warned.add(warning);
+}
+
+/** Programs of release 0.4 may pass options that a start does not have, so these cannot be refused. */
+export function warnOfUnknown(options: object, more: string[]): void {
+  const known = ["key", ...START_SETTINGS, "debounceMs", "debounceMaxMs"];
+  for (const name in options)
+    if (!known.includes(name) && !more.includes(name))
+      warnOnce(`a start ignores the option ${name}; its options include ${known.join(", ")}`);
+}
+
 export function startQuery(options: StartOptions): Query {
   const { key = "", version, priority, queue, at, delayMs, labels, deadlineMs } = options;
   const delay = delayMs === undefined ? undefined : duration(delayMs);

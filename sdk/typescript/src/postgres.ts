@@ -15,21 +15,24 @@ import { decode, packExact, unpackExact } from "./values.js";
 const POLL_MS = 100;
 const RETRY_MS = 1000;
 const PRUNE_BATCH = 500;
+const POLLS_PER_CHECK = 10;
+const ISOLATIONS = ["read committed", "repeatable read", "serializable"] as const;
 const REFUSALS = /^(invalid|type_mismatch|forbidden|not_found|(idempotency_)?conflict|already_exists|too_large)$/;
 
 const TABLES = `DO $$ BEGIN
 PERFORM pg_advisory_xact_lock(hashtext('clusterd_outbox'));
 CREATE TABLE IF NOT EXISTS clusterd_step (
-    step text, key text, result text, lineage text NOT NULL, instance text NOT NULL,
-    updated_at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (step, key));
+    workflow text, step text, key text, result text, lineage text NOT NULL, instance text NOT NULL,
+    updated_at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (workflow, step, key));
 CREATE TABLE IF NOT EXISTS clusterd_outbox (
     id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
     path text NOT NULL CHECK (path ~ '^/v1/(workflows|instances)/[^/?]+/(start|signals/[^/?]+)([?]|$)'),
     body text NOT NULL, state text NOT NULL DEFAULT 'pending', error text, instance text,
-    idempotency_key uuid NOT NULL DEFAULT gen_random_uuid(), marker text,
+    idempotency_key uuid NOT NULL DEFAULT gen_random_uuid(), marker text, receipt bigint,
     updated_at timestamptz NOT NULL DEFAULT now());
 IF to_regclass('clusterd_outbox_open') IS NULL THEN
     CREATE INDEX clusterd_outbox_open ON clusterd_outbox (id) WHERE state IN ('pending', 'sending');
+    CREATE INDEX clusterd_outbox_receipt ON clusterd_outbox (receipt) WHERE state = 'delivered';
 END IF;
 END $$`;
 // The commit must wait for the disk, and its warning about replication must reach the client.
@@ -37,19 +40,33 @@ const DURABLE = `set_config('client_min_messages', 'warning', true),
     set_config('synchronous_commit', replace(current_setting('synchronous_commit'), 'off', 'on'), true)`;
 // It waits for an attempt that is in progress. It writes even if it finds a row, so that the commit waits for a standby.
 // The result is empty if an attempt's function has committed by itself, and then must not run again.
-const BEGIN_STEP = `INSERT INTO clusterd_step (step, key, lineage, instance) VALUES ($1, $2, $3, $4)
-    ON CONFLICT (step, key) DO UPDATE SET lineage = excluded.lineage, instance = excluded.instance, updated_at = now(),
-    result = coalesce(clusterd_step.result, '') RETURNING result, pg_current_xact_id()::text`;
-const END_STEP = `UPDATE clusterd_step SET result = $1 WHERE step = $2 AND key = $3 AND pg_current_xact_id()::text = $4
-    AND result IS DISTINCT FROM '' RETURNING ${DURABLE}`;
-const OPEN_ROWS = `SELECT id FROM clusterd_outbox WHERE state IN ('pending', 'sending') ORDER BY id LIMIT 100`;
-const CLAIM_ROW = `UPDATE clusterd_outbox SET state = 'sending', marker = CASE state WHEN 'pending' THEN $1 ELSE marker END
-    WHERE id = $2 AND state IN ('pending', 'sending') RETURNING ${DURABLE}`;
-// The timeout frees the row of a relay that is frozen.
-const LOCK_ROW = `SELECT path, body, idempotency_key::text, marker,
-    set_config('idle_in_transaction_session_timeout', '2min', true)
+const BEGIN_STEP = `INSERT INTO clusterd_step (workflow, step, key, lineage, instance) VALUES ($1, $2, $3, $4, $5)
+    ON CONFLICT (workflow, step, key) DO UPDATE SET lineage = excluded.lineage, instance = excluded.instance,
+    updated_at = now(), result = coalesce(clusterd_step.result, '') RETURNING result, pg_current_xact_id()::text`;
+const END_STEP = `UPDATE clusterd_step SET result = $1 WHERE (workflow, step, key) = ($2, $3, $4)
+    AND pg_current_xact_id()::text = $5 AND result IS DISTINCT FROM '' RETURNING ${DURABLE}`;
+// Rows with an error are tried again in turn, and have their own limit, so that they cannot crowd out new rows.
+const OPEN_ROWS = `WITH open AS NOT MATERIALIZED (SELECT * FROM clusterd_outbox WHERE state IN ('pending', 'sending'))
+    (SELECT id, path FROM open WHERE error IS NULL ORDER BY id LIMIT 100) UNION ALL
+    (SELECT id, path FROM open WHERE error IS NOT NULL AND updated_at < now() - interval '1s'
+        ORDER BY updated_at, id LIMIT 100) ORDER BY id`;
+// A row stays pending while an earlier one for the same instance is open.
+const CLAIM_ROW = `UPDATE clusterd_outbox o SET marker = CASE state WHEN 'pending' THEN $1 ELSE marker END,
+    instance = target, updated_at = now(), (state, error) = (
+        SELECT CASE count(*) WHEN 0 THEN 'sending' ELSE 'pending' END, coalesce('it waits for row ' || min(id), o.error)
+        FROM clusterd_outbox WHERE o.state = 'pending' AND id < o.id AND instance = target
+        AND state IN ('pending', 'sending'))
+    FROM (SELECT $2::text AS target) t WHERE id = $3 AND state IN ('pending', 'sending') RETURNING ${DURABLE}`;
+// It frees the locks of a relay that is frozen.
+const IDLE_LIMIT = `set_config('idle_in_transaction_session_timeout', '2min', true)`;
+const LOCK_ROW = `SELECT path, body, idempotency_key::text, marker, error, ${IDLE_LIMIT}
     FROM clusterd_outbox WHERE id = $1 AND state = 'sending' FOR UPDATE`;
-const END_ROW = `UPDATE clusterd_outbox SET state = $1, error = $2, instance = $3, updated_at = now() WHERE id = $4`;
+const END_ROW = `UPDATE clusterd_outbox SET state = $1, error = $2, instance = coalesce($3, instance), updated_at = now()
+    WHERE id = $4`;
+const LOCK_RECEIPT = `SELECT pg_advisory_xact_lock(hashtext('clusterd_receipt')), ${IDLE_LIMIT}`;
+const LOSE_ROWS = `UPDATE clusterd_outbox SET state = 'lost' WHERE state = 'delivered' AND receipt > $1 RETURNING id`;
+const STAMP_ROWS = `UPDATE clusterd_outbox SET receipt = $1 WHERE id = ANY($2)`;
+const RESEND = `UPDATE clusterd_outbox SET state = 'pending' WHERE state = 'lost'`;
 const LINEAGE = `SELECT value FROM meta WHERE key IN ('lineage_id', 'cluster_id') ORDER BY key DESC LIMIT 1`;
 const GONE = `SELECT value FROM json_each(?1) WHERE CASE WHEN value LIKE 'key:%'
     THEN NOT EXISTS (SELECT 1 FROM pi_instance i WHERE i.key = substr(value, 5))
@@ -78,10 +95,11 @@ export class UnknownOutcomeError extends ClusterdError {
   override name = "UnknownOutcomeError";
 }
 
+type TransactOptions = { key?: string; isolation?: (typeof ISOLATIONS)[number] };
 type Row = Record<string, string>;
 type Delivery = [state: string, error: string | null, instance: string | null];
 
-const hasUsedItsKey = new WeakSet<Call>();
+const usedKeys = new WeakMap<Call, Set<string>>();
 const UNKNOWN: Delivery = ["unknown", "it may have been delivered, and the cluster no longer remembers", null];
 
 async function rowsOf(connection: Queryable, text: string, ...values: unknown[]): Promise<Row[]> {
@@ -136,20 +154,25 @@ export class Database<C extends Connection = Connection> {
   /**
    * Inside a step, calls `work` in a transaction that also records its result. If an attempt has already committed, it
    * returns that result instead. An exception rolls everything back.
-   * @param options With `key`, it commits once among all steps with this name and key. The default is the step's
-   * idempotency key.
+   * @param options With `key`, it commits once among the workflow's steps with this name and key. The default is
+   * the step's idempotency key. The default `isolation` is that of the connection.
    * @throws UnknownOutcomeError, which should fail the attempt. The next one waits for a standby.
    */
-  async transact<T>(work: (connection: C) => T | Promise<T>, { key }: { key?: string } = {}): Promise<T> {
+  async transact<T>(work: (connection: C) => T | Promise<T>, { key, isolation }: TransactOptions = {}): Promise<T> {
     const call = currentCall() as Attempt;
     if (key !== undefined && (typeof key !== "string" || key === ""))
       throw new NonRetryableError("the key of a transaction must be a string, and cannot be empty");
-    if (!key && hasUsedItsKey.has(call))
-      throw new NonRetryableError("a step can have one transaction without a key; give each a key, or a step");
-    const name = [call.process, key ?? call.idempotencyKey];
-    if (!key) hasUsedItsKey.add(call);
+    if (isolation !== undefined && !ISOLATIONS.includes(isolation))
+      throw new NonRetryableError(`the isolation of a transaction must be one of ${ISOLATIONS.join(", ")}`);
+    const used = usedKeys.get(call) ?? new Set();
+    if (used.has((key ??= call.idempotencyKey)))
+      throw new NonRetryableError("a step can have one transaction without a key, and one for each key");
+    // The name of a declared step is unique in the cluster, and that of a run only in its workflow.
+    const name = [call.run?.execution.workflow ?? "", call.process, key];
+    usedKeys.set(call, used.add(key));
     try {
       return await this.#transaction(async (connection) => {
+        if (isolation) await connection.query(`SET TRANSACTION ISOLATION LEVEL ${isolation}`);
         const [row] = await rowsOf(connection, BEGIN_STEP, ...name, call.origin.lineage ?? "", call.instance);
         const [coder, warn] = [call.coder ?? new Coder(), call.warnOnce.bind(call)];
         const result = row!.result ?? coder.wrapText(packExact(await work(connection), "the result", warn));
@@ -158,18 +181,19 @@ export class Database<C extends Connection = Connection> {
         return unpackExact(await coder.unwrap(decode(result))) as T;
       });
     } catch (error) {
-      if (!key) hasUsedItsKey.delete(call); // The step may try again.
+      used.delete(key); // The step may try again.
       throw error;
     }
   }
 
   /**
    * Delivers the rows of the outbox in order, until `signal` is aborted. It logs other failures, and tries again.
-   * @throws ApiError if the client's token is invalid, or may not write the key outbox/relay.
+   * @throws ApiError if the client's token is invalid, or may not write keys under outbox/.
    */
   async relay(client: Client, { signal }: { signal?: AbortSignal } = {}): Promise<void> {
-    while (!signal?.aborted) {
+    for (let turn = 0; !signal?.aborted; turn++) {
       try {
+        if (turn % POLLS_PER_CHECK === 0) await this.#checkReceipts(client, []);
         if (!(await this.#deliver(client))) await sleep(POLL_MS);
       } catch (error) {
         if (error instanceof ApiError && [401, 403].includes(error.status)) throw error;
@@ -179,12 +203,30 @@ export class Database<C extends Connection = Connection> {
     }
   }
 
-  /** Returns false if the outbox has no open rows. Relays take turns at each row, which keeps the order. */
+  /**
+   * Sets aside the rows that a restore has lost, and then gives these rows a new receipt. A receipt is a version of the
+   * key outbox/receipt. Only a restore takes that key back to an earlier version.
+   */
+  #checkReceipts(client: Client, rows: Row[]): Promise<void> {
+    return this.#transaction(async (connection) => {
+      await connection.query(LOCK_RECEIPT);
+      const ifVersion = (await client.get("outbox/receipt"))?.version ?? 0;
+      const { length } = await rowsOf(connection, LOSE_ROWS, ifVersion);
+      const lost = `the cluster has been restored to a time before ${length} rows of clusterd_outbox were delivered`;
+      if (length > 0) console.error(`${lost}; to send them again:\n    ${RESEND}`);
+      const ids = rows.map(({ id }) => id);
+      if (ids.length > 0) await rowsOf(connection, STAMP_ROWS, await client.put("outbox/receipt", "", { ifVersion }), ids);
+    });
+  }
+
+  /** Returns false if no row of the outbox is due. Relays take turns at each row, which keeps the order. */
   async #deliver(client: Client): Promise<boolean> {
     const open = await this.#execute(OPEN_ROWS);
-    const marker = open.length > 0 ? await markerOf(client, randomUUID()) : "";
-    for (const { id } of open) {
-      await this.#execute(CLAIM_ROW, marker, id);
+    if (open.length === 0) return false;
+    await this.#checkReceipts(client, open); // The cluster may be lost before the second one.
+    const marker = await markerOf(client, randomUUID());
+    for (const { id, path } of open) {
+      await this.#execute(CLAIM_ROW, marker, targetOf(path!), id);
       await this.#transaction(async (connection) => {
         const [row] = await rowsOf(connection, LOCK_ROW, id);
         if (!row) return;
@@ -192,11 +234,13 @@ export class Database<C extends Connection = Connection> {
           row.marker === marker || row.marker === (await markerOf(client, row.marker!.split(" ")[0]!));
         const isSafe = isRemembered || (await hasStarted(client, row.path!));
         const [state, error, instance] = isSafe ? await send(client, row) : UNKNOWN;
-        if (error) console.error(`row ${id} of clusterd_outbox is set aside as ${state}: ${error}`);
+        if (error && (state !== "pending" || error !== row.error))
+          console.error(`row ${id} of clusterd_outbox is ${state}: ${error}`);
         await connection.query(END_ROW, [state, error, instance, id]);
       });
     }
-    return open.length > 0;
+    await this.#checkReceipts(client, open);
+    return true;
   }
 
   /**
@@ -235,6 +279,14 @@ async function markerOf(client: Client, key: string): Promise<string> {
   return `${key} ${(await client.transport.write<{ version: number }>(request)).version}`;
 }
 
+/** The instance that a row names: its id, or "key:" and its key. */
+function targetOf(path: string): string | null {
+  const [route, text] = path.split("?");
+  if (path.startsWith("/v1/instances/")) return decodeURIComponent(route!.split("/")[3]!);
+  const key = new URLSearchParams(text).get("key");
+  return key ? `key:${key}` : null;
+}
+
 /** Whether this is a start that has no effect, because an instance has its key. */
 async function hasStarted(client: Client, path: string): Promise<boolean> {
   const [route, text] = path.split("?");
@@ -252,10 +304,12 @@ async function send(client: Client, { path = "", body, idempotency_key }: Row): 
     const request = { method: "POST", path, body, headers: idempotency(idempotency_key), isWrapped: true };
     const { id, warning } = await client.transport.write<{ id?: number; warning?: string }>(request);
     if (warning) console.error(`warning: ${warning}`);
-    return ["delivered", null, String(id ?? decodeURIComponent(path.split("/")[3]!))];
+    return ["delivered", null, String(id ?? targetOf(path))];
   } catch (error) {
-    if (error instanceof ApiError && REFUSALS.test(error.code)) return ["refused", error.message, null];
-    throw error;
+    if (!(error instanceof ApiError && REFUSALS.test(error.code))) throw error;
+    // An operator can widen the token, or deploy the workflow that a start needs.
+    const isEarly = path.startsWith("/v1/workflows/") && ["not_found", "type_mismatch"].includes(error.code);
+    return [isEarly || error.code === "forbidden" ? "pending" : "refused", error.message, null];
   }
 }
 

@@ -45,9 +45,11 @@ def prepare_start(
     workflow: Any, values: Sequence[Any], *, named: Arguments | None = None, key: str = "", version: int | None = None,
     priority: int | None = None, queue: str | None = None, delay: Seconds | None = None,
     at: datetime.datetime | None = None, labels: Mapping[str, str] | None = None, deadline: Seconds | None = None,
-    debounce: Seconds | None = None, debounce_max: Seconds | None = None,
+    debounce: Seconds | None = None, debounce_max: Seconds | None = None, **unknown: Any,
 ) -> tuple[Target, dict[str, Any]]:
     """Also returns the query parameters that all routes which start an instance take."""
+    for name in unknown:
+        raise TypeError(f'a start has no option {name}; to pass an argument by name, use named={{"{name}": ...}}')
     lengths = {"delay": delay, "deadline": deadline, "debounce": debounce, "debounce_max": debounce_max}
     return target_of(workflow, "workflow", values, named), {
         "key": as_text("key", key), "version": version, "priority": priority, "queue": as_text("queue", queue),

@@ -6,6 +6,7 @@ import type { Chunk } from "../records.js";
 import { decode, pack, unpack, type Json } from "../values.js";
 import type { Worker } from "../worker.js";
 import type { Model, Reply } from "./model.js";
+import { warnOfUnknown } from "../options.js";
 import { FAULTS, World, type Faults, type TestStartOptions } from "./world.js";
 
 export interface TestClusterOptions {
@@ -116,6 +117,7 @@ export class TestCluster {
   ): TestInstance<Json<Result>>;
   start<T = unknown>(workflow: string, args?: object, options?: TestStartOptions): TestInstance<T>;
   start(workflow: string | Workflow<never>, args: unknown = {}, options: TestStartOptions = {}): TestInstance<unknown> {
+    warnOfUnknown(options, ["reuseKey", "timeoutMs"]);
     const model = this.#world.start(nameOf(workflow), decode(pack(args, "the arguments")), options)?.model;
     if (!model) throw new ClusterdError(`the worker has no workflow ${nameOf(workflow)}`);
     return {
