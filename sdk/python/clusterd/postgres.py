@@ -242,12 +242,12 @@ class Database:
         Raises:
             APIError: The client's token is invalid, or may not write keys under outbox/.
         """
-        stop = stop or threading.Event()
+        stop, turns = stop or threading.Event(), itertools.count()
         while not stop.is_set():
             try:
                 with self._connect() as connection:
-                    for turn in itertools.takewhile(lambda _: not stop.is_set(), itertools.count()):
-                        if turn % POLLS_PER_CHECK == 0:
+                    while not stop.is_set():
+                        if next(turns) % POLLS_PER_CHECK == 0:
                             _check_receipts(connection, client, [])
                         if not _deliver(connection, client):
                             stop.wait(POLL_SECONDS)

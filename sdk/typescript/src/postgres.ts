@@ -215,7 +215,8 @@ export class Database<C extends Connection = Connection> {
       const lost = `the cluster has been restored to a time before ${length} rows of clusterd_outbox were delivered`;
       if (length > 0) console.error(`${lost}; to send them again:\n    ${RESEND}`);
       const ids = rows.map(({ id }) => id);
-      if (ids.length > 0) await rowsOf(connection, STAMP_ROWS, await client.put("outbox/receipt", "", { ifVersion }), ids);
+      if (ids.length > 0)
+        await rowsOf(connection, STAMP_ROWS, await client.put("outbox/receipt", "", { ifVersion }), ids);
     });
   }
 
