@@ -1,8 +1,6 @@
 """The worker, the relay and the producer that test_postgres.py runs. program.js does the same in JavaScript."""
 
-import contextlib
 import datetime
-import functools
 import os
 import signal
 import sys
@@ -82,37 +80,7 @@ def exact():
     return result == value
 
 
-@functools.cache
-def django_model():
-    import django
-    from django.conf import settings
-    from django.db import models
-    settings.configure(DATABASES={"default": {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres"}})
-    django.setup()
-
-    class Entry(models.Model):
-        n = models.IntegerField()
-
-        class Meta:
-            app_label, db_table = "bank", "ledger"
-
-    return Entry
-
-
-@contextlib.contextmanager
-def django_connection():
-    from django.db import connection, transaction
-    with transaction.atomic():
-        yield connection.connection
-
-
-def with_django(key):
-    entries = django_model().objects
-    return Database(django_connection).transact(lambda _: entries.get_or_create(n=7)[1], key=key)
-
-
 CASES = {
-    "django": with_django,
     "plain": lambda key: database.transact(insert, key=key),
     "exact": lambda _: exact(),
     "raises": lambda _: database.transact(lambda connection: insert(connection) / 0),

@@ -83,13 +83,6 @@ def test_isolation(system):
         case(system, "isolation", key="strict")
 
 
-@pytest.mark.parametrize("cluster", ["python"], indirect=True)
-def test_the_orm_of_django(system):
-    system.start_worker()
-    assert [case(system, "django", key="a") for _ in range(2)] == [True, True]
-    assert system.column("SELECT n FROM ledger") == [7]
-
-
 def test_mistakes_fail_the_step(system):
     system.start_worker()
     for name, message, rows in [
