@@ -31,8 +31,8 @@ static int refuse_unknown(const struct definition *definition, struct slice key,
 	                 SLICE_ARGS(shown), SLICE_ARGS(signature));
 }
 
-/* One value for each parameter; data NULL: not given. */
-static int take_values(const struct definition *definition, struct slice json, struct slice *values,
+/* One value for each parameter, and then ENCODED_MARKER; data NULL: not given. */
+static int take_values(uint64_t version, const struct definition *definition, struct slice json, struct slice *values,
                        struct error *error)
 {
 	struct json_iterator iterator = {.first = true};
@@ -41,7 +41,8 @@ static int take_values(const struct definition *definition, struct slice json, s
 	json_iterate(&iterator, json);
 	while (json_next(&iterator, &key, &value)) {
 		uint32_t index = find_param(definition, key);
-		if (index == definition->param_count)
+		if (index == definition->param_count &&
+		    !(json_key_equal(key, SLICE(ENCODED_MARKER)) && value_is_encoded(version, value)))
 			return refuse_unknown(definition, key, error);
 		values[index] = value;
 	}
@@ -92,13 +93,16 @@ int definition_accept_sent_args(uint64_t version, const struct definition *defin
 		return 0;
 	}
 	struct slice *values = mem_array((size_t)definition->param_count + 1, sizeof *values);
-	result = take_values(definition, json, values, error);
+	result = take_values(version, definition, json, values, error);
 	buffer_append_char(out, '{');
 	for (uint32_t i = 0; result == 0 && i < definition->param_count; i++) {
 		if (i > 0)
 			buffer_append_char(out, ',');
 		result = append_value(version, definition, &definition->params[i], values[i], out, error);
 	}
+	if (definition->declared && values[definition->param_count].data != NULL)
+		buffer_format(out, "%s\"" ENCODED_MARKER "\":%.*s", definition->param_count > 0 ? "," : "",
+		              SLICE_ARGS(values[definition->param_count]));
 	buffer_append_char(out, '}');
 	if (result < 0)
 		out->size = before;

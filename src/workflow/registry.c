@@ -463,10 +463,11 @@ static int declare_unit(struct registry *registry, uint64_t version, struct unit
 	uint32_t since = as_newest ? FEATURE_DECLARE_NEWEST : FEATURE_CODE_WORKFLOWS;
 	for (uint32_t i = 0; i < registration->count && since < FEATURE_PLAIN_TASKS; i++)
 		since = definitions[i].step != NULL ? FEATURE_PLAIN_TASKS
-		        : definitions[i].schedule != NULL ? FEATURE_CODE_SCHEDULES : since;
+		        : definitions[i].schedule == NULL ? since
+		        : json_count(definitions[i].schedule->job->args) > 0 ? FEATURE_ENCODED_VALUES : FEATURE_CODE_SCHEDULES;
 	if (since > version)
-		return error_set(error, ERR_VERSION, "plain tasks need state machine version %d; upgrade all servers first",
-		                 FEATURE_PLAIN_TASKS);
+		return error_set(error, ERR_VERSION,
+		                 "plain tasks and codecs need state machine version %d; upgrade all servers first", FEATURE_PLAIN_TASKS);
 	unit->since = registry_since(registry) > since ? registry_since(registry) : since;
 	registration->entries = mem_array((size_t)registration->count + 1, sizeof *registration->entries);
 	for (uint32_t i = 0; i < registration->count; i++) {

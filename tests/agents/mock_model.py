@@ -2,6 +2,7 @@
 
 The model follows the script in the user's first message: turns divided by ";", each with names of tools divided by ",",
 and then the final text. Each call of the model or of a tool has a label. A test can hold or fail the call with a label.
+Like some providers, it uses the same ids for tool calls in every turn.
 """
 
 from __future__ import annotations
@@ -11,8 +12,6 @@ import http.server
 import json
 import threading
 from typing import Any, Iterator
-
-FINAL = ["All ", "is ", "done."]
 
 
 class MockModel(http.server.ThreadingHTTPServer):
@@ -28,6 +27,7 @@ class MockModel(http.server.ThreadingHTTPServer):
         self.holds: set[str] = set()  # The first call with such a label stops halfway until its client has gone.
         self.failures: dict[str, int] = {}  # The status of every call with this label.
         self.held: set[str] = set()
+        self.final = ["All ", "is ", "done."]
 
     def handle_error(self, *_: Any) -> None:
         """Clients are killed on purpose."""
@@ -69,8 +69,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         while turn < len(turns) and left > 0:
             turn, left = turn + 1, left - len(turns[turn])
         tools, label = turns[turn] if turn < len(turns) else [], f"model {turn}"
-        tokens = [f"Turn {turn}", ". "] if tools else FINAL
-        calls = [{"id": f"call-{turn}-{name}", "name": name, "arguments": "{}"} for name in tools]
+        tokens = [f"Turn {turn}", ". "] if tools else self.server.final
+        calls = [{"id": f"call-{name}", "name": name, "arguments": "{}"} for name in tools]
         *events, whole = (chat if "messages" in request else responses)(tokens, calls)
         if not self.begin(label, "text/event-stream" if request.get("stream") else "application/json"):
             return

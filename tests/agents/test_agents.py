@@ -109,11 +109,33 @@ def test_a_kill_spares_the_parallel_tool_that_has_finished(setup):
 @pytest.mark.parametrize("way", ["setting", "function", "tool"])
 def test_a_declined_tool_does_not_run_and_only_a_boolean_decides(setup, way):
     instance = setup.start("pay,search", **({"approval": way} if setup.name == "vercel" else {}))
+    approval = setup.approval(instance)
     for value in "yes", False:
-        setup.client.signal(instance, "approve", value, key="call-0-pay")
+        setup.client.signal(instance, "approve", value, key=approval["id"])
     assert setup.client.wait(instance, 180)["text"] == "All is done."
     assert setup.model.calls == {"model 0": 1, "search": 1, "model 1": 1}
     assert setup.client.published(instance) == {"approval": None}
+
+
+def test_an_approval_counts_for_one_call_even_if_it_is_sent_twice(setup):
+    instance = setup.start("pay;pay")
+    first = setup.approval(instance)["id"]
+    for _ in range(2):
+        setup.client.signal(instance, "approve", True, key=first)
+    until(lambda: setup.model.calls["model 1"])
+    until(lambda: setup.model.calls["model 2"] or setup.client.published(instance)["approval"])
+    assert setup.model.calls["model 2"] == 0
+    setup.client.signal(instance, "approve", False, key=setup.approval(instance)["id"])
+    assert setup.client.wait(instance, 180)["text"] == "All is done."
+    assert setup.model.calls["pay"] == 1
+
+
+@pytest.mark.parametrize("stream", ["tokens", None])
+def test_a_split_character_is_joined_and_invalid_ones_are_replaced(setup, stream):
+    setup.model.final = ["a\0b", "\ud83d", "\ude00", "\ude00c", "\ud83d"]
+    instance = setup.start("search", stream=stream)
+    assert setup.client.wait(instance, 180)["text"] == (text := "a\ufffdb\U0001f600\ufffdc\ufffd")
+    assert setup.text(instance) == (f"Turn 0. {text}" if stream else "")
 
 
 @pytest.mark.parametrize("script, label, turns", [

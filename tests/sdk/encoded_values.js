@@ -41,6 +41,21 @@ if (role === "worker") {
     }),
   );
   worker.workflow("JsKeep", async (ctx, { value }) => [await ctx.run("copy", () => value), await ctx.signal("go")]);
+  worker.workflow("JsTalk", async (ctx, { fails }) => {
+    ctx.stream("out").write("one");
+    if (fails) {
+      ctx.stream("out").write("two");
+      throw new Error("failed");
+    }
+    ctx.stream("out").close();
+    await ctx.run("first", () => 1);
+    await ctx.run("second", () => 2);
+  });
+  const bare = worker.task("JsBare", () => 1, { schedule: "0 0 29 2 *", backoffMs: 50, backoffMaxMs: 50 });
+  worker.workflow("JsParent", async (ctx) => {
+    await ctx.call(bare);
+    return ctx.start(bare);
+  });
   await worker.run();
 } else {
   const text = "secret-tour-text".repeat(Number(size));

@@ -6,6 +6,7 @@ import base64
 import contextlib
 import hashlib
 import os
+import re
 import subprocess
 import sys
 import urllib.error
@@ -22,7 +23,7 @@ from support import until
 OLD, NEW = (base64.b64encode(bytes([number]) * 32).decode() for number in (1, 2))
 LARGE = 70000  # Repetitions of 16 bytes that exceed value_max.
 IS_LONG = "LONG" in os.environ
-LARGEST_MIB = 64 if IS_LONG else 9
+LARGEST_MIB = 64 if IS_LONG else 5
 PATIENCE = 120
 worker = clusterd.Worker(cache=0)
 
@@ -68,6 +69,28 @@ async def py_fail(ctx: clusterd.Context, text: str) -> None:
 @worker.workflow
 async def py_keep(ctx: clusterd.Context, value: Any) -> Any:
     return [await ctx.run("copy", lambda: value), await ctx.signal("go")]
+
+
+@worker.workflow
+async def py_talk(ctx: clusterd.Context, fails: bool = False) -> None:
+    ctx.stream("out").write("one")
+    if fails:
+        ctx.stream("out").write("two")
+        raise ValueError("failed")
+    ctx.stream("out").close()
+    await ctx.run("first", lambda: 1)
+    await ctx.run("second", lambda: 2)
+
+
+@worker.task(backoff=0.05, backoff_max=0.05, schedule="0 0 29 2 *")
+def py_bare() -> int:
+    return 1
+
+
+@worker.workflow
+async def py_parent(ctx: clusterd.Context) -> int:
+    await ctx.call(py_bare)
+    return await ctx.start(py_bare)
 
 
 def connect(node: Node, *keys: str) -> clusterd.Client:
@@ -128,12 +151,16 @@ def files_with_secrets(*directories: Path) -> list[Path]:
     return [path for path in paths if b"secret-tour" in path.read_bytes()]
 
 
+def is_blocked(client: clusterd.Client, instance: int) -> bool:
+    return any(re.search("lacks the key.*workflow terminate", each["message"]) for each in client.waiting(instance))
+
+
 def stored_files(node: Node) -> set[str]:
     return {path.name for path in node.directory.rglob("?" * 64)}
 
 
 @pytest.mark.parametrize("size", [LARGE if IS_LONG else 2])
-@pytest.mark.parametrize("keys", [(NEW,), ()], ids=["codec", "plain"])
+@pytest.mark.parametrize("keys", [(NEW,), *[()] * IS_LONG], ids=lambda keys: "codec" if keys else "plain")
 def test_each_sdk_reads_the_others_values_and_the_cluster_has_none(
     keys: tuple[str, ...], size: int, tmp_path: Path
 ) -> None:
@@ -164,15 +191,40 @@ def test_a_worker_without_the_key_drops_nothing_and_old_values_decode(prefix: st
             waiting = node.client.start(f"{prefix}Keep", {"value": "plain"})
             until(lambda: len(list(old.calls(waiting))) == 2)
             old.signal(waiting, "go", "old")
-            until(lambda: any("lacks the key" in each["message"] for each in old.waiting(waiting)))
+            until(lambda: is_blocked(old, waiting))
+            bare, parent = old.start(f"{prefix}Bare"), old.start(f"{prefix}Parent")
+            until(lambda: is_blocked(old, parent) and any(call["attempts"] > 1 for call in old.calls(bare)))
+            old.schedule("often", "@every 1s", f"{prefix}Talk")
+            until(lambda: any(is_blocked(old, row["id"]) for row in old.instances(workflow=f"{prefix}Talk")))
+            old.unschedule("often")
             task = old.start(f"{prefix}Echo", {"text": "old"})
             until(lambda: any(call["attempts"] > 3 for call in old.calls(task)))  # It has no retries.
         with serving(node, prefix, NEW, OLD):
             client = connect(node, NEW, OLD)
             assert (client.wait(waiting, PATIENCE), client.wait(task, PATIENCE)) == (["plain", "old"], "old")
+            assert (client.wait(bare, PATIENCE), client.wait(parent, PATIENCE)) == (1, 1)
+        rows = [*node.client.instances(workflow=f"{prefix}Bare"), next(iter(node.client.calls(parent)))]
+        assert [list(row["args"]) for row in rows] == [["$codec"]] * 3
+        assert node.client.sql(f"SELECT 1 FROM process WHERE name = '{prefix}Bare.schedule' AND source LIKE '%$codec%'")
+        assert client.instance(bare)["args"] == {}
         with pytest.raises(clusterd.UnreadableValueError, match="no codec"):
             node.client.wait(task)
         assert list(node.client.instance(task)["result"]) == ["$encoded"]
+
+
+@pytest.mark.parametrize("prefix, before", [("Js", (OLD,)), *[("Js", ()), ("Py", ()), ("Py", (OLD,))] * IS_LONG])
+def test_another_key_repeats_no_chunk_of_a_function(prefix: str, before: tuple[str, ...]) -> None:
+    with Node() as node:
+        client = connect(node, NEW, OLD)
+        with serving(node, prefix, *before):
+            done, failed = (node.client.start(f"{prefix}Talk", {"fails": fails}) for fails in (False, True))
+            client.wait(done, PATIENCE)
+            written = [chunk.value for chunk in client.stream(failed, "out")]
+        with serving(node, prefix, NEW, OLD):
+            client.retry(failed)
+            assert [chunk.value for chunk in client.stream(failed, "out")] == written == ["one", "two"]
+            client.wait(fork := client.fork(done, from_ref=2), 30)
+            assert [chunk.value for chunk in client.stream(fork, "out")] == ["one"]
 
 
 def test_scoped_tokens_reach_the_files_of_their_values_alone() -> None:

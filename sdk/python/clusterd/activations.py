@@ -21,7 +21,7 @@ from .cancellation import is_delayed
 from .client import Client
 from .comparison import Comparison
 from .definitions import Definition
-from .errors import MESSAGE_CHARACTERS, Error, storable
+from .errors import MESSAGE_CHARACTERS, Error, UnreadableValueError, storable
 from .execution import Blocked, Command, Entry, Execution, replay
 from .logs import Log, log, warn
 from .middleware import around_step
@@ -366,6 +366,8 @@ class Workflows:
 def _blocked(call: Call, error: Exception, level: int) -> bytes:
     log.log(level, "%s cannot continue workflow %d: %s", call.process, call.instance, error)
     message = storable(str(error), MESSAGE_CHARACTERS)
+    if isinstance(error, UnreadableValueError):
+        message += ". Even a cancellation needs a worker that can decode it; `workflow terminate` needs none"
     return encode({"blocked": {"reason": getattr(error, "reason", "error"), "message": message}})
 
 

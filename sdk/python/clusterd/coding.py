@@ -17,6 +17,7 @@ from .files import fetch, store
 from .transport import INLINE_BYTES, VALUE_BYTES, Transport, encode, parse_json
 
 MARK = "$encoded"
+MARKER = "$codec"  # An encrypted argument in place of none, so that a worker without the key cannot run the function.
 HIDDEN = "(encoded)"  # In place of the message of a failure.
 UNREADABLE = "cannot decode a value"
 USUAL_BYTES = 1 << 20  # The default of value_max. Only for a larger value is the cluster asked for the setting.
@@ -31,7 +32,7 @@ Record = dict[str, Any]
 
 
 class Codec(Protocol):
-    """Encrypts values. `encode` must give equal bytes for equal input, because the cluster compares arguments."""
+    """Encrypts values. `encode` must give equal bytes for equal input, and begin with 4 that identify the key."""
 
     def encode(self, data: bytes, /) -> bytes:
         """Gets the JSON of a value."""
@@ -109,6 +110,8 @@ class Coder:
     def seal(self, message: Record, is_wrapped: bool = False) -> Record:
         """Encodes the values of a message in place. With `is_wrapped`, those that look encoded are so already."""
         for record in _records(message):
+            if self.codec and record.get("args") == {}:
+                record["args"] = {MARKER: None}
             for holder, names in _groups(record):
                 for name in names:
                     if not (is_wrapped and _is_encoded(holder[name])):
@@ -210,6 +213,8 @@ class Coder:
             for holder, names in _groups(record):
                 for name in names:
                     holder[name] = unwrap(holder[name])
+                    if name == MARKER and holder[name] is None:
+                        del holder[name]
             if _is_encoded(details := record.get("details")) and (private := unwrap(details)) is not details:
                 del record["details"]
                 text = private.pop("error")

@@ -8,6 +8,7 @@ replay runs that loop again, and gets the recorded results.
 
 from __future__ import annotations
 
+import codecs
 import copy
 import dataclasses
 from typing import Any, Awaitable, Callable, Mapping, NamedTuple
@@ -30,7 +31,7 @@ ORIGINAL = "_clusterd_original"
 
 
 class Approval(NamedTuple):
-    """A call of a tool that needs an approval. `input` has its arguments, as the model's JSON text."""
+    """A call of a tool that needs an approval. `id` is unique in the instance. `input` is the model's JSON text."""
 
     id: str
     tool: str
@@ -68,7 +69,7 @@ async def run_agent(
                 return result
             input = result.to_state()
             for item in result.interruptions:
-                approved = await (approve or run.await_signal)(Approval(item.call_id, item.name, item.arguments))
+                approved = await (approve or run.await_signal)(Approval(str(ctx.uuid()), item.name, item.arguments))
                 input.approve(item) if approved is True else input.reject(item)
     finally:  # The framework does not wait for the tasks that it cancels, and leaves some running.
         for step in run.issued:
@@ -79,6 +80,7 @@ class _Run:
     def __init__(self, ctx: Context, config: Any, stream: str | None, steps: Mapping[str, Mapping[str, Any]]) -> None:
         self.ctx, self.config, self.stream, self.steps = ctx, config, stream, steps
         self.issued: list[Pending[Any]] = []
+        self.call_ids: dict[str, int] = {}  # How often the model has used each.
         self._copies: dict[int, Any] = {}
 
     def step(self, name: str, work: Callable[[], Any], **defaults: Any) -> Pending[Any]:
@@ -144,29 +146,53 @@ class _Model(agents.Model):  # type: ignore[misc]
         if not in_workflow():  # An agent that is a tool runs within that tool's step.
             return await self._resolve().get_response(*args, **named)
         data = await self._run.step("model", lambda: self._call(args, named), interruptible=True, type=dict)
-        response = Response.construct(**data)  # Like the framework's client, it does not validate.
+        output = [self._with_unique_id(each) for each in data["output"]]
+        response = Response.construct(**{**data, "output": output})  # The framework's client does not validate either.
         counts = {name: getattr(response.usage, name) for name in USAGE if data["usage"].get(name) is not None}
         return agents.ModelResponse(response.output, agents.Usage(requests=1, **counts), response.id)
+
+    def _with_unique_id(self, item: dict[str, Any]) -> dict[str, Any]:
+        """The framework applies a decision to every call with the same id."""
+        while item["type"] == "function_call":
+            uses = self._run.call_ids[item["call_id"]] = self._run.call_ids.get(item["call_id"], 0) + 1
+            if uses == 1:
+                break
+            item = {**item, "call_id": f"{item['call_id']}_{uses}"}
+        return item
 
     async def _call(self, args: tuple[Any, ...], named: Mapping[str, Any]) -> dict[str, Any]:
         """Returns plain JSON, which a later version of the framework can still read."""
         if self._run.stream is None:
             response = await self._resolve().get_response(*args, **named)
             return _record(response.output, response.usage, response.response_id)
-        tokens, final = current_call().stream(self._run.stream), None
+        tokens, clean, final = current_call().stream(self._run.stream), _cleaner(), None
         async for event in self.stream_response(*args, **named):
-            if event.type == "response.output_text.delta" and event.delta:
-                tokens.write(event.delta)
+            if event.type == "response.output_text.delta" and (token := clean(event.delta, False)):
+                tokens.write(token)
             elif event.type in ("response.completed", "response.incomplete"):
                 final = event.response
         if final is None:
             raise agents.ModelBehaviorError("the model's stream ended without a response")
+        if token := clean("", True):
+            tokens.write(token)
         return _record(final.output, final.usage, final.id)
+
+
+def _cleaner() -> Callable[[str, bool], str]:
+    """Returns a function that joins a character which is split between tokens, and replaces NUL and invalid ones."""
+    decoder = codecs.getincrementaldecoder("utf-16-le")("replace")
+    return lambda token, last: decoder.decode(token.encode("utf-16-le", "surrogatepass"), last).replace("\0", "\ufffd")
 
 
 def _record(output: list[Any], usage: Any, id: str | None) -> dict[str, Any]:
     def plain(part: Any) -> Any:
-        return part.model_dump(mode="json", exclude_unset=True) if hasattr(part, "model_dump") else part
+        if hasattr(part, "model_dump"):
+            part = part.model_dump(exclude_unset=True)
+        if isinstance(part, dict):
+            return {name: plain(each) for name, each in part.items()}
+        if isinstance(part, list):
+            return [plain(each) for each in part]
+        return _cleaner()(part, True) if isinstance(part, str) else part
 
     counts = {name: plain(getattr(usage, name, None)) for name in USAGE}
     return {"output": [plain(each) for each in output], "usage": counts, "id": id}

@@ -248,6 +248,9 @@ class Worker:
         if os.environ.get("CLUSTERD_DECLARE_NEWEST") == "1":
             body["newest"] = True
         client = self._connect()
+        for each in [*body["workflows"], *tasks] if client._codec else ():
+            if "schedule" in each:
+                each["schedule"] = client._coder.seal({**each["schedule"], "args": {}})
         with client._needing_new_release(any("schedule" in each for each in body["workflows"])):
             response = client.transport.request("POST", "/v1/declarations", encode(body))
         for found in response.get("diagnostics", []):

@@ -8,6 +8,7 @@ import { CancelledError, NonRetryableError } from "./errors.js";
 
 /** A call of a tool that needs an approval. */
 export interface Approval {
+  /** Unique in the instance, unlike the id that the model gives its call. */
   id: string;
   tool: string;
   input: unknown;
@@ -27,6 +28,7 @@ export interface DurableOptions {
 
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- The framework's types are not a dependency.
 type Foreign = Record<string, any>;
+type ToolCall = Omit<Approval, "id">;
 type Step = (name: string, work: (call: Call) => unknown, defaults?: RunOptions) => Promise<unknown>;
 
 const BOOLEAN: Schema<unknown, boolean> = {
@@ -68,7 +70,7 @@ export function durable<Generate extends (settings: never) => Promise<unknown>>(
     const result = await generateText({
       ...withModel(settings),
       tools: settings.tools && mapValues(settings.tools, (name, tool) => durableTool(name, tool, step)),
-      toolApproval: approvals(settings, approve),
+      toolApproval: approvals(settings, (call) => approve({ id: ctx.uuid(), ...call })),
       prepareStep: settings.prepareStep && (async (state: unknown) => withModel(await settings.prepareStep(state))),
     } as never);
     if (cancellation) throw cancellation;
@@ -90,7 +92,10 @@ function durableModel(model: Foreign | string, step: Step, stream?: string): For
     try {
       const result = await (stream === undefined ? model.doGenerate(request) : collect(model, request, call, stream));
       const { id, modelId, timestamp } = result.response ?? {}; // The rest of it, and the request, repeat the chat.
-      return { ...result, request: undefined, response: { id, modelId, timestamp } };
+      const content = result.content.map((part: Foreign) =>
+        part.type === "text" ? { ...part, text: cleaner()(part.text, true) } : part,
+      );
+      return { ...result, content, request: undefined, response: { id, modelId, timestamp } };
     } catch (error) {
       const { isRetryable, message } = Object(error) as Foreign;
       throw isRetryable === false ? new NonRetryableError(message, { cause: error }) : error;
@@ -104,10 +109,18 @@ function durableModel(model: Foreign | string, step: Step, stream?: string): For
   return copy;
 }
 
+/** Returns a function that joins a character which is split between tokens, and replaces NUL and other invalid ones. */
+function cleaner(): (token: string, isLast?: boolean) => string {
+  const decoder = new TextDecoder("utf-16le", { ignoreBOM: true });
+  return (token, isLast) =>
+    decoder.decode(Buffer.from(token, "utf16le"), { stream: !isLast }).replaceAll("\0", "\ufffd");
+}
+
 /** Streams a response, writes its text to the stream, and returns what `doGenerate` would have. */
 async function collect(model: Foreign, request: Foreign, call: Call, stream: string): Promise<Foreign> {
   const result: Foreign = { content: [], warnings: [] };
   const texts = new Map<string, Foreign>();
+  const clean = cleaner();
   for await (const { type, ...part } of (await model.doStream(request)).stream) {
     const [, kind, phase] = /^(text|reasoning)-(start|delta|end)$/.exec(type) ?? [];
     if (kind) {
@@ -116,7 +129,8 @@ async function collect(model: Foreign, request: Foreign, call: Call, stream: str
       const text = texts.get(kind + id)!;
       text.text += delta;
       for (const [name, value] of Object.entries(rest)) text[name] = value ?? text[name];
-      if (kind === "text" && delta) call.stream(stream).write(delta);
+      const token = kind === "text" && clean(delta, phase === "end");
+      if (token) call.stream(stream).write(token);
     } else if (type === "error") throw part.error;
     else if (type === "response-metadata") result.response = { ...result.response, ...part };
     else if (type === "stream-start" || type === "finish") Object.assign(result, part);
@@ -137,22 +151,22 @@ function durableTool(name: string, tool: Foreign, step: Step): Foreign {
 }
 
 /** The framework would end its loop for the user's approval. With this setting, it waits for `approve` instead. */
-function approvals({ toolApproval, tools = {} }: Foreign, approve: (approval: Approval) => Promise<boolean>): unknown {
-  const decide = async (status: Foreign | string | undefined, approval: Approval) => {
+function approvals({ toolApproval, tools = {} }: Foreign, approve: (call: ToolCall) => Promise<boolean>): unknown {
+  const decide = async (status: Foreign | string | undefined, call: ToolCall) => {
     if ((typeof status === "object" ? status.type : status) !== "user-approval") return status;
-    return (await approve(approval)) === true ? "approved" : "denied";
+    return (await approve(call)) === true ? "approved" : "denied";
   };
   if (typeof toolApproval === "function")
     return async (options: Foreign) => {
-      const { toolCallId: id, toolName: tool, input } = options.toolCall;
-      return decide(await toolApproval(options), { id, tool, input });
+      const { toolName: tool, input } = options.toolCall;
+      return decide(await toolApproval(options), { tool, input });
     };
   return mapValues(tools, (name, { needsApproval }) => async (input: unknown, options: Foreign) => {
     const ask = (rule: unknown) =>
       typeof rule === "function" ? rule(input, { ...options, context: options.toolContext }) : rule;
     const rule = Object.hasOwn(toolApproval ?? {}, name) ? toolApproval[name] : undefined;
     const status = rule ? await ask(rule) : (await ask(needsApproval)) ? "user-approval" : undefined;
-    return decide(status, { id: options.toolCallId, tool: name, input });
+    return decide(status, { tool: name, input });
   });
 }
 

@@ -7,6 +7,8 @@ import { fetchBytes, storeBytes, type FileValue } from "./files.js";
 import type { Transport } from "./transport.js";
 import { decode, encodePlain, INLINE_BYTES_MAX, VALUE_BYTES_MAX } from "./values.js";
 
+// An encrypted argument in place of none, so that a worker without the key cannot run the function.
+const MARKER = "$codec";
 const HIDDEN = "(encoded)"; // In place of the message of a failure.
 const UNREADABLE = "cannot decode a value";
 const USUAL_BYTES = 1 << 20; // The default of value_max. Only for a larger value is the cluster asked for the setting.
@@ -16,7 +18,7 @@ const PADDING = 16; // Otherwise the length would tell true from false.
 const ROUTE = /^\/v1\/(?:(workflows)\/[^/?]+\/start|(instances)\/[^/?]+\/(?:signals|requests)\/[^/?]+)(?:\?|$)/;
 const ROUTE_WITH_VALUES = /^\/v1\/(?:workflows\/|bulk\/signal|schedules\/)/;
 
-/** Encrypts values. `encode` must give equal bytes for equal input, because the cluster compares arguments. */
+/** Encrypts values. `encode` must give equal bytes for equal input, and begin with 4 that identify the key. */
 export interface Codec {
   /** Gets the JSON of a value. */
   encode(data: Uint8Array): Uint8Array;
@@ -112,6 +114,8 @@ export class Coder {
   /** Encodes the values of a message in place. With `isWrapped`, those that look encoded are so already. */
   async seal(message: Fields, isWrapped = false): Promise<Fields> {
     for (const record of recordsOf(message)) {
+      if (this.codec && isFields(record.args) && Object.keys(record.args).length === 0)
+        record.args = { [MARKER]: null };
       for (const [holder, names] of groupsOf(record)) {
         for (const name of names) if (!(isWrapped && isEncoded(holder[name]))) holder[name] = this.#wrap(holder[name]);
         await this.#fit(holder, names, sizeOf(holder === record ? holder[names[0]!] : holder));
@@ -208,6 +212,7 @@ export class Coder {
         if (strict) throw error;
         continue;
       }
+      if (name === MARKER && holder[name] === null) delete holder[name];
       if (!isDetails) continue;
       const { error: text, ...rest } = holder.details as { error: string };
       delete holder.details;

@@ -8,6 +8,13 @@ export function blocked(reason: string, message: string): string {
   return encodePlain({ blocked: { reason, message: sendableText(message, 4000) } });
 }
 
+export function undecodable(why: string): string {
+  return blocked(
+    "error",
+    `${why}. Even a cancellation needs a worker that can decode it; \`workflow terminate\` needs none`,
+  );
+}
+
 async function seal(coder: Coder, result: Result, isAnswer: boolean): Promise<Result> {
   if (typeof result === "string" && isAnswer) return encodePlain(await coder.seal(decode(result) as never));
   const { output, error, details } = await coder.seal(decode(`{${resultMembers(result, 2)}}`) as never);
@@ -43,8 +50,7 @@ export function serveCoded(
     coder.open(message).then(
       () => isReleased || (release = start(finishSealed)),
       // The cluster counts no retry for this type.
-      ({ message }: Error) =>
-        finish(isAnswer ? blocked("error", message) : failed(message, true, "UnreadableValueError")),
+      ({ message }: Error) => finish(isAnswer ? undecodable(message) : failed(message, true, "UnreadableValueError")),
     );
   return (isTaken) => ((isReleased = true), release?.(isTaken));
 }

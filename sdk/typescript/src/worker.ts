@@ -308,6 +308,9 @@ export class Worker {
     const pinned = isBuild() ? this.#pinned : undefined;
     const move = isBuild() && this.#moves.size > 0 ? Object.fromEntries(this.#moves) : undefined; // 0.4 refuses it.
     const newest = process.env.CLUSTERD_DECLARE_NEWEST === "1" ? { newest: true } : {};
+    const { transport } = this.#connect();
+    for (const each of transport.coder.codec ? ([...workflows, ...(tasks ?? [])] as { schedule?: object }[]) : [])
+      each.schedule &&= await transport.coder.seal({ ...each.schedule, args: {} });
     const request = {
       method: "POST",
       path: "/v1/declarations",
@@ -315,7 +318,6 @@ export class Worker {
       isNew: workflows.some(({ schedule }) => schedule),
     };
     type Response = { processes: Definition[]; diagnostics?: { message: string }[] };
-    const { transport } = this.#connect();
     const { processes, diagnostics = [] } = await transport.retry(async (node) => {
       signal?.throwIfAborted();
       return readJson<Response>(await transport.open(node, request, signal));

@@ -7,10 +7,11 @@
 #include "workflow/check/check_settings.h"
 #include "workflow/code/members.h"
 #include "workflow/job.h"
+#include "workflow/version.h"
 
 #include <xxhash.h>
 
-enum { CRON, TIMEZONE, OVERLAP, CATCH_UP, NAME, WORKFLOW, ARGS, MEMBER_COUNT };
+enum { CRON, TIMEZONE, OVERLAP, CATCH_UP, ARGS, NAME, WORKFLOW, MEMBER_COUNT };
 
 static const char *const overlaps[] = {
 	[JOB_OVERLAP_SKIP] = "skip", [JOB_OVERLAP_ALLOW] = "allow", [JOB_OVERLAP_REPLACE] = "replace"};
@@ -105,8 +106,8 @@ static void describe(struct arena *arena, struct definition *definition)
 
 int schedule_read(struct arena *arena, struct slice json, struct definition *ret_job, struct error *error)
 {
-	static const char *const names[] = {"cron", "timezone", "overlap", "catch_up",
-	                                    "name", "workflow", "args",    NULL};
+	static const char *const names[] = {"cron", "timezone", "overlap",  "catch_up",
+	                                    "args", "name",     "workflow", NULL};
 	struct slice values[MEMBER_COUNT];
 	init_job(arena, ret_job);
 	int code = json_check(json, error);
@@ -131,21 +132,23 @@ int schedule_read(struct arena *arena, struct slice json, struct definition *ret
 
 int schedule_read_own(struct arena *arena, struct slice json, struct definition *workflow, struct error *error)
 {
-	static const char *const names[] = {"cron", "timezone", "overlap", "catch_up", NULL};
+	static const char *const names[] = {"cron", "timezone", "overlap", "catch_up", "args", NULL};
 	struct slice values[NAME];
 	struct definition *job = arena_alloc(arena, sizeof *job);
 	struct buffer name = BUFFER_EMPTY;
 	init_job(arena, job);
 	int code = members_read(json, names, values, error);
-	if (code != 0 || (code = read_times(arena, values, job->job, error)) != 0)
+	if (code != 0 || (code = read_times(arena, values, job->job, error)) != 0 ||
+	    (code = read_args(values[ARGS], job->job, error)) != 0)
 		return code;
 	buffer_format(&name, "%.*s" SCHEDULE_SUFFIX, SLICE_ARGS(workflow->name));
 	job->name = (struct slice){arena_string(arena, buffer_slice(&name)), name.size};
 	job->job->workflow = workflow->name;
+	job->job->args.data = arena_string(arena, job->job->args);
 	buffer_finish(&name);
 	describe(arena, job);
 	workflow->schedule = job;
-	return schedule_check_workflow(0, job, workflow, error);
+	return schedule_check_workflow(FEATURE_ENCODED_VALUES, job, workflow, error);
 }
 
 int schedule_check_workflow(uint64_t version, const struct definition *job, const struct definition *workflow,

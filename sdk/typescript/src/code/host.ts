@@ -9,7 +9,7 @@ import { describe, UnreadableValueError } from "../errors.js";
 import { ENDED } from "../middleware.js";
 import { Outbox } from "../outbox.js";
 import type { Poller } from "../poller.js";
-import { blocked, serveCoded } from "../sealing.js";
+import { blocked, serveCoded, undecodable } from "../sealing.js";
 import { clearTimeout, queueMicrotask, setTimeout } from "../timers.js";
 import { HttpUplink } from "../uplink.js";
 import type { Functions } from "../worker.js";
@@ -71,7 +71,7 @@ interface Early {
 }
 
 function unreadable(error: unknown): string {
-  if (error instanceof UnreadableValueError) return blocked("error", error.message);
+  if (error instanceof UnreadableValueError) return undecodable(error.message);
   return blocked("error", `the worker cannot read the journal: ${describe(error).message}`);
 }
 

@@ -7,6 +7,7 @@
  *
  * After a retry, new code may write other chunks in the turn in which the old code failed, so their number says nothing.
  * They are compared with the stored ones instead, from the stream's `repeat_from` on, until the first that is not there.
+ * Chunks that are encrypted with different keys, or of which only one is, cannot be compared, so their order decides.
  *
  * Once an attempt has written, earlier attempts of its call can neither write nor succeed. The chunks with the highest
  * attempt are therefore the ones that belong to the result. If an attempt succeeds without writing, `attempt` of the
@@ -19,6 +20,7 @@
 #include "catalog/tables/code.h"
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/instances/internal.h"
+#include "workflow/types/encoded_value.h"
 
 #include <assert.h>
 
@@ -87,6 +89,7 @@ static int append_rows(struct machine *machine, uint64_t instance, struct catalo
 /* --- repeats after a retry --- */
 
 struct repeats {
+	bool knows_keys;
 	uint64_t turn;
 	uint64_t from;               /* the next stored position to compare */
 	struct json_iterator values; /* those that were not found */
@@ -103,6 +106,13 @@ static void look_ahead(struct repeats *repeats)
 		append_on_one_line(&repeats->next, value);
 }
 
+static bool is_repeat(const struct repeats *repeats, struct slice stored)
+{
+	struct slice next = buffer_slice(&repeats->next);
+	return slice_equal(stored, next) ||
+	       (repeats->knows_keys && next.size != 0 && !slice_equal(encoded_key_id(stored), encoded_key_id(next)));
+}
+
 static bool skip_repeats_of_row(void *context, const struct catalog_chunks *row)
 {
 	struct repeats *repeats = context;
@@ -113,7 +123,7 @@ static bool skip_repeats_of_row(void *context, const struct catalog_chunks *row)
 		return true;
 	json_iterate(&stored, row->values);
 	for (uint64_t position = row->position; json_next(&stored, &key, &value); position++) {
-		if (position < repeats->from || !slice_equal(value, buffer_slice(&repeats->next)))
+		if (position < repeats->from || !is_repeat(repeats, value))
 			continue;
 		repeats->from = position + 1;
 		json_next(&repeats->values, &key, &value);
@@ -127,6 +137,7 @@ static int skip_repeats(struct machine *machine, uint64_t instance, uint64_t tur
                         struct json_iterator *values)
 {
 	struct repeats repeats = {.turn = turn, .from = stream->repeat_from, .values = *values};
+	repeats.knows_keys = machine->version >= FEATURE_ENCODED_VALUES;
 	look_ahead(&repeats);
 	int code = catalog_chunks_from(machine->catalog, instance, stream->number, repeats.from, skip_repeats_of_row,
 	                               &repeats);
