@@ -13,7 +13,8 @@
 #define BUNDLE_SHAPE "Bundle{files:" FILES_SHAPE ",attachments?:" FILES_SHAPE "}"
 #define DECLARATIONS_SHAPE                                                                                          \
 	"[Declaration{name:string,parameters?:[{name:string,type?:any,default?:any}],result?:any,settings?:object," \
-	"schedule?:{cron:string,timezone?:string,overlap?:(skip|allow|replace),catch_up?:boolean}}]"
+	"schedule?:{cron:string,timezone?:string,overlap?:(skip|allow|replace),catch_up?:boolean,"                  \
+	"args?:object}}]"
 #define GRAPH_SHAPE                                                                                          \
 	"Graph{name:string,version:integer,"                                                                 \
 	"nodes:[{id:integer,kind:string,label:string,process?:string,group:integer?}],"                      \

@@ -23,7 +23,6 @@ from support import until
 OLD, NEW = (base64.b64encode(bytes([number]) * 32).decode() for number in (1, 2))
 LARGE = 70000  # Repetitions of 16 bytes that exceed value_max.
 IS_LONG = "LONG" in os.environ
-LARGEST_MIB = 64 if IS_LONG else 5
 PATIENCE = 120
 worker = clusterd.Worker(cache=0)
 
@@ -227,7 +226,7 @@ def test_another_key_repeats_no_chunk_of_a_function(prefix: str, before: tuple[s
             assert [chunk.value for chunk in client.stream(fork, "out")] == ["one"]
 
 
-def test_scoped_tokens_reach_the_files_of_their_values_alone() -> None:
+def test_long_scoped_tokens_reach_the_files_of_their_values_alone() -> None:
     with Node() as node:
         def token(name: str, role: str, scope: str) -> str:
             return clusterctl(node, "token", "create", name, "--role", role, "--workflows", scope).split()[0]
@@ -243,7 +242,7 @@ def test_scoped_tokens_reach_the_files_of_their_values_alone() -> None:
             other._coder.unwrap(app.instance(instance)["result"])
 
 
-def test_limits_comparisons_and_what_cannot_take_an_encoded_value(tmp_path: Path) -> None:
+def test_long_limits_comparisons_and_what_cannot_take_an_encoded_value(tmp_path: Path) -> None:
     with Node(codec=Encryption(NEW)) as node:
         node.serve(worker)
         client, plain = node.client, connect(node)
@@ -271,7 +270,7 @@ def test_limits_comparisons_and_what_cannot_take_an_encoded_value(tmp_path: Path
         clusterctl(node, "setting", "set", "value_max", str(4 << 20))
         assert plain.run("Flow", {"value": "x" * (2 << 20)}) == "x" * (2 << 20)
         assert stored_files(node) == before
-        large = "x" * ((LARGEST_MIB << 20) - 2)
+        large = "x" * ((64 << 20) - 2)
         instance = plain.start("PyEcho", {"text": large}, delay=3600)
         assert stored_files(node) - before == {hashlib.sha256(f'"{large}"'.encode()).hexdigest()}
         assert plain._coder.unwrap(plain.instance(instance)["args"]["text"]) == large
