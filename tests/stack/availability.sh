@@ -6,7 +6,7 @@
 # shellcheck disable=SC2034,SC2154,SC2317 # variables of the sourced files; functions that are called by name
 CLUSTERD=$1 CLUSTERCTL=$2 images=$(realpath "$3")
 parts=("${@:4}")
-[ $# -gt 3 ] || parts=(update drain daemon faults power disk restore starts)
+[ $# -gt 3 ] || parts=(update drain daemon faults power disk repairs restore starts)
 guide=$(realpath "$(dirname "$0")/../../docs/guides/availability.md")
 # shellcheck source=/dev/null
 . "$(dirname "$0")/shop_lib.sh"
@@ -136,6 +136,19 @@ disk() {
 		"$(compose exec --task "$task" db psql -h /tmp -tAc 'SELECT min(id) FROM orders')" "$(query 'SELECT min(id) FROM orders')"
 }
 part_disk() { with_orders disk; }
+
+part_repairs() {
+	local standby
+	standby=$(current_tasks task "job_name = 'shop_db' AND NOT serving" | head -n 1)
+	must compose exec db patronictl reinit shop-db "shop-db-$standby" --force --wait
+	until_true "a standby copies the primary again" eval 'compose logs db 2>&1 | grep -q "replica has been created"'
+	until_whole
+	must query "ALTER ROLE postgres PASSWORD 'a:new-password'"
+	echo DB_PASSWORD=a:new-password >>.env
+	up
+	until_whole
+	with_orders true
+}
 
 # --- Restores
 
