@@ -57,7 +57,7 @@ drain() {
 	name=$(primary_node)
 	survivors_of "$name"
 	must clusterctl --timeout 5m node drain "$name"
-	has "a second drain is refused" "$(clusterctl node drain "${survivors[1]}" 2>&1 || echo refused)" refused
+	has "a second drain is refused" "$(clusterctl node drain "${survivors[1]}" 2>&1)" --force
 	orders_succeed "${survivors[@]}"
 	must clusterctl node drain "$name" --cancel
 	until_whole
