@@ -198,8 +198,9 @@ static int converse(struct session *session)
 	for (;;) {
 		if (code != 0) {
 			exec_terminal_restore();
+			struct error cause = context->error;
 			if (attaches && code == ERR_NOT_FOUND)
-				error_set(&context->error, code, "the connection to the task is lost, because its node has restarted");
+				error_set(&context->error, code, "the connection to the task is lost: %s", cause.text);
 			return report(context);
 		}
 		bool quiet = reply.payload.size == 0 && reply.response->exec->input_taken == session->input_offset;
