@@ -19,7 +19,7 @@
 
 /* clang-format off */
 enum tool { BWRAP, SKOPEO, CURL, RUNC, SLIRP4NETNS, PASTA, IP, NFT, CONNTRACK, IPTABLES, WG, WIREGUARD_GO, RESTIC,
-            CLUSTERCTL, CADDY, OPENSSL, TAR, GZIP, TOOL_COUNT };
+            CLUSTERCTL, CADDY, TAR, GZIP, TOOL_COUNT };
 
 static const struct {
 	const char *name;
@@ -43,7 +43,6 @@ static const struct {
 	[RESTIC]       = {"restic",       "version",   "restic ",          "restic",          false},
 	[CLUSTERCTL]   = {"clusterctl",   "--version", "clusterctl ",      NULL,              false},
 	[CADDY]        = {"caddy",        "version",   "",                 "caddy",           false},
-	[OPENSSL]      = {"openssl",      "version",   "OpenSSL ",         "openssl",         false},
 	[TAR]          = {"tar",          "--version", "(GNU tar) ",       "tar",             false},
 	[GZIP]         = {"gzip",         "--version", "gzip ",            "gzip",            false},
 };
