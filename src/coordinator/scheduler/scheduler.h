@@ -134,6 +134,8 @@ size_t scheduler_plan_update(struct scheduler *scheduler, uint64_t job, const st
 /* Whether so many tasks of the job find another node now, beside all that it has, and nobody has to go for them. Never those that are
  * PINNED. */
 bool scheduler_can_move(struct scheduler *scheduler, uint64_t job, const struct job_settings *settings, uint32_t tasks);
+/* Appends what each node lacks for one more task of the job. */
+void scheduler_explain_move(struct scheduler *scheduler, uint64_t job, const struct job_settings *settings, struct buffer *out);
 
 /* Finds a node and ports for a replacement of this allocation that starts while the allocation still runs. Nothing is preempted, and
  * nothing is reserved until scheduler_allocated. False: no node has the capacity. */

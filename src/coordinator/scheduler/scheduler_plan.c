@@ -93,6 +93,14 @@ bool scheduler_can_move(struct scheduler *scheduler, uint64_t job, const struct 
 	return plan_beside(scheduler, scheduler_job_find(scheduler, job), settings, tasks, &place) && place.victim_count == 0;
 }
 
+void scheduler_explain_move(struct scheduler *scheduler, uint64_t job, const struct job_settings *settings, struct buffer *out)
+{
+	struct scheduler_placement place;
+	scheduler->planned_for = scheduler_job_find(scheduler, job);
+	scheduler_plan(scheduler, settings, 1, &place, 1, out);
+	scheduler->planned_for = NULL;
+}
+
 static uint32_t nodes_that_suit(const struct scheduler *scheduler, const struct shape *shape)
 {
 	const struct request *request = &shape->key.request;

@@ -219,6 +219,25 @@ static uint64_t job_to_explain(const struct node *node, uint64_t id)
 	return id;
 }
 
+/* A drain keeps a service's task until another node has room for it. One that is being replaced has found room. */
+static bool explain_drain(const struct node *node, const struct job *job, struct buffer *why)
+{
+	const struct job_settings *settings = job->definition->job;
+	const struct allocation *held = NULL;
+	uint32_t count = 0;
+	if (job_kind(job) != JOB_SERVICE || settings->volume_count != 0 || settings->group)
+		return false;
+	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one), count++)
+		held = !one->stopping && one->use->drain == DRAIN_UNDER_WAY ? one : held;
+	if (held == NULL || count > job->count || scheduler_can_move(node->placing->scheduler, job->id, settings, 1))
+		return false;
+	buffer_format(why, "task %u cannot leave %s before the drain's deadline, because no other node can take it\n",
+	              held->task, held->use->name);
+	scheduler_explain_move(node->placing->scheduler, job->id, settings, why);
+	why->size -= why->data[why->size - 1] == '\n';
+	return true;
+}
+
 const char *plan_why(const struct node *node, const struct job *job, struct buffer *why)
 {
 	uint32_t waiting = scheduler_waiting(node->placing->scheduler, job->id);
@@ -242,6 +261,8 @@ const char *plan_why(const struct node *node, const struct job *job, struct buff
 		reason = "volume";
 	if (reason == NULL && waiting == 0 && pulls_explain(node, job, why))
 		reason = "pulling";
+	if (reason == NULL && waiting == 0 && explain_drain(node, job, why))
+		reason = "drain";
 	if (reason == NULL)
 		scheduler_explain(node->placing->scheduler, job->id, why);
 	return reason == NULL && waiting == 0 && why->size != 0 ? "no_node" : reason; /* a system job */

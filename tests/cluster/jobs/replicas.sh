@@ -114,4 +114,14 @@ of a job rollout web --wait >/dev/null 2>&1
 web 'max_per_node = 1 update = {min_healthy: 0s, deadline: 1s}' >/dev/null
 of a job rollout web --wait >/dev/null 2>&1 && fail "the update has ignored its limit"
 is a 2/2 "SELECT sum(state = 'running') || '/' || count(*) AS n FROM allocation WHERE job = $id" || fail "it has stopped a task"
+
+# --- A drain says why a task cannot move
+job_file spread 'job spread { type = service count = 3 max_per_node = 1 exec = ["sleep", "1000"] update = {min_healthy: 0s} }'
+run_job a spread >/dev/null
+of a job rollout spread --wait >/dev/null 2>&1
+of a node drain c >"$work/drain" 2>&1 &
+until_true "the drain names the limit" grep -q "2 of 3 nodes: max_per_node" "$work/drain"
+says "cannot leave c" job status spread || fail "the job's status does not explain the drain"
+of a node drain c --cancel
+wait $!
 finish

@@ -4,6 +4,7 @@
 #include "interrupt.h"
 #include "job_query.h"
 
+#include "base/json_reader.h"
 #include "lang/parser.h"
 #include "wire/listings.h"
 
@@ -46,17 +47,45 @@ struct drain {
 	const char *name;
 	msec give_up_at;  /* by --timeout */
 	msec deadline_at; /* by --deadline */
+	msec explain_at;  /* once, when the progress has not changed for a while */
 	struct buffer node;
 	long long first_allocation; /* the oldest one that was on the node; 0: there was none */
 	char shown[160];
 };
 
+/* Says what each service that is still on the node waits for. */
+static void explain_services(struct drain *drain)
+{
+	static const char sql[] =
+		"SELECT DISTINCT j.id, j.name FROM allocation AS a INDEXED BY allocation_finished"
+		" JOIN job AS j ON j.id = a.job"
+		" WHERE a.finished_ms IS NULL AND a.node = CAST(?1 AS INTEGER) AND j.type = 'service'";
+	const char *node = buffer_string(&drain->node);
+	struct buffer name = BUFFER_EMPTY;
+	struct reply reply;
+	drain->explain_at = MSEC_NEVER;
+	if (try_ask(drain->context, QUERY(sql, &node, 1), &reply) != 0)
+		return;
+	JSON_EACH (row, reply.payload) {
+		struct buffer told = BUFFER_EMPTY;
+		tell_any_obstacle(drain->context, (uint64_t)json_number(json_at(row, 0)),
+		                  json_text(json_at(row, 1), &name), &told);
+		buffer_finish(&told);
+	}
+	reply_finish(&reply);
+	buffer_finish(&name);
+}
+
 /* Prints the progress if it has changed, and waits for the next poll. */
 static int show_and_wait(struct drain *drain, const char *progress)
 {
 	struct client *client = drain->context->client;
-	if (strcmp(progress, drain->shown) != 0)
+	if (strcmp(progress, drain->shown) != 0) {
 		fprintf(stderr, "%s: %s\n", drain->name, progress);
+		drain->explain_at = client_clock(client) + OBSTACLE_MS;
+	} else if (client_clock(client) >= drain->explain_at) {
+		explain_services(drain);
+	}
 	snprintf(drain->shown, sizeof drain->shown, "%s", progress);
 	if (client_clock(client) >= drain->give_up_at) {
 		fprintf(stderr, STILL_DRAINING, drain->name);
