@@ -2,7 +2,7 @@
  * (http/routes_discovery.c). Their texts become part of a Traefik rule, so only harmless characters are allowed. */
 #include "workflow/check/check_settings.h"
 
-#include <strings.h>
+#include "workflow/route.h"
 
 #define TEXT_SIZE_MAX 253
 
@@ -87,9 +87,16 @@ static void take_target(const struct setting_context *context, const struct synt
 		                     : "a port, and optionally a path: {port: \"http\"}");
 }
 
-static bool is_alike(struct slice a, struct slice b)
+static struct slice normal_form(struct arena *arena, const struct job_target *route)
 {
-	return a.size == b.size && (a.size == 0 || strncasecmp(a.data, b.data, a.size) == 0);
+	struct buffer text = BUFFER_EMPTY;
+	route_normal_path(route->path, true, &text);
+	buffer_append_char(&text, ' ');
+	route_normal_host(route->host, &text);
+	char *copy = memcpy(arena_alloc(arena, text.size), text.data, text.size);
+	struct slice form = {copy, text.size};
+	buffer_finish(&text);
+	return form;
 }
 
 void job_target(struct setting_context *context, const struct syntax_setting *setting)
@@ -109,13 +116,15 @@ void job_target(struct setting_context *context, const struct syntax_setting *se
 	if (!setting_fits(context, &setting->key, value, count, JOB_ROUTES_MAX))
 		return;
 	job->routes = arena_alloc(&checker->unit->arena, (count + 1) * sizeof *job->routes);
+	struct slice *forms = arena_alloc(&checker->unit->arena, (count + 1) * sizeof *forms);
 	for (job->route_count = 0; job->route_count < count; job->route_count++) {
 		const struct syntax_value *item = list ? value->items[job->route_count] : value;
 		struct job_target *route = &job->routes[job->route_count];
 		take_target(context, &setting->key, item, true, route);
-		for (const struct job_target *other = job->routes; other < route; other++) {
-			if (checker->diagnostics->error_count == errors && is_alike(other->host, route->host) &&
-			    is_alike(other->path, route->path))
+		forms[job->route_count] = normal_form(&checker->unit->arena, route);
+		for (uint32_t i = 0; i < job->route_count; i++) {
+			if (checker->diagnostics->error_count == errors &&
+			    slice_equal(forms[i], forms[job->route_count]))
 				diagnostics_error(checker->diagnostics, item->span,
 				                  "an earlier route has the same host and path");
 		}

@@ -35,17 +35,21 @@ web shop_API api "route = {host: \"shop.example.com\", path: \"/api\", port: \"h
 web everywhere any "route = {path: \"/any\", port: \"http\"} $quick"
 web wiki wiki "route = [{host: \"wiki.internal\", path: \"/wiki\", port: \"http\"}, {host: \"$(address_in a)\", port: \"http\"},
 	{host: \"*.wiki.internal\", port: \"http\"}, {host: \"*.pages.example.com\", port: \"http\"},
-	{host: \"old.internal\", redirect: \"https://wiki.internal/wiki/\"}] $quick"
-for pair in twin:shop.example.com dotted:example.com. gap:a..example.com forbidden:forbidden.example.com blog:blog.example.com mail:mail.example.com; do
+	{host: \"old.internal.\", redirect: \"https://wiki.internal/wiki/\"}] $quick"
+for pair in twin:shop.example.com dotted:.example.com gap:a..example.com forbidden:forbidden.example.com blog:blog.example.com mail:mail.example.com; do
 	job_file idle "job ${pair%:*} { type = service  exec = [\"true\"]  on = \"absent\"  ports = [\"http\"]
 		route = {host: \"${pair#*:}\", port: \"http\"} }"
 	of a job run idle.flow >/dev/null 2>&1
 done
+job_file idle 'job later { type = service  exec = ["true"]  on = "absent"  ports = ["http"]
+	route = [{host: "shop.example.com", path: "/", port: "http"}, {host: "shop.example.com.", path: "//API", port: "http"}] }'
+of a job run idle.flow >/dev/null 2>&1
 acme+=(--trusted-proxy 127.0.0.0/8)
 timeout=2m of a ingress enable "${acme[@]}" || fail "the ingress does not start"
 same "the health URL answers for any host" "$(get http://10.0.0.1/.well-known/clusterd/health)" ok
 until_true "a host is served with the authority's certificate" serves https://shop.example.com/ front
 until_true "the longest path wins" serves https://shop.example.com/api/orders api
+same "a request is matched in normal form" "$(get --path-as-is -H 'Host: Shop.example.com.' https://shop.example.com//%41pi)" api
 same "HTTP leads to HTTPS" "$(get -w '%{redirect_url}' http://shop.example.com/a)" https://shop.example.com/a
 until_true "a route without a host is served over HTTP" serves http://other.example.com/any any
 same "a client cannot claim to have used HTTPS" "$(get -w '%{http_code}' -H 'X-Forwarded-Proto: https' http://shop.example.com/)" 308
@@ -61,7 +65,9 @@ has "and no problem" "$(route_status shop)" '"problem":null'
 until_true "it says why a name has no certificate" status_has forbidden 'rejectedIdentifier'
 has "which has failed" "$(route_status forbidden)" '"certificate":"failed"'
 has "it reports a route that is taken" "$(route_status twin)" "job shop has the same route"
-has "and a host that cannot be served" "$(route_status dotted)" "cannot begin or end with a dot"
+same "also in another spelling" "$(route_status later | grep -c 'has the same route')" 2
+has "and so does the check for problems" "$(CLUSTERD_ALLOCATION=1 of a ingress task check 2>&1)" "because job shop_API has it"
+has "and a host that cannot be served" "$(route_status dotted)" "cannot begin with a dot"
 has "also with an empty label inside" "$(route_status gap)" "two in a row"
 
 until_true "names without a task get their certificates" eval 'status_has blog Pebble && status_has mail Pebble'
@@ -76,6 +82,13 @@ same "but only for one label" "$(get -k https://one.two.wiki.internal/ || echo $
 same "a redirect keeps the path and the query" "$(get -w '%{redirect_url}' 'https://old.internal/a?b')" 'https://wiki.internal/wiki/a?b'
 
 has "a public wildcard needs an upload" "$(route_status wiki)" "ingress upload"
+for kind in rsa-pss ed448 'ec -pkeyopt ec_paramgen_curve:'{secp256k1,P-224,'P-256 -pkeyopt ec_param_enc:explicit'} \
+	rsa:2048 ed25519 'ec -pkeyopt ec_paramgen_curve:P-384'; do
+	# shellcheck disable=SC2086 # several options
+	openssl req -x509 -newkey $kind -nodes -subj /CN=k -addext subjectAltName=DNS:key.test -keyout k.key -out k.pem 2>/dev/null
+	case $kind in rsa:* | ed25519 | *P-384) expected=key.test ;; *) expected="cannot serve this key" ;; esac
+	has "an upload with the key $kind" "$(of a ingress upload k.pem k.key 2>&1)" "$expected"
+done
 own_certificate '*.Pages.example.com'
 has "another key is refused" "$(of a ingress upload own.pem "$work/pebble.key" 2>&1)" "does not belong"
 same "an upload names its hosts" "$(of a ingress upload own.pem own.key)" '*.pages.example.com'

@@ -65,4 +65,7 @@ for via in "${others[@]}"; do
 done
 for via in "${others[@]}"; do until_true "$via serves the new name" serves https://new.example.com/ confidential; done
 same "which has cost one more order" "$(orders)" 5
+output=$(timeout=2m of "${others[0]}" ingress enable "${acme[@]}" 2>&1)
+has "enable does not count the dead node" "$output" "and 443 of ${others[0]}, ${others[1]}."
+has "and warns about it" "$output" "healthy Caddy: $victim"
 finish

@@ -13,6 +13,23 @@ static void lower(struct buffer *text)
 		text->data[i] = (char)tolower((unsigned char)text->data[i]);
 }
 
+static bool key_has(const EVP_PKEY *key, const char *parameter, const char *value)
+{
+	char text[64];
+	return EVP_PKEY_get_utf8_string_param(key, parameter, text, sizeof text, NULL) == 1 && strcmp(text, value) == 0;
+}
+
+/* These are the keys that Go's TLS, and so Caddy, can serve. */
+static bool is_servable(const EVP_PKEY *key)
+{
+	int type = EVP_PKEY_get_base_id(key);
+	if (type != EVP_PKEY_EC)
+		return type == EVP_PKEY_ED25519 || (type == EVP_PKEY_RSA && EVP_PKEY_get_bits(key) >= 1024);
+	return key_has(key, "encoding", "named_curve") && !key_has(key, "point-format", "compressed") &&
+	       (key_has(key, "group", "prime256v1") || key_has(key, "group", "secp384r1") ||
+	        key_has(key, "group", "secp521r1"));
+}
+
 /* Caddy refuses a file that has anything but the chain and one key. */
 static int read_pair(const struct arguments *arguments, struct buffer *out, struct error *error)
 {
@@ -30,6 +47,10 @@ static int read_pair(const struct arguments *arguments, struct buffer *out, stru
 		                 certificate == NULL ? "certificate" : "unencrypted private key");
 	else if (code == 0 && X509_check_private_key(certificate, key) != 1)
 		code = error_set(error, ERR_INVALID, "the key does not belong to the first certificate");
+	else if (code == 0 && !(is_servable(key) && is_servable(X509_get0_pubkey(certificate))))
+		code = error_set(error, ERR_INVALID,
+		                 "Caddy cannot serve this key; use RSA (not RSA-PSS) of at least 1024 bits, Ed25519, "
+		                 "or ECDSA with the named curve P-256, P-384 or P-521");
 	else if (code == 0 && (keys_time_left(buffer_slice(&text), 0) < wall_time() ||
 	                       keys_time_left(buffer_slice(&text), 1) > wall_time()))
 		code = error_set(error, ERR_INVALID, "the certificate has expired, or is not valid yet");

@@ -301,6 +301,34 @@ static int register_jobs(struct enabling *enabling)
 	return code;
 }
 
+/* A rollout can complete without a node that is down or cut off. Returns an exit code. */
+static int print_listeners(const struct enabling *enabling)
+{
+	static const char sql[] =
+		"SELECT up, group_concat(name, ', ') FROM (SELECT value ->> 'name' AS name,"
+		" max(value ->> 'state' = 'alive'"
+		" AND value ->> 'name' IN (SELECT node FROM endpoint WHERE job = '" INGRESS_JOB "')) AS up"
+		" FROM json_each(?1) WHERE value ->> 'state' <> 'left' GROUP BY 1)"
+		" WHERE ?2 = '[]' OR name IN (SELECT value FROM json_each(?2)) GROUP BY up ORDER BY up DESC";
+	struct buffer names = BUFFER_EMPTY;
+	struct reply reply;
+	if (query_members(enabling->context, sql, buffer_slice(&enabling->nodes), &reply) != 0)
+		return report(enabling->context);
+	JSON_EACH (row, reply.payload) {
+		json_text(json_at(row, 1), &names);
+		if (json_number(json_at(row, 0)) != 0)
+			fprintf(stderr, "Caddy listens on ports %u and %u of %s.\n", enabling->http_port,
+			        enabling->https_port, buffer_string(&names));
+		else
+			fprintf(stderr, "clusterctl: warning: unreachable, or without a healthy Caddy: %s\n",
+			        buffer_string(&names));
+	}
+	fputs("See: clusterctl ingress status\n", stderr);
+	reply_finish(&reply);
+	buffer_finish(&names);
+	return EXIT_DONE;
+}
+
 /* Returns an exit code. */
 static int run_jobs(struct enabling *enabling)
 {
@@ -314,10 +342,7 @@ static int run_jobs(struct enabling *enabling)
 	if (code == EXIT_DONE)
 		code = show_rollout(context, &job, true);
 	if (code == EXIT_DONE)
-		fprintf(stderr, "Caddy listens on ports %u and %u of %s%s.\nSee: clusterctl ingress status\n",
-		        enabling->http_port, enabling->https_port,
-		        enabling->nodes.size > 2 ? "the nodes " : "every node",
-		        enabling->nodes.size > 2 ? buffer_string(&enabling->nodes) : "");
+		code = print_listeners(enabling);
 	else if (code == EXIT_FAILED)
 		fprintf(stderr,
 		        "Each node needs the program %s and clusterctl, and ports %u and %u must be free there. A port "

@@ -39,7 +39,10 @@ struct ingress_upstreams {
 };
 
 struct ingress_route {
-	const char *host, *path, *redirect, *job;  /* may be empty */
+	const char *host, *path;                   /* in normal form; the host may be empty */
+	const char *redirect, *job;                /* the redirect may be empty */
+	const char *taken_by;                      /* an older job with the same route, or NULL */
+	size_t position;                           /* lower for an older job */
 	const struct ingress_upstreams *upstreams; /* NULL: there is no healthy task */
 	const struct ingress_route *next;          /* of the same host, with the longest path first */
 	UT_hash_handle hh;
@@ -123,6 +126,8 @@ int task_check(struct ingress_task *task);
 
 /* status.c: rows of a routed job in a network, and one of `nodes`, a JSON array, that cannot join networks. */
 int find_unreachable(struct context *context, struct slice nodes, struct reply *ret_reply);
+/* status.c: runs a query with the members as ?1 and `nodes` as ?2. */
+int query_members(struct context *context, const char *sql, struct slice nodes, struct reply *ret_reply);
 /* issue.c: stores the certificate of a host from Caddy's storage in `directory`. ERR_NOT_FOUND: there is none. */
 int store_issued(struct context *context, struct slice settings, const char *directory, const char *host);
 /* import.c: takes over the volume of an ingress of release 0.4, if there is one. `directory` is for temporary files. */

@@ -5,9 +5,9 @@
 #include "base/hex.h"
 #include "base/memory.h"
 #include "net/turn.h"
+#include "workflow/route.h"
 
 #include <arpa/inet.h>
-#include <ctype.h>
 #include <errno.h>
 #include <event2/buffer.h>
 #include <event2/http.h>
@@ -15,7 +15,6 @@
 #include <event2/listener.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <strings.h>
 #include <sys/random.h>
 #include <sys/resource.h>
 #include <sys/un.h>
@@ -53,39 +52,24 @@ static void respond(struct evhttp_request *request, int status, struct slice bod
 	evhttp_send_reply(request, status, NULL, NULL);
 }
 
-/* In lower case, and without a port. What is too long for a host becomes one that no route has. */
+/* In normal form, and without a port. What is too long for a host becomes one that no route has. */
 static void take_host(const char *text, char ret_host[HOST_SIZE])
 {
-	size_t size = text != NULL ? strcspn(text, ":") : 0;
-	if (size >= HOST_SIZE) {
-		text = "?";
-		size = 1;
-	}
-	for (size_t i = 0; i < size; i++)
-		ret_host[i] = (char)tolower((unsigned char)text[i]);
-	ret_host[size] = '\0';
+	struct buffer host = BUFFER_EMPTY;
+	route_normal_host((struct slice){text, text != NULL ? strcspn(text, ":") : 0}, &host);
+	snprintf(ret_host, HOST_SIZE, "%s", host.size < HOST_SIZE ? buffer_string(&host) : "?");
+	buffer_finish(&host);
 }
 
 /* --- requests --- */
 
-/* Decodes the path, and resolves its dots and repeated slashes, so that /public/../admin is not below /public. */
+/* Decodes the path once, and brings it into normal form. */
 static void clean_path(const char *uri, struct buffer *out)
 {
 	size_t size = 0;
 	char *raw = mem_format("%.*s", (int)strcspn(uri, "?"), uri);
 	char *decoded = evhttp_uridecode(raw, 0, &size);
-	for (size_t at = 0, end; at <= size && decoded != NULL; at = end + 1) {
-		const char *slash = memchr(decoded + at, '/', size - at);
-		end = slash != NULL ? (size_t)(slash - decoded) : size;
-		struct slice segment = {decoded + at, end - at};
-		bool named = segment.size != 0 && !slice_is(segment, ".") && !slice_is(segment, "..");
-		while (slice_is(segment, "..") && out->size > 0 && out->data[--out->size] != '/')
-			continue;
-		if (named || slash == NULL)
-			buffer_append_char(out, '/');
-		if (named)
-			buffer_append_slice(out, segment);
-	}
+	route_normal_path((struct slice){decoded, decoded != NULL ? size : 0}, false, out);
 	free(decoded);
 	mem_free(raw);
 }
@@ -100,7 +84,7 @@ static const struct ingress_route *find_route(const struct ingress_table *table,
 	*ret_known = lists[0] != NULL || lists[1] != NULL;
 	for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
 		for (const struct ingress_route *route = lists[i]; route != NULL; route = route->next) {
-			if (strncasecmp(path, route->path, strlen(route->path)) == 0)
+			if (strncmp(path, route->path, strlen(route->path)) == 0)
 				return route;
 		}
 	}
@@ -151,7 +135,7 @@ static bool answer(const struct ingress_table *table, struct evhttp_request *req
 	const struct ingress_route *route = find_route(table, host, buffer_string(&path), &known);
 	if (slice_is(buffer_slice(&path), INGRESS_HEALTH_PATH))
 		respond(request, 200, SLICE("ok\n"));
-	else if (answer_challenge(table, buffer_string(&path), &body))
+	else if (answer_challenge(table, evhttp_request_get_uri(request), &body))
 		respond(request, 200, buffer_slice(&body));
 	else if (route != NULL && route->redirect[0] != '\0')
 		redirect(request, "", route->redirect);

@@ -55,10 +55,16 @@ int task_check(struct ingress_task *task)
 		if (*find_reason(table, route->host, &reason) != '\0')
 			buffer_format(&first, ": %s", buffer_string(&reason));
 	}
+	const struct ingress_route *taken = table->routes;
+	while (code == 0 && taken < table->routes + table->route_count && taken->taken_by == NULL)
+		taken++;
+	if (code == 0 && taken < table->routes + table->route_count)
+		buffer_format(&first, "%sthe route %s%s of job %s is not served, because job %s has it",
+		              count > 0 ? "; " : "", taken->host, taken->path, taken->job, taken->taken_by);
 	if (count > 1)
 		code = error_set(&task->context->error, ERR_CONFLICT, "%zu hosts are affected; %s", count,
 		                 buffer_string(&first));
-	else if (count == 1)
+	else if (first.size > 0)
 		code = error_set(&task->context->error, ERR_CONFLICT, "%s", buffer_string(&first));
 	buffer_finish(&first);
 	buffer_finish(&reason);
@@ -90,15 +96,11 @@ static void write_route(struct json_writer *json, const struct ingress_table *ta
 {
 	struct buffer reason = BUFFER_EMPTY;
 	struct buffer problem = BUFFER_EMPTY;
-	const struct ingress_route *first = route;
-	while (first > table->routes && first[-1].next == first && strcmp(first[-1].path, route->path) == 0)
-		first--;
 	bool failed = *find_reason(table, route->host, &reason) != '\0';
 	if (route->host[0] != '\0' && !host_is_valid(route->host))
-		buffer_append_string(&problem,
-		                     "not served: a host cannot begin or end with a dot, or have two in a row");
-	else if (first != route)
-		buffer_format(&problem, "not served: job %s has the same route", first->job);
+		buffer_append_string(&problem, "not served: a host cannot begin with a dot, or have two in a row");
+	else if (route->taken_by != NULL)
+		buffer_format(&problem, "not served: job %s has the same route", route->taken_by);
 	else if (failed)
 		buffer_append_slice(&problem, buffer_slice(&reason));
 	else if (route->upstreams == NULL && route->redirect[0] == '\0')
@@ -112,7 +114,7 @@ static void write_route(struct json_writer *json, const struct ingress_table *ta
 	}
 	json_begin_object(json, NULL);
 	json_write_string(json, "host", route->host[0] != '\0' ? route->host : "*");
-	json_write_string(json, "path", route->path[0] != '\0' ? route->path : "/");
+	json_write_string(json, "path", route->path);
 	json_write_string(json, "job", route->job);
 	json_write_uint(json, "tasks", route->upstreams != NULL ? route->upstreams->count : 0);
 	write_certificate(json, certificate_of(table, route->host),
@@ -125,13 +127,8 @@ static void write_route(struct json_writer *json, const struct ingress_table *ta
 	buffer_finish(&reason);
 }
 
-int find_unreachable(struct context *context, struct slice nodes, struct reply *ret_reply)
+int query_members(struct context *context, const char *sql, struct slice nodes, struct reply *ret_reply)
 {
-	static const char sql[] =
-		"SELECT s.job, min(m.value ->> 'name') FROM json_each(?1) AS m, network_service AS s"
-		" WHERE m.value ->> 'network' = 'unavailable'"
-		" AND s.job IN (SELECT job FROM route WHERE redirect IS NULL)"
-		" AND (?2 = '[]' OR m.value ->> 'name' IN (SELECT value FROM json_each(?2))) GROUP BY 1";
 	struct reply members;
 	int code = try_ask(context, REQUEST(members, Members, NO_FIELDS), &members);
 	if (code != 0)
@@ -142,6 +139,16 @@ int find_unreachable(struct context *context, struct slice nodes, struct reply *
 	mem_free(list);
 	reply_finish(&members);
 	return code;
+}
+
+int find_unreachable(struct context *context, struct slice nodes, struct reply *ret_reply)
+{
+	static const char sql[] =
+		"SELECT s.job, min(m.value ->> 'name') FROM json_each(?1) AS m, network_service AS s"
+		" WHERE m.value ->> 'network' = 'unavailable'"
+		" AND s.job IN (SELECT job FROM route WHERE redirect IS NULL)"
+		" AND (?2 = '[]' OR m.value ->> 'name' IN (SELECT value FROM json_each(?2))) GROUP BY 1";
+	return query_members(context, sql, nodes, ret_reply);
 }
 
 static int print_routes(struct context *context, const struct ingress_table *table)

@@ -5,16 +5,41 @@
 
 #include "base/memory.h"
 #include "catalog/tables/jobs/ingress_table.h"
+#include "workflow/route.h"
 #include "workflow/secret_use.h"
 
 #include <ctype.h>
 #include <openssl/crypto.h>
+#include <stdlib.h>
 
 static void clear_routes(struct ingress_table *table)
 {
 	HASH_CLEAR(hh, table->hosts);
 	HASH_CLEAR(hh, table->upstreams);
 	arena_finish(&table->arena);
+}
+
+static const char *keep_normal(struct arena *arena, struct slice value, bool is_path)
+{
+	struct buffer normal = BUFFER_EMPTY;
+	struct slice text = slice_of(json_keep(arena, value));
+	if (is_path)
+		route_normal_path(text, true, &normal);
+	else
+		route_normal_host(text, &normal);
+	const char *copy = strcpy(arena_alloc(arena, normal.size + 1), buffer_string(&normal));
+	buffer_finish(&normal);
+	return copy;
+}
+
+/* By host, then with the longest path first, then with the oldest job first. */
+static int compare_routes(const void *left, const void *right)
+{
+	const struct ingress_route *a = left, *b = right;
+	int order = strcmp(a->host, b->host);
+	order = order != 0 ? order : (int)strlen(b->path) - (int)strlen(a->path);
+	order = order != 0 ? order : strcmp(a->path, b->path);
+	return order != 0 ? order : (a->position > b->position) - (a->position < b->position);
 }
 
 static void load_routes(struct ingress_table *table, struct slice text)
@@ -37,14 +62,21 @@ static void load_routes(struct ingress_table *table, struct slice text)
 		const char *port = json_keep(arena, json_at(row, 4));
 		HASH_FIND_STR(table->upstreams, port, list);
 		route->upstreams = list;
-		route->host = json_keep(arena, json_at(row, 0));
-		route->path = json_keep(arena, json_at(row, 1));
+		route->position = table->route_count;
+		route->host = keep_normal(arena, json_at(row, 0), false);
+		route->path = keep_normal(arena, json_at(row, 1), true);
 		route->redirect = json_keep(arena, json_at(row, 2));
 		route->job = json_keep(arena, json_at(row, 3));
-		if (route > table->routes && strcmp(route[-1].host, route->host) == 0)
-			route[-1].next = route;
-		else
+	}
+	qsort(table->routes, table->route_count, sizeof *table->routes, compare_routes);
+	for (struct ingress_route *route = table->routes; route < table->routes + table->route_count; route++) {
+		if (route == table->routes || strcmp(route[-1].host, route->host) != 0) {
 			HASH_ADD_KEYPTR(hh, table->hosts, route->host, strlen(route->host), route);
+			continue;
+		}
+		route[-1].next = route;
+		if (strcmp(route[-1].path, route->path) == 0)
+			route->taken_by = route[-1].taken_by != NULL ? route[-1].taken_by : route[-1].job;
 	}
 }
 

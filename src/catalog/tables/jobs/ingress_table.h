@@ -3,15 +3,15 @@
  *
  *   {"routes": [[HOST, PATH, REDIRECT, JOB, PORT]…], "upstreams": [[PORT, ["ADDRESS:NUMBER"…]]…], "secrets": [[NAME, STAMP]…]}
  *
- * The routes are sorted by host, then with the longest path first, then with the oldest job first. PORT stands for one port
- * of a job. A task in a network is reached at its own address, where the router translates the number. */
+ * The routes of the oldest job come first. PORT stands for one port of a job.
+ * A task in a network is reached at its own address, where the router translates the number. */
 #ifndef CLUSTERD_CATALOG_INGRESS_TABLE_H
 #define CLUSTERD_CATALOG_INGRESS_TABLE_H
 
 /* clang-format off */
 #define INGRESS_TABLE_SQL \
 	"SELECT json_object('routes', (SELECT json_group_array(json_array(host, path, redirect, job," \
-	"  job_id || '/' || port_name)) FROM (SELECT * FROM route ORDER BY host, length(path) DESC, path, job_id))," \
+	"  job_id || '/' || port_name)) FROM (SELECT * FROM route ORDER BY job_id, host, path))," \
 	" 'upstreams', (SELECT json_group_array(json_array(name, json(list))) FROM (SELECT name, json_group_array(" \
 	"  printf(iif(instr(address, ':'), '[%s]:%d', '%s:%d'), address, port)) AS list FROM (" \
 	"  SELECT job_id || '/' || port_name AS name, port, coalesce((SELECT printf('%d.%d.%d.%d', w.address >> 24," \
