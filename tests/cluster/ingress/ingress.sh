@@ -55,6 +55,8 @@ until_true "a route without a host is served over HTTP" serves http://other.exam
 same "a client cannot claim to have used HTTPS" "$(get -w '%{http_code}' -H 'X-Forwarded-Proto: https' http://shop.example.com/)" 308
 same "a trusted proxy can" "$(inside a curl -s -H 'X-Forwarded-Proto: https' -H 'Host: shop.example.com' http://127.0.0.1/)" front
 same "dots do not lead out of a path" "$(get --path-as-is -w '%{http_code}' http://other.example.com/any/%2e%2e/admin)" 404
+same "nor into one" "$(get --path-as-is -o /dev/null -w '%{http_code}' http://other.example.com/admin/..%2Fany)" 400
+same "but may stay within it" "$(get --path-as-is https://shop.example.com/api/a/../b)" api
 same "a path is no host" "$(get --path-as-is -w '%{http_code}' http://other.example.com//shop.example.com/)" 404
 same "anything else is not found" "$(get -w '%{http_code}' http://other.example.com/)" 404
 same "a request that a task has received is not repeated" \
@@ -93,7 +95,7 @@ own_certificate '*.Pages.example.com'
 has "another key is refused" "$(of a ingress upload own.pem "$work/pebble.key" 2>&1)" "does not belong"
 same "an upload names its hosts" "$(of a ingress upload own.pem own.key)" '*.pages.example.com'
 until_true "and is served" serves https://one.pages.example.com/ wiki
-of a ingress forget '*.pages.example.com'
+of a ingress forget '*.Pages.example.com.'
 until_true "until it is forgotten" eval '! get -o /dev/null https://one.pages.example.com/'
 
 same "the keys are not among the users' secrets" "$(of a secret list -o jsonl)" ""

@@ -184,7 +184,9 @@ static void tell_revived(const char *path)
 	} kinds[] = {
 		{"tokens", "token revoke",
 	         REVIVED("name", "FROM token WHERE expires_ms IS NULL OR expires_ms > unixepoch() * 1000")},
-		{"secrets", "secret put, secret delete", REVIVED("name", "FROM secret")},
+		{"secrets", "secret put, secret delete", REVIVED("name", "FROM secret WHERE name NOT GLOB 'ingress:*'")},
+		{"certificates", "ingress upload, ingress forget",
+	         REVIVED("substr(name, 18)", "FROM secret WHERE name GLOB 'ingress:uploaded:*'")},
 		{"schedules", "job stop", REVIVED("name", "FROM job WHERE type = 'periodic' AND state = 'running'")},
 		{"jobs", "job stop",
 	         REVIVED("name", "FROM job WHERE type <> 'periodic' AND state IN ('pending', 'running')")},

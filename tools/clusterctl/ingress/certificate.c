@@ -2,6 +2,7 @@
 #include "ingress.h"
 
 #include "base/memory.h"
+#include "workflow/route.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -101,8 +102,7 @@ int run_ingress_upload(struct context *context, const struct arguments *argument
 int run_ingress_forget(struct context *context, const struct arguments *arguments)
 {
 	struct buffer name = BUFFER_EMPTY;
-	buffer_append_string(&name, arguments->values[0]);
-	lower(&name);
+	route_normal_host(slice_of(arguments->values[0]), &name);
 	int code = check_text(buffer_string(&name), "the name") ? need_client(context) : EXIT_USAGE;
 	int result = code == EXIT_DONE ? secret_remove(context, UPLOADED, buffer_string(&name)) : 0;
 	if (result == ERR_NOT_FOUND || result == ERR_INVALID)

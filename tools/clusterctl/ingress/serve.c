@@ -63,13 +63,16 @@ static void take_host(const char *text, char ret_host[HOST_SIZE])
 
 /* --- requests --- */
 
-/* Decodes the path once, and brings it into normal form. */
-static void clean_path(const char *uri, struct buffer *out)
+/* Decodes the path once, and brings it into normal form. `start` gets the part before its first "..". */
+static void clean_path(const char *uri, struct buffer *out, struct buffer *start)
 {
 	size_t size = 0;
-	char *raw = mem_format("%.*s", (int)strcspn(uri, "?"), uri);
+	char *raw = mem_format("%.*s/", (int)strcspn(uri, "?"), uri); /* the slash ends a final ".." */
 	char *decoded = evhttp_uridecode(raw, 0, &size);
-	route_normal_path((struct slice){decoded, decoded != NULL ? size : 0}, false, out);
+	const char *dots = decoded != NULL ? memmem(decoded, size, "/../", 4) : NULL;
+	struct slice path = {decoded, decoded != NULL ? size - 1 : 0};
+	route_normal_path(path, false, out);
+	route_normal_path(dots != NULL ? (struct slice){decoded, (size_t)(dots - decoded) + 1} : path, false, start);
 	free(decoded);
 	mem_free(raw);
 }
@@ -126,12 +129,13 @@ static bool answer(const struct ingress_table *table, struct evhttp_request *req
 	const struct evkeyvalq *headers = evhttp_request_get_input_headers(request);
 	const char *scheme = evhttp_find_header(headers, "X-Forwarded-Proto"); /* from Caddy, or a trusted proxy */
 	struct buffer path = BUFFER_EMPTY;
+	struct buffer start = BUFFER_EMPTY;
 	struct buffer body = BUFFER_EMPTY;
 	char host[HOST_SIZE];
 	bool known;
 	bool answered = true;
 	take_host(evhttp_find_header(headers, "Host"), host);
-	clean_path(evhttp_request_get_uri(request), &path);
+	clean_path(evhttp_request_get_uri(request), &path, &start);
 	const struct ingress_route *route = find_route(table, host, buffer_string(&path), &known);
 	if (slice_is(buffer_slice(&path), INGRESS_HEALTH_PATH))
 		respond(request, 200, SLICE("ok\n"));
@@ -143,11 +147,15 @@ static bool answer(const struct ingress_table *table, struct evhttp_request *req
 		redirect(request, "https://", host);
 	else if (route == NULL)
 		respond(request, 404, SLICE(""));
+	else if (route != find_route(table, host, buffer_string(&start), &known))
+		respond(request, 400,
+		        SLICE("the path's \"..\" leads to another route\n")); /* a task may not resolve it */
 	else if (route->upstreams != NULL)
 		name_tasks(request, route->upstreams);
 	else
 		answered = false;
 	buffer_finish(&body);
+	buffer_finish(&start);
 	buffer_finish(&path);
 	return answered;
 }

@@ -61,11 +61,11 @@ static void load_routes(struct ingress_table *table, struct slice text)
 		struct ingress_upstreams *list;
 		const char *port = json_keep(arena, json_at(row, 4));
 		HASH_FIND_STR(table->upstreams, port, list);
-		route->upstreams = list;
 		route->position = table->route_count;
 		route->host = keep_normal(arena, json_at(row, 0), false);
 		route->path = keep_normal(arena, json_at(row, 1), true);
 		route->redirect = json_keep(arena, json_at(row, 2));
+		route->upstreams = route->redirect[0] == '\0' ? list : NULL;
 		route->job = json_keep(arena, json_at(row, 3));
 	}
 	qsort(table->routes, table->route_count, sizeof *table->routes, compare_routes);
