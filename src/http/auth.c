@@ -159,6 +159,9 @@ static bool check_role(struct exchange *exchange, const struct credential *crede
 	struct error error;
 	if (route == NULL || route_allows(route, credential->role))
 		return true;
+	if (credential->kind == CREDENTIAL_TASK && credential->role == TOKEN_ROLE_APP &&
+	    strcmp(route->name, "getStatus") == 0)
+		return true; /* for a job with `keys`; see node/api/scope_rules.c */
 	snprintf(what, sizeof what, "%s %s", route->method, route->path);
 	if (token_role_is_scoped(credential->role))
 		token_scope_deny(credential, what, &error);

@@ -170,6 +170,8 @@ static int check_app(const struct credential *credential, const Clusterd__Wire__
 		return check_key(credential, message->watch_keys->key, error);
 	case BODY(TRANSACT):
 		return check_transaction(credential, message->transact, error);
+	case BODY(STATUS): /* The cluster's id tells a task whether a restore has brought its keys back. */
+		return credential->kind == CREDENTIAL_TASK ? 0 : deny(credential, message, error);
 	case BODY(GRANT_LEASE):
 	case BODY(KEEP_LEASE):
 	case BODY(REVOKE_LEASE):

@@ -40,6 +40,9 @@ until_true "its name leads only there" shop exec web sh -c 'for i in 1 2 3 4 5 6
 output=$(shop exec db sh -c 'wget -qO- --header "Authorization: Bearer $CLUSTERD_TOKEN" --header "Content-Type: application/json" \
 	--post-data "{\"then\": [{\"key\": \"${CLUSTERD_KEYS}state\", \"value\": \"x\"}]}" $CLUSTERD_URL/v1/transactions')
 same "a task in a network writes its keys: $output" "$(keys)" clusterd/jobs/shop_db/state
+has "and reads the cluster's id" \
+	"$(shop exec db sh -c 'wget -qO- --header "Authorization: Bearer $CLUSTERD_TOKEN" $CLUSTERD_URL/v1/status')" \
+	"$(status_field a cluster)"
 
 write_project '["data"]' 1
 has "a running service gets a warning for a limit that it cannot meet" "$(shop up)" "there are too few nodes"
@@ -50,13 +53,18 @@ same "it gets one that it can meet" "$(limit_of web)" 2
 write_project '[]' 2
 has "the replicas do not get an empty shared volume instead" "$(shop up)" 'was created with `per_replica`'
 
+same "a smaller job that keeps its serving task gets no warning" "$(of a job scale shop_db 2 2>&1)" ""
+has "one that loses it does" "$(of a job scale shop_db 1 2>&1)" "warning: this stops task 1"
+
 write_project '["data"]' 2
 shop down >/dev/null || fail "down has failed"
 same "down keeps the keys" "$(keys)" clusterd/jobs/shop_db/state
 stop_member c
 until_true "a node is away" is a 2 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
-shop down --volumes >/dev/null && fail "a volume on it was deleted"
-same "the keys stay while one volume does" "$(keys)" clusterd/jobs/shop_db/state
+output=$(shop down --volumes) && fail "a volume on it was deleted"
+same "no replica's volume is deleted without the others" "$(value_of a "SELECT count(*) AS n FROM volume")" 3
+has "and the node is named" "$output" "its node c cannot be reached"
+same "the keys stay too" "$(keys)" clusterd/jobs/shop_db/state
 restart c
 until_true "the node is back" is a 3 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
 has "down --volumes removes them" "$(shop down --volumes)" "keys clusterd/jobs/shop_db/: deleted"

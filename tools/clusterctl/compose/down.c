@@ -3,6 +3,8 @@
 
 #include "ask.h"
 
+#include <stdlib.h>
+
 /* One-off tasks are not among the services that are followed. */
 static int await_one_offs(struct compose *compose)
 {
@@ -37,11 +39,29 @@ static int check_role(struct compose *compose)
 	return code;
 }
 
+/* A replica's volume that outlived the others could be out of date, and the next `up` would serve it. `row` has the job,
+ * name, task, node, and the node's id if it is alive. A node can be down before the cluster knows, so it is asked. */
+static int check_node(struct compose *compose, const char *const *row)
+{
+	uint64_t id = strtoull(row[4], NULL, 10);
+	if (id != 0 && try_ask(compose->context,
+	                       REQUEST(measure_volume, VolumeFiles, .node = id, .job = unconst(row[0])), NULL) == 0)
+		return EXIT_DONE;
+	error_set(&compose->context->error, ERR_NOT_FOUND,
+	          "no volume was deleted: %s %s cannot be, because its node %s cannot be reached; start that, or give "
+	          "the "
+	          "volume up with `clusterctl volume forget %s %s --task %s`",
+	          row[0], row[1], row[3], row[0], row[1], row[2]);
+	return report(compose->context);
+}
+
 /* Compose never deletes the source of a bind mount, so the volumes that stand for those are kept. */
 static int delete_volumes(struct compose *compose, bool only_checks)
 {
 	static const char sql[] =
-		"SELECT job, name, task FROM volume WHERE job IN"
+		"SELECT job, name, task, node,"
+		" (SELECT coalesce(max(id), 0) FROM node WHERE node.name = volume.node AND state = 'alive')"
+		" FROM volume WHERE job IN"
 		" (SELECT name FROM job_setting WHERE setting = 'project.name' AND value = ?1) OR job = 'all-jobs' AND "
 		"name IN"
 		" (SELECT substr(v.setting, 15) FROM job_setting AS p JOIN job_setting AS v USING (name, version)"
@@ -49,16 +69,15 @@ static int delete_volumes(struct compose *compose, bool only_checks)
 		"2, 3";
 	struct compose_words cells;
 	int code = compose_query(compose, sql, NULL, &cells);
-	for (size_t i = 0; i < cells.count; i += 3) {
+	for (size_t i = 0; i < cells.count; i += 5) {
 		bool keeps = strcmp(cells.all[i], "all-jobs") == 0 &&
 		             !compose_words_have(&compose->project.volumes, cells.all[i + 1]);
-		if (only_checks && !keeps)
-			return check_role(compose);
-		if (keeps) {
-			if (!only_checks)
-				fprintf(stderr, "volume %s %s: kept\n", cells.all[i], cells.all[i + 1]);
+		if (only_checks && !keeps && code == EXIT_DONE && (code = check_role(compose)) == EXIT_DONE)
+			code = check_node(compose, (const char *const *)cells.all + i);
+		if (keeps && !only_checks)
+			fprintf(stderr, "volume %s %s: kept\n", cells.all[i], cells.all[i + 1]);
+		if (keeps || only_checks)
 			continue;
-		}
 		int result = compose_run_command(compose, "volume delete", (struct compose_words){cells.all + i, 2, 0},
 		                                 "--task", cells.all[i + 2], (struct compose_words){0});
 		if (result == EXIT_DONE)
@@ -110,6 +129,8 @@ static int down(struct compose *compose)
 		code = compose_change(compose, PROJECT_DOWN, services, 0);
 	if (code == EXIT_DONE)
 		code = await_one_offs(compose);
+	if (code == EXIT_DONE && deletes)
+		code = delete_volumes(compose, true); /* A node may have failed while the tasks were stopping. */
 	if (code == EXIT_DONE && deletes && (code = delete_volumes(compose, false)) == EXIT_DONE)
 		code = delete_keys(compose);
 	return code;
