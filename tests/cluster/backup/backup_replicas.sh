@@ -62,6 +62,7 @@ succeeds "those of all disks are" "restored the keys of db" backup restore --vol
 same "with them" "$(keys) $(data)" "state=00FF first1 first1 first1"
 
 run
+of a snapshot save snapshot.db >/dev/null 2>&1 || fail "cannot save a snapshot"
 write third
 touch broken.1
 kill_member c
@@ -74,4 +75,16 @@ of a job stop db >/dev/null
 until_true "the other replicas stop" is a 0 "SELECT count(*) AS n FROM allocation WHERE finished_ms IS NULL AND task < 2"
 fails "no replica is replaced while one is away" "its node c is not alive" backup restore --volume db/d --replace
 same "so the data is unchanged" "$(data)" "third0 third1 third2"
+
+# The snapshot knows only the first backup.
+newest=$(value_of a "SELECT CAST(value AS TEXT) AS id FROM kv WHERE key = 'cluster_backup/current'")
+kill_member a
+kill_member b
+of d snapshot restore snapshot.db --paused >/dev/null 2>&1 || fail "cannot restore the snapshot"
+start d
+of d status --wait >/dev/null
+restore=(of d backup restore --repository "$work/repository" --password-file password.txt --volume db/d --task 0 --node d)
+fails "a restored cluster does not choose an older backup" "the newest is $newest" "${restore[@]}"
+succeeds "but takes the one that is named" "restored volume" "${restore[@]}" "$newest"
+same "with the later data" "$(cat d-volumes/db/d.0/data)" third0
 finish

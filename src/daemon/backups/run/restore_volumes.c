@@ -286,9 +286,12 @@ static int restore_if_missing(struct backup *backup, const struct history *histo
 }
 
 /* A restored cluster takes its volumes from the backup that its catalog came from. A salvaged catalog may name a run that
- * has left no backup; the newest one before it is then used. */
-static int open_history(struct backup *backup, const char *id, struct history *history)
+ * has left no backup; the newest one before it is then used. Whoever asks for one volume may expect the newest backup
+ * instead, and so has to name one if the two differ. */
+static int open_history(struct backup *backup, const struct backup_selection *selection, struct history *history)
 {
+	const struct backup_snapshot *newest = NULL;
+	const char *id = selection->id;
 	const char *origin = "";
 	const char *current = "";
 	bool paused = false;
@@ -306,6 +309,12 @@ static int open_history(struct backup *backup, const char *id, struct history *h
 	}
 	if (code == EXIT_SUCCESS)
 		code = backup_choose(&history->snapshots, id[0] != '\0' ? id : current, origin, &history->chosen);
+	if (code == EXIT_SUCCESS && paused && selection->volume[0] != '\0')
+		code = backup_choose(&history->snapshots, "", history->chosen->origin, &newest);
+	if (newest != NULL && newest != history->chosen)
+		return backup_fail("this restored cluster has the state of the backup %s, but the newest is %s; "
+		                   "add one of these ids to the command",
+		                   history->chosen->id, newest->id);
 	return code != EXIT_SUCCESS ? code : backup_read_manifest(backup, history->chosen, &history->manifest);
 }
 
@@ -372,7 +381,7 @@ int backup_restore_volumes(struct backup *backup, const struct backup_selection 
 	size_t failed = 0;
 	if (confirm_client(backup) != 0)
 		return backup_fail("nothing was restored: %s", backup->error.text);
-	int code = open_history(backup, selection->id, &history);
+	int code = open_history(backup, selection, &history);
 	if (code == EXIT_SUCCESS)
 		code = backup_list_volumes(backup, &volumes, &count);
 	if (code != EXIT_SUCCESS)
