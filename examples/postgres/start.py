@@ -10,6 +10,10 @@ may have the newest data, even if it is unreachable. A waiting replica does the 
 4. If no key says that a database exists, replica 0 creates one.
 
 A database becomes /data/current by a rename, so an interruption leaves no partial one.
+
+The keys of a restored cluster are older than the volumes, so they must not choose the primary. Patroni starts only if
+the key `cluster` has this cluster's id. Until then, the replicas wait for each other, and replace the keys with a
+quorum of all those on the newest timeline. Patroni promotes the most advanced of these, and the others start later.
 """
 
 import http.client
@@ -85,6 +89,11 @@ def system_id(directory: Path) -> str:
     return str(int.from_bytes((directory / "global/pg_control").read_bytes()[:8], sys.byteorder))
 
 
+def own_timeline() -> int:
+    """A standby's control file can lag behind its WAL, and it may have the history of a timeline it never reached."""
+    return max((int(file.name[:8], 16) for file in (CURRENT / "pg_wal").glob("[0-9A-F]" * 24)), default=0)
+
+
 def own_state(entries: dict[str, Entry]) -> str:
     if not CURRENT.exists():
         return "restored" if RESTORED.exists() else "empty"
@@ -93,13 +102,19 @@ def own_state(entries: dict[str, Entry]) -> str:
     return "restored" if is_foreign else "current"
 
 
-def state_of(name: str) -> str:
+def ask(name: str) -> http.client.HTTPResponse | None:
     with suppress(OSError, http.client.HTTPException), closing(http.client.HTTPConnection(name, PORT, 2)) as connection:
         connection.request("GET", "/primary")
         response = connection.getresponse()
         response.read()
-        return "primary" if response.status == 200 else response.getheader("Waiting", "current")
-    return "current"
+        return response
+    return None
+
+
+def state_of(name: str) -> str:
+    if not (response := ask(name)):
+        return "current"
+    return "primary" if response.status == 200 else response.getheader("Waiting", "current")
 
 
 class Waiting(BaseHTTPRequestHandler):
@@ -108,6 +123,9 @@ class Waiting(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         self.send_response(503)
         self.send_header("Waiting", self.state)
+        if CURRENT.exists():
+            self.send_header("Database", system_id(CURRENT))
+            self.send_header("Timeline", str(own_timeline()))
         self.end_headers()
 
     def log_message(self, *_: object) -> None:
@@ -137,11 +155,41 @@ def copy_database(primary: str) -> None:
     rename_to_current(PARTIAL)
 
 
+def sync_state(entries: dict[str, Entry]) -> SyncState:
+    return SyncState.from_node(0, entries.get("sync", Entry()).value)
+
+
+def quorum_of(names: list[str]) -> str:
+    return json.dumps({"leader": "none", "sync_standby": ",".join(names), "quorum": len(names) - 1})
+
+
 def require(names: list[str], entries: dict[str, Entry]) -> None:
     """Makes Patroni compare all of these replicas before it promotes one, unless there is a leader."""
-    sync = {"leader": "none", "sync_standby": ",".join(names), "quorum": len(names) - 1}
     versions: dict[str, int | None] = {"leader": 0, "sync": entries.get("sync", Entry()).version}
-    keys.write({"sync": json.dumps(sync), "failsafe": None}, versions)
+    keys.write({"sync": quorum_of(names), "failsafe": None}, versions)
+
+
+def compare_replicas(entries: dict[str, Entry], cluster: str) -> str:
+    """Replaces the keys of another cluster once every replica has answered, and returns what has happened."""
+    answers = {name: answer for name in NAMES if (answer := ask(name)) and answer.getheader("Waiting")}
+    if absent := [name for name in NAMES if name not in answers]:
+        return (f"waiting to compare the data with {', '.join(absent)}, because the cluster is new or restored; if a "
+                "disk is lost, replace it and run `clusterctl volume forget`")
+    timelines = {
+        name: int(answer.getheader("Timeline", "0"))
+        for name, answer in answers.items() if answer.getheader("Database") == system_id(CURRENT)
+    }
+    newest = [name for name, timeline in timelines.items() if timeline == max(timelines.values())]
+    values = {"cluster": cluster, "initialize": system_id(CURRENT), "sync": quorum_of(newest)}
+    versions: dict[str, int | None] = {key: entries.get(key, Entry()).version for key in values}
+    keys.write({**dict.fromkeys(entries), **values}, versions)
+    return f"compared the replicas; the newest timeline is on {', '.join(newest)}"
+
+
+def is_behind(name: str, entries: dict[str, Entry]) -> bool:
+    """Patroni compares only positions, so it could promote a replica that has gone further on an abandoned timeline."""
+    sync = sync_state(entries)
+    return sync.leader == "none" and name not in sync.members
 
 
 def advance(entries: dict[str, Entry]) -> str:
@@ -154,8 +202,8 @@ def advance(entries: dict[str, Entry]) -> str:
         copy_database(primary[0])
         return f"copied the database from {primary[0]}"
     if current:
-        if set(SyncState.from_node(0, entries.get("sync", Entry()).value).members) & (set(NAMES) - set(current)):
-            require(current, entries)
+        if set(sync_state(entries).members) & (set(NAMES) - set(current)):
+            require([name for name in current if not is_behind(name, entries)] or current, entries)
         return f"waiting for a primary; the data may be on {', '.join(current)}"
     if restored[:1] == [NAME]:
         directory = CURRENT if CURRENT.exists() else RESTORED
@@ -177,8 +225,9 @@ def wait_for_data() -> None:
     server, last = None, ""
     while True:
         try:
-            entries = keys.read()
-            if (state := own_state(entries)) == "current":
+            entries, cluster = keys.read(), keys.request("GET", "status")["cluster"]
+            state, is_compared = own_state(entries), entries.get("cluster", Entry()).value == cluster
+            if state == "current" and is_compared and not is_behind(NAME, entries):
                 keys.write({"config": json.dumps(shared_settings())})
                 if "sync" not in entries:
                     require(NAMES, entries)
@@ -187,7 +236,12 @@ def wait_for_data() -> None:
             if not server:
                 server = ThreadingHTTPServer(("", PORT), Waiting)
                 threading.Thread(target=server.serve_forever, daemon=True).start()
-            report = advance(entries)
+            if state != "current":
+                report = advance(entries)
+            elif is_compared:
+                report = "waiting for a replica with newer data to become the primary"
+            else:
+                report = compare_replicas(entries, cluster)
         except (DCSError, subprocess.CalledProcessError) as error:
             report = f"trying again: {error}"
         if report != last:

@@ -6,7 +6,7 @@
 # shellcheck disable=SC2034,SC2154,SC2317 # variables of the sourced files; functions that are called by name
 CLUSTERD=$1 CLUSTERCTL=$2 images=$(realpath "$3")
 parts=("${@:4}")
-[ $# -gt 3 ] || parts=(update drain daemon faults power disk repairs restore starts)
+[ $# -gt 3 ] || parts=(update drain daemon faults power disk repairs restore starts snapshot)
 guide=$(realpath "$(dirname "$0")/../../docs/guides/availability.md")
 # shellcheck source=/dev/null
 . "$(dirname "$0")/shop_lib.sh"
@@ -228,6 +228,29 @@ part_starts() {
 	up
 	has_data "after down --volumes and a restore of the last replica only"
 	with_orders true
+}
+
+# The snapshot's keys name a primary that then misses a failover and a commit. It is the first to return.
+part_snapshot() {
+	local stale name
+	stale=$(primary_node)
+	must query 'CREATE TABLE marks (mark text)'
+	must clusterctl --timeout 5m snapshot save "$work/snapshot.db" --with-files
+	survivors_of "$stale"
+	power_off "$stale"
+	until_true "another primary commits" eval "query \"INSERT INTO marks VALUES ('later')\" >/dev/null 2>&1 || ! sleep 1"
+	power_off "${survivors[@]}"
+	for name in "${machines[@]}"; do rm -rf "${work:?}/$name"; done
+	use "$stale"
+	must clusterctl --timeout 5m snapshot restore "$work/snapshot.db" --data-dir "$work/$stale"
+	power_on "$stale"
+	until_true "the stale replica waits" eval 'compose logs db 2>&1 | grep "waiting to compare" >/dev/null || ! sleep 1'
+	sleep 10
+	same "and does not serve" "$(primary_node)" ""
+	power_on "${survivors[@]}"
+	until_whole
+	same "the commit has survived the restore" "$(query 'SELECT DISTINCT mark FROM marks')" later
+	has "the stale replica has waited for the primary" "$(compose logs db 2>&1)" "with newer data"
 }
 
 for part in "${parts[@]}"; do
