@@ -161,6 +161,19 @@ def test_late_commits_and_refusals(system):
         system.connection.execute("INSERT INTO clusterd_outbox (path, body) VALUES ('/v1/instances/1/cancel', '')")
 
 
+def test_a_late_row_can_be_sent_again(system):
+    system.start_worker()
+    system.start("relay", CLUSTERD_TOKEN=system.relay_token())
+    slow = system.connect()
+    Outbox(slow).start("Missing", key="notes-late")
+    Outbox(system.connection).start("Notes", key="notes-late")
+    assert settled(system) == ["delivered"]
+    slow.commit()
+    until(lambda: system.column("SELECT error FROM clusterd_outbox WHERE id = 1")[0])
+    system.connection.execute("UPDATE clusterd_outbox SET path = replace(path, 'Missing', 'Notes')")
+    assert settled(system) == ["delivered"] * 2
+
+
 def test_rows_wait_for_a_workflow_or_a_token(system, tmp_path):
     outbox, log = Outbox(system.connection), tmp_path / "log"
     system.start_worker()
@@ -198,7 +211,8 @@ def test_rows_that_a_restore_has_lost(system, tmp_path):
     control = os.environ["CLUSTERCTL"]
     subprocess.run([control, "--data-dir", root / "a", "snapshot", "save", tmp_path / "copy"], check=True)
     outbox.start("Notes", key="notes-lost")
-    assert settled(system) == ["delivered"] * 3
+    outbox.signal(Key("notes-saved"), "note", "old")
+    assert settled(system) == ["delivered"] * 4
     kill(relay)
 
     subprocess.run([control, "snapshot", "restore", tmp_path / "copy", "--data-dir", tmp_path / "new"], check=True)
@@ -208,8 +222,15 @@ def test_rows_that_a_restore_has_lost(system, tmp_path):
     url = Cluster(tmp_path).line("new", "http-endpoint")
     system.start("relay", system.stack.enter_context(log.open("w")), CLUSTERD_URL=url, CLUSTERD_TOKEN=token)
     until(lambda: "UPDATE" in log.read_text() and system.column(STATES)[::2] == ["delivered", "lost"])
+    assert "a transact without a key will commit again" in log.read_text()
+    outbox.signal(Key("notes-saved"), "note", "new")
+    outbox.signal(Key("notes-lost"), "note")  # A refused row overtakes nothing.
+    assert settled(system)[2:] == ["lost", "lost", "delivered", "refused"]
     system.connection.execute(next(line for line in log.read_text().splitlines() if "UPDATE" in line))
-    assert settled(system) == ["delivered"] * 3
+    assert settled(system)[2:5] == ["delivered", "refused", "delivered"]
+    until(lambda: "row 4 of clusterd_outbox is refused: the later row 5" in log.read_text())
+    system.connection.execute("UPDATE clusterd_outbox SET state = 'pending' WHERE id = 4")
+    assert settled(system)[3] == "refused"
     assert Client(url, token).instance(Key("notes-lost"))["state"] == "running"
 
 

@@ -50,10 +50,11 @@ CREATE TABLE IF NOT EXISTS clusterd_outbox (
     path text NOT NULL CHECK (path ~ '^/v1/(workflows|instances)/[^/?]+/(start|signals/[^/?]+)([?]|$)'),
     body text NOT NULL, state text NOT NULL DEFAULT 'pending', error text, instance text,
     idempotency_key uuid NOT NULL DEFAULT gen_random_uuid(), marker text, receipt bigint,
-    updated_at timestamptz NOT NULL DEFAULT now());
+    target text, horizon bigint, updated_at timestamptz NOT NULL DEFAULT now());
 IF to_regclass('clusterd_outbox_open') IS NULL THEN
     CREATE INDEX clusterd_outbox_open ON clusterd_outbox (id) WHERE state IN ('pending', 'sending');
     CREATE INDEX clusterd_outbox_receipt ON clusterd_outbox (receipt) WHERE state = 'delivered';
+    CREATE INDEX clusterd_outbox_target ON clusterd_outbox (target, id);
 END IF;
 END $$"""
 # The commit must wait for the disk, and its warning about replication must reach the client.
@@ -73,21 +74,27 @@ OPEN_ROWS = """WITH open AS NOT MATERIALIZED (SELECT * FROM clusterd_outbox WHER
         ORDER BY updated_at, id LIMIT 100) ORDER BY id"""
 # A row stays pending while an earlier one for the same instance is open.
 CLAIM_ROW = f"""UPDATE clusterd_outbox o SET marker = CASE state WHEN 'pending' THEN %s ELSE marker END,
-    instance = target, updated_at = now(), (state, error) = (
+    target = t.target, updated_at = now(), (state, error) = (
         SELECT CASE count(*) WHEN 0 THEN 'sending' ELSE 'pending' END, coalesce('it waits for row ' || min(id), o.error)
-        FROM clusterd_outbox WHERE o.state = 'pending' AND id < o.id AND instance = target
+        FROM clusterd_outbox WHERE o.state = 'pending' AND id < o.id AND target = t.target
         AND state IN ('pending', 'sending'))
     FROM (SELECT %s::text AS target) t WHERE id = %s AND state IN ('pending', 'sending') RETURNING {DURABLE}"""
 # It frees the locks of a relay that is frozen.
 IDLE_LIMIT = "set_config('idle_in_transaction_session_timeout', '2min', true)"
-LOCK_ROW = f"""SELECT path, body, idempotency_key::text, marker, error, {IDLE_LIMIT}
-    FROM clusterd_outbox WHERE id = %s AND state = 'sending' FOR UPDATE"""
-END_ROW = """UPDATE clusterd_outbox SET state = %s, error = %s, instance = coalesce(%s, instance), updated_at = now()
-    WHERE id = %s"""
+# The horizon of a row is the newest row for its instance that was sent when its own first attempt ended. That is
+# the row itself, unless it committed late. Once a row beyond the horizon is sent, it cannot be sent again in order.
+NEWER_ROW = """SELECT max(id) FROM clusterd_outbox WHERE target = o.target AND id > coalesce(o.horizon, o.id)
+    AND state IN ('sending', 'delivered', 'unknown')"""
+LOCK_ROW = f"""SELECT path, body, idempotency_key::text, marker, error,
+    CASE WHEN horizon IS NOT NULL THEN ({NEWER_ROW}) END AS newer, {IDLE_LIMIT}
+    FROM clusterd_outbox o WHERE id = %s AND state = 'sending' FOR UPDATE"""
+END_ROW = f"""UPDATE clusterd_outbox o SET state = %s, error = %s, instance = %s, updated_at = now(),
+    horizon = coalesce(horizon, ({NEWER_ROW}), id) WHERE id = %s"""
 LOCK_RECEIPT = f"SELECT pg_advisory_xact_lock(hashtext('clusterd_receipt')), {IDLE_LIMIT}"
 LOSE_ROWS = "UPDATE clusterd_outbox SET state = 'lost' WHERE state = 'delivered' AND receipt > %s RETURNING id"
 STAMP_ROWS = "UPDATE clusterd_outbox SET receipt = %s WHERE id = ANY(%s)"
-LOST = """the cluster has been restored to a time before %d rows of clusterd_outbox were delivered; to send them again:
+LOST = """the cluster has been restored to a time before %d rows of clusterd_outbox were delivered.
+Their workflows will run again, and a transact without a key will commit again. To send them again:
     UPDATE clusterd_outbox SET state = 'pending' WHERE state = 'lost'"""
 LINEAGE = "SELECT value FROM meta WHERE key IN ('lineage_id', 'cluster_id') ORDER BY key DESC LIMIT 1"
 GONE = """SELECT value FROM json_each(?1) WHERE CASE WHEN value LIKE 'key:%'
@@ -311,11 +318,15 @@ def _deliver(connection: Any, client: Client) -> bool:
     for number in paths:
         _execute(connection, CLAIM_ROW, marker, _target(paths[number]), number)
         with connection.transaction():
-            for path, body, key, first, known, _ in _cursor(connection).execute(LOCK_ROW, [number]).fetchall():
-                is_safe = first == marker or first == _marker(client, first.split()[0]) or _has_started(client, path)
-                state, error, instance = _send(client, path, body, key) if is_safe else (
-                    "unknown", "it may have been delivered, and the cluster no longer remembers", None
-                )
+            for path, body, key, first, known, newer, _ in _cursor(connection).execute(LOCK_ROW, [number]).fetchall():
+                error: str | None
+                if newer:
+                    state, error, instance = "refused", f"the later row {newer} for its instance has been sent", None
+                elif first == marker or first == _marker(client, first.split()[0]) or _has_started(client, path):
+                    state, error, instance = _send(client, path, body, key)
+                else:
+                    state, instance = "unknown", None
+                    error = "it may have been delivered, and the cluster no longer remembers"
                 if error and (state, error) != ("pending", known):
                     log.error("row %d of clusterd_outbox is %s: %s", number, state, error)
                 connection.execute(END_ROW, (state, error, instance, number))

@@ -29,10 +29,11 @@ CREATE TABLE IF NOT EXISTS clusterd_outbox (
     path text NOT NULL CHECK (path ~ '^/v1/(workflows|instances)/[^/?]+/(start|signals/[^/?]+)([?]|$)'),
     body text NOT NULL, state text NOT NULL DEFAULT 'pending', error text, instance text,
     idempotency_key uuid NOT NULL DEFAULT gen_random_uuid(), marker text, receipt bigint,
-    updated_at timestamptz NOT NULL DEFAULT now());
+    target text, horizon bigint, updated_at timestamptz NOT NULL DEFAULT now());
 IF to_regclass('clusterd_outbox_open') IS NULL THEN
     CREATE INDEX clusterd_outbox_open ON clusterd_outbox (id) WHERE state IN ('pending', 'sending');
     CREATE INDEX clusterd_outbox_receipt ON clusterd_outbox (receipt) WHERE state = 'delivered';
+    CREATE INDEX clusterd_outbox_target ON clusterd_outbox (target, id);
 END IF;
 END $$`;
 // The commit must wait for the disk, and its warning about replication must reach the client.
@@ -52,17 +53,22 @@ const OPEN_ROWS = `WITH open AS NOT MATERIALIZED (SELECT * FROM clusterd_outbox 
         ORDER BY updated_at, id LIMIT 100) ORDER BY id`;
 // A row stays pending while an earlier one for the same instance is open.
 const CLAIM_ROW = `UPDATE clusterd_outbox o SET marker = CASE state WHEN 'pending' THEN $1 ELSE marker END,
-    instance = target, updated_at = now(), (state, error) = (
+    target = t.target, updated_at = now(), (state, error) = (
         SELECT CASE count(*) WHEN 0 THEN 'sending' ELSE 'pending' END, coalesce('it waits for row ' || min(id), o.error)
-        FROM clusterd_outbox WHERE o.state = 'pending' AND id < o.id AND instance = target
+        FROM clusterd_outbox WHERE o.state = 'pending' AND id < o.id AND target = t.target
         AND state IN ('pending', 'sending'))
     FROM (SELECT $2::text AS target) t WHERE id = $3 AND state IN ('pending', 'sending') RETURNING ${DURABLE}`;
 // It frees the locks of a relay that is frozen.
 const IDLE_LIMIT = `set_config('idle_in_transaction_session_timeout', '2min', true)`;
-const LOCK_ROW = `SELECT path, body, idempotency_key::text, marker, error, ${IDLE_LIMIT}
-    FROM clusterd_outbox WHERE id = $1 AND state = 'sending' FOR UPDATE`;
-const END_ROW = `UPDATE clusterd_outbox SET state = $1, error = $2, instance = coalesce($3, instance), updated_at = now()
-    WHERE id = $4`;
+// The horizon of a row is the newest row for its instance that was sent when its own first attempt ended. That is
+// the row itself, unless it committed late. Once a row beyond the horizon is sent, it cannot be sent again in order.
+const NEWER_ROW = `SELECT max(id) FROM clusterd_outbox WHERE target = o.target AND id > coalesce(o.horizon, o.id)
+    AND state IN ('sending', 'delivered', 'unknown')`;
+const LOCK_ROW = `SELECT path, body, idempotency_key::text, marker, error,
+    CASE WHEN horizon IS NOT NULL THEN (${NEWER_ROW}) END AS newer, ${IDLE_LIMIT}
+    FROM clusterd_outbox o WHERE id = $1 AND state = 'sending' FOR UPDATE`;
+const END_ROW = `UPDATE clusterd_outbox o SET state = $1, error = $2, instance = $3, updated_at = now(),
+    horizon = coalesce(horizon, (${NEWER_ROW}), id) WHERE id = $4`;
 const LOCK_RECEIPT = `SELECT pg_advisory_xact_lock(hashtext('clusterd_receipt')), ${IDLE_LIMIT}`;
 const LOSE_ROWS = `UPDATE clusterd_outbox SET state = 'lost' WHERE state = 'delivered' AND receipt > $1 RETURNING id`;
 const STAMP_ROWS = `UPDATE clusterd_outbox SET receipt = $1 WHERE id = ANY($2)`;
@@ -213,7 +219,8 @@ export class Database<C extends Connection = Connection> {
       const ifVersion = (await client.get("outbox/receipt"))?.version ?? 0;
       const { length } = await rowsOf(connection, LOSE_ROWS, ifVersion);
       const lost = `the cluster has been restored to a time before ${length} rows of clusterd_outbox were delivered`;
-      if (length > 0) console.error(`${lost}; to send them again:\n    ${RESEND}`);
+      const risk = "Their workflows will run again, and a transact without a key will commit again.";
+      if (length > 0) console.error(`${lost}.\n${risk} To send them again:\n    ${RESEND}`);
       const ids = rows.map(({ id }) => id);
       if (ids.length > 0)
         await rowsOf(connection, STAMP_ROWS, await client.put("outbox/receipt", "", { ifVersion }), ids);
@@ -234,7 +241,8 @@ export class Database<C extends Connection = Connection> {
         const isRemembered =
           row.marker === marker || row.marker === (await markerOf(client, row.marker!.split(" ")[0]!));
         const isSafe = isRemembered || (await hasStarted(client, row.path!));
-        const [state, error, instance] = isSafe ? await send(client, row) : UNKNOWN;
+        const overtaken: Delivery = ["refused", `the later row ${row.newer} for its instance has been sent`, null];
+        const [state, error, instance] = row.newer ? overtaken : isSafe ? await send(client, row) : UNKNOWN;
         if (error && (state !== "pending" || error !== row.error))
           console.error(`row ${id} of clusterd_outbox is ${state}: ${error}`);
         await connection.query(END_ROW, [state, error, instance, id]);
