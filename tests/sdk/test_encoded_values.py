@@ -198,6 +198,8 @@ def test_a_worker_without_the_key_drops_nothing_and_old_values_decode(prefix: st
             old.unschedule("often")
             task = old.start(f"{prefix}Echo", {"text": "old"})
             until(lambda: any(call["attempts"] > 3 for call in old.calls(task)))  # It has no retries.
+            cause = "SELECT cause FROM problem WHERE kind = 'workflow_blocked' AND subject = ?1"
+            assert "1 instance is blocked: Unreadable" in until(lambda: old.sql(cause, f"{prefix}Echo"))[0]["cause"]
         with serving(node, prefix, NEW, OLD):
             client = connect(node, NEW, OLD)
             assert (client.wait(waiting, PATIENCE), client.wait(task, PATIENCE)) == (["plain", "old"], "old")

@@ -81,13 +81,26 @@ static void take_unserved(void *context, uint64_t instance, uint32_t ref, size_t
 }
 
 /* An attempt that has been running for long is taken to be succeeding. */
+static bool has_last_failed(const struct node *node, const struct call *call)
+{
+	msec patience = machine_settings(node->machine)->problem_after;
+	return call->error != NULL && !(call->state == CALL_RUNNING && node_time(node) - call->started_ms > patience);
+}
+
 static bool keeps_failing(const struct node *node, const struct call *call)
 {
 	bool runs = call->state == CALL_RUNNING;
 	msec patience = machine_settings(node->machine)->problem_after;
-	return call->error != NULL && call->attempts >= call->lost + call->earlier + runs + FAILING_ATTEMPTS &&
-	       node_time(node) - call->called_ms >= patience &&
-	       !(runs && node_time(node) - call->started_ms > patience);
+	return has_last_failed(node, call) && node_time(node) - call->called_ms >= patience &&
+	       call->attempts >= call->lost + call->earlier + runs + FAILING_ATTEMPTS;
+}
+
+/* An attempt that could not decode a value counts as lost. The error of a call begins with its type. */
+static bool is_unreadable(const struct node *node, const struct call *call)
+{
+	const struct slice type = SLICE("UnreadableValueError: ");
+	return call->lost != 0 && call->state < CALL_DONE && has_last_failed(node, call) &&
+	       call->error->size >= type.size && memcmp(call->error->data, type.data, type.size) == 0;
 }
 
 static void take_troubled(struct search *search, const struct call *call)
@@ -104,6 +117,14 @@ static void take_troubled(struct search *search, const struct call *call)
 		/* A worker that was lost a moment ago is normal while workers are being replaced. */
 		if (!calls.by_code && code_affinity_of(call).turn < FAILING_ATTEMPTS)
 			return;
+	} else if (is_unreadable(search->node, call)) {
+		for (const struct call *other = call->prev; other != NULL; other = other->prev) {
+			if (other->process == call->process && is_unreadable(search->node, other))
+				return; /* The instance counts once. */
+		}
+		calls.how = HELD_BLOCKED;
+		calls.by_code = true;
+		calls.why = text_slice(call->error);
 	} else if (keeps_failing(search->node, call)) {
 		calls.why = text_slice(call->error);
 	} else {
