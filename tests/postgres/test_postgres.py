@@ -296,6 +296,9 @@ def test_pruning_needs_age_and_a_deleted_instance(system):
         client.wait(Key(name), 120)
         if name != "kept":
             client.delete_instance(Key(name))
+    later = client.start("Case", {"name": "plain", "key": "kept"})  # It finds the row, which "kept" still needs.
+    client.wait(later, 120)
+    client.delete_instance(later)
     system.connection.execute("UPDATE clusterd_step SET lineage = 'another cluster' WHERE key = 'foreign'")
     with pytest.raises(subprocess.CalledProcessError):
         system.run("prune", 0, CLUSTERD_TOKEN=system.relay_token())

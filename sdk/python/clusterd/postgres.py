@@ -43,7 +43,7 @@ REFUSALS = {
 TABLES = """DO $$ BEGIN
 PERFORM pg_advisory_xact_lock(hashtext('clusterd_outbox'));
 CREATE TABLE IF NOT EXISTS clusterd_step (
-    workflow text, step text, key text, result text, lineage text NOT NULL, instance text NOT NULL,
+    workflow text, step text, key text, result text, lineage text NOT NULL, instances text[] NOT NULL,
     updated_at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (workflow, step, key));
 CREATE TABLE IF NOT EXISTS clusterd_outbox (
     id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
@@ -62,9 +62,11 @@ DURABLE = """set_config('client_min_messages', 'warning', true),
     set_config('synchronous_commit', replace(current_setting('synchronous_commit'), 'off', 'on'), true)"""
 # It waits for an attempt that is in progress. It writes even if it finds a row, so that the commit waits for a standby.
 # The result is empty if an attempt's function has committed by itself, and then must not run again.
-BEGIN_STEP = """INSERT INTO clusterd_step (workflow, step, key, lineage, instance) VALUES (%s, %s, %s, %s, %s)
-    ON CONFLICT (workflow, step, key) DO UPDATE SET lineage = excluded.lineage, instance = excluded.instance,
-    updated_at = now(), result = coalesce(clusterd_step.result, '') RETURNING result, pg_current_xact_id()::text"""
+BEGIN_STEP = """INSERT INTO clusterd_step AS s (workflow, step, key, lineage, instances)
+    VALUES (%s, %s, %s, %s, ARRAY[%s::text])
+    ON CONFLICT (workflow, step, key) DO UPDATE SET lineage = excluded.lineage, instances = excluded.instances ||
+    CASE WHEN s.lineage = excluded.lineage THEN array_remove(s.instances, excluded.instances[1]) END,
+    updated_at = now(), result = coalesce(s.result, '') RETURNING result, pg_current_xact_id()::text"""
 END_STEP = f"""UPDATE clusterd_step SET result = %s WHERE (workflow, step, key) = (%s, %s, %s)
     AND pg_current_xact_id()::text = %s AND result IS DISTINCT FROM '' RETURNING {DURABLE}"""
 # Rows with an error are tried again in turn, and have their own limit, so that they cannot crowd out new rows.
@@ -265,7 +267,7 @@ class Database:
                 stop.wait(RETRY_SECONDS)
 
     def prune(self, client: Client, age: Seconds) -> int:
-        """Deletes the results and the delivered rows that are older than `age` and whose instance is gone.
+        """Deletes the results and the delivered rows that are older than `age` and whose instances are gone.
 
         The client needs the role `read`, because an instance outside a scope looks as if it were gone.
 
@@ -274,13 +276,17 @@ class Database:
         """
         lineage, count = client.sql(LINEAGE)[0]["value"], 0
         with self._connect() as connection:
-            for table, column, value in ("step", "lineage", lineage), ("outbox", "state", "delivered"):
+            for table, column, value, users in (
+                ("step", "lineage", lineage, "unnest(instances)"),
+                ("outbox", "state", "delivered", "unnest(ARRAY[instance])"),
+            ):
                 old = f"FROM clusterd_{table} WHERE {column} = %s AND updated_at < now() - %s::interval"
                 given = value, f"{milliseconds(age)} ms"
-                found = [row[0] for row in _execute(connection, f"SELECT DISTINCT instance {old}", *given)]
+                found = [row[0] for row in _execute(connection, f"SELECT DISTINCT {users} {old}", *given)]
                 batches = (encode(found[at:at + PRUNE_BATCH]).decode() for at in range(0, len(found), PRUNE_BATCH))
                 gone = [row["value"] for batch in batches for row in client.sql(GONE, batch)]
-                delete = f"DELETE {old} AND instance IN (SELECT unnest(%s::text[])) RETURNING 1"
+                remaining = f"SELECT FROM {users} i WHERE (i IN (SELECT unnest(%s::text[]))) IS NOT TRUE"
+                delete = f"DELETE {old} AND NOT EXISTS ({remaining}) RETURNING 1"
                 count += _execute(connection, f"WITH d AS ({delete}) SELECT count(*) FROM d", *given, gone)[0][0]
         return count
 

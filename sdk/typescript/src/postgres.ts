@@ -22,7 +22,7 @@ const REFUSALS = /^(invalid|type_mismatch|forbidden|not_found|(idempotency_)?con
 const TABLES = `DO $$ BEGIN
 PERFORM pg_advisory_xact_lock(hashtext('clusterd_outbox'));
 CREATE TABLE IF NOT EXISTS clusterd_step (
-    workflow text, step text, key text, result text, lineage text NOT NULL, instance text NOT NULL,
+    workflow text, step text, key text, result text, lineage text NOT NULL, instances text[] NOT NULL,
     updated_at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (workflow, step, key));
 CREATE TABLE IF NOT EXISTS clusterd_outbox (
     id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
@@ -41,9 +41,11 @@ const DURABLE = `set_config('client_min_messages', 'warning', true),
     set_config('synchronous_commit', replace(current_setting('synchronous_commit'), 'off', 'on'), true)`;
 // It waits for an attempt that is in progress. It writes even if it finds a row, so that the commit waits for a standby.
 // The result is empty if an attempt's function has committed by itself, and then must not run again.
-const BEGIN_STEP = `INSERT INTO clusterd_step (workflow, step, key, lineage, instance) VALUES ($1, $2, $3, $4, $5)
-    ON CONFLICT (workflow, step, key) DO UPDATE SET lineage = excluded.lineage, instance = excluded.instance,
-    updated_at = now(), result = coalesce(clusterd_step.result, '') RETURNING result, pg_current_xact_id()::text`;
+const BEGIN_STEP = `INSERT INTO clusterd_step AS s (workflow, step, key, lineage, instances)
+    VALUES ($1, $2, $3, $4, ARRAY[$5::text])
+    ON CONFLICT (workflow, step, key) DO UPDATE SET lineage = excluded.lineage, instances = excluded.instances ||
+    CASE WHEN s.lineage = excluded.lineage THEN array_remove(s.instances, excluded.instances[1]) END,
+    updated_at = now(), result = coalesce(s.result, '') RETURNING result, pg_current_xact_id()::text`;
 const END_STEP = `UPDATE clusterd_step SET result = $1 WHERE (workflow, step, key) = ($2, $3, $4)
     AND pg_current_xact_id()::text = $5 AND result IS DISTINCT FROM '' RETURNING ${DURABLE}`;
 // Rows with an error are tried again in turn, and have their own limit, so that they cannot crowd out new rows.
@@ -253,25 +255,26 @@ export class Database<C extends Connection = Connection> {
   }
 
   /**
-   * Deletes the results and the delivered rows that are older than `ageMs` and whose instance is gone. The client needs
+   * Deletes the results and the delivered rows that are older than `ageMs` and whose instances are gone. The client needs
    * the role `read`, because an instance outside a scope looks as if it were gone.
    * @returns The number of deleted rows.
    */
   async prune(client: Client, ageMs: number): Promise<number> {
     const [lineage] = await client.sql<Row>(LINEAGE);
     let count = 0;
-    for (const [rows, value] of [
-      ["step WHERE lineage", lineage!.value],
-      ["outbox WHERE state", "delivered"],
+    for (const [rows, value, users] of [
+      ["step WHERE lineage", lineage!.value, "unnest(instances)"],
+      ["outbox WHERE state", "delivered", "unnest(ARRAY[instance])"],
     ]) {
       const old = `FROM clusterd_${rows} = $1 AND updated_at < now() - $2::interval`;
       const given = [value, `${ageMs} ms`];
-      const found = (await this.#execute(`SELECT DISTINCT instance ${old}`, ...given)).map((row) => row.instance);
+      const found = (await this.#execute(`SELECT DISTINCT ${users} AS id ${old}`, ...given)).map((row) => row.id);
       const gone: unknown[] = [];
       for (let at = 0; at < found.length; at += PRUNE_BATCH)
         for (const row of await client.sql(GONE, JSON.stringify(found.slice(at, at + PRUNE_BATCH))))
           gone.push(row.value);
-      const remove = `DELETE ${old} AND instance IN (SELECT unnest($3::text[])) RETURNING 1`;
+      const remaining = `SELECT FROM ${users} i WHERE (i IN (SELECT unnest($3::text[]))) IS NOT TRUE`;
+      const remove = `DELETE ${old} AND NOT EXISTS (${remaining}) RETURNING 1`;
       count += Number((await this.#execute(`WITH d AS (${remove}) SELECT count(*) FROM d`, ...given, gone))[0]!.count);
     }
     return count;
