@@ -20,8 +20,8 @@ static const struct kind {
 	const char *remedy;
 } kinds[PROBLEM_KIND_COUNT] = {
 	[PROBLEM_WORKFLOW_BLOCKED] = {"workflow_blocked", true, false,
-		"Deploy code that can continue the instances; `clusterctl workflow show $I` has the details. Then, for each, "
-		"run: clusterctl workflow retry $I"},
+		"Deploy code that can continue the instances; `clusterctl workflow show $I` has the details. Then, for each "
+		"blocked function, run: clusterctl workflow retry $I"},
 	[PROBLEM_WORKFLOW_FAILING] = {"workflow_failing", false, true,
 		"Correct the cause, which `clusterctl workflow show $I` explains. Then run: "
 		"clusterctl workflow retry --all --process $S --state failed"},
