@@ -3,22 +3,38 @@
 from __future__ import annotations
 
 import json
+import time
 import unittest
+from http.client import IncompleteRead
 from typing import Any
 
 from harness import Node, NodeTest, receive
 
+WRITE_SECONDS = 10  # The node disconnects a client that reads nothing for this long.
+
 
 class Follower:
     def __init__(self, node: Node, query: str = "", token: str | None = None) -> None:
-        headers = {"Authorization": f"Bearer {token}"} if token else None
-        self.connection = node.send("GET", f"/v1/events?{query}", None, headers)
-        self.stream = self.connection.getresponse()
+        self.node, self.query = node, query
+        self.headers = {"Authorization": f"Bearer {token}"} if token else {}
         self.seen: list[int] = []
+        self.connect()
+
+    def connect(self) -> None:
+        self.connection = self.node.send("GET", f"/v1/events?{self.query}", None, self.headers)
+        self.stream = self.connection.getresponse()
+        self.connected = time.monotonic()
 
     def read_to(self, last: int) -> list[int]:
         while not self.seen or self.seen[-1] < last:
-            line = self.stream.readline()
+            try:
+                line = self.stream.readline()
+            except IncompleteRead:
+                assert time.monotonic() - self.connected >= WRITE_SECONDS, "the node has disconnected too early"
+                self.close()
+                self.headers["Last-Event-ID"] = str(self.seen[-1])
+                self.connect()
+                continue
             assert line, "the stream has ended"
             if line.startswith(b"id: "):
                 self.seen.append(int(line[4:]))
