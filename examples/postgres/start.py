@@ -13,7 +13,11 @@ A database becomes /data/current by a rename, so an interruption leaves no parti
 
 The keys of a restored cluster are older than the volumes, so they must not choose the primary. Patroni starts only if
 the key `cluster` has this cluster's id. Until then, the replicas wait for each other, and replace the keys with a
-quorum of all those on the newest timeline. Patroni promotes the most advanced of these, and the others start later.
+quorum of all those on the newest timeline. Patroni promotes the most advanced of these. Rule 2 replaces the quorum in
+the same way. A replica outside the quorum starts only when there is a primary.
+
+A volume records the generation of the keys, which ends when they are deleted or restored. A volume that has missed
+that is outdated. Its replica does not start, and rules 2 to 4 wait, until the user deletes or keeps it.
 """
 
 import http.client
@@ -25,6 +29,7 @@ import subprocess
 import sys
 import threading
 import time
+import uuid
 from contextlib import closing, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -35,7 +40,8 @@ from patroni.exceptions import DCSError
 
 CURRENT, RESTORED, PARTIAL = Path("/data/current"), Path("/data/restored"), Path("/data/partial")
 PASSWORD_FILE = Path("/run/secrets/db_password")
-PORT = 8008
+GENERATION = Path("/data/generation")
+PORT, TIMELINE_PORT = 8008, 8009
 JOB = os.environ["CLUSTERD_JOB_NAME"].replace("_", "-")
 NAMES = [f"{JOB}-{task}" for task in range(int(os.environ["CLUSTERD_TASKS"]))]
 NAME = f"{JOB}-{os.environ['CLUSTERD_TASK']}"
@@ -94,16 +100,50 @@ def own_timeline() -> int:
     return max((int(file.name[:8], 16) for file in (CURRENT / "pg_wal").glob("[0-9A-F]" * 24)), default=0)
 
 
+def generation_of(entries: dict[str, Entry]) -> str:
+    """A restore brings back the value of a key, but gives it a new version."""
+    entry = entries.get("generation", Entry())
+    return f"{entry.value}/{entry.version}"
+
+
+def own_generation() -> str | None:
+    """The file names its own inode, so that the copy in a restored or imported volume does not count."""
+    with suppress(FileNotFoundError):
+        inode, _, generation = GENERATION.read_text().partition(" ")
+        if inode == str(GENERATION.stat().st_ino):
+            return generation
+    return None
+
+
+def record_generation() -> None:
+    keys.write({"generation": uuid.uuid4().hex}, {"generation": 0})
+    generation = generation_of(keys.read())
+    with GENERATION.open("w") as file:
+        file.write(f"{GENERATION.stat().st_ino} {generation}")
+    subprocess.run(["sync", GENERATION, GENERATION.parent], check=True)
+
+
+def describe_outdated() -> str:
+    job, task = os.environ["CLUSTERD_JOB_NAME"], os.environ["CLUSTERD_TASK"]
+    project, _, service = job.rpartition("_")
+    return ("this volume is outdated: the database or its keys were deleted or restored without it. To delete it, run "
+            f"`clusterctl compose stop`, `clusterctl volume delete {job} {project}_data --task {task}` and "
+            "`clusterctl compose up`. To use its data, which undoes the deletion or restore, run "
+            f"`clusterctl compose exec --task {task} {service} rm {GENERATION}`")
+
+
 def own_state(entries: dict[str, Entry]) -> str:
     if not CURRENT.exists():
         return "restored" if RESTORED.exists() else "empty"
+    if own_generation() not in (None, generation_of(entries)):
+        return "outdated"
     # A volume that was imported, or saved while its task was stopped, may have another database than the keys describe.
     is_foreign = "initialize" in entries and entries["initialize"].value != system_id(CURRENT)
     return "restored" if is_foreign else "current"
 
 
-def ask(name: str) -> http.client.HTTPResponse | None:
-    with suppress(OSError, http.client.HTTPException), closing(http.client.HTTPConnection(name, PORT, 2)) as connection:
+def ask(name: str, port: int = PORT) -> http.client.HTTPResponse | None:
+    with suppress(OSError, http.client.HTTPException), closing(http.client.HTTPConnection(name, port, 2)) as connection:
         connection.request("GET", "/primary")
         response = connection.getresponse()
         response.read()
@@ -133,6 +173,7 @@ class Waiting(BaseHTTPRequestHandler):
 
 
 def rename_to_current(directory: Path) -> None:
+    record_generation()
     directory.rename(CURRENT)
     subprocess.run(["sync", CURRENT.parent], check=True)
 
@@ -169,27 +210,35 @@ def require(names: list[str], entries: dict[str, Entry]) -> None:
     keys.write({"sync": quorum_of(names), "failsafe": None}, versions)
 
 
-def compare_replicas(entries: dict[str, Entry], cluster: str) -> str:
-    """Replaces the keys of another cluster once every replica has answered, and returns what has happened."""
-    answers = {name: answer for name in NAMES if (answer := ask(name)) and answer.getheader("Waiting")}
-    if absent := [name for name in NAMES if name not in answers]:
-        return (f"waiting to compare the data with {', '.join(absent)}, because the cluster is new or restored; if a "
-                "disk is lost, replace it and run `clusterctl volume forget`")
+def on_newest_timeline(names: list[str], database: str) -> list[str]:
+    """Returns those of the replicas that have this database's newest timeline, or none unless all have answered."""
+    answers = {name: answer for name in names if (answer := ask(name, TIMELINE_PORT))}
     timelines = {
         name: int(answer.getheader("Timeline", "0"))
-        for name, answer in answers.items() if answer.getheader("Database") == system_id(CURRENT)
+        for name, answer in answers.items() if answer.getheader("Database") == database
     }
     newest = [name for name, timeline in timelines.items() if timeline == max(timelines.values())]
+    return newest if len(answers) == len(names) else []
+
+
+def compare_replicas(entries: dict[str, Entry], cluster: str) -> str:
+    """Replaces the keys of another cluster once every replica has answered, and returns what has happened."""
+    states = {name: answer.getheader("Waiting") for name in NAMES if (answer := ask(name))}
+    if absent := [name for name in NAMES if states.get(name) in (None, "outdated")]:
+        return (f"waiting to compare the data with {', '.join(absent)}, because the cluster is new or restored; if a "
+                "disk is lost, replace it and run `clusterctl volume forget`")
+    if not (newest := on_newest_timeline(NAMES, system_id(CURRENT))):
+        return "waiting for the timelines of the replicas"
     values = {"cluster": cluster, "initialize": system_id(CURRENT), "sync": quorum_of(newest)}
     versions: dict[str, int | None] = {key: entries.get(key, Entry()).version for key in values}
-    keys.write({**dict.fromkeys(entries), **values}, versions)
+    keys.write({**dict.fromkeys(entries.keys() - {"generation"}), **values}, versions)
     return f"compared the replicas; the newest timeline is on {', '.join(newest)}"
 
 
-def is_behind(name: str, entries: dict[str, Entry]) -> bool:
+def is_behind(entries: dict[str, Entry]) -> bool:
     """Patroni compares only positions, so it could promote a replica that has gone further on an abandoned timeline."""
-    sync = sync_state(entries)
-    return sync.leader == "none" and name not in sync.members
+    members = sync_state(entries).members
+    return bool(members) and NAME not in members and not any(state_of(n) == "primary" for n in NAMES if n != NAME)
 
 
 def advance(entries: dict[str, Entry]) -> str:
@@ -201,9 +250,12 @@ def advance(entries: dict[str, Entry]) -> str:
             sys.exit(f"this volume has another database than the primary {primary[0]}; restore all replicas or none")
         copy_database(primary[0])
         return f"copied the database from {primary[0]}"
+    if outdated := [name for name in NAMES if states[name] == "outdated"]:
+        return f"waiting until you delete or keep the volume of {', '.join(outdated)}, whose log says how"
     if current:
         if set(sync_state(entries).members) & (set(NAMES) - set(current)):
-            require([name for name in current if not is_behind(name, entries)] or current, entries)
+            if newest := on_newest_timeline(current, entries.get("initialize", Entry()).value):
+                require(newest, entries)
         return f"waiting for a primary; the data may be on {', '.join(current)}"
     if restored[:1] == [NAME]:
         directory = CURRENT if CURRENT.exists() else RESTORED
@@ -227,7 +279,9 @@ def wait_for_data() -> None:
         try:
             entries, cluster = keys.read(), keys.request("GET", "status")["cluster"]
             state, is_compared = own_state(entries), entries.get("cluster", Entry()).value == cluster
-            if state == "current" and is_compared and not is_behind(NAME, entries):
+            if state == "current" and not own_generation():
+                record_generation()
+            if state == "current" and is_compared and not is_behind(entries):
                 keys.write({"config": json.dumps(shared_settings())})
                 if "sync" not in entries:
                     require(NAMES, entries)
@@ -236,7 +290,9 @@ def wait_for_data() -> None:
             if not server:
                 server = ThreadingHTTPServer(("", PORT), Waiting)
                 threading.Thread(target=server.serve_forever, daemon=True).start()
-            if state != "current":
+            if state == "outdated":
+                report = describe_outdated()
+            elif state != "current":
                 report = advance(entries)
             elif is_compared:
                 report = "waiting for a replica with newer data to become the primary"
@@ -254,6 +310,9 @@ def main() -> None:
         sys.exit("the database needs at least three replicas")
     os.umask(0o077)
     write_configuration()
+    with ThreadingHTTPServer(("", TIMELINE_PORT), Waiting) as server:
+        if os.fork() == 0:  # This process goes on answering while Patroni runs.
+            server.serve_forever()
     wait_for_data()
     shutil.rmtree(RESTORED, ignore_errors=True)
     os.execvp("patroni", ["patroni", os.environ["PATRONICTL_CONFIG_FILE"]])

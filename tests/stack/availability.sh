@@ -6,7 +6,7 @@
 # shellcheck disable=SC2034,SC2154,SC2317 # variables of the sourced files; functions that are called by name
 CLUSTERD=$1 CLUSTERCTL=$2 images=$(realpath "$3")
 parts=("${@:4}")
-[ $# -gt 3 ] || parts=(update drain daemon faults power disk repairs restore starts snapshot)
+[ $# -gt 3 ] || parts=(update drain daemon faults power disk repairs restore starts outdated timeline snapshot)
 guide=$(realpath "$(dirname "$0")/../../docs/guides/availability.md")
 # shellcheck source=/dev/null
 . "$(dirname "$0")/shop_lib.sh"
@@ -208,6 +208,8 @@ part_starts() {
 	until_true "the others notice" all_see 2 alive "${survivors[@]}"
 	waits "for a machine that is off" "the data may be on shop-db-2"
 	power_on "$name"
+	until_true "it asks whether to keep its data" eval 'compose logs db 2>&1 | grep "task 2 db rm /data/generation" >/dev/null || ! sleep 1'
+	must compose exec --task 2 db rm /data/generation
 	until_whole
 	has_data "when that returns"
 
@@ -228,6 +230,46 @@ part_starts() {
 	up
 	has_data "after down --volumes and a restore of the last replica only"
 	with_orders true
+}
+
+# A volume is forgotten while its machine is off, and so misses a restore.
+part_outdated() {
+	local name task
+	[ -n "${saved:-}" ] || back_up
+	must query 'DELETE FROM orders'
+	name=$(primary_node) && task=$(task_on "$name")
+	must compose stop
+	survivors_of "$name"
+	power_off "$name"
+	until_true "the others notice" all_see 2 alive "${survivors[@]}"
+	must clusterctl volume forget shop_db shop_data --task "$task"
+	has "the others are restored" "$(clusterctl --timeout 10m backup restore --volume shop_db/shop_data --replace 2>&1)" "restored the keys"
+	power_on "$name"
+	until_true "the machine returns" all_see 3 alive "${machines[@]}"
+	waits "with an outdated volume" "volume delete shop_db shop_data --task $task"
+	must compose stop
+	delete_volumes "$task"
+	up
+	has_data "when that is deleted"
+}
+
+# A former primary has gone further on its abandoned timeline than the standby of the new one, whose volume is lost.
+part_timeline() {
+	local name task
+	name=$(primary_node) && task=$(task_on "$name")
+	must compose exec --task "$task" db sh -c "kill -STOP $(query 'SELECT pid FROM pg_stat_replication' | xargs)"
+	must query 'SET synchronous_commit = local; CREATE TABLE abandoned AS SELECT generate_series(1, 1000000)'
+	survivors_of "$name"
+	power_off "$name"
+	until_true "another primary commits" eval "query 'CREATE TABLE acknowledged AS SELECT 1' >/dev/null 2>&1 || ! sleep 1"
+	task=$(task_on "$(primary_node)")
+	must compose stop
+	power_on "$name"
+	until_true "the machine returns" all_see 3 alive "${machines[@]}"
+	delete_volumes "$task"
+	up
+	same "the commit has survived" "$(query 'TABLE acknowledged')" 1
+	until_whole
 }
 
 # The snapshot's keys name a primary that then misses a failover and a commit. It is the first to return.
