@@ -1,13 +1,14 @@
 /* The normal form of routes and of requests; see route.h. */
 #include "workflow/route.h"
 
-#include <ctype.h>
 #include <string.h>
 
 static void append_lower(struct buffer *out, struct slice text)
 {
-	for (size_t i = 0; i < text.size; i++)
-		buffer_append_char(out, (char)tolower((unsigned char)text.data[i]));
+	for (size_t i = 0; i < text.size; i++) {
+		char letter = text.data[i];
+		buffer_append_char(out, (char)(letter >= 'A' && letter <= 'Z' ? letter - 'A' + 'a' : letter));
+	}
 }
 
 void route_normal_host(struct slice host, struct buffer *out)
