@@ -193,7 +193,7 @@ export const getRow = (missing, route, query = {}, exact) =>
 /**
  * Reads one page of a list in the catalog.
  * @param {string} route @param {Query} [query] @param {string[]} [exact] Members to return as JSON text.
- * @returns {Promise<{items: Row[], next: unknown}>}
+ * @returns {Promise<{items: Row[], next: unknown, more?: boolean}>}
  */
 export const getPage = (route, query = {}, exact) =>
   read("GET", route, { ...query, ...consistency() }, undefined, exact);

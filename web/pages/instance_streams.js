@@ -67,7 +67,7 @@ function stream(view, id, name) {
 
 /** @param {View} view @param {number} id */
 export function streams(view, id) {
-  const choose = (/** @type {{items: Row[], more: boolean}} */ { items, more }) => {
+  const choose = (/** @type {{items: Row[], more?: boolean}} */ { items, more }) => {
     if (items.length === 0) return ui.card(null, ui.empty("code", "This instance has no streams"));
     const current = items.find(({ name }) => name === view.get("stream"));
     if (!current && !(more && view.get("stream"))) view.set({ stream: items[0].name });
