@@ -222,8 +222,10 @@ void tasks_take(struct node *node, uint64_t member, const Clusterd__Wire__Tasks 
 /* The leader's own connection to this node may have lasted: then it does not ask. */
 void tasks_peer_up(struct node *node, uint64_t member)
 {
-	if (member == node->tasks->leader)
-		node->host->tasks.report_all(node->context);
+	if (member != node->tasks->leader)
+		return;
+	node->host->tasks.report_all(node->context);
+	volume_copies_send(node);
 }
 
 /* --- to the leader -------------------------------------------------------------------------------------------------- */

@@ -75,6 +75,32 @@ static void all_is_reported_again_over_a_new_connection_to_the_leader(void **sta
 	assert_int_equal(fixture->reports_wanted, 2);
 }
 
+static void list_no_volumes(void *context, struct buffer *inherited, struct buffer *used)
+{
+	(void)context;
+	(void)inherited;
+	(void)used;
+}
+
+/* A restored cluster waits for a node until it has this list. */
+static void volumes_are_listed_again_over_a_new_connection_to_the_leader(void **state)
+{
+	struct node_fixture *fixture = *state;
+	struct peer_frame frame;
+	static struct node_host host;
+	follow_alice(fixture);
+	host = *fixture->node->host;
+	host.tasks.list_volumes = list_no_volumes;
+	fixture->node->host = &host;
+	node_peer_up(fixture->node, ALICE);
+	assert_true(node_fixture_sent(fixture, FRAME_TASK_REPORTS, &frame));
+	Clusterd__Wire__TaskReports *reports =
+		clusterd__wire__task_reports__unpack(NULL, frame.message.size, (const uint8_t *)frame.message.data);
+	assert_int_equal(reports->used_volumes.len, 1);
+	clusterd__wire__task_reports__free_unpacked(reports, NULL);
+	node_fixture_frame_finish(&frame);
+}
+
 /* The fixture knows no task, and would say so. */
 static void list_of_tasks_whose_beginning_was_lost_ends_none(void **state)
 {
@@ -122,6 +148,7 @@ int main(void)
 		TEST(list_of_tasks_whose_beginning_was_lost_ends_none),
 		TEST(order_that_follows_a_list_which_was_lost_is_not_taken),
 		TEST(all_is_reported_again_over_a_new_connection_to_the_leader),
+		TEST(volumes_are_listed_again_over_a_new_connection_to_the_leader),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
