@@ -67,6 +67,13 @@ has "and the node is named" "$output" "its node c cannot be reached"
 same "the keys stay too" "$(keys)" clusterd/jobs/shop_db/state
 restart c
 until_true "the node is back" is a 3 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
-has "down --volumes removes them" "$(shop down --volumes)" "keys clusterd/jobs/shop_db/: deleted"
+stuck=$(echo "$work"/c-volumes/shop_db/shop_data.?)
+mount -t tmpfs stuck "$stuck" || fail "cannot mount on $stuck"
+output=$(shop down --volumes) && fail "a mount point was deleted"
+umount "$stuck"
+has "a volume that is left behind is named" "$output" "shop_data: not deleted on c"
+has "down --volumes removes the keys" "$output" "keys clusterd/jobs/shop_db/: deleted"
 same "all of them" "$(keys)" ""
+output=$(shop down --volumes) || fail "down has failed: $output"
+same "repeating it deletes the rest" "$(value_of a "SELECT count(*) AS n FROM volume")" 0
 finish

@@ -82,13 +82,16 @@ static int delete_volumes(struct compose *compose, bool only_checks)
 		                                 "--task", cells.all[i + 2], (struct compose_words){0});
 		if (result == EXIT_DONE)
 			fprintf(stderr, "volume %s %s: deleted\n", cells.all[i], cells.all[i + 1]);
+		else
+			fprintf(stderr, "volume %s %s: not deleted on %s; repeat this command\n", cells.all[i],
+			        cells.all[i + 1], cells.all[i + 3]);
 		code = result != EXIT_DONE ? result : code;
 	}
 	return code;
 }
 
-/* A service's keys describe the data of its replicas. While any of that remains, a replica with a new volume could take
- * their absence for a first start. */
+/* A service's keys describe the data of its replicas, so they stay with a volume that is kept. Otherwise they go first:
+ * a volume that a failure leaves behind must not look like the survivor of lost disks. */
 static int delete_keys(struct compose *compose)
 {
 	static const char sql[] =
@@ -96,11 +99,16 @@ static int delete_keys(struct compose *compose)
 		" WHERE p.setting = 'project.name' AND p.value = ?1 AND k.setting = 'keys'"
 		" AND EXISTS (SELECT 1 FROM kv WHERE key >= k.value AND key < rtrim(k.value, '/') || '0')"
 		" AND NOT EXISTS (SELECT 1 FROM job WHERE name = p.name AND finished_ms IS NULL)"
-		" AND NOT EXISTS (SELECT 1 FROM volume AS v WHERE v.job = p.name OR v.job = 'all-jobs' AND EXISTS"
+		" AND NOT EXISTS (SELECT 1 FROM volume AS v WHERE v.job = 'all-jobs'"
+		"  AND NOT instr(?2, ' ' || v.name || ' ') AND EXISTS"
 		"  (SELECT 1 FROM job_setting WHERE name = p.name AND setting = 'shared_volume.' || v.name"
 		"   AND version = (SELECT max(version) FROM process WHERE name = p.name)))";
 	struct compose_words prefixes;
-	int code = compose_query(compose, sql, NULL, &prefixes);
+	struct buffer own = BUFFER_EMPTY;
+	for (size_t i = 0; i < compose->project.volumes.count; i++)
+		buffer_format(&own, " %s ", compose->project.volumes.all[i]);
+	int code = compose_query(compose, sql, buffer_string(&own), &prefixes);
+	buffer_finish(&own);
 	for (size_t i = 0; i < prefixes.count && code == EXIT_DONE; i++) {
 		code = kv_delete_prefix(compose->context, prefixes.all[i], &(uint64_t){0});
 		if (code == EXIT_DONE)
@@ -131,8 +139,8 @@ static int down(struct compose *compose)
 		code = await_one_offs(compose);
 	if (code == EXIT_DONE && deletes)
 		code = delete_volumes(compose, true); /* A node may have failed while the tasks were stopping. */
-	if (code == EXIT_DONE && deletes && (code = delete_volumes(compose, false)) == EXIT_DONE)
-		code = delete_keys(compose);
+	if (code == EXIT_DONE && deletes && (code = delete_keys(compose)) == EXIT_DONE)
+		code = delete_volumes(compose, false);
 	return code;
 }
 
