@@ -82,7 +82,7 @@ class Clusterd(AbstractDCS):
     def __init__(self, config: dict[str, Any], mpp: Any) -> None:
         super().__init__(config, mpp)
         self._keys = Keys(config["prefix"], config.get("retry_timeout", 10))
-        self._ttl = config.get("ttl", 30)
+        self._ttl, self._parameters = config.get("ttl", 30), config["parameters"]
         self._lease: int | None = None
         if not self._ctl:
             threading.Thread(target=self._watch_leader, daemon=True).start()
@@ -117,9 +117,16 @@ class Clusterd(AbstractDCS):
         def parse_leader(version: int, name: str) -> Leader:
             return Leader(version, keys["leader"].lease, members.get(name, Member(-1, name, None, {})))
 
+        def parse_config(version: int, value: str) -> ClusterConfig:
+            """Patroni takes settings such as max_connections only from this key, but each replica has its own."""
+            config = ClusterConfig.from_node(version, value)
+            if not self._ctl:
+                config.data.setdefault("postgresql", {}).setdefault("parameters", {}).update(self._parameters)
+            return config
+
         return Cluster(
             initialize=parse("initialize", lambda _, value: value),
-            config=parse("config", ClusterConfig.from_node),
+            config=parse("config", parse_config),
             leader=parse("leader", parse_leader),
             status=parse("status", lambda _, value: Status.from_node(value), Status.empty()),
             members=list(members.values()),

@@ -5,7 +5,8 @@ replica without the database waits, and says so to the others on Patroni's port.
 may have the newest data, even if it is unreachable. A waiting replica does the first of these that applies:
 
 1. If there is a primary, it copies that.
-2. If another replica may have the data, it withdraws from Patroni's quorum, and waits for a primary.
+2. If another replica may have the data, it waits for a primary. If too few members of Patroni's quorum are left to
+   elect one, it replaces the quorum with all replicas that may have the data.
 3. If a backup has been restored, the first replica that has it starts from it, with new keys.
 4. If no key says that a database exists, replica 0 creates one.
 
@@ -13,8 +14,7 @@ A database becomes /data/current by a rename, so an interruption leaves no parti
 
 The keys of a restored cluster are older than the volumes, so they must not choose the primary. Patroni starts only if
 the key `cluster` has this cluster's id. Until then, the replicas wait for each other, and replace the keys with a
-quorum of all those on the newest timeline. Patroni promotes the most advanced of these. Rule 2 replaces the quorum in
-the same way. A replica outside the quorum starts only when there is a primary.
+quorum of all that have the database. The most advanced of these becomes the primary (election.py).
 
 A volume records the generation of the keys, which ends when they are deleted or restored. A volume that has missed
 that is outdated. Its replica does not start, and rules 2 to 4 wait, until the user deletes or keeps it.
@@ -33,40 +33,53 @@ import uuid
 from contextlib import closing, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from patroni.dcs import SyncState
 from patroni.dcs.clusterd import Entry, Keys
 from patroni.exceptions import DCSError
+from patroni.postgresql.config import ConfigHandler
 
 CURRENT, RESTORED, PARTIAL = Path("/data/current"), Path("/data/restored"), Path("/data/partial")
 PASSWORD_FILE = Path("/run/secrets/db_password")
 GENERATION = Path("/data/generation")
-PORT, TIMELINE_PORT = 8008, 8009
+PORT = 8008
 JOB = os.environ["CLUSTERD_JOB_NAME"].replace("_", "-")
 NAMES = [f"{JOB}-{task}" for task in range(int(os.environ["CLUSTERD_TASKS"]))]
 NAME = f"{JOB}-{os.environ['CLUSTERD_TASK']}"
 keys = Keys(os.environ["CLUSTERD_KEYS"], timeout=10)
+SHARED_SETTINGS = {
+    "ttl": 20, "loop_wait": 1, "retry_timeout": 9,
+    "synchronous_mode": "quorum", "synchronous_mode_strict": True, "failsafe_mode": True,
+    "maximum_lag_on_failover": 2 ** 62,  # The quorum decides, and restored data is older than the keys.
+    "member_slots_ttl": "30d",
+    "postgresql": {
+        "use_pg_rewind": True,
+        "parameters": {
+            "max_slot_wal_keep_size": "8GB",
+            # These end the transactions of a client whose machine has died.
+            "tcp_keepalives_idle": 10, "tcp_keepalives_interval": 2, "tcp_keepalives_count": 5,
+        },
+    },
+}
 
 
-def shared_settings() -> dict[str, object]:
+def own_settings() -> dict[str, str]:
+    """Exits if DB_SETTINGS is invalid, which stops an update at its first replica. Patroni would skip such a value."""
     words = shlex.split(os.environ.get("DB_SETTINGS", ""))
     if not all("=" in word for word in words):
         sys.exit("DB_SETTINGS must be words of the form NAME=VALUE")
-    return {
-        "ttl": 20, "loop_wait": 1, "retry_timeout": 9,
-        "synchronous_mode": "quorum", "synchronous_mode_strict": True, "failsafe_mode": True,
-        "maximum_lag_on_failover": 2 ** 62,  # The quorum decides, and restored data is older than the keys.
-        "member_slots_ttl": "30d",
-        "postgresql": {
-            "use_pg_rewind": True,
-            "parameters": {
-                "max_slot_wal_keep_size": "8GB",
-                # These end the transactions of a client whose machine has died.
-                "tcp_keepalives_idle": 10, "tcp_keepalives_interval": 2, "tcp_keepalives_count": 5,
-                **dict(word.split("=", 1) for word in words),
-            },
-        },
-    }
+    settings = dict(word.split("=", 1) for word in words)
+    with TemporaryDirectory() as directory:
+        Path(directory, "PG_VERSION").write_text("17\n")
+        Path(directory, "postgresql.conf").touch()
+        Path(directory, "pg_notify").mkdir()
+        if words and subprocess.run(["postgres", "--check", "-D", directory, *(f"-c{w}" for w in words)]).returncode:
+            sys.exit("PostgreSQL cannot start with DB_SETTINGS; correct them, and run `clusterctl compose up`")
+    for name, value in settings.items():
+        if name in ConfigHandler.CMDLINE_OPTIONS and not ConfigHandler.CMDLINE_OPTIONS[name][1](value):
+            sys.exit(f"Patroni does not allow {name}={value}; correct DB_SETTINGS, and run `clusterctl compose up`")
+    return settings
 
 
 def write_configuration() -> None:
@@ -75,7 +88,7 @@ def write_configuration() -> None:
     escaped = password.replace("\\", "\\\\").replace(":", "\\:")
     Path(os.environ["PGPASSFILE"]).write_text(f"*:*:*:postgres:{escaped}\n")
     Path(os.environ["PATRONICTL_CONFIG_FILE"]).write_text(json.dumps({
-        "scope": JOB, "name": NAME, "clusterd": {"prefix": keys.prefix},
+        "scope": JOB, "name": NAME, "clusterd": {"prefix": keys.prefix, "parameters": own_settings()},
         "watchdog": {"mode": "off"},
         "restapi": {"listen": f"0.0.0.0:{PORT}", "connect_address": f"{NAME}:{PORT}", "authentication": account},
         "postgresql": {
@@ -93,11 +106,6 @@ def write_configuration() -> None:
 
 def system_id(directory: Path) -> str:
     return str(int.from_bytes((directory / "global/pg_control").read_bytes()[:8], sys.byteorder))
-
-
-def own_timeline() -> int:
-    """A standby's control file can lag behind its WAL, and it may have the history of a timeline it never reached."""
-    return max((int(file.name[:8], 16) for file in (CURRENT / "pg_wal").glob("[0-9A-F]" * 24)), default=0)
 
 
 def generation_of(entries: dict[str, Entry]) -> str:
@@ -142,8 +150,8 @@ def own_state(entries: dict[str, Entry]) -> str:
     return "restored" if is_foreign else "current"
 
 
-def ask(name: str, port: int = PORT) -> http.client.HTTPResponse | None:
-    with suppress(OSError, http.client.HTTPException), closing(http.client.HTTPConnection(name, port, 2)) as connection:
+def ask(name: str) -> http.client.HTTPResponse | None:
+    with suppress(OSError, http.client.HTTPException), closing(http.client.HTTPConnection(name, PORT, 2)) as connection:
         connection.request("GET", "/primary")
         response = connection.getresponse()
         response.read()
@@ -165,7 +173,6 @@ class Waiting(BaseHTTPRequestHandler):
         self.send_header("Waiting", self.state)
         if CURRENT.exists():
             self.send_header("Database", system_id(CURRENT))
-            self.send_header("Timeline", str(own_timeline()))
         self.end_headers()
 
     def log_message(self, *_: object) -> None:
@@ -196,10 +203,6 @@ def copy_database(primary: str) -> None:
     rename_to_current(PARTIAL)
 
 
-def sync_state(entries: dict[str, Entry]) -> SyncState:
-    return SyncState.from_node(0, entries.get("sync", Entry()).value)
-
-
 def quorum_of(names: list[str]) -> str:
     return json.dumps({"leader": "none", "sync_standby": ",".join(names), "quorum": len(names) - 1})
 
@@ -210,35 +213,17 @@ def require(names: list[str], entries: dict[str, Entry]) -> None:
     keys.write({"sync": quorum_of(names), "failsafe": None}, versions)
 
 
-def on_newest_timeline(names: list[str], database: str) -> list[str]:
-    """Returns those of the replicas that have this database's newest timeline, or none unless all have answered."""
-    answers = {name: answer for name in names if (answer := ask(name, TIMELINE_PORT))}
-    timelines = {
-        name: int(answer.getheader("Timeline", "0"))
-        for name, answer in answers.items() if answer.getheader("Database") == database
-    }
-    newest = [name for name, timeline in timelines.items() if timeline == max(timelines.values())]
-    return newest if len(answers) == len(names) else []
-
-
 def compare_replicas(entries: dict[str, Entry], cluster: str) -> str:
     """Replaces the keys of another cluster once every replica has answered, and returns what has happened."""
-    states = {name: answer.getheader("Waiting") for name in NAMES if (answer := ask(name))}
-    if absent := [name for name in NAMES if states.get(name) in (None, "outdated")]:
+    answers = {name: answer.headers for name in NAMES if (answer := ask(name))}
+    if absent := [name for name in NAMES if name not in answers or answers[name]["Waiting"] in (None, "outdated")]:
         return (f"waiting to compare the data with {', '.join(absent)}, because the cluster is new or restored; if a "
                 "disk is lost, replace it and run `clusterctl volume forget`")
-    if not (newest := on_newest_timeline(NAMES, system_id(CURRENT))):
-        return "waiting for the timelines of the replicas"
-    values = {"cluster": cluster, "initialize": system_id(CURRENT), "sync": quorum_of(newest)}
+    holders = [name for name in NAMES if answers[name]["Database"] == system_id(CURRENT)]
+    values = {"cluster": cluster, "initialize": system_id(CURRENT), "sync": quorum_of(holders)}
     versions: dict[str, int | None] = {key: entries.get(key, Entry()).version for key in values}
     keys.write({**dict.fromkeys(entries.keys() - {"generation"}), **values}, versions)
-    return f"compared the replicas; the newest timeline is on {', '.join(newest)}"
-
-
-def is_behind(entries: dict[str, Entry]) -> bool:
-    """Patroni compares only positions, so it could promote a replica that has gone further on an abandoned timeline."""
-    members = sync_state(entries).members
-    return bool(members) and NAME not in members and not any(state_of(n) == "primary" for n in NAMES if n != NAME)
+    return f"the database is on {', '.join(holders)}; the most advanced becomes the primary"
 
 
 def advance(entries: dict[str, Entry]) -> str:
@@ -253,9 +238,9 @@ def advance(entries: dict[str, Entry]) -> str:
     if outdated := [name for name in NAMES if states[name] == "outdated"]:
         return f"waiting until you delete or keep the volume of {', '.join(outdated)}, whose log says how"
     if current:
-        if set(sync_state(entries).members) & (set(NAMES) - set(current)):
-            if newest := on_newest_timeline(current, entries.get("initialize", Entry()).value):
-                require(newest, entries)
+        sync = SyncState.from_node(0, entries.get("sync", Entry()).value)
+        if len(set(sync.members) & set(current)) <= sync.quorum:
+            require(current, entries)
         return f"waiting for a primary; the data may be on {', '.join(current)}"
     if restored[:1] == [NAME]:
         directory = CURRENT if CURRENT.exists() else RESTORED
@@ -280,9 +265,10 @@ def wait_for_data() -> None:
             entries, cluster = keys.read(), keys.request("GET", "status")["cluster"]
             state, is_compared = own_state(entries), entries.get("cluster", Entry()).value == cluster
             if state == "current" and not own_generation():
+                require(NAMES, entries)  # An imported volume may be older than the quorum assumes.
                 record_generation()
-            if state == "current" and is_compared and not is_behind(entries):
-                keys.write({"config": json.dumps(shared_settings())})
+            if state == "current" and is_compared:
+                keys.write({"config": json.dumps(SHARED_SETTINGS)})
                 if "sync" not in entries:
                     require(NAMES, entries)
                 return
@@ -294,8 +280,6 @@ def wait_for_data() -> None:
                 report = describe_outdated()
             elif state != "current":
                 report = advance(entries)
-            elif is_compared:
-                report = "waiting for a replica with newer data to become the primary"
             else:
                 report = compare_replicas(entries, cluster)
         except (DCSError, subprocess.CalledProcessError) as error:
@@ -310,12 +294,9 @@ def main() -> None:
         sys.exit("the database needs at least three replicas")
     os.umask(0o077)
     write_configuration()
-    with ThreadingHTTPServer(("", TIMELINE_PORT), Waiting) as server:
-        if os.fork() == 0:  # This process goes on answering while Patroni runs.
-            server.serve_forever()
     wait_for_data()
     shutil.rmtree(RESTORED, ignore_errors=True)
-    os.execvp("patroni", ["patroni", os.environ["PATRONICTL_CONFIG_FILE"]])
+    os.execvp("python3", ["python3", "/opt/election.py", os.environ["PATRONICTL_CONFIG_FILE"]])
 
 
 main()

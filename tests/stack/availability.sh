@@ -6,7 +6,7 @@
 # shellcheck disable=SC2034,SC2154,SC2317 # variables of the sourced files; functions that are called by name
 CLUSTERD=$1 CLUSTERCTL=$2 images=$(realpath "$3")
 parts=("${@:4}")
-[ $# -gt 3 ] || parts=(update drain daemon faults power disk repairs restore starts outdated timeline snapshot)
+[ $# -gt 3 ] || parts=(update drain daemon faults power disk repairs settings restore starts outdated timeline diverged replay snapshot)
 guide=$(realpath "$(dirname "$0")/../../docs/guides/availability.md")
 # shellcheck source=/dev/null
 . "$(dirname "$0")/shop_lib.sh"
@@ -150,6 +150,27 @@ part_repairs() {
 	with_orders true
 }
 
+on_replica() { compose exec --task "$1" db psql -h /tmp -tAc "$2"; } # TASK SQL
+on_each_replica() { for task in 0 1 2; do on_replica "$task" "$1"; done | xargs; }
+part_settings() {
+	local bad started
+	started=$(query 'SELECT pg_postmaster_start_time()')
+	for bad in shared_buffers=1000GB "work_mem=77MB no_such_setting=1" max_connections=10; do
+		echo "DB_SETTINGS='$bad'" >>.env
+		if compose up --builder podman >"$work/up" 2>&1; then fail "up has accepted $bad"; fi
+		has "up refuses $bad" "$(cat "$work/up")" DB_SETTINGS
+		same "the primary is untouched" "$(query "SELECT pg_postmaster_start_time(), current_setting('work_mem'),
+			(SELECT count(*) FROM pg_settings WHERE pending_restart)")" "$started|4MB|0"
+	done
+	echo DB_SETTINGS=max_connections=60 >>.env
+	up
+	until_whole
+	has "a lower limit is pending" "$(compose exec db patronictl list)" "max_connections: "
+	follow_guide lower
+	until_whole
+	same "until the restarts" "$(on_each_replica 'SHOW max_connections')" "60 60 60"
+}
+
 # --- Restores
 
 contents() { query 'SELECT count(*), md5(string_agg(item, id::text ORDER BY id)) FROM orders'; }
@@ -253,15 +274,48 @@ part_outdated() {
 	has_data "when that is deleted"
 }
 
-# A former primary has gone further on its abandoned timeline than the standby of the new one, whose volume is lost.
-part_timeline() {
-	local name task
+# Switches the primary's machine off, after it has gone further than the next primary will. Sets `name` and `task`.
+abandon_timeline() {
 	name=$(primary_node) && task=$(task_on "$name")
+	must query 'DROP TABLE IF EXISTS abandoned, acknowledged'
 	must compose exec --task "$task" db sh -c "kill -STOP $(query 'SELECT pid FROM pg_stat_replication' | xargs)"
 	must query 'SET synchronous_commit = local; CREATE TABLE abandoned AS SELECT generate_series(1, 1000000)'
 	survivors_of "$name"
 	power_off "$name"
 	until_true "another primary commits" eval "query 'CREATE TABLE acknowledged AS SELECT 1' >/dev/null 2>&1 || ! sleep 1"
+}
+
+# The new primary dies before the former one has been rewound.
+part_diverged() {
+	local name task second standby since keys=clusterd/jobs/shop_db
+	abandon_timeline
+	second=$(primary_node) && standby=$((3 - task - $(task_on "$second")))
+	# shellcheck disable=SC2016 # expanded in the container
+	must compose exec --task "$(task_on "$second")" db sh -c 'kill -STOP $(head -n 1 /data/current/postmaster.pid)'
+	power_on "$name"
+	until_true "the former primary runs with its own data" eval "on_replica $task 'TABLE abandoned LIMIT 1' >/dev/null 2>&1 || ! sleep 1"
+	survivors_of "$second"
+	power_off "$second"
+	# Patroni keeps a replica that this key lacks out of the election, so the standby cannot win by being faster.
+	must clusterctl kv put $keys/failsafe "{\"shop-db-$task\": \"http://shop-db-$task:8008/patroni\"}"
+	since=$(date -u +%FT%TZ)
+	until_true "it tries to be elected" eval "compose logs db --since $since 2>&1 |
+		grep -E 'db-$task .*(not the healthiest|promoted self)' >'$work/election' || ! sleep 1"
+	same "and is not" "$(grep promoted "$work/election")" ""
+	# The quorum as it is during the first commits after a failover.
+	must clusterctl kv put $keys/sync \
+		"{\"leader\": \"shop-db-$task\", \"sync_standby\": \"shop-db-$standby,shop-db-$((3 - task - standby))\", \"quorum\": 1}"
+	must clusterctl kv delete $keys/failsafe
+	until_true "there is a primary" eval "query 'SELECT 1' >/dev/null 2>&1 || ! sleep 1"
+	same "the commit has survived" "$(query 'TABLE acknowledged')" 1
+	power_on "$second"
+	until_whole
+}
+
+# The new primary's volume is lost before the former one has been rewound.
+part_timeline() {
+	local name task
+	abandon_timeline
 	task=$(task_on "$(primary_node)")
 	must compose stop
 	power_on "$name"
@@ -269,6 +323,27 @@ part_timeline() {
 	delete_volumes "$task"
 	up
 	same "the commit has survived" "$(query 'TABLE acknowledged')" 1
+	until_whole
+}
+
+# After a power failure, the primary stays off, and the only standby that has a commit is the slower to replay its WAL.
+part_replay() {
+	local name slow fast settings=/data/current/postgresql.base.conf
+	name=$(primary_node)
+	survivors_of "$name"
+	slow=$(task_on "${survivors[0]}") fast=$(task_on "${survivors[1]}")
+	must compose exec --task "$slow" db sh -c "echo recovery_min_apply_delay=50s >>$settings && pg_ctl reload -D /data/current"
+	must query 'CREATE TABLE on_both ()'
+	until_true "the fast standby is ahead" eval "on_replica $fast 'TABLE on_both' >/dev/null 2>&1"
+	must compose exec --task "$(task_on "$name")" db sh -c \
+		"kill -STOP $(query "SELECT pid FROM pg_stat_replication WHERE application_name = 'shop-db-$fast'")"
+	must query 'CREATE TABLE on_one AS SELECT 1'
+	power_off a b c
+	power_on "${survivors[@]}"
+	until_true "there is a primary" eval "query 'CREATE TABLE IF NOT EXISTS on_both ()' >/dev/null 2>&1 || ! sleep 1"
+	same "the commit has survived" "$(query 'TABLE on_one')" 1
+	must compose exec --task "$slow" db sed -i /^recovery_min_apply_delay/d $settings
+	power_on "$name"
 	until_whole
 }
 
@@ -292,7 +367,6 @@ part_snapshot() {
 	power_on "${survivors[@]}"
 	until_whole
 	same "the commit has survived the restore" "$(query 'SELECT DISTINCT mark FROM marks')" later
-	has "the stale replica has waited for the primary" "$(compose logs db 2>&1)" "with newer data"
 }
 
 for part in "${parts[@]}"; do
