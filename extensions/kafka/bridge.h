@@ -36,7 +36,6 @@ struct options {
 	size_t value_max; /* of a produced message */
 	rd_kafka_conf_t *producer;
 	rd_kafka_conf_t *consumer;
-	int32_t (*partitioner)(const rd_kafka_topic_t *, const void *key, size_t size, int32_t count, void *, void *);
 	char **secrets; /* values from the properties file */
 	size_t secret_count;
 };
@@ -102,8 +101,8 @@ struct output {
 	struct delivery *delivery;
 };
 
-/* A connection for the history writes only to Results. It stores no message after one that was refused, and is then
- * broken. The other kind serves all other topics. NULL: it failed, and the reason is logged. */
+/* A connection for the history writes only to Results. It is broken once a message is refused.
+ * The other kind serves all other topics. NULL: it failed, and the reason is logged. */
 struct connection *connection_open(struct bridge *bridge, bool for_history);
 bool connection_is_broken(const struct connection *connection); /* it must be closed */
 void connection_close(struct connection *connection);           /* returns immediately; accepts NULL */

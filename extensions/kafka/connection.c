@@ -5,10 +5,7 @@
  * Only one node runs the bridge, so a consumer assigns itself all partitions and uses its group only to store offsets.
  * A takeover therefore does not wait for the broker to expire the previous consumer.
  *
- * The history has a connection of its own, whose producer sends one batch at a time and stops at the first that is
- * refused. That alone is not enough: librdkafka discards the next batch in another thread, and may send it first. The
- * broker then rejects it for the gap in the sequence numbers. It cannot see a gap before a producer's first batch, so
- * the first message for each partition is sent alone. */
+ * The history has a connection of its own, which can be replaced after a refusal without disturbing any call. */
 #include "bridge.h"
 #include "partitions.h"
 
@@ -28,7 +25,6 @@
 #define CLIENTS (INPUT_TOPICS + 1)
 #define LOOKUP_INTERVAL_MAX_MS 15000
 #define LOOKUPS_PER_STALL 4
-#define REMEMBERED_MS 60000 /* far less than a broker remembers an idle producer */
 #define EXIT_WAIT_MS 3000
 
 enum state { OPENING, OPEN, FAILED };
@@ -40,15 +36,8 @@ struct client {
 	rd_kafka_queue_t *messages;
 	char topic[TOPIC_NAME_SIZE];
 	struct partitions *partitions; /* of a consumer */
-	atomic_int partition_count;    /* of `topic`, if that is not empty; 0 until it is known */
 	atomic_int lookup_error;       /* for the loop to log */
 	atomic_bool stalled;
-};
-
-/* A partition of Results. */
-struct lane {
-	size_t unacknowledged;
-	int64_t known_until_ms; /* the broker knows the producer's sequence number */
 };
 
 struct connection {
@@ -59,8 +48,6 @@ struct connection {
 	size_t unacknowledged;
 	int64_t queued_bytes;
 	int64_t progress_ms; /* when the producer last got an answer or had nothing to wait for */
-	struct lane *lanes;
-	int lane_count;
 
 	bool for_history;
 	int64_t stall_ms;
@@ -115,8 +102,6 @@ static rd_kafka_resp_err_t look_up(struct connection *connection, struct client 
 {
 	int count = 0;
 	rd_kafka_resp_err_t code = partitions_count(client->handle, client->topic, &count);
-	if (code == 0)
-		client->partition_count = count;
 	if (client->partitions == NULL || connection->closing)
 		return code;
 	if (code != 0) {
@@ -153,7 +138,6 @@ static void connection_free(struct connection *connection)
 		client_destroy(&connection->clients[i]);
 	sem_destroy(&connection->closed);
 	close(connection->descriptor);
-	free(connection->lanes);
 	free(connection);
 }
 
@@ -239,8 +223,7 @@ struct connection *connection_open(struct bridge *bridge, bool for_history)
 	producer->configuration = rd_kafka_conf_dup(bridge->options.producer);
 	if (for_history) {
 		memcpy(producer->topic, bridge->options.topics[TOPIC_RESULTS], TOPIC_NAME_SIZE);
-		rd_kafka_conf_set(producer->configuration, "enable.gapless.guarantee", "true", NULL, 0);
-		rd_kafka_conf_set(producer->configuration, "max.in.flight", "1", NULL, 0);
+		rd_kafka_conf_set(producer->configuration, "linger.ms", "0", NULL, 0); /* see results.c */
 	}
 	for (size_t i = 0; i < INPUT_TOPICS && !for_history; i++) {
 		memcpy(connection->clients[i].topic, bridge->options.topics[i], TOPIC_NAME_SIZE);
@@ -272,13 +255,11 @@ bool connection_is_broken(const struct connection *connection)
 	return connection->broken;
 }
 
-static void count_message(struct connection *connection, int32_t partition, size_t size, int change)
+static void count_message(struct connection *connection, size_t size, int change)
 {
 	connection->unacknowledged += (size_t)change;
 	connection->queued_bytes += change * (int64_t)size;
 	connection->bridge->metrics[METRIC_QUEUED_BYTES] += change * (int64_t)size;
-	if (partition >= 0 && partition < connection->lane_count)
-		connection->lanes[partition].unacknowledged += (size_t)change;
 }
 
 static void report_deliveries(struct connection *connection, rd_kafka_event_t *event)
@@ -288,13 +269,11 @@ static void report_deliveries(struct connection *connection, rd_kafka_event_t *e
 	connection->progress_ms = bridge->now_ms;
 	while ((message = rd_kafka_event_message_next(event)) != NULL) {
 		const struct delivery *delivery = message->_private;
-		count_message(connection, message->partition, message->len, -1);
+		count_message(connection, message->len, -1);
 		if (message->err != 0) {
 			bridge_warn(bridge, "cannot write to %s, retrying: %s", rd_kafka_topic_name(message->rkt),
 			            rd_kafka_err2str(message->err));
 			connection->broken |= connection->for_history;
-		} else if (message->partition >= 0 && message->partition < connection->lane_count) {
-			connection->lanes[message->partition].known_until_ms = bridge->now_ms + REMEMBERED_MS;
 		}
 		delivery->done(delivery->context, message->err == 0);
 	}
@@ -369,30 +348,11 @@ bool connection_run(struct connection *connection)
 	return state == OPEN;
 }
 
-/* Returns false if the message has to wait. */
-static bool choose_lane(struct connection *connection, struct span key, int32_t *ret_partition)
-{
-	int count = connection->clients[PRODUCER].partition_count;
-	if (count == 0)
-		return false;
-	if (count > connection->lane_count)
-		connection->lanes = allocated(realloc(connection->lanes, (size_t)count * sizeof *connection->lanes));
-	while (connection->lane_count < count)
-		connection->lanes[connection->lane_count++] = (struct lane){0};
-	*ret_partition = connection->bridge->options.partitioner(NULL, key.data, key.size, count, NULL, NULL);
-	const struct lane *lane = &connection->lanes[*ret_partition];
-	return lane->unacknowledged == 0 || connection->bridge->now_ms < lane->known_until_ms;
-}
-
 bool connection_send(struct connection *connection, const struct output *output)
 {
 	struct bridge *bridge = connection->bridge;
 	const char *topic = bridge->options.topics[output->topic];
-	int32_t partition = RD_KAFKA_PARTITION_UA;
-	if (connection->for_history && !choose_lane(connection, output->key, &partition))
-		return false;
 	const rd_kafka_vu_t fields[] = {
-		{RD_KAFKA_VTYPE_PARTITION, .u.i32 = partition},
 		{RD_KAFKA_VTYPE_TOPIC, .u.cstr = topic},
 		{RD_KAFKA_VTYPE_MSGFLAGS, .u.i = RD_KAFKA_MSG_F_COPY},
 		{RD_KAFKA_VTYPE_KEY, .u.mem = {(void *)output->key.data, output->key.size}},
@@ -403,7 +363,7 @@ bool connection_send(struct connection *connection, const struct output *output)
 	size_t count = sizeof fields / sizeof *fields - (output->headers == NULL);
 	rd_kafka_error_t *error = rd_kafka_produceva(connection->clients[PRODUCER].handle, fields, count);
 	if (error == NULL) {
-		count_message(connection, partition, output->value.size, +1);
+		count_message(connection, output->value.size, +1);
 		return true;
 	}
 	if (rd_kafka_error_code(error) != RD_KAFKA_RESP_ERR__QUEUE_FULL)

@@ -274,11 +274,6 @@ int properties_read(struct options *options, const struct clusterd_extension *ex
 			                          defaults[i].name, defaults[i].value);
 	if ((path != NULL && read_properties(options, path, error) != 0) || check_combinations(options, error) != 0)
 		return error->code;
-	options->partitioner = rd_kafka_msg_partitioner_murmur2;
-	if (starts_with(options->producer, "partitioner", "consistent"))
-		options->partitioner = rd_kafka_msg_partitioner_consistent;
-	else if (starts_with(options->producer, "partitioner", "fnv1a"))
-		options->partitioner = rd_kafka_msg_partitioner_fnv1a;
 	if (starts_with(options->producer, "sasl.mechanisms", "SCRAM") && rd_kafka_version() < SCRAM_FIXED_VERSION)
 		clusterd_extension_log(extension, CLUSTERD_LOG_WARNING,
 		                       "SCRAM with Kafka 4 needs librdkafka 2.6.1 or later, and this is %s",

@@ -1,7 +1,10 @@
 /* Copies the workflow history to the Results topic, one page at a time: read the page, produce its events, wait until
  * the broker has all of them, and store the last seq in a replicated key. While the broker is unavailable, the backlog
  * therefore stays in the catalog and not in memory. Events are numbered without gaps, so a jump in seq shows that
- * events were deleted before they could be published, or that the cluster was restored from a backup. */
+ * events were deleted before they could be published, or that the cluster was restored from a backup.
+ *
+ * An event is produced only when the broker has the previous one with its key. Otherwise librdkafka could send it after
+ * that one was refused, and consumers would take the repeated earlier event for a duplicate. */
 #include "bridge.h"
 
 #include <inttypes.h>
@@ -19,6 +22,16 @@ enum { SEQ, INSTANCE, TIME_MS, KIND, REF, PROCESS, ARGS, RESULT, ERROR, DETAIL, 
 static const char *const names[COLUMNS] = {"seq",     "instance", "time_ms", "kind",  "ref",
                                            "process", "args",     "result",  "error", "detail"};
 
+/* An event, or the gap before one. */
+struct message {
+	struct span key;
+	struct span row; /* without data for a gap */
+	uint64_t instance, first_seq, seq;
+	const struct message *previous; /* in the page, with the same key; may be NULL */
+	enum { WAITING, SENT, STORED } state;
+	struct delivery delivery;
+};
+
 struct results {
 	struct bridge *bridge;
 	struct connection *connection;
@@ -31,11 +44,8 @@ struct results {
 	uint64_t position; /* the broker has all events up to this one */
 	/* The current page */
 	struct clusterd_reply *page;
-	struct span rows; /* those not yet produced */
-	uint64_t produced;
-	uint64_t missed;
-	size_t unacknowledged;
-	struct delivery delivery;
+	struct message messages[2 * PAGE_EVENTS];
+	size_t count;
 };
 
 static bool answered(struct results *results, const char *action, const struct clusterd_error *error)
@@ -97,16 +107,53 @@ static struct clusterd_request *save_position(struct results *results)
 	return request;
 }
 
+static void message_delivered(void *context, bool delivered)
+{
+	struct message *message = context;
+	if (delivered) /* Otherwise the connection is broken. */
+		message->state = STORED;
+}
+
+static void add_message(struct results *results, struct message message)
+{
+	struct message *added = &results->messages[results->count++];
+	*added = message;
+	added->delivery = (struct delivery){message_delivered, added};
+	for (const struct message *other = added; other != results->messages && added->previous == NULL;) {
+		if ((--other)->instance == added->instance)
+			added->previous = other;
+	}
+}
+
+static void list_messages(struct results *results, struct span rows)
+{
+	uint64_t last = results->position;
+	struct span row;
+	results->count = 0;
+	for (size_t i = 0; i < PAGE_EVENTS && scan_next(&rows, NULL, &row); i++) {
+		struct message event = {.row = row};
+		struct span seq;
+		if (!scan_next(&row, NULL, &seq) || !scan_next(&row, NULL, &event.key))
+			continue;
+		span_integer(seq, &event.seq);
+		span_integer(event.key, &event.instance);
+		if (event.seq > last + 1)
+			add_message(results, (struct message){{"gap", 3}, .first_seq = last + 1, .seq = event.seq - 1});
+		add_message(results, event);
+		last = event.seq;
+	}
+}
+
 static void page_read(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
 {
 	struct results *results = context;
 	struct bridge *bridge = results->bridge;
-	struct span row;
+	struct span rows;
 	if (!answered(results, "read the history", error))
 		return;
-	results->rows.data = clusterd_reply_value(reply, &results->rows.size);
-	struct span rows = results->rows;
-	if (!scan_next(&rows, NULL, &row)) {
+	rows.data = clusterd_reply_value(reply, &rows.size);
+	list_messages(results, rows);
+	if (results->count == 0) {
 		if (clusterd_reply_truncated(reply))
 			bridge_warn(bridge, "cannot read the event after %" PRIu64 ": it is too large",
 			            results->position);
@@ -117,49 +164,23 @@ static void page_read(void *context, struct clusterd_reply *reply, const struct 
 		return;
 	}
 	results->page = clusterd_reply_hold(reply);
-	results->produced = results->position;
-	results->missed = 0;
 	results->step = PUBLISHING;
 }
 
-static void event_delivered(void *context, bool delivered)
-{
-	struct results *results = context;
-	results->unacknowledged -= delivered; /* Otherwise the connection is broken. */
-}
-
-static bool produce(struct results *results, struct span key, struct span value, uint64_t seq)
-{
-	struct output output = {TOPIC_RESULTS, key, value, NULL, &results->delivery};
-	if (!connection_send(results->connection, &output))
-		return false;
-	results->unacknowledged++;
-	results->produced = seq;
-	return true;
-}
-
 /* A restore advances seq to a multiple of RESTORE_STEP that depends on the time, or else by RESTORE_JUMP. */
-static bool is_restore(uint64_t last, uint64_t count)
+static bool is_restore(const struct message *gap)
 {
-	return count >= RESTORE_JUMP || (last >= RESTORE_JUMP && last % RESTORE_STEP == 0);
+	return gap->seq - gap->first_seq + 1 >= RESTORE_JUMP ||
+	       (gap->seq >= RESTORE_JUMP && gap->seq % RESTORE_STEP == 0);
 }
 
-static bool produce_gap(struct results *results, uint64_t last)
+static char *format_gap(const struct message *gap, size_t *ret_size)
 {
-	char value[128];
-	uint64_t count = last - results->produced;
-	bool restored = is_restore(last, count);
-	snprintf(value, sizeof value, "{\"seq\":%" PRIu64 ",\"kind\":\"gap\",\"first_seq\":%" PRIu64 "%s}", last,
-	         results->produced + 1, restored ? ",\"restored\":true" : "");
-	if (!produce(results, (struct span){"gap", 3}, (struct span){value, strlen(value)}, last))
-		return false;
-	if (restored)
-		clusterd_extension_log(results->bridge->extension, CLUSTERD_LOG_WARNING,
-		                       "the cluster was restored from a backup; commands that were consumed after the "
-		                       "backup are not read again unless you change group.id");
-	else
-		results->missed += count;
-	return true;
+	const size_t size = 128;
+	char *text = allocated(malloc(size));
+	*ret_size = (size_t)snprintf(text, size, "{\"seq\":%" PRIu64 ",\"kind\":\"gap\",\"first_seq\":%" PRIu64 "%s}",
+	                             gap->seq, gap->first_seq, is_restore(gap) ? ",\"restored\":true" : "");
+	return text;
 }
 
 /* The catalog stores JSON as text, which the event embeds. */
@@ -193,61 +214,74 @@ static char *format_event(const struct span *columns, bool truncated, size_t *re
 	return text;
 }
 
-static bool produce_event(struct results *results, struct span row)
+static char *format_row(struct span row, size_t size_max, size_t *ret_size)
 {
 	struct span columns[COLUMNS];
-	uint64_t seq = 0;
-	size_t size;
 	for (size_t i = 0; i < COLUMNS; i++) {
 		if (!scan_next(&row, NULL, &columns[i]))
 			columns[i] = (struct span){"null", 4};
 	}
-	span_integer(columns[SEQ], &seq);
-	if (seq > results->produced + 1 && !produce_gap(results, seq - 1))
-		return false;
-	char *text = format_event(columns, false, &size);
-	if (size > results->bridge->options.value_max) {
-		free(text);
-		text = format_event(columns, true, &size);
-	}
-	bool produced = produce(results, columns[INSTANCE], (struct span){text, size}, seq);
+	char *text = format_event(columns, false, ret_size);
+	if (*ret_size <= size_max)
+		return text;
 	free(text);
-	return produced;
+	return format_event(columns, true, ret_size);
 }
 
-/* Returns whether the page has nothing more to produce. */
-static bool produce_rows(struct results *results)
+static bool produce(struct results *results, struct message *message)
 {
-	struct span rest = results->rows;
-	struct span row;
+	size_t size;
+	char *text = message->row.data != NULL ? format_row(message->row, results->bridge->options.value_max, &size)
+	                                       : format_gap(message, &size);
+	struct output output = {TOPIC_RESULTS, message->key, {text, size}, NULL, &message->delivery};
+	if (connection_send(results->connection, &output))
+		message->state = SENT;
+	free(text);
+	return message->state == SENT;
+}
+
+/* Returns whether the broker has the whole page. */
+static bool produce_page(struct results *results)
+{
+	bool stored = true;
 	size_t bytes = 0;
-	while (scan_next(&rest, NULL, &row)) {
-		if (!produce_event(results, row))
+	for (struct message *message = results->messages; message < results->messages + results->count; message++) {
+		stored &= message->state == STORED;
+		if (message->state != WAITING || (message->previous != NULL && message->previous->state != STORED))
+			continue;
+		if (!produce(results, message))
 			return false;
-		results->rows = rest;
-		bytes += row.size;
-		if (bytes >= TURN_BYTES) {
+		if ((bytes += message->row.size) >= TURN_BYTES) {
 			bridge_wake(results->bridge);
 			return false;
 		}
 	}
-	return true;
+	return stored;
 }
 
 static void publish(struct results *results)
 {
 	struct bridge *bridge = results->bridge;
-	if (!produce_rows(results) || results->unacknowledged != 0)
+	uint64_t missed = 0;
+	if (!produce_page(results))
 		return;
+	for (const struct message *one = results->messages; one < results->messages + results->count; one++) {
+		if (one->row.data == NULL && is_restore(one))
+			clusterd_extension_log(bridge->extension, CLUSTERD_LOG_WARNING,
+			                       "the cluster was restored from a backup; commands that were consumed "
+			                       "after the backup are not read again unless you change group.id");
+		else if (one->row.data == NULL)
+			missed += one->seq - one->first_seq + 1;
+		results->position = one->seq;
+	}
 	clusterd_reply_destroy(results->page);
 	results->page = NULL;
-	if (results->missed != 0)
+	if (missed != 0)
 		clusterd_extension_log(bridge->extension, CLUSTERD_LOG_WARNING,
 		                       "%" PRIu64 " events before event %" PRIu64
 		                       " were deleted before they were published",
-		                       results->missed, results->produced);
-	bridge->metrics[METRIC_EVENTS_MISSED] += (int64_t)results->missed;
-	results->position = results->produced;
+		                       missed, results->position);
+	bridge->metrics[METRIC_EVENTS_MISSED] += (int64_t)missed;
 	results->step = SAVING;
 }
 
@@ -267,7 +301,6 @@ static bool run_connection(struct results *results)
 	connection_close(results->connection);
 	results->connection = NULL;
 	results->connect_ms = bridge->now_ms + RECONNECT_MS;
-	results->unacknowledged = 0;
 	if (results->step == PUBLISHING) {
 		clusterd_reply_destroy(results->page);
 		results->page = NULL;
@@ -298,7 +331,6 @@ struct results *results_create(struct bridge *bridge)
 {
 	struct results *results = allocated(calloc(1, sizeof *results));
 	results->bridge = bridge;
-	results->delivery = (struct delivery){event_delivered, results};
 	snprintf(results->key, sizeof results->key, "kafka/%s/position", bridge->options.prefix);
 	return results;
 }

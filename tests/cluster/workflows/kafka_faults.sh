@@ -135,6 +135,20 @@ for passing in 0 1; do
 	same "and the rule for duplicates loses no event" "$(kept)" "$(sql 'SELECT seq FROM pi_event ORDER BY seq' | xargs)"
 done
 
+# An event waits for the previous one of its instance, so the last one is alone in a request that can be refused.
+
+ctl extension unload kafka
+id=$(ctl workflow start Keep ordered --delay 1ms)
+ctl workflow wait "$id" >/dev/null
+events=$(sql "SELECT count(*) FROM pi_event WHERE instance = $id")
+[ "$events" -gt 2 ] || fail "the instance has too few events to share a request"
+for ((i = 1; i < events; i++)); do mock fail $PRODUCE 0; done
+mock fail $PRODUCE $NOT_AUTHORIZED
+load
+until_true "the events of one instance are published" published
+answered $PRODUCE || fail "events of one instance were sent together"
+same "and none is lost" "$(kept)" "$(sql 'SELECT seq FROM pi_event ORDER BY seq' | xargs)"
+
 # Offsets are committed again while nothing happens, also those that an earlier bridge stored.
 
 reload stall_ms=2000 takeover_ms=2000
