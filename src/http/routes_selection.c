@@ -197,6 +197,7 @@ static void act_on_next(struct exchange *exchange)
 	if (bulk->takes_queued && bulk->handled == bulk->count && !bulk->more) {
 		bulk->takes_queued = false;
 		bulk->filter.phase = NULL;
+		bulk->filter.only &= ~(unsigned)ONLY_UNAWAITED;
 		bulk->filter.after_id = 0;
 		read_page(exchange);
 		return;
@@ -237,7 +238,7 @@ static void read_page(struct exchange *exchange)
 	bulk->filter.form = LIST_OLDEST_FIRST;
 	bulk->filter.limit = page_limit(exchange) - (uint32_t)bulk->count + 1;
 	if (bulk->takes_queued)
-		bulk->filter.phase = "queued";
+		action_narrow_to_queued(&bulk->filter);
 	struct query query = filter_query(exchange, &bulk->filter, "id");
 	query_send(exchange, &query, bulk->filter.limit - 1, page_read);
 }

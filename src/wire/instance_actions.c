@@ -98,7 +98,13 @@ int action_narrow(const struct instance_action *action, struct instance_filter *
 
 bool action_takes_queued_first(const struct instance_action *action, const struct instance_filter *filter)
 {
-	return action->ends && filter->queue != NULL && filter->phase == NULL;
+	return action->ends && filter->phase == NULL;
+}
+
+void action_narrow_to_queued(struct instance_filter *filter)
+{
+	filter->phase = "queued";
+	filter->only |= filter->queue == NULL ? ONLY_UNAWAITED : 0;
 }
 
 /* The cluster's keys are global, so the one of a request names its action and its instance. */

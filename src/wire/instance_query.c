@@ -304,6 +304,9 @@ static void add_action_conditions(struct buffer *sql, unsigned only)
 	if ((only & ONLY_OLD_BUILDS) != 0)
 		buffer_append_string(sql, " AND (pi_instance.worker_job, pi_instance.build) IN "
 		                          "(SELECT job, build FROM build WHERE state = 'old')");
+	if ((only & ONLY_UNAWAITED) != 0)
+		buffer_append_string(sql, " AND NOT EXISTS (SELECT 1 FROM instance_parent AS link"
+		                          " WHERE link.instance = pi_instance.id AND link.ref <> 0)");
 	if ((only & ONLY_UNFORKED) != 0)
 		buffer_append_string(sql, " AND NOT EXISTS (" SQL_FORKS_OF_LINE("pi_instance.id") ")");
 }

@@ -47,6 +47,7 @@ enum {
 	ONLY_UNCANCELLED = 4,
 	ONLY_UNFORKED = 8, /* neither they nor their ancestors have a fork */
 	ONLY_OLD_BUILDS = 16,
+	ONLY_UNAWAITED = 32, /* no parent would see their end */
 };
 
 /* NULL and 0 mean "any". */

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import unittest
 from typing import Any
@@ -124,16 +125,19 @@ class Many(NodeTest):
         self.assertEqual((self.ids(state="cancelled"), self.ids(state="failed")), (running, [finished]))
 
     def test_cancelling_a_queue_begins_nothing(self) -> None:
-        for queue, limit in ("cli", 0), ("one", 1), ("three", 3), ("many", 100):
+        for number, (named, limit) in enumerate(itertools.product((True, False), (0, 1, 3, 100))):
+            queue = f"queue{number}"
             first, *waiting = [self.begin("Waits", queue=queue) for _ in range(4)]
+            filters: dict[str, Any] = {"queue": queue if named else None, "limit": limit}
             if limit:
-                pages = [self.bulk("cancel", queue=queue, limit=limit)]
+                pages = [self.bulk("cancel", **filters)]
                 while pages[-1]["next"] is not None:
-                    pages.append(self.bulk("cancel", queue=queue, limit=limit, after=pages[-1]["next"]))
+                    pages.append(self.bulk("cancel", **filters, after=pages[-1]["next"]))
                 self.assertLessEqual(max(len(page["done"]) for page in pages), limit)
                 done = [one["id"] for page in pages for one in page["done"]]
             else:
-                done = list(map(int, self.ctl("workflow", "cancel", "--all", "--queue", queue).split()))
+                chosen = f"--queue={queue}" if named else self.label
+                done = list(map(int, self.ctl("workflow", "cancel", "--all", chosen).split()))
             self.assertEqual(done, [*waiting, first])
             begun = f"SELECT instance FROM pi_history WHERE kind = 'begin' AND instance >= {first}"
             self.assertEqual(self.node.sql(begun), [[first]])

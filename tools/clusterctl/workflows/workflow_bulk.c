@@ -213,11 +213,12 @@ static int act_on_match(struct run *run, uint64_t id)
 	return 0;
 }
 
-static int act_on_phase(struct run *run, const char *phase)
+static int act_in_order(struct run *run, bool only_queued)
 {
 	struct instance_filter page = run->filter;
 	int code = 0;
-	page.phase = phase;
+	if (only_queued)
+		action_narrow_to_queued(&page);
 	page.form = LIST_OLDEST_FIRST;
 	page.limit = PAGE_SIZE;
 	for (bool more = run->total > 0; more && code == 0;) {
@@ -237,9 +238,9 @@ static int act_on_phase(struct run *run, const char *phase)
 static int act_on_pages(struct run *run)
 {
 	run->reported = client_clock(run->context->client);
-	int code = action_takes_queued_first(run->action, &run->filter) ? act_on_phase(run, "queued") : 0;
+	int code = action_takes_queued_first(run->action, &run->filter) ? act_in_order(run, true) : 0;
 	if (code == 0)
-		code = act_on_phase(run, run->filter.phase);
+		code = act_in_order(run, false);
 	clear_progress(run);
 	fprintf(stderr, "%s %" PRIu64 " of %" PRIu64 " %sworkflows", run->action->past, run->done, run->total,
 	        run->state);
