@@ -108,17 +108,21 @@ class KindsOfWork(PlacesTest):
             self.job("import", f"retries = 0  exec = {self.guard('batch')}")
 
         def fail_after_a_success() -> None:
-            script = f"[ $0 = good ] || {{ until [ -e {self.root}/late ]; do sleep 0.1; done; echo why >&2; exit 1; }}"
+            fails = f"until [ -e {self.root}/late ]; do sleep 0.1; done; echo why >&2; exit 1"
+            script = f"[ $0 = good ] || [ -e {self.root}/repeated ] || {{ {fails}; }}"
             settings = f'parameters = {{who: Text}}  retries = 0  exec = ["sh", "-c", "{script}", who]'
             node.post("/v1/definitions", f"job invoice {{ {settings} }}")
             run(node, "job", "dispatch", "invoice", "bad")
             run(node, "job", "dispatch", "invoice", "good", "--wait")
             self.mend("late")
+            until(lambda: node.sql("SELECT 1 FROM job WHERE name = 'invoice' AND state = 'failed'"))
+            run(node, "job", "dispatch", "invoice", "good", "--wait")  # Other arguments do not replace the failure.
 
         def read_and_repeat() -> None:
             remedy = listed(node)["job_failed", "invoice"]["remedy"]
             self.assertIn("| why", run(node, *remedy.split("See: clusterctl ")[1].split()))
-            run(node, "job", "dispatch", "invoice", "good")
+            self.mend("repeated")
+            run(node, "job", "dispatch", "invoice", "bad")
 
         retried = f"retries = unlimited  backoff = 100ms  backoff_max = 1s  exec = {self.guard('sync')}"
         self.assertEqual(listed(node), {})

@@ -28,12 +28,16 @@
 	X(STATEMENT_LAST_FAILED_INSTANCE, "SELECT process, id, substr(error, 1, 1000), 1, 0, 0" \
 	  " FROM pi_instance INDEXED BY pi_instance_failed" \
 	  " WHERE process = ?2 AND (state = 'failed' OR state = 'stuck') ORDER BY id DESC LIMIT 1") \
-	X(STATEMENT_FAILED_JOBS, "SELECT name, last, (SELECT substr(error, 1, 1000) FROM job WHERE id = f.last), failed, 0, 0" \
-	  " FROM (SELECT name, max(id) AS last, max(finished_ms) AS last_ms, count(*) AS failed FROM job INDEXED BY job_failed" \
-	  "  WHERE state = 'failed' AND parent IS NULL AND instance IS NULL AND finished_ms >= ?1 AND type = 'batch'" \
-	  "  GROUP BY name) AS f" \
-	  " WHERE NOT EXISTS (SELECT 1 FROM job WHERE name = f.name AND parent IS NULL AND id > f.last" \
-	  "  AND (state = 'completed' AND finished_ms >= f.last_ms OR type <> 'batch'))" \
+	X(STATEMENT_FAILED_JOBS, "WITH failure AS (SELECT name, args, id, finished_ms FROM job INDEXED BY job_failed" \
+	  "  WHERE state = 'failed' AND parent IS NULL AND instance IS NULL AND finished_ms >= ?1 AND type = 'batch')," \
+	  " run AS (SELECT *, 1 AS bad FROM failure UNION ALL SELECT j.name, j.args, j.id, j.finished_ms, 0" \
+	  "  FROM (SELECT name, min(id) AS oldest FROM failure GROUP BY name) AS f" \
+	  "  CROSS JOIN job AS j ON j.name = f.name AND j.parent IS NULL AND j.id > oldest AND j.state = 'completed')," \
+	  " unrepeated AS (SELECT name, max(id * bad) AS last, sum(bad) AS failed FROM run GROUP BY name, args" \
+	  "  HAVING max(id * bad) = max(id) OR max(finished_ms * bad) > max(finished_ms * (1 - bad)))" \
+	  " SELECT name, last, (SELECT substr(error, 1, 1000) FROM job WHERE id = f.last), failed, 0, 0" \
+	  " FROM (SELECT name, max(last) AS last, sum(failed) AS failed FROM unrepeated GROUP BY name) AS f" \
+	  " WHERE NOT EXISTS (SELECT 1 FROM job WHERE name = f.name AND parent IS NULL AND id > f.last AND type <> 'batch')" \
 	  " AND NOT EXISTS (SELECT 1 FROM project_service WHERE job_name = f.name AND step = 'remove' AND job >= f.last)" \
 	  " ORDER BY 1") \
 	X(STATEMENT_FAILED_SERVICES, "SELECT name, id, substr(error, 1, 1000), 1, 0, 0 FROM job AS f" \
