@@ -142,6 +142,8 @@ class Logs(NodeTest):
         self.assertIn("beyond the setting `retention`", result.stderr)
         self.assertEqual((result.returncode, result.stdout.count("hello")), (0, 1))
         self.assertEqual(node.ctl("logs", "short", "--since", "30m").stderr, "")
+        self.assertIn("beyond the setting `retention`", node.ctl("logs", "short").stderr)
+        self.assertEqual(node.ctl("logs", "short", "--tail", "1").stderr, "")
 
     def test_follow(self) -> None:
         self.run_job("followed", "b")
