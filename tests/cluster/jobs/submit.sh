@@ -41,6 +41,14 @@ same "its arguments are as they were typed" "$(of c job logs "$id")" './sleeper 
 of a job stop "$id"
 until_true "it is stopped" state_is a "$id" stopped
 
+for node in a b c; do
+	printf '#!/bin/sh\n# %s\n' $node | program "at-$node"
+	id=$(of $node submit "$work/at-$node" --on $node) || fail "a program cannot be submitted at $node"
+	same "the server that got a program counts as one of its two copies" \
+		"$(find "$work"/[abc]/programs -name "$(sum_of "$work/at-$node")" | wc -l)" 2
+	of a job wait "$id" || fail "the program fails"
+done
+
 # --- Strymon's check 5: the bytes are the same ones on whatever node runs it, and two nodes have them before it is acknowledged
 
 { cat "$work/sleeper"; echo 'exit'; head -c 5000000 /dev/urandom; } >"$work/large"

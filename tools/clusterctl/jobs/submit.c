@@ -325,7 +325,7 @@ static int send_program(struct submission *submission)
 	struct reply reply;
 	if (upload(submission) != 0 || try_ask(context, REQUEST(status, Status, NO_FIELDS), &reply) != 0)
 		return report(context);
-	json_get_text(reply.payload, "name", &asked);
+	json_get_text(reply.payload, "node", &asked);
 	reply_finish(&reply);
 	int code = make_copies(submission, buffer_string(&asked)) != 0 ? report(context) : 0;
 	buffer_finish(&asked);
