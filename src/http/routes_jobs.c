@@ -376,6 +376,7 @@ const struct route job_routes[] = {
 	 .request = BODY(EXPLAIN_JOB), .response = "{waiting:integer,in_backoff:integer,why:string,reason?:string}",
 	 .parameters = PARAMETERS(JOB)},
 	{"POST", "/v1/jobs/{job}/scale", "scaleJob", "Change the number of tasks", handle_for_job, .request = BODY(SCALE_JOB),
+	 .response = "{warning?:string}",
 	 .parameters = PARAMETERS(JOB, MEMBER("count", AS_NUMBER, "The number of tasks", .field = "count", .required = true))},
 	{"POST", "/v1/jobs/{job}/stop", "stopJob", "Stop a job", handle_for_job,
 	 .request = BODY(STOP_JOB), .parameters = PARAMETERS(JOB)},

@@ -53,6 +53,25 @@ class Services(NodeTest):
         self.addCleanup(self.ctl, "job", "stop", "web")
         until(lambda: len(self.get("/v1/discovery/prometheus")) == 2)
 
+    def test_a_duplicate_route_and_the_end_of_the_serving_task_warn(self) -> None:
+        def service(name: str, route: str) -> str:
+            return self.run_job(f'job {name} {{ type = service  count = 2  exec = ["sleep", "300"]  ports = ["http"] '
+                                f'serves = {{exec: ["sh", "-c", "[ $CLUSTERD_TASK = 1 ]"], interval: 100ms}} '
+                                f'route = [{{host: "{name}.test", port: "http"}}, {{{route}, port: "http"}}] }}')
+
+        for name in "older", "newer":
+            self.addCleanup(self.ctl, "job", "stop", name, "--wait")
+        until(lambda: "older@" in service("older", 'host: "a.test", path: "/x"'))
+        warning = "the route a.test/%s of job newer is not served, because the older job older has it"
+        self.assertIn(warning % "x", service("newer", 'host: "A.test", path: "//X"'))
+        self.assertNotIn("warning", service("newer", 'host: "a.test", path: "/y"'))
+        self.assertIn(warning % "y", service("older", 'host: "a.test", path: "/y"'))
+
+        until(lambda: self.nodes[0].sql("SELECT 1 FROM allocation JOIN job ON job.id = allocation.job"
+                                        " WHERE name = 'older' AND serving"))
+        self.assertEqual(self.nodes[1].post("/v1/jobs/older/scale", {"count": 2}), {})
+        self.assertIn("this stops task 1", self.nodes[1].post("/v1/jobs/older/scale", {"count": 1})["warning"])
+
     def test_discovery(self) -> None:
         self.assertEqual((self.get("/v1/discovery/traefik"), self.get("/v1/discovery/prometheus")), ({}, []))
         self.start_web()

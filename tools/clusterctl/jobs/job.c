@@ -197,25 +197,6 @@ int run_job_stop(struct context *context, const struct arguments *arguments)
 	return code != 0 || flag_value(arguments, "--wait") == NULL ? code : await_tasks(context, &job);
 }
 
-/* The tasks with the highest numbers are stopped, whatever their roles. */
-static int warn_if_none_will_serve(struct context *context, const struct job_ref *job, const char *count)
-{
-	static const char sql[] =
-		"SELECT min(task) FROM allocation WHERE job = CAST(?1 AS INTEGER) AND serving AND state = 'running'"
-		" HAVING min(task) >= CAST(?2 AS INTEGER)";
-	struct buffer row = BUFFER_EMPTY;
-	int code = need_client(context);
-	if (code == 0 && query_row(context, sql, (const char *[]){job->text, count}, 2, &row) != 0)
-		code = report(context);
-	if (row.size != 0)
-		fprintf(stderr,
-		        "warning: this stops task %lld, and no remaining task serves; the job's name leads nowhere until "
-		        "one takes over\n",
-		        row_number(&row, 0));
-	buffer_finish(&row);
-	return code;
-}
-
 int run_job_scale(struct context *context, const struct arguments *arguments)
 {
 	uint64_t count;
@@ -223,8 +204,6 @@ int run_job_scale(struct context *context, const struct arguments *arguments)
 	if (!parse_number(arguments->values[1], "the task count", &count))
 		return EXIT_USAGE;
 	int code = find_job(context, arguments->values[0], &job);
-	if (code == 0 && count > 0)
-		code = warn_if_none_will_serve(context, &job, arguments->values[1]);
 	if (code != 0)
 		return code;
 	Clusterd__Wire__Request *request = REQUEST(scale_job, ScaleJob, .job = job.id,

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "catalog/tables/problems.h"
 #include "catalog/tables/jobs/builds.h"
+#include "coordinator/state/jobs/duplicate_routes.h"
 #include "coordinator/state/jobs/job_files.h"
 #include "coordinator/state/projects/projects.h"
 #include "coordinator/state/jobs/images.h"
@@ -261,6 +262,8 @@ static int run_registered(struct machine *machine, const struct registration *re
 			code = project_cancel_step(machine, definition);
 		if (code != 0)
 			break;
+		if (machine->version >= FEATURE_INGRESS)
+			routes_warn_of_duplicates(machine, job, diagnostics);
 		buffer_format(&text, "%s{\"id\":%" PRIu64 ",\"name\":", count++ > 0 ? "," : "", job->id);
 		json_quote(&text, definition->name);
 		buffer_format(&text, ",\"version\":%u,\"change\":\"%s\"}", definition->version, change_names[change]);
@@ -506,6 +509,23 @@ int apply_stop_job(struct machine *machine, const struct command *command, struc
 	return code != 0 ? code : job_stop(machine, job, reason.size != 0 ? text_create(reason) : NULL);
 }
 
+/* The tasks with the highest numbers are stopped, whatever their roles. */
+static void warn_if_none_will_serve(const struct job *job, uint32_t count, struct answer *ret_answer)
+{
+	uint32_t first = UINT32_MAX;
+	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
+		if (one->serving && !one->exit.known && one->task < first)
+			first = one->task;
+	}
+	if (count == 0 || first < count || first == UINT32_MAX)
+		return;
+	char *text = mem_format("{\"warning\":\"this stops task %u, and no remaining task serves; the job's name leads "
+	                        "nowhere until one takes over\"}",
+	                        first);
+	*ret_answer = (struct answer){.text = text_create(slice_of(text))};
+	mem_free(text);
+}
+
 int apply_scale_job(struct machine *machine, const struct command *command, struct answer *ret_answer)
 {
 	uint32_t count = command->scale_job.count;
@@ -527,6 +547,7 @@ int apply_scale_job(struct machine *machine, const struct command *command, stru
 		*ret_answer = answer_error(ERR_LIMIT, "a job with volumes can have at most %u tasks", JOB_VOLUME_TASKS_MAX);
 		return 0;
 	}
+	warn_if_none_will_serve(job, count, ret_answer);
 	job_changed(machine, job);
 	return job_resize(machine, job, count);
 }
