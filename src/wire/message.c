@@ -5,6 +5,52 @@
 #include <assert.h>
 #include <stdint.h>
 
+enum { FIELDS_MAX = 256 }; /* of one type: as many as a set of fields has bits */
+
+/* --- wide types ---------------------------------------------------------------------------------------------------- */
+
+/* protobuf-c visits every field of a type for each message. Requests, responses and log entries have dozens, of
+ * which a message uses a few. For those it gets a descriptor that lists only the fields in use; the bytes are the same. */
+enum { NARROW_FIELDS = 24 };
+
+struct narrow_type {
+	ProtobufCMessageDescriptor type;
+	ProtobufCFieldDescriptor fields[NARROW_FIELDS];
+	ProtobufCIntRange ranges[NARROW_FIELDS + 1];
+};
+
+static void set_add(uint64_t *set, size_t index)
+{
+	set[index / 64] |= (uint64_t)1 << index % 64;
+}
+
+/* Returns the descriptor in `narrow`, or `type` itself if it is small, or none or too many of its fields are used. */
+static const ProtobufCMessageDescriptor *narrow_to(const ProtobufCMessageDescriptor *type, const uint64_t *used,
+                                                   struct narrow_type *narrow)
+{
+	unsigned count = 0;
+	if (type->n_fields <= NARROW_FIELDS)
+		return type;
+	for (unsigned word = 0; word < FIELDS_MAX / 64; word++) {
+		for (uint64_t rest = used[word]; rest != 0; rest &= rest - 1, count++) {
+			if (count == NARROW_FIELDS)
+				return type;
+			narrow->fields[count] = type->fields[word * 64 + (unsigned)__builtin_ctzll(rest)];
+			narrow->ranges[count] = (ProtobufCIntRange){(int)narrow->fields[count].id, count};
+		}
+	}
+	if (count == 0)
+		return type; /* protobuf-c reads the first field without asking whether there is one */
+	narrow->ranges[count] = (ProtobufCIntRange){0, count};
+	narrow->type = *type;
+	narrow->type.fields = narrow->fields;
+	narrow->type.field_ranges = narrow->ranges;
+	narrow->type.n_fields = narrow->type.n_field_ranges = count;
+	return &narrow->type;
+}
+
+/* --- unpacking ----------------------------------------------------------------------------------------------------- */
+
 /* protobuf-c builds lists of all fields before it looks at them closely, and merges messages that are given twice by
  * copying what they hold: fine for what a friend has sent. So the bytes are walked once beforehand, after which it sees
  * only what the checks below let through. */
@@ -13,9 +59,9 @@ struct scan {
 	struct error *error;
 	size_t element_count;
 	bool known_only;
+	const ProtobufCMessageDescriptor *outermost;
+	uint64_t used[FIELDS_MAX / 64]; /* the fields of that type that were found */
 };
-
-enum { FIELDS_MAX = 256 }; /* of one type: as many as `seen` has bits */
 
 /* A field as it lies in the message: offsets of the whole are in scan.bytes. */
 struct found {
@@ -218,6 +264,8 @@ static int scan_field(struct scan *scan, const ProtobufCMessageDescriptor *type,
 	const ProtobufCFieldDescriptor *field = found->field;
 	bool repeated = field->label == PROTOBUF_C_LABEL_REPEATED;
 	unsigned wire_type = wire_type_of(field->type);
+	if (type == scan->outermost)
+		set_add(scan->used, (size_t)(field - type->fields));
 	if (repeated && found->wire_type == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED && wire_type != found->wire_type)
 		return scan_packed(scan, type, found);
 	if (found->wire_type != wire_type)
@@ -273,16 +321,18 @@ static int unpack(struct scan *scan, const ProtobufCMessageDescriptor *descripto
 	if (bytes.size > MESSAGE_SIZE_MAX)
 		return error_set(scan->error, ERR_LIMIT, "%s of %zu bytes (limit %u)", descriptor->short_name,
 		                 bytes.size, MESSAGE_SIZE_MAX);
+	scan->outermost = descriptor;
 	int code = scan_message(scan, descriptor, 0, bytes.size);
 	if (code != 0)
 		return code;
+	struct narrow_type narrow; /* the result does not point to it: the type's own function initializes the message */
 	size_t limit = arena->limit;
 	size_t room = MESSAGE_MEMORY(bytes.size, scan->element_count);
 	ProtobufCAllocator allocator = {.alloc = allocate, .free = release, .allocator_data = arena};
 	if (limit == 0 || limit > arena->used + room)
 		arena->limit = arena->used + room;
-	ProtobufCMessage *message =
-		protobuf_c_message_unpack(descriptor, &allocator, bytes.size, (const uint8_t *)bytes.data);
+	ProtobufCMessage *message = protobuf_c_message_unpack(narrow_to(descriptor, scan->used, &narrow), &allocator,
+	                                                      bytes.size, (const uint8_t *)bytes.data);
 	arena->limit = limit;
 	if (message == NULL)
 		return error_set(scan->error, ERR_LIMIT, "%s of %zu bytes needs too much memory to decode (limit %zu)",
@@ -311,27 +361,84 @@ int message_unpack_known(const ProtobufCMessageDescriptor *descriptor, struct sl
 	return unpack(&scan, descriptor, arena, ret_message);
 }
 
-struct sink {
-	ProtobufCBuffer base;
-	struct buffer *out;
-};
+/* --- packing ------------------------------------------------------------------------------------------------------- */
 
-static void sink_append(ProtobufCBuffer *sink, size_t size, const uint8_t *data)
+enum { FIELD_OVERHEAD_MAX = 15 }; /* a tag, and a number or a length */
+
+static size_t size_bound(const ProtobufCMessage *message, uint64_t *used);
+
+/* For `count` values in an array. */
+static inline size_t values_bound(ProtobufCType type, const void *values, size_t count)
 {
-	buffer_append(((struct sink *)sink)->out, data, size);
+	size_t size = count * FIELD_OVERHEAD_MAX;
+	const ProtobufCBinaryData *bytes = values;
+	const char *const *strings = values;
+	const ProtobufCMessage *const *messages = values;
+	for (size_t i = 0; wire_type_of(type) == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED && i < count; i++) {
+		if (type == PROTOBUF_C_TYPE_BYTES)
+			size += bytes[i].len;
+		else if (type == PROTOBUF_C_TYPE_STRING && strings[i] != NULL)
+			size += strlen(strings[i]);
+		else if (type == PROTOBUF_C_TYPE_MESSAGE && messages[i] != NULL)
+			size += size_bound(messages[i], NULL);
+	}
+	return size;
 }
 
-/* Asking for the size first would visit each field of the type twice, whether it is set or not. */
+/* The packed message is no larger than this. The exact size costs as much as packing does. Unless `used` is NULL, it gets
+ * the fields other than the alternatives of a `oneof` that were not chosen. */
+static size_t size_bound(const ProtobufCMessage *message, uint64_t *used)
+{
+	const ProtobufCMessageDescriptor *type = message->descriptor;
+	const ProtobufCFieldDescriptor *end = type->fields + type->n_fields;
+	size_t size = 0;
+	for (const ProtobufCFieldDescriptor *field = type->fields; field < end; field++) {
+		const void *quantifier = (const char *)message + field->quantifier_offset;
+		if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0 && *(const uint32_t *)quantifier != field->id)
+			continue;
+		const void *value = (const char *)message + field->offset;
+		if (field->label == PROTOBUF_C_LABEL_REPEATED)
+			size += values_bound(field->type, *(const void *const *)value, *(const size_t *)quantifier);
+		else
+			size += values_bound(field->type, value, 1);
+		if (used != NULL)
+			set_add(used, (size_t)(field - type->fields));
+	}
+	for (unsigned i = 0; i < message->n_unknown_fields; i++)
+		size += FIELD_OVERHEAD_MAX + message->unknown_fields[i].len;
+	return size;
+}
+
 void message_append(struct buffer *out, const ProtobufCMessage *message)
 {
-	struct sink sink = {{sink_append}, out};
-	protobuf_c_message_pack_to_buffer(message, &sink.base);
+	const ProtobufCMessageDescriptor *type = message->descriptor;
+	uint64_t used[FIELDS_MAX / 64] = {0};
+	struct narrow_type narrow;
+	union {
+		ProtobufCMessage base;
+		char bytes[512];
+	} copy;
+	bool wide = type->n_fields > NARROW_FIELDS && type->sizeof_message <= sizeof copy;
+	assert(type->n_fields <= FIELDS_MAX);
+	size_t bound = size_bound(message, wide ? used : NULL);
+	if (wide) {
+		message = memcpy(&copy, message, type->sizeof_message);
+		copy.base.descriptor = narrow_to(type, used, &narrow);
+	}
+	size_t size = protobuf_c_message_pack(message, (uint8_t *)buffer_reserve(out, bound));
+	assert(size <= bound);
+	out->size += size;
+}
+
+static bool fits_frame(enum frame_type type, size_t size, struct slice payload)
+{
+	return size <= FRAME_MESSAGE_MAX && size <= frame_size_max(type) && payload.size <= frame_size_max(type) - size;
 }
 
 bool message_fits(enum frame_type type, const ProtobufCMessage *message, struct slice payload)
 {
-	size_t size = protobuf_c_message_get_packed_size(message);
-	return size <= FRAME_MESSAGE_MAX && payload.size <= frame_size_max(type) - size;
+	return fits_frame(type, size_bound(message, NULL), payload) ||
+	       fits_frame(type, protobuf_c_message_get_packed_size(message), payload);
 }
 
 int message_frame_parts(struct buffer *out, enum frame_type type, uint32_t stream, const ProtobufCMessage *message,

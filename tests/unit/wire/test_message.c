@@ -395,6 +395,85 @@ static void small_elements_fit_into_the_memory_that_decoding_may_take(void **sta
 	assert_true(visited >= 10);
 }
 
+/* Every field at its longest, twice if it is repeated. Of a `oneof` only the field with the index `chosen`. */
+static void append_longest(struct buffer *out, const ProtobufCMessageDescriptor *type, unsigned chosen)
+{
+	for (unsigned i = 0; i < type->n_fields; i++) {
+		const ProtobufCFieldDescriptor *field = &type->fields[i];
+		struct buffer value = BUFFER_EMPTY;
+		if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0 && i != chosen)
+			continue;
+		if (field->type == PROTOBUF_C_TYPE_MESSAGE)
+			append_longest(&value, field->descriptor, 0);
+		else
+			buffer_format(&value, "%0300u", field->id);
+		bool nested = field->type == PROTOBUF_C_TYPE_MESSAGE;
+		bool text = field->type == PROTOBUF_C_TYPE_STRING || field->type == PROTOBUF_C_TYPE_BYTES;
+		bool fixed = field->type == PROTOBUF_C_TYPE_FIXED64 || field->type == PROTOBUF_C_TYPE_DOUBLE;
+		for (int n = field->label == PROTOBUF_C_LABEL_REPEATED ? 2 : 1; n > 0; n--) {
+			if (nested || text) {
+				append_field(out, field->id, buffer_slice(&value));
+			} else if (fixed) {
+				append_varint(out, field->id << 3 | 1);
+				buffer_append_string(out, "12345678");
+			} else if (field->type == PROTOBUF_C_TYPE_FIXED32) {
+				append_varint(out, field->id << 3 | 5);
+				buffer_append_string(out, "1234");
+			} else {
+				append_varint(out, field->id << 3);
+				append_varint(out, UINT64_MAX);
+			}
+		}
+		buffer_finish(&value);
+	}
+}
+
+/* Unpacks and packs `bytes` both with our functions and with protobuf-c alone. */
+static void assert_same_as_protobuf_c(const ProtobufCMessageDescriptor *type)
+{
+	struct buffer ours = BUFFER_EMPTY;
+	ProtobufCMessage *plain = protobuf_c_message_unpack(type, NULL, bytes.size, (const uint8_t *)bytes.data);
+	assert_non_null(plain);
+	char *expected = mem_alloc(protobuf_c_message_get_packed_size(plain) + 1);
+	size_t size = protobuf_c_message_pack(plain, (uint8_t *)expected);
+	if (unpack(type) != 0)
+		fail_msg("%s", error.text);
+	assert_ptr_equal(message->descriptor, type);
+	message_append(&ours, message);
+	assert_int_equal(ours.size, size);
+	assert_memory_equal(ours.data, expected, size);
+	protobuf_c_message_free_unpacked(plain, NULL);
+	mem_free(expected);
+	buffer_finish(&ours);
+	arena_finish(&arena);
+}
+
+static void compare_each_alternative(const ProtobufCMessageDescriptor *type)
+{
+	for (unsigned i = 0; i < type->n_fields; i++) {
+		if (i != 0 && (type->fields[i].flags & PROTOBUF_C_FIELD_FLAG_ONEOF) == 0)
+			continue;
+		buffer_clear(&bytes);
+		append_longest(&bytes, type, i);
+		assert_same_as_protobuf_c(type);
+	}
+	buffer_clear(&bytes);
+	append_field(&bytes, 99999, SLICE("a field that is unknown, and longer than the room for tags and lengths"));
+	assert_same_as_protobuf_c(type);
+}
+
+static void every_type_has_the_bytes_that_protobuf_c_gives_it(void **state)
+{
+	(void)state;
+	compare_each_alternative(&clusterd__log__entry__descriptor);
+	compare_each_alternative(&clusterd__gossip__message__descriptor);
+	for (int type = FRAME_HELLO; type < FRAME_TYPE_END; type++) {
+		const ProtobufCMessageDescriptor *descriptor = message_of_frame((enum frame_type)type);
+		if (descriptor != NULL)
+			compare_each_alternative(descriptor);
+	}
+}
+
 #define DEPTH_MAX 16 /* a type that contains itself goes deeper */
 
 static void expect_an_end(const ProtobufCMessageDescriptor *type, int depth)
@@ -423,6 +502,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 	const struct CMUnitTest tests[] = {
 		TEST(message_survives_the_way_there_and_back),
+		TEST(every_type_has_the_bytes_that_protobuf_c_gives_it),
 		TEST(empty_message_has_its_defaults),
 		TEST(empty_message_packs_to_nothing),
 		TEST(message_of_a_frame_is_packed_behind_its_header),
