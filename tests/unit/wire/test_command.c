@@ -133,6 +133,70 @@ static void results_come_back_in_order(void **state)
 	arena_finish(&arena);
 }
 
+/* Servers of version 5 refuse an entry with the fields of the flat forms. */
+static const Clusterd__Log__Entry *entry_of(const struct command *command, struct arena *arena)
+{
+	struct buffer body = BUFFER_EMPTY;
+	ProtobufCMessage *message;
+	command_encode(command, arena, &body);
+	assert_int_equal(message_unpack(&clusterd__log__entry__descriptor, buffer_slice(&body), arena, &message, NULL), 0);
+	buffer_finish(&body);
+	return (const Clusterd__Log__Entry *)message;
+}
+
+static void one_result_comes_back_and_is_flat_only_if_plain(void **state)
+{
+	const struct command_returned results[] = {
+		{3, 65537, .final = true, .value = SLICE("[1]"), .metadata = SLICE("")},
+		{3, 65537, .value = SLICE("[1]"), .metadata = SLICE("")},
+		{0, 65537, .final = true, .value = SLICE("[1]"), .metadata = SLICE("")},
+		{3, 65537, .failed = true, .final = true, .value = SLICE("no"), .metadata = SLICE("")},
+		{3, 65537, .final = true, .cause = CAUSE_TYPE, .value = SLICE("[1]"), .metadata = SLICE("")},
+		{3, 65537, .final = true, .value = SLICE("[1]"), .metadata = SLICE("{}")},
+	};
+	struct arena arena = {0};
+	struct command command = command_of(COMMAND_RESULTS);
+	(void)state;
+	command.results.instance = 77;
+	command.results.count = 1;
+	for (command.machine_version = 5; command.machine_version <= 6; command.machine_version++) {
+		for (size_t i = 0; i < sizeof results / sizeof *results; i++) {
+			command.results.returned = &results[i];
+			struct command decoded = there_and_back(&command, &arena);
+			const struct command_returned *back = decoded.results.returned;
+			assert_true(decoded.results.instance == 77 && decoded.results.count == 1);
+			assert_true(back->ref == results[i].ref && back->attempt == 65537 && back->cause == results[i].cause);
+			assert_true(back->failed == results[i].failed && back->final == results[i].final);
+			assert_true(slice_equal(back->value, results[i].value));
+			assert_true(slice_equal(back->metadata, results[i].metadata));
+			assert_int_equal(entry_of(&command, &arena)->results->n_returned == 0,
+			                 command.machine_version == 6 && i == 0);
+		}
+	}
+	arena_finish(&arena);
+}
+
+static void assignments_come_back_in_both_forms(void **state)
+{
+	const struct command_assignment calls[] = {{UINT64_MAX, UINT32_MAX, 70000, true}, {5, 6, 7, false}};
+	struct arena arena = {0};
+	struct command command = command_of(COMMAND_ASSIGNED);
+	(void)state;
+	command.assigned.calls = calls;
+	command.assigned.count = 2;
+	for (command.machine_version = 5; command.machine_version <= 6; command.machine_version++) {
+		struct command decoded = there_and_back(&command, &arena);
+		assert_int_equal(decoded.assigned.count, 2);
+		for (size_t i = 0; i < 2; i++) {
+			const struct command_assignment *back = &decoded.assigned.calls[i];
+			assert_true(back->instance == calls[i].instance && back->ref == calls[i].ref);
+			assert_true(back->attempt == calls[i].attempt && back->after_refusal == calls[i].after_refusal);
+		}
+		assert_int_equal(entry_of(&command, &arena)->assigned->n_numbers != 0, command.machine_version == 6);
+	}
+	arena_finish(&arena);
+}
+
 static void a_registration_carries_sources_and_files(void **state)
 {
 	struct arena arena = {0};
@@ -323,6 +387,18 @@ static int refusal(const Clusterd__Log__Entry *entry, struct slice more, struct 
 	return code;
 }
 
+static void inconsistent_flat_forms_are_corrupt(void **state)
+{
+	Clusterd__Log__Entry entry = CLUSTERD__LOG__ENTRY__INIT;
+	struct error error = {0};
+	(void)state;
+	entry.machine_version = 6;
+	assert_int_equal(refusal(&entry, SLICE("\x72\x02\x30\x01"), &error), 0); /* results {ref} */
+	assert_int_equal(refusal(&entry, SLICE("\x72\x04\x12\x00\x30\x01"), &error), ERR_CORRUPT); /* and `returned` */
+	assert_int_equal(refusal(&entry, SLICE("\x7a\x06\x32\x04\x01\x01\x01\x00"), &error), 0); /* assigned {numbers} */
+	assert_int_equal(refusal(&entry, SLICE("\x7a\x05\x32\x03\x01\x01\x01"), &error), ERR_CORRUPT); /* only three */
+}
+
 static void a_configuration_comes_back_and_can_be_told_from_others(void **state)
 {
 	const struct command_member members[] = {{7, true}, {8, false}};
@@ -395,6 +471,9 @@ int main(void)
 		cmocka_unit_test(a_command_without_content_comes_back),
 		cmocka_unit_test(a_start_comes_back_byte_for_byte),
 		cmocka_unit_test(results_come_back_in_order),
+		cmocka_unit_test(one_result_comes_back_and_is_flat_only_if_plain),
+		cmocka_unit_test(assignments_come_back_in_both_forms),
+		cmocka_unit_test(inconsistent_flat_forms_are_corrupt),
 		cmocka_unit_test(a_registration_carries_sources_and_files),
 		cmocka_unit_test(assignments_signals_settings_and_nodes_come_back),
 		cmocka_unit_test(topics_and_sessions_come_back),
