@@ -128,8 +128,9 @@ void waiters_destroy(struct waiters *waiters)
 static struct awaited *awaited_find(const struct waiters *waiters, enum wait_kind kind, uint64_t first, uint64_t second)
 {
 	struct waiting_for key = {(uint64_t)kind, first, second};
-	struct awaited *awaited;
-	WORD_HASH_FIND(waiters->awaited, &key, awaited);
+	struct awaited *awaited = NULL;
+	if (!TAILQ_EMPTY(&waiters->kinds[kind]))
+		WORD_HASH_FIND(waiters->awaited, &key, awaited);
 	return awaited;
 }
 

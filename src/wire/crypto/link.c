@@ -168,7 +168,7 @@ static bool read_link(struct slice text, size_t at, struct found *found)
  * a single character. */
 static bool next_link(struct slice text, size_t *at, struct found *found)
 {
-	while (*at < text.size) {
+	while (*at + 2 * (LINK_HEAD_SIZE + PROOF_SIZE) < text.size) { /* a link has at least these digits */
 		size_t start = (*at)++;
 		if ((text.data[start] == LINK_PREFIX[0] || text.data[start] == '\\') && read_link(text, start, found))
 			return true;

@@ -376,7 +376,8 @@ void file_ids_add_values(struct file_ids *ids, struct slice shape, struct slice 
 		file_values_map(shape, json, add_id, ids, NULL);
 	/* No string can contain this text, because it has quotes. */
 	const char *end = json.data + json.size;
-	for (const char *at = json.data; json.size != 0;) {
+	bool possible = json.size != 0 && memchr(json.data, '$', json.size) != NULL; /* much cheaper than memmem */
+	for (const char *at = json.data; possible;) {
 		if ((at = memmem(at, (size_t)(end - at), ENCODED_FILE, strlen(ENCODED_FILE))) == NULL)
 			break;
 		const char *file = at + strlen(ENCODED_FILE) - 1;
