@@ -9,7 +9,6 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 struct head {
@@ -18,6 +17,12 @@ struct head {
 	uint32_t argc;
 	uint32_t envc;
 };
+
+/* Mapping a file costs more than reading a page. A process has one order open at a time. */
+static union {
+	struct head head;
+	char bytes[4096];
+} small;
 
 static uint32_t count_strings(const char *const *strings)
 {
@@ -86,10 +91,12 @@ static char *point_at_strings(char **ret_pointers, uint32_t count, char *at)
 
 bool order_file_open(int file, struct order_file *ret_order)
 {
-	struct stat status;
+	off_t size = lseek(file, 0, SEEK_END);
 	struct head *head = MAP_FAILED;
-	if (fstat(file, &status) == 0)
-		head = mmap(NULL, (size_t)status.st_size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_POPULATE, file, 0);
+	if (size > (off_t)sizeof small)
+		head = mmap(NULL, (size_t)size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_POPULATE, file, 0);
+	else if (size > 0 && pread(file, &small, (size_t)size, 0) == size)
+		head = &small.head;
 	close(file);
 	if (head == MAP_FAILED)
 		return false;
@@ -97,8 +104,7 @@ bool order_file_open(int file, struct order_file *ret_order)
 	char **env = argv + head->argc + 1;
 	char *directory = (char *)(env + head->envc + 1);
 	point_at_strings(env, head->envc, point_at_strings(argv, head->argc, directory + strlen(directory) + 1));
-	*ret_order = (struct order_file){head, (size_t)status.st_size, head + 1, directory, argv, env, head->envc,
-	                                 NULL};
+	*ret_order = (struct order_file){head, (size_t)size, head + 1, directory, argv, env, head->envc, NULL};
 	if (head->isolation != 0)
 		ret_order->isolation = isolation_request_unpack((char *)head + head->isolation);
 	return true;
@@ -106,7 +112,9 @@ bool order_file_open(int file, struct order_file *ret_order)
 
 void order_file_close(struct order_file *order)
 {
-	if (order->memory != NULL)
+	if (order->memory == &small)
+		explicit_bzero(&small, order->size);
+	else if (order->memory != NULL)
 		munmap(order->memory, order->size);
 	*order = (struct order_file){0};
 }

@@ -2,7 +2,7 @@
  * command does, so a shim stays for the next command, and keeps its cgroup. It does so only if the command ended
  * unasked, left no process behind, had no secrets and changed nothing that the next one would inherit. Nothing else of a
  * command is ever in the shim: the directory, the limits and the pipes are applied in the new process, and the order is
- * unmapped as soon as that has started. */
+ * erased as soon as that has started. */
 #include "process/shim.h"
 
 #include "process/cgroup.h"

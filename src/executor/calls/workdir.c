@@ -106,7 +106,7 @@ static bool remove_outer(struct workdirs *workdirs, const char *name, int *budge
 	struct dirent *entry;
 	bool removable = true;
 	--*budget;
-	if (unlinkat(workdirs->trash, name, 0) == 0 || unlinkat(workdirs->trash, name, AT_REMOVEDIR) == 0)
+	if (unlinkat(workdirs->trash, name, AT_REMOVEDIR) == 0 || unlinkat(workdirs->trash, name, 0) == 0)
 		return true;
 	int handle = open_to_empty(workdirs->trash, name);
 	DIR *directory = handle >= 0 ? fdopendir(handle) : NULL;
