@@ -3,6 +3,7 @@
 #include "proto/log.pb-c.h"
 #include "wire/bytes.h"
 #include "wire/commands/command_access.h"
+#include "wire/commands/command_calls.h"
 #include "wire/commands/command_chunks.h"
 #include "wire/commands/command_images.h"
 #include "wire/commands/command_instances.h"
@@ -17,8 +18,6 @@
 #include <assert.h>
 
 #define STAMP_FIELD 2 /* of Entry */
-#define FLAT_SINCE 6  /* the machine version whose entries avoid nested messages, which cost more than their fields */
-#define ASSIGNMENT_NUMBERS 4
 
 /* --- encoding ------------------------------------------------------------------------------------------------------ */
 
@@ -51,70 +50,6 @@ static void encode_start(struct encoder *encoder, const struct command *command)
 	message->debounce_max_ms = (uint64_t)command->start.debounce_max;
 	message->many = command->start.many;
 	encoder->entry.start = message;
-}
-
-static bool is_plain(const struct command_returned *returned)
-{
-	return returned->ref != 0 && returned->final && !returned->failed && returned->cause == 0 &&
-	       returned->metadata.size == 0;
-}
-
-static void encode_results(struct encoder *encoder, const struct command *command)
-{
-	struct arena *arena = encoder->arena;
-	Clusterd__Log__Results *message = arena_alloc(arena, sizeof *message);
-	clusterd__log__results__init(message);
-	message->instance = command->results.instance;
-	encoder->entry.results = message;
-	if (command->machine_version >= FLAT_SINCE && command->results.count == 1 && is_plain(command->results.returned)) {
-		message->ref = command->results.returned->ref;
-		message->attempt = command->results.returned->attempt;
-		message->value = to_bytes(command->results.returned->value);
-		return;
-	}
-	message->n_returned = command->results.count;
-	message->returned = arena_alloc(arena, message->n_returned * sizeof *message->returned);
-	for (size_t i = 0; i < message->n_returned; i++) {
-		const struct command_returned *from = &command->results.returned[i];
-		Clusterd__Log__Returned *to = message->returned[i] = arena_alloc(arena, sizeof *to);
-		clusterd__log__returned__init(to);
-		to->ref = from->ref;
-		to->attempt = from->attempt;
-		to->failed = from->failed;
-		to->final = from->final;
-		to->cause = (uint32_t)from->cause;
-		to->value = to_bytes(from->value);
-		to->metadata = to_bytes(from->metadata);
-	}
-}
-
-static void encode_assigned(struct encoder *encoder, const struct command *command)
-{
-	struct arena *arena = encoder->arena;
-	Clusterd__Log__Assigned *message = arena_alloc(arena, sizeof *message);
-	clusterd__log__assigned__init(message);
-	message->node = to_bytes(command->assigned.node);
-	encoder->entry.assigned = message;
-	if (command->machine_version >= FLAT_SINCE) {
-		message->n_numbers = command->assigned.count * ASSIGNMENT_NUMBERS;
-		message->numbers = arena_alloc(arena, message->n_numbers * sizeof *message->numbers);
-		for (size_t i = 0; i < command->assigned.count; i++) {
-			const struct command_assignment *from = &command->assigned.calls[i];
-			uint64_t numbers[ASSIGNMENT_NUMBERS] = {from->instance, from->ref, from->attempt, from->after_refusal};
-			memcpy(&message->numbers[i * ASSIGNMENT_NUMBERS], numbers, sizeof numbers);
-		}
-		return;
-	}
-	message->n_calls = command->assigned.count;
-	message->calls = arena_alloc(arena, message->n_calls * sizeof *message->calls);
-	for (size_t i = 0; i < message->n_calls; i++) {
-		Clusterd__Log__Assignment *to = message->calls[i] = arena_alloc(arena, sizeof *to);
-		clusterd__log__assignment__init(to);
-		to->instance = command->assigned.calls[i].instance;
-		to->ref = command->assigned.calls[i].ref;
-		to->attempt = command->assigned.calls[i].attempt;
-		to->after_refusal = command->assigned.calls[i].after_refusal;
-	}
 }
 
 static void encode_node(struct encoder *encoder, const struct command *command)
@@ -316,10 +251,10 @@ void command_encode(const struct command *command, struct arena *scratch, struct
 		encode_start(&encoder, command);
 		break;
 	case COMMAND_RESULTS:
-		encode_results(&encoder, command);
+		encoder.entry.results = command_results_encode(command, scratch);
 		break;
 	case COMMAND_ASSIGNED:
-		encode_assigned(&encoder, command);
+		encoder.entry.assigned = command_assigned_encode(command, scratch);
 		break;
 	case COMMAND_FORK:
 	case COMMAND_QUEUE_LIMIT:
@@ -373,60 +308,6 @@ void command_encode(const struct command *command, struct arena *scratch, struct
 }
 
 /* --- decoding ------------------------------------------------------------------------------------------------------ */
-
-static int decode_results(const Clusterd__Log__Results *message, struct arena *arena, struct command *command,
-                          struct error *error)
-{
-	bool flat = message->ref != 0;
-	size_t count = flat ? 1 : message->n_returned;
-	struct command_returned *returned = arena_alloc(arena, count * sizeof *returned);
-	if (flat && message->n_returned != 0)
-		return error_set(error, ERR_CORRUPT, "a log entry has results in two forms");
-	if (flat)
-		*returned = (struct command_returned){message->ref, message->attempt, .final = true,
-		                                      .value = to_slice(message->value), .metadata = SLICE("")};
-	for (size_t i = 0; i < message->n_returned; i++) {
-		const Clusterd__Log__Returned *from = message->returned[i];
-		if (from->cause >= CAUSE_END)
-			return error_set(error, ERR_VERSION, "a log entry has unknown failure cause %u", from->cause);
-		returned[i] = (struct command_returned){
-			.ref = from->ref,
-			.attempt = from->attempt,
-			.failed = from->failed != 0,
-			.final = from->final != 0,
-			.cause = (enum failure_cause)from->cause,
-			.value = to_slice(from->value),
-			.metadata = to_slice(from->metadata),
-		};
-	}
-	command->kind = COMMAND_RESULTS;
-	command->results.instance = message->instance;
-	command->results.returned = returned;
-	command->results.count = count;
-	return 0;
-}
-
-static int decode_assigned(const Clusterd__Log__Assigned *message, struct arena *arena, struct command *command,
-                           struct error *error)
-{
-	size_t count = message->n_calls + message->n_numbers / ASSIGNMENT_NUMBERS;
-	struct command_assignment *calls = arena_alloc(arena, count * sizeof *calls);
-	if (message->n_numbers % ASSIGNMENT_NUMBERS != 0)
-		return error_set(error, ERR_CORRUPT, "a log entry has an incomplete assignment");
-	for (size_t i = 0; i < message->n_calls; i++) {
-		const Clusterd__Log__Assignment *from = message->calls[i];
-		calls[i] = (struct command_assignment){from->instance, from->ref, from->attempt, from->after_refusal != 0};
-	}
-	for (size_t i = message->n_calls; i < count; i++) {
-		const uint64_t *from = &message->numbers[(i - message->n_calls) * ASSIGNMENT_NUMBERS];
-		calls[i] = (struct command_assignment){from[0], (uint32_t)from[1], from[2], from[3] != 0};
-	}
-	command->kind = COMMAND_ASSIGNED;
-	command->assigned.node = to_slice(message->node);
-	command->assigned.calls = calls;
-	command->assigned.count = count;
-	return 0;
-}
 
 static int decode_configuration(const Clusterd__Log__Configuration *message, struct arena *arena,
                                 struct command *command, struct error *error)
@@ -557,9 +438,9 @@ static int decode_body(const Clusterd__Log__Entry *entry, struct arena *arena, s
 		decode_start(entry->start, command);
 		return 0;
 	case CLUSTERD__LOG__ENTRY__COMMAND_RESULTS:
-		return decode_results(entry->results, arena, command, error);
+		return command_results_decode(entry->results, arena, command, error);
 	case CLUSTERD__LOG__ENTRY__COMMAND_ASSIGNED:
-		return decode_assigned(entry->assigned, arena, command, error);
+		return command_assigned_decode(entry->assigned, arena, command, error);
 	case CLUSTERD__LOG__ENTRY__COMMAND_TIMERS:
 		command->kind = COMMAND_TIMERS;
 		return 0;
