@@ -221,6 +221,11 @@ static void host_call_abandon(void *context, struct call_id call)
 	executor_abandon(host->executor, (struct executor_key){call.instance, call.ref, call.attempt});
 }
 
+static void host_drop_secret(void *context, struct slice name)
+{
+	executor_drop_secret(((struct host *)context)->executor, name);
+}
+
 static void host_call_expedite(void *context, struct call_id call)
 {
 	executor_expedite(((struct host *)context)->executor, (struct executor_key){call.instance, call.ref, call.attempt});
@@ -439,6 +444,7 @@ const struct node_host host_wishes = {
 	.calls.abandon = host_call_abandon,
 	.calls.limit = host_call_limit,
 	.calls.expedite = host_call_expedite,
+	.calls.drop_secret = host_drop_secret,
 	.calls.replicate = host_replicate,
 	.calls.not_compiled = host_not_compiled,
 	.images.resolve = host_resolve_image,

@@ -165,6 +165,8 @@ static int apply_entry(struct node *node, uint64_t index, uint64_t term, struct 
 	code = machine_apply(node->machine, index, term, &command, error);
 	if (code == 0 && command.kind == COMMAND_ASSIGNED)
 		node_calls_recorded(node, &command);
+	if (code == 0 && command.kind == COMMAND_DELETE_SECRET)
+		secrets_deleted(node, command.secret.name);
 	if (code == 0)
 		metrics_count_command(node, &command);
 	arena_reset(&node->arena);

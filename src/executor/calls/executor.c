@@ -82,9 +82,7 @@ void call_log(struct call *call, struct slice process, struct slice bytes)
 void call_warn_if_masked(struct call *call, struct slice process, struct slice result)
 {
 	if (memmem(result.data, result.size, MASK_REPLACEMENT, strlen(MASK_REPLACEMENT)) != NULL)
-		call_log(call, process,
-		         SLICE("clusterd: warning: the result has a mask, which replaces every occurrence of this "
-		               "step's secrets; the workflow does not get their values\n"));
+		call_log(call, process, SLICE(MASKED_RESULT_WARNING));
 }
 
 static void tell(struct call *call, struct executor_result *result)

@@ -88,6 +88,8 @@ void executor_start(struct executor *executor, struct executor_key key, const st
 void executor_limit(struct executor *executor, struct executor_key key, msec timeout, msec heartbeat);
 /* A call with `exec` that was started goes first, and may use one slot more than there are. */
 void executor_expedite(struct executor *executor, struct executor_key key);
+/* Ends the pool children that have the value of this secret, as soon as they are idle. */
+void executor_drop_secret(struct executor *executor, struct slice name);
 /* Cancelled or timed out: SIGTERM, after the grace SIGKILL (exec); a pool child gets {"call":…,"cancel":true} and, if it has
  * not answered within the grace, is killed when nothing else runs in it, otherwise the answer is ignored. `finished` is not
  * called for it. Unknown keys are ignored. */

@@ -308,7 +308,7 @@ static msec tick_child(struct pool_child *child, msec now)
 	if (child->calls != NULL)
 		return MSEC_NEVER;
 	msec limit = count_lasting(child->pool) == 1 ? options->pool_idle_last : options->pool_idle;
-	if (now < child->idle_since + limit && child->secrets == child->pool->secrets)
+	if (now < child->idle_since + limit && child->secrets == child->pool->secrets && !child->pool->secret_deleted)
 		return child->idle_since + limit;
 	pool_child_dismiss(child);
 	return child->kill_at;
@@ -342,11 +342,23 @@ static void update_secrets(struct pool *pool, const struct pool_call *call)
 	if (call->id < pool->secrets_call)
 		return;
 	pool->secrets_call = call->id;
+	pool->secret_deleted = false;
 	if (secret_values_equal(pool->secrets, call->call.secrets))
 		return;
 	secret_values_release(pool->secrets);
 	pool->secrets = secret_values_hold(call->call.secrets);
 	executor_wake_by(pool->executor, loop_now(pool->executor->loop));
+}
+
+void executor_drop_secret(struct executor *executor, struct slice name)
+{
+	for (struct pool *pool = executor->pools; pool != NULL; pool = pool->hh.next) {
+		if (secret_values_have(pool->secrets, name)) {
+			pool->secret_deleted = true;
+			pool->secrets_call = executor->next_id + 1;
+			executor_wake_by(executor, loop_now(executor->loop));
+		}
+	}
 }
 
 void pool_placed(struct call *call)

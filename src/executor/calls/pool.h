@@ -52,6 +52,7 @@ struct pool {
 	struct slice result_files;
 	struct secret_values *secrets; /* for new children; a child with other values gets no more calls */
 	uint64_t secrets_call;         /* the id of the call that brought them */
+	bool secret_deleted;           /* since then, so no child stays idle */
 	char *staging;            /* has those of its files that come from the store; NULL: none, or not yet */
 	struct transfer *transfer; /* that places them */
 	TAILQ_HEAD(, pool_child) children;

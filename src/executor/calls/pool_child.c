@@ -216,7 +216,8 @@ static void take_call_out(struct pool_child *child, struct pool_call *call)
 	if (child->calls == NULL) {
 		struct executor *executor = executor_of(child);
 		child->idle_since = loop_now(executor->loop);
-		executor_wake_by(executor, child->idle_since + (child->secrets == child->pool->secrets ? executor->options.pool_idle : 0));
+		bool stays = child->secrets == child->pool->secrets && !child->pool->secret_deleted;
+		executor_wake_by(executor, child->idle_since + (stays ? executor->options.pool_idle : 0));
 	}
 	kill_when_stuck(child);
 }

@@ -54,6 +54,15 @@ uint32_t secret_values_count(const struct secret_values *values)
 	return values != NULL ? values->count : 0;
 }
 
+bool secret_values_have(const struct secret_values *values, struct slice name)
+{
+	for (uint32_t i = 0; i < secret_values_count(values); i++) {
+		if (slice_equal(values->items[i].use.name, name))
+			return true;
+	}
+	return false;
+}
+
 bool secret_values_equal(const struct secret_values *left, const struct secret_values *right)
 {
 	bool equal = secret_values_count(left) == secret_values_count(right);

@@ -6,6 +6,10 @@
 #include "base/mask.h"
 #include "wire/crypto/user_secret.h"
 
+#define MASKED_RESULT_WARNING                                                                                \
+	"clusterd: warning: the result has a mask, which replaces every occurrence of this step's secrets; " \
+	"the workflow does not get their values\n"
+
 struct secret_values;
 
 /* Gives NULL for an empty bundle. Errors as bundle_open. From the first success on, this process dumps no core. */
@@ -15,6 +19,7 @@ struct secret_values *secret_values_hold(struct secret_values *values);
 void secret_values_release(struct secret_values *values);
 
 uint32_t secret_values_count(const struct secret_values *values);
+bool secret_values_have(const struct secret_values *values, struct slice name);
 bool secret_values_equal(const struct secret_values *left, const struct secret_values *right);
 struct mask *secret_values_mask(struct secret_values *values); /* borrowed */
 /* Returns `env` with the secrets as its last entries, in place of any variables of the same names. */

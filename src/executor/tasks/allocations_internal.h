@@ -245,6 +245,8 @@ int task_files_install(const struct task *task, const struct allocation_order *o
                        struct error *error);
 /* As task_output_value, into an empty buffer. TASK_OUTCOME_NONE: its files are still being collected. */
 enum task_outcome task_result(struct task *task, struct buffer *ret_value);
+/* Appends a line to the stderr of a task that has ended, unless it is the last one already. */
+void task_output_add_line(const char *directory, struct slice line);
 void task_files_destroy(struct task *task);
 void task_files_moved(struct task *task, const char *failure); /* in task_launch.c */
 

@@ -2,6 +2,7 @@
  * linked from there into its working directory. If it runs a workflow call, its result may be in a file and may name
  * files, which are collected before its end is reported. */
 #include "base/json.h"
+#include "base/mask.h"
 #include "base/memory.h"
 #include "executor/calls/attachments.h"
 #include "executor/calls/output.h"
@@ -98,6 +99,9 @@ enum task_outcome task_result(struct task *task, struct buffer *ret_value)
 	}
 	char *work = mem_format("%s/work", task->directory);
 	enum task_outcome outcome = read_result(task, work, ret_value);
+	if (outcome == TASK_OUTCOME_VALUE && (task->facts.secrets != NULL || task->facts.secrets_lost) &&
+	    strstr(buffer_string(ret_value), MASK_REPLACEMENT) != NULL)
+		task_output_add_line(task->directory, SLICE(MASKED_RESULT_WARNING));
 	if (outcome == TASK_OUTCOME_VALUE && json_check(task->facts.result_files, NULL) == 0) {
 		struct transfer *transfer = transfer_create(work, on_collected, task);
 		transfer->isolated = task->facts.isolation.sandbox || task->facts.isolation.user.size != 0;

@@ -107,6 +107,29 @@ int task_output_read(const char *directory, const char *name, int64_t offset, si
 	return 0;
 }
 
+void task_output_add_line(const char *directory, struct slice line)
+{
+	struct piece pieces[FILES_MAX];
+	struct buffer tail = BUFFER_EMPTY;
+	char name[64];
+	uint64_t offset, end;
+	DIR *place = opendir(directory);
+	if (place == NULL)
+		return;
+	size_t count = list(place, "stderr", pieces);
+	snprintf(name, sizeof name, "stderr.%" PRIu64, count > 0 ? pieces[count - 1].first : 0);
+	try_read(place, "stderr", -1, line.size, &tail, &offset, &end);
+	int file = slice_equal(buffer_slice(&tail), line)
+	                   ? -1
+	                   : openat(dirfd(place), name, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+	if (file >= 0) {
+		dprintf(file, "%s%.*s", tail.size > 0 && tail.data[tail.size - 1] != '\n' ? "\n" : "", SLICE_ARGS(line));
+		close(file);
+	}
+	buffer_finish(&tail);
+	closedir(place);
+}
+
 static int printed_too_much(uint64_t limit, struct error *error)
 {
 	struct buffer most = BUFFER_EMPTY;

@@ -29,7 +29,7 @@ static bool is_for_templates(const char *entry)
 static bool needs_file(const struct task *task)
 {
 	struct arena arena = {0};
-	bool needed = task_checks_by_command(&task->facts) || task->facts.result_path.size != 0;
+	bool needed = task_checks_by_command(&task->facts) || task->facts.output != TASK_OUTPUT_NONE;
 	for (const char *const *entry = entries_of(task, &arena); *entry != NULL; entry++)
 		needed = needed || is_for_templates(*entry);
 	arena_finish(&arena);

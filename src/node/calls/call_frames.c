@@ -56,6 +56,15 @@ void frames_send_abandon(struct node *node, uint64_t member, struct call_id call
 	send(node, member, FRAME_ABANDON, &message.base, SLICE(""));
 }
 
+void frames_send_deleted_secret(struct node *node, uint64_t member, struct slice name)
+{
+	Clusterd__Wire__Abandon message = CLUSTERD__WIRE__ABANDON__INIT;
+	buffer_clear(&node->scratch);
+	buffer_append_slice(&node->scratch, name);
+	message.deleted_secret = (char *)(uintptr_t)buffer_string(&node->scratch);
+	send(node, member, FRAME_ABANDON, &message.base, SLICE(""));
+}
+
 void frames_send_taken(struct node *node, uint64_t member, struct call_id call)
 {
 	Clusterd__Wire__Taken message = CLUSTERD__WIRE__TAKEN__INIT;
@@ -281,7 +290,9 @@ static void take_abandon(struct node *node, uint64_t member, const Clusterd__Wir
 	uint64_t leader = node->calls->runner.leader;
 	if (is_order && leader != 0 && member != leader)
 		return; /* A leader that was stalled does not know yet that its successor has adopted the call. */
-	if (abandon->stage == CLUSTERD__WIRE__ABANDON__STAGE__STOP)
+	if (abandon->deleted_secret[0] != '\0' && node->host->calls.drop_secret != NULL)
+		node->host->calls.drop_secret(node->context, slice_of(abandon->deleted_secret));
+	else if (abandon->stage == CLUSTERD__WIRE__ABANDON__STAGE__STOP)
 		runner_abandon(node, call);
 	else if (abandon->stage == CLUSTERD__WIRE__ABANDON__STAGE__CONFIRM)
 		runner_stop(node, call);

@@ -135,6 +135,7 @@ void secrets_bundle_for_image(const struct node *node, const struct image_settin
  * `why` unless that is NULL. */
 const char *secrets_obstacle(const struct node *node, struct secret_uses uses, uint64_t member, struct buffer *why);
 void secrets_changed(struct node *node);
+void secrets_deleted(struct node *node, struct slice name); /* the leader tells the nodes that may have its value */
 bool secrets_turn(struct node *node); /* true: a secret, or the keys of a node, changed since the last turn */
 
 /* sites.c */

@@ -112,6 +112,19 @@ void secrets_changed(struct node *node)
 	node->calls->secrets_changed = true;
 }
 
+void secrets_deleted(struct node *node, struct slice name)
+{
+	const struct site *site;
+	if (!node->calls->sites.leading || is_ingress_secret(name))
+		return;
+	TAILQ_FOREACH (site, &node->calls->sites.all, link) {
+		if (site->own && node->host->calls.drop_secret != NULL)
+			node->host->calls.drop_secret(node->context, name);
+		else if (!site->own && site->up)
+			frames_send_deleted_secret(node, site->member, name);
+	}
+}
+
 void secrets_take_keys(struct node *node, struct site *site, const struct key_ids *keys)
 {
 	if (keys->count == site->keys.count && memcmp(keys->ids, site->keys.ids, keys->count * sizeof *keys->ids) == 0)

@@ -143,7 +143,7 @@ for id in "${ids[@]}"; do
 	same "results are masked, and the steps had the value" "$(of a workflow wait "$id")" \
 		"[\"$text, core 0\",\"$text\",\"$text, core 0\"]"
 	logged=$(of a workflow logs "$id" | sed 's/^[^|]*| //; /^stderr/d; /^clusterd: warning/d' | tr -s ' ' | LC_ALL=C sort | uniq -c)
-	same "a masked result of exec or a pool warns" "$(of a workflow logs "$id" | grep -c 'warning: the result')" 2
+	same "each masked result warns" "$(of a workflow logs "$id" | grep -c 'warning: the result')" 3
 	same "logs are masked" "$(tr -s ' \n' ' ' <<<"$logged")" " 4 > *** 2 split *** 1 stray *** 2 whole *** "
 done
 until_true "so is the node's log" grep -qF "stderr ***" "$work/w.log"
@@ -179,6 +179,7 @@ rm "$work/checked"
 restart w --role agent --join "$(address_of a)" --tag w=1
 same "its result is masked with the old value" "$(of a workflow wait "$gate")" '"late ***"'
 has "so is its log" "$(of a workflow logs "$gate")" "late ***"
+same "which warns once, on a line of its own" "$(of a workflow logs "$gate" | grep -c '| clusterd: warning: the result')" 1
 until_true "the health check still gets the old value" checked "$first"
 touch "$work/sick"
 until_true "the output of a failed check is masked" shows "exit code 1: ***" a sql "SELECT * FROM allocation" -o json
@@ -186,7 +187,17 @@ rm "$work/sick"
 until_true "the next task gets the new value" checked "$second"
 of a job stop service >/dev/null || fail "the service does not stop"
 
+for n in a w; do of a workflow start "Pooled$n" ok --wait >/dev/null || fail "the pool on $n fails"; done
+pools() { # The nodes that have a pool program
+	grep -lsxzF pool.sh /proc/[0-9]*/cmdline | sed 's/cmdline$/cwd/' | xargs -r readlink |
+		sed -n "s|^$work/\([aw]\)/.*|\1|p" | sort -u | xargs
+}
+put a unused "$first"
+of a secret delete unused || fail "an unused secret is not deleted"
+same "pools outlast the deletion of another secret" "$(pools)" "a w"
 of a secret delete key || fail "the secret is not deleted"
+no_pools() { [ -z "$(pools)" ]; }
+until_true "an idle pool does not keep a deleted secret" no_pools
 id=$(of a workflow start Others)
 until_true "a deleted secret is missing" shows 'secret "key" does not exist' a workflow show "$id"
 put a key "$lines"
