@@ -65,6 +65,7 @@ struct ingress_table {
 	struct ingress_upstreams *upstreams;
 	struct ingress_secret *secrets;
 	struct arena arena; /* of all but the secrets */
+	bool old;           /* of release 0.4, whose Caddy gets all certificates itself */
 };
 
 enum certificate_source { FROM_NOWHERE, FROM_UPLOAD, FROM_LOCAL, FROM_ACME };
@@ -75,6 +76,7 @@ int table_query(struct context *context, struct ingress_table *table);
 int secret_store(struct context *context, const char *kind, const char *host, struct slice value);
 int secret_remove(struct context *context, const char *kind, const char *host);
 
+struct ingress_secret *table_add_secret(struct ingress_table *table, const char *kind, const char *host); /* or find */
 void ingress_table_finish(struct ingress_table *table);
 const struct ingress_secret *table_secret(const struct ingress_table *table, const char *kind, const char *host);
 struct slice table_value(const struct ingress_table *table, const char *kind, const char *host); /* may be empty */
@@ -130,6 +132,8 @@ int find_unreachable(struct context *context, struct slice nodes, struct reply *
 int query_members(struct context *context, const char *sql, struct slice nodes, struct reply *ret_reply);
 /* issue.c: stores the certificate of a host from Caddy's storage in `directory`. ERR_NOT_FOUND: there is none. */
 int store_issued(struct context *context, struct slice settings, const char *directory, const char *host);
+/* old_status.c: fills in the table for an ingress of release 0.4, with its authority or all else. Returns an exit code. */
+int old_ingress_read(struct context *context, struct ingress_table *table, bool authority);
 /* import.c: takes over the volume of an ingress of release 0.4, if there is one. `directory` is for temporary files. */
 int import_volume(struct context *context, struct slice settings, const char *directory);
 

@@ -155,8 +155,8 @@ static int print_routes(struct context *context, const struct ingress_table *tab
 {
 	struct buffer out = BUFFER_EMPTY;
 	struct json_writer json = {.out = &out};
-	struct reply reply;
-	if (find_unreachable(context, json_get(table_value(table, SETTINGS, ""), "nodes"), &reply) != 0)
+	struct reply reply = {.payload = SLICE("[]")};
+	if (!table->old && find_unreachable(context, json_get(table_value(table, SETTINGS, ""), "nodes"), &reply) != 0)
 		return report(context);
 	json_begin_array(&json, NULL);
 	for (size_t i = 0; i < table->route_count; i++)
@@ -190,20 +190,6 @@ static int check_running(struct context *context, bool *ret_old)
 	return code;
 }
 
-/* Its certificates are in a volume, which only `enable` reads. */
-static int print_old_status(struct context *context, bool wants_root)
-{
-	static const char sql[] =
-		"SELECT coalesce(host, '*') AS host, coalesce(path, '/') AS path, job, (SELECT count(*)"
-		" FROM endpoint AS e WHERE e.job_id = r.job_id AND e.port_name = r.port_name) AS tasks,"
-		" 'unknown' AS certificate, NULL AS issuer, NULL AS expires_ms, NULL AS problem"
-		" FROM route AS r ORDER BY r.host, r.path, job_id";
-	fputs("clusterctl: this is the ingress of release 0.4; to see its certificates, upgrade it with "
-	      "`clusterctl ingress enable`\n",
-	      stderr);
-	return wants_root ? EXIT_FAILED : print_query(context, sql, NULL, 0);
-}
-
 int run_ingress_status(struct context *context, const struct arguments *arguments)
 {
 	struct ingress_table table = {0};
@@ -214,8 +200,8 @@ int run_ingress_status(struct context *context, const struct arguments *argument
 	if (code == EXIT_DONE)
 		code = check_running(context, &old);
 	if (code == EXIT_DONE && old)
-		return print_old_status(context, wants_root);
-	if (code == EXIT_DONE && table_query(context, &table) != 0)
+		code = old_ingress_read(context, &table, wants_root);
+	else if (code == EXIT_DONE && table_query(context, &table) != 0)
 		code = report(context);
 	if (code == EXIT_DONE && !wants_root)
 		code = print_routes(context, &table);

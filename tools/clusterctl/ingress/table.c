@@ -127,6 +127,17 @@ static void drop_unlisted(struct ingress_table *table)
 	}
 }
 
+struct ingress_secret *table_add_secret(struct ingress_table *table, const char *kind, const char *host)
+{
+	struct ingress_secret *secret = unconst(table_secret(table, kind, host));
+	if (secret == NULL) {
+		secret = mem_zero(sizeof *secret);
+		secret->name = mem_format("%s%s", kind, host);
+		HASH_ADD_KEYPTR(hh, table->secrets, secret->name, strlen(secret->name), secret);
+	}
+	return secret;
+}
+
 int table_load(struct context *context, struct ingress_table *table, struct slice text)
 {
 	struct buffer name = BUFFER_EMPTY;
@@ -135,12 +146,7 @@ int table_load(struct context *context, struct ingress_table *table, struct slic
 		return code;
 	load_routes(table, text);
 	JSON_EACH (row, json_get(text, "secrets")) {
-		struct ingress_secret *secret = unconst(table_secret(table, json_text(json_at(row, 0), &name), ""));
-		if (secret == NULL) {
-			secret = mem_zero(sizeof *secret);
-			secret->name = mem_string(buffer_string(&name));
-			HASH_ADD_KEYPTR(hh, table->secrets, secret->name, name.size, secret);
-		}
+		struct ingress_secret *secret = table_add_secret(table, json_text(json_at(row, 0), &name), "");
 		secret->listed = true;
 		if (code == 0 && secret->stamp != json_number(json_at(row, 1)))
 			code = fetch(context, secret, json_number(json_at(row, 1)));
@@ -150,11 +156,14 @@ int table_load(struct context *context, struct ingress_table *table, struct slic
 	return code;
 }
 
+/* A server of release 0.4 lacks the last column. */
+#define OLD_ROUTES "WITH route AS (SELECT host, path, job, job_id, port_name, NULL AS redirect FROM main.route) "
+
 int table_query(struct context *context, struct ingress_table *table)
 {
 	struct buffer row = BUFFER_EMPTY;
 	struct buffer text = BUFFER_EMPTY;
-	int code = query_row(context, INGRESS_TABLE_SQL, NULL, 0, &row);
+	int code = query_row(context, table->old ? OLD_ROUTES INGRESS_TABLE_SQL : INGRESS_TABLE_SQL, NULL, 0, &row);
 	if (code == 0)
 		code = table_load(context, table, slice_of(row_text(&row, 0, &text)));
 	buffer_finish(&text);
@@ -237,6 +246,8 @@ enum certificate_source table_source(const struct ingress_table *table, const ch
 	const char *top = strrchr(host, '.');
 	if (!host_is_valid(host))
 		return FROM_NOWHERE;
+	if (table->old)
+		return FROM_ACME;
 	if (table_upload(table, host).size != 0)
 		return FROM_UPLOAD;
 	bool local = top == NULL || isdigit((unsigned char)top[1]) ||
