@@ -168,8 +168,8 @@ static bool is_scalar_as_text(const char *setting, const struct value *value)
 /* NOLINTNEXTLINE(misc-no-recursion): JSON_DEPTH limits it */
 static const char *print_value(struct service *service, const char *setting, struct value *value)
 {
-	static const char *const with_words[] = {"type",    "placement", "group", "overlap", "on_lost",
-	                                         "retries", "ulimits",   "needs", "backup",  NULL};
+	static const char *const with_words[] = {"type",    "placement", "group",  "overlap", "on_lost", "retries",
+	                                         "ulimits", "needs",     "backup", "move",    NULL};
 	static const char *const with_image[] = {"health", "directory", NULL};
 	struct arena *arena = service->translator->arena;
 	struct buffer out = BUFFER_EMPTY;
@@ -208,7 +208,7 @@ void settings_extend(struct service *service)
 		"ports",     "aliases",  "retries",   "idle",      "schedule",       "timezone",
 		"overlap",   "catch_up", "workflows", "prepare",   "retries_within", "restart_on_success",
 		"on_change", "backup",   "on_lost",   "end_alone", "serves",         "keys",
-		NULL};
+		"move",      NULL};
 	struct translator *translator = service->translator;
 	value_accept(service->extension);
 	if (service->extension->kind != JSON_OBJECT && service->extension->kind != JSON_NULL) {

@@ -148,6 +148,7 @@ static void keys_become_settings(void **state)
 		{"'x-clusterd': {'backup': {'u': 'stop', 'v': {'exec': ['dump'], 'file': 'dump'}}}",
 	         "backup = {p_u: stop, p_v: {exec: ['dump'], file: 'dump'}}"},
 		{"'x-clusterd': {'type': 'worker'}", "type = worker"},
+		{"'x-clusterd': {'type': 'worker', 'move': 'never'}", "move = never"},
 		{"'x-clusterd': {'count': {'max': '4'}}", "count = {max: 4}"},
 		{"'x-clusterd': {'update': {'auto_revert': 'true'}}", "auto_revert: true"},
 		{"'x-clusterd': {'count': '4 }'}", "count = '4 }'"},
