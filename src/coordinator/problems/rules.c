@@ -52,6 +52,12 @@ void rule_calls(struct problem_list *list, const struct held_calls *calls)
 		                      SLICE_ARGS(calls->why));
 	problem->instance = calls->instance;
 	problem->certain = calls->by_code;
+	if (problem->kind == PROBLEM_STEP_FAILING && calls->job.size != 0)
+		problem_remedy(list, problem,
+		               "Correct the cause; see `clusterctl workflow logs %" PRIu64 "`. Instances stay on their "
+		               "build, so if you deploy a fix or revert, then run: clusterctl workflow move --all "
+		               "--build %.*s@%u",
+		               calls->instance, SLICE_ARGS(calls->job), calls->build);
 }
 
 /* --- jobs --- */

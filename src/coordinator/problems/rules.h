@@ -25,6 +25,8 @@ struct held_calls {
 	size_t count;
 	uint64_t instance; /* one of them */
 	struct slice why;  /* of that one */
+	struct slice job;  /* the worker job of that one; empty: none */
+	uint32_t build;    /* of that job */
 	bool by_code;      /* blocked by what the function does, and not by the loss of its worker */
 	bool of_notice;    /* that instance delivers a notice */
 };

@@ -53,6 +53,8 @@ static void count_calls(struct search *search, const struct call *call, struct h
 			memcpy(why, calls.why.data, size);
 		group->calls.why = (struct slice){why, size};
 		group->calls.instance = calls.instance;
+		group->calls.job = call->owner->build != NULL ? call->owner->build->name : SLICE("");
+		group->calls.build = call->owner->build != NULL ? call->owner->build->version : 0;
 	}
 }
 

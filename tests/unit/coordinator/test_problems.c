@@ -39,6 +39,23 @@ static void a_workflow_fails_above_a_tenth(void **state)
 	assert_false(rule_workflow_fails(&(struct catalog_failures){.failed = 1, .retried = 5}));
 }
 
+static void a_failing_step_of_a_build_needs_a_move(void **state)
+{
+	(void)state;
+	struct problem_list list = {0};
+	struct held_calls calls = {.how = HELD_FAILING, .name = SLICE("Poll"), .count = 1, .instance = 7};
+	rule_calls(&list, &calls);
+	calls.name = SLICE("Charge");
+	calls.job = SLICE("shop");
+	calls.build = 3;
+	rule_calls(&list, &calls);
+	const struct problem *plain = list.of_kind[PROBLEM_STEP_FAILING];
+	assert_null(strstr(problem_describe(&list, plain).remedy.data, "move"));
+	assert_non_null(strstr(problem_describe(&list, plain->hh.next).remedy.data,
+	                       "run: clusterctl workflow move --all --build shop@3"));
+	assert_found(&list, "step_failing Poll;step_failing Charge;");
+}
+
 static void jobs(void **state)
 {
 	(void)state;
@@ -366,6 +383,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_workflow_fails_above_a_tenth),
+		cmocka_unit_test(a_failing_step_of_a_build_needs_a_move),
 		cmocka_unit_test(jobs),
 		cmocka_unit_test(crashes_count_until_a_quiet_period),
 		cmocka_unit_test(nodes),
