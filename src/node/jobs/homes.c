@@ -74,9 +74,7 @@ static const struct {
 	const char *state;
 	const char *remedy;
 } waits_on_node[TASK_WAITS] = {
-	[TASK_WAIT_VOLUME_MISSING] =
-		{ALLOCATION_VOLUME_MISSING, "is missing on",
-                 "put its directory back, import a backup, or start empty with `clusterctl volume forget`"},
+	[TASK_WAIT_VOLUME_MISSING] = {ALLOCATION_VOLUME_MISSING, "is missing on", "put its directory back"},
 	[TASK_WAIT_VOLUME_OUTDATED] = {ALLOCATION_VOLUME_OUTDATED, "is an outdated copy on",
                                        "find the current one with `clusterctl volume list`, and choose either with "
                                        "`clusterctl volume adopt`"},
@@ -115,6 +113,17 @@ uint32_t homes_count_waiting(const struct node *node, const struct job *job)
 	return count;
 }
 
+/* The leader does not know which of several volumes is lost, so the command is complete only if there is one. */
+static void offer_empty_volume(const struct definition *definition, uint32_t task, struct buffer *why)
+{
+	const struct job_volume *volume = definition->job->volumes;
+	buffer_append_string(why, ", import a backup, or start empty with `clusterctl volume forget");
+	if (definition->job->volume_count == 1)
+		buffer_format(why, " %.*s %.*s --task %u", SLICE_ARGS(volume_job_name(volume, definition->name)),
+		              SLICE_ARGS(volume->name), volume->shared ? 0 : task);
+	buffer_append_char(why, '`');
+}
+
 static bool explain_allocation(const struct node *node, const struct allocation *one, struct buffer *why)
 {
 	const struct job_settings *settings = job_placed_definition(one->job)->job;
@@ -126,6 +135,8 @@ static bool explain_allocation(const struct node *node, const struct allocation 
 	         allocation_is_outdated(one) && placing_stays(node->placing, one) && homes_hold(node, one) &&
 	         !scheduler_can_stay(node->placing->scheduler, one->id, settings))
 		buffer_format(why, NO_ROOM, one->task, one->use->name);
+	if (wait == TASK_WAIT_VOLUME_MISSING)
+		offer_empty_volume(job_placed_definition(one->job), one->task, why);
 	return why->size != 0;
 }
 
@@ -156,11 +167,8 @@ static bool explain_task(const struct node *node, const struct job *job, uint32_
 	if (home.split)
 		buffer_format(why, "the volumes of task %u are on different nodes; move them to one", task);
 	else if (use == NULL)
-		buffer_format(
-			why,
-			"the volume of task %u is on %s, which is away; bring the node back, import a backup, or start"
-			" empty with `clusterctl volume forget`",
-			task, home.node);
+		buffer_format(why, "the volume of task %u is on %s, which is away; bring the node back", task,
+		              home.node);
 	else if (use->drain != DRAIN_NONE || !use->eligible)
 		buffer_format(
 			why,
@@ -171,6 +179,8 @@ static bool explain_task(const struct node *node, const struct job *job, uint32_
 		buffer_format(why, "the volume of task %u is in use by job %" PRIu64, task, writer->job->id);
 	else if (scheduler_without_room(node->placing->scheduler, job->id) > 0)
 		buffer_format(why, NO_ROOM, task, home.node);
+	if (!home.split && use == NULL)
+		offer_empty_volume(definition, task, why);
 	return why->size != 0;
 }
 

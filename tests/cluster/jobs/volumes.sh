@@ -87,6 +87,7 @@ lose_directory() {
 }
 lose_directory unmounted
 has "the listing says so" "$(of a volume list db)" missing
+has "the command that gives it up is complete" "$(of a job status db)" "clusterctl volume forget db data --task 0"
 mv "$work/unmounted" "$work/c-volumes/db/data.0"
 until_true "it starts when the directory is back" starts_are c 6
 lose_directory lost
