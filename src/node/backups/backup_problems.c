@@ -31,8 +31,9 @@ static void judge_volumes(struct slice listing, struct problem_list *list)
 			problem_add(list, PROBLEM_VOLUME_UNPROTECTED, subject,
 		                    "a backup of the volume may be unusable: %s", volume->plan.doubt),
 			"Give each job that mounts it a method, as in `backup = {%s: stop}`, or in a Compose file "
-			"under `x-clusterd`: stop, a command that dumps it, live or skip. See: clusterctl volume list",
-			volume->name);
+			"under `x-clusterd`: stop, a command that dumps it, live or skip. If no job needs it any more, "
+			"delete it with `clusterctl volume delete %s %s --task %s`. See: clusterctl volume list",
+			volume->name, volume->job, volume->name, volume->task);
 	}
 	arena_finish(&arena);
 }

@@ -31,6 +31,7 @@ job_file db 'job db { type = service volumes = {data: "data"} backoff = 100ms up
 	exec = ["sh", "-c", "test -e data/rows || head -c 100M /dev/zero >data/rows; touch data/ready; exec sleep 1000"] }'
 run_job a db >/dev/null
 until_true "a volume without a method is a problem" has_problem "volume_unprotected db/data"
+has "whose remedy also suits a volume that no job mounts" "$(of a problems)" "clusterctl volume delete db data --task 0"
 sed -i 's/backoff/backup = {data: stop} &/' jobs/db.flow
 run_job a db >/dev/null
 until_true "until it has one" eval '! has_problem volume_unprotected'
