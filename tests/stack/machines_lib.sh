@@ -2,7 +2,9 @@
 # compose_lib.sh. A machine has its own network, processes, mounts, /run and boot id, and all of them end when it is
 # switched off. Its files stay, including writes that were not synced.
 #
-#	begin_machines IMAGES  makes them a cluster, and gives podman the image that build_debian.sh has put into IMAGES
+#	form_cluster        boots them as a cluster
+#	load_debian IMAGES  gives podman the image that build_debian.sh has put into IMAGES
+#	begin_machines IMAGES  both
 #	power_off NAME...   nothing more leaves them, not even a reset
 #	power_on NAME...
 #	kill_daemon NAME, start_daemon NAME
@@ -81,13 +83,21 @@ power_off() {
 
 lose_disk() { rm -rf "${work:?}/$1" "$work/$1-volumes"; }
 
-begin_machines() {
+release_machines() {
+	release_podman
+	cleanup_namespaces
+}
+
+form_cluster() {
 	local name
 	hosts "${machines[@]}"
 	for name in "${machines[@]}"; do boot "$name"; done
 	patience=60 until_true "the nodes are ready" capacity_is_known a 3
-	trap 'if [ $? = 1 ]; then explain_failure >&2; fi; power_off "${!init_of[@]}"; release_podman; cleanup_namespaces' EXIT
+	trap 'if [ $? = 1 ]; then explain_failure >&2; fi; power_off "${!init_of[@]}"; release_machines' EXIT
 	confine_podman
+}
+load_debian() {
 	skopeo --tmpdir "$work" copy --quiet "oci-archive:$1/debian.tar" containers-storage:docker.io/library/debian:13-slim ||
 		fail "cannot load debian.tar"
 }
+begin_machines() { form_cluster && load_debian "$1"; }

@@ -3,7 +3,7 @@
     orders.py ROOT_CERTIFICATE STOP_FILE ADDRESS...
 
 A line is "TIME ADDRESS ok ITEM ID RELEASE" or "TIME ADDRESS failed ITEM REASON". Each order has an item of its own,
-and is repeated with the same idempotency key until it is acknowledged.
+and is repeated with the same idempotency key until it is acknowledged. ORDER_PAUSE is the time between attempts.
 """
 
 import http.client
@@ -17,7 +17,7 @@ import uuid
 from contextlib import closing
 
 HOST = "shop.localhost"
-PAUSE_SECONDS = 0.5
+PAUSE_SECONDS = float(os.environ.get("ORDER_PAUSE", "0.5"))
 root, stop_file, *addresses = sys.argv[1:]
 context = ssl.create_default_context(cafile=root)
 

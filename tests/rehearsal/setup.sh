@@ -1,0 +1,109 @@
+# Prepares the machines, their disks and programs, and the registry, and opens the shop.
+#
+# Each machine has two disks in memory, for its data directory and its volumes. The images of examples/stack are built once,
+# into a registry that later runs copy. The shop's code is mounted over that in the image, so a release needs no build.
+# shellcheck shell=bash disable=SC2034,SC2154 # variables that are shared with the other files
+source_tree=${REHEARSAL_SOURCE:-$(cd "$rehearsal/../.." && pwd)} # of the examples and the SDKs
+registry=10.77.0.1:5000
+disk_size=4g
+single_database='' # the shop is as release 0.4 could run it
+export ORDER_PAUSE=2 XDG_CACHE_HOME=$work/cache
+
+# A run has copies of the programs, so that a build cannot change them.
+copy_programs() { # RELEASE BUILD
+	mkdir -p "$work/programs/$1"
+	cp "$2/src/daemon/clusterd" "$2/tools/clusterctl/clusterctl" "$work/programs/$1" || fail "cannot copy the programs of $2"
+}
+install_release() { ln -sfn "$2" "$work/programs/$1"; } # MACHINE|operator RELEASE
+launch() {
+	PATH=$work/programs/$1:$PATH exec nsenter --target "${init_of[$1]}" --net --mount --pid --uts --wd="$work" \
+		"$work/programs/$1/clusterd" "${@:3}"
+}
+on_machine() { nsenter --target "${init_of[$1]}" --net --mount --pid "${@:2}"; } # NAME COMMAND...
+
+lose_disk() { find "$work/$1" "$work/$1-volumes" -mindepth 1 -delete; }
+release_machines() {
+	keep_logs
+	umount -l "$work"/{a,b,c}{,-volumes}
+	release_podman
+	cleanup_namespaces
+}
+
+# Layers stay uncompressed, which saves each node most of the work of a pull.
+build_images() {
+	local name
+	load_debian "$images"
+	podman build --quiet --pull=never --tag shop-db "$source_tree/examples/postgres" &&
+		podman build --quiet --pull=never --tag shop-app --build-context "sdk=$source_tree/sdk/python" \
+			"$source_tree/examples/stack/app" || return
+	for name in shop-db shop-app; do
+		podman save --quiet --format oci-dir --uncompressed --output "$work/$name.oci" $name &&
+			skopeo copy --quiet --preserve-digests "oci:$work/$name.oci" "docker://$registry/$name" || return
+		rm -r "$work/$name.oci"
+	done
+	podman rmi --all --force
+}
+fill_registry() {
+	local cached lock
+	cached=$images/registry-$(cat "$images/debian.lines" "$source_tree"/examples/{postgres/{Dockerfile,*.py},stack/app/Dockerfile} |
+		sha256sum | cut -c 1-16)
+	exec {lock}>"$cached.lock" && flock "$lock"
+	if [ -d "$cached" ]; then
+		cp -Rs "$cached/." "$work/registry"
+	else
+		say "building the images"
+		build_images >"$work/build.out" 2>&1 || fail "cannot build the images: $(tail "$work/build.out")"
+		rm -rf "$cached.new" && cp -R "$work/registry" "$cached.new" && mv "$cached.new" "$cached"
+	fi
+	exec {lock}>&-
+}
+
+prepare_machines() { # RELEASE
+	local name disk
+	copy_programs current "$build"
+	[ "$1" = current ] || copy_programs 0.4 "${CLUSTERD_BUILD_0_4:?the plan begins on release 0.4}"
+	for name in operator "${machines[@]}"; do install_release "$name" "$1"; done
+	CLUSTERCTL=$work/programs/operator/clusterctl PATH=$work/programs/operator:$PATH
+	for disk in "$work"/{a,b,c}{,-volumes}; do
+		mount --mkdir -t tmpfs -o size=$disk_size,mode=755 disk "$disk" || fail "cannot mount $disk"
+	done
+	sed -i 's/127.0.0.1:5000/:5000/' "$work/registry.yml"
+	printf '[[registry]]\nlocation = "%s"\ninsecure = true\n' $registry >/etc/containers/registries.conf
+	# Release 0.4 gives a service no URL of its node.
+	[ "$1" = current ] || export CLUSTERD_HTTP=0.0.0.0:9180 CLUSTERD_HTTP_INSECURE=true
+	form_cluster
+	registry_process=$!
+	fill_registry
+}
+
+configure_backups() {
+	echo -n backup-password >"$work/backup-password"
+	input=$work/backup-password must secret put backup-password
+	must backup configure --repository "$work/backups" --password-secret backup-password --schedule @yearly --keep-last 100 \
+		--node a --node b --node c
+}
+
+# begin current|0.4: the first action of every plan.
+begin() {
+	prepare_machines "$1"
+	take_inventory before
+	[ "$1" = current ] || single_database=1 old_servers=1
+	create_project
+	if [ "$1" = current ]; then
+		must ingress enable --local --all-nodes
+	else
+		must ingress enable --local --node a
+		close_address b c
+	fi
+	clusterctl ingress status --root-certificate >"$work/root.pem"
+	is_calm=1
+	deploy quotes
+	deploy shop
+	configure_backups
+	watch_problems &
+	watcher=$!
+	python3 -B "$rehearsal/../stack/orders.py" "$work/root.pem" "$work/stop" "${address_of_host[@]}" >>"$work/orders" &
+	orders_client=$!
+	recover
+	opened=$SECONDS
+}
