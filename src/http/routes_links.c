@@ -196,7 +196,8 @@ static void send_signal(struct exchange *exchange)
 	}
 	/* A value that no worker can decode would block the instance. */
 	if (json_check(value, NULL) == 0 && value_is_encoded(MACHINE_VERSION, value)) {
-		reply_invalid(exchange, "the value of a link's signal cannot have the member $encoded");
+		reply_invalid(exchange,
+		              "the value of a link's signal cannot have the form of an encoded value ($encoded)");
 		return;
 	}
 	Clusterd__Wire__Signal *body = native_prepare(exchange, &exchange->native, BODY(SIGNAL));

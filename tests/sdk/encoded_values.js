@@ -77,7 +77,7 @@ if (role === "worker") {
     assert.equal(error.causedBy.message, short);
     return true;
   });
-  const odd = { $encoded: "AAAA" };
+  const odd = { $encoded: "AAAAAAAA" };
   const signal = { key: `odd-${id}`, signal: "go", value: odd };
   const kept = await client.signalWithStart(`${prefix}Keep`, { value: odd }, signal);
   assert.deepEqual(await client.wait(kept.id), [odd, odd]);

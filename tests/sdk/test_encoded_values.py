@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import contextlib
 import hashlib
+import json
 import os
 import re
 import subprocess
@@ -139,7 +140,7 @@ def tour(client: clusterd.Client, prefix: str, size: int) -> None:
     cause: Any = failed.value.__cause__
     assert text[:17] in str(failed.value) and cause.message == cause.__cause__.message == text[:17]
     assert cause.details["text"].startswith(text[:17] * 700)
-    odd = {"$encoded": "AAAA"}
+    odd = {"$encoded": "AAAAAAAA"}
     signal = clusterd.Signal("go", odd)
     assert client.run(f"{prefix}Keep", {"value": odd}, key=f"odd-{instance}", signal=signal, timeout=60) == [odd, odd]
 
@@ -228,6 +229,19 @@ def test_another_key_repeats_no_chunk_of_a_function(prefix: str, before: tuple[s
             assert [chunk.value for chunk in client.stream(fork, "out")] == ["one"]
 
 
+def test_a_plain_value_with_the_reserved_member_stays_as_it_is(tmp_path: Path) -> None:
+    plain = [{"$encoded": each} for each in (True, None, "text", "not base64!!", [], [1, 2], {"name": "plain"})]
+    plain.append({"$encoded": [1], "more": 2})
+    with Node() as node, serving(node, "Js"):
+        node.client.register("workflow Flow(value: Json) -> Json { value }")
+        for number, value in enumerate(plain):
+            (tmp_path / "args").write_text(json.dumps({"value": value}))
+            clusterctl(node, "workflow", "start", "JsKeep", f"--args={tmp_path}/args", "--key", f"plain-{number}")
+            clusterctl(node, "workflow", "signal", f"plain-{number}", "go", json.dumps(value))
+            assert node.client.wait(clusterd.Key(f"plain-{number}"), PATIENCE) == [value, value]
+            assert node.client.run("Flow", {"value": value}, timeout=PATIENCE) == value
+
+
 def test_long_scoped_tokens_reach_the_files_of_their_values_alone() -> None:
     with Node() as node:
         def token(name: str, role: str, scope: str) -> str:
@@ -262,7 +276,7 @@ def test_long_limits_comparisons_and_what_cannot_take_an_encoded_value(tmp_path:
         client.register("workflow Flow(value: Json) -> Json { value }")
         with pytest.raises(clusterd.APIError, match="a .flow file cannot read it"):
             client.start("Flow", {"value": 1})
-        request = urllib.request.Request(client.link(clusterd.Key("once"), signal="go"), b'{"$encoded": "AAAA"}')
+        request = urllib.request.Request(client.link(clusterd.Key("once"), signal="go"), b'{"$encoded": "AAAAAAAA"}')
         with pytest.raises(urllib.error.HTTPError, match="400"):
             urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request)
 

@@ -26,6 +26,7 @@ REFERENCE_BYTES = 256
 PADDING = 16  # Otherwise the length would tell true from false.
 
 _ROUTE = re.compile(r"/v1/(?:(workflows)/[^/?]+/start|(instances)/[^/?]+/(?:signals|requests)/[^/?]+|[^?]*)(?:\?|$)")
+_BASE64 = re.compile("[A-Za-z0-9+/=]*")
 _HASH = re.compile("[0-9a-f]{64}")
 
 Record = dict[str, Any]
@@ -42,7 +43,13 @@ class Codec(Protocol):
 
 
 def _is_encoded(value: Any) -> bool:
-    return type(value) is dict and MARK in value
+    """Any other object with this member is a plain value, which an earlier release may have stored."""
+    if type(value) is not dict or MARK not in value or not value.keys() <= {MARK, "files"}:
+        return False
+    content = value[MARK]
+    if type(content) is str:
+        return len(content) >= 8 and len(content) % 4 == 0 and _BASE64.fullmatch(content) is not None
+    return type(content) is list and len(content) == 1 or type(content) is dict and "sha256" in content
 
 
 def _records(message: Record) -> Iterator[Record]:

@@ -33,8 +33,14 @@ function isFields(value: unknown): value is Fields {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
+/** Any other object with this member is a plain value, which an earlier release may have stored. */
 function isEncoded(value: unknown): value is Encoded {
-  return isFields(value) && "$encoded" in value;
+  if (!isFields(value) || !("$encoded" in value)) return false;
+  if (Object.keys(value).some((name) => name !== "$encoded" && name !== "files")) return false;
+  const content = value.$encoded;
+  if (typeof content === "string")
+    return content.length >= 8 && content.length % 4 === 0 && !/[^A-Za-z0-9+/=]/.test(content);
+  return Array.isArray(content) ? content.length === 1 : isFields(content) && "sha256" in content;
 }
 
 function sizeOf(value: unknown): number {

@@ -12,13 +12,32 @@
 #define ENCODED_MARKER "$codec"
 #define ENCODED_FOR_FLOW "is encrypted or larger than the setting value_max, so a .flow file cannot read it"
 
-/* `json` is valid. `version` is that of the state machine. */
+/* Whether a JSON string is the base64 of at least 4 bytes. Some writers escape a slash or a plus sign. */
+static inline bool encoded_is_base64(struct slice string)
+{
+	struct buffer text = BUFFER_EMPTY;
+	json_unquote(&text, string);
+	bool is_base64 = text.size >= 8 && text.size % 4 == 0 &&
+	                 strspn(buffer_string(&text),
+	                        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=") == text.size;
+	buffer_finish(&text);
+	return is_base64;
+}
+
+/* `json` is valid. `version` is that of the state machine. An object of any other shape is a plain value. */
 static inline bool value_is_encoded(uint64_t version, struct slice json)
 {
-	struct slice content;
+	struct slice content, other;
 	json = json_trim(json);
-	return version >= FEATURE_ENCODED_VALUES && json.size > 0 && json.data[0] == '{' &&
-	       json_member(json, SLICE("$encoded"), &content);
+	if (version < FEATURE_ENCODED_VALUES || json.size == 0 || json.data[0] != '{' ||
+	    !json_member(json, SLICE("$encoded"), &content) ||
+	    json_count(json) != 1U + json_member(json, SLICE("files"), &other))
+		return false;
+	if (json_kind(content) == JSON_STRING)
+		return encoded_is_base64(content);
+	return json_kind(content) == JSON_ARRAY
+	               ? json_count(content) == 1
+	               : json_kind(content) == JSON_OBJECT && json_member(content, SLICE("sha256"), &other);
 }
 
 /* The start of an encrypted value up to 30 bits of the id of its key. It is empty for any other value. */
