@@ -192,3 +192,26 @@ def test_options_that_do_not_fit_a_debounce(client: clusterd.Client, options: di
 def test_an_argument_that_is_passed_as_an_option(client: clusterd.Client) -> None:
     with pytest.raises(TypeError, match='no option a; .* named={"a": '):
         client.start(add, a=1)
+
+
+@worker.workflow
+async def holds_queue(ctx: clusterd.Context) -> None:
+    await ctx.signal("never")
+
+
+@worker.workflow
+async def awaits_queued_child(ctx: clusterd.Context) -> None:
+    await ctx.start(holds_queue, queue="bulk")
+
+
+def test_a_bulk_cancellation_takes_no_queued_child_before_its_parent() -> None:
+    with Node() as node:
+        node.serve(worker)
+        client = node.client
+        holder, queued = (client.start(holds_queue, queue="bulk") for _ in range(2))
+        parent = client.start(awaits_queued_child)
+        until(lambda: len(list(client.instances(queue="bulk"))) == 3)
+        pages = [client.transport.request("POST", "/v1/bulk/cancel?state=running")]
+        while pages[-1]["next"] is not None:
+            pages.append(client.transport.request("POST", f"/v1/bulk/cancel?state=running&after={pages[-1]['next']}"))
+        assert [one["id"] for page in pages for one in page["done"]][:3] == [queued, holder, parent]
