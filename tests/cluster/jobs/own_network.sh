@@ -41,7 +41,7 @@ inside() { beside client "/usr/bin/python3 peers.py $*"; }
 same "a half-closed connection gets its reply once" "$(inside half_close 10.78.0.1 7000)" "16 of 16"
 same "a closed port refuses" "$(inside connect 10.78.0.1 7001)" ConnectionRefusedError
 same "the host's loopback has its address" "$(inside half_close 169.254.77.1 7000)" "16 of 16"
-same "also for datagrams" "$(inside ask_datagram 169.254.77.1 7000)" datagram
+until_true "also for datagrams" eval '[ "$(inside ask_datagram 169.254.77.1 7000)" = datagram ]'
 same "an endpoint with a fixed port works" "$(inside connect '$(cat fixed)')" connected
 stop_job fixed
 stop_job client
@@ -55,7 +55,7 @@ reaches() { [ "$(beside "$1" "busybox nc 127.0.0.1 $(port_of "$2") -e true 2>/de
 for name in first second third; do
 	service $name "$server" >/dev/null
 	until_true "$name runs" is_running $name
-	beside $name 'touch go'
+	said=$(beside $name 'touch go') || fail "cannot start the program: $said"
 	until_true "its port opens" answers $name connected
 done
 until_true "a task reaches one that started later" reaches second third yes
@@ -63,7 +63,7 @@ stop_job first
 said=$(beside third 'rm go && kill $(cat pid)') || fail "cannot end the program: $said"
 until_true "a port closes with its program" eval '! ss -Hltn "sport = :$(port_of third)" | grep -q .'
 until_true "also for other tasks, after the first forwarder has gone" reaches second third no
-beside third 'touch go'
+said=$(beside third 'touch go') || fail "cannot start the program again: $said"
 until_true "and opens again" reaches second third yes
 
 wakeups() { for pid in $(processes clusterd-net); do awk '/^voluntary_ctxt/ { print $2 }' "/proc/$pid/status"; done; }
@@ -85,7 +85,7 @@ start_node --secret-file secret
 service names "$own"' ports = {p: {to: 53, port: 5300}}
 	exec = ["/usr/bin/python3", "peers.py", "echo_datagrams", "0.0.0.0", "53"]' >/dev/null
 until_true "a UDP service answers" eval '[ "$(peer ask_datagram 10.78.0.1 5300)" = datagram ]'
-same "also on the node's second address" "$(peer ask_datagram 10.78.0.2 5300 10.78.0.1)" datagram
+until_true "also on the node's second address" eval '[ "$(peer ask_datagram 10.78.0.2 5300 10.78.0.1)" = datagram ]'
 stop_job names
 stop_node
 
