@@ -24,9 +24,11 @@ add_executable(clusterd-sim
   sim_clients.c
   sim_clock.c
   sim_code.c
+  sim_deadlines.c
   sim_disk.c
   sim_due.c
   sim_faults.c
+  sim_forks.c
   sim_groups.c
   sim_job_checks.c
   sim_jobs.c
@@ -37,12 +39,14 @@ add_executable(clusterd-sim
   sim_machines.c
   sim_net.c
   sim_nodes.c
+  sim_operator.c
   sim_placing.c
   sim_projects.c
   sim_queues.c
   sim_replay.c
   sim_requests.c
   sim_resets.c
+  sim_restore.c
   sim_retries.c
   sim_rollouts.c
   sim_scheduler.c
@@ -72,6 +76,7 @@ target_link_libraries(clusterd-sim PRIVATE clusterd_flags clusterd_node clusterd
 target_link_options(clusterd-sim PRIVATE -fno-lto)
 foreach(function raft_step configuration_quorum cluster_number replica_applicable node_propose clock_raise clocks_heard
     node_calls_offer code_signal_arrived stops_hold catalog_queue_first catalog_queue_join
+    apply_queue_limit catalog_queue_concurrency running_give_turn deadline_set deadline_restart fork_write_call fork_check_retry
     apply_start apply_starts running_is_ending instance_key_check_retry schedule_adopt_retry
     requests_end request_reply redelivery_describe catalog_build_is_used
     apply_project catalog_project_put catalog_project_read projects_turn job_run
@@ -83,6 +88,12 @@ foreach(function raft_step configuration_quorum cluster_number replica_applicabl
     machine_topic_turn request_catalog_list request_settled leases_granted lease_clock_grant lease_clock_keep apply_put sqlite3_exec)
   target_link_options(clusterd-sim PRIVATE -Wl,--wrap=${function})
 endforeach()
+# The linker drops a wrapper that nothing calls, and sim/wrappers misses it.
+target_compile_options(clusterd-sim PRIVATE -ffunction-sections)
+target_link_options(clusterd-sim PRIVATE -Wl,--gc-sections)
+get_target_property(sim_sources clusterd-sim SOURCES)
+list(TRANSFORM sim_sources PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
+add_test(NAME sim/wrappers COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_wrappers.sh $<TARGET_FILE:clusterd-sim> ${sim_sources})
 
 add_test(NAME sim/seeds COMMAND clusterd-sim --nodes 1 --seed 1 --seeds 60)
 add_test(NAME sim/bites COMMAND clusterd-sim --bite 60)
@@ -98,8 +109,9 @@ foreach(first RANGE 1 197 4)
   add_test(NAME sim/cluster_${first} COMMAND clusterd-sim --nodes 3 --seed ${first} --seeds 4)
   set_tests_properties(sim/cluster_${first} PROPERTIES TIMEOUT ${limit} LABELS long)
 endforeach()
-add_test(NAME sim/cluster_short COMMAND clusterd-sim --nodes 3 --seed 1 --seeds 4 --seconds 120)
-set_tests_properties(sim/cluster_short PROPERTIES TIMEOUT ${limit})
+add_test(NAME sim/cluster_short COMMAND clusterd-sim --nodes 3 --seed 2 --seeds 3 --seconds 120)
+add_test(NAME sim/operated COMMAND clusterd-sim --nodes 3 --operated --seed 1)
+set_tests_properties(sim/cluster_short sim/operated PROPERTIES TIMEOUT ${limit})
 add_test(NAME sim/seeds_short COMMAND clusterd-sim --nodes 1 --seed 61 --seeds 4)
 add_test(NAME sim/says_how_to_replay COMMAND clusterd-sim --seeds 3 --restless --plant quorum-small --tail 0)
 set_tests_properties(sim/says_how_to_replay PROPERTIES

@@ -19,6 +19,7 @@
  *   sim_jobs.h      jobs: sim_tasks.c, sim_groups.c, sim_jobs.c, sim_nodes.c, sim_job_checks.c
  *   sim_topics.h   topics: sim_topics.c, sim_topic_checks.c
  *   sim_scheduler.h  what a leader's scheduler decides and knows: sim_scheduler.c, sim_placing.c
+ *   sim_operator.h  queue limits, deadlines, forks, and the restore of a backup
  *   sim_audit.c    what a catalog must say
  *   sim_told.c     what clients were told of its tables
  *   sim_replay.c   the same log applied in other ways */
@@ -54,7 +55,7 @@ enum sim_count {
 	COUNT_DRIFT, COUNT_TORN, COUNT_UNSYNCED, COUNT_FLIPPED, COUNT_JOINED, COUNT_LEFT, COUNT_LOST_MACHINES, COUNT_HANDED_OVER,
 	COUNT_COPIES, COUNT_INSTALLED, COUNT_PARTITION, COUNT_LOST, COUNT_LATE, COUNT_DOUBLED, COUNT_REORDERED, COUNT_BREAK,
 	COUNT_LEADERS, COUNT_MESSAGES, COUNT_DATAGRAMS, COUNT_WORKERS, COUNT_CLIENTS, COUNT_CONTESTED, COUNT_TOLD, COUNT_TURNED,
-	COUNT_AGENTS, COUNT_COMPARED, COUNT_RESET_SURVIVED,
+	COUNT_AGENTS, COUNT_COMPARED, COUNT_RESET_SURVIVED, COUNT_LIMITS, COUNT_DEADLINES, COUNT_FORKS, COUNT_RESTORES,
 	COUNT_COUNT
 };
 extern const char *const sim_count_names[COUNT_COUNT];
@@ -214,17 +215,21 @@ struct sim {
 	bool forms;            /* the founders find one another by themselves */
 	bool upgraded;         /* they begin with an older program, and get a newer one, one after another */
 	char cluster_id[NODE_CLUSTER_ID_SIZE]; /* ""; it has not begun yet */
+	struct buffer restored; /* the catalog that the first server began with; empty: the cluster is no restored one */
+	uint64_t first_term;   /* of that catalog */
+	uint64_t first_id;     /* all ids of its nodes are higher */
+	msec epoch;            /* what a correct wall clock shows when `now` is 0 */
 	struct sim_net *net;
 	msec undisturbed_until; /* no fault begins before this */
 	msec trouble_pause;    /* between two faults, at most */
 
 	/* What the checks know. */
 	struct sim_log committed;
-	uint64_t *committed_in;  /* by index − 1: a term in which it was committed, none of it earlier */
+	uint64_t *committed_in;  /* by place in that log: a term in which it was committed, none of it earlier */
 	size_t committed_in_capacity;
 	uint64_t configuration;  /* index of the newest change of the group that was begun */
 	struct sim_known *known; /* entries by index and term */
-	uint64_t *leaders;     /* by term */
+	uint64_t *leaders;     /* by term, from first_term on */
 	size_t leader_capacity;
 	struct sim_reference *reference;
 
@@ -411,6 +416,7 @@ void clients_init(struct sim *sim);
 void clients_finish(struct sim *sim);
 void clients_down(struct server *server);
 bool clients_done(const struct sim *sim);
+/* sim_settings.c */
 void clients_settle(struct sim *sim, const char *setting, const char *value); /* a last setting, in calm */
 /* sim_answers.c */
 void clients_response(struct server *server, uint64_t connection, uint32_t stream, const Clusterd__Wire__Response *response,
@@ -440,6 +446,8 @@ void reference_finish(struct sim *sim);
 /* Brings the reference to where the catalog of the server is, and compares the two; when the reference is ahead, `thoroughly` makes
  * another one. */
 void reference_compare(struct server *server, bool thoroughly, const char *when);
+/* The reference, brought up to all that is committed. The connection stays the reference's. */
+struct sqlite3 *reference_now(struct sim *sim);
 /* The whole log into fresh catalogs, in other batches. */
 void replay_compare(struct sim *sim);
 

@@ -3,6 +3,7 @@
 #include "sim/sim_client.h"
 #include "sim/sim_code.h"
 #include "sim/sim_jobs.h"
+#include "sim/sim_operator.h"
 #include "sim/sim_requests.h"
 #include "sim/sim_retries.h"
 #include "sim/sim_topics.h"
@@ -158,6 +159,9 @@ static void take_answer(struct sim *sim, struct sim_client *client, struct clien
 		break;
 	case REQUEST_PROJECTS:
 		projects_answer(sim, response, payload);
+		break;
+	case REQUEST_OPERATOR:
+		operator_answer(sim, request, response);
 		break;
 	case REQUEST_ASKS:
 		asks_answer(sim, response, payload);

@@ -45,6 +45,21 @@ struct slice audit_text(sqlite3_stmt *statement, int column)
 	return text != NULL ? (struct slice){text, (size_t)sqlite3_column_bytes(statement, column)} : SLICE("");
 }
 
+uint64_t audit_number(struct sim *sim, sqlite3 *database, const char *sql)
+{
+	sqlite3_stmt *statement = audit_prepare(sim, database, sql);
+	uint64_t number = audit_row(sim, database, statement) ? (uint64_t)sqlite3_column_int64(statement, 0) : 0;
+	sqlite3_finalize(statement);
+	return number;
+}
+
+void audit_define(struct sim *sim, sqlite3 *database, const char *name, int argument_count,
+                  void (*function)(sqlite3_context *context, int count, sqlite3_value **values))
+{
+	if (sqlite3_create_function(database, name, argument_count, SQLITE_UTF8, NULL, function, NULL, NULL) != SQLITE_OK)
+		sim_fail(sim, "cannot define %s(): %s", name, sqlite3_errmsg(database));
+}
+
 void audit_expect_nothing(struct sim *sim, sqlite3 *database, const char *const *queries, size_t count)
 {
 	for (size_t i = 0; i < count; i++) {
@@ -61,6 +76,9 @@ void audit_expect_nothing(struct sim *sim, sqlite3 *database, const char *const 
 	" LEFT JOIN pi_call AS u ON u.instance = b.instance AND u.process = 'Release' AND u.args = '{\"n\":' || b.result || '}'" \
 	" WHERE b.process = 'Book' AND b.state = 'done') "
 
+/* A restored cluster leaves out many numbers. */
+#define NOT_SKIPPED(gap) " AND NOT (" gap " > 1000000 AND EXISTS (SELECT 1 FROM meta WHERE key = 'restored_jobs'))"
+
 static const char *const always[] = {
 	BOOKINGS "SELECT 'call ' || ref || ' of workflow ' || instance || ' was undone twice' FROM booking"
 	" GROUP BY instance, ref HAVING count(*) > 1",
@@ -74,11 +92,12 @@ static const char *const always[] = {
 	" JOIN pi_call AS c ON c.instance = i.id AND c.ref <> handler.ref"
 	" WHERE i.process = 'Saga' AND (c.ref > handler.ref OR c.returned_ms IS NULL OR c.returned_ms > handler.called_ms)",
 	"SELECT 'a gap or repetition in seq before ' || seq FROM (SELECT seq, lag(seq, 1, 0) OVER (ORDER BY seq) AS last"
-	" FROM pi_history) WHERE seq <> last + 1",
+	" FROM pi_history) WHERE seq <> last + 1" NOT_SKIPPED("seq - last"),
 	"SELECT 'time goes back at seq ' || seq FROM (SELECT seq, time_ms, lag(time_ms, 1, 0) OVER (ORDER BY seq) AS last"
 	" FROM pi_history) WHERE time_ms < last",
 	"SELECT 'meta.history_seq is not the last seq' FROM meta WHERE key = 'history_seq'"
-	" AND value <> (SELECT coalesce(max(seq), 0) FROM pi_history)",
+	" AND value <> (SELECT coalesce(max(seq), 0) FROM pi_history)"
+	NOT_SKIPPED("value - (SELECT coalesce(max(seq), 0) FROM pi_history)"),
 	"SELECT 'call ' || ref || ' of workflow ' || instance || ' returned ' || count(*) || ' times' FROM pi_history"
 	" WHERE kind = 'return' GROUP BY instance, ref HAVING count(*) > 1",
 	"SELECT 'call ' || ref || ' of workflow ' || instance || ' was called ' || count(*) || ' times' FROM pi_history"
@@ -104,22 +123,27 @@ static const char *const always[] = {
 	"SELECT 'a timer for call ' || t.ref || ' of workflow ' || t.instance || ', which does not wait for it' FROM timer AS t"
 	" LEFT JOIN pi_call AS c ON c.instance = t.instance AND c.ref = t.ref AND c.due_ms = t.due_ms"
 	" AND (c.state = 'backoff' OR c.state = 'running' AND (c.kind IN ('sleep', 'signal') OR c.process IN ('Fourfold', 'Hasty')))"
-	" WHERE c.instance IS NULL AND t.ref BETWEEN 1 AND 2147483647", /* the others are those of activations */
+	" WHERE c.instance IS NULL AND t.ref BETWEEN 1 AND 2147483646", /* the others are those of deadlines and activations */
 	"SELECT 'call ' || c.ref || ' of workflow ' || c.instance || ' waits for no timer' FROM pi_call AS c"
 	" LEFT JOIN timer AS t ON c.instance = t.instance AND c.ref = t.ref AND c.due_ms = t.due_ms"
 	" WHERE (c.state = 'backoff' OR c.kind = 'sleep' AND c.state = 'running' AND coalesce(c.attempt, 0) = 0)"
 	" AND t.instance IS NULL", /* A function's timer that has fired waits for its turn. */
-	"SELECT 'a signal is kept for workflow ' || s.instance || ', which has completed' FROM signal AS s"
-	" LEFT JOIN pi_instance AS i ON i.id = s.instance WHERE i.state IS NULL OR i.state = 'completed'",
 	"SELECT 'workflow ' || min(id) || ' and ' || max(id) || ' have the same key' FROM pi_instance"
 	" WHERE key IS NOT NULL GROUP BY key HAVING count(*) > 1",
 	"SELECT 'call ' || ref || ' of workflow ' || instance || ' had ' || attempts || ' attempts, and ' ||"
 	" (SELECT count(*) FROM pi_history AS h WHERE h.instance = c.instance AND h.ref = c.ref"
 	" AND h.kind IN ('attempt_failed', 'call_failed')) || ' of them failed' FROM pi_call AS c WHERE c.kind = 'process'"
+	" AND NOT (c.attempts = 0 AND c.instance IN (SELECT instance FROM instance_fork))" /* a failure of its origin */
 	" AND c.state <> 'cancelled' AND c.attempts < (SELECT count(*) FROM pi_history AS h WHERE h.instance = c.instance"
 	" AND h.ref = c.ref AND h.kind IN ('attempt_failed', 'call_failed') AND h.seq > (SELECT coalesce(max(seq), 0)"
 	" FROM pi_history AS r WHERE r.instance = c.instance AND r.kind = 'retried'))",
 	"SELECT 'the file is damaged: ' || integrity_check FROM pragma_integrity_check WHERE integrity_check <> 'ok'",
+};
+
+/* The operator, unlike the other clients, sends more signals than a workflow takes. */
+static const char *const with_exact_signals[] = {
+	"SELECT 'a signal is kept for workflow ' || s.instance || ', which has completed' FROM signal AS s"
+	" LEFT JOIN pi_instance AS i ON i.id = s.instance WHERE i.state IS NULL OR i.state = 'completed'",
 };
 
 static const char *const when_done[] = {
@@ -219,6 +243,8 @@ void audit_catalog(struct server *server)
 {
 	sqlite3 *database = audit_open(server);
 	audit_expect_nothing(server->sim, database, always, COUNT(always));
+	if (!server->sim->options.operated)
+		audit_expect_nothing(server->sim, database, with_exact_signals, COUNT(with_exact_signals));
 	check_calls(server->sim, database);
 	queues_audit(server->sim, database);
 	chunks_audit(server->sim, database);

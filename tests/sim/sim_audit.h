@@ -10,6 +10,9 @@ sqlite3 *audit_open(struct server *server);
 sqlite3_stmt *audit_prepare(struct sim *sim, sqlite3 *database, const char *sql);
 bool audit_row(struct sim *sim, sqlite3 *database, sqlite3_stmt *statement);
 struct slice audit_text(sqlite3_stmt *statement, int column);
+uint64_t audit_number(struct sim *sim, sqlite3 *database, const char *sql); /* in the first row; 0: none, or NULL */
+void audit_define(struct sim *sim, sqlite3 *database, const char *name, int argument_count,
+                  void (*function)(sqlite3_context *context, int count, sqlite3_value **values));
 /* Queries that must give no row; the first column says what is wrong. */
 void audit_expect_nothing(struct sim *sim, sqlite3 *database, const char *const *queries, size_t count);
 

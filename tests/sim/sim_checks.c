@@ -14,7 +14,7 @@
 static uint64_t committed_before(const struct sim *sim, uint64_t term)
 {
 	uint64_t index = log_last(&sim->committed);
-	while (index > 0 && sim->committed_in[index - 1] >= term)
+	while (index > sim->committed.base && sim->committed_in[index - sim->committed.base - 1] >= term)
 		index--;
 	return index;
 }
@@ -25,19 +25,20 @@ static void check_leader(struct server *server)
 	struct sim *sim = server->sim;
 	uint64_t term = raft_term(server->node->raft);
 	uint64_t committed = committed_before(sim, term);
+	uint64_t place = term - sim->first_term;
 	server->led_term = term;
 	sim->counts[COUNT_LEADERS]++;
 	server_trace(server, "leads in term %" PRIu64, term);
-	if (term >= sim->leader_capacity) {
+	if (place >= sim->leader_capacity) {
 		size_t old = sim->leader_capacity;
-		mem_grow(sim->leaders, sim->leader_capacity, term + 1);
+		mem_grow(sim->leaders, sim->leader_capacity, place + 1);
 		memset(sim->leaders + old, 0, (sim->leader_capacity - old) * sizeof *sim->leaders);
 	}
-	if (sim->leaders[term] != 0)
-		server_fail(server, "leads in term %" PRIu64 ", in which n%" PRIu64 " led", term, sim->leaders[term]);
-	sim->leaders[term] = server->number + 1;
+	if (sim->leaders[place] != 0)
+		server_fail(server, "leads in term %" PRIu64 ", in which n%" PRIu64 " led", term, sim->leaders[place]);
+	sim->leaders[place] = server->number + 1;
 	resets_check_promises(server);
-	if (committed == 0 || committed <= server->log.base)
+	if (committed == sim->committed.base || committed <= server->log.base)
 		return;
 	const struct sim_entry *entry = log_at(&server->log, committed);
 	if (entry == NULL)
@@ -107,7 +108,8 @@ static void check_applied(struct server *server)
 {
 	struct sim *sim = server->sim;
 	uint64_t applied = node_applied_index(server->node);
-	for (uint64_t index = server->checked + 1; index <= applied; index++) {
+	uint64_t checked = server->checked > sim->committed.base ? server->checked : sim->committed.base;
+	for (uint64_t index = checked + 1; index <= applied; index++) {
 		const struct sim_entry *entry = log_at(&server->log, index);
 		const struct sim_entry *committed = log_at(&sim->committed, index);
 		if (entry == NULL && index <= server->log.base)
@@ -117,8 +119,8 @@ static void check_applied(struct server *server)
 		if (committed == NULL) {
 			check_durable(server, index, entry->term);
 			check_stamp(server, index, text_slice(entry->body));
-			mem_grow(sim->committed_in, sim->committed_in_capacity, index);
-			sim->committed_in[index - 1] = raft_term(server->node->raft);
+			mem_grow(sim->committed_in, sim->committed_in_capacity, sim->committed.count + 1);
+			sim->committed_in[sim->committed.count] = raft_term(server->node->raft);
 			log_append(&sim->committed, entry->term, entry->body);
 		} else if (committed->term != entry->term || committed->body != entry->body) {
 			server_fail(server, "applied an entry %" PRIu64 " of term %" PRIu64 ", another server one of term %" PRIu64, index,

@@ -2,6 +2,7 @@
 #include "sim/sim_projects.h"
 #include "sim/sim_client.h"
 #include "sim/sim_code.h"
+#include "sim/sim_operator.h"
 #include "sim/sim_queues.h"
 #include "sim/sim_requests.h"
 #include "sim/sim_retries.h"
@@ -234,6 +235,9 @@ static void fill(struct sim *sim, const struct client_request *request, struct r
 	case REQUEST_PROJECTS:
 		projects_fill(request, message);
 		break;
+	case REQUEST_OPERATOR:
+		operator_fill(sim, request, message);
+		break;
 	case REQUEST_ASKS:
 		asks_fill(request, message);
 		break;
@@ -249,7 +253,7 @@ static void fill(struct sim *sim, const struct client_request *request, struct r
 static void send_request(struct sim *sim, struct sim_client *client, struct client_request *request)
 {
 	static const char *const words[] = {"start", "signal", "cancel", "retry", "register", "setting", "retries", "asks",
-	                                    "builds", "project", "register job",
+	                                    "builds", "project", "operator", "register job",
 	                                    "run job", "dispatch job", "stop job", "scale job", "rollout", "eligibility", "drain"};
 	_Static_assert(sizeof words / sizeof words[0] == REQUEST_DRAIN + 1, "each kind of request needs a word");
 	Clusterd__Wire__Request message = CLUSTERD__WIRE__REQUEST__INIT;
@@ -327,8 +331,8 @@ static void send_watch(struct sim *sim, struct sim_client *client, struct flow_r
 static bool wants_flows_of(const struct sim *sim, const struct sim_client *client, uint64_t feature)
 {
 	const struct machine *machine = newest_machine(sim);
-	return client->runs_wanted > 0 && !client->may_desert && open_requests(client) == 0 && machine != NULL &&
-	       machine_version(machine) >= feature;
+	return (client->runs_wanted > 0 || sim->options.operated) && !client->may_desert && open_requests(client) == 0 &&
+	       machine != NULL && machine_version(machine) >= feature;
 }
 
 static void want_start(struct sim *sim, struct sim_client *client)
@@ -400,6 +404,10 @@ static void want(struct sim *sim, struct sim_client *client)
 	}
 	if (!sim->has_scoped_flows && wants_flows_of(sim, client, FEATURE_SCOPES)) {
 		request_add(client, REQUEST_REGISTER, NULL)->number = FLOWS_SCOPED_SOURCE;
+		return;
+	}
+	if (sim->options.operated) {
+		operator_want(sim, client);
 		return;
 	}
 	if (asks_want(sim, client) || builds_want(sim, client) || retries_want(sim, client) || projects_want(sim, client) ||
@@ -498,6 +506,8 @@ static bool desert(struct sim *sim, struct sim_client *client)
 /* The leader refuses a signal to a failed workflow without a log entry, so a repeat after a retry is a new signal. */
 static bool may_repeat(const struct client_request *request)
 {
+	if (request->kind == REQUEST_OPERATOR)
+		return operator_may_repeat(request);
 	return request->kind != REQUEST_SIGNAL || request->run->flow != FLOW_FUNCTION || request->code != ERR_CONFLICT;
 }
 
@@ -633,16 +643,9 @@ static void act(void *subject, uint64_t which, uint64_t unused)
 	}
 }
 
-void clients_settle(struct sim *sim, const char *setting, const char *value)
-{
-	struct client_request *request = request_add(&sim->clients[0], REQUEST_SETTING, NULL);
-	request->setting = setting;
-	request->text = value;
-}
-
 void clients_init(struct sim *sim)
 {
-	sim->sessions_short = sim->founder_count > 1 && sim_chance(sim, 25);
+	sim->sessions_short = !sim->options.operated && sim->founder_count > 1 && sim_chance(sim, 25);
 	sim->restless = sim_chance(sim, 10) || sim->options.restless;
 	sim->rate = (uint32_t[]){5, 10, 20, 60}[sim_below(sim, 4)];
 	sim->client_count = sim->founder_count > 1 ? 5 : 3;
@@ -651,11 +654,11 @@ void clients_init(struct sim *sim)
 		struct sim_client *client = &sim->clients[i];
 		client->number = i;
 		client->next_sequence = client->answered_below = 1;
-		client->runs_wanted = RUNS_PER_CLIENT;
-		client->jobs_wanted = JOBS_PER_CLIENT;
+		client->runs_wanted = sim->options.operated ? 0 : RUNS_PER_CLIENT;
+		client->jobs_wanted = sim->options.operated ? 0 : JOBS_PER_CLIENT;
 		client->registrations_wanted = REGISTRATIONS;
 		client->settings_wanted = 4;
-		client->may_desert = i == 0 && sim_chance(sim, 30);
+		client->may_desert = !sim->options.operated && i == 0 && sim_chance(sim, 30);
 		client->patience = sim->founder_count > 1 ? 500 + (msec)sim_below(sim, 4000) : MSEC_NEVER;
 		TAILQ_INIT(&client->requests);
 		TAILQ_INIT(&client->pending);

@@ -547,16 +547,19 @@ static int compare_log(struct server *server, const struct wal_recovery *recover
 	return 0;
 }
 
-/* A machine that is new is one of the founders, or finds the others and begins a cluster with them. */
+/* A machine that is new is one of the founders, or finds the others and begins a cluster with them. A restored cluster has one
+ * founder. */
 static void found(struct server *server)
 {
 	struct sim *sim = server->sim;
 	server->vote = (struct vote_state){.node_id = server->id};
-	if (sim->forms || server->number >= sim->founder_count)
+	uint32_t founder_count = sim->restored.size != 0 ? 1 : sim->founder_count;
+	if (sim->forms || server->number >= founder_count)
 		return;
-	server->vote.founder_count = sim->founder_count;
-	memcpy(server->vote.founders, sim->founders, sizeof server->vote.founders);
-	memcpy(server->vote.cluster_id, SIM_CLUSTER_ID, sizeof SIM_CLUSTER_ID);
+	server->vote.term = sim->first_term;
+	server->vote.founder_count = founder_count;
+	memcpy(server->vote.founders, sim->founders, founder_count * sizeof *sim->founders);
+	memcpy(server->vote.cluster_id, sim->cluster_id, sizeof SIM_CLUSTER_ID);
 }
 
 int disk_empty_log(struct server *server, uint64_t applied, struct wal_recovery *recovery, struct error *error)

@@ -268,7 +268,8 @@ static void trouble(void *subject, uint64_t unused1, uint64_t unused2)
 
 void faults_init(struct sim *sim)
 {
-	sim->trouble_pause = sim->founder_count == 1 ? 1500 : (msec[]){1000, 3000, 10000, 30000}[sim_below(sim, 4)];
+	uint64_t choices = sim->options.operated ? 2 : 4; /* an operated run is short */
+	sim->trouble_pause = sim->founder_count == 1 ? 1500 : (msec[]){1000, 3000, 10000, 30000}[sim_below(sim, choices)];
 	for (uint32_t i = 0; i < sim->server_count && sim->founder_count > 1 && (sim->options.faults & SIM_CLOCK) != 0; i++) {
 		struct server *server = sim->servers[i];
 		if (sim_chance(sim, 30)) {

@@ -18,7 +18,7 @@
 
 static const char usage[] =
 	"usage: clusterd-sim [--seed N] [--seeds COUNT] [--nodes N] [--seconds N | --ticks N] [--operations N]\n"
-	"                    [--faults LIST] [--restless] [--plant NAME] [--trace | --tail N]\n"
+	"                    [--faults LIST] [--restless | --operated] [--plant NAME] [--trace | --tail N]\n"
 	"       clusterd-sim --bite COUNT [--seed N]\n"
 	"\n"
 	"  --seed N        the first seed (1)\n"
@@ -31,6 +31,8 @@ static const char usage[] =
 	"  --faults LIST   what goes wrong, of power,kill,stop,io,space,clock,calls,workers,clients,partition,net,pause,slow,\n"
 	"                  members,flip; or none (all)\n"
 	"  --restless      most jobs are services that change again and again, which some seeds choose by themselves\n"
+	"  --operated      in place of the usual load: queue limits, deadlines and forks, and then the same in a new cluster that is\n"
+	"                  restored from a backup. Seeds 7, 15, 23 and so on choose this by themselves\n"
 	"  --plant NAME    a mistake to be made, to see that it is found\n"
 	"  --trace         tell on stderr what happens\n"
 	"  --tail N        of what happened before a failure, tell so much (40)\n"
@@ -119,6 +121,10 @@ static void parse(int count, char **words, struct arguments *ret)
 		}
 		if (strcmp(word, "--restless") == 0) {
 			ret->options.restless = true;
+			continue;
+		}
+		if (strcmp(word, "--operated") == 0) {
+			ret->options.operated = true;
 			continue;
 		}
 		i++;

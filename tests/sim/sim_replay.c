@@ -24,6 +24,7 @@ struct sim_reference {
 	uint32_t again;         /* catalogs made since */
 	uint64_t hash; /* of its tables, as they were with entry `hashed`: several servers are compared with the same */
 	uint64_t hashed;
+	sqlite3 *reader;
 };
 
 static void open_replay(struct sim *sim, const char *name, struct sim_reference *ret)
@@ -33,9 +34,12 @@ static void open_replay(struct sim *sim, const char *name, struct sim_reference 
 	snprintf(ret->name, sizeof ret->name, "%s", name);
 	for (uint32_t i = 0; i < sim->founder_count; i++)
 		members[i] = (struct command_member){sim->founders[i], true};
+	bool restored = sim->restored.size != 0;
+	if (restored)
+		faulty_vfs_put(sim->reference->vfs, name, &sim->restored);
 	if (catalog_open(name, REPLAY_VFS, &ret->catalog, &error) != 0 ||
 	    machine_create(ret->catalog, &ret->machine, &error) != 0 ||
-	    machine_found(ret->machine, slice_of(sim->cluster_id), members, sim->founder_count, &error) != 0)
+	    (!restored && machine_found(ret->machine, slice_of(sim->cluster_id), members, sim->founder_count, &error) != 0))
 		sim_fail(sim, "a catalog for a replay cannot be made: %s", error.text);
 }
 
@@ -179,8 +183,19 @@ static struct sim_reference *need_reference(struct sim *sim)
 	return sim->reference;
 }
 
+sqlite3 *reference_now(struct sim *sim)
+{
+	struct sim_reference *reference = need_reference(sim);
+	reference_advance(sim, log_last(&sim->committed));
+	if (reference->reader == NULL &&
+	    sqlite3_open_v2(REFERENCE, &reference->reader, SQLITE_OPEN_READONLY, REPLAY_VFS) != SQLITE_OK)
+		sim_fail(sim, "the reference cannot be opened to read");
+	return reference->reader;
+}
+
 void reference_finish(struct sim *sim)
 {
+	sqlite3_close(sim->reference->reader);
 	close_replay(sim, sim->reference);
 	faulty_vfs_destroy(sim->reference->vfs);
 	mem_free(sim->reference);

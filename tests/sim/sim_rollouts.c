@@ -89,6 +89,8 @@ void rollouts_check_loss(const struct machine *machine, const struct command_all
 	const struct allocation *allocation = allocation_find(machine, change->id);
 	if (allocation == NULL || !slice_is(change->text, "its node is gone") || allocation_is_unwanted(allocation))
 		return;
+	if (strcmp(allocation->use->name, NODE_OF_BACKUP) == 0)
+		return; /* It cannot join a restored cluster. */
 	const struct absence *absence = absence_of(allocation->node);
 	msec wanted = allocation->definition->job->lost_after;
 	wanted = wanted != JOB_LOST_AFTER_UNSET ? wanted : machine->settings.lost_after;

@@ -10,7 +10,6 @@
 
 /* A server: what its host does, and its lives. */
 
-#define START_WALL 1700000000000ll
 #define BROKEN_RESTARTS_MAX 3
 #define DEAD_GRACE_MS 120000 /* so that runs are long enough for members to be forgotten */
 
@@ -108,7 +107,7 @@ static msec host_now(void *context)
 
 msec server_wall(const struct server *server)
 {
-	return START_WALL + at_its_rate(server) + server->wall_offset + server->wall_ahead;
+	return server->sim->epoch + at_its_rate(server) + server->wall_offset + server->wall_ahead;
 }
 
 static msec host_wall(void *context)
@@ -633,7 +632,8 @@ struct server *server_create(struct sim *sim, uint32_t number)
 	struct server *server = mem_zero(sizeof *server);
 	server->sim = sim;
 	server->number = number;
-	server->id = number < sim->founder_count ? sim->founders[number] : 1000 * (number + 1) + sim_below(sim, 1000);
+	server->id = number < sim->founder_count ? sim->founders[number]
+	                                         : sim->first_id + 1000 * (number + 1) + sim_below(sim, 1000);
 	snprintf(server->name, sizeof server->name, "n%u", number + 1);
 	snprintf(server->address, sizeof server->address, "10.0.0.%u:9189", number + 1);
 	snprintf(server->vfs_name, sizeof server->vfs_name, "sim-%u", number + 1);

@@ -27,3 +27,10 @@ void settings_want(struct sim *sim, struct sim_client *client)
 		request->number += 60000;
 	client->settings_wanted--;
 }
+
+void clients_settle(struct sim *sim, const char *setting, const char *value)
+{
+	struct client_request *request = request_add(&sim->clients[0], REQUEST_SETTING, NULL);
+	request->setting = setting;
+	request->text = value;
+}

@@ -22,7 +22,7 @@ const char *const sim_count_names[COUNT_COUNT] = {
 	"power", "kill", "stop", "broken", "io", "space", "slow", "pause", "clock", "drift",
 	"torn", "unsynced", "flipped", "joined", "left", "machines-lost", "handed-over", "copies", "installed", "partition", "lost",
 	"late", "doubled", "reordered", "break", "leaders", "messages", "datagrams", "workers", "clients", "contested", "told", "turned",
-	"agents", "compared", "resets-survived",
+	"agents", "compared", "resets-survived", "queue-limits", "deadlines", "forks", "restores",
 };
 
 static struct sim *running; /* for an assertion that fails */

@@ -4,6 +4,7 @@
 #include "sim/pages.h"
 #include "sim/sim_bugs.h"
 #include "sim/sim_clock.h"
+#include "sim/sim_operator.h"
 #include "sim/sim_topics.h"
 
 #include "base/memory.h"
@@ -25,6 +26,9 @@
 #define SPINS_MAX 20000
 #define DRAIN_MS 3000
 #define SMALL_PAGE 1024
+#define OPERATED_MS 60000            /* of faults in each cluster of an operated run, at most */
+#define EPOCH_2023 1700000000000ll
+#define EPOCH_2026 1780000000000ll   /* a restore takes a clock that is before 2025 for a wrong one */
 
 const char *const sim_fault_names[] = {"power",   "kill",    "stop",      "io",  "space", "clock", "calls",
                                        "workers", "clients", "partition", "net", "pause", "slow",
@@ -36,6 +40,8 @@ const char *const sim_plant_names[PLANT_COUNT] = {
 	"cleanup-early", "request-forgotten", "reply-repeated", "not-redelivered",
 	"chunk-repeated", "chunk-skipped", "queue-reordered",
 	"start-swallowed", "retry-ignores-key", "retries-overlap",
+	"limit-exceeded", "limit-raised-late", "deadline-in-delay", "deadline-not-renewed", "fork-other-result", "fork-and-retry",
+	"restore-reuses-ids", "restore-loses-timers",
 	"votes-twice", "old-term-committed", "prev-not-checked", "quorum-small", "two-changes", "no-first-entry",
 	"read-unconfirmed", "lease-outlived", "applied-unsynced", "stamps-not-heard", "clock-believed", "copy-without-sessions",
 	"sequence-forgotten", "attempt-again", "lease-cut-short", "lease-not-kept", "condition-ignored",
@@ -157,6 +163,11 @@ static void step(struct sim *sim)
 static void explain(struct sim *sim)
 {
 	machines_explain(sim);
+	if (sim->options.operated) {
+		operator_explain(sim);
+		jobs_explain(sim);
+		return;
+	}
 	for (uint32_t i = 0; i < sim->server_count; i++) {
 		if (server_is_up(sim->servers[i]) && !sim->servers[i]->agent)
 			audit_end(sim->servers[i]);
@@ -324,6 +335,31 @@ static void finish_run(struct sim *sim)
 		replay_compare(sim);
 }
 
+/* --- operated runs ------------------------------------------------------------------------------------------------- */
+
+static bool operated_trouble_over(const struct sim *sim)
+{
+	return operator_has_acted() || sim->now >= OPERATED_MS || trouble_over(sim);
+}
+
+static bool operated_done(const struct sim *sim)
+{
+	return operator_done(sim) && clients_done(sim) && converged(sim) && jobs_done(sim);
+}
+
+static void run_operated(struct sim *sim)
+{
+	operator_init(sim);
+	run_steps(sim, operated_trouble_over, MSEC_NEVER, "what the operator is to do");
+	sim->calm = true;
+	faults_end(sim);
+	sim_trace(sim, "--- nothing fails any more");
+	run_steps(sim, operated_done, CALM_LIMIT_MS, "what the operator wanted");
+	compare_all(sim, "when all is done");
+	audit_catalog(first_of(sim));
+	operator_check_end(sim, reference_now(sim));
+}
+
 /* --- the whole ----------------------------------------------------------------------------------------------------- */
 
 static void tell_summary(const struct sim *sim)
@@ -331,7 +367,7 @@ static void tell_summary(const struct sim *sim)
 	printf("seed %" PRIu64 ": %u node%s, %" PRIu64 " workflows, %" PRIu64 " calls, %" PRIu64 " operations, %" PRIu64
 	       " entries, %lld ms;",
 	       sim->options.seed, sim->founder_count, sim->founder_count > 1 ? "s" : "", sim->next_x, sim->calls_made,
-	       sim->operations, log_last(&sim->committed), (long long)sim->now);
+	       sim->operations, (uint64_t)sim->committed.count, (long long)sim->now);
 	for (size_t i = 0; i < COUNT_COUNT; i++) {
 		if (sim->counts[i] > 0)
 			printf(" %s %" PRIu64, sim_count_names[i], sim->counts[i]);
@@ -339,39 +375,70 @@ static void tell_summary(const struct sim *sim)
 	printf("\n");
 }
 
+/* An injected bug gets the load that can find it, whatever the seed. */
+static bool is_operated(const struct sim_options *options)
+{
+	if (options->operated || options->plant == PLANT_NONE)
+		return options->operated || (options->seed % 8 == 7 && !options->restless);
+	return options->plant >= PLANT_FIRST_OF_OPERATED && options->plant < PLANT_FIRST_OF_SEVERAL;
+}
+
 static void prepare(struct sim *sim, const struct sim_options *options)
 {
 	sim->options = *options;
+	sim->options.operated = is_operated(options);
 	sim->random.state = options->seed * 0x9E3779B97F4A7C15u + 1;
+	sim->epoch = sim->options.operated && sim_chance(sim, 75) ? EPOCH_2026 : EPOCH_2023;
 	sim->founder_count = options->nodes != 0 ? options->nodes : (uint32_t[]){1, 3, 3, 5}[sim_below(sim, 4)];
 	assert(sim->founder_count <= SIM_NODES_MAX);
 	if (options->ticks == 0 && options->duration_ms == 0) {
-		sim->options.ticks = sim->founder_count == 1 ? DEFAULT_TICKS : 0;
+		sim->options.ticks = sim->founder_count == 1 && !sim->options.operated ? DEFAULT_TICKS : 0;
 		sim->options.duration_ms = DEFAULT_DURATION_MS;
 		if (options->operations == 0 && sim->founder_count > 1)
 			sim->options.operations = DEFAULT_OPERATIONS;
 	}
+	if (sim->options.operated)
+		sim->options.operations = 0;
 	sim_planted = options->plant;
 	/* Small pages, but for some seeds, and for one node, whose catalog is the matter. */
 	pages_set_size(sim->founder_count > 1 && options->seed % 8 != 0 ? SMALL_PAGE : 0);
-	sim->schedule = schedule_create();
-	sim->next_connection = 1;
 	sim->forms = sim->founder_count > 1 && sim_chance(sim, 50);
 	sim->upgraded = sim_chance(sim, 30);
 	sim->remote = options->seed % 8 == 5;
 	if (!sim->forms)
 		memcpy(sim->cluster_id, SIM_CLUSTER_ID, sizeof SIM_CLUSTER_ID);
-	for (uint32_t i = 0; i < sim->founder_count; i++)
-		sim->founders[i] = 1000 * (i + 1) + sim_below(sim, 1000);
-	for (uint32_t i = 0; i < sim->founder_count; i++)
-		sim->servers[sim->server_count++] = server_create(sim, i);
 }
 
-void simulation_run(const struct sim_options *options)
+/* The new cluster has machines and clients of its own, and begins a little after the end of the original. */
+static void prepare_restored(struct sim *sim, struct sim *original)
 {
-	struct sim *sim = sim_running = mem_zero(sizeof *sim);
-	prepare(sim, options);
+	*sim = (struct sim){
+		.options = original->options,
+		.random = original->random,
+		.epoch = original->epoch + original->now + (msec)sim_below(original, 20000),
+		.founder_count = original->founder_count,
+		.first_id = 1000 * (SIM_SERVERS_MAX + 1),
+		.remote = original->remote,
+		.attempts = original->attempts,
+		.next_x = original->next_x,
+		.calls_made = original->calls_made,
+	};
+	memcpy(sim->counts, original->counts, sizeof sim->counts);
+	original->attempts = NULL;
+}
+
+static void begin_cluster(struct sim *sim, bool restored)
+{
+	sim_running = sim;
+	sim->schedule = schedule_create();
+	sim->next_connection = 1;
+	for (uint32_t i = 0; i < sim->founder_count; i++)
+		sim->founders[i] = sim->first_id + 1000 * (i + 1) + sim_below(sim, 1000);
+	for (uint32_t i = 0; i < sim->founder_count; i++)
+		sim->servers[sim->server_count++] = server_create(sim, i);
 	tell_begin(sim);
+	if (restored)
+		restore_begin(sim);
 	net_init(sim);
 	reference_init(sim);
 	workers_init(sim);
@@ -382,9 +449,10 @@ void simulation_run(const struct sim_options *options)
 	faults_init(sim);
 	for (uint32_t i = 0; i < sim->server_count; i++)
 		server_start(sim->servers[i]);
-	run_steps(sim, trouble_over, sim->options.operations > 0 ? LONGEST_MS : MSEC_NEVER, "what the clients of keys are to do");
-	finish_run(sim);
-	tell_summary(sim);
+}
+
+static void end_cluster(struct sim *sim)
+{
 	calls_finish(sim);
 	for (uint32_t i = 0; i < sim->server_count; i++)
 		server_destroy(sim->servers[i]);
@@ -402,5 +470,35 @@ void simulation_run(const struct sim_options *options)
 	schedule_destroy(sim->schedule);
 	mem_free(sim->leaders);
 	buffer_finish(&sim->scratch);
+	buffer_finish(&sim->restored);
 	mem_free(sim);
+}
+
+static struct sim *run_restored(struct sim *original)
+{
+	struct sim *sim = mem_zero(sizeof *sim);
+	restore_note_end(original, reference_now(original));
+	prepare_restored(sim, original);
+	end_cluster(original);
+	begin_cluster(sim, true);
+	run_operated(sim);
+	restore_check(sim, reference_now(sim));
+	return sim;
+}
+
+void simulation_run(const struct sim_options *options)
+{
+	struct sim *sim = mem_zero(sizeof *sim);
+	prepare(sim, options);
+	begin_cluster(sim, false);
+	if (sim->options.operated) {
+		run_operated(sim);
+		sim = run_restored(sim);
+	} else {
+		run_steps(sim, trouble_over, sim->options.operations > 0 ? LONGEST_MS : MSEC_NEVER,
+		          "what the clients of keys are to do");
+		finish_run(sim);
+	}
+	tell_summary(sim);
+	end_cluster(sim);
 }

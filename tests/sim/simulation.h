@@ -52,6 +52,16 @@ enum sim_plant {
 	PLANT_START_SWALLOWED, /* a start that reuses a key goes to an instance that is cleaning up */
 	PLANT_RETRY_IGNORES_KEY, /* an instance is retried while another one runs with its key */
 	PLANT_RETRIES_OVERLAP, /* a retried run does not wait for the other runs of its schedule */
+	/* Of operated runs (sim_operator.h). */
+	PLANT_FIRST_OF_OPERATED,
+	PLANT_LIMIT_EXCEEDED = PLANT_FIRST_OF_OPERATED, /* a queue with a limit lets in one more */
+	PLANT_LIMIT_RAISED_LATE, /* a higher limit does not let in those that wait */
+	PLANT_DEADLINE_IN_DELAY, /* a deadline counts from the start, not from the end of the delay */
+	PLANT_DEADLINE_NOT_RENEWED, /* a retried instance has no deadline */
+	PLANT_FORK_OTHER_RESULT, /* a fork does not get the results of its origin */
+	PLANT_FORK_AND_RETRY,  /* an instance is retried although its fork has taken over */
+	PLANT_RESTORE_REUSES_IDS, /* a restored cluster counts on from the backup */
+	PLANT_RESTORE_LOSES_TIMERS, /* a restored cluster has no timers */
 	/* Of several servers (sim_bugs.c). */
 	PLANT_FIRST_OF_SEVERAL,
 	PLANT_VOTES_TWICE = PLANT_FIRST_OF_SEVERAL, /* a vote that was given is forgotten */
@@ -127,6 +137,7 @@ struct sim_options {
 	uint64_t operations;   /* on keys, to be answered while things fail, however long it takes; 0: a default, unless a time is given */
 	unsigned int faults;   /* of enum sim_fault */
 	bool restless;         /* most jobs are services that change again and again */
+	bool operated;         /* the run of sim_operator.h, in place of the usual load */
 	enum sim_plant plant;
 	bool trace;            /* tell on stderr what happens */
 	uint32_t tail;         /* when it fails, tell the last things that happened, so many */
