@@ -201,7 +201,7 @@ static void every_operation_may_fail_at_any_time(void **state)
 	disk->catalog = NULL;
 	for (size_t kind = 0; kind < sizeof faults / sizeof faults[0]; kind++) {
 		bool reached = true;
-		for (uint64_t nth = 1; reached && nth < 400; nth++) {
+		for (uint64_t nth = 1; reached; nth++) {
 			faulty_vfs_destroy(disk->vfs);
 			disk->vfs = faulty_vfs_create("faulty", true, nth);
 			faulty_vfs_fail(disk->vfs, faults[kind].operation, nth, faults[kind].code, false);
@@ -224,7 +224,6 @@ static void every_operation_may_fail_at_any_time(void **state)
 			catalog_close(disk->catalog);
 			disk->catalog = NULL;
 		}
-		assert_false(reached);
 	}
 }
 
@@ -393,11 +392,16 @@ static void go_on(struct disk *disk, enum after_checkpoint how, uint64_t index)
 static void loss_of_power_while_the_wal_begins_anew_harms_nothing(void **state)
 {
 	struct disk *disk = *state;
+	struct buffer empty = BUFFER_EMPTY; /* Creating the tables would take most of each round. */
+	catalog_close(disk->catalog);
+	disk->catalog = NULL;
+	faulty_vfs_read(disk->vfs, PATH, 0, (size_t)faulty_vfs_size(disk->vfs, PATH), &empty);
 	for (unsigned round = 0; round < 300; round++) {
 		uint64_t index = 60, hash, found; /* rows of some kB: the file grows */
 		catalog_close(disk->catalog);
 		faulty_vfs_destroy(disk->vfs);
 		disk->vfs = faulty_vfs_create("faulty", true, round + 1);
+		faulty_vfs_put(disk->vfs, PATH, &empty);
 		open_catalog(disk);
 		for (int i = 0; i < 2; i++)
 			write_and_checkpoint(disk, &index, 4);
@@ -408,6 +412,7 @@ static void loss_of_power_while_the_wal_begins_anew_harms_nothing(void **state)
 		assert_int_equal(catalog_hash(disk->catalog, &found), 0);
 		assert_true(found == hash || applied_index(disk) == index + 1);
 	}
+	buffer_finish(&empty);
 }
 
 /* --- copies -------------------------------------------------------------------------------------------------------- */
