@@ -2,7 +2,7 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # variables that are shared with the other files
 refused='' # the application and number of the last release that the cluster has certainly failed to start
 drained='' backup='' backup_began=''
-declare -A saved_setting=() saved_decision=()
+declare -A saved_setting=() saved_decision=() saved_placed=()
 
 # --- Deployments
 
@@ -197,6 +197,7 @@ back_up() {
 	backup=$(sed -n 's/^saved the backup \([^ ]*\) .*/\1/p' "$work/output") backup_began=$began
 	copy_array setting saved_setting
 	copy_array decision_of saved_decision
+	copy_array is_placed saved_placed
 }
 need_backup() { [ -n "$backup" ] || fail "the plan restores without a backup"; }
 
@@ -226,8 +227,9 @@ restore_cluster() {
 	power_off a b c
 	note lost_since "$backup_began"
 	for name in "${machines[@]}"; do lose_disk "$name"; done
-	for name in password token token_name; do setting[$name]=${saved_setting[$name]}; done
+	for name in password token token_name; do setting["$name"]=${saved_setting[$name]}; done
 	copy_array saved_decision decision_of
+	copy_array saved_placed is_placed
 	any_may_serve shop
 	any_may_serve quotes
 

@@ -75,8 +75,9 @@ def find_faults(attempts: list[Line], events: list[Line], rows: list[str]) -> It
     losses = [(float(words[1]), time) for time, words in events if words[0] == "lost_since"]
     for item, order in acknowledged_orders(attempts, events).items():
         name = f"{item}, acknowledged at {clock(order.ended)} as {order.result},"
+        # A restored cluster may also run such an order again, with another result.
         may_be_lost = any(order.ended > backup and order.began < restore for backup, restore in losses)
-        if order.result not in stored[item] and (stored[item] or not may_be_lost):
+        if order.result not in stored[item] and not may_be_lost:
             yield f"{name} is stored as {stored[item][0]}" if stored[item] else f"{name} is lost"
         if order.result != "cancelled":
             yield from (f"{name} {fault}" for fault in check_builds(order, item in moved, deployments))

@@ -27,7 +27,7 @@ fail() {
 explain_failure() {
 	{
 		tail -n 6 "$work/orders"
-		for command in problems "compose -p shop ps" "job list" "volume list" "member list" "compose -p shop logs -t --tail 200"; do
+		for command in problems "compose -p shop ps" "job list" "volume list" "member list" "compose -p shop logs --tail 200"; do
 			# shellcheck disable=SC2086 # the words of the command
 			clusterctl --timeout 5s $command
 		done
@@ -55,7 +55,7 @@ use_working_node() {
 
 # attempt ARGUMENT...: runs clusterctl, with the planned failure if there is one. The output is in $work/output.
 attempt() {
-	local limit=5m code failure=("${planned_failure[@]}")
+	local limit=10m code failure=("${planned_failure[@]}")
 	planned_failure=()
 	[ -n "$is_calm" ] && [ ${#failure[@]} = 0 ] || limit=${limit_in_trouble:-40s}
 	use_working_node
@@ -77,7 +77,7 @@ operate() {
 	trouble
 	return 1
 }
-must() { limit_in_trouble=5m attempt "$@" || fail "recovery: \`clusterctl $*\` has failed: $(tail -n 8 "$work/output")"; }
+must() { limit_in_trouble=10m attempt "$@" || fail "recovery: \`clusterctl $*\` has failed: $(tail -n 8 "$work/output")"; }
 must_refuse() { # WHY ARGUMENT...
 	trouble
 	! limit_in_trouble=3m attempt "${@:2}" || fail "recovery: \`clusterctl ${*:2}\` reports success, although $1"

@@ -149,8 +149,7 @@ def main() -> None:
         plan = "; ".join(line for lines in Planner(seed).episodes(options.episodes) for line in lines)
         if options.find.search(plan):
             found.append((plan.count(";"), seed, plan))
-    for _, seed, plan in sorted(found)[:5]:
-        print(f"{seed}: {plan}")
+    print(*(f"{seed}: {plan}" for _, seed, plan in sorted(found)[:5]), sep="\n")
 
 
 main()

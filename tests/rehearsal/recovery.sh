@@ -2,6 +2,7 @@
 # shellcheck shell=bash disable=SC2016,SC2034,SC2154 # code for wait_until; variables that are shared with the other files
 declare -A next_remedy=() # by problem: when its remedy may run
 self_repair=45            # seconds that the cluster gets before a service is restarted, and between two remedies
+listed_after_end=15       # seconds for which a solved problem may stay in the list; a second `job revert` would go further back
 
 # Prints what is not as declared. It does not ask `problems`, which is compared with it.
 find_defects() {
@@ -69,7 +70,7 @@ follow_remedies() {
 	while IFS=$'\t' read -ru "$list" kind subject cause remedy; do
 		if [ -z "${next_remedy[$kind $subject]:-}" ]; then
 			say "  $kind $subject: ${cause:0:160}"
-			next_remedy[$kind $subject]=$SECONDS
+			next_remedy[$kind $subject]=$((SECONDS + listed_after_end))
 			[ "$kind" != service_unhealthy ] || next_remedy[$kind $subject]=$((SECONDS + self_repair))
 		fi
 		[ $SECONDS -ge "${next_remedy[$kind $subject]}" ] || continue
