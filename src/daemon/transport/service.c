@@ -307,7 +307,9 @@ static void take_frame(struct client *client, const struct frame *frame, struct 
 		connection_fail(client->connection, &error, out);
 		client_end(client, &error);
 	} else if (frame->type == FRAME_REQUEST && is_plain_client(client) &&
-	           ((const Clusterd__Wire__Request *)message)->body_case == CLUSTERD__WIRE__REQUEST__BODY_OPEN_INGRESS_SECRET) {
+	           ((const Clusterd__Wire__Request *)message)->body_case ==
+	                   CLUSTERD__WIRE__REQUEST__BODY_OPEN_INGRESS_SECRET &&
+	           !((const Clusterd__Wire__Request *)message)->open_ingress_secret->without_key) {
 		error_set(&error, ERR_DENIED, "the certificates of the ingress cannot be read without TLS");
 		connection_fail(client->connection, &error, out);
 		client_end(client, &error);

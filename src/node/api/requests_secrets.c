@@ -8,6 +8,9 @@
 
 #include <stdio.h>
 
+#define PEM_BEGIN "-----BEGIN "
+#define PEM_CERTIFICATE PEM_BEGIN "CERTIFICATE-----"
+
 static uint64_t next_nonce(const struct node *node)
 {
 	return (uint64_t)node->host->clock.wall(node->context) << 16 ^ node->counts.requests;
@@ -122,6 +125,16 @@ void request_delete_secret(const struct request *request)
 		request_propose(request, &command);
 }
 
+/* A value of the ingress is JSON, which has no key, or PEM. That is cut at the first block that is no certificate. */
+static struct slice without_key(struct buffer *value)
+{
+	const char *text = buffer_string(value);
+	const char *block = text[0] != '{' ? strstr(text, PEM_BEGIN) : NULL;
+	while (block != NULL && strncmp(block, PEM_CERTIFICATE, strlen(PEM_CERTIFICATE)) == 0)
+		block = strstr(block + 1, PEM_BEGIN);
+	return block != NULL ? (struct slice){text, (size_t)(block - text)} : slice_of(text);
+}
+
 /* The name is part of what an envelope authenticates, so this cannot open a user's secret. */
 void request_open_ingress_secret(const struct request *request)
 {
@@ -133,7 +146,8 @@ void request_open_ingress_secret(const struct request *request)
 	else if (user_secret_open(request->node->secret, name, request->payload, &value, &error) != 0)
 		request_refuse(request, ERR_INVALID, "cannot decrypt %.*s: %s", SLICE_ARGS(name), error.text);
 	else
-		respond_text(request, buffer_slice(&value));
+		respond_text(request, request->message->open_ingress_secret->without_key ? without_key(&value)
+		                                                                         : buffer_slice(&value));
 	buffer_finish(&value);
 }
 

@@ -17,6 +17,7 @@
 #include "wire/instance_statements.h"
 #include "wire/request.h"
 #include "wire/crypto/secret.h"
+#include "wire/crypto/user_secret.h"
 
 #include <cmocka.h>
 #include <stdio.h>
@@ -724,6 +725,38 @@ static void invalid_tokens_are_refused(void **state)
 	assert_int_equal(create_token(world, "a", "read", 0), 0);
 }
 
+#define PEM(label) "-----BEGIN " label "-----\nAAAA\n-----END " label "-----\n"
+
+/* The value, or NULL if the request is denied. */
+static const char *open_secret(struct world *world, uint64_t connection, const char *value, bool without_key)
+{
+	Clusterd__Wire__Request *request = request_of(world, BODY(OPEN_INGRESS_SECRET));
+	struct buffer envelope = BUFFER_EMPTY;
+	request->open_ingress_secret->name = (char *)(uintptr_t) "ingress:authority";
+	request->open_ingress_secret->without_key = without_key;
+	user_secret_seal(world->secret, SLICE("ingress:authority"), 1, slice_of(value), &envelope);
+	node_fixture_ask(&world->fixture, connection, request, buffer_slice(&envelope));
+	node_fixture_settle(&world->fixture);
+	buffer_finish(&envelope);
+	if (world->fixture.answered.code == ERR_DENIED)
+		return NULL;
+	assert_int_equal(world->fixture.answered.code, 0);
+	return buffer_string(&world->fixture.answered.payload);
+}
+
+static void a_reader_gets_no_key_of_the_ingress(void **state)
+{
+	static const char chain[] = "url\n" PEM("CERTIFICATE") PEM("CERTIFICATE") PEM("EC PRIVATE KEY");
+	static const char attempt[] = "{\"error\": \"-----BEGIN \"}";
+	assert_string_equal(open_secret(*state, ADMIN, chain, false), chain);
+	assert_null(open_secret(*state, READ, chain, false));
+	assert_null(open_secret(*state, WRITE, chain, false));
+	assert_null(open_secret(*state, WORK, chain, true));
+	assert_string_equal(open_secret(*state, READ, chain, true), "url\n" PEM("CERTIFICATE") PEM("CERTIFICATE"));
+	assert_string_equal(open_secret(*state, READ, PEM("PRIVATE KEY") PEM("CERTIFICATE"), true), "");
+	assert_string_equal(open_secret(*state, READ, attempt, true), attempt);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -740,6 +773,7 @@ int main(void)
 		cmocka_unit_test(only_known_statements_are_accepted),
 		TEST(administrative_requests_are_audited),
 		TEST(some_requests_need_less),
+		TEST(a_reader_gets_no_key_of_the_ingress),
 		TEST(a_task_acts_only_for_its_allocation),
 		TEST(only_some_roles_serve_processes),
 		TEST(a_session_belongs_to_its_token),
