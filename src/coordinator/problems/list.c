@@ -78,7 +78,7 @@ static const struct kind {
 	[PROBLEM_CLOCK_WRONG] = {"clock_wrong", false, false,
 		"Synchronize the clocks, for example with NTP. If they are right, run: clusterctl time correct"},
 	[PROBLEM_CERTIFICATE] = {"certificate", true, true,
-		"Replace the certificate of a node's HTTP address. For that of a route, see: clusterctl ingress status"},
+		"Replace the certificate of a node's HTTP address."},
 	[PROBLEM_CLUSTER_PAUSED] = {"cluster_paused", false, false,
 		"To resume it, run: clusterctl setting set paused false"},
 	[PROBLEM_BACKUP_FAILED] = {"backup_failed", true, true,

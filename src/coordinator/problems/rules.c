@@ -150,6 +150,22 @@ void rule_failed_job(struct problem_list *list, const struct catalog_failures *f
 		->job = failures->id;
 }
 
+static void rule_ingress(struct problem_list *list, uint64_t run, const char *line)
+{
+	const char *cause = strstr(line, "clusterctl: ");
+	const char *remedy = NULL; /* the last, since the cause quotes the authority */
+	for (const char *at = cause; at != NULL && (at = strstr(at, CERTIFICATES_REMEDY)) != NULL; at++)
+		remedy = at;
+	cause = remedy != NULL ? cause + strlen("clusterctl: ") : line;
+	struct problem *problem = problem_add(list, PROBLEM_CERTIFICATE, SLICE("ingress"), "%.*s",
+	                                      remedy != NULL ? (int)(remedy - cause) : (int)strlen(cause), cause);
+	problem->job = run;
+	problem_remedy(list, problem, "%s",
+	               remedy != NULL ? remedy + strlen(CERTIFICATES_REMEDY)
+	                              : "The check itself has failed. See: clusterctl job logs " CERTIFICATES_JOB
+	                                " --stderr");
+}
+
 void rule_failed_run(struct problem_list *list, const struct catalog_failures *run)
 {
 	const char *error = in_one_line(list, run->error);
@@ -157,7 +173,7 @@ void rule_failed_run(struct problem_list *list, const struct catalog_failures *r
 	for (const char *end; (end = memchr(last.data, '\n', last.size > 0 ? last.size - 1 : 0)) != NULL;)
 		last = (struct slice){end + 1, last.size - (size_t)(end + 1 - last.data)};
 	if (slice_is(run->name, CERTIFICATES_JOB))
-		problem_add(list, PROBLEM_CERTIFICATE, SLICE("ingress"), "%s", error)->job = run->id;
+		rule_ingress(list, run->id, in_one_line(list, last));
 	else if (slice_is(run->name, BACKUP_JOB_NAME))
 		problem_add(list, PROBLEM_BACKUP_FAILED, SLICE("repository"), "%s", in_one_line(list, last))->job =
 			run->id;

@@ -13,6 +13,7 @@
 /* Periodic jobs of clusterctl whose failures have kinds of their own. */
 #define BACKUP_JOB_NAME "cluster_backup"
 #define CERTIFICATES_JOB "clusterd_certificates"
+#define CERTIFICATES_REMEDY ". Remedy: " /* between the cause and the remedy in that job's message */
 
 /* Whether more than a tenth of the instances have failed, and have not been retried. */
 bool rule_workflow_fails(const struct catalog_failures *failures);

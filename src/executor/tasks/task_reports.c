@@ -20,6 +20,21 @@ void task_note(struct task *task)
 	loop_timer_set(allocations->soon, loop_now(allocations->loop));
 }
 
+/* The cluster's own jobs run clusterctl, whose last message becomes the cause of a problem. So that is kept whole. */
+static size_t complaint_size(const struct task *task)
+{
+	struct buffer tail = BUFFER_EMPTY;
+	uint64_t offset;
+	bool at_end;
+	task_output_read(task->directory, "stderr", -1, CALL_COMPLAINT_SIZE, &tail, &offset, &at_end, NULL);
+	const char *text = buffer_string(&tail);
+	const char *before = tail.size > 0 ? memrchr(text, '\n', tail.size - 1) : NULL;
+	const char *line = before != NULL ? before + 1 : text;
+	size_t size = strncmp(line, "clusterctl: ", strlen("clusterctl: ")) == 0 ? strlen("…\n") + strlen(line) : 0;
+	buffer_finish(&tail);
+	return size > COMPLAINT_SIZE ? size : COMPLAINT_SIZE;
+}
+
 static void report(struct task *task)
 {
 	struct buffer output = BUFFER_EMPTY;
@@ -30,8 +45,8 @@ static void report(struct task *task)
 	if (returns && task->exit_code == 0 && (outcome = task_result(task, &output)) == TASK_OUTCOME_NONE)
 		return;
 	if (ended && task->exit_code > 0 && task->text[0] == '\0')
-		task_output_complaint(task->directory, task->exit_code, returns ? CALL_COMPLAINT_SIZE : COMPLAINT_SIZE,
-		                      &text);
+		task_output_complaint(task->directory, task->exit_code,
+		                      returns ? CALL_COMPLAINT_SIZE : complaint_size(task), &text);
 	else if (outcome == TASK_OUTCOME_NONE)
 		buffer_append_string(&text, task->text);
 	const struct allocation_report report = {
