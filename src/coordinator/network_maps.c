@@ -151,9 +151,9 @@ static int print_networks(struct network_maps *maps)
 	return code;
 }
 
-static bool is_routed(const struct job *job, const struct definition *version, uint32_t port)
+static bool is_routed(const struct definition *version, uint32_t port)
 {
-	return version->job->networks.count > 0 && job_routes_to(job->definition->job, version->job->ports[port].name);
+	return version->job->networks.count > 0 && job_routes_to(version->job, version->job->ports[port].name);
 }
 
 /* A job without tasks counts too, so that a node of the ingress keeps its router while the only task restarts. */
@@ -161,10 +161,8 @@ static void find_routes(struct network_maps *maps)
 {
 	for (const struct member *member = maps->members; member < maps->members + maps->member_count; member++) {
 		const struct allocation *allocation = member->allocation;
-		const struct job *job = allocation != NULL ? allocation->job
-		                                           : machine_job_named(maps->machine, member->definition->name);
 		for (uint32_t i = 0; i < member->definition->job->port_count; i++) {
-			if (!is_routed(job, member->definition, i))
+			if (!is_routed(member->definition, i))
 				continue;
 			maps->has_routes = true;
 			if (allocation != NULL)
@@ -281,7 +279,7 @@ static void print_upstreams(const struct network_maps *maps, const struct node_u
 		for (uint32_t i = 0; i < job->port_count && address != 0; i++) {
 			uint16_t outer = allocation->ports[i];
 			uint16_t inner = job->isolation.inner_ports[i];
-			if (is_routed(allocation->job, allocation->definition, i))
+			if (is_routed(allocation->definition, i))
 				buffer_format(out, "upstream " IPV4_FORMAT " " IPV4_FORMAT " %u %u\n",
 				              IPV4_ARGS(address), IPV4_ARGS(router), outer, inner != 0 ? inner : outer);
 		}

@@ -116,18 +116,21 @@ static void begin_round(void)
 	jobs_give(state.thread, &state.job);
 }
 
-static bool daemon_runs(void)
+static bool is_locked(const char *path)
 {
-	int lock = open(ROUTER_DAEMON_LOCK, O_RDONLY | O_CLOEXEC);
-	bool runs = lock >= 0 && flock(lock, LOCK_SH | LOCK_NB) != 0;
+	int lock = open(path, O_RDONLY | O_CLOEXEC);
+	bool locked = lock >= 0 && flock(lock, LOCK_EX | LOCK_NB) != 0;
 	if (lock >= 0)
 		close(lock);
-	return runs;
+	return locked;
 }
 
+/* The task of the ingress is not attached. It locks the directory of allocations while it runs. */
 static bool is_needed(void)
 {
-	return !state.stopping && (attachments_count(&state.router) > 0 || (state.map_text.size != 0 && daemon_runs()));
+	return !state.stopping &&
+	       (attachments_count(&state.router) > 0 || (state.map_text.size != 0 && is_locked(ROUTER_DAEMON_LOCK)) ||
+	        (state.router.map.has_ingress && is_locked("..")));
 }
 
 static void on_soon(void *context)

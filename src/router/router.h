@@ -4,8 +4,8 @@
  *
  * The daemon starts it when the first map arrives, and gives it each map as a file (network/protocol.h). It outlives
  * the daemon, so connections and names keep working during a restart. It cleans up and exits when no task is attached
- * and there is no map or no daemon. If it is killed, its namespace goes with it; the daemon starts another, and the
- * monitors attach their tasks again.
+ * and there is no map, or neither a daemon nor an ingress. If it is killed, its namespace goes with it; the daemon
+ * starts another, and the monitors attach their tasks again.
  *
  *   router.c       the event loop: the map, the status, and when to apply
  *   attachments.c  the connections of monitors

@@ -27,7 +27,8 @@ static void fill(struct buffer *out, const char *text, const struct slice *value
 /* The response 204 names the tasks, and any other goes to the client. Each lookup has its own connection: Caddy keeps the
  * address to dial in the request, so a pool could dial late, and take a connection to a task for one to this socket.
  *
- * A request is repeated only after a failed connect, because no method is called NONE. */
+ * Caddy tries another task only after a failed connect, because no method is called NONE. Below that, Go's transport
+ * resends an idempotent request without a body when a reused connection closes. Only giving up the pool would stop that. */
 static const char handlers[] =
 	"[{'handle': [{'handler': 'reverse_proxy', 'trusted_proxies': @, 'rewrite': {'method': 'GET'},"
 	" 'upstreams': [{'dial': 'unix/" CADDY_LOOKUP_SOCKET "'}],"

@@ -6,7 +6,9 @@
 #include "workflow/job.h" /* INGRESS_JOB */
 
 #define ISSUER_JOB "clusterd_issuer"
-#define INGRESS_HEALTH_PATH "/.well-known/clusterd/health"
+#define INGRESS_HEALTH_PATH "/.well-known/clusterd/health" /* for load balancers */
+#define INGRESS_ALIVE_PATH \
+	"/.well-known/clusterd/alive" /* for the job's check, since a node that is cut off must go on */
 
 #define INGRESS_TEMPLATE "table.in"
 #define INGRESS_TEMPLATE_TEXT "{{ ingress_table() }}"

@@ -35,7 +35,7 @@ void ingress_write_jobs(const struct ingress_jobs *jobs, struct buffer *out)
 	struct job_text *job = begin(jobs, INGRESS_JOB, "system", "serve", jobs->front);
 	job_text_set(job, "ports", "{http: %lld, https: %lld}", json_get_number(slice_of(jobs->front), "http_port"),
 	             json_get_number(slice_of(jobs->front), "https_port"));
-	job_text_set(job, "health", "{http: \"http\", path: \"" INGRESS_HEALTH_PATH "\", interval: 1s, failures: 10}");
+	job_text_set(job, "health", "{http: \"http\", path: \"" INGRESS_ALIVE_PATH "\", interval: 1s, failures: 10}");
 	end_service(job, out);
 
 	/* The retries give the issuer time for a route that has just been added. */

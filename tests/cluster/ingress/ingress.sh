@@ -61,6 +61,10 @@ same "a path is no host" "$(get --path-as-is -w '%{http_code}' http://other.exam
 same "anything else is not found" "$(get -w '%{http_code}' http://other.example.com/)" 404
 same "a request that a task has received is not repeated" \
 	"$(get -w '%{http_code}' -X POST https://shop.example.com/crash) $(of a job logs shop | grep -c crashed)" "502 1"
+get -o /dev/null https://shop.example.com/ && get -o /dev/null -d order -H 'Idempotency-Key: 1' https://shop.example.com/crash
+same "nor one with a body and a key" "$(of a job logs shop | grep -c crashed)" 2
+get -o /dev/null https://shop.example.com/ && get -o /dev/null https://shop.example.com/crash
+[ "$(of a job logs shop | grep -c crashed)" -ge 4 ] || fail "a GET is not repeated when a reused connection closes"
 
 has "the status names the issuer" "$(route_status shop)" '"tasks":1,"certificate":"valid","issuer":"Pebble Intermediate'
 has "and no problem" "$(route_status shop)" '"problem":null'
@@ -75,6 +79,12 @@ has "also with an empty label inside" "$(route_status gap)" "two in a row"
 until_true "names without a task get their certificates" eval 'status_has blog Pebble && status_has mail Pebble'
 same "all names share one account" "$(grep -o 'now [0-9]* accounts' "$work/pebble.out" | sort -u)" "now 1 accounts"
 
+of a token create reader --role read >reader.token
+as_reader() { "$CLUSTERCTL" --address "$(status_field a address)" --token-file reader.token ingress "$@" 2>&1; }
+has "the role read sees certificates" "$(as_reader status -o jsonl | grep '"job":"shop"')" '"issuer":"Pebble'
+has "and failures" "$(as_reader status)" rejectedIdentifier
+same "and the root certificate" "$(as_reader status --root-certificate)" "$(of a ingress status --root-certificate)"
+has "but cannot get the keys" "$(as_reader enable --local)" "open_ingress_secret"
 of a ingress status --root-certificate >>"$root"
 until_true "a local name has a certificate of the local authority" serves https://wiki.internal/wiki wiki
 same "a route without a host also applies there" "$(get https://wiki.internal/any)" any

@@ -42,6 +42,7 @@ struct ingress_route {
 	const char *host, *path;                   /* in normal form; the host may be empty */
 	const char *redirect, *job;                /* the redirect may be empty */
 	const char *taken_by;                      /* an older job with the same route, or NULL */
+	bool idle;                                 /* of no version in force; other routes come first */
 	size_t position;                           /* lower for an older job */
 	const struct ingress_upstreams *upstreams; /* NULL: there is no healthy task */
 	const struct ingress_route *next;          /* of the same host, with the longest path first */
@@ -65,6 +66,7 @@ struct ingress_table {
 	struct ingress_upstreams *upstreams;
 	struct ingress_secret *secrets;
 	struct arena arena; /* of all but the secrets */
+	bool without_keys;  /* the secrets lack their private keys, and so can be read without the role `admin` */
 	bool old;           /* of release 0.4, whose Caddy gets all certificates itself */
 };
 
@@ -121,10 +123,19 @@ bool ingress_read_file(const char *path, const char *suffix, struct buffer *out)
 int ingress_write_file(const char *path, const char *suffix, struct slice content, struct error *error);
 void ingress_remove_tree(const char *path);
 
-/* The roles return an ERR_ code. */
+/* The roles. These two return an ERR_ code, and the check an exit code. */
 int task_serve(struct ingress_task *task, struct slice options);
 int task_issue(struct ingress_task *task);
 int task_check(struct ingress_task *task);
+
+struct ingress_health {
+	msec reviewed_at, led_at; /* when the node was last asked for its leader, and last had one */
+	pid_t prober;
+	bool leaderless, cut_off;
+};
+
+/* health.c: call it every second. It runs the loop while it waits for the node. */
+void health_review(struct ingress_health *health, struct ingress_task *task);
 
 /* status.c: rows of a routed job in a network, and one of `nodes`, a JSON array, that cannot join networks. */
 int find_unreachable(struct context *context, struct slice nodes, struct reply *ret_reply);

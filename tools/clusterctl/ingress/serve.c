@@ -13,14 +13,18 @@
 #include <event2/http.h>
 #include <event2/keyvalq_struct.h>
 #include <event2/listener.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/random.h>
 #include <sys/resource.h>
 #include <sys/un.h>
+#include <unistd.h>
 
 #define CHALLENGE_PATH "/.well-known/acme-challenge/"
 #define BASE64URL "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+#define ALLOCATIONS "../../.." /* from ID/work/private */
 #define TASK_WAIT_MS 10000
 #define RETRY_MS 1000
 #define HOST_SIZE 256
@@ -43,6 +47,8 @@ struct server {
 	struct held *held;
 	size_t held_count, held_capacity;
 	struct local_certificate *local;
+	struct ingress_health health;
+	unsigned http_port, https_port;
 	char token[33]; /* in the URL of certificates, which every user of the node can connect to */
 };
 
@@ -77,16 +83,21 @@ static void clean_path(const char *uri, struct buffer *out, struct buffer *start
 	mem_free(raw);
 }
 
-/* The routes of the host come first, then those of its wildcard, then those without a host. */
+/* The routes of the host come first, then those of its wildcard, then those without a host. Idle routes follow in the
+ * same order. `ret_known`: the host has routes of its own. */
 static const struct ingress_route *find_route(const struct ingress_table *table, const char *host, const char *path,
                                               bool *ret_known)
 {
+	enum { HOST, WILDCARD, NO_HOST, LISTS };
 	const struct ingress_route *lists[] = {host_is_valid(host) ? table_routes(table, host, false) : NULL,
 	                                       host_is_valid(host) ? table_routes(table, host, true) : NULL,
 	                                       table_routes(table, "", false)};
-	*ret_known = lists[0] != NULL || lists[1] != NULL;
-	for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
-		for (const struct ingress_route *route = lists[i]; route != NULL; route = route->next) {
+	*ret_known = false;
+	for (size_t i = 0; i < 2 * LISTS; i++) {
+		for (const struct ingress_route *route = lists[i % LISTS]; route != NULL; route = route->next) {
+			if (route->idle != (i >= LISTS))
+				continue;
+			*ret_known = *ret_known || i % LISTS != NO_HOST;
 			if (strncmp(path, route->path, strlen(route->path)) == 0)
 				return route;
 		}
@@ -114,6 +125,16 @@ static void redirect(struct evhttp_request *request, const char *scheme, const c
 	mem_free(location);
 }
 
+/* A client that names the port of --http-port has come to it directly. For others, ports 80 and 443 may be forwarded. */
+static void redirect_to_https(const struct server *server, struct evhttp_request *request, const char *host)
+{
+	const char *port = strrchr(evhttp_find_header(evhttp_request_get_input_headers(request), "Host"), ':');
+	bool direct = port != NULL && strtoul(port + 1, NULL, 10) == server->http_port && server->https_port != 443;
+	char *target = direct ? mem_format("%s:%u", host, server->https_port) : mem_string(host);
+	redirect(request, "https://", target);
+	mem_free(target);
+}
+
 static void name_tasks(struct evhttp_request *request, const struct ingress_upstreams *upstreams)
 {
 	size_t first = (size_t)random();
@@ -124,8 +145,9 @@ static void name_tasks(struct evhttp_request *request, const struct ingress_upst
 }
 
 /* Returns false, without an answer, if the job has no task. */
-static bool answer(const struct ingress_table *table, struct evhttp_request *request)
+static bool answer(const struct server *server, struct evhttp_request *request)
 {
+	const struct ingress_table *table = &server->task->table;
 	const struct evkeyvalq *headers = evhttp_request_get_input_headers(request);
 	const char *scheme = evhttp_find_header(headers, "X-Forwarded-Proto"); /* from Caddy, or a trusted proxy */
 	struct buffer path = BUFFER_EMPTY;
@@ -137,14 +159,17 @@ static bool answer(const struct ingress_table *table, struct evhttp_request *req
 	take_host(evhttp_find_header(headers, "Host"), host);
 	clean_path(evhttp_request_get_uri(request), &path, &start);
 	const struct ingress_route *route = find_route(table, host, buffer_string(&path), &known);
-	if (slice_is(buffer_slice(&path), INGRESS_HEALTH_PATH))
+	bool asks_health = slice_is(buffer_slice(&path), INGRESS_HEALTH_PATH);
+	if (asks_health && server->health.cut_off)
+		respond(request, 503, SLICE("this node has no leader, and cannot reach a routed task\n"));
+	else if (asks_health || slice_is(buffer_slice(&path), INGRESS_ALIVE_PATH))
 		respond(request, 200, SLICE("ok\n"));
 	else if (answer_challenge(table, evhttp_request_get_uri(request), &body))
 		respond(request, 200, buffer_slice(&body));
 	else if (route != NULL && route->redirect[0] != '\0')
 		redirect(request, "", route->redirect);
 	else if (known && (scheme == NULL || strcmp(scheme, "https") != 0))
-		redirect(request, "https://", host);
+		redirect_to_https(server, request, host);
 	else if (route == NULL)
 		respond(request, 404, SLICE(""));
 	else if (route != find_route(table, host, buffer_string(&start), &known))
@@ -163,13 +188,11 @@ static bool answer(const struct ingress_table *table, struct evhttp_request *req
 static void on_lookup(struct evhttp_request *request, void *context)
 {
 	struct server *server = context;
-	if (answer(&server->task->table, request))
+	if (answer(server, request))
 		return;
 	mem_grow(server->held, server->held_capacity, server->held_count + 1);
 	server->held[server->held_count++] = (struct held){request,
 	                                                   client_clock(server->task->context->client) + TASK_WAIT_MS};
-	if (server->held_count == 1)
-		task_wake(server->task);
 }
 
 static void review_held(struct server *server, msec now)
@@ -178,7 +201,7 @@ static void review_held(struct server *server, msec now)
 	for (const struct held *held = server->held; held < server->held + server->held_count; held++) {
 		if (now >= held->deadline)
 			respond(held->request, 503, SLICE(""));
-		else if (!answer(&server->task->table, held->request))
+		else if (!answer(server, held->request))
 			server->held[kept++] = *held;
 	}
 	server->held_count = kept;
@@ -293,8 +316,10 @@ static int run_front(struct server *server, struct slice options, unsigned port)
 		                        NULL);
 	/* A node that is cut off must not delay the next table, or a stop, by waiting for a secret. */
 	client_set_timeout(task->context->client, 2 * RETRY_MS);
+	server->health.led_at = client_clock(task->context->client);
 	while (task->caddy != 0 && !task->stopping) {
-		task_pause(task, task->changed || server->held_count > 0 ? RETRY_MS : DAY_MS);
+		health_review(&server->health, task);
+		task_pause(task, RETRY_MS);
 		if (task->changed && load_table(task) != 0)
 			fprintf(stderr, "clusterctl: warning: cannot read the new certificates: %s\n",
 			        task->context->error.text);
@@ -311,11 +336,18 @@ static int run_front(struct server *server, struct slice options, unsigned port)
 
 int task_serve(struct ingress_task *task, struct slice options)
 {
-	struct server server = {.task = task};
+	struct server server = {.task = task,
+	                        .http_port = (unsigned)json_get_number(options, "http_port"),
+	                        .https_port = (unsigned)json_get_number(options, "https_port")};
 	struct sockaddr_un lookups = {AF_UNIX, CADDY_LOOKUP_SOCKET};
 	struct sockaddr_in certificates = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
 	unsigned char token[sizeof server.token / 2];
 	struct rlimit files;
+	int allocations = open(ALLOCATIONS,
+	                       O_RDONLY | O_CLOEXEC); /* The lock keeps the node's router while the daemon is down. */
+	if (flock(allocations, LOCK_SH) != 0)
+		return error_set(&task->context->error, ERR_IO, "cannot lock the directory of allocations: %s",
+		                 strerror(errno));
 	if (getrlimit(RLIMIT_NOFILE, &files) == 0) /* each held request has a connection */
 		setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
 	struct evhttp *first = listen_on(&server, &lookups, sizeof lookups, on_lookup);
@@ -341,5 +373,6 @@ int task_serve(struct ingress_task *task, struct slice options)
 		mem_free(local);
 	}
 	mem_free(server.held);
+	close(allocations);
 	return code;
 }

@@ -5,10 +5,12 @@
 
 #include "base/json_writer.h"
 #include "base/memory.h"
+#include "coordinator/problems/rules.h"
 
 #include <time.h>
 
 #define WARNING_PART 6 /* of its life is left when a certificate should long have been renewed */
+#define LIST_SIZE 100  /* after this many bytes, further hosts are only counted */
 
 /* For a local name, that of the authority, since each node signs its own as needed. */
 static struct slice certificate_of(const struct ingress_table *table, const char *host)
@@ -32,41 +34,69 @@ static const char *find_reason(const struct ingress_table *table, const char *ho
 	return buffer_string(ret_reason);
 }
 
+/* Lists the hosts without a good certificate. Returns the first for which there is a reason, or else the first, or NULL. */
+static const char *list_hosts(const struct ingress_table *table, struct buffer *out, struct buffer *ret_reason)
+{
+	const char *chosen = NULL;
+	size_t more = 0;
+	for (const struct ingress_route *route = table->hosts; route != NULL; route = route->hh.next) {
+		struct slice certificate = certificate_of(table, route->host);
+		if (!host_is_valid(route->host) || keys_time_left(certificate, WARNING_PART) > wall_time())
+			continue;
+		if ((ret_reason->size == 0 && *find_reason(table, route->host, ret_reason) != '\0') || chosen == NULL)
+			chosen = route->host;
+		time_t end = (time_t)(keys_time_left(certificate, 0) / 1000);
+		char date[32];
+		strftime(date, sizeof date, "%F %R UTC", gmtime(&end));
+		if (out->size > LIST_SIZE)
+			more++;
+		else if (end == 0)
+			buffer_format(out, "%s has no certificate; ", route->host);
+		else
+			buffer_format(out, "the certificate of %s ends on %s; ", route->host, date);
+	}
+	if (more > 0)
+		buffer_format(out, "other such hosts: %zu; ", more);
+	return chosen;
+}
+
+/* Prints one line, which rule_failed_run splits into the problem's cause and remedy. */
 int task_check(struct ingress_task *task)
 {
 	const struct ingress_table *table = &task->table;
 	struct buffer reason = BUFFER_EMPTY;
-	struct buffer first = BUFFER_EMPTY;
-	size_t count = 0;
-	int code = table_query(task->context, &task->table);
-	for (const struct ingress_route *route = table->hosts; code == 0 && route != NULL; route = route->hh.next) {
-		struct slice certificate = certificate_of(table, route->host);
-		if (!host_is_valid(route->host) || keys_time_left(certificate, WARNING_PART) > wall_time() ||
-		    count++ > 0)
-			continue;
-		time_t end = (time_t)(keys_time_left(certificate, 0) / 1000);
-		char date[32];
-		strftime(date, sizeof date, "%F %R UTC", gmtime(&end));
-		if (end == 0)
-			buffer_format(&first, "%s has no certificate", route->host);
-		else
-			buffer_format(&first, "the certificate of %s is not renewed, and ends on %s", route->host,
-			              date);
-		if (*find_reason(table, route->host, &reason) != '\0')
-			buffer_format(&first, ": %s", buffer_string(&reason));
-	}
+	struct buffer cause = BUFFER_EMPTY;
+	if (table_query(task->context, &task->table) != 0)
+		return report(task->context);
+	const char *host = list_hosts(table, &cause, &reason);
 	const struct ingress_route *taken = table->routes;
-	while (code == 0 && taken < table->routes + table->route_count && taken->taken_by == NULL)
+	while (taken < table->routes + table->route_count && taken->taken_by == NULL)
 		taken++;
-	if (code == 0 && taken < table->routes + table->route_count)
-		buffer_format(&first, "%sthe route %s%s of job %s is not served, because job %s has it",
-		              count > 0 ? "; " : "", taken->host, taken->path, taken->job, taken->taken_by);
-	if (count > 1)
-		code = error_set(&task->context->error, ERR_CONFLICT, "%zu hosts are affected; %s", count,
-		                 buffer_string(&first));
-	else if (first.size > 0)
-		code = error_set(&task->context->error, ERR_CONFLICT, "%s", buffer_string(&first));
-	buffer_finish(&first);
+	bool duplicate = taken < table->routes + table->route_count;
+	if (duplicate)
+		buffer_format(&cause, "the route %s%s of job %s is not served, because job %s has it; ", taken->host,
+		              taken->path, taken->job, taken->taken_by);
+	if (reason.size > 0) { /* A long reason loses its start, where Caddy says what it was doing. */
+		buffer_format(&cause, "for %s: ", host);
+		size_t room = cause.size + strlen("...") < PROBLEM_CAUSE_MAX
+		                      ? PROBLEM_CAUSE_MAX - cause.size - strlen("...")
+		                      : 0;
+		buffer_format(&cause, "%s%s; ", reason.size > room ? "..." : "",
+		              buffer_string(&reason) + (reason.size > room ? reason.size - room : 0));
+	}
+	for (size_t i = 0; i < cause.size; i++)
+		cause.data[i] = cause.data[i] == '\n' ? ' ' : cause.data[i];
+	int code = cause.size > 0 ? EXIT_FAILED : EXIT_DONE;
+	if (code == EXIT_FAILED)
+		fprintf(stderr, "clusterctl: %.*s" CERTIFICATES_REMEDY "%s%sSee: clusterctl ingress status\n",
+		        (int)(cause.size - 2 < PROBLEM_CAUSE_MAX ? cause.size - 2 : PROBLEM_CAUSE_MAX), cause.data,
+		        host == NULL ? ""
+		        : table_source(table, host) == FROM_ACME
+		                ? "Check that each name is public and leads to port 80 of the ingress. To order again "
+		                  "at once, repeat `clusterctl ingress enable`. "
+		                : "Supply a certificate with `clusterctl ingress upload`. ",
+		        duplicate ? "Remove the duplicate route from one of the jobs. " : "");
+	buffer_finish(&cause);
 	buffer_finish(&reason);
 	return code;
 }
@@ -104,7 +134,9 @@ static void write_route(struct json_writer *json, const struct ingress_table *ta
 	else if (failed)
 		buffer_append_slice(&problem, buffer_slice(&reason));
 	else if (route->upstreams == NULL && route->redirect[0] == '\0')
-		buffer_append_string(&problem, "the job has no healthy task");
+		buffer_append_string(&problem, route->idle
+		                                       ? "no version of the job that has this route has a healthy task"
+		                                       : "the job has no healthy task");
 	JSON_EACH (row, unreachable) {
 		if (problem.size == 0 && route->upstreams != NULL && json_is(json_at(row, 0), route->job))
 			buffer_format(
@@ -192,7 +224,7 @@ static int check_running(struct context *context, bool *ret_old)
 
 int run_ingress_status(struct context *context, const struct arguments *arguments)
 {
-	struct ingress_table table = {0};
+	struct ingress_table table = {.without_keys = true};
 	struct buffer root = BUFFER_EMPTY;
 	bool wants_root = flag_value(arguments, "--root-certificate") != NULL;
 	bool old = false;

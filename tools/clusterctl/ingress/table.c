@@ -32,19 +32,60 @@ static const char *keep_normal(struct arena *arena, struct slice value, bool is_
 	return copy;
 }
 
-/* By host, then with the longest path first, then with the oldest job first. */
+/* By host, then with the longest path first, then with idle routes last, then with the oldest job first. */
 static int compare_routes(const void *left, const void *right)
 {
 	const struct ingress_route *a = left, *b = right;
 	int order = strcmp(a->host, b->host);
 	order = order != 0 ? order : (int)strlen(b->path) - (int)strlen(a->path);
 	order = order != 0 ? order : strcmp(a->path, b->path);
+	order = order != 0 ? order : a->idle - b->idle;
 	return order != 0 ? order : (a->position > b->position) - (a->position < b->position);
+}
+
+static const struct ingress_upstreams *join_upstreams(struct arena *arena, const struct ingress_upstreams *a,
+                                                      const struct ingress_upstreams *b)
+{
+	if (a == NULL || b == NULL)
+		return a != NULL ? a : b;
+	struct ingress_upstreams *both = arena_alloc(arena, sizeof *both);
+	both->count = a->count + b->count;
+	both->addresses = arena_alloc(arena, both->count * sizeof *both->addresses);
+	memcpy(both->addresses, a->addresses, a->count * sizeof *a->addresses);
+	memcpy(both->addresses + a->count, b->addresses, b->count * sizeof *b->addresses);
+	return both;
+}
+
+/* A route that several versions of a job have is one route, to the tasks of all of them. */
+static void add_route(struct ingress_table *table, struct slice row, struct ingress_route **seen)
+{
+	struct arena *arena = &table->arena;
+	struct ingress_route *route = &table->routes[table->route_count];
+	struct ingress_route *same;
+	struct ingress_upstreams *list;
+	const char *port = json_keep(arena, json_at(row, 4));
+	HASH_FIND_STR(table->upstreams, port, list);
+	route->host = keep_normal(arena, json_at(row, 0), false);
+	route->path = keep_normal(arena, json_at(row, 1), true);
+	route->redirect = json_keep(arena, json_at(row, 2));
+	route->job = json_keep(arena, json_at(row, 3));
+	route->idle = json_number(json_at(row, 5)) != 0;
+	char *key = arena_alloc(arena, strlen(route->job) + strlen(route->host) + strlen(route->path) + sizeof " ");
+	sprintf(key, "%s %s%s", route->job, route->host, route->path);
+	HASH_FIND_STR(*seen, key, same);
+	if (same == NULL) {
+		route->position = table->route_count++;
+		route->upstreams = list;
+		HASH_ADD_KEYPTR(hh, *seen, key, strlen(key), route);
+	} else if (same->redirect[0] == '\0') {
+		same->upstreams = join_upstreams(arena, same->upstreams, list);
+	}
 }
 
 static void load_routes(struct ingress_table *table, struct slice text)
 {
 	struct arena *arena = &table->arena;
+	struct ingress_route *seen = NULL;
 	clear_routes(table);
 	JSON_EACH (row, json_get(text, "upstreams")) {
 		struct ingress_upstreams *list = arena_alloc(arena, sizeof *list);
@@ -56,18 +97,9 @@ static void load_routes(struct ingress_table *table, struct slice text)
 	}
 	table->routes = arena_alloc(arena, (json_count(json_get(text, "routes")) + 1) * sizeof *table->routes);
 	table->route_count = 0;
-	JSON_EACH (row, json_get(text, "routes")) {
-		struct ingress_route *route = &table->routes[table->route_count++];
-		struct ingress_upstreams *list;
-		const char *port = json_keep(arena, json_at(row, 4));
-		HASH_FIND_STR(table->upstreams, port, list);
-		route->position = table->route_count;
-		route->host = keep_normal(arena, json_at(row, 0), false);
-		route->path = keep_normal(arena, json_at(row, 1), true);
-		route->redirect = json_keep(arena, json_at(row, 2));
-		route->upstreams = route->redirect[0] == '\0' ? list : NULL;
-		route->job = json_keep(arena, json_at(row, 3));
-	}
+	JSON_EACH (row, json_get(text, "routes"))
+		add_route(table, row, &seen);
+	HASH_CLEAR(hh, seen);
 	qsort(table->routes, table->route_count, sizeof *table->routes, compare_routes);
 	for (struct ingress_route *route = table->routes; route < table->routes + table->route_count; route++) {
 		if (route == table->routes || strcmp(route[-1].host, route->host) != 0) {
@@ -82,7 +114,7 @@ static void load_routes(struct ingress_table *table, struct slice text)
 
 /* The node decrypts the envelope, so no key travels between nodes in the clear. A secret that was encrypted under another
  * cluster secret counts as missing, and so is replaced. */
-static int fetch(struct context *context, struct ingress_secret *secret, long long stamp)
+static int fetch(struct context *context, struct ingress_secret *secret, long long stamp, bool without_key)
 {
 	struct buffer row = BUFFER_EMPTY;
 	struct buffer hex = BUFFER_EMPTY;
@@ -93,8 +125,10 @@ static int fetch(struct context *context, struct ingress_secret *secret, long lo
 	                     &row);
 	char *envelope = code == 0 && row.size != 0 ? (char *)OPENSSL_hexstr2buf(row_text(&row, 0, &hex), &size) : NULL;
 	if (envelope != NULL)
-		code = client_ask(context->client, REQUEST(open_ingress_secret, OpenIngressSecret, .name = name),
-		                  (struct slice){envelope, (size_t)size}, &reply, &context->error);
+		code = client_ask(
+			context->client,
+			REQUEST(open_ingress_secret, OpenIngressSecret, .name = name, .without_key = without_key),
+			(struct slice){envelope, (size_t)size}, &reply, &context->error);
 	if (envelope != NULL && code == 0) {
 		buffer_clear(&secret->value);
 		buffer_append_slice(&secret->value, reply.payload);
@@ -149,15 +183,17 @@ int table_load(struct context *context, struct ingress_table *table, struct slic
 		struct ingress_secret *secret = table_add_secret(table, json_text(json_at(row, 0), &name), "");
 		secret->listed = true;
 		if (code == 0 && secret->stamp != json_number(json_at(row, 1)))
-			code = fetch(context, secret, json_number(json_at(row, 1)));
+			code = fetch(context, secret, json_number(json_at(row, 1)), table->without_keys);
 	}
 	drop_unlisted(table);
 	buffer_finish(&name);
 	return code;
 }
 
-/* A server of release 0.4 lacks the last column. */
-#define OLD_ROUTES "WITH route AS (SELECT host, path, job, job_id, port_name, NULL AS redirect FROM main.route) "
+/* The ingress of release 0.4 serves the routes of the newest version, from the tasks of all versions. */
+#define OLD_ROUTES                                                                                                    \
+	"WITH rollout AS (SELECT * FROM main.rollout WHERE 0), endpoint AS (SELECT job, job_id, allocation, address," \
+	" port_name, port, (SELECT version FROM job WHERE id = job_id) AS version FROM main.endpoint) "
 
 int table_query(struct context *context, struct ingress_table *table)
 {

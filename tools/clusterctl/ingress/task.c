@@ -174,7 +174,9 @@ int run_ingress_task(struct context *context, const struct arguments *arguments)
 		return EXIT_USAGE;
 	}
 	int code = need_client(context);
-	if (code == EXIT_DONE && (checks ? task_check(&task) : run_service(&task, options)) != 0)
+	if (code == EXIT_DONE && checks)
+		code = task_check(&task);
+	else if (code == EXIT_DONE && run_service(&task, options) != 0)
 		code = report(context);
 	ingress_table_finish(&task.table);
 	return code;

@@ -1,25 +1,43 @@
 /* The query for all that the ingress (tools/clusterctl/ingress) needs to know. Its tasks get the result through
  * ingress_table() in a template. The result is one JSON text:
  *
- *   {"routes": [[HOST, PATH, REDIRECT, JOB, PORT]…], "upstreams": [[PORT, ["ADDRESS:NUMBER"…]]…], "secrets": [[NAME, STAMP]…]}
+ *   {"routes": [[HOST, PATH, REDIRECT, JOB, PORT, IDLE]…], "upstreams": [[PORT, ["ADDRESS:NUMBER"…]]…],
+ *    "secrets": [[NAME, STAMP]…]}
  *
- * The routes of the oldest job come first. PORT stands for one port of a job.
+ * A route belongs to a version of a job, and PORT stands for one port of that version. The versions in force are those that
+ * have healthy tasks, or if none has, the one that the job falls back on. That one and the newest are listed in any case,
+ * with IDLE 1 if they are not in force. The oldest job comes first, and within it the newest version in force.
  * A task in a network is reached at its own address, where the router translates the number. */
 #ifndef CLUSTERD_CATALOG_INGRESS_TABLE_H
 #define CLUSTERD_CATALOG_INGRESS_TABLE_H
 
 /* clang-format off */
+/* Another part of the route whose port or redirect is in the row `p`. */
+#define INGRESS_ROUTE_PART(part) \
+	"(SELECT value FROM job_setting WHERE name = p.name AND version = p.version" \
+	" AND setting = rtrim(p.setting, 'portedic') || '" part "')"
+
 #define INGRESS_TABLE_SQL \
-	"SELECT json_object('routes', (SELECT json_group_array(json_array(host, path, redirect, job," \
-	"  job_id || '/' || port_name)) FROM (SELECT * FROM route ORDER BY job_id, host, path))," \
+	"SELECT (WITH active AS (SELECT id, name, version FROM job WHERE finished_ms IS NULL AND type IN ('service', 'system'))," \
+	" listed AS (SELECT id, name, version, min(rank) > min(min(rank)) OVER (PARTITION BY id) AS idle FROM (" \
+	"  SELECT job_id AS id, job AS name, version, 0 AS rank FROM endpoint" \
+	"  UNION ALL SELECT id, name, coalesce((SELECT previous_version FROM rollout WHERE job = active.id" \
+	"   AND kind = 'update' AND state <> 'completed'), version), 1 FROM active" \
+	"  UNION ALL SELECT id, name, version, 2 FROM active) GROUP BY id, version)," \
+	" declared AS MATERIALIZED (SELECT v.*, " INGRESS_ROUTE_PART("host") " AS host, " INGRESS_ROUTE_PART("path") " AS path," \
+	"  " INGRESS_ROUTE_PART("redirect") " AS redirect, v.id || '/' || v.version || '/' || " INGRESS_ROUTE_PART("port") " AS target" \
+	"  FROM listed AS v CROSS JOIN job_setting AS p ON p.name = v.name AND p.version = v.version" \
+	"  AND p.setting GLOB 'route.*' AND (p.setting GLOB '*.port' OR p.setting GLOB '*.redirect'))" \
+	" SELECT json_object('routes', (SELECT json_group_array(json_array(host, path, redirect, name, target, idle))" \
+	"  FROM (SELECT * FROM declared ORDER BY id, idle, version DESC, host, path))," \
 	" 'upstreams', (SELECT json_group_array(json_array(name, json(list))) FROM (SELECT name, json_group_array(" \
 	"  printf(iif(instr(address, ':'), '[%s]:%d', '%s:%d'), address, port)) AS list FROM (" \
-	"  SELECT job_id || '/' || port_name AS name, port, coalesce((SELECT printf('%d.%d.%d.%d', w.address >> 24," \
-	"   w.address >> 16 & 255, w.address >> 8 & 255, w.address & 255) FROM network_address AS w" \
+	"  SELECT job_id || '/' || version || '/' || port_name AS name, port, coalesce((SELECT printf('%d.%d.%d.%d'," \
+	"   w.address >> 24, w.address >> 16 & 255, w.address >> 8 & 255, w.address & 255) FROM network_address AS w" \
 	"   WHERE w.kind = 'task' AND w.owner = e.allocation), e.address) AS address" \
-	"  FROM endpoint AS e WHERE job_id IN (SELECT job_id FROM route)) GROUP BY name))," \
+	"  FROM endpoint AS e) WHERE name IN (SELECT target FROM declared) GROUP BY name))," \
 	" 'secrets', (SELECT json_group_array(json_array(substr(name, length('ingress:') + 1), updated_ms + version))" \
-	"  FROM secret WHERE name GLOB 'ingress:*'))"
+	"  FROM secret WHERE name GLOB 'ingress:*')))"
 /* clang-format on */
 
 #endif

@@ -1,0 +1,2 @@
+clusterd_cluster_test(ingress_health 600)
+set_tests_properties(cluster/ingress_health PROPERTIES LABELS long)
