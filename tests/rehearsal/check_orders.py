@@ -59,8 +59,8 @@ def check_builds(order: Order, is_moved: bool, deployments: list[Line]) -> Itera
         if len(set(releases[is_moved and part == "worker":])) > 1:
             yield f"has mixed the releases {', '.join(releases)} of {part}"
         possible = possible_releases(part, order, deployments)
-        if not possible.issuperset(releases):
-            yield f"was served by release {releases[-1]} of {part}, and not by {' or '.join(sorted(possible))}"
+        if wrong := set(releases) - possible:
+            yield f"was served by release {min(wrong)} of {part}, and not by {' or '.join(sorted(possible))}"
 
 
 def find_faults(attempts: list[Line], events: list[Line], rows: list[str]) -> Iterator[str]:
