@@ -14,6 +14,8 @@ printf 'FROM nginx\nCOPY page /usr/share/nginx/html/index.html\nVOLUME /cache\n'
 echo one >web/page
 echo above >../common/note
 echo "PASSWORD='a \$ecret of length'" >.env
+# As with Docker, `up` gives up after three failed checks unless there is a start_period, and without a check it does not
+# wait for a server to listen.
 cat >compose.yaml <<'END'
 services:
   db:
@@ -21,11 +23,12 @@ services:
     environment: {POSTGRES_PASSWORD: $PASSWORD}
     secrets: [password]
     volumes: [data:/var/lib/postgresql]
-    healthcheck: {test: pg_isready -h 127.0.0.1, interval: 1s}
+    healthcheck: {test: pg_isready -h 127.0.0.1, interval: 1s, start_period: 3m}
     deploy: {placement: {constraints: [node.hostname == b]}}
   web:
     build: web
     ports: ["8080:80"]
+    healthcheck: {test: "wget -qO /dev/null http://127.0.0.1/", interval: 1s, start_period: 3m}
     volumes: [../common:/common:ro]
     depends_on: {db: {condition: service_healthy}}
     deploy: {replicas: 3}
@@ -40,7 +43,8 @@ volumes: {data: }
 secrets: {password: {environment: PASSWORD}}
 END
 compose() { "$CLUSTERCTL" --timeout 5m compose "$@" </dev/null; }
-up() { compose up --builder podman >"$work/up" 2>&1 || fail "up has failed: $(cat "$work/up")"; }
+must() { compose "$@" >"$work/output" 2>&1 || fail "compose $* has failed: $(cat "$work/output")"; }
+up() { must up --builder podman; }
 pages() { for name in a b c; do busybox wget -qO- "http://$(address_in $name):8080/"; done | xargs; }
 
 up
@@ -58,13 +62,13 @@ echo two >web/page
 up
 same "a new build replaces the replicas" "$(pages)" "two two two"
 same "and keeps the image's volume" "$(compose exec web cat /cache/mark)" kept
-compose up debug 2>/dev/null
-compose up --remove-orphans db 2>/dev/null
+must up debug
+must up --remove-orphans db
 same "a service of another profile is not an orphan" "$(compose exec debug echo runs)" runs
-compose down 2>/dev/null
+must down
 up
 same "down and up keep the database" "$(compose run sql 'TABLE t')" kept
-compose down --volumes 2>/dev/null
+must down --volumes
 same "down --volumes deletes it" "$(value_of a "SELECT count(*) AS n FROM volume")" 0
 release_podman
 finish
