@@ -1,12 +1,16 @@
 #!/bin/bash
 # Builds images of nginx, PostgreSQL, Redis and MariaDB from Debian's packages. As in the official ones, a server's
 # entry point starts as root, changes owners and switches users, logs are links to /dev/stdout, and the data directories
-# belong to the server's user. It needs root and apt, and installs nothing.
+# belong to the server's user. It needs root and apt, and installs nothing. It does nothing if the images were built
+# from the same scripts in the last day.
 #   build_images.sh DIRECTORY
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 mkdir -p "$1"
 out=$(realpath "$1")
+inputs=$(cat "$0" "$here"/entry-points/* "$here/../cluster/images/make_image.py" | sha256sum)
+[ "$(find "$out/images.inputs" -mtime 0 -exec cat {} + 2>/dev/null)" != "$inputs" ] || exit 0
+rm -f "$out/images.inputs"
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 cd "$scratch"
@@ -73,3 +77,4 @@ unpack mariadb mariadb-server-core mariadb-client-core
 install -d -o 997 -g 997 mariadb/var/lib/mysql
 install -d -o 997 -g 997 -m 1777 mariadb/run/mysqld
 pack mariadb '"Cmd": ["mariadbd"]'
+echo "$inputs" >"$out/images.inputs"
