@@ -125,8 +125,14 @@ int upload_range(struct context *context, int descriptor, const char *path, uint
 	int code = file->size > PIECE_SIZE ? send_file(&upload) : 0;
 	if (code == 0)
 		code = compute_hash(&upload);
+	/* Before it confirms a large file, the node verifies the copy that it has, or syncs the new one. */
+	bool is_slow = file->size > PIECE_SIZE && !only_hash && !context->timeout_given;
+	if (is_slow)
+		client_set_timeout(context->client, MSEC_NEVER);
 	for (int i = 0; !only_hash && (i == 0 ? code == 0 : code == ERR_NOT_FOUND && i < TRIES); i++)
 		code = send_file(&upload);
+	if (is_slow)
+		client_set_timeout(context->client, context->timeout);
 	buffer_finish(&upload.piece);
 	return code;
 }
