@@ -9,6 +9,12 @@ stack_here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=/dev/null
 . "$stack_here/../cluster/ingress/ingress_lib.sh"
 patience=300
+explain_failure() {
+	timeout=5s of a ingress status
+	timeout=5s of a sql "SELECT a.id, j.name, a.version, a.state, a.exit_code, a.error FROM allocation a JOIN job j ON j.id = a.job"
+	clusterctl --timeout 5s compose -p shop logs --tail 30 | cut -c 1-250
+	tail -n 20 "$work/up" "$work/traefik.out"
+}
 begin_machines "$images"
 start_pebble 60
 copy_examples
@@ -16,6 +22,9 @@ echo SHOP_HOST=shop.example.com >>.env
 echo 'services: {web: {ports: ["8000"]}}' >compose.override.yaml # for Traefik
 
 in_db() { compose exec db "$@"; }
+# The ingress checks its routes in a periodic job, whose tasks must not count.
+shop_allocations() { values "SELECT j.name || ' ' || a.id AS task
+	FROM allocation a JOIN job j ON j.id = a.job WHERE j.name GLOB 'shop_*' ORDER BY a.id"; }
 web_nodes() { values "SELECT node FROM endpoint WHERE job = 'shop_web'"; }
 has_left() { [ "$(web_nodes | wc -l)" = 2 ] && ! web_nodes | grep -qx "$1"; }
 start_traefik() {
@@ -31,9 +40,9 @@ timeout=2m of a ingress enable "${acme[@]}" --node a --renew-check 1s || fail "t
 up
 until_true "the certificate is obtained" get -fo /dev/null -X POST https://shop.example.com/orders
 serial=$(serial_of shop.example.com)
-before=$(allocations)
+before=$(shop_allocations)
 up
-same "a second up restarts nothing" "$(allocations)" "$before"
+same "a second up restarts nothing" "$(shop_allocations)" "$before"
 
 # --- No request fails
 start_client shop.example.com /orders
