@@ -33,7 +33,8 @@ echo 'nane = "x"' >"$work/etc/clusterd.conf"
 has "a setting that does not exist" "$(refusal --config "$work/etc/clusterd.conf")" "clusterd.conf:1:1"
 has "an option that does not exist" "$(refusal --nane x)" "--nane"
 has "an address that is none" "$(refusal --listen 127.nowhere)" "nowhere"
-has "more tags than others could be told of" "$(refusal $(printf -- '--tag t%s=1 ' {1..30}))" "tags of 900 bytes"
+read -ra tags <<<"$(printf -- '--tag t%s=1 ' {1..30})"
+has "more tags than others could be told of" "$(refusal "${tags[@]}")" "tags of 900 bytes"
 has "an address that others reach" "$(refusal --listen 0.0.0.0:0)" "loopback"
 
 # A graceful stop waits for what runs, and leaves nothing outstanding.
@@ -168,7 +169,7 @@ if [ "$(id -u)" = 0 ] && mount -t tmpfs -o size=90m none "$data" 2>/dev/null; th
 		  exec = ["sh", "-c", "i=0; while :; do i=$((i + 1)); true >$i || sleep 0.1; done 2>/dev/null"] }
 	END
 	large=$(ctl job run "$work/large.flow" | awk "{ print \$1 }")
-	written() { ls -l "$data"/allocations/*/work/large 2>/dev/null | grep -q 10000000; }
+	written() { stat -c %s "$data"/allocations/*/work/large 2>/dev/null | grep -qx 10000000; }
 	until_true "a task has a large file" written
 	files=$(ctl job run "$work/files.flow" | awk "{ print \$1 }")
 	no_files() { [ "$(df --output=iavail "$data" | tail -n 1)" -lt 1 ]; }
