@@ -256,7 +256,7 @@ part_starts() {
 # A volume is forgotten while its machine is off, and so misses a restore.
 part_outdated() {
 	local name task
-	[ -n "${saved:-}" ] || back_up
+	back_up
 	must query 'DELETE FROM orders'
 	name=$(primary_node) && task=$(task_on "$name")
 	must compose stop
