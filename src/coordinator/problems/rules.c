@@ -77,25 +77,33 @@ static const char *in_one_line(struct problem_list *list, struct slice text)
 	return kept;
 }
 
+/* A remedy may be followed late or twice, and a second revert without a version would go elsewhere. */
 static void rule_rollout(struct problem_list *list, const struct job_facts *job)
 {
-	if (job->rolling == ROLLING_PAUSED)
-		problem_add(list, PROBLEM_ROLLOUT_PAUSED, job->name, "the canaries are healthy, and await promotion")
-			->job = job->id;
+	if (job->rolling == ROLLING_PAUSED) {
+		struct problem *paused = problem_add(list, PROBLEM_ROLLOUT_PAUSED, job->name,
+		                                     "the canaries are healthy, and await promotion");
+		paused->job = job->id;
+		if (job->way_back != 0)
+			problem_remedy(list, paused,
+			               "Go back with `clusterctl job revert %" PRIu64
+			               " %u`, or run: clusterctl job promote %" PRIu64,
+			               job->id, job->way_back, job->id);
+	}
 	if (job->rolling != ROLLING_FAILED && job->rolling != ROLLING_REVERTED)
 		return;
 	struct problem *problem = problem_add(list, PROBLEM_ROLLOUT_FAILED, job->name, "the rollout failed%s: %.*s",
 	                                      job->rolling == ROLLING_REVERTED ? " and was reverted" : "",
 	                                      SLICE_ARGS(job->why_rollout_failed));
 	problem->job = job->id;
-	if (job->rolling == ROLLING_FAILED && job->has_previous)
+	if (job->rolling == ROLLING_FAILED && job->way_back != 0)
 		problem_remedy(list, problem,
 		               "Run a corrected version; see `clusterctl job status %" PRIu64
-		               "`. To go back instead, run: clusterctl job revert %" PRIu64,
-		               job->id, job->id);
+		               "`. To go back instead, run: clusterctl job revert %" PRIu64 " %u",
+		               job->id, job->id, job->way_back);
 }
 
-/* Tasks are expected to be missing during a rollout, which has a deadline of its own. */
+/* Some tasks are expected to be missing during a rollout, but a service that has none is down. */
 void rule_job(struct problem_list *list, const struct job_facts *job)
 {
 	rule_rollout(list, job);
@@ -103,13 +111,25 @@ void rule_job(struct problem_list *list, const struct job_facts *job)
 		problem_add(list, PROBLEM_JOB_UNPLACEABLE, job->name, "%u task%s cannot start: %s", job->unplaced,
 		            plural(job->unplaced), in_one_line(list, job->why_unplaced))
 			->job = job->id;
-	if (job->healthy + job->unplaced < job->desired && job->rolling != ROLLING_ON)
+	if (job->healthy + job->unplaced < job->desired && (job->rolling != ROLLING_ON || job->healthy == 0))
 		problem_add(list, PROBLEM_SERVICE_UNHEALTHY, job->name, "%u of %u tasks are healthy", job->healthy,
 		            job->desired)
 			->job = job->id;
-	else if (job->none_serves && job->rolling != ROLLING_ON)
+	else if (job->none_serves)
 		problem_add(list, PROBLEM_SERVICE_UNHEALTHY, job->name, "no task passes the check `serves`")->job =
 			job->id;
+}
+
+void rule_blocked_project(struct problem_list *list, const struct catalog_failures *project, uint64_t way_back)
+{
+	struct problem *problem = problem_add(list, PROBLEM_PROJECT_BLOCKED, project->name,
+	                                      "services that were not started or updated: %" PRIu64 "; %.*s",
+	                                      project->failed, SLICE_ARGS(project->error));
+	if (way_back != 0)
+		problem_remedy(list, problem,
+		               "Correct any service that has failed. Then run `clusterctl compose up` again, or "
+		               "`clusterctl compose -p %.*s revert %" PRIu64 "`.",
+		               SLICE_ARGS(project->name), way_back);
 }
 
 /* No quiet period lies between the crashes, so the problem ends only with one. */

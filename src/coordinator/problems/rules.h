@@ -42,9 +42,11 @@ struct job_facts {
 	struct slice why_unplaced;
 	enum { ROLLING_NOT, ROLLING_ON, ROLLING_PAUSED, ROLLING_FAILED, ROLLING_REVERTED } rolling;
 	struct slice why_rollout_failed;
-	bool has_previous; /* a version to go back to */
+	uint32_t way_back; /* the version to go back to; 0: none */
 };
 void rule_job(struct problem_list *list, const struct job_facts *job);
+/* `way_back`: the revision to go back to; 0: none. */
+void rule_blocked_project(struct problem_list *list, const struct catalog_failures *project, uint64_t way_back);
 /* `times`: of the last crashes, the newest first; 0: there was none. */
 void rule_crashes(struct problem_list *list, const struct job_facts *job, const msec times[CRASHES_COUNTED],
                   struct slice last, msec quiet, msec now);

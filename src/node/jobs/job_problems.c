@@ -5,6 +5,7 @@
 #include "catalog/tables/jobs/job_history.h"
 #include "catalog/tables/jobs/services.h"
 #include "coordinator/problems/rules.h"
+#include "coordinator/state/projects/projects.h"
 
 static void take_failed_job(void *context, const struct catalog_failures *failures)
 {
@@ -21,11 +22,21 @@ static void take_failed_service(void *context, const struct catalog_failures *fa
 	rule_failed_service(context, failures);
 }
 
-static void take_blocked_project(void *context, const struct catalog_failures *project)
+struct project_search {
+	struct catalog *catalog;
+	struct problem_list *list;
+};
+
+static void take_blocked_project(void *context, const struct catalog_failures *blocked)
 {
-	problem_add(context, PROBLEM_PROJECT_BLOCKED, project->name,
-	            "services that were not started or updated: %" PRIu64 "; %.*s", project->failed,
-	            SLICE_ARGS(project->error));
+	const struct project_search *search = context;
+	struct project project;
+	uint64_t revision = 0;
+	int code = catalog_project_read(search->catalog, blocked->name, &project);
+	if (code == 0)
+		code = project_way_back(search->catalog, &project, &revision);
+	rule_blocked_project(search->list, blocked, code == 0 ? revision : 0);
+	project_finish(&project);
 }
 
 static void take_failed_run(void *context, const struct catalog_failures *run)
@@ -113,7 +124,9 @@ static uint32_t count_unplaced(const struct node *node, const struct job *job)
 static void describe_rollout(const struct node *node, const struct rollout *rollout, struct job_facts *facts)
 {
 	bool recent = node_time(node) - rollout->finished_ms < machine_settings(node->machine)->problem_quiet;
-	facts->has_previous = rollout->previous != NULL && rollout->state == ROLLOUT_FAILED;
+	/* A restart has changed no version, and an automatic revert is already on its way back. */
+	if (rollout->previous != NULL && rollout->kind != ROLLOUT_KIND_RESTART && rollout->state != ROLLOUT_REVERTING)
+		facts->way_back = rollout->previous->version;
 	facts->why_rollout_failed = rollout->reason != NULL ? text_slice(rollout->reason) : SLICE("");
 	if (rollout->state == ROLLOUT_RUNNING)
 		facts->rolling = ROLLING_ON;
@@ -292,7 +305,8 @@ int jobs_find_problems(struct node *node, msec since, struct problem_list *list)
 	if (code == 0)
 		code = catalog_failed_services(node->catalog, take_failed_service, list);
 	if (code == 0)
-		code = catalog_blocked_projects(node->catalog, take_blocked_project, list);
+		code = catalog_blocked_projects(node->catalog, take_blocked_project,
+		                                &(struct project_search){node->catalog, list});
 	for (struct problem *service = list->of_kind[PROBLEM_SERVICE_UNHEALTHY];
 	     service != NULL && machine_settings(node->machine)->paused; service = service->hh.next)
 		problem_remedy(list, service,

@@ -35,6 +35,7 @@ has "up fails" "$(up 3; echo "exit $?")" "exit 1"
 started "the new web service does not start" "migrate 3"
 until_true "ps says why" eval 'shop ps | grep -q "^web: .*it needs migrate, which has failed"'
 until_true "and it is a problem" eval 'of a problems | grep -A 2 "project_blocked shop" | grep -q "web: .*migrate"'
+has "whose remedy names the revision" "$(of a problems)" "clusterctl compose -p shop revert 2\`"
 for name in "${names[@]}"; do kill_member "$name"; done
 mapfile -t tasks < <(pgrep -f -- "^sh -c echo .*: $gate\$")
 kill -9 "${tasks[@]}"

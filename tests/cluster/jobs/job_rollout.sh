@@ -72,7 +72,10 @@ rollout
 same "an update whose health check fails exits with 1" $? 1
 has "job status reports it" "$(of c job status web)" "rollout of version 3 failed"
 has "so does JSON" "$(of c job rollout web -o json)" '"state":"failed"'
+has "its advice names the version" "$(cat "$work/rollout")" "job revert web 2\`"
+until_true "and so does the remedy" eval 'of c problems | grep -q "job revert [0-9]* 2$"'
 of c job revert web --wait >/dev/null 2>&1 || fail "the revert fails"
+has "which is harmless when it is followed late" "$(of c job revert web 2 2>&1)" "is already at version 2"
 same "the job is back at its version" "$(value_of a "SELECT version FROM job")" 2
 
 deploy '' ', auto_revert: true'

@@ -66,6 +66,10 @@ static void jobs(void **state)
 		{{.desired = 3, .healthy = 3}, ""},
 		{{.desired = 3, .healthy = 2}, "service_unhealthy web;"},
 		{{.desired = 3, .healthy = 2, .rolling = ROLLING_ON}, ""},
+		{{.desired = 3, .healthy = 0, .rolling = ROLLING_ON}, "service_unhealthy web;"},
+		{{.desired = 3, .healthy = 2, .none_serves = true, .rolling = ROLLING_ON}, "service_unhealthy web;"},
+		{{.desired = 0, .healthy = 0, .rolling = ROLLING_ON}, ""},
+		{{.desired = 3, .unplaced = 3, .rolling = ROLLING_ON}, "job_unplaceable web;"},
 		{{.desired = 3, .healthy = 2, .unplaced = 1, .rolling = ROLLING_ON}, "job_unplaceable web;"},
 		{{.desired = 3, .healthy = 2, .unplaced = 1}, "job_unplaceable web;"},
 		{{.desired = 3, .healthy = 1, .unplaced = 1}, "job_unplaceable web;service_unhealthy web;"},
@@ -79,6 +83,34 @@ static void jobs(void **state)
 		facts.name = facts.why_unplaced = facts.why_rollout_failed = SLICE("web");
 		rule_job(&list, &facts);
 		assert_found(&list, cases[i].expected);
+	}
+}
+
+static const char *remedy_of(struct problem_list *list, enum problem_kind kind)
+{
+	return problem_describe(list, list->of_kind[kind]).remedy.data;
+}
+
+static void a_remedy_reverts_only_to_a_named_version(void **state)
+{
+	(void)state;
+	static const char *const all = "rollout_failed web;rollout_paused web;project_blocked shop;";
+	struct problem_list list = {0};
+	for (uint32_t way_back = 0; way_back <= 3; way_back += 3) {
+		struct job_facts facts = {.name = SLICE("web"), .id = 12, .why_rollout_failed = SLICE("")};
+		facts.way_back = way_back;
+		for (facts.rolling = ROLLING_PAUSED; facts.rolling <= ROLLING_FAILED; facts.rolling++)
+			rule_job(&list, &facts);
+		rule_blocked_project(&list, &(struct catalog_failures){.name = SLICE("shop"), .error = SLICE("")},
+		                     way_back);
+		for (enum problem_kind kind = PROBLEM_ROLLOUT_FAILED; kind <= PROBLEM_PROJECT_BLOCKED; kind++) {
+			const char *command = kind == PROBLEM_PROJECT_BLOCKED ? "-p shop revert 3" : "job revert 12 3";
+			if (way_back == 0)
+				assert_null(strstr(remedy_of(&list, kind), "revert"));
+			else
+				assert_non_null(strstr(remedy_of(&list, kind), command));
+		}
+		assert_found(&list, all);
 	}
 }
 
@@ -385,6 +417,7 @@ int main(void)
 		cmocka_unit_test(a_workflow_fails_above_a_tenth),
 		cmocka_unit_test(a_failing_step_of_a_build_needs_a_move),
 		cmocka_unit_test(jobs),
+		cmocka_unit_test(a_remedy_reverts_only_to_a_named_version),
 		cmocka_unit_test(crashes_count_until_a_quiet_period),
 		cmocka_unit_test(nodes),
 		cmocka_unit_test(a_failed_backup_is_not_overdue_as_well),

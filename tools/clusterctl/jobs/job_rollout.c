@@ -84,15 +84,22 @@ static void describe_outcome(const struct buffer *row, struct buffer *out)
 		buffer_append_char(out, '\n');
 	}
 	const char *name = row_text(row, NAME, &text);
+	char back[24] = ""; /* With the version, the advice is harmless if it is followed twice. */
+	if (row_number(row, PREVIOUS) != 0)
+		snprintf(back, sizeof back, " %lld", row_number(row, PREVIOUS));
 	if (row_is(row, STATE, "paused"))
 		buffer_format(
-			out, "Continue with `clusterctl job promote %s`, or undo it with `clusterctl job revert %s`.\n",
-			name, name);
-	else if (row_is(row, STATE, "failed") && row_number(row, PREVIOUS) != 0)
-		buffer_format(out,
-		              "Run a corrected version, `clusterctl job revert %s`, or `clusterctl job restart %s` to "
-		              "retry.\n",
-		              name, name);
+			out,
+			"Continue with `clusterctl job promote %s`, or undo it with `clusterctl job revert %s%s`.\n",
+			name, name, back);
+	else if (row_is(row, STATE, "failed") && back[0] != '\0' && row_is(row, KIND, "restart"))
+		buffer_format(out, "Run a corrected version, or `clusterctl job restart %s` to retry.\n", name);
+	else if (row_is(row, STATE, "failed") && back[0] != '\0')
+		buffer_format(
+			out,
+			"Run a corrected version, `clusterctl job revert %s%s`, or `clusterctl job restart %s` to "
+			"retry.\n",
+			name, back, name);
 	buffer_finish(&text);
 }
 

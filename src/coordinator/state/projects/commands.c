@@ -361,29 +361,12 @@ static int up(struct plan *plan, struct buffer *diagnostics)
 	return code != 0 ? code : put_secrets(plan);
 }
 
-/* The last revision that was rolled out and has other versions than the project has now; 0: there is none. */
-static int find_way_back(const struct plan *plan, uint64_t *ret_revision)
-{
-	struct catalog *catalog = plan->machine->catalog;
-	struct slice present = project_print_targets(plan->project);
-	struct slice services = present;
-	struct project later = {.name = plan->project->name, .revision = plan->project->revision + 1};
-	int code = 0;
-	while (code == 0 && later.revision != 0 && slice_equal(services, present)) {
-		code = catalog_project_last_rolled_out(catalog, &later, &later.revision);
-		if (code == 0)
-			code = catalog_project_revision_read(catalog, plan->project, later.revision, &services);
-	}
-	*ret_revision = later.revision;
-	return code;
-}
-
 /* `adopted` stands for the first revision, if that is not stored yet. */
 static int revert(struct plan *plan, struct slice adopted)
 {
 	struct project *project = plan->project;
 	uint64_t revision = plan->change->revert_to;
-	int code = revision == 0 ? find_way_back(plan, &revision) : 0;
+	int code = revision == 0 ? project_way_back(plan->machine->catalog, project, &revision) : 0;
 	struct slice services = revision == 1 ? adopted : (struct slice){0};
 	if (code == 0 && services.data == NULL)
 		code = catalog_project_revision_read(plan->machine->catalog, project, revision, &services);

@@ -151,6 +151,21 @@ struct slice project_print_targets(struct project *project)
 	return kept;
 }
 
+int project_way_back(struct catalog *catalog, struct project *project, uint64_t *ret_revision)
+{
+	struct slice present = project_print_targets(project);
+	struct slice services = present;
+	struct project later = {.name = project->name, .revision = project->revision + 1};
+	int code = 0;
+	while (code == 0 && later.revision != 0 && slice_equal(services, present)) {
+		code = catalog_project_last_rolled_out(catalog, &later, &later.revision);
+		if (code == 0)
+			code = catalog_project_revision_read(catalog, project, later.revision, &services);
+	}
+	*ret_revision = later.revision;
+	return code;
+}
+
 void project_set_targets(struct project *project, struct slice services)
 {
 	EACH_SERVICE (service, project)
