@@ -7,9 +7,10 @@ declare -A saved_setting=() saved_decision=() saved_placed=()
 # --- Deployments
 
 # release shop|quotes good|worker|web|migration|step: deploys a release in which that part is broken. One with a broken
-# step starts well, and then fails every order. Afterwards the files have the last good release.
+# step starts well, and then fails every order. A broken web service also has a wrong route.
+# Afterwards the files have the last good release.
 release() {
-	local number=$((++serial)) before=${release_of[$1]} job=shop_$2
+	local number=$((++serial)) before=${release_of[$1]} job=shop_$2 shop_host=''
 	[ -z "${in_doubt[$1]}" ] || before=''
 	[ "$refused" != "$1 $((number - 1))" ] || [[ $2 == @(good|step) ]] || before=${return_to[$1]}
 	[ "$1" = shop ] || job=quotes
@@ -26,7 +27,7 @@ release() {
 		if send "$1" operate; then expect_problem step_failing; else before=''; fi
 		;;
 	*)
-		[ "$2" != web ] || may_serve "$number" worker
+		[ "$2" != web ] || { may_serve "$number" worker && shop_host=wrong.localhost; }
 		if [ -n "$is_calm" ] && [ ${#planned_failure[@]} = 0 ]; then
 			if [ "$2" = migration ]; then expect_problem job_failed shop_migrate project_blocked shop; else expect_problem rollout_failed "$job"; fi
 			refused="$1 $number"
@@ -34,10 +35,18 @@ release() {
 			before='' # The cluster may never get this release.
 		fi
 		send "$1" must_refuse "its $2 cannot start"
+		[ "$refused" != "$1 $number" ] || still_serves
 		;;
 	esac
 	return_to[$1]=$before
 	write_release "$1" "${release_of[$1]}"
+}
+
+still_serves() {
+	local name since=$EPOCHREALTIME
+	for name in "${machines[@]}"; do
+		patience=60 wait_until "orders: the old release serves through $name" has_orders "$since" "$(address_in "$name")"
+	done
 }
 
 # revert shop|quotes: directly after a release, it must bring the one before that back.
@@ -162,6 +171,8 @@ upgrade() {
 	install_release operator current
 	wait_until "recovery: the cluster is upgraded" "is $1 1 \"SELECT value >= 6 AS value FROM meta WHERE key = 'machine_version'\""
 	old_servers=''
+	must ingress status --root-certificate
+	grep -qF "$(sed -n 2p "$work/root.pem")" "$work/output" || fail "recovery: the upgrade has changed the root certificate"
 }
 
 # After the upgrade, runs the ingress everywhere, and moves the data into the replicated database.

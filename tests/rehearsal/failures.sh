@@ -35,6 +35,7 @@ pause() { sleep "$1"; }
 # notice: `problems` must name the present failures within a minute.
 notice() {
 	local pattern
+	[ ${#expected_problems[@]} -gt 0 ] || pause 20 # A failure that need not be named must still last.
 	for pattern in "${expected_problems[@]}"; do
 		use_working_node
 		patience=60 wait_until "problems: it lists ${pattern/$'\t'/ of }" 'list_problems | grep -qE "^$pattern"'
@@ -90,11 +91,11 @@ freeze_daemon() {
 	expect_problem node_unreachable "$target"
 }
 
-declare -A command_of=([postgres]='^[^ ]*postgres -D' [patroni]='^[^ ]*python3 [^ ]*patroni ' [worker]='^python3 worker.py'
+declare -A command_of=([postgres]='^[^ ]*postgres -D' [patroni]='^python3 /opt/election.py' [worker]='^python3 worker.py'
 	[web]='^python3 web.py' [quotes]='^[^ ]*node quotes.mjs' [caddy]='^[^ ]*caddy run' [router]='--router-1' [supervisor]='--supervise-1')
 # signal KILL|STOP PROGRAM NODE: the oldest such process of that machine, or else of the next that has one.
 signal() {
-	local name process
+	local name process was_calm=$is_calm
 	find_node "$3"
 	trouble
 	for name in "$target" $(others_of "$target"); do
@@ -104,6 +105,7 @@ signal() {
 		on_machine "$name" kill "-$1" "$process"
 		return 0
 	done
+	[ -z "$was_calm" ] || fail "the plan signals $2, but no process matches ${command_of[$2]}"
 	say "  no machine runs $2"
 }
 

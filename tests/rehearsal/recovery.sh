@@ -2,7 +2,6 @@
 # shellcheck shell=bash disable=SC2016,SC2034,SC2154 # code for wait_until; variables that are shared with the other files
 declare -A next_remedy=() # by problem: when its remedy may run
 self_repair=45            # seconds that the cluster gets before a service is restarted, and between two remedies
-listed_after_end=15       # seconds for which a solved problem may stay in the list; a second `job revert` would go further back
 
 # Prints what is not as declared. It does not ask `problems`, which is compared with it.
 find_defects() {
@@ -15,6 +14,9 @@ find_defects() {
 		UNION ALL SELECT name || ' is rolling out' FROM rollout r JOIN job j ON j.id = r.job WHERE r.state IN ('running', 'reverting')
 		UNION ALL SELECT name || ' has not finished' FROM job WHERE type = 'batch' AND finished_ms ISNULL
 		UNION ALL SELECT 'a node is missing' WHERE (SELECT count(*) FROM node WHERE state = 'alive') <> 3" 2>&1 | grep . && return
+	for name in "${machines[@]}"; do # The cluster notices it only when a poll is overdue.
+		! on_machine "$name" pgrep -r T -f "${command_of[worker]}|${command_of[quotes]}" >/dev/null || echo "a worker of $name is frozen"
+	done
 	voters_are 3 a || echo "a voter is missing"
 	for name in "${machines[@]}"; do
 		[ "$name" != a ] && [ -n "$single_database" ] || has_orders "$1" "$(address_in "$name")" || { echo "orders fail through $name" && return; }
@@ -26,6 +28,13 @@ find_defects() {
 has_orders() { awk -v since="$1" -v address="$2" '$2 == address { ok = $1 > since && $3 == "ok" } END { exit !ok }' "$work/orders"; }
 
 application_of() { if [[ $1 == quotes || $1 == Shipping ]]; then echo quotes; else echo shop; fi; } # SUBJECT
+# A solved problem stays listed for some seconds, so an operator may well follow its remedy again.
+revert_twice() { # job revert ID [VERSION]
+	local version="SELECT version AS value FROM job WHERE id = $3" first
+	attempt "$@" || return
+	first=$(values "$version")
+	! attempt "$@" || [ "$(values "$version")" = "$first" ] || fail "recovery: a second \`clusterctl $*\` goes to another version"
+}
 # Where a remedy says "correct the cause", the operator deploys the last good files.
 follow_remedy() { # KIND SUBJECT CAUSE REMEDY
 	local item application
@@ -34,7 +43,7 @@ follow_remedy() { # KIND SUBJECT CAUSE REMEDY
 	rollout_failed)
 		if [[ $4 == *"job revert"* ]]; then
 			any_may_serve "$application"
-			run_printed attempt "job revert" "$4"
+			run_printed revert_twice "job revert" "$4"
 		elif [ "$2" = clusterd_ingress ]; then
 			attempt ingress enable --local --all-nodes
 		else
@@ -70,7 +79,7 @@ follow_remedies() {
 	while IFS=$'\t' read -ru "$list" kind subject cause remedy; do
 		if [ -z "${next_remedy[$kind $subject]:-}" ]; then
 			say "  $kind $subject: ${cause:0:160}"
-			next_remedy[$kind $subject]=$((SECONDS + listed_after_end))
+			next_remedy[$kind $subject]=$SECONDS
 			[ "$kind" != service_unhealthy ] || next_remedy[$kind $subject]=$((SECONDS + self_repair))
 		fi
 		[ $SECONDS -ge "${next_remedy[$kind $subject]}" ] || continue
