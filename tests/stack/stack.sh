@@ -62,9 +62,10 @@ until_true "the certificate is renewed" is_renewed shop.example.com "$serial"
 requests_succeed "with the new certificate"
 if [ -n "${traefik_client:-}" ]; then
 	touch "$work/stop-traefik" && wait "$traefik_client"
-	same "Traefik has failed no request" "$(cut -d ' ' -f 1,3 "$work/traefik.requests" | sort -u | xargs)" "ok 1 ok 2"
+	same "Traefik has failed no request" "$(grep -n '^failed' "$work/traefik.requests")" ""
+	same "and has reached both releases" "$(cut -d ' ' -f 1,3 "$work/traefik.requests" | sort -u | xargs)" "ok 1 ok 2"
 fi
-same "none of $(wc -l <"$work/requests") requests has failed" "$(grep '^failed' "$work/requests")" ""
+same "none of $(wc -l <"$work/requests") requests has failed" "$(grep -n '^failed' "$work/requests")" ""
 same "both releases have served" "$(cut -d ' ' -f 3 "$work/requests" | sort -u | xargs)" "1 2"
 
 # --- No order is lost
