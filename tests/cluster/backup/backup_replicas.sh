@@ -41,7 +41,9 @@ stop
 succeeds "one replica is restored" "task 2 on c" backup restore --volume db/d --task 2 --replace
 same "from the copy of another" "$(data)" "second0 second1 first1"
 same "the keys still describe the others" "$(keys)" "later=78 leader=78 state=78"
-succeeds "all replicas are restored" "restored the keys of db" backup restore --volume db/d --replace
+output=$(of a backup restore --volume db/d --replace 2>&1) || fail "the restore has failed: $output"
+same "all replicas are restored, after the keys" "$(grep -o '^restored [a-z]*' <<<"$output" | cut -d ' ' -f 2 | xargs)" \
+	"the volume volume volume"
 same "from the same copy" "$(data)" "first1 first1 first1"
 same "with the keys of that time, without those that had a lease" "$(keys)" state=00FF
 

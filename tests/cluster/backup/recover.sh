@@ -62,8 +62,7 @@ kill -9 $client
 rm hold
 until_true "its job ends" is a 0 "SELECT count(*) AS n FROM job WHERE name = 'cluster_backup_tool' AND finished_ms IS NULL"
 starts_are a-volumes/on_a "start bad" || fail "a restore has acted without its client"
-# shellcheck disable=SC2046,SC2016 # the words of the printed command
-of a $(of a logs cluster_backup_tool 2>&1 | sed -n 's/.*`clusterctl \(volume delete .*\)`/\1/p') || fail "cannot delete its copy"
+same "and leaves no copy" "$(ls a-volumes/on_a)" data.0
 output=$(backup "${replace[@]}") || fail "cannot replace the volume: $output"
 starts_are a-volumes/on_a start || fail "the volume is not restored"
 same "the old copy is kept" "$(cat a-volumes/on_a/data-old-*.0/starts | xargs)" "start bad"

@@ -119,8 +119,13 @@ static int swap(struct backup *backup, const struct backup_volume *volume, const
 	body.task = (uint32_t)strtoul(volume->task, NULL, 10);
 	body.action = VOLUME_ACTION(SWAP);
 	int code = confirm_client(backup);
-	if (code == 0)
-		code = backup_ask(backup, BACKUP_REQUEST(BEGIN_VOLUME, begin_volume, &body), SLICE(""));
+	if (code != 0) {
+		struct error reason = backup->error;
+		backup_ask_volume(backup, beside, VOLUME_ACTION(DELETE), "", &(struct slice){0});
+		backup->error = reason;
+		return code;
+	}
+	code = backup_ask(backup, BACKUP_REQUEST(BEGIN_VOLUME, begin_volume, &body), SLICE(""));
 	fprintf(stderr, "%s; remove it with `clusterctl volume delete %s %s --task %s --node %s`\n",
 	        code == 0 ? "the old copy is kept" : "the other copy is kept", volume->job, beside->name, volume->task,
 	        volume->node);
@@ -319,7 +324,8 @@ static int open_history(struct backup *backup, const struct backup_selection *se
 }
 
 /* Gives every replica its copy: those that have a volume now, and those that had one in `manifest`. A replica that kept
- * newer data would overrule the others, so nothing is changed unless all of the former can be restored. */
+ * newer data would overrule the others, so nothing is changed unless all of the former can be restored. The keys
+ * come first, so that after an interruption the job can tell which replicas were not restored. */
 static int restore_replicas(struct backup *backup, struct history history, struct slice manifest,
                             struct backup_volume wanted, const struct backup_selection *selection)
 {
@@ -333,11 +339,13 @@ static int restore_replicas(struct backup *backup, struct history history, struc
 	for (size_t i = 0; i < 2 * count && code == EXIT_SUCCESS; i++) {
 		const struct backup_volume *volume = &volumes[i % count];
 		history.only_checks = i < count;
-		if (strcmp(volume->job, wanted.job) == 0 && strcmp(volume->name, wanted.name) == 0)
+		if (i == count && selection->replace && find_entry(manifest, &wanted, &any))
+			code = confirm_client(backup) == 0 ? backup_restore_keys(backup, any)
+			                                   : backup_fail("%s", backup->error.text);
+		if (code == EXIT_SUCCESS && strcmp(volume->job, wanted.job) == 0 &&
+		    strcmp(volume->name, wanted.name) == 0)
 			code = restore_if_missing(backup, &history, volume, selection);
 	}
-	if (code == EXIT_SUCCESS && selection->replace && find_entry(manifest, &wanted, &any))
-		code = backup_restore_keys(backup, any);
 	JSON_EACH (entry, code == EXIT_SUCCESS ? manifest : SLICE("")) {
 		size_t i = 0;
 		wanted.task = backup_member(backup, entry, "task");
