@@ -62,7 +62,8 @@
 	"  a.started_ms IS NOT NULL OR coalesce(a.exit_code >= 0 OR a.exit_signal > 0, 0)," \
 	"  coalesce(a.started_ms, a.placed_ms), f.label, j.name, n.name" \
 	" FROM family AS f CROSS JOIN allocation AS a ON a.job = f.id CROSS JOIN job AS j ON j.id = f.id" \
-	" LEFT JOIN node AS n ON n.id = a.node" \
+	" LEFT JOIN node AS n ON n.id = a.node AND (n.state = 'alive' OR NOT EXISTS" \
+	"  (SELECT 1 FROM node AS successor WHERE successor.name = n.name AND successor.state = 'alive'))" \
 	" WHERE a.id > CAST(?4 AS INTEGER) AND a.placed_ms <= CAST(?7 AS INTEGER) AND (a.finished_ms IS NULL" \
 	"  OR a.id > CAST(?5 AS INTEGER) AND (a.finished_ms >= CAST(?6 AS INTEGER) OR a.state = 'lost' AND n.id IS NOT NULL)" \
 	"  AND (?3 = '' OR a.id IN (SELECT max(id) FROM allocation WHERE job IN newest GROUP BY job, task)))" \
