@@ -9,11 +9,12 @@ new primary must be the most advanced of that many. Patroni's own rule differs i
 """
 
 import logging
+import os
 from collections.abc import Collection
 from contextlib import suppress
 
 from patroni.__main__ import main
-from patroni.postgresql import Postgresql  # noqa: F401 (Patroni's circular imports must start here.)
+from patroni.postgresql import Postgresql  # Patroni's circular imports must start here.
 from patroni.api import RestApiHandler
 from patroni.dcs import Member
 from patroni.exceptions import PostgresException
@@ -47,7 +48,15 @@ def may_be_promoted(ha: Ha, members: Collection[Member], **_: object) -> bool:
     return len(votes) > sync.quorum and votes.get(ha.state_handler.name) == max(votes.values())
 
 
+def discard_and_exit(postgresql: Postgresql) -> None:
+    """`patronictl reinit` would delete and copy in place. start.py does both so that an interruption is harmless."""
+    os.rename(postgresql.data_dir, "/data/partial")
+    os.write(2, b"restarting, to copy the primary again\n")
+    os._exit(0)
+
+
 if __name__ == "__main__":
     RestApiHandler.get_postgresql_status = status_with_position
     Ha._is_healthiest_node = may_be_promoted
+    Postgresql.remove_data_directory = discard_and_exit
     main()

@@ -6,7 +6,7 @@ may have the newest data, even if it is unreachable. A waiting replica does the 
 
 1. If there is a primary, it copies that.
 2. If another replica may have the data, it waits for a primary. If too few members of Patroni's quorum are left to
-   elect one, it replaces the quorum with all replicas that may have the data.
+   elect one, it replaces the quorum with all replicas that may have the data, unless a backup replaced the others.
 3. If a backup has been restored, the first replica that has it starts from it, with new keys.
 4. If no key says that a database exists, replica 0 creates one.
 
@@ -85,12 +85,13 @@ def own_settings() -> dict[str, str]:
 def write_configuration() -> None:
     password = PASSWORD_FILE.read_text()
     account = {"username": "postgres", "password": password}
+    api_account = {**account, "password": password.encode().hex()}  # Patroni's HTTP client is limited to ASCII.
     escaped = password.replace("\\", "\\\\").replace(":", "\\:")
     Path(os.environ["PGPASSFILE"]).write_text(f"*:*:*:postgres:{escaped}\n")
     Path(os.environ["PATRONICTL_CONFIG_FILE"]).write_text(json.dumps({
         "scope": JOB, "name": NAME, "clusterd": {"prefix": keys.prefix, "parameters": own_settings()},
         "watchdog": {"mode": "off"},
-        "restapi": {"listen": f"0.0.0.0:{PORT}", "connect_address": f"{NAME}:{PORT}", "authentication": account},
+        "restapi": {"listen": f"0.0.0.0:{PORT}", "connect_address": f"{NAME}:{PORT}", "authentication": api_account},
         "postgresql": {
             "listen": "0.0.0.0:5432", "connect_address": f"{NAME}:5432", "data_dir": str(CURRENT),
             "use_unix_socket": True, "use_unix_socket_repl": True, "pgpass": "/tmp/patroni.pgpass",
@@ -134,7 +135,8 @@ def record_generation() -> None:
 def describe_outdated() -> str:
     job, task = os.environ["CLUSTERD_JOB_NAME"], os.environ["CLUSTERD_TASK"]
     project, _, service = job.rpartition("_")
-    return ("this volume is outdated: the database or its keys were deleted or restored without it. To delete it, run "
+    return ("this volume is outdated: the database or its keys were deleted or restored without it. If a restore was "
+            "interrupted, repeat it. To delete the volume, run "
             f"`clusterctl compose stop`, `clusterctl volume delete {job} {project}_data --task {task}` and "
             "`clusterctl compose up`. To use its data, which undoes the deletion or restore, run "
             f"`clusterctl compose exec --task {task} {service} rm {GENERATION}`")
@@ -197,7 +199,9 @@ def copy_database(primary: str) -> None:
     subprocess.run(["pg_basebackup", "-cfast", "-Upostgres", "--no-password", "-h", primary, "-D", PARTIAL], check=True)
     # Until it has run as a standby, Patroni takes the copy for a crashed primary, and recovers it as one.
     (PARTIAL / "standby.signal").touch()
-    options = f"--listen_addresses= --hba_file={PARTIAL}/pg_hba.conf --ident_file={PARTIAL}/pg_ident.conf"
+    # A hot standby would refuse limits that are lower than those with which the primary is running.
+    options = f"--hot_standby=off --listen_addresses= --hba_file={PARTIAL}/pg_hba.conf"
+    options += f" --ident_file={PARTIAL}/pg_ident.conf"
     for action in "start", "stop":
         subprocess.run(["pg_ctl", action, "--silent", "--timeout=86400", "-D", PARTIAL, "-o", options], check=True)
     rename_to_current(PARTIAL)
@@ -240,6 +244,8 @@ def advance(entries: dict[str, Entry]) -> str:
     if current:
         sync = SyncState.from_node(0, entries.get("sync", Entry()).value)
         if len(set(sync.members) & set(current)) <= sync.quorum:
+            if restored:
+                return f"the backup is only on {', '.join(restored)}; restore all replicas, or delete those volumes"
             require(current, entries)
         return f"waiting for a primary; the data may be on {', '.join(current)}"
     if restored[:1] == [NAME]:

@@ -6,7 +6,7 @@
 # shellcheck disable=SC2034,SC2154,SC2317 # variables of the sourced files; functions that are called by name
 CLUSTERD=$1 CLUSTERCTL=$2 images=$(realpath "$3")
 parts=("${@:4}")
-[ $# -gt 3 ] || parts=(update drain daemon faults power disk repairs settings restore starts outdated timeline diverged replay snapshot)
+[ $# -gt 3 ] || parts=(update drain daemon faults power disk repairs settings pending restore partial starts outdated timeline diverged replay snapshot)
 guide=$(realpath "$(dirname "$0")/../../docs/guides/availability.md")
 # shellcheck source=/dev/null
 . "$(dirname "$0")/shop_lib.sh"
@@ -132,20 +132,26 @@ disk() {
 	until_whole
 	orders_succeed "$name"
 	pause_is_within 35 "the loss of the primary's disk" "$since" "${survivors[@]}"
+	must compose logs --tail 1 db
 	same "the replica has the first order" \
 		"$(compose exec --task "$task" db psql -h /tmp -tAc 'SELECT min(id) FROM orders')" "$(query 'SELECT min(id) FROM orders')"
 }
 part_disk() { with_orders disk; }
 
 part_repairs() {
-	local standby
-	standby=$(current_tasks task "job_name = 'shop_db' AND NOT serving" | head -n 1)
-	must compose exec db patronictl reinit shop-db "shop-db-$standby" --force --wait
-	until_true "a standby copies the primary again" eval 'compose logs db 2>&1 | grep -q "replica has been created"'
-	until_whole
-	must query "ALTER ROLE postgres PASSWORD 'a:new-password'"
-	echo DB_PASSWORD=a:new-password >>.env
+	local standby name
+	must query "ALTER ROLE postgres PASSWORD 'a:new-pässword'"
+	echo DB_PASSWORD=a:new-pässword >>.env
 	up
+	until_whole
+	standby=$(current_tasks task "job_name = 'shop_db' AND NOT serving" | head -n 1)
+	name=$(current_tasks node_name "job_name = 'shop_db' AND task = $standby")
+	survivors_of "$name"
+	has "patronictl has the new password" "$(compose exec db patronictl reinit shop-db "shop-db-$standby" --force 2>&1)" Success
+	until_true "a standby drops its data" test ! -e "$work/$name-volumes/shop_db/shop_data.$standby/current/global/pg_control"
+	power_off "$name"
+	power_on "$name"
+	until_true "and copies the primary despite a power failure" eval "on_replica $standby 'SELECT 1' >/dev/null 2>&1 || ! sleep 1"
 	until_whole
 	with_orders true
 }
@@ -162,10 +168,17 @@ part_settings() {
 		same "the primary is untouched" "$(query "SELECT pg_postmaster_start_time(), current_setting('work_mem'),
 			(SELECT count(*) FROM pg_settings WHERE pending_restart)")" "$started|4MB|0"
 	done
+	echo DB_SETTINGS= >>.env
+	up
+	until_whole
+}
+
+part_pending() {
 	echo DB_SETTINGS=max_connections=60 >>.env
 	up
 	until_whole
 	has "a lower limit is pending" "$(compose exec db patronictl list)" "max_connections: "
+	with_orders disk
 	follow_guide lower
 	until_whole
 	same "until the restarts" "$(on_each_replica 'SHOW max_connections')" "60 60 60"
@@ -204,6 +217,23 @@ waits() { # WHEN REASON
 	until_true "a replica waits $1" eval "compose logs db --since $since 2>&1 | grep -q '$2' || ! sleep 1"
 	sleep 10
 	same "and none serves" "$(primary_node)" ""
+}
+
+# The replica that has not been restored has missed a commit, so it has neither the backup nor the present data.
+part_partial() {
+	local name task
+	back_up
+	survivors_of "$(primary_node)"
+	name=${survivors[1]} && task=$(task_on "$name")
+	must clusterctl --timeout 5m node drain "$name"
+	must query 'DELETE FROM orders'
+	must compose stop
+	must clusterctl node drain "$name" --cancel
+	restore --replace --task $(((task + 1) % 3))
+	restore --replace --task $(((task + 2) % 3))
+	waits "after a restore of two" "restore all replicas"
+	follow_guide restore
+	has_data "after a restore of all"
 }
 
 part_starts() {
