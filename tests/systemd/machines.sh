@@ -96,9 +96,11 @@ check "add is repeated after a power cut, with sudo" 0 "*b is ready*" production
 
 # --- The third, with every command line and environment recorded
 check "a name in use is refused" 1 "*already named a*" production machine add admin@c --name a --package /old.deb
+printf 'Host c\n RequestTTY yes\n RemoteCommand bash -l\n' >>"$ssh/config"
+on c sh -c 'echo "deb [trusted=yes] file:/gone ./" >/etc/apt/sources.list.d/gone.list'
 tracers=()
 trace a "$(sshd_of a)" && trace c "$(sshd_of c)"
-check "the third machine joins" 0 "*c is ready*" strace -f -qq -s 100000 -v -e trace=execve -e signal=none -o "$work/client.trace" \
+check "the third joins, despite RemoteCommand and a dead apt source" 0 "*lists that apt has*c is ready*" strace -f -qq -s 100000 -v -e trace=execve -e signal=none -o "$work/client.trace" \
 	nsenter --all --root --wd --target "${init[laptop]}" env -i HOME=/root PATH=/usr/bin \
 	clusterctl --context production machine add admin@c --package /old.deb
 kill "${tracers[@]}" && wait "${tracers[@]}"
@@ -113,7 +115,23 @@ before=$(state_of b)
 check "add can be repeated" 0 "*b is ready*" production machine add admin@b --package /old.deb
 check "add does not upgrade" 1 "*use machine upgrade*" production machine add admin@b --package /new.deb
 check "neither has changed or restarted anything" 0 "$before" state_of b
+nsenter --net --target "${init[b]}" ip address add 10.66.0.12/32 dev eth0
+settings=$(on b cksum /etc/clusterd/clusterd.conf)
+check "an address that the others cannot reach is refused" 1 "*cannot reach this node at 10.66.0.12*" \
+	production machine add admin@b --advertise 10.66.0.12
+check "one that they reach is not" 0 "*b is ready*" production machine add admin@b --advertise 10.65.0.12
+check "the node has kept running" 0 "$before" state_of b
+printf '[Service]\nExecStartPre=sh -c "! grep -q unstartable /etc/clusterd/clusterd.conf"\n' |
+	install -Dm 644 /dev/stdin "$work/b/root/etc/systemd/system/clusterd.service.d/name.conf"
+check "settings with which a node does not return are taken back" 1 "*clusterd.conf is as before*" \
+	production machine add admin@b --name unstartable --timeout 10s
+check "the settings are as before" 0 "$settings" on b cksum /etc/clusterd/clusterd.conf
+check "and the node returns" 0 "*" on b clusterctl --data-dir /var/lib/clusterd --timeout 120s status --wait
+await has_voters 3
+before=$(state_of b)
 
+check "a new context is told how to use a member" 1 "*context set NAME --address b:9189*" on laptop clusterctl --context colleague machine add admin@b
+check "and is not saved" 2 "*there is no context colleague*" on laptop clusterctl --context colleague status
 on a cat /var/lib/clusterd/token >"$work/laptop/root/token"
 on laptop clusterctl context set colleague --address a:9189 --token-file /token
 check "a context from context set takes in a member" 0 "*b is ready*" on laptop clusterctl --context colleague machine add admin@b
@@ -137,6 +155,9 @@ check "Python reaches it over HTTPS, also from a copy of the client" 0 "*green*"
 check "and so does TypeScript" 0 green sdk node -e \
 	"import('$work/sdk/index.js').then(async ({ Client }) => console.log(String((await new Client().get('color')).value)))"
 before=$(state_of d)
+sed -n 's/^d /10.65.0.14 /p' "$work/known_hosts" >>"$ssh/known_hosts"
+check "a name that the certificate lacks is refused" 1 "*does not cover 10.65.0.14*" staging machine add admin@10.65.0.14 --https
+check "one that it has is not" 0 "*stage is ready*" staging machine add admin@d --https
 check "a machine of another cluster is refused" 1 "*data of another cluster*" production machine add admin@d --package /old.deb
 check "also as the first of a new one" 1 "*data of another cluster*" on laptop clusterctl --context third machine add admin@d
 check "and by upgrade" 1 "*admin@d is in another cluster*" production machine upgrade root@a admin@d --package /new.deb
@@ -149,7 +170,7 @@ check "its own context starts it" 0 "*stage is ready*" staging machine add admin
 
 # --- Upgrade
 on c systemctl stop clusterd
-check "upgrade is refused while a voter is down" 1 "*nothing was upgraded, because admin@c is down" production machine upgrade --package /new.deb
+check "upgrade is refused while a voter is down" 1 "*nothing was upgraded, because admin@c is down*machine forget" production machine upgrade --package /new.deb
 check "also if that machine is left out" 1 "*the voter c is down*" production machine upgrade root@a admin@b --package /new.deb
 check "nothing was upgraded" 0 "0.4.0 0.4.0 0.4.0" versions
 on c systemctl start clusterd
@@ -168,6 +189,8 @@ check "the snapshot has the data, and is of the old version" 0 $'blue\n5' \
 for name in a b c; do on $name touch /repaired; done
 await has_voters 3
 await production leader transfer a
+upgraded=$(for name in b c; do on $name clusterd --version | grep -qF 0.4.0 || echo admin@$name; done)
+check "upgrade fails if it leaves members out" 1 "*these members do not: *a*" production machine upgrade "$upgraded" --package /new.deb
 check "it is repeated, and takes the leader last" 0 "*already runs $new*upgrading*"$'\n'"a: upgrading from 0.4.0 to $new"$'\ndone*' \
 	production machine upgrade --package /new.deb
 check "all have the new package" 0 "$new $new $new" versions
@@ -179,6 +202,12 @@ check "a downgrade is refused" 1 "*cannot be downgraded*" production machine upg
 # --- A lost disk, with the script of --print
 on c sh -c 'systemctl stop clusterd && rm -r /var/lib/clusterd /var/lib/clusterd-volumes /etc/clusterd/secret'
 check "an older server cannot join" 1 "*older than the cluster*" production machine add admin@c --package /old.deb
+is_down() { [ "$(members "\"name\":\"$1\".*\"state\":\"alive\"")" = 0 ]; }
+await is_down c
+check "the name of a member that is down is refused" 1 "*down is named c*--replace*" production machine add admin@c
+check "unless it is replaced on purpose" 0 "*c is ready*" production machine add admin@c --replace
+await has_voters 3
+on c sh -c 'systemctl stop clusterd && rm -r /var/lib/clusterd /var/lib/clusterd-volumes /etc/clusterd/secret'
 production machine add admin@c --print --advertise 10.65.0.13 >"$work/c/root/add.sh"
 check "the printed script lacks the secret and the token" 1 "" grep -F -e "$secret" -e "$(on a cat /var/lib/clusterd/token)" "$work/c/root/add.sh"
 echo "$secret" >"$work/c/root/secret"
@@ -187,6 +216,11 @@ await has_voters 3
 cut_power b
 boot b
 check "a node starts with its machine" 0 "*" on b clusterctl --data-dir /var/lib/clusterd --timeout 120s status --wait
+await has_voters 3
+await on b clusterctl --data-dir /var/lib/clusterd member leave
+cut_power b
+await has_voters 2
+check "upgrade skips a dead machine that has left" 0 "*skipping admin@b*machine forget*done*" production machine upgrade --package /new.deb
 production machine forget admin@b
 check "a machine can be forgotten" 0 '*"address":"a:9189,c:9189"*"machines":"root@a,admin@c"*' production context list -o json
 echo "$passed passed, 0 failed"

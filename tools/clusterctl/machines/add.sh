@@ -1,27 +1,43 @@
-# shellcheck shell=sh disable=SC2154 # see common.sh
+# shellcheck shell=sh disable=SC2154,SC2034 # see common.sh
 # Installs ./clusterd.deb, and starts a node. To join a cluster, it needs that cluster's secret in ./secret.
 config=/etc/clusterd/clusterd.conf
 mark=$data/added-to # names the cluster, also while the node is stopped or has not joined
 changed=/run/clusterd-restart
 as_root=/etc/systemd/system/clusterd.service.d/root.conf
+certificate=/etc/clusterd/self-signed.pem
+case $host in *:*) host_kind=IP ;; *[!0-9.]*) host_kind=DNS ;; *) host_kind=IP ;; esac
+
+commit_config() {
+	chmod --reference=$config $config.new && chown --reference=$config $config.new
+	sync $config.new && mv $config.new $config
+}
 
 set_option() { # NAME VALUE
 	! grep -qxF "$1 = $2" $config || return 0
 	touch $changed
 	grep -v "^[[:space:]]*$1[[:space:]]*=" $config >$config.new || [ $? = 1 ]
 	[ -z "$2" ] || printf '%s = %s\n' "$1" "$2" >>$config.new
-	chmod --reference=$config $config.new && chown --reference=$config $config.new
-	sync $config.new && mv $config.new $config
+	commit_config
+}
+
+restore_config() {
+	printf '%s\n' "$working_config" >$config.new
+	commit_config
+	quietly systemctl stop clusterd
+	quietly systemctl start --no-block clusterd
+	say "the node did not return with the new settings, so $config is as before"
+	[ -z "$given_address" ] || say "check that the other nodes can reach $given_address on TCP and UDP port 9189"
+	await_node
+	fail "the node is ready again with its previous settings"
 }
 
 make_certificate() {
-	names=IP:$advertise,DNS:$host
-	case $host in *:*) names=IP:$advertise,IP:$host ;; *[!0-9.]*) ;; *) names=IP:$advertise,IP:$host ;; esac
+	touch $changed
 	quietly openssl req -config /dev/null -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 3650 \
-		-subj "/CN=clusterd $(cat /proc/sys/kernel/random/uuid)" -addext "subjectAltName=$names" \
+		-subj "/CN=clusterd $(cat /proc/sys/kernel/random/uuid)" -addext "subjectAltName=IP:$advertise,$host_kind:$host" \
 		-addext basicConstraints=critical,CA:FALSE -keyout key.pem -out cert.pem
 	install -m 600 -o clusterd key.pem /etc/clusterd/self-signed.key
-	install -m 644 cert.pem /etc/clusterd/cert.new && sync -f /etc/clusterd && mv /etc/clusterd/cert.new /etc/clusterd/self-signed.pem
+	install -m 644 cert.pem /etc/clusterd/cert.new && sync -f /etc/clusterd && mv /etc/clusterd/cert.new $certificate
 }
 
 # A failed node can have had the same name, so doctor's exit code says nothing about this one.
@@ -34,8 +50,9 @@ missing_packages() {
 stored=$(find "$data/" "$data-volumes/" -mindepth 1 -maxdepth 1 ! -name lost+found ! -path "$mark" 2>/dev/null || :)
 member_of=$(status_of cluster)
 if [ -n "$stored" ] && [ "$member_of" != "$cluster" ]; then
+	remedy="To use that cluster, copy $data/token, and run: clusterctl context set NAME --address $host:9189 --token-file FILE"
 	{ grep -qsxF "$cluster" "$mark" && { [ -n "$first" ] || [ -z "$member_of" ]; }; } ||
-		fail "$data or $data-volumes has data of another cluster, or of a stopped node that was set up by hand; nothing was changed"
+		fail "$data or $data-volumes has data of another cluster, or of a stopped node that was set up by hand; nothing was changed. $remedy"
 fi
 version=$(installed)
 [ ! -s clusterd.deb ] || offered=$(package_version)
@@ -53,14 +70,32 @@ if [ -z "$stored" ]; then
 	[ -n "$first" ] || [ -s secret ] || fail "no machine of the context gave the cluster's secret; add a running member first"
 	case $given_address:$advertise in : | :127.* | :::1) fail "name an address that other nodes can reach with --advertise" ;; esac
 fi
-if [ -n "$name" ] && { [ -z "$stored" ] || [ -n "$member_of" ]; } && [ "$name" != "$(status_of node)" ]; then
+# Volumes belong to a name, so a new node must not take that of a member by accident.
+if [ -n "$name" ] && [ "$name" != "$(status_of node)" ] && { [ -z "$stored" ] || ! grep -qxF "name = \"$name\"" $config; }; then
 	case " $names_in_use " in *" $name "*) fail "a running node is already named $name; choose another with --name" ;; esac
+	[ -n "$replace" ] || case " $names_of_members " in *" $name "*)
+		fail "a member that is down is named $name; choose another name with --name, or add --replace if its disk is lost for good" ;;
+	esac
+fi
+# A node can be ready although nobody reaches it, so another member has tried the address, if it listens there already.
+case $advertise in *:*) listen='"[::]:9189"' ;; *) listen='"0.0.0.0:9189"' ;; esac
+if [ -n "$given_address" ] && [ -n "$member_of" ] && [ -s secret ] && grep -qxF "listen = $listen" $config; then
+	[ "$reached" = "$(status_of node)" ] || fail "another member cannot reach this node at $advertise, port 9189; nothing was changed"
+fi
+if [ -n "$https" ] && [ -e $certificate ]; then
+	case $host_kind in IP) check=-checkip ;; *) check=-checkhost ;; esac
+	openssl x509 -in $certificate -noout $check "$host" | grep -q 'does match' ||
+		fail "$certificate does not cover $host; use the machine's earlier name, or machine forget that name and delete this file"
 fi
 [ ! -s $as_root ] || root=
 if [ -n "$root" ] && ctl status -o json 2>/dev/null | grep -q '"tasks":[1-9]'; then
 	fail "the node has tasks, so it cannot switch to root; drain it first"
 fi
 
+failure=1
+# A node that was not ready has no settings to return to. It may wait for others whose addresses change, too.
+working_config=
+! ctl status >/dev/null 2>&1 || working_config=$(cat $config)
 if [ "$(installed)" != "$version" ]; then
 	say "installing clusterd $version"
 	apt_install --reinstall ./clusterd.deb
@@ -73,16 +108,17 @@ if [ -z "$stored" ]; then
 	echo "$cluster" >"$mark"
 fi
 if [ -z "$stored" ] || [ -n "$given_address" ]; then
+	set_option listen "$listen"
 	case $advertise in
-	*:*) set_option listen '"[::]:9189"'; set_option advertise "\"[$advertise]:9189\"" ;;
-	*) set_option listen '"0.0.0.0:9189"'; set_option advertise "\"$advertise:9189\"" ;;
+	*:*) set_option advertise "\"[$advertise]:9189\"" ;;
+	*) set_option advertise "\"$advertise:9189\"" ;;
 	esac
 fi
 [ -z "$name" ] || set_option name "\"$name\""
 if [ -z "$stored" ] || { [ -z "$member_of" ] && [ -n "$join" ]; }; then set_option join "${join:+[$join]}"; fi
 if [ -n "$https" ]; then
 	command -v openssl >/dev/null || apt_install openssl
-	[ -e /etc/clusterd/self-signed.pem ] || make_certificate
+	[ -e $certificate ] || make_certificate
 	case $host$advertise in *:*) set_option http '"[::]:9180"' ;; *) set_option http '"0.0.0.0:9180"' ;; esac
 	case $host in *:*) ;; *) set_option http_hosts "\"$host\"" ;; esac
 	set_option tls_cert '"/etc/clusterd/self-signed.pem"'
@@ -97,7 +133,10 @@ quietly systemctl enable clusterd # which also reloads the units
 [ ! -e $changed ] || quietly systemctl stop clusterd
 rm -f $changed
 quietly systemctl start --no-block clusterd
-await_node
+if ! (await_node); then
+	[ -z "$working_config" ] || [ "$working_config" = "$(cat $config)" ] || restore_config
+	exit 1
+fi
 member_of=$(status_of cluster)
 [ -n "$first" ] || [ "$member_of" = "$cluster" ] || fail "the node is in another cluster, $member_of"
 grep -qsxF "$member_of" "$mark" || echo "$member_of" >>"$mark"
@@ -115,4 +154,4 @@ while dpkg --compare-versions "$version" ge 0.5; do
 done
 [ -z "${diagnosed:-}" ] || ctl doctor "$(status_of node)" 2>&1 | sed -n 's/^ *\([a-z_]*\) *no: /not available: \1: /p' >&2 || :
 report ",\"token\":\"$(head -n 1 "$data/token")\""
-[ -z "$https" ] || cat /etc/clusterd/self-signed.pem
+[ -z "$https" ] || cat $certificate

@@ -11,6 +11,7 @@ static const struct command_line commands[] = {
 		.values_max = 1,
 		.flags = {{"--package", NULL, "FILE", "the Debian package of clusterd (default: the installed one)"},
                           {"--name", NULL, "NAME", "the name of the node (default: the machine's host name)"},
+                          {"--replace", NULL, NULL, "take the name of a member whose disk is lost"},
                           {"--advertise", NULL, "IP",
                            "its address for other nodes (default: the one at which ssh arrives)"},
                           {"--root", NULL, NULL, "run the daemon as root, which networks and most images need"},

@@ -6,7 +6,8 @@ umask 022
 export LC_ALL=C DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 PATH=/usr/sbin:/usr/bin:/sbin:/bin
 
 say() { printf '%s: %s\n' "$(uname -n)" "$*" >&2 || :; }
-fail() { say "$@" && exit 1; }
+failure=77 # tells clusterctl that nothing was changed; a script sets it to 1 before its first change
+fail() { say "$@" && exit $failure; }
 ctl() { clusterctl --data-dir "$data" "$@"; }
 status_of() { ctl status -o json 2>/dev/null | sed -n "s/.*\"$1\":\"\([^\"]*\)\".*/\1/p"; }
 # Prints the version of the package, if it is completely installed.
@@ -21,7 +22,7 @@ quietly() {
 
 apt_install() {
 	[ -z "$(dpkg --audit; ls /var/lib/dpkg/updates)" ] || dpkg --force-confold --configure -a >/dev/null 2>&1 || :
-	[ -n "${updated:-}" ] || quietly apt-get update
+	[ -n "${updated:-}" ] || (quietly apt-get update) || say "continuing with the package lists that apt has"
 	updated=yes
 	quietly apt-get install -y --no-install-recommends --no-remove -o DPkg::Lock::Timeout=600 \
 		-o Dpkg::Options::=--force-confold "$@"

@@ -10,10 +10,16 @@
 #include "workflow/secret_use.h"
 
 #include <arpa/inet.h>
+#include <unistd.h>
 
 #define PACKAGE_SIZE_MAX (1 << 30)
-#define SECRET_SCRIPT \
-	"report\ncat \"$(sed -n 's/^ *secret_file *= *\"\\?\\([^\" ]*\\).*/\\1/p' /etc/clusterd/clusterd.conf)\"\n"
+
+/* Also reports which node responds at $probe. The table `node` has the failed members that gossip has forgotten. */
+static const char secret_script[] =
+	"reached=$([ -z \"$probe\" ] || ctl --address \"$probe\" status -o json 2>/dev/null || :)\n"
+	"nodes=$(ctl sql 'SELECT name, state FROM node' -o json)\n"
+	"report \",\\\"nodes\\\":$nodes,\\\"reached\\\":${reached:-null}\"\n"
+	"cat \"$(sed -n 's/^ *secret_file *= *\"\\?\\([^\" ]*\\).*/\\1/p' /etc/clusterd/clusterd.conf)\"\n";
 
 /* Returns the next element of a list with commas, or NULL. */
 static const char *list_next(struct arena *arena, const char **list)
@@ -96,9 +102,14 @@ static int identify_cluster(struct context *context, struct saved_context *saved
 }
 
 /* Gets the members and the secret from the first other machine that responds. The report is empty if none does. */
-static struct remote_report ask_member(struct context *context, const struct saved_context *saved, const char *target)
+static struct remote_report ask_member(struct context *context, const struct saved_context *saved, const char *target,
+                                       const char *advertise)
 {
-	struct remote_call call = {.settings = (const char *const[]){"patience", "10s", NULL}, .script = SECRET_SCRIPT};
+	const char *probe = advertise != NULL
+	                            ? text_format(&context->arena, "%s:9189", in_brackets(&context->arena, advertise))
+	                            : "";
+	struct remote_call call = {.settings = (const char *const[]){"patience", "10s", "probe", probe, NULL},
+	                           .script = secret_script};
 	struct remote_report report;
 	const char *rest = saved->fields[SAVED_MACHINES];
 	for (const char *other; (other = list_next(&context->arena, &rest)) != NULL;) {
@@ -110,6 +121,20 @@ static struct remote_report ask_member(struct context *context, const struct sav
 		print_error("continuing without %s, which is not a running member of this cluster", other);
 	}
 	return (struct remote_report){.rest = ""};
+}
+
+/* Returns the names of all members that have neither left nor been removed. */
+static const char *member_names(struct arena *arena, const struct remote_report *report)
+{
+	static const char *const lists[] = {"members", "nodes"};
+	const char *names = "";
+	for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+		JSON_EACH (member, json_get(report->json, lists[i])) {
+			if (!json_is(json_get(member, "state"), "left"))
+				list_append(arena, &names, " ", json_keep(arena, json_get(member, "name")));
+		}
+	}
+	return names;
 }
 
 static int record_machine(struct context *context, struct saved_context *saved, const char *target,
@@ -149,6 +174,7 @@ static int add(struct context *context, const struct arguments *arguments, struc
 	const char *host = NULL;
 	const char *join = "";
 	const char *names = "";
+	bool is_new = saved->fields[SAVED_CLUSTER][0] == '\0' && saved->fields[SAVED_TOKEN][0] == '\0';
 	int code = remote_host(context, target, &host, NULL);
 	if (code == 0 && saved->fields[SAVED_CLUSTER][0] == '\0')
 		code = identify_cluster(context, saved);
@@ -156,7 +182,8 @@ static int add(struct context *context, const struct arguments *arguments, struc
 		code = saved_context_store(saved);
 	if (code != 0)
 		return code;
-	struct remote_report report = print ? (struct remote_report){.rest = ""} : ask_member(context, saved, target);
+	struct remote_report report = print ? (struct remote_report){.rest = ""}
+	                                    : ask_member(context, saved, target, flag_value(arguments, "--advertise"));
 	JSON_EACH (member, json_get(report.json, "members")) {
 		if (!json_is(json_get(member, "state"), "alive"))
 			continue;
@@ -171,6 +198,9 @@ static int add(struct context *context, const struct arguments *arguments, struc
 	const char *const settings[] = {
 		"cluster", saved->fields[SAVED_CLUSTER], "first", saved->fields[SAVED_TOKEN][0] == '\0' ? "yes" : "",
 		"cluster_version", status_text(arena, &report, "version"), "join", join, "names_in_use", names, "host", host,
+		"names_of_members", member_names(arena, &report),
+		"reached", json_keep(arena, json_get(json_get(report.json, "reached"), "node")),
+		"replace", flag_value(arguments, "--replace") != NULL ? "yes" : "",
 		"name", flag_value(arguments, "--name"), "advertise", flag_value(arguments, "--advertise"),
 		"root", flag_value(arguments, "--root") != NULL ? "yes" : "",
 		"https", flag_value(arguments, "--https") != NULL ? "yes" : "", NULL};
@@ -179,6 +209,8 @@ static int add(struct context *context, const struct arguments *arguments, struc
 	if (print)
 		return fputs(remote_script(context, &call), stdout) >= 0 ? EXIT_DONE : EXIT_FAILED;
 	code = remote_run(context, target, &call, &report);
+	if (is_new && report.refused)
+		unlink(saved->path);
 	return code == 0 ? record_machine(context, saved, target, &report) : code;
 }
 
@@ -228,22 +260,54 @@ struct pending {
 	const char *node;
 };
 
-/* Checks that every machine responds, and that all are in one cluster, which is `cluster` unless that is empty. */
-static int inspect(struct context *context, const char *cluster, struct pending *machines, size_t count,
+/* Returns the names of the members that are on none of the machines, and do not run `version`. */
+static const char *other_members(struct arena *arena, const struct remote_report *report,
+                                 const struct pending *machines, size_t count, const char *version)
+{
+	const char *names = "";
+	JSON_EACH (member, json_get(report->json, "members")) {
+		const char *name = json_keep(arena, json_get(member, "name"));
+		bool covered = (version != NULL && json_is(json_get(member, "version"), version)) ||
+		               json_is(json_get(member, "state"), "left");
+		for (size_t i = 0; i < count; i++)
+			covered = covered || strcmp(machines[i].node, name) == 0;
+		if (!covered)
+			list_append(arena, &names, ", ", name);
+	}
+	return names;
+}
+
+/* Checks that the machines are in one cluster, which is `cluster` unless that is empty. Drops those that do not
+ * respond, if every member is on one of the others. */
+static int inspect(struct context *context, const char *cluster, struct pending *machines, size_t *count,
                    struct remote_report *ret_report)
 {
 	struct remote_call call = {.settings = (const char *const[]){"patience", "10s", NULL}, .script = "report\n"};
-	for (size_t i = 0; i < count; i++) {
+	const char *down = "";
+	size_t up = 0;
+	int failure = EXIT_DONE;
+	for (size_t i = 0; i < *count; i++) {
 		int code = remote_run(context, machines[i].target, &call, ret_report);
-		if (code != 0)
-			return FAIL_WITH(code, "nothing was upgraded, because %s is down", machines[i].target);
+		if (code != 0) {
+			failure = code;
+			list_append(&context->arena, &down, ", ", machines[i].target);
+			continue;
+		}
 		const char *found = status_text(&context->arena, ret_report, "cluster");
 		if (cluster[0] != '\0' && strcmp(cluster, found) != 0)
 			return FAIL_WITH(EXIT_FAILED, "nothing was upgraded, because %s is in another cluster",
 			                 machines[i].target);
 		cluster = found;
-		machines[i].node = status_text(&context->arena, ret_report, "node");
+		machines[up++] = (struct pending){machines[i].target, status_text(&context->arena, ret_report, "node")};
 	}
+	*count = up;
+	if (failure != 0 && (up == 0 || other_members(&context->arena, ret_report, machines, up, NULL)[0] != '\0'))
+		return FAIL_WITH(failure,
+		                 "nothing was upgraded, because %s is down; if it is gone for good, run member remove "
+		                 "and machine forget",
+		                 down);
+	if (failure != 0)
+		print_error("skipping %s, which is down and not a member; remove it with machine forget", down);
 	return EXIT_DONE;
 }
 
@@ -277,15 +341,12 @@ static int upgrade(struct context *context, struct pending *machines, size_t cou
 		has_snapshot = has_snapshot || json_get_bool(report->json, "upgraded");
 	}
 	const char *version = status_text(arena, report, "version");
-	JSON_EACH (member, json_get(report->json, "members")) {
-		const char *name = json_keep(arena, json_get(member, "name"));
-		bool covered = json_is(json_get(member, "version"), version) ||
-		               json_is(json_get(member, "state"), "left");
-		for (size_t i = 0; i < count; i++)
-			covered = covered || strcmp(machines[i].node, name) == 0;
-		if (!covered)
-			print_error("warning: %s was not among the machines, and does not run %s", name, version);
-	}
+	const char *others = other_members(arena, report, machines, count, version);
+	if (others[0] != '\0')
+		return FAIL_WITH(EXIT_FAILED,
+		                 "the machines run %s, but these members do not: %s; name theirs with machine upgrade "
+		                 "USER@HOST…, or use member remove for one that is gone",
+		                 version, others);
 	fprintf(stderr, "done; clusterctl doctor shows whether %s lacks any programs\n", version);
 	return EXIT_DONE;
 }
@@ -312,7 +373,7 @@ int run_machine_upgrade(struct context *context, const struct arguments *argumen
 		return FAIL_WITH(EXIT_USAGE, "name the machines as USER@HOST…, or a context to which they were added");
 	code = read_package(context, flag_value(arguments, "--package"), &package);
 	if (code == 0)
-		code = inspect(context, saved.fields[SAVED_CLUSTER], machines, count, &report);
+		code = inspect(context, saved.fields[SAVED_CLUSTER], machines, &count, &report);
 	if (code == 0)
 		code = upgrade(context, machines, count, buffer_slice(&package), &report);
 	buffer_finish(&package);

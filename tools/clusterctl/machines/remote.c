@@ -10,6 +10,7 @@
 
 #define PATIENCE_MS 120000
 #define SSH_FAILED 255
+#define SCRIPT_REFUSED 77 /* see common.sh */
 #define REPORT "clusterd-report "
 
 /* Stores three files, each of which follows its size, in a private directory, and runs the first as root. */
@@ -73,7 +74,7 @@ int remote_run(struct context *context, const char *target, const struct remote_
 		buffer_append_slice(&input, files[i]);
 	}
 	struct program_call ssh = {
-		.argv = PROGRAM_ARGV("ssh", "-oConnectTimeout=20", "-oServerAliveInterval=20",
+		.argv = PROGRAM_ARGV("ssh", "-oConnectTimeout=20", "-oServerAliveInterval=20", "-oRemoteCommand=none",
 	                             checks_keys ? "-T" : "-ToStrictHostKeyChecking=ask", "--", target, receiver),
 		.in_foreground = true,
 		.input = buffer_slice(&input),
@@ -85,6 +86,7 @@ int remote_run(struct context *context, const char *target, const struct remote_
 	char *line = strstr(arena_string(&context->arena, buffer_slice(&output)), REPORT); /* a login may print, too */
 	secret_file_forget(&input);
 	secret_file_forget(&output);
+	ret_report->refused = status == SCRIPT_REFUSED;
 	if (status == SSH_FAILED)
 		return FAIL_WITH(EXIT_UNREACHABLE, "ssh to %s failed", target);
 	if (!done)

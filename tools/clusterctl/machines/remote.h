@@ -20,6 +20,7 @@ struct remote_report {
 	struct slice json;
 	const char *rest; /* the lines after it */
 	const char *host; /* the name or address to which ssh connects */
+	bool refused;     /* the script has failed before it changed anything */
 };
 
 /* Asks ssh, which connects to nothing for this. `ret_checks_keys` may be NULL. */

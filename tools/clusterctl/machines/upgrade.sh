@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154 # see common.sh
+# shellcheck shell=sh disable=SC2154,SC2034 # see common.sh
 # Replaces the node's package by ./clusterd.deb, if every voter is ready.
 version=$(package_version)
 running=$(status_of version)
@@ -8,6 +8,7 @@ if [ "$(installed)" = "$version" ] && [ "$running" = "$(clusterd --version | cut
 	exit
 fi
 dpkg --compare-versions "$version" ge "$(installed)" || fail "$version is older than $(installed); a node cannot be downgraded"
+failure=1
 apt_install --reinstall --download-only ./clusterd.deb
 
 # Gossip needs some seconds to notice a failure, so each voter is asked.
