@@ -9,6 +9,7 @@
 
 #include "base/memory.h"
 #include "catalog/tables/problems.h"
+#include "coordinator/state/internal.h"
 #include "node/node_internal.h"
 
 #include <assert.h>
@@ -251,9 +252,20 @@ static bool converged(const struct sim *sim)
 	return true;
 }
 
+/* No client waits for the workflows that a function starts on its own. */
+static bool children_done(const struct sim *sim)
+{
+	for (const struct running *one = first_of(sim)->node->machine->instances; one != NULL; one = one->hh.next) {
+		if (slice_is(one->workflow->name, "Child"))
+			return false;
+	}
+	return true;
+}
+
 static bool all_done(const struct sim *sim)
 {
-	return clients_done(sim) && keys_done(sim) && topics_done(sim) && converged(sim) && machines_spread(sim) && jobs_done(sim);
+	return clients_done(sim) && keys_done(sim) && topics_done(sim) && converged(sim) && machines_spread(sim) &&
+	       jobs_done(sim) && children_done(sim);
 }
 
 /* A problem keeps its job from expiring. Only that of a failed service may last when all jobs have ended. */
