@@ -155,8 +155,9 @@ check "Python reaches it over HTTPS, also from a copy of the client" 0 "*green*"
 check "and so does TypeScript" 0 green sdk node -e \
 	"import('$work/sdk/index.js').then(async ({ Client }) => console.log(String((await new Client().get('color')).value)))"
 before=$(state_of d)
-sed -n 's/^d /10.65.0.14 /p' "$work/known_hosts" >>"$ssh/known_hosts"
-check "a name that the certificate lacks is refused" 1 "*does not cover 10.65.0.14*" staging machine add admin@10.65.0.14 --https
+echo '10.65.0.14 other' >>"$work/laptop/root/etc/hosts"
+sed -n 's/^d /other /p' "$work/known_hosts" >>"$ssh/known_hosts"
+check "a name that the certificate lacks is refused" 1 "*does not cover other*" staging machine add admin@other --https
 check "one that it has is not" 0 "*stage is ready*" staging machine add admin@d --https
 check "a machine of another cluster is refused" 1 "*data of another cluster*" production machine add admin@d --package /old.deb
 check "also as the first of a new one" 1 "*data of another cluster*" on laptop clusterctl --context third machine add admin@d
