@@ -174,7 +174,7 @@ static int add(struct context *context, const struct arguments *arguments, struc
 	const char *host = NULL;
 	const char *join = "";
 	const char *names = "";
-	bool is_new = saved->fields[SAVED_CLUSTER][0] == '\0' && saved->fields[SAVED_TOKEN][0] == '\0';
+	bool is_new = access(saved->path, F_OK) != 0;
 	int code = remote_host(context, target, &host, NULL);
 	if (code == 0 && saved->fields[SAVED_CLUSTER][0] == '\0')
 		code = identify_cluster(context, saved);
