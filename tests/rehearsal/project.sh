@@ -27,7 +27,7 @@ write_release() {
 	cp "$source_tree/examples/stack/app/database.py" app
 	case ${3:-} in
 	worker) sed -i "$crash" app/worker.py ;;
-	web) sed -i "s/^ThreadingHTTPServer(.*/${crash#1a }/" app/web.py ;;
+	web) sed -i "s/^signal.signal(.*/${crash#1a }/" app/web.py ;;
 	migration) echo "    ${crash#1a }" >>app/database.py ;;
 	esac
 }

@@ -3,6 +3,8 @@
 A client that gets no answer repeats its request with the same Idempotency-Key, which orders nothing new.
 """
 
+import signal
+import sys
 import uuid
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -32,4 +34,7 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(text.encode())
 
 
-ThreadingHTTPServer(("", 8000), Handler).serve_forever()
+signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+with ThreadingHTTPServer(("", 8000), Handler) as server:
+    server.daemon_threads = False  # A task that is stopped first answers the requests that it has.
+    server.serve_forever()
