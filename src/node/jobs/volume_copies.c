@@ -12,7 +12,6 @@
 #include "node/jobs/placing_internal.h"
 
 #include "base/json.h"
-#include "base/log.h"
 #include "catalog/tables/jobs/job_volumes.h"
 #include "coordinator/state/jobs/awaited_nodes.h"
 #include "wire/bytes.h"
@@ -145,16 +144,8 @@ static void claim(struct node *node, uint64_t id, struct slice line)
 		.task = volume.task,
 		.node_name = slice_of(member.name),
 	};
-	int code = catalog_volume_read(node->catalog, &volume, &home, &created);
-	if (code == ERR_NOT_FOUND)
+	if (catalog_volume_read(node->catalog, &volume, &home, &created) == ERR_NOT_FOUND)
 		node_propose(node, &command, true);
-	else if (code == 0 && strcmp(buffer_string(&home), member.name) != 0)
-		log_write(
-			LOG_WARNING, "jobs",
-			"%s has a copy of the volume %.*s/%.*s of task %u that may be newer than the one on %s, which "
-			"the catalog names; choose with `clusterctl volume adopt`, and delete the other",
-			member.name, SLICE_ARGS(volume.job), SLICE_ARGS(volume.name), volume.task,
-			buffer_string(&home));
 	buffer_finish(&home);
 }
 

@@ -65,9 +65,6 @@ start a
 join_b
 
 until_true "a volume from after the backup is found" listed late b unused
-until_true "a copy that the catalog does not name gives a warning" \
-	grep -q "b has a copy of the volume moved/d of task 0 that may be newer than the one on a" "$work/a.log"
-same "a volume in its place does not" "$(grep -c "a copy of the volume \(orphan\|late\)" "$work/a.log")" 0
 run late '' 0 --wait
 starts_are b late 3 || fail "its task has started without its data"
 
