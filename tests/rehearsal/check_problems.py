@@ -4,7 +4,7 @@
 
 DIRECTORY has the client's log `orders`, the answers in `problems`, and these `events`:
 
-    well, unwell                    the shop has recovered; something is about to go wrong
+    recovered, disturbed            all is well; something is about to go wrong
     closed ADDRESS, open ADDRESS    the operator stops serving there on purpose; and has started again
 
 A cluster without a leader gives no answer. That tells the operator as much as a cause does.
@@ -61,7 +61,7 @@ def unexplained_outages(attempts: list[Line], events: list[Line], answers: list[
 
 
 def false_alarms(events: list[Line], answers: list[Answer]) -> Iterator[str]:
-    for first, last in periods(events, ["well"], ["unwell"]):
+    for first, last in periods(events, ["recovered"], ["disturbed"]):
         for answer in answers:
             if answer.problems and first < answer.asked and answer.answered < last:
                 listed = "; ".join("{kind} {subject}: {cause}".format(**problem) for problem in answer.problems)

@@ -15,9 +15,9 @@ touch "$work"/{events,problems,commands,script}
 say() { printf '%02d:%02d %s\n' $((SECONDS / 60)) $((SECONDS % 60)) "$*" | tee -a "$work/commands" >&"$terminal"; }
 ok() { :; }
 note() { echo "$EPOCHREALTIME $*" >>"$work/events"; }
-allow_problems() { note unwell; }
+allow_problems() { note disturbed; }
 trouble() { is_calm='' && allow_problems; }
-all_is_well() { is_calm=1 && note well; }
+all_is_well() { is_calm=1 && note recovered; }
 wait_until() { until_true "$1" eval "${*:2} || ! sleep 1"; } # WHAT CODE
 
 fail() {
