@@ -29,7 +29,7 @@ struct review {
 	bool rolling;      /* outdated tasks may be replaced */
 	bool canary_phase; /* the rollout has to be promoted before it goes beyond its canaries */
 
-	uint32_t outdated;                     /* tasks whose allocation is outdated */
+	uint32_t outdated;                     /* allocations; after a revert, also replacements */
 	uint32_t stranded;                     /* of those: tasks of a system job on a node that gets no new ones */
 	uint32_t busy;                         /* tasks that are being replaced, or are unavailable */
 	uint32_t warming;                      /* first attempts that are healthy, but not proven */
@@ -350,14 +350,13 @@ static void update_job(struct node *node, struct known_job *known, const struct 
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
 		review.moving = review.moving || one->stopping || is_draining(one);
 		review.any_new = review.any_new || one->id >= rollout->first_allocation;
+		review.outdated += allocation_is_outdated(one);
+		review.shutting_down = review.shutting_down || (allocation_is_outdated(one) && one->stopping);
 	}
 	/* Running the old version again after a failed update replaces nothing, so there is nothing to promote. */
 	review.canary_phase = undecided && rollout->kind == ROLLOUT_KIND_UPDATE && policy->canary > 0 &&
 	                      !rollout->promoted && (rollout->previous != NULL || review.any_new);
 	for (const struct allocation *one = job->allocations; one != NULL; one = one->by_task.next) {
-		bool outdated = allocation_is_outdated(one);
-		review.outdated += outdated;
-		review.shutting_down = review.shutting_down || (outdated && one->stopping);
 		if (one->replacement != NULL)
 			review_pair(&review, one, one->replacement);
 		else

@@ -19,10 +19,8 @@ enum verdict { READY, AWAITS_STEP, AWAITS_JOB, FAILED };
 static bool has_outdated_task(const struct job *job)
 {
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
-		/* A revert can complete before the outgoing tasks have ended. Only a system job leaves some running,
-		 * on disabled nodes. */
-		bool stays = job_kind(job) == JOB_SYSTEM && job->rollout.state == ROLLOUT_COMPLETED && !one->stopping;
-		if (allocation_is_outdated(one) && !stays)
+		/* A completed rollout of a system job may leave tasks on disabled nodes. */
+		if (allocation_is_outdated(one) && job->rollout.state != ROLLOUT_COMPLETED)
 			return true;
 	}
 	return false;

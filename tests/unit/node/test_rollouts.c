@@ -141,6 +141,43 @@ static void reverting_canaries_leaves_the_old_tasks_alone(void **state)
 		assert_non_null(machine_allocation(world->fixture.node->machine, id));
 }
 
+/* A task that is told to stop goes on running. */
+static void pass_without_exits(struct placing_world *world, msec time)
+{
+	for (; time > 0; time -= STEP_MS) {
+		for (const struct allocation *one = job_of(world)->allocations; one != NULL; one = allocation_next(one))
+			report(world, one, TASK_RUNNING);
+		node_fixture_pass(&world->fixture, STEP_MS);
+	}
+}
+
+/* `until_revert` decides whether the task of version 1 or its replacement is the one that stops. */
+static void revert_awaits_the_replacement(struct placing_world *world, msec until_revert, bool old_stops)
+{
+	serve(world, WEB("old", ""));
+	run_job(world, WEB("new", "update = {min_healthy: 1s}"));
+	pass_without_exits(world, until_revert);
+	assert_int_equal(running(world, 1), old_stops ? 3 : 4);
+	assert_int_equal(running(world, 2), 1);
+	request(world, ROLLOUT_REVERT);
+	pass_without_exits(world, 2000);
+	assert_int_equal(job_of(world)->rollout.state, ROLLOUT_RUNNING);
+	pass(world, 12000);
+	assert_int_equal(job_of(world)->rollout.state, ROLLOUT_COMPLETED);
+	assert_int_equal(running(world, 1), 4);
+	assert_int_equal(job_of(world)->live, 4);
+}
+
+static void revert_is_not_complete_while_a_replacement_stops(void **state)
+{
+	revert_awaits_the_replacement(*state, 500, false);
+}
+
+static void revert_is_not_complete_while_a_replacement_takes_over(void **state)
+{
+	revert_awaits_the_replacement(*state, 2000, true);
+}
+
 static void task_that_never_becomes_healthy_fails_the_rollout_at_the_deadline(void **state)
 {
 	struct placing_world *world = *state;
@@ -217,6 +254,8 @@ int main(void)
 		TEST(canaries_run_next_to_the_old_tasks),
 		TEST(canaries_replace_old_tasks_without_spare_capacity),
 		TEST(reverting_canaries_leaves_the_old_tasks_alone),
+		TEST(revert_is_not_complete_while_a_replacement_stops),
+		TEST(revert_is_not_complete_while_a_replacement_takes_over),
 		TEST(task_that_never_becomes_healthy_fails_the_rollout_at_the_deadline),
 		TEST(first_rollout_recovers_from_a_crash),
 		TEST(restart_replaces_each_task_once),
