@@ -31,7 +31,7 @@ static const struct kind {
 		"Provide the node or the secret that the step needs. See: clusterctl workflow show $I"},
 	[PROBLEM_STEP_WAITING] = {"step_waiting", false, false,
 		"Add nodes or workers, or cancel the steps that hang. See: clusterctl workflow list --state running"},
-	[PROBLEM_STEP_FAILING] = {"step_failing", false, false,
+	[PROBLEM_STEP_FAILING] = {"step_failing", false, true,
 		"Correct the cause, and the next attempt will succeed. See: clusterctl workflow logs $I"},
 	[PROBLEM_SCHEDULE_FAILING] = {"schedule_failing", false, true,
 		"Correct the cause, which `clusterctl job status $J` explains. Then wait for the next time, or run: "

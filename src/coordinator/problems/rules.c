@@ -51,7 +51,8 @@ void rule_calls(struct problem_list *list, const struct held_calls *calls)
 		                      calls->count == 1 ? forms[calls->how].one : forms[calls->how].several,
 		                      SLICE_ARGS(calls->why));
 	problem->instance = calls->instance;
-	problem->certain = calls->by_code;
+	/* A call counts as failing only when it has been retried for problem_after. */
+	problem->certain = calls->by_code || problem->kind == PROBLEM_STEP_FAILING;
 	if (problem->kind == PROBLEM_STEP_FAILING && calls->job.size != 0)
 		problem_remedy(list, problem,
 		               "Correct the cause; see `clusterctl workflow logs %" PRIu64 "`. Instances stay on their "

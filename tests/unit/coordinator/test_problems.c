@@ -56,6 +56,18 @@ static void a_failing_step_of_a_build_needs_a_move(void **state)
 	assert_found(&list, "step_failing Poll;step_failing Charge;");
 }
 
+/* The call has already been retried for problem_after, and must not wait that long a second time. */
+static void a_failing_step_begins_at_once(void **state)
+{
+	(void)state;
+	struct problem_list list = {0};
+	rule_calls(&list, &(struct held_calls){.how = HELD_FAILING, .name = SLICE("Charge"), .count = 1});
+	rule_calls(&list, &(struct held_calls){.how = HELD_NO_WORKER, .name = SLICE("Ship"), .count = 1});
+	assert_true(list.of_kind[PROBLEM_STEP_FAILING]->certain);
+	assert_false(list.of_kind[PROBLEM_NO_WORKER]->certain);
+	assert_found(&list, "no_worker Ship;step_failing Charge;");
+}
+
 static void jobs(void **state)
 {
 	(void)state;
@@ -416,6 +428,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_workflow_fails_above_a_tenth),
 		cmocka_unit_test(a_failing_step_of_a_build_needs_a_move),
+		cmocka_unit_test(a_failing_step_begins_at_once),
 		cmocka_unit_test(jobs),
 		cmocka_unit_test(a_remedy_reverts_only_to_a_named_version),
 		cmocka_unit_test(crashes_count_until_a_quiet_period),
