@@ -5,7 +5,7 @@
 #include "apps/job_text.h"
 #include "base/json.h"
 
-/* Its arguments are more options for curl. It exits with 65 if the server refuses the request for good. */
+/* Its arguments are more options for curl. It exits with 65 if the server refuses the request permanently. */
 #define REQUEST_FUNCTION                                                                                       \
 	"fail() { echo \"$1\" >&2; exit ${2:-1}; }\n"                                                          \
 	"request() {\n"                                                                                        \

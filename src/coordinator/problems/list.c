@@ -60,7 +60,7 @@ static const struct kind {
 	[PROBLEM_PROJECT_BLOCKED] = {"project_blocked", true, true,
 		"Correct any service that has failed. Then run `clusterctl compose up` again."},
 	[PROBLEM_NODE_UNREACHABLE] = {"node_unreachable", true, false,
-		"Start the node or repair its network. If it is gone for good, run: clusterctl member remove $W"},
+		"Start the node or repair its network. If it will not return, run: clusterctl member remove $W"},
 	[PROBLEM_NODE_DAMAGED] = {"node_damaged", true, true,
 		"Start the daemon on $S again. It repairs its files, or its log says what to do."},
 	[PROBLEM_NODE_REPAIRED] = {"node_repaired", false, true,

@@ -84,7 +84,7 @@ static void look_at_awaited_nodes(const struct node *node, struct problem_list *
 		problem_remedy(list,
 		               problem_add(list, PROBLEM_NODE_UNREACHABLE, slice_of(name),
 		                           "the node has not joined since the restore, and may have volumes"),
-		               "Start it with an empty data directory and --join. If it is gone for good, run: "
+		               "Start it with an empty data directory and --join. If it will not return, run: "
 		               "clusterctl member remove %s",
 		               name);
 	}

@@ -41,7 +41,7 @@ static const char sql[] =
 	"  || coalesce('failed: ' || nullif(error, ''), 'exited with code ' || exit_code) FROM allocation"
 	"  WHERE job = j.id AND version = j.version AND finished_ms IS NOT NULL AND state <> 'stopped'"
 	"  ORDER BY id DESC LIMIT 1)),"
-	/* A replica that has exited for good is not awaited. */
+	/* A replica that has exited and will not restart is not awaited. */
 	" min(j.count, j.count - j.next_task + (SELECT count(*) FROM job_task WHERE job = j.id)"
 	"  + (SELECT count(*) FROM allocation WHERE job = j.id AND finished_ms IS NULL)),"
 	" (SELECT count(DISTINCT allocation) FROM " HEALTHY_ENDPOINTS " WHERE job_id = j.id),"

@@ -150,7 +150,7 @@ static int register_run(struct compose *compose, struct compose_one_off *one_off
 	return code;
 }
 
-/* This never gives up, because a new leader starts the time of every lease anew. */
+/* This never gives up, because a new leader restarts the time of every lease. */
 static void renew(void *context)
 {
 	struct run *run = context;

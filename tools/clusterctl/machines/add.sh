@@ -74,7 +74,7 @@ fi
 if [ -n "$name" ] && [ "$name" != "$(status_of node)" ] && { [ -z "$stored" ] || ! grep -qxF "name = \"$name\"" $config; }; then
 	case " $names_in_use " in *" $name "*) fail "a running node is already named $name; choose another with --name" ;; esac
 	[ -n "$replace" ] || case " $names_of_members " in *" $name "*)
-		fail "a member that is down is named $name; choose another name with --name, or add --replace if its disk is lost for good" ;;
+		fail "a member that is down is named $name; choose another name with --name, or add --replace if its disk is permanently lost" ;;
 	esac
 fi
 # A node can be ready although nobody reaches it, so another member has tried the address, if it listens there already.

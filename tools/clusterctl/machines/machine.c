@@ -303,7 +303,7 @@ static int inspect(struct context *context, const char *cluster, struct pending 
 	*count = up;
 	if (failure != 0 && (up == 0 || other_members(&context->arena, ret_report, machines, up, NULL)[0] != '\0'))
 		return FAIL_WITH(failure,
-		                 "nothing was upgraded, because %s is down; if it is gone for good, run member remove "
+		                 "nothing was upgraded, because %s is down; if it will not return, run member remove "
 		                 "and machine forget",
 		                 down);
 	if (failure != 0)
