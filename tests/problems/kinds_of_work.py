@@ -80,6 +80,15 @@ class KindsOfWork(PlacesTest):
         in_calls = sum(call["elapsed_ms"] for call in report["calls"])
         self.assertTrue(0 < report["between_calls_ms"] == report["elapsed_ms"] - in_calls, report)
 
+    def deploy_slowly(self) -> None:
+        """A new build that is still starting is no problem, because the current one has the work."""
+        worker = "import clusterd\nw = clusterd.Worker()\n@w.step\ndef one() -> int: return 1\nw.run()"
+        path = json.dumps(os.environ["PYTHONPATH"])
+        settings = f"type = worker  env = {{PYTHONPATH: {path}}}  update = {{min_healthy: 0s, deadline: 1h}}"
+        self.job("shop", f"{settings}  exec = {json.dumps([sys.executable, '-B', '-c', worker])}")
+        run(self.node, "job", "rollout", "shop", "--wait")
+        self.job("shop", f'{settings}  exec = ["sleep", "300"]')
+
     def fall_ill(self) -> None:
         self.mend("health")
         check = f"exec: {self.guard('health')}, interval: 200ms, failures: 1, grace: 0s, restart: false"
@@ -125,6 +134,7 @@ class KindsOfWork(PlacesTest):
             run(node, "job", "dispatch", "invoice", "bad")
 
         retried = f"retries = unlimited  backoff = 100ms  backoff_max = 1s  exec = {self.guard('sync')}"
+        self.deploy_slowly()
         self.assertEqual(listed(node), {})
         self.check([
             Case("workflow_blocked", "Order", "1 instance is blocked: .*reserve", self.block, self.unblock),

@@ -5,6 +5,7 @@
 #include "catalog/tables/jobs/job_history.h"
 #include "catalog/tables/jobs/services.h"
 #include "coordinator/problems/rules.h"
+#include "coordinator/state/jobs/job_builds.h"
 #include "coordinator/state/projects/projects.h"
 
 static void take_failed_job(void *context, const struct catalog_failures *failures)
@@ -218,6 +219,15 @@ static int look_at_crashes(const struct node *node, const struct job *job, const
 	return code;
 }
 
+/* A build that is being deployed or checked has no work yet, and a deadline of its own. */
+static bool is_next_build(const struct node *node, const struct job *job)
+{
+	const struct build *build = machine_build(node->machine, job->definition);
+	const struct build *current = machine_current_build(node->machine, job->definition->name);
+	return build != NULL && current != NULL && build != current &&
+	       (build->state == BUILD_CANDIDATE || build_is_rolling_out(node->machine, build));
+}
+
 static int look_at_service(const struct node *node, const struct job *job, struct problem_list *list)
 {
 	struct buffer why = BUFFER_EMPTY;
@@ -225,7 +235,7 @@ static int look_at_service(const struct node *node, const struct job *job, struc
 	struct job_facts facts = {.name = job->definition->name, .id = job->periodic != NULL ? job->parent : job->id};
 	if (job_kind(job) != JOB_WORKER) { /* Its builds are services. */
 		job_count_tasks(node, job, &tasks);
-		facts.desired = tasks.desired;
+		facts.desired = is_next_build(node, job) ? 0 : tasks.desired;
 		facts.healthy = tasks.healthy;
 		facts.unplaced = count_unplaced(node, job) + homes_count_waiting(node, job);
 	}
