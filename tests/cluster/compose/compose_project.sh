@@ -161,7 +161,12 @@ rm "$gate/sick"
 until_true "its other steps are done" is a 0 "SELECT count(*) AS n FROM project_service WHERE state = 'waiting'"
 started "it does not undo job stop" "migrate 5"
 until_true "the migration's failure is a problem" is a 1 "SELECT count(*) AS n FROM problem WHERE kind = 'job_failed'"
+# As `backup restore --replace` leaves them, for this project and for another.
+for name in shop_data-old-1 shop_data2-old-1; do
+	mkdir -p "$work/a-volumes/all-jobs/$name.0" && echo '1 1' >"$work/a-volumes/all-jobs/.$name.0"
+done
 shop down --volumes >"$work/down" || fail "$(cat "$work/down")"
+same "down --volumes names the old copies of its own volumes" "$(grep -o 'shop_[a-z0-9]*-old-1' "$work/down")" shop_data-old-1
 has "down --volumes needs no file" "$(cat "$work/down")" "shop_data: deleted"
 until_true "down ends it" is a 0 "SELECT count(*) AS n FROM problem WHERE kind = 'job_failed'"
 has "start does not undo down" "$(shop start)" "the project shop is down"

@@ -76,4 +76,5 @@ has "down --volumes removes the keys" "$output" "keys clusterd/jobs/shop_db/: de
 same "all of them" "$(keys)" ""
 output=$(shop down --volumes) || fail "down has failed: $output"
 same "repeating it deletes the rest" "$(value_of a "SELECT count(*) AS n FROM volume")" 0
+has "and names the files that are left" "$output" "still on c. Remove it with \`clusterctl volume delete shop_db shop_data"
 finish

@@ -2,6 +2,7 @@
 #include "compose.h"
 
 #include "ask.h"
+#include "jobs/volume.h"
 
 #include <stdlib.h>
 
@@ -117,6 +118,20 @@ static int delete_keys(struct compose *compose)
 	return code;
 }
 
+/* A restore or a move leaves the previous files behind. The user may still need them, so they are not deleted. */
+static int name_copies(struct compose *compose)
+{
+	static const char sql[] =
+		"SELECT DISTINCT name FROM job_setting WHERE setting = 'project.name' AND value = ?1 ORDER BY 1";
+	struct compose_words jobs;
+	int code = compose_query(compose, sql, NULL, &jobs);
+	for (size_t i = 0; i < jobs.count && code == EXIT_DONE; i++)
+		code = volume_name_copies(compose->context, jobs.all[i], NULL);
+	for (size_t i = 0; i < compose->project.volumes.count && code == EXIT_DONE; i++)
+		code = volume_name_copies(compose->context, "all-jobs", compose->project.volumes.all[i]);
+	return code;
+}
+
 static int down(struct compose *compose)
 {
 	const struct arguments *arguments = compose->arguments;
@@ -141,7 +156,7 @@ static int down(struct compose *compose)
 		code = delete_volumes(compose, true); /* A node may have failed while the tasks were stopping. */
 	if (code == EXIT_DONE && deletes && (code = delete_keys(compose)) == EXIT_DONE)
 		code = delete_volumes(compose, false);
-	return code;
+	return code == EXIT_DONE && deletes ? name_copies(compose) : code;
 }
 
 int run_compose_down(struct context *context, const struct arguments *arguments)

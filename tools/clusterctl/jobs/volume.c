@@ -508,13 +508,51 @@ static bool next_object(struct listing *listing, struct json_iterator *rows, str
 	return true;
 }
 
+static int add_all_directories(struct context *context, struct listing *listing, const char *job)
+{
+	static const char sql[] =
+		"SELECT json_object('id', max(id), 'name', name) FROM node WHERE state = 'alive' GROUP BY name";
+	struct json_iterator rows;
+	struct slice row;
+	int code = query_objects(context, listing, sql, NULL, &rows);
+	while (code == 0 && next_object(listing, &rows, &row))
+		add_directories(context, listing, job, row);
+	return code;
+}
+
+/* `backup restore --replace` gives the files that it replaces a name of their own. */
+static bool is_copy_of(const struct listed *listed, const char *name)
+{
+	size_t size = strlen(name);
+	if (strncmp(listed->files.name, name, size) != 0)
+		return false;
+	const char *rest = listed->files.name + size;
+	return rest[0] == '\0' || (listed->outdated && strncmp(rest, "-old-", 5) == 0);
+}
+
+int volume_name_copies(struct context *context, const char *job, const char *name)
+{
+	struct listing listing = {0};
+	int code = add_all_directories(context, &listing, job);
+	for (size_t i = 0; i < listing.count; i++) {
+		const struct listed *copy = &listing.all[i];
+		if (name != NULL && !is_copy_of(copy, name))
+			continue;
+		fprintf(stderr,
+		        "An old copy is still on %s. Remove it with `clusterctl volume delete %s %s --task %u --node "
+		        "%s`.\n",
+		        copy->node, job, copy->files.name, copy->files.task, copy->node);
+	}
+	mem_free(listing.all);
+	arena_finish(&listing.arena);
+	return code;
+}
+
 int run_volume_list(struct context *context, const struct arguments *arguments)
 {
 	static const char volumes_sql[] =
 		"SELECT json_object('job', job, 'name', name, 'task', task, 'node', node, 'id', coalesce(node_id, 0),"
 		" 'in_use', in_use, 'created', created) FROM (" VOLUME_LISTING ") WHERE ?1 IN ('', job)";
-	static const char nodes_sql[] =
-		"SELECT json_object('id', max(id), 'name', name) FROM node WHERE state = 'alive' GROUP BY name";
 	const char *job = arguments->value_count > 0 ? arguments->values[0] : "";
 	struct listing listing = {0};
 	struct json_iterator rows;
@@ -528,9 +566,7 @@ int run_volume_list(struct context *context, const struct arguments *arguments)
 		listed->created = json_get_number(row, "created") != 0;
 	}
 	if (code == 0)
-		code = query_objects(context, &listing, nodes_sql, NULL, &rows);
-	while (code == 0 && next_object(&listing, &rows, &row))
-		add_directories(context, &listing, job, row);
+		code = add_all_directories(context, &listing, job);
 	if (code == 0)
 		print_listing(context, &listing);
 	mem_free(listing.all);

@@ -8,6 +8,9 @@
 
 /* The id of the node that the client is connected to, or 0 with a message in the context. */
 uint64_t volume_own_node(struct context *context);
+/* Prints how to remove the directories that live nodes still have of a deleted volume, or of all of the job's
+ * volumes if `name` is NULL. */
+int volume_name_copies(struct context *context, const char *job, const char *name);
 int run_volume_create(struct context *context, const struct arguments *arguments);
 
 #endif
