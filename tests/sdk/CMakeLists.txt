@@ -30,3 +30,5 @@ set_tests_properties(sdk/generated_closures_seeds PROPERTIES LABELS long ENVIRON
 sdk_test(encoded_values_long ${CMAKE_CURRENT_SOURCE_DIR}/encoded_values.sh)
 set_tests_properties(sdk/encoded_values_long PROPERTIES LABELS long ENVIRONMENT LONG=1)
 set_tests_properties(sdk/chat_page PROPERTIES LABELS long)
+# The longest tests start first, so that none of them runs alone at the end.
+set_tests_properties(sdk/python_scenarios sdk/typescript_scenarios sdk/typescript_code PROPERTIES COST 100)
