@@ -60,7 +60,9 @@ rm -rf "${work:?}/a"
 mv "$work/b" "$work/b.old"
 mkdir "$work/b.new"
 ln -s b.new "$work/b"
-"$CLUSTERCTL" snapshot restore "$work/backup" --data-dir "$work/a" >/dev/null 2>&1 || fail "the restore fails"
+"$CLUSTERCTL" snapshot restore "$work/backup" --data-dir "$work/a" >"$work/said" 2>&1 || fail "the restore fails"
+has "it names the copies that it will use" "$(cat "$work/said")" \
+	"places of volumes: 3 (away/d.0 on b, moved/d.0 on a, orphan/d.0 on b); see clusterctl volume adopt. A node that has been away"
 start a
 join_b
 

@@ -190,6 +190,10 @@ static void tell_revived(const char *path)
 		{"schedules", "job stop", REVIVED("name", "FROM job WHERE type = 'periodic' AND state = 'running'")},
 		{"jobs", "job stop",
 	         REVIVED("name", "FROM job WHERE type <> 'periodic' AND state IN ('pending', 'running')")},
+		{"places of volumes",
+	         "volume adopt. A node that has been away since its volume was moved or forgotten cannot know that its "
+	         "copy is outdated; in that case restore with --paused, and adopt the current copy first",
+	         REVIVED("job || '/' || name || '.' || task || ' on ' || node", "FROM volume WHERE created")},
 		{"workflows", "workflow cancel",
 	         REVIVED("process || ' ' || id", "FROM pi_instance WHERE finished_ms IS NULL")},
 		{"settings", "setting set", REVIVED("name || '=' || value", "FROM setting")},
