@@ -22,11 +22,13 @@ static const struct instance_action *narrow(struct exchange *exchange, struct in
 	return (filter->only & ONLY_UNFORKED) == 0 || need_option_tables(exchange, "forking") ? action : NULL;
 }
 
-/* It begins with "q" while an action takes the queued instances first. */
-static void write_cursor(struct json_writer *json, const char *name, bool queued, uint64_t after, uint64_t before)
+static const char *const cursor_prefixes[] = {[PASS_QUEUED] = "q", [PASS_AWAITING] = "a", [PASS_REST] = ""};
+
+static void write_cursor(struct json_writer *json, const char *name, enum action_pass pass, uint64_t after,
+                         uint64_t before)
 {
 	struct buffer cursor = BUFFER_EMPTY;
-	buffer_format(&cursor, "%s%" PRIu64 "-%" PRIu64, queued ? "q" : "", after, before);
+	buffer_format(&cursor, "%s%" PRIu64 "-%" PRIu64, cursor_prefixes[pass], after, before);
 	json_write_slice(json, name, buffer_slice(&cursor));
 	buffer_finish(&cursor);
 }
@@ -45,7 +47,7 @@ static void counted(struct exchange *exchange, const Clusterd__Wire__Response *r
 	json_write_int(json, "count",
 	               row_first(payload, &row) ? row_number(row, filter->form == COUNT_ALL ? 0 : 2) : 0);
 	if (filter->form == COUNT_ALL && parameter_find(exchange, "action") != NULL && row_first(payload, &row))
-		write_cursor(json, "cursor", false, 0, (uint64_t)row_number(row, 1) + 1);
+		write_cursor(json, "cursor", PASS_REST, 0, (uint64_t)row_number(row, 1) + 1);
 	if (filter->form != COUNT_ALL) {
 		columns.n_columns = 2;
 		json_begin_array(json, "groups");
@@ -82,6 +84,7 @@ static void count_instances(struct exchange *exchange)
 
 struct outcome {
 	uint64_t id;
+	enum action_pass pass; /* that has found it */
 	enum { DONE, SKIPPED, REFUSED } kind;
 	uint64_t fork;
 	struct slice warning; /* JSON; empty: none */
@@ -95,9 +98,8 @@ struct bulk {
 	msec until;
 	struct outcome *page;
 	size_t count, handled;
-	bool more;           /* after this page */
-	bool takes_queued;   /* the filter is narrowed to them for now; see action_takes_queued_first */
-	size_t queued_count; /* of the page's first instances, which that filter has found */
+	bool more; /* after this page */
+	enum action_pass pass;
 };
 
 static void write_outcomes(struct json_writer *json, const struct bulk *bulk, const char *name, unsigned kind)
@@ -130,7 +132,7 @@ static void reply_page(struct exchange *exchange)
 	write_outcomes(json, bulk, "skipped", SKIPPED);
 	write_outcomes(json, bulk, "refused", REFUSED);
 	if (bulk->more || bulk->handled < bulk->count)
-		write_cursor(json, "next", bulk->handled <= bulk->queued_count, bulk->page[bulk->handled - 1].id,
+		write_cursor(json, "next", bulk->page[bulk->handled - 1].pass, bulk->page[bulk->handled - 1].id,
 		             bulk->filter.before_id);
 	else
 		json_write_null(json, "next");
@@ -194,10 +196,8 @@ static bool refused(struct exchange *exchange, const Clusterd__Wire__Error *erro
 static void act_on_next(struct exchange *exchange)
 {
 	struct bulk *bulk = exchange->state;
-	if (bulk->takes_queued && bulk->handled == bulk->count && !bulk->more) {
-		bulk->takes_queued = false;
-		bulk->filter.phase = NULL;
-		bulk->filter.only &= ~(unsigned)ONLY_UNAWAITED;
+	if (bulk->pass != PASS_REST && bulk->handled == bulk->count && !bulk->more) {
+		bulk->pass++;
 		bulk->filter.after_id = 0;
 		read_page(exchange);
 		return;
@@ -222,12 +222,9 @@ static void page_read(struct exchange *exchange, const Clusterd__Wire__Response 
 	struct outcome *page = arena_alloc(&exchange->arena, (bulk->count + json_count(payload) + 1) * sizeof *page);
 	bulk->page = bulk->count != 0 ? memcpy(page, bulk->page, bulk->count * sizeof *page) : page;
 	for (json_iterate(&rows, payload); json_next(&rows, &key, &row);)
-		bulk->page[bulk->count++].id = (uint64_t)row_number(row, 0);
-	bulk->more = response->rows->truncated && bulk->count > 0;
-	if (bulk->takes_queued) {
-		bulk->queued_count = bulk->count;
-		bulk->more = bulk->more || bulk->count == page_limit(exchange);
-	}
+		bulk->page[bulk->count++] = (struct outcome){.id = (uint64_t)row_number(row, 0), .pass = bulk->pass};
+	bulk->more = (response->rows->truncated && bulk->count > 0) ||
+	             (bulk->pass != PASS_REST && bulk->count == page_limit(exchange));
 	bulk->until = loop_now(exchange->http->loop) + PAGE_MS;
 	act_on_next(exchange);
 }
@@ -237,9 +234,8 @@ static void read_page(struct exchange *exchange)
 	struct bulk *bulk = exchange->state;
 	bulk->filter.form = LIST_OLDEST_FIRST;
 	bulk->filter.limit = page_limit(exchange) - (uint32_t)bulk->count + 1;
-	if (bulk->takes_queued)
-		action_narrow_to_queued(&bulk->filter);
-	struct query query = filter_query(exchange, &bulk->filter, "id");
+	struct instance_filter filter = action_filter_of_pass(&bulk->filter, bulk->pass);
+	struct query query = filter_query(exchange, &filter, "id");
 	query_send(exchange, &query, bulk->filter.limit - 1, page_read);
 }
 
@@ -262,8 +258,10 @@ static bool read_cursor(struct exchange *exchange, struct bulk *bulk)
 {
 	struct instance_filter *filter = &bulk->filter;
 	const char *text = parameter_text(exchange, "after");
-	bulk->takes_queued = action_takes_queued_first(bulk->action, filter) && (text[0] < '1' || text[0] > '9');
-	text += bulk->takes_queued && text[0] == 'q';
+	bulk->pass = action_first_pass(bulk->action, filter);
+	if (bulk->pass != PASS_REST && text[0] != '\0' && text[0] != '0') /* a count's cursor begins with 0 */
+		bulk->pass = text[0] == 'q' ? PASS_QUEUED : text[0] == 'a' ? PASS_AWAITING : PASS_REST;
+	text += bulk->pass != PASS_REST && text[0] == cursor_prefixes[bulk->pass][0];
 	size_t size = strcspn(text, "-");
 	long long after;
 	long long before;

@@ -96,15 +96,20 @@ int action_narrow(const struct instance_action *action, struct instance_filter *
 	return 0;
 }
 
-bool action_takes_queued_first(const struct instance_action *action, const struct instance_filter *filter)
+enum action_pass action_first_pass(const struct instance_action *action, const struct instance_filter *filter)
 {
-	return action->ends && filter->phase == NULL;
+	return action->ends && filter->phase == NULL ? PASS_QUEUED : PASS_REST;
 }
 
-void action_narrow_to_queued(struct instance_filter *filter)
+struct instance_filter action_filter_of_pass(const struct instance_filter *filter, enum action_pass pass)
 {
-	filter->phase = "queued";
-	filter->only |= filter->queue == NULL ? ONLY_UNAWAITED : 0;
+	struct instance_filter narrowed = *filter;
+	if (pass == PASS_QUEUED) {
+		narrowed.phase = "queued";
+		narrowed.only |= filter->queue == NULL ? ONLY_UNAWAITED : 0;
+	}
+	narrowed.only |= pass == PASS_AWAITING ? ONLY_BEHIND_QUEUE : 0;
+	return narrowed;
 }
 
 /* The cluster's keys are global, so the one of a request names its action and its instance. */

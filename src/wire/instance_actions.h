@@ -36,15 +36,17 @@ struct instance_action {
 	void (*fill)(void *body, const struct action_options *options); /* sets the other fields; may be NULL */
 };
 
+/* A run that ends instances takes the queued ones before those that have a turn, so that none of them begins. Unless the
+ * user has named a queue, it leaves a queued child until the instances that await it have been taken, which would
+ * otherwise see its end and react to it. */
+enum action_pass { PASS_QUEUED, PASS_AWAITING, PASS_REST };
+
 /* ERR_NOT_FOUND, with a message that lists the actions. */
 int action_find(const char *name, const struct instance_action **ret_action, struct error *error);
 /* Narrows a filter to the instances that need the action. ERR_INVALID: it asks for a state that the action never takes. */
 int action_narrow(const struct instance_action *action, struct instance_filter *filter, struct error *error);
-/* Whether a run must first take the instances with the phase `queued`, and then the others, so that none of them begins. */
-bool action_takes_queued_first(const struct instance_action *action, const struct instance_filter *filter);
-/* The filter of that first pass. Unless the user has named a queue, it leaves a child until its parent has been taken,
- * which would otherwise see the child's end and react to it. */
-void action_narrow_to_queued(struct instance_filter *filter);
+enum action_pass action_first_pass(const struct instance_action *action, const struct instance_filter *filter);
+struct instance_filter action_filter_of_pass(const struct instance_filter *filter, enum action_pass pass);
 /* Fills in the request for one instance. It points into the arena and the options. Its payload is `options->value`. */
 void action_prepare(const struct instance_action *action, const struct action_options *options, uint64_t id,
                     struct arena *arena, Clusterd__Wire__Request *request);

@@ -307,6 +307,12 @@ static void add_action_conditions(struct buffer *sql, unsigned only)
 	if ((only & ONLY_UNAWAITED) != 0)
 		buffer_append_string(sql, " AND NOT EXISTS (SELECT 1 FROM instance_parent AS link"
 		                          " WHERE link.instance = pi_instance.id AND link.ref <> 0)");
+	if ((only & ONLY_BEHIND_QUEUE) != 0)
+		buffer_append_string(sql, " AND EXISTS (WITH RECURSIVE below(id) AS (SELECT pi_instance.id UNION"
+		                          " SELECT link.instance FROM below CROSS JOIN instance_parent AS link"
+		                          " WHERE link.parent = below.id AND link.ref <> 0)"
+		                          " SELECT 1 FROM below CROSS JOIN pi_instance AS own WHERE own.id = below.id"
+		                          " AND own.phase = 'queued' AND own.finished_ms IS NULL)");
 	if ((only & ONLY_UNFORKED) != 0)
 		buffer_append_string(sql, " AND NOT EXISTS (" SQL_FORKS_OF_LINE("pi_instance.id") ")");
 }

@@ -47,7 +47,8 @@ enum {
 	ONLY_UNCANCELLED = 4,
 	ONLY_UNFORKED = 8, /* neither they nor their ancestors have a fork */
 	ONLY_OLD_BUILDS = 16,
-	ONLY_UNAWAITED = 32, /* no parent would see their end */
+	ONLY_UNAWAITED = 32,    /* no parent would see their end */
+	ONLY_BEHIND_QUEUE = 64, /* they are queued, or await a descendant that is */
 };
 
 /* NULL and 0 mean "any". */

@@ -213,12 +213,10 @@ static int act_on_match(struct run *run, uint64_t id)
 	return 0;
 }
 
-static int act_in_order(struct run *run, bool only_queued)
+static int act_in_order(struct run *run, enum action_pass pass)
 {
-	struct instance_filter page = run->filter;
+	struct instance_filter page = action_filter_of_pass(&run->filter, pass);
 	int code = 0;
-	if (only_queued)
-		action_narrow_to_queued(&page);
 	page.form = LIST_OLDEST_FIRST;
 	page.limit = PAGE_SIZE;
 	for (bool more = run->total > 0; more && code == 0;) {
@@ -238,9 +236,10 @@ static int act_in_order(struct run *run, bool only_queued)
 static int act_on_pages(struct run *run)
 {
 	run->reported = client_clock(run->context->client);
-	int code = action_takes_queued_first(run->action, &run->filter) ? act_in_order(run, true) : 0;
-	if (code == 0)
-		code = act_in_order(run, false);
+	int code = 0;
+	for (enum action_pass pass = action_first_pass(run->action, &run->filter); pass <= PASS_REST && code == 0;
+	     pass++)
+		code = act_in_order(run, pass);
 	clear_progress(run);
 	fprintf(stderr, "%s %" PRIu64 " of %" PRIu64 " %sworkflows", run->action->past, run->done, run->total,
 	        run->state);
