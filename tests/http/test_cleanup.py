@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import json
 import unittest
+from typing import Any
+from urllib.parse import urlencode
 
 from harness import until
 from test_code import CodeTest, op
@@ -25,6 +28,39 @@ class Cleanup(CodeTest):
         self.assertRegex(self.node.ctl("workflow", "cancel", str(instance)).stderr, f"warning: .*{expected}")
         self.node.post(f"/v1/instances/{instance}/terminate")
         self.assertEqual(self.end(f"/v1/instances/{instance}"), ("cancelled", "terminated"))
+
+    def test_cancelling_all_takes_a_queued_child_after_its_parents_and_before_its_turn(self) -> None:
+        self.node.post("/v1/definitions", 'workflow Holds() -> Json { signal("go") }')
+        for limit in 0, 1, 100:
+            queue, labels = f"queue{limit}", {"batch": str(limit)}
+            chosen = urlencode({"labels": json.dumps(labels)})
+            holder = self.node.post(f"/v1/workflows/Holds/start?queue={queue}&{chosen}", {})["id"]
+            worker, _ = self.begin(query=f"?{chosen}")
+            worker.turn(op("start", 1, self.name, labels=labels))
+            worker.turn(op("start", 1, "Holds", queue=queue, labels=labels))
+            child = self.instance + 2
+            if limit:
+                path = f"/v1/bulk/cancel?{chosen}&limit={limit}"
+                pages = [self.node.post(path)]
+                while pages[-1]["next"] is not None:
+                    pages.append(self.node.post(f"{path}&after={pages[-1]['next']}"))
+                done = [one["id"] for page in pages for one in page["done"]]
+            else:
+                done = list(map(int, self.node.ctl("workflow", "cancel", "--all", "--label=batch=0").stdout.split()))
+            self.assertEqual(done, [self.instance, self.instance + 1, child, holder])
+            self.assertNotIn("begin", self.events(f"/v1/instances/{child}"))
+
+    def test_only_the_type_of_a_failure_makes_an_instance_blocked(self) -> None:
+        def problems() -> list[Any]:
+            return self.node.sql(f"SELECT kind FROM problem WHERE cause LIKE '%the text of {self.name}'")
+
+        worker, path = self.begin()
+        worker.turn(op("run", 1, "a", backoff_ms=3600000, backoff_max_ms=3600000))
+        worker.report(worker.next(), error=f"the text of {self.name}", type="UnreadableValueError")
+        self.assertEqual(until(problems), [["workflow_blocked"]])
+        worker.report(worker.next(), error=f"UnreadableValueError: the text of {self.name}")
+        until(lambda: not problems())
+        self.node.post(f"{path}/terminate")
 
     def test_a_cancellation_of_a_blocked_instance_names_terminate(self) -> None:
         worker, path = self.begin()

@@ -97,14 +97,6 @@ static bool keeps_failing(const struct node *node, const struct call *call)
 	       call->attempts >= call->lost + call->earlier + runs + FAILING_ATTEMPTS;
 }
 
-/* An attempt that could not decode a value counts as lost. The error of a call begins with its type. */
-static bool is_unreadable(const struct node *node, const struct call *call)
-{
-	const struct slice type = SLICE("UnreadableValueError: ");
-	return call->lost != 0 && call->state < CALL_DONE && has_last_failed(node, call) &&
-	       call->error->size >= type.size && memcmp(call->error->data, type.data, type.size) == 0;
-}
-
 static void take_troubled(struct search *search, const struct call *call)
 {
 	struct held_calls calls = {.how = HELD_FAILING, .name = name_of(call), .count = 1};
@@ -119,11 +111,7 @@ static void take_troubled(struct search *search, const struct call *call)
 		/* A worker that was lost a moment ago is normal while workers are being replaced. */
 		if (!calls.by_code && code_affinity_of(call).turn < FAILING_ATTEMPTS)
 			return;
-	} else if (is_unreadable(search->node, call)) {
-		for (const struct call *other = call->prev; other != NULL; other = other->prev) {
-			if (other->process == call->process && is_unreadable(search->node, other))
-				return; /* The instance counts once. */
-		}
+	} else if (code_call_is_unreadable(call) && has_last_failed(search->node, call)) {
 		calls.how = HELD_BLOCKED;
 		calls.by_code = true;
 		calls.why = text_slice(call->error);

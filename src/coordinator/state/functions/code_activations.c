@@ -307,6 +307,21 @@ const char *code_obstacle(const struct call *activation, struct buffer *message)
 
 /* --- attempts that get nowhere --- */
 
+bool code_call_is_unreadable(const struct call *call)
+{
+	return call->owner->code != NULL && call->owner->code->is.unreadable == call->ref;
+}
+
+void code_note_unreadable(struct machine *machine, const struct call *call, bool is_unreadable)
+{
+	struct code_state *state = call->owner->code;
+	const struct call *known = machine_call(machine, call->owner->id, (uint32_t)state->is.unreadable);
+	if (known != call && (!is_unreadable || (known != NULL && known->state < CALL_DONE)))
+		return;
+	state->is.unreadable = is_unreadable ? call->ref : 0;
+	code_dirty(machine, state);
+}
+
 static msec doubled(msec first, uint64_t times, msec limit)
 {
 	return times < 20 && first << times < limit ? first << times : limit;

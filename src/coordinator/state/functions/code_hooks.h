@@ -35,6 +35,7 @@ int code_cancel_unseen(struct machine *machine, struct running *running);
 void code_unpaused(struct machine *machine, struct running *running);
 /* For a run in backoff whose worker has not reported the end of its attempt. */
 int code_attempt_lost(struct machine *machine, struct call *run);
+void code_note_unreadable(struct machine *machine, const struct call *call, bool is_unreadable); /* after an attempt */
 
 /* code_operations.c */
 /* Restores the name of an open call, and the definition of a run. */

@@ -59,6 +59,7 @@ struct code_numbers {
 	uint64_t forced_seq;    /* the signals that were queued up to here do not keep it on its build */
 	uint64_t moved_seq;     /* of its last move to another build */
 	uint64_t held;          /* it has been paused since it began, so no worker has seen it */
+	uint64_t unreadable;    /* version 6: the first call whose last attempt could not decode a value */
 };
 
 struct code_state {

@@ -393,6 +393,8 @@ static int take_for_code(struct machine *machine, struct running *running, struc
 		call_over(machine, running->id, returned.ref, returned.attempt);
 		return code_take_answer(machine, call, &returned, error);
 	}
+	if (open && returned.failed && failure_counts(call, &returned))
+		code_note_unreadable(machine, call, failure_is_unreadable(machine->version, returned.metadata));
 	if (open && was_missed(machine, call, &returned)) {
 		call->lost++;
 		returned.final = false;
