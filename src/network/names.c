@@ -8,15 +8,15 @@
 
 enum meaning { JOB_ITSELF, TASK_OF_JOB, JOB_OR_ALIAS, TASK_OF_ALIAS };
 
-static int fold(char c)
+char names_fold(char c)
 {
-	return c == '_' ? '-' : c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c;
+	return (char)(c == '_' ? '-' : c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c);
 }
 
 static bool matches(struct slice left, struct slice right)
 {
 	for (size_t i = 0; i < left.size && left.size == right.size; i++) {
-		if (fold(left.data[i]) != fold(right.data[i]))
+		if (names_fold(left.data[i]) != names_fold(right.data[i]))
 			return false;
 	}
 	return left.size == right.size;
@@ -42,7 +42,7 @@ static struct slice job_of(const struct map_service *service)
 static bool split_task(struct slice name, struct slice *ret_stem, long long *ret_index)
 {
 	size_t size = name.size;
-	while (size > 0 && fold(name.data[size - 1]) != '-')
+	while (size > 0 && names_fold(name.data[size - 1]) != '-')
 		size--;
 	*ret_stem = (struct slice){name.data, size > 0 ? size - 1 : 0};
 	return size > 0 &&

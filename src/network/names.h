@@ -25,6 +25,8 @@ struct name_answer {
 /* `client` is the address of the task that asks. `name` has no final dot. */
 struct name_answer names_resolve(const struct network_map *map, uint32_t client, const char *name);
 
+char names_fold(char c); /* two names match if they are equal after this */
+
 /* Whether `name` is JOB-INDEX. */
 bool names_is_of_task(struct slice name, struct slice job);
 

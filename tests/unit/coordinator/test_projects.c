@@ -272,6 +272,50 @@ static void jobs_of_an_earlier_release_are_adopted(void **state)
 	assert_tells(fixture, STEPS, "former|remove,migrate|remove,web|remove");
 }
 
+static bool warns(struct machine_fixture *fixture, const char *part)
+{
+	return strstr(buffer_string(&fixture->text), part) != NULL;
+}
+
+#define ROUTED(path) "type = service exec = [\"x\"] ports = [\"p\"] route = {path: \"" path "\", port: \"p\"}"
+
+static void up_warns_of_the_routes_that_it_will_duplicate(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	ups(fixture, JOB("web", ROUTED("/web")));
+	assert_false(warns(fixture, "warning"));
+	advances(fixture);
+	runs(fixture, "job other { " ROUTED("/other") " }");
+	ups(fixture, JOB("web", ROUTED("/other")));
+	assert_true(
+		warns(fixture, "the route /other of job other is not served, because the older job shop_web has it"));
+	changes(fixture, JOB("db", ROUTED("/web")), (struct project_change){.remove = NAMES("web")});
+	assert_false(warns(fixture, "warning"));
+	ups(fixture, JOB("a", ROUTED("/a")) JOB("b", ROUTED("//A")));
+	assert_true(warns(fixture, "the route /a of job shop_b is also that of shop_a"));
+}
+
+#define IN(networks) "type = service exec = [\"x\"] network = " networks
+
+static void a_name_that_another_network_hides_is_warned_of(void **state)
+{
+	static const char warning[] =
+		"for job shop_web, the name my_db leads to job other in the network back; for job "
+		"shop_db, it must use my_db.front";
+	struct machine_fixture *fixture = *state;
+	ups(fixture, JOB("db", IN("{front: [\"my_db\"]}")) JOB("web", IN("[\"front\", \"back\"]")));
+	assert_false(warns(fixture, "warning"));
+	advances(fixture);
+	runs(fixture, "job apart { " IN("{apart: [\"my-db\"]}") " }");
+	assert_false(warns(fixture, "warning"));
+	runs(fixture, "job other { " IN("\"back\" aliases = [\"My-DB\"]") " }");
+	assert_true(warns(fixture, warning));
+	ups(fixture, JOB("web", IN("[\"back\", \"front\"]")));
+	assert_true(warns(fixture, warning));
+	ups(fixture, JOB("db", IN("[\"back\", \"front\"] aliases = [\"my_db\"]")));
+	assert_false(warns(fixture, "warning"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -287,6 +331,8 @@ int main(void)
 		MACHINE_TEST(what_a_run_starts_is_no_revision),
 		MACHINE_TEST(revert_skips_a_revision_with_the_same_versions),
 		MACHINE_TEST(a_blocked_update_keeps_a_restart_and_blames_only_a_failure),
+		MACHINE_TEST(up_warns_of_the_routes_that_it_will_duplicate),
+		MACHINE_TEST(a_name_that_another_network_hides_is_warned_of),
 		MACHINE_TEST(ten_revisions_are_kept),
 		MACHINE_TEST(jobs_of_an_earlier_release_are_adopted),
 	};

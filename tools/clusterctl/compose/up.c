@@ -210,19 +210,6 @@ static int find_removals(struct compose *compose, struct compose_words *ret_serv
 	return code;
 }
 
-static void report_taken_routes(struct compose *compose)
-{
-	static const char sql[] =
-		"SELECT s.service, min(other.job) FROM project_service AS s JOIN route AS own ON own.job_id = s.job"
-		" JOIN route AS other ON other.host IS own.host AND other.path IS own.path"
-		" AND other.job_id < own.job_id WHERE s.project = ?1 GROUP BY s.service";
-	struct compose_words cells;
-	compose_query(compose, sql, NULL, &cells);
-	for (size_t i = 0; i < cells.count; i += 2)
-		fprintf(stderr, "warning: the route of %s is not served, because the job %s has the same one\n",
-		        cells.all[i], cells.all[i + 1]);
-}
-
 /* `compose run` only needs its dependencies to be there. Those that run leave the selection, and are only awaited. */
 static int leave_running(struct compose *compose, struct compose_words *running)
 {
@@ -322,7 +309,6 @@ int compose_apply(struct compose *compose, bool waits)
 		compose_unstage(compose); /* a signal may end the wait */
 	if (code == EXIT_DONE) {
 		code = compose_show(compose, buffer_slice(&json), waits);
-		report_taken_routes(compose);
 		delete_old_variables(compose);
 		if (waits && compose_report_storage(compose, code != EXIT_DONE) != EXIT_DONE)
 			code = EXIT_FAILED;

@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "catalog/tables/problems.h"
 #include "catalog/tables/jobs/builds.h"
-#include "coordinator/state/jobs/duplicate_routes.h"
+#include "coordinator/state/jobs/conflicts.h"
 #include "coordinator/state/jobs/job_files.h"
 #include "coordinator/state/projects/projects.h"
 #include "coordinator/state/jobs/images.h"
@@ -245,6 +245,8 @@ static int run_registered(struct machine *machine, const struct registration *re
                           struct buffer *diagnostics, struct answer *ret_answer)
 {
 	bool check_build = command->registering.check_build;
+	struct job_intent *intents = mem_zero((registration->count + 1) * sizeof *intents);
+	size_t intent_count = 0;
 	struct buffer text = BUFFER_EMPTY;
 	int code = 0;
 	buffer_append_string(&text, "{\"jobs\":[");
@@ -262,14 +264,16 @@ static int run_registered(struct machine *machine, const struct registration *re
 			code = project_cancel_step(machine, definition);
 		if (code != 0)
 			break;
-		if (machine->version >= FEATURE_INGRESS)
-			routes_warn_of_duplicates(machine, job, diagnostics);
+		if (!check_build && machine->version >= FEATURE_INGRESS)
+			intents[intent_count++].definition = definition;
 		buffer_format(&text, "%s{\"id\":%" PRIu64 ",\"name\":", count++ > 0 ? "," : "", job->id);
 		json_quote(&text, definition->name);
 		buffer_format(&text, ",\"version\":%u,\"change\":\"%s\"}", definition->version, change_names[change]);
 		if (ret_answer->number == 0)
 			ret_answer->number = job->id;
 	}
+	jobs_warn_of_conflicts(machine, intents, intent_count, diagnostics);
+	mem_free(intents);
 	buffer_append_string(&text, "],\"diagnostics\":");
 	json_quote(&text, buffer_slice(diagnostics));
 	buffer_append_char(&text, '}');

@@ -5,6 +5,7 @@
 #include "base/json_writer.h"
 #include "catalog/tables/jobs/job_history.h"
 #include "coordinator/state/cluster/secrets.h"
+#include "coordinator/state/jobs/conflicts.h"
 #include "coordinator/state/jobs/task_ends.h"
 
 #include <assert.h>
@@ -521,6 +522,18 @@ static int save(struct plan *plan, struct slice adopted, struct slice before, st
 	return code != 0 || project->count == 0 ? code : catalog_project_put(machine->catalog, project);
 }
 
+static void warn_of_conflicts(const struct plan *plan, struct buffer *diagnostics)
+{
+	struct job_intent *intents = arena_alloc(&plan->project->arena, (plan->project->count + 1) * sizeof *intents);
+	size_t count = 0;
+	EACH_SERVICE (service, plan->project) {
+		const struct definition *definition = project_step_definition(plan->machine, service);
+		if (definition != NULL && (has_step(plan, service) || service->state == STEP_WAITING))
+			intents[count++] = (struct job_intent){definition, project_step_stops(service)};
+	}
+	jobs_warn_of_conflicts(plan->machine, intents, count, diagnostics);
+}
+
 static int change_project(struct plan *plan, struct buffer *diagnostics)
 {
 	const struct project_change *change = plan->change;
@@ -553,6 +566,7 @@ static int change_project(struct plan *plan, struct buffer *diagnostics)
 		error_set(&plan->refusal, ERR_NOT_FOUND, "there is no project %.*s", SLICE_ARGS(project->name));
 	if (code != 0 || plan->refusal.code != 0)
 		return code;
+	warn_of_conflicts(plan, diagnostics);
 	code = is_rolled_out ? catalog_project_mark_rolled_out(plan->machine->catalog, project) : 0;
 	return code != 0 ? code : save(plan, adopted, before, newest);
 }

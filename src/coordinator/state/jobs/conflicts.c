@@ -1,0 +1,155 @@
+/* See conflicts.h. */
+#include "coordinator/state/jobs/conflicts.h"
+
+#include "network/names.h"
+#include "workflow/route.h"
+
+#define NEW_JOB UINT64_MAX /* in place of an id */
+
+/* A job as it will be. One claim stands for the job itself, for a route of it, or for one of its names in a network. */
+struct claim {
+	const struct definition *definition;
+	uint64_t id;
+	bool changes;
+	struct slice network, name;
+	UT_hash_handle hh;
+};
+
+/* Each table has the claims of the changing jobs first. */
+struct survey {
+	struct arena arena;
+	struct buffer key;
+	struct claim *jobs, *routes, *names;
+	struct buffer *warnings;
+};
+
+static struct claim *find(const struct survey *survey, struct claim *table)
+{
+	struct claim *found;
+	HASH_FIND(hh, table, survey->key.data, survey->key.size, found);
+	return found;
+}
+
+/* Returns the earlier claim to the survey's key, if there is one. Otherwise this one gets it. */
+static struct claim *add(struct survey *survey, struct claim **table, struct claim claim)
+{
+	struct claim *earlier = find(survey, *table);
+	if (earlier == NULL) {
+		struct claim *kept = memcpy(arena_alloc(&survey->arena, sizeof claim), &claim, sizeof claim);
+		const char *key = arena_string(&survey->arena, buffer_slice(&survey->key));
+		HASH_ADD_KEYPTR(hh, *table, key, survey->key.size, kept);
+	}
+	return earlier;
+}
+
+static void add_route(struct survey *survey, const struct claim *job, const struct job_target *route)
+{
+	struct buffer path = BUFFER_EMPTY;
+	buffer_clear(&survey->key);
+	route_normal_host(route->host, &survey->key);
+	route_normal_path(route->path, true, &path);
+	buffer_append_string(&survey->key, buffer_string(&path));
+	buffer_finish(&path);
+	const struct claim *other = add(survey, &survey->routes, *job);
+	if (other == NULL || !other->changes || other->definition == job->definition)
+		return;
+	const struct claim *older = job->id < other->id ? job : other;
+	buffer_format(survey->warnings,
+	              older->id == NEW_JOB
+	                      ? "warning: the route %s of job %.*s is also that of %.*s; the first to start is served\n"
+	                      : "warning: the route %s of job %.*s is not served, because the older job %.*s has it\n",
+	              buffer_string(&survey->key), SLICE_ARGS((older == job ? other : job)->definition->name),
+	              SLICE_ARGS(older->definition->name));
+}
+
+/* With an empty `job`, the key is that of the first job which has the name. */
+static void set_name_key(struct survey *survey, struct slice job, struct slice network, struct slice name)
+{
+	buffer_clear(&survey->key);
+	buffer_format(&survey->key, "%.*s %.*s ", SLICE_ARGS(job), SLICE_ARGS(network));
+	for (size_t i = 0; i < name.size; i++)
+		buffer_append_char(&survey->key, names_fold(name.data[i]));
+}
+
+static void add_names(struct survey *survey, struct claim claim, const struct slice *names, uint32_t count)
+{
+	for (uint32_t i = 0; i < 2 * count; i++) {
+		claim.name = names[i / 2];
+		set_name_key(survey, i % 2 ? claim.definition->name : SLICE(""), claim.network, claim.name);
+		add(survey, &survey->names, claim);
+	}
+}
+
+static void add_job(struct survey *survey, struct claim job, bool stops)
+{
+	const struct job_settings *settings = job.definition->job;
+	buffer_clear(&survey->key);
+	buffer_append_slice(&survey->key, job.definition->name);
+	if (add(survey, &survey->jobs, job) != NULL || stops)
+		return;
+	for (uint32_t i = 0; i < settings->route_count; i++)
+		add_route(survey, &job, &settings->routes[i]);
+	for (uint32_t i = 0; i < settings->networks.count; i++) {
+		job.network = settings->networks.all[i].name;
+		add_names(survey, job, &job.definition->name, 1);
+		add_names(survey, job, settings->networks.aliases, settings->networks.alias_count);
+		add_names(survey, job, settings->networks.all[i].aliases, settings->networks.all[i].alias_count);
+	}
+}
+
+/* Whether another of the client's networks has this name for another job. A job is not warned of its own names. */
+static bool warn_of_name(struct survey *survey, const struct definition *client, const struct claim *one)
+{
+	const struct job_networks *networks = &client->job->networks;
+	set_name_key(survey, client->name, one->network, client->name);
+	if (one->definition == client || find(survey, survey->names) == NULL)
+		return false;
+	for (uint32_t i = 0; i < networks->count; i++) {
+		set_name_key(survey, SLICE(""), networks->all[i].name, one->name);
+		const struct claim *other = find(survey, survey->names);
+		if (other == NULL || other->definition == client)
+			continue;
+		const struct claim *first = slice_compare(one->network, other->network) < 0 ? one : other;
+		const struct claim *hidden = first == one ? other : one;
+		set_name_key(survey, hidden->definition->name, first->network, one->name);
+		if (find(survey, survey->names) != NULL)
+			continue;
+		buffer_format(
+			survey->warnings,
+			"warning: for job %.*s, the name %.*s leads to job %.*s in the network %.*s; for job %.*s, "
+			"it must use %.*s.%.*s\n",
+			SLICE_ARGS(client->name), SLICE_ARGS(hidden->name), SLICE_ARGS(first->definition->name),
+			SLICE_ARGS(first->network), SLICE_ARGS(hidden->definition->name), SLICE_ARGS(hidden->name),
+			SLICE_ARGS(hidden->network));
+		return true;
+	}
+	return false;
+}
+
+void jobs_warn_of_conflicts(const struct machine *machine, const struct job_intent *intents, size_t count,
+                            struct buffer *warnings)
+{
+	struct survey survey = {.warnings = warnings};
+	for (size_t i = 0; i < count; i++) {
+		const struct job *job = machine_job_named(machine, intents[i].definition->name);
+		uint64_t id = job != NULL ? job->id : NEW_JOB;
+		add_job(&survey, (struct claim){.definition = intents[i].definition, .id = id, .changes = true},
+		        intents[i].stops);
+	}
+	bool has_claims = survey.routes != NULL || survey.names != NULL;
+	for (const struct job *job = machine_jobs(machine); has_claims && job != NULL; job = job->hh.next) {
+		if (job->state != JOB_STOPPING)
+			add_job(&survey, (struct claim){.definition = job->definition, .id = job->id}, false);
+	}
+	for (const struct claim *client = survey.jobs; client != NULL; client = client->hh.next) {
+		const struct claim *one = client->definition->job->networks.count > 1 ? survey.names : NULL;
+		while (one != NULL && (client->changes || one->changes) &&
+		       !warn_of_name(&survey, client->definition, one))
+			one = one->hh.next;
+	}
+	HASH_CLEAR(hh, survey.jobs);
+	HASH_CLEAR(hh, survey.routes);
+	HASH_CLEAR(hh, survey.names);
+	buffer_finish(&survey.key);
+	arena_finish(&survey.arena);
+}

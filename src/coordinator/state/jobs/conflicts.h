@@ -1,0 +1,16 @@
+/* Warns the user who changes jobs of the routes and names that will then not lead to the job that declares them. The ingress
+ * serves the route of the older job, and the first of a task's networks that has a name answers. */
+#ifndef CLUSTERD_COORDINATOR_STATE_JOBS_CONFLICTS_H
+#define CLUSTERD_COORDINATOR_STATE_JOBS_CONFLICTS_H
+
+#include "coordinator/state/jobs/jobs.h"
+
+struct job_intent {
+	const struct definition *definition; /* that the job of this name is to have; the job may not exist yet */
+	bool stops;
+};
+
+void jobs_warn_of_conflicts(const struct machine *machine, const struct job_intent *intents, size_t count,
+                            struct buffer *warnings);
+
+#endif
