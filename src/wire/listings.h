@@ -38,6 +38,7 @@
  * above ?4, and above ?5 if they have finished. They may have run between the times ?6 and ?7.
  * The first page starts with a row that has 0, the highest id of any allocation, the numbers of jobs and of active ones,
  * 0, when the first of these jobs was submitted (0 if one has expired), a name that nothing has, and the setting `retention`.
+ * With ?3, that time considers only the newest jobs that lack an allocation of some task.
  * A task counts as started if it has ended on its node, because the start of a short one is not reported. */
 #define LOG_TASKS \
 	"WITH word AS (SELECT value FROM json_each(?1))," \
@@ -53,9 +54,11 @@
 	" newest AS (SELECT " RUN_OF("last") " FROM (SELECT max(id) AS last FROM chosen GROUP BY word))" \
 	" SELECT 0, (SELECT max(id) FROM allocation), (SELECT count(*) FROM chosen)," \
 	"  (SELECT count(*) FROM chosen WHERE finished_ms IS NULL), 0," \
+	"  iif(?3 <> '', (SELECT coalesce(min(submitted_ms), 1 << 53) FROM job AS j WHERE id IN newest" \
+	"   AND max(j.count, j.type = 'periodic') > (SELECT count(DISTINCT task) FROM allocation WHERE job = j.id))," \
 	"  (SELECT min(submitted_ms) FROM job WHERE id IN (SELECT id FROM chosen)) * (NOT EXISTS (SELECT 1 FROM expired_job" \
 	"   WHERE ?2 = '' AND name IN word OR ?2 <> '' AND name IN (SELECT name FROM job_setting" \
-	"    WHERE setting = 'project.name' AND value = ?2)))," \
+	"    WHERE setting = 'project.name' AND value = ?2))))," \
 	"  (SELECT min(value) FROM word WHERE value NOT IN (SELECT word FROM chosen))," \
 	"  (SELECT value || iif(value GLOB '*[0-9]', 'ms', '') FROM setting WHERE name = 'retention'), '' WHERE ?4 = '0'" \
 	" UNION ALL SELECT a.id, a.node, a.task, a.finished_ms IS NULL," \

@@ -143,8 +143,7 @@ static void warn_of_retention(struct log_merge *merge, struct task *summary)
 	if (text_of(summary, JOB)[0] != '\0' && duration_parse(slice_of(text_of(summary, JOB)), &retention) != 0)
 		return;
 	msec known_from = merge->now - retention;
-	bool wants_newest = merge->query.since == 0 && (merge->query.has_tail || merge->query.by_task != NULL);
-	if (wants_newest || merge->query.since >= known_from || (msec)summary->numbers[START_MS] >= known_from)
+	if (merge->query.since >= known_from || (msec)summary->numbers[START_MS] >= known_from)
 		return;
 	merge->warning = true;
 	error_set(&merge->error, ERR_NOT_FOUND,

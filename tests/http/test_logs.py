@@ -145,6 +145,19 @@ class Logs(NodeTest):
         self.assertIn("beyond the setting `retention`", node.ctl("logs", "short").stderr)
         self.assertEqual(node.ctl("logs", "short", "--tail", "1").stderr, "")
 
+    def test_a_tail_warns_of_a_forgotten_task(self) -> None:
+        node = self.start("tail")
+        node.await_ready()
+        (self.root / "half.flow").write_text(
+            'job half { count = 2  cpu = 0.01  exec = ["sh", "-c", "[ $CLUSTERD_TASK = 0 ] || sleep 300"] }\n'
+            'job whole { cpu = 0.01  exec = ["sleep", "300"] }')
+        node.ctl("setting", "set", "retention", "1s")
+        node.ctl("job", "run", str(self.root / "half.flow"))
+        until(lambda: node.sql("SELECT count(*), sum(state = 'running') FROM allocation") == [[2, 2]]
+              and node.sql("SELECT 1 FROM allocation WHERE task = 1"))
+        until(lambda: "beyond the setting `retention`" in node.ctl("logs", "half", "--tail", "1").stderr)
+        self.assertEqual(node.ctl("logs", "whole", "--tail", "1").stderr, "")
+
     def test_follow(self) -> None:
         self.run_job("followed", "b")
         self.tell("followed", "printf 'one\\ntw'")
