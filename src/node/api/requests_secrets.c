@@ -8,8 +8,9 @@
 
 #include <stdio.h>
 
-#define PEM_BEGIN "-----BEGIN "
-#define PEM_CERTIFICATE PEM_BEGIN "CERTIFICATE-----"
+#define PEM_BEGIN "-----BEGIN CERTIFICATE-----"
+#define PEM_END "-----END CERTIFICATE-----"
+#define PEM_BODY "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=\r\n"
 
 static uint64_t next_nonce(const struct node *node)
 {
@@ -125,29 +126,36 @@ void request_delete_secret(const struct request *request)
 		request_propose(request, &command);
 }
 
-/* A value of the ingress is JSON, which has no key, or PEM. That is cut at the first block that is no certificate. */
-static struct slice without_key(struct buffer *value)
+/* The settings of the ingress and the records of its failed orders are public. Of any other value, only certificates are. */
+static struct slice public_part(const char *name, struct buffer *value, struct buffer *certificates)
 {
-	const char *text = buffer_string(value);
-	const char *block = text[0] != '{' ? strstr(text, PEM_BEGIN) : NULL;
-	while (block != NULL && strncmp(block, PEM_CERTIFICATE, strlen(PEM_CERTIFICATE)) == 0)
-		block = strstr(block + 1, PEM_BEGIN);
-	return block != NULL ? (struct slice){text, (size_t)(block - text)} : slice_of(text);
+	static const char attempt[] = INGRESS_SECRET_PREFIX "attempt:";
+	if (strcmp(name, INGRESS_SECRET_PREFIX "settings") == 0 || strncmp(name, attempt, strlen(attempt)) == 0)
+		return buffer_slice(value);
+	for (const char *at = buffer_string(value); (at = strstr(at, PEM_BEGIN)) != NULL; at++) {
+		size_t size = strlen(PEM_BEGIN) + strspn(at + strlen(PEM_BEGIN), PEM_BODY);
+		if (strncmp(at + size, PEM_END, strlen(PEM_END)) == 0)
+			buffer_format(certificates, "%.*s" PEM_END "\n", (int)size, at);
+	}
+	return slice_of(buffer_string(certificates));
 }
 
 /* The name is part of what an envelope authenticates, so this cannot open a user's secret. */
 void request_open_ingress_secret(const struct request *request)
 {
-	struct slice name = slice_of(request->message->open_ingress_secret->name);
+	const Clusterd__Wire__OpenIngressSecret *body = request->message->open_ingress_secret;
+	struct slice name = slice_of(body->name);
 	struct buffer value = BUFFER_EMPTY;
+	struct buffer certificates = BUFFER_EMPTY;
 	struct error error;
 	if (!is_ingress_secret(name) || request->node->secret == NULL)
 		request_refuse(request, ERR_INVALID, "only the secrets of the ingress can be read");
 	else if (user_secret_open(request->node->secret, name, request->payload, &value, &error) != 0)
 		request_refuse(request, ERR_INVALID, "cannot decrypt %.*s: %s", SLICE_ARGS(name), error.text);
 	else
-		respond_text(request, request->message->open_ingress_secret->without_key ? without_key(&value)
-		                                                                         : buffer_slice(&value));
+		respond_text(request,
+		             body->without_key ? public_part(body->name, &value, &certificates) : buffer_slice(&value));
+	buffer_finish(&certificates);
 	buffer_finish(&value);
 }
 

@@ -726,15 +726,17 @@ static void invalid_tokens_are_refused(void **state)
 }
 
 #define PEM(label) "-----BEGIN " label "-----\nAAAA\n-----END " label "-----\n"
+#define CRLF_CERTIFICATE "-----BEGIN CERTIFICATE-----\r\nAAAA\r\n-----END CERTIFICATE-----"
 
 /* The value, or NULL if the request is denied. */
-static const char *open_secret(struct world *world, uint64_t connection, const char *value, bool without_key)
+static const char *open_named(struct world *world, uint64_t connection, const char *name, const char *value,
+                              bool without_key)
 {
 	Clusterd__Wire__Request *request = request_of(world, BODY(OPEN_INGRESS_SECRET));
 	struct buffer envelope = BUFFER_EMPTY;
-	request->open_ingress_secret->name = (char *)(uintptr_t) "ingress:authority";
+	request->open_ingress_secret->name = (char *)(uintptr_t)name;
 	request->open_ingress_secret->without_key = without_key;
-	user_secret_seal(world->secret, SLICE("ingress:authority"), 1, slice_of(value), &envelope);
+	user_secret_seal(world->secret, slice_of(name), 1, slice_of(value), &envelope);
 	node_fixture_ask(&world->fixture, connection, request, buffer_slice(&envelope));
 	node_fixture_settle(&world->fixture);
 	buffer_finish(&envelope);
@@ -742,6 +744,11 @@ static const char *open_secret(struct world *world, uint64_t connection, const c
 		return NULL;
 	assert_int_equal(world->fixture.answered.code, 0);
 	return buffer_string(&world->fixture.answered.payload);
+}
+
+static const char *open_secret(struct world *world, uint64_t connection, const char *value, bool without_key)
+{
+	return open_named(world, connection, "ingress:authority", value, without_key);
 }
 
 static void a_reader_gets_no_key_of_the_ingress(void **state)
@@ -752,9 +759,16 @@ static void a_reader_gets_no_key_of_the_ingress(void **state)
 	assert_null(open_secret(*state, READ, chain, false));
 	assert_null(open_secret(*state, WRITE, chain, false));
 	assert_null(open_secret(*state, WORK, chain, true));
-	assert_string_equal(open_secret(*state, READ, chain, true), "url\n" PEM("CERTIFICATE") PEM("CERTIFICATE"));
-	assert_string_equal(open_secret(*state, READ, PEM("PRIVATE KEY") PEM("CERTIFICATE"), true), "");
-	assert_string_equal(open_secret(*state, READ, attempt, true), attempt);
+	assert_string_equal(open_secret(*state, READ, chain, true), PEM("CERTIFICATE") PEM("CERTIFICATE"));
+	assert_string_equal(open_secret(*state, READ, PEM("PRIVATE KEY") PEM("CERTIFICATE"), true), PEM("CERTIFICATE"));
+	assert_string_equal(open_secret(*state, READ, "{\"d\": \"key\"}", true), "");
+	assert_string_equal(open_secret(*state, READ, "key\n" PEM("CERTIFICATE") "key", true), PEM("CERTIFICATE"));
+	assert_string_equal(open_secret(*state, READ, "-----BEGIN CERTIFICATE-----\nAAAA\n" PEM("KEY"), true), "");
+	assert_string_equal(open_secret(*state, READ, CRLF_CERTIFICATE, true), CRLF_CERTIFICATE "\n");
+	assert_string_equal(open_named(*state, READ, "ingress:attempt:a.test", attempt, true), attempt);
+	assert_string_equal(open_named(*state, READ, "ingress:settings", attempt, true), attempt);
+	assert_string_equal(open_named(*state, READ, "ingress:settings2", attempt, true), "");
+	assert_string_equal(open_named(*state, READ, "ingress:account:a", attempt, true), "");
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
