@@ -20,7 +20,7 @@ void task_note(struct task *task)
 	loop_timer_set(allocations->soon, loop_now(allocations->loop));
 }
 
-/* The cluster's own jobs run clusterctl, whose last message becomes the cause of a problem. So that is kept whole. */
+/* The last line is kept whole, because it is where a program says why it has failed. */
 static size_t complaint_size(const struct task *task)
 {
 	struct buffer tail = BUFFER_EMPTY;
@@ -30,7 +30,7 @@ static size_t complaint_size(const struct task *task)
 	const char *text = buffer_string(&tail);
 	const char *before = tail.size > 0 ? memrchr(text, '\n', tail.size - 1) : NULL;
 	const char *line = before != NULL ? before + 1 : text;
-	size_t size = strncmp(line, "clusterctl: ", strlen("clusterctl: ")) == 0 ? strlen("…\n") + strlen(line) : 0;
+	size_t size = strlen("…\n") + strlen(line);
 	buffer_finish(&tail);
 	return size > COMPLAINT_SIZE ? size : COMPLAINT_SIZE;
 }

@@ -27,6 +27,9 @@ has "what failed is said" "$(cat "$work/said")" "exit code 7"
 same "it was tried again" "$(of one sql "SELECT count(*) AS n FROM allocation WHERE job = $id" -o jsonl)" '{"n":2}'
 has "its exit code is in the history" "$(of one job status "$id" -o json)" '"exit_code":7'
 
+job_file wordy 'job wordy { exec = ["sh", "-c", "seq 1000 >&2; echo cause: $(seq 150) >&2; exit 1"] retries = 0 }'
+has "a long last line of its errors is kept whole" "$(of one job wait "$(run_job one wordy)" 2>&1)" "cause: $(seq -s ' ' 150)"
+
 # The first one ends well after the other has failed: what the job ends with is what has failed.
 job_file both "job both { count = 2 group = stop retries = 0 exec = [\"sh\", \"-c\",
   \"[ \$CLUSTERD_TASK = 1 ] && exit 3; trap 'exit 0' TERM; while :; do sleep 0.1; done\"] }"
