@@ -23,6 +23,9 @@ static const char build_roots_sql[] = "UNION SELECT job, build FROM build WHERE 
 static const char has_private_files_sql[] = "SELECT 1 FROM sqlite_schema WHERE name = 'private_file'";
 static const char private_files_sql[] = "UNION ALL SELECT hash FROM private_file WHERE released_ms IS NULL";
 
+static const char programs_sql[] =
+	"SELECT source FROM process WHERE (name, version) IN (SELECT name, version FROM job WHERE finished_ms IS NULL)";
+
 static const char has_archives_sql[] = "SELECT 1 FROM unit WHERE instr(attachments, '-archive:') LIMIT 1";
 
 /* The archive of an image, with its parts, is kept only for the definitions that can still run: the newest versions, those of active
@@ -208,6 +211,8 @@ int catalog_file_references(const char *path, bool for_backup, file_reference_fo
 	search.hides_sizes = for_backup;
 	if (code == SQLITE_OK)
 		code = each_row(&search, "SELECT value FROM kv", take_row);
+	if (code == SQLITE_OK && for_backup)
+		code = each_row(&search, programs_sql, take_row);
 	if (code != SQLITE_OK)
 		result = sqlite_read_failure(search.database, code, error, "read", path);
 	sqlite3_close(search.database);

@@ -108,7 +108,9 @@ int save_backup_files(struct context *context, const char *backup, bool include)
 		if (include)
 			return error_set(&context->error, ERR_INVALID,
 			                 "--with-files needs a regular file, but %s is none", backup);
-		fprintf(stderr, "clusterctl: this backup does not include the files of workflows, if there are any\n");
+		fprintf(stderr,
+		        "clusterctl: this backup does not include the files of workflows, if there are any. Unlike "
+		        "one in a regular file, it may contain deleted data and earlier values of keys\n");
 		return 0;
 	}
 	char *directory = mem_format("%s.files", backup);
@@ -120,6 +122,8 @@ int save_backup_files(struct context *context, const char *backup, bool include)
 		        "clusterctl: the backup does not include the %zu stored files that it refers to; use "
 		        "--with-files\n",
 		        count);
+	else if (code == 0 && files.count > 0)
+		fputs("clusterctl: keys or jobs may name stored files, which only --with-files includes\n", stderr);
 	file_ids_finish(&files);
 	mem_free(directory);
 	return code;

@@ -14,7 +14,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define HASH_DIGITS 64
 #define PIECE_SIZE (1U << 20)
 #define DOWNLOAD_TRIES 3
 #define TOKEN_SIZE_MAX 1024
@@ -146,27 +145,11 @@ static void add_file(void *context, struct slice hash, uint64_t size)
 	file_ids_add(context, &id);
 }
 
-/* The catalog's references leave out the programs of `submit`. The source of such a job has the hash of its program. */
-static int add_programs(struct backup *backup, struct file_ids *files)
-{
-	static const char sql[] = "SELECT group_concat(DISTINCT p.source) FROM job AS j JOIN process AS p"
-				  " USING (name, version) WHERE j.finished_ms IS NULL AND instr(p.source, 'sha256')";
-	const char *at;
-	int code = backup_query(backup, sql, NULL, &at);
-	while ((at = strstr(at, "sha256")) != NULL) {
-		at += strlen("sha256");
-		at += strspn(at, "\": \t\n");
-		if (strspn(at, "0123456789abcdef") == HASH_DIGITS)
-			add_file(files, (struct slice){at, HASH_DIGITS}, FILE_SIZE_UNKNOWN);
-	}
-	return code;
-}
-
 /* A hash without a size may be that of anything, such as an image in a registry, so its absence is no error. */
 static int save_files(struct backup *backup)
 {
 	struct file_ids files = {0};
-	int result = add_programs(backup, &files);
+	int result = 0;
 	if (catalog_file_references(backup_staged(backup, BACKUP_CATALOG), true, add_file, &files, &backup->error) != 0)
 		result = backup_fail("cannot list the stored files: %s", backup->error.text);
 	file_ids_unique(&files);
