@@ -48,6 +48,7 @@ class Files(unittest.TestCase):
     def sent(self, *options: str) -> list[str]:
         done = deploy(self.project, "--print", *options, "--", "run")
         self.assertIn("job my_shop {", done.stdout, done.stderr)
+        self.assertIn("the role read can read these files", done.stderr)
         return [json.loads(line) for line in re.findall(r'^    (".*?"),?$', done.stdout, re.M)]
 
     def test_secrets_and_data_stay_unless_they_are_named(self) -> None:

@@ -283,6 +283,8 @@ int run_deploy(struct context *context, const struct arguments *arguments)
 		code = select_files(context, arguments, &pack);
 	if (code == EXIT_DONE && !options_write_job(arguments, buffer_string(&name), &pack, &text))
 		code = EXIT_USAGE;
+	if (code == EXIT_DONE && sends_files && flag_value(arguments, "--print") != NULL)
+		fputs("warning: once `job run` has sent them, the role read can read these files\n", stderr);
 	if (code == EXIT_DONE && flag_value(arguments, "--print") != NULL)
 		fputs(buffer_string(&text), stdout);
 	else if (code == EXIT_DONE)
