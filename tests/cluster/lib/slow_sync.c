@@ -1,12 +1,18 @@
-/* Preloaded into a node: each sync takes as many more milliseconds as the file named by SLOW_SYNC_FILE says. */
+/* Preloaded into a node: each sync takes as many more milliseconds as the file named by SLOW_SYNC_FILE says. With
+ * SLOW_SYNC_SIZE, only that of a file of this size does. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
-static void delay(void)
+static void delay(int descriptor)
 {
+	const char *size = getenv("SLOW_SYNC_SIZE");
+	struct stat status;
+	if (size != NULL && (fstat(descriptor, &status) != 0 || status.st_size != strtol(size, NULL, 10)))
+		return;
 	const char *path = getenv("SLOW_SYNC_FILE");
 	FILE *file = path != NULL ? fopen(path, "re") : NULL;
 	char text[16];
@@ -19,12 +25,12 @@ static void delay(void)
 
 int fsync(int fd)
 {
-	delay();
+	delay(fd);
 	return (int)syscall(SYS_fsync, fd);
 }
 
 int fdatasync(int fildes)
 {
-	delay();
+	delay(fildes);
 	return (int)syscall(SYS_fdatasync, fildes);
 }

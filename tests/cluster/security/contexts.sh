@@ -41,6 +41,23 @@ has "but not the context" "$(said --context new status)" "there is no context ne
 has "a machine is no option of ssh" "$(said --context new machine add --print -- -v)" "is not USER@HOST"
 has "a package must be one" "$(said --context new machine add root@192.0.2.1 --print --package add.sh)" "not a Debian package"
 
+# This ssh connects nowhere, and ends like a script that has refused the machine.
+mkdir bin
+cat >bin/ssh <<'END'
+#!/bin/sh
+[ "$1" != -G ] || exec printf 'user root\nhostname 127.0.0.1\n'
+cat >/dev/null
+exit 77
+END
+chmod +x bin/ssh
+printf '!<arch>\ndebian-binary' >clusterd.deb
+refused_add() { PATH=$work/bin:$PATH said --context "$1" machine add root@127.0.0.1 --package clusterd.deb; }
+has "a machine can be refused" "$(refused_add new)" "the script failed"
+has "that leaves no new context" "$(said --context new status)" "there is no context new"
+(umask 077 && echo '{"url": "http://127.0.0.1:2"}' >config/clusterd/contexts/begun.json)
+has "it is also refused for a context without a cluster" "$(refused_add begun)" "the script failed"
+has "which stays" "$(said context list)" "http://127.0.0.1:2"
+
 echo '{' >config/clusterd/contexts/broken.json
 has "a damaged context is named" "$(said --context broken status)" "broken.json is not a JSON object"
 "$CLUSTERCTL" context remove prod
