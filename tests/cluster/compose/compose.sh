@@ -181,7 +181,7 @@ END
 kind=gated
 mkdir "$work/jobs/gate" && touch "$work/jobs/gate/1"
 version=1 up
-has "up names a route that is taken" "$(cat "$work/up")" "the route small.test of job small_second is also that of small_first"
+has "up names a route that is taken" "$(cat "$work/up")" "the route small.test/ of job small_second is also that of small_first"
 has "an update fails" "$(version=2 compose up gated)" "gated: the update has failed"
 touch "$work/jobs/gate/2"
 version=2 up
