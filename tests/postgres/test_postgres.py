@@ -190,7 +190,7 @@ def test_rows_wait_for_a_workflow_or_a_token(system, tmp_path):
     missing, forbidden, behind = system.column("SELECT error FROM clusterd_outbox ORDER BY id LIMIT 3")
     assert "Late" in missing and "permission denied" in forbidden and behind == "it waits for row 2"
     system.connection.execute("DELETE FROM clusterd_outbox WHERE id > 5")
-    system.client.register("workflow Late() -> Int { 1 }")
+    system.client.register("workflow Late() -> Number { 1 }")
     assert system.client.wait(until(lambda: next(system.client.instances(workflow="Late"), None))["id"], 120) == 1
     assert [log.read_text().count(each) for each in (missing, forbidden)] == [1, 1]
     kill(relay)
