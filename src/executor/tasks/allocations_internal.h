@@ -29,8 +29,9 @@ struct task_isolation {
 	struct slice keys; /* the prefix that its token is for, even if it is not isolated; empty: none */
 	bool in_cluster_network;
 	struct slice image;   /* its directory; empty: none */
-	bool image_directory; /* these three are as in struct isolation_request */
+	bool image_directory; /* these four are as in struct isolation_request */
 	struct confinement confinement;
+	struct isolation_ulimit ulimits[ISOLATION_ULIMITS];
 	struct slice directory;
 	const char *token; /* not stored; NULL: it has none */
 	pid_t pid;         /* not stored; as in struct task */

@@ -2,6 +2,7 @@
 #include "executor/calls/variables.h"
 
 #include "base/json.h"
+#include "base/json_reader.h"
 #include "base/log.h"
 #include "process/launch.h"
 
@@ -95,6 +96,16 @@ static void print_check(struct buffer *out, const char *name, const struct job_c
 	buffer_append_string(out, "]}");
 }
 
+/* Each member is named by the number of its resource. -1 is unlimited. */
+static void print_ulimits(struct buffer *out, const struct isolation_ulimit *limits)
+{
+	for (int i = 0; i < ISOLATION_ULIMITS; i++) {
+		if (limits[i].set)
+			buffer_format(out, ",\"ulimit_%d\":{\"soft\":%lld,\"hard\":%lld}", i, (long long)limits[i].soft,
+			              (long long)limits[i].hard);
+	}
+}
+
 int task_make_directories(const char *directory, const char *work, struct error *error)
 {
 	if (mkdir(directory, 0700) == 0 && mkdir(work, 0700) == 0)
@@ -159,6 +170,7 @@ int task_facts_write(const char *directory, const struct allocation_order *order
 	if (facts->isolation.confinement.name != 0) \
 		buffer_format(&text, ",\"" #name "\":%llu", (unsigned long long)facts->isolation.confinement.name);
 	CONFINEMENT_SETTINGS(WRITE)
+	print_ulimits(&text, facts->isolation.ulimits);
 	if (facts->isolation.image_directory)
 		buffer_append_string(&text, ",\"image_directory\":1");
 	if (facts->isolation.directory.size != 0) {
@@ -261,6 +273,22 @@ static void parse_checks(struct slice order, struct arena *arena, struct task_fa
 		facts->check_env[i] = env[i].data;
 }
 
+static void parse_ulimits(struct slice object, struct isolation_ulimit *ret_limits)
+{
+	for (int i = 0; i < ISOLATION_ULIMITS; i++) {
+		char name[32];
+		struct slice limit;
+		long long soft = -1;
+		long long hard = -1;
+		snprintf(name, sizeof name, "ulimit_%d", i);
+		if (!json_member(object, slice_of(name), &limit))
+			continue;
+		json_integer(json_get(limit, "soft"), -1, INT64_MAX, &soft);
+		json_integer(json_get(limit, "hard"), -1, INT64_MAX, &hard);
+		ret_limits[i] = (struct isolation_ulimit){true, (uint64_t)soft, (uint64_t)hard};
+	}
+}
+
 int task_facts_read(const char *directory, struct arena *arena, struct task_facts *ret_facts, struct error *error)
 {
 	char path[4096];
@@ -307,6 +335,7 @@ int task_facts_read(const char *directory, struct arena *arena, struct task_fact
 		facts.isolation.in_cluster_network = number(object, "cluster_network") != 0;
 #define READ(type, name, refusal) facts.isolation.confinement.name = (type)number(object, #name);
 		CONFINEMENT_SETTINGS(READ)
+		parse_ulimits(object, facts.isolation.ulimits);
 		facts.isolation.image_directory = number(object, "image_directory") != 0;
 		if (json_member(object, SLICE("start_directory"), &check) && json_kind(check) == JSON_STRING)
 			facts.isolation.directory = string(check, arena);

@@ -151,6 +151,7 @@ int task_isolation_plan(struct task *task, const struct allocation_order *order,
 	task->facts.isolation.image_directory = !has_files || slice_is(order->argv[0], IMAGE_ENTRY_POINT) ||
 	                                        container->image_directory || container->directory.size != 0;
 	task->facts.isolation.confinement = container->confinement;
+	memcpy(task->facts.isolation.ulimits, request.ulimits, sizeof request.ulimits);
 	if (container->directory.size != 0)
 		task->facts.isolation.directory = slice_of(arena_string(&task->arena, container->directory));
 	task->facts.isolation.user = slice_of(request.user.size != 0 ? arena_string(&task->arena, request.user) : "");
@@ -230,14 +231,16 @@ void task_isolate(const struct task *task, const struct allocation_order *order,
 
 static struct isolation_request request_beside(const struct task_isolation *isolation)
 {
-	return (struct isolation_request){.user = isolation->user,
-	                                  .sandbox = isolation->sandbox,
-	                                  .beside = isolation->pid,
-	                                  .network = isolation->network,
-	                                  .image = isolation->image,
-	                                  .confinement = isolation->confinement,
-	                                  .directory = isolation->directory,
-	                                  .image_directory = isolation->image_directory};
+	struct isolation_request request = {.user = isolation->user,
+	                                    .sandbox = isolation->sandbox,
+	                                    .beside = isolation->pid,
+	                                    .network = isolation->network,
+	                                    .image = isolation->image,
+	                                    .confinement = isolation->confinement,
+	                                    .directory = isolation->directory,
+	                                    .image_directory = isolation->image_directory};
+	memcpy(request.ulimits, isolation->ulimits, sizeof request.ulimits);
+	return request;
 }
 
 void task_isolate_check(const struct task_isolation *isolation, struct child_options *options, struct arena *arena)

@@ -115,12 +115,16 @@ fi
 same "the filter refuses what Docker's does" "$(run '' /refused)" "AF_ALG mbind no-aslr end"
 same "any user's job can allow calls" "$(run 'user = "app" allow_calls = ["AF_ALG", "personality"]' /refused)" "mbind end"
 refuses 'allow_calls = ["mount"]' "cannot allow mount"
-service numa "$app command = [\"sleep 1000\"] init = true allow_calls = [\"mbind\"]" >/dev/null
+service numa "$app command = [\"sleep 1000\"] init = true allow_calls = [\"mbind\"]
+	ulimits = {nofile: [100, 200], cpu: [500, unlimited]} health = {exec: [\"sh\", \"-c\", \"[ \$(ulimit -n) = 100 ]\"], interval: 200ms}" >/dev/null
 until_true "a service runs" is_running numa
+is_healthy() { [ "$(value "SELECT healthy FROM allocation WHERE job = (SELECT id FROM job WHERE name = 'numa')")" = 1 ]; }
+until_true "its health check has its limits" is_healthy
 stop_node
 start_node --secret-file "$work/keys/secret"
 allows_beside() { [ "$(beside numa /refused)" = "AF_ALG no-aslr end" ]; }
 until_true "so can a command beside it, also after a restart of the node" allows_beside
+same "which has its limits too" "$(beside numa 'echo $(ulimit -Sn; ulimit -Hn; ulimit -St; ulimit -Ht)')" "100 200 500 unlimited"
 stop_job numa
 
 # --- A strict node
