@@ -93,9 +93,9 @@ static void rule_rollout(struct problem_list *list, const struct job_facts *job)
 	}
 	if (job->rolling != ROLLING_FAILED && job->rolling != ROLLING_REVERTED)
 		return;
-	struct problem *problem = problem_add(list, PROBLEM_ROLLOUT_FAILED, job->name, "the rollout failed%s: %.*s",
+	struct problem *problem = problem_add(list, PROBLEM_ROLLOUT_FAILED, job->name, "the rollout failed%s: %s",
 	                                      job->rolling == ROLLING_REVERTED ? " and was reverted" : "",
-	                                      SLICE_ARGS(job->why_rollout_failed));
+	                                      in_one_line(list, job->why_rollout_failed));
 	problem->job = job->id;
 	if (job->rolling == ROLLING_FAILED && job->way_back != 0)
 		problem_remedy(list, problem,

@@ -103,6 +103,18 @@ static const char *remedy_of(struct problem_list *list, enum problem_kind kind)
 	return problem_describe(list, list->of_kind[kind]).remedy.data;
 }
 
+static void a_failed_rollout_quotes_every_line(void **state)
+{
+	(void)state;
+	struct problem_list list = {0};
+	rule_job(&list, &(struct job_facts){.name = SLICE("web"),
+	                                    .rolling = ROLLING_FAILED,
+	                                    .why_rollout_failed = SLICE("exit code 1: Traceback:\nKeyError\n")});
+	assert_string_equal(list.of_kind[PROBLEM_ROLLOUT_FAILED]->cause.data,
+	                    "the rollout failed: exit code 1: Traceback: KeyError");
+	assert_found(&list, "rollout_failed web;");
+}
+
 static void a_remedy_reverts_only_to_a_named_version(void **state)
 {
 	(void)state;
@@ -430,6 +442,7 @@ int main(void)
 		cmocka_unit_test(a_failing_step_of_a_build_needs_a_move),
 		cmocka_unit_test(a_failing_step_begins_at_once),
 		cmocka_unit_test(jobs),
+		cmocka_unit_test(a_failed_rollout_quotes_every_line),
 		cmocka_unit_test(a_remedy_reverts_only_to_a_named_version),
 		cmocka_unit_test(crashes_count_until_a_quiet_period),
 		cmocka_unit_test(nodes),
