@@ -38,7 +38,7 @@ notice() {
 	[ ${#expected_problems[@]} -gt 0 ] || pause 20 # A failure that need not be named must still last.
 	for pattern in "${expected_problems[@]}"; do
 		use_working_node
-		patience=60 wait_until "problems: it lists ${pattern/$'\t'/ of }" 'list_problems | grep -qE "^$pattern"'
+		patience=60 wait_until "problems: it lists ${pattern/$'\t'/ of }" 'list_problems | grep -E "^$pattern" >/dev/null'
 	done
 }
 
