@@ -3,13 +3,21 @@
 CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/node.sh"
 start_node --exec-slots 32 --pool-children 1
-ctl process register "$here/flows/paper.flow" >/dev/null || fail "the workflows are refused"
+cp -r "$here/flows" "$work"
+sed -i "s|echo PbISleptFor|while [ -e $work/hold ]; do sleep 0.05; done; &|" "$work/flows/paper.flow"
+ctl process register "$work/flows/paper.flow" >/dev/null || fail "the workflows are refused"
 
 run() { ctl workflow start "$@" --wait; }
 
 # The tensor, and that the same run makes the same history.
-same "R(21)" "$(run R 21)" '["PbISleptFor2s","PcISleptFor1s"]'
-run R 21 >/dev/null
+has_returned() { [ "$(sql "SELECT count(*) FROM pi_event WHERE instance = $1 AND kind = 'return' AND process = 'Pc'")" = 1 ]; }
+for instance in 1 2; do # Pb is held, so that it returns after Pc in both.
+	touch "$work/hold"
+	ctl workflow start R 21 >/dev/null
+	until_true "Pc returns" has_returned $instance
+	rm "$work/hold"
+	same "R(21)" "$(ctl workflow wait $instance)" '["PbISleptFor2s","PcISleptFor1s"]'
+done
 events() { # without ids, times and where the idle one falls
 	sql "SELECT kind, ref, process, args, result FROM pi_event WHERE instance = $1 ORDER BY seq"
 }
