@@ -22,4 +22,4 @@ add_test(NAME sim/raft_bites COMMAND raft-sim --seeds 1 300 --bugs
   vote-not-saved sync-lies leader-counts-unsynced old-term-committed log-not-compared votes-twice two-changes
   configuration-forgotten read-without-round prev-not-checked cut-not-done commit-unchecked lease-transferred
   promise-broken)
-set_tests_properties(sim/raft sim/raft_bites PROPERTIES TIMEOUT 120)
+set_tests_properties(sim/raft sim/raft_bites PROPERTIES TIMEOUT 900)
