@@ -81,13 +81,16 @@ static void read_order(struct init *init, int file)
 /* In the command's own process. Returns errno's value. */
 static int execute(const struct init *init)
 {
+	/* This comes first: Linux refuses to send a descriptor while the user has more in transit than `nofile` allows. */
+	int failure = init->order->terminal ? terminal_attach() : 0;
+	if (failure != 0)
+		return failure;
 	for (int i = 0; i < ISOLATION_ULIMITS; i++) {
 		const struct isolation_ulimit *limit = &init->order->ulimits[i];
 		if (limit->set && setrlimit((__rlimit_resource_t)i, &(struct rlimit){limit->soft, limit->hard}) != 0)
 			return errno;
 	}
-	int failure = init->order->terminal ? terminal_attach() : 0;
-	return failure != 0 ? failure : launch_execute(init->argv, init->env);
+	return launch_execute(init->argv, init->env);
 }
 
 /* Returns 0, or errno's value if the command could not be executed. The child writes that in the shared memory. */

@@ -69,7 +69,16 @@ same "every replica gets a copy" "$(inside_of --task 0 pair cat /copy) $(inside_
 # --- run
 same "a run is the task's own process, with its limits" "$(compose run web sh -c 'echo $$ $(ulimit -n)' </dev/null 2>/dev/null)" "1 99"
 same "input and output are exact" "$(compose run -i web cat <tree/-large 2>/dev/null | cmp - single 2>&1)" ""
+# Linux counts the descriptors that all of a user's processes are sending against the sender's `nofile`.
+python3 -c 'import signal, socket
+pair = socket.socketpair()
+socket.send_fds(pair[0], [b"x"], [0] * 100)
+open("sending", "w")
+signal.pause()' &
+sender=$!
+until_true "descriptors are in transit" test -e sending
 has "it can have a terminal" "$(echo typed | compose run -it web sh -c 'read -r line; [ -t 1 ] && echo "got $line"' 2>&1)" "got typed"
+kill $sender
 has "a program that is missing is named" "$(compose run web missing </dev/null 2>&1)" "could not be executed: missing"
 
 # --- Keys
