@@ -87,8 +87,9 @@ started "a new secret restarts its services in order, and once" "db 4 migrate 4 
 # --- Two different files at once. One client is held in the middle of reading the cluster.
 write_project 5 5
 write_project 6 6
+# LeakSanitizer cannot run in a traced process.
 strace -f -o "$work/held" -e trace=sendmsg,sendto -e inject=sendmsg,sendto:signal=STOP:when=$((count - 2)) \
-	"$CLUSTERCTL" --timeout 90s compose --json shop5.json up >"$work/loser" 2>&1 &
+	-E LSAN_OPTIONS=detect_leaks=0 "$CLUSTERCTL" --timeout 90s compose --json shop5.json up >"$work/loser" 2>&1 &
 tracer=$!
 until_true "the first up is under way" grep -qs "stopped by SIGSTOP" "$work/held"
 must_up 6

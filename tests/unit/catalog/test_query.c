@@ -42,7 +42,7 @@ static int teardown(void **state)
 static struct query_result run_limited(struct query_fixture *query, const char *sql, uint32_t row_limit)
 {
 	struct query_result result;
-	if (query_run(query->reader, sql, NULL, 0, row_limit, 0, &result, &query->error) != 0)
+	if (query_run(query->reader, sql, NULL, 0, row_limit, 600000, &result, &query->error) != 0)
 		fail_msg("%s: %s", sql, query->error.text);
 	assert_int_equal(json_check(buffer_slice(&result.rows), &query->error), 0);
 	assert_int_equal(json_count(buffer_slice(&result.rows)), result.row_count);
