@@ -39,6 +39,7 @@ has "which names the hosts" "$(<problem)" '"cause":"astray.example.com has no ce
 has "the authority's reason" "$(<problem)" "connection refused"
 has "and what to do" "$(<problem)" '"remedy":"Check that each name is public'
 
+of a setting set lost_after 10m >/dev/null # Otherwise b may return just after it has lost its ingress.
 stop_member b
 stays 200 "without its daemon"
 same "a node without its daemon reaches a private network" "$(get https://shop.example.com/)" shop
