@@ -46,6 +46,7 @@ struct registry {
 	struct named *names;
 	struct unit *units; /* the last one first */
 	struct unit *released; /* owns the released builds, and nothing else */
+	struct unit *to_free; /* the rest of their units, until registry_free_released */
 	uint32_t since;
 };
 
@@ -87,6 +88,7 @@ void registry_destroy(struct registry *registry)
 		registry->units = unit->next;
 		unit_destroy(unit);
 	}
+	registry_free_released(registry);
 	unit_destroy(registry->released);
 	mem_free(registry);
 }
@@ -516,7 +518,17 @@ void registry_release_unit(struct registry *registry, const struct definition *j
 		released->jobs[released->job_count++] = unit->jobs[i];
 		unit->jobs[i] = NULL;
 	}
-	unit_destroy(unit);
+	unit->next = registry->to_free;
+	registry->to_free = unit;
+}
+
+void registry_free_released(struct registry *registry)
+{
+	while (registry->to_free != NULL) {
+		struct unit *unit = registry->to_free;
+		registry->to_free = unit->next;
+		unit_destroy(unit);
+	}
 }
 
 static bool is_released_source(const struct source_file *file)

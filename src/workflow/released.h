@@ -16,9 +16,11 @@ bool released_read_line(struct slice *text, struct slice *ret_name, uint64_t *re
 /* Keeps the name, the version and the fingerprint, and points to nothing that a unit owns afterwards. */
 void released_reset(struct definition *definition);
 
-/* registry.c. Resets the versions that the unit of this job has added, which must all be worker jobs, and frees the rest
- * of the unit. Pointers to these versions and their names stay valid. */
+/* registry.c. Resets the versions that the unit of this job has added, which must all be worker jobs, and sets the rest
+ * of the unit aside. Pointers to these versions and their names stay valid. */
 void registry_release_unit(struct registry *registry, const struct definition *job);
+/* registry.c. Frees what was set aside. Until then, pointers to the former settings of those versions are valid. */
+void registry_free_released(struct registry *registry);
 /* registry.c. Adds the versions of such a unit from the catalog. Returns false if the files are other sources. */
 bool registry_load_released(struct registry *registry, const struct source_file *files, size_t file_count);
 

@@ -1,6 +1,7 @@
 #include "coordinator/state/internal.h"
 
 #include "base/memory.h"
+#include "workflow/released.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -53,7 +54,9 @@ const struct effect *machine_effects(const struct machine *machine, size_t *ret_
 	return machine->effects;
 }
 
+/* The scheduler borrows the settings of a job until an effect has told it of the job's end. */
 void machine_effects_done(struct machine *machine)
 {
 	effects_release(machine);
+	registry_free_released(machine->registry);
 }

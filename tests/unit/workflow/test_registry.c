@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "registry_fixture.h"
+#include "workflow/job.h"
 #include "workflow/released.h"
 
 #define HASH_A SLICE("00112233445566778899aabbccddeeff")
@@ -403,7 +404,12 @@ static void released_unit_keeps_versions_as_they_were(void **state)
 	assert_string_equal(versions(WORKER("a") "process P() -> X"), "shop@1 same, P@1 new");
 	assert_string_equal(versions(WORKER("b")), "shop@2 new");
 	released_write_line(first, &line);
+	const struct job_settings *borrowed = first->job;
+	const struct job_settings copy = *borrowed;
 	registry_release_unit(fixture.registry, first);
+	versions("process Later() -> X"); /* would reuse the memory */
+	assert_memory_equal(borrowed, &copy, sizeof copy);
+	registry_free_released(fixture.registry);
 	assert_ptr_equal(registry_find(fixture.registry, SLICE("shop"), 1), first);
 	assert_true(slice_is(first->name, "shop") && first->source.size == 0 && first->newer->version == 2);
 	assert_string_equal(versions(buffer_string(&line)), "shop@3 new"); /* as an agent of release 0.4 reads it */
