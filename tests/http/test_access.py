@@ -169,7 +169,10 @@ class Access(NodeTest):
             self.addCleanup(connection.close)
             streams.append(connection.getresponse())
             polls.append(node.send("GET", "/v1/watch?key=never&wait=5m", None, bearer(token)))
-            polls.append(node.send("POST", "/v1/workers/poll", {**POLL, "wait": "60s"}, bearer(token)))
+            poll = {**POLL, "wait": "60s"}
+            # The first poll gets a warning, which would otherwise end the one that is to stay open.
+            self.assertIn(b"no process", node.request("POST", "/v1/workers/poll", poll, bearer(token)).body)
+            polls.append(node.send("POST", "/v1/workers/poll", poll, bearer(token)))
             followers.append(self.spawn(node, token, "status", "--follow"))
             assert followers[-1].stdout is not None and followers[-1].stdout.readline()
             until(lambda: b"\nclusterd_http_workers 1\n" in node.request("GET", "/metrics").body)
