@@ -16,7 +16,7 @@ system=$work/system
 # Adds the manual, the tests and dist/, but no source.
 furnish() {
 	mkdir -p "$system"/{disposable,home/user}
-	cp -r --parents README.md docs/operations/install.md tests/{install,docs,cluster/lib/node.sh} "$system/disposable"
+	cp -r --parents README.md docs/operations/install.md tests/{install,docs,cluster/lib/node.sh,unpacked_servers.sh} "$system/disposable"
 	cp -r "$dist/." "$system/home/user/dist"
 	chown -R 1000:1000 "$system/home/user"
 }
