@@ -100,6 +100,8 @@ class KindsOfWork(PlacesTest):
         node = self.start("a")
         node.await_ready()
         self.watch(node)
+        run(node, "setting", "set", "problem_after", "10m")
+        self.deploy_slowly()
         run(node, "setting", "set", "problem_after", "500ms")
         text = DEFINITIONS.replace('GUARD("step")', self.guard("step"))
         node.post("/v1/definitions", text.replace('GUARD("workflow")', self.guard("workflow")))
@@ -134,7 +136,6 @@ class KindsOfWork(PlacesTest):
             run(node, "job", "dispatch", "invoice", "bad")
 
         retried = f"retries = unlimited  backoff = 100ms  backoff_max = 1s  exec = {self.guard('sync')}"
-        self.deploy_slowly()
         self.assertEqual(listed(node), {})
         self.check([
             Case("workflow_blocked", "Order", "1 instance is blocked: .*reserve", self.block, self.unblock),
