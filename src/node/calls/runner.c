@@ -100,6 +100,9 @@ static void tell_run(struct node *node, struct run *run)
 	TAILQ_REMOVE(&runner->untold, run, untold_link);
 	run->told = true;
 	runner->told_bytes += kept_bytes(run);
+	/* If this node leads, it may forget the run before it has read the result. */
+	struct text *value = text_hold(run->value);
+	struct text *metadata = text_hold(run->metadata);
 	tell_result(node, &(struct call_result){
 		.call = run->call,
 		.failed = run->failed,
@@ -107,9 +110,11 @@ static void tell_run(struct node *node, struct run *run)
 		.timed_out = run->timed_out,
 		.lost = run->lost,
 		.pool_calls = run->pool_calls,
-		.value = run->value,
-		.metadata = run->metadata,
+		.value = value,
+		.metadata = metadata,
 	});
+	text_release(value);
+	text_release(metadata);
 }
 
 /* So many at once as can be on their way. */
