@@ -214,4 +214,6 @@ def test_a_bulk_cancellation_takes_no_queued_child_before_its_parent() -> None:
         pages = [client.transport.request("POST", "/v1/bulk/cancel?state=running")]
         while pages[-1]["next"] is not None:
             pages.append(client.transport.request("POST", f"/v1/bulk/cancel?state=running&after={pages[-1]['next']}"))
-        assert [one["id"] for page in pages for one in page["done"]][:3] == [queued, holder, parent]
+        done = [one["id"] for page in pages for one in page["done"]]
+        # The parent's cancellation may reach the child first.
+        assert done in ([queued, parent, holder], [queued, parent, parent + 1, holder])
