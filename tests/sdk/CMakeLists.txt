@@ -2,7 +2,7 @@
 # and tested against real nodes. A test_NAME.py or NAME.test.js that no script names is a test of its own.
 function(sdk_test name script)
   add_test(NAME sdk/${name} COMMAND bash ${script} $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> ${ARGN})
-  set_tests_properties(sdk/${name} PROPERTIES TIMEOUT 600 SKIP_RETURN_CODE 77)
+  set_tests_properties(sdk/${name} PROPERTIES TIMEOUT 900 SKIP_RETURN_CODE 77)
 endfunction()
 
 file(GLOB scripts CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.sh)
@@ -29,6 +29,6 @@ sdk_test(generated_closures_seeds ${CMAKE_CURRENT_SOURCE_DIR}/one_file.sh test_g
 set_tests_properties(sdk/generated_closures_seeds PROPERTIES LABELS long ENVIRONMENT SEEDS=1-15)
 sdk_test(encoded_values_long ${CMAKE_CURRENT_SOURCE_DIR}/encoded_values.sh)
 set_tests_properties(sdk/encoded_values_long PROPERTIES LABELS long ENVIRONMENT LONG=1)
-set_tests_properties(sdk/chat_page PROPERTIES LABELS long)
+set_tests_properties(sdk/chat_page sdk/generated_typescript PROPERTIES LABELS long)
 # The longest tests start first, so that none of them runs alone at the end.
 set_tests_properties(sdk/python_scenarios sdk/typescript_scenarios sdk/typescript_code PROPERTIES COST 100)

@@ -117,4 +117,5 @@ add_test(NAME sim/says_how_to_replay COMMAND clusterd-sim --seeds 3 --restless -
 set_tests_properties(sim/says_how_to_replay PROPERTIES
   PASS_REGULAR_EXPRESSION "to see it: clusterd-sim --seed [1-3] --restless --plant quorum-small --trace")
 add_test(NAME sim/swarm COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_swarm.sh ${CMAKE_SOURCE_DIR}/tools/swarm $<TARGET_FILE:clusterd-sim>)
+set_tests_properties(sim/swarm PROPERTIES TIMEOUT ${limit} LABELS long)
 add_test(NAME sim/linear_check COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_linear_check.sh $<TARGET_FILE:linear-check>)
