@@ -1,0 +1,1 @@
+clusterd_cluster_test(recover 500)
