@@ -27,6 +27,9 @@ class Cluster:
             self.nodes[name] = subprocess.Popen(command, stdout=log, stderr=log)
         self.addresses[name] = [self.line(name, "endpoint"), self.line(name, "http-endpoint").removeprefix("http://")]
 
+    def term(self):
+        return self.client.transport.request("GET", "/v1/status")["term"]
+
     def kill_leader(self):
         leader = until(lambda: self.client.transport.request("GET", "/v1/status")["leader"])
         self.kill(leader)

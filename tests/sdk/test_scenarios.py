@@ -11,6 +11,8 @@ import random
 import shutil
 import signal
 import time
+import warnings
+from collections import Counter
 
 import pytest
 from scenario_support import WorkerProcess, log_of, result_of
@@ -122,15 +124,24 @@ class Run:
 
 @pytest.fixture(scope="module")
 def undisturbed(cluster, tmp_path_factory):
-    run = Run(cluster, tmp_path_factory.mktemp("calm") / "effects", 1000)
-    return run.results([]), run.lines()
+    """An overloaded machine can cost a leader or a worker. Steps may then run twice, so such a run does not count."""
+    for _ in range(3):
+        term = cluster.term()
+        run = Run(cluster, tmp_path_factory.mktemp("calm") / "effects", 1000)
+        results = run.results([])
+        retried = cluster.client.sql("SELECT * FROM pi_call WHERE attempts > 1 AND instance >= ?1", run.first)
+        if cluster.term() == term and not retried:
+            return results, run.lines()
+        warnings.warn(f"a run was disturbed: terms {term} to {cluster.term()}, retried calls {retried}")
+    pytest.fail("three runs in a row were disturbed")
 
 
 def test_undisturbed(undisturbed):
     results, effects = undisturbed
     assert [result[:2] for result in results] == [(name, expected) for name, (_, expected) in SCENARIOS.items()]
     assert (results[0][2], results[5][2]["released"]) == ({"done": 30}, "hold-2")
-    assert len({(instance, ref) for instance, ref, _ in effects}) == len(effects)
+    runs = Counter((instance, ref) for instance, ref, _ in effects)
+    assert [line for line in effects if runs[line[0], line[1]] > 1] == []
 
 
 @pytest.mark.parametrize("cache", [1000, 0])

@@ -44,8 +44,12 @@ until_true "it is stopped" state_is a "$id" stopped
 for node in a b c; do
 	printf '#!/bin/sh\n# %s\n' $node | program "at-$node"
 	id=$(of $node submit "$work/at-$node" --on $node) || fail "a program cannot be submitted at $node"
-	same "the server that got a program counts as one of its two copies" \
-		"$(find "$work"/[abc]/programs -name "$(sum_of "$work/at-$node")" | wc -l)" 2
+	# The third server may fetch a spare copy at any time, so the job's text tells which copies were waited for.
+	holders=$(value_of $node "SELECT source AS n FROM process WHERE name = 'at_$node'" | sed -n 's/.*at: \[\([^]]*\)\].*/\1/p' | tr -cd abc)
+	same "the server that got a program counts as one of its two copies" "${holders:0:1} ${#holders}" "$node 2"
+	for holder in "${holders:0:1}" "${holders:1}"; do
+		[ -f "$work/$holder/programs/$(sum_of "$work/at-$node")" ] || fail "$holder has no copy"
+	done
 	of a job wait "$id" || fail "the program fails"
 done
 
