@@ -126,7 +126,7 @@ void request_delete_secret(const struct request *request)
 		request_propose(request, &command);
 }
 
-/* The settings of the ingress and the records of its failed orders are public. Of any other value, only certificates are. */
+/* The settings of the ingress and the records of its failed orders are public. In other secrets, only certificates are. */
 static struct slice public_part(const char *name, struct buffer *value, struct buffer *certificates)
 {
 	static const char attempt[] = INGRESS_SECRET_PREFIX "attempt:";
