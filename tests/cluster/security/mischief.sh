@@ -56,7 +56,8 @@ until_true "no child is left" none_left
 id=$(ctl workflow start Waits 1)
 same "a worker vanishes in the middle" "$("$MISCHIEF" "$socket" worker vanish)" vanished
 running() { [ "$(sql "SELECT state FROM pi_call WHERE instance = $id")" = "$1" ]; }
-until_true "its call waits to be tried again" running backoff
+failed_once() { [ "$(sql "SELECT attempts FROM pi_call WHERE instance = $id AND state IN ('backoff', 'ready')")" = 1 ]; }
+until_true "its call waits to be tried again" failed_once
 well "a worker that vanished"
 same "a worker answers twice" "$("$MISCHIEF" "$socket" worker twice)" taken
 same "the first answer counts" "$(ctl workflow wait "$id")" '"first"'
@@ -69,7 +70,7 @@ has "a worker answers for another's call" "$("$MISCHIEF" "$socket" worker foreig
 same "which goes on" "$(ctl workflow wait "$id")" '"slow"'
 id=$(ctl workflow start Waits 1)
 "$MISCHIEF" "$socket" worker type >/dev/null &
-until_true "an output of the wrong type" running backoff
+until_true "an output of the wrong type" failed_once
 has "says what is wrong" "$(sql "SELECT detail FROM pi_history WHERE instance = $id AND kind = 'attempt_failed'")" "is not of the declared type"
 ctl workflow cancel "$id"
 wait $!
