@@ -136,11 +136,14 @@ static void give_up(struct clusterd_request *request)
 {
 	const struct link *link = link_of(request);
 	const struct error *failure = link_failure(link);
-	request->why = *reason_to_wait(request);
+	const struct error last = *reason_to_wait(request);
+	request->why = last;
 	if (request->stream != 0)
 		link_send(link_of(request), FRAME_CANCEL, request->stream, NULL, SLICE(""));
 	if (request->stream == 0 && !link_is_open(link) && failure->code != 0)
 		request->why = *failure;
+	else if (request->stream != 0 && request->why.code == ERR_BUSY)
+		error_set(&request->why, ERR_TIMEOUT, "timed out waiting for %s; the last refusal was: %s", link_address(link), last.text);
 	else if (request->stream != 0 || request->why.code == 0)
 		error_set(&request->why, ERR_TIMEOUT, "timed out waiting for %s", link_address(link));
 	if (request->changes && request->sends != 0)

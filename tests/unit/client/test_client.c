@@ -211,6 +211,26 @@ static void busy_node_is_asked_again(void **state)
 	assert_int_equal(fakes[0].sequence, 1);
 }
 
+static void timeout_during_another_try_names_the_last_refusal(void **state)
+{
+	struct clusterd_client_options options = CLUSTERD_CLIENT_OPTIONS;
+	struct outcome outcome = {0};
+	(void)state;
+	fake_start(&fakes[0], IS_BUSY_ONCE);
+	fake_start(&fakes[1], CLOSES);
+	options.addresses = fakes[0].address;
+	options.silence_ms = 600000;
+	assert_int_equal(clusterd_client_create(&options, &client, &error), 0);
+	clusterd_key_put_begin(client, "the/key", "value", 5, 0, CLUSTERD_ALWAYS, 20000, done, &outcome);
+	while (fakes[0].asked < 2)
+		turn();
+	later_ms += 20000;
+	while (outcome.calls == 0)
+		turn();
+	assert_int_equal(outcome.code, CLUSTERD_ERR_TIMEOUT);
+	assert_non_null(strstr(outcome.text, "no, it said"));
+}
+
 static void request_of_a_session_that_is_gone_goes_into_another(void **state)
 {
 	(void)state;
@@ -615,6 +635,7 @@ int main(void)
 		cmocka_unit_test_teardown(node_without_a_leader_is_left, teardown),
 		cmocka_unit_test_teardown(request_is_sent_again_with_its_session_and_sequence, teardown),
 		cmocka_unit_test_teardown(busy_node_is_asked_again, teardown),
+		cmocka_unit_test_teardown(timeout_during_another_try_names_the_last_refusal, teardown),
 		cmocka_unit_test_teardown(request_of_a_session_that_is_gone_goes_into_another, teardown),
 		cmocka_unit_test_teardown(request_sent_twice_in_a_session_that_was_gone_before_goes_into_another, teardown),
 		cmocka_unit_test_teardown(request_that_may_have_been_carried_out_goes_into_no_other_session, teardown),

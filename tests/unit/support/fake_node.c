@@ -88,8 +88,10 @@ static void fake_answer_put(struct fake *fake, uint32_t stream, const Clusterd__
 		fake_hang_up(fake);
 	else if (fake->manner == LEADS_NOT)
 		fake_respond(fake, stream, &response, ERR_NOT_LEADER);
-	else if (fake->manner == IS_BUSY && fake->asked <= 3)
+	else if ((fake->manner == IS_BUSY && fake->asked <= 3) || (fake->manner == IS_BUSY_ONCE && fake->asked == 1))
 		fake_respond(fake, stream, &response, ERR_BUSY);
+	else if (fake->manner == IS_BUSY_ONCE)
+		return;
 	else if (fake->manner == FORGETS_SESSIONS && request->session == 1)
 		fake_respond(fake, stream, &response, ERR_EXPIRED);
 	else if (fake->manner == ANSWERS_ELSE)

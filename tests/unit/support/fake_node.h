@@ -22,6 +22,7 @@ enum manner {
 	IS_MUTE,           /* a welcome, and no word after it */
 	LEADS_NOT,
 	IS_BUSY,          /* the first three times */
+	IS_BUSY_ONCE,     /* and then it answers no write */
 	FORGETS_SESSIONS, /* the first one */
 	ANSWERS_ELSE,     /* than was asked */
 };
