@@ -29,8 +29,8 @@ if [ "${mode:-root}" = root ]; then
 elif [ "$(id -u)" = 0 ]; then
 	as_daemon=(setpriv --reuid daemon --regid daemon --clear-groups)
 fi
-"${as_daemon[@]}" bwrap --unshare-pid --ro-bind / / --proc /proc --overlay-src /usr --tmp-overlay /usr true ||
-	skip "bwrap cannot mount an overlay here"
+[ $back_end = runc ] || "${as_daemon[@]}" bwrap --unshare-pid --ro-bind / / --proc /proc --overlay-src /usr --tmp-overlay /usr true ||
+	skip "bwrap cannot mount an overlay, which needs version 0.11, as in Debian 12's security updates"
 
 umask 022
 cd "$work" || exit 1
