@@ -29,6 +29,7 @@ sdk_test(generated_closures_seeds ${CMAKE_CURRENT_SOURCE_DIR}/one_file.sh test_g
 set_tests_properties(sdk/generated_closures_seeds PROPERTIES LABELS long ENVIRONMENT SEEDS=1-15)
 sdk_test(encoded_values_long ${CMAKE_CURRENT_SOURCE_DIR}/encoded_values.sh)
 set_tests_properties(sdk/encoded_values_long PROPERTIES LABELS long ENVIRONMENT LONG=1)
-set_tests_properties(sdk/chat_page sdk/generated_typescript PROPERTIES LABELS long)
+set_tests_properties(sdk/chat_page sdk/generated_python sdk/generated_typescript sdk/generated_closures.test.js
+  sdk/typescript_scenarios PROPERTIES LABELS long)
 # The longest tests start first, so that none of them runs alone at the end.
-set_tests_properties(sdk/python_scenarios sdk/typescript_scenarios sdk/typescript_code PROPERTIES COST 100)
+set_tests_properties(sdk/python_scenarios sdk/python_code sdk/typescript_code PROPERTIES COST 100)

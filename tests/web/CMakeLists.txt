@@ -4,7 +4,7 @@ set_tests_properties(cluster/web PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROC
 # Its other pages, and accessibility, against one node.
 add_test(NAME cluster/web_pages
   COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> pages)
-set_tests_properties(cluster/web_pages PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 2)
+set_tests_properties(cluster/web_pages PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 2 LABELS long)
 # Finding and repairing many instances, the charts, and an instance's requests, streams and links.
 add_test(NAME cluster/web_many
   COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> many)

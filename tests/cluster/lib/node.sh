@@ -75,12 +75,12 @@ has() {
 }
 # Runs a command until it succeeds, for up to 20 s, or as many as $patience says.
 until_true() {
-	local what=$1 deadline=$((SECONDS + ${patience:-20})) until_pause=1
+	local what=$1 deadline=$((SECONDS + ${patience:-20})) until_pause=0
 	shift
 	until "$@"; do
 		[ $SECONDS -lt $deadline ] || fail "$what: not within ${patience:-20} s"
 		# Each try starts programs, so quick polling would take the CPU from what it waits for.
-		[ $until_pause -ge 20 ] || until_pause=$((until_pause + 1))
+		[ $until_pause -ge 30 ] || until_pause=$((until_pause + 3))
 		sleep ${until_pause}e-2
 	done
 	ok "$what"
