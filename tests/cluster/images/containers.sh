@@ -91,6 +91,7 @@ kill -9 "$(ps -o ppid= -p "$(processes clusterd-mon)" | xargs)"
 until_true "it ends without its supervisor and daemon" eval '[ -z "$(processes sleep)" ]'
 
 # --- Other back ends
+need_bwrap_overlay
 start_node --image-runtime off
 stop_job idle
 same "bubblewrap has an init" "$(run '' 'cat /proc/1/comm')" clusterd-init

@@ -29,8 +29,11 @@ if [ "${mode:-root}" = root ]; then
 elif [ "$(id -u)" = 0 ]; then
 	as_daemon=(setpriv --reuid daemon --regid daemon --clear-groups)
 fi
-[ $back_end = runc ] || "${as_daemon[@]}" bwrap --unshare-pid --ro-bind / / --proc /proc --overlay-src /usr --tmp-overlay /usr true ||
-	skip "bwrap cannot mount an overlay, which needs version 0.11, as in Debian 12's security updates"
+need_bwrap_overlay() {
+	"${as_daemon[@]}" bwrap --unshare-pid --ro-bind / / --proc /proc --overlay-src /usr --tmp-overlay /usr true ||
+		skip "bwrap cannot mount an overlay, which needs version 0.11, as in Debian 12's security updates"
+}
+[ $back_end = runc ] || need_bwrap_overlay
 
 umask 022
 cd "$work" || exit 1
