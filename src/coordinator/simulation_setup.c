@@ -60,7 +60,10 @@ static int register_with(struct simulation *simulation, const struct simulation_
 		registration_finish(&registration);
 	}
 	struct command command = {.kind = COMMAND_REGISTER,
-	                          .registering = {files, options->file_count, contents, count, false}};
+	                          .registering = {.files = files,
+	                                          .file_count = options->file_count,
+	                                          .attachments = contents,
+	                                          .attachment_count = count}};
 	if (code == 0)
 		code = simulation_apply(simulation, &command);
 	simulation->workflow = code == 0 ? registry_find(registry, buffer_slice(&name), 0) : NULL;

@@ -99,7 +99,7 @@ same "an output of 1.5 MB" "$(run Large 1500000 | wc -c | tr -d ' ')" 1500003
 # What came of it goes beyond them, and is more than one answer holds: the history says so at its end.
 id=$(ctl workflow start Larger '[1900000,1900000,1900000,1900000,1900000,1900000,1900000,1900000]')
 has "a value that is too large" "$(ctl workflow wait "$id" 2>&1)" "setting value_max"
-ctl workflow history "$id" -o json >"$work/long" 2>"$work/errors" || fail "a long history cannot be read"
+ctl workflow history "$id" -o json >"$work/long" 2>"$work/errors" || fail "a long history cannot be read: $(cat "$work/errors")"
 has "a long history has its end" "$(tail -c 300 "$work/long")" '"kind":"overflow"'
 same "and is one array" "$(grep -c '^\[' "$work/long") $(tail -c 2 "$work/long")" "1 ]"
 same "of which nothing is missing" "$(cat "$work/errors")" ""

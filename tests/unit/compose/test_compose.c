@@ -98,15 +98,16 @@ static void translate(const char *keys, const char *others)
 	                                  " 'secrets': {'s': {'file': '/p/src/pw.txt'}},"
 	                                  " 'services': {'a': {'image': 'i', %s}%s}}",
 	                                  keys, others);
-	const struct compose_input input = {.json = slice_of(with_quotes(json)),
-	                                    .sample = slice_of(with_quotes(sample)),
-	                                    .directory = "/p",
-	                                    .one_off = one_off,
-	                                    .adopted = adopted,
-	                                    .shared_volumes = shared_volumes,
-	                                    .old_volumes = shared_volumes,
-	                                    .imports = imports,
-	                                    .world = {NULL, inspect, read_value, read_value, image, find_unfit, list}};
+	const struct compose_input input = {
+		.json = slice_of(with_quotes(json)),
+		.sample = slice_of(with_quotes(sample)),
+		.directory = "/p",
+		.one_off = one_off,
+		.adopted = adopted,
+		.shared_volumes = shared_volumes,
+		.old_volumes = shared_volumes,
+		.imports = imports,
+		.world = {NULL, inspect, read_value, read_value, image, find_unfit, list, NULL}};
 	arena_finish(&project.arena);
 	assert_int_equal(compose_translate(&input, &project, &(struct error){0}), 0);
 }
@@ -274,7 +275,7 @@ static void only_internal_networks_close_a_service(void **state)
 	                            "'a': {'image': 'i', 'networks': {'n': null}},"
 	                            "'b': {'image': 'i', 'networks': {'o': null, 'n': null}}}}")),
 		.directory = "/p",
-		.world = {NULL, inspect, read_value, read_value, image, find_unfit, list}};
+		.world = {NULL, inspect, read_value, read_value, image, find_unfit, list, NULL}};
 	(void)state;
 	assert_int_equal(compose_translate(&input, &project, &(struct error){0}), 0);
 	assert_int_equal(project.refusals.count + project.warnings.count, 0);

@@ -66,7 +66,9 @@ static void a_full_table_loses_the_oldest_that_is_not_in_use(void **state)
 	const struct command_attachment pin = {.path = SLICE(IMAGE_PIN_PREFIX "app:1 " DIGEST("0")),
 	                                       .hash = SLICE("99aa06d3014798d86001c324468d497f"),
 	                                       .content = SLICE("")};
-	struct command command = {.kind = COMMAND_REGISTER, .registering = {&file, 1, &pin, 1, false}};
+	struct command command = {
+		.kind = COMMAND_REGISTER,
+		.registering = {.files = &file, .file_count = 1, .attachments = &pin, .attachment_count = 1}};
 	char name[32];
 	char *const jobs[] = {(char[]){"web"}};
 	machine_fixture_apply(fixture, &command);
