@@ -274,7 +274,7 @@ rm -f "$work/victim"
 	sh -c 'trap "echo told >>\"$work/told\"" TERM; echo $$ >"$work/victim"; while :; do sleep 0.1; done' 2>"$work/said" &
 holder=$!
 until_true "the holder runs" test -s "$work/victim"
-ctl lease revoke "$(sql "SELECT id FROM lease")"
+ctl lease revoke "$(sql "SELECT lease FROM lease_key WHERE key LIKE 'lock/stubborn/%'")" || fail "the lease cannot be revoked"
 wait "$holder"
 same "a lock that is lost" $? 1
 has "it says so" "$(cat "$work/said")" "lost"
