@@ -56,6 +56,9 @@ def cluster(tmp_path_factory):
             cluster.start(name)
         client = cluster.client = clusterd.Client(*cluster.environment().values(), retry_for=60)
         until(lambda: str(client.transport.request("GET", "/v1/members")).count("'seat': 'voter'") == 3)
+        for name in "abc":
+            node = clusterd.Client(cluster.addresses[name][1], cluster.line("a", "token"))
+            until(lambda: node.transport.request("GET", "/v1/status")["leader"])
         yield cluster
     finally:
         for process in cluster.nodes.values():
