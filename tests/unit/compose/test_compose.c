@@ -90,6 +90,13 @@ static int finish(void **state)
 	return 0;
 }
 
+static const struct compose_world world = {.inspect = inspect,
+                                           .read = read_value,
+                                           .variable = read_value,
+                                           .image = image,
+                                           .find_unfit = find_unfit,
+                                           .list = list};
+
 /* `keys` are those of the service a, and `others` are more services. */
 static void translate(const char *keys, const char *others)
 {
@@ -98,16 +105,15 @@ static void translate(const char *keys, const char *others)
 	                                  " 'secrets': {'s': {'file': '/p/src/pw.txt'}},"
 	                                  " 'services': {'a': {'image': 'i', %s}%s}}",
 	                                  keys, others);
-	const struct compose_input input = {
-		.json = slice_of(with_quotes(json)),
-		.sample = slice_of(with_quotes(sample)),
-		.directory = "/p",
-		.one_off = one_off,
-		.adopted = adopted,
-		.shared_volumes = shared_volumes,
-		.old_volumes = shared_volumes,
-		.imports = imports,
-		.world = {NULL, inspect, read_value, read_value, image, find_unfit, list, NULL}};
+	const struct compose_input input = {.json = slice_of(with_quotes(json)),
+	                                    .sample = slice_of(with_quotes(sample)),
+	                                    .directory = "/p",
+	                                    .one_off = one_off,
+	                                    .adopted = adopted,
+	                                    .shared_volumes = shared_volumes,
+	                                    .old_volumes = shared_volumes,
+	                                    .imports = imports,
+	                                    .world = world};
 	arena_finish(&project.arena);
 	assert_int_equal(compose_translate(&input, &project, &(struct error){0}), 0);
 }
@@ -275,7 +281,7 @@ static void only_internal_networks_close_a_service(void **state)
 	                            "'a': {'image': 'i', 'networks': {'n': null}},"
 	                            "'b': {'image': 'i', 'networks': {'o': null, 'n': null}}}}")),
 		.directory = "/p",
-		.world = {NULL, inspect, read_value, read_value, image, find_unfit, list, NULL}};
+		.world = world};
 	(void)state;
 	assert_int_equal(compose_translate(&input, &project, &(struct error){0}), 0);
 	assert_int_equal(project.refusals.count + project.warnings.count, 0);
