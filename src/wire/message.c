@@ -390,9 +390,9 @@ static inline size_t values_bound(ProtobufCType type, const void *values, size_t
 static size_t size_bound(const ProtobufCMessage *message, uint64_t *used)
 {
 	const ProtobufCMessageDescriptor *type = message->descriptor;
-	const ProtobufCFieldDescriptor *end = type->fields + type->n_fields;
+	const ProtobufCFieldDescriptor *end = type->fields != NULL ? type->fields + type->n_fields : NULL;
 	size_t size = 0;
-	for (const ProtobufCFieldDescriptor *field = type->fields; field < end; field++) {
+	for (const ProtobufCFieldDescriptor *field = type->fields; field != end; field++) {
 		const void *quantifier = (const char *)message + field->quantifier_offset;
 		if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0 && *(const uint32_t *)quantifier != field->id)
 			continue;
