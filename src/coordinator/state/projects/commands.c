@@ -548,9 +548,9 @@ static int change_project(struct plan *plan, struct buffer *diagnostics)
 	int code = project_adopt(plan->machine, project);
 	struct slice before = project_print_targets(project);
 	struct slice adopted = project->revision == 0 && !slice_is(before, "[]") ? before : (struct slice){0};
-	project->revision += adopted.data != NULL;
+	project->revision += adopted.size != 0;
 	struct slice newest = before; /* They differ once `run` has changed a version. */
-	if (code == 0 && project->revision > 0 && adopted.data == NULL)
+	if (code == 0 && project->revision > 0 && adopted.size == 0)
 		code = catalog_project_revision_read(plan->machine->catalog, project, project->revision, &newest);
 	int is_rolled_out = code != 0 || !slice_equal(newest, before) ? code
 	                                                              : project_is_rolled_out(plan->machine, project);
