@@ -71,7 +71,7 @@ static int read_zone(const struct zones *zones, struct slice name, struct zone *
 int zones_find(struct zones *zones, struct slice name, struct timetable_zone *ret_zone, struct error *error)
 {
 	struct known *known;
-	struct zone *zone;
+	struct zone *zone = NULL;
 	if (!is_plain(name))
 		return error_set(error, ERR_NOT_FOUND, "%.*s is not a valid time zone name", SLICE_ARGS(name));
 	HASH_FIND(hh, zones->known, name.data, name.size, known);

@@ -500,10 +500,9 @@ static bool ends_with_the_machine(const struct supervisor *supervisor)
 static void show_directory(char *room, const char *directory)
 {
 	size_t size = strlen(directory);
-	if (size > SUPERVISOR_ROOM_SIZE)
-		directory += size - SUPERVISOR_ROOM_SIZE;
+	size_t shown = size < SUPERVISOR_ROOM_SIZE ? size : SUPERVISOR_ROOM_SIZE;
 	memset(room, 0, SUPERVISOR_ROOM_SIZE);
-	memcpy(room, directory, strlen(directory));
+	memcpy(room, directory + size - shown, shown);
 }
 
 /* Whether it is the one supervisor of this directory, with all that it needs; else the daemon is told why not. */

@@ -102,7 +102,7 @@ static int restore_vote(const char *directory, const struct vote_state *vote, st
 	return code;
 }
 
-static const char *const made[] = {"vote", "vote.new", UNFINISHED_FILE, PARTIAL_FILE, CATALOG_FILE, "lock"};
+static const char *const made[] = {"vote", "vote.new", UNFINISHED_FILE, (PARTIAL_FILE), CATALOG_FILE, "lock"};
 
 /* Restored by root, the files belong to whom the directory is of. */
 static int give_away(const char *directory, struct error *error)

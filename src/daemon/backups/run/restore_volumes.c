@@ -337,7 +337,7 @@ static int restore_replicas(struct backup *backup, struct history history, struc
 		return backup_fail("this restores every replica of %s; with --node, name one with --task",
 		                   selection->volume);
 	for (size_t i = 0; i < 2 * count && code == EXIT_SUCCESS; i++) {
-		const struct backup_volume *volume = &volumes[i % count];
+		const struct backup_volume *volume = &volumes[i < count ? i : i - count];
 		history.only_checks = i < count;
 		if (i == count && selection->replace && find_entry(manifest, &wanted, &any))
 			code = confirm_client(backup) == 0 ? backup_restore_keys(backup, any)
