@@ -355,7 +355,7 @@ for (const mode of ["worker", "pool"]) {
     });
 
     test("heartbeats keep a slow call alive", async () => {
-      const instance = await client.start("RunSlow", { ms: 2600 });
+      const instance = await client.start("RunSlower");
       assert.equal(await client.wait(instance), `${instance}/1`);
     });
 

@@ -273,7 +273,7 @@ def test_retries_and_non_retryable_errors(client, mode):
 
 
 def test_heartbeats_keep_a_slow_call_alive(client, mode):
-    instance = client.start("RunSlow", {"ms": 2600})
+    instance = client.start("RunSlower")
     assert client.wait(instance) == f"{instance}/1"
 
 
