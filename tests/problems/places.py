@@ -48,6 +48,12 @@ def listed(node: Node) -> dict[tuple[str, str], Any]:
     return {(row["kind"], row["subject"]): row for row in json.loads(run(node, "problems", "-o", "json"))}
 
 
+def remedy_pattern(row: dict[str, Any]) -> str:
+    """The remedy of a schedule names its latest run, which may have changed since a page was loaded."""
+    pattern = re.escape(row["remedy"])
+    return re.sub(r"\d+", r"\\d+", pattern) if row["kind"] == "schedule_failing" else pattern
+
+
 class PlacesTest(NodeTest):
     node: Node
     browser: subprocess.Popen[str]
@@ -93,7 +99,8 @@ class PlacesTest(NodeTest):
         print("Needs attention", file=self.browser.stdin, flush=True)
         page = json.loads(self.browser.stdout.readline())
         shown = {(kind, subject) for (kind, subject), row in rows.items() for text in page["rows"]
-                 if text.startswith(f"{kind.replace('_', ' ').capitalize()}: {subject}") and row["remedy"] in text}
+                 if text.startswith(f"{kind.replace('_', ' ').capitalize()}: {subject}")
+                 and re.search(remedy_pattern(row), text)}
         return shown if len(shown) == len(page["rows"]) and page["none"] == (not shown) else None
 
     def await_everywhere(self, expected: Keys, seconds: float) -> None:
