@@ -33,7 +33,7 @@ spawn=$sysroot/emulated_spawn.so
 aarch64-linux-gnu-gcc -shared -fPIC -D_GNU_SOURCE -o "$spawn" tests/install/emulated_spawn.c
 # qemu-user does not report a failed exec to the parent, adopt orphans, limit memory or pass on TCP_INFO, which these test. CI on ARM64
 # runs them.
-unemulated='^unit/(child|executor|supervisor|client|channel|service)$'
+unemulated='^unit/(child|outside_program|executor|supervisor|client|channel|service)$'
 echo "Left out: $unemulated"
 QEMU_SET_ENV=LD_PRELOAD=$spawn ctest --test-dir $cross -R '^unit/' -E "$unemulated" \
 	-j "$jobs" --timeout 1800 --output-on-failure --no-tests=error || status=1

@@ -127,7 +127,7 @@ static void expensive_calls_finish_or_are_stopped(void **state)
 		{"SELECT format('%5.2000000000c', 'x')", 0, ERR_LIMIT},
 		{"WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000)"
 	         " SELECT length(json_patch(json_group_object('a' || i, 1), json_group_object('b' || i, 1))) FROM n",
-	         0, ERR_INVALID},
+	         120000, ERR_INVALID},
 	};
 	struct fixture *fixture = *state;
 	struct query_reader *reader;

@@ -1,6 +1,9 @@
 /* What is found of a task after the daemon, the starter or its supervisor has died. */
 #include "supervisor_fixture.h"
 
+#include <poll.h>
+#include <sys/syscall.h>
+
 static void one_that_runs_is_found_again(void **state)
 {
 	(void)state;
@@ -127,8 +130,12 @@ static void killed_supervisor_leaves_nothing_of_which_home_is_elsewhere(void **s
 static void end_supervisor_without_a_daemon(int number)
 {
 	pid_t supervisor = supervisor_of(run.pid);
+	struct pollfd ended = {.fd = (int)syscall(SYS_pidfd_open, supervisor, 0), .events = POLLIN};
+	assert_true(ended.fd >= 0);
 	restart();
 	kill(supervisor, number);
+	assert_int_equal(poll(&ended, 1, DEADLINE_MS), 1);
+	close(ended.fd);
 	wait_until_count(supervisors_left, 0, 0);
 	adopt();
 }
