@@ -120,7 +120,7 @@ def test_a_breakpoint_fails_nothing_and_holds_up_no_other_instance(node, tmp_pat
     with program(node, tmp_path / "app.py", DEBUGGED, PYTHONBREAKPOINT="pdb.set_trace") as process:
         instance = node.client.start("Debugged")
         for command in b"!import time; time.sleep(2)\ncontinue\n", b"continue\n":
-            until(lambda: select.select([process.stdout], [], [], 0)[0] and b"-> return" in process.stdout.readline())
+            until(lambda: select.select([process.stdout], [], [], 0)[0] and b"-> " in process.stdout.readline())
             assert node.client.run("Other", timeout=60) == 0
             process.stdin.write(command)
         assert node.client.wait(instance, 60) == 1
