@@ -56,6 +56,7 @@ $1 == "needed" && NF == 3 {
 	plain = symbol
 	if (plain ~ /^__.*_chk$/) # with _FORTIFY_SOURCE
 		plain = substr(plain, 3, length(plain) - 6)
+	sub(/^__isoc23_/, "", plain) # since glibc 2.38
 	if (plain in allowed && (!(plain in only) || only[plain] == file))
 		next
 	if (symbol in defined && !(symbol in hidden))
