@@ -11,7 +11,7 @@ _Static_assert(ISOLATION_PORTS_MAX == JOB_PORTS_MAX, "every port can be forwarde
 /* `data` is NULL if the text does not start with the prefix. */
 static struct slice after(struct slice text, struct slice prefix)
 {
-	if (text.size < prefix.size || memcmp(text.data, prefix.data, prefix.size) != 0)
+	if (text.data == NULL || text.size < prefix.size || memcmp(text.data, prefix.data, prefix.size) != 0)
 		return (struct slice){0};
 	return (struct slice){text.data + prefix.size, text.size - prefix.size};
 }
