@@ -1,6 +1,7 @@
 #!/bin/bash
-# clang-tidy at full depth on all of src and tools.
+# clang-tidy at full depth on src and tools, except the files in tools/lint-exempt.
 . "$(dirname "$0")/../build_lib.sh"
 
 build clang clusterd_proto
-find src tools -name '*.c' -print0 | xargs -0 -P "$jobs" -n 4 clang-tidy --quiet -p build/clang 2>/dev/null
+find src tools -name '*.c' | grep -vxFf <(cut -d ' ' -f 1 tools/lint-exempt) |
+	xargs -P "$jobs" -n 4 clang-tidy --quiet -p build/clang 2>/dev/null

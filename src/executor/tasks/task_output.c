@@ -217,7 +217,7 @@ int allocations_read_output(struct allocations *allocations, uint64_t id, bool s
                             struct error *error)
 {
 	char path[PATH_MAX];
-	bool at_end = false;
+	bool at_end;
 	bool ended = false;
 	int code = allocations_find_output(allocations, id, path, sizeof path, &ended, error);
 	if (code == 0)
