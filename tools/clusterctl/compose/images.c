@@ -271,12 +271,12 @@ int compose_learn_images(struct compose *compose, bool asks_cluster, bool builds
 	const char *builder = NULL;
 	int code = asks_cluster ? compose_learn_storage(compose) : EXIT_DONE;
 	/* A wrong name is found before the builds, which take longer. */
-	for (size_t i = 0; i < 2 * project->job_count && code == EXIT_DONE; i++) {
-		const struct compose_job *job = &project->jobs[i % project->job_count];
+	const size_t count = project->job_count;
+	for (size_t i = 0; i < 2 * count && code == EXIT_DONE; i++) {
+		const struct compose_job *job = &project->jobs[i < count ? i : i - count];
 		bool pulled = job->image != NULL;
 		const char *description = NULL;
-		if (!compose_is_selected(compose, job) || pulled != (i < project->job_count) ||
-		    !(pulled ? asks_cluster : builds))
+		if (!compose_is_selected(compose, job) || pulled != (i < count) || !(pulled ? asks_cluster : builds))
 			continue;
 		code = pulled ? describe_pulled(compose, job, &description)
 		              : describe_built(compose, job, &builder, &description);
