@@ -31,9 +31,9 @@ echo "Building the unit tests"
 quietly build/arm64.log cmake --build $cross -j "$jobs" --target tests/unit/all
 spawn=$sysroot/emulated_spawn.so
 aarch64-linux-gnu-gcc -shared -fPIC -D_GNU_SOURCE -o "$spawn" tests/install/emulated_spawn.c
-# qemu-user does not report a failed exec to the parent, adopt orphans, limit memory or pass on TCP_INFO, which these test. CI on ARM64
-# runs them.
-unemulated='^unit/(child|outside_program|executor|supervisor|client|channel|service)$'
+# qemu-user does not report a failed exec to the parent, adopt orphans, limit memory, pass on TCP_INFO, have openat2 or let a task
+# execute an ARM64 program, which these need. CI on ARM64 runs them.
+unemulated='^unit/(child|outside_program|executor|allocations|pool|supervisor|task_resources|client|channel|service|image_layers|guests)$'
 echo "Left out: $unemulated"
 QEMU_SET_ENV=LD_PRELOAD=$spawn ctest --test-dir $cross -R '^unit/' -E "$unemulated" \
 	-j "$jobs" --timeout 1800 --output-on-failure --no-tests=error || status=1
