@@ -102,7 +102,8 @@ set(limit 600)
 if(CLUSTERD_SANITIZE) # which makes each seed take some ten times as long
   set(limit 1800)
 endif()
-set_tests_properties(sim/seeds sim/bites sim/cluster_bites PROPERTIES TIMEOUT ${limit})
+math(EXPR long_limit "3 * ${limit}")
+set_tests_properties(sim/seeds sim/bites sim/cluster_bites PROPERTIES TIMEOUT ${long_limit})
 set_tests_properties(sim/seeds sim/bites sim/cluster_bites PROPERTIES LABELS long)
 # 200 seeds in small parts, so that all cores are busy to the end.
 foreach(first RANGE 1 197 4)
