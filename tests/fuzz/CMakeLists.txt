@@ -5,6 +5,8 @@ set(CLUSTERD_FUZZ_SECONDS 5 CACHE STRING "How long the test of each fuzz target 
 set(CLUSTERD_FUZZ_OPTIONS -seed=1 -use_cmp=0 CACHE STRING "Further options of libFuzzer; none: new inputs each time")
 file(GLOB targets CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/fuzz_*.c)
 add_custom_target(fuzz)
+add_library(fuzz_driver OBJECT EXCLUDE_FROM_ALL driver.c)
+target_link_libraries(fuzz_driver PRIVATE clusterd_flags)
 
 foreach(source ${targets})
   get_filename_component(target ${source} NAME_WE)
@@ -38,7 +40,7 @@ foreach(source ${targets})
       ${CLUSTERD_FUZZ_OPTIONS}
       -artifact_prefix=${CMAKE_CURRENT_BINARY_DIR}/found/${name}- ${CMAKE_CURRENT_BINARY_DIR}/grown/${name} ${corpus})
   else()
-    target_sources(${target} PRIVATE driver.c)
+    target_link_libraries(${target} PRIVATE fuzz_driver)
     add_test(NAME fuzz/${name} COMMAND ${target} ${corpus})
   endif()
   add_dependencies(fuzz ${target})

@@ -8,9 +8,9 @@ function(clusterd_trace_tests directory runner)
   endforeach()
 endfunction()
 
-add_executable(trace_workflow trace_workflow.c ../unit/support/program_builder.c)
+add_executable(trace_workflow trace_workflow.c)
 target_include_directories(trace_workflow PRIVATE ../unit/support)
-target_link_libraries(trace_workflow PRIVATE clusterd_flags clusterd_workflow)
+target_link_libraries(trace_workflow PRIVATE program_builder)
 clusterd_trace_tests(workflow trace_workflow)
 
 add_executable(trace_raft trace_raft.c ../sim/raft_print.c)

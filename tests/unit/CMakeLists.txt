@@ -11,6 +11,25 @@ function(clusterd_unit_test name)
   add_test(NAME unit/${name} COMMAND test_${name})
 endfunction()
 
+# clusterd_fixture(NAME USED…) makes a library of support/NAME.c, so that it is compiled once.
+function(clusterd_fixture name)
+  add_library(${name} STATIC ${support}/${name}.c)
+  target_link_libraries(${name} PUBLIC clusterd_flags ${ARGN} PkgConfig::CMOCKA)
+endfunction()
+
+clusterd_fixture(catalog_fixture clusterd_catalog faulty_vfs)
+clusterd_fixture(code_fixture machine_fixture)
+clusterd_fixture(fake_node clusterd_client)
+clusterd_fixture(gossip_fixture clusterd_membership clusterd_wire)
+clusterd_fixture(instance_fixture program_builder)
+clusterd_fixture(job_fixture machine_fixture)
+clusterd_fixture(machine_fixture clusterd_coordinator PkgConfig::SQLITE)
+clusterd_fixture(peers_fixture clusterd_daemon)
+clusterd_fixture(program_builder clusterd_workflow)
+clusterd_fixture(program_random program_builder)
+clusterd_fixture(registry_fixture clusterd_workflow)
+clusterd_fixture(scheduler_fixture clusterd_coordinator)
+
 foreach(directory base lang cron network workflow election membership catalog store wire net process client discovery coordinator node
     executor daemon sim compose)
   add_subdirectory(${directory})

@@ -1,5 +1,3 @@
-add_library(gossip_fixture STATIC ${support}/gossip_fixture.c)
-target_link_libraries(gossip_fixture PUBLIC clusterd_flags clusterd_membership clusterd_wire PkgConfig::CMOCKA)
 clusterd_unit_test(gossip gossip_fixture)
 clusterd_unit_test(own gossip_fixture)
 clusterd_unit_test(newcomer gossip_fixture)
