@@ -101,6 +101,11 @@ has "and print something" "$output" "bad/silent of task 0: it printed nothing"
 has "which is an archive unless it has a file" "$output" "not an uncompressed tar archive"
 same "none of their output is kept" "$(snapshots)" 14
 
+succeeds "the retention is raised" "" backup configure --repository "$work/repository" --password-secret pw --keep-last 2
+of a job stop bad --wait >/dev/null
+succeeds "without those commands, a run is complete" "saved the backup" backup run
+same "it keeps the incomplete one, which displaces no other" "$(backups_listed complete) $(backups_listed incomplete)" "2 1"
+
 part=$(restic -r repository -p password.txt snapshots --json --tag volume=plain/dumped.0 | grep -o '"short_id":"[^"]*' | cut -d '"' -f 4 | head -n 1)
 restic -r repository -p password.txt forget -q "$part" >/dev/null
 fails "a missing part is found" "has lost the volume plain/dumped" backup verify

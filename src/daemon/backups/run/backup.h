@@ -157,8 +157,9 @@ struct backup_snapshot {
 	const char *snapshot; /* restic's id */
 	const char *id;       /* of the backup: the time of its start, as in 20260301T020000Z */
 	const char *origin;
-	const char *path; /* NODE:PATH as in its tag, if it has a host path; otherwise NULL */
-	bool is_last;     /* of its backup; only then are the following set */
+	const char *content; /* the tag that names its volume or host path; "" in the last one */
+	const char *path;    /* NODE:PATH as in its tag, if it has a host path; otherwise NULL */
+	bool is_last;        /* of its backup; only then are the following set */
 	bool complete;
 	unsigned volumes;
 	unsigned inconsistent; /* volumes that were copied live */
@@ -187,6 +188,12 @@ struct json_writer;
 void backup_describe(struct json_writer *json, const struct backup_snapshot *last);
 /* Records the backups of `origin` in the cluster, so that `backup list` needs no password. */
 int backup_publish_list(struct backup *backup, const struct backup_snapshots *snapshots, const char *origin);
+
+/* ---- retention.c ---- */
+
+/* Whether the options in `keep` ask for any part of this incomplete backup. */
+bool backup_is_retained(const struct backup_snapshots *snapshots, const struct backup_snapshot *last,
+                        const char *const *keep);
 
 /* ---- verify.c ---- */
 

@@ -32,7 +32,8 @@ static const char *after(const char *text, const char *prefix)
 static struct backup_snapshot read_snapshot(struct backup *backup, struct slice object)
 {
 	struct backup_snapshot snapshot = {.snapshot = backup_member(backup, object, "id"),
-	                                   .origin = backup_member(backup, object, "hostname")};
+	                                   .origin = backup_member(backup, object, "hostname"),
+	                                   .content = ""};
 	struct slice tags = SLICE("[]");
 	json_member(object, SLICE("tags"), &tags);
 	JSON_EACH (value, tags) {
@@ -41,6 +42,8 @@ static struct backup_snapshot read_snapshot(struct backup *backup, struct slice 
 			snapshot.id = after(tag, "backup=");
 		if (after(tag, "path=") != NULL)
 			snapshot.path = after(tag, "path=");
+		if (after(tag, "path=") != NULL || after(tag, "volume=") != NULL)
+			snapshot.content = tag;
 		if (after(tag, "volumes=") != NULL)
 			snapshot.volumes = (unsigned)strtoul(after(tag, "volumes="), NULL, 10);
 		if (after(tag, "inconsistent=") != NULL)
@@ -223,8 +226,8 @@ static int remove_by(struct backup *backup, const char *const *words)
 	                     (struct restic_call){.words = words, .purpose = "remove old backups", .deletes = true});
 }
 
-/* Forgets the earlier backups that are incomplete, and the parts of those that were interrupted or have expired. */
-static int forget_leftovers(struct backup *backup, const char *origin, const char *id)
+/* Forgets the incomplete backups that have expired, and the parts of those that were interrupted or have expired. */
+static int forget_leftovers(struct backup *backup, const char *origin, const char *id, const char *const *keep)
 {
 	const char *words[FORGET_MAX + 2] = {"forget"};
 	const struct backup_snapshot *kept = NULL;
@@ -233,7 +236,8 @@ static int forget_leftovers(struct backup *backup, const char *origin, const cha
 	int code = backup_read_snapshots(backup, &snapshots);
 	for (size_t i = 0; i < snapshots.count && code == EXIT_SUCCESS; i++) {
 		struct backup_snapshot *one = &snapshots.all[i];
-		kept = one->complete ? one : kept;
+		if (one->complete || (one->is_last && backup_is_retained(&snapshots, one, keep)))
+			kept = one;
 		if (strcmp(one->origin, origin) == 0 && strcmp(one->id, id) < 0 &&
 		    (kept == NULL || !backup_is_same(one, kept)) && !backup_is_newest_of_path(&snapshots, one)) {
 			words[1 + count++] = one->snapshot;
@@ -251,10 +255,10 @@ static int forget_leftovers(struct backup *backup, const char *origin, const cha
 int backup_prune(struct backup *backup, const char *origin, const char *id, const char *const *keep)
 {
 	const char *words[32] = {"forget", "--host", origin, "--tag", "clusterd,complete", "--group-by", "host"};
-	for (size_t count = 7; *keep != NULL && count + 1 < sizeof words / sizeof *words;)
-		words[count++] = *keep++;
+	for (size_t i = 0; keep[i] != NULL && 8 + i < sizeof words / sizeof *words; i++)
+		words[7 + i] = keep[i];
 	int code = remove_by(backup, words);
 	if (code == EXIT_SUCCESS)
-		code = forget_leftovers(backup, origin, id);
+		code = forget_leftovers(backup, origin, id, keep);
 	return code != EXIT_SUCCESS ? code : remove_by(backup, WORDS("prune"));
 }
