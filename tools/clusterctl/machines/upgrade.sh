@@ -20,7 +20,13 @@ if [ -n "$snapshot" ]; then
 	file=/var/backups/clusterd/before-$version-$(date -u +%Y%m%dT%H%M%SZ).db
 	install -d -m 700 /var/backups/clusterd
 	say "taking a snapshot"
-	ctl snapshot save "$file"
+	saved=$(ctl snapshot save "$file" --with-files 2>&1) || failed=yes
+	[ -z "${failed:-}" ] || case $saved in
+	*"files are missing from the backup") say "warning: no node has some stored files, so the snapshot lacks them too" ;;
+	*"there is no option"*) saved=$(ctl snapshot save "$file") ;; # release 0.1
+	*) fail "$saved" ;;
+	esac
+	say "$saved"
 fi
 
 # The package would restart a running node itself, and wait for it without a limit.
