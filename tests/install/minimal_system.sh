@@ -44,7 +44,7 @@ service_actions() { # POLICY_EXIT_CODE: the actions of an upgrade and a removal
 same "an upgrade restarts the service, and a removal stops it" "$(service_actions 0)" "try-restart stop kill"
 same "policy-rc.d forbids all of that" "$(service_actions 101)" ""
 dpkg -P clusterd >"$log" 2>&1 || fail "the package cannot be purged"
-[ ! -e /etc/clusterd/secret ] || fail "a purge keeps the secret"
+[ -e /etc/clusterd/secret ] || fail "a purge deletes the secret that the data needs"
 [ -e $data/catalog.db ] || fail "a purge deletes the data"
-ok "a purge deletes the secret and keeps the data"
+ok "a purge keeps the data and its secret"
 finish

@@ -12,6 +12,7 @@ same "systemd does not give up a node that cannot start" "$(setting StartLimitIn
 same "but for options that are not right" $? "$(setting RestartPreventExitStatus)"
 same "nor does it kill one that takes its time" "$(setting TimeoutStartSec) $(setting TimeoutStopSec)" "infinity infinity"
 same "its tasks may have all threads of the machine" "$(setting TasksMax)" infinity
+same "systemd changes no owners in volumes" "$(setting StateDirectory)" clusterd
 
 # What systemd waits for.
 perl -MSocket -e 'socket(S, AF_UNIX, SOCK_DGRAM, 0) && bind(S, sockaddr_un(shift)) or die $!; alarm 20; recv(S, $_, 99, 0); print' \
@@ -48,6 +49,12 @@ has "who cannot read a file of the service is refused" "$said" "a token is requi
 stop_node
 script postrm remove
 [ -e "$work/etc/clusterd/secret" ] || fail "the secret goes before the configuration does"
+for file in var/lib/clusterd/catalog.db var/backups/clusterd/before.db etc/systemd/system/clusterd.service.d/disk.conf; do
+	echo Environment=CLUSTERD_DATA_DIR=/srv/node | install -D /dev/stdin "$work/$file"
+	script postrm purge
+	[ -e "$work/etc/clusterd/secret" ] || fail "a purge deletes the secret despite $file"
+	rm "$work/$file"
+done
 script postrm purge
 [ ! -e "$work/etc/clusterd/secret" ] || fail "the secret outlives the configuration"
 ok "the secret goes with the configuration"
