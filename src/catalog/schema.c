@@ -447,6 +447,9 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	SCHEMA_7_REPLICAS
 	SCHEMA_7_ROUTES
 	SCHEMA_7_BUILDS SCHEMA_7_FILES SCHEMA_7_IMAGES SCHEMA_7_LINKS SCHEMA_7_PROJECTS,
+
+	/* 8. Nothing new is written until the cluster uses state machine version 7. */
+	"ALTER TABLE volume ADD COLUMN stamp TEXT;", /* base/volume_stamp.h */
 };
 
 const char *schema_migration(int version)

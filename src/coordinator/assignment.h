@@ -3,6 +3,7 @@
 #ifndef CLUSTERD_COORDINATOR_ASSIGNMENT_H
 #define CLUSTERD_COORDINATOR_ASSIGNMENT_H
 
+#include "base/volume_stamp.h"
 #include "workflow/job.h"
 
 /* Whether what a task has printed on stdout is a result, and how it is read (enum stdout_form + 1). */
@@ -80,6 +81,7 @@ struct allocation_order {
 	const struct job_volume *volumes;
 	uint32_t volume_count;
 	uint32_t created_volumes; /* bit i: volumes[i] has been used, so the task must wait if it is missing */
+	struct volume_version volume_versions[JOB_VOLUMES_MAX]; /* in the catalog */
 	uint32_t cpu;
 	uint32_t cpu_limit;
 	bool attached; /* as in struct job_settings */
@@ -126,6 +128,7 @@ enum task_wait {
 	TASK_WAIT_VOLUME_OUTDATED,
 	TASK_WAIT_VOLUME_EXPORTED,
 	TASK_WAIT_VOLUME_STRAY,
+	TASK_WAIT_VOLUME_IN_DOUBT,
 	TASK_WAITS,
 };
 
@@ -134,6 +137,7 @@ enum task_wait {
 #define ALLOCATION_VOLUME_OUTDATED "waiting because a move has outdated the volume "
 #define ALLOCATION_VOLUME_EXPORTED "waiting for the export of the volume "
 #define ALLOCATION_VOLUME_STRAY "waiting for a task of another data directory to release the volume "
+#define ALLOCATION_VOLUME_IN_DOUBT "waiting because the catalog has another stamp than the directory " /* since 0.6 */
 
 /* The result of the check `serves`. Sent in a TaskReport message. */
 enum task_serving { TASK_SERVING_UNKNOWN, TASK_SERVING_NO, TASK_SERVING_YES };

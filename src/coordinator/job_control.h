@@ -22,7 +22,7 @@ enum job_action {
 	/* These take `job_name`, `volume` and `task`. */
 	JOB_ACTION_FORGET_VOLUME,
 	JOB_ACTION_DELETE_VOLUME,
-	JOB_ACTION_ASSIGN_VOLUME, /* `node_name` */
+	JOB_ACTION_ASSIGN_VOLUME, /* `node_name`; since version 7, `text` may be its stamp */
 	/* Since version 5. These take `job_name` and `build`. */
 	JOB_ACTION_DECLARE_BUILD, /* `text` */
 	JOB_ACTION_SCALE_BUILD,   /* `task` is the number of tasks */
@@ -37,6 +37,7 @@ enum job_action {
 	JOB_ACTION_END_AWAITING,  /* `node_name`: see state/jobs/awaited_nodes.h */
 	JOB_ACTION_CORRECT_BUILD, /* since version 6: `job`, `build`, and as `text` the `env` of RolloutJob */
 	JOB_ACTION_CREATE_VOLUME, /* since version 6: as JOB_ACTION_ASSIGN_VOLUME */
+	JOB_ACTION_STAMP_VOLUMES, /* since version 7: `node_name`, and as `text` a part of its list of directories */
 	JOB_ACTION_END,
 };
 

@@ -275,9 +275,9 @@ static void host_tasks_report_all(void *context)
 	allocations_report_all(((struct host *)context)->allocations);
 }
 
-static void host_list_volumes(void *context, struct buffer *inherited, struct buffer *used)
+static void host_list_volumes(void *context, struct buffer *inherited, struct buffer *used, struct buffer *all)
 {
-	volume_service_list(((struct host *)context)->volumes, inherited, used);
+	volume_service_list(((struct host *)context)->volumes, inherited, used, all);
 }
 
 static void host_retire_volume(void *context, struct slice job, struct slice name, uint32_t task)

@@ -180,7 +180,14 @@ void host_task_token_changed(void *context, uint64_t id, struct slice token, boo
 		node_remove_task_credential(node, key.identity);
 }
 
-const struct allocations_handler host_allocations_handler = {task_report, call_fetch, task_wants};
+static void volumes_changed(void *context)
+{
+	struct host *host = context;
+	if (host->node != NULL)
+		node_volumes_changed(host->node);
+}
+
+const struct allocations_handler host_allocations_handler = {task_report, call_fetch, task_wants, volumes_changed};
 
 static void program_ask(void *context, uint32_t stream, const Clusterd__Wire__Request *request)
 {

@@ -1,6 +1,7 @@
 /* The routes for volumes. The catalog names a volume's node, and that node handles its files. evhttp buffers a whole
  * request, so an archive that is larger than a request body is uploaded in several requests. */
 #include "base/json_reader.h"
+#include "base/volume_stamp.h"
 #include "http/internal.h"
 #include "wire/listings.h"
 
@@ -13,6 +14,7 @@
 
 struct transfer {
 	char *job;
+	char *stamp;
 	uint64_t node;
 	uint64_t id;
 	uint64_t offset;
@@ -43,7 +45,9 @@ static void node_found(struct exchange *exchange, const Clusterd__Wire__Response
 	(void)response;
 	struct transfer *transfer = exchange->state;
 	struct slice row;
-	if (!row_first(payload, &row))
+	bool found = row_first(payload, &row);
+	transfer->stamp = found ? json_keep(&exchange->arena, row_cell(row, 1)) : NULL;
+	if (!found)
 		reply_problem(exchange, 404, "not_found", "there is no such volume; see /v1/volumes");
 	else if ((transfer->node = (uint64_t)row_number(row, 0)) == 0)
 		reply_problem(exchange, 409, "conflict", "the volume's node is away");
@@ -55,7 +59,8 @@ static void node_found(struct exchange *exchange, const Clusterd__Wire__Response
 static void find_node(struct exchange *exchange, exchange_step *then)
 {
 	struct transfer *transfer = exchange->state = arena_alloc(&exchange->arena, sizeof *transfer);
-	struct query query = query_begin("SELECT node_id FROM (" VOLUME_LISTING ")");
+	struct query query = query_begin("SELECT node_id, iif(created, " VOLUME_STAMP_SQL ", '') FROM (" VOLUME_LISTING
+	                                 ") AS v");
 	transfer->job = parameter_find(exchange, "job") != NULL ? parameter_text(exchange, "job")
 	                                                        : arena_string(&exchange->arena, SLICE(SHARED_JOB));
 	exchange->then = then;
@@ -70,6 +75,7 @@ static void ask_node(struct exchange *exchange, uint32_t action, native_done *do
 {
 	Clusterd__Wire__VolumeFiles *body = native_bind(exchange);
 	body->node = ((struct transfer *)exchange->state)->node;
+	body->stamp = ((struct transfer *)exchange->state)->stamp;
 	body->action = action;
 	native_wait(&exchange->native, SLICE(""), done, MSEC_NEVER, NULL);
 }
@@ -112,9 +118,32 @@ static void delete_row(struct exchange *exchange)
 	native_send(&exchange->native, SLICE(""), delete_files);
 }
 
+static void delete_unless_in_doubt(struct exchange *exchange, const Clusterd__Wire__Response *response,
+                                   struct slice payload)
+{
+	(void)response;
+	const char *stamp = ((struct transfer *)exchange->state)->stamp;
+	const struct volume_copy copy = volume_copy_find(payload, parameter_text(exchange, "name"),
+	                                                 (uint32_t)parameter_number(exchange, "task"));
+	enum volume_verdict verdict = volume_judge(volume_stamp_parse(slice_of(stamp)).versions[0], &copy);
+	if (stamp[0] != '\0' && copy.exists && verdict != VOLUME_CURRENT)
+		reply_problem(exchange, 409, "conflict", "the directory on its node %s; " VOLUME_DOUBT_REMEDY,
+		              volume_verdict_text(verdict));
+	else
+		delete_row(exchange);
+}
+
+static void list_directories(struct exchange *exchange)
+{
+	Clusterd__Wire__VolumeFiles *body = native_prepare(exchange, &exchange->native, BODY(MEASURE_VOLUME));
+	body->node = ((struct transfer *)exchange->state)->node;
+	body->job = parameter_text(exchange, "job");
+	native_wait(&exchange->native, SLICE(""), delete_unless_in_doubt, MSEC_NEVER, NULL);
+}
+
 static void delete_volume(struct exchange *exchange)
 {
-	find_node(exchange, delete_row);
+	find_node(exchange, list_directories);
 }
 
 /* --- archives --- */
@@ -223,7 +252,8 @@ const struct route volume_routes[] = {
 	 .request = BODY(BEGIN_VOLUME), .parameters = PARAMETERS(VOLUME)},
 	{"GET", "/v1/volumes/{job}/{name}/size", "getVolumeSize", "Measure a volume on its node", get_volume_size,
 	 .request = BODY(MEASURE_VOLUME),
-	 .response = "{bytes:integer,differs:boolean,uid:integer,gid:integer,mode:integer,empty:boolean,mounted:boolean}",
+	 .response = "{bytes:integer,differs:boolean,uid:integer,gid:integer,mode:integer,empty:boolean,mounted:boolean,"
+	             "doubt?:string}",
 	 .parameters = PARAMETERS(VOLUME, CONSISTENCY)},
 	{"GET", "/v1/volumes/{job}/{name}/archive", "exportVolume", "Download a volume as a tar archive", export_volume,
 	 .request = BODY(BEGIN_VOLUME), .response = "application/x-tar", .parameters = PARAMETERS(VOLUME,

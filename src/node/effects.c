@@ -49,8 +49,7 @@ static void carry_out(struct node *node, const struct effect *effect)
 		break;
 	case EFFECT_FINISHED:
 		deliver_finished(node, effect);
-		deliver_chunks(node, effect->instance);
-		break;
+		__attribute__((fallthrough));
 	case EFFECT_CHUNKS:
 		deliver_chunks(node, effect->instance);
 		break;
@@ -102,6 +101,7 @@ static void carry_out(struct node *node, const struct effect *effect)
 	case EFFECT_PLACEMENT_REFUSED:
 	case EFFECT_CLOCK_CORRECTED:
 	case EFFECT_VOLUME_LEFT:
+	case EFFECT_VOLUME_CHOSEN:
 		placing_effect(node, effect);
 		break;
 	case EFFECT_NODE_CHANGED:

@@ -190,8 +190,9 @@ struct node_host {
 		/* What was reported may be lost: all that are known are reported once more. */
 		void (*report_all)(void *context);
 		/* Appends a line "JOB NAME TASK" for each volume here that is not outdated: to `inherited` if an earlier
-		 * member has left it, and to `used` if a task of this one has run with it. Both functions may be NULL. */
-		void (*list_volumes)(void *context, struct buffer *inherited, struct buffer *used);
+		 * member has left it, and to `used` if a task of this one has run with it. `all` gets the JSON list of
+		 * all directories with their stamps. Both functions may be NULL. */
+		void (*list_volumes)(void *context, struct buffer *inherited, struct buffer *used, struct buffer *all);
 		void (*retire_volume)(void *context, struct slice job, struct slice name,
 		                      uint32_t task); /* as outdated */
 		/* Takes the node's map (network/map.h), which is empty if it needs none. Returns the node's public WireGuard
@@ -411,6 +412,7 @@ void node_call_renew(struct node *node, struct call_id call);
 void node_call_timed_out(struct node *node, struct call_id call, struct slice message);
 /* A task of a job on this machine: it has begun, was checked, has ended. */
 void node_task_report(struct node *node, const struct allocation_report *report);
+void node_volumes_changed(struct node *node); /* the leader is sent their stamps */
 
 /* Does what waits: call at the end of each turn of the loop in which anything was given to the node, and when its deadline
  * has come. */

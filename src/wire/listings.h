@@ -134,7 +134,8 @@
 
 /* Volumes, with the id of their node while that is alive, and whether their task is running there. */
 #define VOLUME_LISTING \
-	"SELECT v.*, (SELECT max(id) FROM node WHERE name = v.node AND state = 'alive') AS node_id," \
+	"SELECT v.job, v.name, v.task, v.node, v.created," \
+	" (SELECT max(id) FROM node WHERE name = v.node AND state = 'alive') AS node_id," \
 	" EXISTS (SELECT 1 FROM job AS j INDEXED BY job_finished CROSS JOIN allocation AS a ON a.job = j.id" \
 	"  CROSS JOIN node AS n ON n.id = a.node WHERE j.finished_ms IS NULL AND v.job IN (j.name, 'all-jobs')" \
 	"  AND " VOLUME_IS_OF_TASK \

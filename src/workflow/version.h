@@ -5,7 +5,7 @@
 #define CLUSTERD_WORKFLOW_VERSION_H
 
 /* The newest version that this build supports. It supports all earlier ones, too. */
-#define MACHINE_VERSION 6
+#define MACHINE_VERSION 7
 
 /* The table of features. The value of each is the first version that has it, so a test reads
  * `machine->version >= FEATURE_ROLLOUTS`. The value of a released feature never changes. */
@@ -122,6 +122,10 @@ enum {
 	FEATURE_SEVERAL_NAMES = 6,  /* one wait for signals of several names */
 	FEATURE_CLOSED_STREAMS = 6, /* also reading only the chunks of successful attempts */
 	FEATURE_VOLUME_IMPORTS = 6, /* `import` and `path` of a mount, `volume create`, and `backup` of a host path */
+
+	/* Release 0.6 */
+	FEATURE_REPLACED_NODES = 7, /* the cluster remembers which nodes were removed or replaced */
+	FEATURE_VOLUME_STAMPS = 7,
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

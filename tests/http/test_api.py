@@ -559,6 +559,12 @@ class Api(NodeTest):
         exported = self.node.request("GET", "/v1/volumes/keep/data/archive").body
         with tarfile.open(fileobj=io.BytesIO(exported)) as archive:
             self.assertEqual([(entry.name, entry.size) for entry in archive], [(".", 0), ("./f", 48894)])
+        stamp = f"{self.node.directory}-volumes/keep/.data.0.stamp"
+        os.rename(stamp, stamp + ".away")
+        until(lambda: self.node.get("/v1/volumes/keep/data/size")["doubt"] == "has no stamp")
+        self.refused(409, "conflict", "GET", "/v1/volumes/keep/data/archive")
+        self.refused(409, "conflict", "DELETE", "/v1/volumes/keep/data")
+        os.rename(stamp + ".away", stamp)
         self.node.ok("DELETE", "/v1/volumes/keep/data")
         self.assertEqual(self.node.get("/v1/volumes?job=keep")["items"], [])
         self.assertEqual(os.listdir(f"{self.node.directory}-volumes/keep"), [])

@@ -4,6 +4,7 @@
 #define CLUSTERD_CATALOG_BACKUPS_H
 
 #include "base/buffer.h"
+#include "base/volume_stamp.h"
 
 #define BACKUP_KEY_CLUSTER "cluster_backup/cluster"   /* may take backups; a restored cluster has another id */
 #define BACKUP_KEY_ORIGIN "cluster_backup/origin"     /* restic's host name for them; it survives a restore */
@@ -32,6 +33,7 @@
 	"  UNION ALL SELECT DISTINCT v.job, v.name, n.* FROM volume AS v JOIN newest AS n ON n.name = v.job)" \
 	" SELECT json_group_array(json(volume)) FROM (SELECT json_object('job', v.job, 'name', v.name, 'task', v.task," \
 	" 'node', v.node, 'node_id', (SELECT max(id) FROM node WHERE name = v.node AND state = 'alive')," \
+	" 'stamp', " VOLUME_STAMP_SQL "," \
 	" 'users', (SELECT json_group_array(json_object('name', m.name, 'active', m.active," \
 	"  'method', json((SELECT iif(s.setting = 'backup', e.value, json_object('method', 'live'))" \
 	"   FROM job_setting AS s, json_each(s.value) AS e WHERE s.name = m.name AND s.version = m.version" \

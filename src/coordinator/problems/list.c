@@ -65,6 +65,11 @@ static const struct kind {
 		"Start the daemon on $S again. It repairs its files, or its log says what to do."},
 	[PROBLEM_NODE_REPAIRED] = {"node_repaired", false, true,
 		"Check the disk and the memory of $S. Then delete the directory `damaged` in its data directory."},
+	[PROBLEM_NODE_REFUSED] = {"node_refused", false, true,
+		"Shut that machine down, or give it an empty data directory and another name."},
+	[PROBLEM_SECRETS_UNREADABLE] = {"secrets_unreadable", true, false,
+		"Add the cluster secret under which they were stored to the secret file of $S, or store them again with: "
+		"clusterctl secret put"},
 	[PROBLEM_NETWORK_FAILING] = {"network_failing", true, false,
 		"Correct the cause. `clusterctl status` on $S and its log have the details."},
 	[PROBLEM_ADDRESS_CHANGED] = {"address_changed", true, false,
@@ -89,6 +94,9 @@ static const struct kind {
 		"Repair the repository with restic, or use a new one. See: clusterctl backup verify"},
 	[PROBLEM_VOLUME_UNPROTECTED] = {"volume_unprotected", false, false,
 		"Choose how the volume is backed up. See: clusterctl volume list"},
+	[PROBLEM_VOLUME_IN_DOUBT] = {"volume_in_doubt", true, false,
+		"Mount its disk, restore a backup, choose another copy with `clusterctl volume adopt`, or give it up with "
+		"`clusterctl volume forget`. See: clusterctl volume list"},
 	[PROBLEM_SNAPSHOT_FAILING] = {"snapshot_failing", true, false,
 		"The node's log has the details. Correct the cause, and the node tries again within five minutes."},
 	[PROBLEM_LOG_FORWARDING] = {"log_forwarding", false, false,

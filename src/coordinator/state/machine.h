@@ -201,6 +201,7 @@ enum effect_kind {
 	EFFECT_NODE_CHANGED,   /* `node`: what it has, or whether it may be used; or it is gone */
 	EFFECT_REPLIED,        /* the request with the id `seq` has been settled, in `state` */
 	EFFECT_VOLUME_LEFT,    /* the volume `key`, written as "JOB NAME TASK", no longer belongs to `node` */
+	EFFECT_VOLUME_CHOSEN,  /* a task has created a volume on `node`; without that, another copy has become one */
 	EFFECT_FAILING,        /* the instance, or a scope of it, has stopped and awaits calls: see call_is_unwanted */
 };
 

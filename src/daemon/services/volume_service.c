@@ -7,7 +7,6 @@
 #include "base/memory.h"
 #include "daemon/services/volume_archive.h"
 #include "daemon/services/volume_pauses.h"
-#include "executor/files/file_io.h"
 #include "executor/tasks/volume_files.h"
 #include "executor/tasks/volume_records.h"
 #include "net/jobs.h"
@@ -29,6 +28,7 @@
 #define TRANSFERS_MAX 8
 #define QUEUE_MAX 64
 #define IDLE_MS 60000                       /* a transfer that its client does not continue is discarded after this */
+#define STAMP_MS 120000                     /* between two raises of the stamps of volumes in use */
 #define TEMPORARY ".temporary-"             /* in the directory of volumes */
 #define UPLOAD_KEPT_SECONDS (7 * 24 * 3600) /* if no task has asked for it */
 
@@ -51,6 +51,7 @@ struct volume_service {
 	struct jobs *thread;
 	struct loop_watch *watch;
 	struct loop_timer *sweep;
+	struct loop_timer *stamps;
 	struct volume_pause *pauses;
 	unsigned waiting;
 	uint64_t next_id;
@@ -75,6 +76,11 @@ struct errand {
 	bool sync;
 	char *part; /* a path in the volume, about which the client asks */
 	bool compare;
+	bool judges; /* the client has sent the catalog's stamp */
+	struct volume_stamp stamp;
+	struct arena arena;
+	struct used_volume *used;
+	size_t used_count;
 	uint64_t transfer;
 	uint64_t offset;
 	struct buffer data; /* the payload of the request, and then of the response */
@@ -83,37 +89,6 @@ struct errand {
 };
 
 /* --- on the thread ------------------------------------------------------------------------------------------------ */
-
-/* Before Linux 5.8, only the mount of another file system is noticed. */
-static bool is_mount_point(const char *path)
-{
-#ifdef STATX_ATTR_MOUNT_ROOT
-	struct statx status;
-	if (statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW, 0, &status) == 0 &&
-	    (status.stx_attributes_mask & STATX_ATTR_MOUNT_ROOT) != 0)
-		return (status.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
-#endif
-	struct stat own;
-	struct stat above;
-	char *parent = mem_format("%s/..", path);
-	bool differs = lstat(path, &own) == 0 && S_ISDIR(own.st_mode) && stat(parent, &above) == 0 &&
-	               own.st_dev != above.st_dev;
-	mem_free(parent);
-	return differs;
-}
-
-/* A new file system has lost+found. */
-static bool is_empty(const char *path)
-{
-	DIR *directory = opendir(path);
-	bool empty = directory != NULL;
-	for (const struct dirent *entry; empty && (entry = readdir(directory)) != NULL;)
-		empty = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
-		        strcmp(entry->d_name, "lost+found") == 0;
-	if (directory != NULL)
-		closedir(directory);
-	return empty;
-}
 
 static int measure(struct errand *errand)
 {
@@ -124,47 +99,41 @@ static int measure(struct errand *errand)
 	buffer_format(&errand->data, "{\"bytes\":%" PRIu64 ",\"differs\":%s,\"uid\":%u,\"gid\":%u,\"mode\":%u", bytes,
 	              volume_differs_from_seed(errand->path) ? "true" : "false", status.st_uid, status.st_gid,
 	              status.st_mode & 07777);
-	buffer_format(&errand->data, ",\"empty\":%s,\"mounted\":%s}", is_empty(errand->path) ? "true" : "false",
-	              is_mount_point(errand->path) ? "true" : "false");
+	if (errand->judges)
+		buffer_format(&errand->data, ",\"doubt\":\"%s\"",
+		              volume_verdict_text(volume_check(errand->path, errand->stamp.versions[0])));
+	buffer_format(&errand->data, ",\"empty\":%s,\"mounted\":%s}", volume_is_empty(errand->path) ? "true" : "false",
+	              volume_is_mount_point(errand->path) ? "true" : "false");
 	return code;
-}
-
-struct listing {
-	const char *job; /* empty: all */
-	struct json_writer json;
-};
-
-static void list_one(void *context, const struct volume_entry *entry)
-{
-	struct listing *listing = context;
-	if (listing->job[0] != '\0' && strcmp(listing->job, entry->job) != 0)
-		return;
-	json_begin_object(&listing->json, NULL);
-	json_write_string(&listing->json, "job", entry->job);
-	json_write_string(&listing->json, "name", entry->name);
-	json_write_uint(&listing->json, "task", entry->task);
-	json_write_bool(&listing->json, "outdated", entry->record.outdated);
-	json_end_object(&listing->json);
 }
 
 /* Its `path` is the name of the job. */
 static int list(struct errand *errand)
 {
-	struct listing listing = {errand->path, {.out = &errand->data}};
-	json_begin_array(&listing.json, NULL);
-	volumes_each(errand->service->directory, list_one, &listing);
-	json_end_array(&listing.json);
+	volumes_list(errand->service->directory, &(struct volume_lists){.job = errand->path, .all = &errand->data});
 	return 0;
 }
 
+static int raise_stamps(struct errand *errand)
+{
+	for (size_t i = 0; i < errand->used_count; i++)
+		volume_note_use(errand->used[i].path, errand->used[i].expected);
+	return 0;
+}
+
+/* The stamp comes last, because a waiting task may start as soon as that is written. */
 static int adopt(struct errand *errand)
 {
 	struct volume_record record;
+	char text[VOLUME_STAMP_SIZE];
 	volume_record_read(errand->path, &record);
 	record.outdated = false;
 	if (record.writer[0] == '\0') /* otherwise it tells whether that writer is one of this member's */
 		record.member = errand->service->member;
-	return volume_record_write(errand->path, &record, &errand->error);
+	int code = volume_record_write(errand->path, &record, &errand->error);
+	if (code == 0 && (code = volume_renew(errand->path, &errand->stamp, &errand->error)) == 0)
+		buffer_format(&errand->data, "{\"stamp\":\"%s\"}", volume_stamp_print(&errand->stamp, text));
+	return code;
 }
 
 static int describe_import(struct errand *errand)
@@ -188,6 +157,7 @@ static int find_path(struct errand *errand)
 	struct json_writer json = {.out = &errand->data};
 	json_begin_object(&json, NULL);
 	json_write_uint(&json, "node", errand->service->member);
+	json_write_bool(&json, "root", geteuid() == 0);
 	json_write_bool(&json, "exists", access(errand->path, F_OK) == 0 || errno == EACCES);
 	json_end_object(&json);
 	return 0;
@@ -252,6 +222,8 @@ static int begin_transfer(struct errand *errand)
 		                             &transfer->archive, &errand->error);
 	if (errand->action == ACTION(IMPORT))
 		return volume_archive_import(errand->path, errand->temporary, &transfer->archive, &errand->error);
+	if (errand->judges)
+		volume_note_use(errand->path, errand->stamp.versions[0]);
 	int code = volume_archive_export(errand->path, errand->live, &transfer->archive, &errand->error);
 	if (code == 0)
 		errand->hold = -1;
@@ -322,6 +294,11 @@ static void errand_done(struct job *job)
 	error.text = errand->error.text;
 	response.error = errand->code != 0 ? &error : NULL;
 	service->waiting--;
+	if (service->answer != NULL && errand->work != NULL && errand->work != continue_transfer &&
+	    errand->work != measure)
+		allocations_volumes_changed(service->allocations);
+	if (errand->work == raise_stamps)
+		loop_timer_set(service->stamps, loop_now(service->loop) + STAMP_MS);
 	if (errand->answers && service->answer != NULL)
 		service->answer(service->context, errand->connection, errand->stream, &response,
 		                errand->code == 0 ? buffer_slice(&errand->data) : SLICE(""));
@@ -330,6 +307,7 @@ static void errand_done(struct job *job)
 	if (errand->hold >= 0)
 		close(errand->hold);
 	buffer_finish(&errand->data);
+	arena_finish(&errand->arena);
 	mem_free(errand->temporary);
 	mem_free(errand->part);
 	mem_free(errand->path);
@@ -361,6 +339,30 @@ static void thread_ready(void *context, bool readable, bool writable)
 	(void)readable;
 	(void)writable;
 	jobs_collect(((struct volume_service *)context)->thread);
+}
+
+static bool start_thread(struct volume_service *service)
+{
+	if (service->thread == NULL && jobs_create("volumes", &service->thread) == 0) {
+		service->watch = loop_watch_create(service->loop, jobs_descriptor(service->thread), thread_ready,
+		                                   service);
+		loop_watch_set(service->watch, true, false);
+		sweep_due(service);
+	}
+	return service->thread != NULL;
+}
+
+/* The leader gets a new list even if no volume is in use, because a disk may have been mounted or lost. */
+static void stamps_due(void *context)
+{
+	struct volume_service *service = context;
+	struct errand *errand = errand_create(service);
+	errand->work = raise_stamps;
+	errand->used_count = allocations_used_volumes(service->allocations, &errand->arena, &errand->used);
+	if (errand->used_count > 0 && start_thread(service))
+		jobs_give(service->thread, &errand->job);
+	else
+		errand_done(&errand->job);
 }
 
 /* An export that is not live, and a deletion, must have the volume to themselves. */
@@ -418,9 +420,8 @@ static int swap(struct errand *errand, const Clusterd__Wire__VolumeFiles *body)
 	if (code == 0)
 		unlink(applied); /* it describes the other copy */
 	mem_free(applied);
-	*strrchr(other, '/') = '\0';
-	if (code == 0 && file_sync_directory(other) != 0)
-		log_write(LOG_WARNING, "jobs", "cannot sync %s: %s", other, strerror(errno));
+	if (code == 0 && volume_sync_parent(other, &errand->error) != 0)
+		log_write(LOG_WARNING, "jobs", "%s", errand->error.text);
 	mem_free(other);
 	return code;
 }
@@ -465,6 +466,12 @@ static int prepare(struct errand *errand, const Clusterd__Wire__VolumeFiles *bod
 		errand->work = action == ACTION(DELETE) ? delete_missing : report_missing;
 		return 0;
 	}
+	errand->judges = body->stamp[0] != '\0';
+	errand->stamp = volume_stamp_parse(slice_of(body->stamp));
+	enum volume_verdict verdict = volume_check(errand->path, errand->stamp.versions[0]);
+	if (action == ACTION(EXPORT) && errand->judges && verdict != VOLUME_CURRENT)
+		return error_set(error, ERR_CONFLICT, "the directory on its node %s; " VOLUME_DOUBT_REMEDY,
+		                 volume_verdict_text(verdict));
 	return action == ACTION(DELETE) || (action == ACTION(EXPORT) && !errand->live) ? take_volume(errand, body) : 0;
 }
 
@@ -541,13 +548,7 @@ static int prepare_for_writer(struct errand *errand, const Clusterd__Wire__Volum
 int volume_service_request(struct volume_service *service, uint64_t connection, uint32_t stream,
                            const Clusterd__Wire__Request *request, struct slice payload)
 {
-	if (service->thread == NULL && jobs_create("volumes", &service->thread) == 0) {
-		service->watch = loop_watch_create(service->loop, jobs_descriptor(service->thread), thread_ready,
-		                                   service);
-		loop_watch_set(service->watch, true, false);
-		sweep_due(service);
-	}
-	if (service->thread == NULL || service->waiting >= QUEUE_MAX)
+	if (!start_thread(service) || service->waiting >= QUEUE_MAX)
 		return ERR_BUSY;
 	struct errand *errand = errand_create(service);
 	errand->answers = true;
@@ -573,25 +574,10 @@ int volume_service_request(struct volume_service *service, uint64_t connection, 
 	return 0;
 }
 
-struct copies {
-	uint64_t member;
-	struct buffer *inherited;
-	struct buffer *used;
-};
-
-/* An import that no task has used is in neither list, because the catalog may be about to name it. */
-static void add_copy(void *context, const struct volume_entry *entry)
+void volume_service_list(const struct volume_service *service, struct buffer *inherited, struct buffer *used,
+                         struct buffer *all)
 {
-	const struct copies *copies = context;
-	bool own = entry->record.member == copies->member;
-	if (!entry->record.outdated && (!own || entry->record.writer[0] != '\0'))
-		buffer_format(own ? copies->used : copies->inherited, "%s %s %u\n", entry->job, entry->name,
-		              entry->task);
-}
-
-void volume_service_list(const struct volume_service *service, struct buffer *inherited, struct buffer *used)
-{
-	volumes_each(service->directory, add_copy, &(struct copies){service->member, inherited, used});
+	volumes_list(service->directory, &(struct volume_lists){"", all, service->member, inherited, used});
 }
 
 void volume_service_retire(const struct volume_service *service, struct slice job, struct slice name, uint32_t task)
@@ -667,6 +653,8 @@ int volume_service_create(struct loop *loop, const struct config *config, uint64
 	service->answer = answer;
 	service->context = context;
 	service->sweep = loop_timer_create(loop, sweep_due, service);
+	service->stamps = loop_timer_create(loop, stamps_due, service);
+	loop_timer_set(service->stamps, loop_now(loop) + STAMP_MS);
 	service->next_id = (uint64_t)loop_wall(loop) * 1000; /* an id from before a restart matches no transfer */
 	snprintf(service->prefix, sizeof service->prefix, TEMPORARY "%" PRIu64 "-", service->next_id);
 	*ret_service = service;
@@ -681,6 +669,7 @@ void volume_service_destroy(struct volume_service *service)
 	loop_watch_destroy(service->watch);
 	jobs_destroy(service->thread);
 	loop_timer_destroy(service->sweep);
+	loop_timer_destroy(service->stamps);
 	volume_pauses_end(&service->pauses);
 	for (size_t i = 0; i < TRANSFERS_MAX; i++)
 		end_transfer(&service->transfers[i]);

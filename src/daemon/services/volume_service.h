@@ -1,5 +1,5 @@
 /* Serves the requests about the files of this node's volumes: their list, sizes, records, deletion, export and import.
- * The work is done on a thread that is started by the first request. */
+ * The work is done on a thread that is started when it is first needed. It also raises the stamps of volumes in use. */
 #ifndef CLUSTERD_DAEMON_SERVICES_VOLUME_SERVICE_H
 #define CLUSTERD_DAEMON_SERVICES_VOLUME_SERVICE_H
 
@@ -18,7 +18,8 @@ int volume_service_create(struct loop *loop, const struct config *config, uint64
 void volume_service_destroy(struct volume_service *service); /* NULL is fine */
 /* These two implement the node's tasks.list_volumes and tasks.retire_volume. They block, so that a mark is written
  * before a later order can start a task with the volume. */
-void volume_service_list(const struct volume_service *service, struct buffer *inherited, struct buffer *used);
+void volume_service_list(const struct volume_service *service, struct buffer *inherited, struct buffer *used,
+                         struct buffer *all);
 void volume_service_retire(const struct volume_service *service, struct slice job, struct slice name, uint32_t task);
 /* ERR_BUSY: the request is not answered. */
 int volume_service_request(struct volume_service *service, uint64_t connection, uint32_t stream,

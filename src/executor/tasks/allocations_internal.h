@@ -179,6 +179,9 @@ void task_prepare_describe(const struct task *task, const struct allocation_orde
 
 /* ---- task_volumes.c ---- */
 
+/* Takes the catalog's stamps from an order, also from one that is repeated. */
+void task_volumes_expect(struct task *task, const struct allocation_order *order);
+void task_volumes_release(const struct task *task); /* its process has exited */
 /* Whether the task cannot start yet, because a volume is missing or in use. It then gets another turn later. */
 bool task_volumes_wait(struct task *task);
 /* Creates new volumes, and links all into `work` unless the task has a sandbox. ERR_IO. */
@@ -298,6 +301,8 @@ struct task {
 	struct task_start start;
 	enum task_wait wait;
 	pid_t stray;                      /* the process for which it last waited with TASK_WAIT_VOLUME_STRAY */
+	struct used_volume *volumes;      /* after a restart of the daemon, none until its order is repeated */
+	uint32_t volume_count;
 	struct task_templates *templates; /* NULL: it has none, or no order has come since the daemon started */
 	struct task_files *files;         /* NULL: it has none from the store */
 	const char *program;              /* where it is, when it has come */

@@ -118,6 +118,7 @@ void allocations_start(struct allocations *allocations, const struct allocation_
 	struct task *task = task_find(allocations, order->id);
 	if (task != NULL) {
 		task_set_forgotten(task, false);
+		task_volumes_expect(task, order);
 		task_note(task);
 		return;
 	}
@@ -139,6 +140,7 @@ void allocations_start(struct allocations *allocations, const struct allocation_
 	task->facts.secrets = secrets;
 	task->wants = order->program.path.size != 0;
 	task->hold = task_hold_create(order);
+	task_volumes_expect(task, order);
 	if (code != 0 || task_files_stage(task, order, &error) != 0) {
 		task_end_unstarted(task, error.text);
 		return;

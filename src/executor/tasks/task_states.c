@@ -259,6 +259,7 @@ static void on_ended(void *context, const struct supervised_exit *how)
 	supervised_release(task->supervised);
 	task->supervised = NULL;
 	task_token_announce(task, false);
+	task_volumes_release(task);
 	if (how->refused && task_retry_start(task))
 		return;
 	task_take_exit(task, how);

@@ -1,5 +1,6 @@
 /* Gives a task its volumes. A sandbox mounts them; without one, they are symbolic links in the working directory.
- * A volume that the cluster knows to exist is never created again: the task waits until its directory is back. */
+ * A volume that the cluster knows to exist is never created again: the task waits until a directory with the
+ * right stamp is back (base/volume_stamp.h). */
 #include "base/log.h"
 #include "base/memory.h"
 #include "executor/tasks/allocations_internal.h"
@@ -66,14 +67,68 @@ pid_t allocations_stray_writer(const struct allocations *allocations, const char
 	return own || record.writer[0] == '\0' ? 0 : strays_find(record.writer, likely);
 }
 
-static enum task_wait check_volume(struct task *task, const char *path, bool created)
+void allocations_volumes_changed(const struct allocations *allocations)
 {
-	struct volume_record record;
-	volume_record_read(path, &record);
-	if (created && !volume_exists(path))
+	allocations->handler.volumes_changed(allocations->context);
+}
+
+size_t allocations_used_volumes(const struct allocations *allocations, struct arena *arena,
+                                struct used_volume **ret_all)
+{
+	size_t count = 0;
+	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next)
+		count += task->supervised != NULL ? task->volume_count : 0;
+	struct used_volume *next = *ret_all = arena_alloc(arena, (count + 1) * sizeof *next);
+	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
+		for (uint32_t i = 0; task->supervised != NULL && i < task->volume_count; i++)
+			*next++ = (struct used_volume){arena_string(arena, slice_of(task->volumes[i].path)),
+			                               task->volumes[i].expected};
+	}
+	return count;
+}
+
+/* A task can already be running on an earlier state if its machine was rolled back together with its memory. */
+void task_volumes_expect(struct task *task, const struct allocation_order *order)
+{
+	if (task->volumes == NULL && order->volume_count > 0) {
+		task->volumes = arena_alloc(&task->arena, order->volume_count * sizeof *task->volumes);
+		for (; task->volume_count < order->volume_count; task->volume_count++) {
+			char *path = path_of(task, order, task->volume_count);
+			task->volumes[task->volume_count].path = arena_string(&task->arena, slice_of(path));
+			mem_free(path);
+		}
+	}
+	if (task->hold != NULL)
+		task->hold->order.created_volumes = order->created_volumes;
+	for (uint32_t i = 0; i < task->volume_count; i++) {
+		struct used_volume *volume = &task->volumes[i];
+		volume->expected = order->volume_versions[i];
+		if (task->supervised != NULL && volume->expected.id == 0) { /* it has run since an older release */
+			volume_note_use(volume->path, volume->expected);
+			allocations_volumes_changed(task->allocations);
+		} else if (task->state == ALLOCATION_RUNNING &&
+		           volume_check(volume->path, volume->expected) == VOLUME_BEHIND) {
+			task_stop_because(task, "volume", "its disk has been rolled back");
+		}
+	}
+}
+
+void task_volumes_release(const struct task *task)
+{
+	for (uint32_t i = 0; i < task->volume_count; i++) {
+		volume_note_use(task->volumes[i].path, task->volumes[i].expected);
+		allocations_volumes_changed(task->allocations);
+	}
+}
+
+static enum task_wait find_wait(struct task *task, const struct used_volume *volume, bool created)
+{
+	const char *path = volume->path;
+	enum volume_verdict verdict = created ? volume_check(path, volume->expected) : VOLUME_CURRENT;
+	if (verdict == VOLUME_MISSING)
 		return TASK_WAIT_VOLUME_MISSING;
-	if (created && record.outdated)
-		return TASK_WAIT_VOLUME_OUTDATED;
+	if (verdict != VOLUME_CURRENT)
+		return verdict == VOLUME_OUTDATED ? TASK_WAIT_VOLUME_OUTDATED : TASK_WAIT_VOLUME_IN_DOUBT;
 	if (volume_is_held(path))
 		return TASK_WAIT_VOLUME_EXPORTED;
 	task->stray = allocations_stray_writer(task->allocations, path, task->stray);
@@ -86,6 +141,7 @@ static void describe_wait(struct task *task, const char *path)
 		[TASK_WAIT_VOLUME_MISSING] = ALLOCATION_VOLUME_MISSING,
 		[TASK_WAIT_VOLUME_OUTDATED] = ALLOCATION_VOLUME_OUTDATED,
 		[TASK_WAIT_VOLUME_EXPORTED] = ALLOCATION_VOLUME_EXPORTED,
+		[TASK_WAIT_VOLUME_IN_DOUBT] = ALLOCATION_VOLUME_IN_DOUBT,
 	};
 	if (task->wait == TASK_WAIT_VOLUME_STRAY)
 		snprintf(task->text, sizeof task->text, ALLOCATION_VOLUME_STRAY "%.250s; stop the process %d", path,
@@ -105,18 +161,19 @@ static bool is_unavailable(struct task *task, const struct allocation_order *ord
 	describe_wait(task, "that is a path of the host");
 	mem_free(pause);
 	for (uint32_t i = 0; i < order->volume_count && task->wait == TASK_WAIT_NONE; i++) {
-		char *path = path_of(task, order, i);
+		const char *path = task->volumes[i].path;
 		struct slice import = order->volumes[i].import;
 		/* An upload that went to another node must not be replaced by an empty directory. */
 		bool lacks_upload = import.size != 0 && !volume_exists(path) &&
 		                    volume_import_find(path, import) == IMPORT_ABSENT;
-		task->wait = check_volume(task, path, (order->created_volumes >> i & 1) != 0 || lacks_upload);
+		task->wait = find_wait(task, &task->volumes[i], (order->created_volumes >> i & 1) != 0 || lacks_upload);
 		describe_wait(task, path);
-		mem_free(path);
 	}
-	if (task->wait != TASK_WAIT_NONE && strcmp(task->text, before) != 0)
+	if (task->wait != TASK_WAIT_NONE && strcmp(task->text, before) != 0) {
 		log_write(LOG_WARNING, "jobs", "task %u of job %.*s is %s", order->task, SLICE_ARGS(order->job_name),
 		          task->text);
+		allocations_volumes_changed(task->allocations);
+	}
 	return task->wait != TASK_WAIT_NONE;
 }
 
@@ -154,10 +211,9 @@ static bool activate_imports(struct task *task, const struct allocation_order *o
 {
 	bool ready = true;
 	for (uint32_t i = 0; i < order->volume_count; i++) {
-		char *path = path_of(task, order, i);
+		const char *path = task->volumes[i].path;
 		if (order->volumes[i].shared && !activate_import(task->allocations, order->volumes[i].name, path))
 			ready = false;
-		mem_free(path);
 	}
 	return ready;
 }
@@ -177,14 +233,18 @@ bool task_volumes_wait(struct task *task)
 	return true;
 }
 
-/* A full disk must not keep the task from starting, because it may be what can make room. */
-static void record_writer(const struct task *task, const char *path)
+/* A new volume gets a new id, also in a directory that remains from an earlier one. A full disk must not keep the task
+ * from starting, because it may be what can make room. */
+static void record_start(const struct task *task, const struct used_volume *volume, bool is_new)
 {
 	struct volume_record record = {.member = task->allocations->options.member};
 	struct error error;
 	snprintf(record.writer, sizeof record.writer, "%s", task->directory);
-	if (volume_record_write(path, &record, &error) != 0)
+	if (volume_record_write(volume->path, &record, &error) != 0 ||
+	    (is_new && volume_renew(volume->path, &(struct volume_stamp){0}, &error) != 0))
 		log_write(LOG_WARNING, "jobs", "%s", error.text);
+	volume_note_use(volume->path, volume->expected);
+	allocations_volumes_changed(task->allocations);
 }
 
 static int link_volume(const char *volume, const char *work, struct slice path, struct error *error)
@@ -220,16 +280,20 @@ int task_volumes_install(const struct task *task, const struct allocation_order 
 {
 	int code = 0;
 	for (uint32_t i = 0; i < order->volume_count && code == 0; i++) {
-		char *path = path_of(task, order, i);
-		if ((order->created_volumes >> i & 1) == 0 && (code = volume_create(path, error)) != 0)
+		const char *path = task->volumes[i].path;
+		const struct job_volume *volume = &order->volumes[i];
+		bool is_new = (order->created_volumes >> i & 1) == 0;
+		if (is_new && (code = volume_create(path, error)) != 0)
 			error_prefix(error, "no volume in the node's volume-dir");
 		if (code == 0) {
-			record_writer(task, path);
+			bool is_first = !volume->shared ||
+			                !allocations_use_volume(task->allocations, SLICE(SHARED_VOLUME_JOB),
+			                                        volume->name, 0);
+			record_start(task, &task->volumes[i], is_new && is_first);
 			guard_volume(task, path);
 		}
 		if (code == 0 && !task->facts.isolation.sandbox)
-			code = link_volume(path, work, order->volumes[i].path, error);
-		mem_free(path);
+			code = link_volume(path, work, volume->path, error);
 	}
 	return code;
 }
@@ -243,9 +307,8 @@ void task_volumes_describe(const struct task *task, const struct allocation_orde
 	struct slice *subpaths = arena_alloc(arena, (order->volume_count + 1) * sizeof *subpaths);
 	for (uint32_t i = 0; i < order->volume_count; i++) {
 		struct slice path = order->volumes[i].path;
-		char *source = path_of(task, order, i);
 		char *relative = mem_format("%s/work/%.*s", task->directory, SLICE_ARGS(path));
-		sources[i] = slice_of(arena_string(arena, slice_of(source)));
+		sources[i] = slice_of(arena_string(arena, slice_of(task->volumes[i].path)));
 		targets[i] = path.data[0] == '/' ? path : slice_of(arena_string(arena, slice_of(relative)));
 		seeds[i] = order->volumes[i].seed;
 		subpaths[i] = order->volumes[i].subpath;
@@ -253,7 +316,6 @@ void task_volumes_describe(const struct task *task, const struct allocation_orde
 		request->read_only_volumes |= (uint32_t)order->volumes[i].read_only << i;
 		request->copied_volumes |= (uint32_t)order->volumes[i].copy << i;
 		mem_free(relative);
-		mem_free(source);
 	}
 	request->volume_sources = (struct isolation_paths){sources, order->volume_count};
 	request->volume_seeds = (struct isolation_paths){seeds, order->volume_count};

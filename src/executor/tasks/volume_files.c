@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
@@ -24,6 +25,37 @@ bool volume_exists(const char *path)
 	return stat(path, &status) == 0 && S_ISDIR(status.st_mode);
 }
 
+/* Before Linux 5.8, only the mount of another file system is noticed. */
+bool volume_is_mount_point(const char *path)
+{
+#ifdef STATX_ATTR_MOUNT_ROOT
+	struct statx status;
+	if (statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW, 0, &status) == 0 &&
+	    (status.stx_attributes_mask & STATX_ATTR_MOUNT_ROOT) != 0)
+		return (status.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+#endif
+	struct stat own;
+	struct stat above;
+	char *parent = mem_format("%s/..", path);
+	bool differs = lstat(path, &own) == 0 && S_ISDIR(own.st_mode) && stat(parent, &above) == 0 &&
+	               own.st_dev != above.st_dev;
+	mem_free(parent);
+	return differs;
+}
+
+/* A new file system has lost+found. */
+bool volume_is_empty(const char *path)
+{
+	DIR *directory = opendir(path);
+	bool empty = directory != NULL;
+	for (const struct dirent *entry; empty && (entry = readdir(directory)) != NULL;)
+		empty = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
+		        strcmp(entry->d_name, "lost+found") == 0;
+	if (directory != NULL)
+		closedir(directory);
+	return empty;
+}
+
 static int fail(struct error *error, const char *action, const char *path)
 {
 	return error_set(error, ERR_IO, "cannot %s %s: %s", action, path, strerror(errno));
@@ -38,7 +70,7 @@ static int sync_directory(const char *path, int (*flush)(int file), struct error
 	return code;
 }
 
-static int sync_parent(const char *path, struct error *error)
+int volume_sync_parent(const char *path, struct error *error)
 {
 	char *parent = mem_format("%.*s", (int)(strrchr(path, '/') - path) + 1, path);
 	int code = sync_directory(parent, fsync, error);
@@ -52,7 +84,7 @@ static int make_directory(const char *path, mode_t mode, struct error *error)
 		return 0;
 	if (mkdir(path, mode) != 0 || chmod(path, mode) != 0)
 		return fail(error, "create", path);
-	return sync_parent(path, error);
+	return volume_sync_parent(path, error);
 }
 
 int volume_make_parents(const char *path, struct error *error)
@@ -80,7 +112,7 @@ int volume_install(const char *from, const char *path, struct error *error)
 	if (code != 0)
 		return code;
 	if (renameat2(AT_FDCWD, from, AT_FDCWD, path, RENAME_NOREPLACE) == 0)
-		return sync_parent(path, error);
+		return volume_sync_parent(path, error);
 	return errno == EEXIST ? error_set(error, ERR_CONFLICT, "%s has been created meanwhile", path)
 	                       : fail(error, "create", path);
 }

@@ -13,8 +13,11 @@
 /* The names must satisfy volume_name_is_valid. The caller frees the result. */
 char *volume_path(const char *root, struct slice job, struct slice name, uint32_t task);
 bool volume_exists(const char *path);
+bool volume_is_mount_point(const char *path);
+bool volume_is_empty(const char *path);
 /* Creates the directories above a volume. ERR_IO. */
 int volume_make_parents(const char *path, struct error *error);
+int volume_sync_parent(const char *path, struct error *error); /* ERR_IO */
 /* Creates an empty volume durably, unless it exists. ERR_IO. */
 int volume_create(const char *path, struct error *error);
 /* Makes a filled directory the volume, durably. ERR_CONFLICT: the volume exists. ERR_IO. */

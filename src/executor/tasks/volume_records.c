@@ -1,7 +1,10 @@
 /* See volume_records.h. A record is one line, "MEMBER OUTDATED WRITER", that ends with a NUL. It is overwritten in
- * place, which needs no space on a full disk and keeps the lock of volume_hold. */
+ * place, which needs no space on a full disk and keeps the lock of volume_hold. So is a stamp, which is padded with NULs
+ * to one sector. It has a file of its own, because older releases overwrite the record. */
 #include "executor/tasks/volume_records.h"
 
+#include "base/json_writer.h"
+#include "base/log.h"
 #include "base/memory.h"
 #include "executor/tasks/volume_files.h"
 #include "process/isolation/isolation.h"
@@ -12,22 +15,29 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <time.h>
 #include <unistd.h>
 
-static char *record_path(const char *path)
+#define STAMP ".stamp"
+
+/* Keeps the threads from lowering each other's counters, and from reporting a stamp that is not durable yet. */
+static pthread_mutex_t stamp_lock = PTHREAD_MUTEX_INITIALIZER;
+
+static char *record_path(const char *path, const char *suffix)
 {
 	const char *name = strrchr(path, '/') + 1;
-	return mem_format("%.*s.%s", (int)(name - path), path, name);
+	return mem_format("%.*s.%s%s", (int)(name - path), path, name, suffix);
 }
 
-static int open_record(const char *path, int flags)
+static int open_record(const char *path, const char *suffix, int flags)
 {
-	char *name = record_path(path);
-	int file = open(name, flags | O_CLOEXEC | O_NOFOLLOW, 0600);
+	char *name = record_path(path, suffix);
+	int file = open(name, flags | O_CLOEXEC | O_NOFOLLOW, suffix[0] != '\0' ? 0644 : 0600);
 	mem_free(name);
 	return file;
 }
@@ -36,7 +46,7 @@ void volume_record_read(const char *path, struct volume_record *ret_record)
 {
 	char text[PATH_MAX + 32];
 	char *rest;
-	int file = open_record(path, O_RDONLY);
+	int file = open_record(path, "", O_RDONLY);
 	ssize_t size = file >= 0 ? read(file, text, sizeof text - 1) : 0;
 	if (file >= 0)
 		close(file);
@@ -53,7 +63,7 @@ int volume_record_write(const char *path, const struct volume_record *record, st
 	volume_record_read(path, &before);
 	char *text = mem_format("%" PRIu64 " %d %s", record->member, record->outdated, record->writer);
 	size_t size = strlen(text) + 1;
-	int file = open_record(path, O_WRONLY | O_CREAT);
+	int file = open_record(path, "", O_WRONLY | O_CREAT);
 	bool done = file >= 0 && write(file, text, size) == (ssize_t)size &&
 	            (before.outdated == record->outdated || fsync(file) == 0);
 	int code = done ? 0 : error_set(error, ERR_IO, "cannot write the record of %s: %s", path, strerror(errno));
@@ -63,9 +73,72 @@ int volume_record_write(const char *path, const struct volume_record *record, st
 	return code;
 }
 
+static bool read_stamp(int file, struct volume_stamp *ret_stamp)
+{
+	char text[VOLUME_STAMP_SIZE] = "";
+	bool done = file >= 0 && read(file, text, sizeof text - 1) >= 0;
+	*ret_stamp = volume_stamp_parse(slice_of(text));
+	return done;
+}
+
+static struct volume_stamp stamp_of(const char *path)
+{
+	struct volume_stamp stamp;
+	pthread_mutex_lock(&stamp_lock);
+	int file = open_record(path, STAMP, O_RDONLY);
+	read_stamp(file, &stamp);
+	pthread_mutex_unlock(&stamp_lock);
+	if (file >= 0)
+		close(file);
+	return stamp;
+}
+
+static int change_stamp(const char *path, bool renews, struct volume_stamp *stamp, struct error *error)
+{
+	char text[VOLUME_STAMP_SIZE] = "";
+	struct volume_stamp before;
+	pthread_mutex_lock(&stamp_lock);
+	int file = open_record(path, STAMP, O_RDWR | O_CREAT | O_DSYNC);
+	bool done = read_stamp(file, &before);
+	bool is_first = before.versions[0].id == 0;
+	*stamp = renews || is_first
+	                 ? volume_stamp_renew(&before, stamp, (uint64_t)arc4random() << 32 | arc4random() | 1)
+	                 : before;
+	stamp->versions[0].counter += !renews;
+	stamp->used_ms = (uint64_t)time(NULL) * 1000;
+	done = done && (!is_first || volume_sync_parent(path, error) == 0) &&
+	       pwrite(file, volume_stamp_print(stamp, text), sizeof text, 0) == sizeof text;
+	int code = done ? 0 : error_set(error, ERR_IO, "cannot write the stamp of %s: %s", path, strerror(errno));
+	pthread_mutex_unlock(&stamp_lock);
+	if (file >= 0)
+		close(file);
+	return code;
+}
+
+enum volume_verdict volume_check(const char *path, struct volume_version expected)
+{
+	struct volume_record record;
+	volume_record_read(path, &record);
+	return volume_judge(expected, &(struct volume_copy){volume_exists(path), record.outdated, stamp_of(path)});
+}
+
+void volume_note_use(const char *path, struct volume_version expected)
+{
+	struct error error;
+	if (volume_check(path, expected) == VOLUME_CURRENT &&
+	    change_stamp(path, false, &(struct volume_stamp){0}, &error) != 0)
+		log_write(LOG_WARNING, "jobs", "%s", error.text);
+}
+
+int volume_renew(const char *path, struct volume_stamp *stamp, struct error *error)
+{
+	return change_stamp(path, true, stamp, error);
+}
+
 void volume_record_remove(const char *path)
 {
-	char *const names[] = {record_path(path), mem_format("%s" ISOLATION_SEED_RECORD, path),
+	char *const names[] = {record_path(path, ""), record_path(path, STAMP),
+	                       mem_format("%s" ISOLATION_SEED_RECORD, path),
 	                       mem_format("%s" ISOLATION_SEED_DIFFERS, path), mem_format("%s" IMPORT_APPLIED, path)};
 	for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
 		unlink(names[i]);
@@ -83,7 +156,7 @@ bool volume_differs_from_seed(const char *path)
 
 int volume_hold(const char *path)
 {
-	int file = open_record(path, O_RDONLY | O_CREAT);
+	int file = open_record(path, "", O_RDONLY | O_CREAT);
 	if (file < 0 || flock(file, LOCK_SH | LOCK_NB) == 0)
 		return file;
 	close(file);
@@ -92,7 +165,7 @@ int volume_hold(const char *path)
 
 bool volume_is_held(const char *path)
 {
-	int file = open_record(path, O_WRONLY);
+	int file = open_record(path, "", O_WRONLY);
 	if (file < 0)
 		return false;
 	bool held = flock(file, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
@@ -101,44 +174,62 @@ bool volume_is_held(const char *path)
 	return held;
 }
 
-static void visit_directory(const char *root, const char *job, char *name, volume_visitor *visit, void *context)
+static void visit_directory(const char *root, const char *job, char *name, const struct volume_lists *lists,
+                            struct json_writer *json)
 {
 	char *dot = strrchr(name, '.');
 	if (dot == NULL)
 		return;
 	char *found = mem_format("%s/%s/%s", root, job, name);
-	struct volume_entry entry = {.job = job, .name = name, .task = (uint32_t)strtoul(dot + 1, NULL, 10)};
+	uint32_t task = (uint32_t)strtoul(dot + 1, NULL, 10);
 	*dot = '\0';
-	char *path = volume_path(root, slice_of(job), slice_of(name), entry.task);
+	char *path = volume_path(root, slice_of(job), slice_of(name), task);
 	if (volume_name_is_valid(slice_of(name)) && strcmp(path, found) == 0 && volume_exists(path)) {
-		volume_record_read(path, &entry.record);
-		visit(context, &entry);
+		const struct volume_stamp stamp = stamp_of(path);
+		struct volume_record record;
+		char text[VOLUME_STAMP_SIZE];
+		volume_record_read(path, &record);
+		json_begin_object(json, NULL);
+		json_write_string(json, "job", job);
+		json_write_string(json, "name", name);
+		json_write_uint(json, "task", task);
+		json_write_bool(json, "outdated", record.outdated);
+		json_write_string(json, "stamp", volume_stamp_print(&stamp, text));
+		json_end_object(json);
+		/* An import that no task has used is in neither list, because the catalog may be about to name it. */
+		bool own = record.member == lists->member;
+		if (lists->member != 0 && !record.outdated && (!own || record.writer[0] != '\0'))
+			buffer_format(own ? lists->used : lists->inherited, "%s %s %u\n", job, name, task);
 	}
 	mem_free(path);
 	mem_free(found);
 }
 
-static void visit_job(const char *root, const char *job, volume_visitor *visit, void *context)
+static void visit_job(const char *root, const char *job, const struct volume_lists *lists, struct json_writer *json)
 {
 	struct dirent **entries = NULL;
 	char *directory = mem_format("%s/%s", root, job);
 	int count = scandir(directory, &entries, NULL, versionsort);
 	for (int i = 0; i < count; i++) {
-		visit_directory(root, job, entries[i]->d_name, visit, context);
+		visit_directory(root, job, entries[i]->d_name, lists, json);
 		free(entries[i]);
 	}
 	free((void *)entries);
 	mem_free(directory);
 }
 
-void volumes_each(const char *root, volume_visitor *visit, void *context)
+void volumes_list(const char *root, const struct volume_lists *lists)
 {
+	struct json_writer json = {.out = lists->all};
+	json_begin_array(&json, NULL);
 	struct dirent **entries = NULL;
 	int count = scandir(root, &entries, NULL, versionsort);
 	for (int i = 0; i < count; i++) {
-		if (volume_name_is_valid(slice_of(entries[i]->d_name)))
-			visit_job(root, entries[i]->d_name, visit, context);
+		if (volume_name_is_valid(slice_of(entries[i]->d_name)) &&
+		    (lists->job[0] == '\0' || strcmp(lists->job, entries[i]->d_name) == 0))
+			visit_job(root, entries[i]->d_name, lists, &json);
 		free(entries[i]);
 	}
 	free((void *)entries);
+	json_end_array(&json);
 }

@@ -1,9 +1,12 @@
 /* What a node remembers about a volume outside its data directory, which a rebuild or restore replaces. The record is
- * the hidden file ROOT/JOB/.NAME.TASK beside the volume. `path` is always that of the volume. These functions block. */
+ * the hidden file ROOT/JOB/.NAME.TASK beside the volume, and the stamp (base/volume_stamp.h) is .NAME.TASK.stamp.
+ * `path` is always that of the volume. These functions block. */
 #ifndef CLUSTERD_EXECUTOR_TASKS_VOLUME_RECORDS_H
 #define CLUSTERD_EXECUTOR_TASKS_VOLUME_RECORDS_H
 
+#include "base/buffer.h"
 #include "base/error.h"
+#include "base/volume_stamp.h"
 
 #include <limits.h>
 #include <stdbool.h>
@@ -22,18 +25,25 @@ void volume_record_remove(const char *path);
 /* Whether its last task came with another `file`, but kept the content because a task had changed it. */
 bool volume_differs_from_seed(const char *path);
 
+enum volume_verdict volume_check(const char *path, struct volume_version expected);
+/* If the directory is the volume, raises its counter durably, or gives it its first stamp. A failure is only logged: the
+ * stamp then stays valid. */
+void volume_note_use(const char *path, struct volume_version expected);
+/* Gives the directory a new id, durably. `stamp` is the catalog's, and afterwards the new one. ERR_IO. */
+int volume_renew(const char *path, struct volume_stamp *stamp, struct error *error);
+
 /* Makes volume_is_held true until the returned descriptor is closed. Returns -1 if the disk does not allow that. */
 int volume_hold(const char *path);
 bool volume_is_held(const char *path);
 
-struct volume_entry {
-	const char *job;
-	const char *name;
-	uint32_t task;
-	struct volume_record record;
+struct volume_lists {
+	const char *job;    /* empty: all */
+	struct buffer *all; /* gets the JSON list that VolumeFiles in wire.proto describes */
+	uint64_t member;    /* 0: the other two are not wanted; see tasks.list_volumes in node/node.h */
+	struct buffer *inherited;
+	struct buffer *used;
 };
-typedef void volume_visitor(void *context, const struct volume_entry *entry);
-/* Calls `visit` for each volume that has a directory below `root`, sorted by job and directory name. */
-void volumes_each(const char *root, volume_visitor *visit, void *context);
+/* Lists the volumes that have a directory below `root`, sorted by job and directory name. */
+void volumes_list(const char *root, const struct volume_lists *lists);
 
 #endif

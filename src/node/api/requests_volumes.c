@@ -16,6 +16,7 @@ void request_change_volume(const struct request *request)
 		.volume = slice_of(body->name),
 		.task = body->task,
 		.node_name = slice_of(body->move_to),
+		.text = slice_of(body->stamp),
 	};
 	if (body->move_to[0] != '\0')
 		command.job_control.action = JOB_ACTION_ASSIGN_VOLUME;

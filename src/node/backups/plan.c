@@ -173,6 +173,7 @@ size_t backup_plan_volumes(struct arena *arena, struct slice listing, struct bac
 		                                 .task = backup_member_in(arena, row, "task"),
 		                                 .node = backup_member_in(arena, row, "node"),
 		                                 .node_id = strtoull(backup_member_in(arena, row, "node_id"), NULL, 10),
+		                                 .stamp = backup_member_in(arena, row, "stamp"),
 		                                 .users = backup_member_in(arena, row, "users")};
 		volume->label = backup_format_in(arena, "volume %s/%s of task %s", volume->job, volume->name,
 		                                 volume->task);

@@ -26,6 +26,7 @@ struct backup_volume {
 	const char *node;
 	uint64_t node_id;  /* 0: the node is not alive */
 	const char *users; /* the jobs that mount it: a JSON array of {name, active, method, allocation} */
+	const char *stamp; /* in the catalog; may be NULL */
 	const char *label; /* for messages */
 	struct backup_plan plan;
 	bool is_done; /* for the run: it was dealt with together with another replica */

@@ -12,7 +12,7 @@
 #define NO_ROOM "the volume of task %u is on %s, which has no room for the task or does not match its settings"
 
 /* After a rebuild, an earlier node of the same name may still be listed. */
-static const struct node_use *live_node_named(const struct node *node, const char *name)
+const struct node_use *homes_live_node(const struct node *node, const char *name)
 {
 	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
 		if (use->alive && strcmp(use->name, name) == 0 && tenant_of(node->placing, use->id)->up)
@@ -46,7 +46,7 @@ struct scheduler_home homes_find(void *context, uint64_t id, uint32_t task)
 	}
 	if (volumes.split)
 		return nowhere;
-	const struct node_use *use = volumes.bound != 0 ? live_node_named(node, volumes.node) : NULL;
+	const struct node_use *use = volumes.bound != 0 ? homes_live_node(node, volumes.node) : NULL;
 	const struct allocation *writer = NULL;
 	if (definition->job->volume_count > 0)
 		writer = machine_volume_writer(node->machine, definition->name, task, volumes.node);
@@ -82,6 +82,8 @@ static const struct {
                                        "the task starts when that has ended"},
 	[TASK_WAIT_VOLUME_STRAY] = {ALLOCATION_VOLUME_STRAY, "is still used by a task of another data directory on",
                                     "stop the process that the node's log names"},
+	[TASK_WAIT_VOLUME_IN_DOUBT] = {ALLOCATION_VOLUME_IN_DOUBT, "is not the directory that is now on",
+                                       VOLUME_DOUBT_REMEDY},
 };
 
 static uint32_t wait_of_release_0_3(struct slice text)
@@ -162,7 +164,7 @@ static bool explain_task(const struct node *node, const struct job *job, uint32_
 		return false;
 	if (home.bound == 0)
 		return explain_new_volume(node, job, task, &home, why);
-	const struct node_use *use = live_node_named(node, home.node);
+	const struct node_use *use = homes_live_node(node, home.node);
 	const struct allocation *writer = machine_volume_writer(node->machine, definition->name, task, home.node);
 	if (home.split)
 		buffer_format(why, "the volumes of task %u are on different nodes; move them to one", task);
@@ -214,7 +216,7 @@ static struct scheduler_home find_planned(void *context, uint64_t id, uint32_t t
 	(void)id;
 	if (machine_volume_home(plan->node->machine, plan->definition, task, &home) != 0 || home.bound == 0)
 		return (struct scheduler_home){0};
-	const struct node_use *use = home.split ? NULL : live_node_named(plan->node, home.node);
+	const struct node_use *use = home.split ? NULL : homes_live_node(plan->node, home.node);
 	return (struct scheduler_home){.node = use != NULL ? use->id : 0, .required = true};
 }
 

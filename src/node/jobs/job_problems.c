@@ -313,6 +313,8 @@ int jobs_find_problems(struct node *node, msec since, struct problem_list *list)
 	}
 	table_finish(&examined);
 	if (code == 0)
+		code = volume_stamps_find_problems(node, list);
+	if (code == 0)
 		code = catalog_failed_services(node->catalog, take_failed_service, list);
 	if (code == 0)
 		code = catalog_blocked_projects(node->catalog, take_blocked_project,

@@ -33,6 +33,7 @@ static void clear(struct placing *placing)
 	}
 	for (struct tenant *tenant = placing->tenants; tenant != NULL; tenant = tenant->hh.next) {
 		tenant_clear(tenant);
+		volume_stamps_clear(&tenant->copies);
 		tenant->absent = tenant->stop_announced = tenant->tasks_end = tenant->volumes_listed = false;
 		tenant->stop_entry = 0;
 		tenant->asked = tenant->confirmed = tenant->granted = (struct fence_request){0};
@@ -291,7 +292,7 @@ void placing_peer_down(struct node *node, uint64_t member)
 	tenant_clear(tenant);
 	if (tenant->up)
 		tenant->down_since = node->host->clock.now(node->context);
-	tenant->up = tenant->whole = false;
+	tenant->up = tenant->whole = tenant->copies.current = false;
 	node->placing->losses_at = 0;
 	placing_member_changed(node, member);
 }
@@ -475,7 +476,15 @@ void placing_effect(struct node *node, const struct effect *effect)
 	case EFFECT_VOLUME_LEFT:
 		volume_copies_retire(node, effect->node, text_slice(effect->key));
 		break;
+	case EFFECT_VOLUME_CHOSEN:
+		placing->stamps_due = true;
+		if (effect->node != 0)
+			tenant_of(placing, effect->node)->copies.reviewed = false;
+		else
+			placing->volumes_assigned = true;
+		break;
 	case EFFECT_NODE_CHANGED:
+		placing->stamps_due = true; /* a new node may have sent its list already */
 		placing_member_changed(node, effect->node);
 		placing->drains_at = placing->losses_at = 0;
 		break;
@@ -534,6 +543,7 @@ void placing_turn(struct node *node)
 	traffic_turn(node);
 	job_order_turn(node);
 	templates_turn(node);
+	volume_stamps_turn(node);
 	volume_claims_turn(node);
 	if (!machine_settings(node->machine)->paused) {
 		periodic_turn(node);
@@ -555,6 +565,8 @@ msec placing_deadline(const struct node *node)
 	const struct placing *placing = node->placing;
 	if (!placing->leading || !node->ready)
 		return MSEC_NEVER;
+	if (placing->stamps_due && versions_current(node) >= FEATURE_VOLUME_STAMPS)
+		return 0;
 	if (placing->volume_claims.size != 0 && versions_current(node) >= FEATURE_VOLUMES)
 		return 0;
 	if (machine_settings(node->machine)->paused)

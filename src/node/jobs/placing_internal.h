@@ -49,6 +49,14 @@ struct fence_request {
 	msec clock;          /* the node's clock when it asked */
 };
 
+/* A node's latest list of the directories of volumes (volume_stamps.c). */
+struct listed_copies {
+	struct arena arena;
+	struct listed_copy *all;
+	bool current;  /* the node has been connected since */
+	bool reviewed; /* its newer stamps have been proposed */
+};
+
 /* A node, as far as it runs tasks. */
 struct tenant {
 	uint64_t member;
@@ -58,6 +66,7 @@ struct tenant {
 	struct ids orders;
 	struct ids stops;
 	struct ids taken;
+	struct listed_copies copies;
 	uint64_t network_hash; /* of the map that it was sent last; 0: none */
 	struct known_pull *pulls;
 	size_t pull_count;
@@ -146,6 +155,8 @@ struct placing {
 	struct table serving;      /* by allocation: what was last proposed about its check `serves` */
 	struct buffer volume_claims; /* see volume_copies.c */
 	bool volumes_listed;         /* a tenant has that flag */
+	bool stamps_due;             /* volume_stamps_turn may have work */
+	bool volumes_assigned;       /* a volume has got another copy since its last turn */
 	struct templated *templated; /* jobs that have templates */
 	struct read_key *read_keys;  /* the keys that they read */
 	msec templates_at;           /* when to look at their inputs */
@@ -192,6 +203,7 @@ bool updates_is_healthy(struct placing *placing, const struct allocation *alloca
 
 /* homes.c */
 scheduler_home_finder homes_find; /* its context is the node */
+const struct node_use *homes_live_node(const struct node *node, const char *name); /* or NULL */
 /* Whether the allocation's successor is tied to the same node by its volumes. */
 bool homes_hold(const struct node *node, const struct allocation *allocation);
 /* Takes the text with which a node reports a task that is starting; an empty one when it has ended. */
@@ -205,11 +217,17 @@ size_t homes_plan(const struct node *node, uint64_t job, const struct definition
                   struct scheduler_placement *ret_placements, size_t count, struct buffer *ret_why);
 
 /* volume_copies.c. `lines` are of the form "JOB NAME TASK". The first two run on any node, the others on the leader. */
-void volume_copies_send(struct node *node);
+void volume_copies_send(struct node *node, bool only_stamps);
 void volume_copies_mark(struct node *node, struct slice lines);
 void volume_copies_take(struct node *node, uint64_t member, const Clusterd__Wire__TaskReports *reports);
 void volume_copies_retire(struct node *node, uint64_t member, struct slice lines);
 void volume_claims_turn(struct node *node);
+
+/* volume_stamps.c */
+void volume_stamps_take(struct listed_copies *copies, struct slice list);
+void volume_stamps_clear(struct listed_copies *copies);
+void volume_stamps_turn(struct node *node);
+int volume_stamps_find_problems(struct node *node, struct problem_list *list);
 
 /* job_metrics.c: adds the tasks that the job should have, and those that are healthy. */
 void job_count_tasks(const struct node *node, const struct job *job, struct job_metrics *metrics);

@@ -213,6 +213,11 @@ static void pack_volumes(const struct allocation *allocation, const struct machi
 	bool known = machine_volume_home(machine, allocation->definition, allocation->task, &home) == 0;
 	if (order->n_volumes > 0)
 		order->created_volumes = known && !allocation->stopping ? home.created : UINT32_MAX;
+	order->volume_versions = arena_alloc(arena, 2 * order->n_volumes * sizeof *order->volume_versions);
+	for (size_t i = 0; i < order->n_volumes; i++) {
+		order->volume_versions[order->n_volume_versions++] = known ? home.versions[i].id : UINT64_MAX;
+		order->volume_versions[order->n_volume_versions++] = home.versions[i].counter;
+	}
 }
 
 /* HOST:PORT of each task of a group: the host of its node, and the first port that it has. */
@@ -434,6 +439,9 @@ static int unpack_volumes(const Clusterd__Wire__TaskOrder *packed, struct arena 
 		    (volumes[i].seed.size != 0 && check_path_fault(volumes[i].seed) != NULL))
 			return ERR_INVALID;
 	}
+	for (size_t i = 0; i < packed->n_volumes && 2 * i + 1 < packed->n_volume_versions; i++)
+		order->volume_versions[i] = (struct volume_version){packed->volume_versions[2 * i],
+		                                                    packed->volume_versions[2 * i + 1]};
 	order->volumes = volumes;
 	order->volume_count = (uint32_t)packed->n_volumes;
 	order->created_volumes = packed->created_volumes;

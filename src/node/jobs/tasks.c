@@ -43,6 +43,7 @@ struct tasks {
 	struct held_order *held;
 	msec renew_every; /* how often to ask for a renewal of fenced tasks (fences.c); 0: there are none */
 	msec renew_at;
+	bool volumes_changed;
 	bool ordered;      /* this daemon has been given a task */
 	bool end_together; /* the tasks cannot outlive the daemon */
 	struct {
@@ -123,6 +124,11 @@ void node_task_report(struct node *node, const struct allocation_report *report)
 			 });
 }
 
+void node_volumes_changed(struct node *node)
+{
+	node->tasks->volumes_changed = true;
+}
+
 /* --- from the leader ------------------------------------------------------------------------------------------------ */
 
 /* A part that does not go on where the one before it ended is of no use: all of it comes again. */
@@ -142,7 +148,7 @@ static void take_part(struct node *node, const Clusterd__Wire__Tasks *message)
 	node->host->tasks.keep_only(node->context, node->tasks->known, node->tasks->known_count);
 	node->tasks->known_count = 0;
 	node->tasks->list = message->list;
-	volume_copies_send(node);
+	volume_copies_send(node, false);
 }
 
 /* Returns the time from which the renewal counts, or LEASE_NONE. */
@@ -197,7 +203,7 @@ void tasks_take(struct node *node, uint64_t member, const Clusterd__Wire__Tasks 
 		held_orders_keep_only(&node->tasks->held, message->known, message->n_known);
 		node->host->tasks.keep_only(node->context, message->known, message->n_known);
 		node->tasks->list = message->list;
-		volume_copies_send(node);
+		volume_copies_send(node, false);
 	} else if (message->n_known > 0) {
 		take_part(node, message);
 	}
@@ -225,7 +231,7 @@ void tasks_peer_up(struct node *node, uint64_t member)
 	if (member != node->tasks->leader)
 		return;
 	node->host->tasks.report_all(node->context);
-	volume_copies_send(node);
+	volume_copies_send(node, false);
 }
 
 /* --- to the leader -------------------------------------------------------------------------------------------------- */
@@ -319,6 +325,8 @@ static void announce_stop(struct node *node)
 
 msec tasks_deadline(const struct node *node)
 {
+	if (node->tasks->volumes_changed)
+		return 0;
 	msec renewal = node->tasks->renew_every != 0 ? node->tasks->renew_at : MSEC_NEVER;
 	renewal = msec_earlier(renewal, held_orders_deadline(node->tasks->held));
 	return node->draining && !tasks_quiet(node) ? msec_earlier(renewal, node->tasks->notice.until) : renewal;
@@ -333,6 +341,9 @@ void tasks_turn(struct node *node)
 		ask_for_renewal(node);
 	if (node->draining && !tasks_quiet(node))
 		announce_stop(node);
+	if (node->tasks->volumes_changed) /* The stamp of a new volume precedes the report that its task runs. */
+		volume_copies_send(node, true);
+	node->tasks->volumes_changed = false;
 	for (size_t i = 0; i < node->tasks->count;) {
 		Clusterd__Wire__TaskReports message = CLUSTERD__WIRE__TASK_REPORTS__INIT;
 		message.reports = arena_alloc(&arena, REPORTS_AT_ONCE * sizeof *message.reports);

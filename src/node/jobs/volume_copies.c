@@ -43,21 +43,26 @@ static bool parse_line(struct slice line, struct catalog_volume *ret_volume)
 
 /* --- on the node that has the directories ------------------------------------------------------------------------- */
 
-void volume_copies_send(struct node *node)
+void volume_copies_send(struct node *node, bool only_stamps)
 {
 	Clusterd__Wire__TaskReports message = CLUSTERD__WIRE__TASK_REPORTS__INIT;
 	struct buffer inherited = BUFFER_EMPTY;
 	struct buffer used = BUFFER_EMPTY;
+	struct buffer all = BUFFER_EMPTY;
 	if (node->host->tasks.list_volumes == NULL)
 		return;
-	node->host->tasks.list_volumes(node->context, &inherited, &used);
+	node->host->tasks.list_volumes(node->context, &inherited, &used, &all);
 	if (inherited.size + used.size == 0)
 		buffer_append_char(&used, '\n'); /* an empty line tells that there is no directory */
-	message.inherited_volumes = to_bytes(buffer_slice(&inherited));
-	message.used_volumes = to_bytes(buffer_slice(&used));
+	if (!only_stamps) {
+		message.inherited_volumes = to_bytes(buffer_slice(&inherited));
+		message.used_volumes = to_bytes(buffer_slice(&used));
+	}
+	message.volume_directories = to_bytes(buffer_slice(&all));
 	tasks_tell_leader(node, &message);
 	buffer_finish(&inherited);
 	buffer_finish(&used);
+	buffer_finish(&all);
 }
 
 void volume_copies_mark(struct node *node, struct slice lines)
@@ -83,15 +88,13 @@ void volume_copies_retire(struct node *node, uint64_t member, struct slice lines
 /* A home that is not the name of any node may be this member's former name, and then its copy is the current one. */
 static bool is_left_behind(const struct node *node, const char *member, const struct catalog_volume *volume)
 {
-	struct buffer home = BUFFER_EMPTY;
-	bool created;
-	int code = catalog_volume_read(node->catalog, volume, &home, &created);
+	struct catalog_volume_row row;
+	int code = catalog_volume_read(node->catalog, volume, &row);
 	bool left = code == ERR_NOT_FOUND;
-	if (code == 0 && strcmp(buffer_string(&home), member) != 0) {
+	if (code == 0 && strcmp(row.node, member) != 0) {
 		for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next)
-			left = left || strcmp(use->name, buffer_string(&home)) == 0;
+			left = left || strcmp(use->name, row.node) == 0;
 	}
-	buffer_finish(&home);
 	return left;
 }
 
@@ -124,6 +127,10 @@ void volume_copies_take(struct node *node, uint64_t member, const Clusterd__Wire
 		tenant_of(node->placing, member)->volumes_listed = true;
 		node->placing->volumes_listed = true;
 	}
+	if (reports->volume_directories.len != 0) {
+		volume_stamps_take(&tenant_of(node->placing, member)->copies, to_slice(reports->volume_directories));
+		node->placing->stamps_due = true;
+	}
 	if (reports->used_volumes.len != 0)
 		review_used(node, member, to_slice(reports->used_volumes));
 }
@@ -135,8 +142,7 @@ static void claim(struct node *node, uint64_t id, struct slice line)
 	if (!parse_line(line, &volume) || !gossip_find(node->gossip, id, &member))
 		return;
 	struct command command = {.kind = COMMAND_JOB_CONTROL};
-	struct buffer home = BUFFER_EMPTY;
-	bool created;
+	struct catalog_volume_row row;
 	command.job_control = (struct job_control){
 		.action = JOB_ACTION_ASSIGN_VOLUME,
 		.job_name = volume.job,
@@ -144,9 +150,8 @@ static void claim(struct node *node, uint64_t id, struct slice line)
 		.task = volume.task,
 		.node_name = slice_of(member.name),
 	};
-	if (catalog_volume_read(node->catalog, &volume, &home, &created) == ERR_NOT_FOUND)
+	if (catalog_volume_read(node->catalog, &volume, &row) == ERR_NOT_FOUND)
 		node_propose(node, &command, true);
-	buffer_finish(&home);
 }
 
 static void propose_claims(struct node *node)

@@ -65,6 +65,13 @@ until_true "the writer runs again" task_runs writer
 succeeds "a command saves it too" "saved the backup" backup run
 same "with its output" "$(saved_files)" "./ ./listing"
 
+mv a-volumes/all-jobs/.common.0.stamp stamp
+fails "a command does not save a directory that may not be the volume" "common of task 0: the directory on its node has no stamp" backup run
+of a job stop writer --wait >/dev/null
+of a job stop reader --wait >/dev/null
+fails "nor are its files saved" "cannot read volume all-jobs/common of task 0: the directory on its node has no stamp" backup run
+same "the last good copy stays" "$(saved_files)" "./ ./listing"
+
 of a node drain a >/dev/null 2>&1
 fails "a run that cannot start says so" "cluster_backup: waiting: " backup run --timeout 3s
 finish

@@ -75,11 +75,12 @@ static void all_is_reported_again_over_a_new_connection_to_the_leader(void **sta
 	assert_int_equal(fixture->reports_wanted, 2);
 }
 
-static void list_no_volumes(void *context, struct buffer *inherited, struct buffer *used)
+static void list_no_volumes(void *context, struct buffer *inherited, struct buffer *used, struct buffer *all)
 {
 	(void)context;
 	(void)inherited;
 	(void)used;
+	(void)all;
 }
 
 /* A restored cluster waits for a node until it has this list. */

@@ -106,7 +106,7 @@ static inline void note_want(void *context, const struct job_program *program)
 
 static inline void open_allocations(void)
 {
-	static const struct allocations_handler handler = {note_report, fetch, note_want};
+	static const struct allocations_handler handler = {note_report, fetch, note_want, NULL};
 	struct error error = {0};
 	const struct allocations_options options = {
 		.directory = fixture.directory,

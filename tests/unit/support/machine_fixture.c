@@ -139,6 +139,7 @@ static void print_effect(struct machine_fixture *fixture, const struct effect *e
 	case EFFECT_CLOCK_CORRECTED:
 	case EFFECT_NODE_CHANGED:
 	case EFFECT_VOLUME_LEFT:
+	case EFFECT_VOLUME_CHOSEN:
 	case EFFECT_PAUSE_CHANGED:
 	case EFFECT_FAILING:
 	case EFFECT_PROJECT_CHANGED:

@@ -9,6 +9,7 @@
 #include "base/json.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
+#include "base/volume_stamp.h"
 #include "wire/listings.h"
 
 #include <errno.h>
@@ -23,7 +24,7 @@
 static const char where_sql[] =
 	"SELECT v.node, coalesce(nullif(?4, ''), v.node) AS wanted,"
 	" (SELECT max(id) FROM node WHERE name = coalesce(nullif(?4, ''), v.node) AND state = 'alive'), v.in_use,"
-	" v.node_id"
+	" v.node_id, iif(v.created, " VOLUME_STAMP_SQL ", '')"
 	" FROM (SELECT 1) LEFT JOIN (" VOLUME_LISTING
 	") AS v ON v.job = ?1 AND v.name = ?2 AND v.task = CAST(?3 AS INTEGER)";
 
@@ -31,6 +32,7 @@ struct volume {
 	Clusterd__Wire__VolumeFiles files; /* its `node` is 0 if that node is not alive */
 	struct buffer home;                /* the node that the catalog names; may be empty */
 	struct buffer node;                /* the node to work on: that of --node, or else the home */
+	struct buffer stamp;               /* in the catalog; empty if the volume has not been created */
 	uint64_t home_id;                  /* 0: the home is not alive */
 	bool in_use;
 };
@@ -63,8 +65,10 @@ static int with_volume(struct context *context, const struct arguments *argument
 	volume.home_id = (uint64_t)row_number(&row, 4);
 	row_text(&row, 0, &volume.home);
 	row_text(&row, 1, &volume.node);
+	volume.files.stamp = unconst(row_text(&row, 5, &volume.stamp));
 	if (code == 0)
 		code = run(context, &volume, arguments);
+	buffer_finish(&volume.stamp);
 	buffer_finish(&volume.node);
 	buffer_finish(&volume.home);
 	buffer_finish(&row);
@@ -98,7 +102,8 @@ static int change(struct context *context, const struct volume *volume, bool onl
 {
 	return ask(context,
 	           REQUEST(change_volume, ChangeVolume, .job = volume->files.job, .name = volume->files.name,
-	                   .task = volume->files.task, .only_unused = only_unused, .move_to = unconst(move_to)),
+	                   .task = volume->files.task, .only_unused = only_unused, .move_to = unconst(move_to),
+	                   .stamp = volume->files.stamp),
 	           NULL);
 }
 
@@ -165,6 +170,8 @@ static bool is_redirected(int file)
 static int export_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
 {
 	volume->files.live = flag_value(arguments, "--live") != NULL;
+	if (flag_value(arguments, "--node") != NULL) /* it asks for that copy, whatever it is */
+		volume->files.stamp = unconst("");
 	int code = is_redirected(STDOUT_FILENO) ? need_node(context, volume) : EXIT_USAGE;
 	return code != 0 ? code : transfer(context, volume, ACTION(EXPORT));
 }
@@ -197,12 +204,17 @@ static void name_previous_copy(struct volume *volume)
 	        buffer_string(&volume->home));
 }
 
-static int make_current(struct context *context, struct volume *volume)
+static int adopt_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
 {
-	long long unused;
-	if (ask_node(context, &volume->files, ACTION(ADOPT), &unused) != 0)
-		return report(context);
-	int code = change(context, volume, false, buffer_string(&volume->node));
+	struct reply reply;
+	(void)arguments;
+	volume->files.action = ACTION(ADOPT);
+	int code = need_destination(context, volume);
+	if (code != 0 || (code = ask(context, REQUEST_WITH(begin_volume, &volume->files), &reply)) != 0)
+		return code;
+	volume->files.stamp = unconst(json_get_text(reply.payload, "stamp", &volume->stamp));
+	reply_finish(&reply);
+	code = change(context, volume, false, buffer_string(&volume->node));
 	if (code == 0 && volume->home.size != 0 && !is_at_home(volume) && home_may_have_copy(context, volume))
 		name_previous_copy(volume);
 	return code;
@@ -210,18 +222,11 @@ static int make_current(struct context *context, struct volume *volume)
 
 static int import_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
 {
-	(void)arguments;
 	int code = is_redirected(STDIN_FILENO) ? need_destination(context, volume) : EXIT_USAGE;
 	if (code == 0)
 		code = transfer(context, volume, ACTION(IMPORT));
-	return code != 0 ? code : make_current(context, volume);
-}
-
-static int adopt_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
-{
-	(void)arguments;
-	int code = need_destination(context, volume);
-	return code != 0 ? code : make_current(context, volume);
+	/* The export of a move has raised the stamp meanwhile. */
+	return code != 0 ? code : with_volume(context, arguments, buffer_string(&volume->node), adopt_volume);
 }
 
 /* Asks a node for the directories of a job's volumes, or of all if `job` is empty. Returns an ERR_ code. */
@@ -230,54 +235,46 @@ static int ask_directories(struct context *context, uint64_t node, const char *j
 	return try_ask(context, REQUEST(measure_volume, VolumeFiles, .node = node, .job = unconst(job)), ret_reply);
 }
 
-/* What is wrong with the copy on the node that the catalog names, or NULL. */
-static const char *fault_at_home(struct context *context, const struct volume *volume)
-{
-	const char *fault = "has no directory of it";
-	struct buffer name = BUFFER_EMPTY;
-	struct json_iterator entries;
-	struct slice key;
-	struct slice entry;
-	struct reply reply;
-	if (volume->home_id == 0 || ask_directories(context, volume->home_id, volume->files.job, &reply) != 0)
-		return "cannot be reached";
-	json_quote(&name, slice_of(volume->files.name));
-	for (json_iterate(&entries, reply.payload); json_next(&entries, &key, &entry);) {
-		if (slice_equal(json_get(entry, "name"), buffer_slice(&name)) &&
-		    json_get_number(entry, "task") == volume->files.task)
-			fault = slice_is(json_get(entry, "outdated"), "true") ? "has only an outdated copy" : NULL;
-	}
-	buffer_finish(&name);
-	reply_finish(&reply);
-	return fault;
-}
-
-/* `volume delete --node` is for a copy that is left over, so the volume itself has to be intact on another node. */
-static int need_spare_copy(struct context *context, struct volume *volume)
+/* No copy is deleted while it is unclear which one is the volume. `is_spare`: the command names a copy with --node. */
+static int need_intact_volume(struct context *context, struct volume *volume, bool is_spare)
 {
 	const char *node = buffer_string(&volume->node);
-	if (is_at_home(volume)) {
+	const char *fault = "cannot be reached";
+	enum volume_verdict verdict = VOLUME_MISSING;
+	struct reply reply;
+	if (volume->home.size == 0 || (!is_spare && (volume->home_id == 0 || volume->stamp.size == 0)))
+		return 0;
+	if (volume->home_id != 0 && ask_directories(context, volume->home_id, volume->files.job, &reply) == 0) {
+		const struct volume_copy copy = volume_copy_find(reply.payload, volume->files.name, volume->files.task);
+		verdict = volume_judge(volume_stamp_parse(buffer_slice(&volume->stamp)).versions[0], &copy);
+		fault = "has no directory of it";
+		reply_finish(&reply);
+	} else if (!is_spare) {
+		return report(context);
+	}
+	if (verdict != VOLUME_CURRENT && verdict != VOLUME_MISSING)
+		error_set(&context->error, ERR_CONFLICT,
+		          "nothing was deleted, because the directory on %s %s; " VOLUME_DOUBT_REMEDY,
+		          buffer_string(&volume->home), volume_verdict_text(verdict));
+	else if (is_spare && is_at_home(volume))
 		error_set(
 			&context->error, ERR_CONFLICT,
 			"the directory on %s is the volume itself, not an old copy; to delete the volume, omit --node",
 			node);
-		return report(context);
-	}
-	const char *fault = volume->home.size != 0 ? fault_at_home(context, volume) : NULL;
-	if (fault == NULL)
+	else if (is_spare && verdict == VOLUME_MISSING)
+		error_set(&context->error, ERR_CONFLICT,
+		          "the copy on %s may be the only one, because the volume's node %s %s; keep it with "
+		          "`clusterctl volume adopt`, or give the volume up with `clusterctl volume forget` first",
+		          node, buffer_string(&volume->home), fault);
+	else
 		return 0;
-	error_set(
-		&context->error, ERR_CONFLICT,
-		"the copy on %s may be the only one, because the volume's node %s %s; keep it with `clusterctl volume "
-		"adopt`, or give the volume up with `clusterctl volume forget` first",
-		node, buffer_string(&volume->home), fault);
 	return report(context);
 }
 
 static int delete_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
 {
 	long long unused;
-	int code = flag_value(arguments, "--node") != NULL ? need_spare_copy(context, volume) : 0;
+	int code = need_intact_volume(context, volume, flag_value(arguments, "--node") != NULL);
 	if (code == 0)
 		code = need_node(context, volume);
 	if (code == 0 && is_at_home(volume))
@@ -381,7 +378,8 @@ struct listed {
 	bool current; /* the catalog names it */
 	bool in_use;
 	bool created;
-	bool outdated;
+	struct volume_version expected;
+	struct volume_copy copy;
 };
 
 struct listing {
@@ -415,7 +413,7 @@ static void add_directories(struct context *context, struct listing *listing, co
 	if (ask_directories(context, id, job, &reply) != 0)
 		return;
 	for (json_iterate(&entries, reply.payload); json_next(&entries, &key, &entry);)
-		add_listed(listing, entry, name, id)->outdated = slice_is(json_get(entry, "outdated"), "true");
+		add_listed(listing, entry, name, id)->copy = volume_copy_parse(entry);
 	reply_finish(&reply);
 }
 
@@ -441,8 +439,10 @@ static const char *state_of(const struct listed *listed, int code)
 		return listed->created ? "missing" : "new";
 	if (code != 0)
 		return "unreachable";
-	if (listed->outdated)
+	if (listed->copy.outdated)
 		return "outdated";
+	if (listed->copy.exists && volume_judge(listed->expected, &listed->copy) != VOLUME_CURRENT)
+		return "in doubt";
 	return !listed->current ? "copy" : listed->in_use ? "in use" : "unused";
 }
 
@@ -475,7 +475,7 @@ static void print_listing(struct context *context, struct listing *listing)
 	for (size_t i = 0; i < listing->count; i++) {
 		struct listed *listed = &listing->all[i];
 		while (i + 1 < listing->count && by_directory(listed, &listing->all[i + 1]) == 0)
-			listed->outdated = listing->all[++i].outdated;
+			listed->copy = listing->all[++i].copy;
 		write_volume(context, listed, &json);
 	}
 	json_end_array(&json);
@@ -527,7 +527,7 @@ static bool is_copy_of(const struct listed *listed, const char *name)
 	if (strncmp(listed->files.name, name, size) != 0)
 		return false;
 	const char *rest = listed->files.name + size;
-	return rest[0] == '\0' || (listed->outdated && strncmp(rest, "-old-", 5) == 0);
+	return rest[0] == '\0' || (listed->copy.outdated && strncmp(rest, "-old-", 5) == 0);
 }
 
 int volume_name_copies(struct context *context, const char *job, const char *name)
@@ -552,7 +552,8 @@ int run_volume_list(struct context *context, const struct arguments *arguments)
 {
 	static const char volumes_sql[] =
 		"SELECT json_object('job', job, 'name', name, 'task', task, 'node', node, 'id', coalesce(node_id, 0),"
-		" 'in_use', in_use, 'created', created) FROM (" VOLUME_LISTING ") WHERE ?1 IN ('', job)";
+		" 'in_use', in_use, 'created', created, 'stamp', " VOLUME_STAMP_SQL ") FROM (" VOLUME_LISTING
+		") AS v WHERE ?1 IN ('', job)";
 	const char *job = arguments->value_count > 0 ? arguments->values[0] : "";
 	struct listing listing = {0};
 	struct json_iterator rows;
@@ -562,6 +563,7 @@ int run_volume_list(struct context *context, const struct arguments *arguments)
 		struct listed *listed = add_listed(&listing, row, json_keep(&listing.arena, json_get(row, "node")),
 		                                   (uint64_t)json_get_number(row, "id"));
 		listed->current = true;
+		listed->expected = volume_copy_parse(row).stamp.versions[0];
 		listed->in_use = json_get_number(row, "in_use") != 0;
 		listed->created = json_get_number(row, "created") != 0;
 	}

@@ -1,7 +1,17 @@
 /* See job_volumes.h. */
 #include "catalog/tables/jobs/job_volumes.h"
 
+#include "base/json_reader.h"
 #include "catalog/statement.h"
+
+#include <stdio.h>
+
+struct catalog_volume catalog_volume_of_entry(struct arena *arena, struct slice entry)
+{
+	return (struct catalog_volume){slice_of(json_keep(arena, json_get(entry, "job"))),
+	                               slice_of(json_keep(arena, json_get(entry, "name"))),
+	                               (uint32_t)json_get_number(entry, "task")};
+}
 
 static int prepare(struct catalog *catalog, enum statement_id id, const struct catalog_volume *volume,
                    sqlite3_stmt **ret_statement)
@@ -15,21 +25,50 @@ static int prepare(struct catalog *catalog, enum statement_id id, const struct c
 	return 0;
 }
 
-int catalog_volume_read(struct catalog *catalog, const struct catalog_volume *volume, struct buffer *ret_node,
-                        bool *ret_created)
+int catalog_volume_read(struct catalog *catalog, const struct catalog_volume *volume,
+                        struct catalog_volume_row *ret_row)
 {
 	sqlite3_stmt *statement;
+	*ret_row = (struct catalog_volume_row){0};
 	int result = prepare(catalog, STATEMENT_VOLUME_READ, volume, &statement);
 	if (result != 0)
 		return result;
 	result = statement_row(catalog, statement);
 	if (result == 1) {
-		buffer_clear(ret_node);
-		buffer_append_slice(ret_node, column_text(statement, 0));
-		*ret_created = column_number(statement, 1) != 0;
+		snprintf(ret_row->node, sizeof ret_row->node, "%s", column_text(statement, 0).data);
+		ret_row->created = column_number(statement, 1) != 0;
+		ret_row->stamp = volume_stamp_parse(column_text(statement, 2));
 	}
 	statement_end(statement);
 	return result == 1 ? 0 : result == 0 ? ERR_NOT_FOUND : result;
+}
+
+int catalog_volume_set_stamp(struct catalog *catalog, const struct catalog_volume *volume,
+                             const struct volume_stamp *stamp)
+{
+	sqlite3_stmt *statement;
+	char text[VOLUME_STAMP_SIZE];
+	int result = prepare(catalog, STATEMENT_VOLUME_STAMP, volume, &statement);
+	if (result != 0)
+		return result;
+	bind_name(statement, 4, slice_of(volume_stamp_print(stamp, text)));
+	return statement_run(catalog, statement);
+}
+
+int catalog_volumes_each(struct catalog *catalog, catalog_volume_visitor *visit, void *context)
+{
+	sqlite3_stmt *row;
+	int result = statement_get(catalog, STATEMENT_VOLUMES_CREATED, &row);
+	if (result != 0)
+		return result;
+	while ((result = statement_row(catalog, row)) == 1) {
+		const struct catalog_volume volume = {column_text(row, 0), column_text(row, 1),
+		                                      (uint32_t)column_number(row, 2)};
+		const struct volume_stamp stamp = volume_stamp_parse(column_text(row, 4));
+		visit(context, &volume, column_text(row, 3).data, &stamp);
+	}
+	statement_end(row);
+	return result;
 }
 
 int catalog_volume_put(struct catalog *catalog, const struct catalog_volume *volume, struct slice node, bool created)

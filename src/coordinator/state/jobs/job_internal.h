@@ -54,6 +54,7 @@ int volumes_bind(struct machine *machine, const struct job *job, uint32_t task, 
 int volumes_used(struct machine *machine, const struct allocation *allocation); /* its command has run */
 /* Call it before the node's row changes. If the node has a new name, its volumes are bound to that. */
 int volumes_follow_name(struct machine *machine, uint64_t node, struct slice name);
+int volumes_stamp(struct machine *machine, const struct job_control *control);
 int volume_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
 
 /* job_schedules.c */

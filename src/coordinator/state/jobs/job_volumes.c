@@ -5,9 +5,11 @@
  *
  * A shared volume is bound in the same way, by the first task of any job. It has many writers, all on its node.
  *
- * A volume counts as created once a task has run with it. After that, its node does not create it again. */
+ * A volume counts as created once a task has run with it. After that, its node does not create it again, and
+ * uses only a directory whose stamp agrees with the catalog's (base/volume_stamp.h). */
 #include "coordinator/state/jobs/internal.h"
 
+#include "base/json_reader.h"
 #include "catalog/tables/jobs/job_volumes.h"
 
 #include <inttypes.h>
@@ -23,22 +25,20 @@ static struct catalog_volume volume_of(const struct definition *definition, uint
 int machine_volume_home(const struct machine *machine, const struct definition *definition, uint32_t task,
                         struct volume_home *ret_home)
 {
-	struct buffer node = BUFFER_EMPTY;
+	struct catalog_volume_row row;
 	int code = 0;
 	*ret_home = (struct volume_home){0};
 	for (uint32_t i = 0; i < definition->job->volume_count && (code == 0 || code == ERR_NOT_FOUND); i++) {
 		const struct catalog_volume volume = volume_of(definition, i, task);
-		bool created;
-		code = catalog_volume_read(machine->catalog, &volume, &node, &created);
+		code = catalog_volume_read(machine->catalog, &volume, &row);
 		if (code != 0)
 			continue;
-		ret_home->split = ret_home->split ||
-		                  (ret_home->bound != 0 && !slice_is(buffer_slice(&node), ret_home->node));
+		ret_home->split = ret_home->split || (ret_home->bound != 0 && strcmp(row.node, ret_home->node) != 0);
 		ret_home->bound |= 1U << i;
-		ret_home->created |= (uint32_t)created << i;
-		snprintf(ret_home->node, sizeof ret_home->node, "%s", buffer_string(&node));
+		ret_home->created |= (uint32_t)row.created << i;
+		ret_home->versions[i] = row.stamp.versions[0];
+		snprintf(ret_home->node, sizeof ret_home->node, "%s", row.node);
 	}
-	buffer_finish(&node);
 	return code == ERR_NOT_FOUND ? 0 : code;
 }
 
@@ -75,6 +75,40 @@ int volumes_bind(struct machine *machine, const struct job *job, uint32_t task, 
 	return code;
 }
 
+static int put_created(struct machine *machine, const struct catalog_volume *volume, struct slice node,
+                       struct slice stamp_text, uint64_t creator)
+{
+	const struct volume_stamp stamp = volume_stamp_parse(stamp_text);
+	int code = catalog_volume_put(machine->catalog, volume, node, true);
+	if (code != 0 || machine->version < FEATURE_VOLUME_STAMPS)
+		return code;
+	effect_add(machine, EFFECT_VOLUME_CHOSEN, 0)->node = creator;
+	return stamp.versions[0].id != 0 ? catalog_volume_set_stamp(machine->catalog, volume, &stamp) : 0;
+}
+
+/* The leader has judged these copies, but earlier entries may have changed their volumes since. */
+int volumes_stamp(struct machine *machine, const struct job_control *control)
+{
+	struct arena arena = {0};
+	struct catalog_volume_row row;
+	int code = 0;
+	JSON_EACH (entry, json_check(control->text, NULL) == 0 ? control->text : SLICE("")) {
+		const struct catalog_volume volume = catalog_volume_of_entry(&arena, entry);
+		const struct volume_copy copy = volume_copy_parse(entry);
+		code = catalog_volume_read(machine->catalog, &volume, &row);
+		if (row.created &&
+		    volume_stamp_advances(row.stamp.versions[0], &copy, slice_is(control->node_name, row.node))) {
+			if (row.stamp.versions[0].id != 0 && row.stamp.versions[0].id != copy.stamp.versions[0].id)
+				effect_add(machine, EFFECT_VOLUME_CHOSEN, 0);
+			code = catalog_volume_set_stamp(machine->catalog, &volume, &copy.stamp);
+		}
+		if (code != 0 && code != ERR_NOT_FOUND)
+			break;
+	}
+	arena_finish(&arena);
+	return code == ERR_NOT_FOUND ? 0 : code;
+}
+
 int volumes_used(struct machine *machine, const struct allocation *allocation)
 {
 	const struct definition *definition = allocation->definition;
@@ -85,7 +119,7 @@ int volumes_used(struct machine *machine, const struct allocation *allocation)
 	for (uint32_t i = 0; i < definition->job->volume_count && code == 0; i++) {
 		const struct catalog_volume volume = volume_of(definition, i, allocation->task);
 		if (((home.bound & ~home.created) >> i & 1) != 0)
-			code = catalog_volume_put(machine->catalog, &volume, slice_of(home.node), true);
+			code = put_created(machine, &volume, slice_of(home.node), SLICE(""), allocation->node);
 	}
 	return code;
 }
@@ -196,7 +230,7 @@ static int change(struct machine *machine, const struct job_control *control, co
 		if (is_shared(volume) ? job_declares(job, volume) : slice_equal(job->definition->name, volume->job))
 			job_changed(machine, job);
 	}
-	return assigns ? catalog_volume_put(machine->catalog, volume, control->node_name, true)
+	return assigns ? put_created(machine, volume, control->node_name, control->text, 0)
 	               : catalog_volume_delete(machine->catalog, volume);
 }
 
@@ -215,19 +249,17 @@ static int create(struct machine *machine, const struct job_control *control, co
 int volume_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer)
 {
 	const struct catalog_volume volume = {control->job_name, control->volume, control->task};
-	struct buffer node = BUFFER_EMPTY;
-	bool created = false;
-	int code = catalog_volume_read(machine->catalog, &volume, &node, &created);
+	struct catalog_volume_row row;
+	int code = catalog_volume_read(machine->catalog, &volume, &row);
 	if ((code == 0 || code == ERR_NOT_FOUND) && control->action == JOB_ACTION_CREATE_VOLUME) {
-		code = create(machine, control, &volume, buffer_string(&node), created, ret_answer);
+		code = create(machine, control, &volume, row.node, row.created, ret_answer);
 	} else if (code == ERR_NOT_FOUND && control->action != JOB_ACTION_ASSIGN_VOLUME) {
 		*ret_answer = answer_error(ERR_NOT_FOUND,
 		                           "task %u of job %.*s has no volume %.*s; see `clusterctl volume list`",
 		                           volume.task, SLICE_ARGS(volume.job), SLICE_ARGS(volume.name));
 		code = 0;
 	} else if (code == 0 || code == ERR_NOT_FOUND) {
-		code = change(machine, control, &volume, buffer_string(&node), ret_answer);
+		code = change(machine, control, &volume, row.node, ret_answer);
 	}
-	buffer_finish(&node);
 	return code;
 }

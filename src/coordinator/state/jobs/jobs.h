@@ -17,6 +17,7 @@
 #ifndef CLUSTERD_COORDINATOR_STATE_JOBS_H
 #define CLUSTERD_COORDINATOR_STATE_JOBS_H
 
+#include "base/volume_stamp.h"
 #include "base/text.h"
 #include "coordinator/state/machine.h"
 #include "workflow/job.h"
@@ -213,6 +214,7 @@ struct volume_home {
 	uint32_t bound;
 	uint32_t created;
 	bool split; /* they are on different nodes */
+	struct volume_version versions[JOB_VOLUMES_MAX];
 };
 /* Fails only if the catalog does. */
 int machine_volume_home(const struct machine *machine, const struct definition *definition, uint32_t task,

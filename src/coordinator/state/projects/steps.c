@@ -37,18 +37,16 @@ bool job_update_has_failed(const struct job *job)
 /* An import goes with its volume, and a task that names it would wait for ever. */
 static int check_imports(const struct machine *machine, const struct definition *definition, struct error *refusal)
 {
-	struct buffer node = BUFFER_EMPTY;
 	int code = 0;
 	for (uint32_t i = 0; i < definition->job->volume_count && code == 0; i++) {
 		const struct catalog_volume volume = {SLICE(SHARED_VOLUME_JOB), definition->job->volumes[i].name, 0};
 		if (definition->job->volumes[i].import.size != 0)
-			code = catalog_volume_read(machine->catalog, &volume, &node, &(bool){false});
+			code = catalog_volume_read(machine->catalog, &volume, &(struct catalog_volume_row){0});
 		if (code == ERR_NOT_FOUND)
 			error_set(refusal, ERR_CONFLICT,
 			          "the volume %.*s of job %.*s has been deleted; run `up` to import its source again",
 			          SLICE_ARGS(definition->job->volumes[i].name), SLICE_ARGS(definition->name));
 	}
-	buffer_finish(&node);
 	return code == ERR_NOT_FOUND ? 0 : code;
 }
 

@@ -106,6 +106,7 @@ int backup_ask_volume(struct backup *backup, const struct backup_volume *volume,
 	body.name = BACKUP_FIELD(volume->name);
 	body.task = (uint32_t)strtoul(volume->task, NULL, 10);
 	body.user = BACKUP_FIELD(user);
+	body.stamp = BACKUP_FIELD(volume->stamp != NULL ? volume->stamp : "");
 	body.action = action;
 	body.live = action == VOLUME_ACTION(EXPORT) && volume->plan.live;
 	/* Measuring many files takes long. A host path needs the permission of the other request. */

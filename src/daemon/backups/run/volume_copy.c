@@ -3,6 +3,7 @@
 #include "daemon/backups/run/backup.h"
 
 #include "base/terminal.h"
+#include "base/volume_stamp.h"
 
 #include <errno.h>
 #include <sys/stat.h>
@@ -190,6 +191,10 @@ static int write_without_files(struct backup *backup, const struct backup_volume
 	int code = backup_ask_volume(backup, volume, VOLUME_ACTION(MEASURE), "", &facts);
 	if (code != 0)
 		return code;
+	const char *doubt = backup_member(backup, facts, "doubt");
+	if (doubt[0] != '\0' && volume->plan.method != BACKUP_SKIP)
+		return error_set(&backup->error, ERR_CONFLICT, "the directory on its node %s; " VOLUME_DOUBT_REMEDY,
+		                 doubt);
 	unsigned mode = (unsigned)strtoul(backup_member(backup, facts, "mode"), NULL, 10) | S_IRWXU;
 	uint64_t uid = strtoull(backup_member(backup, facts, "uid"), NULL, 10);
 	uint64_t gid = strtoull(backup_member(backup, facts, "gid"), NULL, 10);

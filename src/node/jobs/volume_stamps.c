@@ -1,0 +1,168 @@
+/* The leader's part in the stamps of volumes (base/volume_stamp.h). It keeps each node's latest list of directories,
+ * records their newer stamps in one log entry for each node, and reports the volumes whose node has something else. */
+#include "node/jobs/placing_internal.h"
+
+#include "base/json_reader.h"
+#include "base/memory.h"
+#include "catalog/tables/jobs/job_volumes.h"
+#include "coordinator/problems/list.h"
+#include "cron/calendar.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define LABEL_SIZE (2 * VOLUME_NAME_SIZE_MAX + 16)
+#define MINUTES_OF_DAY 1440
+
+struct listed_copy {
+	struct catalog_volume volume;
+	struct volume_copy copy;
+	struct slice entry; /* of the node's list */
+	UT_hash_handle hh;  /* by label */
+};
+
+static struct slice label_of(const struct catalog_volume *volume, char ret_label[LABEL_SIZE])
+{
+	snprintf(ret_label, LABEL_SIZE, "%.*s/%.*s.%u", SLICE_ARGS(volume->job), SLICE_ARGS(volume->name),
+	         volume->task);
+	return slice_of(ret_label);
+}
+
+void volume_stamps_clear(struct listed_copies *copies)
+{
+	HASH_CLEAR(hh, copies->all);
+	arena_finish(&copies->arena);
+	*copies = (struct listed_copies){0};
+}
+
+void volume_stamps_take(struct listed_copies *copies, struct slice list)
+{
+	char text[LABEL_SIZE];
+	if (json_check(list, NULL) != 0)
+		return;
+	volume_stamps_clear(copies);
+	copies->current = true;
+	JSON_EACH (entry, slice_of(arena_string(&copies->arena, list))) {
+		struct listed_copy *one = arena_alloc(&copies->arena, sizeof *one);
+		one->volume = catalog_volume_of_entry(&copies->arena, entry);
+		one->copy = volume_copy_parse(entry);
+		one->entry = entry;
+		const char *label = arena_string(&copies->arena, label_of(&one->volume, text));
+		HASH_ADD_KEYPTR(hh, copies->all, label, strlen(label), one);
+	}
+}
+
+static void propose_stamps(struct node *node, struct tenant *tenant)
+{
+	const struct node_use *use = machine_node(node->machine, tenant->member);
+	struct buffer list = BUFFER_EMPTY;
+	if (use == NULL)
+		return;
+	tenant->copies.reviewed = true;
+	for (const struct listed_copy *one = tenant->copies.all; one != NULL; one = one->hh.next) {
+		struct catalog_volume_row row;
+		if (catalog_volume_read(node->catalog, &one->volume, &row) == 0 && row.created &&
+		    volume_stamp_advances(row.stamp.versions[0], &one->copy, strcmp(row.node, use->name) == 0))
+			buffer_format(&list, "%c%.*s", list.size == 0 ? '[' : ',', SLICE_ARGS(one->entry));
+	}
+	if (list.size != 0) {
+		struct command command = {.kind = COMMAND_JOB_CONTROL};
+		buffer_append_char(&list, ']');
+		command.job_control = (struct job_control){.action = JOB_ACTION_STAMP_VOLUMES,
+		                                           .node_name = slice_of(use->name),
+		                                           .text = buffer_slice(&list)};
+		node_propose(node, &command, true);
+	}
+	buffer_finish(&list);
+}
+
+/* A task that waits for its volume has the former stamp in its order. */
+static void order_again(struct node *node, struct tenant *tenant)
+{
+	const struct node_use *use = machine_node(node->machine, tenant->member);
+	const struct allocation *one = use != NULL ? TAILQ_FIRST(&use->allocations) : NULL;
+	for (; one != NULL; one = TAILQ_NEXT(one, of_node)) {
+		if (one->phase == ALLOCATION_PLACED && one->definition->job->volume_count > 0 &&
+		    group_is_placed(one->job))
+			ids_add(&tenant->orders, one->id);
+	}
+}
+
+void volume_stamps_turn(struct node *node)
+{
+	struct placing *placing = node->placing;
+	if (!placing->stamps_due || versions_current(node) < FEATURE_VOLUME_STAMPS)
+		return;
+	bool assigned = placing->volumes_assigned;
+	placing->stamps_due = placing->volumes_assigned = false;
+	for (struct tenant *tenant = placing->tenants; tenant != NULL && !node->failed; tenant = tenant->hh.next) {
+		if (tenant->copies.current && (assigned || !tenant->copies.reviewed))
+			propose_stamps(node, tenant);
+		if (tenant->copies.current && assigned)
+			order_again(node, tenant);
+	}
+}
+
+/* --- problems ----------------------------------------------------------------------------------------------------- */
+
+struct search {
+	struct node *node;
+	struct problem_list *list;
+};
+
+static const struct volume_copy *copy_on(const struct node *node, const struct node_use *use, struct slice label)
+{
+	static const struct volume_copy none;
+	const struct listed_copy *all = tenant_of(node->placing, use->id)->copies.all;
+	const struct listed_copy *one;
+	HASH_FIND(hh, all, label.data, label.size, one);
+	return one != NULL ? &one->copy : &none;
+}
+
+static void append_last_use(struct buffer *text, const struct volume_stamp *stamp)
+{
+	uint64_t minute = stamp->used_ms / 60000;
+	struct date date = calendar_date((int64_t)(minute / MINUTES_OF_DAY));
+	if (minute == 0)
+		buffer_append_string(text, "unknown");
+	else
+		buffer_format(text, "%" PRId64 "-%02u-%02u %02" PRIu64 ":%02" PRIu64 " UTC", date.year, date.month,
+		              date.day, minute / 60 % 24, minute % 60);
+}
+
+static void look_at_volume(void *context, const struct catalog_volume *volume, const char *name,
+                           const struct volume_stamp *stamp)
+{
+	const struct search *search = context;
+	const struct node_use *use = homes_live_node(search->node, name);
+	char text[LABEL_SIZE];
+	if (use == NULL || !tenant_of(search->node->placing, use->id)->copies.current)
+		return;
+	struct slice label = label_of(volume, text);
+	enum volume_verdict verdict = volume_judge(stamp->versions[0], copy_on(search->node, use, label));
+	if (verdict == VOLUME_CURRENT)
+		return;
+	struct buffer uses = BUFFER_EMPTY;
+	append_last_use(&uses, stamp);
+	for (use = machine_nodes(search->node->machine); use != NULL; use = use->hh.next) {
+		const struct volume_copy *copy = copy_on(search->node, use, label);
+		if (!copy->exists)
+			continue;
+		buffer_format(&uses, "; of the copy on %s%s: ", use->name, use->alive ? "" : " (away)");
+		append_last_use(&uses, &copy->stamp);
+	}
+	struct problem *problem = problem_add(search->list, PROBLEM_VOLUME_IN_DOUBT, label,
+	                                      "the directory on %s %s. Last use of the volume: %s", name,
+	                                      volume_verdict_text(verdict), buffer_string(&uses));
+	if (verdict != VOLUME_MISSING)
+		problem_remedy(search->list, problem,
+		               "Put the right disk back, restore a backup, or name another copy with --node. To "
+		               "continue with this copy, run: clusterctl volume adopt %.*s %.*s --task %u",
+		               SLICE_ARGS(volume->job), SLICE_ARGS(volume->name), volume->task);
+	buffer_finish(&uses);
+}
+
+int volume_stamps_find_problems(struct node *node, struct problem_list *list)
+{
+	return catalog_volumes_each(node->catalog, look_at_volume, &(struct search){node, list});
+}
