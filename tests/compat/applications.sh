@@ -56,6 +56,12 @@ same "a change is rolled out" "$(in_service web 'echo $MODE')" changed
 same "and keeps the data" "$(in_service web 'cat /seed/file /etc/app.conf' | xargs)" "first changed listen = 80"
 until_true "the new task is served" is_served
 same "with the first certificate" "$(serial_of shop.example.com)" "$serial"
+if [ "$version" -ge 6 ]; then # release 0.5 has revisions, and imports ./seed
+	"$CLUSTERCTL" --timeout 2m compose -p shop revert >"$work/revert.log" 2>&1 || fail "revert has failed"
+	same "the release's revision returns, without a second import" "$(in_service web 'echo $MODE $(cat /seed/file)')" "live first changed"
+	echo second >seed/file
+	has "an import still refuses to replace what a task has written" "$(compose up)" "seed:"
+fi
 back_up
 has "the repository has a backup of each release" "$(timeout=5m of a backup verify 2>&1)" "verified 2 backups"
 compose down --volumes >"$work/down.log" || fail "down has failed"

@@ -29,7 +29,7 @@ install_sdks() { # released|current
 		tar -C "$directory" -x --no-same-owner -f "$released/sdks.tar.xz" || fail "cannot unpack the SDKs"
 	fi
 	echo '{"type": "module"}' >"$directory/package.json"
-	cp "$compat"/{functions,client}.{py,js} "$directory"
+	cp "$compat"/{functions,client,tasks}.{py,js} "$directory"
 }
 
 start_workers() { # released|current first|second

@@ -10,6 +10,7 @@ CLUSTERD=$build/src/daemon/clusterd CLUSTERCTL=$build/tools/clusterctl/clusterct
 ! since 0.2 || . "$(dirname "$0")/stored_0.2_lib.sh"
 ! since 0.3 || . "$(dirname "$0")/stored_0.3_lib.sh"
 ! since 0.4 || . "$(dirname "$0")/stored_0.4_lib.sh"
+! since 0.5 || . "$(dirname "$0")/stored_0.5_lib.sh"
 set -eo pipefail
 trap 'set +e; cleanup' EXIT
 cd "$compat"
@@ -56,6 +57,10 @@ if since 0.3; then
 	install_sdks released
 fi
 ! since 0.4 || list_compose_jobs >"$released/compose.flow"
+if since 0.5; then
+	cc -D_GNU_SOURCE -I"$source_dir/src" list_statements.c "$build"/src/{wire/libclusterd_wire,base/libclusterd_base}.a -lm -o "$work/statements"
+	"$work/statements" | sed 's/%llu/7/g' >"$released/statements.txt"
+fi
 stop_node
 ! since 0.4 || create_repository "$out"
 sqlite3 -readonly "$data/catalog.db" ".backup $out/empty_catalog.db"
@@ -101,6 +106,7 @@ LD_LIBRARY_PATH=$build/src/client "$work/refusals" "$data/clusterd.sock"
 ! since 0.2 || create_state_of_0_2 "$out"
 ! since 0.3 || create_state_of_0_3
 ! since 0.4 || create_state_of_0_4 "$out"
+! since 0.5 || create_state_of_0_5 "$out"
 start sleep Sleeping 8 20000
 lease=$(ctl lease grant --ttl 3s)
 ctl kv put short-lease 1 --lease "$lease"

@@ -27,18 +27,20 @@ declare -A value_of=([--config]=/dev/null [--listen]=127.0.0.1:1 [--advertise]=1
 	[--sandbox-read-only]=/ [--sandbox-writable]=/ [--sandbox-user]=nobody [--extension-option]=1.a=b
 	[--election-timeout]=1s [--image-kept]=1s [--image-timeout]=1s [--sandbox-image-root]=false
 	[--http-origins]=https://example.com [--http-link-url]=https://example.com [--log-kept]=1s [--log-kept-size]=1GiB
-	[--log-syslog]=/dev/log [--image-runtime]=off [--backup-every]=1h [--backup-max]=1GiB
+	[--log-syslog]=/dev/log [--image-runtime]=off [--backup-every]=1h [--backup-max]=1GiB [--network-mtu]=1280
 	[-o]=json [--output]=json [--timeout]=1s [--consistency]=local [--token-file]=$work/token)
 echo token >"$work/token"
 
 # Both programs parse their arguments before they act on --help, so nothing is run, and the layout of the help does not matter.
 "$CLUSTERCTL" kv put --unknown --help >/dev/null 2>&1 && fail "--help hides an unknown option of clusterctl"
 "$CLUSTERCTL" kv unknown --help >/dev/null 2>&1 && fail "--help hides an unknown command"
+earlier=/dev/null # the test of the previous release covers its own commands
+! since 0.5 || earlier=$released/../0.$((${release#0.} - 1))/clusterctl.txt
 while read -r line; do
 	option=${line##* }
 	read -ra words <<<"${line/%=/ ${value_of[${option%=}]:-1}}"
 	"$CLUSTERCTL" "${words[@]}" --help >/dev/null </dev/null || fail "clusterctl does not accept: $line"
-done <"$released/clusterctl.txt"
+done < <(grep -vxFf "$earlier" "$released/clusterctl.txt")
 ok "clusterctl accepts all commands and options"
 
 "$CLUSTERD" --unknown 1 --help >/dev/null 2>&1 && fail "--help hides an unknown option of clusterd"

@@ -39,7 +39,7 @@ linked "$old" one
 
 stop_member a
 restart a
-until_true "the cluster is upgraded" is a 6 "SELECT value FROM meta WHERE key = 'machine_version'"
+until_true "the cluster is upgraded" is a 1 "SELECT value >= 6 AS upgraded FROM meta WHERE key = 'machine_version'"
 before=$(allocations)
 linked "$CLUSTERCTL" one
 same "the upgrade does not apply them" "$(limited "$CLUSTERCTL" 1)$(allocations)" "$before"

@@ -8,6 +8,7 @@ release=$1 CLUSTERD=$2 CLUSTERCTL=$3
 ! since 0.2 || . "$(dirname "$0")/stored_0.2_lib.sh"
 ! since 0.3 || . "$(dirname "$0")/stored_0.3_lib.sh"
 ! since 0.4 || . "$(dirname "$0")/stored_0.4_lib.sh"
+! since 0.5 || . "$(dirname "$0")/stored_0.5_lib.sh"
 tar -C "$work" -x --no-same-owner -f "$released/stored.tar.xz" || fail "cannot unpack the fixtures"
 open_gate
 touch "$work/repaired"
@@ -43,6 +44,7 @@ check_work_finishes() { # ROWS_BEFORE IS_BACKUP
 	[ ! -d "$work/volumes" ] || cp -a "$work/volumes" "$data-volumes"
 	start_node
 	! since 0.3 || resume_state_of_0_3
+	! since 0.5 || start_task_workers current second "$work"
 	"$CLUSTERCTL" --data-dir "$data" worker run -p Remote -- \
 		sed -u 's/^{"call":\([^,]*\),.*"n":\([0-9]*\).*/{"call":\1,"output":\2\2}/' 2>>"$work/node.log" &
 	worker=$!
@@ -87,6 +89,7 @@ check_work_finishes() { # ROWS_BEFORE IS_BACKUP
 	! since 0.2 || check_state_of_0_2 "$2"
 	! since 0.3 || check_state_of_0_3
 	! since 0.4 || check_state_of_0_4
+	! since 0.5 || check_state_of_0_5
 	stop_node
 }
 

@@ -25,3 +25,4 @@ fi
 
 build dev clusterd clusterctl
 tests/postgres/run.sh "$PWD/build/dev/src/daemon/clusterd" "$PWD/build/dev/tools/clusterctl/clusterctl" "$programs"
+bash tests/compat/postgres.sh 0.5 "$PWD/build/dev/src/daemon/clusterd" "$PWD/build/dev/tools/clusterctl/clusterctl" "$programs"

@@ -1,17 +1,17 @@
 #!/bin/bash
-# Rolling upgrades of three servers under load, from releases 0.1 to 0.4 to this tree.
-# Each release is built from the git history, unless CLUSTERD_BUILD_0_1, _0_2, _0_3 or _0_4 names its build directory.
+# Rolling upgrades of three servers under load, from releases 0.1 to 0.5 to this tree.
+# Each release is built from the git history, unless CLUSTERD_BUILD_0_1 to _0_5 names its build directory.
 . "$(dirname "$0")/../build_lib.sh"
 
 build dev clusterd clusterctl compat_refusals extension_probe extension_store
-for release in 0.4 0.3; do
+for release in 0.5 0.4 0.3; do
 	old=$(tools/released-build $release)
 	bash tests/compat/upgrade.sh $release "$PWD/build/dev" "$old"
 	bash tests/compat/workers.sh $release "$old/src/daemon/clusterd" "$old/tools/clusterctl/clusterctl" current current
 	[ $release = 0.3 ] || bash tests/compat/applications.sh "$PWD/build/dev" "$old"
-	[ $release = 0.3 ] || bash tests/compat/ingress.sh "$PWD/build/dev" "$old"
-	[ $release = 0.3 ] || bash tests/compat/running_networks.sh "$PWD/build/dev" "$old"
-	[ $release = 0.3 ] || bash tests/compat/projects.sh "$PWD/build/dev" "$old"
+	[ $release != 0.4 ] || bash tests/compat/ingress.sh "$PWD/build/dev" "$old"
+	[ $release != 0.4 ] || bash tests/compat/running_networks.sh "$PWD/build/dev" "$old"
+	[ $release != 0.4 ] || bash tests/compat/projects.sh "$PWD/build/dev" "$old"
 done
 for runtime in runc none; do bash tests/compat/running_images.sh "$PWD/build/dev" "$old" $runtime; done
 bash tests/compat/older_node_typescript.sh "$old/src/daemon/clusterd" "$old/tools/clusterctl/clusterctl"
