@@ -3,9 +3,9 @@
 # and a stream of 1 GiB against a plain TCP copy. Exits with 1 if a median is below half its baseline's rate, if a node grows
 # by more than 32 MiB, or if there is an election.
 #
-#   tools/bench/rpc.sh [BUILD [ROUNDS]]      default: build/dev 5
+#   tools/bench/rpc.sh [BUILD [ROUNDS]]      default: build/release 5
 # shellcheck disable=SC2154 # variables of the sourced files
-build=$(realpath "${1:-build/dev}") rounds=${2:-5}
+build=$(realpath "${1:-build/release}") rounds=${2:-5}
 calls=1000000 chunks=16384
 baseline=$build/tools/bench/clusterd-rpc-baseline
 . "$(dirname "$0")/../../tests/extension/probe_lib.sh" "$build/src/daemon/clusterd" "$build/tools/clusterctl/clusterctl" \

@@ -1,10 +1,10 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # variables shared with tools/bench/compare
-# Three-step workflows that are started over HTTP and served by a TypeScript or Python worker, against Restate and DBOS.
+# Three-step functions that are started over HTTP and served by a TypeScript or Python worker, against Restate and DBOS.
 
 client_host=() # a command that runs the load generator and the Python worker on another host
 
 post() { "${client_host[@]}" curl -sSf -m 5 -H "Authorization: Bearer $TOKEN" -H 'Content-Type: application/json' -d "$2" "$1" 2>&1; }
-gives_result() { [[ $(post "$1" '{"n":1}') == *'{"n":4}'* ]]; }
+gives_result() { [[ $(post "$1" '{"n":1}') == *'{"n":'?(' ')'4}'* ]]; }
 restate_accepts() { post http://127.0.0.1:9070/deployments '{"uri":"http://127.0.0.1:9080"}' >/dev/null; }
 
 http_load() { # URL CONNECTIONS SECONDS: prints the rate, the p50 and the number of requests
@@ -29,30 +29,36 @@ start_python_worker() {
 	PYTHONPATH=$root/sdk/python "${client_host[@]}" python3 "$programs/clusterd_function.py" >>node.log 2>&1 &
 }
 
-start_http() { # restate|dbos|flow|function|python: sets url. The worker is the last process that it starts.
+start_restate() { # mjs|py default|tuned
+	# The default number of partitions is meant for many cores, and the default log has lines for each invocation.
+	[ "$2" = default ] || export RESTATE_DEFAULT_NUM_PARTITIONS=1 RESTATE_LOG_FILTER=warn
+	RESTATE_BIND_IP=127.0.0.1 RESTATE_DISABLE_TELEMETRY=true DO_NOT_TRACK=1 "$restate_server" >>node.log 2>&1 &
+	case $1 in
+	mjs) RESTATE_LOGGING=WARN node "$programs/restate-service.mjs" >>node.log 2>&1 & ;;
+	py)
+		env -C "$programs" python3 -m granian --interface asgi --http 2 --host 127.0.0.1 --port 9080 \
+			restate_service:app >>node.log 2>&1 &
+		;;
+	esac
+	wait_for "Restate accepts the service" restate_accepts
+}
+
+start_http() { # clusterd|restate|dbos mjs|py [default|tuned]: sets url. The worker is the last process that it starts.
 	export TOKEN=none
 	url=http://127.0.0.1:8080/Three/run
 	case $1 in
-	restate)
-		RESTATE_DISABLE_TELEMETRY=true DO_NOT_TRACK=1 "$restate_server" >>node.log 2>&1 &
-		RESTATE_LOGGING=WARN node "$programs/restate-service.mjs" >>node.log 2>&1 &
-		wait_for "Restate accepts the service" restate_accepts
-		;;
+	restate) start_restate "${@:2}" ;;
 	dbos)
 		start_postgres
 		node "$programs/dbos-service.mjs" >>node.log 2>&1 &
 		;;
-	*)
+	clusterd)
 		use_build build
 		start_node
 		export CLUSTERD_DATA_DIR=$data
-		case $1 in
-		flow)
-			ctl process register "$programs/three.flow" >/dev/null || fail "cannot register the workflow"
-			node "$programs/clusterd-worker.mjs" >>node.log 2>&1 &
-			;;
-		function) node "$programs/clusterd-function.mjs" >>node.log 2>&1 & ;;
-		python) start_python_worker ;;
+		case $2 in
+		mjs) node "$programs/clusterd-function.mjs" >>node.log 2>&1 & ;;
+		py) start_python_worker ;;
 		esac
 		TOKEN=$(cat "$data/token") url="$(head -n 1 "$data/http-endpoint")/v1/workflows/Three/start?wait=30s"
 		;;
@@ -60,9 +66,9 @@ start_http() { # restate|dbos|flow|function|python: sets url. The worker is the 
 }
 
 # The rate and the CPU times are those with 64 in flight, and the latency is that with one.
-measure_http() { # restate|dbos|flow|function|python
+measure_http() { # the arguments of start_http
 	local url all worker loaded single
-	start_http "$1"
+	start_http "$@"
 	local worker_pid=$!
 	wait_for "the workflow returns the right result" gives_result "$url"
 	http_load "$url" 64 3 >/dev/null
@@ -94,10 +100,14 @@ prepare_node() { # COMPARISON PROGRAM...
 		fail "cannot build the TypeScript SDK"
 }
 
-http_ratios() { # TITLE OURS THEIRS
-	ratio "$1 workflows/s, 64 in flight" rate "http $2" "http $3"
-	ratio "$1 p50 ms, 1 in flight" latency "http $2" "http $3"
-	ratio "$1 worker's CPU, microseconds" worker "http $2" "http $3"
+http_ratios() { # TITLE SERIES OTHER_SERIES
+	ratio "$1 functions/s, 64 in flight" rate "$2" "$3"
+	ratio "$1 p50 ms, 1 in flight" latency "$2" "$3"
+	ratio "$1 worker's CPU, microseconds" worker "$2" "$3"
+}
+
+restate_ratios() { # LANGUAGE mjs|py
+	http_ratios "Restate, $1:" "http clusterd $2" "http restate $2 default,http restate $2 tuned"
 }
 
 has_restate() {
@@ -112,7 +122,11 @@ has_dbos() {
 	needs DBOS "install postgresql" "$postgres_bin/postgres"
 }
 
-plan_restate() { prepare_node restate && has_restate && http_ratios "Restate, .flow:" flow restate; }
-plan_functions() { prepare_node functions && has_restate && http_ratios "Restate, TypeScript:" function restate; }
-plan_python() { prepare_node python python3 && has_restate && http_ratios "Restate, Python:" python restate; }
-plan_dbos() { prepare_node dbos && has_dbos && http_ratios "DBOS, TypeScript:" function dbos; }
+plan_restate() { prepare_node restate && has_restate && restate_ratios TypeScript mjs; }
+plan_dbos() { prepare_node dbos && has_dbos && http_ratios "DBOS, TypeScript:" "http clusterd mjs" "http dbos mjs"; }
+
+plan_python() {
+	python3 -c 'import restate, granian' 2>/dev/null ||
+		{ echo "Skipping Restate in Python: pip install restate-sdk granian" && return 1; }
+	prepare_node python && has_restate && restate_ratios Python py
+}

@@ -6,6 +6,14 @@ const [system, mode] = process.argv.slice(2);
 const BATCH = 500;
 const all = Array.from({ length: BATCH }, (_, n) => ({ n }));
 
+// Starts all tasks with one request, or each with a request of its own.
+async function startAll(bulk, single) {
+  if (process.env.STARTS === "bulk") return bulk();
+  const started = [];
+  for (const data of all) started.push(await single(data));
+  return started;
+}
+
 // Each returns a function that starts a batch, which returns a function that waits for the last result.
 const systems = {
   async clusterd() {
@@ -14,18 +22,26 @@ const systems = {
     const add = worker.task("Add", ({ n }) => n + 1);
     await (mode === "worker" ? worker.run() : worker.declare());
     return async () => {
-      const ids = await client.startMany(add, all);
+      const ids = await startAll(
+        () => client.startMany(add, all),
+        (data) => client.start(add, data),
+      );
       return () => client.wait(ids.at(-1));
     };
   },
   async bullmq() {
     const { Queue, Worker } = await import("bullmq");
     const connection = { host: "127.0.0.1" };
+    const settings = process.env.SETTINGS === "tuned" ? { concurrency: 256 } : {};
     if (mode === "worker")
-      await new Worker("add", async ({ data }) => data.n + 1, { connection, concurrency: 256, autorun: false }).run();
+      await new Worker("add", async ({ data }) => data.n + 1, { connection, ...settings, autorun: false }).run();
     const queue = new Queue("add", { connection });
     return async () => {
-      const last = (await queue.addBulk(all.map((data) => ({ name: "add", data })))).at(-1);
+      const jobs = await startAll(
+        () => queue.addBulk(all.map((data) => ({ name: "add", data }))),
+        (data) => queue.add("add", data),
+      );
+      const last = jobs.at(-1);
       return async () => {
         // Polling one job costs less than receiving the events of all.
         while (!(await last.isCompleted())) await sleep(5);

@@ -1,7 +1,7 @@
 """A task that adds one, for clusterd and Celery: `queues.py SYSTEM worker`, or `queues.py SYSTEM SECONDS` for the load.
 
 The load keeps two batches in flight, checks the last result of each, and prints the tasks per second and the
-milliseconds that a batch takes.
+milliseconds that a batch takes. With STARTS=single, each task is a request, sent after the previous one was answered.
 """
 
 from __future__ import annotations
@@ -30,7 +30,10 @@ def with_clusterd(is_worker: bool) -> Start:
     worker.register()
 
     def start() -> Callable[[], Any]:
-        ids = client.start_many(task, [{"n": n} for n in range(BATCH)])
+        if os.environ["STARTS"] == "bulk":
+            ids = client.start_many(task, [{"n": n} for n in range(BATCH)])
+        else:
+            ids = [client.start(task, n) for n in range(BATCH)]
         return lambda: client.wait(ids[-1])
 
     return start
@@ -40,12 +43,15 @@ def with_celery(is_worker: bool) -> Start:
     import celery  # type: ignore[import]
 
     app = celery.Celery("bench", broker="redis://127.0.0.1", backend="redis://127.0.0.1")
-    if os.environ["DURABLE"] == "1":
+    app.conf.update(task_acks_late=os.environ["STORAGE"] == "durable")
+    if os.environ["SETTINGS"] != "default":
         # Short tasks gain nothing from a limit on prefetching.
-        app.conf.update(task_acks_late=True, worker_prefetch_multiplier=0)
+        app.conf.update(worker_prefetch_multiplier=0)
+    if os.environ["SETTINGS"] == "wide":
+        app.conf.update(worker_concurrency=8)  # The default is one process for each core.
     task = app.task(name="add")(add)
     if is_worker:
-        app.worker_main(["worker", "--concurrency=8", "--loglevel=ERROR"])
+        app.worker_main(["worker", "--loglevel=ERROR"])
         sys.exit()
 
     def start() -> Callable[[], Any]:

@@ -1,4 +1,4 @@
-"""The counterpart of restate-service.mjs in Python, and two functions whose steps take 50 ms."""
+"""The counterpart of restate_service.py, and two functions whose steps take 50 ms."""
 
 import time
 
@@ -8,10 +8,14 @@ STEP_SECONDS = 0.05
 worker = clusterd.Worker(concurrency=256)
 
 
+async def add_one(n: int) -> int:
+    return n + 1
+
+
 @worker.workflow
 async def three(ctx: clusterd.Context, n: int) -> dict[str, int]:
     for step in "first", "second", "third":
-        n = await ctx.run(step, lambda: n + 1)
+        n = await ctx.run(step, add_one, n)
     return {"n": n}
 
 

@@ -12,7 +12,7 @@ function setup(thread)
 end
 
 function response(status, _, body)
-  if status ~= 200 or not body:find('{"n":4}', 1, true) then wrong = wrong + 1 end
+  if status ~= 200 or not body:find('{"n": ?4}') then wrong = wrong + 1 end
 end
 
 function done(summary, latency)

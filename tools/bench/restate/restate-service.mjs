@@ -1,4 +1,4 @@
-// The counterpart of three.flow: a handler with three durable steps.
+// The counterpart of clusterd-function.mjs: a handler with three durable steps.
 import * as restate from "@restatedev/restate-sdk";
 
 async function run(context, { n }) {
