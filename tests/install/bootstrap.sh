@@ -17,7 +17,7 @@ installed_by() { # OPTION...
 same "a build gets a compiler, and no package of the tests" "$(installed_by | grep -xE 'gcc|libcmocka-dev|vim|skopeo|python3')" gcc
 has "apt's progress is shown" "$(cat "$work/bootstrap.log")" progress
 has "--test adds them" "$(installed_by --test)" libcmocka-dev
-mapfile -t options < <("$work/tools/bootstrap" --help | grep -oE ' --[a-z]+' | tr -d ' ')
+mapfile -t options < <("$work/tools/bootstrap" --help | grep -oE ' --[a-z-]+' | tr -d ' ')
 all=$(installed_by "${options[@]}")
 has "all options work together" "$all" debootstrap
 same "and install no server" "$(grep -xE 'docker-registry|haproxy|nginx|prometheus' <<<"$all")" ""
