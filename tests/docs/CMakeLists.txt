@@ -17,6 +17,8 @@ set_tests_properties(docs/guides/library docs/guides/extensions PROPERTIES ENVIR
   "PKG_CONFIG_PATH=${CMAKE_BINARY_DIR}/src/client;LD_LIBRARY_PATH=${CMAKE_BINARY_DIR}/src/client")
 # This page installs packages into three virtual environments, which is slow while other tests run.
 set_tests_properties(docs/tutorials/function PROPERTIES ENVIRONMENT RUN_DOCS_SECONDS=300 TIMEOUT 330)
+# The README has fixed ports, and sdk/python runs it too. Only root gives each a network of its own.
+set_tests_properties(docs/README PROPERTIES RESOURCE_LOCK readme_ports)
 add_test(NAME docs/runner COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_run_docs.sh)
 add_test(NAME docs/pages_listed COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_index.sh ${CMAKE_SOURCE_DIR})
 add_test(NAME docs/messages COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_messages.sh

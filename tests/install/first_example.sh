@@ -76,10 +76,10 @@ python_beside_server() {
 case $1 in
 wheel)
 	block "$readme" file=shop.py >shop.py
-	follow "$readme" 'clusterd[server]'
+	follow "$manual" 'clusterd[server]'
 	follow "$readme" 'clusterctl dev -- '
 	order_tea "$readme"
-	follow "$readme" 'clusterctl deploy '
+	follow "$manual" 'clusterctl deploy '
 	cd .. # to the logs
 	clusterctl workflow start Order milk 1 --wait
 	await deployed_worker_has_run

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Follows the README from this checkout to a deployed worker, with the system's Python and an empty environment, and then
+# Follows the manual from this checkout to a deployed worker, with the system's Python and an empty environment, and then
 # tests the programs that this has installed. It makes a release build, so it is a step of tools/check.
 . "$(dirname "$0")/../cluster/lib/node.sh"
 root=$(cd "$(dirname "$0")/../.." && pwd)

@@ -33,3 +33,4 @@ set_tests_properties(sdk/chat_page sdk/generated_python sdk/generated_typescript
   sdk/typescript_scenarios PROPERTIES LABELS long)
 # The longest tests start first, so that none of them runs alone at the end.
 set_tests_properties(sdk/python_scenarios sdk/python_code sdk/typescript_code PROPERTIES COST 100)
+set_tests_properties(sdk/python PROPERTIES RESOURCE_LOCK readme_ports)

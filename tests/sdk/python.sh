@@ -19,8 +19,8 @@ quietly "$python" -m pip install --no-build-isolation --target from-git "git+fil
 ok "the package installs from a wheel and from a git URL"
 
 for installed in from-wheel from-git; do
-	RUN_DOCS_PYTHONPATH=$work/$installed quietly bash "$root/tests/docs/run_docs.sh" "$root/README.md" "$root" \
-		"$(dirname "$CLUSTERD")" "$(dirname "$CLUSTERCTL")"
+	RUN_DOCS_PYTHONPATH=$work/$installed quietly "$root/tests/own_network" bash "$root/tests/docs/run_docs.sh" \
+		"$root/README.md" "$root" "$(dirname "$CLUSTERD")" "$(dirname "$CLUSTERCTL")"
 done
 ok "the README's example runs with both"
 

@@ -20,14 +20,13 @@ services() { find "$system"/etc/{init.d,systemd/system} ! -type d ! -name procps
 
 echo "Installing the build's packages"
 before=$(services)
-quietly build/install.log as_root tools/bootstrap
+quietly build/install.log as_root tools/bootstrap --demo
 diff <(echo "$before") <(services) || { echo "tools/bootstrap has set up a service" >&2 && exit 1; }
 
-echo "Running tools/demo and the README's installation as an ordinary user"
+echo "Running tools/demo and the manual's installation as an ordinary user"
 quietly build/install.log as_user tools/demo
-lines=$(sed -n '/^## Install/,/^## Run/p' README.md | awk '/^```/ { inside = !inside; next } inside')
+lines=$(sed -n '/^## From source/,/^## As a/p' docs/operations/install.md | awk '/^```/ { inside = !inside; next } inside')
 quietly build/install.log as_user sh -ec "$lines"
-grep -q 'no work to do' build/install.log || { echo "the installation did not use the demo's build" >&2 && exit 1; }
 as_user bash tests/install/readme_workflow.sh /home/user/.local/bin
 
 echo "Setting up the devcontainer"

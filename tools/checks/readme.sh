@@ -1,5 +1,5 @@
 #!/bin/bash
-# The README's installation from a release build, its first example, and the self-contained programs.
+# The installation with pip from a release build, the README's function, and the self-contained programs.
 . "$(dirname "$0")/../build_lib.sh"
 
 tests/install/readme.sh
