@@ -1,7 +1,7 @@
 #!/bin/bash
 # Every kind of damage to every file of the data directory, on a single node and on one of three servers. No acknowledged
 # write is lost: the node repairs itself, or refuses to start and names a remedy that works.
-#   lost_files.sh CLUSTERD CLUSTERCTL one|three
+#   lost_files.sh CLUSTERD CLUSTERCTL one|three [KIND OF DAMAGE]
 CLUSTERD=$1 CLUSTERCTL=$2 size=$3
 # shellcheck source=tests/cluster/lib/node.sh
 . "$(dirname "$0")/../lib/node.sh"
@@ -25,7 +25,7 @@ OTHERS          kill  starts   starts   starts
 catalog.db-sums kill  starts   starts   -
 servers         kill  -        -        starts'
 others='catalog.db-shm token http-endpoint lock tls-only-peers'
-kinds='deleted empty truncated flipped older'
+kinds=${4:-deleted empty truncated flipped older}
 
 flip() { # FILE OFFSET
 	local byte

@@ -23,3 +23,4 @@ clusterd_unit_test(guard catalog_fixture)
 clusterd_unit_test(functions catalog_fixture)
 # Too slow for tools/test, and for the usual time limit under a sanitizer.
 set_tests_properties(unit/catalog_faults PROPERTIES LABELS long TIMEOUT 1800)
+add_test(NAME unit/catalog_faults_short COMMAND test_catalog_faults 23)

@@ -12,9 +12,12 @@
 #include "catalog/file/copy.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define PATH "one/catalog.db"
+
+static unsigned int stride = 1;
 
 struct disk {
 	struct faulty_vfs *vfs;
@@ -201,7 +204,7 @@ static void every_operation_may_fail_at_any_time(void **state)
 	disk->catalog = NULL;
 	for (size_t kind = 0; kind < sizeof faults / sizeof faults[0]; kind++) {
 		bool reached = true;
-		for (uint64_t nth = 1; reached; nth++) {
+		for (uint64_t nth = 1; reached; nth += stride) {
 			faulty_vfs_destroy(disk->vfs);
 			disk->vfs = faulty_vfs_create("faulty", true, nth);
 			faulty_vfs_fail(disk->vfs, faults[kind].operation, nth, faults[kind].code, false);
@@ -234,7 +237,7 @@ static void catalog_without_a_wal_is_never_open(void **state)
 	                                             SQLITE_IOERR_TRUNCATE, SQLITE_IOERR_FSYNC};
 	struct disk *disk = *state;
 	unsigned int refused = 0;
-	for (unsigned int i = 0; i < FAULTY_OPERATIONS * 60; i++) {
+	for (unsigned int i = 0; i < FAULTY_OPERATIONS * 60; i += stride) {
 		enum faulty_operation operation = (enum faulty_operation)(i % FAULTY_OPERATIONS);
 		struct catalog *made = NULL;
 		struct error error;
@@ -253,7 +256,7 @@ static void catalog_without_a_wal_is_never_open(void **state)
 		catalog_close(made);
 		faulty_vfs_fail(disk->vfs, operation, 0, 0, false);
 	}
-	assert_true(refused > 10);
+	assert_true(refused * stride > 10);
 }
 
 static void death_of_the_process_loses_no_commit(void **state)
@@ -271,7 +274,7 @@ static void loss_of_power_takes_nothing_that_a_complete_checkpoint_had(void **st
 	struct disk *disk = *state;
 	struct random random = {.state = 42};
 	uint64_t index = 0;
-	for (int round = 0; round < 300; round++) {
+	for (unsigned round = 0; round < 300; round += stride) {
 		uint64_t safe = 0;
 		bool complete = false;
 		for (uint64_t i = random_below(&random, 6) + 1; i > 0; i--)
@@ -396,7 +399,7 @@ static void loss_of_power_while_the_wal_begins_anew_harms_nothing(void **state)
 	catalog_close(disk->catalog);
 	disk->catalog = NULL;
 	faulty_vfs_read(disk->vfs, PATH, 0, (size_t)faulty_vfs_size(disk->vfs, PATH), &empty);
-	for (unsigned round = 0; round < 300; round++) {
+	for (unsigned round = 0; round < 300; round += stride) {
 		uint64_t index = 60, hash, found; /* rows of some kB: the file grows */
 		catalog_close(disk->catalog);
 		faulty_vfs_destroy(disk->vfs);
@@ -439,7 +442,7 @@ static void loss_of_power_within_an_installation_leaves_the_one_or_the_other(voi
 	struct disk *disk = *state;
 	unsigned old = 0, new = 0;
 	uint64_t hashes[2] = {make_other(disk, "two/first.db", 30), make_other(disk, "two/second.db", 90)};
-	for (uint64_t nth = 1; nth < 260; nth++) {
+	for (uint64_t nth = 1; nth < 260; nth += stride) {
 		static const enum faulty_operation operations[] = {FAULTY_WRITE, FAULTY_SYNC, FAULTY_OPEN, FAULTY_READ};
 		enum faulty_operation operation = operations[nth % 4];
 		static const enum faulty_loss losses[] = {FAULTY_LOSE_SOME, FAULTY_LOSE_ALL, FAULTY_LOSE_NOTHING};
@@ -457,7 +460,7 @@ static void loss_of_power_within_an_installation_leaves_the_one_or_the_other(voi
 		old += hash == hashes[0];
 		new += hash == hashes[1];
 	}
-	assert_true(old > 20 && new > 20);
+	assert_true(old * stride > 20 && new * stride > 20);
 }
 
 /* Then the copy is in the WAL only, and synced there. */
@@ -502,8 +505,11 @@ static void replay_after_a_crash_gives_the_same_tables(void **state)
 
 #define TEST(function) cmocka_unit_test_setup_teardown(function, disk_setup, disk_teardown)
 
-int main(void)
+/* An argument N makes the long searches try only every Nth fault. */
+int main(int argc, char **argv)
 {
+	if (argc > 1)
+		stride = (unsigned int)atoi(argv[1]);
 	const struct CMUnitTest tests[] = {
 		TEST(first_failure_is_the_answer_to_everything_after_it),
 		TEST(checkpoint_after_a_sync_that_failed_is_durable),
