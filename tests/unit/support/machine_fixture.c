@@ -25,6 +25,27 @@ static void must(int code, const struct error *error)
 		fail_msg("%s", error->text);
 }
 
+/* Creating the tables takes longer than most tests, so only the first test of a program does it. */
+static void write_empty_catalog(const char *path)
+{
+	static char bytes[2 << 20];
+	static size_t size;
+	FILE *file;
+	if (size == 0) {
+		struct catalog *catalog;
+		struct error error = {0};
+		must(catalog_open(path, NULL, &catalog, &error), &error);
+		catalog_close(catalog);
+		assert_non_null(file = fopen(path, "rb"));
+		size = fread(bytes, 1, sizeof bytes, file);
+		assert_true(feof(file));
+	} else {
+		assert_non_null(file = fopen(path, "wb"));
+		assert_int_equal(fwrite(bytes, 1, size, file), size);
+	}
+	assert_int_equal(fclose(file), 0);
+}
+
 static int setup(void **state, bool cold)
 {
 	struct machine_fixture *fixture = mem_zero(sizeof *fixture);
@@ -37,6 +58,7 @@ static int setup(void **state, bool cold)
 	fixture->cold = cold;
 	fixture->term = 1;
 	fixture->now = START_MS;
+	write_empty_catalog(fixture->path);
 	must(catalog_open(fixture->path, NULL, &fixture->catalog, &error), &error);
 	must(machine_create(fixture->catalog, &fixture->machine, &error), &error);
 	*state = fixture;
