@@ -94,6 +94,9 @@ foreach(name failover membership)
   add_test(NAME bench/${name} COMMAND bash ${CMAKE_SOURCE_DIR}/tools/bench/${name}.sh ${CMAKE_BINARY_DIR} 2)
   set_tests_properties(bench/${name} PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 LABELS long)
 endforeach()
+add_test(NAME bench/deadlines COMMAND bash ${CMAKE_SOURCE_DIR}/tools/bench/deadlines.sh ${CMAKE_BINARY_DIR})
+set_tests_properties(bench/deadlines PROPERTIES SKIP_RETURN_CODE 77 LABELS long RUN_SERIAL ON
+  REQUIRED_FILES $<TARGET_FILE:extension_probe>)
 set_tests_properties(cluster/crash cluster/topics_many PROPERTIES LABELS long)
 
 # A test that needs a helper program, more arguments, another timeout or a label calls clusterd_cluster_test in its own NAME.cmake.

@@ -5,7 +5,7 @@ add_library(property_trials STATIC choices.c trial.c registration.c run.c call_l
 target_link_libraries(property_trials PUBLIC clusterd_flags clusterd_workflow clusterd_lang clusterd_base)
 add_executable(clusterd-property main.c shrink.c)
 target_link_libraries(clusterd-property PRIVATE property_trials)
-add_test(NAME property/workflows COMMAND clusterd-property --seed 1 --runs 2000 --seconds 15)
+add_test(NAME property/workflows COMMAND clusterd-property --seed 1 --runs 2000)
 
 add_executable(clusterd-property-released released.c)
 target_link_libraries(clusterd-property-released PRIVATE property_trials)

@@ -79,9 +79,10 @@ test("only a request needs a cluster", async () => {
   assert.deepEqual(await early.sql("SELECT 1 AS n"), [{ n: 1 }]);
 });
 
-/** Without a bound, each of these calls takes at least 30 s. */
+/** Without a bound, each of these calls takes an hour. */
 async function assertTimeoutsHold(options) {
-  const [own, limit, began] = [new Client(options), { timeoutMs: 500 }, performance.now()];
+  const own = new Client({ ...options, retryForMs: 3_600_000 });
+  const [limit, began] = [{ timeoutMs: 500 }, performance.now()];
   const calls = [
     own.run("Pay", {}, limit),
     own.wait({ key: "a" }, limit),
@@ -92,7 +93,7 @@ async function assertTimeoutsHold(options) {
   const isLate = (error) => error instanceof TimeoutError && error.cause instanceof UnavailableError;
   await Promise.all(calls.map((call) => assert.rejects(call, isLate)));
   const ms = performance.now() - began;
-  assert.ok(ms >= 500 && ms < 10_000, `${ms} ms`);
+  assert.ok(ms >= 500, `${ms} ms`);
 }
 
 test("a timeout holds while the node is frozen or down", async () => {

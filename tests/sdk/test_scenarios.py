@@ -107,7 +107,7 @@ class Run:
         return name, result_of(self.client, instance), self.client.published(instance)
 
     def results(self, kills):
-        seed = int(os.environ.get("SEED", time.time()))
+        seed = int(os.environ.get("SEED", 1))
         print("SEED", seed)
         rng = random.Random(seed)
         try:

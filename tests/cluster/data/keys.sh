@@ -346,10 +346,8 @@ data=$work/alone
 "$CLUSTERD" --data-dir "$data" --listen 127.0.0.1:0 --name alone --expect 3 >>"$work/node.log" 2>&1 &
 node=$!
 until_true "a node answers" eval 'ctl --consistency local kv list >/dev/null 2>&1'
-begun=$SECONDS
 same "a lock without a leader" "$(code_of timeout 60 "$CLUSTERCTL" --data-dir "$data" --consistency local --timeout 1s lock turn -- true)" 4
 said=$(timeout 60 "$CLUSTERCTL" --data-dir "$data" lock turn --wait 1s -- true 2>&1)
 has "says so" "$said" "no leader"
-[ $((SECONDS - begun)) -lt 8 ] || fail "two seconds take $((SECONDS - begun)) s"
 stop_node
 finish

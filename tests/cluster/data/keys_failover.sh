@@ -1,7 +1,6 @@
 #!/bin/bash
 # Keys, watches, leases and locks of three servers while leaders die and a node stands still. keys_failover.sh CLUSTERD CLUSTERCTL
 CLUSTERD=$1 CLUSTERCTL=$2
-export CLUSTERD_ELECTION_TIMEOUT=250ms # the default
 . "$(dirname "$0")/../lib/node.sh"
 . "$(dirname "$0")/../lib/nodes.sh"
 
@@ -68,9 +67,8 @@ via a kv put leased here --lease "$lease" >/dev/null
 "$CLUSTERCTL" --address "$(nodes_from "$follower")" --timeout 60s lease keep-alive "$lease" &
 keeper=$!
 for ((round = 1; round <= rounds; round++)); do
-	agree a b c || true
+	until_true "there is a leader" agree a b c
 	dead=$leader
-	[ -n "$dead" ] || fail "nobody leads"
 	kill_member "$dead"
 	other=$(others_of "$dead" | cut -d ' ' -f 1)
 	for i in 1 2 3 4 5 6 7 8 9 10; do
@@ -103,7 +101,7 @@ gone() { ! via a kv get leased >/dev/null 2>&1; }
 until_true "nobody keeps the lease alive" gone
 
 # A node that stands still: whoever watches there goes elsewhere.
-agree a b c
+until_true "there is a leader" agree a b c
 follower=$(others_of "$leader" | cut -d ' ' -f 1)
 "$CLUSTERCTL" --address "$(nodes_from "$follower")" kv watch still --state --count 2 >"$work/still" &
 watcher=$!

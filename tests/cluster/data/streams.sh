@@ -203,16 +203,14 @@ open_pipe 4 mute
 talk service announce mute -- cat "$work/mute" 2>"$work/mute.log" & # which reads no request, and so answers none
 mute=$!
 until_true "another one, which does not answer" says "$work/mute.log" '^announced at'
-talk service call mute 1 2>"$work/call.log" &
+launch - "$CLUSTERCTL" --address "$nodes" --timeout 1h service call mute 1 2>"$work/call.log" &
 call=$!
 address=$(sed -n 's/^announced at //p' "$work/mute.log")
 port=$(printf ':%04X' "${address##*:}")
 connected() { grep -q "$port [0-9A-F]*:[0-9A-F]* 01 " /proc/net/tcp; }
 until_true "a call is under way" connected
-before=$SECONDS
 kill -9 "$mute"
 wait "$call" && fail "a call is answered by nobody"
-[ $((SECONDS - before)) -lt 30 ] || fail "the caller hears of it after $((SECONDS - before)) s"
 has "the caller hears of it at once" "$(cat "$work/call.log")" "clusterctl: "
 wait "$mute" 2>/dev/null
 exec 4>&-

@@ -59,9 +59,7 @@ refused "… nor one that says to be the owner's" "denied" "$client" steal "$(no
 counts_are "1 1 1" || fail "somebody else's is gone"
 
 # Waiting (checks 13, 15).
-began=$SECONDS
 refused "who waits does so for its time" "timed out waiting for topic" "$client" subscribe "$(nodes_from c)" 60000 later '' wait 1500
-[ $((SECONDS - began)) -le 20 ] || fail "the wait has lasted $((SECONDS - began)) s"
 "$client" subscribe "$(nodes_from "$leader")" 2000 later '' wait 60000 >"$work/waits" &
 waits=$!
 "$client" subscribe "$(nodes_from "$follower")" 2000 later '' wait 60000 >"$work/killed" &

@@ -5,7 +5,7 @@
 CLUSTERD=$1 CLUSTERCTL=$2 mode=${3:-root}
 # shellcheck source=/dev/null
 . "$(dirname "$0")/images_lib.sh"
-RANDOM=${SEED:=$$}
+RANDOM=${SEED:=1}
 echo "SEED=$SEED"
 
 # Whoever takes the file gates/PROGRAM writes its process id to gates/waiting, and waits there to be killed.

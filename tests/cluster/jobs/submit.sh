@@ -126,9 +126,7 @@ until_true "nothing of it is left" none_lives
 
 head -c 3000 /dev/urandom >"$work/noise"
 chmod +x "$work/noise"
-SECONDS=0
 refused "what is no program is told" "exec format error" of a submit "$work/noise" --executors 2
-[ $SECONDS -lt 15 ] || fail "that took $SECONDS s"
 same "nothing of it is listed as running" "$(value_of a "SELECT count(*) AS n FROM job WHERE name = 'noise' AND state IN ('pending', 'running', 'stopping')")" 0
 printf '#!/nowhere/at-all\n' >"$work/orphan"
 refused "so is an interpreter that is not there" "/nowhere/at-all" of a submit "$work/orphan"

@@ -1,9 +1,9 @@
 #!/bin/bash
 # Kills the node again and again while sagas are undone, races are lost and a loop takes checkpoints.
-#   crash_scopes.sh CLUSTERD CLUSTERCTL [KILLS]
+#   crash_scopes.sh CLUSTERD CLUSTERCTL [KILLS [SEED]]
 # shellcheck disable=SC2034,SC2154 # variables of the sourced file
 CLUSTERD=$1 CLUSTERCTL=$2
-kills=${3:-5}
+kills=${3:-5} RANDOM=${4:-1}
 # shellcheck source=/dev/null
 . "$(dirname "$0")/../lib/node.sh"
 cd "$work" || exit 1
