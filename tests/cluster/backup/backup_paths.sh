@@ -68,4 +68,23 @@ job_file db "job db { $service mounts = {\"/s\": {host: \"$work/stopped\"}} back
 run_job a db >/dev/null
 until_true "the task runs on a strict node" task_runs db
 fails "which does not read the path for it" "sandbox-strict; save it with a command" backup run
+
+# --- recover
+of a node stop 2>/dev/null || fail "cannot stop the node"
+rm -r a,b single disk/dump stopped
+recover() { of r recover --repository "$work/repository" --password-file password.txt "$@" 2>&1; }
+recover --host-paths >recover.log &
+recovery=$!
+until_true "recover waits for the node" grep -qs "^Waiting for" recover.log
+start r --name a
+wait $recovery && fail "recover succeeds although a path was not restored"
+same "directories, a file and a dump are back" "$(ls a,b) $(stat -c %a stopped) $(cat single disk/dump | xargs)" "comma 777 saved a dump"
+has "a path with data is left alone" "$(cat recover.log)" "a_b on a: it already has data"
+has "and keeps the cluster paused" "$(tail -n 2 recover.log)" "paused false"
+has "the restore of the catalog names the paths in use" "$(cat recover.log)" "no task waits: 1 ($work/stopped)"
+rm a_b/underscore
+succeeds "without the option, it is only listed" "a_b on a: repeat this" recover
+succeeds "with it, it is restored" "restored the host path $work/a_b" recover --host-paths
+same "with its file" "$(ls a_b)" underscore
+is r 0 "SELECT count(*) AS n FROM setting WHERE name = 'paused' AND value = 'true'" || fail "the cluster is still paused"
 finish

@@ -132,6 +132,24 @@ of f setting set paused true
 of f recover "${direct[@]}" >/dev/null 2>&1
 is_paused || fail "recover has ended a pause that is not its own"
 
+# --- A survivor whose disk of volumes is new
+of f setting set paused false
+of f node stop 2>/dev/null || fail "cannot stop the node"
+rm -r f-volumes/on_a && mkdir -p f-volumes/on_a/data.0
+: >recover.log
+of f recover --from "$work/f" >recover.log 2>&1 &
+recovery=$!
+until_true "recover waits for the node" grep -q "^Waiting for" recover.log
+start f --name a
+wait $recovery
+has "the empty directory is listed" "$(cat recover.log)" "on_a/data of task 0: not restored, and the directory on a has no stamp"
+until_true "the task waits" grep -q "task 0 of job on_a is waiting" f.log
+same "and has written nothing" "$(ls f-volumes/on_a/data.0)" ""
+# shellcheck disable=SC2046,SC2016 # the words of the printed command
+of f $(sed -n 's/.*`clusterctl \(kv put .*\)`.*/\1/p' recover.log) >/dev/null || fail "cannot accept the directory"
+of f recover --from "$work/f" >recover.log 2>&1
+until_true "until it is accepted" starts_are f-volumes/on_a start
+
 fails "a node that does not start is reported" "has not started" of d recover "${direct[@]}" -- false
 fails "a directory with data is refused" "is not empty" of d recover "${direct[@]}"
 fails "a source is needed" "--repository or --from" of e recover

@@ -36,6 +36,12 @@ int backup_install_cluster(struct backup *backup, const char *store, bool paused
  * NULL, the cluster is paused in any case, and that tells whether nothing else has asked for the pause. */
 int backup_restore_cluster(struct backup *backup, const char *id, struct slice *ret_manifest, bool *ret_may_resume);
 
+/* ---- restore_path.c ---- */
+
+bool backup_path_has_data(const char *path); /* it exists, and is not an empty directory */
+int backup_restore_path(struct backup *backup, const struct backup_snapshot *copy,
+                        char *path); /* returns an ERR_ code */
+
 /* ---- dispatch.c ---- */
 
 /* Starts one of the backup jobs, prints its messages as they come, and waits for it. `request` is NULL for BACKUP_JOB. */

@@ -90,8 +90,17 @@ static const struct command_line commands[] = {
 			{"--from", NULL, "DIR", "take the catalog and files from this stopped server; it may be --data-dir itself"},
 			{"--paused", NULL, NULL, "start no job, schedule or step until `setting set paused false`"},
 			{"--node", NULL, "NAME", "the node that gets the volumes of nodes that are not alive"},
+			{"--host-paths", NULL, NULL, "also restore this node's host paths that are absent or empty"},
 		},
 		.run = run_recover,
+	},
+	{
+		.words = "node stop",
+		.usage = "",
+		.summary = "stop the local node in --data-dir and all its tasks, which otherwise outlive it",
+		.example = "clusterctl node stop --data-dir /var/lib/clusterd",
+		.run = run_node_stop,
+		.no_cluster = true,
 	},
 	{
 		.words = "backup task",

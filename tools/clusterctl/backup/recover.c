@@ -2,8 +2,9 @@
  * waits for its node, restores the volumes through the cluster, and lists what is left to do. Its state is in the cluster: once
  * the node runs, the same command continues with the volumes.
  *
- * A task starts on any directory that is in the place of its volume. So a cluster from a repository starts paused, and is
- * resumed when no volume is in doubt. A file in the data directory tells that pause from one that the user has asked for. */
+ * Stamps do not keep a task from a drill's copy of the same backup, or from an empty host path, and a catalog of 0.5 has
+ * none. So a cluster from a repository starts paused, and is resumed when no volume or path is in doubt.
+ * A file in the data directory tells that pause from one that the user has asked for. */
 #include "backup.h"
 
 #include "ask.h"
@@ -21,6 +22,7 @@
 #include <unistd.h>
 
 #define ANSWER_MS 1000
+#define ALIVE_SQL "SELECT 1 FROM node WHERE name = ?1 AND state = 'alive'"
 #define OWN_PAUSE "%s/paused-by-recover"
 
 struct recovery {
@@ -87,7 +89,9 @@ static int restore_survivor(struct backup *backup, const char *directory, const 
 	if (code == EXIT_DONE)
 		code = make_room(backup, directory, &from);
 	const char *store = backup_format(backup, "%s/" STORE_FILE, from);
-	return code != EXIT_DONE ? code : backup_install_cluster(backup, store, false);
+	return code != EXIT_DONE ? code
+	                         : backup_install_cluster(backup, store,
+	                                                  flag_value(arguments_of(backup), "--host-paths") != NULL);
 }
 
 /* --- the node --- */
@@ -138,19 +142,40 @@ static int await_node(struct context *context, const char *const *argv, char **e
 /* A node is ready before the catalog lists it. Until then its volumes would count as away. */
 static int await_listing(struct backup *backup)
 {
-	static const char sql[] = "SELECT 1 FROM node WHERE name = ?1 AND state = 'alive'";
 	struct waiting waiting = {.context = context_of(backup), .interval = BACKUP_POLL_MS};
 	const char *name = "";
 	const char *listed = "";
 	int code = ask(waiting.context, REQUEST(status, Status, .wait_ready = true), NULL);
 	if (code == EXIT_DONE)
 		code = backup_status(backup, "node", &name);
-	while (code == EXIT_DONE && (code = backup_query(backup, sql, name, &listed)) == EXIT_DONE && listed[0] == '\0')
+	while (code == EXIT_DONE && (code = backup_query(backup, ALIVE_SQL, name, &listed)) == EXIT_DONE &&
+	       listed[0] == '\0')
 		code = wait_more(&waiting, "repeat this command when the node is ready");
 	return code;
 }
 
 /* --- what is left --- */
+
+/* A directory that the user has accepted during this recovery gets the volume's stamp. */
+static int note_doubt(struct recovery *recovery, const struct backup_volume *volume, const char *doubt)
+{
+	struct backup *backup = recovery->backup;
+	const char *key = backup_restored_key(backup, volume);
+	const char *cluster, *accepted;
+	if (backup_status(backup, "cluster", &cluster) || backup_get(backup, key, &accepted))
+		return EXIT_FAILED;
+	if (strcmp(accepted, cluster) == 0)
+		return backup_command(backup, (struct backup_command){"volume adopt", WORDS(volume->job, volume->name),
+		                                                      WORDS("--task", volume->task)}) ||
+		       backup_put(backup, key, backup_format(backup, "%s done", cluster));
+	NOTE_MISSING(recovery,
+	             "%s: not restored, and the directory on %s %s. Stop its job, and run `clusterctl backup restore "
+	             "--volume %s/%s --task %s --replace` with --repository; or accept the directory with `clusterctl "
+	             "kv put %s %s`, and repeat this\n",
+	             volume->label, volume->node, doubt, volume->job, volume->name, volume->task, key, cluster);
+	recovery->in_doubt = true;
+	return EXIT_DONE;
+}
 
 /* A directory that was there before may be a new disk, or be left from a drill. Only a survivor's cluster is expected to
  * have its volumes in place. */
@@ -169,7 +194,7 @@ static int note_existing(struct recovery *recovery, const struct backup_volume *
 	return code;
 }
 
-static int note_volumes(struct recovery *recovery, struct slice manifest)
+static int note_volumes(struct recovery *recovery)
 {
 	struct backup *backup = recovery->backup;
 	struct backup_volume *volumes;
@@ -190,16 +215,82 @@ static int note_volumes(struct recovery *recovery, struct slice manifest)
 			             "takes it from "
 			             "another backup\n",
 			             volume->label, volume->node, volume->job, volume->name, volume->task);
+		else if (*backup_member(backup, found, "doubt") != '\0')
+			code = note_doubt(recovery, volume, backup_member(backup, found, "doubt"));
 		else
 			code = note_existing(recovery, volume, found);
 	}
-	JSON_EACH (entry, manifest) {
-		if (backup_member(backup, entry, "name")[0] == '/')
-			NOTE_PAUSED(
-				recovery,
-				"host path %s on %s: restore it by hand; see \"Host paths\" in the manual on backups\n",
-				backup_member(backup, entry, "name"), backup_member(backup, entry, "node"));
+	return code;
+}
+
+/* Reverses the escapes in a tag. */
+static char *unescape(struct backup *backup, const char *tag)
+{
+	char *text = arena_alloc(&backup->arena, strlen(tag) + 1);
+	for (char *at = text; *tag != '\0'; tag += *tag == '%' ? strnlen(tag, 3) : 1)
+		*at++ = *(strncmp(tag, "%2C", 3) == 0 ? "," : tag);
+	return text;
+}
+
+/* Restores a host path if it is to be on this machine, and otherwise lists it. */
+static int recover_path(struct recovery *recovery, const struct backup_snapshot *copy)
+{
+	struct backup *backup = recovery->backup;
+	const struct arguments *arguments = arguments_of(backup);
+	const char *key = backup_format(backup, "cluster_backup/restored/%s", copy->path);
+	const char *heir = flag_value(arguments, "--node");
+	const char *cluster, *self, *restored, *alive;
+	char *node = unescape(backup, copy->path);
+	char *path = strstr(node, ":/");
+	if (path == NULL)
+		return backup_fail("the tag path=%s names no host path", copy->path);
+	*path++ = '\0';
+	if (backup_status(backup, "cluster", &cluster) || backup_status(backup, "node", &self) ||
+	    backup_get(backup, key, &restored) || backup_query(backup, ALIVE_SQL, node, &alive))
+		return EXIT_FAILED;
+	if (strcmp(restored, cluster) == 0)
+		return EXIT_DONE;
+	bool wanted = flag_value(arguments, "--host-paths") != NULL;
+	const char *remedy = "repeat this on that node with --host-paths";
+	if (wanted && strcmp(alive[0] == '\0' && heir != NULL ? heir : node, self) == 0) {
+		bool has_data = backup_path_has_data(path);
+		if (!has_data && backup_restore_path(backup, copy, path) == 0) {
+			fprintf(stderr, "restored the host path %s on %s from the backup %s\n", path, self, copy->id);
+			return backup_put(backup, key, cluster);
+		}
+		remedy = backup_format(backup, "%s; repeat this when it is empty",
+		                       has_data ? "it already has data" : backup->error.text);
 	}
+	NOTE_PAUSED(recovery, "host path %s on %s: %s, or accept it as it is with `clusterctl kv put '%s' %s`\n", path,
+	            node, remedy, key, cluster);
+	recovery->missing |= wanted;
+	recovery->in_doubt = true;
+	return EXIT_DONE;
+}
+
+static int note_backup(struct recovery *recovery, const struct backup_outcome *outcome)
+{
+	static const char dumps_sql[] =
+		"SELECT group_concat(printf('The backup of %s of the job %s is only the dump %s,"
+		" which may need loading.%s',"
+		" e.key, s.name, e.value ->> 'file', char(10)), '') FROM job_setting AS s,"
+		" json_each(iif(s.setting = 'backup', s.value, '{}')) AS e WHERE e.value ->> 'file' IS NOT NULL"
+		" AND s.version = (SELECT version FROM job WHERE name = s.name ORDER BY id DESC LIMIT 1)";
+	const struct backup_snapshots *snapshots = &outcome->snapshots;
+	const char *dumps;
+	recovery->in_doubt |= outcome->needs_root != NULL || snapshots->count == 0;
+	if (outcome->needs_root != NULL)
+		NOTE_MISSING(recovery,
+		             "the owners of files: run %s as root and repeat this, or give them up with `clusterctl "
+		             "backup restore --volumes` and this --repository\n",
+		             outcome->needs_root);
+	int code = backup_query(recovery->backup, dumps_sql, NULL, &dumps);
+	for (size_t i = 0; code == EXIT_DONE && i < snapshots->count; i++) {
+		if (strcmp(snapshots->all[i].origin, snapshots->all->origin) == 0 &&
+		    backup_is_newest_of_path(snapshots, &snapshots->all[i]))
+			code = recover_path(recovery, &snapshots->all[i]);
+	}
+	fputs(dumps, stderr);
 	return code;
 }
 
@@ -266,7 +357,7 @@ static int make_cluster(struct recovery *recovery, const char *id, char **enviro
 	const char **argv = arena_alloc(&backup->arena, ((size_t)arguments->rest_count + 1) * sizeof *argv);
 	for (int i = 0; i < arguments->rest_count; i++)
 		argv[i] = arguments->rest[i];
-	bool may_resume = false;
+	bool may_resume = flag_value(arguments, "--host-paths") != NULL && flag_value(arguments, "--paused") == NULL;
 	int code = from != NULL ? restore_survivor(backup, recovery->directory, from)
 	                        : backup_restore_cluster(backup, id, NULL, &may_resume);
 	if (code != EXIT_DONE)
@@ -296,17 +387,19 @@ static int recover(struct backup *backup)
 	struct context *context = context_of(backup);
 	const struct arguments *arguments = arguments_of(backup);
 	struct recovery recovery = {.backup = backup, .directory = context->data_dir};
-	struct slice manifest = SLICE("");
+	struct backup_outcome outcome = {0};
 	const char *node = flag_value(arguments, "--node");
 	struct backup_selection selection = {arguments->value_count > 0 ? arguments->values[0] : "", "", "",
-	                                     node != NULL ? node : "", .ret_manifest = &manifest};
+	                                     node != NULL ? node : "", .ret_outcome = &outcome};
 	bool has_repository = flag_value(arguments, "--repository") != NULL;
 	if (context->data_dir == NULL ||
 	    strcmp(context->address, backup_format(backup, "%s/clusterd.sock", context->data_dir)) != 0 ||
-	    (!has_repository && (flag_value(arguments, "--from") == NULL || node != NULL || selection.id[0] != '\0' ||
-	                         flag_value(arguments, "--password-file") != NULL))) {
-		backup_fail("give --data-dir and no --address, and --repository or --from; ID, --node and "
-		            "--password-file need --repository");
+	    (!has_repository &&
+	     (flag_value(arguments, "--from") == NULL || node != NULL || selection.id[0] != '\0' ||
+	      flag_value(arguments, "--password-file") != NULL || flag_value(arguments, "--host-paths") != NULL))) {
+		backup_fail(
+			"give --data-dir and no --address, and --repository or --from; ID, --node, --host-paths and "
+			"--password-file need --repository");
 		return EXIT_USAGE;
 	}
 	size_t count = 0; /* The node must not inherit the variables that are set for restic. */
@@ -323,7 +416,9 @@ static int recover(struct backup *backup)
 	if (code == EXIT_DONE && has_repository)
 		recovery.missing |= backup_restore_volumes(backup, &selection) != EXIT_DONE;
 	if (code == EXIT_DONE)
-		code = note_volumes(&recovery, manifest);
+		code = note_volumes(&recovery);
+	if (code == EXIT_DONE && has_repository)
+		code = note_backup(&recovery, &outcome);
 	if (code == EXIT_DONE && (code = end_own_pause(&recovery)) == EXIT_DONE)
 		code = note_cluster(&recovery);
 	if (code == EXIT_DONE)

@@ -101,8 +101,7 @@ static bool name_host_paths(const struct backup_snapshots *snapshots, const char
 	for (const struct backup_snapshot *one = snapshots->all; one < snapshots->all + snapshots->count; one++) {
 		if (strcmp(one->origin, origin) != 0 || !backup_is_newest_of_path(snapshots, one))
 			continue;
-		fprintf(stderr, "The cluster starts paused, so that you can first restore the host path %s by hand.\n",
-		        one->path);
+		fprintf(stderr, "The cluster starts paused, because no task waits for the host path %s.\n", one->path);
 		found = true;
 	}
 	return found;
@@ -132,7 +131,8 @@ int backup_restore_cluster(struct backup *backup, const char *id, struct slice *
 	}
 	bool paused = name_host_paths(&snapshots, last->origin);
 	if (ret_may_resume != NULL)
-		*ret_may_resume = !paused && flag_value(arguments_of(backup), "--paused") == NULL;
+		*ret_may_resume = (!paused || flag_value(arguments_of(backup), "--host-paths") != NULL) &&
+		                  flag_value(arguments_of(backup), "--paused") == NULL;
 	return backup_install_cluster(backup, backup_staged(backup, BACKUP_STORE), paused || ret_may_resume != NULL);
 }
 
@@ -172,11 +172,9 @@ static int restore(struct backup *backup)
 {
 	const struct arguments *arguments = arguments_of(backup);
 	struct backup_selection selection = {arguments->value_count > 0 ? arguments->values[0] : "",
-	                                     value_of(arguments, "--volume"),
-	                                     value_of(arguments, "--task"),
+	                                     value_of(arguments, "--volume"), value_of(arguments, "--task"),
 	                                     value_of(arguments, "--node"),
-	                                     flag_value(arguments, "--replace") != NULL,
-	                                     NULL};
+	                                     .replace = flag_value(arguments, "--replace") != NULL};
 	bool whole = flag_value(arguments, "--volume") == NULL && flag_value(arguments, "--volumes") == NULL;
 	const char *fault = find_fault(backup, whole);
 	if (fault != NULL) {

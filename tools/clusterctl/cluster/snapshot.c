@@ -45,7 +45,8 @@ static int count_tables(struct query_reader *reader, struct buffer *out, struct 
 		char *sql = mem_format("SELECT count(*) FROM %.*s", SLICE_ARGS(name));
 		code = run_query(reader, sql, &count, error);
 		if (code == 0)
-			buffer_format(out, "%s%.*s:%.*s", i == 0 ? "" : ",", SLICE_ARGS(name), SLICE_ARGS(only_value(&count)));
+			buffer_format(out, "%s%.*s:%.*s", i == 0 ? "" : ",", SLICE_ARGS(name),
+			              SLICE_ARGS(only_value(&count)));
 		buffer_finish(&count);
 		mem_free(sql);
 	}
@@ -54,11 +55,12 @@ static int count_tables(struct query_reader *reader, struct buffer *out, struct 
 	return code;
 }
 
-#define MEMBERS                                                                                                        \
-	"SELECT json_group_array(json_object('id', m.id, 'name', n.name, 'address', n.address, 'voter', json(m.voter)))"    \
-	" FROM (SELECT json_extract(value, '$.id') AS id,"                                                             \
-	" CASE json_extract(value, '$.voter') WHEN 1 THEN 'true' ELSE 'false' END AS voter"                            \
-	" FROM json_each((SELECT value FROM meta WHERE key = 'raft_configuration'), '$.members')) AS m"                \
+#define MEMBERS                                                                                           \
+	"SELECT json_group_array(json_object('id', m.id, 'name', n.name, 'address', n.address, 'voter', " \
+	"json(m.voter)))"                                                                                 \
+	" FROM (SELECT json_extract(value, '$.id') AS id,"                                                \
+	" CASE json_extract(value, '$.voter') WHEN 1 THEN 'true' ELSE 'false' END AS voter"               \
+	" FROM json_each((SELECT value FROM meta WHERE key = 'raft_configuration'), '$.members')) AS m"   \
 	" LEFT JOIN node AS n ON n.id = m.id"
 
 /* Who was in the group: a JSON array of objects. */
@@ -90,10 +92,10 @@ static int describe(const char *path, struct buffer *out, struct error *error)
 		code = catalog_file_hash(path, &size, &hash, error);
 	if (code == 0)
 		code = query_reader_open(path, &reader, error);
-	buffer_format(out, "{\"cluster\":\"%s\",\"applied_index\":%" PRIu64 ",\"applied_term\":%" PRIu64, facts.cluster_id,
-	              facts.applied_index, facts.applied_term);
-	buffer_format(out, ",\"schema_version\":%" PRIu64 ",\"size\":%" PRIu64 ",\"xxh3\":\"%016" PRIx64 "\"", facts.schema_version,
-	              size, hash);
+	buffer_format(out, "{\"cluster\":\"%s\",\"applied_index\":%" PRIu64 ",\"applied_term\":%" PRIu64,
+	              facts.cluster_id, facts.applied_index, facts.applied_term);
+	buffer_format(out, ",\"schema_version\":%" PRIu64 ",\"size\":%" PRIu64 ",\"xxh3\":\"%016" PRIx64 "\"",
+	              facts.schema_version, size, hash);
 	buffer_format(out, ",\"checksum\":\"%s\",\"members\":", checksum ? "verified" : "none");
 	if (code == 0)
 		code = list_members(reader, out, error);
@@ -169,9 +171,9 @@ static int verify(const char *path, struct error *error)
 }
 
 #define NAMES_SHOWN "20"
-#define REVIVED(name, rows)                                                                                            \
-	"SELECT n || ' (' || (SELECT group_concat(x, ', ') FROM (SELECT " name " AS x " rows " ORDER BY 1"             \
-	" LIMIT " NAMES_SHOWN ")) || iif(n > " NAMES_SHOWN ", ', ...)', ')')"                                          \
+#define REVIVED(name, rows)                                                                                \
+	"SELECT n || ' (' || (SELECT group_concat(x, ', ') FROM (SELECT " name " AS x " rows " ORDER BY 1" \
+	" LIMIT " NAMES_SHOWN ")) || iif(n > " NAMES_SHOWN ", ', ...)', ')')"                              \
 	" FROM (SELECT count(*) AS n " rows ") WHERE n > 0"
 
 /* The backup cannot know what was ended after it was taken, so everything that is in force is listed. */
@@ -184,7 +186,8 @@ static void tell_revived(const char *path)
 	} kinds[] = {
 		{"tokens", "token revoke",
 	         REVIVED("name", "FROM token WHERE expires_ms IS NULL OR expires_ms > unixepoch() * 1000")},
-		{"secrets", "secret put, secret delete", REVIVED("name", "FROM secret WHERE name NOT GLOB 'ingress:*'")},
+		{"secrets", "secret put, secret delete",
+	         REVIVED("name", "FROM secret WHERE name NOT GLOB 'ingress:*'")},
 		{"certificates", "ingress upload, ingress forget",
 	         REVIVED("substr(name, 18)", "FROM secret WHERE name GLOB 'ingress:uploaded:*'")},
 		{"schedules", "job stop", REVIVED("name", "FROM job WHERE type = 'periodic' AND state = 'running'")},
@@ -194,6 +197,16 @@ static void tell_revived(const char *path)
 	         "volume adopt. A node that has been away since its volume was moved or forgotten cannot know that its "
 	         "copy is outdated; in that case restore with --paused, and adopt the current copy first",
 	         REVIVED("job || '/' || name || '.' || task || ' on ' || node", "FROM volume WHERE created")},
+		{"volumes of release 0.5 or earlier, for which any directory passes, even an empty one",
+	         "volume list. Unless their disks are as before, restore with --paused",
+	         REVIVED("job || '/' || name || '.' || task",
+	                 "FROM volume WHERE created"
+	                 " AND (SELECT CAST(value AS INTEGER) FROM meta WHERE key = 'machine_version') < 7")},
+		{"host paths, for which no task waits",
+	         "recover --host-paths. If one is lost, restore with --paused, and put it back first",
+	         REVIVED("e.key", "FROM job JOIN job_setting AS s USING (name, version),"
+	                          " json_each(iif(s.setting = 'backup', s.value, '{}')) AS e"
+	                          " WHERE finished_ms IS NULL AND e.key GLOB '/*' AND e.value ->> 'method' <> 'skip'")},
 		{"workflows", "workflow cancel",
 	         REVIVED("process || ' ' || id", "FROM pi_instance WHERE finished_ms IS NULL")},
 		{"settings", "setting set", REVIVED("name || '=' || value", "FROM setting")},
@@ -207,10 +220,12 @@ static void tell_revived(const char *path)
 		struct buffer rows = BUFFER_EMPTY;
 		struct buffer text = BUFFER_EMPTY;
 		/* A backup of an earlier release lacks some of the tables. */
-		if (run_query(reader, kinds[i].sql, &rows, &error) == 0 && json_kind(only_value(&rows)) == JSON_STRING) {
+		if (run_query(reader, kinds[i].sql, &rows, &error) == 0 &&
+		    json_kind(only_value(&rows)) == JSON_STRING) {
 			if (!any)
-				fprintf(stderr, "clusterctl: these are in force again, even if they were revoked, stopped or "
-				                "changed after the backup:\n");
+				fprintf(stderr,
+				        "clusterctl: these are in force again, even if they were revoked, stopped or "
+				        "changed after the backup:\n");
 			any = true;
 			json_unquote(&text, only_value(&rows));
 			fprintf(stderr, "  %s: %s; see clusterctl %s\n", kinds[i].what, buffer_string(&text),
@@ -231,16 +246,20 @@ int run_snapshot_restore(struct context *context, const struct arguments *argume
 	}
 	bool paused = flag_value(arguments, "--paused") != NULL;
 	if (verify(arguments->values[0], &context->error) != 0 ||
-	    restore(arguments->values[0], context->data_dir, (msec)time(NULL) * 1000, paused, &restored, &context->error) != 0 ||
+	    restore(arguments->values[0], context->data_dir, (msec)time(NULL) * 1000, paused, &restored,
+	            &context->error) != 0 ||
 	    restore_backup_files(arguments->values[0], context->data_dir, &context->error) != 0)
 		return report(context);
 	printf("%s\n", restored.cluster_id);
 	fflush(stdout);
 	tell_revived(arguments->values[0]);
-	fprintf(stderr, "clusterctl: %s is node %" PRIu64 " of a new cluster, whose log starts after entry %" PRIu64 "; start it with:\n",
+	fprintf(stderr,
+	        "clusterctl: %s is node %" PRIu64 " of a new cluster, whose log starts after entry %" PRIu64
+	        "; start it with:\n",
 	        context->data_dir, restored.node_id, restored.index);
 	fprintf(stderr, "  clusterd --data-dir %s\n", context->data_dir);
 	if (paused)
-		fprintf(stderr, "It starts no job, schedule or step until you run:\n  clusterctl setting set paused false\n");
+		fprintf(stderr,
+		        "It starts no job, schedule or step until you run:\n  clusterctl setting set paused false\n");
 	return EXIT_DONE;
 }

@@ -159,6 +159,7 @@ struct backup_snapshot {
 	const char *origin;
 	const char *content; /* the tag that names its volume or host path; "" in the last one */
 	const char *path;    /* NODE:PATH as in its tag, if it has a host path; otherwise NULL */
+	bool by_root;        /* a root daemon has read it, so only root can keep its owners */
 	bool is_last;        /* of its backup; only then are the following set */
 	bool complete;
 	unsigned volumes;
@@ -263,6 +264,8 @@ struct backup_tally {
 	unsigned failed;
 };
 
+/* "true" or "false", or "" if the node does not tell, as before release 0.6. */
+const char *backup_node_is_root(struct backup *backup, const char *node);
 /* A volume that fails is counted, and the others are still saved if the repository takes data. */
 int backup_save_volumes(struct backup *backup, const char *origin, const char *id, struct buffer *manifest,
                         struct backup_tally *tally);
@@ -283,17 +286,25 @@ int backup_take(struct backup *backup, const char *const *keep);
 
 /* ---- restore_volumes.c ---- */
 
+struct backup_outcome {
+	struct backup_snapshots snapshots; /* from the chosen backup on */
+	const char *needs_root;            /* a node that did not get a volume for that reason; otherwise NULL */
+};
+
 /* Each text is "" if it was not given. */
 struct backup_selection {
 	const char *id;
 	const char *volume; /* JOB/NAME; "": all that are missing */
 	const char *task;
 	const char *node;
-	bool replace;               /* the one volume may exist */
-	struct slice *ret_manifest; /* gets that of the chosen backup; may be NULL */
+	bool replace;                       /* the one volume may exist */
+	struct backup_outcome *ret_outcome; /* for `recover`, which leaves out a volume that would lose its owners */
 };
 
 const char *backup_time_name(struct backup *backup); /* the present time, as in 20260301T020000Z */
+/* The key that starts with the id of the cluster into which the volume was last restored. A user accepts the directory
+ * in its place by putting only that id. */
+const char *backup_restored_key(struct backup *backup, const struct backup_volume *volume);
 /* For a volume whose directory exists in a restored cluster. `found` is its MEASURE. Sets `ret_complaint` to NULL if the
  * directory was restored or accepted, and otherwise to a text with the remedies. */
 int backup_check_existing(struct backup *backup, const struct backup_volume *volume, struct slice found,

@@ -34,6 +34,8 @@ static struct backup_snapshot read_snapshot(struct backup *backup, struct slice 
 	struct backup_snapshot snapshot = {.snapshot = backup_member(backup, object, "id"),
 	                                   .origin = backup_member(backup, object, "hostname"),
 	                                   .content = ""};
+	/* Before release 0.6, only the user of the node that ran restic was recorded. */
+	snapshot.by_root = json_is(json_get(object, "username"), "root");
 	struct slice tags = SLICE("[]");
 	json_member(object, SLICE("tags"), &tags);
 	JSON_EACH (value, tags) {
@@ -44,6 +46,8 @@ static struct backup_snapshot read_snapshot(struct backup *backup, struct slice 
 			snapshot.path = after(tag, "path=");
 		if (after(tag, "path=") != NULL || after(tag, "volume=") != NULL)
 			snapshot.content = tag;
+		snapshot.by_root = strcmp(tag, "root=true") == 0 ||
+		                   (snapshot.by_root && strcmp(tag, "root=false") != 0);
 		if (after(tag, "volumes=") != NULL)
 			snapshot.volumes = (unsigned)strtoul(after(tag, "volumes="), NULL, 10);
 		if (after(tag, "inconsistent=") != NULL)

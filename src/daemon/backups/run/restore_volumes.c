@@ -3,6 +3,7 @@
 #include "daemon/backups/run/backup.h"
 
 #include "base/json_reader.h"
+#include "base/root_daemon.h"
 
 #include <time.h>
 
@@ -12,8 +13,9 @@
 struct history {
 	struct backup_snapshots snapshots;
 	const struct backup_snapshot *chosen;
-	struct slice manifest; /* of the chosen backup */
-	bool only_checks;      /* nothing is imported */
+	struct slice manifest;          /* of the chosen backup */
+	bool only_checks;               /* nothing is imported */
+	struct backup_outcome *outcome; /* may be NULL */
 };
 
 static bool is_replica_of(struct slice entry, const struct backup_volume *volume)
@@ -140,7 +142,7 @@ static int import_snapshot(struct backup *backup, const struct backup_volume *vo
 	static const char path[] = "/" BACKUP_ARCHIVE;
 	struct import import = {*volume, CLUSTERD__WIRE__CONTINUE_VOLUME__INIT};
 	Clusterd__Wire__ChangeVolume change = CLUSTERD__WIRE__CHANGE_VOLUME__INIT;
-	struct slice unused;
+	struct slice adopted = SLICE("");
 	const char *id;
 	if (backup_query(backup, sql, node, &id) != EXIT_SUCCESS)
 		return EXIT_FAILURE;
@@ -167,14 +169,14 @@ static int import_snapshot(struct backup *backup, const struct backup_volume *vo
 		code = swap(backup, volume, &import.volume);
 	import.volume.name = volume->name;
 	if (code == 0)
-		code = backup_ask_volume(backup, &import.volume, VOLUME_ACTION(ADOPT), "", &unused);
-	if (code == 0 && !replace)
+		code = backup_ask_volume(backup, &import.volume, VOLUME_ACTION(ADOPT), "", &adopted);
+	change.stamp = BACKUP_FIELD(backup_member(backup, adopted, "stamp"));
+	if (code == 0)
 		code = backup_ask(backup, BACKUP_REQUEST(CHANGE_VOLUME, change_volume, &change), SLICE(""));
 	return code == 0 ? EXIT_SUCCESS : backup_fail("cannot restore %s: %s", volume->label, backup->error.text);
 }
 
-/* The key that has the id of the cluster into which the volume was last restored. */
-static const char *restored_key(struct backup *backup, const struct backup_volume *volume)
+const char *backup_restored_key(struct backup *backup, const struct backup_volume *volume)
 {
 	return backup_format(backup, "cluster_backup/restored/%s/%s/%s", volume->job, volume->name, volume->task);
 }
@@ -182,21 +184,24 @@ static const char *restored_key(struct backup *backup, const struct backup_volum
 int backup_check_existing(struct backup *backup, const struct backup_volume *volume, struct slice found,
                           const char **ret_complaint)
 {
-	const char *key = restored_key(backup, volume);
+	const char *key = backup_restored_key(backup, volume);
 	const char *cluster = "";
 	const char *restored = "";
 	int code = backup_status(backup, "cluster", &cluster);
 	if (code == EXIT_SUCCESS)
 		code = backup_get(backup, key, &restored);
 	*ret_complaint = NULL;
-	if (code == EXIT_SUCCESS && strcmp(restored, cluster) != 0)
+	const char *doubt = backup_member(backup, found, "doubt");
+	const char *adopt = backup_format(backup, " and, since it %s, `clusterctl volume adopt %s %s --task %s`", doubt,
+	                                  volume->job, volume->name, volume->task);
+	if (code == EXIT_SUCCESS && (strstr(restored, cluster) != restored || doubt[0] != '\0'))
 		*ret_complaint = backup_format(
 			backup,
 			"%s: not restored, because %s already had a directory for it%s. Stop its job, and run "
 			"`clusterctl backup restore --volume %s/%s --task %s --replace` with this --repository; "
-			"or accept the directory with `clusterctl kv put %s %s`",
+			"or accept the directory with `clusterctl kv put %s %s`%s",
 			volume->label, volume->node, json_get_bool(found, "empty") ? ", which is empty" : "",
-			volume->job, volume->name, volume->task, key, cluster);
+			volume->job, volume->name, volume->task, key, cluster, doubt[0] != '\0' ? adopt : "");
 	return code;
 }
 
@@ -206,14 +211,33 @@ static int keep_existing(struct backup *backup, const struct backup_volume *volu
 {
 	const char *complaint = NULL;
 	bool just_restored = false;
-	int code = selection->ret_manifest == NULL ? backup_is_paused(backup, &just_restored) : EXIT_SUCCESS;
-	if (just_restored)
+	int code = selection->ret_outcome == NULL ? backup_is_paused(backup, &just_restored) : EXIT_SUCCESS;
+	if (just_restored || (selection->ret_outcome == NULL && *backup_member(backup, found, "doubt") != '\0'))
 		code = backup_check_existing(backup, volume, found, &complaint);
 	if (complaint != NULL)
 		return backup_fail("%s", complaint);
 	if (code == EXIT_SUCCESS)
 		fprintf(stderr, "kept %s, which exists on %s\n", volume->label, volume->node);
 	return code;
+}
+
+static int check_owners(struct backup *backup, const struct history *history, const struct backup_volume *volume,
+                        const char *node, const char *snapshot)
+{
+	bool by_root = false;
+	for (size_t i = 0; i < history->snapshots.count; i++)
+		by_root |= history->snapshots.all[i].by_root &&
+		           strncmp(history->snapshots.all[i].snapshot, snapshot, strlen(snapshot)) == 0;
+	if (!by_root || strcmp(backup_node_is_root(backup, node), "false") != 0)
+		return EXIT_SUCCESS;
+	fprintf(stderr,
+	        "warning: %s comes from a root daemon, and %s cannot keep the owners of its files; run that node as "
+	        "root" ROOT_DAEMON_HINT ", and restore it again\n",
+	        volume->label, node);
+	if (history->outcome == NULL)
+		return EXIT_SUCCESS;
+	history->outcome->needs_root = node;
+	return EXIT_FAILURE;
 }
 
 /* `node` may be "", for the node that had it. A skipped volume is only created for the sake of a whole cluster. */
@@ -234,6 +258,9 @@ static int import(struct backup *backup, const struct history *history, const st
 	if (node[0] == '\0' && !json_is(json_get(entry, "task"), volume->task))
 		return backup_fail("the backup %s has no node for %s; name one with --node", id, volume->label);
 	node = node[0] != '\0' ? node : backup_member(backup, entry, "node");
+	if (!skipped &&
+	    check_owners(backup, history, volume, node, backup_member(backup, entry, "snapshot")) != EXIT_SUCCESS)
+		return EXIT_FAILURE;
 	/* A task that waits for a missing volume starts as soon as that is there. */
 	code = replace || skipped ? EXIT_SUCCESS : backup_restore_keys_if_alone(backup, volume, entry);
 	if (code == EXIT_SUCCESS)
@@ -251,7 +278,8 @@ static int import(struct backup *backup, const struct history *history, const st
 		                : "");
 	const char *cluster;
 	if (code == EXIT_SUCCESS && (code = backup_status(backup, "cluster", &cluster)) == EXIT_SUCCESS)
-		code = backup_put(backup, restored_key(backup, volume), cluster);
+		code = backup_put(backup, backup_restored_key(backup, volume),
+		                  backup_format(backup, "%s done", cluster));
 	return code;
 }
 
@@ -383,7 +411,7 @@ static int restore_one(struct backup *backup, const struct history *history, con
 
 int backup_restore_volumes(struct backup *backup, const struct backup_selection *selection)
 {
-	struct history history = {0};
+	struct history history = {.outcome = selection->ret_outcome};
 	struct backup_volume *volumes;
 	size_t count;
 	size_t failed = 0;
@@ -394,8 +422,10 @@ int backup_restore_volumes(struct backup *backup, const struct backup_selection 
 		code = backup_list_volumes(backup, &volumes, &count);
 	if (code != EXIT_SUCCESS)
 		return code;
-	if (selection->ret_manifest != NULL)
-		*selection->ret_manifest = history.manifest;
+	size_t newer = (size_t)(history.chosen - history.snapshots.all);
+	if (history.outcome != NULL)
+		history.outcome->snapshots = (struct backup_snapshots){history.snapshots.all + newer,
+		                                                       history.snapshots.count - newer};
 	if (selection->volume[0] != '\0')
 		return restore_one(backup, &history, volumes, count, selection);
 	if (count == 0)

@@ -129,8 +129,8 @@ static int act(struct backup *backup, const char *job, struct slice request)
 	if (strcmp(words[0], "verify") == 0)
 		return backup_verify(backup);
 	if (strcmp(words[0], "restore") == 0 && (count == 5 || strcmp(count == 6 ? words[5] : "", "replace") == 0))
-		return backup_restore_volumes(
-			backup, &(struct backup_selection){words[1], words[2], words[3], words[4], count == 6, NULL});
+		return backup_restore_volumes(backup, &(struct backup_selection){words[1], words[2], words[3], words[4],
+		                                                                 .replace = count == 6});
 	return backup_fail("the job %s has no action \"%s\" on this node", job, words[0]);
 }
 

@@ -72,6 +72,19 @@ static int read_source(struct backup *backup, void *context, struct backup_strea
 	return code;
 }
 
+const char *backup_node_is_root(struct backup *backup, const char *node)
+{
+	Clusterd__Wire__VolumeFiles body = CLUSTERD__WIRE__VOLUME_FILES__INIT;
+	const char *id;
+	backup_query(backup, "SELECT max(id) FROM node WHERE name = ?1 AND state = 'alive'", node, &id);
+	body.node = strtoull(id, NULL, 10);
+	body.action = VOLUME_ACTION(FIND_PATH);
+	body.host_path = BACKUP_FIELD("/");
+	if (body.node == 0 || backup_ask(backup, BACKUP_REQUEST(PREPARE_VOLUME, prepare_volume, &body), SLICE("")) != 0)
+		return "";
+	return backup_member(backup, backup->payload, "root");
+}
+
 /* Commas separate the tags, so they are escaped as in a URL. Several nodes may have a path of the same name. */
 static const char *tags_of(struct saving *saving, const struct backup_volume *volume)
 {
@@ -82,7 +95,8 @@ static const char *tags_of(struct saving *saving, const struct backup_volume *vo
 	                          : backup_format(backup, "volume=%s/%s.%s", volume->job, volume->name, volume->task);
 	for (; *tag != '\0'; tag++)
 		buffer_format(&escaped, *tag == ',' || *tag == '%' ? "%%%02X" : "%c", *tag);
-	const char *tags = backup_format(backup, "clusterd,backup=%s,%s", saving->id, buffer_string(&escaped));
+	const char *tags = backup_format(backup, "clusterd,backup=%s,%s,root=%s", saving->id, buffer_string(&escaped),
+	                                 backup_node_is_root(backup, volume->node));
 	buffer_finish(&escaped);
 	return tags;
 }

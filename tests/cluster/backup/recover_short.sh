@@ -1,0 +1,55 @@
+#!/bin/bash
+# One backup with restic, and each way back: one volume, a surviving server, and the repository alone.
+CLUSTERD=$1 CLUSTERCTL=$2
+# shellcheck source=tests/cluster/backup/backup_lib.sh
+. "$(dirname "$0")/backup_lib.sh"
+installed restic || exit 77
+export CLUSTERD_PROGRAM=$CLUSTERD
+direct=(--repository "$work/repository" --password-file "$work/password.txt")
+task_reads() { [ "$(xargs 2>/dev/null <seen)" = "$1" ]; }
+recover() { # OPTION...: the output is in recover.log
+	: >recover.log
+	of a recover "$@" >recover.log 2>&1 &
+	local recovery=$!
+	until_true "recover waits for the node" grep -q "^Waiting for" recover.log
+	start a
+	wait $recovery || fail "recover has failed"
+}
+stop_with_task() { # WHAT
+	succeeds "$1" "have stopped" of a node stop
+	flock -n running true || fail "the task still runs"
+	rm seen
+}
+
+start a
+of a status --wait >/dev/null
+job_file notes "job notes { type = service  volumes = {data: \"data\", db: \"db\"}
+	backup = {data: live, db: {exec: [\"echo\", \"rows\"], file: \"dump.sql\"}}
+	exec = [\"flock\", \"$work/running\", \"sh\", \"-c\", \"cat data/* db/* >$work/seen; exec sleep 1000\"] }"
+run_job a notes >/dev/null
+until_true "the task runs" task_runs notes
+echo saved >a-volumes/notes/data.0/note
+of a secret put password <password.txt >/dev/null
+succeeds "backups are configured" created backup configure "${direct[@]:0:2}" --password-secret password --schedule @yearly --no-prune
+succeeds "a backup is taken" "with 2 volumes" backup run
+
+echo damaged >a-volumes/notes/data.0/note
+of a job stop notes --wait || fail "cannot stop the job"
+succeeds "a volume is replaced" "restored volume" backup restore --volume notes/data --replace
+run_job a notes >/dev/null
+until_true "the task reads the saved file" task_reads saved
+
+echo newer >a-volumes/notes/data.0/note
+kill_member a
+stop_with_task "the task of a dead daemon is stopped"
+recover --from "$work/a"
+until_true "a survivor keeps its newest data" task_reads newer
+
+stop_with_task "a node is stopped with its task"
+wait "${pid_of[a]}" || fail "the daemon has not exited cleanly"
+rm -r a a-volumes
+fails "a wrong directory is no success" "name a node's data directory" of a node stop
+recover "${direct[@]}"
+until_true "the repository brings back both volumes" task_reads "saved rows"
+has "the dump is named" "$(cat recover.log)" "db of the job notes is only the dump dump.sql"
+finish

@@ -1,0 +1,71 @@
+/* `clusterctl node stop`, the first step of a recovery. It needs no quorum and no running daemon. As at a shutdown of the
+ * machine, the daemon gets SIGTERM first and the supervisors afterwards, so their tasks count as lost and not as failed. */
+#include "backup.h"
+
+#include "process/strays.h"
+#include "store/lock.h"
+
+#include <errno.h>
+#include <glob.h>
+#include <limits.h>
+#include <signal.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+/* Returns 0 if it is not known. The id in the lock file may be that of a container's namespace. */
+static pid_t find_daemon(void)
+{
+	const struct sockaddr_un address = {AF_UNIX, "clusterd.sock"};
+	struct ucred peer = {0};
+	int file = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	if (file >= 0 && connect(file, (const struct sockaddr *)&address, sizeof address) == 0)
+		getsockopt(file, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof peer});
+	if (file >= 0)
+		close(file);
+	return peer.pid;
+}
+
+/* Returns the number of tasks that still run, or -1 with errno set. A supervisor ignores all but the first signal. */
+static int signal_tasks(void)
+{
+	char path[PATH_MAX];
+	glob_t found = {0};
+	int count = access("allocations", R_OK) == 0 || errno == ENOENT ? 0 : -1;
+	glob("allocations/[0-9]*", GLOB_NOSORT, NULL, &found);
+	for (size_t i = 0; i < found.gl_pathc && count >= 0; i++) {
+		pid_t pid = realpath(found.gl_pathv[i], path) != NULL ? strays_find(path, 0) : 0;
+		if (pid > 0)
+			count = kill(pid, SIGTERM) == 0 || errno == ESRCH ? count + 1 : -1;
+	}
+	globfree(&found);
+	return count;
+}
+
+int run_node_stop(struct context *context, const struct arguments *arguments)
+{
+	msec deadline = context->timeout_given ? backup_clock() + context->timeout : MSEC_NEVER;
+	const char *directory = context->data_dir;
+	(void)arguments;
+	if (directory == NULL || strstr(context->address, directory) != context->address)
+		return FAIL_WITH(EXIT_USAGE, "run this on the node's machine, with --data-dir and no --address");
+	if (chdir(directory) != 0 || access("lock", R_OK) != 0)
+		return FAIL_WITH(EXIT_FAILED,
+		                 "cannot read %s/lock: %s; name a node's data directory, as its user or root",
+		                 directory, strerror(errno));
+	pid_t daemon = find_daemon();
+	if (lock_is_held(".") && (daemon <= 0 || kill(daemon, SIGTERM) != 0))
+		return FAIL_WITH(EXIT_FAILED,
+		                 "cannot signal the daemon of %s; stop it yourself, and repeat this for its tasks",
+		                 directory);
+	for (int left; (left = lock_is_held(".") ? 1 : signal_tasks()) != 0; backup_sleep(BACKUP_POLL_MS)) {
+		if (left < 0)
+			return FAIL_WITH(EXIT_FAILED, "cannot stop the tasks of %s: %s; run this as root", directory,
+			                 strerror(errno));
+		if (backup_clock() >= deadline)
+			return FAIL_WITH(EXIT_TIME, "the node or a task is still stopping; repeat this command");
+	}
+	fprintf(stderr, "The node and its tasks have stopped. If it is a service, disable that, or it starts at the "
+	                "next boot.\n");
+	return EXIT_DONE;
+}
