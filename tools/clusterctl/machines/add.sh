@@ -1,5 +1,6 @@
 # shellcheck shell=sh disable=SC2154,SC2034 # see common.sh
 # Installs ./clusterd.deb, and starts a node. To join a cluster, it needs that cluster's secret in ./secret.
+# With $repository, it recovers a cluster from there instead of creating one.
 config=/etc/clusterd/clusterd.conf
 mark=$data/added-to # names the cluster, also while the node is stopped or has not joined
 changed=/run/clusterd-restart
@@ -46,9 +47,27 @@ missing_packages() {
 	printf '%s\n' "$diagnosis" | sed -n 's/.*"install":{[^[]*\[\([^]]*\)\].*/\1/p' | tr -d '"' | tr , ' '
 }
 
+recover() ( # [-- COMMAND...]
+	printf '%s\n' "$variables" | sed '/^[[:space:]]*\(#\|$\)/d' >variables
+	while IFS= read -r line; do export "${line?}"; done <variables
+	printf %s "$password" >password
+	ctl recover ${backup:+"$backup"} --repository "$repository" --password-file password --host-paths --timeout "$patience" \
+		${paused:+--paused} ${heir:+--node "$heir"} "$@" >&2
+)
+
 # Nothing changes before these checks have passed.
 stored=$(find "$data/" "$data-volumes/" -mindepth 1 -maxdepth 1 ! -name lost+found ! -path "$mark" 2>/dev/null || :)
+[ -z "$replace" ] || stored=$(echo "$stored" | grep -vF "$data-volumes/" || :)
 member_of=$(status_of cluster)
+if [ -n "${repository:-}" ] && [ -z "$stored" ]; then
+	[ -z "$survivor" ] || fail "the context's cluster still runs on $survivor; join it with machine add, or stop all its nodes first"
+	[ -s secret ] || fail "give the secret of the lost cluster with --secret-file"
+elif [ -n "${repository:-}" ]; then
+	ctl sql "SELECT key FROM meta" 2>/dev/null | grep -q restored_jobs ||
+		fail "$data has data, but no recovered node runs there; start it to continue, or stop it and move that directory away"
+	[ ! -s secret ] || cmp -s secret /etc/clusterd/secret || fail "the node has another secret; add this one to /etc/clusterd/secret"
+	rm secret
+fi
 if [ -n "$stored" ] && [ "$member_of" != "$cluster" ]; then
 	remedy="To use that cluster, copy $data/token, and run: clusterctl context set NAME --address $host:9189 --token-file FILE"
 	{ grep -qsxF "$cluster" "$mark" && { [ -n "$first" ] || [ -z "$member_of" ]; }; } ||
@@ -63,6 +82,7 @@ else
 	[ -n "$version" ] || fail "clusterd is not installed; name its Debian package with --package FILE"
 	dpkg --compare-versions "$version" ge "${cluster_version:-0}" || fail "$version is older than the cluster's $cluster_version"
 fi
+[ -z "${repository:-}" ] || dpkg --compare-versions "$version" ge 0.6 || fail "machine recover needs a package of 0.6 or later"
 given_address=$advertise
 advertise=${advertise:-$(echo "${1:-${SSH_CONNECTION:-}}" | cut -sd' ' -f3)}
 if [ -z "$stored" ]; then
@@ -101,7 +121,7 @@ if [ "$(installed)" != "$version" ]; then
 	apt_install --reinstall ./clusterd.deb
 fi
 if [ -z "$stored" ]; then
-	[ -n "$first" ] || install -m 600 -o clusterd secret /etc/clusterd/secret
+	{ [ -n "$first" ] && [ -z "${repository:-}" ]; } || install -m 600 -o clusterd secret /etc/clusterd/secret
 	set_option secret_file '"/etc/clusterd/secret"'
 	set_option expect ''
 	install -d -m 750 -o clusterd -g clusterd "$data"
@@ -129,6 +149,15 @@ if [ -n "$root" ]; then
 	install -Dm 644 /usr/share/clusterd/root.conf $as_root
 fi
 sync -f /etc/clusterd "$data"
+incomplete=false
+if [ -n "${repository:-}" ] && [ -z "$stored" ]; then
+	command -v restic >/dev/null || apt_install restic ca-certificates
+	quietly systemctl disable --now clusterd # a start before the restore would create a cluster
+	rm -f "$mark" $changed
+	# shellcheck disable=SC2016 # for that shell
+	recover -- sh -c 'echo "$1" >"$2" && systemctl --quiet enable --now clusterd' - "$cluster" "$mark" || incomplete=true
+	[ -e "$mark" ] || fail "the cluster was not restored"
+fi
 quietly systemctl enable clusterd # which also reloads the units
 [ ! -e $changed ] || quietly systemctl stop clusterd
 rm -f $changed
@@ -153,5 +182,6 @@ while dpkg --compare-versions "$version" ge 0.5; do
 	tried=$packages
 done
 [ -z "${diagnosed:-}" ] || ctl doctor "$(status_of node)" 2>&1 | sed -n 's/^ *\([a-z_]*\) *no: /not available: \1: /p' >&2 || :
-report ",\"token\":\"$(head -n 1 "$data/token")\""
+[ -z "${repository:-}" ] || [ -z "$stored" ] || recover || incomplete=true
+report ",\"incomplete\":$incomplete,\"token\":\"$(head -n 1 "$data/token")\""
 [ -z "$https" ] || cat $certificate

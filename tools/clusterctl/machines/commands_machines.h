@@ -8,6 +8,7 @@ struct context;
 extern const struct command_topic commands_machines;
 
 int run_machine_add(struct context *context, const struct arguments *arguments);
+int run_machine_recover(struct context *context, const struct arguments *arguments);
 int run_machine_upgrade(struct context *context, const struct arguments *arguments);
 int run_machine_forget(struct context *context, const struct arguments *arguments);
 int run_context_set(struct context *context, const struct arguments *arguments);

@@ -1,4 +1,4 @@
-/* `machine add`, `upgrade` and `forget`. The scripts beside this file do the work on each machine. This file decides
+/* `machine add`, `recover`, `upgrade` and `forget`. The scripts beside this file do the work on each machine. This file decides
  * their settings and order, and keeps the context. The cluster's secret is never stored here: it comes from a member. */
 #include "ask.h"
 #include "remote.h"
@@ -214,7 +214,59 @@ static int add(struct context *context, const struct arguments *arguments, struc
 	return code == 0 ? record_machine(context, saved, target, &report) : code;
 }
 
-int run_machine_add(struct context *context, const struct arguments *arguments)
+static int read_option(struct context *context, const struct arguments *arguments, const char *option,
+                       const char **ret_text)
+{
+	struct buffer text = BUFFER_EMPTY;
+	const char *path = flag_value(arguments, option);
+	int code = path != NULL ? whole_file_read(path, PACKAGE_SIZE_MAX, &text, &context->error) : 0;
+	*ret_text = text_format(&context->arena, "%s", buffer_string(&text));
+	secret_file_forget(&text);
+	return code == 0 ? EXIT_DONE : FAIL_WITH(EXIT_USAGE, "%s: %s", option, context->error.text);
+}
+
+/* The machines that the context has had belong to the lost cluster, so it begins again with this one. */
+static int recover(struct context *context, const struct arguments *arguments, struct saved_context *saved,
+                   struct slice package)
+{
+	const char *target = arguments->values[0];
+	const char *host, *secret, *password, *variables;
+	if (read_option(context, arguments, "--secret-file", &secret) ||
+	    read_option(context, arguments, "--password-file", &password) ||
+	    read_option(context, arguments, "--env-file", &variables) || remote_host(context, target, &host, NULL))
+		return EXIT_USAGE;
+	if (flag_value(arguments, "--repository") == NULL || flag_value(arguments, "--repository")[0] == '\0' ||
+	    password[0] == '\0')
+		return FAIL_WITH(EXIT_USAGE, "give --repository, and its password with --password-file");
+	struct remote_report report = ask_member(context, saved, target, NULL);
+	/* clang-format off */
+	const char *const settings[] = {
+		"cluster", saved->fields[SAVED_CLUSTER][0] != '\0' ? saved->fields[SAVED_CLUSTER] : "recovered",
+		"first", "yes", "join", "", "names_in_use", "", "replace", "yes", "host", host,
+		"survivor", status_text(&context->arena, &report, "node"),
+		"repository", flag_value(arguments, "--repository"), "password", password, "variables", variables,
+		"backup", arguments->value_count > 1 ? arguments->values[1] : "", "heir", flag_value(arguments, "--node"),
+		"name", flag_value(arguments, "--name"), "advertise", flag_value(arguments, "--advertise"),
+		"paused", flag_value(arguments, "--paused") != NULL ? "yes" : "",
+		"root", flag_value(arguments, "--root") != NULL ? "yes" : "",
+		"https", flag_value(arguments, "--https") != NULL ? "yes" : "", NULL};
+	/* clang-format on */
+	int code = remote_run(context, target, &(struct remote_call){settings, script_add, slice_of(secret), package},
+	                      &report);
+	if (code != 0)
+		return code;
+	bool is_new = strcmp(status_text(&context->arena, &report, "cluster"), saved->fields[SAVED_CLUSTER]) != 0;
+	for (int i = 0; is_new && i < SAVED_FIELDS; i++)
+		saved->fields[i] = "";
+	code = record_machine(context, saved, target, &report);
+	if (code == 0 && json_get_bool(report.json, "incomplete"))
+		return FAIL_WITH(EXIT_FAILED, "the recovery is not complete; see above, add any other machines with "
+		                              "machine add --replace, and repeat this");
+	return code;
+}
+
+static int set_up(struct context *context, const struct arguments *arguments,
+                  int (*work)(struct context *, const struct arguments *, struct saved_context *, struct slice))
 {
 	const char *name = flag_value(arguments, "--name");
 	const char *advertise = flag_value(arguments, "--advertise");
@@ -230,9 +282,19 @@ int run_machine_add(struct context *context, const struct arguments *arguments)
 	if (code == 0)
 		code = load_context(context, true, &saved);
 	if (code == 0)
-		code = add(context, arguments, &saved, buffer_slice(&package));
+		code = work(context, arguments, &saved, buffer_slice(&package));
 	buffer_finish(&package);
 	return code;
+}
+
+int run_machine_add(struct context *context, const struct arguments *arguments)
+{
+	return set_up(context, arguments, add);
+}
+
+int run_machine_recover(struct context *context, const struct arguments *arguments)
+{
+	return set_up(context, arguments, recover);
 }
 
 int run_machine_forget(struct context *context, const struct arguments *arguments)
