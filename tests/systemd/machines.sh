@@ -5,39 +5,10 @@
 # shellcheck disable=SC2016 # commands for other shells
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
-if [ $$ != 1 ]; then # When process 1 of these namespaces ends, the kernel removes all their processes, mounts and links.
-	work=$(mktemp -d)
-	cgroup=$(findmnt -nft cgroup2 -o TARGET)/clusterd-machines.$$
-	trap 'find "$cgroup" -depth -type d -delete; rm -rf "$work"' EXIT
-	work=$work cgroup=$cgroup unshare --mount --net --pid --fork --kill-child --mount-proc bash "$0" "$@"
-	exit
-fi
-image=$(realpath "$1")
-passed=0
 # shellcheck source=machines_lib.sh
 . "$here/machines_lib.sh"
 
-fail() { echo "FAILED: $*" && exit 1; }
-ok() { echo "ok - $1" && passed=$((passed + 1)); }
-await() {
-	local deadline=$((SECONDS + 300))
-	until "$@"; do
-		[ $SECONDS -lt $deadline ] || fail "timed out: $* $(cat "$work"/*/boot.log)"
-		sleep 0.5
-	done
-}
-# check WHAT EXIT_CODE PATTERN COMMAND...: leaves the command's output in $said.
-check() {
-	said=$("${@:4}" 2>&1)
-	local code=$?
-	# shellcheck disable=SC2053 # a pattern
-	[[ $code == "$2" && $said == $3 ]] || fail "$1: expected exit code $2 and $3, got $code and: $said"
-	ok "$1"
-}
-production() { on laptop CLUSTERD_CONTEXT=production clusterctl "$@"; }
 staging() { on laptop clusterctl --context staging "$@"; }
-members() { production --timeout 60s member list -o jsonl | grep -c "$1"; }
-has_voters() { [ "$(members '"state":"alive","seat":"voter"')" = "$1" ]; }
 versions() { for name in a b c; do on $name dpkg-query -W -f '${Version}\n' clusterd; done | sort | xargs; }
 state_of() { on "$1" sh -c 'cat /etc/clusterd/* /var/lib/dpkg/status | cksum; systemctl show -P MainPID clusterd'; }
 # The package's script then waits in the middle of the installation, until /run/go exists.
@@ -52,7 +23,6 @@ trace() { # NAME PID: records every command line below that process
 }
 sshd_of() { pgrep -x -P "${init[$1]}" sshd; }
 
-ip link set lo up && ip link add bridge up type bridge
 for name in laptop a b c d; do create $name; done
 cp "$2" "$work/laptop/root/old.deb" && cp "$3" "$work/laptop/root/new.deb"
 on laptop sh -c 'apt-get update && apt-get install -y --no-install-recommends /new.deb' >"$work/apt.log" 2>&1 || fail "$(cat "$work/apt.log")"
@@ -195,7 +165,7 @@ check "upgrade fails if it leaves members out" 1 "*these members do not: *a*" pr
 check "it is repeated, and takes the leader last" 0 "*already runs $new*upgrading*"$'\n'"a: upgrading from 0.4.0 to $new"$'\ndone*' \
 	production machine upgrade --package /new.deb
 check "all have the new package" 0 "$new $new $new" versions
-has_new_machine_version() { production status -o json | grep -q '"machine_version":6'; }
+has_new_machine_version() { production status -o json | grep -q '"machine_version":7'; }
 await has_new_machine_version
 check "the data is there" 0 blue production kv get color
 check "a downgrade is refused" 1 "*cannot be downgraded*" production machine upgrade --package /old.deb

@@ -1,6 +1,39 @@
-# Machines for machines.sh. Each is a systemd in namespaces of its own, on a writable copy of $image, and has one address on a
+# Machines for machines.sh and recovery.sh. Each is a systemd in namespaces of its own, on a writable copy of $image, and has one address on a
 # bridge in the test's network namespace. It cannot change the settings or devices of the real machine.
-# shellcheck shell=bash disable=SC2154 # the test sets image, work and cgroup
+# Sourcing this file runs the test again in namespaces of its own. Its first argument is the image.
+# shellcheck shell=bash
+if [ $$ != 1 ]; then # When process 1 of these namespaces ends, the kernel removes all their processes, mounts and links.
+	work=$(mktemp -d)
+	cgroup=$(findmnt -nft cgroup2 -o TARGET)/clusterd-machines.$$
+	trap 'find "$cgroup" -depth -type d -delete; rm -rf "$work"' EXIT
+	work=$work cgroup=$cgroup unshare --mount --net --pid --fork --kill-child --mount-proc bash "$0" "$@"
+	exit
+fi
+image=$(realpath "$1")
+passed=0
+ip link set lo up && ip link add bridge up type bridge
+
+fail() { echo "FAILED: $*" && exit 1; }
+ok() { echo "ok - $1" && passed=$((passed + 1)); }
+await() {
+	local deadline=$((SECONDS + 300))
+	until "$@"; do
+		[ $SECONDS -lt $deadline ] || fail "timed out: $* $(cat "$work"/*/boot.log)"
+		sleep 0.5
+	done
+}
+# check WHAT EXIT_CODE PATTERN COMMAND...: leaves the command's output in $said.
+check() {
+	said=$("${@:4}" 2>&1)
+	local code=$?
+	# shellcheck disable=SC2053 # a pattern
+	[[ $code == "$2" && $said == $3 ]] || fail "$1: expected exit code $2 and $3, got $code and: $said"
+	ok "$1"
+}
+production() { on laptop CLUSTERD_CONTEXT=production clusterctl "$@"; }
+members() { production --timeout 60s member list -o jsonl | grep -c "$1"; }
+has_voters() { [ "$(members '"state":"alive","seat":"voter"')" = "$1" ]; }
+
 declare -A init
 declare -A address=([laptop]=10.65.0.10 [a]=10.65.0.11 [b]=10.65.0.12 [c]=10.65.0.13 [d]=10.65.0.14)
 

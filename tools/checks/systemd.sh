@@ -1,16 +1,16 @@
 #!/bin/bash
-# The Debian package under systemd: `machine add` and `upgrade` in namespaces, and cgroup v2 in a virtual machine (needs root).
+# The Debian package under systemd: `machine add`, `upgrade` and `recover` in namespaces, and cgroup v2 in a virtual machine (needs root).
 #
-# Both parts use a minimal Debian of this machine's release, kept in build/systemd; remove that directory to get a new one. Neither
-# has a network. The part `machines` is tests/systemd/machines.sh. In the part `guest`, QEMU emulates the CPU, so no virtualization
+# All parts use a minimal Debian of this machine's release, kept in build/systemd; remove that directory to get a new one. None
+# has a network. `machines` and `recovery` are in tests/systemd. In the part `guest`, QEMU emulates the CPU, so no virtualization
 # support is needed; the guest installs the package, runs tests/systemd/guest.sh and powers off.
-#   CLUSTERD_SYSTEMD_PARTS   the parts to run (default: both)
+#   CLUSTERD_SYSTEMD_PARTS   the parts to run (default: all)
 #   CLUSTERD_PACKAGE         a package to test instead of building one; tests/systemd/make_package.sh makes one from any build
-#   CLUSTERD_BUILD_0_4       a build of release 0.4; see tools/released-build
+#   CLUSTERD_BUILD_0_4       a build of release 0.4, and likewise for 0.5; see tools/released-build
 . "$(dirname "$0")/../build_lib.sh"
 
 work=build/systemd
-parts=${CLUSTERD_SYSTEMD_PARTS:-machines guest}
+parts=${CLUSTERD_SYSTEMD_PARTS:-machines recovery guest}
 
 in_root() { chroot "$root" env DEBIAN_FRONTEND=noninteractive LC_ALL=C "$@"; }
 
@@ -56,12 +56,26 @@ prepare_root() {
 	mv "$work/kernel.new" "$work/kernel"
 }
 
-check_machines() {
+need_machine() {
 	root=$work/machine
 	if [ tools/checks/systemd.sh -nt "$root.prepared" ]; then
 		echo "Preparing the machines"
 		quietly "$work/prepare-machine.log" prepare_machine
 	fi
+}
+
+check_recovery() {
+	need_machine
+	need_compose
+	PATH=$PWD/build/rclone/bin:$PWD/build/docker-registry/usr/bin:$PATH
+	hash rclone socat 2>/dev/null || quietly "$work/rclone.log" micromamba create -y -p "$PWD/build/rclone" -c conda-forge rclone socat
+	quietly "$work/servers.log" tests/servers/build_images.sh build/servers
+	tests/systemd/make_package.sh "$(tools/released-build 0.5)" "$work/0.5.deb"
+	timeout 3600 tests/systemd/recovery.sh "$root" "$work/0.5.deb" "$package" build/servers
+}
+
+check_machines() {
+	need_machine
 	tests/systemd/make_package.sh "$(tools/released-build 0.4)" "$work/old.deb"
 	timeout 3600 tests/systemd/machines.sh "$root" "$work/old.deb" "$package"
 }
