@@ -33,7 +33,7 @@ const char *volume_verdict_text(enum volume_verdict verdict)
 		[VOLUME_OUTDATED] = "is an outdated copy",
 		[VOLUME_BEHIND] = "is an earlier state of the volume",
 		[VOLUME_OTHER] = "is a different copy",
-		[VOLUME_UNSTAMPED] = "has no stamp",
+		[VOLUME_UNSTAMPED] = "has no stamp, or lacks the disk that was mounted there",
 	};
 	return texts[verdict];
 }

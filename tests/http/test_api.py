@@ -560,8 +560,9 @@ class Api(NodeTest):
         with tarfile.open(fileobj=io.BytesIO(exported)) as archive:
             self.assertEqual([(entry.name, entry.size) for entry in archive], [(".", 0), ("./f", 48894)])
         stamp = f"{self.node.directory}-volumes/keep/.data.0.stamp"
+        until(lambda: self.node.sql("SELECT 1 FROM volume WHERE job = 'keep' AND stamp NOTNULL"))
         os.rename(stamp, stamp + ".away")
-        until(lambda: self.node.get("/v1/volumes/keep/data/size")["doubt"] == "has no stamp")
+        self.assertIn("has no stamp", self.node.get("/v1/volumes/keep/data/size")["doubt"])
         self.refused(409, "conflict", "GET", "/v1/volumes/keep/data/archive")
         self.refused(409, "conflict", "DELETE", "/v1/volumes/keep/data")
         os.rename(stamp + ".away", stamp)

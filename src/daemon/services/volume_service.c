@@ -28,7 +28,6 @@
 #define TRANSFERS_MAX 8
 #define QUEUE_MAX 64
 #define IDLE_MS 60000                       /* a transfer that its client does not continue is discarded after this */
-#define STAMP_MS 120000                     /* between two raises of the stamps of volumes in use */
 #define TEMPORARY ".temporary-"             /* in the directory of volumes */
 #define UPLOAD_KEPT_SECONDS (7 * 24 * 3600) /* if no task has asked for it */
 
@@ -51,7 +50,6 @@ struct volume_service {
 	struct jobs *thread;
 	struct loop_watch *watch;
 	struct loop_timer *sweep;
-	struct loop_timer *stamps;
 	struct volume_pause *pauses;
 	unsigned waiting;
 	uint64_t next_id;
@@ -78,9 +76,6 @@ struct errand {
 	bool compare;
 	bool judges; /* the client has sent the catalog's stamp */
 	struct volume_stamp stamp;
-	struct arena arena;
-	struct used_volume *used;
-	size_t used_count;
 	uint64_t transfer;
 	uint64_t offset;
 	struct buffer data; /* the payload of the request, and then of the response */
@@ -114,13 +109,6 @@ static int list(struct errand *errand)
 	return 0;
 }
 
-static int raise_stamps(struct errand *errand)
-{
-	for (size_t i = 0; i < errand->used_count; i++)
-		volume_note_use(errand->used[i].path, errand->used[i].expected);
-	return 0;
-}
-
 /* The stamp comes last, because a waiting task may start as soon as that is written. */
 static int adopt(struct errand *errand)
 {
@@ -131,7 +119,8 @@ static int adopt(struct errand *errand)
 	if (record.writer[0] == '\0') /* otherwise it tells whether that writer is one of this member's */
 		record.member = errand->service->member;
 	int code = volume_record_write(errand->path, &record, &errand->error);
-	if (code == 0 && (code = volume_renew(errand->path, &errand->stamp, &errand->error)) == 0)
+	if (code == 0 && (code = volume_renew(errand->path, &errand->stamp, &errand->error)) == 0 &&
+	    (code = volume_sync_stamp(errand->path, &errand->error)) == 0)
 		buffer_format(&errand->data, "{\"stamp\":\"%s\"}", volume_stamp_print(&errand->stamp, text));
 	return code;
 }
@@ -222,6 +211,11 @@ static int begin_transfer(struct errand *errand)
 		                             &transfer->archive, &errand->error);
 	if (errand->action == ACTION(IMPORT))
 		return volume_archive_import(errand->path, errand->temporary, &transfer->archive, &errand->error);
+	enum volume_verdict verdict = errand->judges ? volume_check(errand->path, errand->stamp.versions[0])
+	                                             : VOLUME_CURRENT;
+	if (verdict != VOLUME_CURRENT)
+		return error_set(&errand->error, ERR_CONFLICT, "the directory on its node %s; " VOLUME_DOUBT_REMEDY,
+		                 volume_verdict_text(verdict));
 	if (errand->judges)
 		volume_note_use(errand->path, errand->stamp.versions[0]);
 	int code = volume_archive_export(errand->path, errand->live, &transfer->archive, &errand->error);
@@ -294,11 +288,8 @@ static void errand_done(struct job *job)
 	error.text = errand->error.text;
 	response.error = errand->code != 0 ? &error : NULL;
 	service->waiting--;
-	if (service->answer != NULL && errand->work != NULL && errand->work != continue_transfer &&
-	    errand->work != measure)
-		allocations_volumes_changed(service->allocations);
-	if (errand->work == raise_stamps)
-		loop_timer_set(service->stamps, loop_now(service->loop) + STAMP_MS);
+	if (errand->answers && service->answer != NULL && errand->work != continue_transfer)
+		allocations_volumes_changed(service->allocations, errand->work == adopt);
 	if (errand->answers && service->answer != NULL)
 		service->answer(service->context, errand->connection, errand->stream, &response,
 		                errand->code == 0 ? buffer_slice(&errand->data) : SLICE(""));
@@ -307,7 +298,6 @@ static void errand_done(struct job *job)
 	if (errand->hold >= 0)
 		close(errand->hold);
 	buffer_finish(&errand->data);
-	arena_finish(&errand->arena);
 	mem_free(errand->temporary);
 	mem_free(errand->part);
 	mem_free(errand->path);
@@ -339,30 +329,6 @@ static void thread_ready(void *context, bool readable, bool writable)
 	(void)readable;
 	(void)writable;
 	jobs_collect(((struct volume_service *)context)->thread);
-}
-
-static bool start_thread(struct volume_service *service)
-{
-	if (service->thread == NULL && jobs_create("volumes", &service->thread) == 0) {
-		service->watch = loop_watch_create(service->loop, jobs_descriptor(service->thread), thread_ready,
-		                                   service);
-		loop_watch_set(service->watch, true, false);
-		sweep_due(service);
-	}
-	return service->thread != NULL;
-}
-
-/* The leader gets a new list even if no volume is in use, because a disk may have been mounted or lost. */
-static void stamps_due(void *context)
-{
-	struct volume_service *service = context;
-	struct errand *errand = errand_create(service);
-	errand->work = raise_stamps;
-	errand->used_count = allocations_used_volumes(service->allocations, &errand->arena, &errand->used);
-	if (errand->used_count > 0 && start_thread(service))
-		jobs_give(service->thread, &errand->job);
-	else
-		errand_done(&errand->job);
 }
 
 /* An export that is not live, and a deletion, must have the volume to themselves. */
@@ -468,10 +434,6 @@ static int prepare(struct errand *errand, const Clusterd__Wire__VolumeFiles *bod
 	}
 	errand->judges = body->stamp[0] != '\0';
 	errand->stamp = volume_stamp_parse(slice_of(body->stamp));
-	enum volume_verdict verdict = volume_check(errand->path, errand->stamp.versions[0]);
-	if (action == ACTION(EXPORT) && errand->judges && verdict != VOLUME_CURRENT)
-		return error_set(error, ERR_CONFLICT, "the directory on its node %s; " VOLUME_DOUBT_REMEDY,
-		                 volume_verdict_text(verdict));
 	return action == ACTION(DELETE) || (action == ACTION(EXPORT) && !errand->live) ? take_volume(errand, body) : 0;
 }
 
@@ -503,14 +465,6 @@ static int prepare_host_path(struct errand *errand, const Clusterd__Wire__Volume
 	return 0;
 }
 
-/* An upload is applied by renaming its files. */
-static bool is_on_other_disk(const char *path, const char *directory)
-{
-	struct stat volume;
-	struct stat volumes;
-	return stat(path, &volume) == 0 && stat(directory, &volumes) == 0 && volume.st_dev != volumes.st_dev;
-}
-
 static int prepare_for_writer(struct errand *errand, const Clusterd__Wire__VolumeFiles *body)
 {
 	struct volume_service *service = errand->service;
@@ -539,7 +493,8 @@ static int prepare_for_writer(struct errand *errand, const Clusterd__Wire__Volum
 		errand->part = mem_format("%s/%s", errand->path, body->host_path);
 	errand->temporary = mem_format("%s/%s%" PRIu64, service->directory, service->prefix, errand->transfer);
 	snprintf(errand->import, sizeof errand->import, "%s", body->import);
-	if (uploads && is_on_other_disk(errand->path, service->directory))
+	/* An upload is applied by renaming its files. */
+	if (uploads && volume_is_on_other_disk(errand->path, service->directory))
 		return error_set(error, ERR_UNSUPPORTED, "%s is on another file system than the node's volume-dir",
 		                 errand->path);
 	return 0;
@@ -548,7 +503,13 @@ static int prepare_for_writer(struct errand *errand, const Clusterd__Wire__Volum
 int volume_service_request(struct volume_service *service, uint64_t connection, uint32_t stream,
                            const Clusterd__Wire__Request *request, struct slice payload)
 {
-	if (!start_thread(service) || service->waiting >= QUEUE_MAX)
+	if (service->thread == NULL && jobs_create("volumes", &service->thread) == 0) {
+		service->watch = loop_watch_create(service->loop, jobs_descriptor(service->thread), thread_ready,
+		                                   service);
+		loop_watch_set(service->watch, true, false);
+		sweep_due(service);
+	}
+	if (service->thread == NULL || service->waiting >= QUEUE_MAX)
 		return ERR_BUSY;
 	struct errand *errand = errand_create(service);
 	errand->answers = true;
@@ -577,7 +538,10 @@ int volume_service_request(struct volume_service *service, uint64_t connection, 
 void volume_service_list(const struct volume_service *service, struct buffer *inherited, struct buffer *used,
                          struct buffer *all)
 {
-	volumes_list(service->directory, &(struct volume_lists){"", all, service->member, inherited, used});
+	if (inherited != NULL)
+		volumes_list(service->directory,
+		             &(struct volume_lists){"", NULL, NULL, service->member, inherited, used});
+	buffer_append_slice(all, allocations_volume_list(service->allocations));
 }
 
 void volume_service_retire(const struct volume_service *service, struct slice job, struct slice name, uint32_t task)
@@ -589,6 +553,7 @@ void volume_service_retire(const struct volume_service *service, struct slice jo
 	record.outdated = true;
 	if (volume_exists(path) && volume_record_write(path, &record, &error) != 0)
 		log_write(LOG_WARNING, "jobs", "cannot mark an outdated copy of a volume: %s", error.text);
+	allocations_volumes_changed(service->allocations, false);
 	mem_free(path);
 }
 
@@ -653,8 +618,7 @@ int volume_service_create(struct loop *loop, const struct config *config, uint64
 	service->answer = answer;
 	service->context = context;
 	service->sweep = loop_timer_create(loop, sweep_due, service);
-	service->stamps = loop_timer_create(loop, stamps_due, service);
-	loop_timer_set(service->stamps, loop_now(loop) + STAMP_MS);
+	allocations_volumes_changed(allocations, false);
 	service->next_id = (uint64_t)loop_wall(loop) * 1000; /* an id from before a restart matches no transfer */
 	snprintf(service->prefix, sizeof service->prefix, TEMPORARY "%" PRIu64 "-", service->next_id);
 	*ret_service = service;
@@ -669,7 +633,6 @@ void volume_service_destroy(struct volume_service *service)
 	loop_watch_destroy(service->watch);
 	jobs_destroy(service->thread);
 	loop_timer_destroy(service->sweep);
-	loop_timer_destroy(service->stamps);
 	volume_pauses_end(&service->pauses);
 	for (size_t i = 0; i < TRANSFERS_MAX; i++)
 		end_transfer(&service->transfers[i]);

@@ -1,5 +1,5 @@
 /* Serves the requests about the files of this node's volumes: their list, sizes, records, deletion, export and import.
- * The work is done on a thread that is started when it is first needed. It also raises the stamps of volumes in use. */
+ * The work is done on a thread that is started by the first request. */
 #ifndef CLUSTERD_DAEMON_SERVICES_VOLUME_SERVICE_H
 #define CLUSTERD_DAEMON_SERVICES_VOLUME_SERVICE_H
 
@@ -17,7 +17,7 @@ int volume_service_create(struct loop *loop, const struct config *config, uint64
                           struct volume_service **ret_service, struct error *error);
 void volume_service_destroy(struct volume_service *service); /* NULL is fine */
 /* These two implement the node's tasks.list_volumes and tasks.retire_volume. They block, so that a mark is written
- * before a later order can start a task with the volume. */
+ * before a later order can start a task with the volume. Without `inherited`, only `all` is filled, which does not block. */
 void volume_service_list(const struct volume_service *service, struct buffer *inherited, struct buffer *used,
                          struct buffer *all);
 void volume_service_retire(const struct volume_service *service, struct slice job, struct slice name, uint32_t task);

@@ -135,6 +135,7 @@ void allocations_destroy(struct allocations *allocations)
 	task_secrets_follow_rotation(allocations);
 	while (allocations->tasks != NULL)
 		task_release(allocations->tasks);
+	volume_reports_destroy(allocations->volume_reports);
 	task_starts_destroy(allocations->starts);
 	task_limits_destroy(allocations->limits);
 	supervisors_destroy(allocations->supervisors);

@@ -6,7 +6,6 @@
 #ifndef CLUSTERD_EXECUTOR_TASKS_ALLOCATIONS_H
 #define CLUSTERD_EXECUTOR_TASKS_ALLOCATIONS_H
 
-#include "base/arena.h"
 #include "base/buffer.h"
 #include "base/error.h"
 #include "base/text.h"
@@ -29,7 +28,7 @@ struct allocations_handler {
 	int (*fetch)(void *context, struct slice hash, struct buffer *ret_content, struct error *error);
 	/* A task waits for this program: allocations_supply says where it is, later, never from inside. */
 	void (*want)(void *context, const struct job_program *program);
-	void (*volumes_changed)(void *context); /* their directories or stamps; also from inside a call */
+	void (*volumes_changed)(void *context); /* allocations_volume_list has a new result; also from inside a call */
 };
 
 struct allocations_options {
@@ -95,13 +94,11 @@ void allocations_keep_only(struct allocations *allocations, const uint64_t *know
 bool allocations_use_volume(const struct allocations *allocations, struct slice job, struct slice name, uint32_t index);
 /* A process that still has the volume at `path` from another data directory or member; 0: none. `likely` is an earlier result, or 0. */
 pid_t allocations_stray_writer(const struct allocations *allocations, const char *path, pid_t likely);
-struct used_volume {
-	const char *path;
-	struct volume_version expected;
-};
-/* The volumes of the running tasks. Returns their number. */
-size_t allocations_used_volumes(const struct allocations *allocations, struct arena *arena, struct used_volume **ret_all);
-void allocations_volumes_changed(const struct allocations *allocations); /* calls the handler */
+/* Has the volumes listed again. `replaced`: one has got a new id, so the present list is withdrawn at once. Otherwise a
+ * catalog that has no stamp for that volume could take the former one. */
+void allocations_volumes_changed(struct allocations *allocations, bool replaced);
+/* The JSON list of the directories with their durable stamps, or "null" while there is none. */
+struct slice allocations_volume_list(const struct allocations *allocations);
 uint32_t allocations_running(const struct allocations *allocations);
 
 /* A piece of output, over all rotated files that are left, as if they were one: from `offset` of what was ever written (−1: the last

@@ -177,6 +177,15 @@ int task_prepare_install(const struct task *task, const struct allocation_order 
 void task_prepare_describe(const struct task *task, const struct allocation_order *order,
                            struct isolation_request *request, struct arena *arena);
 
+/* ---- volume_reports.c ---- */
+
+struct used_volume {
+	const char *path;
+	struct volume_version expected;
+};
+struct volume_reports;
+void volume_reports_destroy(struct volume_reports *reports); /* NULL is fine */
+
 /* ---- task_volumes.c ---- */
 
 /* Takes the catalog's stamps from an order, also from one that is repeated. */
@@ -357,6 +366,7 @@ struct allocations {
 	struct retention *retention;
 	struct task_starts *starts;
 	struct task_limits *limits;
+	struct volume_reports *volume_reports; /* NULL until allocations_volumes_changed */
 	struct health_hosts hosts;
 	allocations_token_changed *token_changed;
 	char token_key[TASK_TOKEN_BYTES];

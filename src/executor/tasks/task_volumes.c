@@ -67,26 +67,6 @@ pid_t allocations_stray_writer(const struct allocations *allocations, const char
 	return own || record.writer[0] == '\0' ? 0 : strays_find(record.writer, likely);
 }
 
-void allocations_volumes_changed(const struct allocations *allocations)
-{
-	allocations->handler.volumes_changed(allocations->context);
-}
-
-size_t allocations_used_volumes(const struct allocations *allocations, struct arena *arena,
-                                struct used_volume **ret_all)
-{
-	size_t count = 0;
-	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next)
-		count += task->supervised != NULL ? task->volume_count : 0;
-	struct used_volume *next = *ret_all = arena_alloc(arena, (count + 1) * sizeof *next);
-	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
-		for (uint32_t i = 0; task->supervised != NULL && i < task->volume_count; i++)
-			*next++ = (struct used_volume){arena_string(arena, slice_of(task->volumes[i].path)),
-			                               task->volumes[i].expected};
-	}
-	return count;
-}
-
 /* A task can already be running on an earlier state if its machine was rolled back together with its memory. */
 void task_volumes_expect(struct task *task, const struct allocation_order *order)
 {
@@ -105,7 +85,7 @@ void task_volumes_expect(struct task *task, const struct allocation_order *order
 		volume->expected = order->volume_versions[i];
 		if (task->supervised != NULL && volume->expected.id == 0) { /* it has run since an older release */
 			volume_note_use(volume->path, volume->expected);
-			allocations_volumes_changed(task->allocations);
+			allocations_volumes_changed(task->allocations, false);
 		} else if (task->state == ALLOCATION_RUNNING &&
 		           volume_check(volume->path, volume->expected) == VOLUME_BEHIND) {
 			task_stop_because(task, "volume", "its disk has been rolled back");
@@ -117,7 +97,7 @@ void task_volumes_release(const struct task *task)
 {
 	for (uint32_t i = 0; i < task->volume_count; i++) {
 		volume_note_use(task->volumes[i].path, task->volumes[i].expected);
-		allocations_volumes_changed(task->allocations);
+		allocations_volumes_changed(task->allocations, false);
 	}
 }
 
@@ -172,7 +152,7 @@ static bool is_unavailable(struct task *task, const struct allocation_order *ord
 	if (task->wait != TASK_WAIT_NONE && strcmp(task->text, before) != 0) {
 		log_write(LOG_WARNING, "jobs", "task %u of job %.*s is %s", order->task, SLICE_ARGS(order->job_name),
 		          task->text);
-		allocations_volumes_changed(task->allocations);
+		allocations_volumes_changed(task->allocations, false);
 	}
 	return task->wait != TASK_WAIT_NONE;
 }
@@ -244,7 +224,7 @@ static void record_start(const struct task *task, const struct used_volume *volu
 	    (is_new && volume_renew(volume->path, &(struct volume_stamp){0}, &error) != 0))
 		log_write(LOG_WARNING, "jobs", "%s", error.text);
 	volume_note_use(volume->path, volume->expected);
-	allocations_volumes_changed(task->allocations);
+	allocations_volumes_changed(task->allocations, is_new);
 }
 
 static int link_volume(const char *volume, const char *work, struct slice path, struct error *error)

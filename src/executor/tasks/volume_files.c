@@ -43,6 +43,13 @@ bool volume_is_mount_point(const char *path)
 	return differs;
 }
 
+bool volume_is_on_other_disk(const char *path, const char *directory)
+{
+	struct stat volume;
+	struct stat volumes;
+	return stat(path, &volume) == 0 && stat(directory, &volumes) == 0 && volume.st_dev != volumes.st_dev;
+}
+
 /* A new file system has lost+found. */
 bool volume_is_empty(const char *path)
 {

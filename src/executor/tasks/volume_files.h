@@ -14,6 +14,7 @@
 char *volume_path(const char *root, struct slice job, struct slice name, uint32_t task);
 bool volume_exists(const char *path);
 bool volume_is_mount_point(const char *path);
+bool volume_is_on_other_disk(const char *path, const char *directory); /* follows links */
 bool volume_is_empty(const char *path);
 /* Creates the directories above a volume. ERR_IO. */
 int volume_make_parents(const char *path, struct error *error);

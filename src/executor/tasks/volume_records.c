@@ -20,12 +20,15 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/random.h>
 #include <time.h>
 #include <unistd.h>
 
 #define STAMP ".stamp"
+#define ON_OTHER_DISK \
+	(VOLUME_STAMP_SIZE - 1) /* This byte of its file is 1 if the directory was mounted from elsewhere. */
 
-/* Keeps the threads from lowering each other's counters, and from reporting a stamp that is not durable yet. */
+/* Keeps the threads from lowering each other's counters. It is never held during a sync. */
 static pthread_mutex_t stamp_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static char *record_path(const char *path, const char *suffix)
@@ -73,43 +76,55 @@ int volume_record_write(const char *path, const struct volume_record *record, st
 	return code;
 }
 
-static bool read_stamp(int file, struct volume_stamp *ret_stamp)
+static bool is_mounted(const char *path)
 {
-	char text[VOLUME_STAMP_SIZE] = "";
-	bool done = file >= 0 && read(file, text, sizeof text - 1) >= 0;
-	*ret_stamp = volume_stamp_parse(slice_of(text));
-	return done;
+	char *root = record_path(path, "");
+	*strrchr(root, '/') = '\0';
+	bool mounted = volume_is_mount_point(path) || volume_is_on_other_disk(path, root);
+	mem_free(root);
+	return mounted;
 }
 
+/* The stamp of a mounted directory does not apply to the bare mount point. */
 static struct volume_stamp stamp_of(const char *path)
 {
-	struct volume_stamp stamp;
-	pthread_mutex_lock(&stamp_lock);
+	char text[VOLUME_STAMP_SIZE + 1] = "";
 	int file = open_record(path, STAMP, O_RDONLY);
-	read_stamp(file, &stamp);
+	if (file < 0)
+		return (struct volume_stamp){0};
+	pthread_mutex_lock(&stamp_lock);
+	bool found = read(file, text, VOLUME_STAMP_SIZE) > 0;
 	pthread_mutex_unlock(&stamp_lock);
-	if (file >= 0)
-		close(file);
-	return stamp;
+	close(file);
+	return volume_stamp_parse(slice_of(found && (text[ON_OTHER_DISK] == 0 || is_mounted(path)) ? text : ""));
 }
 
 static int change_stamp(const char *path, bool renews, struct volume_stamp *stamp, struct error *error)
 {
-	char text[VOLUME_STAMP_SIZE] = "";
-	struct volume_stamp before;
+	char old[VOLUME_STAMP_SIZE] = "";
+	char text[VOLUME_STAMP_SIZE] = {[ON_OTHER_DISK] = (char)is_mounted(path)};
+	uint64_t id = 0;
+	int file = open_record(path, STAMP, O_RDWR | O_CREAT);
 	pthread_mutex_lock(&stamp_lock);
-	int file = open_record(path, STAMP, O_RDWR | O_CREAT | O_DSYNC);
-	bool done = read_stamp(file, &before);
-	bool is_first = before.versions[0].id == 0;
-	*stamp = renews || is_first
-	                 ? volume_stamp_renew(&before, stamp, (uint64_t)arc4random() << 32 | arc4random() | 1)
-	                 : before;
+	bool done = file >= 0 && read(file, old, sizeof old - 1) >= 0 && getrandom(&id, sizeof id, 0) == sizeof id;
+	const struct volume_stamp before = volume_stamp_parse(slice_of(old));
+	*stamp = renews || before.versions[0].id == 0 ? volume_stamp_renew(&before, stamp, id | 1) : before;
 	stamp->versions[0].counter += !renews;
 	stamp->used_ms = (uint64_t)time(NULL) * 1000;
-	done = done && (!is_first || volume_sync_parent(path, error) == 0) &&
-	       pwrite(file, volume_stamp_print(stamp, text), sizeof text, 0) == sizeof text;
+	done = done && pwrite(file, volume_stamp_print(stamp, text), sizeof text, 0) == sizeof text;
 	int code = done ? 0 : error_set(error, ERR_IO, "cannot write the stamp of %s: %s", path, strerror(errno));
 	pthread_mutex_unlock(&stamp_lock);
+	if (file >= 0)
+		close(file);
+	return code;
+}
+
+int volume_sync_stamp(const char *path, struct error *error)
+{
+	int file = open_record(path, STAMP, O_RDONLY);
+	int code = file >= 0 && fdatasync(file) == 0
+	                   ? volume_sync_parent(path, error)
+	                   : error_set(error, ERR_IO, "cannot sync the stamp of %s: %s", path, strerror(errno));
 	if (file >= 0)
 		close(file);
 	return code;
@@ -174,6 +189,21 @@ bool volume_is_held(const char *path)
 	return held;
 }
 
+static struct volume_stamp durable_stamp_of(const char *path, struct table *synced)
+{
+	const struct volume_stamp stamp = stamp_of(path);
+	const struct volume_version *own = stamp.versions;
+	struct error error;
+	if (synced == NULL || own->id == 0 || table_get(synced, own->id, UINT32_MAX) == own->counter)
+		return stamp;
+	if (volume_sync_stamp(path, &error) != 0) {
+		log_write(LOG_WARNING, "jobs", "%s", error.text);
+		return (struct volume_stamp){0};
+	}
+	table_put(synced, own->id, (uint32_t)own->counter);
+	return stamp;
+}
+
 static void visit_directory(const char *root, const char *job, char *name, const struct volume_lists *lists,
                             struct json_writer *json)
 {
@@ -184,11 +214,13 @@ static void visit_directory(const char *root, const char *job, char *name, const
 	uint32_t task = (uint32_t)strtoul(dot + 1, NULL, 10);
 	*dot = '\0';
 	char *path = volume_path(root, slice_of(job), slice_of(name), task);
-	if (volume_name_is_valid(slice_of(name)) && strcmp(path, found) == 0 && volume_exists(path)) {
-		const struct volume_stamp stamp = stamp_of(path);
-		struct volume_record record;
-		char text[VOLUME_STAMP_SIZE];
+	bool is_volume = volume_name_is_valid(slice_of(name)) && strcmp(path, found) == 0 && volume_exists(path);
+	struct volume_record record;
+	if (is_volume)
 		volume_record_read(path, &record);
+	if (is_volume && lists->all != NULL) {
+		const struct volume_stamp stamp = durable_stamp_of(path, lists->synced);
+		char text[VOLUME_STAMP_SIZE];
 		json_begin_object(json, NULL);
 		json_write_string(json, "job", job);
 		json_write_string(json, "name", name);
@@ -196,9 +228,10 @@ static void visit_directory(const char *root, const char *job, char *name, const
 		json_write_bool(json, "outdated", record.outdated);
 		json_write_string(json, "stamp", volume_stamp_print(&stamp, text));
 		json_end_object(json);
+	} else if (is_volume) {
 		/* An import that no task has used is in neither list, because the catalog may be about to name it. */
 		bool own = record.member == lists->member;
-		if (lists->member != 0 && !record.outdated && (!own || record.writer[0] != '\0'))
+		if (!record.outdated && (!own || record.writer[0] != '\0'))
 			buffer_format(own ? lists->used : lists->inherited, "%s %s %u\n", job, name, task);
 	}
 	mem_free(path);
@@ -221,7 +254,8 @@ static void visit_job(const char *root, const char *job, const struct volume_lis
 void volumes_list(const char *root, const struct volume_lists *lists)
 {
 	struct json_writer json = {.out = lists->all};
-	json_begin_array(&json, NULL);
+	if (lists->all != NULL)
+		json_begin_array(&json, NULL);
 	struct dirent **entries = NULL;
 	int count = scandir(root, &entries, NULL, versionsort);
 	for (int i = 0; i < count; i++) {
@@ -231,5 +265,6 @@ void volumes_list(const char *root, const struct volume_lists *lists)
 		free(entries[i]);
 	}
 	free((void *)entries);
-	json_end_array(&json);
+	if (lists->all != NULL)
+		json_end_array(&json);
 }

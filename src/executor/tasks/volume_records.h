@@ -6,6 +6,7 @@
 
 #include "base/buffer.h"
 #include "base/error.h"
+#include "base/table.h"
 #include "base/volume_stamp.h"
 
 #include <limits.h>
@@ -26,20 +27,23 @@ void volume_record_remove(const char *path);
 bool volume_differs_from_seed(const char *path);
 
 enum volume_verdict volume_check(const char *path, struct volume_version expected);
-/* If the directory is the volume, raises its counter durably, or gives it its first stamp. A failure is only logged: the
+/* If the directory is the volume, raises its counter, or gives it its first stamp. A failure is only logged: the
  * stamp then stays valid. */
 void volume_note_use(const char *path, struct volume_version expected);
-/* Gives the directory a new id, durably. `stamp` is the catalog's, and afterwards the new one. ERR_IO. */
+/* Gives the directory a new id. `stamp` is the catalog's, and afterwards the new one. ERR_IO. */
 int volume_renew(const char *path, struct volume_stamp *stamp, struct error *error);
+/* Those two do not sync. This must succeed before the catalog is told of a stamp. ERR_IO. */
+int volume_sync_stamp(const char *path, struct error *error);
 
 /* Makes volume_is_held true until the returned descriptor is closed. Returns -1 if the disk does not allow that. */
 int volume_hold(const char *path);
 bool volume_is_held(const char *path);
 
 struct volume_lists {
-	const char *job;    /* empty: all */
-	struct buffer *all; /* gets the JSON list that VolumeFiles in wire.proto describes */
-	uint64_t member;    /* 0: the other two are not wanted; see tasks.list_volumes in node/node.h */
+	const char *job;      /* empty: all */
+	struct buffer *all;   /* gets the JSON list that VolumeFiles in wire.proto describes */
+	struct table *synced; /* the durable counters by id; all listed stamps are made durable. May be NULL. */
+	uint64_t member;      /* without `all`: see tasks.list_volumes in node/node.h */
 	struct buffer *inherited;
 	struct buffer *used;
 };

@@ -341,7 +341,7 @@ void tasks_turn(struct node *node)
 		ask_for_renewal(node);
 	if (node->draining && !tasks_quiet(node))
 		announce_stop(node);
-	if (node->tasks->volumes_changed) /* The stamp of a new volume precedes the report that its task runs. */
+	if (node->tasks->volumes_changed) /* A list is withdrawn before the report that a new volume's task runs. */
 		volume_copies_send(node, true);
 	node->tasks->volumes_changed = false;
 	for (size_t i = 0; i < node->tasks->count;) {

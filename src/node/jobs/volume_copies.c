@@ -51,13 +51,11 @@ void volume_copies_send(struct node *node, bool only_stamps)
 	struct buffer all = BUFFER_EMPTY;
 	if (node->host->tasks.list_volumes == NULL)
 		return;
-	node->host->tasks.list_volumes(node->context, &inherited, &used, &all);
-	if (inherited.size + used.size == 0)
+	node->host->tasks.list_volumes(node->context, only_stamps ? NULL : &inherited, &used, &all);
+	if (!only_stamps && inherited.size + used.size == 0)
 		buffer_append_char(&used, '\n'); /* an empty line tells that there is no directory */
-	if (!only_stamps) {
-		message.inherited_volumes = to_bytes(buffer_slice(&inherited));
-		message.used_volumes = to_bytes(buffer_slice(&used));
-	}
+	message.inherited_volumes = to_bytes(buffer_slice(&inherited));
+	message.used_volumes = to_bytes(buffer_slice(&used));
 	message.volume_directories = to_bytes(buffer_slice(&all));
 	tasks_tell_leader(node, &message);
 	buffer_finish(&inherited);

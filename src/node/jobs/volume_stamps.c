@@ -38,7 +38,8 @@ void volume_stamps_clear(struct listed_copies *copies)
 void volume_stamps_take(struct listed_copies *copies, struct slice list)
 {
 	char text[LABEL_SIZE];
-	if (json_check(list, NULL) != 0)
+	copies->current = false;
+	if (json_check(list, NULL) != 0 || json_kind(list) != JSON_ARRAY) /* null: the node has withdrawn its list */
 		return;
 	volume_stamps_clear(copies);
 	copies->current = true;
@@ -98,7 +99,7 @@ void volume_stamps_turn(struct node *node)
 	for (struct tenant *tenant = placing->tenants; tenant != NULL && !node->failed; tenant = tenant->hh.next) {
 		if (tenant->copies.current && (assigned || !tenant->copies.reviewed))
 			propose_stamps(node, tenant);
-		if (tenant->copies.current && assigned)
+		if (assigned)
 			order_again(node, tenant);
 	}
 }

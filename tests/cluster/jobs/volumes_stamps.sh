@@ -24,9 +24,9 @@ write() { # WORD SETTINGS [OPTION...]
 rows() { of a volume export db d "$@" | tar -xO ./rows | xargs; }
 waits() { of a job status db | grep -qF "is not the directory that is now on $1"; }
 problem_has() { value_of a "SELECT cause FROM problem WHERE kind = 'volume_in_doubt'" | grep -qE "$1"; }
-keep() { cp -a "$disk" "$work/$1"; }
+keep() { until_true "the catalog has the stamp of $1" is_recorded db && cp -a "$disk" "$work/$1"; }
 mount_disk() { cp -a "$work/$1" "$work/next" && rm -r "$disk" && mv "$work/next" "$disk"; }
-is_recorded() { is a "$(tr -d '\0' <"$disk/$1/.d.0.stamp")" "SELECT stamp FROM volume WHERE job = '$1'"; }
+is_recorded() { is a "$(tr -d '\0\1' <"$disk/$1/.d.0.stamp")" "SELECT stamp FROM volume WHERE job = '$1'"; }
 
 write january 'nodes = ["b"]' --wait
 keep january
@@ -59,6 +59,18 @@ mount_disk march
 has "the copy that it has replaced is refused, despite more uses" "$(of a volume export db d 2>&1 >/dev/null)" "is a different copy"
 mount_disk april
 
+# The volume is a link to another file system. Without that, the link leads to the bare mount point.
+other=$(mktemp -d -p /dev/shm) && trap 'rm -rf "$other"; cleanup_nodes' EXIT
+if [ -n "$other" ] && [ "$(stat -c %d "$other")" != "$(stat -c %d "$work")" ]; then
+	mv "$disk/db/d.0" "$other" && ln -s "$other/d.0" "$disk/db/d.0"
+	same "a directory can move to a disk of its own" "$(rows)" "january april"
+	ln -sfn "$work/blank" "$disk/db/d.0"
+	has "which must then be mounted" "$(of a volume export db d 2>&1 >/dev/null)" "lacks the disk"
+	ln -sfn "$other/d.0" "$disk/db/d.0"
+else
+	echo "skipped: a volume on a disk of its own, because /dev/shm is no other file system"
+fi
+
 # The task goes on running, as in a machine that is rolled back with its memory.
 job_file live 'job live { type = service nodes = ["b"] volumes = {d: "d"} exec = ["sleep", "300"] backoff = 100ms }'
 live=$(run_job a live)
@@ -80,7 +92,8 @@ until_true "the catalog is up to date" is_recorded db
 of a snapshot save "$work/backup" >/dev/null
 of a volume adopt live d
 stop_member b
-timeout=1s of a volume import db d --node a <"$work/d.tar" 2>/dev/null
+until_true "b is away" is a a "SELECT name FROM node WHERE state = 'alive'"
+of a volume import db d --node a <"$work/d.tar" 2>/dev/null
 write may '' --wait
 kill_member a
 rm -rf "${work:?}"/{a,b}

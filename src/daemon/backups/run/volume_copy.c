@@ -6,6 +6,7 @@
 #include "base/volume_stamp.h"
 
 #include <errno.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -72,7 +73,9 @@ static int begin_command(struct command_run *run, const struct backup_volume *vo
 		body.argv[body.n_argv++] = BACKUP_FIELD(backup_text(backup, word));
 	body.allocation = strtoull(volume->plan.allocation, NULL, 10);
 	run->next.node = body.node = volume->node_id;
-	run->next.exec = body.exec = (uint64_t)arc4random() << 32 | arc4random() | 1;
+	if (getrandom(&body.exec, sizeof body.exec, 0) != sizeof body.exec)
+		return error_set(&backup->error, ERR_IO, "cannot get random bytes: %s", strerror(errno));
+	run->next.exec = body.exec |= 1;
 	run->next.input_ended = true;
 	run->asked = backup_clock();
 	return backup_ask(backup, BACKUP_REQUEST(BEGIN_EXEC, begin_exec, &body), SLICE(""));
