@@ -30,7 +30,8 @@ if [ "$runtime" = none ]; then
 	PATH=$work/programs
 fi
 start_node
-until_true "the cluster has the new version" eval 'ctl status -o json | grep -q "\"machine_version\":6"'
+is_upgraded() { [[ $(sql "SELECT value FROM meta WHERE key = 'machine_version'") -ge 6 ]]; }
+until_true "the cluster has the new version" is_upgraded
 same "the task is adopted" "$(running web) $(processes httpd) $(get)" "$allocation $server started"
 same "exec enters it" "$(beside web 'cat /data/starts')" started
 has "also with a terminal" "$(ctl allocation exec "$allocation" -t -- tty </dev/null)" /dev/pts/
