@@ -1,5 +1,6 @@
 #include "daemon/storage/restore.h"
 
+#include "base/cluster_id.h"
 #include "base/hex.h"
 #include "base/memory.h"
 #include "catalog/file/copy.h"
@@ -53,12 +54,13 @@ static int check_empty(const char *path, struct error *error)
 	return code;
 }
 
-static int draw_ids(struct vote_state *vote, struct error *error)
+static int draw_ids(struct vote_state *vote, const char *parent, struct error *error)
 {
 	unsigned char bytes[24];
 	if (getrandom(bytes, sizeof bytes, 0) != sizeof bytes)
 		return error_set(error, ERR_IO, "cannot generate random numbers: %s", strerror(errno));
 	hex_encode(bytes, 16, vote->cluster_id);
+	cluster_id_inherit(vote->cluster_id, parent);
 	memcpy(&vote->node_id, bytes + 16, sizeof vote->node_id);
 	vote->node_id = vote->node_id % (NODE_ID_LIMIT - 1) + 1;
 	vote->founder_count = 1;
@@ -150,6 +152,8 @@ int restore(const char *file, const char *directory, msec now, bool paused, stru
 	int lock;
 	bool existed = access(directory, F_OK) == 0;
 	int code = catalog_facts_read(file, &facts, error);
+	if (code == 0)
+		code = draw_ids(&vote, facts.cluster_id, error);
 	catalog_facts_finish(&facts);
 	if (code == 0)
 		code = catalog_check(file, error);
@@ -159,9 +163,7 @@ int restore(const char *file, const char *directory, msec now, bool paused, stru
 		code = lock_take(directory, &lock, error);
 	if (code != 0)
 		return code;
-	code = draw_ids(&vote, error);
-	if (code == 0)
-		code = restore_catalog(file, directory, now, paused, &vote, &index, error);
+	code = restore_catalog(file, directory, now, paused, &vote, &index, error);
 	if (code == 0)
 		code = restore_vote(directory, &vote, error);
 	if (code == 0)
