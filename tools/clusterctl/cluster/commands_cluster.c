@@ -44,9 +44,10 @@ static const struct command_line commands[] = {
 	},
 	{
 		.words = "member leave",
-		.usage = "",
-		.summary = "make the node leave the cluster permanently",
-		.example = "clusterctl --data-dir /var/lib/clusterd member leave",
+		.usage = "[NAME]",
+		.summary = "make a running node leave the cluster permanently; by default, the node that is asked",
+		.example = "clusterctl member leave node3",
+		.values_max = 1,
 		.run = run_member_leave,
 	},
 	{

@@ -2,6 +2,8 @@
 #ifndef CLUSTERCTL_COMMANDS_CLUSTER_H
 #define CLUSTERCTL_COMMANDS_CLUSTER_H
 
+#include <stdbool.h>
+
 struct arguments;
 struct context;
 
@@ -24,5 +26,9 @@ int run_cluster_secret_status(struct context *context, const struct arguments *a
 int run_setting_list(struct context *context, const struct arguments *arguments);
 int run_time_correct(struct context *context, const struct arguments *arguments);
 int run_setting_set(struct context *context, const struct arguments *arguments);
+
+/* member_removal.c: lists the volumes of a node, by its name or id. NULL if the cluster does not say. */
+const char *volumes_of_node(struct context *context, const char *node, bool running);
+void warn_of_volumes(const char *node, const char *volumes);
 
 #endif

@@ -217,23 +217,6 @@ int run_member_list(struct context *context, const struct arguments *arguments)
 	return EXIT_DONE;
 }
 
-int run_member_leave(struct context *context, const struct arguments *arguments)
-{
-	(void)arguments;
-	bool frozen = false;
-	int code = store_hand_over(context, &frozen);
-	if (code == 0)
-		code = ask_simple(context, REQUEST(leave, Leave, NO_FIELDS), SLICE(""));
-	if (code != 0 && frozen)
-		store_resume(context);
-	return code;
-}
-
-int run_member_remove(struct context *context, const struct arguments *arguments)
-{
-	return ask_simple(context, REQUEST(remove, Remove, .member = unconst(arguments->values[0])), SLICE(""));
-}
-
 int run_member_promote(struct context *context, const struct arguments *arguments)
 {
 	return ask_simple(context,

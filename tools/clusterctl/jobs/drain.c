@@ -212,8 +212,12 @@ int run_node_drain(struct context *context, const struct arguments *arguments)
 	body.cancel = flag_value(arguments, "--cancel") != NULL;
 	body.force = flag_value(arguments, "--force") != NULL;
 	Clusterd__Wire__Request *request = REQUEST_WITH(drain_node, &body);
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	if (!body.cancel)
+		warn_of_volumes(body.member, volumes_of_node(context, body.member, true));
 	if (body.cancel || flag_value(arguments, "--detach") != NULL)
 		return ask_simple(context, request, SLICE(""));
-	int code = need_client(context);
-	return code != 0 ? code : drain_and_wait(context, request);
+	return drain_and_wait(context, request);
 }

@@ -1,0 +1,36 @@
+#!/bin/bash
+# Commands that take a node away say which one, and name the volumes that only it has.
+#   member_removal.sh CLUSTERD CLUSTERCTL
+# shellcheck disable=SC2034,SC2154 # variables shared with the sourced files
+CLUSTERD=$1 CLUSTERCTL=$2
+. "$(dirname "$0")/../lib/node.sh"
+. "$(dirname "$0")/../lib/nodes.sh"
+. "$(dirname "$0")/../lib/job_words.sh"
+patience=60
+
+first() { # NODE COMMAND...: with several addresses
+	"$CLUSTERCTL" --address "$(address_of "$1"),$(address_of a)" --token-file "$work/a/token" --timeout 60s "${@:2}" 2>&1
+	echo "exit $?"
+}
+alive_are() { is a "$1" "SELECT group_concat(name, '') AS s FROM (SELECT name FROM node WHERE state = 'alive' ORDER BY 1)"; }
+
+start a
+for name in b c d; do start $name --role agent --join "$(address_of a)"; done
+until_true "the nodes join" capacity_is_known a 4
+job_file db 'job db { type = service  nodes = ["b"]  exec = ["sleep", "1000"]  volumes = {data: "data"} }'
+until_true "a task has a volume" running_are a "$(run_job a db)" 1
+warning="only on b, so their tasks cannot run elsewhere: db/data.0"
+
+said=$(first b member leave)
+has "a node with a volume does not leave by chance" "$said" $'member leave NAME\nexit 1'
+has "the volume is named" "$said" "$warning"
+has "an unknown name is refused" "$(first b member leave e)" "there is no member e"
+same "a name selects the node, also outside the client's addresses" "$(first b member leave c)" $'c has left the cluster\nexit 0'
+has "a node without volumes leaves with a warning" "$(first d member leave)" "no node was named, so this applies to d"
+until_true "only these two have left" alive_are ab
+
+has "a drain names the volume" "$(of a node drain b 2>&1)" "$warning"
+same "a named node leaves despite it" "$(of a member leave b 2>&1)" "clusterctl: warning: these volumes exist $warning"$'\nb has left the cluster'
+until_true "it is gone" alive_are a
+has "removing it names the volume too" "$(of a member remove b 2>&1)" "$warning"
+finish
