@@ -65,6 +65,8 @@ static const struct option options[] = {
          "k8s:SERVICE[.NAMESPACE][:PORT]; may be repeated"},
 	{"expect", OPTION_NUMBER, offsetof(struct config, expect), 1, CONFIG_EXPECT_MAX, "N",
          "bootstrap a cluster once N servers have found each other (without --join and --expect: a single-node cluster)"},
+	{"cluster", OPTION_TEXT, offsetof(struct config, cluster), 0, 0, "ID",
+         "with an empty data directory, join only this cluster or one restored from it, and never bootstrap"},
 	{"election-timeout", OPTION_DURATION, offsetof(struct config, election_timeout), NODE_ELECTION_MIN_MS, NODE_ELECTION_MAX_MS,
          "DURATION", "how long to wait for a member that does not respond; raise it on busy machines (250ms to 20s, default 250ms)"},
 	{"role", OPTION_ROLE, 0, 0, 0, "server|agent",
@@ -669,6 +671,7 @@ void config_finish(struct config *config)
 	buffer_finish(&config->extension_options);
 	mem_free(config->extension_dir);
 	mem_free(config->secret_file);
+	mem_free(config->cluster);
 	mem_free(config->kubernetes_mount);
 	for (size_t i = 0; i < config->join_count; i++)
 		mem_free(config->join[i]);

@@ -33,6 +33,7 @@ struct config {
 	char **join;       /* where nodes of the cluster are, as discovery.h has it */
 	size_t join_count;
 	long long expect;  /* servers that begin a cluster together; 0: not said */
+	char *cluster;     /* the id of the only cluster that an empty node joins; NULL: any */
 	char *salvage;     /* file to write what the directory holds to, and end; NULL: run a node */
 	char *kubernetes_mount; /* NULL: the usual directory */
 	char *secret_file; /* NULL: the user's own, and nobody but this machine */

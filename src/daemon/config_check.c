@@ -5,6 +5,7 @@
 #include "discovery/discovery.h"
 #include "net/address.h"
 
+#include "base/cluster_id.h"
 #include <string.h>
 
 /* Whether it can only be of this machine, as far as can be told without asking a name server. */
@@ -76,6 +77,8 @@ int config_check(const struct config *config, struct error *error)
 	    (config->advertise != NULL && strlen(config->advertise) > CONFIG_ADDRESS_MAX))
 		return error_set(error, ERR_LIMIT, "listen and advertise must be at most %d bytes long",
 		                 CONFIG_ADDRESS_MAX);
+	if (config->cluster != NULL && !cluster_id_is_valid(config->cluster))
+		return error_set(error, ERR_INVALID, "cluster must be " CLUSTER_ID_RULE);
 	if (config->agent && config->expect != 0)
 		return error_set(error, ERR_INVALID, "an agent cannot bootstrap a cluster; expect is only for servers");
 	if (config->agent && config->join_count == 0)

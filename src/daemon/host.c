@@ -227,6 +227,7 @@ static enum ending live(struct daemon_state *state, struct error *error)
 		loop_run(host.loop);
 		node_settle(host.node); /* unless it has failed: a start is quicker then, no more */
 		host_announce_damage(&host);
+		host_record_refusal(&host);
 		*error = host.failure;
 		if (lstat(host.socket_path, &state->socket) != 0)
 			state->socket.st_mode = 0;

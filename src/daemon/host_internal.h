@@ -112,6 +112,10 @@ void host_credential_ended(void *context);
 /* host_extensions.c */
 void host_open_extensions(struct host *host, const struct node_config *node);
 
+/* host_refusal.c */
+void host_record_refusal(struct host *host); /* after the node has stopped */
+int host_check_refusal(const struct host *host, struct error *error);
+
 /* host_wishes.c */
 extern const struct node_host host_wishes;
 void host_fail(void *context, const struct error *error);

@@ -202,6 +202,8 @@ static int open_all(struct host *host, struct error *error)
 	if (code == 0)
 		code = lock_take(config->data_dir, &host->lock, error);
 	if (code == 0)
+		code = host_check_refusal(host, error);
+	if (code == 0)
 		code = open_store(host, &node, error);
 	if (code == 0 && loop_create(&host->loop) != 0)
 		code = error_set(error, ERR_IO, "cannot create the event loop: %s", strerror(errno));
@@ -231,7 +233,8 @@ static int open_all(struct host *host, struct error *error)
 	node.exec_slots = (uint32_t)config->exec_slots;
 	node.agent = config->agent;
 	node.election_timeout = config->election_timeout;
-	node.expect = (uint32_t)config->expect;
+	node.cluster = config->cluster;
+	node.expect = config->cluster == NULL ? (uint32_t)config->expect : 0;
 	node.pool_calls = (uint32_t)(config->pool_children * (config->pool_depth != 0 ? config->pool_depth : POOL_DEPTH_DEFAULT));
 	host->zones = zones_create(NULL);
 	code = node_create(&node, host->catalog, &host_wishes, host, &host->node, error);

@@ -271,13 +271,23 @@ static void peer_exchange_failed(void *context, const char *address)
 	node_exchange_failed(((struct host *)context)->node, address);
 }
 
+static void peer_copy_found(void *context, uint64_t member, const char *address)
+{
+	node_report_refusal(((struct host *)context)->node, member, "a copy of this node", address);
+}
+
+static void peer_refused(void *context, const struct error *error)
+{
+	node_on_refused(((struct host *)context)->node, error);
+}
+
 static void datagram_came(void *context, const char *from, struct slice bytes)
 {
 	node_datagram(((struct host *)context)->node, from, bytes);
 }
 
 const struct network_handler host_network_handler = {
-	.peers = {peer_up, peer_down, peer_message, peer_exchange, peer_exchange_failed},
+	.peers = {peer_up, peer_down, peer_message, peer_exchange, peer_exchange_failed, peer_copy_found, peer_refused},
 	.datagram = datagram_came,
 };
 

@@ -25,6 +25,17 @@ void node_fail(struct node *node, const struct error *error)
 	node->host->process.fail(node->context, error);
 }
 
+void node_on_refused(struct node *node, const struct error *error)
+{
+	node->refused = node->refused || !node->failed;
+	node_fail(node, error);
+}
+
+bool node_was_refused(const struct node *node)
+{
+	return node->refused;
+}
+
 /* --- life ---------------------------------------------------------------------------------------------------------- */
 
 int node_create(const struct node_config *config, struct catalog *catalog, const struct node_host *host, void *context,

@@ -273,6 +273,7 @@ struct node_config {
 	uint32_t machine_version; /* the highest of the state machine that it says it knows; 0: what this program knows */
 	msec dead_grace;          /* who has failed or left is forgotten after it; 0: an hour */
 	msec election_timeout;    /* from NODE_ELECTION_MIN_MS to NODE_ELECTION_MAX_MS; 0: the minimum */
+	const char *cluster;      /* joins only this one or its successor (base/cluster_id.h); outlives the node; NULL: any */
 	uint32_t expect;          /* servers that begin a cluster together; 0, and no seeds: this one is a cluster by itself */
 };
 
@@ -445,6 +446,12 @@ void node_set_faults(struct node *node, unsigned faults);              /* a sum 
 void node_set_fault_detail(struct node *node, const char *key, const char *text); /* a key of base/node_faults.h */
 /* The node has stopped because its data is damaged. Tells a few other members so, who pass it on. */
 void node_announce_damage(struct node *node);
+/* Makes it a problem of `member` that another machine, which `what` describes, has tried to take its place. */
+void node_report_refusal(struct node *node, uint64_t member, const char *what, const char *address);
+/* Stops the node, because another one has its place (ERR_EXISTS) or its data directory is an old copy. */
+void node_on_refused(struct node *node, const struct error *error);
+bool node_was_refused(const struct node *node);
+const char *node_cluster_id(const struct node *node); /* "": none yet */
 void node_set_network_obstacle(struct node *node, const char *reason); /* why it cannot run `network`; "": it can */
 /* A few words for `node status`, and the router's ROUTER_ANSWERING_KEY. */
 void node_set_network_state(struct node *node, const char *state, const char *answering);

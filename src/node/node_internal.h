@@ -67,6 +67,7 @@ struct node {
 	bool commit_wanted; /* something waits until all that was applied is committed */
 	bool draining;
 	bool failed;
+	bool refused; /* see node_on_refused */
 	char *refusal; /* why nothing new is begun; NULL: it is */
 	msec next_housekeeping;
 

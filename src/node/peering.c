@@ -81,7 +81,7 @@ void node_peer_message(struct node *node, uint64_t member, int frame_type, uint3
 		placing_reports(node, member, (const Clusterd__Wire__TaskReports *)message, payload);
 		break;
 	case FRAME_SET_BACK:
-		standing_told(node, member);
+		standing_told(node, member, payload);
 		break;
 	case FRAME_TLS_POLICY:
 		tls_policy_take(node, (const Clusterd__Wire__TlsPolicy *)message);

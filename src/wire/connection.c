@@ -39,6 +39,7 @@ struct connection {
 	bool exchanges;
 	uint64_t peer_id;
 	uint64_t peer_generation;
+	uint64_t peer_process;
 	char *peer_address;
 	const struct secret *secret; /* as of hello or welcome */
 	struct buffer transcript;    /* what is proved; empty once it is */
@@ -120,6 +121,7 @@ static void introduce(struct connection *connection, Clusterd__Wire__Introductio
 	connection->secret = connection->encrypted ? NULL : node->secret;
 	introduction->node = node->id;
 	introduction->generation = node->generation;
+	introduction->process = node->process;
 	introduction->address = borrowed(node->address);
 	introduction->nonce = (ProtobufCBinaryData){CONNECTION_NONCE_SIZE, ret_nonce};
 	introduction->has_secret = node->secret != NULL;
@@ -265,6 +267,7 @@ static int accept_introduction(struct connection *connection, const Clusterd__Wi
 		                         introduction->has_secret ? "none" : "one"));
 	connection->peer_id = introduction->node;
 	connection->peer_generation = introduction->generation;
+	connection->peer_process = introduction->process != 0 ? introduction->process : introduction->generation;
 	connection->peer_address = mem_string(introduction->address);
 	return 0;
 }
@@ -446,7 +449,7 @@ static int check_header(const struct connection *connection, const struct frame_
 	}
 	if ((own && header->stream != 0) || (asked && header->stream == 0))
 		return error_set(error, ERR_INVALID, "unexpected %s frame on stream %u", name, (unsigned)header->stream);
-	bool is_bare = header->type == FRAME_CANCEL || header->type == FRAME_FORWARD_CANCEL || header->type == FRAME_SET_BACK;
+	bool is_bare = header->type == FRAME_CANCEL || header->type == FRAME_FORWARD_CANCEL;
 	if (is_bare && size != 0)
 		return error_set(error, ERR_INVALID, "a %s frame must be empty, but has %llu bytes", name,
 		                 (unsigned long long)size);
@@ -602,6 +605,11 @@ uint32_t connection_retry_after_ms(const struct connection *connection)
 uint64_t connection_peer_id(const struct connection *connection)
 {
 	return connection->peer_id;
+}
+
+uint64_t connection_peer_process(const struct connection *connection)
+{
+	return connection->peer_process;
 }
 
 uint64_t connection_peer_generation(const struct connection *connection)

@@ -40,6 +40,7 @@ enum connection_side { CONNECTION_SERVER, CONNECTION_CLIENT };
 struct connection_node {
 	uint64_t id;
 	uint64_t generation;         /* grows with each start of the node */
+	uint64_t process;            /* random for each start, because two copies can have the same generation */
 	const char *address;         /* HOST:PORT, as others reach it; never NULL */
 	const struct secret *secret; /* NULL: none, and none is asked for */
 	/* Bytes that nobody can foretell and that never come twice. */
@@ -132,6 +133,7 @@ const char *connection_peer(const struct connection *connection);    /* name of 
 const char *connection_cluster(const struct connection *connection); /* the client's: as the server said; "" before */
 /* Peers, likewise; proved when there is a secret. */
 uint64_t connection_peer_id(const struct connection *connection);
+uint64_t connection_peer_process(const struct connection *connection); /* before release 0.6, its generation */
 uint64_t connection_peer_generation(const struct connection *connection);
 const char *connection_peer_address(const struct connection *connection); /* as it says that others reach it */
 bool connection_exchanges(const struct connection *connection);           /* it is for exchanges only */

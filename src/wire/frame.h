@@ -49,7 +49,7 @@ enum frame_type {
 	FRAME_SURVEY,        /* Survey: the leader asks for it */
 	FRAME_FETCH,         /* Fetch: a node without a catalog asks for definitions and files */
 	FRAME_FETCHED,       /* Fetched: some bytes of them; payload: the bytes */
-	FRAME_SET_BACK,      /* the receiver has less than it had said to be durable: nothing is taken from it; no message */
+	FRAME_SET_BACK,      /* the receiver's data is outdated, so it must stop; no message; since 0.6, a payload may say why */
 	FRAME_TASKS,         /* Tasks: what the leader wants a node to run of jobs */
 	FRAME_TASK_REPORTS,  /* TaskReports: what became of it */
 	FRAME_RPC,           /* no message; payload: see extension/channel.h. Only for members that know it */

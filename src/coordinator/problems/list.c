@@ -68,7 +68,7 @@ static const struct kind {
 	[PROBLEM_NODE_REFUSED] = {"node_refused", false, true,
 		"Shut that machine down, or give it an empty data directory and another name."},
 	[PROBLEM_SECRETS_UNREADABLE] = {"secrets_unreadable", true, false,
-		"Add the cluster secret under which they were stored to the secret file of $S, or store them again with: "
+		"Restart $S with the secret file under which they were stored, or store them again with: "
 		"clusterctl secret put"},
 	[PROBLEM_NETWORK_FAILING] = {"network_failing", true, false,
 		"Correct the cause. `clusterctl status` on $S and its log have the details."},

@@ -8,6 +8,7 @@
 
 #include "coordinator/state/instances/control.h"
 #include "coordinator/state/cluster/access.h"
+#include "coordinator/state/cluster/former_nodes.h"
 #include "coordinator/state/instances/chunks.h"
 #include "coordinator/state/instances/cleanup.h"
 #include "coordinator/state/instances/fork.h"
@@ -34,11 +35,14 @@ static int apply_node(struct machine *machine, const struct command *command)
 		.port_low = command->node.port_low,
 		.port_high = command->node.port_high,
 	};
-	if (slice_is(row.state, NODE_GONE))
-		return node_use_forget(machine, row.id);
-	int code = volumes_follow_name(machine, row.id, row.name);
+	bool gone = slice_is(row.state, NODE_GONE);
+	int code = gone ? 0 : volumes_follow_name(machine, row.id, row.name);
+	if (code == 0)
+		code = former_nodes_note(machine, &row);
 	if (code != 0)
 		return code;
+	if (gone)
+		return node_use_forget(machine, row.id);
 	node_use_set(machine, &row);
 	return catalog_node_put(machine->catalog, &row);
 }

@@ -1,5 +1,6 @@
 #include "daemon/storage/data_dir.h"
 
+#include "base/cluster_id.h"
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -73,7 +74,7 @@ int data_dir_draw_node_id(uint64_t *ret_id, struct error *error)
 static int need_identity(const struct config *config, struct vote_state *vote, struct error *error)
 {
 	unsigned char bytes[16];
-	bool alone = config->expect == 0 && config->join_count == 0 && !config->agent;
+	bool alone = config->expect == 0 && config->join_count == 0 && !config->agent && config->cluster == NULL;
 	bool unbound = vote->cluster_id[0] == '\0' && vote->pledged_id[0] == '\0';
 	int code = random_bytes(bytes, sizeof bytes, error);
 	if (code == 0 && vote->node_id == 0)
@@ -283,6 +284,9 @@ static int scan_log(struct data_dir *data, const char *path, struct error *error
 /* Who was started without join and expect first, and gets them now, may mean to join another cluster. */
 static void tell_alone(const struct config *config, const struct vote_state *vote)
 {
+	if (config->cluster != NULL && vote->cluster_id[0] != '\0' && !cluster_id_continues(vote->cluster_id, config->cluster))
+		log_write(LOG_WARNING, "node", "the option cluster is %s, but the node stays in cluster %s, to which %s belongs",
+		          config->cluster, vote->cluster_id, config->data_dir);
 	if (vote->founder_count == 1 && (config->expect > 1 || config->join_count > 0))
 		log_write(LOG_INFO, "node",
 		          "this node bootstrapped cluster %s on its own and will not join another unless %s is removed "

@@ -10,7 +10,8 @@ static struct link *find(const struct peers *peers, const char *address)
 {
 	struct link *link;
 	TAILQ_FOREACH(link, &peers->links, entry) {
-		if (link->exchanges && link->outgoing && !link->over && strcmp(link->address, address) == 0)
+		if (link->exchanges && link->outgoing && !link->over && !link->checking &&
+		    strcmp(link->address, address) == 0)
 			return link;
 	}
 	return NULL;

@@ -42,6 +42,7 @@ void peer_connection_destroy(struct link *link)
 	if (link == NULL)
 		return;
 	TAILQ_REMOVE(&link->peers->links, link, entry);
+	copies_detach(link);
 	link->doomed = true;
 	if (!link->busy)
 		link_free(link);
@@ -109,7 +110,9 @@ static void ended_by_peer(struct link *link, enum connection_event event, const 
 	const char *who = stream_peer(link->stream);
 	if (out->size != 0)
 		stream_write(link->stream, out->data, out->size);
-	if (refusal != REFUSAL_NONE)
+	if (event == CONNECTION_GOODBYE && link->phase == LINK_OPEN && error->code == ERR_EXISTS)
+		peers->handler->refused(peers->context, error);
+	else if (refusal != REFUSAL_NONE)
 		peers_refused(peers, refusal, who, error->text);
 	else if (event == CONNECTION_FAILED)
 		count_failure(link, error->text);

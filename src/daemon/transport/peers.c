@@ -176,10 +176,15 @@ void peers_note_apart(struct peers *peers, const char *who, const char *reason)
 void peers_link_open(struct link *link)
 {
 	struct peers *peers = link->peers;
+	if (link->checking) {
+		link_end(link, &(struct error){.code = ERR_CLOSED, .text = "the member is identified"});
+		return;
+	}
 	if (link->exchanges) {
 		exchanges_link_open(link);
 		return;
 	}
+	link->peer->process = connection_peer_process(link->connection);
 	link->peer->is_up = true;
 	peers->counts.connected++;
 	log_write(LOG_INFO, "peers", "connected to %s at %s%s", connection_peer(link->connection), link->address,
@@ -217,7 +222,9 @@ void peers_link_over(struct link *link, const char *reason)
 {
 	struct peers *peers = link->peers;
 	struct peer *peer = link->peer;
-	if (link->exchanges) {
+	if (link->checking) {
+		copies_link_over(link);
+	} else if (link->exchanges) {
 		exchanges_link_over(link, reason);
 	} else if (link->outgoing && peer != NULL) {
 		out_over(link, reason);
@@ -309,6 +316,19 @@ static void take_member(struct peers *peers, struct link *link)
 void peers_take(struct peers *peers, struct stream *take_stream, struct connection *take_connection)
 {
 	struct link *link = link_take(peers, take_stream, take_connection);
+	const struct peer *peer = peer_find(peers, connection_peer_id(link->connection));
+	if (peer != NULL && peer->address[0] != '\0' && peer->process != connection_peer_process(link->connection))
+		copies_check(link, peer);
+	else
+		peers_admit(link);
+}
+
+void peers_admit(struct link *link)
+{
+	struct peers *peers = link->peers;
+	struct peer *peer = peer_find(peers, connection_peer_id(link->connection));
+	if (peer != NULL)
+		peer->process = connection_peer_process(link->connection);
 	if (!link->exchanges) {
 		take_member(peers, link);
 	} else if (peers->exchanges_in >= PEERS_EXCHANGES_MAX) {
@@ -407,6 +427,7 @@ struct peers *peers_create(struct loop *loop, const struct peers_options *option
 	peers->self = (struct connection_node){
 		.id = options->id,
 		.generation = options->generation,
+		.process = random_below(&peers->random, UINT64_MAX) + options->generation,
 		.address = peers->address,
 		.secret = options->secret,
 		.nonce = draw_nonce,

@@ -29,6 +29,10 @@ struct peers_handler {
 	void (*exchange)(void *context, const char *from, struct slice bytes, struct buffer *reply);
 	/* What was given to peers_exchange for this address has not been answered, and will not be. */
 	void (*exchange_failed)(void *context, const char *address);
+	/* A copy of this running member has connected from the address, and is refused. */
+	void (*copy_found)(void *context, uint64_t member, const char *address);
+	/* A member has refused this node as a copy. */
+	void (*refused)(void *context, const struct error *error);
 };
 
 struct peers_options {
@@ -40,7 +44,7 @@ struct peers_options {
 	const struct secret *secret; /* must outlive it */
 	const char *secret_file;     /* for people, whose secret is not the right one; NULL: there is nothing to say */
 	bool local;                  /* no peers but on loopback: nobody else has the secret */
-	uint64_t seed;               /* of the waits between attempts to connect */
+	uint64_t seed;               /* differs for each start */
 	uint32_t connections_max;    /* incoming, of members; 0: PEERS_CONNECTIONS_MAX */
 	/* Milliseconds; 0: the constants below. */
 	msec connect_ms;

@@ -30,6 +30,8 @@ struct link {
 	char *address;       /* of the other side; "" for incoming ones it is what they say */
 	bool outgoing;
 	bool exchanges;
+	bool checking;       /* copies.c has it: an incoming link that waits, or the outgoing one that it waits for */
+	struct link *partner; /* the other of those two, or NULL */
 	bool busy;           /* its input is being taken: it is destroyed when that returns */
 	bool doomed;
 	bool over;           /* the owner knows, or is being told, that it has ended */
@@ -58,6 +60,7 @@ struct peer {
 	struct link *out;
 	struct link *in;
 	uint64_t generation; /* the highest that has connected */
+	uint64_t process;    /* the one that is known not to be a copy */
 	msec backoff;
 	UT_hash_handle hh;
 };
@@ -102,6 +105,12 @@ struct peers {
 };
 
 void peers_note_apart(struct peers *peers, const char *who, const char *reason);
+void peers_admit(struct link *link); /* an incoming one that is not from a copy */
+
+/* copies.c */
+void copies_check(struct link *link, const struct peer *peer); /* later admits or ends the incoming link */
+void copies_link_over(struct link *check);
+struct link *copies_detach(struct link *link); /* returns its partner */
 
 /* peers_tls.c */
 void peers_tls_init(struct peers *peers);

@@ -1,5 +1,6 @@
 #include "node/cluster/internal.h"
 
+#include "base/cluster_id.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "wire/gossip.h"
@@ -134,6 +135,10 @@ static void take_sighting(struct node *node, const struct gossip_sighting *sight
 		          "this node committed to bootstrapping cluster %s but found cluster %s at %s; to join that "
 		          "cluster, remove this node's data directory and restart it",
 		          identity->pledged_id, sighting->cluster_id, sighting->address);
+	} else if (cluster->wanted != NULL && !cluster_id_continues(sighting->cluster_id, cluster->wanted)) {
+		error_set(&cluster->problem, ERR_CONFLICT,
+		          "this node is configured for cluster %s but found cluster %s at %s; correct the option join or cluster",
+		          cluster->wanted, sighting->cluster_id, sighting->address);
 	} else {
 		memcpy(identity->cluster_id, sighting->cluster_id, sizeof identity->cluster_id);
 		identity->founder_count = 0;
@@ -169,6 +174,8 @@ static void take_conflict(struct node *node, const struct gossip_conflict *confl
 	}
 	if (conflict->reason == GOSSIP_REFUSED_PROTOCOL)
 		node->cluster->problem = error;
+	else if (conflict->reason == GOSSIP_REFUSED_GENERATION && conflict->generation > node->generation)
+		node_on_refused(node, &error);
 	else
 		node_fail(node, &error);
 }
@@ -376,6 +383,7 @@ void cluster_clock_turn(struct node *node)
 void cluster_turn(struct node *node, msec now)
 {
 	secret_keys_turn(node);
+	refusals_turn(node, now);
 	if (gossip_deadline(node->gossip) <= now) {
 		struct gossip_event event = event_of(node, GOSSIP_TICK);
 		gossip(node, &event, NULL);
@@ -445,6 +453,11 @@ void cluster_vote_saved(struct node *node)
 {
 	if (node->cluster->entering)
 		cluster_enter(node);
+}
+
+const char *node_cluster_id(const struct node *node)
+{
+	return node->identity.cluster_id;
 }
 
 bool cluster_entered(const struct node *node)
@@ -570,6 +583,7 @@ int cluster_create(struct node *node, const struct node_config *config, struct e
 		                 GOSSIP_NAME_MAX, tags_max, GOSSIP_PROFILE_SIZE_MAX, config->name, config->address,
 		                 config->tags);
 	node->cluster->tls.policy = config->tls_policy;
+	node->cluster->wanted = config->cluster;
 	node->cluster->bootstrap.expect = config->expect;
 	node->cluster->entered = config->identity.cluster_id[0] != '\0';
 	node->cluster->bootstrap.forming_seed = config->seed ^ config->id;

@@ -112,6 +112,11 @@ static void tell_outside(const struct node *node, struct error *problem)
 		          members.live > bootstrap->forming_seen && bootstrap->forming_seen > 0
 		                  ? ", and other nodes without the same --expect"
 		                  : "");
+	else if (node->cluster->wanted != NULL)
+		error_set(problem, ERR_BUSY,
+		          "waiting for cluster %s; set join to one of its nodes, restore a backup, or remove the "
+		          "option cluster to found a new one",
+		          node->cluster->wanted);
 	else if (members.live > 1)
 		error_set(problem, ERR_BUSY,
 		          "found %zu nodes, but none belongs to a cluster; start the initial servers with --expect N, "

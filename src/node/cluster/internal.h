@@ -60,8 +60,10 @@ struct cluster {
 	char *known
 		[KNOWN_ADDRESSES_MAX]; /* of members, when this node went down, and of those that have failed since */
 	size_t known_count;
-	bool seeds_due;    /* gossip is to be told of them */
-	msec others_heard; /* when a node of another cluster was, last; 0: never */
+	const char *wanted; /* the option `cluster`, or NULL */
+	msec refusal_ends;  /* when to stop gossiping of a refused machine; 0: there is none */
+	bool seeds_due;     /* gossip is to be told of them */
+	msec others_heard;  /* when a node of another cluster was, last; 0: never */
 	struct slow_disk {
 		msec announced;    /* the time of a sync, as told by gossip; 0: not slow */
 		msec hand_over_at; /* a leader tries no earlier */
@@ -126,6 +128,12 @@ msec leaving_deadline(const struct node *node);
 bool cluster_is_leaving(const struct gossip_member *member);
 void cluster_print_tags(struct buffer *out, const struct gossip_member *member); /* a JSON object */
 
+/* refusals.c */
+uint64_t refusals_successor(const struct node *node, const struct gossip_member *member); /* 0: it may be a member */
+void refusals_dismiss(struct node *node, const struct gossip_member *member, uint64_t successor);
+void refusals_turn(struct node *node, msec now);
+void refusals_find_problem(const struct node *node, const struct gossip_member *member, struct problem_list *list);
+
 /* roster.c */
 void roster_changed(struct node *node);
 void roster_turn(struct node *node, msec now);
@@ -136,6 +144,7 @@ void roster_destroy(struct node *node);
 
 /* secret_keys.c */
 void secret_keys_turn(struct node *node);
+void secret_keys_find_problem(const struct node *node, const struct gossip_member *member, struct problem_list *list);
 bool cluster_is_released(const struct gossip_member *member); /* it runs release 0.1 */
 
 /* tags.c */

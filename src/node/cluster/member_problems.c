@@ -67,6 +67,10 @@ static void look_at_node(const struct node *node, const struct node_use *use, bo
 		                away < machine_settings(node->machine)->problem_quiet;
 		facts.sync_ms = slow_disks_sync_time(&member);
 		facts.clock_ahead = cluster_is_seated(node, use->id) ? clocks_ahead_of_most(node, use->id) : 0;
+		if (use->alive) {
+			refusals_find_problem(node, &member, list);
+			secret_keys_find_problem(node, &member, list);
+		}
 	}
 	rule_node(list, &facts);
 }

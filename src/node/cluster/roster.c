@@ -84,6 +84,14 @@ static bool note(struct node *node, const struct gossip_member *member)
 	if (noted != NULL && noted->generation == member->generation && noted->version == member->version &&
 	    noted->state == state)
 		return false;
+	uint64_t successor = refusals_successor(node, member);
+	if (successor != 0 && gossip_is_live(member)) {
+		refusals_dismiss(node, member, successor);
+		node->cluster->autopilot.roster_at = node->host->clock.now(node->context) + RETRY_MS; /* the message can be lost */
+		return false;
+	}
+	if (successor != 0 && machine_node(node->machine, member->id) == NULL)
+		return false;
 	if (noted == NULL) {
 		noted = mem_zero(sizeof *noted);
 		noted->id = member->id;
@@ -230,7 +238,8 @@ static struct standing standing_of(const struct node *node, const struct raft_me
 	standing.away = is_away(node, &standing, now);
 	standing.leaving = standing.live && cluster_is_leaving(&standing.member);
 	standing.ready = !seat->voter && standing.live && !standing.leaving && raft_progress(node->raft, seat->id, &progress) &&
-	                 progress.state == RAFT_REPLICATE && now - progress.heard_at < NODE_ELECTION_MIN_MS;
+	                 progress.state == RAFT_REPLICATE && now - progress.heard_at < NODE_ELECTION_MIN_MS &&
+	                 refusals_successor(node, &standing.member) == 0;
 	standing.datacenter = SLICE("");
 	if (standing.known)
 		gossip_value(&standing.member, GOSSIP_KEY_DATACENTER, &standing.datacenter);
@@ -280,7 +289,7 @@ static bool newcomer(const struct node *node, uint64_t *ret_id)
 		for (uint32_t i = 0; i < configuration->count; i++)
 			seated = seated || configuration->members[i].id == member.id;
 		if (!seated && gossip_is_live(&member) && cluster_is_server(&member) && !member.self &&
-		    versions_suffice(node, &member)) {
+		    versions_suffice(node, &member) && refusals_successor(node, &member) == 0) {
 			*ret_id = member.id;
 			return configuration->count < RAFT_MEMBERS_MAX;
 		}

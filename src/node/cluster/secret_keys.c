@@ -3,6 +3,9 @@
 #include "node/cluster/internal.h"
 
 #include "base/json_writer.h"
+#include "coordinator/problems/list.h"
+#include "coordinator/state/cluster/secrets.h"
+#include "wire/crypto/envelope.h"
 #include "wire/crypto/keyring.h"
 
 bool cluster_is_released(const struct gossip_member *member)
@@ -25,6 +28,21 @@ void secret_keys_turn(struct node *node)
 	if (cluster_change(node, GOSSIP_SET, SLICE(KEY_SECRETS), buffer_slice(&text)) != 0)
 		cluster_change(node, GOSSIP_DELETE, SLICE(KEY_SECRETS), SLICE(""));
 	buffer_finish(&text);
+}
+
+void secret_keys_find_problem(const struct node *node, const struct gossip_member *member, struct problem_list *list)
+{
+	char id[KEYRING_ID_SIZE];
+	struct slice keys;
+	if (!gossip_value(member, KEY_SECRETS, &keys))
+		return;
+	for (struct slice name = SLICE(""); (name = machine_next_secret(node->machine, name)).size != 0;) {
+		keyring_format_id(envelope_key_id(machine_secret(node->machine, name)), id);
+		if (memmem(keys.data, keys.size, id, strlen(id)) == NULL)
+			problem_add(list, PROBLEM_SECRETS_UNREADABLE, slice_of(member->name),
+			            "the node lacks cluster secret %s, so it cannot decrypt secrets such as \"%.*s\"",
+			            id, SLICE_ARGS(name));
+	}
 }
 
 static void print_member(struct json_writer *json, const char *name, const char *state, bool released,

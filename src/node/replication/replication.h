@@ -73,7 +73,8 @@ void replica_status_raft(const struct node *node, struct buffer *out);
 void replica_status_writes(const struct node *node, struct buffer *out);
 
 /* standing.c */
-void standing_told(struct node *node, uint64_t member); /* that this node's data directory was rolled back */
+/* That this node's data directory is outdated. Without a reason, it was rolled back. */
+void standing_told(struct node *node, uint64_t member, struct slice reason);
 
 /* standstill.c */
 void standstill_look(struct node *node, msec now);

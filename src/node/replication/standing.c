@@ -83,14 +83,16 @@ void standing_heard(struct node *node, const struct raft_message *message)
 		raise(standing, message->term, message->append_response.match);
 }
 
-void standing_told(struct node *node, uint64_t member)
+void standing_told(struct node *node, uint64_t member, struct slice reason)
 {
 	struct error error = {0};
 	error_set(&error, ERR_CONFLICT,
 	          "member %" PRIx64 " has seen newer state from this node than its data directory contains, so the "
 	                            "directory is an old copy; remove it and restart the node to join as a new member",
 	          member);
-	node_fail(node, &error);
+	if (reason.size != 0) /* cluster/refusals.c */
+		error_set(&error, ERR_EXISTS, "%.*s", SLICE_ARGS(reason));
+	node_on_refused(node, &error);
 }
 
 void standings_destroy(struct node *node)

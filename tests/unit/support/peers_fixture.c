@@ -126,7 +126,18 @@ static void exchange_failed(void *context, const char *address)
 	snprintf(instance->failed + used, sizeof instance->failed - used, "%s;", address);
 }
 
-static const struct peers_handler handler = {up, down, message, exchange, exchange_failed};
+static void copy_found(void *context, uint64_t member, const char *address)
+{
+	(void)address;
+	((struct instance *)context)->copied = member;
+}
+
+static void refused(void *context, const struct error *error)
+{
+	((struct instance *)context)->refusal = *error;
+}
+
+static const struct peers_handler handler = {up, down, message, exchange, exchange_failed, copy_found, refused};
 
 /* --- instances */
 
@@ -164,6 +175,7 @@ void instance_stop(struct instance *instance)
 	service_destroy(instance->service);
 	peers_destroy(instance->peers);
 	resolver_destroy(instance->resolver);
+	instance->resolver = NULL;
 	instance->peers = NULL;
 	instance->service = NULL;
 }

@@ -15,6 +15,8 @@ struct heard {
 };
 
 struct instance {
+	uint64_t copied;      /* the member whose copy it has refused */
+	struct error refusal; /* why it was refused as a copy */
 	struct peers_options options;
 	msec hello_ms;
 	struct service *service;

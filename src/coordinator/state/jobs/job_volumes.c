@@ -9,6 +9,7 @@
  * uses only a directory whose stamp agrees with the catalog's (base/volume_stamp.h). */
 #include "coordinator/state/jobs/internal.h"
 
+#include "coordinator/state/cluster/former_nodes.h"
 #include "base/json_reader.h"
 #include "catalog/tables/jobs/job_volumes.h"
 
@@ -127,7 +128,8 @@ int volumes_used(struct machine *machine, const struct allocation *allocation)
 int volumes_follow_name(struct machine *machine, uint64_t node, struct slice name)
 {
 	const struct node_use *use = node_use_find(machine, node);
-	if (machine->version < FEATURE_RENAMED_NODES || use == NULL || slice_is(name, use->name))
+	if (machine->version < FEATURE_RENAMED_NODES || use == NULL || slice_is(name, use->name) ||
+	    machine_node_successor(machine, node, use->name) != 0)
 		return 0;
 	for (const struct node_use *other = machine->nodes; other != NULL; other = other->hh.next) {
 		if (other != use && other->alive && strcmp(other->name, use->name) == 0)

@@ -177,6 +177,7 @@ enum word_form machine_job_word_form(const struct machine *machine, const struct
 /* A node as it is written down, and what is taken of it. */
 struct node_use {
 	uint64_t id;
+	uint64_t generation;
 	char *name;
 	char *host; /* of its address, without the port */
 	char *datacenter;

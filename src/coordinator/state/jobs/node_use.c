@@ -59,6 +59,7 @@ void node_use_set(struct machine *machine, const struct catalog_node *row)
 	use->failures += use->alive && !slice_is(row->state, "alive");
 	use->alive = slice_is(row->state, "alive");
 	use->left = slice_is(row->state, "left");
+	use->generation = row->generation;
 	use->cpu = row->cpu;
 	use->memory = row->memory;
 	use->port_low = (uint16_t)row->port_low;
