@@ -1,6 +1,7 @@
 #include "client/link.h"
 
 #include "base/buffer.h"
+#include "base/cluster_id.h"
 #include "base/memory.h"
 #include "client/login.h"
 #include "net/address.h"
@@ -369,9 +370,18 @@ void link_expect(struct link *link, bool expects)
 
 static void opened(struct link *link)
 {
+	const char *cluster = connection_cluster(link->connection);
+	if (link->base->required != NULL && !cluster_id_continues(cluster, link->base->required)) {
+		struct error error;
+		error_set(&error, ERR_CONFLICT, "%s, not %s; " CLUSTER_ID_REMEDY, cluster, link->base->required);
+		if (cluster[0] == '\0')
+			error_set(&error, ERR_CLOSED, "it has not joined a cluster yet");
+		failed(link, error.code, error.text);
+		return;
+	}
 	link->state = LINK_OPEN;
 	link->failure = (struct error){0};
-	meet_cluster(link->base, connection_cluster(link->connection));
+	meet_cluster(link->base, cluster);
 	listen_for(link);
 	link->handler->open(link->context);
 }

@@ -40,6 +40,7 @@ struct link_base {
 	/* The cluster that a node was of: others are refused until none of it has been there for a while. Who was emptied, and is a
 	 * cluster by itself now, does not answer in its place. */
 	char cluster[CONNECTION_NAME_MAX + 1]; /* "": none was met */
+	const char *required;                  /* only this cluster or its successor is accepted; borrowed; NULL: any */
 	msec met;                              /* when a node of it was there last */
 	unsigned int clusters_left;            /* changes when another one is taken: versions and sessions are its own */
 	struct buffer encrypted;               /* to read into, for links with TLS */

@@ -1,4 +1,5 @@
 /* Finds a request's route, checks its caller and its parameters against the route table, and runs the handler. */
+#include "base/cluster_id.h"
 #include "base/utf8.h"
 #include "http/internal.h"
 #include "lang/parser.h"
@@ -454,6 +455,17 @@ static bool check_node(struct exchange *exchange)
 	return false;
 }
 
+static bool check_cluster(struct exchange *exchange)
+{
+	const char *wanted = exchange_header(exchange, "Clusterd-Cluster");
+	const char *own = node_cluster_id(exchange->http->node);
+	if (wanted == NULL || cluster_id_continues(own, wanted))
+		return true;
+	reply_problem(exchange, 503, "unavailable",
+	              "the request is for another cluster than this node's; " CLUSTER_ID_REMEDY);
+	return false;
+}
+
 /* A link is its own secret, so DNS rebinding gains nothing from it and the Host is not checked. */
 static bool admit(struct exchange *exchange, const char *path)
 {
@@ -461,7 +473,7 @@ static bool admit(struct exchange *exchange, const char *path)
 	if (route != NULL ? route->links != 0 : strncmp(path, LINK_PATH, strlen(LINK_PATH)) == 0)
 		return link_check_origin(exchange);
 	return ((route != NULL && route->any_host) || auth_check_origin(exchange)) && check_node(exchange) &&
-	       ((route != NULL && route->is_public) || auth_check_token(exchange));
+	       check_cluster(exchange) && ((route != NULL && route->is_public) || auth_check_token(exchange));
 }
 
 void router_dispatch(struct exchange *exchange)

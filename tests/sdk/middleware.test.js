@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { spawnSync } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -101,4 +101,20 @@ test("a context applies only when it is named", () => {
   assert.equal(chosen({ CLUSTERD_CONTEXT: "prod" }, { dataDir: node.dataDir }), local);
   assert.match(chosen({ CLUSTERD_CONTEXT: "prod", CLUSTERD_URL: local }), /:1\/\nwarning: ignoring CLUSTERD_URL/);
   assert.match(chosen({ CLUSTERD_CONTEXT: "prd" }), /cannot read the context prd/);
+});
+
+test("a context with an id accepts only its cluster", async () => {
+  const config = join(node.dataDir, "config");
+  const url = node.client.transport.node.url.href;
+  const token = readFileSync(join(node.dataDir, "token"), "utf8").trim();
+  const status = await fetch(`${url}v1/status`, { headers: { authorization: `Bearer ${token}` } });
+  mkdirSync(join(config, "clusterd/contexts"), { recursive: true });
+  const errorWith = (id) => {
+    writeFileSync(join(config, "clusterd/contexts/known.json"), JSON.stringify({ url, token, cluster_id: id }));
+    const env = { XDG_CONFIG_HOME: config, CLUSTERD_CONTEXT: "known" };
+    const program = "new (require('clusterd').Client)({ retryForMs: 0 }).workers()";
+    return spawnSync(process.execPath, ["-e", program], { env, encoding: "utf8" }).stderr;
+  };
+  assert.equal(errorWith(String((await status.json()).cluster)), "");
+  assert.match(errorWith("0".repeat(32)), /another cluster/);
 });

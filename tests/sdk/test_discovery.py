@@ -2,6 +2,7 @@
 
 import json
 import os
+import pickle
 import sysconfig
 
 import clusterd
@@ -82,3 +83,18 @@ def test_a_test_node_is_found_among_the_scripts_of_the_environment(tmp_path, mon
     monkeypatch.setattr(sysconfig, "get_path", lambda *_: str(tmp_path))
     with Node() as node:
         assert node.client.workers() == []
+
+
+def test_a_context_with_an_id_skips_other_clusters(tmp_path, monkeypatch):
+    path = tmp_path / "clusterd" / "contexts" / "prod.json"
+    path.parent.mkdir(parents=True)
+    with Node() as node, Node() as other:
+        monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+        monkeypatch.setenv("CLUSTERD_CONTEXT", "prod")
+        own, wrong = node.client.transport, other.client.transport
+        saved = {"token": own.token, "cluster_id": own.request("GET", "/v1/status")["cluster"]}
+        path.write_text(json.dumps({**saved, "url": f"{wrong.node.url},{own.node.url}"}))
+        assert clusterd.Client().transport.request("GET", "/v1/status")["cluster"] == saved["cluster_id"]
+        path.write_text(json.dumps({**saved, "url": wrong.node.url, "token": wrong.token}))
+        with pytest.raises(clusterd.Error, match="another cluster"):
+            pickle.loads(pickle.dumps(clusterd.Client(retry_for=0))).workers()

@@ -325,6 +325,8 @@ int client_open(const struct client_options *options, struct client **ret_client
 		error_set(error, code, "%s", failure.text);
 	else
 		code = join_loop(client, error);
+	if (code == 0)
+		client->library->base.required = options->cluster;
 	if (code == 0 && options->plaintext)
 		clusterd_client_use_plaintext(client->library);
 	if (code == 0)

@@ -48,6 +48,7 @@ struct context {
 	const char *data_dir;         /* as given; NULL: not */
 	const char *token;            /* NULL: none was named */
 	const char *context_name;     /* of the saved context that applies; NULL: none */
+	const char *cluster;          /* the id that this context requires; NULL: none */
 	struct arena arena;           /* lasts as long as the command */
 	bool plaintext;
 	enum output_form form;

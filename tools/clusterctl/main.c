@@ -75,6 +75,7 @@ struct client_options client_options_of(const struct context *context)
 		.name = "clusterctl",
 		.timeout = context->timeout,
 		.token = context->token,
+		.cluster = context->cluster,
 		.plaintext = context->plaintext,
 		.consistency = context->consistency,
 	};

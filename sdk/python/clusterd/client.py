@@ -33,8 +33,9 @@ def _find_cluster(
     ssl_context: ssl.SSLContext | None,
 ) -> Transport:
     environment = {} if data_dir else dict(os.environ)
+    cluster = ""
     if not urls and (name := environment.get("CLUSTERD_CONTEXT")):
-        urls, saved_token, trusted = read_context(name)
+        urls, saved_token, trusted, cluster = read_context(name)
         token, ssl_context = token or saved_token, ssl_context or trusted
         for variable in filter(environment.get, ("CLUSTERD_URL", "CLUSTERD_TOKEN")):
             log.warning("ignoring %s, because the context %s applies", variable, name)
@@ -52,7 +53,7 @@ def _find_cluster(
         urls = urls or read_line(directory / "http-endpoint")
         token = token or read_line(directory / "token")
     addresses = [url.strip() for url in (urls.split(",") if isinstance(urls, str) else urls) if url.strip()]
-    return Transport(addresses, token.strip(), retry_for, ssl_context, local)
+    return Transport(addresses, token.strip(), retry_for, ssl_context, local, cluster)
 
 
 class Client(Starts, Instances, Applications, Groups, Jobs):

@@ -94,7 +94,7 @@ async def follow_async(transport: Transport, prepare: Callable[[], Feed], blocks
     while True:
         node, connection = transport.node, _Connection()
         try:
-            feed.connected(await connection.get(node, feed.restart(), transport.token))
+            feed.connected(await connection.get(node, feed.restart(), transport.common_headers()))
             outage = Outage(transport)
             while data := await connection.read():
                 for message in feed.read(data):
@@ -123,9 +123,9 @@ class _Connection:
     _writer: asyncio.StreamWriter | None = None
     _arrived: bytes | None = None
 
-    async def get(self, node: Node, target: str, token: str) -> Response:
+    async def get(self, node: Node, target: str, common: dict[str, str]) -> Response:
         host, context = node.locate()
-        headers = {"Authorization": f"Bearer {token}", "Connection": "close"}
+        headers = {**common, "Connection": "close"}
         head = request_head("GET", host, node.prefix + protect_path(target), None, headers)
         parts = urllib.parse.urlsplit(f"//{host}")
         opening = asyncio.open_connection(parts.hostname, parts.port or (443 if context else 80), ssl=context)

@@ -255,11 +255,11 @@ class Transport:
 
     def __init__(
         self, urls: Sequence[str], token: str, retry_for: float, context: ssl.SSLContext | None,
-        directory: Path | None = None,
+        directory: Path | None = None, cluster: str = "",
     ) -> None:
         if not urls:
             raise ValueError("at least one URL is required")
-        self.token, self.retry_for, self._context = token, retry_for, context
+        self.token, self.retry_for, self._context, self._cluster = token, retry_for, context, cluster
         self._nodes = [Node(url, context, directory) for url in urls]
         self.node = self._nodes[0]
         self.leader: Node | None = None  # The node that led at the last check, unless it has failed since.
@@ -274,7 +274,11 @@ class Transport:
         if self._context is not None and not isinstance(self._context, Trust):
             raise TypeError("a client with an ssl_context cannot be pickled; create the client in the other process")
         urls = [node.url for node in self._nodes]
-        return Transport, (urls, self.token, self.retry_for, self._context, self.node.directory)
+        return Transport, (urls, self.token, self.retry_for, self._context, self.node.directory, self._cluster)
+
+    def common_headers(self) -> dict[str, str]:
+        headers = {"Authorization": f"Bearer {self.token}"}
+        return {**headers, "Clusterd-Cluster": self._cluster} if self._cluster else headers
 
     def notice_fork(self) -> None:
         """Also called before each request, because a server written in C may fork without telling Python."""
@@ -375,7 +379,7 @@ class Transport:
         connection = node.connect(min(timeout, CONNECT_SECONDS, max(share, 0.001)))
         node.busy.add(busy := connection.sock)
         try:
-            all_headers = {"Authorization": f"Bearer {self.token}", **(headers or {})}
+            all_headers = {**self.common_headers(), **(headers or {})}
             response = connection.request(method, node.prefix + protect_path(path), body, all_headers, timeout, end)
             if response.status != 200 and not any_status:
                 raise refusal(response.status, response.read())

@@ -7,7 +7,7 @@ import { defaultDirectory, readLine } from "./local.js";
 import type { Cluster } from "./transport.js";
 
 /** `ca` has the certificates to trust, if they are not the system's. */
-function readContext(name: string): { url: string; token: string; ca?: string } {
+function readContext(name: string): { url: string; token: string; ca?: string; id?: string } {
   if (!/^\w[\w.-]*$/.test(name)) throw new ClusterdError(`CLUSTERD_CONTEXT is not the name of a context: '${name}'`);
   const base = process.env.XDG_CONFIG_HOME ?? "";
   const path = join(isAbsolute(base) ? base : join(homedir(), ".config"), "clusterd/contexts", `${name}.json`);
@@ -22,7 +22,7 @@ function readContext(name: string): { url: string; token: string; ca?: string } 
     throw new ClusterdError(
       `the context ${name} has no URL; use \`clusterctl machine add --https\` or \`context set --url\``,
     );
-  return { url: saved.url, token: saved.token, ca: saved.ca || undefined };
+  return { url: saved.url, token: saved.token, ca: saved.ca || undefined, id: saved.cluster_id };
 }
 
 export function findCluster(
@@ -49,5 +49,5 @@ export function findCluster(
     token ||= readLine(directory, "token");
   }
   const addresses = (typeof urls === "string" ? urls.split(",") : urls).map((url) => url.trim()).filter(Boolean);
-  return { urls: addresses, token: token.trim(), directory: local, ca: saved?.ca };
+  return { urls: addresses, token: token.trim(), directory: local, ca: saved?.ca, id: saved?.id };
 }

@@ -41,6 +41,7 @@ export interface Cluster {
   token: string;
   directory?: string; // The data directory in which each new connection looks up the address.
   ca?: string; // The certificates to trust, unless the options name others.
+  id?: string; // Nodes of other clusters refuse the requests.
 }
 
 export interface Node {
@@ -149,7 +150,7 @@ export class Transport {
   #check?: NodeJS.Timeout;
   #node?: Node;
   #nodes: Node[] = [];
-  #authorization = "";
+  #headers: Record<string, string> = {};
   #directory?: string;
   readonly #find: () => Cluster;
   #tls: https.AgentOptions;
@@ -174,11 +175,12 @@ export class Transport {
   }
 
   #connect(): Node {
-    const { urls, token, directory, ca } = this.#find();
+    const { urls, token, directory, ca, id } = this.#find();
     if (ca) this.#tls = { ...this.#tls, ca: this.#tls.ca ?? ca };
     this.#nodes = urls.map((url) => createNode(url, this.#tls));
     if (!this.#nodes[0]) throw new TypeError("at least one URL is required");
-    [this.#authorization, this.#directory] = [`Bearer ${token}`, directory];
+    this.#headers = { authorization: `Bearer ${token}`, ...(id && { "clusterd-cluster": id }) };
+    this.#directory = directory;
     return (this.#node = this.#nodes[0]);
   }
 
@@ -186,7 +188,7 @@ export class Transport {
   portableOptions(headers: Record<string, string> | undefined): object {
     const { ca, cert, key, pfx, passphrase, servername, rejectUnauthorized = true } = this.#tls;
     const tls = { ca, cert, key, pfx, passphrase, servername, rejectUnauthorized };
-    return { ...tls, method: "POST", headers: { authorization: this.#authorization, connection: "close", ...headers } };
+    return { ...tls, method: "POST", headers: { ...this.#headers, connection: "close", ...headers } };
   }
 
   close(): void {
@@ -293,7 +295,7 @@ export class Transport {
         agent: node.agent,
         method: request.method,
         path: node.url.pathname.replace(/\/$/, "") + protectPath(request.path),
-        headers: { authorization: this.#authorization, ...request.headers },
+        headers: { ...this.#headers, ...request.headers },
         timeout: Math.min(timeoutMs, CONNECT_MS),
         signal,
       });

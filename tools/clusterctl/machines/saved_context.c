@@ -4,6 +4,7 @@
 #include "ask.h"
 #include "files.h"
 
+#include "base/cluster_id.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "discovery/whole_file.h"
@@ -23,7 +24,8 @@
 #define FILE_SIZE_MAX (1 << 20)
 #define SUFFIX ".json"
 
-static const char *const field_names[SAVED_FIELDS] = {"address", "url", "machines", "token", "ca", "cluster"};
+static const char *const field_names[SAVED_FIELDS] = {"address", "url",     "machines",  "token",
+                                                      "ca",      "cluster", "cluster_id"};
 
 /* Returns a path to free, or NULL after printing why there is none. */
 static char *find_directory(void)
@@ -119,6 +121,7 @@ int saved_context_apply(struct context *context, struct arena *arena)
 	}
 	context->address = saved.fields[SAVED_ADDRESS];
 	context->address_is_default = false;
+	context->cluster = saved.fields[SAVED_CLUSTER_ID][0] != '\0' ? saved.fields[SAVED_CLUSTER_ID] : NULL;
 	if (context->token == NULL)
 		context->token = saved.fields[SAVED_TOKEN];
 	return EXIT_DONE;
@@ -145,6 +148,9 @@ static int set_fields(const struct arguments *arguments, struct arena *arena, co
 	const char *url = flag_value(arguments, "--url");
 	const char *token = flag_value(arguments, "--token-file");
 	const char *ca = flag_value(arguments, "--ca-file");
+	const char *cluster = flag_value(arguments, "--cluster");
+	if (cluster != NULL && cluster[0] != '\0' && !cluster_id_is_valid(cluster))
+		return FAIL_WITH(EXIT_USAGE, "--cluster takes " CLUSTER_ID_RULE);
 	if (address != NULL && strstr(address, "://") != NULL)
 		return FAIL_WITH(EXIT_USAGE, "--address takes HOST:PORT; give the URLs of the HTTP API with --url");
 	if (url != NULL && url[0] != '\0' && strncmp(url, "http://", 7) != 0 && strncmp(url, "https://", 8) != 0)
@@ -158,8 +164,14 @@ static int set_fields(const struct arguments *arguments, struct arena *arena, co
 	fields[SAVED_TOKEN] = arena_string(arena, (struct slice){token, strcspn(token, " \t\r\n")});
 	fields[SAVED_ADDRESS] = address != NULL ? address : fields[SAVED_ADDRESS];
 	fields[SAVED_URL] = url != NULL ? url : fields[SAVED_URL];
-	if (address != NULL && fields[SAVED_MACHINES][0] == '\0')
-		fields[SAVED_CLUSTER] = "";
+	if (cluster == NULL && address != NULL && fields[SAVED_MACHINES][0] == '\0') {
+		cluster = "";
+		if (fields[SAVED_CLUSTER_ID][0] != '\0')
+			print_error("warning: the context now accepts any cluster; to undo that, set --cluster %s",
+			            fields[SAVED_CLUSTER_ID]);
+	}
+	if (cluster != NULL)
+		fields[SAVED_CLUSTER] = fields[SAVED_CLUSTER_ID] = cluster;
 	if (fields[SAVED_TOKEN][0] == '\0' || (fields[SAVED_ADDRESS][0] == '\0' && fields[SAVED_URL][0] == '\0'))
 		return FAIL_WITH(EXIT_USAGE, "a context needs --token-file, and --address or --url");
 	return EXIT_DONE;

@@ -1,5 +1,5 @@
 /* A context is a cluster's addresses and credential, saved under a name in ~/.config/clusterd/contexts/NAME.json.
- * The SDKs read `url`, `token` and `ca` from the same file. These functions print their errors, and return exit codes. */
+ * The SDKs read `url`, `token`, `ca` and `cluster_id` from the same file. These functions print their errors, and return exit codes. */
 #ifndef CLUSTERCTL_SAVED_CONTEXT_H
 #define CLUSTERCTL_SAVED_CONTEXT_H
 
@@ -16,6 +16,8 @@ enum saved_field {
 	SAVED_TOKEN,
 	SAVED_CA,      /* certificates in PEM, which the SDKs trust instead of the system's */
 	SAVED_CLUSTER, /* its id, or a random text until `machine add` has created it */
+	/* The id that clients insist on. It is separate, because a restore by release 0.5 left the one above outdated. */
+	SAVED_CLUSTER_ID,
 	SAVED_FIELDS
 };
 
