@@ -23,3 +23,5 @@ foreach(release 0.3 0.4 0.5)
     COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/workers.sh ${release} ${programs} released released)
   set_tests_properties(compat/stored_data_${release} compat/released_sdks_${release} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 400)
 endforeach()
+# The longest tests start first, so that none of them runs alone at the end.
+set_tests_properties(compat/stored_data_0.3 compat/stored_data_0.4 compat/stored_data_0.5 PROPERTIES COST 100)

@@ -114,6 +114,7 @@ add_test(NAME sim/cluster_short COMMAND clusterd-sim --nodes 3 --seed 2 --seeds 
 add_test(NAME sim/operated COMMAND clusterd-sim --nodes 3 --operated --seed 1)
 set_tests_properties(sim/cluster_short sim/operated PROPERTIES TIMEOUT ${limit})
 add_test(NAME sim/seeds_short COMMAND clusterd-sim --nodes 1 --seed 61 --seeds 4)
+set_tests_properties(sim/cluster_short sim/seeds_short PROPERTIES COST 100) # the longest of tools/test start first
 add_test(NAME sim/says_how_to_replay COMMAND clusterd-sim --seeds 3 --restless --plant quorum-small --tail 0)
 set_tests_properties(sim/says_how_to_replay PROPERTIES
   PASS_REGULAR_EXPRESSION "to see it: clusterd-sim --seed [1-3] --restless --plant quorum-small --trace")
