@@ -41,7 +41,7 @@ void copies_link_over(struct link *check)
 		return;
 	}
 	error_set(&error, ERR_EXISTS,
-	          "a node with the same id is already running at %s, so one of the two is a copy; give the copy an "
+	          "a node with the same id is already running at %s, so a data directory was copied; give the copy an "
 	          "empty data directory and another name",
 	          check->address);
 	bool is_older = connection_peer_generation(link->connection) < connection_peer_generation(check->connection);

@@ -74,4 +74,15 @@ rm -r "$work/b" "$work"/b-first/{refused,endpoint} && mv "$work/b-first" "$work/
 start b
 joins "the remedy lets the first machine return" b
 same "with its id" "$(value_of a "SELECT id FROM node WHERE name = 'b' AND state = 'alive'")" "$first_b"
+
+job_file db 'job db { type = batch  nodes = ["c"]  exec = ["true"]  volumes = {data: "data"} }'
+until_true "c gets a volume" state_is a "$(run_job a db)" completed
+kill_member c
+rm "$work/c/endpoint" && mv "$work/c" "$work/d"
+start c "${agent[@]}"
+joins "and is replaced again" c && kill_member c
+until_true "its successor fails" is_down c
+start d "${agent[@]}"
+joins "a replaced machine can join under another name" d
+same "without taking the volume along" "$(value_of a "SELECT node FROM volume")" c
 finish
