@@ -107,6 +107,8 @@ check "backups go to S3" 0 "*created the repository*" production backup configur
 before=$(tasks)
 check "the machines are upgraded" 0 "*saved * files*done*" production machine upgrade --package /new.deb
 await is_upgraded
+check "a repeated add records the cluster's id" 0 "*" production machine add root@a
+check "in the configuration" 0 'cluster = "*"' on a grep '^cluster ' /etc/clusterd/clusterd.conf
 check "no task has restarted" 0 "$before" tasks
 check "the tasks restart under the new release" 0 "*" production --timeout 5m compose -f /shop/compose.yaml restart
 await answers
@@ -163,6 +165,9 @@ create_with_ports a
 check "and so does machine add" 0 "*third is ready*" production machine add root@a --name third --package /new.deb
 await has_voters 3
 check "the context has only the new machines" 0 '*"machines":"root@d,root@c,root@a"*' production context list -o json
+id=$(production status -o json | sed -n 's/.*"cluster":\("[^"]*"\).*/\1/p')
+for name in c d a; do check "$name knows the new id" 0 "cluster = $id" on $name grep '^cluster ' /etc/clusterd/clusterd.conf; done
+check "and so does the context" 0 "" grep -qF "\"cluster_id\":$id" "$laptop/root/.config/clusterd/contexts/production.json"
 await is_healthy
 
 # --- The volumes of an unprivileged daemon follow it to root

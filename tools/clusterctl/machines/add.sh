@@ -55,6 +55,15 @@ recover() ( # [-- COMMAND...]
 		${paused:+--paused} ${heir:+--node "$heir"} "$@" >&2
 )
 
+# Whether the node's cluster was restored from the context's (base/cluster_id.h).
+is_successor() {
+	[ -n "$member_of" ] && [ "$(echo "$member_of" | cut -c 17-)" = "$(echo "$cluster" | cut -c 17-)" ] &&
+		[ $(((0x$(echo "$member_of" | cut -c 9-16) - 0x$(echo "$cluster" | cut -c 9-16) - 1) & 0x80000000)) = 0 ]
+}
+
+# With this option, a node that has lost its data never founds another cluster.
+set_cluster() { dpkg --compare-versions "$version" lt 0.6 || set_option cluster "${1:+\"$1\"}"; }
+
 # Nothing changes before these checks have passed.
 stored=$(find "$data/" "$data-volumes/" -mindepth 1 -maxdepth 1 ! -name lost+found ! -path "$mark" 2>/dev/null || :)
 [ -z "$replace" ] || stored=$(echo "$stored" | grep -vF "$data-volumes/" || :)
@@ -68,9 +77,11 @@ elif [ -n "${repository:-}" ]; then
 	[ ! -s secret ] || cmp -s secret /etc/clusterd/secret || fail "the node has another secret; add this one to /etc/clusterd/secret"
 	rm secret
 fi
+[ -s secret ] || ! is_successor || cluster=$member_of
 if [ -n "$stored" ] && [ "$member_of" != "$cluster" ]; then
 	remedy="To use that cluster, copy $data/token, and run: clusterctl context set NAME --address $host:9189 --token-file FILE"
 	{ grep -qsxF "$cluster" "$mark" && { [ -n "$first" ] || [ -z "$member_of" ]; }; } ||
+		{ [ -z "$member_of" ] && grep -qsxF "cluster = \"$cluster\"" $config; } ||
 		fail "$data or $data-volumes has data of another cluster, or of a stopped node that was set up by hand; nothing was changed. $remedy"
 fi
 version=$(installed)
@@ -124,6 +135,7 @@ if [ -z "$stored" ]; then
 	{ [ -n "$first" ] && [ -z "${repository:-}" ]; } || install -m 600 -o clusterd secret /etc/clusterd/secret
 	set_option secret_file '"/etc/clusterd/secret"'
 	set_option expect ''
+	if [ -n "$first" ]; then set_cluster ''; else set_cluster "$cluster"; fi
 	install -d -m 750 -o clusterd -g clusterd "$data"
 	echo "$cluster" >"$mark"
 fi
@@ -167,7 +179,9 @@ if ! (await_node); then
 	exit 1
 fi
 member_of=$(status_of cluster)
-[ -n "$first" ] || [ "$member_of" = "$cluster" ] || fail "the node is in another cluster, $member_of"
+[ -n "$first" ] || [ "$member_of" = "$cluster" ] || is_successor || fail "the node is in another cluster, $member_of"
+set_cluster "$member_of"
+rm -f $changed # that needs no restart
 grep -qsxF "$member_of" "$mark" || echo "$member_of" >>"$mark"
 
 # Some packages are asked for only once others are there. Releases before 0.5 have no doctor.

@@ -4,6 +4,7 @@
 #include "remote.h"
 #include "saved_context.h"
 
+#include "base/cluster_id.h"
 #include "discovery/whole_file.h"
 #include "net/secret_file.h"
 #include "process/isolation/words.h"
@@ -116,7 +117,8 @@ static struct remote_report ask_member(struct context *context, const struct sav
 		if (strcmp(other, target) == 0)
 			continue;
 		if (remote_run(context, other, &call, &report) == 0 &&
-		    strcmp(status_text(&context->arena, &report, "cluster"), saved->fields[SAVED_CLUSTER]) == 0)
+		    cluster_id_continues(status_text(&context->arena, &report, "cluster"),
+		                         saved->fields[SAVED_CLUSTER]))
 			return report;
 		print_error("continuing without %s, which is not a running member of this cluster", other);
 	}
@@ -157,7 +159,7 @@ static int record_machine(struct context *context, struct saved_context *saved, 
 		list_append(arena, &fields[SAVED_CA], "\n", report->rest);
 	if (fields[SAVED_TOKEN][0] == '\0')
 		fields[SAVED_TOKEN] = json_keep(arena, json_get(report->json, "token"));
-	fields[SAVED_CLUSTER] = status_text(arena, report, "cluster");
+	fields[SAVED_CLUSTER] = fields[SAVED_CLUSTER_ID] = status_text(arena, report, "cluster");
 	int code = saved_context_store(saved);
 	if (code == 0)
 		fprintf(stderr, "%s is ready at %s, in the cluster of the context %s\n",
@@ -184,6 +186,8 @@ static int add(struct context *context, const struct arguments *arguments, struc
 		return code;
 	struct remote_report report = print ? (struct remote_report){.rest = ""}
 	                                    : ask_member(context, saved, target, flag_value(arguments, "--advertise"));
+	if (report.json.size != 0) /* a restore may have changed it */
+		saved->fields[SAVED_CLUSTER] = status_text(arena, &report, "cluster");
 	JSON_EACH (member, json_get(report.json, "members")) {
 		if (!json_is(json_get(member, "state"), "alive"))
 			continue;
@@ -356,7 +360,8 @@ static int inspect(struct context *context, const char *cluster, struct pending 
 			continue;
 		}
 		const char *found = status_text(&context->arena, ret_report, "cluster");
-		if (cluster[0] != '\0' && strcmp(cluster, found) != 0)
+		if (cluster[0] != '\0' &&
+		    (up > 0 ? strcmp(cluster, found) != 0 : !cluster_id_continues(found, cluster)))
 			return FAIL_WITH(EXIT_FAILED, "nothing was upgraded, because %s is in another cluster",
 			                 machines[i].target);
 		cluster = found;
