@@ -49,7 +49,7 @@ echo content >dump.txt
 succeeds "an agent takes a backup" "with 1 volume" backup run
 rm dump.txt
 fails "a later one is incomplete" "is incomplete" backup run
-succeeds "which the verification reports" "verified 2 backups, of which 1 is incomplete" backup verify
+succeeds "which the verification reports" "verified 3 backups, of which 2 are incomplete" backup verify
 echo content >dump.txt
 
 start c --role agent --join "$(address_of a)"
