@@ -21,7 +21,7 @@ from history import Line, clock, read
 MINUTE = 60
 # These cannot be why orders fail.
 HARMLESS = {"backup_failed", "backup_overdue", "repository_damaged", "volume_unprotected", "snapshot_failing",
-            "disk_low", "node_repaired", "log_forwarding", "notices_failing"}
+            "disk_low", "node_repaired", "node_refused", "log_forwarding", "notices_failing"}
 Period = tuple[float, float]
 
 

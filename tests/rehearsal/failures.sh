@@ -130,9 +130,11 @@ interrupt() {
 
 # --- Disks
 
-resize_disk() { mount -o "remount,size=$1" "$2" 2>/dev/null; }
-leave_no_room() { resize_disk "$(($(df --output=used -k "$1" | tail -n 1) + 4))k" "$1"; }
-free_disks() { resize_disk "$disk_size" "$work/$1" && resize_disk "$disk_size" "$work/$1-volumes"; }
+leave_no_room() {
+	fallocate -l "$disk_size" "$1/filler" 2>/dev/null # It keeps what it could get.
+	[ "$(df --output=avail -k "$1" | tail -n 1)" -le 4 ]
+}
+free_disks() { rm -f "$work/$1"{,-volumes}/filler; }
 # fill_disk data|volumes NODE
 fill_disk() {
 	local disk

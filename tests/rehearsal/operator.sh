@@ -39,7 +39,7 @@ keep_logs() {
 	[ -n "$keep" ] || return 0
 	mkdir -p "$keep"
 	rm -f "$keep"/{state,verdict}
-	cp "$work"/{events,problems,commands,script,orders,state,verdict,inventory.*,?.log} "$keep" 2>/dev/null
+	cp "$work"/{events,problems,commands,script,orders,state,verdict,inventory.*,?.log,clone.log} "$keep" 2>/dev/null
 }
 
 # The commands go to each working node in turn.

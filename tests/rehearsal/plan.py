@@ -116,6 +116,13 @@ class Planner:
         restore = self.pick("restore_database", f"{self.interruption()}; restore_database", "restore_cluster")
         return lines + [self.order(), *restore.split("; "), "recover"]
 
+    def earlier_state(self) -> list[str]:
+        node = self.pick(*NODES)
+        return self.pick(
+            f"clone {node}", f"snapshot {node}; {self.command()}; recover; roll_back",
+            f"retire {node}; recover; roll_back",
+        ).split("; ") + ["notice", "recover"]
+
     def upgrade(self) -> list[str]:
         first, second, third = sorted("abc", key=lambda _: self.random())
         return ["begin 0.4", "hold", "hold", *self.sometimes(0.5, "back_up"), f"upgrade {first}", f"upgrade {second}",
@@ -130,8 +137,9 @@ class Planner:
         else:
             yield ["begin current"]
         kinds = ["routine"] * 3 + ["broken_release", "outage", "disturbed_command", "maintenance"] * 2
-        for _ in range(count):
-            yield getattr(self, self.pick(*kinds, "disturbed_command", "crashes", "dead_registry", "restore"))()
+        for number in range(count):
+            kind = self.pick(*kinds, "disturbed_command", "crashes", "dead_registry", "restore")
+            yield self.earlier_state() if number % 6 == 2 else getattr(self, kind)()
 
 
 def main() -> None:

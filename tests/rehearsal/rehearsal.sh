@@ -4,7 +4,7 @@
 # BUILD is the build directory, and IMAGES has the result of tests/stack/build_debian.sh. CLUSTERD_BUILD_0_4 is needed by
 # a plan that begins on release 0.4. --plan only prints the plan. --keep gets the logs, and the script of what has run.
 #
-# A plan is a script with one function of actions.sh or failures.sh on each line. plan.py makes it from the seed.
+# A plan is a script with one function of actions.sh, failures.sh or copies.sh on each line. plan.py makes it from the seed.
 # The checks, whose names begin the message of a failure:
 #   orders     each acknowledged order is charged once, by the right builds (check_orders.py)
 #   problems   `problems` names a cause while the shop is broken, and none while all is well (check_problems.py)
@@ -31,7 +31,7 @@ build=$(realpath -e "$1") && images=$(realpath -e "$2") || exit 2
 CLUSTERD=$build/src/daemon/clusterd CLUSTERCTL=$build/tools/clusterctl/clusterctl
 # shellcheck source=/dev/null
 . "$rehearsal/../stack/shop_lib.sh"
-for file in operator setup project orders actions failures recovery leftovers; do
+for file in operator disks setup project orders actions failures copies recovery leftovers; do
 	# shellcheck source=/dev/null
 	. "$rehearsal/$file.sh"
 done

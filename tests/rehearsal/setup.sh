@@ -1,11 +1,10 @@
 # Prepares the machines, their disks and programs, and the registry, and opens the shop.
 #
-# Each machine has two disks in memory, for its data directory and its volumes. The images of examples/stack are built once,
-# into a registry that later runs copy. The shop's code is mounted over that in the image, so a release needs no build.
+# The images of examples/stack are built once, into a registry that later runs copy.
+# The shop's code is mounted over that in the image, so a release needs no build.
 # shellcheck shell=bash disable=SC2034,SC2154 # variables that are shared with the other files
 source_tree=${REHEARSAL_SOURCE:-$(cd "$rehearsal/../.." && pwd)} # of the examples and the SDKs
 registry=10.77.0.1:5000
-disk_size=4g
 single_database='' # the shop is as release 0.4 could run it
 export ORDER_PAUSE=2 XDG_CACHE_HOME=$work/cache
 
@@ -21,10 +20,12 @@ launch() {
 }
 on_machine() { nsenter --target "${init_of[$1]}" --net --mount --pid "${@:2}"; } # NAME COMMAND...
 
-lose_disk() { find "$work/$1" "$work/$1-volumes" -mindepth 1 -delete; }
+# With $may_end, the cluster is expected to refuse the daemon.
+wait_for_endpoint() { [ -n "${may_end:-}" ] || patience=60 until_true "recovery: the daemon of $1 listens" test -s "$work/$1/endpoint"; }
+
 release_machines() {
 	keep_logs
-	umount -l "$work"/{a,b,c}{,-volumes}
+	foreign_disks none | xargs umount -l "$work/disks"
 	release_podman
 	cleanup_namespaces
 }
@@ -59,14 +60,13 @@ fill_registry() {
 }
 
 prepare_machines() { # RELEASE
-	local name disk
+	local name
 	copy_programs current "$build"
 	[ "$1" = current ] || copy_programs 0.4 "${CLUSTERD_BUILD_0_4:?the plan begins on release 0.4}"
 	for name in operator "${machines[@]}"; do install_release "$name" "$1"; done
 	CLUSTERCTL=$work/programs/operator/clusterctl PATH=$work/programs/operator:$PATH
-	for disk in "$work"/{a,b,c}{,-volumes}; do
-		mount --mkdir -t tmpfs -o size=$disk_size,mode=755 disk "$disk" || fail "cannot mount $disk"
-	done
+	mount --mkdir -t tmpfs disks "$work/disks" || fail "cannot mount $work/disks"
+	for name in "${machines[@]}"; do create_disks "$name" && mount_disks "$name"; done
 	sed -i 's/127.0.0.1:5000/:5000/' "$work/registry.yml"
 	printf '[[registry]]\nlocation = "%s"\ninsecure = true\n' $registry >/etc/containers/registries.conf
 	# Release 0.4 gives a service no URL of its node.

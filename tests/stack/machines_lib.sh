@@ -1,6 +1,7 @@
 # Three machines a, b and c, whose plugs can be pulled. Source it first, with CLUSTERD and CLUSTERCTL set; it includes
 # compose_lib.sh. A machine has its own network, processes, mounts, /run and boot id, and all of them end when it is
-# switched off. Its files stay, including writes that were not synced.
+# switched off. Its files stay, including writes that were not synced, unless a script replaces the three
+# functions for disks, as tests/rehearsal/disks.sh does.
 #
 #	form_cluster        boots them as a cluster
 #	load_debian IMAGES  gives podman the image that build_debian.sh has put into IMAGES
@@ -26,6 +27,10 @@ values() { value_of "${CLUSTERD_DATA_DIR##*/}" "$1"; } # SQL
 launch() { exec nsenter --target "${init_of[$1]}" --net --mount --pid --uts --wd="$PWD" "${@:2}"; }
 place_of() { echo $((${address_of_host[$1]##*.} - 1)); }
 
+foreign_disks() { :; } # NAME: prints the mounts that the machine must not keep in use
+cut_disks() { :; }     # NAME: before its processes end
+replay_disks() { :; }  # NAME: after that
+
 # Gives a machine a new network with its former address.
 reconnect() {
 	local all=("${host_names[@]}")
@@ -45,8 +50,9 @@ boot() {
 		mount --bind "$1.boot_id" /proc/sys/kernel/random/boot_id
 		mount -t tmpfs -o mode=755 run /run
 		[ -e "$2" ] || install -Dm 644 /dev/stdin "$2" <<<"nameserver 10.77.0.1"
+		xargs -r umount <<<"$3"
 		: >"$1.booted"
-		sleep infinity & wait' - "$work/$1" "$resolv_conf" 2>>"$work/$1.boot" &
+		sleep infinity & wait' - "$work/$1" "$resolv_conf" "$(foreign_disks "$1")" 2>>"$work/$1.boot" &
 	parent=$!
 	disown $parent
 	until_true "$1 boots" test -e "$work/$1.booted" >/dev/null
@@ -58,7 +64,7 @@ start_daemon() {
 	local name joins=()
 	for name in $(others_of "$1"); do joins+=(--join "$(listen_of "$name")"); done
 	rm -f "$work/$1/endpoint"
-	start "$1" --expect 3 "${joins[@]}"
+	start "$1" --name "${node_name:-$1}" --expect 3 "${joins[@]}"
 	disown "${pid_of[$1]}"
 }
 kill_daemon() { kill -9 "$(pgrep -P "${pid_of[$1]}")"; }
@@ -74,10 +80,12 @@ power_on() {
 power_off() {
 	local name
 	for name in "$@"; do ip link delete "to-$(place_of "$name")"; done
+	for name in "$@"; do cut_disks "$name"; done
 	for name in "$@"; do kill -9 "${init_of[$name]}"; done
 	for name in "$@"; do
 		until_true "$name is off" test ! -e "/proc/${init_of[$name]}" >/dev/null
 		unset "pid_of[$name]" "init_of[$name]"
+		replay_disks "$name"
 	done
 }
 
