@@ -55,7 +55,7 @@ clone() {
 }
 
 # roll_back: the machine of the last `snapshot` or `retire` boots with those disks. If the cluster refuses its data
-# directory, the operator rebuilds the node. Either way, its volume must wait for `volume adopt`.
+# directory, the operator rebuilds the node. Either way, its volume must wait for the operator.
 roll_back() {
 	[ -n "$copied" ] || fail "the plan rolls back without a snapshot"
 	wait_until "recovery: the stamp of a volume in use rises" is_superseded

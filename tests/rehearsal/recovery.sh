@@ -70,7 +70,7 @@ follow_remedy() { # KIND SUBJECT CAUSE REMEDY
 		run_printed attempt "workflow retry" "$4"
 		;;
 	volume_unprotected) [ "$2" != clusterd_ingress/data ] || run_printed attempt "volume delete" "$4" ;; # that of release 0.4
-	volume_in_doubt) [[ $3 == *"is missing"* ]] || run_printed attempt "volume adopt" "$4" ;; # A replica catches up.
+	volume_in_doubt) [[ $3 == *"is missing"* ]] || run_printed attempt "volume delete" "$4" ;; # The other replicas are newer.
 	backup_failed) run_printed attempt "backup run" "$4" ;;
 	backup_overdue) run_printed attempt "backup resume" "$4" ;;
 	esac

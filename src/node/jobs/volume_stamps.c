@@ -155,11 +155,16 @@ static void look_at_volume(void *context, const struct catalog_volume *volume, c
 	struct problem *problem = problem_add(search->list, PROBLEM_VOLUME_IN_DOUBT, label,
 	                                      "the directory on %s %s. Last use of the volume: %s", name,
 	                                      volume_verdict_text(verdict), buffer_string(&uses));
+	char *words = mem_format("%.*s %.*s --task %u", SLICE_ARGS(volume->job), SLICE_ARGS(volume->name),
+	                         volume->task);
 	if (verdict != VOLUME_MISSING)
-		problem_remedy(search->list, problem,
-		               "Put the right disk back, restore a backup, or name another copy with --node. To "
-		               "continue with this copy, run: clusterctl volume adopt %.*s %.*s --task %u",
-		               SLICE_ARGS(volume->job), SLICE_ARGS(volume->name), volume->task);
+		problem_remedy(
+			search->list, problem,
+			"Put the right disk back, or choose a copy with `clusterctl volume adopt %s` and --node. If a "
+			"backup or another replica has newer data, discard this copy with `clusterctl volume delete %s "
+			"--in-doubt`.",
+			words, words);
+	mem_free(words);
 	buffer_finish(&uses);
 }
 

@@ -57,7 +57,10 @@ same "adopt chooses a copy" "$(rows)" "january april"
 keep april
 mount_disk march
 has "the copy that it has replaced is refused, despite more uses" "$(of a volume export db d 2>&1 >/dev/null)" "is a different copy"
+of a volume delete db d --in-doubt || fail "a copy in doubt cannot be discarded"
+has "discarding it leaves the volume missing" "$(of a volume list)" missing
 mount_disk april
+has "the volume itself is not discarded" "$(of a volume delete db d --in-doubt 2>&1)" "is not in doubt"
 
 # The volume is a link to another file system. Without that, the link leads to the bare mount point.
 other=$(mktemp -d -p /dev/shm) && trap 'rm -rf "$other"; cleanup_nodes' EXIT

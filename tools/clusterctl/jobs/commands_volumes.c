@@ -78,7 +78,9 @@ static const struct command_line commands[] = {
 		.values_min = 2,
 		.values_max = 2,
 		.flags = {TASK,
-                          {"--node", NULL, "NAME", "delete the copy that a move or `volume forget` left on this node"}},
+                          {"--node", NULL, "NAME", "delete the copy that a move or `volume forget` left on this node"},
+                          {"--in-doubt", NULL, NULL,
+                           "delete only a directory that is in the volume's place but is not the volume"}},
 		.run = run_volume_delete,
 	},
 };

@@ -271,9 +271,32 @@ static int need_intact_volume(struct context *context, struct volume *volume, bo
 	return report(context);
 }
 
+/* The catalog keeps the volume, which is then missing. */
+static int delete_doubtful_copy(struct context *context, struct volume *volume)
+{
+	struct reply reply;
+	int code = need_node(context, volume);
+	if (code != 0)
+		return code;
+	if (ask_directories(context, volume->files.node, volume->files.job, &reply) != 0)
+		return report(context);
+	const struct volume_copy copy = volume_copy_find(reply.payload, volume->files.name, volume->files.task);
+	reply_finish(&reply);
+	if (!is_at_home(volume) ||
+	    volume_judge(volume_stamp_parse(buffer_slice(&volume->stamp)).versions[0], &copy) == VOLUME_CURRENT)
+		error_set(&context->error, ERR_CONFLICT,
+		          "the directory on %s is not in doubt; see `clusterctl volume list`",
+		          buffer_string(&volume->node));
+	else if (ask_node(context, &volume->files, ACTION(DELETE), &(long long){0}) == 0)
+		return EXIT_DONE;
+	return report(context);
+}
+
 static int delete_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
 {
 	long long unused;
+	if (flag_value(arguments, "--in-doubt") != NULL)
+		return delete_doubtful_copy(context, volume);
 	int code = need_intact_volume(context, volume, flag_value(arguments, "--node") != NULL);
 	if (code == 0)
 		code = need_node(context, volume);
