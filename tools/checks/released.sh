@@ -44,6 +44,7 @@ for target in $needed; do
 	esac
 done
 build dev "${ours[@]}"
+ln -sf "$new/src/daemon/clusterd" "$old/tools/bench/" # where clusterd-bench looks for it
 [ ${#helpers[@]} = 0 ] || quietly "$place/build.log" ninja -C "$old" -j "$jobs" "${helpers[@]}"
 
 LD_LIBRARY_PATH=$new/src/client ctest --test-dir "$tree" -j "$jobs" --output-on-failure --no-tests=error "${selection[@]}" && exit
