@@ -78,7 +78,7 @@ void sending_destroy(struct node *node);
 /* standing.c: members that come back with less than they had said to be durable */
 void standing_sign(const struct node *node, Clusterd__Wire__RaftMessage *packed);
 bool standing_allows(struct node *node, uint64_t member, const Clusterd__Wire__RaftMessage *packed);
-void standing_heard(struct node *node, const struct raft_message *message);
+void standing_heard(struct node *node, const struct raft_message *message, uint64_t durable);
 void standings_destroy(struct node *node);
 
 #endif

@@ -378,7 +378,7 @@ void replica_message(struct node *node, uint64_t member, const Clusterd__Wire__R
 	}
 	clocks_heard(node, member, packed->wall);
 	if (raft_unpack(packed, member, node->id, payload, &node->arena, &message, &incoming.bodies, &error) == 0) {
-		standing_heard(node, &message);
+		standing_heard(node, &message, packed->match);
 		step(node, &(struct raft_event){.kind = RAFT_MESSAGE, .message = &message}, &incoming);
 		hear_how_far(node, &message);
 	} else {

@@ -17,6 +17,8 @@ static void send_packed(struct node *node, const struct raft_message *message, c
 {
 	Clusterd__Wire__RaftMessage *packed = raft_pack(message, entries, &node->encoding);
 	packed->wall = node->host->clock.wall(node->context);
+	if (message->kind == RAFT_APPEND_REQUEST)
+		packed->match = raft_synced_index(node->raft);
 	standing_sign(node, packed);
 	node->host->peers.send(node->context, message->to, FRAME_RAFT, 0, &packed->base, payload, payload_count);
 	arena_reset(&node->encoding);

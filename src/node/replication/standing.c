@@ -74,13 +74,15 @@ static void raise(struct standing *standing, uint64_t term, uint64_t index)
 	standing->index = index > standing->index ? index : standing->index;
 }
 
-void standing_heard(struct node *node, const struct raft_message *message)
+void standing_heard(struct node *node, const struct raft_message *message, uint64_t durable)
 {
 	struct standing *standing = standing_of(node, message->from);
 	if (message->kind == RAFT_VOTE_RESPONSE && message->vote_response.granted && !message->vote_response.pre)
 		raise(standing, message->vote_response.for_term, 0);
 	else if (message->kind == RAFT_APPEND_RESPONSE && !message->append_response.rejected)
-		raise(standing, message->term, message->append_response.match);
+		raise(standing, message->term, durable);
+	else if (message->kind == RAFT_APPEND_REQUEST && durable != 0)
+		raise(standing, message->term, durable);
 }
 
 void standing_told(struct node *node, uint64_t member, struct slice reason)

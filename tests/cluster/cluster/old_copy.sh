@@ -1,5 +1,5 @@
 #!/bin/bash
-# A member's directory is exchanged for an old copy: it is refused, counted and told, and the others go on.   old_copy.sh CLUSTERD CLUSTERCTL
+# A member's directory is exchanged for an old copy: it is refused, counted and told, and the others go on.   old_copy.sh CLUSTERD CLUSTERCTL [leader]
 CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/node.sh"
 . "$(dirname "$0")/../lib/nodes.sh"
@@ -12,6 +12,7 @@ until_true "all have a vote" voters_are 3 a
 of a kv put early kept >/dev/null || fail "nothing can be put"
 agree a b c || fail "nobody leads"
 victim=$(echo a b c | tr ' ' '\n' | grep -v "^$leader$" | head -n 1)
+[ "${3:-}" != leader ] || victim=$leader
 has_all() { [ "$(of "$victim" --consistency local kv get "$1" 2>/dev/null)" = kept ]; }
 until_true "a follower has all" has_all early
 
@@ -29,7 +30,7 @@ mv "$work/$victim" "$work/new"
 mv "$work/copy" "$work/$victim"
 rm -f "$work/$victim/endpoint"
 
-"$CLUSTERD" --data-dir "$work/$victim" --listen "$where" --name "$victim" --secret-file "$secret" >"$work/old.log" 2>&1 &
+timeout 60 "$CLUSTERD" --data-dir "$work/$victim" --listen "$where" --name "$victim" --secret-file "$secret" >"$work/old.log" 2>&1 &
 old=$!
 wait "$old"
 code=$?
