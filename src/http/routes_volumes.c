@@ -77,6 +77,8 @@ static void ask_node(struct exchange *exchange, uint32_t action, native_done *do
 	body->node = ((struct transfer *)exchange->state)->node;
 	body->stamp = ((struct transfer *)exchange->state)->stamp;
 	body->action = action;
+	if (action == ACTION(DELETE))
+		body->other = body->name;
 	native_wait(&exchange->native, SLICE(""), done, MSEC_NEVER, NULL);
 }
 
@@ -133,11 +135,15 @@ static void delete_unless_in_doubt(struct exchange *exchange, const Clusterd__Wi
 		delete_row(exchange);
 }
 
+/* The node refuses this if it could not delete the volume (daemon/services/volume_service.c). */
 static void list_directories(struct exchange *exchange)
 {
 	Clusterd__Wire__VolumeFiles *body = native_prepare(exchange, &exchange->native, BODY(MEASURE_VOLUME));
 	body->node = ((struct transfer *)exchange->state)->node;
 	body->job = parameter_text(exchange, "job");
+	body->action = ACTION(DELETE);
+	body->other = parameter_text(exchange, "name");
+	body->task = (uint32_t)parameter_number(exchange, "task");
 	native_wait(&exchange->native, SLICE(""), delete_unless_in_doubt, MSEC_NEVER, NULL);
 }
 

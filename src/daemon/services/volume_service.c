@@ -1,5 +1,9 @@
 /* See volume_service.h. Whether a task uses a volume is decided on the loop's thread, where tasks are started. A volume
- * that is deleted is therefore renamed there, and only emptied on the other thread. */
+ * that is deleted is therefore renamed there, and only emptied on the other thread.
+ *
+ * The catalog gives a volume up before its files go, so the node must raise its objections first. A request for the list
+ * with the action DELETE is refused if the volume `other` could not be deleted; older nodes just list. The deletion that
+ * follows has `other` too, and ends an export that has begun in between. */
 #include "daemon/services/volume_service.h"
 
 #include "base/json_writer.h"
@@ -35,6 +39,7 @@ struct volume_transfer {
 	uint64_t id;
 	struct volume_archive *archive; /* NULL: this slot is free */
 	int hold;                       /* of an export that no task may disturb; otherwise -1 */
+	char *path; /* of an export; otherwise NULL */
 	bool is_upload;
 	msec used;
 };
@@ -180,19 +185,25 @@ static int delete_missing(struct errand *errand)
 	return report_missing(errand);
 }
 
-static int empty_deleted(struct errand *errand)
-{
-	remove_uploads(errand->path, IMPORT_UPLOAD "*", 0);
-	remove_uploads(errand->path, IMPORT_ACTIVE, 0);
-	return volume_remove(errand->temporary, &errand->error);
-}
-
 static void end_transfer(struct volume_transfer *transfer)
 {
 	if (transfer->archive != NULL && transfer->hold >= 0)
 		close(transfer->hold);
 	volume_archive_destroy(transfer->archive);
-	transfer->archive = NULL;
+	mem_free(transfer->path);
+	*transfer = (struct volume_transfer){0};
+}
+
+static int empty_deleted(struct errand *errand)
+{
+	for (size_t i = 0; i < TRANSFERS_MAX; i++) {
+		struct volume_transfer *transfer = &errand->service->transfers[i];
+		if (transfer->path != NULL && strcmp(transfer->path, errand->path) == 0)
+			end_transfer(transfer);
+	}
+	remove_uploads(errand->path, IMPORT_UPLOAD "*", 0);
+	remove_uploads(errand->path, IMPORT_ACTIVE, 0);
+	return volume_remove(errand->temporary, &errand->error);
 }
 
 static int begin_transfer(struct errand *errand)
@@ -219,8 +230,10 @@ static int begin_transfer(struct errand *errand)
 	if (errand->judges)
 		volume_note_use(errand->path, errand->stamp.versions[0]);
 	int code = volume_archive_export(errand->path, errand->live, &transfer->archive, &errand->error);
-	if (code == 0)
+	if (code == 0) {
 		errand->hold = -1;
+		transfer->path = mem_string(errand->path);
+	}
 	return code;
 }
 
@@ -242,7 +255,8 @@ static int continue_transfer(struct errand *errand)
 	}
 	return error_set(
 		&errand->error, ERR_NOT_FOUND,
-		"the transfer has ended, because it was idle for a minute or the node restarted; start it again");
+		"the transfer has ended, because it was idle for a minute, the node restarted or the volume was "
+"deleted; start it again");
 }
 
 /* Also removes what an earlier run of the daemon has left. */
@@ -331,6 +345,22 @@ static void thread_ready(void *context, bool readable, bool writable)
 	jobs_collect(((struct volume_service *)context)->thread);
 }
 
+static int check_removable(struct errand *errand)
+{
+	const char *path = errand->path;
+	char *parent = mem_format("%.*s", (int)(strrchr(path, '/') - path), path);
+	const char *cause = NULL;
+	if (volume_is_mount_point(path) || volume_is_mount_point(parent) ||
+	    volume_is_on_other_disk(parent, errand->service->directory))
+		cause = "it is mounted from elsewhere; unmount it first";
+	else if (faccessat(AT_FDCWD, errand->service->directory, W_OK, AT_EACCESS) != 0 ||
+	         faccessat(AT_FDCWD, parent, W_OK, AT_EACCESS) != 0 ||
+	         faccessat(AT_FDCWD, path, W_OK, AT_EACCESS | AT_SYMLINK_NOFOLLOW) != 0)
+		cause = strerror(errno);
+	mem_free(parent);
+	return cause == NULL ? 0 : error_set(&errand->error, ERR_IO, "cannot delete %s: %s", path, cause);
+}
+
 /* An export that is not live, and a deletion, must have the volume to themselves. */
 static int take_volume(struct errand *errand, const Clusterd__Wire__VolumeFiles *body)
 {
@@ -340,9 +370,12 @@ static int take_volume(struct errand *errand, const Clusterd__Wire__VolumeFiles 
 	const char *alternative = exports ? ", or accept an inconsistent copy with --live" : "";
 	struct volume_record record;
 	volume_record_read(errand->path, &record);
-	bool replaced = record.outdated && record.writer[0] == '\0'; /* no task has had it under this name */
-	if (!replaced && allocations_use_volume(allocations, slice_of(body->job), slice_of(body->name), body->task))
-		return error_set(error, ERR_CONFLICT, "the task is running; stop its job first%s", alternative);
+	bool only_checks = errand->work == list;
+	bool given_up = !exports && body->other[0] != '\0';
+	bool replaced = (record.outdated || given_up) && record.writer[0] == '\0'; /* no task has had it under this name */
+	struct slice name = slice_of(only_checks ? body->other : body->name);
+	if (!replaced && allocations_use_volume(allocations, slice_of(body->job), name, body->task))
+		return error_set(error, ERR_CONFLICT, "the volume is in use: the task is running; stop its job first%s", alternative);
 	pid_t stray = allocations_stray_writer(allocations, errand->path, 0);
 	if (stray != 0)
 		return error_set(
@@ -353,8 +386,10 @@ static int take_volume(struct errand *errand, const Clusterd__Wire__VolumeFiles 
 		errand->hold = volume_hold(errand->path);
 		return 0;
 	}
-	if (volume_is_held(errand->path))
+	if ((only_checks || !given_up) && volume_is_held(errand->path))
 		return error_set(error, ERR_CONFLICT, "the volume is being exported; wait for that first");
+	if (only_checks)
+		return check_removable(errand);
 	if (rename(errand->path, errand->temporary) != 0)
 		return error_set(error, ERR_IO, "cannot delete %s: %s", errand->path, strerror(errno));
 	volume_record_remove(errand->path);
@@ -392,6 +427,20 @@ static int swap(struct errand *errand, const Clusterd__Wire__VolumeFiles *body)
 	return code;
 }
 
+static int prepare_list(struct errand *errand, const Clusterd__Wire__VolumeFiles *body)
+{
+	struct slice job = slice_of(body->job);
+	int code = 0;
+	errand->work = list;
+	if (body->action == ACTION(DELETE) && volume_name_is_valid(job) && volume_name_is_valid(slice_of(body->other))) {
+		errand->path = volume_path(errand->service->directory, job, slice_of(body->other), body->task);
+		code = volume_exists(errand->path) ? take_volume(errand, body) : 0;
+		mem_free(errand->path);
+	}
+	errand->path = mem_string(body->job);
+	return code;
+}
+
 static int prepare(struct errand *errand, const Clusterd__Wire__VolumeFiles *body, uint32_t action)
 {
 	struct volume_service *service = errand->service;
@@ -400,11 +449,8 @@ static int prepare(struct errand *errand, const Clusterd__Wire__VolumeFiles *bod
 		[ACTION(MEASURE)] = measure,      [ACTION(EXPORT)] = begin_transfer, [ACTION(IMPORT)] = begin_transfer,
 		[ACTION(DELETE)] = empty_deleted, [ACTION(ADOPT)] = adopt,
 	};
-	if (action == ACTION(MEASURE) && body->name[0] == '\0') {
-		errand->work = list;
-		errand->path = mem_string(body->job);
-		return 0;
-	}
+	if (action == ACTION(MEASURE) && body->name[0] == '\0')
+		return prepare_list(errand, body);
 	if (!volume_name_is_valid(slice_of(body->job)) || !volume_name_is_valid(slice_of(body->name)))
 		return error_set(error, ERR_INVALID, "invalid job or volume name; see `clusterctl volume list`");
 	if (action == ACTION(PAUSE) || action == ACTION(RESUME))

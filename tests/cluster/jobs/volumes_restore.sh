@@ -48,6 +48,8 @@ mkfifo "$work/go"
 of a volume export late d | { head -c 1 >"$work/begun" && read -r <"$work/go" && cat >/dev/null; } &
 export_pid=$!
 until_true "the export begins" test -s "$work/begun"
+has "a deletion is refused meanwhile" "$(of a volume delete late d 2>&1)" "is being exported"
+listed late b unused || fail "the refused deletion has given the volume up"
 run late '' 0
 until_true "a task waits for an export" waits_for late "is being exported from b"
 echo >"$work/go"

@@ -292,6 +292,15 @@ static int delete_doubtful_copy(struct context *context, struct volume *volume)
 	return report(context);
 }
 
+/* The catalog changes only if the node could delete the files (daemon/services/volume_service.c). */
+static int give_up(struct context *context, struct volume *volume)
+{
+	Clusterd__Wire__VolumeFiles *files = &volume->files;
+	files->other = files->name;
+	int code = ask(context, REQUEST(measure_volume, VolumeFiles, .node = files->node, .job = files->job, .task = files->task, .action = ACTION(DELETE), .other = files->name), NULL);
+	return code != 0 ? code : change(context, volume, true, "");
+}
+
 static int delete_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
 {
 	long long unused;
@@ -301,7 +310,7 @@ static int delete_volume(struct context *context, struct volume *volume, const s
 	if (code == 0)
 		code = need_node(context, volume);
 	if (code == 0 && is_at_home(volume))
-		code = change(context, volume, true, "");
+		code = give_up(context, volume);
 	if (code != 0)
 		return code;
 	code = ask_node(context, &volume->files, ACTION(DELETE), &unused);
