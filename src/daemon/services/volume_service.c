@@ -472,7 +472,7 @@ static int prepare(struct errand *errand, const Clusterd__Wire__VolumeFiles *bod
 		return !volume_exists(errand->path)
 		               ? 0
 		               : error_set(error, ERR_CONFLICT,
-		                           "the node already has %s; remove it with `clusterctl volume delete` first",
+		                           "the node already has %s, which is never overwritten; see `clusterctl volume list`",
 		                           errand->path);
 	if (!volume_exists(errand->path)) {
 		errand->work = action == ACTION(DELETE) ? delete_missing : report_missing;

@@ -139,6 +139,8 @@ static bool explain_allocation(const struct node *node, const struct allocation 
 		buffer_format(why, NO_ROOM, one->task, one->use->name);
 	if (wait == TASK_WAIT_VOLUME_MISSING)
 		offer_empty_volume(job_placed_definition(one->job), one->task, why);
+	if (wait == TASK_WAIT_VOLUME_MISSING || wait == TASK_WAIT_VOLUME_OUTDATED || wait == TASK_WAIT_VOLUME_IN_DOUBT)
+		volume_stamps_offer_copies(node, job_placed_definition(one->job), one->task, one->use->name, why);
 	return why->size != 0;
 }
 
@@ -181,8 +183,10 @@ static bool explain_task(const struct node *node, const struct job *job, uint32_
 		buffer_format(why, "the volume of task %u is in use by job %" PRIu64, task, writer->job->id);
 	else if (scheduler_without_room(node->placing->scheduler, job->id) > 0)
 		buffer_format(why, NO_ROOM, task, home.node);
-	if (!home.split && use == NULL)
+	if (!home.split && use == NULL) {
 		offer_empty_volume(definition, task, why);
+		volume_stamps_offer_copies(node, definition, task, home.node, why);
+	}
 	return why->size != 0;
 }
 

@@ -227,6 +227,9 @@ void volume_claims_turn(struct node *node);
 void volume_stamps_take(struct listed_copies *copies, struct slice list);
 void volume_stamps_clear(struct listed_copies *copies);
 void volume_stamps_turn(struct node *node);
+/* Appends the command that adopts each copy of the task's volumes on a live node other than `except`. */
+void volume_stamps_offer_copies(const struct node *node, const struct definition *definition, uint32_t task,
+                                const char *except, struct buffer *why);
 int volume_stamps_find_problems(struct node *node, struct problem_list *list);
 
 /* job_metrics.c: adds the tasks that the job should have, and those that are healthy. */

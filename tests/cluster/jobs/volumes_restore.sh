@@ -74,6 +74,7 @@ starts_are b late 3 || fail "its task has started without its data"
 
 run moved '' 0
 until_true "a task does not use an outdated copy" waits_for moved "is an outdated copy on a"
+until_true "its status offers the other" waits_for moved "b has a copy: \`clusterctl volume adopt moved d --task 0 --node b\`"
 listed moved b copy || fail "the current copy is not listed"
 has "a directory that is not there cannot be adopted" "$(of a volume adopt orphan d --node a 2>&1)" "clusterctl: "
 of a volume adopt moved d --node b 2>/dev/null || fail "the current copy cannot be adopted"

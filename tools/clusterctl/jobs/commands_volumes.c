@@ -63,7 +63,7 @@ static const struct command_line commands[] = {
 	{
 		.words = "volume forget",
 		.usage = "JOB NAME",
-		.summary = "give up a volume that is lost, so that its task starts empty on any node; deletes no file",
+		.summary = "give up a lost volume; its task starts on any node, empty unless a directory remains there",
 		.example = "clusterctl volume forget db data",
 		.values_min = 2,
 		.values_max = 2,

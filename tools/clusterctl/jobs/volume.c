@@ -98,6 +98,12 @@ static bool is_at_home(const struct volume *volume)
 	return slice_equal(buffer_slice(&volume->home), buffer_slice(&volume->node));
 }
 
+/* With --node, a deletion refuses the volume itself. */
+static void offer(const char *purpose, const char *verb, const Clusterd__Wire__VolumeFiles *files, const char *node)
+{
+	fprintf(stderr, "%s with `clusterctl volume %s %s %s --task %u --node %s`.\n", purpose, verb, files->job, files->name, files->task, node);
+}
+
 static int change(struct context *context, const struct volume *volume, bool only_unused, const char *move_to)
 {
 	return ask(context,
@@ -134,8 +140,13 @@ static int transfer(struct context *context, struct volume *volume, uint32_t act
 	Clusterd__Wire__ContinueVolume body = CLUSTERD__WIRE__CONTINUE_VOLUME__INIT;
 	long long id = 0;
 	size_t size;
-	if (ask_node(context, &volume->files, action, &id) != 0)
-		return report(context);
+	int refusal = ask_node(context, &volume->files, action, &id);
+	if (refusal != 0) {
+		int code = report(context);
+		if (refusal == ERR_CONFLICT && action == ACTION(IMPORT) && !is_at_home(volume))
+			offer("If that copy is not needed, remove it", "delete", &volume->files, buffer_string(&volume->node));
+		return code;
+	}
 	body.node = volume->files.node;
 	body.transfer = (uint64_t)id;
 	request.body_case = BODY(CONTINUE_VOLUME);
@@ -197,11 +208,8 @@ static bool home_may_have_copy(struct context *context, const struct volume *vol
 
 static void name_previous_copy(struct volume *volume)
 {
-	fprintf(stderr,
-	        "The previous copy is still on %s. Remove it with `clusterctl volume delete %s %s --task %u --node "
-	        "%s`.\n",
-	        buffer_string(&volume->home), volume->files.job, volume->files.name, volume->files.task,
-	        buffer_string(&volume->home));
+	fprintf(stderr, "The previous copy is still on %s. ", buffer_string(&volume->home));
+	offer("Remove it", "delete", &volume->files, buffer_string(&volume->home));
 }
 
 static int adopt_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
@@ -264,8 +272,9 @@ static int need_intact_volume(struct context *context, struct volume *volume, bo
 	else if (is_spare && verdict == VOLUME_MISSING)
 		error_set(&context->error, ERR_CONFLICT,
 		          "the copy on %s may be the only one, because the volume's node %s %s; keep it with "
-		          "`clusterctl volume adopt`, or give the volume up with `clusterctl volume forget` first",
-		          node, buffer_string(&volume->home), fault);
+		          "`clusterctl volume adopt %s %s --task %u --node %s`, or give the volume up with "
+ "`clusterctl volume forget` first",
+		          node, buffer_string(&volume->home), fault, volume->files.job, volume->files.name, volume->files.task, node);
 	else
 		return 0;
 	return report(context);
@@ -319,8 +328,7 @@ static int delete_volume(struct context *context, struct volume *volume, const s
 		return EXIT_DONE;
 	code = report(context);
 	if (is_at_home(volume))
-		fprintf(stderr, "The volume is no longer listed. To delete its files, repeat this with --node %s.\n",
-		        buffer_string(&volume->node));
+		offer("The volume is no longer listed. Delete its files", "delete", &volume->files, buffer_string(&volume->node));
 	return code;
 }
 
@@ -570,10 +578,8 @@ int volume_name_copies(struct context *context, const char *job, const char *nam
 		const struct listed *copy = &listing.all[i];
 		if (name != NULL && !is_copy_of(copy, name))
 			continue;
-		fprintf(stderr,
-		        "An old copy is still on %s. Remove it with `clusterctl volume delete %s %s --task %u --node "
-		        "%s`.\n",
-		        copy->node, job, copy->files.name, copy->files.task, copy->node);
+		fprintf(stderr, "An old copy is still on %s. ", copy->node);
+		offer("Remove it", "delete", &copy->files, copy->node);
 	}
 	mem_free(listing.all);
 	arena_finish(&listing.arena);
