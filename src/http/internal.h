@@ -220,6 +220,7 @@ void native_send(struct native *native, struct slice payload, native_done *done)
 /* For a request that blocks. At `deadline` (or MSEC_NEVER) it is withdrawn, and `expired` runs. From there, native_send
  * repeats a write with the same sequence number. */
 void native_wait(struct native *native, struct slice payload, native_done *done, msec deadline, exchange_step *expired);
+void native_notify(struct native *native); /* sends it even if the client has gone, and ignores the response */
 void native_finish(struct native *native);
 void handle_native(
 	struct exchange *exchange); /* the handler of a route that needs only native_bind and reply_payload */

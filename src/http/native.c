@@ -279,6 +279,13 @@ void native_wait(struct native *native, struct slice payload, native_done *done,
 	begin(native, payload, done);
 }
 
+void native_notify(struct native *native)
+{
+	struct http *http = native->exchange->http;
+	native->message.timeout_ms = LEADER_MS;
+	node_request_as(http->node, native->exchange->identity, HTTP_CONNECTION, new_stream(http->client), &native->message, SLICE(""));
+}
+
 void handle_native(struct exchange *exchange)
 {
 	native_bind(exchange);

@@ -171,6 +171,7 @@ static void piece_read(struct exchange *exchange, const Clusterd__Wire__Response
 {
 	(void)response;
 	((struct transfer *)exchange->state)->offset += payload.size;
+	((struct transfer *)exchange->state)->has_ended = payload.size == 0;
 	if (payload.size != 0)
 		reply_stream_write(exchange, payload, read_piece);
 	else
@@ -182,10 +183,24 @@ static void read_piece(struct exchange *exchange)
 	move_piece(exchange, BODY(CONTINUE_VOLUME), SLICE(""), piece_read);
 }
 
+/* A wrong offset ends the transfer, for which a task may be waiting. */
+static void cancel_export(struct exchange *exchange)
+{
+	const struct transfer *transfer = exchange->state;
+	if (transfer->has_ended)
+		return;
+	Clusterd__Wire__ContinueVolume *body = native_prepare(exchange, &exchange->native, BODY(CONTINUE_VOLUME));
+	body->node = transfer->node;
+	body->transfer = transfer->id;
+	body->offset = UINT64_MAX;
+	native_notify(&exchange->native);
+}
+
 static void export_begun(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
 {
 	(void)response;
 	((struct transfer *)exchange->state)->id = (uint64_t)json_get_number(payload, "transfer");
+	exchange->cleanup = cancel_export;
 	if (reply_stream_begin(exchange, "application/x-tar", -1))
 		read_piece(exchange);
 }

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import hashlib
 import io
 import json
@@ -566,6 +567,11 @@ class Api(NodeTest):
         self.refused(409, "conflict", "GET", "/v1/volumes/keep/data/archive")
         self.refused(409, "conflict", "DELETE", "/v1/volumes/keep/data")
         os.rename(stamp + ".away", stamp)
+        with open(stamp.removesuffix(".stamp")) as record:
+            fcntl.flock(record, fcntl.LOCK_SH)  # as an export does
+            self.refused(409, "conflict", "DELETE", "/v1/volumes/keep/data")
+        self.assertEqual(self.node.get("/v1/volumes?job=keep")["items"], volumes)
+        self.assertEqual(self.node.request("HEAD", "/v1/volumes/keep/data/archive").status, 200)  # abandons an export
         self.node.ok("DELETE", "/v1/volumes/keep/data")
         self.assertEqual(self.node.get("/v1/volumes?job=keep")["items"], [])
         self.assertEqual(os.listdir(f"{self.node.directory}-volumes/keep"), [])

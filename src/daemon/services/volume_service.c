@@ -32,6 +32,7 @@
 #define TRANSFERS_MAX 8
 #define QUEUE_MAX 64
 #define IDLE_MS 60000                       /* a transfer that its client does not continue is discarded after this */
+#define SWEEP_MS 5000
 #define TEMPORARY ".temporary-"             /* in the directory of volumes */
 #define UPLOAD_KEPT_SECONDS (7 * 24 * 3600) /* if no task has asked for it */
 
@@ -308,7 +309,7 @@ static void errand_done(struct job *job)
 		service->answer(service->context, errand->connection, errand->stream, &response,
 		                errand->code == 0 ? buffer_slice(&errand->data) : SLICE(""));
 	if (errand->work == begin_transfer || (errand->work == sweep && errand->live))
-		loop_timer_set(service->sweep, loop_now(service->loop) + IDLE_MS);
+		loop_timer_set(service->sweep, loop_now(service->loop) + SWEEP_MS);
 	if (errand->hold >= 0)
 		close(errand->hold);
 	buffer_finish(&errand->data);

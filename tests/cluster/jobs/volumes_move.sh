@@ -74,6 +74,8 @@ of a volume export db d | of a volume import db d --node b 2>/dev/null || fail "
 same "a move keeps all attributes" "$(describe "$new")" "$(describe "$old")"
 diff -r "$old/directory" "$new/directory" || fail "the move has changed a file"
 
+of a volume export db d | head -c 1 >/dev/null
+flock -n "$work/b-volumes/db/.d.0" true || fail "an export whose reader has gone still holds the volume"
 has "a move back names the old copy" "$(of a volume import db d --node a 2>&1 </dev/null)" "volume delete db d --task 0 --node a\`"
 
 mv "$new" "$work/unmounted"

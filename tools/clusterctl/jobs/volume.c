@@ -13,6 +13,8 @@
 #include "wire/listings.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -20,6 +22,7 @@
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define ACTION VOLUME_ACTION
 #define PIECE_SIZE (1U << 20)
+#define CANCEL_SECONDS 3
 
 static const char where_sql[] =
 	"SELECT v.node, coalesce(nullif(?4, ''), v.node) AS wanted,"
@@ -132,6 +135,32 @@ static int ask_node(struct context *context, Clusterd__Wire__VolumeFiles *files,
 	return 0;
 }
 
+static volatile sig_atomic_t ending_signal;
+
+/* Makes the next write fail, so that the export is cancelled. The alarm ends the process if the node does not answer. */
+static void break_output(int number)
+{
+	int saved = errno;
+	int unwritable = open("/dev/null", O_RDONLY | O_CLOEXEC);
+	ending_signal = number;
+	if (unwritable >= 0) {
+		dup2(unwritable, STDOUT_FILENO);
+		close(unwritable);
+	}
+	alarm(CANCEL_SECONDS);
+	errno = saved;
+}
+
+static void replace_handlers(void (*from)(int), void (*to)(int))
+{
+	static const int numbers[] = {SIGPIPE, SIGINT, SIGTERM, SIGHUP};
+	struct sigaction before;
+	for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
+		if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler == from)
+			signal(numbers[i], to);
+	}
+}
+
 /* Copies the node's stream to stdout, or stdin to the node. An empty piece ends it. */
 static int transfer(struct context *context, struct volume *volume, uint32_t action)
 {
@@ -151,8 +180,8 @@ static int transfer(struct context *context, struct volume *volume, uint32_t act
 	body.transfer = (uint64_t)id;
 	request.body_case = BODY(CONTINUE_VOLUME);
 	request.continue_volume = &body;
+	struct reply reply;
 	do {
-		struct reply reply;
 		size = action == ACTION(IMPORT) ? fread(input, 1, sizeof input, stdin) : 0;
 		if (ferror(stdin))
 			break;
@@ -165,7 +194,12 @@ static int transfer(struct context *context, struct volume *volume, uint32_t act
 	} while (size != 0 && !ferror(stdout));
 	if (!ferror(stdin) && !ferror(stdout) && fflush(stdout) == 0)
 		return EXIT_DONE;
+	if (ending_signal == 0)
 	fprintf(stderr, "clusterctl: cannot %s the archive: %s\n", ferror(stdin) ? "read" : "write", strerror(errno));
+	body.offset = UINT64_MAX; /* A wrong offset ends the transfer, for which a task may be waiting. */
+	client_set_timeout(context->client, (msec)CANCEL_SECONDS * 1000);
+	if (client_ask(context->client, &request, SLICE(""), &reply, &(struct error){0}) == 0)
+		reply_finish(&reply);
 	return EXIT_FAILED;
 }
 
@@ -184,7 +218,14 @@ static int export_volume(struct context *context, struct volume *volume, const s
 	if (flag_value(arguments, "--node") != NULL) /* it asks for that copy, whatever it is */
 		volume->files.stamp = unconst("");
 	int code = is_redirected(STDOUT_FILENO) ? need_node(context, volume) : EXIT_USAGE;
-	return code != 0 ? code : transfer(context, volume, ACTION(EXPORT));
+	if (code != 0)
+		return code;
+	replace_handlers(SIG_DFL, break_output);
+	code = transfer(context, volume, ACTION(EXPORT));
+	replace_handlers(break_output, SIG_DFL);
+	if (ending_signal != 0)
+		raise(ending_signal);
+	return code;
 }
 
 static int need_destination(struct context *context, struct volume *volume)
