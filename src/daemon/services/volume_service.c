@@ -76,6 +76,7 @@ struct errand {
 	char *temporary;
 	uint32_t action;
 	bool live;
+	bool in_use;
 	char import[VOLUME_IMPORT_SIZE_MAX + 1];
 	bool sync;
 	char *part; /* a path in the volume, about which the client asks */
@@ -229,7 +230,7 @@ static int begin_transfer(struct errand *errand)
 		return error_set(&errand->error, ERR_CONFLICT, "the directory on its node %s; " VOLUME_DOUBT_REMEDY,
 		                 volume_verdict_text(verdict));
 	if (errand->judges)
-		volume_note_use(errand->path, errand->stamp.versions[0]);
+		volume_note_export(errand->path, errand->stamp.versions[0], errand->in_use);
 	int code = volume_archive_export(errand->path, errand->live, &transfer->archive, &errand->error);
 	if (code == 0) {
 		errand->hold = -1;
@@ -479,6 +480,7 @@ static int prepare(struct errand *errand, const Clusterd__Wire__VolumeFiles *bod
 		errand->work = action == ACTION(DELETE) ? delete_missing : report_missing;
 		return 0;
 	}
+	errand->in_use = allocations_use_volume(service->allocations, slice_of(body->job), slice_of(body->name), body->task);
 	errand->judges = body->stamp[0] != '\0';
 	errand->stamp = volume_stamp_parse(slice_of(body->stamp));
 	return action == ACTION(DELETE) || (action == ACTION(EXPORT) && !errand->live) ? take_volume(errand, body) : 0;

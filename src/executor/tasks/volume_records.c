@@ -99,7 +99,9 @@ static struct volume_stamp stamp_of(const char *path)
 	return volume_stamp_parse(slice_of(found && (text[ON_OTHER_DISK] == 0 || is_mounted(path)) ? text : ""));
 }
 
-static int change_stamp(const char *path, bool renews, struct volume_stamp *stamp, struct error *error)
+enum stamp_change { STAMP_KEEP, STAMP_RAISE, STAMP_RENEW };
+
+static int change_stamp(const char *path, enum stamp_change change, struct volume_stamp *stamp, struct error *error)
 {
 	char old[VOLUME_STAMP_SIZE] = "";
 	char text[VOLUME_STAMP_SIZE] = {[ON_OTHER_DISK] = (char)is_mounted(path)};
@@ -108,9 +110,11 @@ static int change_stamp(const char *path, bool renews, struct volume_stamp *stam
 	pthread_mutex_lock(&stamp_lock);
 	bool done = file >= 0 && read(file, old, sizeof old - 1) >= 0 && getrandom(&id, sizeof id, 0) == sizeof id;
 	const struct volume_stamp before = volume_stamp_parse(slice_of(old));
-	*stamp = renews || before.versions[0].id == 0 ? volume_stamp_renew(&before, stamp, id | 1) : before;
-	stamp->versions[0].counter += !renews;
-	stamp->used_ms = (uint64_t)time(NULL) * 1000;
+	bool renews = change == STAMP_RENEW || before.versions[0].id == 0;
+	*stamp = renews ? volume_stamp_renew(&before, stamp, id | 1) : before;
+	stamp->versions[0].counter += change == STAMP_RAISE;
+	if (renews || change == STAMP_RAISE)
+		stamp->used_ms = (uint64_t)time(NULL) * 1000;
 	done = done && pwrite(file, volume_stamp_print(stamp, text), sizeof text, 0) == sizeof text;
 	int code = done ? 0 : error_set(error, ERR_IO, "cannot write the stamp of %s: %s", path, strerror(errno));
 	pthread_mutex_unlock(&stamp_lock);
@@ -137,17 +141,27 @@ enum volume_verdict volume_check(const char *path, struct volume_version expecte
 	return volume_judge(expected, &(struct volume_copy){volume_exists(path), record.outdated, stamp_of(path)});
 }
 
-void volume_note_use(const char *path, struct volume_version expected)
+static void note(const char *path, struct volume_version expected, enum stamp_change change)
 {
 	struct error error;
 	if (volume_check(path, expected) == VOLUME_CURRENT &&
-	    change_stamp(path, false, &(struct volume_stamp){0}, &error) != 0)
+	    change_stamp(path, change, &(struct volume_stamp){0}, &error) != 0)
 		log_write(LOG_WARNING, "jobs", "%s", error.text);
+}
+
+void volume_note_use(const char *path, struct volume_version expected)
+{
+	note(path, expected, STAMP_RAISE);
+}
+
+void volume_note_export(const char *path, struct volume_version expected, bool in_use)
+{
+	note(path, expected, in_use ? STAMP_RAISE : STAMP_KEEP);
 }
 
 int volume_renew(const char *path, struct volume_stamp *stamp, struct error *error)
 {
-	return change_stamp(path, true, stamp, error);
+	return change_stamp(path, STAMP_RENEW, stamp, error);
 }
 
 void volume_record_remove(const char *path)

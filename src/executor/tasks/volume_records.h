@@ -30,9 +30,11 @@ enum volume_verdict volume_check(const char *path, struct volume_version expecte
 /* If the directory is the volume, raises its counter, or gives it its first stamp. A failure is only logged: the
  * stamp then stays valid. */
 void volume_note_use(const char *path, struct volume_version expected);
+/* The same, but a volume that no task uses keeps its counter, so that an identical copy stays valid. */
+void volume_note_export(const char *path, struct volume_version expected, bool in_use);
 /* Gives the directory a new id. `stamp` is the catalog's, and afterwards the new one. ERR_IO. */
 int volume_renew(const char *path, struct volume_stamp *stamp, struct error *error);
-/* Those two do not sync. This must succeed before the catalog is told of a stamp. ERR_IO. */
+/* Those three do not sync. This must succeed before the catalog is told of a stamp. ERR_IO. */
 int volume_sync_stamp(const char *path, struct error *error);
 
 /* Makes volume_is_held true until the returned descriptor is closed. Returns -1 if the disk does not allow that. */

@@ -32,6 +32,8 @@ write january 'nodes = ["b"]' --wait
 keep january
 write february '' --wait
 keep february
+rows >/dev/null
+cmp {"$disk","$work/february"}/db/.d.0.stamp || fail "an export of an unused volume has outdated an identical copy"
 
 mount_disk january
 has "a disk that was rolled back is not exported" "$(of a volume export db d 2>&1 >/dev/null)" "is an earlier state"

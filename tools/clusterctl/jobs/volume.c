@@ -274,7 +274,7 @@ static int import_volume(struct context *context, struct volume *volume, const s
 	int code = is_redirected(STDIN_FILENO) ? need_destination(context, volume) : EXIT_USAGE;
 	if (code == 0)
 		code = transfer(context, volume, ACTION(IMPORT));
-	/* The export of a move has raised the stamp meanwhile. */
+	/* The stamp may have changed meanwhile. */
 	return code != 0 ? code : with_volume(context, arguments, buffer_string(&volume->node), adopt_volume);
 }
 
