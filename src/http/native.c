@@ -283,7 +283,8 @@ void native_notify(struct native *native)
 {
 	struct http *http = native->exchange->http;
 	native->message.timeout_ms = LEADER_MS;
-	node_request_as(http->node, native->exchange->identity, HTTP_CONNECTION, new_stream(http->client), &native->message, SLICE(""));
+	node_request_as(http->node, native->exchange->identity, HTTP_CONNECTION, new_stream(http->client),
+	                &native->message, SLICE(""));
 }
 
 void handle_native(struct exchange *exchange)

@@ -571,8 +571,10 @@ class Api(NodeTest):
             fcntl.flock(record, fcntl.LOCK_SH)  # as an export does
             self.refused(409, "conflict", "DELETE", "/v1/volumes/keep/data")
         self.assertEqual(self.node.get("/v1/volumes?job=keep")["items"], volumes)
-        self.assertEqual(self.node.request("HEAD", "/v1/volumes/keep/data/archive").status, 200)  # abandons an export
-        self.node.ok("DELETE", "/v1/volumes/keep/data")
+        abandoned = self.node.send("HEAD", "/v1/volumes/keep/data/archive")
+        self.assertEqual(abandoned.getresponse().status, 200)
+        abandoned.close()
+        until(lambda: self.node.request("DELETE", "/v1/volumes/keep/data").status == 200)
         self.assertEqual(self.node.get("/v1/volumes?job=keep")["items"], [])
         self.assertEqual(os.listdir(f"{self.node.directory}-volumes/keep"), [])
 

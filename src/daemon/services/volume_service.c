@@ -31,7 +31,7 @@
 #define ACTION(name) CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_##name
 #define TRANSFERS_MAX 8
 #define QUEUE_MAX 64
-#define IDLE_MS 60000                       /* a transfer that its client does not continue is discarded after this */
+#define IDLE_MS 60000 /* a transfer that its client does not continue is discarded after this */
 #define SWEEP_MS 5000
 #define TEMPORARY ".temporary-"             /* in the directory of volumes */
 #define UPLOAD_KEPT_SECONDS (7 * 24 * 3600) /* if no task has asked for it */
@@ -40,7 +40,7 @@ struct volume_transfer {
 	uint64_t id;
 	struct volume_archive *archive; /* NULL: this slot is free */
 	int hold;                       /* of an export that no task may disturb; otherwise -1 */
-	char *path; /* of an export; otherwise NULL */
+	char *path;                     /* of an export; otherwise NULL */
 	bool is_upload;
 	msec used;
 };
@@ -258,7 +258,7 @@ static int continue_transfer(struct errand *errand)
 	return error_set(
 		&errand->error, ERR_NOT_FOUND,
 		"the transfer has ended, because it was idle for a minute, the node restarted or the volume was "
-"deleted; start it again");
+		"deleted; start it again");
 }
 
 /* Also removes what an earlier run of the daemon has left. */
@@ -374,10 +374,12 @@ static int take_volume(struct errand *errand, const Clusterd__Wire__VolumeFiles 
 	volume_record_read(errand->path, &record);
 	bool only_checks = errand->work == list;
 	bool given_up = !exports && body->other[0] != '\0';
-	bool replaced = (record.outdated || given_up) && record.writer[0] == '\0'; /* no task has had it under this name */
+	bool replaced = (record.outdated || given_up) &&
+	                record.writer[0] == '\0'; /* no task has had it under this name */
 	struct slice name = slice_of(only_checks ? body->other : body->name);
 	if (!replaced && allocations_use_volume(allocations, slice_of(body->job), name, body->task))
-		return error_set(error, ERR_CONFLICT, "the volume is in use: the task is running; stop its job first%s", alternative);
+		return error_set(error, ERR_CONFLICT, "the volume is in use: the task is running; stop its job first%s",
+		                 alternative);
 	pid_t stray = allocations_stray_writer(allocations, errand->path, 0);
 	if (stray != 0)
 		return error_set(
@@ -434,7 +436,8 @@ static int prepare_list(struct errand *errand, const Clusterd__Wire__VolumeFiles
 	struct slice job = slice_of(body->job);
 	int code = 0;
 	errand->work = list;
-	if (body->action == ACTION(DELETE) && volume_name_is_valid(job) && volume_name_is_valid(slice_of(body->other))) {
+	if (body->action == ACTION(DELETE) && volume_name_is_valid(job) &&
+	    volume_name_is_valid(slice_of(body->other))) {
 		errand->path = volume_path(errand->service->directory, job, slice_of(body->other), body->task);
 		code = volume_exists(errand->path) ? take_volume(errand, body) : 0;
 		mem_free(errand->path);
@@ -471,16 +474,17 @@ static int prepare(struct errand *errand, const Clusterd__Wire__VolumeFiles *bod
 	errand->temporary = mem_format("%s/%s%" PRIu64, service->directory, service->prefix, errand->transfer);
 	errand->work = works[action];
 	if (action == ACTION(IMPORT))
-		return !volume_exists(errand->path)
-		               ? 0
-		               : error_set(error, ERR_CONFLICT,
-		                           "the node already has %s, which is never overwritten; see `clusterctl volume list`",
-		                           errand->path);
+		return !volume_exists(errand->path) ? 0
+		                                    : error_set(error, ERR_CONFLICT,
+		                                                "the node already has %s, which is never overwritten; "
+		                                                "see `clusterctl volume list`",
+		                                                errand->path);
 	if (!volume_exists(errand->path)) {
 		errand->work = action == ACTION(DELETE) ? delete_missing : report_missing;
 		return 0;
 	}
-	errand->in_use = allocations_use_volume(service->allocations, slice_of(body->job), slice_of(body->name), body->task);
+	errand->in_use = allocations_use_volume(service->allocations, slice_of(body->job), slice_of(body->name),
+	                                        body->task);
 	errand->judges = body->stamp[0] != '\0';
 	errand->stamp = volume_stamp_parse(slice_of(body->stamp));
 	return action == ACTION(DELETE) || (action == ACTION(EXPORT) && !errand->live) ? take_volume(errand, body) : 0;

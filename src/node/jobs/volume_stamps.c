@@ -126,12 +126,16 @@ void volume_stamps_offer_copies(const struct node *node, const struct definition
 	char text[LABEL_SIZE];
 	for (uint32_t i = 0; i < definition->job->volume_count; i++) {
 		const struct job_volume *own = &definition->job->volumes[i];
-		const struct catalog_volume volume = {volume_job_name(own, definition->name), own->name, volume_task(own, task)};
+		const struct catalog_volume volume = {volume_job_name(own, definition->name), own->name,
+		                                      volume_task(own, task)};
 		for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
 			const struct volume_copy *copy = copy_on(node, use, label_of(&volume, text));
 			if (copy->exists && use->alive && strcmp(use->name, except) != 0)
-				buffer_format(why, "; %s has %s copy: `clusterctl volume adopt %.*s %.*s --task %u --node %s`",
-				              use->name, copy->outdated ? "an outdated" : "a", SLICE_ARGS(volume.job), SLICE_ARGS(volume.name), volume.task, use->name);
+				buffer_format(
+					why,
+					"; %s has %s copy: `clusterctl volume adopt %.*s %.*s --task %u --node %s`",
+					use->name, copy->outdated ? "an outdated" : "a", SLICE_ARGS(volume.job),
+					SLICE_ARGS(volume.name), volume.task, use->name);
 		}
 	}
 }

@@ -74,7 +74,9 @@ umount "$stuck"
 has "a volume that is left behind is named" "$output" "shop_data: not deleted on c"
 has "down --volumes removes the keys" "$output" "keys clusterd/jobs/shop_db/: deleted"
 same "all of them" "$(keys)" ""
+mkdir "$work/c-volumes/shop_db/shop_data.9" # an old copy
 output=$(shop down --volumes) || fail "down has failed: $output"
 same "repeating it deletes the rest" "$(value_of a "SELECT count(*) AS n FROM volume")" 0
+[ ! -e "$stuck" ] || fail "the files of the refused volume are still there"
 has "and names the files that are left" "$output" "still on c. Remove it with \`clusterctl volume delete shop_db shop_data"
 finish

@@ -104,7 +104,8 @@ static bool is_at_home(const struct volume *volume)
 /* With --node, a deletion refuses the volume itself. */
 static void offer(const char *purpose, const char *verb, const Clusterd__Wire__VolumeFiles *files, const char *node)
 {
-	fprintf(stderr, "%s with `clusterctl volume %s %s %s --task %u --node %s`.\n", purpose, verb, files->job, files->name, files->task, node);
+	fprintf(stderr, "%s with `clusterctl volume %s %s %s --task %u --node %s`.\n", purpose, verb, files->job,
+	        files->name, files->task, node);
 }
 
 static int change(struct context *context, const struct volume *volume, bool only_unused, const char *move_to)
@@ -173,7 +174,8 @@ static int transfer(struct context *context, struct volume *volume, uint32_t act
 	if (refusal != 0) {
 		int code = report(context);
 		if (refusal == ERR_CONFLICT && action == ACTION(IMPORT) && !is_at_home(volume))
-			offer("If that copy is not needed, remove it", "delete", &volume->files, buffer_string(&volume->node));
+			offer("If that copy is not needed, remove it", "delete", &volume->files,
+			      buffer_string(&volume->node));
 		return code;
 	}
 	body.node = volume->files.node;
@@ -195,7 +197,8 @@ static int transfer(struct context *context, struct volume *volume, uint32_t act
 	if (!ferror(stdin) && !ferror(stdout) && fflush(stdout) == 0)
 		return EXIT_DONE;
 	if (ending_signal == 0)
-	fprintf(stderr, "clusterctl: cannot %s the archive: %s\n", ferror(stdin) ? "read" : "write", strerror(errno));
+		fprintf(stderr, "clusterctl: cannot %s the archive: %s\n", ferror(stdin) ? "read" : "write",
+		        strerror(errno));
 	body.offset = UINT64_MAX; /* A wrong offset ends the transfer, for which a task may be waiting. */
 	client_set_timeout(context->client, (msec)CANCEL_SECONDS * 1000);
 	if (client_ask(context->client, &request, SLICE(""), &reply, &(struct error){0}) == 0)
@@ -314,8 +317,9 @@ static int need_intact_volume(struct context *context, struct volume *volume, bo
 		error_set(&context->error, ERR_CONFLICT,
 		          "the copy on %s may be the only one, because the volume's node %s %s; keep it with "
 		          "`clusterctl volume adopt %s %s --task %u --node %s`, or give the volume up with "
- "`clusterctl volume forget` first",
-		          node, buffer_string(&volume->home), fault, volume->files.job, volume->files.name, volume->files.task, node);
+		          "`clusterctl volume forget` first",
+		          node, buffer_string(&volume->home), fault, volume->files.job, volume->files.name,
+		          volume->files.task, node);
 	else
 		return 0;
 	return report(context);
@@ -347,7 +351,10 @@ static int give_up(struct context *context, struct volume *volume)
 {
 	Clusterd__Wire__VolumeFiles *files = &volume->files;
 	files->other = files->name;
-	int code = ask(context, REQUEST(measure_volume, VolumeFiles, .node = files->node, .job = files->job, .task = files->task, .action = ACTION(DELETE), .other = files->name), NULL);
+	int code = ask(context,
+	               REQUEST(measure_volume, VolumeFiles, .node = files->node, .job = files->job, .task = files->task,
+	                       .action = ACTION(DELETE), .other = files->name),
+	               NULL);
 	return code != 0 ? code : change(context, volume, true, "");
 }
 
@@ -369,7 +376,8 @@ static int delete_volume(struct context *context, struct volume *volume, const s
 		return EXIT_DONE;
 	code = report(context);
 	if (is_at_home(volume))
-		offer("The volume is no longer listed. Delete its files", "delete", &volume->files, buffer_string(&volume->node));
+		offer("The volume is no longer listed. Delete its files", "delete", &volume->files,
+		      buffer_string(&volume->node));
 	return code;
 }
 
