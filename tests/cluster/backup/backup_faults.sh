@@ -65,7 +65,12 @@ until_true "the writer runs again" task_runs writer
 succeeds "a command saves it too" "saved the backup" backup run
 same "with its output" "$(saved_files)" "./ ./listing"
 
+keep "one: live, two: stop"
+rm a-volumes/keep/.{one,two}.0.stamp
 mv a-volumes/all-jobs/.common.0.stamp stamp
+output=$(backup run --timeout 60s)
+has "volumes in doubt make a backup incomplete, whatever their method" "$output" "incomplete, because 3 of its parts"
+of a job stop keep --wait >/dev/null
 fails "a command does not save a directory that may not be the volume" "common of task 0: the directory on its node has no stamp" backup run
 of a job stop writer --wait >/dev/null
 of a job stop reader --wait >/dev/null

@@ -92,8 +92,9 @@ size_t backup_read(struct backup_stream *stream, char *block, size_t capacity)
 
 struct attempt {
 	const struct restic_call *call;
-	bool kept;      /* restic could not remove a file */
-	bool temporary; /* of a failure */
+	bool kept;          /* restic could not remove a file */
+	bool temporary;     /* of a failure */
+	bool stream_failed; /* and not restic */
 };
 
 static void show_message(void *context, const char *line)
@@ -134,6 +135,7 @@ static int run_with_stream(struct backup *backup, struct program_call how, struc
 	if (code == 0)
 		code = (feeds ? call->feed : call->drain)(backup, call->context, &stream);
 	if (code != 0 && !stream.broken) {
+		attempt->stream_failed = true;
 		program_destroy(stream.program);
 		close(stream.file);
 		return code;
@@ -202,6 +204,8 @@ int backup_try_restic(struct backup *backup, struct restic_call call)
 	for (msec lock_delay = 0;;) {
 		struct attempt attempt = {.call = &call};
 		int code = backup_in_background(backup, run_once, &attempt);
+		if (attempt.stream_failed)
+			return code;
 		if (code == ERR_CONFLICT && !call.is_urgent && backup_clock() + lock_delay < backup->lock_deadline) {
 			fprintf(stderr, "waiting for the lock of the repository\n");
 			backup_sleep(lock_delay);
