@@ -101,6 +101,7 @@ static uint64_t find_forgotten(const struct node *node, const char *who)
 static void forget(const struct request *request, const char *who)
 {
 	struct node *node = request->node;
+	uint64_t before = raft_last_index(node->raft);
 	bool known = false;
 	bool goes = placing_end_awaiting(node, who);
 	long long wanted = 0;
@@ -109,9 +110,9 @@ static void forget(const struct request *request, const char *who)
 		if (use->id != (uint64_t)wanted && strcmp(use->name, who) != 0)
 			continue;
 		known = true;
-		goes = roster_forget(node, use->id) || goes;
+		roster_remove(node, use->id);
 	}
-	if (goes)
+	if (goes || raft_last_index(node->raft) > before)
 		request_wait(request, WAIT_CONFIGURATION, raft_last_index(node->raft), 0, 0);
 	else if (known)
 		respond_text(request, SLICE(""));

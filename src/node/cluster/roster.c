@@ -135,16 +135,21 @@ static void fail(struct node *node, const struct catalog_node *row)
 	node_propose(node, &command, true);
 }
 
-bool roster_forget(struct node *node, uint64_t id)
+static void propose_gone(struct node *node, uint64_t id)
 {
-	const struct node_use *use = machine_node(node->machine, id);
 	struct command command = {.kind = COMMAND_NODE};
-	if (versions_current(node) < FEATURE_GONE || use == NULL || use->alive || !TAILQ_EMPTY(&use->allocations) ||
-	    cluster_is_seated(node, id))
-		return false;
 	command.node.id = id;
 	command.node.state = SLICE(NODE_GONE);
 	node_propose(node, &command, true);
+}
+
+bool roster_forget(struct node *node, uint64_t id)
+{
+	const struct node_use *use = machine_node(node->machine, id);
+	if (versions_current(node) < FEATURE_GONE || use == NULL || use->alive || !TAILQ_EMPTY(&use->allocations) ||
+	    cluster_is_seated(node, id))
+		return false;
+	propose_gone(node, id);
 	return true;
 }
 
@@ -153,7 +158,9 @@ void roster_remove(struct node *node, uint64_t id)
 	struct noted *noted = noted_find(node, id);
 	if (noted != NULL)
 		noted->removed = true;
-	roster_forget(node, id);
+	/* Its row stays while it has tasks, but it gives up its name at once (former_nodes.h). */
+	if (!roster_forget(node, id) && versions_current(node) >= FEATURE_REPLACED_NODES)
+		propose_gone(node, id);
 }
 
 bool roster_is_removed(const struct node *node, uint64_t id)

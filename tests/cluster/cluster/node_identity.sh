@@ -58,6 +58,9 @@ start b "${server[@]}"
 until_true "c has failed" is_down c
 of a member remove c 2>/dev/null || fail "cannot remove c"
 start c "${agent[@]}"
+job_file held 'job held { type = service  nodes = ["b"]  exec = ["sleep", "1000"]  lost_after = 1h }'
+joins "the successor of b joins" b
+until_true "and has a task, which keeps its row after a removal" is a 1 "SELECT running FROM job WHERE id = $(run_job a held)"
 for name in b c; do joins "a rebuilt $name joins" $name && kill_member $name; done
 for name in b c; do until_true "and fails" is_down $name; done
 stop_member a
