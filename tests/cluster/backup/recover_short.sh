@@ -52,4 +52,20 @@ fails "a wrong directory is no success" "name a node's data directory" of a node
 recover "${direct[@]}"
 until_true "the repository brings back both volumes" task_reads "saved rows"
 has "the dump is named" "$(cat recover.log)" "db of the job notes is only the dump dump.sql"
+
+# --- A restored copy takes backups while the original runs
+succeeds "a copy is restored" "" of copy backup restore "${direct[@]}"
+start copy --name a
+until_true "its node is listed" is copy 1 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
+for name in a copy; do
+	{ of $name job stop notes --wait && of $name volume forget notes db && of $name backup resume; } || fail "cannot prepare $name"
+done >/dev/null
+succeeds "with a volume" "restored volume" of copy backup restore --volumes
+succeeds "it keeps one backup" "" of copy backup configure "${direct[@]:0:2}" --password-secret password --schedule @yearly --keep-last 1
+echo original >a-volumes/notes/data.0/note
+succeeds "the original takes a backup" "saved the backup" backup run
+succeeds "the copy notices that" "another copy of this cluster" of copy backup run
+same "and removes only the backup that it came from" "$(backup list "${direct[@]}" | grep -c complete)" 2
+succeeds "the original restores a volume" "another copy of this cluster" backup restore --volume notes/data --replace
+same "from its own backup" "$(cat a-volumes/notes/data.0/note)" original
 finish

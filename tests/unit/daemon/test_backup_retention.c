@@ -23,6 +23,7 @@ static const char *kept(const char *const *keep, const char *const *backups)
 			all[snapshots.count++] = (struct backup_snapshot){
 				.id = arena_string(&arena, (struct slice){*backups, (size_t)(mark - *backups)}),
 				.origin = *mark == '@' ? "other" : "own",
+				.cluster = "",
 				.content = arena_string(&arena, (struct slice){at, at != mark}),
 				.is_last = at == mark,
 				.complete = *at == '+' || *at == '@'};

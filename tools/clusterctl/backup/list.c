@@ -16,8 +16,10 @@ static int list_repository(struct backup *backup, struct json_writer *json)
 			continue;
 		backup_describe(json, &snapshots.all[i]);
 		json_write_string(json, "cluster", snapshots.all[i].origin);
-		if (context_of(backup)->form != OUTPUT_TABLE)
+		if (context_of(backup)->form != OUTPUT_TABLE) {
 			json_write_string(json, "snapshot", snapshots.all[i].snapshot);
+			json_write_string(json, "taken_by", snapshots.all[i].cluster);
+		}
 		json_end_object(json);
 	}
 	return code;

@@ -286,8 +286,7 @@ static int note_backup(struct recovery *recovery, const struct backup_outcome *o
 		             outcome->needs_root);
 	int code = backup_query(recovery->backup, dumps_sql, NULL, &dumps);
 	for (size_t i = 0; code == EXIT_DONE && i < snapshots->count; i++) {
-		if (strcmp(snapshots->all[i].origin, snapshots->all->origin) == 0 &&
-		    backup_is_newest_of_path(snapshots, &snapshots->all[i]))
+		if (backup_is_newest_of_path(snapshots, &snapshots->all[i]))
 			code = recover_path(recovery, &snapshots->all[i]);
 	}
 	fputs(dumps, stderr);

@@ -86,7 +86,7 @@ static void print_next_steps(struct backup *backup, struct slice manifest)
 static void name_earlier_backup(const struct backup_snapshots *snapshots, const struct backup_snapshot *last)
 {
 	for (const struct backup_snapshot *one = last + 1; one < snapshots->all + snapshots->count; one++) {
-		if (one->is_last && strcmp(one->origin, last->origin) == 0) {
+		if (one->is_last) {
 			fprintf(stderr, "If this backup is damaged, repeat the command with the one before it: %s\n",
 			        one->id);
 			return;
@@ -95,11 +95,11 @@ static void name_earlier_backup(const struct backup_snapshots *snapshots, const 
 }
 
 /* No task waits for a host path, and one that started on an empty directory would look healthy. */
-static bool name_host_paths(const struct backup_snapshots *snapshots, const char *origin)
+static bool name_host_paths(const struct backup_snapshots *snapshots)
 {
 	bool found = false;
 	for (const struct backup_snapshot *one = snapshots->all; one < snapshots->all + snapshots->count; one++) {
-		if (strcmp(one->origin, origin) != 0 || !backup_is_newest_of_path(snapshots, one))
+		if (!backup_is_newest_of_path(snapshots, one))
 			continue;
 		fprintf(stderr, "The cluster starts paused, because no task waits for the host path %s.\n", one->path);
 		found = true;
@@ -118,6 +118,9 @@ int backup_restore_cluster(struct backup *backup, const char *id, struct slice *
 		code = backup_need_stage(backup, getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/var/tmp");
 	if (code != EXIT_DONE)
 		return code;
+	if (id[0] == '\0')
+		backup_warn_of_others(&snapshots, last->origin, last->history);
+	backup_narrow(backup, &snapshots, &last);
 	fprintf(stderr, "restoring the backup %s%s\n", last->id, last->complete ? "" : ", which is incomplete");
 	code = backup_restic(
 		backup,
@@ -129,7 +132,7 @@ int backup_restore_cluster(struct backup *backup, const char *id, struct slice *
 		name_earlier_backup(&snapshots, last);
 		return code;
 	}
-	bool paused = name_host_paths(&snapshots, last->origin);
+	bool paused = name_host_paths(&snapshots);
 	if (ret_may_resume != NULL)
 		*ret_may_resume = (!paused || flag_value(arguments_of(backup), "--host-paths") != NULL) &&
 		                  flag_value(arguments_of(backup), "--paused") == NULL;

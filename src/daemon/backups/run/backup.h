@@ -57,7 +57,9 @@ struct backup {
 	struct slice payload;
 	struct clusterd_reply *reply;
 	struct arena arena;
-	const char *stage; /* a temporary directory; NULL until backup_need_stage */
+	const char *stage;   /* a temporary directory; NULL until backup_need_stage */
+	const char *cluster; /* its id; these two are set by backup_load_history */
+	const char *history;
 
 	/* The rest is only set in the task of a job. */
 	const char *socket;
@@ -157,6 +159,8 @@ struct backup_snapshot {
 	const char *snapshot; /* restic's id */
 	const char *id;       /* of the backup: the time of its start, as in 20260301T020000Z */
 	const char *origin;
+	const char *cluster; /* that took it */
+	const char *history; /* of that cluster; only in the last one */
 	const char *content; /* the tag that names its volume or host path; "" in the last one */
 	const char *path;    /* NODE:PATH as in its tag, if it has a host path; otherwise NULL */
 	bool by_root;        /* a root daemon has read it, so only root can keep its owners */
@@ -182,13 +186,26 @@ int backup_choose(const struct backup_snapshots *snapshots, const char *id, cons
 int backup_read_manifest(struct backup *backup, const struct backup_snapshot *last, struct slice *ret_manifest);
 int backup_open_repository(struct backup *backup); /* creates it if there is none */
 int backup_try_writing(struct backup *backup);     /* fails soon if the repository takes no data */
-/* `keep` has restic's options. Only backups of `origin` are removed, and no part of one that is newer than `id`. */
-int backup_prune(struct backup *backup, const char *origin, const char *id, const char *const *keep);
+/* `keep` has restic's options. Only backups in the cluster's history are removed, and no part of one that is newer than `id`. */
+int backup_prune(struct backup *backup, const struct backup_snapshots *own, const char *origin, const char *id,
+                 const char *const *keep);
 /* Writes the members of a row of `backup list`, and leaves the object open. */
 struct json_writer;
 void backup_describe(struct json_writer *json, const struct backup_snapshot *last);
 /* Records the backups of `origin` in the cluster, so that `backup list` needs no password. */
 int backup_publish_list(struct backup *backup, const struct backup_snapshots *snapshots, const char *origin);
+
+/* ---- history.c ---- */
+
+#define BACKUP_UNKNOWN_CLUSTER "unknown" /* has taken the backups of releases before 0.6 */
+#define BACKUP_ANY_ID "9"                /* sorts after every id */
+
+int backup_load_history(struct backup *backup, const char *new_id); /* also records a run, unless that is NULL */
+struct backup_snapshots backup_select(struct backup *backup, const struct backup_snapshots *snapshots,
+                                      const char *origin, const char *history);
+/* Leaves only the backup `last`, and the earlier ones in its history. */
+void backup_narrow(struct backup *backup, struct backup_snapshots *snapshots, const struct backup_snapshot **last);
+void backup_warn_of_others(const struct backup_snapshots *snapshots, const char *origin, const char *history);
 
 /* ---- retention.c ---- */
 

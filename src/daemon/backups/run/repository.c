@@ -33,6 +33,8 @@ static struct backup_snapshot read_snapshot(struct backup *backup, struct slice 
 {
 	struct backup_snapshot snapshot = {.snapshot = backup_member(backup, object, "id"),
 	                                   .origin = backup_member(backup, object, "hostname"),
+	                                   .cluster = BACKUP_UNKNOWN_CLUSTER,
+	                                   .history = BACKUP_UNKNOWN_CLUSTER ":" BACKUP_ANY_ID,
 	                                   .content = ""};
 	/* Before release 0.6, only the user of the node that ran restic was recorded. */
 	snapshot.by_root = json_is(json_get(object, "username"), "root");
@@ -42,6 +44,10 @@ static struct backup_snapshot read_snapshot(struct backup *backup, struct slice 
 		const char *tag = backup_text(backup, value);
 		if (after(tag, "backup=") != NULL)
 			snapshot.id = after(tag, "backup=");
+		if (after(tag, "cluster=") != NULL)
+			snapshot.cluster = after(tag, "cluster=");
+		if (after(tag, "history=") != NULL)
+			snapshot.history = after(tag, "history=");
 		if (after(tag, "path=") != NULL)
 			snapshot.path = after(tag, "path=");
 		if (after(tag, "path=") != NULL || after(tag, "volume=") != NULL)
@@ -65,6 +71,7 @@ static int newest_first(const void *left, const void *right)
 	const struct backup_snapshot *b = right;
 	int order = strcmp(b->id, a->id);
 	order = order != 0 ? order : strcmp(a->origin, b->origin);
+	order = order != 0 ? order : strcmp(a->cluster, b->cluster);
 	return order != 0 ? order : b->is_last - a->is_last;
 }
 
@@ -92,7 +99,8 @@ int backup_choose(const struct backup_snapshots *snapshots, const char *id, cons
 		if (!one->is_last || (origin[0] != '\0' && strcmp(one->origin, origin) != 0) ||
 		    (id[0] != '\0' && strcmp(one->id, id) != 0 && strcmp(one->snapshot, id) != 0))
 			continue;
-		if (chosen != NULL && strcmp(chosen->origin, one->origin) != 0)
+		if (chosen != NULL && (strcmp(chosen->origin, one->origin) != 0 ||
+		                       (strcmp(chosen->id, one->id) == 0 && !backup_is_same(chosen, one))))
 			return backup_fail("the repository has backups of several clusters; name one by its id or its "
 			                   "snapshot from `clusterctl backup list --repository … -o json`");
 		chosen = chosen != NULL ? chosen : one;
@@ -179,7 +187,7 @@ int backup_try_writing(struct backup *backup)
 
 bool backup_is_same(const struct backup_snapshot *a, const struct backup_snapshot *b)
 {
-	return strcmp(a->id, b->id) == 0 && strcmp(a->origin, b->origin) == 0;
+	return strcmp(a->id, b->id) == 0 && strcmp(a->origin, b->origin) == 0 && strcmp(a->cluster, b->cluster) == 0;
 }
 
 bool backup_is_newest_of_path(const struct backup_snapshots *snapshots, const struct backup_snapshot *one)
@@ -238,12 +246,13 @@ static int forget_leftovers(struct backup *backup, const char *origin, const cha
 	struct backup_snapshots snapshots;
 	size_t count = 0;
 	int code = backup_read_snapshots(backup, &snapshots);
+	snapshots = backup_select(backup, &snapshots, origin, backup->history);
 	for (size_t i = 0; i < snapshots.count && code == EXIT_SUCCESS; i++) {
 		struct backup_snapshot *one = &snapshots.all[i];
 		if (one->complete || (one->is_last && backup_is_retained(&snapshots, one, keep)))
 			kept = one;
-		if (strcmp(one->origin, origin) == 0 && strcmp(one->id, id) < 0 &&
-		    (kept == NULL || !backup_is_same(one, kept)) && !backup_is_newest_of_path(&snapshots, one)) {
+		if (strcmp(one->id, id) < 0 && (kept == NULL || !backup_is_same(one, kept)) &&
+		    !backup_is_newest_of_path(&snapshots, one)) {
 			words[1 + count++] = one->snapshot;
 			one->is_last = false;
 		}
@@ -256,11 +265,24 @@ static int forget_leftovers(struct backup *backup, const char *origin, const cha
 	return code != EXIT_SUCCESS ? code : backup_publish_list(backup, &snapshots, origin);
 }
 
-int backup_prune(struct backup *backup, const char *origin, const char *id, const char *const *keep)
+/* restic applies the retention to the snapshots that match any --tag. */
+int backup_prune(struct backup *backup, const struct backup_snapshots *own, const char *origin, const char *id,
+                 const char *const *keep)
 {
-	const char *words[32] = {"forget", "--host", origin, "--tag", "clusterd,complete", "--group-by", "host"};
-	for (size_t i = 0; keep[i] != NULL && 8 + i < sizeof words / sizeof *words; i++)
-		words[7 + i] = keep[i];
+	const char *start[32] = {"forget", "--host", origin, "--group-by=host",
+	                         backup_format(backup, "--tag=complete,cluster=%s", backup->cluster)};
+	const char **words = memcpy(arena_alloc(&backup->arena, sizeof start + own->count * sizeof *words), start,
+	                            sizeof start);
+	size_t count = 5;
+	for (size_t i = 0; keep[i] != NULL && count + 1 < sizeof start / sizeof *start; i++)
+		words[count++] = keep[i];
+	for (const struct backup_snapshot *one = own->all; one < own->all + own->count; one++) {
+		if (one->complete && strcmp(one->cluster, BACKUP_UNKNOWN_CLUSTER) == 0)
+			words[count++] = backup_format(backup, "--tag=complete,backup=%s", one->id);
+		else if (one->complete && strcmp(one->cluster, backup->cluster) != 0)
+			words[count++] = backup_format(backup, "--tag=complete,backup=%s,cluster=%s", one->id,
+			                               one->cluster);
+	}
 	int code = remove_by(backup, words);
 	if (code == EXIT_SUCCESS)
 		code = forget_leftovers(backup, origin, id, keep);

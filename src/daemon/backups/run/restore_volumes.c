@@ -44,7 +44,7 @@ static int find_copy(struct backup *backup, const struct history *history, const
 	const struct backup_snapshot *end = history->snapshots.all + history->snapshots.count;
 	struct slice manifest = history->manifest;
 	for (const struct backup_snapshot *one = history->chosen; one < end; one++) {
-		if (!one->is_last || strcmp(one->origin, history->chosen->origin) != 0)
+		if (!one->is_last)
 			continue;
 		if (one != history->chosen && backup_read_manifest(backup, one, &manifest) != EXIT_SUCCESS)
 			return EXIT_FAILURE;
@@ -326,29 +326,35 @@ static int open_history(struct backup *backup, const struct backup_selection *se
 	const struct backup_snapshot *newest = NULL;
 	const char *id = selection->id;
 	const char *origin = "";
-	const char *current = "";
 	bool paused = false;
-	int code = id[0] == '\0' ? backup_get(backup, BACKUP_KEY_ORIGIN, &origin) : EXIT_SUCCESS;
+	int code = backup_get(backup, BACKUP_KEY_ORIGIN, &origin);
 	if (code == EXIT_SUCCESS && id[0] == '\0')
 		code = backup_is_paused(backup, &paused);
-	if (code == EXIT_SUCCESS && paused)
-		code = backup_get(backup, BACKUP_KEY_CURRENT, &current);
-	if (code == EXIT_SUCCESS)
-		code = backup_read_snapshots(backup, &history->snapshots);
-	for (size_t i = 0; code == EXIT_SUCCESS && id[0] == '\0' && i < history->snapshots.count; i++) {
-		const struct backup_snapshot *one = &history->snapshots.all[i];
-		if (one->is_last && strcmp(one->origin, origin) == 0 && strcmp(one->id, current) <= 0)
-			id = one->id;
+	if (code != EXIT_SUCCESS || (code = backup_load_history(backup, NULL)) != EXIT_SUCCESS ||
+	    (code = backup_read_snapshots(backup, &history->snapshots)) != EXIT_SUCCESS)
+		return code;
+	struct backup_snapshots own = backup_select(backup, &history->snapshots, origin, backup->history);
+	for (size_t i = 0; i < own.count; i++) {
+		if (own.all[i].is_last && (id[0] == '\0' || strcmp(own.all[i].id, id) == 0))
+			id = own.all[i].snapshot;
 	}
-	if (code == EXIT_SUCCESS)
-		code = backup_choose(&history->snapshots, id[0] != '\0' ? id : current, origin, &history->chosen);
+	if (id[0] == '\0' && origin[0] != '\0')
+		return backup_fail("the repository has no backup of this cluster; name another by its id from "
+		                   "`clusterctl backup list --repository …`");
+	code = backup_choose(&history->snapshots, id, "", &history->chosen);
+	if (code == EXIT_SUCCESS && selection->id[0] == '\0' && !paused)
+		backup_warn_of_others(&history->snapshots, history->chosen->origin,
+		                      origin[0] != '\0' ? backup->history : history->chosen->history);
 	if (code == EXIT_SUCCESS && paused && selection->volume[0] != '\0')
 		code = backup_choose(&history->snapshots, "", history->chosen->origin, &newest);
 	if (newest != NULL && newest != history->chosen)
 		return backup_fail("this restored cluster has the state of the backup %s, but the newest is %s; "
 		                   "add one of these ids to the command",
 		                   history->chosen->id, newest->id);
-	return code != EXIT_SUCCESS ? code : backup_read_manifest(backup, history->chosen, &history->manifest);
+	if (code != EXIT_SUCCESS)
+		return code;
+	backup_narrow(backup, &history->snapshots, &history->chosen);
+	return backup_read_manifest(backup, history->chosen, &history->manifest);
 }
 
 /* Gives every replica its copy: those that have a volume now, and those that had one in `manifest`. A replica that kept
@@ -422,10 +428,8 @@ int backup_restore_volumes(struct backup *backup, const struct backup_selection 
 		code = backup_list_volumes(backup, &volumes, &count);
 	if (code != EXIT_SUCCESS)
 		return code;
-	size_t newer = (size_t)(history.chosen - history.snapshots.all);
 	if (history.outcome != NULL)
-		history.outcome->snapshots = (struct backup_snapshots){history.snapshots.all + newer,
-		                                                       history.snapshots.count - newer};
+		history.outcome->snapshots = history.snapshots;
 	if (selection->volume[0] != '\0')
 		return restore_one(backup, &history, volumes, count, selection);
 	if (count == 0)

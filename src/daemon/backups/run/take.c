@@ -12,9 +12,9 @@ static int commit(struct backup *backup, const char *origin, const char *id, str
 	bool written = file != NULL && fwrite(manifest.data, 1, manifest.size, file) == manifest.size;
 	if (file == NULL || fclose(file) != 0 || !written)
 		return backup_fail("cannot write %s: %s", path, strerror(errno));
-	const char *tags = backup_format(backup, "clusterd,backup=%s,%s,volumes=%u,inconsistent=%u", id,
-	                                 tally->failed == 0 ? "complete" : "incomplete", tally->saved,
-	                                 tally->inconsistent);
+	const char *tags = backup_format(
+		backup, "clusterd,backup=%s,cluster=%s,history=%s,%s,volumes=%u,inconsistent=%u", id, backup->cluster,
+		backup->history, tally->failed == 0 ? "complete" : "incomplete", tally->saved, tally->inconsistent);
 	return backup_restic(backup, (struct restic_call){.words = WORDS("backup", "--quiet", "--host", origin, "--tag",
 	                                                                 tags, BACKUP_DIRECTORY),
 	                                                  .directory = backup->stage,
@@ -56,6 +56,8 @@ static int begin(struct backup *backup, const char **ret_origin, char *id, size_
 		code = backup_try_writing(backup);
 	time_t now = time(NULL);
 	strftime(id, id_size, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &parts));
+	if (code == EXIT_SUCCESS)
+		code = backup_load_history(backup, id);
 	return code != EXIT_SUCCESS ? code : backup_put(backup, BACKUP_KEY_CURRENT, id);
 }
 
@@ -65,23 +67,25 @@ static int maintain(struct backup *backup, const char *origin, const char *id, b
 	struct backup_snapshots snapshots;
 	bool damaged = false;
 	int code = backup_read_snapshots(backup, &snapshots);
-	for (const struct backup_snapshot *one = snapshots.all; one < snapshots.all + snapshots.count; one++) {
-		if (strcmp(one->origin, origin) == 0 && strcmp(one->id, id) < 0 &&
-		    backup_is_newest_of_path(&snapshots, one))
+	struct backup_snapshots own = backup_select(backup, &snapshots, origin, backup->history);
+	backup_warn_of_others(&snapshots, origin, backup->history);
+	for (const struct backup_snapshot *one = own.all; one < own.all + own.count; one++) {
+		if (strcmp(one->id, id) < 0 && backup_is_newest_of_path(&own, one))
 			fprintf(stderr,
 			        "the path %s is not in this backup; its copy of %s is kept until you run `restic "
 			        "forget %.8s`\n",
 			        one->path, one->id, one->snapshot);
 	}
 	if (code == EXIT_SUCCESS)
-		code = backup_publish_list(backup, &snapshots, origin);
+		code = backup_publish_list(backup, &own, origin);
 	if (code == EXIT_SUCCESS)
 		code = backup_verify_part(backup, &snapshots, &damaged);
 	if (damaged)
 		fprintf(stderr, "warning: the repository is damaged, so this backup may be as well, and no old one is "
 		                "removed; see `clusterctl problems`\n");
-	return code != EXIT_SUCCESS || damaged || !complete || *keep == NULL ? code
-	                                                                     : backup_prune(backup, origin, id, keep);
+	return code != EXIT_SUCCESS || damaged || !complete || *keep == NULL
+	               ? code
+	               : backup_prune(backup, &own, origin, id, keep);
 }
 
 int backup_take(struct backup *backup, const char *const *keep)

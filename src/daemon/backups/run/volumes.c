@@ -95,7 +95,8 @@ static const char *tags_of(struct saving *saving, const struct backup_volume *vo
 	                          : backup_format(backup, "volume=%s/%s.%s", volume->job, volume->name, volume->task);
 	for (; *tag != '\0'; tag++)
 		buffer_format(&escaped, *tag == ',' || *tag == '%' ? "%%%02X" : "%c", *tag);
-	const char *tags = backup_format(backup, "clusterd,backup=%s,%s,root=%s", saving->id, buffer_string(&escaped),
+	const char *tags = backup_format(backup, "clusterd,backup=%s,cluster=%s,%s,root=%s", saving->id,
+	                                 backup->cluster, buffer_string(&escaped),
 	                                 backup_node_is_root(backup, volume->node));
 	buffer_finish(&escaped);
 	return tags;
