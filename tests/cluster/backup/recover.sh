@@ -123,6 +123,9 @@ has "an empty directory is not the volume" "$(cat recover.log)" "on_a/data of ta
 is_paused() { is f 1 "SELECT count(*) AS n FROM setting WHERE name = 'paused' AND value = 'true'"; }
 is_paused || fail "tasks may start on that directory"
 fails "restoring the volumes alone says so, too" "on_a/data of task 0: not restored" of f backup restore --volumes "${direct[@]}"
+# shellcheck disable=SC2046,SC2016 # the words of the printed command
+of f $(sed -n 's/.*`clusterctl \(volume adopt .*\)`.*/\1/p' recover.log) || fail "cannot adopt the directory"
+same "an adopted directory is accepted" "$(of f recover "${direct[@]}" 2>&1 | grep -c 'task 0: not restored')" 0
 succeeds "the remedy works" "restored volume" of f backup "${replace[@]}" "${direct[@]}"
 same "and ends the complaint" "$(of f recover "${direct[@]}" 2>&1 | grep -c 'task 0: not restored')" 0
 is_paused || fail "the cluster is resumed before the node of a volume is back"
@@ -145,8 +148,8 @@ wait $recovery
 has "the empty directory is listed" "$(cat recover.log)" "on_a/data of task 0: not restored, and the directory on a has no stamp"
 until_true "the task waits" grep -q "task 0 of job on_a is waiting" f.log
 same "and has written nothing" "$(ls f-volumes/on_a/data.0)" ""
-# shellcheck disable=SC2046,SC2016 # the words of the printed command
-of f $(sed -n 's/.*`clusterctl \(kv put .*\)`.*/\1/p' recover.log) >/dev/null || fail "cannot accept the directory"
+cluster=$(of f status -o jsonl | grep -o '"cluster":"[^"]*' | cut -d '"' -f 4)
+of f kv put cluster_backup/restored/on_a/data/0 "$cluster" >/dev/null || fail "cannot accept the directory"
 of f recover --from "$work/f" >recover.log 2>&1
 until_true "until it is accepted" starts_are f-volumes/on_a start
 

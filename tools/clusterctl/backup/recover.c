@@ -171,8 +171,9 @@ static int note_doubt(struct recovery *recovery, const struct backup_volume *vol
 	NOTE_MISSING(recovery,
 	             "%s: not restored, and the directory on %s %s. Stop its job, and run `clusterctl backup restore "
 	             "--volume %s/%s --task %s --replace` with --repository; or accept the directory with `clusterctl "
-	             "kv put %s %s`, and repeat this\n",
-	             volume->label, volume->node, doubt, volume->job, volume->name, volume->task, key, cluster);
+	             "volume adopt %s %s --task %s`, and repeat this\n",
+	             volume->label, volume->node, doubt, volume->job, volume->name, volume->task, volume->job,
+	             volume->name, volume->task);
 	recovery->in_doubt = true;
 	return EXIT_DONE;
 }

@@ -4,6 +4,7 @@
 
 #include "ask.h"
 #include "job_query.h"
+#include "recovered_volume.h"
 
 #include "base/arena.h"
 #include "base/json.h"
@@ -267,6 +268,8 @@ static int adopt_volume(struct context *context, struct volume *volume, const st
 	volume->files.stamp = unconst(json_get_text(reply.payload, "stamp", &volume->stamp));
 	reply_finish(&reply);
 	code = change(context, volume, false, buffer_string(&volume->node));
+	if (code == 0)
+		recover_accept_volume(context, volume->files.job, volume->files.name, volume->files.task);
 	if (code == 0 && volume->home.size != 0 && !is_at_home(volume) && home_may_have_copy(context, volume))
 		name_previous_copy(volume);
 	return code;

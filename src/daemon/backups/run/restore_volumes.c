@@ -192,16 +192,14 @@ int backup_check_existing(struct backup *backup, const struct backup_volume *vol
 		code = backup_get(backup, key, &restored);
 	*ret_complaint = NULL;
 	const char *doubt = backup_member(backup, found, "doubt");
-	const char *adopt = backup_format(backup, " and, since it %s, `clusterctl volume adopt %s %s --task %s`", doubt,
-	                                  volume->job, volume->name, volume->task);
 	if (code == EXIT_SUCCESS && (strstr(restored, cluster) != restored || doubt[0] != '\0'))
 		*ret_complaint = backup_format(
 			backup,
 			"%s: not restored, because %s already had a directory for it%s. Stop its job, and run "
 			"`clusterctl backup restore --volume %s/%s --task %s --replace` with this --repository; "
-			"or accept the directory with `clusterctl kv put %s %s`%s",
+			"or accept the directory with `clusterctl volume adopt %s %s --task %s`",
 			volume->label, volume->node, json_get_bool(found, "empty") ? ", which is empty" : "",
-			volume->job, volume->name, volume->task, key, cluster, doubt[0] != '\0' ? adopt : "");
+			volume->job, volume->name, volume->task, volume->job, volume->name, volume->task);
 	return code;
 }
 
