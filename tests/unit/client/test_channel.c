@@ -8,7 +8,6 @@
 #include "client/client.h"
 #include "client/clusterd.h"
 
-#include <linux/filter.h>
 #include <linux/tcp.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -101,10 +100,9 @@ static void minutes_go_by(int count)
 /* Its machine has no power: nothing that is sent to it arrives, and it says nothing. */
 static void who_writes_notices_that_the_other_is_gone(void **state)
 {
-	struct sock_filter nothing[] = {BPF_STMT(BPF_RET | BPF_K, 0)};
-	struct sock_fprog filter = {1, nothing};
+	int ttl = 255; /* No packet has it. A socket filter needs root on some kernels. */
 	(void)state;
-	assert_int_equal(setsockopt(other, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter), 0);
+	assert_int_equal(setsockopt(other, IPPROTO_IP, IP_MINTTL, &ttl, sizeof ttl), 0);
 	assert_true(write_some() > 0);
 	minutes_go_by(1);
 	assert_int_equal(ended, 0);

@@ -8,7 +8,6 @@
 #include "client/streams/finder.h"
 #include "silent_address.h"
 
-#include <linux/filter.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -334,8 +333,7 @@ static void who_calls_follows_the_service_to_another_place(void **state)
 /* Nothing that is sent to the service arrives any more. */
 static void cut_off(const char *service_address)
 {
-	struct sock_filter nothing[] = {BPF_STMT(BPF_RET | BPF_K, 0)};
-	struct sock_fprog filter = {1, nothing};
+	int ttl = 255; /* No packet has it. A socket filter needs root on some kernels. */
 	unsigned port = (unsigned)strtoul(strrchr(service_address, ':') + 1, NULL, 10);
 	int found = 0;
 	for (int descriptor = 3; descriptor < 200; descriptor++) {
@@ -344,7 +342,7 @@ static void cut_off(const char *service_address)
 		if (getsockname(descriptor, (struct sockaddr *)&own, &size) != 0 || ntohs(own.sin_port) != port ||
 		    getpeername(descriptor, (struct sockaddr *)&other, &size) != 0)
 			continue;
-		assert_int_equal(setsockopt(descriptor, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter), 0);
+		assert_int_equal(setsockopt(descriptor, IPPROTO_IP, IP_MINTTL, &ttl, sizeof ttl), 0);
 		found++;
 	}
 	assert_int_equal(found, 1);
