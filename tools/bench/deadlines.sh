@@ -34,7 +34,8 @@ printf '\0noise' | install /dev/stdin noise
 gives_up "a program that cannot start (no timeout)" "exec format error" "$CLUSTERCTL" submit ./noise
 kill -STOP "$node"
 gives_up "status of a frozen node" clusterctl: "$CLUSTERCTL" status --wait --timeout 2s
-sdks_give_up "frozen node"
+measure sleep 3 # The SDKs give a node that has their request one more second to respond.
+slept=$microseconds sdks_give_up "frozen node"
 kill_node
 sdks_give_up "dead node"
 
