@@ -78,4 +78,14 @@ for name in a b; do boot start $name; done
 until_true "the old nodes are known" capacity_is_known a 2
 run idle_b '' 0 --wait
 same "the old release uses a volume that has a stamp" "$(starts idle_b)" 4
+
+for name in a b; do of a job stop "on_$name" --wait >/dev/null; done
+for name in b a; do stop_member $name && rm -r "${work:?}/$name"{,-volumes}; done
+use "$new"
+mkdir -p "$work/a-volumes/on_a/d.0"
+"$CLUSTERCTL" snapshot restore "$work/before" --data-dir "$work/a" >/dev/null 2>&1 || fail "the restore fails"
+boot start a
+until_true "a catalog without stamps does not accept the empty directory of a new disk" grep -q 'job on_a is waiting' "$work/a.log"
+of a volume adopt on_a d || fail "cannot adopt it"
+until_true "unless it is adopted" test -s "$work/a-volumes/on_a/d.0/starts"
 finish

@@ -1,8 +1,8 @@
 #!/bin/bash
 # The unedited SDK, HTTP and command tests of release 0.5, against the programs, library and SDKs of this tree.
 #   tools/checks/released.sh [CTEST OPTION...]    for example -R '^http/' or -LE long
-# Only the tests in tests/compat/released/may_fail.txt may fail. Of the release, this builds just the helper programs of the
-# selected tests, unless the build directory in CLUSTERD_BUILD_0_5 has them.
+# Only the tests in tests/compat/released/may_fail.txt may fail. From the release, only the helper programs of the
+# selected tests are built, unless the build directory in CLUSTERD_BUILD_0_5 has them.
 . "$(dirname "$0")/../build_lib.sh"
 
 commit=2bb845ac6e018dc3bb505ad940a03cd8576782cc

@@ -134,9 +134,20 @@ int volume_sync_stamp(const char *path, struct error *error)
 	return code;
 }
 
+/* Such as the mount point of a new disk. In every release, a volume that was used or imported has a record. */
+static bool is_blank(const char *path)
+{
+	char *name = record_path(path, "");
+	bool blank = access(name, F_OK) != 0 && errno == ENOENT && volume_is_empty(path);
+	mem_free(name);
+	return blank;
+}
+
 enum volume_verdict volume_check(const char *path, struct volume_version expected)
 {
 	struct volume_record record;
+	if (expected.id == 0 && is_blank(path))
+		return VOLUME_UNSTAMPED;
 	volume_record_read(path, &record);
 	return volume_judge(expected, &(struct volume_copy){volume_exists(path), record.outdated, stamp_of(path)});
 }

@@ -12,7 +12,7 @@ void recover_accept_volume(struct context *context, const char *job, const char 
 	struct arena arena = {0};
 	struct reply reply;
 	if (try_ask(context, QUERY(sql, NULL, 0), &reply) != 0)
-		return; /* whoever cannot read this cannot run `recover` either */
+		return; /* a caller that cannot read this cannot run `recover` either */
 	char *key = mem_format("cluster_backup/restored/%s/%s/%u", job, name, task);
 	const char *value = json_keep(&arena, json_at(json_at(reply.payload, 0), 0));
 	reply_finish(&reply);
