@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "net/jobs.h"
 #include "process/cgroup.h"
+#include "process/isolation/isolation.h"
 #include "process/launch.h"
 #include "process/order_file.h"
 #include "process/rights.h"
@@ -47,6 +48,7 @@ struct shim {
 	pid_t pid;   /* the starting thread's while `handle` is −1 */
 	int failure; /* likewise; errno's value if it could not be started */
 	char *program; /* of its first command, for the message about that failure */
+	bool enters_sandbox; /* its latest command does */
 	bool idle;
 	msec idle_since;
 	TAILQ_ENTRY(shim) link; /* in `idle` or `others` */
@@ -200,7 +202,8 @@ static void clean_up_after(const struct shim *shim)
 	char path[CGROUP_PATH_SIZE];
 	if (cgroup_find(shim->pid, path) != 0)
 		return;
-	cgroup_kill(path);
+	if (!shim->enters_sandbox)
+		cgroup_kill(path);
 	leave_remains(shim->children, shim->pid, true);
 }
 
@@ -433,6 +436,7 @@ int child_start(struct children *children, const struct child_options *options, 
 		close_all(ours, 3);
 		return error_set(error, launch_error(failure), "could not be executed: %s: %s", options->argv[0], strerror(failure));
 	}
+	shim->enters_sandbox = isolation_enters_sandbox(options->isolation);
 	shim->child = mem_zero(sizeof *shim->child);
 	*shim->child = (struct child){shim, exited, context, shim->handle >= 0 ? shim->pid : 0};
 	memcpy(ret_descriptors, ours, sizeof ours);

@@ -117,20 +117,33 @@ static void freeze_and_kill(void)
 	processes_finish(&lists[1]);
 }
 
+static void await_child(long milliseconds)
+{
+	sigset_t child;
+	sigemptyset(&child);
+	sigaddset(&child, SIGCHLD);
+	sigtimedwait(&child, NULL, &(struct timespec){.tv_nsec = milliseconds * 1000000});
+}
+
+bool descendants_await(int patience_ms, descendants_reaped *reaped, void *context)
+{
+	int64_t deadline = monotonic_ms() + patience_ms;
+	bool gone;
+	while (!(gone = descendants_reap(reaped, context)) && monotonic_ms() < deadline)
+		await_child(100);
+	return gone;
+}
+
 bool descendants_end(descendants_reaped *reaped, void *context)
 {
 	int64_t deadline = monotonic_ms() + DESCENDANTS_PATIENCE_MS;
-	struct timespec moment = {.tv_nsec = 2000000};
-	sigset_t child;
 	bool gone;
-	sigemptyset(&child);
-	sigaddset(&child, SIGCHLD);
 	for (int round = 0; !(gone = descendants_reap(reaped, context)) && monotonic_ms() < deadline; round++) {
 		bool quick = round < QUICK_ROUNDS && signal_children(SIGKILL);
 		if (!quick)
 			freeze_and_kill();
 		if (!descendants_reap(reaped, context))
-			sigtimedwait(&child, NULL, &moment);
+			await_child(2);
 	}
 	return gone;
 }

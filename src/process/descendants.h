@@ -12,6 +12,8 @@ typedef void descendants_reaped(void *context, pid_t pid, int status);
 
 /* Collects what has ended; true: no child is left. */
 bool descendants_reap(descendants_reaped *reaped, void *context);
+/* Waits for all children to end by themselves. Returns false if patience ends first. */
+bool descendants_await(int patience_ms, descendants_reaped *reaped, void *context);
 /* SIGKILL to all, again and again, until none is left (true) or patience is at its end. */
 bool descendants_end(descendants_reaped *reaped, void *context);
 

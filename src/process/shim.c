@@ -8,6 +8,7 @@
 #include "process/cgroup.h"
 #include "process/descendants.h"
 #include "process/inherited.h"
+#include "process/isolation/isolation.h"
 #include "process/launch.h"
 #include "process/order_file.h"
 #include "process/rights.h"
@@ -32,6 +33,7 @@ struct shim {
 	int cgroup_entrance;           /* −1: none */
 	int signals;                   /* signalfd */
 	pid_t pid;                     /* of the command; 0: not started, or collected */
+	bool enters_sandbox;
 	struct shim_report report;
 };
 
@@ -57,8 +59,13 @@ static void end_all(struct shim *shim)
 {
 	struct child_exit *exit = &shim->report.exit;
 	shim->report.reusable = false;
+	if (shim->enters_sandbox && shim->pid > 0)
+		kill(shim->pid, SIGKILL);
+	bool gone = shim->enters_sandbox && descendants_await(DESCENDANTS_PATIENCE_MS, note_end, shim);
 	cgroup_kill(shim->cgroup);
-	if (!descendants_end(note_end, shim))
+	if (!shim->enters_sandbox)
+		gone = descendants_end(note_end, shim);
+	if (!gone)
 		snprintf(exit->text, sizeof exit->text, "processes that it left behind could not be killed");
 }
 
@@ -143,6 +150,7 @@ static void start(struct shim *shim, const struct order_file *order, const int d
 		setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
 		shim->report.reusable = false;
 	}
+	shim->enters_sandbox = isolation_enters_sandbox(order->isolation);
 	shim->pid = launch_start(&launch, &failure);
 	if (failure == 0)
 		return;

@@ -41,7 +41,11 @@ END
 	check "MariaDB takes a row" "" in_mariadb "CREATE DATABASE app; CREATE TABLE app.t AS SELECT 'kept' AS c"
 	check "PostgreSQL is process 1, as its own user" "postgres*999" in_server postgres sh -c 'cat /proc/1/comm; grep Uid /proc/1/status'
 	tasks=$(server_tasks 'server_*')
+	check "PostgreSQL takes a row that a crash would lose" "" in_postgres "CREATE UNLOGGED TABLE u AS SELECT 'kept'"
+	in_postgres "SELECT pg_sleep(600)" >/dev/null 2>&1 &
+	check "an exec is under way" 1 in_postgres "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
 	restart_daemon
+	check "its end does not crash PostgreSQL" kept in_postgres "TABLE u"
 	check "the tasks survive a restart of the daemon" "$tasks" server_tasks 'server_*'
 	check "and still serve" welcome busybox wget -qO- http://127.0.0.1:8082/
 	stop_servers

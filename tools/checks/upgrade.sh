@@ -10,6 +10,8 @@ for release in 0.5 0.4 0.3; do
 	bash tests/compat/workers.sh $release "$old/src/daemon/clusterd" "$old/tools/clusterctl/clusterctl" current current
 	[ $release = 0.3 ] || bash tests/compat/applications.sh "$PWD/build/dev" "$old"
 	[ $release != 0.5 ] || for first in a b; do bash tests/compat/volumes.sh "$PWD/build/dev" "$old" $first; done
+	[ $release != 0.5 ] || bash tests/cluster/images/container_orphans.sh "$PWD/build/dev/src/daemon/clusterd" \
+		"$PWD/build/dev/tools/clusterctl/clusterctl" "$old/src/daemon/clusterd"
 	[ $release != 0.4 ] || bash tests/compat/ingress.sh "$PWD/build/dev" "$old"
 	[ $release != 0.4 ] || bash tests/compat/running_networks.sh "$PWD/build/dev" "$old"
 	[ $release != 0.4 ] || bash tests/compat/projects.sh "$PWD/build/dev" "$old"

@@ -349,6 +349,7 @@ static int start(struct guest *guest, const Clusterd__Wire__BeginExec *body, con
 			.directory = work,
 			.without_group = true,
 		};
+		isolation.attended = true;
 		isolation.cgroup = slice_of(grouped ? group : "");
 		if (isolation.beside != 0)
 			options.isolation = &isolation;

@@ -41,7 +41,10 @@ void account_find(struct isolated *isolated)
 		if (entry == NULL)
 			isolated_fail(isolated, 0, "there is no user \"%s\" on this node%s", name,
 			              self_contained_note(SELF_CONTAINED_USERS));
-		*account = (struct account){name, entry->pw_uid != geteuid(), entry->pw_uid, entry->pw_gid, NULL, 0, 0};
+		*account = (struct account){.name = name,
+		                            .switches = entry->pw_uid != geteuid(),
+		                            .uid = entry->pw_uid,
+		                            .gid = entry->pw_gid};
 	}
 	if (account->switches && geteuid() != 0)
 		isolated_fail(isolated, 0,

@@ -137,8 +137,6 @@ void templates_mount_memory(const struct isolated *isolated);
 
 /* The variable by which process/strays.c finds a task's processes, or NULL. A back end gets no other of the command's. */
 char *sandbox_mark(const struct isolated *isolated);
-/* Takes the wait status that an init has sent before it exited. Without one, the command counts as killed. */
-int sandbox_receive_status(int channel);
 /* Runs the command in a sandbox, passes signals on to it, and ends in the same way as the command. */
 _Noreturn void sandbox_run(struct isolated *isolated);
 

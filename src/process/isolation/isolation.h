@@ -68,6 +68,7 @@ struct isolation_request {
 	/* Not 0: the command runs beside the isolated command that has this process id, and in its sandbox. Only `user`,
 	 * `sandbox`, `cgroup`, `network` and the image apply then. */
 	pid_t beside;
+	bool attended;        /* a user is waiting for it, and is told if it leaves processes in an image */
 	bool other_user;      /* `user` need not be that command's, so `dropped_capabilities` applies too */
 	struct slice cgroup;  /* a cgroup.procs file to join first; may be empty */
 	struct slice program; /* a file in the working directory that other tasks share, and which must not change */
@@ -128,6 +129,9 @@ struct isolation_request {
 	struct isolation_paths template_files; /* their contents, if the files must exist only in memory */
 };
 
+/* Whether the command enters a task's sandbox; `request` may be NULL. Such a command is ended by killing only the process
+ * that was started. Its init then kills and collects the rest, which would otherwise fall to the task's process 1. */
+bool isolation_enters_sandbox(const struct isolation_request *request);
 /* Appends the request to a buffer whose size is a multiple of a pointer's, and keeps it so. */
 void isolation_request_pack(const struct isolation_request *request, struct buffer *out);
 /* Sets the pointers of a packed request, in place. Every text then ends with a NUL. */

@@ -19,6 +19,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
@@ -115,14 +116,15 @@ static void note_end(void *context, pid_t pid, int status)
 	keeper->status = status;
 }
 
-/* An init that replaces itself with the command reports twice if that fails. Otherwise its channel closes. */
+/* Init reports twice if the command cannot be executed. Otherwise its channel closes. */
 static void pass_report(struct keeper *keeper)
 {
 	struct start_report report;
 	if (recv(keeper->init, &report, sizeof report, 0) != (ssize_t)sizeof report)
 		_exit(1);
-	if (keeper->plan->process_one && report.failure == 0)
+	if (report.failure == 0)
 		recv(keeper->init, &report, sizeof report, 0);
+	close(keeper->init);
 	descendants_reap(note_end, keeper); /* the container must be the only child by which others find it */
 	send(MONITOR, &report, sizeof report, MSG_NOSIGNAL);
 }
@@ -135,12 +137,24 @@ static void pass_signal(const struct keeper *keeper)
 	if (keeper->plan->process_one)
 		kill(keeper->plan->signal_alone ? keeper->container : -keeper->container, number & ~INIT_SIGNAL_STOPS);
 	else
-		send(keeper->init, &number, sizeof number, MSG_NOSIGNAL | MSG_DONTWAIT);
+		sigqueue(keeper->container, number & ~INIT_SIGNAL_STOPS, (union sigval){.sival_int = number});
+}
+
+/* Process 1 cannot kill itself, so init exits with 128 plus the number of the signal that has ended the command. The
+ * monitor raises that signal, and must not be suspended by an init that the task has tampered with. */
+static int command_status(int status, bool signaled)
+{
+	int number = WEXITSTATUS(status) - 128;
+	bool suspends = number >= SIGSTOP && number <= SIGTTOU;
+	return signaled && number > 0 && number < NSIG && !suspends ? W_EXITCODE(0, number) : status;
 }
 
 void keeper_run(struct isolated *isolated, const char *bundle, const int descriptors[INIT_DESCRIPTORS],
                 int init_program)
 {
+	const struct init_order *order = mmap(NULL, sizeof *order, PROT_READ, MAP_SHARED, descriptors[INIT_ORDER], 0);
+	if (order == MAP_FAILED)
+		fail("read the command");
 	struct keeper keeper = {.plan = &isolated->plan, .init = arrange_descriptors(descriptors, init_program)};
 	struct signalfd_siginfo info;
 	prctl(PR_SET_NAME, "clusterd-keep");
@@ -158,8 +172,7 @@ void keeper_run(struct isolated *isolated, const char *bundle, const int descrip
 		if (ready[1].revents != 0 && read(signals, &info, sizeof info) > 0)
 			descendants_reap(note_end, &keeper);
 	}
-	if (!keeper.plan->process_one)
-		keeper.status = sandbox_receive_status(keeper.init);
+	keeper.status = command_status(keeper.status, order->signaled != 0);
 	send(MONITOR, &keeper.status, sizeof keeper.status, MSG_NOSIGNAL);
 	_exit(0);
 }

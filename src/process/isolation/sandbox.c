@@ -13,6 +13,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/capability.h>
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
@@ -84,6 +85,11 @@ pid_t isolation_sandbox_command(pid_t started)
 	return find_descendant(started, isolation_runs_process_one(started) ? INIT_DEPTH : INIT_DEPTH + 1);
 }
 
+bool isolation_enters_sandbox(const struct isolation_request *request)
+{
+	return request != NULL && request->sandbox && request->beside != 0;
+}
+
 /* ---- Starting ---- */
 
 static uint32_t append_strings(struct buffer *buffer, char *const *strings)
@@ -104,7 +110,10 @@ static int write_order(const struct isolated *isolated)
 	order.confinement = isolated->request.confinement;
 	order.filters = isolated->request.image.size != 0;
 	order.one_user = order.filters && !account->switches;
+	order.withheld = account->withheld;
+	order.contained = isolated->runtime != NULL;
 	order.replaces = isolated->plan.process_one;
+	order.attended = order.filters && isolated->request.attended;
 	order.terminal = isolated->launch->terminal;
 	order.signal_alone = isolated->plan.signal_alone;
 	memcpy(order.ulimits, isolated->request.ulimits, sizeof order.ulimits);
@@ -124,12 +133,14 @@ static int write_order(const struct isolated *isolated)
 	return file;
 }
 
-/* Init is executed from a sealed file in memory. It is always of this version, and the sandbox cannot change it. */
+/* Init is executed from a sealed file in memory. It is always of this version, and the sandbox cannot change it.
+ * If a program is not readable, Linux keeps a running task from tracing it, from its first instruction on. */
 static int open_init(const struct isolated *isolated)
 {
 	size_t size = (size_t)(init_program_end - init_program);
 	int file = memfd_create("clusterd-init", MFD_ALLOW_SEALING);
 	if (file < 0 || write(file, init_program, size) != (ssize_t)size ||
+	    (isolated->request.beside != 0 && fchmod(file, 0111) != 0) ||
 	    fcntl(file, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK | F_SEAL_SEAL) != 0)
 		isolated_fail(isolated, errno, "cannot create the init of the sandbox");
 	return file;
@@ -186,6 +197,18 @@ static uint32_t capabilities_of(pid_t pid)
 	return capabilities;
 }
 
+/* The child of this process is visible to the task before it has executed init, which no capability may let it read. */
+static void confine_monitor(struct isolated *isolated)
+{
+	struct account own = isolated->account;
+	if ((own.capabilities & 1U << CAP_SETUID) != 0) { /* init has to kill what has become another user */
+		isolated->account.withheld = 1U << CAP_KILL;
+		own.capabilities |= 1U << CAP_KILL | 1U << CAP_SETPCAP;
+	}
+	if (account_confine(&own) != 0 || capabilities_set(0, own.capabilities) != 0)
+		isolated_fail(isolated, errno, "cannot drop privileges");
+}
+
 static void join_sandbox(struct isolated *isolated)
 {
 	struct stat outside;
@@ -207,9 +230,7 @@ static void join_sandbox(struct isolated *isolated)
 	if (access(SANDBOX_MARK, F_OK) != 0 || stat(isolated->directory, &inside) != 0 ||
 	    inside.st_dev != outside.st_dev || inside.st_ino != outside.st_ino)
 		isolated_fail(isolated, 0, "the task has just exited");
-	/* The child of this process is visible to the task before it has executed init. */
-	if (account_confine(&isolated->account) != 0)
-		isolated_fail(isolated, errno, "cannot drop privileges");
+	confine_monitor(isolated);
 }
 
 char *sandbox_mark(const struct isolated *isolated)
@@ -225,7 +246,8 @@ static _Noreturn void execute(const struct monitor *monitor, int init)
 	sigemptyset(&none);
 	setsid();
 	ambient_capabilities_drop();
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	/* In a task's sandbox, init cleans up when its channel closes, even if it was suspended. */
+	prctl(PR_SET_PDEATHSIG, monitor->isolated->request.beside != 0 ? SIGCONT : SIGKILL);
 	for (int i = 0; i <= STDERR_FILENO; i++)
 		dup2(monitor->errors[i != STDIN_FILENO], i);
 	if (monitor->bundle != NULL)
@@ -334,7 +356,8 @@ static void await_start(const struct monitor *monitor)
 	close(monitor->isolated->report);
 }
 
-int sandbox_receive_status(int channel)
+/* If init has exited without sending a wait status, the command counts as killed. */
+static int receive_status(int channel)
 {
 	int status;
 	/* If init exits with a signal unread, the first call fails with ECONNRESET although the status is there. */
@@ -378,7 +401,7 @@ static int await_end(const struct monitor *monitor)
 		if (count > 0 && ready[2].revents != 0 && !network_serve(monitor->forwarder))
 			break;
 	}
-	return sandbox_receive_status(monitor->channel);
+	return receive_status(monitor->channel);
 }
 
 void sandbox_run(struct isolated *isolated)

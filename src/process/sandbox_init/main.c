@@ -1,6 +1,7 @@
 /* The parent of a command inside a sandbox. It drops privileges, starts the command, delivers the signals that the
  * monitor (isolation/sandbox.c) sends, and reports the command's wait status. In a new sandbox it is process 1, so that
- * its exit ends everything there. Under an OCI runtime, it can instead replace itself with the command.
+ * its exit ends everything there. In a task's sandbox it outlives all that the command starts, so that nothing falls to
+ * the task's process 1. Under an OCI runtime, it replaces itself with the command, or acts as Docker's init does.
  *
  * It is a static program of its own, so that it starts quickly and in any root. The daemon contains a copy. */
 #include "base/memory.h"
@@ -24,13 +25,16 @@
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
+#define BACKGROUND_MS 2000 /* for what ends by itself after an exec, such as `tee` or the watchdog of `timeout` */
 #define CHANNEL 3
+#define ORDER 4 /* while init executes itself again */
 
 struct init {
 	struct account account;
-	const struct init_order *order;
+	struct init_order *order;
 	const char *directory;
 	char *const *argv;
 	char *const *env;
@@ -60,7 +64,7 @@ static void read_order(struct init *init, int file)
 	struct stat status;
 	struct init_order *order = MAP_FAILED;
 	if (fstat(file, &status) == 0)
-		order = mmap(NULL, (size_t)status.st_size, PROT_READ, MAP_PRIVATE, file, 0);
+		order = mmap(NULL, (size_t)status.st_size, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
 	if (order == MAP_FAILED)
 		fail("read the command");
 	gid_t *groups = (gid_t *)(order + 1);
@@ -71,43 +75,56 @@ static void read_order(struct init *init, int file)
 	                                 .gid = order->gid,
 	                                 .groups = groups,
 	                                 .group_count = order->group_count,
-	                                 .capabilities = order->capabilities};
+	                                 .capabilities = order->capabilities,
+	                                 .withheld = order->withheld};
 	init->directory = at;
 	at += strlen(at) + 1;
 	init->argv = take_strings(&at, order->argc);
 	init->env = take_strings(&at, order->envc);
 }
 
-/* In the command's own process. Returns errno's value. */
-static int execute(const struct init *init)
+/* These three return errno's value, or 0. */
+static int set_limits(const struct init *init)
 {
-	/* This comes first: Linux refuses to send a descriptor while the user has more in transit than `nofile` allows. */
-	int failure = init->order->terminal ? terminal_attach() : 0;
-	if (failure != 0)
-		return failure;
 	for (int i = 0; i < ISOLATION_ULIMITS; i++) {
 		const struct isolation_ulimit *limit = &init->order->ulimits[i];
 		if (limit->set && setrlimit((__rlimit_resource_t)i, &(struct rlimit){limit->soft, limit->hard}) != 0)
 			return errno;
 	}
-	return launch_execute(init->argv, init->env);
+	return 0;
+}
+
+/* This precedes the limits: Linux refuses to send a descriptor while the user has more in transit than `nofile` allows. */
+static int prepare(const struct init *init)
+{
+	if (chdir(init->directory) != 0)
+		return errno;
+	return init->order->terminal ? terminal_attach() : 0;
+}
+
+static int execute(const struct init *init)
+{
+	sigset_t none;
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+	int failure = set_limits(init);
+	return failure != 0 ? failure : launch_execute(init->argv, init->env);
 }
 
 /* Returns 0, or errno's value if the command could not be executed. The child writes that in the shared memory. */
 __attribute__((noinline)) static int start(struct init *init)
 {
 	volatile int failure = 0;
-	sigset_t none;
-	sigemptyset(&none);
-	if (chdir(init->directory) != 0)
+	if (chdir(init->directory) != 0) /* here too, to explain a failure */
 		return errno;
 	/* NOLINTBEGIN(clang-analyzer-security.insecureAPI.vfork,clang-analyzer-unix.Vfork): only system calls follow */
 	pid_t pid = vfork();
 	if (pid == 0) {
 		prctl(PR_SET_PDEATHSIG, SIGKILL);
 		setsid();
-		sigprocmask(SIG_SETMASK, &none, NULL);
-		failure = execute(init);
+		failure = prepare(init);
+		if (failure == 0)
+			failure = execute(init);
 		_exit(127);
 	}
 	/* NOLINTEND(clang-analyzer-security.insecureAPI.vfork,clang-analyzer-unix.Vfork) */
@@ -115,26 +132,12 @@ __attribute__((noinline)) static int start(struct init *init)
 	return pid < 0 ? errno : failure;
 }
 
-/* The channel closes if the command is executed. */
-static _Noreturn void become_command(const struct init *init)
+static void report_start(const struct init *init, int failure)
 {
-	struct start_report report = {0};
+	struct start_report report = {.failure = failure};
+	if (failure != 0)
+		launch_describe(report.text, sizeof report.text, init->argv[0], init->directory, failure);
 	send(CHANNEL, &report, sizeof report, MSG_NOSIGNAL);
-	report.failure = chdir(init->directory) != 0 ? errno : execute(init);
-	launch_describe(report.text, sizeof report.text, init->argv[0], init->directory, report.failure);
-	send(CHANNEL, &report, sizeof report, MSG_NOSIGNAL);
-	_exit(127);
-}
-
-static int open_signals(void)
-{
-	static const int numbers[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP};
-	sigset_t set;
-	sigemptyset(&set);
-	for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
-		sigaddset(&set, numbers[i]);
-	sigprocmask(SIG_BLOCK, &set, NULL);
-	return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
 static void note_end(void *context, pid_t pid, int status)
@@ -155,7 +158,13 @@ static void pass_signal(struct init *init, int number)
 	kill(init->order->signal_alone ? init->command : -init->command, number & ~INIT_SIGNAL_STOPS);
 }
 
-/* Returns when the monitor has gone, or the command has ended and so have all that got the stop signal with it. */
+/* The command is running, or a process that got the stop signal with it. */
+static bool is_running(const struct init *init)
+{
+	return init->command > 0 || (init->stopping > 0 && kill(-init->stopping, 0) == 0);
+}
+
+/* Returns early if the monitor has gone. */
 static void watch(struct init *init, int signals)
 {
 	struct pollfd ready[] = {{.fd = CHANNEL, .events = POLLIN},
@@ -163,7 +172,7 @@ static void watch(struct init *init, int signals)
 	                         {.fd = init->user_watch, .events = POLLIN}};
 	struct signalfd_siginfo info;
 	int number;
-	while (init->command > 0 || (init->stopping > 0 && kill(-init->stopping, 0) == 0)) {
+	while (is_running(init)) {
 		if (poll(ready, 3, -1) < 0)
 			continue;
 		if (ready[0].revents != 0) {
@@ -178,11 +187,84 @@ static void watch(struct init *init, int signals)
 	}
 }
 
+/* PostgreSQL, for example, takes an orphan that was killed for a crash of its own. */
+static void leave_no_orphans(struct init *init)
+{
+	bool has_left_some = init->order->attended && init->command == 0 &&
+	                     !descendants_await(BACKGROUND_MS, note_end, init);
+	descendants_end(note_end, init);
+	while (waitpid(-1, NULL, __WALL) > 0)
+		continue;
+	if (has_left_some)
+		fputs("clusterd: the command's background processes were ended with it; keep them in the foreground\n",
+		      stderr);
+}
+
+/* ---- Under an OCI runtime ---- */
+
+/* Executes the command, or this program again, so that /proc/1 shows the command's arguments and environment. The channel
+ * closes when the command is executed. Returns errno's value. */
+static int start_container(const struct init *init)
+{
+	static char name[] = INIT_NAME;
+	static char separator[] = "--";
+	report_start(init, 0);
+	int failure = prepare(init);
+	if (failure != 0 || init->order->replaces)
+		return failure != 0 ? failure : execute(init);
+	char **argv = mem_zero((init->order->argc + (size_t)3) * sizeof *argv);
+	argv[0] = name;
+	argv[1] = separator;
+	memcpy(argv + 2, init->argv, init->order->argc * sizeof *argv);
+	fcntl(CHANNEL, F_SETFD, 0);
+	fcntl(ORDER, F_SETFD, 0);
+	execve("/proc/self/exe", argv, init->env);
+	return errno;
+}
+
+/* The task can open and trace this process, so the command waits until it has only the standard descriptors. Returns
+ * errno's value, possibly in the child. */
+static int be_process_one(struct init *init, const sigset_t *signals)
+{
+	int closed[2];
+	siginfo_t info;
+	read_order(init, ORDER);
+	close(ORDER);
+	fcntl(CHANNEL, F_SETFD, FD_CLOEXEC);
+	if (pipe2(closed, O_CLOEXEC) != 0 || (init->command = fork()) < 0)
+		return errno;
+	if (init->command == 0) {
+		close(closed[1]);
+		setpgid(0, 0);
+		tcsetpgrp(STDIN_FILENO, getpid());
+		return read(closed[0], &(char){0}, 1) < 0 ? errno : execute(init);
+	}
+	set_limits(init);
+	close_range(CHANNEL, ~0U, 0);
+	while (is_running(init)) {
+		int number = sigwaitinfo(signals, &info);
+		if (number > 0 && info.si_code == SI_QUEUE && info.si_pid == 0) /* from the keeper */
+			pass_signal(init, info.si_int);
+		else if (number > 0 && number != SIGCHLD && init->command > 0)
+			kill(init->command, number);
+		descendants_reap(note_end, init);
+	}
+	init->order->signaled = WIFSIGNALED(init->status);
+	_exit(WIFSIGNALED(init->status) ? 128 + WTERMSIG(init->status) : WEXITSTATUS(init->status));
+}
+
 int main(int argc, char **argv)
 {
 	static struct init init = {.user_watch = -1};
-	struct start_report report = {0};
 	int descriptors[INIT_DESCRIPTORS];
+	sigset_t all;
+	sigfillset(&all);
+	sigprocmask(SIG_SETMASK, &all, NULL);
+	prctl(PR_SET_NAME, INIT_NAME);
+	if (argc > 2 && strcmp(argv[1], "--") == 0) {
+		report_start(&init, be_process_one(&init, &all));
+		return 127;
+	}
 	if (argc != 1 + INIT_DESCRIPTORS)
 		return 2;
 	for (int i = 0; i < INIT_DESCRIPTORS; i++)
@@ -192,32 +274,32 @@ int main(int argc, char **argv)
 		fail("drop privileges");
 	if (init.order->filters && filter_install(init.account.capabilities, &init.order->confinement) != 0)
 		fail("filter system calls");
-	prctl(PR_SET_NAME, INIT_NAME);
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	for (int i = INIT_STDIN; i <= INIT_STDERR; i++)
 		dup2(descriptors[i], i);
 	dup3(descriptors[INIT_CHANNEL], CHANNEL, O_CLOEXEC);
-	close_range(CHANNEL + 1, ~0U, 0);
-	if (init.order->replaces)
-		become_command(&init);
-	int signals = open_signals();
+	dup3(descriptors[INIT_ORDER], ORDER, O_CLOEXEC);
+	close_range(init.order->contained ? ORDER + 1 : ORDER, ~0U, 0);
+	if (init.order->contained) {
+		report_start(&init, start_container(&init));
+		return 127;
+	}
+	int signals = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
 	if (signals < 0)
 		fail("create a descriptor");
 	if (init.order->one_user && init.account.uid == 0)
 		init.user_watch = filter_watch_users();
-	report.failure = start(&init);
-	close_range(0, init.user_watch < 0 ? STDERR_FILENO : STDOUT_FILENO, 0);
-	if (report.failure != 0)
-		launch_describe(report.text, sizeof report.text, init.argv[0], init.directory, report.failure);
-	send(CHANNEL, &report, sizeof report, MSG_NOSIGNAL);
-	if (report.failure == 0)
+	int failure = start(&init);
+	close_range(0, init.order->attended || init.user_watch >= 0 ? STDOUT_FILENO : STDERR_FILENO, 0);
+	report_start(&init, failure);
+	if (failure == 0)
 		watch(&init, signals);
 	if (init.needed_others && init.status != 0)
 		fputs("clusterd: this image needs a second user; set `user` to the one that it switches to, or use a "
 		      "root daemon" ROOT_DAEMON_HINT "\n",
 		      stderr);
 	if (getpid() != 1)
-		descendants_end(note_end, &init);
+		leave_no_orphans(&init);
 	send(CHANNEL, &init.status, sizeof init.status, MSG_NOSIGNAL);
 	_exit(0);
 }

@@ -18,6 +18,7 @@ struct account {
 	gid_t *groups;
 	size_t group_count;
 	uint32_t capabilities; /* bit N: it keeps capability N; only root in an image has any */
+	uint32_t withheld;     /* more of them, which it does not pass on to a program that it executes */
 };
 
 /* The start of a file in memory. The groups follow, and then strings with their NULs: the working directory, the
@@ -28,12 +29,16 @@ struct init_order {
 	uint32_t uid;
 	uint32_t gid;
 	uint32_t capabilities;
+	uint32_t withheld;
 	struct confinement confinement;
 	uint32_t filters;      /* system calls */
 	uint32_t one_user;     /* no other user exists in the sandbox */
+	uint32_t contained;    /* an OCI runtime starts init, as process 1 */
+	uint32_t signaled;     /* such an init sets this in the file if its exit code stands for a signal */
 	uint32_t replaces;     /* init executes the command in its own process */
 	uint32_t signal_alone; /* signals go to the command, not to its process group */
 	uint32_t terminal;     /* see process/terminal.h */
+	uint32_t attended;     /* see struct isolation_request */
 	uint32_t group_count;
 	uint32_t argc;
 	uint32_t envc;
@@ -45,13 +50,15 @@ struct start_report {
 };
 
 /* The arguments of init are the numbers of these descriptors. Init sends a struct start_report on the channel, and
- * later the command's wait status as an int. It receives the numbers of signals, also as ints. */
+ * later the command's wait status as an int. It receives the numbers of signals, also as ints.
+ * If it is `contained`, the channel closes before the command runs. Signals then come by sigqueue, with that int. */
 enum { INIT_STDIN, INIT_STDOUT, INIT_STDERR, INIT_CHANNEL, INIT_ORDER, INIT_DESCRIPTORS };
 
 /* Switches permanently. Returns 0, or -1 with errno set. */
 int account_become(const struct account *account);
 /* The same, and removes all other capabilities and prevents any gain of privileges. */
 int account_confine(const struct account *account);
+int capabilities_set(uint32_t effective, uint32_t permitted);
 
 /* Added to the number of a signal on the channel if it stops a task, whose supervisor kills it after its grace period. */
 #define INIT_SIGNAL_STOPS 0x100

@@ -29,6 +29,11 @@ has "death by a signal is not an exit code" "$(run '' 'ulimit -t 1; while :; do 
 has "a missing program is explained" "$(task "$app"' init = false exec = ["/none"]')" "could not be executed: /none: No such file"
 same "it has only its three descriptors" "$(run '' 'ls /proc/1/fd; true')" "0 1 2"
 same "which others can open" "$(run '' 'su app -c \"echo reopened >/dev/stdout\"; (echo first >/proc/1/fd/1)')" "reopened first"
+same "so has init, and the command's environment and directory" \
+	"$(run 'init = true user = "app" env = {A: "b"} directory = "/tmp"' \
+		'ls /proc/1/fd >/proc/1/fd/1; strings -n 1 /proc/1/environ | grep ^A=; readlink /proc/1/cwd')" "0 1 2 A=b /tmp"
+has "init passes on a signal from within" "$(run 'init = true' 'kill -USR1 1; exec sleep 20')" "signal 10"
+has "and an exit code that looks like it" "$(run 'init = true' 'exit 138')" "exit code 138"
 has "the keeper does not count as a process" "$(run 'processes = 1' 'sleep 60 & sleep 60; true')" "it had 3 processes"
 has "init needs an image" "$(task 'exec = ["true"] init = true')" '`init` needs `image`'
 
