@@ -4,6 +4,7 @@
 #include "base/json_reader.h"
 #include "base/utf8.h"
 #include "coordinator/problems/rules.h"
+#include "coordinator/state/cluster/former_nodes.h"
 #include "coordinator/state/jobs/awaited_nodes.h"
 
 #include <stdio.h>
@@ -99,7 +100,8 @@ void cluster_find_problems(const struct node *node, member_test *is_connected, s
 {
 	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
 		if (use->alive || (!use->left && strcmp(use->name, NODE_OF_BACKUP) != 0 &&
-		                   !cluster_has_successor(node, use) && !roster_is_removed(node, use->id)))
+		                   !cluster_has_successor(node, use) && !roster_is_removed(node, use->id) &&
+		                   machine_node_successor(node->machine, use->id, use->name) == 0))
 			look_at_node(node, use, is_connected(node, use->id), list);
 	}
 	look_at_awaited_nodes(node, list);

@@ -69,6 +69,10 @@ said=$(refused b-first b)
 has "a replaced machine does not get its name back" "$said" "another node has replaced this one"
 has "neither does a removed one" "$(refused c-first c "${agent[@]}")" "another node has replaced this one"
 until_true "that is a problem" has_problem "has replaced"
+of a setting set problem_after 100ms
+absent() { of a problems -o jsonl | grep node_unreachable | grep '"b"'; }
+until_true "so is the absent successor" absent
+same "without the address of the refused machine" "$(absent | grep -o '127.0.0.1:[0-9]*' | grep -vF "$(address_of b)")" ""
 restart c "${agent[@]}"
 joins "the successor returns" c
 
