@@ -68,4 +68,16 @@ succeeds "the copy notices that" "another copy of this cluster" of copy backup r
 same "and removes only the backup that it came from" "$(backup list "${direct[@]}" | grep -c complete)" 2
 succeeds "the original restores a volume" "another copy of this cluster" backup restore --volume notes/data --replace
 same "from its own backup" "$(cat a-volumes/notes/data.0/note)" original
+
+# --- The only machine is rolled back
+boot() { restart copy --name a && until_true "its volume is reachable" eval 'of copy volume list 2>&1 | grep -q unused'; }
+stop_member copy
+mkdir image && cp -a copy copy-volumes image
+boot
+succeeds "a later backup is taken" "saved the backup" of copy backup run
+stop_member copy
+rm -r copy copy-volumes && mv image/* .
+boot
+succeeds "a rollback is noticed" "has been rolled back" of copy backup run
+same "and the backup of the newer data stays" "$(backup list "${direct[@]}" | grep -c complete)" 3
 finish

@@ -20,11 +20,33 @@ static bool reaches(const char *entry, const char *id)
 	return colon != NULL && strcmp(id, colon + 1) <= 0;
 }
 
+/* A backup that is newer than the cluster's last run shows that all servers were rolled back. The cluster then goes on
+ * under another name, as a restored one does, so that its old data does not displace the backups of the newer data. */
+static int load_name(struct backup *backup, const char *last_id, const char *new_id)
+{
+	struct backup_snapshots snapshots = {0};
+	const char *cluster, *name;
+	if (backup_status(backup, "cluster", &cluster))
+		return EXIT_FAILURE;
+	const char *key = backup_format(backup, "cluster_backup/name/%s", cluster);
+	if (backup_get(backup, key, &name) || (new_id != NULL && backup_read_snapshots(backup, &snapshots)))
+		return EXIT_FAILURE;
+	backup->cluster = name[0] != '\0' ? name : cluster;
+	for (size_t i = 0; i < snapshots.count && strcmp(snapshots.all[i].id, last_id) > 0; i++) {
+		if (strcmp(snapshots.all[i].cluster, backup->cluster) != 0)
+			continue;
+		fprintf(stderr, "warning: this cluster has been rolled back to a time before its backup %s\n",
+		        snapshots.all[i].id);
+		return backup_put(backup, key, backup->cluster = backup_format(backup, "%.8s-%s", cluster, new_id));
+	}
+	return EXIT_SUCCESS;
+}
+
 int backup_load_history(struct backup *backup, const char *new_id)
 {
 	const char *history, *current;
-	if (backup_status(backup, "cluster", &backup->cluster) || backup_get(backup, KEY_HISTORY, &history) ||
-	    backup_get(backup, BACKUP_KEY_CURRENT, &current))
+	if (backup_get(backup, KEY_HISTORY, &history) || backup_get(backup, BACKUP_KEY_CURRENT, &current) ||
+	    load_name(backup, current, new_id))
 		return EXIT_FAILURE;
 	if (!reaches(history, current)) /* an earlier release has made the last run, or there was none */
 		history = with_run(backup, history, BACKUP_UNKNOWN_CLUSTER,
@@ -65,8 +87,8 @@ void backup_warn_of_others(const struct backup_snapshots *snapshots, const char 
 		if (!one->is_last || strcmp(one->origin, origin) != 0 || is_in_history(one, history))
 			continue;
 		fprintf(stderr,
-		        "warning: another copy of this cluster has taken backups, most recently %s; they are not "
-		        "removed, and are restored only by their id (see docs/operations/recovery.md)\n",
+		        "warning: a later state or another copy of this cluster has taken backups, most recently %s; "
+		        "they are not removed, and are restored only by their id (see docs/operations/recovery.md)\n",
 		        one->id);
 		return;
 	}

@@ -336,13 +336,14 @@ static int open_history(struct backup *backup, const struct backup_selection *se
 		if (own.all[i].is_last && (id[0] == '\0' || strcmp(own.all[i].id, id) == 0))
 			id = own.all[i].snapshot;
 	}
+	if (selection->id[0] == '\0')
+		backup_warn_of_others(&history->snapshots, origin, backup->history);
 	if (id[0] == '\0' && origin[0] != '\0')
 		return backup_fail("the repository has no backup of this cluster; name another by its id from "
 		                   "`clusterctl backup list --repository …`");
 	code = backup_choose(&history->snapshots, id, "", &history->chosen);
-	if (code == EXIT_SUCCESS && selection->id[0] == '\0' && !paused)
-		backup_warn_of_others(&history->snapshots, history->chosen->origin,
-		                      origin[0] != '\0' ? backup->history : history->chosen->history);
+	if (code == EXIT_SUCCESS && selection->id[0] == '\0' && origin[0] == '\0')
+		backup_warn_of_others(&history->snapshots, history->chosen->origin, history->chosen->history);
 	if (code == EXIT_SUCCESS && paused && selection->volume[0] != '\0')
 		code = backup_choose(&history->snapshots, "", history->chosen->origin, &newest);
 	if (newest != NULL && newest != history->chosen)
