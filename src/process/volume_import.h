@@ -6,14 +6,18 @@
  *      version does not bring older files back. If this step is interrupted, the next task continues it.
  *
  * A record lists what an import contained. Only files that differ from the previous record are moved in. Without `sync`,
- * the files that the client has removed are deleted too, and the upload is discarded if tasks have changed the volume.
+ * the files that the client has removed are removed too, and the upload is discarded if tasks have changed the volume.
  * Without a previous record nothing shows who has changed a file, so `sync` then only adds what the volume lacks.
+ *
+ * No file is destroyed. What an import displaces goes to COPY-removed and COPY-replaced beside the volume. These are
+ * outdated copies, which the `volume` commands list, export and delete.
  *
  * These functions block. `volume` is the path of the volume's directory. */
 #ifndef CLUSTERD_PROCESS_VOLUME_IMPORT_H
 #define CLUSTERD_PROCESS_VOLUME_IMPORT_H
 
 #include "base/error.h"
+#include "base/json_writer.h"
 #include "base/slice.h"
 
 #include <stdbool.h>
@@ -24,6 +28,7 @@
 #define IMPORT_APPLIED ".import" /* the record of the last import */
 #define IMPORT_CONTENT "content" /* in an upload */
 #define IMPORT_NAME_SIZE 64
+#define IMPORT_COPIES_KEPT 10 /* of replaced files, for each volume; a project keeps as many revisions */
 
 enum import_state { IMPORT_ABSENT, IMPORT_ACTIVATED, IMPORT_UPLOADED, IMPORT_UPLOADED_SYNC };
 
@@ -35,6 +40,10 @@ enum import_state volume_import_find(const char *volume, struct slice name);
 void volume_import_activate(const char *volume, struct slice name);
 /* Applies the active upload, if there is one. Returns 1 if the volume has ever had an import, 0 if not, or ERR_IO. */
 int volume_import_apply(const char *volume, struct error *error);
+/* Writes the members "displaced", a text that names the files which the upload will displace, and "copy". ERR_IO. */
+int volume_import_preview(const char *volume, struct slice name, struct json_writer *json, struct error *error);
+/* Moves the files of a copy back, and writes the same members for what they displace. ERR_NOT_FOUND, ERR_IO. */
+int volume_import_put_back(const char *volume, const char *copy, struct json_writer *json, struct error *error);
 void volume_import_applied(const char *volume, char ret_name[IMPORT_NAME_SIZE]); /* "": there was none */
 /* Returns 1 if a file or link differs from the record in its name, mode or content, 0 if none does, or ERR_IO. Owners do
  * not count, because entry points change them. Nor do directories and new empty files, because mounts create them. */

@@ -8,10 +8,12 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <glob.h>
 #include <inttypes.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #define PIECE_SIZE (1U << 20)
@@ -225,4 +227,18 @@ void volume_archive_destroy(struct volume_archive *archive)
 	mem_free(archive->staging);
 	mem_free(archive->path);
 	mem_free(archive);
+}
+
+void volume_remove_uploads(const char *volumes, const char *suffix, long age)
+{
+	char *pattern = mem_format("%s%s", volumes, suffix);
+	glob_t found = {0};
+	struct stat status;
+	glob(pattern, GLOB_NOSORT | GLOB_NOESCAPE, NULL, &found);
+	for (size_t i = 0; i < found.gl_pathc; i++) {
+		if (lstat(found.gl_pathv[i], &status) == 0 && (age == 0 || time(NULL) - status.st_mtime > age))
+			volume_remove(found.gl_pathv[i], NULL);
+	}
+	globfree(&found);
+	mem_free(pattern);
 }

@@ -21,5 +21,7 @@ int volume_archive_upload(const char *path, const char *staging, const char *imp
 int volume_archive_step(struct volume_archive *archive, uint64_t offset, struct buffer *data, struct error *error);
 bool volume_archive_imports(const struct volume_archive *archive);
 void volume_archive_destroy(struct volume_archive *archive); /* discards an unfinished import; NULL is fine */
+/* `volumes` is the path of one, or a pattern. With an `age` in seconds, newer uploads stay. */
+void volume_remove_uploads(const char *volumes, const char *suffix, long age);
 
 #endif

@@ -18,14 +18,12 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <glob.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #define ACTION(name) CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_##name
@@ -79,7 +77,7 @@ struct errand {
 	bool in_use;
 	char import[VOLUME_IMPORT_SIZE_MAX + 1];
 	bool sync;
-	char *part; /* a path in the volume, about which the client asks */
+	char *part; /* a path in the volume, about which the client asks, or the copy to put back */
 	bool compare;
 	bool judges; /* the client has sent the catalog's stamp */
 	struct volume_stamp stamp;
@@ -144,8 +142,21 @@ static int describe_import(struct errand *errand)
 	json_write_bool(&json, "changed", changed > 0);
 	json_write_bool(&json, "lacks_part",
 	                errand->part != NULL && access(errand->part, F_OK) != 0 && errno == ENOENT);
+	int code = volume_import_preview(errand->path, slice_of(errand->import), &json, &errand->error);
 	json_end_object(&json);
-	return changed < 0 ? changed : 0;
+	return changed < 0 ? changed : code;
+}
+
+static int put_back(struct errand *errand)
+{
+	struct json_writer json = {.out = &errand->data};
+	if (volume_check(errand->path, errand->stamp.versions[0]) != VOLUME_CURRENT || volume_is_held(errand->path))
+		return error_set(&errand->error, ERR_CONFLICT, "the volume is in doubt, or is being exported");
+	volume_note_use(errand->path, errand->stamp.versions[0]);
+	json_begin_object(&json, NULL);
+	int code = volume_import_put_back(errand->path, errand->part, &json, &errand->error);
+	json_end_object(&json);
+	return code;
 }
 
 static int find_path(struct errand *errand)
@@ -159,21 +170,6 @@ static int find_path(struct errand *errand)
 	return 0;
 }
 
-/* `volumes` is the path of one, or a pattern. */
-static void remove_uploads(const char *volumes, const char *suffix, time_t age)
-{
-	char *pattern = mem_format("%s%s", volumes, suffix);
-	glob_t found = {0};
-	struct stat status;
-	glob(pattern, GLOB_NOSORT | GLOB_NOESCAPE, NULL, &found);
-	for (size_t i = 0; i < found.gl_pathc; i++) {
-		if (lstat(found.gl_pathv[i], &status) == 0 && (age == 0 || time(NULL) - status.st_mtime > age))
-			volume_remove(found.gl_pathv[i], NULL);
-	}
-	globfree(&found);
-	mem_free(pattern);
-}
-
 static int report_missing(struct errand *errand)
 {
 	return error_set(&errand->error, ERR_NOT_FOUND, "the volume is missing: its node has no directory %s",
@@ -183,7 +179,7 @@ static int report_missing(struct errand *errand)
 /* A volume that no task has used may have uploads. */
 static int delete_missing(struct errand *errand)
 {
-	remove_uploads(errand->path, IMPORT_UPLOAD "*", 0);
+	volume_remove_uploads(errand->path, IMPORT_UPLOAD "*", 0);
 	return report_missing(errand);
 }
 
@@ -203,8 +199,8 @@ static int empty_deleted(struct errand *errand)
 		if (transfer->path != NULL && strcmp(transfer->path, errand->path) == 0)
 			end_transfer(transfer);
 	}
-	remove_uploads(errand->path, IMPORT_UPLOAD "*", 0);
-	remove_uploads(errand->path, IMPORT_ACTIVE, 0);
+	volume_remove_uploads(errand->path, IMPORT_UPLOAD "*", 0);
+	volume_remove_uploads(errand->path, IMPORT_ACTIVE, 0);
 	return volume_remove(errand->temporary, &errand->error);
 }
 
@@ -281,7 +277,7 @@ static int sweep(struct errand *errand)
 	}
 	if (directory != NULL)
 		closedir(directory);
-	remove_uploads(service->directory, "/" SHARED_VOLUME_JOB "/*" IMPORT_UPLOAD "*", UPLOAD_KEPT_SECONDS);
+	volume_remove_uploads(service->directory, "/" SHARED_VOLUME_JOB "/*" IMPORT_UPLOAD "*", UPLOAD_KEPT_SECONDS);
 	return 0;
 }
 
@@ -472,8 +468,10 @@ static int prepare(struct errand *errand, const Clusterd__Wire__VolumeFiles *bod
 	errand->transfer = service->next_id++;
 	errand->path = volume_path(service->directory, slice_of(body->job), slice_of(body->name), body->task);
 	errand->temporary = mem_format("%s/%s%" PRIu64, service->directory, service->prefix, errand->transfer);
-	errand->work = works[action];
-	if (action == ACTION(IMPORT))
+	errand->part = mem_string(body->other); /* an import with it takes the files of that copy */
+	errand->work = action == ACTION(IMPORT) && volume_name_is_valid(slice_of(body->other)) ? put_back
+	                                                                                       : works[action];
+	if (action == ACTION(IMPORT) && errand->work != put_back)
 		return !volume_exists(errand->path) ? 0
 		                                    : error_set(error, ERR_CONFLICT,
 		                                                "the node already has %s, which is never overwritten; "

@@ -79,6 +79,10 @@ in_service web 'mkdir /dags/made; chown 7 /dags/a'
 echo 2 | tee dags/b >note && rm -r dags/old
 up
 same "a change replaces what no task has changed" "$(content) $(in_service web 'echo $(cat /note; ls /dags)')" "a:1 b:2 c:1 2 a b c made"
+has "up names what it removes" "$(cat "$work/up")" "removed: old/d"
+read -r _ volume copy < <(grep -o 'put-back dags_bind-dags[^`]*' "$work/up")
+same "which is an outdated copy" "$(of a volume list | grep -c "$copy-re.* outdated")" 2
+same "that can be exported" "$(of a volume export all-jobs "$copy-removed" --node a | tar -xO ./old/d)" 1
 echo 1 >dags/b
 up
 same "and so does a return to earlier files" "$(content)" "a:1 b:1 c:1"
@@ -98,6 +102,11 @@ until_true "sync stops a task that is not updated, which returns without a resta
 same "it copies only the client's changes, and deletes nothing" "$(content)" "a:task b:3 c:1 made/cache:task new:3"
 same "the other task had ended before" "$(value_of a "SELECT (SELECT max(finished_ms) FROM allocation WHERE backup_stop)
 	<= (SELECT min(started_ms) FROM allocation WHERE id IN ($(tasks_of dags_web))) AS ok")" 1
+has "put-back refuses an unknown copy" "$(of a volume put-back "$volume" other 2>&1)" "no files that were set aside"
+copy=$(of a volume put-back "$volume" "$copy" 2>&1 | grep -o "$volume-old-[0-9]*")
+same "one command brings files back" "$(content)" "a:task b:1 c:1 made/cache:task new:3 old/d:1"
+of a volume delete all-jobs "$copy-removed" --node a || fail "what it has displaced cannot be deleted"
+same "and the stamp is still right" "$(of a volume list | grep -c "$volume .* in use")" 1
 down
 
 # --- Paths within each other
@@ -217,6 +226,16 @@ echo 3 >code/main
 has "convert warns of a changed import" "$(compose convert)" "code has changed since its last import"
 up
 same "later changes are copied" "$(in_service web 'echo $(cat /code/main /code/cache /note)')" "3 task task"
+down
+
+# --- What to know before moving in
+name=moving
+top='"volumes": {"index": {}},' define "$(service web "$index, $(bind code /code), "'{"type": "volume", "target": "/cache"}' '"user": "472"')"
+empty() { sed -n 's/^volume \(.*\): starts empty.*/\1/p' | xargs; }
+same "convert names the volumes that would start empty" "$(compose convert | empty)" "all-jobs moving_index moving_web cache"
+up
+same "so does up, but only once" "$(empty <"$work/up"); $(compose up | empty)" "all-jobs moving_index moving_web cache; "
+has "a user who does not own an import gets a remedy" "$(cat "$work/up")" "if the user 472 must write there"
 down
 
 # --- An external volume

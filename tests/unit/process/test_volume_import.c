@@ -5,6 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "base/json.h"
 #include "base/memory.h"
 #include "process/volume_import.h"
 
@@ -146,6 +147,78 @@ static void an_interrupted_import_continues(void **state)
 	shell("test \"$(cd v && echo $(grep . *))\" = 'a:2 b:2 new:2'");
 }
 
+static char copy[128];
+
+/* Previews the upload `name`, or else puts the last copy back. */
+static void displaces(const char *name, const char *line)
+{
+	struct buffer out = BUFFER_EMPTY;
+	struct json_writer json = {.out = &out};
+	struct slice value;
+	json_begin_object(&json, NULL);
+	assert_int_equal(name != NULL ? volume_import_preview(VOLUME, slice_of(name), &json, &error)
+	                              : volume_import_put_back(VOLUME, copy, &json, &error),
+	                 0);
+	json_end_object(&json);
+	assert_int_equal(json_check(buffer_slice(&out), NULL), 0);
+	assert_non_null(strstr(buffer_string(&out), line));
+	assert_true(json_member(buffer_slice(&out), SLICE("copy"), &value));
+	snprintf(copy, sizeof copy, "%.*s", (int)value.size - 2, value.data + 1);
+	setenv("COPY", copy, 1);
+	buffer_finish(&out);
+}
+
+static void preview(const char *line)
+{
+	shell("mv v.active v.upload-next");
+	displaces("next", line);
+	shell("mv v.upload-next v.active");
+}
+
+static void displaced_files_are_named_and_come_back(void **state)
+{
+	(void)state;
+	activate("one", false, "mkdir -m 750 d && echo 1 | tee a same \377 >d/photo && ln -s a l");
+	apply("one");
+	shell("cp -a v before");
+	activate("two", false, "echo 2 >a && echo 1 >same");
+	preview("removed: d/photo");
+	preview("replaced: a");
+	shell("diff -r v before");
+	apply("two");
+	shell("test \"$(echo v/* $(ls $COPY-replaced.0))\" = 'v/a v/same a' && echo task >v/a");
+	displaces(NULL, "removed: a");
+	shell("diff -r v before && test -L v/l -a $(stat -c %a v/d) = 750 && test $(cat v-old-*/a) = task");
+	assert_int_equal(volume_import_changed(VOLUME, &error), 1);
+}
+
+static void an_interruption_loses_no_displaced_file(void **state)
+{
+	(void)state;
+	activate("one", false, "echo 1 | tee a b >gone");
+	apply("one");
+	activate("two", false, "echo 2 | tee a >b");
+	preview("removed: gone");
+	shell("mkdir v.active/begun $COPY-removed.0 $COPY-replaced.0 && ln v/a v/b $COPY-replaced.0 && "
+	      "mv v/gone $COPY-removed.0 && mv v.active/content/a v && echo task >v/gone");
+	apply("two");
+	shell("test \"$(echo $(cat v/* $COPY-replaced.0/* $COPY-removed.0/*))\" = '2 2 1 1 1 task'");
+}
+
+static void only_replaced_files_expire(void **state)
+{
+	(void)state;
+	for (int i = 0; i < IMPORT_COPIES_KEPT + 4; i++) {
+		char *fill = mem_format("echo %d >a", i);
+		activate("next", true, fill);
+		apply("next");
+		mem_free(fill);
+		if (i == 0)
+			shell("echo task >v/a");
+	}
+	shell("test \"$(echo $(cat v-old-*/a))\" = 'task 3 4 5 6 7 8 9 10 11 12' -a $(ls -d .v-old-* | wc -l) = 11");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -157,6 +230,9 @@ int main(void)
 		cmocka_unit_test_setup_teardown(files_and_directories_replace_each_other, begin, end),
 		cmocka_unit_test_setup_teardown(sync_follows_no_link_and_revives_nothing, begin, end),
 		cmocka_unit_test_setup_teardown(an_interrupted_import_continues, begin, end),
+		cmocka_unit_test_setup_teardown(displaced_files_are_named_and_come_back, begin, end),
+		cmocka_unit_test_setup_teardown(an_interruption_loses_no_displaced_file, begin, end),
+		cmocka_unit_test_setup_teardown(only_replaced_files_expire, begin, end),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -28,6 +28,7 @@ struct plan {
 	Clusterd__Wire__VolumeFiles files; /* its `node` is 0 if the volume has no live one */
 	struct pack pack;
 	bool uploads;
+	bool displaces; /* the import changes a volume that has had one */
 };
 
 const struct compose_job *compose_job_at(const struct compose *compose, size_t index)
@@ -173,6 +174,7 @@ static int plan_change(struct compose *compose, struct plan *plan, const char *b
 		        "Later changes are copied as usual.\n",
 		        plan->import->source);
 	plan->uploads = !state.uploaded;
+	plan->displaces = state.applied[0] != '\0';
 	return EXIT_DONE;
 }
 
@@ -259,6 +261,27 @@ static void warn_of_outside(struct compose *compose, const char *source)
 		        source);
 }
 
+/* Only the image knows the id of a user's name, so such a user is only known not to be root. */
+static void warn_of_owner(struct compose *compose, struct slice service, const char *root)
+{
+	const char *user = json_keep(&compose->arena, json_get(service, "user"));
+	char *rest;
+	unsigned long id = strtoul(user, &rest, 10);
+	bool is_root = rest != user ? id == 0
+	                            : user[0] == '\0' || slice_is((struct slice){user, strcspn(user, ":")}, "root");
+	JSON_EACH (mount, is_root ? SLICE("") : json_get(service, "volumes")) {
+		const char *source = json_keep(&compose->arena, json_get(mount, "source"));
+		struct stat status;
+		if (compose_path_within(source, root) && !json_get_bool(mount, "read_only") &&
+		    stat(source, &status) == 0 && (status.st_mode & S_IWOTH) == 0 &&
+		    (rest != user ? status.st_uid != id : status.st_uid == 0))
+			fprintf(stderr,
+			        "warning: %s keeps its owner %u, as under Docker; if the user %s must write there, run "
+			        "`chown -R` on it with that user's id, and `up` again\n",
+			        source, status.st_uid, user);
+	}
+}
+
 /* Sets the name in `files.import`. `compose run` only fills a volume that is new. */
 static int plan_import(struct compose *compose, struct plan *plan)
 {
@@ -277,6 +300,8 @@ static int plan_import(struct compose *compose, struct plan *plan)
 		return EXIT_FAILED;
 	if (is_fresh)
 		warn_of_outside(compose, import->source);
+	JSON_EACH (service, is_fresh ? json_get(json_trim(compose->input.json), "services") : SLICE(""))
+		warn_of_owner(compose, service, import->source);
 	if (stat(import->source, &status) != 0)
 		return EXIT_DONE;
 	bool is_left_alone = strcmp(import->seed, "once") == 0 || compose->input.one_off != NULL;
@@ -308,8 +333,33 @@ static bool is_mounted(const struct compose *compose, const char *volume)
 	return false;
 }
 
+/* An application that moves in may have data in each of these, even in one that only its image declares. */
+static void name_new_volumes(struct compose *compose)
+{
+	static const char sql[] = "SELECT job || ' ' || name FROM volume WHERE created AND ?1 <> ''";
+	const struct compose_project *project = &compose->project;
+	struct compose_words known;
+	if (compose_query(compose, sql, NULL, &known) != EXIT_DONE)
+		return;
+	for (const struct compose_job *job = project->jobs; job < project->jobs + project->job_count; job++) {
+		for (size_t i = 0; compose_will_run(compose, job) && i < job->shared.count + job->anonymous.count;
+		     i++) {
+			bool shares = i < job->shared.count;
+			const char *name = shares ? job->shared.all[i] : job->anonymous.all[i - job->shared.count];
+			const char *volume = compose_format(&compose->arena, "%s %s", shares ? "all-jobs" : job->name,
+			                                    name);
+			if (!compose_words_have(&known, volume) &&
+			    (!shares || compose_words_have(&project->volumes, name)))
+				fprintf(stderr, "volume %s: starts empty, or with the files of the image\n", volume);
+			compose_words_add(&known, &compose->arena, volume);
+		}
+	}
+}
+
 void compose_warn_of_imports(struct compose *compose)
 {
+	if (compose->arguments->command->run == run_compose_convert)
+		name_new_volumes(compose);
 	for (struct compose_import *import = compose->project.imports; import != NULL; import = import->next) {
 		const char *name = compose_pair_value(&compose->input.import_names, import->volume);
 		struct plan plan = {.import = import};
@@ -322,11 +372,29 @@ void compose_warn_of_imports(struct compose *compose)
 		                archive_select(compose, import, false, &plan.pack, digest) == EXIT_DONE;
 		if (!is_known || strncmp(name, digest, strlen(digest)) != 0)
 			fprintf(stderr,
-			        "warning: %s %s, but the text keeps its volume as it is; only `clusterctl compose up` "
+			        "warning: %s %s, but its volume stays as it is; only `clusterctl compose up` "
 			        "imports the files\n",
 			        import->source, is_known ? "has changed since its last import" : "may have changed");
 		pack_finish(&plan.pack);
 	}
+}
+
+static int name_displaced(struct compose *compose, struct plan *plan)
+{
+	struct reply reply;
+	plan->files.action = VOLUME_ACTION(IMPORT_STATE);
+	plan->files.compare = false;
+	int code = ask(compose->context, REQUEST_WITH(prepare_volume, &plan->files), &reply);
+	if (code != EXIT_DONE)
+		return code;
+	if (!json_member(reply.payload, SLICE("displaced"), &(struct slice){0}))
+		fprintf(stderr,
+		        "warning: until %s is upgraded, it does not keep the files that an import replaces or "
+		        "removes\n",
+		        plan->node);
+	volume_name_displaced(reply.payload, plan->files.name);
+	reply_finish(&reply);
+	return EXIT_DONE;
 }
 
 static int carry_out(struct compose *compose, const struct compose_words *homes, struct plan *plans, size_t count)
@@ -348,12 +416,14 @@ static int carry_out(struct compose *compose, const struct compose_words *homes,
 		if (!plan->uploads || code != EXIT_DONE)
 			continue;
 		pack_print_remarks(&plan->pack);
-		fprintf(stderr, "importing %s to %s: %zu file%s, %llu KiB\n", plan->import->source, plan->node,
-		        plan->pack.file_count, plan->pack.file_count == 1 ? "" : "s",
+		fprintf(stderr, "importing %s to %s: %zu file%s, %llu KiB; nothing is copied back\n",
+		        plan->import->source, plan->node, plan->pack.file_count, plan->pack.file_count == 1 ? "" : "s",
 		        (unsigned long long)(plan->pack.bytes + 1023) / 1024);
 		plan->files.action = VOLUME_ACTION(UPLOAD);
 		code = archive_upload(compose, &plan->pack, &plan->files);
 	}
+	for (size_t i = 0; i < count && code == EXIT_DONE; i++)
+		code = plans[i].displaces ? name_displaced(compose, &plans[i]) : EXIT_DONE;
 	return code;
 }
 
@@ -397,8 +467,8 @@ int compose_prepare_storage(struct compose *compose)
 	}
 	if (code == EXIT_DONE && (code = compose_choose_nodes(compose, &homes)) == EXIT_DONE)
 		code = import_all(compose, &homes);
-	if (code == EXIT_DONE)
-		code = compose_retranslate(compose);
+	if (code == EXIT_DONE && (code = compose_retranslate(compose)) == EXIT_DONE)
+		name_new_volumes(compose);
 	return code == EXIT_DONE ? compose_report_paths(compose) : code;
 }
 

@@ -51,6 +51,15 @@ static const struct command_line commands[] = {
 		.run = run_volume_import,
 	},
 	{
+		.words = "volume put-back",
+		.usage = "NAME COPY",
+		.summary = "return the files that an import has set aside to their shared volume",
+		.example = "clusterctl volume put-back site site-old-1767225600000000",
+		.values_min = 2,
+		.values_max = 2,
+		.run = run_volume_put_back,
+	},
+	{
 		.words = "volume adopt",
 		.usage = "JOB NAME",
 		.summary = "make a directory that a node already has the volume; its task then runs on that node",
