@@ -221,8 +221,10 @@ static int read_environment(int pid, struct arena *arena, const char *const **re
 	/* It is the task's own memory: the last one may have lost its NUL. */
 	const char **env = arena_alloc(arena, (count + 2) * sizeof *env);
 	count = 0;
-	for (size_t at = 0; code == 0 && at < text.size; at += strlen(copy + at) + 1)
-		env[count++] = copy + at;
+	for (size_t at = 0; code == 0 && at < text.size; at += strlen(copy + at) + 1) {
+		if (strchr(copy + at, '=') != NULL) /* or the task has written its title there */
+			env[count++] = copy + at;
+	}
 	env[count] = NULL;
 	*ret_env = env;
 	buffer_finish(&text);

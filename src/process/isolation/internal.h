@@ -81,6 +81,11 @@ void image_open(struct isolated *isolated);
 extern const char *const image_read_only_paths[];
 extern const char *const image_masked_paths[];
 
+/* ---- first_environment.c ---- */
+
+void first_environment_keep(const struct isolated *isolated); /* in a container's monitor, once descriptor 0 is free */
+void first_environment_add(struct isolated *isolated); /* to the image's defaults, beside a task that has kept it */
+
 /* ---- host_files.c ---- */
 
 /* Makes the copy for a MOUNT_COPY in the working directory, and returns its path. */

@@ -269,6 +269,8 @@ static void start(struct monitor *monitor)
 	host_choose_runtime(isolated);
 	if (isolated->runtime != NULL)
 		bundle_begin(isolated);
+	if (isolated->request.beside != 0 && isolated->request.image.size != 0)
+		first_environment_add(isolated);
 	host_make_plan(isolated);
 	if (isolated->request.beside != 0)
 		join_sandbox(isolated);
@@ -298,6 +300,8 @@ static void start(struct monitor *monitor)
 		execute(monitor, init);
 	/* The command's pipes must end when the command closes them. */
 	close_range(0, STDERR_FILENO, 0);
+	if (monitor->bundle != NULL && isolated->request.is_task)
+		first_environment_keep(isolated);
 	close(init);
 	for (int i = 0; i < INIT_DESCRIPTORS; i++)
 		close(monitor->theirs[i]);

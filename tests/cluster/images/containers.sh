@@ -87,8 +87,10 @@ same "in its own, it has one that resolves, and any user may ping" \
 	"t-0 t-0 169.254.78.1 2147483647"
 
 # --- Nothing outlives the supervisor, even after a change of user
-service idle "$app"' command = ["exec su app -c \"exec sleep 600\""] stop_grace = 0s update = {drain: 0s}' >/dev/null
+service idle "$app"' command = ["unset A; exec su app -c \"exec sleep 600\""] env = {A: "set"}
+	stop_grace = 0s update = {drain: 0s}' >/dev/null
 until_true "a task runs as another user" eval 'is_running idle && [ -n "$(processes sleep)" ]'
+same "exec has a variable that the entry point has removed" "$(beside idle 'echo $A')" set
 same "it stays in the cgroups of its monitor" "$(cat "/proc/$(processes sleep)/cgroup")" \
 	"$(cat "/proc/$(processes clusterd-mon)/cgroup")"
 kill_node
