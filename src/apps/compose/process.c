@@ -87,6 +87,11 @@ static void translate_environment(struct service *service)
 	EACH (item, environment) {
 		if (item->kind != JSON_NULL && item->key[0] != '\0')
 			translate_variable(service, item, item->key, item->text);
+		EACH (name, value_peek(service->image, "Env")) {
+			if (item->kind == JSON_NULL && strcmp(name->text, item->key) == 0)
+				warn(service->translator, item,
+				     "it has no value, so the image's stays; set it to \"\" to clear it");
+		}
 	}
 	for (size_t i = 0; service->one_off != NULL && i < service->one_off->env.count; i++) {
 		const char *pair = service->one_off->env.all[i];

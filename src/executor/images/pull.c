@@ -106,6 +106,23 @@ static struct slice download_configuration(struct slice manifest)
 
 /* ---- Lookups ---- */
 
+/* Only the names, and only if they fit, because they are for a warning. */
+static void write_variables(struct json_writer *json, struct slice variables)
+{
+	struct json_iterator iterator;
+	struct slice key;
+	struct slice item;
+	if (json_kind(variables) != JSON_ARRAY)
+		return;
+	json_begin_array(json, "Env");
+	for (json_iterate(&iterator, variables); json_next(&iterator, &key, &item);) {
+		const char *end = json_kind(item) == JSON_STRING ? memchr(item.data, '=', item.size) : NULL;
+		if (end != NULL && json->out->size + (size_t)(end - item.data) < DESCRIPTION_SIZE_MAX / 2)
+			json_write_slice(json, NULL, (struct slice){item.data + 1, (size_t)(end - item.data - 1)});
+	}
+	json_end_array(json);
+}
+
 static void write_description(struct json_writer *record, struct slice configuration)
 {
 	static const char *const members[] = {"Volumes", "Healthcheck", "User", "Entrypoint", "Cmd"};
@@ -118,6 +135,8 @@ static void write_description(struct json_writer *record, struct slice configura
 		if (json_member(settings, slice_of(members[i]), &value))
 			json_write_raw(&json, members[i], value);
 	}
+	if (text.size < DESCRIPTION_SIZE_MAX / 2)
+		write_variables(&json, pull_member(settings, "Env"));
 	json_end_object(&json);
 	if (text.size >= DESCRIPTION_SIZE_MAX)
 		pull_fail(PULL_FAILED, "its volumes, health check and command take more than %d bytes",
