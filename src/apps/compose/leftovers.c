@@ -79,7 +79,7 @@ static const struct rule {
 	{"networks/-/driver", false, "only bridge and overlay are supported; remove it, and publish ports"},
 	{"volumes/-/driver*", false,
          "a volume is a directory on a node; mount the storage there, and use a bind mount with an absolute path"},
-	{"x-clusterd", false, "it belongs in a service"},
+	{"x-clusterd/*", false, "it belongs in a service; a project has only like_docker"},
 };
 
 static void report(struct translator *translator, struct value *value, const char *place)
@@ -97,7 +97,7 @@ static void report(struct translator *translator, struct value *value, const cha
 /* NOLINTNEXTLINE(misc-no-recursion): JSON_DEPTH limits it */
 static void visit(struct translator *translator, struct value *value, const char *place)
 {
-	bool of_names = value->parent == translator->root;
+	bool of_names = value->parent == translator->root && strcmp(place, "x-clusterd") != 0;
 	EACH (item, value) {
 		const char *inner = value->kind == JSON_ARRAY
 		                            ? place

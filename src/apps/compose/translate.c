@@ -134,6 +134,17 @@ static void translate_services(struct translator *translator)
 	report_leftovers(translator);
 }
 
+static void read_options(struct translator *translator)
+{
+	struct value *options = value_get(translator->root, "x-clusterd");
+	struct value *option = value_get(options, "like_docker");
+	translator->project->like_docker = strcmp(option->text, "true") == 0;
+	if (options->kind != JSON_NULL && options->kind != JSON_OBJECT)
+		refuse(translator, options, "it must be a mapping, such as {like_docker: true}");
+	if (option->kind != JSON_NULL && !translator->project->like_docker && strcmp(option->text, "false") != 0)
+		refuse(translator, option, "it must be true or false");
+}
+
 int compose_translate(const struct compose_input *input, struct compose_project *ret_project, struct error *error)
 {
 	struct compose_project *project = ret_project;
@@ -155,6 +166,7 @@ int compose_translate(const struct compose_input *input, struct compose_project 
 		                 "the project has no name or no service; does it need a --profile?");
 	if (services->count > COMPOSE_SERVICES_MAX)
 		return error_set(error, ERR_LIMIT, "a project can have at most %u services", COMPOSE_SERVICES_MAX);
+	read_options(&translator);
 	find_omitted_creation(&translator);
 	project->jobs = arena_alloc(translator.arena, services->count * sizeof *project->jobs);
 	translator.services = arena_alloc(translator.arena, (services->count + 1) * sizeof *translator.services);

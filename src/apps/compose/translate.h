@@ -15,6 +15,8 @@
 #define COMPOSE_SIZE_MAX (4U << 20) /* of the JSON */
 #define COMPOSE_SERVICES_MAX 200U
 #define COMPOSE_GENERATED ".compose" /* the directory, beside the .flow text, of the files that `files` lists */
+/* Ends the message of a command that has done something other than Docker would. */
+#define COMPOSE_LIKE_DOCKER "for Docker's behaviour, put `x-clusterd: {like_docker: true}` at the top of the file"
 
 enum compose_path { PATH_MISSING, PATH_WITHOUT_FILES /* a directory */, PATH_DIRECTORY, PATH_FILE, PATH_OTHER };
 
@@ -153,6 +155,7 @@ struct compose_job {
 struct compose_project {
 	struct arena arena;
 	const char *name;
+	bool like_docker; /* where our default differs from Docker's behaviour, the file asks for Docker's */
 	struct compose_job *jobs;
 	size_t job_count;
 	struct compose_job one_off;

@@ -244,7 +244,7 @@ static void warn_of_input(const struct compose *compose)
 	const char *json = flag_value(compose->arguments, "--json");
 	bool has_input = fstat(STDIN_FILENO, &status) == 0 && (S_ISFIFO(status.st_mode) || S_ISREG(status.st_mode));
 	if ((has_input || isatty(STDIN_FILENO)) && (json == NULL || strcmp(json, "-") != 0))
-		fprintf(stderr, "warning: the command gets no input; for that, use --interactive\n");
+		fprintf(stderr, "warning: the command gets no input; for that, use --interactive, or " COMPOSE_LIKE_DOCKER "\n");
 }
 
 static int run_once(struct compose *compose)
@@ -273,6 +273,8 @@ static int run_once(struct compose *compose)
 		code = compose_stage(compose, NULL);
 	if (code != EXIT_DONE)
 		return code;
+	if (compose->project.like_docker)
+		run.call.input = STDIN_FILENO;
 	if (run.call.input < 0)
 		warn_of_input(compose);
 	compose->selected = (struct compose_words){compose->selected.all + 1, compose->selected.count - 1, 0};
