@@ -411,7 +411,7 @@ const struct route job_routes[] = {
 	 .request = BODY(ROLLOUT_JOB), .parameters = PARAMETERS(JOB)},
 	{"POST", "/v1/jobs/{job}/revert", "revertJob", "Return to an earlier version", change_rollout,
 	 .request = BODY(ROLLOUT_JOB),
-	 .parameters = PARAMETERS(JOB, MEMBER("version", AS_NUMBER, "Default: the previous version", .field = "version"))},
+	 .parameters = PARAMETERS(JOB, MEMBER("version", AS_NUMBER, "Default: the last good one", .field = "version"))},
 	{"POST", "/v1/jobs/{job}/restart", "restartJob", "Replace all tasks in a rollout", change_rollout,
 	 .request = BODY(ROLLOUT_JOB), .parameters = PARAMETERS(JOB)},
 	{"GET", "/v1/jobs/{job}/schedule", "getSchedule", "Show the schedule of an active periodic job", get_schedule,

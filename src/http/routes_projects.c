@@ -148,7 +148,7 @@ const struct route project_routes[] = {
 	{"POST", "/v1/projects/{name}/revert", "revertProject", "Return to an earlier revision", control,
 	 .request = BODY(CHANGE_PROJECT), .response = CHANGE_SHAPE,
 	 .parameters = PARAMETERS(NAME, EXPECTED,
-		MEMBER("revision", AS_NUMBER, "The revision; default: the last earlier one that was rolled out", .field = "revert_to"))},
+		MEMBER("revision", AS_NUMBER, "The revision; default: the last good one", .field = "revert_to"))},
 	{.method = NULL},
 };
 /* clang-format on */

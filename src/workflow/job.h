@@ -78,6 +78,7 @@ struct job_update {
 	msec drain;            /* from leaving the endpoints to the stop signal; or JOB_DRAIN_UNSET */
 };
 
+#define JOB_MONITOR_MS 5000 /* replaces a min_healthy of 0 in an update of a project's service without a check */
 #define JOB_LOST_AFTER_UNSET (-1)
 #define JOB_FENCE_DEFAULT_MS 20000
 #define JOB_FENCE_MIN_MS 1000

@@ -124,6 +124,7 @@ enum {
 	FEATURE_VOLUME_IMPORTS = 6, /* `import` and `path` of a mount, `volume create`, and `backup` of a host path */
 
 	/* Release 0.6 */
+	FEATURE_GOOD_VERSIONS = 7,  /* a revert skips versions that keep crashing */
 	FEATURE_REPLACED_NODES = 7, /* the cluster remembers which nodes were removed or replaced */
 	FEATURE_VOLUME_STAMPS = 7,
 };

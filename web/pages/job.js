@@ -56,14 +56,10 @@ function scaleDialog(view, { id, name, count: current }) {
   });
 }
 
-/** @param {View} view @param {Row} job @param {Row} rollout @param {Row[]} buildRows */
-function revertDialog(view, { id, name, version }, { previous_version }, buildRows) {
+/** @param {View} view @param {Row} job @param {Row[]} buildRows */
+function revertDialog(view, { id, name, version }, buildRows) {
   const current = buildRows.find(({ state, build }) => state === "current" && build === version);
-  const good = buildRows.filter(({ state, reverted }) => state === "old" && !reverted);
-  const lastGood = current && good.sort((a, b) => b.promoted_ms - a.promoted_ms)[0]?.build;
-  const suggested =
-    lastGood ?? (previous_version !== null && previous_version !== version ? previous_version : version - 1);
-  const input = h("input", { type: "number", min: 1, step: 1, required: true, value: suggested });
+  const input = h("input", { type: "number", min: 1, step: 1, placeholder: "The last good one" });
   confirmAction(view, {
     title: `Revert ${name}`,
     body: [
@@ -77,7 +73,7 @@ function revertDialog(view, { id, name, version }, { previous_version }, buildRo
     ],
     label: "Revert job",
     success: `Reverting ${name}`,
-    action: () => post(`jobs/${id}/revert`, JSON.stringify({ version: input.valueAsNumber })),
+    action: () => post(`jobs/${id}/revert`, JSON.stringify(input.value ? { version: input.valueAsNumber } : {})),
   });
 }
 
@@ -110,7 +106,7 @@ function actions(view, { job, rollout, schedule, buildRows }) {
       ui.changeButton("Restart", "retry", ask("restart", "Its tasks are replaced as in an update.", "Restarting")),
     rollout &&
       (version > 1 || rollout.previous_version !== null) &&
-      ui.changeButton("Revert", "revert", () => revertDialog(view, job, rollout, buildRows)),
+      ui.changeButton("Revert", "revert", () => revertDialog(view, job, buildRows)),
     ui.changeButton("Stop", "stop", ask("stop", stopText, "Stopping"), "danger"),
   ];
 }

@@ -70,13 +70,13 @@ function projectActions(view, { name, revision, revisions }) {
     const options = earlier.map((row) =>
       h("option", { value: row.revision }, `${row.revision}: ${row.action}, ${timestamp(row.time_ms)}`),
     );
-    const select = h("select", {}, options);
+    const select = h("select", {}, h("option", { value: "" }, "The last good one"), options);
     confirmAction(view, {
       title: `Revert ${name}`,
       body: field("Revision", select, `It is at revision ${revision} now. Secrets and volumes stay as they are.`),
       label: "Revert project",
       success: `Reverting ${name}`,
-      action: () => send("revert", { revision: Number(select.value) }),
+      action: () => send("revert", select.value ? { revision: Number(select.value) } : {}),
     });
   };
   const down = () =>

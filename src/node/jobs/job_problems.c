@@ -24,7 +24,7 @@ static void take_failed_service(void *context, const struct catalog_failures *fa
 }
 
 struct project_search {
-	struct catalog *catalog;
+	const struct node *node;
 	struct problem_list *list;
 };
 
@@ -33,9 +33,9 @@ static void take_blocked_project(void *context, const struct catalog_failures *b
 	const struct project_search *search = context;
 	struct project project;
 	uint64_t revision = 0;
-	int code = catalog_project_read(search->catalog, blocked->name, &project);
+	int code = catalog_project_read(search->node->catalog, blocked->name, &project);
 	if (code == 0)
-		code = project_way_back(search->catalog, &project, &revision);
+		code = project_way_back(search->node->machine, &project, &revision);
 	rule_blocked_project(search->list, blocked, code == 0 ? revision : 0);
 	project_finish(&project);
 }
@@ -318,7 +318,7 @@ int jobs_find_problems(struct node *node, msec since, struct problem_list *list)
 		code = catalog_failed_services(node->catalog, take_failed_service, list);
 	if (code == 0)
 		code = catalog_blocked_projects(node->catalog, take_blocked_project,
-		                                &(struct project_search){node->catalog, list});
+		                                &(struct project_search){node, list});
 	for (struct problem *service = list->of_kind[PROBLEM_SERVICE_UNHEALTHY];
 	     service != NULL && machine_settings(node->machine)->paused; service = service->hh.next)
 		problem_remedy(list, service,

@@ -57,8 +57,14 @@ static bool is_proven(const struct review *review, const struct allocation *allo
 {
 	msec since = allocation->checked ? allocation->checked_ms : allocation->started_ms;
 	bool joined = !allocation->definition->job->group || allocation->registered;
-	return joined && updates_is_healthy(review->placing, allocation) &&
-	       (review->policy->min_healthy == 0 || review->time - since >= review->policy->min_healthy);
+	const struct job_settings *settings = allocation->definition->job;
+	const struct rollout *rollout = &review->job->rollout;
+	bool is_monitored = settings->project.size != 0 && settings->check.kind == JOB_CHECK_NONE &&
+	                    rollout->kind == ROLLOUT_KIND_UPDATE && allocation->id >= rollout->first_allocation;
+	msec least = review->policy->min_healthy;
+	if (least == 0 && is_monitored && review->policy->deadline > JOB_MONITOR_MS)
+		least = JOB_MONITOR_MS;
+	return joined && updates_is_healthy(review->placing, allocation) && (least == 0 || review->time - since >= least);
 }
 
 static bool is_draining(const struct allocation *allocation)

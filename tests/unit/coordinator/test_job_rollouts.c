@@ -97,6 +97,55 @@ static void failure_of_a_new_version_does_not_use_up_the_retries_of_the_job(void
 	assert_tells(fixture, "SELECT state FROM job", "running");
 }
 
+/* Version 2 passes its rollout, and then fails twice, each time after `lifetime`. */
+static void updates_after_crashes(struct machine_fixture *fixture, msec lifetime)
+{
+	serves(fixture, WEB("old", ""));
+	runs(fixture, WEB("new", ""));
+	stops_allocation(fixture, 1);
+	exits(fixture, 1, 0);
+	decides(fixture, ROLLOUT_COMPLETE);
+	for (uint64_t id = 2; id <= 3; id++) {
+		places(fixture, 1, 0, NODE_A);
+		begins(fixture, id);
+		fixture->now += lifetime;
+		exits(fixture, id, 1);
+	}
+	runs(fixture, WEB("newer", ""));
+	assert_int_equal(requests(fixture, ROLLOUT_REVERT, 0), 0);
+}
+
+static void revert_skips_a_version_that_keeps_crashing(void **state)
+{
+	updates_after_crashes(*state, 20000);
+	assert_tells(*state, "SELECT version FROM job", "1");
+}
+
+static void a_version_that_has_lasted_stays_good(void **state)
+{
+	updates_after_crashes(*state, 60000);
+	assert_tells(*state, "SELECT version FROM job", "2");
+}
+
+static void entries_of_release_0_5_ignore_crashes(void **state)
+{
+	((struct machine_fixture *)*state)->version = 6;
+	updates_after_crashes(*state, 20000);
+	assert_tells(*state, "SELECT version FROM job", "2");
+}
+
+static void a_final_exit_with_0_does_not_fail_an_update(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	serves(fixture, WEB("old", ""));
+	runs(fixture, WEB("new", "restart_on_success = false"));
+	stops_allocation(fixture, 1);
+	exits(fixture, 1, 0);
+	places(fixture, 1, 0, NODE_A);
+	exits(fixture, 2, 0);
+	assert_tells(fixture, "SELECT state, version FROM job", "stopped|2");
+}
+
 static void auto_revert_returns_to_the_previous_version(void **state)
 {
 	struct machine_fixture *fixture = *state;
@@ -256,6 +305,10 @@ int main(void)
 		MACHINE_TEST(replacement_takes_over_its_task),
 		MACHINE_TEST(failed_update_restarts_tasks_with_the_previous_version),
 		MACHINE_TEST(failure_of_a_new_version_does_not_use_up_the_retries_of_the_job),
+		MACHINE_TEST(revert_skips_a_version_that_keeps_crashing),
+		MACHINE_TEST(a_version_that_has_lasted_stays_good),
+		MACHINE_TEST(entries_of_release_0_5_ignore_crashes),
+		MACHINE_TEST(a_final_exit_with_0_does_not_fail_an_update),
 		MACHINE_TEST(auto_revert_returns_to_the_previous_version),
 		MACHINE_TEST(decision_about_an_older_revision_is_ignored),
 		MACHINE_TEST(count_and_update_policy_do_not_outdate_tasks),

@@ -236,6 +236,27 @@ static void a_blocked_update_keeps_a_restart_and_blames_only_a_failure(void **st
 	assert_tells(fixture, "SELECT service FROM project_service WHERE reason LIKE '%started again%'", "web");
 }
 
+static void revert_skips_a_revision_that_has_kept_crashing(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	struct command complete = {.kind = COMMAND_ROLLOUT, .rollout = {.job = 1, .action = ROLLOUT_COMPLETE}};
+	has_nodes(fixture);
+	for (int i = 0; i < 3; i++) {
+		ups(fixture, i == 0 ? WEB("1") : WEB("2"));
+		advances(fixture);
+		complete.rollout.revision = machine_job(fixture->machine, 1)->rollout.revision;
+		machine_fixture_apply(fixture, &complete);
+	}
+	assert_tells(fixture, "SELECT rolled_out FROM project_revision", "1,1");
+	for (uint64_t id = 1; id <= 2; id++) {
+		places(fixture, 1, 0, NODE_A);
+		exits(fixture, id, 1);
+	}
+	ups(fixture, WEB("3"));
+	controls(fixture, PROJECT_REVERT);
+	assert_tells(fixture, "SELECT target FROM project_service", "1");
+}
+
 static void ten_revisions_are_kept(void **state)
 {
 	struct machine_fixture *fixture = *state;
@@ -333,6 +354,7 @@ int main(void)
 		MACHINE_TEST(a_blocked_update_keeps_a_restart_and_blames_only_a_failure),
 		MACHINE_TEST(up_warns_of_the_routes_that_it_will_duplicate),
 		MACHINE_TEST(a_name_that_another_network_hides_is_warned_of),
+		MACHINE_TEST(revert_skips_a_revision_that_has_kept_crashing),
 		MACHINE_TEST(ten_revisions_are_kept),
 		MACHINE_TEST(jobs_of_an_earlier_release_are_adopted),
 	};

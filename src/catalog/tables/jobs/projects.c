@@ -142,6 +142,20 @@ int catalog_project_next_waiting(struct catalog *catalog, struct arena *arena, s
 	return end(row, result);
 }
 
+int catalog_version_crashes(struct catalog *catalog, struct slice job_name, uint32_t version, msec now)
+{
+	sqlite3_stmt *row;
+	int result = begin(catalog, STATEMENT_VERSION_CRASHES, job_name, &row);
+	if (result != 0)
+		return result;
+	bind_number(row, 2, version);
+	bind_number(row, 3, (uint64_t)now);
+	if ((result = statement_row(catalog, row)) == 1)
+		result = column_number(row, 0) != 0;
+	statement_end(row);
+	return result;
+}
+
 int catalog_project_revision_read(struct catalog *catalog, struct project *project, uint64_t revision,
                                   struct slice *ret_services)
 {

@@ -14,6 +14,11 @@
 
 /* clang-format off */
 #define PROJECT_STATEMENTS(X) \
+	X(STATEMENT_VERSION_CRASHES, "SELECT max(failures) >= 2 AND max(longest) < 60000 FROM (SELECT" \
+	  " sum(a.state = 'failed' AND a.exit_code IS NOT 0 AND a.backup_stop IS NOT 1) * iif(j.state = 'failed', 2, 1)" \
+	  " AS failures, max(coalesce(coalesce(a.finished_ms, ?3) - a.started_ms, 0)) AS longest" \
+	  " FROM job AS j CROSS JOIN allocation AS a ON a.job = j.id WHERE j.name = ?1 AND j.parent IS NULL" \
+	  " AND j.type <> 'batch' AND a.version = ?2 GROUP BY j.id, a.task)") \
 	X(STATEMENT_PROJECT_READ, "SELECT revision, entry, volumes FROM project WHERE name = ?1") \
 	X(STATEMENT_PROJECT_PUT, "INSERT OR REPLACE INTO project VALUES (?1, ?2, ?3, ?4)") \
 	X(STATEMENT_PROJECT_SERVICES, "SELECT * FROM project_service WHERE project = ?1 ORDER BY job_name") \
@@ -91,6 +96,10 @@ int catalog_project_service_read(struct catalog *catalog, struct slice job_name,
 int catalog_project_service_cancel(struct catalog *catalog, struct slice job_name);
 /* Replaces `name` by that of the next project with a waiting step, in the arena. After the last, its data is NULL. */
 int catalog_project_next_waiting(struct catalog *catalog, struct arena *arena, struct slice *name);
+
+/* Whether a version of a job keeps crashing: one of its tasks has failed twice or for good, and none has ever run for a
+ * minute. Neither a job nor a project returns to such a version by default. Returns 1, 0 or an error. */
+int catalog_version_crashes(struct catalog *catalog, struct slice job_name, uint32_t version, msec now);
 
 /* `services` is a JSON array of {service, job, version}. Its data is NULL if the revision is not kept. */
 int catalog_project_revision_read(struct catalog *catalog, struct project *project, uint64_t revision,

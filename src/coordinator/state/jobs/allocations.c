@@ -304,6 +304,13 @@ static int group_ends(struct machine *machine, struct job *job, uint32_t ended)
 	return code;
 }
 
+static bool has_succeeded(const struct allocation *ended)
+{
+	const struct job_settings *settings = ended->definition->job;
+	return settings->ends_on_success && ended->exit.error == NULL && ended->exit.code == 0 &&
+	       ended->exit.signal == 0 && (ended->job->count == 1 || settings->ends_alone);
+}
+
 static int task_failed(struct machine *machine, struct job *job, struct allocation *ended, const char *node)
 {
 	const struct job_settings *settings = ended->definition->job;
@@ -312,8 +319,7 @@ static int task_failed(struct machine *machine, struct job *job, struct allocati
 	if (machine->version >= FEATURE_VOLUME_IMPORTS && ended->exit.backup_stop && settings->type == JOB_SERVICE &&
 	    settings->retries != JOB_UNLIMITED)
 		return task_again(machine, job, ended, 0);
-	if (settings->ends_on_success && ended->exit.error == NULL && ended->exit.code == 0 &&
-	    ended->exit.signal == 0 && (job->count == 1 || settings->ends_alone))
+	if (has_succeeded(ended))
 		return settings->ends_alone ? task_end_alone(machine, job, NULL) : job_stop(machine, job, NULL);
 	bool again = count_failure(machine, ended);
 	if (!again && settings->ends_alone)
@@ -351,7 +357,10 @@ static int task_ended(struct machine *machine, struct allocation *ended, const c
 	if (ended->phase == ALLOCATION_LOST && ended->definition->job->fail_lost && !declined &&
 	    (job_kind(job) == JOB_BATCH || !allocation_is_unwanted(ended)))
 		return fail_as_lost(machine, ended, node);
-	int code = ended->phase == ALLOCATION_FAILED ? rollout_allocation_failed(machine, ended, node) : 0;
+	bool succeeded = machine->version >= FEATURE_GOOD_VERSIONS && ended->phase == ALLOCATION_FAILED && has_succeeded(ended);
+	if (succeeded && ended->replaces != NULL) /* it would otherwise be started again and again */
+		allocation_stop(machine, ended->replaces);
+	int code = ended->phase == ALLOCATION_FAILED && !succeeded ? rollout_allocation_failed(machine, ended, node) : 0;
 	if (code != 0 || ended->replaces != NULL || ended->replacement != NULL)
 		return code; /* the task still has its other allocation */
 	switch (ended->phase == ALLOCATION_FAILED && rollout_abandoned(ended) ? ALLOCATION_STOPPED : ended->phase) {

@@ -5,6 +5,7 @@
 
 #include "catalog/tables/jobs/builds.h"
 #include "catalog/tables/jobs/job_rollouts.h"
+#include "catalog/tables/jobs/projects.h"
 #include "coordinator/state/jobs/task_ends.h"
 
 #include <inttypes.h>
@@ -146,6 +147,20 @@ static const struct definition *last_good_version(const struct machine *machine,
 	return rollout->state == ROLLOUT_FAILED && rollout->kind <= ROLLOUT_KIND_UPDATE ? NULL : job->definition;
 }
 
+/* The same, but a version that has passed its rollout may have kept crashing since. */
+static int find_fallback(struct machine *machine, const struct job *job, const struct definition **ret_version)
+{
+	*ret_version = last_good_version(machine, job);
+	if (machine->version < FEATURE_GOOD_VERSIONS || !has_rollouts(machine, job) || *ret_version != job->definition)
+		return 0;
+	int code = jobs_flush(machine);
+	if (code == 0)
+		code = catalog_version_crashes(machine->catalog, job->definition->name, job->definition->version,
+		                               machine->now);
+	*ret_version = code == 1 ? job->rollout.previous : *ret_version;
+	return code < 0 ? code : 0;
+}
+
 int rollout_start(struct machine *machine, struct job *job)
 {
 	return has_rollouts(machine, job) && !job_is_build(job) ? start(machine, job, ROLLOUT_KIND_START, NULL, false)
@@ -155,10 +170,11 @@ int rollout_start(struct machine *machine, struct job *job)
 int rollout_update(struct machine *machine, struct job *job, const struct definition *definition)
 {
 	struct rollout *rollout = &job->rollout;
-	const struct definition *previous = last_good_version(machine, job);
+	const struct definition *previous;
 	bool continues = rollout->state >= ROLLOUT_RUNNING && rollout->state <= ROLLOUT_COMPLETED &&
 	                 job_kind(job) != JOB_WORKER && definition->job->task_hash == job->definition->job->task_hash;
-	int code = job_set_version(machine, job, definition);
+	int code = find_fallback(machine, job, &previous);
+	code = code != 0 ? code : job_set_version(machine, job, definition);
 	if (code != 0 || !has_rollouts(machine, job))
 		return code;
 	if (!continues)
@@ -242,7 +258,7 @@ static int promote(struct machine *machine, struct job *job, struct answer *ret_
 static int revert(struct machine *machine, struct job *job, uint32_t version, struct answer *ret_answer)
 {
 	struct slice name = job->definition->name;
-	const struct definition *previous = last_good_version(machine, job);
+	const struct definition *previous;
 	const struct definition *target = version != 0 ? registry_find(machine->registry, name, version)
 	                                  : job_kind(job) == JOB_WORKER ? builds_revert_target(machine, job)
 	                                                                : job->rollout.previous;
@@ -267,7 +283,8 @@ static int revert(struct machine *machine, struct job *job, uint32_t version, st
 		*ret_answer = answer_error(ERR_CONFLICT, "job %.*s is already at version %u", SLICE_ARGS(name),
 		                           target->version);
 	else {
-		int code = job_set_version(machine, job, target);
+		int code = find_fallback(machine, job, &previous);
+		code = code != 0 ? code : job_set_version(machine, job, target);
 		return code == 0 ? start(machine, job, ROLLOUT_KIND_REVERT, previous, false) : code;
 	}
 	return 0;

@@ -136,7 +136,12 @@ static bool plan_service(struct plan *plan, struct project_service *service, con
 	        : recreates                               ? "restarted"
 	        : job_has_ended_tasks(plan->machine, job) ? "started"
 	                                                  : "unchanged");
-	return is_forced || (differs && !is_under_way);
+	/* Release 0.5 gave some files another min_healthy. That replaces no task, and must not run the migrations. */
+	const struct job_settings *old = job != NULL ? job->definition->job : definition->job;
+	bool is_retimed = plan->machine->version >= FEATURE_GOOD_VERSIONS &&
+	                  old->task_hash == definition->job->task_hash &&
+	                  old->update.min_healthy != definition->job->update.min_healthy;
+	return is_forced || (differs && !is_under_way && !is_retimed);
 }
 
 /* Whether this version has completed, is running, or is about to run. */
@@ -367,7 +372,7 @@ static int revert(struct plan *plan, struct slice adopted)
 {
 	struct project *project = plan->project;
 	uint64_t revision = plan->change->revert_to;
-	int code = revision == 0 ? project_way_back(plan->machine->catalog, project, &revision) : 0;
+	int code = revision == 0 ? project_way_back(plan->machine, project, &revision) : 0;
 	struct slice services = revision == 1 ? adopted : (struct slice){0};
 	if (code == 0 && services.data == NULL)
 		code = catalog_project_revision_read(plan->machine->catalog, project, revision, &services);

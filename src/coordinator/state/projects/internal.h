@@ -18,7 +18,7 @@ struct project_service *project_service_add(struct project *project, const struc
 /* Brings the services up to date with their jobs, in memory. */
 int project_adopt(struct machine *machine, struct project *project);
 /* Whether every service of the newest revision has run in its version, or has ended. Returns 1, 0 or an error. */
-int project_is_rolled_out(const struct machine *machine, const struct project *project);
+int project_is_rolled_out(const struct machine *machine, struct project *project);
 /* The services with their `target`, as a revision stores them; in the project's arena. */
 struct slice project_print_targets(struct project *project);
 /* Sets `target` of all services from such a text. */

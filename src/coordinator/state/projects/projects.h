@@ -27,8 +27,8 @@ bool project_is_one_off(const struct definition *definition);
 /* The version that the job's tasks may restart with, whatever the state of the jobs that it needs. NULL: none. */
 const struct definition *job_serving_definition(const struct job *job);
 
-/* The last revision that was rolled out and has other versions than the project has now; 0: there is none. */
-int project_way_back(struct catalog *catalog, struct project *project, uint64_t *ret_revision);
+/* The last revision that was rolled out, does not keep crashing, and differs from the present one; 0: there is none. */
+int project_way_back(const struct machine *machine, struct project *project, uint64_t *ret_revision);
 
 /* Whether the service is a batch job with a task under way. An update waits for that, and never interrupts it. */
 bool project_batch_is_busy(const struct machine *machine, const struct project_service *service);

@@ -108,7 +108,20 @@ int project_adopt(struct machine *machine, struct project *project)
 	return adoption.code;
 }
 
-int project_is_rolled_out(const struct machine *machine, const struct project *project)
+/* Whether a version in a revision's list keeps crashing. Returns 1, 0 or an error. */
+static int crashes(const struct machine *machine, struct project *project, struct slice services)
+{
+	int code = 0;
+	JSON_EACH (item, services) {
+		struct slice name = slice_of(json_keep(&project->arena, json_get(item, "job")));
+		uint32_t version = (uint32_t)json_get_number(item, "version");
+		if (code == 0 && machine->version >= FEATURE_GOOD_VERSIONS)
+			code = catalog_version_crashes(machine->catalog, name, version, machine->now);
+	}
+	return code;
+}
+
+int project_is_rolled_out(const struct machine *machine, struct project *project)
 {
 	EACH_SERVICE (service, project) {
 		const struct job *job = machine_job(machine, service->job);
@@ -128,7 +141,8 @@ int project_is_rolled_out(const struct machine *machine, const struct project *p
 		if (!has_run)
 			return 0;
 	}
-	return 1;
+	int code = crashes(machine, project, project_print_targets(project));
+	return code < 0 ? code : !code;
 }
 
 struct slice project_print_targets(struct project *project)
@@ -151,8 +165,9 @@ struct slice project_print_targets(struct project *project)
 	return kept;
 }
 
-int project_way_back(struct catalog *catalog, struct project *project, uint64_t *ret_revision)
+int project_way_back(const struct machine *machine, struct project *project, uint64_t *ret_revision)
 {
+	struct catalog *catalog = machine->catalog;
 	struct slice present = project_print_targets(project);
 	struct slice services = present;
 	struct project later = {.name = project->name, .revision = project->revision + 1};
@@ -161,6 +176,10 @@ int project_way_back(struct catalog *catalog, struct project *project, uint64_t 
 		code = catalog_project_last_rolled_out(catalog, &later, &later.revision);
 		if (code == 0)
 			code = catalog_project_revision_read(catalog, project, later.revision, &services);
+		if (code == 0 && later.revision != 0 && (code = crashes(machine, project, services)) == 1) {
+			services = present;
+			code = 0;
+		}
 	}
 	*ret_revision = later.revision;
 	return code;
