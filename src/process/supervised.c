@@ -630,6 +630,13 @@ void supervised_stop(struct supervised *supervised)
 	order(supervised, SUPERVISOR_STOP);
 }
 
+void supervised_set_grace(struct supervised *supervised, msec grace)
+{
+	char text[40];
+	snprintf(text, sizeof text, SUPERVISOR_GRACE "%lld", (long long)grace);
+	order(supervised, text);
+}
+
 void supervised_kill(struct supervised *supervised)
 {
 	if (supervised->killed)

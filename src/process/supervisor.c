@@ -236,7 +236,11 @@ static bool take_order(struct supervisor *supervisor)
 		return false;
 	}
 	text[size] = '\0';
-	if (strcmp(text, SUPERVISOR_STOP) == 0)
+	if (strncmp(text, SUPERVISOR_GRACE, strlen(SUPERVISOR_GRACE)) == 0) {
+		supervisor->stop_grace = strtoll(text + strlen(SUPERVISOR_GRACE), NULL, 10);
+		if (supervisor->kill_at != MSEC_NEVER)
+			supervisor->kill_at = clock_ms(CLOCK_MONOTONIC) + supervisor->stop_grace;
+	} else if (strcmp(text, SUPERVISOR_STOP) == 0)
 		stop(supervisor);
 	else if (strcmp(text, SUPERVISOR_KILL) == 0)
 		end_all(supervisor);

@@ -97,6 +97,7 @@ struct supervised *supervised_adopt(struct supervisors *supervisors, const char 
 /* Its stop signal to all of its group, SIGKILL to everything below it after the grace; by the supervisor itself, so that a stop that was
  * begun goes on without the daemon. Again: nothing. */
 void supervised_stop(struct supervised *supervised);
+void supervised_set_grace(struct supervised *supervised, msec grace);
 void supervised_kill(struct supervised *supervised); /* SIGKILL at once to all below it */
 /* Moves the deadline later. The supervisor ignores this if the task has no deadline, or if the deadline has passed. */
 void supervised_extend(struct supervised *supervised, msec deadline);

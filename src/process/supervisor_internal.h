@@ -40,6 +40,7 @@ struct supervisor_order {
 #define SUPERVISOR_STOP "stop"
 #define SUPERVISOR_KILL "kill"
 #define SUPERVISOR_STREAMS "streams" /* with the descriptors of struct supervised_streams */
+#define SUPERVISOR_GRACE "grace "   /* and the new stop_grace in milliseconds; a stop that is under way counts from now */
 #define SUPERVISOR_EXTEND "extend " /* and the new deadline, in milliseconds of CLOCK_BOOTTIME */
 #define SUPERVISOR_MASK "mask"      /* with a file in memory: "NAME=value" and a NUL for every secret, old and new */
 #define SUPERVISOR_MASKED "masked " /* the answer, with their number */

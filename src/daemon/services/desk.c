@@ -38,6 +38,7 @@ struct errand {
 	bool over;   /* the task has ended */
 	bool at_end;
 	uint64_t begin;
+	int command; /* the process whose descendants are listed */
 	struct buffer bytes;
 	Clusterd__Wire__LineFilter filter; /* it applies if it has a `text`, which is the errand's own */
 	Clusterd__Wire__LineProgress progress;
@@ -217,6 +218,11 @@ static void prepared_run(struct job *job)
 	task_prepared_measure(&((struct errand *)job)->bytes);
 }
 
+static void processes_run(struct job *job)
+{
+	task_list_processes(((struct errand *)job)->command, &((struct errand *)job)->bytes);
+}
+
 static int read_usage(struct desk *desk, uint64_t connection, uint32_t stream, const Clusterd__Wire__ReadOutput *body)
 {
 	bool of_tasks = body->usage_of_job != 0;
@@ -238,17 +244,9 @@ static int read_usage(struct desk *desk, uint64_t connection, uint32_t stream, c
 
 /* --- the door ------------------------------------------------------------------------------------------------------ */
 
-static void refused_run(struct job *job)
+static void nothing_run(struct job *job)
 {
 	(void)job;
-}
-
-static void refused_done(struct job *job)
-{
-	struct errand *errand = (struct errand *)job;
-	errand->desk->waiting--;
-	answer_error(errand);
-	errand_destroy(errand);
 }
 
 int desk_ask(struct desk *desk, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
@@ -264,8 +262,15 @@ int desk_ask(struct desk *desk, uint64_t connection, uint32_t stream, const Clus
 		read_output(desk, connection, stream, request->read_output);
 		return 0;
 	}
-	struct errand *errand = errand_create(desk, connection, stream, refused_run, refused_done);
-	errand->code = error_set(&errand->error, ERR_UNSUPPORTED, "this node does not support this request");
+	bool lists = request->body_case == CLUSTERD__WIRE__REQUEST__BODY_LIST_PROCESSES;
+	struct errand *errand = errand_create(desk, connection, stream, lists ? processes_run : nothing_run, output_done);
+	if (lists)
+		errand->command = task_process(desk->allocations, request->list_processes->allocation);
+	else if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_SIGNAL_TASK)
+		errand->code = task_signal(desk->allocations, request->signal_task->allocation,
+		                           (int)request->signal_task->signal, request->signal_task->grace_ms, &errand->error);
+	else
+		errand->code = error_set(&errand->error, ERR_UNSUPPORTED, "this node does not support this request");
 	send(desk, errand);
 	return 0;
 }

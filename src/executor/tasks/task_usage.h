@@ -1,10 +1,8 @@
-/* Measures the CPU and memory of running tasks, on request. */
+/* Measures running tasks, and lists and signals their processes, on request. */
 #ifndef CLUSTERD_EXECUTOR_TASKS_TASK_USAGE_H
 #define CLUSTERD_EXECUTOR_TASKS_TASK_USAGE_H
 
-#include "base/buffer.h"
-
-struct allocations;
+#include "executor/tasks/allocations.h"
 
 /* Appends what task_usage_measure needs to know of this node's tasks of a job. */
 void task_usage_prepare(const struct allocations *allocations, uint64_t job, struct buffer *tasks);
@@ -14,5 +12,12 @@ void task_usage_measure(struct buffer *tasks);
 /* task_prepare.c. The same two steps for ReadOutput.prepared_of_job; the second reads whole directories. */
 void task_prepared_locate(const struct allocations *allocations, const char *job, struct buffer *builds);
 void task_prepared_measure(struct buffer *builds);
+
+/* task_processes.c. The process of the task's command; 0: it does not run. */
+int task_process(struct allocations *allocations, uint64_t id);
+/* See TaskControl in wire.proto. */
+int task_signal(struct allocations *allocations, uint64_t id, int number, msec grace, struct error *error);
+/* Appends the JSON of that process and its descendants. It blocks, on any thread. */
+void task_list_processes(int command, struct buffer *out);
 
 #endif

@@ -134,6 +134,8 @@ static const struct request_handler handlers[] = {
 
 	/* Tasks and programs on one node */
 	[BODY(READ_OUTPUT)] = {.handle = request_local, .service = HOST_OUTPUT},
+	[BODY(SIGNAL_TASK)] = {.handle = request_local, .service = HOST_OUTPUT, .audit = {"task signal", "allocation"}},
+	[BODY(LIST_PROCESSES)] = {.handle = request_local, .service = HOST_OUTPUT, .audit = {"task top", "allocation"}},
 	[BODY(READ_LOGS)] = {.handle = request_local, .service = HOST_LOGS},
 	[BODY(FIND_FILE)] = {.handle = request_local, .service = HOST_FILES},
 	[BODY(CLAIM_FILE)] = {.handle = request_claim_file},
