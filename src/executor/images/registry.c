@@ -140,6 +140,9 @@ static const char *explanation(const struct request *request)
 static int refuse(const struct request *request, struct error *error)
 {
 	const char *said = explanation(request);
+	if (request->status == 401 && strstr(request->settings, "user = ") != NULL)
+		return error_set(error, ERR_DENIED, "%s denies access (%s); " IMAGE_WRONG_LOGIN ", so " PULL_LOGIN_HINT,
+		                 source.host, said);
 	if (request->status == 401 || request->status == 403)
 		return error_set(error, ERR_DENIED, "%s denies access (%s); " PULL_LOGIN_HINT, source.host, said);
 	if (request->status == 404)

@@ -32,7 +32,8 @@ fresh
 has "a refusal names the remedy" "$(in_image "$app")" "clusterctl registry login"
 has "a login needs a host" "$(ctl registry login https://x.test -u robot 2>&1 </dev/null)" "is not a registry"
 has "and a user" "$(ctl registry login "$proxy" 2>&1 </dev/null)" "needs --username"
-ctl registry login "$proxy" --username robot <<<"$password" >/dev/null || fail "cannot log in"
+has "a wrong password gets a warning" "$(ctl registry login "$proxy" -u robot 2>&1 <<<mistaken)" "password is wrong; log in again"
+same "the right one gets none" "$(ctl registry login "$proxy" --username robot <<<"$password" 2>&1; echo $?)" 0
 same "a step uses the login, and does not get it" "$(in_image "$app")" "/mark-$serial"
 fresh
 same "so does a job" "$(task "image = \"$app:$serial\" exec = [\"sh\", \"-c\", \"ls /mark-*; env | grep SECRET; true\"]")" "/mark-$serial"

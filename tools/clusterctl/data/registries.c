@@ -37,17 +37,30 @@ static int check_version(struct context *context)
 	return EXIT_DONE;
 }
 
+/* The leader asks for an image that need not exist, because a registry checks the login first. */
+static void try_login(struct context *context, const char *host)
+{
+	char *name = mem_format("%s/clusterd/login", host);
+	int code = try_ask(context, REQUEST(describe_image, DescribeImage, .name = name), NULL);
+	const char *text = code != 0 ? client_whole_text(context->client, &context->error) : "";
+	if (strstr(text, IMAGE_WRONG_LOGIN) != NULL)
+		print_error("warning: the login is stored, but %s says that " IMAGE_WRONG_LOGIN "; log in again", host);
+	else if (code != 0 && strstr(text, "manifest unknown") == NULL && strstr(text, "denies access") == NULL)
+		print_error("warning: the login is stored, but could not be confirmed: %s", text);
+	mem_free(name);
+}
+
 int run_registry_login(struct context *context, const struct arguments *arguments)
 {
 	const char *user = flag_value(arguments, "--username");
-	if (user == NULL || user[0] == '\0' || strchr(user, ':') != NULL) {
-		fprintf(stderr, "clusterctl: a login needs --username, with a name that has no colon\n");
-		return EXIT_USAGE;
-	}
+	if (user == NULL || user[0] == '\0' || strchr(user, ':') != NULL)
+		return FAIL_WITH(EXIT_USAGE, "a login needs --username, with a name that has no colon");
 	char *secret = secret_of(arguments);
 	int code = secret != NULL ? check_version(context) : EXIT_USAGE;
 	if (code == EXIT_DONE)
 		code = put_secret_from_input(context, secret, user);
+	if (code == EXIT_DONE)
+		try_login(context, arguments->value_count > 0 ? arguments->values[0] : IMAGE_DEFAULT_REGISTRY);
 	mem_free(secret);
 	return code;
 }
