@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 
 const struct flag global_flags[FLAGS_MAX + 1] = {
 	{"--address", NULL, "HOST:PORT,…",
@@ -83,4 +84,12 @@ void print_error(const char *format, ...)
 	vfprintf(stderr, format, values);
 	fputc('\n', stderr);
 	va_end(values);
+}
+
+uint64_t random_id(void)
+{
+	uint64_t id;
+	if (getrandom(&id, sizeof id, 0) != sizeof id)
+		exit(FAIL_WITH(EXIT_FAILED, "the system gives no random numbers"));
+	return id | 1;
 }

@@ -139,6 +139,7 @@ int ask_simple(struct context *context, Clusterd__Wire__Request *request, struct
 int find_allocation(struct context *context, const char *id, uint64_t *ret_allocation, uint64_t *ret_node);
 /* ui.c: asks for a single-use link to the web UI, and appends it to `url`. Returns 0, with a reply to release, or an ERR_ code. */
 int ask_login_link(struct client *client, struct buffer *url, struct reply *ret_reply, struct error *error);
+uint64_t random_id(void); /* never 0 */
 /* From 0 on; says what is wrong. */
 bool parse_number(const char *word, const char *what, uint64_t *ret_number);
 /* Names and keys are UTF-8; says so when this one is not. */

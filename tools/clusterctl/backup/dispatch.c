@@ -110,7 +110,8 @@ int backup_dispatch(struct backup *backup, const char *job, const char *const *r
 {
 	const char *words[] = {request != NULL ? backup_request_of(backup, request) : NULL};
 	bool attended = request != NULL && strcmp(request[0], "restore") == 0;
-	const char *key = attended ? backup_format(backup, BACKUP_ATTENDED "%08x%08x", arc4random(), arc4random()) : "";
+	const char *key = attended ? backup_format(backup, BACKUP_ATTENDED "%016llx", (unsigned long long)random_id())
+	                           : "";
 	struct reply reply;
 	const char *found;
 	int code = backup_query(backup, "SELECT name FROM process WHERE name = ?1", job, &found);

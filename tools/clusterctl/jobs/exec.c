@@ -243,7 +243,7 @@ int exec_run(struct context *context, const struct exec_call *call)
 	static struct session session;
 	Clusterd__Wire__ExecTerminal terminal = CLUSTERD__WIRE__EXEC_TERMINAL__INIT;
 	session = (struct session){.context = context, .call = call, .input_over = call->input < 0};
-	session.exec = (uint64_t)arc4random() << 32 | arc4random() | 1;
+	session.exec = random_id();
 	if (call->terminal) {
 		session.terminal = &terminal;
 		terminal.name = unconst(getenv("TERM") != NULL ? getenv("TERM") : "xterm");
