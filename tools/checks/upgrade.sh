@@ -13,6 +13,7 @@ for release in 0.5 0.4 0.3; do
 	[ $release != 0.5 ] || bash tests/cluster/images/container_orphans.sh "$PWD/build/dev/src/daemon/clusterd" \
 		"$PWD/build/dev/tools/clusterctl/clusterctl" "$old/src/daemon/clusterd"
 	[ $release != 0.4 ] || bash tests/compat/ingress.sh "$PWD/build/dev" "$old"
+	[ $release != 0.5 ] || bash tests/compat/projects_0_5.sh "$PWD/build/dev" "$old"
 	[ $release != 0.4 ] || bash tests/compat/running_networks.sh "$PWD/build/dev" "$old"
 	[ $release != 0.4 ] || bash tests/compat/projects.sh "$PWD/build/dev" "$old"
 done

@@ -282,6 +282,8 @@ static void report_unknown(const char *const *words, int count)
 		print_commands(stderr, words[0]);
 		return;
 	}
+	if (strcmp(words[0], "compose") == 0 && compose_refuse("", slice_of(words[1])))
+		return;
 	snprintf(joined, sizeof joined, "%s%s%s", words[0], count > 1 ? " " : "", count > 1 ? words[1] : "");
 	fprintf(stderr, "clusterctl: unknown command \"%s\"; ", joined);
 	struct buffer hint = BUFFER_EMPTY;
@@ -369,6 +371,23 @@ static int take_flag(struct typed *typed, char **argv, int *at)
 	size_t length = equals != NULL ? (size_t)(equals - word) : strlen(word);
 	const struct flag *table = flags_of(typed);
 	const struct flag *flag = flag_find(table, word, length);
+	if (flag == NULL && typed->word_count > 0 && strcmp(typed->words[0], "compose") == 0) {
+		const char *verb = typed->word_count > 1 ? typed->words[1] : "";
+		const char *value = equals != NULL ? equals + 1 : argv[*at + 1];
+		int needless = compose_count_needless(verb, argv + *at);
+		if (needless > 0) {
+			*at += needless - 1;
+			return 0;
+		}
+		/* Compose's --timeout has no unit, and ours has one. Compose also takes -t0 and -t=0. */
+		bool is_grace = slice_is((struct slice){word, length}, "--timeout") && value != NULL &&
+		                value[strspn(value, "0123456789")] == '\0';
+		flag = is_grace ? flag_find(table, "--stop-timeout", strlen("--stop-timeout")) : flag_find(table, word, 2);
+		equals = flag == NULL || is_grace ? equals : word + 1 + (word[2] == '=');
+		if (flag == NULL && (is_grace || flag_find(global_flags, word, length) == NULL) &&
+		    (compose_refuse("", slice_of(verb)) || compose_refuse(verb, (struct slice){word, word[1] == '-' ? length : 2})))
+			return EXIT_USAGE;
+	}
 	const char **place = flag != NULL ? &typed->flags[flag - table] : NULL;
 	if (flag == NULL) {
 		flag = flag_find(global_flags, word, length);

@@ -67,6 +67,11 @@ void translate_type(struct service *service)
 	const char *declared = value_peek(service->extension, "type")->text;
 	service->count = value_number(translator, value_get(deploy, "replicas"),
 	                              value_number(translator, value_get(service->value, "scale"), 1));
+	const char *scale = compose_pair_value(&translator->input->scales, service->value->key);
+	if (scale != NULL && (json_integer(slice_of(scale), 0, INT32_MAX, &service->count) != 0 ||
+	                      is(mode->text, "global") || value_peek(service->extension, "count")->kind != JSON_NULL))
+		refuse(translator, service->value,
+		       "to scale it, give SERVICE=NUMBER, and no `count` or `mode: global`");
 	if (mode->kind != JSON_NULL && !is(mode->text, "global") && !is(mode->text, "replicated") &&
 	    !is(mode->text, "replicated-job"))
 		refuse(translator, mode, "use replicated, replicated-job or global");
@@ -121,13 +126,19 @@ static void translate_restart(struct service *service)
 	              value_peek(service->extension, "count")->kind == JSON_NULL;
 	bool limited = from->kind != JSON_NULL && (never || on_failure || most > 0);
 	bool replicas = is(service->type, "service") && value_peek(service->extension, "group")->kind == JSON_NULL;
+	if (translator->project->like_docker &&
+	    replicas) { /* Any count has the same settings, so scaling replaces no task. */
+		limited = limited || never;
+		single = !limited;
+	}
 	bool alone = replicas && !single && limited && takes_new_key(service, from);
 	if (runs_forever(service) && !single && !alone) {
 		if (limited && !replicas)
 			warn(translator, from,
 			     "the tasks of a worker, a group or a global service are always restarted");
 		else if (!limited && never && service->count > 1 && is(service->type, "service"))
-			warn(translator, service->value, "its replicas are always restarted unless it has a `restart`");
+			warn(translator, service->value,
+			     "its replicas are always restarted unless it has a `restart`; " COMPOSE_LIKE_DOCKER);
 	} else if (never || service->one_off != NULL) {
 		setting_set(service, "retries", "0");
 	} else {
@@ -137,7 +148,7 @@ static void translate_restart(struct service *service)
 	if (alone)
 		setting_set(service, "end_alone", "true");
 	if (service->one_off != NULL) {
-		setting_set(service, "attached", "true");
+		setting_set(service, "attached", service->one_off->detached ? "false" : "true");
 		setting_set(service, "on_lost", "fail");
 	}
 	if ((single || alone) && (never || on_failure))
@@ -243,6 +254,22 @@ static msec translate_health(struct service *service)
 	return grace + interval * (retries + DOCKER_CHECK_RETRIES);
 }
 
+/* Without a health check, a new task must last for JOB_MONITOR_MS unless the file says otherwise. The leader takes 0 for
+ * that, and applies it only to updates. */
+static msec monitor_unchecked(struct service *service, const struct value *update, msec healthy)
+{
+	struct value *own = value_peek(value_peek(service->extension, "update"), "min_healthy");
+	bool keeps = value_peek(service->extension, "health")->kind != JSON_NULL || is(service->type, "worker") ||
+	             compose_words_have(&service->translator->input->adopted, service->value->key);
+	for (const struct setting *setting = service->settings; setting != NULL; setting = setting->next)
+		keeps = keeps || is(setting->name, "health");
+	if (!keeps && (is(own->text, "0s") || is(own->text, "0ms")))
+		own->text = "1ms";
+	if (!keeps && value_peek(update, "monitor")->kind != JSON_NULL)
+		return healthy > 0 ? healthy : 1;
+	return keeps || own->kind != JSON_NULL || healthy == 0 || healthy > JOB_MONITOR_MS ? healthy : JOB_MONITOR_MS;
+}
+
 static void translate_update(struct service *service, msec patience)
 {
 	struct translator *translator = service->translator;
@@ -265,6 +292,7 @@ static void translate_update(struct service *service, msec patience)
 	if (asked && !overlaps && !worker)
 		warn(translator, order, "the old task stops first, because the service is global or has a volume");
 	msec healthy = delay > monitor ? delay : monitor > 0 ? monitor : overlaps || worker ? OVERLAP_MS : 0;
+	healthy = monitor_unchecked(service, update, healthy);
 	if (!worker)
 		setting_put(service, "update", "stop_first", overlaps ? "false" : "true");
 	if (!worker && !routed && !overlaps)
@@ -305,7 +333,7 @@ static void translate_needs(struct service *service)
 {
 	struct translator *translator = service->translator;
 	EACH (need, value_get(service->value, "depends_on")) {
-		const struct compose_job *other = compose_job_of(translator->project, need->key);
+		struct compose_job *other = compose_job_of(translator->project, need->key);
 		const char *condition = value_string(need, "condition");
 		bool required = value_get(need, "required")->kind != JSON_FALSE;
 		bool started = is(condition, "service_started") || condition[0] == '\0';
@@ -318,6 +346,7 @@ static void translate_needs(struct service *service)
 		if (other == NULL || translator->services[other - translator->project->jobs].count <= 0)
 			continue;
 		compose_words_add(&service->job->needs, translator->arena, other->service);
+		other->is_awaited = other->is_awaited || (required && !started);
 		if (service->one_off == NULL) /* its caller waits for them, or was told not to */
 			setting_put(service, "needs", other->name, started || !required ? "started" : "ready");
 	}

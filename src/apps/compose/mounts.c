@@ -71,8 +71,10 @@ static void mount_anonymous(struct service *service, struct value *from, const c
 {
 	struct arena *arena = service->translator->arena;
 	const char *name = target_of(service->translator, target) + 1;
-	if (service->one_off != NULL)
-		name = compose_format(arena, "%s-%s", name, service->one_off->unique);
+	const char *renewal = compose_pair_value(&service->translator->input->renewals, service->job->name);
+	if (service->one_off != NULL || renewal != NULL)
+		name = compose_format(arena, "%s-%s", name,
+		                      service->one_off != NULL ? service->one_off->unique : renewal);
 	mount_own(service, from, target, safe_name(arena, name, "-_", VOLUME_NAME_SIZE_MAX), more);
 }
 

@@ -114,6 +114,8 @@ static void translate_services(struct translator *translator)
 	translator->project->secret_paths = translator->secret_paths;
 	for (size_t i = 0; i < translator->count; i++) {
 		translate_image(&services[i]);
+		if (translator->project->like_docker && value_peek(services[i].value, "pull_policy")->kind == JSON_NULL)
+			services[i].job->pull_policy = PULL_MISSING;
 		translate_process(&services[i]);
 		translate_networks(&services[i]);
 		translate_secrets(&services[i]);
@@ -123,6 +125,7 @@ static void translate_services(struct translator *translator)
 	for (size_t i = 0; i < translator->count; i++) {
 		translate_lifecycle(&services[i]);
 		settings_extend(&services[i]);
+		services[i].job->files = setting_json(&services[i], "files");
 		services[i].job->shared = services[i].places;
 		services[i].job->constraints = compose_format(
 			translator->arena, "{\"nodes\":%s,\"on\":%s,\"datacenter\":%s}",
@@ -139,6 +142,7 @@ static void read_options(struct translator *translator)
 	struct value *options = value_get(translator->root, "x-clusterd");
 	struct value *option = value_get(options, "like_docker");
 	translator->project->like_docker = strcmp(option->text, "true") == 0;
+	translator->project->has_chosen = option->kind != JSON_NULL;
 	if (options->kind != JSON_NULL && options->kind != JSON_OBJECT)
 		refuse(translator, options, "it must be a mapping, such as {like_docker: true}");
 	if (option->kind != JSON_NULL && !translator->project->like_docker && strcmp(option->text, "false") != 0)

@@ -68,6 +68,7 @@ struct compose_one_off {
 	const char *directory;
 	const char *unique; /* in the names of its anonymous volumes, which no other run may find */
 	unsigned slot;      /* from 0; it distinguishes the job names of concurrent runs */
+	bool detached;
 };
 
 struct compose_input {
@@ -86,6 +87,8 @@ struct compose_input {
 	struct compose_words import_names;   /* pairs of a volume and the import that its mounts name */
 	struct compose_words placements; /* pairs of a service and the node of its absolute paths; "": not chosen yet */
 	struct compose_words unlimited;  /* pairs of a service and why its max_replicas_per_node cannot be met */
+	struct compose_words scales;     /* pairs of a service and the count that replaces the file's */
+	struct compose_words renewals;   /* pairs of a job name and the suffix of its anonymous volumes */
 };
 
 struct compose_secret {
@@ -142,12 +145,14 @@ struct compose_job {
 	struct compose_words created_paths; /* those of them that are created if they are missing */
 	bool needs_node;                    /* it has such paths, and the file names no node */
 	const char *constraints;            /* a JSON object with its settings `nodes`, `on` and `datacenter` */
+	const char *files;                  /* that setting, as JSON */
 	struct compose_check check;
 	const char *count;            /* of its tasks, if the file fixes that; otherwise NULL */
 	long long max_per_node;       /* from max_replicas_per_node; 0: none */
 	unsigned depth;               /* greater than that of the services that it needs */
 	struct compose_words secrets; /* of the cluster, which its templates read */
 	bool restarts_on_change;      /* of those secrets */
+	bool is_awaited;              /* another service needs it to be healthy, or to complete */
 	bool batch;
 	bool has_new_keys; /* the text differs from the one that release 0.4 gave */
 };
@@ -156,6 +161,7 @@ struct compose_project {
 	struct arena arena;
 	const char *name;
 	bool like_docker; /* where our default differs from Docker's behaviour, the file asks for Docker's */
+	bool has_chosen;  /* the file has that option, with either value */
 	struct compose_job *jobs;
 	size_t job_count;
 	struct compose_job one_off;

@@ -28,6 +28,7 @@ shop_project() {
    "depends_on": {"my.db": {"condition": "service_healthy"}}},
   "hello": {"image": "box", "command": ["true"], "volumes": [{"type": "volume", "target": "/scratch"}]},
   "web-1": {"image": "box", "entrypoint": ["httpd", "-f"], "working_dir": "/site", "hostname": "www", "read_only": true, "stop_signal": "SIGKILL",
+   "deploy": {"update_config": {"monitor": "0s"}},
    "extra_hosts": ["mail=192.0.2.7"], "ports": [{"target": 80, "published": "${port:-8080}"}], "secrets": [{"source": "pw"}]$more,
    "environment": {"ODD": "\$\$a \$\${b} \"c\" 'd' {e}\\\\\\nf", "a.b-c": "1", "URL": "db://u:correct horse battery@db"},
    "depends_on": {"migrate": {"condition": "service_completed_successfully"}, "hello": {"condition": "service_started"}},
@@ -121,7 +122,7 @@ same "down --volumes keeps only what stands for bind mounts" \
 
 # --- down and up
 in_service my.db 'echo row >/data/table'
-same "down stops a service before those that it needs" "$(compose down | xargs)" "web-1: stopping my.db: stopping"
+same "down stops a service before those that it needs" "$(compose down | grep -v ^note: | xargs)" "web-1: stopping my.db: stopping"
 up
 same "everything survives" "$(in_service my.db 'cat /data/table') $(in_service web-1 'echo $(cat /note /state/mark /host/mark)')" \
 	"row mine kept kept"

@@ -11,6 +11,7 @@ command -v strace >/dev/null || skip "strace is not installed"
 patience=60
 begin_cluster "${names[@]}"
 of a setting set problem_after 0s >/dev/null
+web_keys='"deploy": {"update_config": {"monitor": "0s"}},'
 prepare_project
 write_project 1
 must_up 1

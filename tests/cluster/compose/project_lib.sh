@@ -21,7 +21,7 @@ write_project() {
   "healthcheck": {"test": ["CMD-SHELL", "test -e /tmp/up -a ! -e /gate/sick"], "interval": "500ms", "retries": 100}},
  "migrate": {$box], "depends_on": {"db": {"condition": "service_healthy"}},
   "command": ["sh", "-c", "echo migrate $1 >>/gate/log; while test -e /gate/hold; do sleep 0.1; done; test ! -e /gate/broken"]},
- "web": {$box], "restart": "always", "secrets": [{"source": "pw"}],
+ "web": {$box], ${web_keys:-} "restart": "always", "secrets": [{"source": "pw"}],
   "depends_on": {"migrate": {"condition": "service_completed_successfully"}},
   "command": ["sh", "-c", "echo web $1 >>/gate/log; sleep 1000; : $gate"]}}}
 END

@@ -16,12 +16,10 @@ int compose_read_revision(struct compose *compose)
 	int supported = code == EXIT_DONE ? cluster_has_feature(compose->context, FEATURE_PROJECTS) : 1;
 	if (supported < 0)
 		return report(compose->context);
-	if (supported == 0) {
-		fprintf(stderr,
-		        "clusterctl: this command needs release 0.5 on every server; upgrade the servers, or use "
-		        "the clusterctl of their release\n");
-		return EXIT_FAILED;
-	}
+	if (supported == 0)
+		return FAIL_WITH(EXIT_FAILED,
+		                 "this command needs release 0.5 on every server; upgrade the servers, or use "
+		                 "the clusterctl of their release");
 	if (code == EXIT_DONE &&
 	    (code = compose_query(compose, "SELECT revision FROM project WHERE name = ?1", NULL, &cells)) == EXIT_DONE)
 		compose->revision = cells.count > 0 ? strtoull(cells.all[0], NULL, 10) : 0;
@@ -112,7 +110,7 @@ int compose_change(struct compose *compose, enum project_action action, struct c
 	/* The default revision must be the same to the user and to the cluster. */
 	change.conditional = action == PROJECT_REVERT;
 	change.expected = compose->revision;
-	if (code == EXIT_DONE)
+	if (code == EXIT_DONE && (code = compose_signal(compose, 0)) == EXIT_DONE)
 		code = compose_send(compose, &change, &json);
 	if (code == EXIT_DONE && action == PROJECT_REVERT) {
 		fprintf(stderr, "returning to revision %lld\n", json_get_number(buffer_slice(&json), "reverted_to"));
@@ -128,22 +126,43 @@ int compose_change(struct compose *compose, enum project_action action, struct c
 	return code;
 }
 
+int compose_spare_orphans(struct compose *compose)
+{
+	static const char sql[] = "SELECT service FROM project_service WHERE project = ?1 AND target > 0";
+	struct compose_words present = {0};
+	struct compose_words own = {0};
+	int code = compose_read_revision(compose);
+	if (code == EXIT_DONE && compose->named.count == 0 && compose->project.name != NULL &&
+	    !GIVEN(compose, "--remove-orphans"))
+		code = compose_query(compose, sql, NULL, &present);
+	for (size_t i = 0; i < present.count; i++) {
+		if (compose_job_of(&compose->project, present.all[i]) != NULL)
+			compose_words_add(&own, &compose->arena, present.all[i]);
+	}
+	if (own.count < present.count)
+		compose_note(compose, "this includes services that are not in the file or its enabled profiles");
+	if (own.count == present.count || !compose->project.like_docker)
+		return code;
+	print_error("services that are not in the file or its enabled profiles are left as they are");
+	compose->named = own;
+	return own.count > 0 ? EXIT_DONE : COMPOSE_NOTHING;
+}
+
 static int control(struct compose *compose)
 {
-	const struct arguments *arguments = compose->arguments;
-	const char *words = arguments->command->words;
-	int code = compose_find_name(compose);
+	const char *words = compose->arguments->command->words;
 	enum project_action action = strcmp(words, "compose stop") == 0    ? PROJECT_STOP
 	                             : strcmp(words, "compose start") == 0 ? PROJECT_START
 	                                                                   : PROJECT_RESTART;
-	struct compose_words services = {unconst(arguments->values), (size_t)arguments->value_count, 0};
-	return code != EXIT_DONE ? code : compose_change(compose, action, services, 0);
+	int code = compose_find_name(compose);
+	if (code != EXIT_DONE || (code = compose_spare_orphans(compose)) != EXIT_DONE)
+		return code;
+	compose->only_starts = compose->project.like_docker && !GIVEN(compose, "--wait");
+	if (action != PROJECT_STOP)
+		compose_warn_of_changes(compose);
+	return compose_change(compose, action, compose->named, 0);
 }
-
-int run_compose_control(struct context *context, const struct arguments *arguments)
-{
-	return compose_with(context, arguments, control);
-}
+COMPOSE_HANDLER(control)
 
 static int list_revisions(struct compose *compose)
 {
@@ -151,13 +170,8 @@ static int list_revisions(struct compose *compose)
 		"SELECT revision, action, time_ms,"
 		" (SELECT group_concat((value ->> 'service') || '@' || (value ->> 'version'), ' ')"
 		"  FROM json_each(services)) AS services FROM project_revision WHERE project = ?1 ORDER BY revision";
-	struct reply reply;
 	int code = compose_read_revision(compose);
-	if (code == EXIT_DONE && (code = ask_query(compose->context, sql, &compose->name, 1, &reply)) == EXIT_DONE) {
-		output_report(compose->context->form, &reply, stdout);
-		reply_finish(&reply);
-	}
-	return code;
+	return code == EXIT_DONE ? compose_print_rows(compose, sql, 1, false) : code;
 }
 
 static int revert(struct compose *compose)
@@ -166,10 +180,8 @@ static int revert(struct compose *compose)
 	bool lists = flag_value(arguments, "--list") != NULL;
 	long long revision = 0;
 	if (arguments->value_count > 0 &&
-	    (lists || json_integer(slice_of(arguments->values[0]), 1, INT64_MAX, &revision) != 0)) {
-		fprintf(stderr, "clusterctl: give either the number of a revision, or --list to show them\n");
-		return EXIT_USAGE;
-	}
+	    (lists || json_integer(slice_of(arguments->values[0]), 1, INT64_MAX, &revision) != 0))
+		return FAIL_WITH(EXIT_USAGE, "give either the number of a revision, or --list to show them");
 	int code = compose_find_name(compose);
 	if (code != EXIT_DONE)
 		return code;
@@ -177,8 +189,4 @@ static int revert(struct compose *compose)
 	return lists ? list_revisions(compose)
 	             : compose_change(compose, PROJECT_REVERT, (struct compose_words){0}, (uint64_t)revision);
 }
-
-int run_compose_revert(struct context *context, const struct arguments *arguments)
-{
-	return compose_with(context, arguments, revert);
-}
+COMPOSE_HANDLER(revert)

@@ -6,10 +6,11 @@
 
 #include "command.h"
 #include "coordinator/project_change.h"
-#include "process/program.h"
+#include "jobs/exec.h"
 #include "apps/compose/translate.h"
 
 #define COMPOSE_POLL_MS 50
+#define COMPOSE_NOTHING (-2) /* in place of an exit code: the command ends early, with success */
 #define COMPOSE_FLOW "compose.flow"
 
 /* The jobs of the project ?1 as `j`, with their service as `s.value`. */
@@ -17,6 +18,11 @@
 	"job AS j JOIN job_setting AS p ON p.name = j.name AND p.version = j.version AND p.setting = 'project.name'" \
 	" AND p.value = ?1 JOIN job_setting AS s ON s.name = j.name AND s.version = j.version AND s.setting = "      \
 	"'project.service'"
+#define PROJECT_TASKS PROJECT_JOBS " JOIN allocation AS a ON a.job = j.id"
+#define IS_NAMED "(?2 = '' OR instr(?2, ' ' || s.value || ' '))" /* ?2 is from compose_join */
+#define EXIT_STATUS "iif(a.exit_signal > 0, 128 + a.exit_signal, iif(a.exit_code >= 0, a.exit_code, 1))"
+#define LIKE_DOCKER_KEY "clusterd/like_docker/" /* and a project that has the option; for commands that read no file */
+#define RENEWAL_KEY "clusterd/anonymous/"       /* and a job; its anonymous volumes are named after the key's version */
 
 struct compose {
 	struct context *context;
@@ -32,6 +38,9 @@ struct compose {
 	bool has_pull_policy;              /* --pull has replaced that of each service */
 	enum pull_policy pull_policy;
 	struct compose_words selected; /* the services that are to run */
+	struct compose_words named;    /* the services that the command is about; none: all */
+	bool only_starts;              /* a new service is awaited until it has started, whatever becomes of it */
+	msec wait_limit;               /* 0: none */
 	bool all_profiles;
 	const char *stage; /* the directory that stands for the project's; NULL: there is none yet */
 	bool keeps_stage;
@@ -47,6 +56,14 @@ int compose_run_command(struct compose *compose, const char *words, struct compo
                         const char *flag_text, struct compose_words rest);
 /* The cells of all rows, row after row, as texts. NULL is "". The parameters are the project's name and `parameter`. */
 int compose_query(struct compose *compose, const char *sql, const char *parameter, struct compose_words *ret_cells);
+const char *compose_join(struct compose *compose, struct compose_words words); /* each between blanks */
+/* As flag_value, but the command need not have the option. */
+const char *compose_option(const struct compose *compose, const char *name);
+#define GIVEN(compose, name) (compose_option(compose, name) != NULL)
+/* Leaves the result as it is without the option. */
+int compose_read_seconds(const struct compose *compose, const char *option, msec *ret_time);
+/* Tells of a difference from Docker, unless the file has chosen. */
+void compose_note(const struct compose *compose, const char *difference);
 int compose_stop_job(struct compose *compose, const char *id);
 /* Waits a moment. Returns EXIT_TIME, with a message, once --timeout has passed since `start`. */
 int compose_pause(struct compose *compose, msec start);
@@ -55,13 +72,21 @@ int compose_pause(struct compose *compose, msec start);
 
 /* Runs a command's `work` on a new struct compose, and releases that. */
 int compose_with(struct context *context, const struct arguments *arguments, int (*work)(struct compose *compose));
+#define COMPOSE_HANDLER(work)                                                              \
+	int run_compose_##work(struct context *context, const struct arguments *arguments) \
+	{                                                                                  \
+		return compose_with(context, arguments, work);                             \
+	}
 /* Reads and translates the project, and says nothing of its warnings and refusals. */
 int compose_load(struct compose *compose);
+/* Docker Compose, which must have been found, with the project's options. A `file` replaces the project's files. */
+struct compose_words compose_command(struct compose *compose, const char *file, const char *verb);
 int compose_retranslate(struct compose *compose);
 /* Whether the file may have this service in a profile that is not enabled. With --json, that is not known: false. */
 bool compose_may_be_disabled(struct compose *compose, const char *service);
-/* Sets `name`, and loads the project only if no option gives the name. */
+/* Sets `name` and `project.like_docker`, and loads the project only if no option gives the name. */
 int compose_find_name(struct compose *compose);
+int compose_find_named(struct compose *compose); /* the same, and fails if one of `named` does not exist */
 /* Loads the project, and selects the named services with those that they need; without names, all. */
 int compose_select(struct compose *compose, const char *const *services, int count);
 /* Prints the refusals, if there are any, and otherwise the warnings if `with_warnings`. */
@@ -95,12 +120,32 @@ int compose_show(struct compose *compose, struct slice json, bool waits);
 /* All of these, for any action but PROJECT_UP. Without services, it is for all. */
 int compose_change(struct compose *compose, enum project_action action, struct compose_words services,
                    uint64_t revert_to);
+/* Without `named`, Docker acts only on the services of the file. Sets `named` to those, or tells of the others. */
+int compose_spare_orphans(struct compose *compose);
+
+/* ---- exec.c, inspect.c, tasks.c, logs.c and changed_files.c ---- */
+
+/* As exec_describe, with a terminal if this is one, or as --tty and --no-tty say. */
+bool compose_describe_command(struct compose *compose, struct exec_call *ret_call);
+/* Prints a table, or with `bare` a line for each row. The query has `count` of the parameters `name` and `named`. */
+int compose_print_rows(struct compose *compose, const char *sql, size_t count, bool bare);
+/* Sends a signal to the tasks of `named`. With 0, it replaces their grace period if the options ask for that. */
+int compose_signal(struct compose *compose, int number);
+/* compose_apply, and then prints the output of the services until they have exited. */
+int compose_attach(struct compose *compose);
+/* Warns of the files that `up` would send to `named`. */
+void compose_warn_of_changes(struct compose *compose);
 
 /* ---- up.c ---- */
 
 /* Appends the declarations of the selected services. */
 void compose_print(const struct compose *compose, struct buffer *out);
 int compose_register(struct compose *compose, struct slice text, enum registration_mode mode, struct buffer *ret_json);
+/* Refuses a role that cannot store the secrets. With `keeps`, it warns of changed ones that running services have. */
+int compose_check_secrets(struct compose *compose, bool keeps);
+/* Gives these services, or all, empty anonymous volumes from their next `up` on. The old ones are kept. */
+int compose_renew(struct compose *compose, struct compose_words services, bool only_notes);
+int compose_learn_renewals(struct compose *compose);
 /* Stores those that the text names. */
 int compose_put_secrets(struct compose *compose, struct slice text);
 /* The id of the service's job, or NULL if that has ended or is stopping. */

@@ -105,11 +105,7 @@ static int delete_keys(struct compose *compose)
 		"  (SELECT 1 FROM job_setting WHERE name = p.name AND setting = 'shared_volume.' || v.name"
 		"   AND version = (SELECT max(version) FROM process WHERE name = p.name)))";
 	struct compose_words prefixes;
-	struct buffer own = BUFFER_EMPTY;
-	for (size_t i = 0; i < compose->project.volumes.count; i++)
-		buffer_format(&own, " %s ", compose->project.volumes.all[i]);
-	int code = compose_query(compose, sql, buffer_string(&own), &prefixes);
-	buffer_finish(&own);
+	int code = compose_query(compose, sql, compose_join(compose, compose->project.volumes), &prefixes);
 	for (size_t i = 0; i < prefixes.count && code == EXIT_DONE; i++) {
 		code = kv_delete_prefix(compose->context, prefixes.all[i], &(uint64_t){0});
 		if (code == EXIT_DONE)
@@ -137,19 +133,20 @@ static int down(struct compose *compose)
 	const struct arguments *arguments = compose->arguments;
 	bool deletes = flag_value(arguments, "--volumes") != NULL;
 	bool has_file = flag_value(arguments, "--file") != NULL || flag_value(arguments, "--json") != NULL;
-	struct compose_words services = {unconst(arguments->values), (size_t)arguments->value_count, 0};
-	if (deletes && services.count > 0) {
-		fprintf(stderr, "clusterctl: --volumes is for the whole project; use `volume delete` for one volume\n");
-		return EXIT_USAGE;
-	}
 	int code = flag_value(arguments, "--file") != NULL || (deletes && has_file) ? compose_load(compose)
 	                                                                            : compose_find_name(compose);
+	if (code == EXIT_DONE && (code = compose_spare_orphans(compose)) == EXIT_DONE && deletes &&
+	    compose->named.count > 0)
+		return FAIL_WITH(EXIT_USAGE, "--volumes is for the whole project; use %s`volume delete` for one volume",
+		                 arguments->value_count == 0 ? "--remove-orphans, or " : "");
 	if (code == EXIT_DONE && deletes && compose->project.name == NULL)
 		code = find_own_volumes(compose);
 	if (code == EXIT_DONE && deletes && (code = compose_read_revision(compose)) == EXIT_DONE)
 		code = delete_volumes(compose, true);
 	if (code == EXIT_DONE)
-		code = compose_change(compose, PROJECT_DOWN, services, 0);
+		code = compose_change(compose, PROJECT_DOWN, compose->named, 0);
+	if (code == EXIT_DONE && !deletes)
+		code = compose_renew(compose, compose->named, !compose->project.like_docker);
 	if (code == EXIT_DONE)
 		code = await_one_offs(compose);
 	if (code == EXIT_DONE && deletes)
@@ -158,8 +155,4 @@ static int down(struct compose *compose)
 		code = delete_volumes(compose, false);
 	return code == EXIT_DONE && deletes ? name_copies(compose) : code;
 }
-
-int run_compose_down(struct context *context, const struct arguments *arguments)
-{
-	return compose_with(context, arguments, down);
-}
+COMPOSE_HANDLER(down)

@@ -1,6 +1,6 @@
 /* `compose exec` and `compose cp`, which run commands beside a service's tasks. `cp` connects a tar on this machine to one
  * in the task, so every path is resolved within the task and no link there can lead to a file of its node. */
-#include "exec.h"
+#include "compose.h"
 
 #include "base/json.h"
 
@@ -21,38 +21,35 @@ bool compose_describe_command(struct compose *compose, struct exec_call *ret_cal
 	return valid;
 }
 
-/* Pairs of an allocation and its node: all that run, or the one of --task. */
+/* Pairs of an allocation and its node: all that run, or the one of --task. Without any, one of `compose run`. */
 static int find_tasks(struct compose *compose, const char *service, struct compose_words *ret_tasks)
 {
-	static const char sql[] = "SELECT a.id, a.node, a.task FROM " PROJECT_JOBS
-				  " JOIN allocation AS a ON a.job = j.id"
-				  " WHERE s.value = ?2 AND j.finished_ms IS NULL AND a.state = 'running'"
-				  " ORDER BY a.stopping, a.task, a.id DESC";
+	static const char sql[] =
+		"SELECT a.id, a.node, iif(s.value = ?2, a.task, 'run') FROM " PROJECT_TASKS
+		" WHERE s.value IN (?2, ?2 || ' (run)') AND j.finished_ms IS NULL AND a.state = 'running'"
+		" ORDER BY s.value, a.stopping, a.task, a.id DESC";
 	const char *task = flag_value(compose->arguments, "--task");
 	const char *index = flag_value(compose->arguments, "--index");
 	struct compose_words cells = {0};
 	long long number = 0;
 	*ret_tasks = (struct compose_words){0};
-	if (index != NULL && (task != NULL || json_integer(slice_of(index), 1, INT32_MAX, &number) != 0)) {
-		fprintf(stderr, "clusterctl: give either --index with a number from 1, or --task\n");
-		return EXIT_USAGE;
-	}
+	if (index != NULL && (task != NULL || json_integer(slice_of(index), 1, INT32_MAX, &number) != 0))
+		return FAIL_WITH(EXIT_USAGE, "give either --index with a number from 1, or --task");
 	task = index != NULL ? compose_format(&compose->arena, "%lld", number - 1) : task;
 	int code = check_text(service, "the service") ? compose_find_name(compose) : EXIT_USAGE;
 	if (code == EXIT_DONE)
 		code = compose_query(compose, sql, service, &cells);
 	for (size_t i = 0; i < cells.count; i += 3) {
-		if (task != NULL && strcmp(task, cells.all[i + 2]) != 0)
+		if (task != NULL ? strcmp(task, cells.all[i + 2]) != 0 : i > 0 && strcmp(cells.all[i + 2], "run") == 0)
 			continue;
 		compose_words_add(ret_tasks, &compose->arena, cells.all[i]);
 		compose_words_add(ret_tasks, &compose->arena, cells.all[i + 1]);
 	}
 	if (code != EXIT_DONE || ret_tasks->count > 0)
 		return code;
-	fprintf(stderr,
-	        "clusterctl: the service %s of the project %s has no running task%s%s\nSee: clusterctl compose ps\n",
-	        service, compose->name, task != NULL ? " " : "", task != NULL ? task : "");
-	return EXIT_FAILED;
+	return FAIL_WITH(EXIT_FAILED,
+	                 "the service %s of the project %s has no running task%s%s\nSee: clusterctl compose ps",
+	                 service, compose->name, task != NULL ? " " : "", task != NULL ? task : "");
 }
 
 static int run_beside(struct compose *compose, const char *const *task, struct exec_call call)
@@ -75,11 +72,7 @@ static int exec(struct compose *compose)
 	int code = find_tasks(compose, compose->arguments->values[0], &tasks);
 	return code == EXIT_DONE ? run_beside(compose, tasks.all, call) : code;
 }
-
-int run_compose_exec(struct context *context, const struct arguments *arguments)
-{
-	return compose_with(context, arguments, exec);
-}
+COMPOSE_HANDLER(exec)
 
 /* ---- cp ---- */
 
@@ -104,8 +97,7 @@ static int find_destination(struct compose *compose, struct place source, const 
 	*ret_place = is_directory ? (struct place){path, source.name} : place_of(compose, path);
 	if (is_directory || (path[strlen(path) - 1] != '/' && strcmp(ret_place->name, ".") != 0))
 		return EXIT_DONE;
-	fprintf(stderr, "clusterctl: there is no directory %s\n", path);
-	return EXIT_FAILED;
+	return FAIL_WITH(EXIT_FAILED, "there is no directory %s", path);
 }
 
 /* Replaces what `pattern` matches in each path of an archive, but not in the targets of symbolic links. */
@@ -151,10 +143,8 @@ static int connect_tars(struct compose *compose, const char *const *task, const 
 	static const char *const env[] = {"PATH=/usr/local/bin:/usr/bin:/bin", NULL}; /* without TAR_OPTIONS */
 	struct program *tar = NULL;
 	int ends[2];
-	if (pipe2(ends, O_CLOEXEC) != 0) {
-		fprintf(stderr, "clusterctl: cannot create a pipe: %s\n", strerror(errno));
-		return EXIT_FAILED;
-	}
+	if (pipe2(ends, O_CLOEXEC) != 0)
+		return FAIL_WITH(EXIT_FAILED, "cannot create a pipe: %s", strerror(errno));
 	const struct program_call call = {.argv = local,
 	                                  .env = env,
 	                                  .input_file = uploads ? 0 : ends[0],
@@ -187,10 +177,8 @@ static int upload(struct compose *compose, const char *const *task, const char *
 		return run_as_root(
 			compose, task,
 			(struct exec_call){.argv = PROGRAM_ARGV("tar", "-xf", "-", "-C", to), .output = STDERR_FILENO});
-	if (lstat(from, &status) != 0) {
-		fprintf(stderr, "clusterctl: cannot read %s: %s\n", from, strerror(errno));
-		return EXIT_FAILED;
-	}
+	if (lstat(from, &status) != 0)
+		return FAIL_WITH(EXIT_FAILED, "cannot read %s: %s", from, strerror(errno));
 	bool is_directory;
 	int code = test_path(compose, task, "[ -d \"$0\" ]", to, &is_directory);
 	if (code == EXIT_DONE)
@@ -236,10 +224,8 @@ static int download(struct compose *compose, const char *const *task, const char
 		return code;
 	const char *top = compose_format(&compose->arena, "%s/%s", target.directory, target.name);
 	if (is_tree && mkdir(top, 0700) != 0 &&
-	    (errno != EEXIST || lstat(top, &status) != 0 || !S_ISDIR(status.st_mode))) {
-		fprintf(stderr, "clusterctl: cannot create the directory %s: %s\n", top, strerror(errno));
-		return EXIT_FAILED;
-	}
+	    (errno != EEXIST || lstat(top, &status) != 0 || !S_ISDIR(status.st_mode)))
+		return FAIL_WITH(EXIT_FAILED, "cannot create the directory %s: %s", top, strerror(errno));
 	return connect_tars(
 		compose, task,
 		PROGRAM_ARGV("tar", "--extract", "--file=-", "--ignore-zeros", "--numeric-owner", "--no-unquote",
@@ -262,12 +248,10 @@ static int copy(struct compose *compose)
 	bool uploads = colon_of(words[1]) != NULL;
 	const char *colon = colon_of(words[uploads]);
 	struct compose_words tasks = {0};
-	if (colon == NULL || colon_of(words[!uploads]) != NULL || words[!uploads][0] == '\0') {
-		fprintf(stderr,
-		        "clusterctl: exactly one of the two paths must be SERVICE:PATH; write ./ before a local "
-		        "name with a colon\n");
-		return EXIT_USAGE;
-	}
+	if (colon == NULL || colon_of(words[!uploads]) != NULL || words[!uploads][0] == '\0')
+		return FAIL_WITH(EXIT_USAGE,
+		                 "exactly one of the two paths must be SERVICE:PATH; write ./ before a local "
+		                 "name with a colon");
 	const char *path = compose_format(&compose->arena, "%s%s", colon[1] == '/' ? "" : "/", colon + 1);
 	int code = check_text(words[0], "the source") && check_text(words[1], "the destination")
 	                   ? find_tasks(compose,
@@ -275,10 +259,8 @@ static int copy(struct compose *compose)
 	                                               words[uploads]),
 	                                &tasks)
 	                   : EXIT_USAGE;
-	if (code == EXIT_DONE && tasks.count > 2 && strcmp(words[0], "-") == 0) {
-		fprintf(stderr, "clusterctl: standard input can go to only one replica; choose it with --task\n");
-		return EXIT_USAGE;
-	}
+	if (code == EXIT_DONE && tasks.count > 2 && strcmp(words[0], "-") == 0)
+		return FAIL_WITH(EXIT_USAGE, "standard input can go to only one replica; choose it with --task");
 	for (size_t i = 0; i < tasks.count && code == EXIT_DONE && (uploads || i == 0); i += 2)
 		code = uploads ? upload(compose, tasks.all + i, words[0], path)
 		               : download(compose, tasks.all, path, words[1]);

@@ -1,9 +1,9 @@
-/* `compose ps` and `logs`. They find a project's jobs in the catalog, so with --project-name they need no file. */
+/* `compose ps` and `ls`. They find a project's jobs in the catalog, so with --project-name they need no file. */
 #include "compose.h"
 
-#include "jobs/logs.h"
 #include "workflows/registration.h"
 
+#include "base/json_reader.h"
 #include "wire/listings.h"
 #include "workflow/job.h"
 #include "workflow/version.h"
@@ -12,6 +12,7 @@
 #define CURRENT                                                                                                    \
 	"j.parent IS NULL AND (j.finished_ms IS NULL OR s.value NOT LIKE '% (run)' AND j.id IN (SELECT max(j.id) " \
 	"FROM " PROJECT_JOBS " WHERE j.parent IS NULL GROUP BY j.name))"
+#define WANTS_JSON(compose) (GIVEN(compose, "--format") && strcmp(compose_option(compose, "--format"), "json") == 0)
 #define OF_JOB "a.job IN (SELECT j.id UNION ALL SELECT id FROM job WHERE parent = j.id)"
 
 /* The table has only tasks and jobs, and these services may have neither. */
@@ -32,8 +33,34 @@ static int report_steps(struct compose *compose)
 	return code;
 }
 
+int compose_print_rows(struct compose *compose, const char *sql, size_t count, bool bare)
+{
+	const char *parameters[] = {compose->name, compose_join(compose, compose->named)};
+	const char *format = compose_option(compose, "--format");
+	struct reply reply;
+	if (format != NULL && strcmp(format, "json") != 0 && strcmp(format, "table") != 0)
+		return FAIL_WITH(EXIT_USAGE, "--format takes table or json; in place of a template, pipe json to jq");
+	int code = ask_query(compose->context, sql, parameters, count, &reply);
+	if (code != EXIT_DONE)
+		return code;
+	JSON_EACH (row, bare ? reply.payload : SLICE("[]"))
+		puts(json_keep(&compose->arena, json_at(row, 0)));
+	if (!bare)
+		output_report(compose->context->form, &reply, stdout);
+	if (!bare && !GIVEN(compose, "--all") &&
+	    memmem(reply.payload.data, reply.payload.size, "\"exited (", 9) != NULL)
+		compose_note(compose, "exited tasks are listed even without --all");
+	reply_finish(&reply);
+	return EXIT_DONE;
+}
+
 static int ps(struct compose *compose)
 {
+	static const char as_docker[] =
+		"json_object('ID', '' || allocation, 'Name', ?1 || '-' || service || '-' || (task + 1), 'Project', ?1,"
+		" 'Service', service, 'State', rtrim(state, ' (0123456789)'), 'ExitCode', CAST(substr(state, 9) AS "
+		"INT),"
+		" 'Health', replace(coalesce(health, ''), ', serving', ''), 'Ports', coalesce(ports, ''))";
 	static const char sql[] =
 		"SELECT s.value AS service, j.name AS job, a.task, a.id AS allocation, n.name AS node,"
 		" CASE WHEN a.id IS NULL THEN CASE j.state WHEN 'running' THEN 'idle' ELSE j.state END"
@@ -41,8 +68,8 @@ static int ps(struct compose *compose)
 		"  WHEN a.finished_ms IS NULL THEN CASE WHEN a.stopping THEN 'stopping' WHEN a.state = 'placed' THEN "
 		"'starting' ELSE a.state END"
 		"  WHEN EXISTS (SELECT 1 FROM job_task WHERE job = j.id AND task = a.task) THEN 'restarting'"
-		"  WHEN a.exit_code >= 0 THEN 'exited (' || a.exit_code "
-		"|| ')' ELSE a.state END AS state,"
+		"  WHEN a.exit_code >= 0 OR stopped THEN 'exited (' || " EXIT_STATUS
+		" || ')' ELSE a.state END AS state,"
 		" CASE WHEN a.finished_ms IS NULL AND n.state = 'alive'"
 		"  THEN nullif(trim(CASE a.healthy WHEN 1 THEN 'healthy' WHEN 0 THEN 'unhealthy' ELSE '' END"
 		"   || iif(" ALLOCATION_SERVING " AND NOT a.stopping, ', serving', ''), ', '), '') END AS health,"
@@ -52,35 +79,50 @@ static int ps(struct compose *compose)
 		"  (SELECT 1 FROM job_setting AS o, job AS i WHERE o.name = e.job AND o.version = e.version"
 		"   AND o.setting = 'route_only.' || e.port_name AND i.name = '" INGRESS_JOB "'"
 		"   AND i.type = 'system' AND i.state IN ('pending', 'running'))) AS ports"
-		" FROM " PROJECT_JOBS " LEFT JOIN allocation AS a ON " OF_JOB
-		" AND (a.finished_ms IS NULL OR a.job = j.id AND a.state <> 'stopped'"
+		" FROM wanted, " PROJECT_JOBS " LEFT JOIN allocation AS a ON " OF_JOB
+		" AND (a.finished_ms IS NULL OR a.job = j.id AND (a.state <> 'stopped' OR stopped AND a.task < "
+		"max(j.count, 1))"
 		"  AND a.id = (SELECT max(id) FROM allocation WHERE job = j.id AND task = a.task)) LEFT JOIN node AS n "
 		"ON n.id = a.node"
-		" WHERE " CURRENT " AND (a.id IS NOT NULL OR j.finished_ms IS NULL) ORDER BY 1, 3, 4";
-	struct reply reply;
-	int code = compose_find_name(compose);
-	if (code == EXIT_DONE && (code = ask_query(compose->context, sql, &compose->name, 1, &reply)) == EXIT_DONE) {
-		output_report(compose->context->form, &reply, stdout);
-		reply_finish(&reply);
-		code = report_steps(compose);
-	}
-	return code;
+		" WHERE " CURRENT " AND (a.id IS NOT NULL OR j.finished_ms IS NULL) AND " IS_NAMED;
+	const char *column = GIVEN(compose, "--services") ? "DISTINCT service"
+	                     : GIVEN(compose, "--quiet")  ? "'' || allocation"
+	                     : WANTS_JSON(compose)        ? as_docker
+	                                                  : "*";
+	const char *status = compose_option(compose, "--status");
+	bool all = GIVEN(compose, "--all") || status != NULL;
+	bool bare = column[0] != '*';
+	if (status != NULL && strcmp(status, "running") != 0 && strcmp(status, "exited") != 0 &&
+	    strcmp(status, "restarting") != 0)
+		return FAIL_WITH(EXIT_USAGE, "--status takes running, restarting or exited");
+	int code = compose_find_named(compose);
+	/* Without any of the newer options, a task that has exited by itself stays in the list even after `down`. */
+	bool strict = bare || status != NULL || compose->project.like_docker;
+	const char *ended = !all ? "0"
+	                         : "j.id NOT IN (SELECT job FROM project_service WHERE step = 'remove' AND job > 0)";
+	const char *text = compose_format(
+		&compose->arena,
+		"WITH wanted AS (SELECT %d AS stopped) SELECT %s FROM (%s AND (a.finished_ms IS NULL OR %s"
+		" OR %d AND a.state <> 'stopped' OR (j.id, a.task) IN (SELECT job, task FROM job_task)))"
+		" WHERE state GLOB '%s*' AND (allocation OR %d) ORDER BY service, task, allocation",
+		all, column, sql, ended, !strict, status != NULL ? status : "", !bare);
+	code = code == EXIT_DONE ? compose_print_rows(compose, text, 2, bare) : code;
+	return code == EXIT_DONE ? report_steps(compose) : code;
 }
+COMPOSE_HANDLER(ps)
 
-int run_compose_ps(struct context *context, const struct arguments *arguments)
+static int ls(struct compose *compose)
 {
-	return compose_with(context, arguments, ps);
+	const char *column = GIVEN(compose, "--quiet") ? "name"
+	                     : WANTS_JSON(compose)     ? "json_group_array(json_object('Name', name, 'Status', status))"
+	                                               : "*";
+	const char *sql = compose_format(
+		&compose->arena,
+		"SELECT %s FROM (SELECT project AS name, iif(sum(running), 'running(' || sum(running), 'exited(' || "
+		"count(*))"
+		" || ')' AS status FROM project_service AS s LEFT JOIN job AS j ON j.id = s.job WHERE target > 0"
+		" GROUP BY project HAVING %d OR max(j.id AND j.finished_ms IS NULL) ORDER BY 1)",
+		column, GIVEN(compose, "--all"));
+	return compose_print_rows(compose, sql, 0, column[0] != '*');
 }
-
-static int logs(struct compose *compose)
-{
-	bool with_time = flag_value(compose->arguments, "--timestamps") != NULL;
-	int code = compose_find_name(compose);
-	return code != EXIT_DONE ? code
-	                         : print_chosen_logs(compose->context, compose->arguments, compose->name, with_time);
-}
-
-int run_compose_logs(struct context *context, const struct arguments *arguments)
-{
-	return compose_with(context, arguments, logs);
-}
+COMPOSE_HANDLER(ls)

@@ -2,7 +2,7 @@
 #include "compose.h"
 #include "stage.h"
 
-#include "base/json.h"
+#include "ask.h"
 #include "executor/files/file_io.h"
 
 #include <assert.h>
@@ -39,12 +39,15 @@ static bool find_program(struct compose *compose)
 			add(compose, &compose->program, candidates[i][k]);
 	}
 	if (compose->program.count == 0)
-		fputs(causes, stderr);
+		fprintf(stderr,
+		        "%sclusterctl: a Compose file is read by `docker compose` or `docker-compose`, version 2.26 or "
+		        "later, which needs no engine\nInstall one that works, or pass the output of `docker compose "
+		        "config --format json` with --json.\n",
+		        causes);
 	return compose->program.count > 0;
 }
 
-/* `file` replaces the project's files, and `option` is one more for `config`. Both may be NULL. */
-static const char *const *config_command(struct compose *compose, const char *file, const char *option)
+struct compose_words compose_command(struct compose *compose, const char *file, const char *verb)
 {
 	static const char *const passed[] = {"--file", "--project-name", "--project-directory", "--profile",
 	                                     "--env-file"};
@@ -66,7 +69,32 @@ static const char *const *config_command(struct compose *compose, const char *fi
 	}
 	if (compose->all_profiles)
 		add(compose, &words, "--profile=*");
-	add(compose, &words, "config");
+	add(compose, &words, verb);
+	return words;
+}
+
+static int config(struct compose *compose)
+{
+	int status = EXIT_FAILED;
+	if (flag_value(compose->arguments, "--json") != NULL)
+		return FAIL_WITH(EXIT_USAGE, "`config` is what prints the input of --json; use --file");
+	if (!find_program(compose))
+		return EXIT_FAILED;
+	struct compose_words words = compose_command(compose, NULL, "config");
+	for (int i = 0; i < compose->arguments->rest_count; i++)
+		add(compose, &words, compose->arguments->rest[i]);
+	compose_run_program(compose, (struct program_call){.argv = words.all,
+	                                                   .output_file = STDOUT_FILENO,
+	                                                   .message = program_print_message,
+	                                                   .ret_exit_code = &status});
+	return status;
+}
+COMPOSE_HANDLER(config)
+
+/* `option` is one more for `config`, or NULL. */
+static const char *const *config_command(struct compose *compose, const char *file, const char *option)
+{
+	struct compose_words words = compose_command(compose, file, "config");
 	add(compose, &words, "--format=json");
 	if (option != NULL)
 		add(compose, &words, option);
@@ -201,11 +229,10 @@ static bool convert_text(struct compose *compose, const char *text, struct buffe
 static bool ask_variable(struct compose *compose, const char *name, struct buffer *ret_value)
 {
 	struct buffer json = BUFFER_EMPTY;
-	struct slice value = SLICE("null");
 	const char *text = compose_format(&compose->arena,
 	                                  "{name: v, services: {v: {image: v}}, x-value: \"${%s?}\"}\n", name);
-	if (convert_text(compose, text, &json))
-		json_member(json_trim(buffer_slice(&json)), SLICE("x-value"), &value);
+	struct slice value = json_get(convert_text(compose, text, &json) ? json_trim(buffer_slice(&json)) : SLICE("{}"),
+	                              "x-value");
 	bool found = json_kind(value) == JSON_STRING;
 	if (found)
 		json_unquote(ret_value, value);
@@ -229,12 +256,8 @@ static bool read_variable(void *context, const char *name, struct buffer *ret_va
 
 static struct slice describe_image(void *context, const char *service)
 {
-	const struct compose_words *pairs = &((const struct compose *)context)->descriptions;
-	for (size_t i = 0; i < pairs->count; i += 2) {
-		if (strcmp(pairs->all[i], service) == 0)
-			return slice_of(pairs->all[i + 1]);
-	}
-	return SLICE("");
+	const char *found = compose_pair_value(&((const struct compose *)context)->descriptions, service);
+	return slice_of(found != NULL ? found : "");
 }
 
 /* ---- Loading ---- */
@@ -267,10 +290,8 @@ static int find_directory(struct compose *compose)
 	const char *file = first_file(compose);
 	const char *listed = getenv("COMPOSE_FILE");
 	char *here = get_current_dir_name();
-	if (here == NULL) {
-		fprintf(stderr, "clusterctl: cannot find the working directory: %s\n", strerror(errno));
-		return EXIT_FAILED;
-	}
+	if (here == NULL)
+		return FAIL_WITH(EXIT_FAILED, "cannot find the working directory: %s", strerror(errno));
 	if (file == NULL && listed != NULL && listed[0] != '\0')
 		file = arena_string(arena, (struct slice){listed, strcspn(listed, ":")});
 	const char *path = given != NULL ? given : file != NULL ? compose_format(arena, "%s/..", file) : ".";
@@ -296,26 +317,15 @@ static int read_from_compose(struct compose *compose, struct buffer *ret_json)
 	struct buffer unresolved = BUFFER_EMPTY;
 	struct buffer extended = BUFFER_EMPTY;
 	struct buffer sample = BUFFER_EMPTY;
-	if (!find_program(compose)) {
-		fprintf(stderr, "clusterctl: a Compose file is read by `docker compose` or `docker-compose`, version 2 "
-		                "or later, which "
-		                "needs no engine\nInstall one that works, or pass the output of `docker compose config "
-		                "--format "
-		                "json` with --json.\n");
+	if (!find_program(compose))
 		return EXIT_FAILED;
-	}
 	int code = run_config(compose, NULL, NULL, false, ret_json);
-	if (code != 0) {
-		if (code == ERR_LIMIT)
-			fprintf(stderr, "clusterctl: the project has more than %u MiB of JSON\n",
-			        COMPOSE_SIZE_MAX >> 20);
-		else
-			fprintf(stderr,
-			        "clusterctl: Docker Compose could not read the project (it must be version 2 "
-			        "or later): %s\n",
-			        compose->context->error.text);
-		return EXIT_FAILED;
-	}
+	if (code == ERR_LIMIT)
+		return FAIL_WITH(EXIT_FAILED, "the project has more than %u MiB of JSON", COMPOSE_SIZE_MAX >> 20);
+	if (code != 0)
+		return FAIL_WITH(EXIT_FAILED,
+		                 "Docker Compose could not read the project (it must be 2.26 or later): %s",
+		                 compose->context->error.text);
 	bool has_binds = strstr(buffer_string(ret_json), "\"bind\"") != NULL;
 	if (has_binds && run_config(compose, NULL, "--no-path-resolution", true, &unresolved) != 0)
 		buffer_clear(&unresolved);
@@ -327,8 +337,7 @@ static int read_from_compose(struct compose *compose, struct buffer *ret_json)
 	bool has_extensions = read_extensions(compose, &extended);
 	compose->input.extended = keep(compose, &extended);
 	if (!has_extensions)
-		fprintf(stderr,
-		        "clusterctl: this Docker Compose cannot print x-clusterd as JSON; install a later version\n");
+		print_error("this Docker Compose cannot print x-clusterd as JSON; install 2.26 or later");
 	return has_extensions ? EXIT_DONE : EXIT_FAILED;
 }
 
@@ -336,11 +345,9 @@ static int read_given(struct compose *compose, const char *path, struct buffer *
 {
 	const struct arguments *arguments = compose->arguments;
 	if (first_file(compose) != NULL || flag_value(arguments, "--profile") != NULL ||
-	    flag_value(arguments, "--env-file") != NULL || flag_value(arguments, "--project-name") != NULL) {
-		fprintf(stderr, "clusterctl: with --json, give --file, --profile, --env-file and --project-name to "
-		                "Docker Compose instead\n");
-		return EXIT_USAGE;
-	}
+	    flag_value(arguments, "--env-file") != NULL || flag_value(arguments, "--project-name") != NULL)
+		return FAIL_WITH(EXIT_USAGE, "with --json, give --file, --profile, --env-file and --project-name to "
+		                             "Docker Compose instead");
 	return read_file_or_stdin(path, COMPOSE_SIZE_MAX, ret_json, &compose->context->error) == 0
 	               ? EXIT_DONE
 	               : report(compose->context);
@@ -392,13 +399,37 @@ bool compose_may_be_disabled(struct compose *compose, const char *service)
 int compose_find_name(struct compose *compose)
 {
 	const char *name = flag_value(compose->arguments, "--project-name");
+	bool has_file = first_file(compose) != NULL || getenv("COMPOSE_FILE") != NULL;
+	bool has_json = flag_value(compose->arguments, "--json") != NULL;
+	struct compose_words keys;
+	if (name == NULL && !has_file && !has_json && find_directory(compose) == EXIT_DONE &&
+	    !has_default_file(compose, compose->input.directory))
+		name = getenv("COMPOSE_PROJECT_NAME");
 	if (name == NULL)
 		return compose_load(compose);
 	compose->name = name;
-	if (name[0] != '\0' && name[strspn(name, NAME_CHARACTERS)] == '\0')
-		return EXIT_DONE;
-	fprintf(stderr, "clusterctl: the name of a project consists of lowercase letters, digits, - and _\n");
-	return EXIT_USAGE;
+	if (name[0] == '\0' || name[strspn(name, NAME_CHARACTERS)] != '\0')
+		return FAIL_WITH(EXIT_USAGE, "the name of a project consists of lowercase letters, digits, - and _");
+	int code = compose_query(compose, "SELECT 1 FROM kv WHERE key = '" LIKE_DOCKER_KEY "' || ?1", NULL, &keys);
+	compose->project.like_docker = keys.count > 0;
+	return keys.count > 0 && first_file(compose) != NULL ? compose_load(compose) : code;
+}
+
+int compose_find_named(struct compose *compose)
+{
+	struct compose_words known = {0};
+	int code = compose->name == NULL ? compose_find_name(compose) : EXIT_DONE;
+	if (code == EXIT_DONE && compose->named.count > 0)
+		code = compose_query(compose,
+		                     "SELECT service FROM project_service WHERE project = ?1 UNION SELECT s.value "
+		                     "FROM " PROJECT_JOBS,
+		                     NULL, &known);
+	for (size_t i = 0; i < compose->named.count && code == EXIT_DONE; i++) {
+		const char *name = compose->named.all[i];
+		if (!compose_words_have(&known, name) && compose_job_of(&compose->project, name) == NULL)
+			code = FAIL_WITH(EXIT_FAILED, "no such service: %s", name);
+	}
+	return code;
 }
 
 /* ---- The selection ---- */
@@ -430,11 +461,9 @@ int compose_select(struct compose *compose, const char *const *services, int cou
 	}
 	if (code != EXIT_DONE)
 		return code;
-	if (first_unknown(compose, services, count) != NULL) {
-		fprintf(stderr, "clusterctl: the project %s has no service \"%s\"\n", compose->name,
-		        first_unknown(compose, services, count));
-		return EXIT_USAGE;
-	}
+	if (first_unknown(compose, services, count) != NULL)
+		return FAIL_WITH(EXIT_USAGE, "the project %s has no service \"%s\"", compose->name,
+		                 first_unknown(compose, services, count));
 	for (int i = 0; i < count; i++)
 		select_service(compose, services[i]);
 	for (size_t i = 0; count == 0 && i < project->job_count; i++)
@@ -457,10 +486,8 @@ int compose_judge(struct compose *compose, bool with_warnings)
 	const struct compose_project *project = &compose->project;
 	for (size_t i = 0; i < project->refusals.count; i++)
 		fprintf(stderr, "error: %s\n", project->refusals.all[i]);
-	if (project->refusals.count > 0) {
-		fprintf(stderr, "clusterctl: the project %s was refused, and nothing has changed\n", compose->name);
-		return EXIT_FAILED;
-	}
+	if (project->refusals.count > 0)
+		return FAIL_WITH(EXIT_FAILED, "the project %s was refused, and nothing has changed", compose->name);
 	for (size_t i = 0; with_warnings && i < project->warnings.count; i++)
 		fprintf(stderr, "warning: %s\n", project->warnings.all[i]);
 	return EXIT_DONE;
@@ -469,9 +496,11 @@ int compose_judge(struct compose *compose, bool with_warnings)
 int compose_with(struct context *context, const struct arguments *arguments, int (*work)(struct compose *compose))
 {
 	struct compose compose = {.context = context, .arguments = arguments};
-	int code = work(&compose);
+	compose.named = (struct compose_words){unconst(arguments->values), (size_t)arguments->value_count, 0};
+	int code = compose_read_seconds(&compose, "--wait-timeout", &compose.wait_limit);
+	code = code == EXIT_DONE ? work(&compose) : code;
 	compose_unstage(&compose);
 	arena_finish(&compose.project.arena);
 	arena_finish(&compose.arena);
-	return code;
+	return code == COMPOSE_NOTHING ? EXIT_DONE : code;
 }

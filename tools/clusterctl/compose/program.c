@@ -1,7 +1,7 @@
 /* Runs other programs, other commands of clusterctl, and queries for the `compose` commands. */
 #include "compose.h"
 
-#include "base/json.h"
+#include "ask.h"
 
 #include <assert.h>
 #include <signal.h>
@@ -37,58 +37,71 @@ int compose_run_command(struct compose *compose, const char *words, struct compo
 int compose_query(struct compose *compose, const char *sql, const char *parameter, struct compose_words *ret_cells)
 {
 	const char *parameters[] = {compose->name, parameter};
-	struct buffer text = BUFFER_EMPTY;
-	struct json_iterator rows;
-	struct json_iterator cells;
-	struct slice key;
-	struct slice row;
-	struct slice cell;
 	struct reply reply;
 	*ret_cells = (struct compose_words){0};
 	int code = ask_query(compose->context, sql, parameters, parameter != NULL ? 2 : 1, &reply);
 	if (code != 0)
 		return code;
-	for (json_iterate(&rows, reply.payload); json_next(&rows, &key, &row);) {
-		for (json_iterate(&cells, row); json_next(&cells, &key, &cell);) {
-			buffer_clear(&text);
-			if (json_kind(cell) == JSON_STRING)
-				json_unquote(&text, cell);
-			else if (json_kind(cell) != JSON_NULL)
-				buffer_append_slice(&text, cell);
+	JSON_EACH (row, reply.payload) {
+		JSON_EACH (cell, row)
 			compose_words_add(ret_cells, &compose->arena,
-			                  arena_string(&compose->arena, slice_of(buffer_string(&text))));
-		}
+			                  json_kind(cell) == JSON_STRING ? json_keep(&compose->arena, cell)
+			                  : json_kind(cell) == JSON_NULL ? ""
+			                                                 : arena_string(&compose->arena, cell));
 	}
-	buffer_finish(&text);
 	reply_finish(&reply);
 	return EXIT_DONE;
+}
+
+const char *compose_join(struct compose *compose, struct compose_words words)
+{
+	const char *text = "";
+	for (size_t i = 0; i < words.count; i++)
+		text = compose_format(&compose->arena, "%s %s ", text, words.all[i]);
+	return text;
+}
+
+const char *compose_option(const struct compose *compose, const char *name)
+{
+	for (int i = compose->arguments->given_count; i-- > 0;) {
+		if (strcmp(compose->arguments->given[i].flag->name, name) == 0)
+			return compose->arguments->given[i].value;
+	}
+	return NULL;
+}
+
+int compose_read_seconds(const struct compose *compose, const char *option, msec *ret_time)
+{
+	const char *text = compose_option(compose, option);
+	long long seconds = 0;
+	if (text != NULL && json_integer(slice_of(text), 0, 86400, &seconds) != 0)
+		return FAIL_WITH(EXIT_USAGE, "%s takes a number of seconds from 0 to 86400", option);
+	*ret_time = text != NULL ? seconds * 1000 : *ret_time;
+	return EXIT_DONE;
+}
+
+void compose_note(const struct compose *compose, const char *difference)
+{
+	if (!compose->project.has_chosen && !compose->project.like_docker)
+		fprintf(stderr, "note: %s; " COMPOSE_LIKE_DOCKER "\n", difference);
 }
 
 /* A job that has ended meanwhile needs no stop. */
 int compose_stop_job(struct compose *compose, const char *id)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__StopJob body = CLUSTERD__WIRE__STOP_JOB__INIT;
-	struct context *context = compose->context;
-	struct reply reply;
-	body.job = strtoull(id, NULL, 10);
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_STOP_JOB;
-	request.stop_job = &body;
-	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
-	if (code == 0)
-		reply_finish(&reply);
-	return code == 0 || code == ERR_CONFLICT ? EXIT_DONE : report(context);
+	int code = try_ask(compose->context, REQUEST(stop_job, StopJob, .job = strtoull(id, NULL, 10)), NULL);
+	return code == 0 || code == ERR_CONFLICT ? EXIT_DONE : report(compose->context);
 }
 
 int compose_pause(struct compose *compose, msec start)
 {
 	struct context *context = compose->context;
 	msec waited = client_clock(context->client) - start;
-	if (context->timeout_given && waited >= context->timeout) {
-		fprintf(stderr,
-		        "clusterctl: timed out; the cluster continues in the background\nSee: clusterctl compose ps\n");
-		return EXIT_TIME;
-	}
+	if (compose->wait_limit > 0 && waited >= compose->wait_limit)
+		return FAIL_WITH(EXIT_FAILED, "the services are not ready within --wait-timeout; see `compose ps`");
+	if (context->timeout_given && waited >= context->timeout)
+		return FAIL_WITH(EXIT_TIME,
+		                 "timed out; the cluster continues in the background\nSee: clusterctl compose ps");
 	client_idle(context->client, client_clock(context->client) + COMPOSE_POLL_MS + msec_earlier(waited / 50, 450));
 	return EXIT_DONE;
 }

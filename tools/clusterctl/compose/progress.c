@@ -4,8 +4,6 @@
 #include "interrupt.h"
 #include "jobs/job_query.h"
 
-#include "base/json.h"
-#include "base/json_writer.h"
 #include "wire/listings.h"
 
 #include <stdlib.h>
@@ -32,6 +30,7 @@ enum column {
 	STEP_REASON,
 	REVISION,
 	AWAITS_PROMOTION,
+	HAS_STARTED,
 	COLUMNS
 };
 
@@ -52,9 +51,13 @@ static const char sql[] =
 	"  AND version = j.version AND NOT stopping),"
 	" s.job_name, s.step, s.state, s.reason, (SELECT revision FROM project WHERE name = ?1),"
 	" EXISTS (SELECT 1 FROM project_service JOIN rollout USING (job)"
-	"  WHERE project = ?1 AND rollout.state = 'paused')"
+	"  WHERE project = ?1 AND rollout.state = 'paused'),"
+	" coalesce(r.kind, 'start') = 'start' AND max(j.count, 1) <= (SELECT count(DISTINCT task) FROM allocation AS a"
+	"  WHERE job = j.id AND (started_ms OR exit_code >= 0 OR exit_signal) AND task NOT IN"
+	"  (SELECT task FROM job_task WHERE job = j.id AND attempts = 0) AND id = (SELECT max(id) FROM allocation "
+	"WHERE job = j.id AND task = a.task))"
 	" FROM project_service AS s LEFT JOIN job AS j ON j.id = s.job LEFT JOIN rollout AS r ON r.job = j.id"
-	" WHERE s.job_name IN (SELECT value FROM json_each(?2)) ORDER BY j.finished_ms NULLS LAST, j.id";
+	" WHERE instr(?2, ' ' || s.job_name || ' ') ORDER BY j.finished_ms NULLS LAST, j.id";
 
 enum verdict { WAITING, READY, FAILED };
 
@@ -68,6 +71,7 @@ struct watched {
 	msec unhealthy_at;  /* when it was first seen */
 	bool is_dependency; /* this command does not change it, so a failed update is no failure of the command */
 	bool stops;
+	bool only_starts;
 	bool has_warned;
 };
 
@@ -103,6 +107,8 @@ static enum verdict judge(const char *const *row, struct watched *watched, msec 
 {
 	bool serves = is(row, TYPE, "service");
 	bool complete = !serves || strtol(row[HEALTHY], NULL, 10) >= strtol(row[COUNT], NULL, 10);
+	if (watched->only_starts && is(row, HAS_STARTED, "1"))
+		return say(out, READY, is(row, ERROR, "") ? "started" : "exited", row[ERROR]);
 	if (is(row, STATE, "failed") || (is(row, STATE, "stopping") && !is(row, ERROR, "")))
 		return say(out, FAILED, "failed", row[ERROR]);
 	if (is(row, STATE, "completed") || is(row, STATE, "stopped"))
@@ -172,6 +178,7 @@ static enum verdict show(struct compose *compose, const char *const *row, struct
 	struct buffer line = BUFFER_EMPTY;
 	const struct compose_job *job = compose_job_of(&compose->project, row[SERVICE]);
 	watched->check = job != NULL ? job->check : (struct compose_check){0};
+	watched->only_starts = compose->only_starts && !(job != NULL && job->is_awaited);
 	enum verdict verdict = judge_step(row, watched, client_clock(compose->context->client), &line);
 	if (line.size > 0 && !slice_equal(buffer_slice(&line), buffer_slice(&watched->shown))) {
 		fprintf(stderr, "%s: %s\n", row[SERVICE], buffer_string(&line));
@@ -180,6 +187,8 @@ static enum verdict show(struct compose *compose, const char *const *row, struct
 	}
 	if (verdict == FAILED && is(row, STEP_STATE, "done"))
 		fprintf(stderr, "See: clusterctl compose -p %s logs %s\n", compose->name, row[SERVICE]);
+	if (verdict == FAILED && is(row, HAS_STARTED, "1") && GIVEN(compose, "--detach"))
+		compose_note(compose, "`up --detach` waits until the services are ready");
 	if (verdict == WAITING && explains && is(row, STEP_STATE, "done") && !watched->stops)
 		tell_any_obstacle(compose->context, strtoull(row[ID], NULL, 10), row[SERVICE], &watched->obstacle);
 	buffer_finish(&line);
@@ -194,11 +203,9 @@ static int show_all(struct compose *compose, const struct compose_words *changes
 		size_t at = 0;
 		while (at + 2 < changes->count && strcmp(changes->all[at], row[JOB_NAME]) != 0)
 			at += 2;
-		if (strtoull(row[REVISION], NULL, 10) != compose->revision && compose->input.one_off == NULL) {
-			fprintf(stderr, "clusterctl: another command has replaced this change with revision %s\n",
-			        row[REVISION]);
-			return EXIT_FAILED;
-		}
+		if (strtoull(row[REVISION], NULL, 10) != compose->revision && compose->input.one_off == NULL)
+			return FAIL_WITH(EXIT_FAILED, "another command has replaced this change with revision %s",
+			                 row[REVISION]);
 		enum verdict verdict = show(compose, row, &watched[at / 2], explains);
 		*ret_waits = *ret_waits || verdict == WAITING;
 		code = verdict == FAILED ? EXIT_FAILED : code;
@@ -211,26 +218,23 @@ int compose_follow(struct compose *compose, const struct compose_words *changes)
 	struct client *client = compose->context->client;
 	size_t count = changes->count / 2;
 	struct watched *watched = arena_alloc(&compose->arena, (count + 1) * sizeof *watched);
-	struct buffer list = BUFFER_EMPTY;
-	struct json_writer json = {.out = &list};
+	struct compose_words names = {0};
 	msec start = client_clock(client);
 	msec explain_at = start + OBSTACLE_MS;
 	int code = EXIT_DONE;
-	json_begin_array(&json, NULL);
 	for (size_t i = 0; i < count; i++) {
-		json_write_string(&json, NULL, changes->all[2 * i]);
+		compose_words_add(&names, &compose->arena, changes->all[2 * i]);
 		watched[i].since = start;
 		watched[i].is_dependency = strcmp(changes->all[2 * i + 1], "kept") == 0;
 		watched[i].stops = strcmp(changes->all[2 * i + 1], "stopped") == 0;
 	}
-	json_end_array(&json);
 	interrupt_say("clusterctl: the cluster continues in the background\nSee: clusterctl compose ps\n");
 	for (bool waits = true; waits && code == EXIT_DONE;) {
 		struct compose round = {.context = compose->context, .name = compose->name};
 		struct compose_words cells;
 		bool explains = client_clock(client) >= explain_at;
 		waits = false;
-		code = compose_query(&round, sql, buffer_string(&list), &cells);
+		code = compose_query(&round, sql, compose_join(&round, names), &cells);
 		if (code == EXIT_DONE && cells.count > 0)
 			code = show_all(compose, changes, watched, &cells, explains, &waits);
 		arena_finish(&round.arena);
@@ -241,6 +245,5 @@ int compose_follow(struct compose *compose, const struct compose_words *changes)
 		buffer_finish(&watched[i].shown);
 		buffer_finish(&watched[i].obstacle);
 	}
-	buffer_finish(&list);
 	return code;
 }

@@ -1,7 +1,7 @@
 /* `compose run`: a batch job with the image, variables, mounts and networks of a service, but without its names and ports.
  * The job is `attached`, so its task starts only when this client has connected to its standard streams, and the cluster
  * stops it when the lease of its key ends. */
-#include "exec.h"
+#include "compose.h"
 
 #include "ask.h"
 #include "interrupt.h"
@@ -19,7 +19,7 @@
 #define LEASE_MS 15000            /* and afterwards */
 #define RENEW_MS 2000
 
-enum column { ENDED, ERROR, ALLOCATION, NODE, CODE, SIGNAL, COLUMNS };
+enum column { ENDED, ERROR, ALLOCATION, NODE, CODE, SIGNAL, STARTED, COLUMNS };
 
 struct run {
 	struct compose *compose;
@@ -38,24 +38,24 @@ static int exit_code_of(const char *const *row)
 		return EXIT_SIGNAL + (int)signal;
 	if (row[CODE][0] != '\0' && row[CODE][0] != '-')
 		return (int)strtol(row[CODE], NULL, 10);
-	fprintf(stderr, "clusterctl: the command has not run to its end: %s\n",
-	        row[ERROR][0] != '\0' ? row[ERROR] : "its job was stopped");
-	return EXIT_FAILED;
+	return FAIL_WITH(EXIT_FAILED, "the command has not run to its end: %s",
+	                 row[ERROR][0] != '\0' ? row[ERROR] : "its job was stopped");
 }
 
 /* Waits for the task, attaches to it, and waits for its exit code. */
 static int follow(struct run *run)
 {
-	static const char sql[] =
-		"SELECT j.finished_ms, j.error, a.id, a.node, a.exit_code, a.exit_signal FROM " PROJECT_JOBS
-		" LEFT JOIN allocation AS a ON a.job = j.id WHERE j.id = CAST(?2 AS INTEGER)"
-		" ORDER BY a.id DESC LIMIT 1";
+	static const char sql[] = "SELECT j.finished_ms, j.error, a.id, a.node, a.exit_code, a.exit_signal,"
+				  " a.started_ms OR a.exit_code >= 0 FROM " PROJECT_JOBS
+				  " LEFT JOIN allocation AS a ON a.job = j.id WHERE j.id = CAST(?2 AS INTEGER)"
+				  " ORDER BY a.id DESC LIMIT 1";
 	struct compose *compose = run->compose;
 	struct context *context = compose->context;
 	struct buffer explanation = BUFFER_EMPTY;
 	msec start = client_clock(context->client);
 	msec explain_at = start + OBSTACLE_MS;
 	bool attached = false;
+	bool detached = compose->input.one_off->detached;
 	int signals = interrupt_open();
 	int code = -1;
 	run->call.deadline = context->timeout_given ? start + context->timeout : 0;
@@ -64,9 +64,11 @@ static int follow(struct run *run)
 		struct compose_words row;
 		if (compose_query(&round, sql, run->id, &row) != EXIT_DONE || row.count != COLUMNS) {
 			code = EXIT_FAILED;
+		} else if (detached && row.all[STARTED][0] == '1') {
+			code = puts(compose->project.one_off.name) < 0;
 		} else if (row.all[ENDED][0] != '\0') {
 			code = exit_code_of(row.all);
-		} else if (!attached && row.all[ALLOCATION][0] != '\0') {
+		} else if (!attached && !detached && row.all[ALLOCATION][0] != '\0') {
 			run->call.allocation = strtoull(row.all[ALLOCATION], NULL, 10);
 			run->call.node = strtoull(row.all[NODE], NULL, 10);
 			int result = exec_run(context, &run->call);
@@ -82,7 +84,8 @@ static int follow(struct run *run)
 		if (code < 0 && compose_pause(compose, start) != EXIT_DONE)
 			code = EXIT_TIME;
 	}
-	compose_stop_job(compose, run->id);
+	if (!detached || code != EXIT_DONE)
+		compose_stop_job(compose, run->id);
 	buffer_finish(&explanation);
 	int interrupted = interrupt_close(signals);
 	return interrupted != 0 ? interrupted : code;
@@ -188,7 +191,7 @@ static int start(struct run *run, struct compose_one_off *one_off)
 {
 	struct compose *compose = run->compose;
 	struct buffer json = BUFFER_EMPTY;
-	one_off->unique = compose_format(&compose->arena, "%08x%08x", arc4random(), arc4random());
+	one_off->unique = compose_format(&compose->arena, "%016llx", (unsigned long long)random_id());
 	int code = begin(run, one_off, &json);
 	if (code == EXIT_DONE) {
 		print_warnings(buffer_slice(&json));
@@ -196,7 +199,7 @@ static int start(struct run *run, struct compose_one_off *one_off)
 		                         json_get_number(json_at(json_get(buffer_slice(&json), "jobs"), 0), "id"));
 		compose_unstage(compose);
 		code = follow(run);
-		if (compose->project.one_off.anonymous.count > 0)
+		if (compose->project.one_off.anonymous.count > 0 && !one_off->detached)
 			delete_anonymous(run);
 		clusterd_lease_revoke(client_library(compose->context->client), run->lease,
 		                      timeout_of(compose->context), &(struct clusterd_error){0});
@@ -209,11 +212,14 @@ static int start(struct run *run, struct compose_one_off *one_off)
 static int describe(struct compose *compose, struct exec_call *ret_call, struct compose_one_off *ret)
 {
 	const struct arguments *arguments = compose->arguments;
+	const char *project = flag_value(arguments, "--project-name"); /* Compose's -p after `run` is --publish */
 	struct exec_call call;
-	if (!compose_describe_command(compose, &call))
+	if ((project != NULL && strchr(project, ':') != NULL && compose_refuse("run", SLICE("--publish"))) ||
+	    !compose_describe_command(compose, &call))
 		return EXIT_USAGE;
 	*ret = (struct compose_one_off){
 		.unique = "",
+		.detached = flag_value(arguments, "--detach") != NULL,
 		.service = arguments->values[0],
 		.command = {unconst(call.argv), call.argc, 0},
 		.entry_point = flag_value(arguments, "--entrypoint"),
@@ -244,7 +250,9 @@ static void warn_of_input(const struct compose *compose)
 	const char *json = flag_value(compose->arguments, "--json");
 	bool has_input = fstat(STDIN_FILENO, &status) == 0 && (S_ISFIFO(status.st_mode) || S_ISREG(status.st_mode));
 	if ((has_input || isatty(STDIN_FILENO)) && (json == NULL || strcmp(json, "-") != 0))
-		fprintf(stderr, "warning: the command gets no input; for that, use --interactive, or " COMPOSE_LIKE_DOCKER "\n");
+		fprintf(stderr,
+		        "warning: the command gets no input; for that, use --interactive, or " COMPOSE_LIKE_DOCKER
+		        "\n");
 }
 
 static int run_once(struct compose *compose)
@@ -261,9 +269,7 @@ static int run_once(struct compose *compose)
 	if (code == EXIT_DONE)
 		code = compose_judge(compose, false);
 	compose->selected.count = alone && code == EXIT_DONE ? 1 : compose->selected.count;
-	if (code == EXIT_DONE)
-		code = need_client(compose->context);
-	if (code == EXIT_DONE)
+	if (code == EXIT_DONE && (code = compose_learn_renewals(compose)) == EXIT_DONE)
 		code = compose_stage(compose, NULL);
 	if (code == EXIT_DONE)
 		code = compose_learn_images(compose, true, true);
@@ -273,9 +279,12 @@ static int run_once(struct compose *compose)
 		code = compose_stage(compose, NULL);
 	if (code != EXIT_DONE)
 		return code;
+	if (compose->project.like_docker && run.call.terminal && !one_off->detached && !isatty(STDIN_FILENO))
+		return FAIL_WITH(EXIT_FAILED, "standard input is not a terminal; leave out --tty");
+	compose->only_starts = compose->project.like_docker;
 	if (compose->project.like_docker)
 		run.call.input = STDIN_FILENO;
-	if (run.call.input < 0)
+	if (run.call.input < 0 && !one_off->detached)
 		warn_of_input(compose);
 	compose->selected = (struct compose_words){compose->selected.all + 1, compose->selected.count - 1, 0};
 	code = compose_apply(compose, true);

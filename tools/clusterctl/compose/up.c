@@ -116,12 +116,10 @@ static int find_secrets(struct compose *compose, struct slice text, bool spares_
 	}
 	if (files->secret_count == 0 || !client_library(compose->context->client)->base.plaintext)
 		return EXIT_DONE;
-	fprintf(stderr, "clusterctl: a secret is never sent without TLS; omit --plaintext and CLUSTERD_PLAINTEXT\n");
-	return EXIT_USAGE;
+	return FAIL_WITH(EXIT_USAGE, "a secret is never sent without TLS; omit --plaintext and CLUSTERD_PLAINTEXT");
 }
 
-/* Before anything changes: refuses a role that cannot store the secrets, and warns of the values that `run` leaves. */
-static int check_secrets(struct compose *compose)
+int compose_check_secrets(struct compose *compose, bool keeps)
 {
 	struct context *context = compose->context;
 	struct project_files files = {0};
@@ -146,13 +144,14 @@ static int check_secrets(struct compose *compose)
 		bool stays = false;
 		if (result == 0 && !json_is(json_at(json_get(reply.payload, "secrets"), i), "changed"))
 			continue;
-		code = is_run ? is_in_use(compose, files.secrets[i]->name, &stays) : EXIT_DONE;
+		code = keeps ? is_in_use(compose, files.secrets[i]->name, &stays) : EXIT_DONE;
 		if (stays)
 			fprintf(stderr,
-			        "warning: the secret %s %s, but `run` keeps the value that running services have; "
+			        "warning: the secret %s %s, but `%s` keeps the value that running services have; "
 			        "`compose up` stores a new one\n",
-			        files.secrets[i]->name, result == 0 ? "has changed" : "may have changed");
-		else if (code == EXIT_DONE && result != 0)
+			        files.secrets[i]->name, result == 0 ? "has changed" : "may have changed",
+			        compose->arguments->command->words + strlen("compose "));
+		else if (code == EXIT_DONE && result != 0 && (is_run || !keeps))
 			code = report_secrets_denied(context);
 	}
 	if (result == 0)
@@ -191,7 +190,7 @@ static int find_removals(struct compose *compose, struct compose_words *ret_serv
 		" FROM " PROJECT_JOBS " WHERE j.finished_ms IS NULL AND j.state <> 'stopping' AND j.parent IS NULL"
 		" AND s.value NOT LIKE '% (run)' UNION ALL SELECT job_name, service, state = 'waiting'"
 		" FROM project_service WHERE project = ?1 AND target > 0) GROUP BY job_name";
-	bool removes_orphans = flag_value(compose->arguments, "--remove-orphans") != NULL;
+	bool removes_orphans = GIVEN(compose, "--remove-orphans");
 	struct compose_words cells;
 	int code = compose_query(compose, sql, NULL, &cells);
 	for (size_t i = 0; i < cells.count; i += 3) {
@@ -234,15 +233,10 @@ int compose_find_running(struct compose *compose, const struct compose_job *job,
 	return code;
 }
 
-/* Without names, --force-recreate is for all services; with names, not for the services that those need. */
-static struct compose_words find_recreated(const struct compose *compose)
+/* Without names, options such as --force-recreate are for all services; with names, not for those that they need. */
+static struct compose_words named_or_all(const struct compose *compose)
 {
-	const struct arguments *arguments = compose->arguments;
-	if (flag_value(arguments, "--force-recreate") == NULL)
-		return (struct compose_words){0};
-	return arguments->value_count == 0
-	               ? compose->selected
-	               : (struct compose_words){unconst(arguments->values), (size_t)arguments->value_count, 0};
+	return compose->named.count > 0 ? compose->named : compose->selected;
 }
 
 static int send_project(struct compose *compose, struct buffer *ret_json)
@@ -265,8 +259,8 @@ static int send_project(struct compose *compose, struct buffer *ret_json)
 	change.services = compose_names(running, &change.n_services);
 	change.remove = compose_names(removed, &change.n_remove);
 	change.volumes = compose_names(compose->project.volumes, &change.n_volumes);
-	if (is_up)
-		change.recreate = compose_names(find_recreated(compose), &change.n_recreate);
+	if (GIVEN(compose, "--force-recreate"))
+		change.recreate = compose_names(named_or_all(compose), &change.n_recreate);
 	if (code == EXIT_DONE)
 		code = find_secrets(compose, buffer_slice(&text), !is_up, &files);
 	if (code == EXIT_DONE)
@@ -297,7 +291,7 @@ static void delete_old_variables(struct compose *compose)
 int compose_apply(struct compose *compose, bool waits)
 {
 	struct buffer json = BUFFER_EMPTY;
-	int code = check_secrets(compose);
+	int code = compose_check_secrets(compose, compose->input.one_off != NULL);
 	if (code == EXIT_DONE)
 		code = compose_prepare_storage(compose);
 	if (code != EXIT_DONE || compose->selected.count == 0)
@@ -317,34 +311,122 @@ int compose_apply(struct compose *compose, bool waits)
 	return code;
 }
 
+int compose_renew(struct compose *compose, struct compose_words services, bool only_notes)
+{
+	static const char sql[] = "SELECT DISTINCT '" RENEWAL_KEY "' || j.name, s.value FROM " PROJECT_JOBS
+				  " JOIN volume AS v ON v.job = j.name"
+				  " WHERE " IS_NAMED
+				  " AND v.name NOT IN (SELECT value FROM project, json_each(volumes) WHERE name = ?1)";
+	struct compose_words cells;
+	int code = compose_query(compose, sql, compose_join(compose, services), &cells);
+	if (only_notes && cells.count > 0)
+		compose_note(compose, "the next `up` uses the same anonymous volumes");
+	for (size_t i = 0; i < cells.count && !only_notes && code == EXIT_DONE; i += 2) {
+		fprintf(stderr, "%s: gets new anonymous volumes; `clusterctl volume list` has the old ones\n",
+		        cells.all[i + 1]);
+		code = ask(compose->context, REQUEST(put, Put, .key = unconst(cells.all[i])), NULL);
+	}
+	return code == EXIT_DONE ? compose_learn_renewals(compose) : code;
+}
+
+int compose_learn_renewals(struct compose *compose)
+{
+	static const char sql[] =
+		"SELECT substr(key, length(?2) + 1), version FROM kv WHERE key > ?2 AND key < ?2 || '~' AND ?1 <> ''";
+	return compose_query(compose, sql, RENEWAL_KEY, &compose->input.renewals);
+}
+
+/* Stores the project's option, or without it tells of the tags that have moved. */
+static int apply_option(struct compose *compose)
+{
+	static const char moved[] =
+		"SELECT 1 FROM project_service JOIN process AS p ON p.name = job_name AND p.version = target JOIN unit"
+		" ON unit.id = p.unit WHERE project = ?1 AND instr(attachments, substr(?2, 1, length(?2) - 64))"
+		" AND NOT instr(attachments, ?2)";
+	char *key = compose_format(&compose->arena, LIKE_DOCKER_KEY "%s", compose->name);
+	struct compose_words rows = {0};
+	for (size_t i = 0; i < compose->pins.count && rows.count == 0 && !compose->has_pull_policy; i += 2)
+		compose_query(compose, moved,
+		              compose_format(&compose->arena, IMAGE_PIN_PREFIX "%s %s", compose->pins.all[i],
+		                             compose->pins.all[i + 1]),
+		              &rows);
+	if (rows.count > 0)
+		compose_note(compose, "an image's tag has moved, which `up` follows by default");
+	int code = compose_query(compose, "SELECT ?1 FROM kv WHERE key = ?2", key, &rows);
+	if (code != EXIT_DONE || compose->project.like_docker == (rows.count > 0))
+		return code;
+	return ask(compose->context,
+	           rows.count > 0 ? REQUEST(delete_key, DeleteKey, .key = key) : REQUEST(put, Put, .key = key), NULL);
+}
+
+/* Takes SERVICE=COUNT, and returns the service. */
+static const char *add_scale(struct compose *compose, const char *pair)
+{
+	size_t size = strcspn(pair, "=");
+	const char *service = arena_string(&compose->arena, (struct slice){pair, size});
+	compose_words_add(&compose->input.scales, &compose->arena, service);
+	compose_words_add(&compose->input.scales, &compose->arena, pair + size + (pair[size] == '='));
+	return service;
+}
+
+static int start_services(struct compose *compose)
+{
+	bool returns = GIVEN(compose, "--no-wait");
+	bool waits = GIVEN(compose, "--wait") || compose->wait_limit > 0;
+	bool detaches = returns || waits || GIVEN(compose, "--detach") ||
+	                compose->arguments->command->run != run_compose_up;
+	bool attaches = GIVEN(compose, "--abort-on-container-exit") || GIVEN(compose, "--abort-on-container-failure") ||
+	                GIVEN(compose, "--exit-code-from") || GIVEN(compose, "--attach-dependencies");
+	if (attaches && detaches)
+		return FAIL_WITH(EXIT_USAGE, "an `up` that watches its services cannot have --detach or --wait");
+	int code = apply_option(compose);
+	if (code == EXIT_DONE && GIVEN(compose, "--renew-anon-volumes"))
+		code = compose_renew(compose, named_or_all(compose), false);
+	compose->only_starts = attaches || (compose->project.like_docker && !waits);
+	if (code != EXIT_DONE || (compose->only_starts && !detaches))
+		return code != EXIT_DONE ? code : compose_attach(compose);
+	if (!detaches)
+		compose_note(compose, "`up` acts as with --wait, and prints no logs");
+	return compose_apply(compose, !returns);
+}
+
 static int up(struct compose *compose)
 {
 	const struct arguments *arguments = compose->arguments;
-	int code = compose_read_pull_option(compose);
-	if (code == EXIT_DONE)
-		code = compose_select(compose, arguments->values, arguments->value_count);
-	if (code == EXIT_DONE)
+	for (int i = 0; i < arguments->given_count; i++) {
+		if (strcmp(arguments->given[i].flag->name, "--scale") == 0)
+			add_scale(compose, arguments->given[i].value);
+	}
+	int code = GIVEN(compose, "--pull") ? compose_read_pull_option(compose) : EXIT_DONE;
+	if (code == EXIT_DONE &&
+	    (code = compose_select(compose, compose->named.all, (int)compose->named.count)) == EXIT_DONE)
 		code = compose_judge(compose, false);
-	if (arguments->value_count > 0 && flag_value(arguments, "--no-deps") != NULL) {
-		compose->selected = (struct compose_words){0};
-		for (int i = 0; i < arguments->value_count; i++)
-			compose_words_add(&compose->selected, &compose->arena, arguments->values[i]);
+	if (compose->named.count > 0 && GIVEN(compose, "--no-deps"))
+		compose->selected = compose->named;
+	for (size_t i = 0; i < compose->input.scales.count && code == EXIT_DONE; i += 2) {
+		if (!compose_words_have(&compose->selected, compose->input.scales.all[i]))
+			code = FAIL_WITH(EXIT_FAILED, "no such service to scale: %s", compose->input.scales.all[i]);
 	}
 	if (code == EXIT_DONE)
 		code = compose_read_revision(compose); /* before anything else is read from the cluster */
-	if (code == EXIT_DONE)
+	if (code == EXIT_DONE && (code = compose_learn_renewals(compose)) == EXIT_DONE)
 		code = compose_stage(compose, NULL);
 	if (code == EXIT_DONE)
 		code = compose_learn_images(compose, true, true);
 	if (code == EXIT_DONE)
 		code = compose_judge(compose, true);
-	return code == EXIT_DONE ? compose_apply(compose, flag_value(arguments, "--no-wait") == NULL) : code;
+	return code == EXIT_DONE ? start_services(compose) : code;
 }
+COMPOSE_HANDLER(up)
 
-int run_compose_up(struct context *context, const struct arguments *arguments)
+static int scale(struct compose *compose)
 {
-	return compose_with(context, arguments, up);
+	compose->named = (struct compose_words){0};
+	for (int i = 0; i < compose->arguments->value_count; i++)
+		compose_words_add(&compose->named, &compose->arena, add_scale(compose, compose->arguments->values[i]));
+	return up(compose);
 }
+COMPOSE_HANDLER(scale)
 
 /* ---- convert ---- */
 
@@ -381,6 +463,7 @@ static int convert(struct compose *compose)
 		code = compose_judge(compose, false);
 	bool online = code == EXIT_DONE && flag_value(compose->arguments, "--offline") == NULL &&
 	              client_open(&options, &context->client, &context->error) == 0;
+	code = online ? compose_learn_renewals(compose) : code;
 	if (code == EXIT_DONE && directory != NULL)
 		code = compose_stage(compose, directory);
 	if (code == EXIT_DONE)
@@ -391,21 +474,14 @@ static int convert(struct compose *compose)
 		compose_print(compose, &text);
 	if (compose->keeps_stage && compose_trim_stage(compose, buffer_slice(&text)) != EXIT_DONE)
 		code = EXIT_FAILED;
-	if (code != EXIT_DONE) {
-		buffer_finish(&text);
-		return code;
-	}
-	tell_what_is_missing(compose, online, directory != NULL, buffer_string(&text));
-	if (directory != NULL)
+	if (code == EXIT_DONE)
+		tell_what_is_missing(compose, online, directory != NULL, buffer_string(&text));
+	if (code == EXIT_DONE && directory != NULL)
 		code = compose_write_file(compose_format(&compose->arena, "%s/" COMPOSE_FLOW, directory),
 		                          buffer_string(&text));
-	else
+	else if (code == EXIT_DONE)
 		fputs(buffer_string(&text), stdout);
 	buffer_finish(&text);
 	return code;
 }
-
-int run_compose_convert(struct context *context, const struct arguments *arguments)
-{
-	return compose_with(context, arguments, convert);
-}
+COMPOSE_HANDLER(convert)

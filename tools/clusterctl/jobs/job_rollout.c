@@ -131,12 +131,11 @@ static int read_rollout(struct context *context, const struct job_ref *job, stru
 		return report(context);
 	if (ret_row->size != 0)
 		return 0;
-	fprintf(stderr,
-	        "clusterctl: job %s has no rollout: it is not an active service, system or worker job, or it has not "
-	        "changed"
-	        " since the cluster was upgraded\n",
-	        job->text);
-	return EXIT_FAILED;
+	return FAIL_WITH(EXIT_FAILED,
+	                 "job %s has no rollout: it is not an active service, system or worker job, or it has not "
+	                 "changed"
+	                 " since the cluster was upgraded",
+	                 job->text);
 }
 
 static bool is_in_progress(const struct buffer *row)
@@ -309,11 +308,9 @@ int run_job_env(struct context *context, const struct arguments *arguments)
 		fprintf(stderr, "clusterctl: the build must be between 1 and %" PRIu32 "\n", UINT32_MAX);
 		return EXIT_USAGE;
 	}
-	if (arguments->value_count == 2 && flag_value(arguments, "--reset") == NULL) {
-		fprintf(stderr,
-		        "clusterctl: give VARIABLE=VALUE or --reset VARIABLE; `job status` shows the corrections\n");
-		return EXIT_USAGE;
-	}
+	if (arguments->value_count == 2 && flag_value(arguments, "--reset") == NULL)
+		return FAIL_WITH(EXIT_USAGE,
+		                 "give VARIABLE=VALUE or --reset VARIABLE; `job status` shows the corrections");
 	int code = write_corrections(arguments, &env)
 	                   ? control(context, arguments, ACTION_CORRECT, (uint32_t)build, buffer_string(&env))
 	                   : EXIT_USAGE;

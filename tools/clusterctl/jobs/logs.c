@@ -212,7 +212,7 @@ int run_job_logs(struct context *context, const struct arguments *arguments)
 		                          .by_task = source.standard_error ? "stderr" : "stdout"};
 		if (query.has_tail && !parse_number(arguments->flags[3], "--tail", &query.tail))
 			return EXIT_USAGE;
-		return print_logs(context, &query, false);
+		return print_logs(context, &query, (struct log_view){0});
 	}
 	if (code == 0)
 		code = find_task(&source, job.text, task != NULL ? task : "");

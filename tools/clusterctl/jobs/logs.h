@@ -23,16 +23,24 @@ void tell_gap(int64_t from, uint64_t begin);
 /* clang-format off */
 #define LOG_FLAGS \
 	{"--follow", "-f", NULL, "print new output until the jobs have ended"}, \
-	{"--tail", NULL, "N", "start with the last N lines of each stream of each task's newest attempt"}, \
+	{"--tail", "-n", "N", "start with the last N lines of each stream of each task's newest attempt"}, \
 	{"--since", NULL, "TIME", "only lines from this time on: 2h ago, or \"2026-03-01 14:30\" in UTC"}, \
 	{"--until", NULL, "TIME", "only lines up to this time"}, \
 	{"--grep", NULL, "TEXT", "only lines that contain this text"}, \
 	{"--ignore-case", "-i", NULL, "ignore the case of ASCII letters in --grep"}
 /* clang-format on */
 
+struct log_view {
+	bool with_time;
+	/* Gets each line, which it may change, and NULL after each round. Returns where to print it, or NULL. Optional. */
+	FILE *(*take)(void *context, struct log_line *line);
+	void *context;
+};
+
 /* Returns an exit code. */
-int print_logs(struct context *context, const struct log_query *query, bool with_time);
+int print_logs(struct context *context, const struct log_query *query, struct log_view view);
 /* The same for a command that has LOG_FLAGS, and names as its values. `project` may be NULL. */
-int print_chosen_logs(struct context *context, const struct arguments *arguments, const char *project, bool with_time);
+int print_chosen_logs(struct context *context, const struct arguments *arguments, const char *project,
+                      struct log_view view);
 
 #endif

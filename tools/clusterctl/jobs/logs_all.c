@@ -7,27 +7,30 @@
 #include <string.h>
 #include <time.h>
 
-static void print_line(const struct context *context, const struct log_query *query, const struct log_line *line,
-                       bool with_time, struct buffer *out)
+static void print_line(const struct context *context, const struct log_query *query, struct log_line *line,
+                       struct log_view view, struct buffer *out)
 {
 	time_t seconds = (time_t)(line->time_us / 1000000);
 	struct tm parts = {0};
+	FILE *file = view.take != NULL ? view.take(view.context, line) : stdout;
+	if (file == NULL)
+		return;
 	buffer_clear(out);
 	if (query->by_task == NULL && context->form != OUTPUT_TABLE) {
 		log_line_write(out, line);
 	} else {
-		if (with_time && gmtime_r(&seconds, &parts) != NULL) {
+		if (view.with_time && gmtime_r(&seconds, &parts) != NULL) {
 			out->size = strftime(buffer_reserve(out, 40), 40, "%Y-%m-%dT%H:%M:%S", &parts);
 			buffer_format(out, ".%03uZ ", (unsigned)(line->time_us / 1000 % 1000));
 		}
 		if (query->by_task != NULL)
 			buffer_format(out, "[%" PRIu64 "] ", line->task);
-		else
+		else if (line->label[0] != '\0')
 			buffer_format(out, "%s-%" PRIu64 " | ", line->label, line->task);
 		buffer_append_slice(out, line->text);
 		buffer_append_char(out, '\n');
 	}
-	fwrite(out->data, 1, out->size, stdout);
+	fwrite(out->data, 1, out->size, file);
 }
 
 static void ask(struct context *context, struct log_merge *merge, Clusterd__Wire__Request *request, bool follow)
@@ -46,7 +49,8 @@ static void ask(struct context *context, struct log_merge *merge, Clusterd__Wire
 	reply_finish(&reply);
 }
 
-static int print_merged(struct context *context, const struct log_query *query, struct log_merge *merge, bool with_time)
+static int print_merged(struct context *context, const struct log_query *query, struct log_merge *merge,
+                        struct log_view view)
 {
 	struct buffer out = BUFFER_EMPTY;
 	struct log_event event;
@@ -54,8 +58,10 @@ static int print_merged(struct context *context, const struct log_query *query, 
 	do {
 		log_merge_next(merge, (msec)time(NULL) * 1000, &event);
 		printed = printed || event.kind == LOG_EVENT_LINE;
+		if (view.take != NULL && (event.kind == LOG_EVENT_WAIT || event.kind == LOG_EVENT_END))
+			view.take(view.context, NULL);
 		if (event.kind == LOG_EVENT_LINE)
-			print_line(context, query, &event.line, with_time, &out);
+			print_line(context, query, &event.line, view, &out);
 		else if (fflush(stdout) != 0)
 			break;
 		else if (event.kind == LOG_EVENT_WARNING)
@@ -75,18 +81,16 @@ static int print_merged(struct context *context, const struct log_query *query, 
 	return event.complete || (query->follow && query->by_task != NULL) ? EXIT_DONE : EXIT_FAILED;
 }
 
-int print_logs(struct context *context, const struct log_query *query, bool with_time)
+int print_logs(struct context *context, const struct log_query *query, struct log_view view)
 {
 	struct log_merge *merge;
-	if (log_merge_create(query, &merge, &context->error) != 0) {
-		fprintf(stderr, "clusterctl: %s\n", context->error.text);
-		return EXIT_USAGE;
-	}
+	if (log_merge_create(query, &merge, &context->error) != 0)
+		return FAIL_WITH(EXIT_USAGE, "%s", context->error.text);
 	int code = need_client(context);
 	if (code == 0 && query->follow)
 		client_end_with_reader(context->client);
 	if (code == 0)
-		code = print_merged(context, query, merge, with_time);
+		code = print_merged(context, query, merge, view);
 	log_merge_destroy(merge);
 	return code;
 }
@@ -103,9 +107,11 @@ static bool take_time(const struct arguments *arguments, const char *option, mse
 	return false;
 }
 
-int print_chosen_logs(struct context *context, const struct arguments *arguments, const char *project, bool with_time)
+int print_chosen_logs(struct context *context, const struct arguments *arguments, const char *project,
+                      struct log_view view)
 {
 	const char *tail = flag_value(arguments, "--tail");
+	tail = tail != NULL && strcmp(tail, "all") == 0 ? NULL : tail;
 	struct log_query query = {.names = arguments->values,
 	                          .name_count = (size_t)arguments->value_count,
 	                          .project = project,
@@ -118,10 +124,11 @@ int print_chosen_logs(struct context *context, const struct arguments *arguments
 	    (query.grep != NULL && !check_text(query.grep, "--grep")) ||
 	    (project != NULL && !check_text(project, "the project")))
 		return EXIT_USAGE;
-	return print_logs(context, &query, with_time);
+	return print_logs(context, &query, view);
 }
 
 int run_logs(struct context *context, const struct arguments *arguments)
 {
-	return print_chosen_logs(context, arguments, flag_value(arguments, "--project"), true);
+	return print_chosen_logs(context, arguments, flag_value(arguments, "--project"),
+	                         (struct log_view){.with_time = true});
 }

@@ -1,0 +1,29 @@
+#!/bin/bash
+# After an upgrade, an unchanged `up` of a project of release 0.5 starts no task, not even its migration.
+#   projects_0_5.sh BUILD BUILD_OF_0.5
+# shellcheck disable=SC2034,SC2154 # variables of the sourced files
+CLUSTERD=$1/src/daemon/clusterd CLUSTERCTL=$1/tools/clusterctl/clusterctl old=$2/tools/clusterctl/clusterctl
+released=$2/src/daemon/clusterd
+# shellcheck source=/dev/null
+. "$(dirname "$0")/../cluster/compose/compose_lib.sh"
+# shellcheck source=/dev/null
+. "$compose_here/project_lib.sh"
+patience=60
+CLUSTERD=$released begin_cluster a
+prepare_project
+write_project 1
+box='"image": "box", "command": ["sleep", "1000"]'
+sed -i "1a \"plain\": {$box, \"volumes\": [{\"type\": \"volume\", \"target\": \"/data\"}]}, \"pair\": {$box, \"scale\": 2}, \
+	\"overlap\": {$box, \"deploy\": {\"update_config\": {\"order\": \"start-first\"}}}, \
+	\"hasty\": {$box, \"deploy\": {\"update_config\": {\"monitor\": \"0s\"}}}," shop1.json
+client=$old must_up 1
+before=$(allocations)
+stop_member a
+restart a
+until_true "the cluster is upgraded" is a 1 "SELECT value >= 7 AS upgraded FROM meta WHERE key = 'machine_version'"
+must_up 1
+same "the new client starts nothing" "$(allocations)" "$before"
+client=$old must_up 1
+same "nor does the old one after it" "$(allocations)" "$before"
+shop down >/dev/null
+finish

@@ -1,0 +1,111 @@
+/* `compose kill`, `top` and `wait`, which are about the present tasks of services. */
+#include "compose.h"
+
+#include "ask.h"
+#include "base/json_writer.h"
+
+#include <signal.h>
+#include <stdlib.h>
+
+/* Sends the request to each running task, and prints the processes that the answers list. */
+static int ask_tasks(struct compose *compose, Clusterd__Wire__Request *request, Clusterd__Wire__TaskControl *body)
+{
+	static const char sql[] = "SELECT a.id, a.node, s.value, a.task FROM " PROJECT_TASKS
+				  " WHERE a.state = 'running' AND " IS_NAMED " ORDER BY 3, 4";
+	struct buffer rows = BUFFER_EMPTY;
+	struct compose_words cells;
+	struct reply reply;
+	int code = compose_query(compose, sql, compose_join(compose, compose->named), &cells);
+	struct json_writer json = {.out = &rows};
+	json_begin_array(&json, NULL);
+	for (size_t i = 0; i < cells.count; i += 4) {
+		if (compose->arguments->command->run == run_compose_control && strchr(cells.all[i + 2], '(') != NULL)
+			continue; /* `stop` and `restart` leave the tasks of `run` alone */
+		body->allocation = strtoull(cells.all[i], NULL, 10);
+		body->node = strtoull(cells.all[i + 1], NULL, 10);
+		if (try_ask(compose->context, request, &reply) != 0) {
+			error_prefix(&compose->context->error, "the node of %s must answer, and have release 0.6",
+			             cells.all[i + 2]);
+			code = report(compose->context);
+			continue;
+		}
+		JSON_EACH (process, json_check(reply.payload, NULL) == 0 ? reply.payload : SLICE("[]")) {
+			json_begin_object(&json, NULL);
+			json_write_string(&json, "service", cells.all[i + 2]);
+			json_write_raw(&json, "task", slice_of(cells.all[i + 3]));
+			buffer_format(&rows, ",%.*s", (int)process.size - 2, process.data + 1);
+			json_end_object(&json);
+		}
+		reply_finish(&reply);
+	}
+	json_end_array(&json);
+	if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_LIST_PROCESSES)
+		output_objects(compose->context->form, buffer_slice(&rows), stdout);
+	buffer_finish(&rows);
+	return code;
+}
+
+static int top(struct compose *compose)
+{
+	Clusterd__Wire__TaskControl body = {0};
+	int code = compose_find_named(compose);
+	return code != EXIT_DONE ? code : ask_tasks(compose, REQUEST_WITH(list_processes, &body), &body);
+}
+COMPOSE_HANDLER(top)
+
+int compose_signal(struct compose *compose, int number)
+{
+	msec grace = -1;
+	int code = compose_read_seconds(compose, "--stop-timeout", &grace);
+	Clusterd__Wire__TaskControl body = {.signal = (uint32_t)number, .grace_ms = (uint32_t)grace};
+	if (code != EXIT_DONE || (number == 0 && grace < 0))
+		return code;
+	code = number == 0 ? compose_find_named(compose) : code; /* A grace period would outlast a refused command. */
+	return code != EXIT_DONE ? code : ask_tasks(compose, REQUEST_WITH(signal_task, &body), &body);
+}
+
+/* As under Docker, a service that has got SIGKILL is not restarted. */
+static int send_signal(struct compose *compose)
+{
+	const char *name = GIVEN(compose, "--signal") ? compose_option(compose, "--signal") : "KILL";
+	long long number = 0;
+	for (int i = 1; i < NSIG; i++) {
+		if (sigabbrev_np(i) != NULL &&
+		    strcasecmp(sigabbrev_np(i), name + (strncasecmp(name, "SIG", 3) == 0 ? 3 : 0)) == 0)
+			number = i;
+	}
+	if (number == 0 && json_integer(slice_of(name), 1, NSIG - 1, &number) != 0)
+		return FAIL_WITH(EXIT_USAGE, "there is no signal %s; give a name such as HUP, or a number", name);
+	int code = compose_find_named(compose);
+	if (code == EXIT_DONE && (code = compose_spare_orphans(compose)) == EXIT_DONE)
+		code = compose_signal(compose, (int)number);
+	return code == EXIT_DONE && number == SIGKILL ? compose_change(compose, PROJECT_STOP, compose->named, 0) : code;
+}
+COMPOSE_HANDLER(send_signal)
+
+static int await_exit(struct compose *compose)
+{
+	static const char newest[] =
+		"SELECT max(a.id) FROM " PROJECT_TASKS " WHERE " IS_NAMED
+		" AND j.id IN (SELECT job FROM project_service WHERE target > 0) GROUP BY j.id, a.task";
+	static const char ended[] = "SELECT " EXIT_STATUS ", ?1 FROM allocation AS a WHERE id = ?2 AND finished_ms > 0";
+	struct compose_words tasks = {0};
+	struct compose_words cells = {0};
+	int status = 0;
+	int code = compose_find_named(compose);
+	if (code != EXIT_DONE ||
+	    (code = compose_query(compose, newest, compose_join(compose, compose->named), &tasks)) != EXIT_DONE)
+		return code;
+	msec start = client_clock(compose->context->client);
+	for (size_t i = 0; i < tasks.count && code == EXIT_DONE; i += cells.count > 0) {
+		if ((code = compose_query(compose, ended, tasks.all[i], &cells)) == EXIT_DONE && cells.count == 0)
+			code = compose_pause(compose, start);
+		status = status == 0 && cells.count > 0 ? (int)strtol(cells.all[0], NULL, 10) : status;
+	}
+	if (tasks.count == 0)
+		return FAIL_WITH(EXIT_FAILED, "there is no task to wait for; see `clusterctl compose ps`");
+	if (code == EXIT_DONE && GIVEN(compose, "--down-project"))
+		code = compose_change(compose, PROJECT_DOWN, (struct compose_words){0}, 0);
+	return code != EXIT_DONE ? code : status;
+}
+COMPOSE_HANDLER(await_exit)
