@@ -39,7 +39,7 @@ write_compose_files() {
 	printf '%s\n' "DB_PASSWORD=${setting[password]}" "SHOP_TOKEN=${setting[token]}" "DB_SETTINGS=max_connections=${setting[connections]}" \
 		"SHOP_HOST=${shop_host:-}" >.env
 	sed "s|build: \\.$|image: $registry/shop-db|" "$source_tree/examples/postgres/compose.yaml" >../postgres/compose.yaml
-	sed "/ build: /d; s|image: shop-app|image: $registry/shop-app|" "$source_tree/examples/stack/compose.yaml" >compose.yaml
+	sed "/ build: /d; /like_docker/d; s|image: shop-app|image: $registry/shop-app|" "$source_tree/examples/stack/compose.yaml" >compose.yaml
 	cat >compose.override.yaml <<END
 services:
   migrate: {$app}

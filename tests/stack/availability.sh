@@ -163,7 +163,7 @@ part_settings() {
 	started=$(query 'SELECT pg_postmaster_start_time()')
 	for bad in shared_buffers=1000GB "work_mem=77MB no_such_setting=1" max_connections=10; do
 		echo "DB_SETTINGS='$bad'" >>.env
-		if compose up --builder podman >"$work/up" 2>&1; then fail "up has accepted $bad"; fi
+		if compose up --wait --builder podman >"$work/up" 2>&1; then fail "up has accepted $bad"; fi
 		has "up refuses $bad" "$(cat "$work/up")" DB_SETTINGS
 		same "the primary is untouched" "$(query "SELECT pg_postmaster_start_time(), current_setting('work_mem'),
 			(SELECT count(*) FROM pg_settings WHERE pending_restart)")" "$started|4MB|0"

@@ -24,7 +24,7 @@ explain_failure() {
 }
 
 compose() { clusterctl --timeout 10m compose "$@" </dev/null; }
-up() { compose up --builder podman >"$work/up" 2>&1 || fail "up has failed: $(tail -n 30 "$work/up")"; }
+up() { compose up --build --wait --builder podman >"$work/up" 2>&1 || fail "up has failed: $(tail -n 30 "$work/up")"; }
 query() { compose -p shop exec db psql -tAc "$1"; }
 current_tasks() { # COLUMN CONDITION
 	values "SELECT $1 AS value FROM (SELECT a.*, j.name AS job_name, n.name AS node_name FROM allocation a
