@@ -68,8 +68,8 @@ void translate_type(struct service *service)
 	service->count = value_number(translator, value_get(deploy, "replicas"),
 	                              value_number(translator, value_get(service->value, "scale"), 1));
 	const char *scale = compose_pair_value(&translator->input->scales, service->value->key);
-	if (scale != NULL && (json_integer(slice_of(scale), 0, INT32_MAX, &service->count) != 0 ||
-	                      is(mode->text, "global") || value_peek(service->extension, "count")->kind != JSON_NULL))
+	bool is_fixed = is(mode->text, "global") || value_peek(service->extension, "count")->kind != JSON_NULL;
+	if (scale != NULL && json_integer(slice_of(scale), 0, is_fixed ? 0 : INT32_MAX, &service->count) != 0)
 		refuse(translator, service->value,
 		       "to scale it, give SERVICE=NUMBER, and no `count` or `mode: global`");
 	if (mode->kind != JSON_NULL && !is(mode->text, "global") && !is(mode->text, "replicated") &&

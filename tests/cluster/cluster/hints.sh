@@ -41,7 +41,7 @@ advises 2 'did you mean "job stop"?' ctl job cancel 1
 advises 2 'did you mean "workflow show"?' ctl workflow status 1
 advises 2 'did you mean "job list"?' ctl list job
 advises 2 'use clusterctl --version' ctl version
-advises 2 '"workflow wait" or "job wait"?' ctl wait 1
+advises 2 '"workflow wait", "job wait" or "compose wait"?' ctl wait 1
 advises 2 'did you mean "snapshot save"?' ctl backup file
 advises 2 'did you mean --data-dir?' ctl --data_dir x status
 advises 2 'did you mean --data-dir?' "$CLUSTERD" --data_dir x

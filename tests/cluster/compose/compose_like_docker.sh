@@ -72,6 +72,10 @@ same "down spares other services" "$(compose ps --services web sick)" web
 must down --remove-orphans
 same "unless it is told not to" "$(compose ps -aq)$(compose ls -aq)" ""
 
+project "$(service front 'sleep 1000' '"depends_on": {"back": {}}')" "$(service back 'sleep 1000')"
+must up -d --no-deps front
+same "--no-deps needs no earlier up" "$(compose ps --services)" front
+
 project "$(service tests 'echo passed; exit 7')" "$web"
 same "up prints the output and the exits" "$(compose up --exit-code-from tests 2>/dev/null | sort; echo "${PIPESTATUS[0]}")" \
 	"$(printf '%s\n' 'tests-1 | passed' 'tests-1 exited with code 7' 'web-1 exited with code 143' | sort; echo 7)"

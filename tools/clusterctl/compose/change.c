@@ -9,6 +9,22 @@
 
 #include <stdlib.h>
 
+/* A job cannot need one that was never registered, so with --no-deps such a service counts as scaled to 0. */
+static int omit_unknown(struct compose *compose)
+{
+	struct compose_words known;
+	int code = compose_query(compose, "SELECT DISTINCT name FROM job_setting WHERE value = ?1", NULL, &known);
+	for (size_t i = 0; i < compose->project.job_count; i++) {
+		const struct compose_job *job = &compose->project.jobs[i];
+		if (compose_is_selected(compose, job) || compose_words_have(&known, job->name))
+			continue;
+		compose_words_add(&compose->input.scales, &compose->arena,
+		                  compose_format(&compose->arena, "%s", job->service));
+		compose_words_add(&compose->input.scales, &compose->arena, "0");
+	}
+	return code;
+}
+
 int compose_read_revision(struct compose *compose)
 {
 	struct compose_words cells;
@@ -23,7 +39,7 @@ int compose_read_revision(struct compose *compose)
 	if (code == EXIT_DONE &&
 	    (code = compose_query(compose, "SELECT revision FROM project WHERE name = ?1", NULL, &cells)) == EXIT_DONE)
 		compose->revision = cells.count > 0 ? strtoull(cells.all[0], NULL, 10) : 0;
-	return code;
+	return code == EXIT_DONE && GIVEN(compose, "--no-deps") ? omit_unknown(compose) : code;
 }
 
 char **compose_names(struct compose_words words, size_t *ret_count)
@@ -158,6 +174,8 @@ static int control(struct compose *compose)
 	if (code != EXIT_DONE || (code = compose_spare_orphans(compose)) != EXIT_DONE)
 		return code;
 	compose->only_starts = compose->project.like_docker && !GIVEN(compose, "--wait");
+	if (action != PROJECT_START)
+		fprintf(stderr, "note: files outside volumes are not kept; a task always starts from its image\n");
 	if (action != PROJECT_STOP)
 		compose_warn_of_changes(compose);
 	return compose_change(compose, action, compose->named, 0);

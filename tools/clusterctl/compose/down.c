@@ -48,12 +48,10 @@ static int check_node(struct compose *compose, const char *const *row)
 	if (id != 0 && try_ask(compose->context,
 	                       REQUEST(measure_volume, VolumeFiles, .node = id, .job = unconst(row[0])), NULL) == 0)
 		return EXIT_DONE;
-	error_set(&compose->context->error, ERR_NOT_FOUND,
-	          "no volume was deleted: %s %s cannot be, because its node %s cannot be reached; start that, or give "
-	          "the "
-	          "volume up with `clusterctl volume forget %s %s --task %s`",
-	          row[0], row[1], row[3], row[0], row[1], row[2]);
-	return report(compose->context);
+	return FAIL_WITH(EXIT_FAILED,
+	                 "no volume was deleted: %s %s cannot be, because its node %s cannot be reached; start that, "
+	                 "or give the volume up with `clusterctl volume forget %s %s --task %s`",
+	                 row[0], row[1], row[3], row[0], row[1], row[2]);
 }
 
 /* Compose never deletes the source of a bind mount, so the volumes that stand for those are kept. */
@@ -132,9 +130,8 @@ static int down(struct compose *compose)
 {
 	const struct arguments *arguments = compose->arguments;
 	bool deletes = flag_value(arguments, "--volumes") != NULL;
-	bool has_file = flag_value(arguments, "--file") != NULL || flag_value(arguments, "--json") != NULL;
-	int code = flag_value(arguments, "--file") != NULL || (deletes && has_file) ? compose_load(compose)
-	                                                                            : compose_find_name(compose);
+	int code = GIVEN(compose, "--file") || (deletes && GIVEN(compose, "--json")) ? compose_load(compose)
+	                                                                             : compose_find_name(compose);
 	if (code == EXIT_DONE && (code = compose_spare_orphans(compose)) == EXIT_DONE && deletes &&
 	    compose->named.count > 0)
 		return FAIL_WITH(EXIT_USAGE, "--volumes is for the whole project; use %s`volume delete` for one volume",

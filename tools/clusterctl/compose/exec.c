@@ -63,10 +63,8 @@ static int exec(struct compose *compose)
 {
 	struct compose_words tasks;
 	struct exec_call call;
-	if (compose->arguments->rest_count == 0) {
-		fprintf(stderr, "usage: clusterctl compose exec SERVICE COMMAND…\n");
-		return EXIT_USAGE;
-	}
+	if (compose->arguments->rest_count == 0)
+		return FAIL_WITH(EXIT_USAGE, "usage: clusterctl compose exec SERVICE COMMAND…");
 	if (!compose_describe_command(compose, &call))
 		return EXIT_USAGE;
 	int code = find_tasks(compose, compose->arguments->values[0], &tasks);

@@ -65,8 +65,7 @@ static int ps(struct compose *compose)
 		"SELECT s.value AS service, j.name AS job, a.task, a.id AS allocation, n.name AS node,"
 		" CASE WHEN a.id IS NULL THEN CASE j.state WHEN 'running' THEN 'idle' ELSE j.state END"
 		"  WHEN a.finished_ms IS NULL AND n.state IS NOT 'alive' THEN 'unreachable'"
-		"  WHEN a.finished_ms IS NULL THEN CASE WHEN a.stopping THEN 'stopping' WHEN a.state = 'placed' THEN "
-		"'starting' ELSE a.state END"
+		"  WHEN a.finished_ms IS NULL THEN iif(a.stopping, 'stopping', replace(a.state, 'placed', 'starting'))"
 		"  WHEN EXISTS (SELECT 1 FROM job_task WHERE job = j.id AND task = a.task) THEN 'restarting'"
 		"  WHEN a.exit_code >= 0 OR stopped THEN 'exited (' || " EXIT_STATUS
 		" || ')' ELSE a.state END AS state,"

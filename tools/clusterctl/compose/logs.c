@@ -113,7 +113,7 @@ static int logs(struct compose *compose)
 	                                                                        : EXIT_USAGE;
 	if (code == EXIT_DONE && compose->project.like_docker)
 		code = compose_query(compose, replaced, compose_join(compose, compose->named), &view.over);
-	if (code == EXIT_DONE && compose->context->form == OUTPUT_TABLE)
+	if (code == EXIT_DONE && compose->project.name != NULL && compose->context->form == OUTPUT_TABLE)
 		compose_note(compose, "replicas count from 0, and replaced tasks are included");
 	return code != EXIT_DONE ? code : print_chosen_logs(compose->context, compose->arguments, compose->name, style);
 }

@@ -18,6 +18,7 @@
 #define CLAIM_MS (60 * 60 * 1000) /* the lease while files are uploaded, which may keep this process busy */
 #define LEASE_MS 15000            /* and afterwards */
 #define RENEW_MS 2000
+#define VOLUMES_REMAIN "the task's anonymous volumes remain until `clusterctl compose down --volumes`\n"
 
 enum column { ENDED, ERROR, ALLOCATION, NODE, CODE, SIGNAL, STARTED, COLUMNS };
 
@@ -101,7 +102,7 @@ static void delete_anonymous(const struct run *run)
 	const struct compose_words *own = &compose->project.one_off.anonymous;
 	struct compose_words cells;
 	msec start = client_clock(compose->context->client);
-	interrupt_say("clusterctl: the task's anonymous volumes remain until `clusterctl compose down --volumes`\n");
+	interrupt_say("clusterctl: " VOLUMES_REMAIN);
 	while (compose_query(compose, running, run->id, &cells) == EXIT_DONE && cells.count > 0 &&
 	       client_clock(compose->context->client) < start + STOP_MS && compose_pause(compose, start) == EXIT_DONE)
 		continue;
@@ -111,8 +112,7 @@ static void delete_anonymous(const struct run *run)
 		          compose_run_command(compose, "volume delete", (struct compose_words){cells.all + i, 2, 0},
 		                              "--task", "0", (struct compose_words){0}) == EXIT_DONE;
 	if (!deleted)
-		fprintf(stderr,
-		        "warning: the task's anonymous volumes remain until `clusterctl compose down --volumes`\n");
+		fputs("warning: " VOLUMES_REMAIN, stderr);
 }
 
 /* The key also keeps other clients from choosing this name. */
@@ -142,13 +142,9 @@ static int register_run(struct compose *compose, struct compose_one_off *one_off
 			code = claim_name(compose, lease, &claimed);
 	}
 	struct slice text = slice_of(code == EXIT_DONE ? compose->project.one_off.text : "");
-	if (code == EXIT_DONE)
-		code = compose_judge(compose, false);
-	if (code == EXIT_DONE)
+	if (code == EXIT_DONE && (code = compose_judge(compose, false)) == EXIT_DONE)
 		code = compose_stage(compose, NULL);
-	if (code == EXIT_DONE)
-		code = compose_put_secrets(compose, text);
-	if (code == EXIT_DONE)
+	if (code == EXIT_DONE && (code = compose_put_secrets(compose, text)) == EXIT_DONE)
 		code = compose_register(compose, text, REGISTRATION_RUN, ret_json);
 	return code;
 }
@@ -262,18 +258,14 @@ static int run_once(struct compose *compose)
 	compose->input.one_off = one_off;
 	struct run run = {.compose = compose};
 	int code = describe(compose, &run.call, one_off);
-	if (code == EXIT_DONE)
-		code = compose_read_pull_option(compose);
-	if (code == EXIT_DONE)
+	if (code == EXIT_DONE && (code = compose_read_pull_option(compose)) == EXIT_DONE)
 		code = compose_select(compose, &one_off->service, 1);
 	if (code == EXIT_DONE)
 		code = compose_judge(compose, false);
 	compose->selected.count = alone && code == EXIT_DONE ? 1 : compose->selected.count;
 	if (code == EXIT_DONE && (code = compose_learn_renewals(compose)) == EXIT_DONE)
 		code = compose_stage(compose, NULL);
-	if (code == EXIT_DONE)
-		code = compose_learn_images(compose, true, true);
-	if (code == EXIT_DONE)
+	if (code == EXIT_DONE && (code = compose_learn_images(compose, true, true)) == EXIT_DONE)
 		code = compose_judge(compose, true);
 	if (code == EXIT_DONE)
 		code = compose_stage(compose, NULL);

@@ -24,13 +24,11 @@ static char *secret_of(const struct arguments *arguments)
 static int check_version(struct context *context)
 {
 	struct reply reply;
-	struct slice value;
-	long long version;
 	int code = ask(context, REQUEST(status, Status, NO_FIELDS), &reply);
 	if (code != 0)
 		return code;
-	if (json_check(reply.payload, NULL) == 0 && json_member(reply.payload, SLICE("machine_version"), &value) &&
-	    json_integer(value, 1, FEATURE_REGISTRY_LOGINS - 1, &version) == 0)
+	int64_t version = json_check(reply.payload, NULL) == 0 ? json_get_number(reply.payload, "machine_version") : 0;
+	if (version > 0 && version < FEATURE_REGISTRY_LOGINS)
 		fprintf(stderr, "clusterctl: warning: only nodes of release 0.5 or later use the login; until all "
 		                "are upgraded, set `image_secret`\n");
 	reply_finish(&reply);
