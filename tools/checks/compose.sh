@@ -11,3 +11,4 @@ for test in servers/compose.sh servers/moving_in.sh servers/tutorial.sh servers/
 	PATH=$PWD/build/traefik/bin:$PATH bash "$PWD/tests/$test" "$PWD/build/dev/src/daemon/clusterd" \
 		"$PWD/build/dev/tools/clusterctl/clusterctl" "$PWD/build/servers" || exit 1
 done
+tests/docker/with_engine --node build/dev bash tests/servers/compose_builds.sh

@@ -27,9 +27,11 @@ int make_directories(const char *path, struct error *error);
 /* image_upload.c */
 
 /* As upload_file for the archive of an image. It may be divided: `ret_file` is then its outline, and `ret_outline` has
- * the parts. */
+ * the parts. `path` may also be an outline from the cluster. */
 int upload_image(struct context *context, const char *path, bool only_hash, struct file_id *ret_file,
                  struct outline *ret_outline);
+/* The same for an archive that the cluster cannot have as a whole, which is therefore read only once. */
+int upload_new_image(struct context *context, const char *path, struct file_id *ret_file);
 
 /* file_arguments.c */
 

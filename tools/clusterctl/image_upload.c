@@ -69,7 +69,17 @@ int upload_image(struct context *context, const char *path, bool only_hash, stru
 	int archive = open_regular_file(path, &ret_file->size, &context->error);
 	if (archive < 0)
 		return archive;
-	ret_outline->count = 0;
+	outline_read(archive, ret_outline);
+	if (ret_outline->count > 0) { /* it has come from the cluster, which must still have the parts */
+		int code = upload_open_file(context, archive, path, only_hash, ret_file);
+		for (size_t i = 0; i < ret_outline->count && code == 0; i++)
+			code = cluster_has_file(context, ret_outline->parts[i].file.hash)
+			               ? 0
+			               : error_set(&context->error, ERR_NOT_FOUND,
+			                           "the cluster lacks a layer of %s; try again", path);
+		close(archive);
+		return code;
+	}
 	if (cluster_takes_parts(context))
 		outline_plan(archive, ret_outline);
 	int code = upload_open_file(context, archive, path, only_hash || ret_outline->count > 0, ret_file);
@@ -78,6 +88,20 @@ int upload_image(struct context *context, const char *path, bool only_hash, stru
 		ret_outline->count = 0;
 	if (code == 0 && ret_outline->count > 0)
 		code = upload_parts(context, archive, path, only_hash, ret_outline, ret_file);
+	close(archive);
+	return code;
+}
+
+int upload_new_image(struct context *context, const char *path, struct file_id *ret_file)
+{
+	struct outline outline = {0};
+	int archive = open_regular_file(path, &ret_file->size, &context->error);
+	if (archive < 0)
+		return archive;
+	if (cluster_takes_parts(context))
+		outline_plan(archive, &outline);
+	int code = outline.count > 0 ? upload_parts(context, archive, path, false, &outline, ret_file)
+	                             : upload_open_file(context, archive, path, false, ret_file);
 	close(archive);
 	return code;
 }

@@ -92,6 +92,11 @@ static void describe_build(struct service *service, struct value *build)
 	if (strncmp(value_peek(service->value, "platform")->text, "linux/", 6) == 0)
 		add_option(service, "--platform", value_string(service->value, "platform"));
 	compose_words_add(words, translator->arena, context_of(translator, build));
+	EACH (item, build) {
+		if (!item->used && !value_is_empty(item) && strncmp(item->key, "x-", 2) != 0)
+			compose_words_add(&service->job->build_ignored, translator->arena, item->key);
+	}
+	value_accept(build);
 }
 
 /* The service whose `build` makes the image of this one, or NULL. */
@@ -109,13 +114,13 @@ static const struct service *builder_of(const struct service *service, const cha
 	return NULL;
 }
 
-/* The other policies are left for a warning. With a `build`, nothing is pulled. */
+/* The other policies are left for a warning. */
 static void translate_pull_policy(struct service *service, bool builds)
 {
 	const char *policy = value_peek(service->value, "pull_policy")->text;
 	bool never = strcmp(policy, "never") == 0;
 	bool missing = strcmp(policy, "missing") == 0 || strcmp(policy, "if_not_present") == 0;
-	if (never || (builds ? strcmp(policy, "build") == 0 : missing || strcmp(policy, "always") == 0))
+	if (never || missing || strcmp(policy, "always") == 0 || (builds && strcmp(policy, "build") == 0))
 		value_get(service->value, "pull_policy");
 	service->job->pull_policy = never ? PULL_NEVER : missing ? PULL_MISSING : PULL_ALWAYS;
 }

@@ -135,6 +135,7 @@ struct compose_job {
 	enum pull_policy pull_policy;
 	const char *archive;                /* the file in COMPOSE_GENERATED for an image that is built */
 	struct compose_words build;         /* the arguments that build it; empty if another service does */
+	struct compose_words build_ignored; /* the keys of `build` that those lack */
 	struct compose_words needs;         /* services */
 	struct compose_words seeded;        /* pairs of a volume that is filled from `files`, and its source */
 	struct compose_words externals;     /* pairs of a shared volume that must exist and its key in the file */

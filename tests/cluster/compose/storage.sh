@@ -23,8 +23,13 @@ bind() { # SOURCE TARGET [ro]
 	[[ $source == /* ]] || source=$PWD/$source
 	echo "{\"type\": \"bind\", \"source\": \"$source\", \"target\": \"$2\"${3:+, \"read_only\": true}}"
 }
-service() { echo "\"$1\": {\"image\": \"box\", \"network_mode\": \"host\", \"volumes\": [$2]${3:+, $3}}"; } # NAME MOUNTS [KEYS]
-on_node() { echo "\"deploy\": {\"placement\": {\"constraints\": [\"node.hostname == $1\"]}}"; }
+quick='"update_config": {"monitor": "0s"}'
+service() { # NAME MOUNTS [KEYS]
+	local deploy=", \"deploy\": {$quick}"
+	[[ ${3:-} != *'"deploy"'* ]] || deploy=
+	echo "\"$1\": {\"image\": \"box\", \"network_mode\": \"host\", \"volumes\": [$2]$deploy${3:+, $3}}"
+}
+on_node() { echo "\"deploy\": {$quick, \"placement\": {\"constraints\": [\"node.hostname == $1\"]}}"; }
 define() { (IFS=, && echo "{\"name\": \"$name\", ${top:-} \"services\": {$*}}") >"$work/project.json"; }
 compose() { "$CLUSTERCTL" --timeout 60s compose --json "$work/project.json" "$@" </dev/null 2>&1; }
 up() { compose up >"$work/up" || fail "up has failed: $(cat "$work/up")"; }

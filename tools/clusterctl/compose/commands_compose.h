@@ -14,7 +14,7 @@ extern const struct flag *const compose_project_flags;
 typedef int compose_handler(struct context *context, const struct arguments *arguments);
 compose_handler run_compose_up, run_compose_scale, run_compose_down, run_compose_revert, run_compose_ps, run_compose_ls,
 	run_compose_top, run_compose_logs, run_compose_exec, run_compose_cp, run_compose_pull, run_compose_run,
-	run_compose_config, run_compose_convert, run_compose_send_signal, run_compose_await_exit;
+	run_compose_build, run_compose_config, run_compose_convert, run_compose_send_signal, run_compose_await_exit;
 compose_handler run_compose_control; /* stop, start and restart */
 
 /* unsupported.c. If `word` is a command or an option of Docker Compose that we lack, this prints what to do instead and

@@ -1,119 +1,13 @@
-/* Builds images, and finds the volumes, health check and user of each. The leader is asked about an image in a registry,
+/* Finds the volumes, health check and user of each image. The leader is asked about an image in a registry,
  * because its mirrors and credentials are the ones that count. */
+#include "build.h"
 #include "storage.h"
 
 #include "ask.h"
 
 #include <stdlib.h>
-#include <unistd.h>
 
 #define REGISTRY_TIMEOUT_MS 120000
-#define PROBE_MS 60000
-
-static const char *find_builder(struct compose *compose)
-{
-	static const char *const builders[] = {"docker", "podman", "buildah"};
-	const char *found = flag_value(compose->arguments, "--builder");
-	for (size_t i = 0; i < sizeof builders / sizeof *builders && found == NULL; i++) {
-		/* `docker version` fails without an engine. */
-		const struct program_call call = {.argv = PROGRAM_ARGV(builders[i], "version"), .time_limit = PROBE_MS};
-		if (compose_run_program(compose, call) == 0)
-			found = builders[i];
-	}
-	if (found == NULL)
-		fprintf(stderr,
-		        "clusterctl: `build` needs docker with a running engine, podman or buildah on this machine\n");
-	return found;
-}
-
-static bool is_program(const char *path, const char *name)
-{
-	return strcmp(strrchr(path, '/') != NULL ? strrchr(path, '/') + 1 : path, name) == 0;
-}
-
-static int run_step(struct compose *compose, const struct compose_job *job, const char *const *argv)
-{
-	const struct program_call call = {.argv = argv,
-	                                  .directory = compose->stage,
-	                                  .output_is_messages = true,
-	                                  .message = program_print_message};
-	int code = compose_run_program(compose, call);
-	if (code != 0)
-		fprintf(stderr, "clusterctl: services.%s.build: `%s %s` has failed, and nothing has changed: %s\n",
-		        job->service, argv[0], argv[1], compose->context->error.text);
-	return code == 0 ? EXIT_DONE : EXIT_FAILED;
-}
-
-static int build(struct compose *compose, const char *builder, const struct compose_job *job, const char *archive)
-{
-	struct arena *arena = &compose->arena;
-	struct compose_words words = {0};
-	char *tag = compose_format(arena, "localhost/clusterd-compose:%s", job->name);
-	compose_words_add(&words, arena, builder);
-	compose_words_add(&words, arena, "build");
-	compose_words_add(&words, arena, compose_format(arena, "--tag=%s", tag));
-	if (!is_program(builder, "docker")) {
-		compose_words_add(&words, arena, "--format=docker"); /* the other one has no HEALTHCHECK */
-		compose_words_add(&words, arena, "--layers");
-	}
-	for (size_t i = 0; i < job->build.count; i++)
-		compose_words_add(&words, arena, job->build.all[i]);
-	setenv("BUILDX_NO_DEFAULT_ATTESTATIONS", "1", 0); /* their times would make every build a new version */
-	fprintf(stderr, "%s: building with %s\n", job->service, builder);
-	const char *const save[] = {builder, "save", "--output", archive, tag, NULL};
-	const char *const push[] = {builder, "push", tag, compose_format(arena, "docker-archive:%s", archive), NULL};
-	int code = run_step(compose, job, words.all);
-	return code == EXIT_DONE ? run_step(compose, job, is_program(builder, "buildah") ? push : save) : code;
-}
-
-/* Returns a member of the archive as JSON, or else null. */
-static struct slice read_member(struct compose *compose, const char *archive, const char *name, struct buffer *text)
-{
-	buffer_clear(text);
-	const char *const argv[] = {"tar", "--extract", "--to-stdout", "--file", archive, "--", name, NULL};
-	const struct program_call call = {.argv = argv, .output = text, .message = program_print_message};
-	bool valid = compose_run_program(compose, call) == 0 && json_check(buffer_slice(text), NULL) == 0;
-	return valid ? json_trim(buffer_slice(text)) : SLICE("null");
-}
-
-static int describe_archive(struct compose *compose, const char *archive, const char **ret_description)
-{
-	struct buffer text = BUFFER_EMPTY;
-	struct buffer name = BUFFER_EMPTY;
-	struct json_iterator images;
-	struct slice key;
-	struct slice value = read_member(compose, archive, "manifest.json", &text);
-	json_iterate(&images, json_kind(value) == JSON_ARRAY ? value : SLICE("[]"));
-	bool found = json_next(&images, &key, &value) && json_kind(value) == JSON_OBJECT &&
-	             json_member(value, SLICE("Config"), &value) && json_kind(value) == JSON_STRING;
-	if (found) {
-		json_unquote(&name, value);
-		value = read_member(compose, archive, buffer_string(&name), &text);
-		found = json_kind(value) == JSON_OBJECT && json_member(value, SLICE("config"), &value);
-	}
-	if (found)
-		*ret_description = arena_string(&compose->arena, value);
-	else
-		fprintf(stderr, "clusterctl: the builder has saved an archive without a configuration\n");
-	buffer_finish(&name);
-	buffer_finish(&text);
-	return found ? EXIT_DONE : EXIT_FAILED;
-}
-
-static int describe_built(struct compose *compose, const struct compose_job *job, const char **builder,
-                          const char **ret_description)
-{
-	const char *archive = compose_format(&compose->arena, "%s/" COMPOSE_GENERATED "/%s", compose->stage,
-	                                     job->archive);
-	const struct compose_job *maker = compose->project.jobs;
-	while (maker->build.count == 0 || strcmp(maker->archive, job->archive) != 0)
-		maker++;
-	*builder = *builder != NULL ? *builder : find_builder(compose);
-	if (*builder == NULL)
-		return EXIT_FAILED;
-	int code = access(archive, F_OK) == 0 ? EXIT_DONE : build(compose, *builder, maker, archive);
-	return code == EXIT_DONE ? describe_archive(compose, archive, ret_description) : code;
-}
 
 int compose_read_pull_option(struct compose *compose)
 {
@@ -268,22 +162,19 @@ static int keep_adopted(struct compose *compose)
 int compose_learn_images(struct compose *compose, bool asks_cluster, bool builds)
 {
 	const struct compose_project *project = &compose->project;
-	const char *builder = NULL;
 	int code = asks_cluster ? compose_learn_storage(compose) : EXIT_DONE;
 	/* A wrong name is found before the builds, which take longer. */
-	const size_t count = project->job_count;
-	for (size_t i = 0; i < 2 * count && code == EXIT_DONE; i++) {
-		const struct compose_job *job = &project->jobs[i < count ? i : i - count];
-		bool pulled = job->image != NULL;
+	for (const struct compose_job *job = project->jobs; job < project->jobs + project->job_count; job++) {
 		const char *description = NULL;
-		if (!compose_is_selected(compose, job) || pulled != (i < count) || !(pulled ? asks_cluster : builds))
+		if (code != EXIT_DONE || !compose_is_selected(compose, job) || job->image == NULL || !asks_cluster)
 			continue;
-		code = pulled ? describe_pulled(compose, job, &description)
-		              : describe_built(compose, job, &builder, &description);
+		code = describe_pulled(compose, job, &description);
 		compose_words_add(&compose->descriptions, &compose->arena,
 		                  arena_string(&compose->arena, slice_of(job->service)));
 		compose_words_add(&compose->descriptions, &compose->arena, description);
 	}
+	if (code == EXIT_DONE && builds)
+		code = compose_build_images(compose);
 	if (code == EXIT_DONE)
 		code = compose_retranslate(compose);
 	if (code == EXIT_DONE && compose->stage != NULL) /* The volumes of release 0.4 need their sources in it. */

@@ -114,7 +114,12 @@ static int run_config(struct compose *compose, const char *file, const char *opt
 static bool read_extensions(struct compose *compose, struct buffer *ret_json)
 {
 	struct buffer yaml = BUFFER_EMPTY;
+	bool guesses = compose->program.count == 0; /* a search for Compose takes as long as this question */
+	for (size_t i = 0; guesses && i < 2; i++)
+		add(compose, &compose->program, i == 0 ? "docker" : "compose");
 	bool done = run_config(compose, NULL, "--format=yaml", true, &yaml) == 0;
+	if (guesses && !done)
+		compose->program = (struct compose_words){0};
 	if (done && strstr(buffer_string(&yaml), "x-clusterd") != NULL) {
 		const struct program_call call = {.argv = config_command(compose, "-", "--no-interpolate"),
 		                                  .input = buffer_slice(&yaml),
@@ -317,7 +322,11 @@ static int read_from_compose(struct compose *compose, struct buffer *ret_json)
 	struct buffer unresolved = BUFFER_EMPTY;
 	struct buffer extended = BUFFER_EMPTY;
 	struct buffer sample = BUFFER_EMPTY;
-	if (!find_program(compose))
+	bool has_extensions = read_extensions(compose, &extended);
+	if (compose->program.count == 0 && find_program(compose))
+		has_extensions = read_extensions(compose, &extended);
+	compose->input.extended = keep(compose, &extended);
+	if (compose->program.count == 0)
 		return EXIT_FAILED;
 	int code = run_config(compose, NULL, NULL, false, ret_json);
 	if (code == ERR_LIMIT)
@@ -334,8 +343,6 @@ static int read_from_compose(struct compose *compose, struct buffer *ret_json)
 		buffer_clear(&sample);
 	compose->input.sample = keep(compose, &sample);
 	compose->input.unresolved = keep(compose, &unresolved);
-	bool has_extensions = read_extensions(compose, &extended);
-	compose->input.extended = keep(compose, &extended);
 	if (!has_extensions)
 		print_error("this Docker Compose cannot print x-clusterd as JSON; install 2.26 or later");
 	return has_extensions ? EXIT_DONE : EXIT_FAILED;
@@ -453,7 +460,7 @@ static const char *first_unknown(const struct compose *compose, const char *cons
 int compose_select(struct compose *compose, const char *const *services, int count)
 {
 	const struct compose_project *project = &compose->project;
-	compose->input.no_build = flag_value(compose->arguments, "--no-build") != NULL;
+	compose->input.no_build = compose_option(compose, "--no-build") != NULL;
 	int code = compose_load(compose);
 	if (code == EXIT_DONE && compose->program.count > 0 && first_unknown(compose, services, count) != NULL) {
 		compose->all_profiles = true; /* naming a service enables it */

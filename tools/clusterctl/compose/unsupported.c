@@ -11,7 +11,7 @@ static const struct row {
 	const char *remedy; /* NULL: it asks for what happens anyway */
 } rows[] = {
 	{NULL, "--ansi=never --ansi=auto --no-ansi --no-color --progress=plain --progress=auto", NULL},
-	{"up run", "--menu=false --quiet-pull --yes -y --build", NULL},
+	{"up run", "--menu=false --quiet-pull --yes -y", NULL},
 	{"ps pull", "--no-trunc --orphans --ignore-buildable --no-parallel", NULL},
 	{"", "alpha bridge publish push", DOCKER},
 	{"", "attach", "use `compose logs --follow`, or `compose exec` for a shell"},
@@ -25,10 +25,8 @@ static const struct row {
 	{"", "version -v", "use `clusterctl --version`"},
 	{"", "volumes", "use `clusterctl volume list`"},
 	{"", "--workdir", "use --project-directory"},
-	{"build", "--check --print --provenance --push --sbom", DOCKER},
-	{"build", "--build-arg --compress --force-rm --memory -m --no-cache --no-rm --pull --ssh", IN_FILE},
-	{"build pull", "--with-dependencies --include-deps", "name those services too"},
-	{"convert", "--format --hash --images --no-interpolate --profiles --services --volumes", "use `compose config`"},
+	{"build", "--compress --force-rm --no-rm", DOCKER},
+	{"pull", "--include-deps", "name those services too"},
 	{"cp", "--all --follow-link -L", "name the link's target, and the replica with --index"},
 	{"down", "--rmi", "leave it out, because the nodes delete unused images themselves"},
 	{"exec", "--detach -d", "use `compose run --detach`, or put this command in the background"},

@@ -1,0 +1,320 @@
+/* Builds a project's images. With Docker's engine, Compose builds them. For podman, buildah and --json, the builder gets
+ * the arguments from apps/compose/build.c. Docker exports an image only if the cluster has none like it. */
+#include "build.h"
+
+#include "ask.h"
+#include "files.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define PROBE_MS 60000
+
+struct builder {
+	struct compose *compose;
+	const char *program;
+	const char *kind; /* its name without a directory */
+	bool by_compose;
+	struct compose_words options; /* of `compose build` */
+	struct compose_words saved;   /* pairs of an identity and its archive */
+};
+
+/* The output of a program, or NULL if it has failed. */
+static const char *output_of(struct compose *compose, const char *const *argv)
+{
+	struct buffer text = BUFFER_EMPTY;
+	const struct program_call call = {.argv = argv, .output = &text, .time_limit = PROBE_MS};
+	const char *output = compose_run_program(compose, call) == 0
+	                             ? compose_format(&compose->arena, "%s", buffer_string(&text))
+	                             : NULL;
+	buffer_finish(&text);
+	return output;
+}
+
+/* `docker version` fails without an engine. It may also be podman under that name. */
+static int find_program(struct builder *builder)
+{
+	static const char *const programs[] = {"docker", "podman", "buildah"};
+	const char *given = flag_value(builder->compose->arguments, "--builder");
+	const char *version = NULL;
+	for (size_t i = 0; i < (given != NULL ? 1 : 3) && version == NULL; i++) {
+		builder->program = given != NULL ? given : programs[i];
+		version = output_of(builder->compose, PROGRAM_ARGV(builder->program, "version"));
+	}
+	builder->kind = version != NULL && strstr(version, "Podman") != NULL && strcmp(builder->program, "docker") == 0
+	                        ? "podman-docker"
+	                        : basename(builder->program);
+	builder->by_compose = strcmp(builder->program, "docker") == 0 && strcmp(builder->kind, "docker") == 0 &&
+	                      builder->compose->program.count > 0;
+	setenv("BUILDX_NO_DEFAULT_ATTESTATIONS", "1", 0);
+	setenv("COMPOSE_COMPATIBILITY", "false", 1); /* it would change the images' names */
+	return version != NULL || given != NULL
+	               ? EXIT_DONE
+	               : FAIL_WITH(EXIT_FAILED,
+	                           "`build` needs docker with a running engine, podman or buildah on this machine");
+}
+
+static bool only_builds(const struct compose *compose)
+{
+	return compose->arguments->command->run == run_compose_build;
+}
+
+static int run_step(struct builder *builder, const char *const *argv)
+{
+	struct compose *compose = builder->compose;
+	const struct program_call call = {.argv = argv,
+	                                  .directory = builder->by_compose ? NULL : compose->stage,
+	                                  .output_file = only_builds(compose) ? STDOUT_FILENO : 0,
+	                                  .output_is_messages = !only_builds(compose),
+	                                  .message = program_print_message};
+	return compose_run_program(compose, call) == 0 ? EXIT_DONE : EXIT_FAILED;
+}
+
+static struct slice key_of(const struct compose *compose, const struct compose_job *job, const char *key)
+{
+	return json_get(json_get(json_get(json_trim(compose->input.json), "services"), job->service), key);
+}
+
+/* The name that Compose gives the image, and by which other builds find it. */
+static const char *name_of(struct compose *compose, const struct compose_job *job)
+{
+	const char *image = json_keep(&compose->arena, key_of(compose, job, "image"));
+	return image[0] != '\0' ? image : compose_format(&compose->arena, "%s-%s", compose->name, job->service);
+}
+
+static const char *tag_of(struct builder *builder, const struct compose_job *job)
+{
+	return builder->by_compose
+	               ? name_of(builder->compose, job)
+	               : compose_format(&builder->compose->arena, "localhost/clusterd-compose:%s", job->name);
+}
+
+/* The configuration of the job's image in Docker's engine, with its "id"; or else empty text. */
+static struct slice inspect(struct builder *builder, const struct compose_job *job)
+{
+	static const char format[] =
+		"--format={\"id\": {{json .Id}}, \"architecture\": {{json .Architecture}}, "
+		"\"config\": {{json .Config}}, \"rootfs\": {\"diff_ids\": {{json .RootFS.Layers}} } }";
+	const char *const argv[] = {builder->program, "image", "inspect", format, tag_of(builder, job), NULL};
+	const char *text = strcmp(builder->kind, "docker") == 0 ? output_of(builder->compose, argv) : NULL;
+	return text != NULL && json_check(slice_of(text), NULL) == 0 ? json_trim(slice_of(text)) : SLICE("");
+}
+
+/* Docker prefers an image that it has or can pull, unless it is told to build. */
+static bool needs_build(struct builder *builder, const struct compose_job *job)
+{
+	struct compose *compose = builder->compose;
+	struct slice policy = key_of(compose, job, "pull_policy");
+	bool may_pull = json_kind(key_of(compose, job, "image")) == JSON_STRING &&
+	                (compose->has_pull_policy ? compose->pull_policy : job->pull_policy) != PULL_NEVER;
+	bool pulls = may_pull &&
+	             (compose->has_pull_policy ? compose->pull_policy == PULL_ALWAYS : json_is(policy, "always"));
+	if (only_builds(compose) || compose_option(compose, "--build") != NULL || json_is(policy, "build"))
+		return true;
+	if (builder->by_compose && compose->project.like_docker)
+		return !((pulls || (may_pull && inspect(builder, job).size == 0)) &&
+		         run_step(builder, PROGRAM_ARGV("docker", "pull", name_of(compose, job))) == EXIT_DONE) &&
+		       inspect(builder, job).size == 0;
+	if (pulls)
+		fprintf(stderr, "warning: %s is built, not pulled; to run the published %s, pass --no-build\n",
+		        job->service, name_of(compose, job));
+	else if (builder->by_compose && compose->arguments->command->run != run_compose_convert)
+		compose_note(compose,
+		             compose_format(&compose->arena, "%s is built even without --build", job->service));
+	return true;
+}
+
+static void add_all(struct compose *compose, struct compose_words *words, const char *const *more)
+{
+	for (; more != NULL && *more != NULL; more++)
+		compose_words_add(words, &compose->arena, *more);
+}
+
+static int build_directly(struct builder *builder, const struct compose_job *job)
+{
+	struct compose *compose = builder->compose;
+	struct compose_words words = {0};
+	const char *name = json_keep(&compose->arena, key_of(compose, job, "image"));
+	add_all(compose, &words, PROGRAM_ARGV(builder->program, "build", "--tag", tag_of(builder, job)));
+	if (name[0] != '\0' && strchr(name, '@') == NULL)
+		add_all(compose, &words, PROGRAM_ARGV("--tag", name));
+	if (strcmp(basename(builder->program), "docker") != 0) /* the other format has no HEALTHCHECK */
+		add_all(compose, &words, PROGRAM_ARGV("--format=docker", "--layers"));
+	add_all(compose, &words, job->build.all);
+	const char *context = words.all[--words.count];
+	add_all(compose, &words, builder->options.all);
+	add_all(compose, &words, PROGRAM_ARGV(context));
+	for (size_t i = 0; i < job->build_ignored.count; i++)
+		fprintf(stderr, "warning: services.%s.build.%s: it has an effect only when Docker Compose builds\n",
+		        job->service, job->build_ignored.all[i]);
+	return run_step(builder, words.all);
+}
+
+/* Replaces a new archive by its outline, so that it is read once, however many services have it. */
+static int upload(struct context *context, const char *archive)
+{
+	struct file_id file;
+	int code = upload_new_image(context, archive, &file);
+	return code == 0 && unlink(archive) == 0 ? compose_image_fetch(context, file.hash, archive) : code;
+}
+
+static int save(struct builder *builder, const char *image, const char *archive)
+{
+	const char *target = compose_format(&builder->compose->arena, "docker-archive:%s", archive);
+	return run_step(builder, strcmp(builder->kind, "buildah") == 0
+	                                 ? PROGRAM_ARGV(builder->program, "push", image, target)
+	                                 : PROGRAM_ARGV(builder->program, "save", "--output", archive, image));
+}
+
+/* With --output, Docker would wait for the disk. */
+static int save_unsynced(struct builder *builder, const char *id, const char *archive)
+{
+	const struct program_call call = {.argv = PROGRAM_ARGV(builder->program, "save", id),
+	                                  .output_file = open(archive, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)};
+	if (call.output_file < 0)
+		return save(builder, id, archive);
+	int code = compose_run_program(builder->compose, call);
+	close(call.output_file);
+	return code;
+}
+
+static bool has_image_of(const struct compose *compose, const struct compose_job *job, const struct compose_job *maker)
+{
+	return compose_is_selected(compose, job) && job->image == NULL && maker->build.count > 0 &&
+	       strcmp(job->archive, maker->archive) == 0;
+}
+
+/* `convert --dir` keeps its stage, so that needs whole archives. */
+static int stage_image(struct builder *builder, const struct compose_job *job)
+{
+	struct compose *compose = builder->compose;
+	struct arena *arena = &compose->arena;
+	const char *archive = compose_format(arena, "%s/" COMPOSE_GENERATED "/%s", compose->stage, job->archive);
+	struct slice image = inspect(builder, job);
+	const char *id = json_keep(arena, json_get(image, "id"));
+	if (image.size == 0 && save(builder, tag_of(builder, job), archive) != EXIT_DONE)
+		return EXIT_FAILED;
+	if (image.size == 0 && (image = compose_image_read(arena, archive)).size == 0)
+		return error_set(&compose->context->error, ERR_INVALID, "its archive has no configuration");
+	for (size_t i = 0; i < compose->project.job_count; i++) {
+		const struct compose_job *user = &compose->project.jobs[i];
+		if (has_image_of(compose, user, job))
+			add_all(compose, &compose->descriptions,
+			        PROGRAM_ARGV(arena_string(arena, slice_of(user->service)),
+			                     arena_string(arena, json_get(image, "config"))));
+	}
+	const char *identity = compose_image_identity(arena, image);
+	const char *same = compose->keeps_stage ? NULL : compose_image_find(compose, job, identity);
+	if (same != NULL || (same = compose_pair_value(&builder->saved, identity)) != NULL) {
+		unlink(archive);
+		return link(same, archive) == 0
+		               ? 0
+		               : error_set(&compose->context->error, ERR_IO, "cannot create %s", archive);
+	}
+	add_all(compose, &builder->saved, PROGRAM_ARGV(identity, archive));
+	fprintf(stderr, "%s: exporting a new image\n", job->service);
+	int code = id[0] != '\0' ? save_unsynced(builder, id, archive) : EXIT_DONE;
+	return code == EXIT_DONE && !compose->keeps_stage ? upload(compose->context, archive) : code;
+}
+
+static int build_batch(struct builder *builder, const struct compose_job **jobs, size_t count)
+{
+	struct compose *compose = builder->compose;
+	struct compose_words words = compose_command(compose, NULL, "build");
+	int code = builder->program == NULL ? find_program(builder) : EXIT_DONE;
+	if (code != EXIT_DONE)
+		return code;
+	add_all(compose, &words, builder->options.all);
+	const char *cause = compose->context->error.text;
+	size_t first = words.count;
+	for (size_t i = 0; i < count; i++) {
+		bool builds = needs_build(builder, jobs[i]);
+		if (builds)
+			compose_words_add(&words, &compose->arena, jobs[i]->service);
+		if (!only_builds(compose))
+			fprintf(stderr,
+			        builds ? "%s: building with %s\n" : "%s: %s has its image; --build builds it again\n",
+			        jobs[i]->service, builder->program);
+	}
+	if (builder->by_compose && words.count > first && (code = run_step(builder, words.all)) != EXIT_DONE &&
+	    (strstr(cause, "requires buildx") != NULL || strstr(cause, "invalid tag") != NULL)) {
+		fprintf(stderr, "warning: Compose cannot use this buildx or name, so `docker build` takes its place\n");
+		builder->by_compose = false;
+		code = EXIT_DONE;
+	}
+	for (size_t i = 0; i < count && code == EXIT_DONE; i++) {
+		code = builder->by_compose ? EXIT_DONE : build_directly(builder, jobs[i]);
+		if (code == EXIT_DONE && !only_builds(compose))
+			code = stage_image(builder, jobs[i]);
+	}
+	return code == EXIT_DONE ? code
+	                         : FAIL_WITH(EXIT_FAILED, "a build has failed, and nothing has changed: %s", cause);
+}
+
+/* Compose runs the builds of one command at the same time. But a service may be built FROM the image of one that it
+ * depends on, and two different builds may have one name. */
+static bool must_follow(struct compose *compose, const struct compose_job *job, const struct compose_job *earlier)
+{
+	return strcmp(name_of(compose, job), name_of(compose, earlier)) == 0 ||
+	       (job->depth > earlier->depth &&
+	        !slice_equal(key_of(compose, job, "build"), key_of(compose, earlier, "build")));
+}
+
+static int build_selected(struct builder *builder)
+{
+	struct compose *compose = builder->compose;
+	const size_t total = compose->project.job_count;
+	const struct compose_job **batch = arena_alloc(&compose->arena, (total + 1) * sizeof(void *));
+	size_t count = 0;
+	for (size_t i = 0; i < total * (total + 1); i++) { /* each job at each depth */
+		const struct compose_job *job = &compose->project.jobs[i % total];
+		bool is_needed = false;
+		bool waits = false;
+		for (size_t k = 0; k < total && job->depth == i / total; k++)
+			is_needed = is_needed || has_image_of(compose, &compose->project.jobs[k], job);
+		for (size_t k = 0; k < count && is_needed; k++)
+			waits = waits ||
+			        (must_follow(compose, job, batch[k]) && compose_option(compose, "--print") == NULL);
+		if (waits && build_batch(builder, batch, count) != EXIT_DONE)
+			return EXIT_FAILED;
+		count = waits ? 0 : count;
+		if (is_needed)
+			batch[count++] = job;
+	}
+	if (count == 0 && only_builds(compose))
+		fprintf(stderr, "warning: no service has a `build`\n");
+	return count > 0 ? build_batch(builder, batch, count) : EXIT_DONE;
+}
+
+int compose_build_images(struct compose *compose)
+{
+	return build_selected(&(struct builder){.compose = compose});
+}
+
+/* In the command's table, the options after --with-dependencies are for the builder. */
+static int build(struct compose *compose)
+{
+	const struct arguments *arguments = compose->arguments;
+	const struct flag *flags = arguments->command->flags;
+	struct builder builder = {.compose = compose};
+	for (const struct given_flag *each = arguments->given; each < arguments->given + arguments->given_count;
+	     each++) {
+		if (each->flag > flags + flag_index(flags, "--with-dependencies") && each->flag < flags + FLAGS_MAX)
+			add_all(compose, &builder.options,
+			        PROGRAM_ARGV(each->flag->name, each->flag->argument != NULL ? each->value : NULL));
+	}
+	int code = compose_select(compose, arguments->values, arguments->value_count);
+	if (arguments->value_count > 0 && flag_value(arguments, "--with-dependencies") == NULL)
+		compose->selected = compose->named;
+	for (size_t i = 0; i < compose->selected.count && code == EXIT_DONE; i++) {
+		const struct compose_job *job = compose_job_of(&compose->project, compose->selected.all[i]);
+		if (job->build.count == 0 && json_kind(key_of(compose, job, "build")) == JSON_OBJECT)
+			code = FAIL_WITH(EXIT_FAILED, "services.%s.build: its Dockerfile does not exist", job->service);
+	}
+	if (code == EXIT_DONE && compose_option(compose, "--build-arg") != NULL)
+		compose_note(compose, "`up` builds again, without --build-arg");
+	return code == EXIT_DONE && (code = compose_stage(compose, NULL)) == EXIT_DONE ? build_selected(&builder)
+	                                                                               : code;
+}
+COMPOSE_HANDLER(build)

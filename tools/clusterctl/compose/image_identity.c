@@ -1,0 +1,110 @@
+/* Recognizes an image that the cluster already has, by its layers and settings. Those are in the outline of its archive
+ * (executor/images/outline.h), so nothing else has to remember them, and any client finds the images of any release. */
+#include "build.h"
+
+#include "ask.h"
+#include "files.h"
+
+#include "executor/images/tar.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+#include <xxhash.h>
+
+#define OWN_LABELS "com.docker.compose."
+
+/* Engines differ in their escapes, in the order of members, and in the empty settings that they print. */
+/* NOLINTNEXTLINE(misc-no-recursion): JSON_DEPTH limits it */
+static uint64_t hash_value(struct arena *arena, struct slice value, uint64_t seed)
+{
+	struct json_iterator items;
+	struct slice key;
+	enum json_kind kind = json_kind(value);
+	const char *text = kind == JSON_NUMBER ? arena_string(arena, value) : json_keep(arena, value);
+	uint64_t hash = XXH3_64bits_withSeed(text, strlen(text), seed);
+	JSON_EACH (item, kind == JSON_ARRAY ? value : SLICE(""))
+		hash = hash_value(arena, item, hash);
+	for (json_iterate(&items, kind == JSON_OBJECT ? value : SLICE("{}")); json_next(&items, &key, &value);) {
+		const struct slice quoted = {key.data - 1, key.size + 2};
+		if (strncmp(json_keep(arena, quoted), OWN_LABELS, strlen(OWN_LABELS)) != 0)
+			hash ^= hash_value(arena, value, hash_value(arena, quoted, seed));
+	}
+	return hash;
+}
+
+const char *compose_image_identity(struct arena *arena, struct slice configuration)
+{
+	static const char *const keys[] = {"User",       "Env",         "Entrypoint",   "Cmd",
+	                                   "WorkingDir", "Volumes",     "ExposedPorts", "Labels",
+	                                   "StopSignal", "Healthcheck", "Shell"};
+	uint64_t hash = hash_value(arena, json_get(configuration, "architecture"), 0);
+	hash = hash_value(arena, json_get(json_get(configuration, "rootfs"), "diff_ids"), hash);
+	for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+		hash = hash_value(arena, json_get(json_get(configuration, "config"), keys[i]), hash);
+	return compose_format(arena, "%llx", (unsigned long long)hash);
+}
+
+static struct slice read_member(struct arena *arena, const char *archive, const char *name)
+{
+	struct tar_reader reader = {.input = fopen(archive, "re")};
+	struct tar_entry entry;
+	struct outline outline;
+	struct slice text = SLICE("");
+	if (reader.input == NULL)
+		return text;
+	outline_read(fileno(reader.input), &outline);
+	for (size_t part = 0; text.size == 0 && tar_next(&reader, &entry, NULL) == 1;) {
+		if (part < outline.count && outline.parts[part].offset == reader.offset) {
+			reader.offset += outline.parts[part++].file.size; /* which the outline lacks */
+			reader.left = 0;
+		} else if (strcmp(entry.path, name) == 0 && entry.size <= COMPOSE_SIZE_MAX) {
+			char *bytes = arena_alloc(arena, entry.size + 1);
+			text = (struct slice){bytes, tar_read(&reader, bytes, entry.size, NULL) > 0 ? entry.size : 0};
+		}
+	}
+	tar_finish(&reader);
+	fclose(reader.input);
+	return json_check(text, NULL) == 0 ? json_trim(text) : SLICE("");
+}
+
+struct slice compose_image_read(struct arena *arena, const char *archive)
+{
+	struct slice manifest = json_at(read_member(arena, archive, "manifest.json"), 0);
+	return read_member(arena, archive, json_keep(arena, json_get(manifest, "Config")));
+}
+
+int compose_image_fetch(struct context *context, const char *hash, const char *path)
+{
+	int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	if (file < 0)
+		return errno == EEXIST ? 0 : error_set(&context->error, ERR_IO, "%s: %s", path, strerror(errno));
+	int code = download_into(context, hash, file, path);
+	if (close(file) != 0 || code != 0)
+		unlink(path);
+	return code;
+}
+
+/* Each failure means only that the image is exported. */
+const char *compose_image_find(struct compose *compose, const struct compose_job *job, const char *identity)
+{
+	static const char sql[] =
+		"SELECT substr(a.value ->> 'hash', 1, 64) FROM (SELECT unit, source, name = ?2 AS own, version IN"
+		" (SELECT target FROM project_service WHERE job_name = name) AS runs FROM job_setting JOIN process"
+		" USING (name, version) WHERE setting = 'project.name' AND value = ?1 AND instr(source, "
+		"'docker-archive:')"
+		" ORDER BY own AND runs DESC, runs DESC, unit DESC LIMIT 16) AS p JOIN unit AS u ON u.id = p.unit,"
+		" json_each(u.attachments) AS a WHERE a.value ->> 'path' GLOB 'docker-archive:*.tar'"
+		" AND instr(source, a.value ->> 'path') GROUP BY 1 ORDER BY max(own * 2 + runs) DESC, max(unit) DESC";
+	struct arena *arena = &compose->arena;
+	struct compose_words hashes;
+	compose_query(compose, sql, job->name, &hashes);
+	for (size_t i = 0; i < hashes.count; i++) {
+		const char *path = compose_format(arena, "%s/" COMPOSE_GENERATED "/%s", compose->stage, hashes.all[i]);
+		if (compose_image_fetch(compose->context, hashes.all[i], path) == 0 &&
+		    strcmp(compose_image_identity(arena, compose_image_read(arena, path)), identity) == 0 &&
+		    upload_image(compose->context, path, true, &(struct file_id){0}, &(struct outline){0}) == 0)
+			return path;
+	}
+	return NULL;
+}
