@@ -3,6 +3,7 @@
 
 #include "wire/message.h"
 #include "workflow/code/answer.h"
+#include "workflow/code/members.h"
 
 #include <stdlib.h>
 
@@ -48,6 +49,7 @@ enum {
 	RESULT_TIMED_OUT,
 	RESULT_DETAILS,
 	RESULT_CAUSED_BY,
+	RESULT_RETRY_AFTER,
 	RESULT_MEMBERS,
 };
 
@@ -55,14 +57,14 @@ static const struct parameter *const result_members = PARAMETERS(
 	MEMBER("call", AS_JSON, "", .required = true), MEMBER("output", AS_JSON, ""), MEMBER("error", AS_TEXT, ""),
 	MEMBER("retry", AS_BOOL, ""), MEMBER("metadata", AS_JSON, ""), MEMBER("type", AS_TEXT, ""),
 	MEMBER("traceback", AS_TEXT, ""), MEMBER("timed_out", AS_BOOL, ""), MEMBER("details", AS_JSON, ""),
-	MEMBER("caused_by", AS_JSON, ""));
+	MEMBER("caused_by", AS_JSON, ""), MEMBER("retry_after_ms", AS_JSON, ""));
 
 /* The message begins with the type. The other parts travel as the metadata, for a workflow function. */
 static void read_exception(struct exchange *exchange, const struct parameter_value *members, struct result *result)
 {
 	struct code_error error = code_error_cut((struct code_error){
 		members[RESULT_ERROR].text, members[RESULT_TYPE].text, members[RESULT_TRACEBACK].text,
-		members[RESULT_DETAILS].text, members[RESULT_CAUSED_BY].text});
+		members[RESULT_DETAILS].text, members[RESULT_CAUSED_BY].text, members[RESULT_RETRY_AFTER].text});
 	struct buffer text = BUFFER_EMPTY;
 	struct json_writer json = {.out = &text};
 	code_error_print(error, &text);
@@ -86,6 +88,12 @@ static void *read_result(struct exchange *exchange, struct slice object)
 		return NULL;
 	if (members[RESULT_OUTPUT].given == members[RESULT_ERROR].given) {
 		reply_invalid(exchange, "a result needs either an output or an error");
+		return NULL;
+	}
+	struct error error;
+	if (member_integer("retry_after_ms", members[RESULT_RETRY_AFTER].text, 0, RETRY_AFTER_MAX, &(int64_t){0},
+	                   &error) != 0) {
+		reply_invalid(exchange, "%s", error.text);
 		return NULL;
 	}
 	struct result *result = arena_alloc(&exchange->arena, sizeof *result);

@@ -170,6 +170,8 @@ static void respond(struct worker *worker)
 	json_write_bool(json, "reset", worker->is_new);
 	if (node_worker_protocol(worker->http->node) > 1)
 		json_write_uint(json, "protocol", node_worker_protocol(worker->http->node));
+	if (node_has_retry_times(worker->http->node))
+		json_write_bool(json, "retry_times", true);
 	offers_write_advice(&worker->offers, json);
 	json_end_object(json);
 	worker->is_new = false;
@@ -591,7 +593,8 @@ const struct route worker_routes[] = {
 	 .response = "{calls:[Assignment{call:string,process:string,version:integer,input:object,instance:integer,ref:integer,"
 	             "attempt:integer,timeout_ms:integer,heartbeat_ms:integer,started_ms?:integer,traceparent?:string,"
 	             "lineage?:string}],cancel:[string],taken:[string],reset:boolean,"
-	             "protocol?:integer,warnings?:[{process:string,message:string}],signatures?:[{process:string,signature:string}]}",
+	             "protocol?:integer,retry_times?:boolean,"
+	             "warnings?:[{process:string,message:string}],signatures?:[{process:string,signature:string}]}",
 	 .parameters = PARAMETERS(
 		MEMBER("worker", AS_TEXT, "A random id that the worker keeps for its lifetime", .required = true),
 		MEMBER("processes", AS_ARRAY, "What it serves: names, or objects with a name and a signature", .required = true,
@@ -604,7 +607,7 @@ const struct route worker_routes[] = {
 		MEMBER("heartbeats", AS_ARRAY, "The calls that are making progress", .shape = "[string]"),
 		MEMBER("results", AS_ARRAY, "The calls that have finished",
 		       .shape = "[Result{call:string,output?:any,metadata?:object,error?:string,retry?:boolean,type?:string,"
-		                "traceback?:string,timed_out?:boolean,details?:any,caused_by?:any}]"),
+		                "traceback?:string,timed_out?:boolean,details?:any,caused_by?:any,retry_after_ms?:integer}]"),
 		MEMBER("logs", AS_ARRAY, "What its calls have logged", .shape = "[{call:string,ref?:integer,text:string}]"),
 		MEMBER("host", AS_TEXT, "Where it runs, for the list of workers"),
 		MEMBER("pid", AS_NUMBER, "Its process id there"),

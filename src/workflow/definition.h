@@ -80,6 +80,7 @@ struct process_settings {
 	uint32_t retries;   /* further attempts; default 2. UINT32_MAX: unlimited */
 	msec backoff;       /* before the second attempt, doubles; default 1 s */
 	msec backoff_max;   /* default 1 min */
+	bool jitter;        /* each delay is a random part of the backoff */
 	uint32_t concurrency; /* attempts that may run at the same time in the whole cluster; 0: no limit */
 	uint32_t rate_count;  /* attempts that may start in each `rate_period` in the whole cluster; 0: no limit */
 	msec rate_period;

@@ -23,6 +23,7 @@ static const struct {
 	{"backoff_max", MEMBERS(backoff_max, backoff_max)},
 	{"env", MEMBERS(env, env_count)},
 	{"on", MEMBERS(on, on_count)},
+	{"jitter", MEMBERS(jitter, jitter)},
 };
 
 #define REPLACEABLE_COUNT (sizeof replaceable / sizeof replaceable[0])

@@ -458,7 +458,7 @@ static int declare_unit(struct registry *registry, uint64_t version, struct unit
 		                 "declaring steps and workflows needs state machine version %d; upgrade all servers first",
 		                 FEATURE_CODE_WORKFLOWS);
 	bool as_newest = false;
-	int result = declarations_read(&unit->arena, unit->source_text, &definitions, &registration->count,
+	int result = declarations_read(&unit->arena, version, unit->source_text, &definitions, &registration->count,
 	                               version >= FEATURE_DECLARE_NEWEST ? &as_newest : NULL, error);
 	if (result != 0)
 		return result;
@@ -467,6 +467,8 @@ static int declare_unit(struct registry *registry, uint64_t version, struct unit
 		since = definitions[i].step != NULL ? FEATURE_PLAIN_TASKS
 		        : definitions[i].schedule == NULL ? since
 		        : json_count(definitions[i].schedule->job->args) > 0 ? FEATURE_ENCODED_VALUES : FEATURE_CODE_SCHEDULES;
+	for (uint32_t i = 0; i < registration->count; i++)
+		since = definitions[i].settings.jitter ? FEATURE_RETRY_TIMES : since;
 	if (since > version)
 		return error_set(error, ERR_VERSION,
 		                 "plain tasks and codecs need state machine version %d; upgrade all servers first", FEATURE_PLAIN_TASKS);

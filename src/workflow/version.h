@@ -126,6 +126,7 @@ enum {
 	/* Release 0.6 */
 	FEATURE_GOOD_VERSIONS = 7,  /* a revert skips versions that keep crashing */
 	FEATURE_REPLACED_NODES = 7, /* the cluster remembers which nodes were removed or replaced */
+	FEATURE_RETRY_TIMES = 7,    /* `retry_after_ms` of a failure, and the setting `jitter` */
 	FEATURE_VOLUME_STAMPS = 7,
 };
 

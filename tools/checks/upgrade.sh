@@ -12,6 +12,9 @@ for release in 0.5 0.4 0.3; do
 	[ $release != 0.5 ] || for first in a b; do bash tests/compat/volumes.sh "$PWD/build/dev" "$old" $first; done
 	[ $release != 0.5 ] || bash tests/cluster/images/container_orphans.sh "$PWD/build/dev/src/daemon/clusterd" \
 		"$PWD/build/dev/tools/clusterctl/clusterctl" "$old/src/daemon/clusterd"
+	[ $release != 0.5 ] || for file in test_retry_times.py retry_times.test.js; do
+		OLD_NODE=1 bash tests/sdk/one_file.sh "$old/src/daemon/clusterd" "$old/tools/clusterctl/clusterctl" $file
+	done
 	[ $release != 0.4 ] || bash tests/compat/ingress.sh "$PWD/build/dev" "$old"
 	[ $release != 0.5 ] || bash tests/compat/projects_0_5.sh "$PWD/build/dev" "$old"
 	[ $release != 0.4 ] || bash tests/compat/running_networks.sh "$PWD/build/dev" "$old"

@@ -9,8 +9,8 @@ from .context import Context
 from .converters import register_converter
 from .definitions import Schedule
 from .errors import (
-    APIError, DefinitionWarning, Error, NondeterminismError, NonRetryableError, RequestError, StepError,
-    UnavailableError, UnreadableValueError, WorkflowError,
+    APIError, DefinitionWarning, Error, NondeterminismError, NonRetryableError, RequestError, RetryableError,
+    StepError, UnavailableError, UnreadableValueError, WorkflowError,
 )
 from .lock import Lock
 from .middleware import ClientCall, Middleware
@@ -44,6 +44,7 @@ __all__ = [
     "Pending",
     "Request",
     "RequestError",
+    "RetryableError",
     "Schedule",
     "Signal",
     "Start",

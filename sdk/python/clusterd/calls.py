@@ -24,8 +24,8 @@ from .client import Client, File, StrPath
 from .coding import has_encoded
 from .definitions import Definition
 from .errors import (
-    MESSAGE_CHARACTERS, APIError, Error, NondeterminismError, NonRetryableError, UnreadableValueError, describe, leaves,
-    storable,
+    MESSAGE_CHARACTERS, APIError, Error, NondeterminismError, NonRetryableError, RetryableError, UnreadableValueError,
+    describe, leaves, storable,
 )
 from .logs import Log, Outbox, current_log, log, step_logger
 from .middleware import around_step
@@ -179,7 +179,9 @@ def failure(message: str, retry: bool = True) -> dict[str, Any]:
 def failure_of(error: BaseException, call: Call | None = None) -> dict[str, Any]:
     scope = call._run._execution.definition.scope if call and call._run else None
     final = any(isinstance(leaf, (NonRetryableError, NondeterminismError)) for leaf in leaves(error))
-    return {**describe(error), "retry": not final, **failures.members_of(error, scope)}
+    delays = [leaf.after for leaf in leaves(error) if isinstance(leaf, RetryableError) and leaf.after is not None]
+    after = {"retry_after_ms": math.ceil(max(delays) * 1000)} if delays else {}
+    return {**describe(error), "retry": not final, **after, **failures.members_of(error, scope)}
 
 
 def render(call_id: Any, result: Result, detailed: bool) -> bytes:
@@ -295,7 +297,7 @@ class Attempt(Job):
             return self._failed(error)
 
     def _failed(self, error: BaseException) -> Result:
-        if not isinstance(error, NonRetryableError):
+        if not isinstance(error, (NonRetryableError, RetryableError)):
             log.error("%s failed in workflow %d", self.call.process, self.call.instance, exc_info=error)
         return failure_of(error, self.call)
 

@@ -137,7 +137,8 @@ class Context:
     def run(
         self, name: str, function: Callable[[], Awaitable[T]], *, retries: int | None = ...,
         timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...,
-        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...
+        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...,
+        jitter: bool = ...,
     ) -> Pending[T]:
         ...
 
@@ -145,7 +146,8 @@ class Context:
     def run(
         self, name: str, function: Callable[[], T], *, retries: int | None = ...,
         timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...,
-        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...
+        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...,
+        jitter: bool = ...,
     ) -> Pending[T]:
         ...
 
@@ -153,7 +155,8 @@ class Context:
     def run(
         self, name: str, function: Callable[[A], Awaitable[T]], a: A, /, *, retries: int | None = ...,
         timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...,
-        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...
+        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...,
+        jitter: bool = ...,
     ) -> Pending[T]:
         ...
 
@@ -161,7 +164,8 @@ class Context:
     def run(
         self, name: str, function: Callable[[A], T], a: A, /, *, retries: int | None = ...,
         timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...,
-        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...
+        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...,
+        jitter: bool = ...,
     ) -> Pending[T]:
         ...
 
@@ -169,7 +173,8 @@ class Context:
     def run(
         self, name: str, function: Callable[[A, B], Awaitable[T]], a: A, b: B, /, *, retries: int | None = ...,
         timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...,
-        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...
+        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...,
+        jitter: bool = ...,
     ) -> Pending[T]:
         ...
 
@@ -177,7 +182,8 @@ class Context:
     def run(
         self, name: str, function: Callable[[A, B], T], a: A, b: B, /, *, retries: int | None = ...,
         timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...,
-        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...
+        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...,
+        jitter: bool = ...,
     ) -> Pending[T]:
         ...
 
@@ -186,7 +192,8 @@ class Context:
         self, name: str, function: Callable[[A, B, C], Awaitable[T]], a: A, b: B, c: C, /, *,
         retries: int | None = ...,
         timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...,
-        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...
+        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...,
+        jitter: bool = ...,
     ) -> Pending[T]:
         ...
 
@@ -195,7 +202,8 @@ class Context:
         self, name: str, function: Callable[[A, B, C], T], a: A, b: B, c: C, /, *,
         retries: int | None = ...,
         timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...,
-        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...
+        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...,
+        jitter: bool = ...,
     ) -> Pending[T]:
         ...
 
@@ -204,7 +212,8 @@ class Context:
         self, name: str, function: Callable[..., Any], a: Any, b: Any, c: Any, d: Any, /, *more: Any,
         retries: int | None = ..., timeout: Seconds = ..., backoff: Seconds | None = ...,
         backoff_max: Seconds | None = ..., type: Any = ...,
-        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...
+        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...,
+        jitter: bool = ...,
     ) -> Pending[Any]:
         ...
 
@@ -212,6 +221,7 @@ class Context:
         self, name: str, function: Callable[..., Any], *args: Any, retries: int | None = None, timeout: Seconds = 3600,
         backoff: Seconds | None = None, backoff_max: Seconds | None = None, type: Any = Any,
         interruptible: bool = False, rate: str | None = None, concurrency: int | None = None, limit_by: Any = None,
+        jitter: bool = False,
     ) -> Any:
         """Runs a function in this worker, at least once, and records its result.
 
@@ -231,6 +241,7 @@ class Context:
             retries: The number of attempts after the first. Default: 2. With 0, its start is recorded first.
             timeout: The longest time for one attempt, in seconds or as a timedelta. Default: one hour.
             backoff: The delay before the first retry, which doubles up to `backoff_max`. Default: 1 s and 1 min.
+            jitter: Wait a random time between 0 and that delay.
             type: Record plain JSON and convert it to this type. Default: record the names of classes with the value.
             interruptible: A cancellation of the instance stops the attempt instead of waiting for its end.
             rate: The most attempts that may start in a period, such as "10/s", among the runs with this name in all
@@ -252,13 +263,13 @@ class Context:
         if is_limited or interruptible:
             self._execution.require("ctx.run with a limit or `interruptible`")
         execution, capture = self._execution, Capture(function, args)
-        if retries is backoff is backoff_max is None and type is Any and not is_limited and not interruptible:
+        if retries is backoff is backoff_max is None and type is Any and not (is_limited or interruptible or jitter):
             operation = execution.issue("run", name, {})
         else:
             operation = self._issue(
                 "run", name, type, retries=retries, backoff_ms=optional_ms(backoff),
                 backoff_max_ms=optional_ms(backoff_max), interruptible=bool(interruptible) or None, rate=rate,
-                concurrency=concurrency, limit_by=to_json(limit_by),
+                concurrency=concurrency, limit_by=to_json(limit_by), jitter=bool(jitter) or None,
             )
         operation.awaits_call, operation.interruptions = is_limited or retries == 0, len(execution.interrupted)
         operation.capture, operation.variables, operation.timeout = capture, contextvars.copy_context(), seconds

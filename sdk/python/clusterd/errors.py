@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import datetime
 import traceback
 from typing import Any
 
@@ -10,6 +11,7 @@ from .masking import mask
 
 MESSAGE_CHARACTERS = 4000
 TRACEBACK_CHARACTERS = 12000
+RETRY_AFTER_SECONDS = 3650 * 86400
 
 
 class Error(Exception):
@@ -115,6 +117,26 @@ class NonRetryableError(Exception):
 
     def __init__(self, *args: object, details: Any = None) -> None:
         super().__init__(*args)
+        if details is not None or not hasattr(self, "details"):  # A subclass may have its own.
+            self.details = details
+
+
+class RetryableError(Exception):
+    """Raise this in a step to say when its next attempt is due. It uses a retry, like any other exception.
+
+    `after` is in seconds or a timedelta, and replaces the backoff. The cluster keeps the delay, and no slot is in use
+    meanwhile. A negative delay counts as 0, and the longest is ten years. `details` become those of the StepError.
+    """
+
+    after: float | None = None
+
+    def __init__(self, *args: object, after: float | datetime.timedelta | None = None, details: Any = None) -> None:
+        super().__init__(*args)
+        if after is not None:
+            seconds = after.total_seconds() if isinstance(after, datetime.timedelta) else after
+            if not isinstance(seconds, (int, float)) or seconds != seconds:
+                raise TypeError(f"after must be a number of seconds or a datetime.timedelta, not {after!r:.100}")
+            self.after = min(max(seconds, 0), RETRY_AFTER_SECONDS)
         if details is not None or not hasattr(self, "details"):  # A subclass may have its own.
             self.details = details
 

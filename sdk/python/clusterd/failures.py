@@ -6,13 +6,15 @@ import contextlib
 from typing import Any, Callable, Mapping
 
 from .errors import RequestError, StepError, WorkflowError, message_of, storable
-from .logs import warn
+from .logs import warn, warn_once
 from .masking import mask_json
 from .roundtrip import to_checked_json, to_checked_tags
-from .transport import encode_value
+from .transport import encode, encode_value, parse_json
 from .values import from_json, from_tagged
 
 MEMBERS = ("details", "caused_by")  # Only a cluster with protocol 2 takes them.
+RETRY_TIMES = ("retry_after_ms", "jitter")  # Only a cluster that says `retry_times` takes them.
+NO_RETRY_TIMES = "`jitter` and the `after` of a RetryableError have no effect until all servers run release 0.6"
 MEMBER_BYTES = 16 << 10
 CAUSES = 8
 CAUSE_CHARACTERS = 1000
@@ -61,6 +63,22 @@ def for_old_cluster(members: Mapping[str, Any], write: Callable[[str], None]) ->
     if "details" in members:
         write("warning: the details of an error are left out until all servers are upgraded")
     return {name: value for name, value in members.items() if name not in MEMBERS}
+
+
+def may_have_retry_times(result: bytes | Mapping[str, Any]) -> bool:
+    if isinstance(result, bytes):
+        return any(b'"%b":' % name.encode() in result for name in RETRY_TIMES)
+    return "retry_after_ms" in result
+
+
+def without_retry_times(result: bytes | dict[str, Any]) -> bytes | dict[str, Any]:
+    """Takes a failure, or the answer to an activation."""
+    data = parse_json(result) if isinstance(result, bytes) else result
+    for record in data.get("commands", [data]):
+        for name in RETRY_TIMES:
+            if record.pop(name, None) is not None:
+                warn_once(NO_RETRY_TIMES)
+    return encode(data) if isinstance(result, bytes) else data
 
 
 def request_error(state: str, error: Mapping[str, Any], instance: int | None = None) -> RequestError:

@@ -21,14 +21,14 @@ log = logging.getLogger("clusterd")
 step_logger = logging.getLogger("clusterd.step")
 step_logger.setLevel(logging.DEBUG)
 current_log: contextvars.ContextVar[Any] = contextvars.ContextVar("clusterd_log", default=None)
-_warn_once = functools.lru_cache(maxsize=256)(lambda text: log.warning("%s", text))
+warn_once = functools.lru_cache(maxsize=256)(lambda text: log.warning("%s", text))
 
 
 def warn(text: str) -> None:
     """Writes to the log of the running step or workflow function, or else to the program's."""
     target = current_log.get()
     if target is None:
-        _warn_once(text)
+        warn_once(text)
     else:
         target.warn(text)
 

@@ -101,6 +101,7 @@ class Poller:
         self._wake = asyncio.Event()
         self._runner.on_change = self._wake.set
         self._protocol: int | None = None  # That of its node, once the node has responded.
+        self._takes_retry_times = False  # Likewise.
         self._stopping: dict[str, tuple[int, int]] = {}  # The steps of cancelled calls, whose code may still run.
         self._reported: tuple[int, list[str]] = concurrency, []  # What _capacity gave for the last poll.
         self._busy_at = 0.0
@@ -221,7 +222,8 @@ class Poller:
             length = len(result) if isinstance(result, bytes) else len(result["error"] + result.get("traceback", ""))
             if (length > BATCH_BYTES) != large:
                 continue
-            if self._protocol is None and isinstance(result, dict) and result.keys() & failures.MEMBERS:
+            has_details = isinstance(result, dict) and result.keys() & failures.MEMBERS
+            if self._protocol is None and (has_details or failures.may_have_retry_times(result)):
                 continue  # The first response will tell whether this node takes them.
             size, alone = size + length, self._held[call_id].alone
             if batch and (alone or size > BATCH_BYTES):
@@ -292,6 +294,9 @@ class Poller:
         held = self._held[call_id]
         if isinstance(held.result, dict) and self._protocol != 2:
             held.result = failures.for_old_cluster(held.result, Log(self._runner.outbox, {"call": call_id}).write)
+        if not self._takes_retry_times and held.result and failures.may_have_retry_times(held.result):
+            if held.kind == "activation" or isinstance(held.result, dict):
+                held.result = failures.without_retry_times(held.result)
         return held.result or b""
 
     def _forget_polls(self) -> None:
@@ -321,6 +326,7 @@ class Poller:
         self._failures = 0
         if node is self._pinned.node:
             self._protocol = min(response.get("protocol", 1), 2)
+            self._takes_retry_times = response.get("retry_times", False)
             self._workflows.takes_details = self._protocol == 2
         for warning in response.get("warnings", []):
             log.warning("%s: %s", warning["process"], warning["message"])

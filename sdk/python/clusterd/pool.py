@@ -7,8 +7,9 @@ import os
 import sys
 from typing import Any, Mapping
 
-from .calls import Runner, render
+from .calls import Result, Runner, render
 from .definitions import Definition
+from .logs import warn_once
 from .step_loop import StepLoop
 from .threads import in_thread
 from .transport import encode, parse_json
@@ -18,9 +19,7 @@ HEARTBEAT_SECONDS = 0.2  # A pool program is not told the process's heartbeat se
 
 class PoolServer:
     def __init__(self, definitions: Mapping[str, Definition], concurrency: int, steps: StepLoop) -> None:
-        self._runner = Runner(
-            definitions, concurrency, None, lambda call, done: self._send(render(call, done, False)), steps
-        )
+        self._runner = Runner(definitions, concurrency, None, self._finished, steps)
         del os.environ["CLUSTERD_POOL"]  # A worker in a child process is not the pool program.
         # The protocol gets private descriptors, so that the functions and their child processes cannot disturb it.
         sys.stdout.flush()
@@ -33,6 +32,11 @@ class PoolServer:
     def _send(self, line: bytes) -> None:
         self._output.write(line + b"\n")
         self._output.flush()
+
+    def _finished(self, call_id: Any, result: Result) -> None:
+        if isinstance(result, dict) and "retry_after_ms" in result:
+            warn_once("the `after` of a RetryableError has no effect in a pool program; start it as a worker")
+        self._send(render(call_id, result, False))
 
     def _receive(self, message: Mapping[str, Any]) -> None:
         if message.get("cancel"):

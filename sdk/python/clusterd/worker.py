@@ -17,6 +17,7 @@ from .definitions import ATTRIBUTE, Definition, Schedule, derive_name, guarded
 from .digests import digest
 from .errors import APIError, Error, UnavailableError, UnreadableValueError
 from .execution import Blocked, replay
+from .failures import NO_RETRY_TIMES
 from .middleware import Middleware, checked
 from .poller import Poller
 from .pool import PoolServer
@@ -153,7 +154,7 @@ class Worker:
         self, name: str | None = None, /, *, retries: int | None = ..., timeout: Seconds | None = ...,
         start_timeout: Seconds | None = ..., heartbeat: Seconds | None = ..., backoff: Seconds | None = ...,
         backoff_max: Seconds | None = ..., concurrency: int | None = ..., rate: str | None = ...,
-        limit_by: str | None = ...,
+        limit_by: str | None = ..., jitter: bool = ...,
     ) -> Callable[[Function], Function]:
         ...
 
@@ -161,7 +162,7 @@ class Worker:
         self, target: Any = None, /, *, retries: int | None = None, timeout: Seconds | None = None,
         start_timeout: Seconds | None = None, heartbeat: Seconds | None = None, backoff: Seconds | None = None,
         backoff_max: Seconds | None = None, concurrency: int | None = None, rate: str | None = None,
-        limit_by: str | None = None,
+        limit_by: str | None = None, jitter: bool = False,
     ) -> Any:
         """A decorator that declares a function as a process, for `ctx.call`. It is named like a workflow.
 
@@ -171,6 +172,7 @@ class Worker:
             start_timeout: The longest time that a call may wait for a worker.
             heartbeat: The time after which a silent worker loses the call.
             backoff: The delay before the first retry, which doubles up to `backoff_max`. Default: 1 s and 1 min.
+            jitter: Wait a random time between 0 and that delay.
             concurrency: The most attempts that may run at a time in the whole cluster.
             rate: The most attempts that may start in a period in the whole cluster, such as "10/s".
             limit_by: The name of a parameter. `concurrency` and `rate` then apply to each of its values.
@@ -181,7 +183,7 @@ class Worker:
         """
         return self._decorate("step", target, _step_settings(
             retries=retries, timeout=timeout, start_timeout=start_timeout, heartbeat=heartbeat, backoff=backoff,
-            backoff_max=backoff_max, concurrency=concurrency, rate=rate, limit_by=limit_by,
+            backoff_max=backoff_max, concurrency=concurrency, rate=rate, limit_by=limit_by, jitter=jitter,
         ))
 
     @overload
@@ -252,7 +254,7 @@ class Worker:
             if "schedule" in each:
                 each["schedule"] = client._coder.seal({**each["schedule"], "args": {}})
         with client._needing_new_release(any("schedule" in each for each in body["workflows"])):
-            response = client.transport.request("POST", "/v1/declarations", encode(body))
+            response = _send_declarations(client, body)
         for found in response.get("diagnostics", []):
             logs.log.warning("%s", found["message"])
         return list(response["processes"])
@@ -373,6 +375,19 @@ class Worker:
             stop()
 
 
+def _send_declarations(client: Client, body: dict[str, Any]) -> Any:
+    """An older cluster refuses `jitter`. That was the reason if it accepts the same declarations without it."""
+    try:
+        return client.transport.request("POST", "/v1/declarations", encode(body))
+    except APIError as error:
+        settings = [each.get("settings", {}) for each in [*body["steps"], *body.get("tasks", [])]]
+        if error.status != 400 or not any([each.pop("jitter", None) for each in settings]):
+            raise
+    response = client.transport.request("POST", "/v1/declarations", encode(body))
+    logs.warn_once(NO_RETRY_TIMES)
+    return response
+
+
 def _scheduled(schedule: str | Schedule | None) -> dict[str, Any]:
     times = Schedule(schedule) if isinstance(schedule, str) else schedule
     return {"schedule": None if times is None else times._members()}
@@ -381,12 +396,13 @@ def _scheduled(schedule: str | Schedule | None) -> dict[str, Any]:
 def _step_settings(
     *, retries: int | None = None, timeout: Seconds | None = None, start_timeout: Seconds | None = None,
     heartbeat: Seconds | None = None, backoff: Seconds | None = None, backoff_max: Seconds | None = None,
-    concurrency: int | None = None, rate: str | None = None, limit_by: str | None = None,
+    concurrency: int | None = None, rate: str | None = None, limit_by: str | None = None, jitter: bool = False,
 ) -> dict[str, Any]:
     return {
         "retries": retries, "concurrency": concurrency, "rate": rate, "timeout_ms": optional_ms(timeout),
         "start_timeout_ms": optional_ms(start_timeout), "heartbeat_ms": optional_ms(heartbeat),
         "backoff_ms": optional_ms(backoff), "backoff_max_ms": optional_ms(backoff_max), "limit_by": limit_by,
+        "jitter": bool(jitter) or None,
     }
 
 

@@ -11,12 +11,13 @@ import type { Origin } from "./code/operations.js";
 import type { Source } from "./code/replayer.js";
 import type { Run } from "./code/run.js";
 import type { Coder } from "./coding.js";
-import { ClusterdError, describe, NonRetryableError, type Description } from "./errors.js";
+import { ClusterdError, describe, NonRetryableError, RetryableError, type Description } from "./errors.js";
 import type { FileValue } from "./files.js";
 import { through, type Middleware } from "./middleware.js";
+import { warnOnce } from "./options.js";
 import { openStream, Outbox, type Stream, type Uplink } from "./outbox.js";
 import { clearTimeout, setTimeout, steadyNow } from "./timers.js";
-import { checkSize, encodePlain, INLINE_BYTES_MAX, pack, packExact, sendableText, unpack } from "./values.js";
+import { checkSize, decode, encodePlain, INLINE_BYTES_MAX, pack, packExact, sendableText, unpack } from "./values.js";
 
 const LINE_CHARACTERS = 1 << 16;
 const UNSENT_LOG_CHARACTERS = 1 << 20;
@@ -66,6 +67,7 @@ export type Handler<Input = never> = (input: Input, call: Call) => unknown;
 export interface Failed extends Description {
   retry: boolean;
   timedOut?: boolean;
+  retryAfterMs?: number;
 }
 
 /** How an attempt ended: its encoded result, or a failure. */
@@ -82,8 +84,33 @@ export function resultMembers(result: Result, protocol: number): string {
   const members =
     protocol === 0
       ? { error: type && type !== "NonRetryableError" ? `${type}: ${message}` : message, retry }
-      : { error: message, type: type || undefined, traceback: traceback || undefined, retry, timed_out: timedOut };
+      : {
+          error: message,
+          type: type || undefined,
+          traceback: traceback || undefined,
+          retry,
+          timed_out: timedOut,
+          retry_after_ms: result.retryAfterMs,
+        };
   return JSON.stringify(members).slice(1, -1) + (protocol >= 2 ? extras : "");
+}
+
+export const NO_RETRY_TIMES =
+  "`jitter` and the `after` of a RetryableError have no effect until all servers run release 0.6";
+
+export function mayHaveRetryTimes(result: Result): boolean {
+  return typeof result === "string" ? /"(jitter|retry_after_ms)":/.test(result) : result.retryAfterMs !== undefined;
+}
+
+/** Takes a failure, or the answer to an activation. */
+export function withoutRetryTimes(result: Result): Result {
+  if (typeof result !== "string") return (warnOnce(NO_RETRY_TIMES), { ...result, retryAfterMs: undefined });
+  const answer = decode(result) as { commands?: { jitter?: boolean; retry_after_ms?: number }[] };
+  for (const command of answer.commands ?? []) {
+    if (command.jitter || command.retry_after_ms !== undefined) warnOnce(NO_RETRY_TIMES);
+    command.jitter = command.retry_after_ms = undefined;
+  }
+  return encodePlain(answer);
 }
 
 export function logLine(values: unknown[]): string {
@@ -288,7 +315,8 @@ export class Attempt implements Call {
       return this.#encode(await output, work);
     } catch (error) {
       this.#ended = true;
-      return { ...describe(error), retry: !(error instanceof NonRetryableError) };
+      const retryAfterMs = error instanceof RetryableError ? error.after : undefined;
+      return { ...describe(error), retry: !(error instanceof NonRetryableError), retryAfterMs };
     } finally {
       if (this.#temporary)
         await this.#temporary.then((path) => rm(path, { recursive: true, force: true })).catch(() => {});

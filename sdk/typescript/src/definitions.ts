@@ -58,6 +58,8 @@ export interface RetryOptions {
   backoffMs?: number;
   /** The longest delay between retries. The default is 1 minute. */
   backoffMaxMs?: number;
+  /** Wait a random time between 0 and that delay. */
+  jitter?: boolean;
   /** The longest time that one attempt may run. The default is 1 hour. */
   timeoutMs?: number;
 }

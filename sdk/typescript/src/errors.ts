@@ -6,9 +6,10 @@ import { encode, pack, sendableText, unpack } from "./values.js";
 const MESSAGE_CHARACTERS = 4000;
 const TRACEBACK_CHARACTERS = 12000;
 const DETAILS_BYTES = 16 << 10;
+const RETRY_AFTER_MS = 3650 * 86_400_000;
 const CAUSES_MAX = 8;
 const CAUSE_CHARACTERS = 1000;
-const INHERITED_NAMES = /^(|Type|Range|Syntax|Reference|Eval|URI|Aggregate|NonRetryable)Error$/;
+const INHERITED_NAMES = /^(|Type|Range|Syntax|Reference|Eval|URI|Aggregate|NonRetryable|Retryable)Error$/;
 
 /** While a workflow function runs, `now` increases with each of its operations. Otherwise it is 0. */
 export const errorClock = { now: 0 };
@@ -77,6 +78,24 @@ export class NonRetryableError extends Error {
     super(message, options);
     if (options?.details !== undefined) this.details = options.details;
     if (errorClock.now) createdAt.set(this, errorClock.now);
+  }
+}
+
+/** Throw this in a step to say when its next attempt is due. It uses a retry, like any other error. */
+export class RetryableError extends Error {
+  override name = "RetryableError";
+  /** The delay in milliseconds, from 0 to ten years. It replaces the backoff, and no slot is in use meanwhile. */
+  readonly after: number | undefined;
+  /** Data for the workflow function, which gets it as `StepError.details` after the last attempt. */
+  declare details?: unknown;
+
+  constructor(message?: string, options?: { after?: number; cause?: unknown; details?: unknown }) {
+    super(message, options);
+    const { after, details } = options ?? {};
+    if (after !== undefined && (typeof after !== "number" || Number.isNaN(after)))
+      throw new TypeError(`after must be a number of milliseconds, but is ${inspect(after)}`);
+    this.after = after && Math.ceil(Math.min(Math.max(after, 0), RETRY_AFTER_MS));
+    if (details !== undefined) this.details = details;
   }
 }
 
@@ -180,6 +199,7 @@ const NAMES = new Map<unknown, string>(
     TimeoutError,
     WorkflowError,
     NonRetryableError,
+    RetryableError,
     CancelledError,
     NondeterminismError,
     StepError,

@@ -20,6 +20,7 @@ export {
   NondeterminismError,
   NonRetryableError,
   RequestError,
+  RetryableError,
   StepError,
   TimeoutError,
   UnavailableError,

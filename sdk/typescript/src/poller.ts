@@ -9,7 +9,7 @@
 import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
-import { failed, resultMembers } from "./calls.js";
+import { failed, mayHaveRetryTimes, resultMembers, withoutRetryTimes } from "./calls.js";
 import type { Assignment, CallId, Release, Result } from "./calls.js";
 import type { Host } from "./code/host.js";
 import { isInSlice } from "./code/turns.js";
@@ -47,6 +47,7 @@ interface Held {
   release?: Release;
   /** The longest time between heartbeats, or 0 for none. */
   beatMs: number;
+  isActivation: boolean;
   result?: Result;
   /** A batch with this result was refused, so it is now sent by itself. */
   alone?: boolean;
@@ -60,6 +61,7 @@ interface PollResponse {
   taken: CallId[];
   reset: boolean;
   protocol?: number;
+  retry_times?: boolean;
   warnings?: { process: string; message: string }[];
   signatures?: { process: string; signature: string }[];
 }
@@ -82,6 +84,7 @@ export class Poller {
   readonly #allocation = Number(process.env.CLUSTERD_ALLOCATION) || undefined; // Set in the task of a job.
   readonly #transport: Transport;
   readonly #processes: Offered[];
+  readonly #workflows: Set<string>;
   #service!: Host;
   readonly #held = new Map<CallId, Held>();
   readonly #unsent = new Set<CallId>();
@@ -92,6 +95,7 @@ export class Poller {
   #warnings = new Set<string>();
   readonly #stoppingCalls = new Set<CallId>(); // Cancelled, but their code still runs.
   protocol = 1; // What the node has said, or 0 before release 0.3. A node refuses the members of later protocols.
+  #takesRetryTimes = false;
   #responded?: Pinned; // The node of the last response, which the watchdog would poll.
   #giveUpAt?: number;
   #uploading = false; // The poll with a large result is open. It does not count in #open.
@@ -111,6 +115,7 @@ export class Poller {
 
   constructor(processes: Offered[], transport: Transport) {
     this.#processes = processes.map((offered) => ({ ...offered }));
+    this.#workflows = new Set(processes.filter(({ workflow }) => workflow).map(({ name }) => name));
     this.#transport = transport;
     this.#pinned = new Pinned(transport, transport.node);
   }
@@ -275,8 +280,9 @@ export class Poller {
     for (const call of this.#unsent) {
       const held = this.#held.get(call)!;
       if (sizeOf(held) > BATCH_CHARACTERS) continue;
-      // Only a response tells whether this node takes the details of an error.
-      if (this.#responded !== this.#pinned && typeof held.result === "object" && held.result.extras) continue;
+      // Only a response tells whether this node takes the details of an error, and retry times.
+      const hasDetails = typeof held.result === "object" && held.result.extras;
+      if (this.#responded !== this.#pinned && (hasDetails || mayHaveRetryTimes(held.result!))) continue;
       size += sizeOf(held);
       if (batch.size > 0 && (held.alone || size > BATCH_CHARACTERS)) break;
       batch.set(call, held);
@@ -328,6 +334,9 @@ export class Poller {
     this.#offerChanged &&= large;
     [this.#logs, this.#logCharacters] = [[], 0];
     this.#dropped.clear();
+    for (const held of this.#takesRetryTimes ? [] : batch.values())
+      if ((held.isActivation || typeof held.result === "object") && mayHaveRetryTimes(held.result!))
+        held.result = withoutRetryTimes(held.result!);
     const results = [...batch].map(
       ([call, held]) => `{"call":${JSON.stringify(call)},${resultMembers(held.result!, this.protocol)}}`,
     );
@@ -390,6 +399,7 @@ export class Poller {
     this.#failures = 0;
     if (this.#allocation && this.protocol === 1 && (response.protocol ?? 1) >= 2) this.offerAgain();
     if (!this.#plain) this.protocol = response.protocol ?? 1;
+    this.#takesRetryTimes = response.retry_times ?? false;
     if (response.reset) this.#sendResultsAgain();
     for (const call of response.taken) this.#forget(call, true);
     for (const call of response.cancel) this.#forget(call);
@@ -404,7 +414,8 @@ export class Poller {
       const { call, heartbeat_ms: every } = assignment;
       if (this.#held.has(call)) continue;
       const beatMs = Math.min(every / 3, 60000);
-      const held: Held = { release: undefined, beatMs, result: undefined };
+      const isActivation = this.#workflows.has(assignment.process) && "activation" in (assignment.input as object);
+      const held: Held = { release: undefined, beatMs, isActivation, result: undefined };
       if (beatMs) this.#beatBy(now + beatMs);
       this.#held.set(call, held);
       held.release = this.#service.start(assignment, (result) => this.#finished(call, held, result));

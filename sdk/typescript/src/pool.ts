@@ -10,6 +10,7 @@ import {
   type Result,
 } from "./calls.js";
 import { NonRetryableError } from "./errors.js";
+import { warnOnce } from "./options.js";
 import { decode, encode } from "./values.js";
 
 const HEARTBEAT_MS = 200; // A pool program is not told the process's heartbeat setting.
@@ -30,7 +31,10 @@ export async function servePool(handlers: ReadonlyMap<string, Handler>, slots: S
     };
     const task = { attempt, result: startStep(handlers, slots, attempt, input, { plain: true }) };
     tasks.set(call, task);
-    write(`{"call":${encode(call)},${resultMembers(await task.result, 0)}}\n`);
+    const result = await task.result;
+    if (typeof result !== "string" && result.retryAfterMs !== undefined)
+      warnOnce("the `after` of a RetryableError has no effect in a pool program; start it as a worker");
+    write(`{"call":${encode(call)},${resultMembers(result, 0)}}\n`);
     tasks.delete(call);
   };
   const heartbeats = setInterval(() => {

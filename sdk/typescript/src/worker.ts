@@ -1,12 +1,12 @@
 // The worker: JavaScript functions that serve processes, steps and workflows.
 import { isDeepStrictEqual } from "node:util";
-import { Slots, type Call, type Handler } from "./calls.js";
+import { NO_RETRY_TIMES, Slots, type Call, type Handler } from "./calls.js";
 import { Client } from "./client.js";
 import { check, type Mismatch } from "./code/check.js";
 import { checks } from "./code/checks.js";
 import { findFilled, outline } from "./code/defaults.js";
 import { Host } from "./code/host.js";
-import { checkOptions, describeIssues, wholeNumber } from "./definitions.js";
+import { checkOptions, describeIssues, ofType, wholeNumber } from "./definitions.js";
 import type {
   Schema,
   Step,
@@ -19,7 +19,7 @@ import type {
 } from "./definitions.js";
 import { ApiError, ClusterdError, NonRetryableError, UnavailableError } from "./errors.js";
 import { checkMiddleware, type Middleware } from "./middleware.js";
-import { scheduleMembers, type Schedule } from "./options.js";
+import { scheduleMembers, warnOnce, type Schedule } from "./options.js";
 import { Poller, type Offered } from "./poller.js";
 import { servePool } from "./pool.js";
 import type { Definition } from "./records.js";
@@ -94,12 +94,13 @@ function isBuild(): boolean {
   return Boolean(process.env.CLUSTERD_BUILD);
 }
 
-function declaredSettings(settings: StepSettings): object {
+function declaredSettings(settings: StepSettings, takesJitter = true): object {
   const numbers = Object.entries(STEP_SETTINGS).map(([name, member]) => [
     member,
     wholeNumber(name, settings[name as keyof typeof STEP_SETTINGS]),
   ]);
-  return { ...Object.fromEntries(numbers), rate: settings.rate, limit_by: settings.limitBy };
+  const jitter = (takesJitter && ofType("jitter", settings.jitter, "boolean")) || undefined;
+  return { ...Object.fromEntries(numbers), rate: settings.rate, limit_by: settings.limitBy, jitter };
 }
 
 /** Nothing records what a step's schema fills in, so a default that varies would differ between attempts. */
@@ -204,7 +205,7 @@ export class Worker {
     settings?: StepSettings & { schema?: undefined },
   ): Step<Args, Awaited<Result>>;
   step(name: string, body: StepFunction<unknown, unknown>, settings: StepSettings & { schema?: Schema } = {}): Step {
-    checkOptions("worker.step()", settings, [...Object.keys(STEP_SETTINGS), "rate", "limitBy", "schema"]);
+    checkOptions("worker.step()", settings, [...Object.keys(STEP_SETTINGS), "jitter", "rate", "limitBy", "schema"]);
     declaredSettings(settings);
     this.#offer({ name }, body);
     const { schema } = settings;
@@ -296,14 +297,27 @@ export class Worker {
     return this.#declare();
   }
 
+  /** An older cluster refuses `jitter`. That was the reason if it accepts the same declarations without it. */
   async #declare(signal?: AbortSignal): Promise<Definition[]> {
+    try {
+      return await this.#sendDeclarations(true, signal);
+    } catch (error) {
+      const hasJitter = [...this.functions.settings.values()].some(({ jitter }) => jitter);
+      if (!(error instanceof ApiError && error.status === 400 && hasJitter)) throw error;
+    }
+    const definitions = await this.#sendDeclarations(false, signal);
+    warnOnce(NO_RETRY_TIMES);
+    return definitions;
+  }
+
+  async #sendDeclarations(takesJitter: boolean, signal?: AbortSignal): Promise<Definition[]> {
     const steps: object[] = [];
     let tasks: object[] | undefined; // 0.4 refuses this member.
     for (const [name, settings] of this.functions.settings) {
       const task = this.functions.tasks.get(name);
-      (task ? (tasks ??= []) : steps).push({ name, settings: declaredSettings(settings), ...task });
+      (task ? (tasks ??= []) : steps).push({ name, settings: declaredSettings(settings, takesJitter), ...task });
     }
-    const workflows = this.#declarations;
+    const workflows = this.#declarations.map((each) => ({ ...each }));
     if (steps.length + workflows.length === 0 && !tasks && !isBuild()) return [];
     const pinned = isBuild() ? this.#pinned : undefined;
     const move = isBuild() && this.#moves.size > 0 ? Object.fromEntries(this.#moves) : undefined; // 0.4 refuses it.

@@ -6,6 +6,7 @@
 #include "base/utf8.h"
 #include "wire/instance_statements.h"
 #include "workflow/code/declaration.h"
+#include "workflow/version.h"
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define LOCK_DIRECTORY "lock/"
@@ -95,7 +96,8 @@ static int check_declaration(const struct credential *credential, const Clusterd
 		return error_set(error, ERR_LIMIT, "declarations can have at most 1 MiB");
 	if (credential->kind == CREDENTIAL_TASK)
 		return 0; /* The leader checks which job owns the names. */
-	int code = declarations_read(&arena, json.size != 0 ? json : SLICE(""), &definitions, &count, &newest, error);
+	int code = declarations_read(&arena, MACHINE_VERSION, json.size != 0 ? json : SLICE(""), &definitions, &count,
+	                             &newest, error);
 	for (uint32_t i = 0; i < count && code == 0; i++)
 		code = token_scope_check_name(credential, definitions[i].name, error);
 	arena_finish(&arena);

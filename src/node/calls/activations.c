@@ -37,6 +37,7 @@ void activation_add_answer(struct node *node, const struct call *call, struct ca
 
 struct text *exception_metadata(const struct call *call, struct text *metadata)
 {
-	bool wanted = call->owner->code != NULL && is_object(metadata) && metadata->size <= EXCEPTION_METADATA_MAX;
+	bool wanted = is_object(metadata) && metadata->size <= EXCEPTION_METADATA_MAX &&
+	              (call->owner->code != NULL || code_error_retry_after(text_slice(metadata)) >= 0);
 	return wanted ? text_hold(metadata) : NULL;
 }

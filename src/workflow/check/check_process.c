@@ -156,6 +156,11 @@ static void apply_backoff_max(struct setting_context *context, const struct synt
 	take_time(context, setting, 0, &settings_of(context)->backoff_max);
 }
 
+static void apply_jitter(struct setting_context *context, const struct syntax_setting *setting)
+{
+	settings_of(context)->jitter = setting_switch(context, &setting->key, setting->value);
+}
+
 static void apply_retries(struct setting_context *context, const struct syntax_setting *setting)
 {
 	const struct syntax_value *value = setting->value;
@@ -390,6 +395,7 @@ const struct setting_rule process_rules[] = {
 	{.name = "retries", .apply = apply_retries},
 	{.name = "backoff", .apply = apply_backoff},
 	{.name = "backoff_max", .apply = apply_backoff_max},
+	{.name = "jitter", .apply = apply_jitter, .since = FEATURE_RETRY_TIMES},
 	{.name = "concurrency", .apply = apply_concurrency, .since = FEATURE_CALL_LIMITS},
 	{.name = "rate", .apply = apply_rate, .since = FEATURE_CALL_LIMITS},
 	{.name = "limit_by", .apply = apply_limit_by, .since = FEATURE_LIMIT_BY},

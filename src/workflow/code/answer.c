@@ -22,7 +22,7 @@ enum {
 	OP, REF, NAME, OUTPUT, VALUE, ARGS, KEY, MS, UNTIL, TIMEOUT, DELAY, QUEUE, PRIORITY, DETACHED, CHILD, INSTANCE,
 	RETRIES, BACKOFF, BACKOFF_MAX, STARTED, ERROR, TYPE, TRACEBACK, RETRY, TIMED_OUT, SETTLED, COMPENSATED,
 	DETAILS, CAUSED_BY, CLEANUP, INSTANCE_KEY, WORKFLOW, REDELIVER, TRACEPARENT, REQUEST,
-	INTERRUPTIBLE, CONCURRENCY, RATE, LIMIT_BY, LABELS, DEADLINE, DRAWS, NAMES, MEMBERS
+	INTERRUPTIBLE, CONCURRENCY, RATE, LIMIT_BY, LABELS, DEADLINE, DRAWS, NAMES, JITTER, RETRY_AFTER, MEMBERS
 };
 
 static const char *const member_names[MEMBERS + 1] = {
@@ -30,7 +30,8 @@ static const char *const member_names[MEMBERS + 1] = {
 	"priority", "detached", "child", "instance", "retries", "backoff_ms", "backoff_max_ms", "started", "error",
 	"type", "traceback", "retry", "timed_out", "settled", "compensated", "details", "caused_by", "cleanup",
 	"instance_key", "workflow", "redeliver", "traceparent", "request",
-	"interruptible", "concurrency", "rate", "limit_by", "labels", "deadline_ms", "draws", "names", NULL,
+	"interruptible", "concurrency", "rate", "limit_by", "labels", "deadline_ms", "draws", "names",
+	"jitter", "retry_after_ms", NULL,
 };
 
 #define HAS(member) (UINT64_C(1) << (member))
@@ -44,7 +45,7 @@ static const struct {
 } shapes[CODE_OP_COUNT] = {
 	[CODE_RUN] = {HAS(REF) | HAS(NAME), 0, HAS(OUTPUT) | HAS(RETRIES) | HAS(BACKOFF) | HAS(BACKOFF_MAX) |
 	              HAS(STARTED) | EXCEPTION | HAS(RETRY) | HAS(TIMED_OUT) | HAS(CLEANUP) |
-	              HAS(INTERRUPTIBLE) | HAS(CONCURRENCY) | HAS(RATE) | HAS(LIMIT_BY)},
+	              HAS(INTERRUPTIBLE) | HAS(CONCURRENCY) | HAS(RATE) | HAS(LIMIT_BY) | HAS(JITTER) | HAS(RETRY_AFTER)},
 	[CODE_CALL] = {HAS(REF) | HAS(NAME), 0, HAS(ARGS) | HAS(CLEANUP)},
 	[CODE_SLEEP] = {HAS(REF), HAS(MS) | HAS(UNTIL), HAS(NAME)},
 	[CODE_SIGNAL] = {HAS(REF) | HAS(NAME), 0, HAS(KEY) | HAS(TIMEOUT)},
@@ -100,6 +101,8 @@ void code_error_write(struct code_error error, struct json_writer *json)
 		json_write_slice(json, "type", error.type);
 	if (error.traceback.size != 0)
 		json_write_slice(json, "traceback", error.traceback);
+	if (member_given(error.retry_after))
+		json_write_raw(json, "retry_after_ms", error.retry_after);
 	code_error_write_details(error, json);
 	json_end_object(json);
 }
@@ -118,6 +121,15 @@ void code_error_read_details(struct slice metadata, struct code_error *error)
 		return;
 	json_member(metadata, SLICE("details"), &error->details);
 	json_member(metadata, SLICE("caused_by"), &error->caused_by);
+}
+
+msec code_error_retry_after(struct slice metadata)
+{
+	struct slice member;
+	long long delay;
+	bool given = metadata.size != 0 && json_check(metadata, NULL) == 0 && json_kind(metadata) == JSON_OBJECT &&
+	             json_member(metadata, SLICE("retry_after_ms"), &member);
+	return given && json_integer(member, 0, RETRY_AFTER_MAX, &delay) == 0 ? delay : -1;
 }
 
 static const char *alternatives(uint64_t version, enum code_op op)
@@ -158,7 +170,7 @@ static int check_shape(uint64_t version, enum code_op op, const struct slice *va
 
 static int read_numbers(const struct slice *values, struct code_command *command, struct error *error)
 {
-	int64_t ref = 0, child = 0, instance = 0, priority = 0, settled = 0, request = 0;
+	int64_t ref = 0, child = 0, instance = 0, priority = 0, settled = 0, request = 0, retry_after = 0;
 	const struct {
 		int member;
 		int64_t low, high, *number;
@@ -179,6 +191,7 @@ static int read_numbers(const struct slice *values, struct code_command *command
 		{CONCURRENCY, 1, CONCURRENCY_MAX, &command->concurrency},
 		{BACKOFF, 0, TIME_MAX, &command->backoff_ms},
 		{BACKOFF_MAX, 0, TIME_MAX, &command->backoff_max_ms},
+		{RETRY_AFTER, 0, RETRY_AFTER_MAX, &retry_after},
 	};
 	int code = 0;
 	for (size_t i = 0; i < sizeof rules / sizeof rules[0] && code == 0; i++)
@@ -195,10 +208,11 @@ static int read_numbers(const struct slice *values, struct code_command *command
 
 static int read_flags(const struct slice *values, struct code_command *command, struct error *error)
 {
-	static const int members[] = {DETACHED,    STARTED, RETRY,     TIMED_OUT,
-	                              COMPENSATED, CLEANUP, REDELIVER, INTERRUPTIBLE};
-	bool *const flags[] = {&command->detached,    &command->started, &command->retry,     &command->timed_out,
-	                       &command->compensated, &command->cleanup, &command->redeliver, &command->interruptible};
+	static const int members[] = {DETACHED, STARTED,   RETRY,         TIMED_OUT, COMPENSATED,
+	                              CLEANUP,  REDELIVER, INTERRUPTIBLE, JITTER};
+	bool *const flags[] = {&command->detached,  &command->started,       &command->retry,
+	                       &command->timed_out, &command->compensated,   &command->cleanup,
+	                       &command->redeliver, &command->interruptible, &command->jitter};
 	int code = 0;
 	for (size_t i = 0; i < sizeof members / sizeof members[0] && code == 0; i++)
 		code = member_flag(member_names[members[i]], values[members[i]], flags[i], error);
@@ -228,6 +242,7 @@ static int read_texts(struct arena *arena, const struct slice *values, struct co
 	}
 	command->error.details = values[DETAILS];
 	command->error.caused_by = values[CAUSED_BY];
+	command->error.retry_after = values[RETRY_AFTER];
 	command->error = code_error_cut(command->error);
 	if ((shapes[command->op].required & HAS(NAME)) == 0)
 		command->name = slice_of(code_op_names[command->op]);
@@ -318,6 +333,8 @@ static int read_command(struct arena *arena, uint64_t version, struct slice json
 	                               .backoff_max_ms = -1,
 	                               .retry = true};
 	memcpy(names, member_names, sizeof names);
+	if (version < FEATURE_RETRY_TIMES)
+		names[JITTER] = NULL;
 	if (version < FEATURE_SEVERAL_NAMES)
 		names[NAMES] = NULL;
 	if (version < FEATURE_ERROR_DETAILS)

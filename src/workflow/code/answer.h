@@ -11,6 +11,7 @@
 #define ANSWER_COMMANDS_MAX 2000
 #define ANSWER_SIZE_MAX (12u << 20) /* so that it fits into a log entry together with other results */
 #define WAIT_NAMES_MAX 64
+#define RETRY_AFTER_MAX ((int64_t)3650 * 86400000)
 #define ANSWER_TOKEN_MAX 64
 #define ERROR_MESSAGE_MAX 4096
 #define ERROR_TYPE_MAX 256
@@ -51,8 +52,9 @@ struct code_error {
 	struct slice message;
 	struct slice type;
 	struct slice traceback;
-	struct slice details;   /* JSON; the members above are plain text */
-	struct slice caused_by; /* JSON */
+	struct slice details;     /* JSON; the members above are plain text */
+	struct slice caused_by;   /* JSON */
+	struct slice retry_after; /* JSON: the milliseconds until the next attempt */
 };
 
 struct code_command {
@@ -84,7 +86,7 @@ struct code_command {
 	int64_t concurrency;   /* 0: no limit */
 	struct slice rate;     /* plain text that has not been checked; empty: no limit */
 	struct slice limit_by; /* JSON; empty: none */
-	bool interruptible;
+	bool interruptible, jitter;
 	bool started, failed, retry, timed_out;
 	struct code_error error; /* also of `fail` */
 	uint64_t settled;
@@ -121,5 +123,7 @@ void code_error_write(struct code_error error, struct json_writer *json);
 /* These two handle only the members `details` and `caused_by` of such an object. `metadata` may be any text. */
 void code_error_write_details(struct code_error error, struct json_writer *json);
 void code_error_read_details(struct slice metadata, struct code_error *error);
+/* The delay that such an object asks for, or -1. `metadata` may be any text. */
+msec code_error_retry_after(struct slice metadata);
 
 #endif

@@ -9,6 +9,7 @@
 #include "workflow/code/schedule.h"
 #include "workflow/code/signature.h"
 #include "workflow/types/file_value.h"
+#include "workflow/version.h"
 
 #include <xxhash.h>
 
@@ -45,24 +46,26 @@ static int read_limit_by(struct arena *arena, struct slice json, struct definiti
 	return code != 0 || known ? code : error_set(error, ERR_INVALID, "limit_by must be the name of a parameter");
 }
 
-static int read_settings(struct arena *arena, struct slice json, struct definition *definition, struct error *error)
+static int read_settings(struct arena *arena, uint64_t version, struct slice json, struct definition *definition,
+                         struct error *error)
 {
 	struct process_settings *settings = &definition->settings;
-	enum { RETRIES, CONCURRENCY, TIMEOUT, START_TIMEOUT, HEARTBEAT, BACKOFF, BACKOFF_MAX, RATE, LIMIT_BY, COUNT };
-	static const char *const names[] = {"retries",      "concurrency", "timeout_ms",     "start_timeout_ms",
-	                                    "heartbeat_ms", "backoff_ms",  "backoff_max_ms", "rate",
-	                                    "limit_by",     NULL};
+	enum { RETRIES, CONCURRENCY, TIMEOUT, START_TIMEOUT, HEARTBEAT, BACKOFF, BACKOFF_MAX, RATE, LIMIT_BY, JITTER };
+	const char *jitter = version >= FEATURE_RETRY_TIMES ? "jitter" : NULL;
+	const char *const names[] = {"retries",    "concurrency",    "timeout_ms", "start_timeout_ms", "heartbeat_ms",
+	                             "backoff_ms", "backoff_max_ms", "rate",       "limit_by",         jitter,
+	                             NULL};
 	int64_t numbers[RATE] = {[RETRIES] = settings->retries,
 	                         [TIMEOUT] = settings->timeout,
 	                         [BACKOFF] = settings->backoff,
 	                         [BACKOFF_MAX] = settings->backoff_max};
-	struct slice values[COUNT];
+	struct slice values[JITTER + 1] = {0};
 	int code = members_read(json, names, values, error);
 	for (int i = 0; i < RATE && code == 0; i++) {
 		int64_t high = i == RETRIES ? SETTING_RETRIES_MAX : i == CONCURRENCY ? CONCURRENCY_MAX : TIME_MAX;
 		code = member_integer(names[i], values[i], i != RETRIES && i < BACKOFF, high, &numbers[i], error);
 	}
-	if (code != 0)
+	if (code != 0 || (code = member_flag("jitter", values[JITTER], &settings->jitter, error)) != 0)
 		return code;
 	if (numbers[BACKOFF] > numbers[BACKOFF_MAX] && !member_given(values[BACKOFF_MAX]))
 		numbers[BACKOFF_MAX] = numbers[BACKOFF];
@@ -144,6 +147,8 @@ static void print_settings(const struct process_settings *settings, struct buffe
 	print_time("heartbeat", settings->heartbeat, out);
 	print_time("backoff", settings->backoff, out);
 	print_time("backoff_max", settings->backoff_max, out);
+	if (settings->jitter)
+		buffer_append_string(out, "  jitter = true\n");
 	if (settings->concurrency != 0)
 		buffer_format(out, "  concurrency = %u\n", settings->concurrency);
 	if (settings->rate_count != 0)
@@ -204,8 +209,8 @@ static void update_step(const struct definition *task)
 	step->step = step->schedule = NULL;
 }
 
-static int read_one(struct arena *arena, struct slice json, bool may_schedule, struct definition *definition,
-                    struct error *error)
+static int read_one(struct arena *arena, uint64_t version, struct slice json, bool may_schedule,
+                    struct definition *definition, struct error *error)
 {
 	enum { NAME, PARAMETERS, RESULT, SETTINGS, SCHEDULE, COUNT };
 	const char *const names[] = {"name", "parameters", "result", "settings", may_schedule ? "schedule" : NULL,
@@ -228,7 +233,7 @@ static int read_one(struct arena *arena, struct slice json, bool may_schedule, s
 	if (code == 0 && has_settings && definition->kind == DEFINITION_WORKFLOW && definition->step == NULL)
 		code = error_set(error, ERR_INVALID, "a workflow has no settings");
 	if (code == 0 && has_settings)
-		code = read_settings(arena, values[SETTINGS], definition, error);
+		code = read_settings(arena, version, values[SETTINGS], definition, error);
 	if (code == 0 && member_given(values[SCHEDULE]) &&
 	    schedule_read_own(arena, values[SCHEDULE], definition, error) != 0)
 		code = error_prefix(error, "schedule");
@@ -240,7 +245,7 @@ static int read_one(struct arena *arena, struct slice json, bool may_schedule, s
 	return 0;
 }
 
-static int read_list(struct arena *arena, struct slice json, enum list list, bool may_schedule,
+static int read_list(struct arena *arena, uint64_t version, struct slice json, enum list list, bool may_schedule,
                      struct definition *definitions, uint32_t *count, struct error *error)
 {
 	struct json_iterator items;
@@ -251,7 +256,7 @@ static int read_list(struct arena *arena, struct slice json, enum list list, boo
 		struct definition *definition = &definitions[*count];
 		definition->kind = list == STEPS ? DEFINITION_PROCESS : DEFINITION_WORKFLOW;
 		definition->step = list == TASKS ? arena_alloc(arena, sizeof *definition->step) : NULL;
-		int code = read_one(arena, item, may_schedule, definition, error);
+		int code = read_one(arena, version, item, may_schedule, definition, error);
 		if (code != 0)
 			return code;
 		for (uint32_t i = 0; i < *count; i++) {
@@ -264,8 +269,8 @@ static int read_list(struct arena *arena, struct slice json, enum list list, boo
 	return 0;
 }
 
-int declarations_read(struct arena *arena, struct slice json, struct definition **ret_definitions, uint32_t *ret_count,
-                      bool *ret_newest, struct error *error)
+int declarations_read(struct arena *arena, uint64_t version, struct slice json, struct definition **ret_definitions,
+                      uint32_t *ret_count, bool *ret_newest, struct error *error)
 {
 	const char *const names[] = {"steps", "workflows", ret_newest != NULL ? "tasks" : NULL, "newest", NULL};
 	struct slice lists[LIST_COUNT + 1] = {0};
@@ -287,8 +292,8 @@ int declarations_read(struct arena *arena, struct slice json, struct definition 
 	*ret_definitions = arena_alloc(arena, (total + 1) * sizeof **ret_definitions);
 	*ret_count = 0;
 	for (enum list list = STEPS; list < LIST_COUNT && code == 0; list++)
-		code = read_list(arena, lists[list], list, list != STEPS && ret_newest != NULL, *ret_definitions,
-		                 ret_count, error);
+		code = read_list(arena, version, lists[list], list, list != STEPS && ret_newest != NULL,
+		                 *ret_definitions, ret_count, error);
 	return code;
 }
 

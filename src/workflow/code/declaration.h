@@ -11,9 +11,10 @@
 #define ACTIVATION_HEARTBEAT_MS 15000
 
 /* Returns definitions that have no version yet. They point into the arena and into `json`. The members `newest`,
- * `tasks` and `schedule` are accepted only if `ret_newest` is not NULL. ERR_INVALID. */
-int declarations_read(struct arena *arena, struct slice json, struct definition **ret_definitions, uint32_t *ret_count,
-                      bool *ret_newest, struct error *error);
+ * `tasks` and `schedule` are accepted only if `ret_newest` is not NULL. `version` is that of the state machine.
+ * ERR_INVALID. */
+int declarations_read(struct arena *arena, uint64_t version, struct slice json, struct definition **ret_definitions,
+                      uint32_t *ret_count, bool *ret_newest, struct error *error);
 /* Gives a new definition its version, and a workflow its duties. */
 void declaration_complete(struct arena *arena, struct definition *definition, uint32_t version, uint32_t since);
 

@@ -28,6 +28,8 @@ void run_settings_write(const struct code_command *command, struct buffer *out)
 		json_write_int(&json, "backoff_ms", command->backoff_ms);
 	if (command->backoff_max_ms >= 0)
 		json_write_int(&json, "backoff_max_ms", command->backoff_max_ms);
+	if (command->jitter)
+		json_write_int(&json, "jitter", 1);
 	if (command->interruptible)
 		json_write_bool(&json, "interruptible", true);
 	if (command->concurrency != 0)

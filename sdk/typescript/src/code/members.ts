@@ -12,6 +12,7 @@ const RUN_OPTIONS = [
   "retries",
   "backoffMs",
   "backoffMaxMs",
+  "jitter",
   "timeoutMs",
   "args",
   "interruptible",
@@ -50,6 +51,7 @@ export function runMembers(options: RunOptions): string {
     member("retries", integerIn("retries", wholeNumber("retries", options.retries), 0, COUNT_MAX)) +
     member("backoff_ms", wholeNumber("backoffMs", options.backoffMs)) +
     member("backoff_max_ms", wholeNumber("backoffMaxMs", options.backoffMaxMs)) +
+    member("jitter", ofType("jitter", options.jitter, "boolean") || undefined) +
     member("interruptible", ofType("interruptible", options.interruptible, "boolean") || undefined) +
     member("concurrency", integerIn("concurrency", options.concurrency, 1, COUNT_MAX)) +
     member("rate", ofType("rate", options.rate, "string") ?? undefined) +

@@ -10,6 +10,7 @@ struct retry_policy {
 	uint32_t retries;
 	msec backoff;
 	msec backoff_max;
+	bool jitter;
 };
 
 static inline bool runs_code(const struct running *running)

@@ -92,14 +92,16 @@ struct retry_policy call_retry_policy(const struct call *call)
 {
 	const struct process_settings *settings = &call->process->settings;
 	if (call->process->duty == DUTY_CALL)
-		return (struct retry_policy){settings->retries, settings->backoff, settings->backoff_max};
+		return (struct retry_policy){settings->retries, settings->backoff, settings->backoff_max,
+		                             settings->jitter};
 	msec backoff = run_setting_number(text_slice(call->args), "backoff_ms", settings->backoff);
 	msec backoff_max = run_setting_number(text_slice(call->args), "backoff_max_ms",
 	                                      later(backoff, settings->backoff_max));
 	/* Attempts that use no retry would otherwise follow one another at a constant rate for ever. */
 	msec least = call->lost != 0 ? delay_after(call->lost - 1) : 0;
 	return (struct retry_policy){(uint32_t)run_setting_number(text_slice(call->args), "retries", settings->retries),
-	                             later(backoff, least), later(backoff_max, least)};
+	                             later(backoff, least), later(backoff_max, least),
+	                             run_setting_number(text_slice(call->args), "jitter", 0) != 0};
 }
 
 static int fail_first_attempt(struct machine *machine, struct call *call, const struct code_command *command)

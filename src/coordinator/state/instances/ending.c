@@ -36,8 +36,8 @@ uint32_t call_attempt_number(const struct machine *machine, const struct call *c
 }
 
 /* Doubles from `backoff` up to `backoff_max`, then up to a tenth less, derived from who waits, so that calls that failed together
- * do not come back together. */
-static msec backoff_of(const struct call *call)
+ * do not come back together. With `jitter` it is up to all of it less. `after` is the delay that the step has asked for, or -1. */
+static msec backoff_of(const struct call *call, msec after)
 {
 	const struct retry_policy policy = call_retry_policy(call);
 	msec wait = policy.backoff;
@@ -47,7 +47,9 @@ static msec backoff_of(const struct call *call)
 		wait = policy.backoff_max;
 	uint64_t mixed = (call->owner->id * 1000003u + call->ref) * 1000003u + call->attempts;
 	mixed = (mixed ^ (mixed >> 29)) * 0xBF58476D1CE4E5B9u;
-	return wait - (msec)((mixed >> 32) % (uint64_t)(wait / 10 + 1));
+	if (policy.jitter)
+		return (after > 0 ? after : 0) + (msec)((mixed >> 16) % (uint64_t)(wait + 1));
+	return after >= 0 ? after : wait - (msec)((mixed >> 32) % (uint64_t)(wait / 10 + 1));
 }
 
 static void failure_detail(struct machine *machine, const struct call *call, const struct command_returned *returned)
@@ -70,7 +72,8 @@ static int back_off(struct machine *machine, struct call *call, const struct com
 {
 	call->state = CALL_BACKOFF;
 	call_note_trouble(machine, call);
-	call->due_ms = machine->now + backoff_of(call);
+	msec after = machine->version >= FEATURE_RETRY_TIMES ? code_error_retry_after(returned->metadata) : -1;
+	call->due_ms = machine->now + backoff_of(call, after);
 	if (call->lost != 0 && failure_is_unreadable(machine->version, returned->metadata))
 		call->due_ms = machine->now + delay_after(call->lost - 1); /* it uses no retry, so nothing else slows it */
 	failure_detail(machine, call, returned);

@@ -227,7 +227,7 @@ static int build_loaded(void *context, const struct catalog_build *row)
 	build->reverted = row->reverted;
 	if (row->declaration.data == NULL)
 		return build->promoted == 0 ? 0 : ERR_CORRUPT;
-	if (build_declaration_read(build, row->declaration, &build->declaration, &ignored) != 0)
+	if (build_declaration_read(build, MACHINE_VERSION, row->declaration, &build->declaration, &ignored) != 0)
 		return ERR_CORRUPT;
 	if (build->promoted != 0)
 		build_own_names(machine, build);

@@ -28,8 +28,8 @@ int build_control(struct machine *machine, const struct job_control *control, st
 int build_correct(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
 
 /* job_declarations.c */
-int build_declaration_read(const struct build *build, struct slice text, struct build_declaration **ret_declaration,
-                           struct error *error);
+int build_declaration_read(const struct build *build, uint64_t version, struct slice text,
+                           struct build_declaration **ret_declaration, struct error *error);
 void build_declaration_destroy(struct build_declaration *declaration); /* NULL is fine */
 int build_declare(struct machine *machine, struct build *build, struct slice text, struct answer *ret_answer);
 int build_register(struct machine *machine, const struct build *build, struct error *refusal);

@@ -146,8 +146,8 @@ static void set_scope(struct build_declaration *declaration, struct slice patter
 	buffer_finish(&scope);
 }
 
-int build_declaration_read(const struct build *build, struct slice text, struct build_declaration **ret_declaration,
-                           struct error *error)
+int build_declaration_read(const struct build *build, uint64_t version, struct slice text,
+                           struct build_declaration **ret_declaration, struct error *error)
 {
 	struct slice pinned = SLICE("[]");
 	struct slice moves = {0};
@@ -162,8 +162,8 @@ int build_declaration_read(const struct build *build, struct slice text, struct 
 	struct build_declaration *declaration = mem_zero(sizeof *declaration);
 	declaration->text = keep(declaration, text);
 	split(declaration, &pinned, &moves, &results);
-	int code = declarations_read(&declaration->arena, declaration->registered, &definitions, &count, &newest,
-	                             error);
+	int code = declarations_read(&declaration->arena, version, declaration->registered, &definitions, &count,
+	                             &newest, error);
 	for (uint32_t i = 0; i < count && code == 0; i++) {
 		struct build_name *name = arena_alloc(&declaration->arena, sizeof *name);
 		*name = (struct build_name){.declared = &definitions[i], .build = build};
@@ -359,7 +359,7 @@ int build_check_declaration(const struct machine *machine, const struct build *b
                             struct buffer *out, bool *ret_is_new, struct error *error)
 {
 	struct build_declaration *declaration = NULL;
-	int code = build_declaration_read(build, text, &declaration, error);
+	int code = build_declaration_read(build, machine->version, text, &declaration, error);
 	if (code != 0)
 		return code;
 	bool same = build->declaration != NULL && slice_equal(build->declaration->text, text);
@@ -392,7 +392,7 @@ int build_declare(struct machine *machine, struct build *build, struct slice tex
 	if (!is_new)
 		return 0;
 	build_declaration_destroy(build->declaration);
-	int code = build_declaration_read(build, text, &build->declaration, &refusal);
+	int code = build_declaration_read(build, machine->version, text, &build->declaration, &refusal);
 	assert(code == 0);
 	return build_save(machine, build);
 }
@@ -418,8 +418,9 @@ static bool have_same_settings(const struct process_settings *one, const struct 
 	return one->retries == other->retries && one->timeout == other->timeout &&
 	       one->start_timeout == other->start_timeout && one->heartbeat == other->heartbeat &&
 	       one->backoff == other->backoff && one->backoff_max == other->backoff_max &&
-	       one->concurrency == other->concurrency && one->rate_count == other->rate_count &&
-	       one->rate_period == other->rate_period && slice_equal(one->limit_by, other->limit_by);
+	       one->jitter == other->jitter && one->concurrency == other->concurrency &&
+	       one->rate_count == other->rate_count && one->rate_period == other->rate_period &&
+	       slice_equal(one->limit_by, other->limit_by);
 }
 
 void declarations_warn(const struct machine *machine, const struct registration *registration, struct buffer *out)
