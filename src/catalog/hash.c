@@ -56,6 +56,7 @@ static const char *const tables[] = {
 	"SELECT * FROM job_task ORDER BY job, task",
 	"SELECT * FROM rollout ORDER BY job",
 	"SELECT * FROM build ORDER BY job, build",
+	"SELECT * FROM task_build ORDER BY process, version",
 	"SELECT * FROM released_version ORDER BY name, version",
 	"SELECT * FROM expired_job ORDER BY name",
 	"SELECT * FROM node_restart ORDER BY node",

@@ -22,6 +22,7 @@
 #include "catalog/schema7/replicas.h"
 #include "catalog/schema7/routes.h"
 #include "catalog/schema7/streams.h"
+#include "catalog/schema8/builds.h"
 
 #include <assert.h>
 
@@ -449,7 +450,8 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	SCHEMA_7_BUILDS SCHEMA_7_FILES SCHEMA_7_IMAGES SCHEMA_7_LINKS SCHEMA_7_PROJECTS,
 
 	/* 8. Nothing new is written until the cluster uses state machine version 7. */
-	"ALTER TABLE volume ADD COLUMN stamp TEXT;", /* base/volume_stamp.h */
+	"ALTER TABLE volume ADD COLUMN stamp TEXT;" /* base/volume_stamp.h */
+	SCHEMA_8_BUILDS,
 };
 
 const char *schema_migration(int version)

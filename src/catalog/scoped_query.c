@@ -45,10 +45,16 @@ static void write_rest(const char *sql, struct buffer *out)
 void scoped_query_write(const char *sql, struct slice workflows, struct buffer *out)
 {
 	assert(workflows.size == 0 || name_patterns_valid(workflows));
-	buffer_append_string(out, INSTANCES_WHERE "0");
-	/* The unary plus keeps SQLite with the index that it uses without a scope. */
-	for (struct slice pattern; name_patterns_next(&workflows, &pattern);)
-		buffer_format(out, " OR +process GLOB '%.*s'", SLICE_ARGS(pattern));
+	/* The unary plus keeps SQLite with the index that it uses without a scope. A job can have more names than
+	 * SQLite allows terms in an expression, so they are a list. */
+	buffer_append_string(out, INSTANCES_WHERE "+process IN (''");
+	for (struct slice rest = workflows, pattern; name_patterns_next(&rest, &pattern);)
+		buffer_format(out, ",'%.*s'", SLICE_ARGS(pattern));
+	buffer_append_char(out, ')');
+	for (struct slice pattern; name_patterns_next(&workflows, &pattern);) {
+		if (memchr(pattern.data, '*', pattern.size) != NULL)
+			buffer_format(out, " OR +process GLOB '%.*s'", SLICE_ARGS(pattern));
+	}
 	write_rest(sql, out);
 }
 

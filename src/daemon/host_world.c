@@ -165,13 +165,13 @@ static void task_wants(void *context, const struct job_program *program)
 	programs_want(((struct host *)context)->programs, program);
 }
 
-void host_task_token_changed(void *context, uint64_t id, struct slice token, bool serves, struct slice keys, bool valid)
+void host_task_token_changed(void *context, uint64_t id, struct slice token, struct slice worker_job, struct slice keys, bool valid)
 {
 	struct node *node = ((struct host *)context)->node;
 	struct token_key key;
 	token_derive(token, &key);
-	if (valid && serves)
-		node_add_worker_credential(node, &key, id);
+	if (valid && worker_job.size != 0)
+		node_add_worker_credential(node, &key, id, worker_job);
 	else if (valid && keys.size != 0)
 		node_add_keys_credential(node, &key, id, keys);
 	else if (valid)

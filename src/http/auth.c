@@ -159,6 +159,8 @@ static bool check_role(struct exchange *exchange, const struct credential *crede
 	struct error error;
 	if (route == NULL || route_allows(route, credential->role))
 		return true;
+	if (credential_is_of_job(credential) && route_allows(route, TOKEN_ROLE_APP))
+		return true;
 	if (credential->kind == CREDENTIAL_TASK && credential->role == TOKEN_ROLE_APP &&
 	    strcmp(route->name, "getStatus") == 0)
 		return true; /* for a job with `keys`; see node/api/scope_rules.c */

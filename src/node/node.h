@@ -338,7 +338,7 @@ bool node_credentials_pending(const struct node *node);
 bool node_connection_authenticated(struct node *node, uint64_t connection, const unsigned char identity[TOKEN_IDENTITY_SIZE]);
 /* A credential that only this node accepts, limited to one allocation, or to a step if that is 0. Removal closes its connections. */
 void node_add_task_credential(struct node *node, const struct token_key *key, uint64_t allocation);
-void node_add_worker_credential(struct node *node, const struct token_key *key, uint64_t allocation); /* of a worker job */
+void node_add_worker_credential(struct node *node, const struct token_key *key, uint64_t allocation, struct slice job);
 void node_add_keys_credential(struct node *node, const struct token_key *key, uint64_t allocation, struct slice prefix);
 void node_remove_task_credential(struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE]);
 

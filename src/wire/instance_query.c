@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "base/labels.h"
 #include "catalog/fork_queries.h"
+#include "wire/listings.h"
 
 #include <inttypes.h>
 #include <limits.h>
@@ -302,8 +303,13 @@ static void add_action_conditions(struct buffer *sql, unsigned only)
 	if ((only & ONLY_UNCANCELLED) != 0)
 		buffer_append_string(sql, " AND pi_instance.phase IS NOT 'cancelling'");
 	if ((only & ONLY_OLD_BUILDS) != 0)
-		buffer_append_string(sql, " AND (pi_instance.worker_job, pi_instance.build) IN "
-		                          "(SELECT job, build FROM build WHERE state = 'old')");
+		buffer_append_string(sql,
+		                     " AND ((pi_instance.worker_job, pi_instance.build) IN "
+		                     "(SELECT job, build FROM build WHERE state = 'old') OR pi_instance.build IS NULL"
+		                     " AND pi_instance.process || '@' || pi_instance.version IN (SELECT e.value"
+		                     " FROM (SELECT 1" NEWER_BUILD_COLUMN(
+					     "task_versions") " FROM build AS listed"
+		                                              " WHERE state = 'old'), json_each(task_versions) AS e))");
 	if ((only & ONLY_UNAWAITED) != 0)
 		buffer_append_string(sql, " AND NOT EXISTS (SELECT 1 FROM instance_parent AS link"
 		                          " WHERE link.instance = pi_instance.id AND link.ref <> 0)");

@@ -72,7 +72,7 @@
 	"  AND (?3 = '' OR a.id IN (SELECT max(id) FROM allocation WHERE job IN newest GROUP BY job, task)))" \
 	" ORDER BY 1"
 
-/* A column that a server of release 0.4 lacks. There the name refers to the NULL of the enclosing query. */
+/* A column that an older server lacks. There the name refers to the NULL of the enclosing query. */
 #define NEWER_BUILD_COLUMN(name) \
 	", (SELECT (SELECT " name " FROM worker_build AS own WHERE own.job = listed.job AND own.build = listed.build)" \
 	" FROM (SELECT NULL AS " name ")) AS " name

@@ -49,9 +49,29 @@ same "a waiting task runs on the new build" "$(of a workflow wait 4)" '"2 dan"'
 quietly of a workflow retry names-2
 same "so does a retry" "$(of a workflow wait names-2)" '"2 bug"'
 
+counts() { of a sql "SELECT build, instances FROM worker_build WHERE instances > 0 ORDER BY build" | tail -n +2 | xargs; }
+same "waiting tasks count for the build that will run them" "$(counts)" "2 2"
+quietly of a workflow start Greet gus --key moved --delay 1h
+quietly of a setting set paused true
+quietly of a workflow start Greet hal --key ready
+quietly of a workflow pause ready
+quietly of a setting set paused false
 deploy 3 ', polite: bool = True'
+same "which may be an old one" "$(counts)" "2 4"
+quietly of a workflow move ready
+same "a task can be moved" "$(counts)" "2 3 3 1"
+quietly of a workflow resume ready
+same "and then runs the new code" "$(of a workflow wait ready)" '"3 hal"'
+quietly of a workflow move --all --key-prefix moved --yes
+same "also with --all" "$(counts)" "2 2 3 1"
 quietly of a workflow resume 5
 same "a task stays on the last build with its signature" "$(of a workflow wait 5)" '"2 fay"'
 same "a debounce gives its instance the new signature" \
-	"$(of a workflow start Greet eve false --key last --debounce 1ms --wait) $(of a workflow count)" '"3 eve" 5'
+	"$(of a workflow start Greet eve false --key last --debounce 1ms --wait) $(of a workflow count)" '"3 eve" 7'
+
+sed -i 's/polite: bool = True/polite: bool = True, *, size: int/' tasks.py
+has "a check covers tasks" "$(of a deploy --check --name tasks --env "PYTHONPATH=$root/sdk/python" -- python3 -B tasks.py 2>&1)" \
+	"1, such as instance 6: signature"
+deploy 4 ', size: int'
+has "a task does not move to code that refuses it" "$(refused workflow move moved)" "do not take its arguments"
 finish

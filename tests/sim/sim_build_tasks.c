@@ -130,7 +130,7 @@ static void connect_with_token(struct sim *sim, struct task_worker *worker, uint
 	sim->next_connection += 2;
 	worker->stage = STAGE_SESSION;
 	worker->due = 0;
-	node_add_worker_credential(worker->server->node, &key, allocation);
+	node_add_worker_credential(worker->server->node, &key, allocation, SLICE(""));
 	if (!node_connection_authenticated(worker->server->node, worker->connection, key.identity))
 		server_fail(worker->server, "refuses the token of allocation %" PRIu64, allocation);
 }

@@ -13,11 +13,14 @@
 	"ALTER TABLE build ADD COLUMN env TEXT;" \
 	"ALTER TABLE build ADD COLUMN reverted INTEGER NOT NULL DEFAULT 0;" \
 	"ALTER TABLE pi_instance ADD COLUMN move_to INTEGER;" \
+	WORKER_BUILD_VIEW("", "")
+
+#define WORKER_BUILD_VIEW(more_instances, more_columns) \
 	"DROP VIEW worker_build;" \
 	"CREATE VIEW worker_build AS SELECT b.job, b.build, b.state," \
 	" (SELECT count(*) " TASKS_OF_BUILD ") AS tasks," \
 	" (SELECT count(*) " TASKS_OF_BUILD " AND a.healthy AND NOT a.stopping) AS healthy," \
-	" (SELECT count(*) " INSTANCES_OF_BUILD " AND finished_ms IS NULL) AS instances," \
+	" (SELECT count(*) " INSTANCES_OF_BUILD " AND finished_ms IS NULL)" more_instances " AS instances," \
 	" (SELECT count(*) " INSTANCES_OF_BUILD " AND finished_ms IS NOT NULL) AS failed," \
 	" b.created_ms, b.promoted_ms, b.check_state, b.check_report, b.commit_id, b.author," \
 	" iif(b.state = 'current', coalesce(b.move, 'automatic'), NULL) AS move, b.env, b.reverted," \
@@ -27,6 +30,7 @@
 	" WHEN EXISTS (SELECT 1 " TASKS_OF_BUILD " AND a.healthy AND NOT a.stopping) THEN 'running'" \
 	" WHEN EXISTS (SELECT 1 " BUILD_WANTS_TASKS " AND " LAST_END_OF_TASK " IN ('failed', 'completed')) THEN 'crashing'" \
 	" WHEN EXISTS (SELECT 1 " BUILD_WANTS_TASKS ") THEN 'waking' ELSE 'sleeping' END AS activity" \
+	more_columns \
 	" FROM build AS b;"
 
 #define BUILD_WANTS_TASKS \

@@ -514,6 +514,7 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 	machine->signals_taken = 0;
 	machine->drop_steps = 0;
 	bool gains_endpoints = machine->version < FEATURE_ENDPOINTS && command->machine_version >= FEATURE_ENDPOINTS;
+	bool gains_task_builds = machine->version < FEATURE_TASK_BUILDS && command->machine_version >= FEATURE_TASK_BUILDS;
 	if (machine->version < FEATURE_NORMAL_TEXT && command->machine_version >= FEATURE_NORMAL_TEXT)
 		machine->last_old_job = machine->next_job - 1;
 	if (machine->version < FEATURE_CONTAINERS && command->machine_version >= FEATURE_CONTAINERS)
@@ -524,6 +525,8 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 	int noted = group_note_term(machine, index, term);
 	if (noted == 0 && gains_endpoints)
 		noted = job_ports_record_all(machine);
+	if (noted == 0 && gains_task_builds)
+		noted = builds_record_plain_tasks(machine);
 	if (noted != 0)
 		return error_set(error, noted, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 	if (command->kind == COMMAND_OPEN_SESSION) {

@@ -58,8 +58,8 @@ int allocations_create(struct loop *loop, const struct allocations_options *opti
                        const struct allocations_handler *handler, void *context, struct allocations **ret_allocations,
                        struct error *error);
 /* The token of an isolated task becomes valid or invalid. Called from the loop, with the handler's context. */
-typedef void allocations_token_changed(void *context, uint64_t id, struct slice token, bool serves, struct slice keys,
-                                       bool valid);
+typedef void allocations_token_changed(void *context, uint64_t id, struct slice token, struct slice worker_job,
+                                       struct slice keys, bool valid);
 /* Call it once, before the loop runs. It reports the tokens of adopted tasks immediately. */
 void allocations_watch_tokens(struct allocations *allocations, allocations_token_changed *changed);
 /* `port` is asked for the loopback port in CLUSTERD_URL whenever a task of a worker job starts. */

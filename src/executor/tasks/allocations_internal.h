@@ -47,6 +47,7 @@ struct task_facts {
 	uint32_t shared_volume_count;
 	struct slice prepared_job; /* the job's name if it has `prepare`; else empty */
 	uint32_t prepared_version;
+	struct slice worker_job; /* the job's name if it is a worker job; else empty */
 	struct task_isolation isolation;
 	struct job_check check;         /* here, `private_port` always has the number of the port */
 	struct job_check serving_check; /* likewise */

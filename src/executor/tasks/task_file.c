@@ -56,6 +56,8 @@ void task_facts_of(const struct allocations_options *options, const struct alloc
 		facts.prepared_job = slice_of(arena_string(arena, order->job_name));
 		facts.prepared_version = order->version;
 	}
+	if (order->serves)
+		facts.worker_job = slice_of(arena_string(arena, order->job_name));
 	if (order->volume_count > 0)
 		facts.volume_job = slice_of(arena_string(arena, order->job_name));
 	facts.shared_volumes = arena_alloc(arena, order->volume_count * sizeof *facts.shared_volumes);
@@ -332,6 +334,8 @@ int task_facts_read(const char *directory, struct arena *arena, struct task_fact
 		facts.isolation.sandbox = number(object, "sandbox") != 0;
 		facts.isolation.network = number(object, "network") != 0;
 		facts.isolation.serves = number(object, "serves") != 0;
+		if (facts.isolation.serves && json_member(object, SLICE("name"), &check) && json_kind(check) == JSON_STRING)
+			facts.worker_job = string(check, arena);
 		facts.isolation.in_cluster_network = number(object, "cluster_network") != 0;
 #define READ(type, name, refusal) facts.isolation.confinement.name = (type)number(object, #name);
 		CONFINEMENT_SETTINGS(READ)

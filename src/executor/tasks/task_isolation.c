@@ -79,7 +79,7 @@ void task_token_announce(const struct task *task, bool valid)
 	const struct allocations *allocations = task->allocations;
 	if (task->facts.isolation.token != NULL && allocations->token_changed != NULL)
 		allocations->token_changed(allocations->context, task->id, slice_of(task->facts.isolation.token),
-		                           task->facts.isolation.serves, task->facts.isolation.keys, valid);
+		                           task->facts.worker_job, task->facts.isolation.keys, valid);
 }
 
 void allocations_watch_tokens(struct allocations *allocations, allocations_token_changed *changed)

@@ -68,7 +68,9 @@ bool access_identify(struct request *request, const unsigned char *identity, str
 	caller->role = credential->role;
 	caller->allocation = credential->allocation;
 	caller->shared_session = identity != NULL;
-	if (credential->kind == CREDENTIAL_TASK)
+	if (credential_is_of_job(credential))
+		caller->job = storage->credential.scope.job + strlen(JOB_SCOPE_PREFIX);
+	else if (credential->kind == CREDENTIAL_TASK)
 		caller->keys = storage->credential.scope.keys;
 	if (credential != &local)
 		caller->identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, storage->credential.key.identity};

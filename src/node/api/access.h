@@ -14,13 +14,14 @@ struct identified {
 	Clusterd__Wire__Caller caller;
 	struct credential credential;
 	/* What scope_mark replaces. */
-	char idempotency_key[IDEMPOTENCY_KEY_MAX + TOKEN_NAME_MAX + 16];
+	char idempotency_key[IDEMPOTENCY_KEY_MAX + JOB_SCOPE_NAME_MAX + 16];
 	Clusterd__Wire__GrantLease lease;
 	char owner[LEASE_OWNER_MAX + TOKEN_NAME_MAX + 16];
 	unsigned char link[LINK_CLAIMS_MAX];
 };
 
-extern const struct credential worker_task_credential; /* credentials.c: what each task of a worker job may do */
+/* credentials.c: what each task of this worker job may do. A node of release 0.5 does not name the job. */
+struct credential worker_task_credential(struct slice job);
 
 /* access.c. Both return false if they have refused the request. */
 /* Replaces request->message by one whose `caller` can be trusted. `identity` is NULL for the connection's own. */
@@ -30,7 +31,7 @@ bool access_check(const struct request *request);
 /* scope.c. Those that return false or NULL have refused the request, except for the first. */
 bool request_is_scoped(const struct request *request);
 const struct credential *scope_credential(const struct request *request);
-/* Puts the token's name into the idempotency key and the owner of a new lease, which keeps them apart from others. */
+/* Puts the name of the token or job into the idempotency key and the owner of a new lease, which keeps them apart from others. */
 void scope_mark(struct identified *storage);
 bool scope_check(const struct request *request);  /* on every node that a scoped request passes */
 bool scope_admits(const struct request *request); /* before the handler of any request */

@@ -7,6 +7,7 @@
 #include "node/api/access.h"
 #include "wire/crypto/secret.h"
 #include "wire/crypto/ticket.h"
+#include "workflow/job.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -289,12 +290,23 @@ void node_add_task_credential(struct node *node, const struct token_key *key, ui
 	explicit_bzero(&credential, sizeof credential);
 }
 
-const struct credential worker_task_credential = {
-	.kind = CREDENTIAL_TASK, .role = TOKEN_ROLE_SCOPED_WORK, .name = "worker task", .scope = {.workflows = "*"}};
-
-void node_add_worker_credential(struct node *node, const struct token_key *key, uint64_t allocation)
+struct credential worker_task_credential(struct slice job)
 {
-	struct credential credential = worker_task_credential;
+	struct credential credential = {.kind = CREDENTIAL_TASK,
+	                                .role = TOKEN_ROLE_SCOPED_WORK,
+	                                .name = "worker task",
+	                                .scope = {.workflows = "*"}};
+	struct token_scope *scope = &credential.scope;
+	if (job.size != 0 && job.size <= JOB_SCOPE_NAME_MAX) {
+		snprintf(scope->job, sizeof scope->job, JOB_SCOPE_PREFIX "%.*s", SLICE_ARGS(job));
+		snprintf(scope->keys, sizeof scope->keys, JOB_KEYS_PREFIX "%.*s/outbox/", SLICE_ARGS(job));
+	}
+	return credential;
+}
+
+void node_add_worker_credential(struct node *node, const struct token_key *key, uint64_t allocation, struct slice job)
+{
+	struct credential credential = worker_task_credential(job);
 	credential.key = *key;
 	credential.allocation = allocation;
 	snprintf(credential.name, sizeof credential.name, "allocation %" PRIu64, allocation);

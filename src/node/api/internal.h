@@ -24,7 +24,7 @@ struct api {
 	struct forwarding *forwarding;
 	struct consistency *consistency;
 	struct credentials *credentials;
-	struct credential task_credential; /* what scope_credential last returned for a task with `keys` */
+	struct credential task_credential; /* what scope_credential last returned for a task */
 	struct tokens *tokens;
 	uint32_t own_stream; /* the last one used on OWN_CONNECTION */
 	struct session_seen *sessions;

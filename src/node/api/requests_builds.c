@@ -18,9 +18,10 @@ void request_declare_build(const struct request *request)
 	bool is_new = false;
 	if (build == NULL) {
 		request_refuse(request, ERR_DENIED, "authentication failed: the task of this token has ended");
-	} else if (build_check_declaration(machine, build, text, &response, &is_new, &error) != 0) {
+	} else if (build_check_declaration(machine, build, text, &response, &is_new, &error) != 0 &&
+	           (body->check_only || !build_refusal_is_final(machine, build, &error))) {
 		request_refuse(request, error.code, "%s", error.text);
-	} else if (!is_new || body->check_only) {
+	} else if (error.code == 0 && (!is_new || body->check_only)) {
 		respond_text(request, buffer_slice(&response));
 	} else {
 		struct command command = {.kind = COMMAND_JOB_CONTROL, .audit.object = build->definition->name};

@@ -37,7 +37,7 @@ void request_propose(const struct request *request, struct command *command)
 		const struct credential *credential = scope_credential(request);
 		if (credential == NULL)
 			return;
-		command->scope = slice_of(credential->scope.workflows);
+		command->scope = credential_client_scope(credential);
 	}
 	if (command->kind == COMMAND_START || command->kind == COMMAND_SIGNAL)
 		command->envelope = request_envelope(request);

@@ -7,7 +7,7 @@
 #include "base/json_reader.h"
 #include "base/json_writer.h"
 #include "base/labels.h"
-#include "base/name_patterns.h"
+#include "coordinator/state/cluster/access.h"
 #include "coordinator/state/instances/cleanup.h"
 #include "coordinator/state/instances/signals.h"
 #include "wire/start.h"
@@ -440,8 +440,8 @@ void request_find_waiting(const struct request *request)
 	json_begin_array(&json, NULL);
 	for (const struct running *running = machine_loaded(request->node->machine);
 	     running != NULL && count <= WAITING_FOUND_MAX; running = running->hh.next) {
-		if ((scoped == NULL ||
-		     name_patterns_match(slice_of(scoped->scope.workflows), running->workflow->name)) &&
+		if ((scoped == NULL || scope_has_workflow(request->node->machine, credential_client_scope(scoped),
+		                                          running->workflow->name)) &&
 		    node_calls_wait_for(request->node, running, request->message->find_waiting->reason)) {
 			json_write_uint(&json, NULL, running->id);
 			count++;

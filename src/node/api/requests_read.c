@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "catalog/scoped_query.h"
+#include "coordinator/state/cluster/access.h"
 #include "wire/request.h"
 #include "workflow/diagram.h"
 
@@ -29,7 +30,10 @@ void request_query(const struct request *request)
 		const struct credential *credential = scope_credential(request);
 		if (credential == NULL)
 			return;
-		scoped_query_write(body->sql, slice_of(credential->scope.workflows), &scoped);
+		struct buffer patterns = BUFFER_EMPTY;
+		scope_print_patterns(request->node->machine, credential_client_scope(credential), &patterns);
+		scoped_query_write(body->sql, buffer_slice(&patterns), &scoped);
+		buffer_finish(&patterns);
 		query.sql = buffer_string(&scoped);
 	} else if (request_link(request, &link)) {
 		scoped_query_of_instance(body->sql, link.instance, &scoped);

@@ -35,7 +35,7 @@ static int may_see(const struct request *request, uint64_t instance)
 	const struct credential *credential = scope_credential(request);
 	if (credential == NULL)
 		return ERR_DENIED;
-	int visible = instance_in_scope(request->node->machine, instance, slice_of(credential->scope.workflows));
+	int visible = instance_in_scope(request->node->machine, instance, credential_client_scope(credential));
 	if (visible < 0)
 		request_catalog_fails(request);
 	return visible;

@@ -5,8 +5,11 @@
 #include "node/api/access.h"
 
 #include "base/arena.h"
+#include "base/name_patterns.h"
+#include "base/utf8.h"
 #include "catalog/tables/access.h"
 #include "coordinator/state/cluster/access.h"
+#include "coordinator/state/jobs/job_builds.h"
 #include "node/api/scope_rules.h"
 #include "wire/crypto/secret.h"
 
@@ -24,12 +27,17 @@ bool request_is_scoped(const struct request *request)
 const struct credential *scope_credential(const struct request *request)
 {
 	const Clusterd__Wire__Caller *caller = request->message->caller;
+	struct credential *own = &request->node->api->task_credential;
 	const struct credential *credential = NULL;
 	/* Only its own node knows the token of a task, and has checked it. */
-	if (caller->kind == CREDENTIAL_TASK && caller->role == worker_task_credential.role)
-		return &worker_task_credential;
+	if (caller->kind == CREDENTIAL_TASK && caller->role == TOKEN_ROLE_SCOPED_WORK) {
+		const struct build *build = machine_current_build(request->node->machine, slice_of(caller->job));
+		struct slice scope = build != NULL ? build->definition->job->worker.workflows : (struct slice){0};
+		*own = worker_task_credential(slice_of(caller->job));
+		own->scope.job_has_scope = scope.data != NULL && !name_patterns_match_all(scope);
+		return own;
+	}
 	if (caller->kind == CREDENTIAL_TASK && caller->role == TOKEN_ROLE_APP) {
-		struct credential *own = &request->node->api->task_credential;
 		*own = (struct credential){.kind = CREDENTIAL_TASK, .role = TOKEN_ROLE_APP};
 		snprintf(own->name, sizeof own->name, "%s", caller->name);
 		snprintf(own->scope.keys, sizeof own->scope.keys, "%s", caller->keys);
@@ -47,7 +55,8 @@ const struct credential *scope_credential(const struct request *request)
 void scope_mark(struct identified *storage)
 {
 	Clusterd__Wire__Request *message = &storage->message;
-	const char *name = storage->credential.name;
+	const struct credential *credential = &storage->credential;
+	const char *name = credential_is_of_job(credential) ? credential->scope.job : credential->name;
 	const char *key = message->idempotency_key;
 	char digest[SECRET_TOKEN_SIZE];
 	if (key[0] != '\0' && strlen(key) <= IDEMPOTENCY_KEY_MAX) {
@@ -60,7 +69,8 @@ void scope_mark(struct identified *storage)
 	}
 	if (message->body_case == BODY(GRANT_LEASE) && strlen(message->grant_lease->owner) <= LEASE_OWNER_MAX) {
 		storage->lease = *message->grant_lease;
-		snprintf(storage->owner, sizeof storage->owner, OWN_PREFIX "%s", name, storage->lease.owner);
+		snprintf(storage->owner, sizeof storage->owner, OWN_PREFIX "%s", credential->name,
+		         storage->lease.owner);
 		storage->lease.owner = storage->owner;
 		message->grant_lease = &storage->lease;
 	}
@@ -139,6 +149,19 @@ static bool may_fork(const struct request *request, const struct credential *cre
 	return code == 0;
 }
 
+/* Only a server knows what a job declares. */
+static bool job_may_start(const struct request *request, const struct credential *credential)
+{
+	struct slice name = slice_of(request->message->start->process);
+	if (scope_has_workflow(request->node->machine, credential_client_scope(credential), name))
+		return request_supported(request, FEATURE_JOB_CLIENTS, "a start with the token of a worker job");
+	request_refuse(request, ERR_DENIED,
+	               "permission denied: %.*s is not among the workflows and tasks that job %s has deployed; for "
+	               "those of others, deploy it with --workflows and --token-env, and use that token",
+	               SLICE_ARGS(utf8_cut(name, 128)), request->message->caller->job);
+	return false;
+}
+
 bool scope_admits(const struct request *request)
 {
 	const Clusterd__Wire__Request *message = request->message;
@@ -151,12 +174,18 @@ bool scope_admits(const struct request *request)
 	const struct credential *credential = scope_credential(request);
 	if (credential == NULL)
 		return false;
-	struct slice workflows = slice_of(credential->scope.workflows);
+	struct slice served = slice_of(credential->scope.workflows);
+	struct slice workflows = scope_is_request_of_worker(message) ? served : credential_client_scope(credential);
 	if (scope_instance_of(message, &id) && !owns_instance(request, id, workflows))
 		return false;
-	if (!scope_admits_files(request, workflows))
+	if (!scope_admits_files(request, served))
 		return false;
+	if (credential_is_of_job(credential) && scope_is_start(message))
+		return job_may_start(request, credential);
 	switch (message->body_case) {
+	case BODY(RETRY):
+		return !credential_is_of_job(credential) ||
+		       request_supported(request, FEATURE_JOB_CLIENTS, "a retry with the token of a worker job");
 	case BODY(EXPLAIN_INSTANCE):
 		return may_explain(request, id, workflows);
 	case BODY(FORK):

@@ -10,6 +10,7 @@
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define LOCK_DIRECTORY "lock/"
+#define SHARED_RECEIPT "outbox/receipt"
 #define DECLARATIONS_SIZE_MAX (1u << 20)
 
 static bool starts_with(const char *text, const char *prefix)
@@ -54,9 +55,9 @@ static int check_transaction(const struct credential *credential, const Clusterd
 int scope_check_shared_name(const struct credential *credential, const char *workflow, const char *what,
                             const char *name, struct error *error)
 {
-	const char *prefix = credential->scope.keys;
+	const char *prefix = credential_is_of_job(credential) ? "" : credential->scope.keys;
 	if (name[0] == '\0' || starts_with(name, prefix) || name_begins(slice_of(workflow), slice_of(name)) ||
-	    name_patterns_match_all(slice_of(credential->scope.workflows)))
+	    (name_patterns_match_all(slice_of(credential->scope.workflows)) && !credential->scope.job_has_scope))
 		return 0;
 	return error_set(
 		error, ERR_DENIED,
@@ -131,6 +132,19 @@ bool scope_instance_of(const Clusterd__Wire__Request *message, uint64_t *ret_id)
 	}
 }
 
+bool scope_is_start(const Clusterd__Wire__Request *message)
+{
+	return message->body_case == BODY(START) || message->body_case == BODY(START_WITH) ||
+	       message->body_case == BODY(START_EXTENDED) || message->body_case == BODY(START_DEBOUNCED) ||
+	       message->body_case == BODY(START_MANY);
+}
+
+bool scope_is_request_of_worker(const Clusterd__Wire__Request *message)
+{
+	return message->body_case == BODY(READ_JOURNAL) || message->body_case == BODY(APPEND_CHUNKS) ||
+	       message->body_case == BODY(CREATE_CALL_LINK);
+}
+
 static int deny(const struct credential *credential, const Clusterd__Wire__Request *message, struct error *error)
 {
 	return token_scope_deny(credential, request_type_of(message)->name, error);
@@ -140,13 +154,9 @@ static int check_app(const struct credential *credential, const Clusterd__Wire__
                      struct error *error)
 {
 	uint64_t instance;
-	switch (message->body_case) {
-	case BODY(START):
-	case BODY(START_WITH):
-	case BODY(START_EXTENDED):
-	case BODY(START_DEBOUNCED):
-	case BODY(START_MANY): /* The handler checks the keys of its items. */
+	if (scope_is_start(message)) /* The handler of many starts checks their keys. */
 		return check_start(credential, message->start, error);
+	switch (message->body_case) {
 	case BODY(ASK): /* The handlers of these two check the instance of a key and of a request. */
 	case BODY(AWAIT_REPLY):
 	case BODY(FIND_WAITING): /* Its handler leaves out the instances of other workflows. */
@@ -183,19 +193,28 @@ static int check_app(const struct credential *credential, const Clusterd__Wire__
 	}
 }
 
-static int check_worker(const struct credential *credential, const Clusterd__Wire__Request *message,
+/* The task of a worker job is also an application. scope.c confines it to the workflows of its job. */
+static int check_worker(const struct credential *credential, const Clusterd__Wire__Request *message, bool from_http,
                         struct error *error)
 {
+	if (scope_is_request_of_worker(message)) /* Their handlers need the receipt of a call. */
+		return 0;
 	switch (message->body_case) {
 	case BODY(REGISTER):
 		return check_declaration(credential, message->register_, error);
-	case BODY(READ_JOURNAL): /* The handlers of these three need the receipt of a call. */
-	case BODY(APPEND_CHUNKS):
-	case BODY(CREATE_CALL_LINK):
-		return 0;
-	default:
+	case BODY(GET): /* Relays with other tokens have recorded their deliveries there. */
+		if (credential_is_of_job(credential) && strcmp(message->get->key, SHARED_RECEIPT) == 0)
+			return 0;
+		break;
+	case BODY(CREATE_LINK): /* These would belong to the task, and not to its job. */
+	case BODY(GRANT_LEASE):
+	case BODY(STATUS):
 		return deny(credential, message, error);
+	default:
+		break;
 	}
+	return credential_is_of_job(credential) ? check_app(credential, message, from_http, error)
+	                                        : deny(credential, message, error);
 }
 
 int scope_check_request(const struct credential *credential, const Clusterd__Wire__Request *message, bool from_http,
@@ -221,6 +240,6 @@ int scope_check_request(const struct credential *credential, const Clusterd__Wir
 		return token_scope_check_name(credential, slice_of(message->inspect->process->name), error);
 	default:
 		return credential->role == TOKEN_ROLE_APP ? check_app(credential, message, from_http, error)
-		                                          : check_worker(credential, message, error);
+		                                          : check_worker(credential, message, from_http, error);
 	}
 }

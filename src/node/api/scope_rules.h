@@ -13,5 +13,7 @@ int scope_check_shared_name(const struct credential *credential, const char *wor
                             const char *name, struct error *error);
 /* Returns false if the request does not name one instance. */
 bool scope_instance_of(const Clusterd__Wire__Request *message, uint64_t *ret_id);
+bool scope_is_start(const Clusterd__Wire__Request *message);
+bool scope_is_request_of_worker(const Clusterd__Wire__Request *message); /* about a call that it serves */
 
 #endif

@@ -88,7 +88,8 @@ static void check_instance(struct node *node, struct check *check, const struct 
                            const struct build *build)
 {
 	enum move_obstacle obstacle = instance_move_obstacle(node->machine, running, build);
-	if (running->build == build->definition) {
+	bool needs_no_replay = running->workflow->step != NULL && (obstacle == MOVE_POSSIBLE || obstacle == MOVE_BUSY);
+	if (running->build == build->definition || needs_no_replay) {
 		count(check, running->id, SLICE(""), SLICE(""));
 	} else if (obstacle != MOVE_POSSIBLE && obstacle != MOVE_BUSY) {
 		count(check, running->id, slice_of(move_obstacle_reason(obstacle)),
@@ -102,25 +103,28 @@ static void check_instance(struct node *node, struct check *check, const struct 
 }
 
 struct page {
+	const struct machine *machine;
 	struct check *check;
 	const struct build *build;
 	uint64_t ids[TRIALS_AT_ONCE];
 	size_t count;
 };
 
-/* Instances without a build were begun by workers that were started elsewhere. */
+/* Instances without a build are plain tasks, or were begun by workers that were started elsewhere. */
 static void note_instance(void *context, const struct catalog_binding *row)
 {
 	struct page *page = context;
+	struct slice job = page->build->definition->name;
 	page->check->after = row->instance;
-	if (row->job.data != NULL ? slice_equal(row->job, page->build->definition->name)
-	                          : build_name(page->build, row->workflow) != NULL)
+	if (row->job.data != NULL ? slice_equal(row->job, job)
+	                          : build_name(page->build, row->workflow) != NULL ||
+	                                    job_has_deployed(page->machine, job, row->workflow))
 		page->ids[page->count++] = row->instance;
 }
 
 static void check_page(struct node *node, struct check *check, const struct build *build)
 {
-	struct page page = {.check = check, .build = build};
+	struct page page = {.machine = node->machine, .check = check, .build = build};
 	struct error error = {0};
 	int code = catalog_bindings_open(node->catalog, check->after, TRIALS_AT_ONCE, note_instance, &page);
 	check->listed = code < TRIALS_AT_ONCE;
@@ -129,7 +133,7 @@ static void check_page(struct node *node, struct check *check, const struct buil
 	for (size_t i = 0; i < page.count && code >= 0; i++) {
 		struct running *running;
 		code = machine_load(node->machine, page.ids[i], &running, &error);
-		if (code == 0 && running != NULL && definition_is_function(running->workflow))
+		if (code == 0 && running != NULL && running->workflow->duties != NULL)
 			check_instance(node, check, running, build);
 	}
 	if (code < 0)

@@ -17,6 +17,8 @@
 #define LOCAL_TOKEN_NAME "local" /* stands for the Unix socket */
 #define SCOPE_WORKFLOWS_MAX 1024 /* bytes */
 #define SCOPE_KEYS_MAX 128
+#define JOB_SCOPE_PREFIX "job:" /* No pattern and no name of a token has a colon. */
+#define JOB_SCOPE_NAME_MAX 100  /* bytes; the prefix of a job's keys must fit into a scope */
 #define TOKEN_TTL_MAX (3650LL * 24 * 3600 * 1000)
 
 /* The numbers are sent between nodes. */
@@ -59,6 +61,9 @@ enum credential_kind {
 struct token_scope {
 	char workflows[SCOPE_WORKFLOWS_MAX + 1]; /* base/name_patterns.h */
 	char keys[SCOPE_KEYS_MAX + 1];           /* the prefix of keys, locks and queues */
+	/* Only for a task of a worker job: JOB_SCOPE_PREFIX and the job's name. It is also a client of that job. */
+	char job[sizeof JOB_SCOPE_PREFIX + JOB_SCOPE_NAME_MAX];
+	bool job_has_scope; /* the setting `workflows` */
 };
 
 struct credential {
@@ -70,6 +75,17 @@ struct credential {
 	char name[TOKEN_NAME_MAX + 1];
 	struct token_scope scope;
 };
+
+static inline bool credential_is_of_job(const struct credential *credential)
+{
+	return credential->scope.job[0] != '\0';
+}
+
+/* The workflows whose instances it may use as a client, for scope_has_workflow. */
+static inline struct slice credential_client_scope(const struct credential *credential)
+{
+	return slice_of(credential_is_of_job(credential) ? credential->scope.job : credential->scope.workflows);
+}
 
 static inline bool token_role_is_scoped(enum token_role role)
 {

@@ -215,6 +215,7 @@ static const struct type *record_of_parameters(struct arena *arena, const struct
 	for (uint32_t i = 0; i < definition->param_count; i++) {
 		record->members[i].name = definition->params[i].name;
 		record->members[i].type = definition->params[i].type;
+		record->members[i].has_default = definition->params[i].has_default;
 	}
 	return record;
 }
@@ -231,6 +232,15 @@ bool offer_fits(struct slice signature, const struct definition *definition)
 	bool fits = read_offer(&arena, signature, &accepted, &ignored) == 0 &&
 	            (accepted.parameters == NULL || definition->open ||
 	             decodes_members(accepted.parameters, record_of_parameters(&arena, definition), accepted.open));
+	arena_finish(&arena);
+	return fits;
+}
+
+bool declaration_takes_calls(const struct definition *own, const struct definition *other)
+{
+	struct arena arena = {0};
+	bool fits = other->open ||
+	            decodes_members(record_of_parameters(&arena, own), record_of_parameters(&arena, other), own->open);
 	arena_finish(&arena);
 	return fits;
 }

@@ -30,5 +30,7 @@ static inline bool offer_is_of_workflow(struct slice signature)
 int offer_check(struct slice signature, struct error *error);
 /* Whether a worker that offers the definition's name with this signature can take its calls. */
 bool offer_fits(struct slice signature, const struct definition *definition);
+/* Whether the worker that has declared `own` can take the calls of another version. */
+bool declaration_takes_calls(const struct definition *own, const struct definition *other);
 
 #endif

@@ -126,11 +126,21 @@ void print_rollout_summary(struct context *context, const struct job_ref *job)
 
 static int read_rollout(struct context *context, const struct job_ref *job, struct buffer *ret_row)
 {
+	static const char failure_sql[] = "SELECT printf('job %s has failed: %s', name, error) FROM job"
+					  " WHERE id = CAST(?1 AS INTEGER) AND error IS NOT NULL AND type = 'worker'";
 	const char *parameters[] = {job->text};
 	if (query_row(context, rollout_sql, parameters, 1, ret_row) != 0)
 		return report(context);
 	if (ret_row->size != 0)
 		return 0;
+	if (query_row(context, failure_sql, parameters, 1, ret_row) != 0)
+		return report(context);
+	if (ret_row->size != 0) {
+		struct buffer text = BUFFER_EMPTY;
+		error_set(&context->error, ERR_CONFLICT, "%s", row_text(ret_row, 0, &text));
+		buffer_finish(&text);
+		return report(context);
+	}
 	return FAIL_WITH(EXIT_FAILED,
 	                 "job %s has no rollout: it is not an active service, system or worker job, or it has not "
 	                 "changed"

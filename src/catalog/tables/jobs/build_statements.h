@@ -20,6 +20,7 @@
 	  " WHERE finished_ms IS NULL AND id > ?1 ORDER BY id LIMIT ?2") \
 	X(STATEMENT_UNBOUND_WORKFLOWS, "SELECT DISTINCT process, version FROM pi_instance" \
 	  " INDEXED BY pi_instance_finished WHERE finished_ms IS NULL AND build IS NULL") \
+	X(STATEMENT_TASK_BUILD_PUT, "INSERT OR REPLACE INTO task_build VALUES (?1, ?2, ?3, ?4)") \
 	X(STATEMENT_HAS_SIGNALS, "SELECT 1 FROM signal WHERE instance = ?1 AND seq > ?2 LIMIT 1") \
 	X(STATEMENT_VERSION_RELEASE, "INSERT OR IGNORE INTO released_version VALUES (?1, ?2)") \
 	X(STATEMENT_VERSION_IS_RELEASED, "SELECT 1 FROM released_version WHERE name = ?1 AND version = ?2") \

@@ -114,6 +114,20 @@ int catalog_binding_read(struct catalog *catalog, uint64_t instance, catalog_bin
 	return result < 0 ? result : 0;
 }
 
+int catalog_task_build_put(struct catalog *catalog, struct slice task, uint32_t version, struct slice job,
+                           uint32_t build)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_TASK_BUILD_PUT, &statement);
+	if (result != 0)
+		return result;
+	bind_name(statement, 1, task);
+	bind_number(statement, 2, version);
+	bind_name(statement, 3, job);
+	bind_number(statement, 4, build);
+	return statement_run(catalog, statement);
+}
+
 int catalog_has_signals(struct catalog *catalog, uint64_t instance, uint64_t after)
 {
 	sqlite3_stmt *statement;

@@ -58,5 +58,8 @@ int catalog_unbound_workflows(struct catalog *catalog, void (*each)(void *contex
 int catalog_version_release(struct catalog *catalog, struct slice name, uint32_t version);
 int catalog_version_is_released(struct catalog *catalog, struct slice name, uint32_t version); /* 1 or 0 */
 int catalog_version_restore(struct catalog *catalog, struct slice name, uint32_t version);     /* removes the mark */
+/* Records which build runs this version of a plain task. */
+int catalog_task_build_put(struct catalog *catalog, struct slice task, uint32_t version, struct slice job,
+                           uint32_t build);
 
 #endif

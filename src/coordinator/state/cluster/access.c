@@ -8,6 +8,8 @@
 #include "coordinator/state/cluster/file_owners.h"
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/internal.h"
+#include "coordinator/state/jobs/job_builds.h"
+#include "wire/crypto/credential.h"
 
 #define CLUSTER_ISSUER "cluster" /* the name of DIR/token, which has no row */
 
@@ -124,13 +126,27 @@ int apply_access(struct machine *machine, const struct command *command, struct 
 	                                             : apply_claim_file(machine, command);
 }
 
+bool scope_has_workflow(const struct machine *machine, struct slice scope, struct slice name)
+{
+	return take_prefix(&scope, SLICE(JOB_SCOPE_PREFIX)) ? job_has_deployed(machine, scope, name)
+	                                                    : name_patterns_match(scope, name);
+}
+
+void scope_print_patterns(const struct machine *machine, struct slice scope, struct buffer *out)
+{
+	if (take_prefix(&scope, SLICE(JOB_SCOPE_PREFIX)))
+		job_print_deployed(machine, scope, out);
+	else
+		buffer_append_slice(out, scope);
+}
+
 int instance_in_scope(struct machine *machine, uint64_t id, struct slice workflows)
 {
 	struct catalog_instance row;
 	int code = id <= INT64_MAX ? catalog_instance_read(machine->catalog, id, &row) : ERR_NOT_FOUND;
 	if (code != 0)
 		return code == ERR_NOT_FOUND ? 0 : code;
-	return name_patterns_match(workflows, row.process);
+	return scope_has_workflow(machine, workflows, row.process);
 }
 
 static int key_is_outside_scope(struct machine *machine, struct slice key, struct slice workflows)

@@ -17,7 +17,10 @@ int audit_record(struct machine *machine, const struct command *command, const s
 int audit_has_expired(struct machine *machine, msec now); /* 1: audit_expire would delete something */
 int audit_expire(struct machine *machine);
 
-/* Returns 1 if the instance exists and its workflow matches the patterns of a token's scope. */
+/* A scope is a list of patterns, or JOB_SCOPE_PREFIX and the name of a worker job, for the names that it has deployed. */
+bool scope_has_workflow(const struct machine *machine, struct slice scope, struct slice name);
+void scope_print_patterns(const struct machine *machine, struct slice scope, struct buffer *out);
+/* Returns 1 if the instance exists and its workflow is in the scope. */
 int instance_in_scope(struct machine *machine, uint64_t id, struct slice workflows);
 /* Returns 1 if an instance outside the scope has the key that a retry of `id` would take back. */
 int lost_key_is_outside_scope(struct machine *machine, uint64_t id, struct slice workflows);

@@ -350,6 +350,7 @@ int build_promote(struct machine *machine, struct job *job, struct error *refusa
 		if (code == 0)
 			code = stop_dropped_schedules(machine, before, build);
 	}
+	code = code != 0 ? code : builds_record_plain_tasks(machine);
 	return code != 0 ? code : build_save(machine, build);
 }
 
@@ -429,6 +430,7 @@ static int release(struct machine *machine, struct build *build)
 		code = build_save(machine, build);
 	build_destroy(machine, build);
 	machine->builds.revision++;
+	code = code != 0 ? code : builds_record_plain_tasks(machine);
 	return code != 0 ? code : version_release_files(machine, definition);
 }
 

@@ -14,6 +14,7 @@
  *   job_builds.c        builds, their promotion, tasks and release
  *   job_declarations.c  what a build declares, and which job owns a name
  *   job_instances.c     the build of an instance
+ *   job_tasks.c         the build of a plain task
  *   job_moves.c         which instances may move, and their moves
  *   job_corrections.c   corrections of a build's environment
  *   job_callers.c       the callers outside a job that need an old build
@@ -100,9 +101,14 @@ bool build_is_dispensable(const struct machine *machine, const struct build *bui
 const struct build_name *build_name(const struct build *build, struct slice name); /* NULL: it lacks the name */
 /* The name in the build that was promoted last, among those whose job is active. NULL: no worker job owns it. */
 const struct build_name *machine_name_owner(const struct machine *machine, struct slice name);
+/* Whether the name is the job's. It stays so while the job stops, unless another job has taken it over. */
+bool job_has_deployed(const struct machine *machine, struct slice job, struct slice name);
+void job_print_deployed(const struct machine *machine, struct slice job, struct buffer *out); /* with commas */
 /* Checks what a task of the build declares, and appends the response. Sets `ret_is_new` if it has to be recorded. */
 int build_check_declaration(const struct machine *machine, const struct build *build, struct slice text,
                             struct buffer *out, bool *ret_is_new, struct error *error);
+/* Whether that refusal ends the build's rollout, so that the declaration has to be applied anyway. */
+bool build_refusal_is_final(const struct machine *machine, const struct build *build, const struct error *refusal);
 /* ERR_CONFLICT if a worker that was started elsewhere would change a name that a worker job owns. */
 int builds_check_registration(const struct machine *machine, const struct registration *registration,
                               struct error *error);
@@ -114,6 +120,10 @@ bool build_has_outside_callers(const struct machine *machine, const struct build
 /* The build whose tasks get the call. NULL: it is not for a worker job. */
 const struct build *call_build(const struct machine *machine, const struct call *call);
 
+/* job_tasks.c */
+/* The build that will run a plain task. NULL: no active worker job has it. */
+const struct build *plain_task_build(const struct machine *machine, const struct running *running);
+
 /* job_moves.c */
 enum move_obstacle {
 	MOVE_POSSIBLE,
@@ -122,7 +132,8 @@ enum move_obstacle {
 	MOVE_SIGNATURE, /* an open step has other parameters there, or it or an awaited workflow has another result */
 	MOVE_AWAITED,   /* it has another result there than a workflow that awaits it expects */
 	MOVE_QUEUED,    /* signals are queued, and only the waits that will take them know their types */
-	MOVE_BUSY,      /* a run is in progress, whose result the build may not be able to decode */
+	MOVE_TASK_SIGNATURE, /* a plain task has parameters there that do not take its arguments, or another result */
+	MOVE_BUSY,           /* a run is in progress, whose result the build may not be able to decode */
 };
 /* What keeps an instance from moving to a build, apart from its journal. It reads the catalog. */
 enum move_obstacle instance_move_obstacle(const struct machine *machine, const struct running *running,

@@ -38,7 +38,12 @@ void build_disown_names(struct machine *machine, struct build *build);
 /* Appends a warning for each declared step whose settings are not those of its newest version. */
 void declarations_warn(const struct machine *machine, const struct registration *registration, struct buffer *out);
 
+/* job_tasks.c */
+int builds_record_plain_tasks(struct machine *machine); /* after a promotion or a release */
+enum move_obstacle plain_task_move_obstacle(const struct running *running, const struct build *to);
+
 /* job_instances.c */
+const struct build *definition_build(const struct machine *machine, const struct definition *definition);
 /* For a new one. `wanted` is NULL unless it must begin on that build. */
 void instance_bind(struct machine *machine, struct running *running, const struct definition *wanted);
 /* Gives an instance the build that instance `source` has in the catalog, if that build still exists. */

@@ -201,6 +201,21 @@ const struct build_name *machine_name_owner(const struct machine *machine, struc
 	return owner;
 }
 
+bool job_has_deployed(const struct machine *machine, struct slice job, struct slice name)
+{
+	const struct build_name *owner = machine_name_owner(machine, name);
+	owner = owner != NULL ? owner : latest_owner(machine, name);
+	return owner != NULL && slice_equal(owner->build->definition->name, job);
+}
+
+void job_print_deployed(const struct machine *machine, struct slice job, struct buffer *out)
+{
+	for (const struct build_name *name = machine->builds.owners; name != NULL; name = name->by_owner.next) {
+		if (job_has_deployed(machine, job, name->declared->name))
+			buffer_format(out, "%s%.*s", out->size != 0 ? "," : "", SLICE_ARGS(name->declared->name));
+	}
+}
+
 static void set_latest_owner(struct machine *machine, struct build_name *before, struct build_name *now)
 {
 	if (before != NULL)
@@ -379,6 +394,12 @@ int build_check_declaration(const struct machine *machine, const struct build *b
 	return code;
 }
 
+bool build_refusal_is_final(const struct machine *machine, const struct build *build, const struct error *refusal)
+{
+	return machine->version >= FEATURE_REFUSED_BUILDS && refusal->code == ERR_DENIED &&
+	       build_is_rolling_out(machine, build);
+}
+
 int build_declare(struct machine *machine, struct build *build, struct slice text, struct answer *ret_answer)
 {
 	struct buffer response = BUFFER_EMPTY;
@@ -389,6 +410,9 @@ int build_declare(struct machine *machine, struct build *build, struct slice tex
 	else
 		ret_answer->text = text_create(buffer_slice(&response));
 	buffer_finish(&response);
+	if (build_refusal_is_final(machine, build, &refusal))
+		return rollout_refuse_build(machine, job_named(machine, build->definition->name),
+		                            slice_of(refusal.text));
 	if (!is_new)
 		return 0;
 	build_declaration_destroy(build->declaration);

@@ -104,7 +104,7 @@ const struct build *instance_build_of(const struct machine *machine, uint64_t in
 /* --- which build gets a call --- */
 
 /* Prefers the current build, unless the definition is an older version whose signature only an older build has. */
-static const struct build *owner_of(const struct machine *machine, const struct definition *definition)
+const struct build *definition_build(const struct machine *machine, const struct definition *definition)
 {
 	const struct build_name *owner = definition->declared ? machine_name_owner(machine, definition->name) : NULL;
 	for (const struct build_name *name = owner; name != NULL; name = name->older) {
@@ -117,7 +117,8 @@ static const struct build *owner_of(const struct machine *machine, const struct 
 
 void instance_bind(struct machine *machine, struct running *running, const struct definition *wanted)
 {
-	const struct build *build = wanted != NULL ? build_find(machine, wanted) : owner_of(machine, running->workflow);
+	const struct build *build = wanted != NULL ? build_find(machine, wanted)
+	                                           : definition_build(machine, running->workflow);
 	/* A plain task has no journal to keep it on a build, so its call goes to the current one. */
 	if (build != NULL && running->workflow->step == NULL)
 		instance_set_build(machine, running, build->definition, 0, SLICE(""));
@@ -149,7 +150,7 @@ const struct build *call_build(const struct machine *machine, const struct call 
 		own = NULL;
 	if (call->process->duty != DUTY_CALL || (own != NULL && build_name(own, call->process->name) != NULL))
 		return own;
-	return own == NULL && running->refused_build != 0 ? NULL : owner_of(machine, call->process);
+	return own == NULL && running->refused_build != 0 ? NULL : definition_build(machine, call->process);
 }
 
 const struct definition *instance_own_step(const struct machine *machine, const struct running *running,

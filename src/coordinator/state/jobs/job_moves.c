@@ -104,6 +104,8 @@ enum move_obstacle instance_move_obstacle(const struct machine *machine, const s
 {
 	const struct build *own = build_find(machine, running->build);
 	const struct build_name *workflow = build_name(to, running->workflow->name);
+	if (running->workflow->step != NULL)
+		return plain_task_move_obstacle(running, to);
 	if (workflow == NULL || workflow->declared->kind != DEFINITION_WORKFLOW)
 		return MOVE_MISSING;
 	if (instance_is_pinned(running, own))
@@ -137,6 +139,8 @@ static const struct {
                           "its workflow has another result in the new build than a workflow that awaits it expects"},
 	[MOVE_QUEUED] = {"queued", "signals are queued for it, which the new build may not decode; it can move when it "
                                    "has received them, or with workflow move --force once it has begun"},
+	[MOVE_TASK_SIGNATURE] = {"signature", "its task has another result in the new build, or parameters that do not "
+                                              "take its arguments"},
 	[MOVE_BUSY] = {"busy", "one of its runs is in progress; try again when that has ended"},
 };
 
@@ -160,6 +164,19 @@ static const struct build *current_owner(const struct machine *machine, const st
 	                                         ? machine_name_owner(machine, running->workflow->name)
 	                                         : NULL;
 	return owner != NULL && owner->build->state == BUILD_CURRENT ? owner->build : NULL;
+}
+
+/* The current build of the job that would run a plain task on an old one. */
+static const struct build *plain_task_target(const struct machine *machine, const struct running *running)
+{
+	const struct build *own = plain_task_build(machine, running);
+	return own != NULL && own->state != BUILD_CURRENT ? machine_current_build(machine, own->definition->name)
+	                                                  : NULL;
+}
+
+static bool is_movable_task(const struct machine *machine, const struct running *running)
+{
+	return running->workflow->step != NULL && machine->version >= FEATURE_TASK_BUILDS;
 }
 
 static bool is_of_same_job(const struct definition *build, const struct build *other)
@@ -217,6 +234,9 @@ static void ask_move(struct machine *machine, struct running *running, const str
 void instance_ask_move(struct machine *machine, struct running *running)
 {
 	const struct build *current = current_owner(machine, running);
+	const struct build *target = is_movable_task(machine, running) ? plain_task_target(machine, running) : NULL;
+	if (target != NULL && build_name(target, running->workflow->name) != NULL)
+		instance_set_build(machine, running, target->definition, 0, SLICE(""));
 	if (machine->version >= FEATURE_FIRST_BUILD && current != NULL && is_of_same_job(running->build, current) &&
 	    current->definition != running->build && current->definition->version != running->refused_build &&
 	    !instance_is_pinned(running, build_find(machine, running->build)))
@@ -317,6 +337,18 @@ static void refuse_move(const struct running *running, enum move_obstacle obstac
 	                                   : move_obstacle_message(obstacle));
 }
 
+static int move_plain_task(struct machine *machine, struct running *running, struct answer *ret_answer)
+{
+	const struct build *target = plain_task_target(machine, running);
+	if (target == NULL && plain_task_build(machine, running) != NULL)
+		return 0;
+	enum move_obstacle obstacle = target != NULL ? plain_task_move_obstacle(running, target) : MOVE_MISSING;
+	if (obstacle == MOVE_POSSIBLE)
+		return record_move(machine, running, target);
+	refuse_move(running, obstacle, ret_answer);
+	return 0;
+}
+
 /* The leader begins the trial when this has been applied. An instance that has not begun has no journal to replay. */
 static int request_move(struct machine *machine, struct running *running, bool force, struct answer *ret_answer)
 {
@@ -357,6 +389,8 @@ int instance_build_control(struct machine *machine, const struct job_control *co
 		return code;
 	if (control->action == JOB_ACTION_END_TRIAL)
 		return end_trial(machine, running, control);
+	if (running != NULL && is_movable_task(machine, running))
+		return move_plain_task(machine, running, ret_answer);
 	return running != NULL ? request_move(machine, running, control->task != 0, ret_answer)
 	                       : refuse_finished(machine, control->instance, ret_answer);
 }

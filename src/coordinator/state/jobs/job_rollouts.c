@@ -196,6 +196,16 @@ static int fail(struct machine *machine, struct job *job, struct slice reason)
 	return code == 0 ? set_state(machine, job, ROLLOUT_REVERTING) : code;
 }
 
+/* Such a job would keep trying, and would take over the names and instances of the other job when that is stopped. */
+int rollout_refuse_build(struct machine *machine, struct job *job, struct slice reason)
+{
+	if (machine->version < FEATURE_REFUSED_BUILDS || job->state != JOB_PENDING)
+		return fail(machine, job, reason);
+	set_reason(&job->rollout, reason);
+	int code = set_state(machine, job, ROLLOUT_FAILED);
+	return code != 0 ? code : job_stop(machine, job, text_create(reason));
+}
+
 static bool has_started(const struct job *job, const struct allocation *allocation)
 {
 	const struct rollout *rollout = &job->rollout;
@@ -334,6 +344,8 @@ static int apply_decision(struct machine *machine, const struct command *command
 		return fail(machine, job, command->rollout.reason);
 	struct error refusal = {0};
 	int code = job_kind(job) == JOB_WORKER ? build_promote(machine, job, &refusal) : 0;
+	if (code == 0 && refusal.code == ERR_DENIED)
+		return rollout_refuse_build(machine, job, slice_of(refusal.text));
 	if (code != 0 || refusal.code != 0)
 		return code != 0 ? code : fail(machine, job, slice_of(refusal.text));
 	if (job->rollout.version != job->definition->version)
