@@ -18,6 +18,8 @@
 # One with a line "<!-- needs: COMMAND -->" is skipped, with the exit code 77, on a machine where that command fails.
 # One with a line "<!-- run by: SCRIPT -->" needs what that script sets up. Its commands run only if RUN_DOCS_BY is SCRIPT.
 #
+# If RUN_DOCS_DEPLOY is set, a command "python3 NAME.py &" deploys that worker instead, with the variables that are named there.
+#
 # Links to files of the source tree, and to headings in them, must resolve.
 set -euo pipefail
 
@@ -136,6 +138,14 @@ END {
 	}
 	exit bad
 }' "$document"
+
+if [ -n "${RUN_DOCS_DEPLOY+set}" ]; then
+	options=
+	for name in PYTHONPATH PYTHONDONTWRITEBYTECODE $RUN_DOCS_DEPLOY; do options+=" --env \"$name=\$$name\""; done
+	sed -i -E "s|^python3 ([a-z_]+\.py) &\$|clusterctl deploy --no-files$options -- \"\$(command -v python3)\" \"\$PWD/\1\"|" \
+		"$scratch"/steps/*.command
+	grep -qF 'clusterctl deploy --no-files' "$scratch"/steps/*.command || { echo "$document starts no worker" && exit 1; }
+fi
 
 # An extended regular expression for what is expected.
 pattern_of() { # FILE

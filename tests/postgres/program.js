@@ -80,6 +80,7 @@ const commands = {
   tables: () => database.createTables(),
   worker: () => worker.run(),
   relay: () => database.relay(new Client()),
+  both: () => (commands.relay(), worker.run().then(() => process.exit())),
   prune: async (seconds) => console.log(String(await database.prune(new Client(), seconds * 1000))),
   async produce(first, end) {
     for (let n = first; n < end; n++) {

@@ -4,6 +4,7 @@ import datetime
 import os
 import signal
 import sys
+import threading
 
 import clusterd
 import psycopg
@@ -137,6 +138,7 @@ def write_notes():
 commands = {
     "tables": database.create_tables, "worker": worker.run, "produce": produce, "notes": write_notes,
     "private": write_private, "relay": lambda: database.relay(clusterd.Client()),
+    "both": lambda: (threading.Thread(target=commands["relay"], daemon=True).start(), worker.run()),
     "prune": lambda seconds: print(database.prune(clusterd.Client(), seconds)),
 }
 commands[sys.argv[1]](*map(int, sys.argv[2:]))

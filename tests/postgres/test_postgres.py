@@ -309,11 +309,45 @@ def test_pruning_needs_age_and_a_deleted_instance(system):
     assert system.column("SELECT id FROM clusterd_outbox ORDER BY id") == [1, 4, 5, 8]
 
 
-def test_the_guide(server):
+@pytest.mark.parametrize("more", [{}, {"RUN_DOCS_DEPLOY": "PGHOST PGUSER PGDATABASE"}], ids=["by hand", "deployed"])
+def test_the_guide(server, more):
     root = Path(__file__).parents[2]
     with psycopg.connect(host=server["PGHOST"], user="app", dbname="postgres", autocommit=True) as connection:
+        connection.execute("DROP DATABASE IF EXISTS guide WITH (FORCE)")
         connection.execute("CREATE DATABASE guide")
     environment = {**os.environ, **server, "PGDATABASE": "guide", "RUN_DOCS_BY": "tests/postgres/test_postgres.py"}
     programs = [Path(os.environ[name]).parent for name in ("CLUSTERD_PROGRAM", "CLUSTERCTL")]
     command = [root / "tests/docs/run_docs.sh", root / "docs/guides/postgres.md", root, *programs]
-    subprocess.run(command, env=environment, check=True)
+    subprocess.run(command, env={**environment, **more}, check=True)
+
+
+def test_a_deployed_worker_relays_with_the_token_of_its_job(system, tmp_path):
+    """It takes over from a relay with a token, on a table of release 0.5, and both kinds of receipt stay valid."""
+    outbox, client, control = Outbox(system.connection), system.client, os.environ["CLUSTERCTL"]
+    clusterctl = [control, "--data-dir", system.cluster.root / "a"]
+    system.connection.execute("ALTER TABLE clusterd_outbox DROP COLUMN job")
+    client.register("workflow Foreign() -> Number { 1 }")
+    relay = system.start("relay", CLUSTERD_TOKEN=system.token(role="app", workflows="*", keys="outbox/"))
+    outbox.start("Foreign")
+    assert settled(system) == ["delivered"]
+    until(lambda: system.column("SELECT receipt FROM clusterd_outbox") == [client.get("outbox/receipt").version])
+    kill(relay)
+
+    variables = [f"--env={name}={system.environment[name]}" for name in (*system.server, "PYTHONPATH")]
+    program = [str(Path(each).absolute()) if Path(each).exists() else each for each in system.cluster.program]
+    deploy = [*clusterctl, "deploy", "--name", "bank", "--count", "2", "--no-files", *variables, "--", *program, "both"]
+    subprocess.run(deploy, check=True)
+    system.stack.callback(subprocess.run, [*clusterctl, "job", "stop", "bank", "--wait"])
+    outbox.start("Notes", key="own")
+    for note in 1, 2, "end":
+        outbox.signal(Key("own"), "note", note)
+    assert (settled(system), client.wait(Key("own"))) == (["delivered"] * 5, [1, 2])
+    outbox.start("Foreign")
+    until(lambda: "not among" in str(system.column("SELECT error FROM clusterd_outbox WHERE id = 6")))
+    system.connection.execute("DELETE FROM clusterd_outbox WHERE id = 6")
+
+    system.start("relay", CLUSTERD_TOKEN=system.relay_token())
+    subprocess.run([*clusterctl, "job", "restart", "bank"], check=True)
+    assert system.column(STATES) == ["delivered"] * 5
+    client.delete("clusterd/jobs/bank/outbox/receipt")  # As a restore would.
+    until(lambda: system.column(STATES) == ["delivered"] + ["lost"] * 4)

@@ -22,4 +22,10 @@ quietly node check.js
 quietly node traced.js
 has "the guide's cart replies and streams what it says" "$(cat "$guide")" "\`shop.ts\` prints \`$(timeout 60 node shop.js)\`"
 kill $worker && wait $worker
+
+echo 'import { worker } from "./cart.js"; await worker.run();' >serve_cart.js
+for program in serve serve_cart; do quietly ctl deploy --name $program --no-files -- node "$PWD/$program.js"; done
+has "the workflow also works when it is deployed" "$(cat "$guide")" "\`buy.ts\` prints \`$(timeout 60 node buy.js)\`"
+sed 's/cart-7/cart-8/; /worker\.[a-z]*()/d' shop.js >shop_client.js
+has "and so does the cart" "$(cat "$guide")" "\`shop.ts\` prints \`$(timeout 60 node shop_client.js)\`"
 finish

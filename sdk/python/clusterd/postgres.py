@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import inspect
 import itertools
+import os
 import threading
 import urllib.parse
 import uuid
@@ -40,8 +41,12 @@ REFUSALS = {
     "too_large",
 }
 
-TABLES = """DO $$ BEGIN
-PERFORM pg_advisory_xact_lock(hashtext('clusterd_outbox'));
+LOCK_TABLES = "PERFORM pg_advisory_xact_lock(hashtext('clusterd_outbox'));"
+JOB_COLUMN = """IF NOT EXISTS (SELECT FROM pg_attribute
+    WHERE attrelid = 'clusterd_outbox'::regclass AND attname = 'job')
+THEN ALTER TABLE clusterd_outbox ADD COLUMN job text; END IF;"""
+TABLES = f"""DO $$ BEGIN
+{LOCK_TABLES}
 CREATE TABLE IF NOT EXISTS clusterd_step (
     workflow text, step text, key text, result text, lineage text NOT NULL, instances text[] NOT NULL,
     updated_at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (workflow, step, key));
@@ -56,6 +61,7 @@ IF to_regclass('clusterd_outbox_open') IS NULL THEN
     CREATE INDEX clusterd_outbox_receipt ON clusterd_outbox (receipt) WHERE state = 'delivered';
     CREATE INDEX clusterd_outbox_target ON clusterd_outbox (target, id);
 END IF;
+{JOB_COLUMN}
 END $$"""
 # The commit must wait for the disk, and its warning about replication must reach the client.
 DURABLE = """set_config('client_min_messages', 'warning', true),
@@ -95,6 +101,10 @@ END_ROW = f"""UPDATE clusterd_outbox o SET state = %s, error = %s, instance = %s
 LOCK_RECEIPT = f"SELECT pg_advisory_xact_lock(hashtext('clusterd_receipt')), {IDLE_LIMIT}"
 LOSE_ROWS = "UPDATE clusterd_outbox SET state = 'lost' WHERE state = 'delivered' AND receipt > %s RETURNING id"
 STAMP_ROWS = "UPDATE clusterd_outbox SET receipt = %s WHERE id = ANY(%s)"
+# The receipts of a worker job are negative, so that other relays on the same table leave them alone.
+LOSE_JOB_ROWS = """UPDATE clusterd_outbox SET state = 'lost' WHERE state = 'delivered' AND receipt < %s AND job = %s
+    RETURNING id"""
+STAMP_JOB_ROWS = "UPDATE clusterd_outbox SET receipt = %s, job = %s WHERE id = ANY(%s)"
 LOST = """the cluster has been restored to a time before %d rows of clusterd_outbox were delivered.
 Their workflows will run again, and a transact without a key will commit again. To send them again:
     UPDATE clusterd_outbox SET state = 'pending' WHERE state = 'lost'"""
@@ -248,6 +258,8 @@ class Database:
     def relay(self, client: Client, stop: threading.Event | None = None) -> None:
         """Delivers the rows of the outbox in order, until `stop` is set. It logs other failures, and tries again.
 
+        In a deployed worker, `Client()` may deliver the rows for the workflows and tasks of its job.
+
         Raises:
             APIError: The client's token is invalid, or may not write keys under outbox/.
         """
@@ -255,6 +267,8 @@ class Database:
         while not stop.is_set():
             try:
                 with self._connect() as connection:
+                    if _job_of(client):
+                        _execute(connection, f"DO $$ BEGIN {LOCK_TABLES} {JOB_COLUMN} END $$")
                     while not stop.is_set():
                         if next(turns) % POLLS_PER_CHECK == 0:
                             _check_receipts(connection, client, [])
@@ -291,27 +305,47 @@ class Database:
         return count
 
 
+def _job_of(client: Client) -> str | None:
+    """Returns the worker job whose token the client has."""
+    is_of_job = os.environ.get("CLUSTERD_BUILD") and client.transport.token == os.environ.get("CLUSTERD_TOKEN")
+    return os.environ.get("CLUSTERD_JOB_NAME") if is_of_job else None
+
+
+def _own_key(client: Client, name: str) -> str:
+    return f"clusterd/jobs/{job}/outbox/{name}" if (job := _job_of(client)) else f"outbox/{name}"
+
+
+def _version(client: Client, key: str) -> int:
+    return entry.version if (entry := client.get(key)) else 0
+
+
 def _marker(client: Client, key: str) -> str:
     """Writes to the cluster with an idempotency key, and returns that key with the response.
 
-    The cluster forgets idempotency keys oldest first, and keeps those of each token apart. So while a repeat gives the
-    same marker, the cluster also remembers every row that has been sent since, and it is safe to send one again.
+    The cluster forgets idempotency keys oldest first, and keeps those of each token or job apart. So while a repeat
+    gives the same marker, it also remembers every row that has been sent since, and it is safe to send one again.
     """
-    return f"{key} {client.transport.write('PUT', '/v1/kv/outbox/relay', b'', once(key))['version']}"
+    path = "/v1/kv/" + urllib.parse.quote(_own_key(client, "relay"))
+    return f"{key} {client.transport.write('PUT', path, b'', once(key))['version']}"
 
 
 def _check_receipts(connection: Any, client: Client, numbers: list[int]) -> None:
     """Sets aside the rows that a restore has lost, and then gives these rows a new receipt.
 
-    A receipt is a version of the key outbox/receipt. Only a restore takes that key back to an earlier version.
+    A receipt is a version of the key outbox/receipt, or of a job's own. Only a restore takes a key back to an earlier
+    version.
     """
+    job, key = _job_of(client), _own_key(client, "receipt")
     with connection.transaction():
         connection.execute(LOCK_RECEIPT)
-        version = entry.version if (entry := client.get("outbox/receipt")) else 0
-        if lost := connection.execute(LOSE_ROWS, [version]).rowcount:
+        version = _version(client, key)
+        lost = connection.execute(LOSE_ROWS, [_version(client, "outbox/receipt") if job else version]).rowcount
+        if lost := lost + (connection.execute(LOSE_JOB_ROWS, [-version, job]).rowcount if job else 0):
             log.error(LOST, lost)
-        if numbers:
-            connection.execute(STAMP_ROWS, (client.put("outbox/receipt", "", if_version=version), numbers))
+        if numbers and job:
+            connection.execute(STAMP_JOB_ROWS, (-client.put(key, "", if_version=version), job, numbers))
+        elif numbers:
+            connection.execute(STAMP_ROWS, (client.put(key, "", if_version=version), numbers))
 
 
 def _deliver(connection: Any, client: Client) -> bool:

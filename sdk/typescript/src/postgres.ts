@@ -19,8 +19,11 @@ const POLLS_PER_CHECK = 10;
 const ISOLATIONS = ["read committed", "repeatable read", "serializable"] as const;
 const REFUSALS = /^(invalid|type_mismatch|forbidden|not_found|(idempotency_)?conflict|already_exists|too_large)$/;
 
+const LOCK_TABLES = `PERFORM pg_advisory_xact_lock(hashtext('clusterd_outbox'));`;
+const JOB_COLUMN = `IF NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = 'clusterd_outbox'::regclass AND attname = 'job')
+THEN ALTER TABLE clusterd_outbox ADD COLUMN job text; END IF;`;
 const TABLES = `DO $$ BEGIN
-PERFORM pg_advisory_xact_lock(hashtext('clusterd_outbox'));
+${LOCK_TABLES}
 CREATE TABLE IF NOT EXISTS clusterd_step (
     workflow text, step text, key text, result text, lineage text NOT NULL, instances text[] NOT NULL,
     updated_at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (workflow, step, key));
@@ -35,6 +38,7 @@ IF to_regclass('clusterd_outbox_open') IS NULL THEN
     CREATE INDEX clusterd_outbox_receipt ON clusterd_outbox (receipt) WHERE state = 'delivered';
     CREATE INDEX clusterd_outbox_target ON clusterd_outbox (target, id);
 END IF;
+${JOB_COLUMN}
 END $$`;
 // The commit must wait for the disk, and its warning about replication must reach the client.
 const DURABLE = `set_config('client_min_messages', 'warning', true),
@@ -74,6 +78,10 @@ const END_ROW = `UPDATE clusterd_outbox o SET state = $1, error = $2, instance =
 const LOCK_RECEIPT = `SELECT pg_advisory_xact_lock(hashtext('clusterd_receipt')), ${IDLE_LIMIT}`;
 const LOSE_ROWS = `UPDATE clusterd_outbox SET state = 'lost' WHERE state = 'delivered' AND receipt > $1 RETURNING id`;
 const STAMP_ROWS = `UPDATE clusterd_outbox SET receipt = $1 WHERE id = ANY($2)`;
+// The receipts of a worker job are negative, so that other relays on the same table leave them alone.
+const LOSE_JOB_ROWS = `UPDATE clusterd_outbox SET state = 'lost' WHERE state = 'delivered' AND receipt < $1 AND job = $2
+    RETURNING id`;
+const STAMP_JOB_ROWS = `UPDATE clusterd_outbox SET receipt = $1, job = $2 WHERE id = ANY($3)`;
 const RESEND = `UPDATE clusterd_outbox SET state = 'pending' WHERE state = 'lost'`;
 const LINEAGE = `SELECT value FROM meta WHERE key IN ('lineage_id', 'cluster_id') ORDER BY key DESC LIMIT 1`;
 const GONE = `SELECT value FROM json_each(?1) WHERE CASE WHEN value LIKE 'key:%'
@@ -199,8 +207,11 @@ export class Database<C extends Connection = Connection> {
    * @throws ApiError if the client's token is invalid, or may not write keys under outbox/.
    */
   async relay(client: Client, { signal }: { signal?: AbortSignal } = {}): Promise<void> {
+    let hasColumn = false;
     for (let turn = 0; !signal?.aborted; turn++) {
       try {
+        if (!hasColumn && jobOf(client)) await this.#execute(`DO $$ BEGIN ${LOCK_TABLES} ${JOB_COLUMN} END $$`);
+        hasColumn = true;
         if (turn % POLLS_PER_CHECK === 0) await this.#checkReceipts(client, []);
         if (!(await this.#deliver(client))) await sleep(POLL_MS);
       } catch (error) {
@@ -213,19 +224,24 @@ export class Database<C extends Connection = Connection> {
 
   /**
    * Sets aside the rows that a restore has lost, and then gives these rows a new receipt. A receipt is a version of the
-   * key outbox/receipt. Only a restore takes that key back to an earlier version.
+   * key outbox/receipt, or of a job's own. Only a restore takes a key back to an earlier version.
    */
   #checkReceipts(client: Client, rows: Row[]): Promise<void> {
     return this.#transaction(async (connection) => {
       await connection.query(LOCK_RECEIPT);
-      const ifVersion = (await client.get("outbox/receipt"))?.version ?? 0;
-      const { length } = await rowsOf(connection, LOSE_ROWS, ifVersion);
+      const [job, key] = [jobOf(client), ownKey(client, "receipt")];
+      const versionOf = async (key: string) => (await client.get(key))?.version ?? 0;
+      const ifVersion = await versionOf(key);
+      let { length } = await rowsOf(connection, LOSE_ROWS, job ? await versionOf("outbox/receipt") : ifVersion);
+      if (job) length += (await rowsOf(connection, LOSE_JOB_ROWS, -ifVersion, job)).length;
       const lost = `the cluster has been restored to a time before ${length} rows of clusterd_outbox were delivered`;
       const risk = "Their workflows will run again, and a transact without a key will commit again.";
       if (length > 0) console.error(`${lost}.\n${risk} To send them again:\n    ${RESEND}`);
       const ids = rows.map(({ id }) => id);
-      if (ids.length > 0)
-        await rowsOf(connection, STAMP_ROWS, await client.put("outbox/receipt", "", { ifVersion }), ids);
+      if (ids.length === 0) return;
+      const receipt = await client.put(key, "", { ifVersion });
+      if (job) await rowsOf(connection, STAMP_JOB_ROWS, -receipt, job, ids);
+      else await rowsOf(connection, STAMP_ROWS, receipt, ids);
     });
   }
 
@@ -283,12 +299,27 @@ export class Database<C extends Connection = Connection> {
 
 /**
  * Writes to the cluster with an idempotency key, and returns that key with the response. The cluster forgets idempotency
- * keys oldest first, and keeps those of each token apart. So while a repeat gives the same marker, the cluster also
+ * keys oldest first, and keeps those of each token or job apart. So while a repeat gives the same marker, the cluster also
  * remembers every row that has been sent since, and it is safe to send one again.
  */
 async function markerOf(client: Client, key: string): Promise<string> {
-  const request = { method: "PUT", path: "/v1/kv/outbox/relay", body: "", headers: idempotency(key) };
+  const request = {
+    method: "PUT",
+    path: `/v1/kv/${encodeURI(ownKey(client, "relay"))}`,
+    body: "",
+    headers: idempotency(key),
+  };
   return `${key} ${(await client.transport.write<{ version: number }>(request)).version}`;
+}
+
+/** Returns the worker job whose token the client has. */
+function jobOf(client: Client): string | undefined {
+  const { CLUSTERD_BUILD, CLUSTERD_TOKEN, CLUSTERD_JOB_NAME } = process.env;
+  return CLUSTERD_BUILD && client.transport.uses(CLUSTERD_TOKEN) ? CLUSTERD_JOB_NAME : undefined;
+}
+
+function ownKey(client: Client, name: string): string {
+  return jobOf(client) ? `clusterd/jobs/${jobOf(client)}/outbox/${name}` : `outbox/${name}`;
 }
 
 /** The instance that a row names: its id, or "key:" and its key. */

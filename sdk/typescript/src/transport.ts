@@ -6,6 +6,7 @@ import { runningFunction } from "./code/turns.js";
 import type { Coder } from "./coding.js";
 import { ApiError, ClusterdError, TimeoutError, UnavailableError } from "./errors.js";
 import { currentUrl } from "./local.js";
+import { surroundings, type Surroundings } from "./surroundings.js";
 import { clearTimeout, setImmediate, setTimeout, sleep, steadyNow } from "./timers.js";
 import { decode } from "./values.js";
 
@@ -18,6 +19,9 @@ const TEMPORARY_STATUSES = [408, 421, 429, 502, 503, 504]; // A proxy responds w
 const NODE_HEADER = "clusterd-node";
 const MISDIRECTED_MAX = 64; // Responses from other nodes in a row, after which a node is taken to have left its load balancer.
 const CERTIFICATE_PROBLEM = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY/;
+export const UNSUPPORTED_IN_TEST =
+  "a client in a TestCluster can start, signal, ask, cancel, read and await instances, and nothing else; " +
+  "test this with startNode()";
 
 /** A connection failed, or a node was silent for too long. */
 export class NetworkError extends ClusterdError {}
@@ -152,14 +156,16 @@ export class Transport {
   #nodes: Node[] = [];
   #headers: Record<string, string> = {};
   #directory?: string;
-  readonly #find: () => Cluster;
+  #surroundings?: Surroundings; // Those that #node belongs to.
+  readonly #find: (dataDir?: string) => Cluster;
   #tls: https.AgentOptions;
 
   /** While `find` throws ClusterdError, so does each request. A module that has a client can thus always be imported. */
   constructor(
-    find: () => Cluster,
+    find: (dataDir?: string) => Cluster,
     readonly retryForMs: number,
     tls: https.AgentOptions = {},
+    private readonly hasAddress = true,
   ) {
     this.#find = find;
     this.#tls = tls;
@@ -171,11 +177,24 @@ export class Transport {
   }
 
   get node(): Node {
-    return this.#node ?? this.#connect();
+    return this.#node && this.#surroundings === this.#test ? this.#node : this.#connect();
+  }
+
+  /** Whether it has this token. */
+  uses(token: string | undefined): boolean {
+    return this.node && this.#headers.authorization === `Bearer ${token}`;
+  }
+
+  get #test(): Surroundings | undefined {
+    return this.hasAddress ? undefined : surroundings();
   }
 
   #connect(): Node {
-    const { urls, token, directory, ca, id } = this.#find();
+    const test = this.#test;
+    if (test?.serve) throw new ClusterdError(UNSUPPORTED_IN_TEST);
+    const { urls, token, directory, ca, id } = this.#find(test?.dataDir);
+    this.close();
+    [this.#surroundings, this.leader] = [test, undefined];
     if (ca) this.#tls = { ...this.#tls, ca: this.#tls.ca ?? ca };
     this.#nodes = urls.map((url) => createNode(url, this.#tls));
     if (!this.#nodes[0]) throw new TypeError("at least one URL is required");
@@ -217,6 +236,7 @@ export class Transport {
   }
 
   async #followLeader(isOpen: () => boolean): Promise<void> {
+    if (this.#surroundings !== this.#test) return;
     const current = this.node;
     const leads = await this.#leads(current);
     if (!isOpen()) return;
@@ -356,6 +376,8 @@ export class Transport {
 
   /** Sends a request that is safe to repeat. */
   request<T>(request: Request): Promise<T> {
+    const serve = this.#test?.serve;
+    if (serve) return serve(request) as Promise<T>;
     return this.retry((node) => this.#attempt<T>(node, request), request.deadline);
   }
 
@@ -389,7 +411,8 @@ export class Transport {
   /** Sends a request that changes something. Its idempotency key makes it take effect once. */
   async write<T>(request: Request): Promise<T> {
     let { body } = request;
-    if (typeof body === "string") body = await this.coder.sealRequest(request.path, body, request.isWrapped);
+    if (typeof body === "string" && !this.#test?.serve)
+      body = await this.coder.sealRequest(request.path, body, request.isWrapped);
     return this.request({ ...request, body, headers: { "idempotency-key": randomUUID(), ...request.headers } });
   }
 }
