@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, mock, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RetryableError, Worker } from "clusterd";
-import { startNode } from "clusterd/testing";
+import { startNode, TestCluster } from "clusterd/testing";
 import { until } from "./helpers.js";
 
 const HOUR = 3_600_000;
@@ -53,6 +53,12 @@ for (const name of ["Spread", "SpreadRun"])
     if (isOld) assert.ok(Math.min(...delays) >= 900);
     else assert.ok(Math.min(...delays) < 300 && Math.max(...delays) > 700 && Math.max(...delays) < 1001, `${delays}`);
   });
+
+test("a test cluster waits as long", async () => {
+  const cluster = new TestCluster(worker);
+  assert.equal(await cluster.run("Fetch", { delay: 5 * HOUR }), 2);
+  assert.equal(cluster.elapsedMs, 5 * HOUR);
+});
 
 test("a delay must be a number", () => {
   for (const delay of ["120", NaN]) assert.throws(() => new RetryableError("", { after: delay }), /after must be/);

@@ -89,6 +89,7 @@ def test_a_context_with_an_id_skips_other_clusters(tmp_path, monkeypatch):
     path = tmp_path / "clusterd" / "contexts" / "prod.json"
     path.parent.mkdir(parents=True)
     with Node() as node, Node() as other:
+        monkeypatch.setattr(clusterd.surroundings, "current", lambda: None)  # They stand for real clusters.
         monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
         monkeypatch.setenv("CLUSTERD_CONTEXT", "prod")
         own, wrong = node.client.transport, other.client.transport

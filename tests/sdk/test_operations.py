@@ -45,7 +45,7 @@ def members(kind: Any) -> set[str]:
     return {
         name for part in parts for name, member in vars(part).items()
         if not name.startswith("_") and (inspect.isfunction(member) or isinstance(member, property))
-    }
+    } - {"transport"}  # It is internal in both SDKs.
 
 
 def compare(public: set[str], listed: set[str]) -> None:

@@ -6,7 +6,7 @@ import time
 
 import clusterd
 import pytest
-from clusterd.testing import Node
+from clusterd.testing import Node, Simulation
 from support import until
 
 HOUR = 3600
@@ -78,6 +78,12 @@ def test_a_step_says_when_it_is_retried(client, name, more, caplog):
     else:
         assert 100 <= hours_until_retry(client, waiting) < 101
         assert client.run(name, {"wait": 0.01, **more}) == 2  # The only slot is free.
+
+
+def test_a_simulation_waits_as_long():
+    simulation = Simulation()
+    assert simulation.run(runs, 5 * HOUR) == 2
+    assert simulation.elapsed.total_seconds() == 5 * HOUR
 
 
 def test_it_uses_a_retry(client):

@@ -66,6 +66,8 @@ class Client(Starts, Instances, Applications, Groups, Jobs):
     A forked or unpickled copy opens its own connections, and neither holds nor releases the original's locks. A client
     with an `ssl_context` cannot be pickled.
 
+    Without `urls` or `data_dir`, it uses the Simulation or Node of a test while there is one, whenever it was created.
+
     Args:
         urls: The addresses of some nodes. Default: those of the context that CLUSTERD_CONTEXT names, CLUSTERD_URL
             (comma-separated), or that of the local node.
@@ -85,15 +87,16 @@ class Client(Starts, Instances, Applications, Groups, Jobs):
         self._middleware, self._codec = checked(middleware), codec
         directory = Path(data_dir).absolute() if data_dir else None
         find = functools.partial(_find_cluster, urls, token, directory, retry_for, ssl_context)
+        self._has_address = bool(urls or data_dir)
         try:
-            self.transport = find()
+            self._own_transport = find()
         except Error:  # A module that has a client must be importable without a cluster.
             self._find = find
 
     def close(self) -> None:
         """Closes idle connections. The client remains usable."""
-        if "transport" in vars(self):
-            self.transport.close()
+        if "_own_transport" in vars(self):
+            self._own_transport.close()
 
     def __enter__(self) -> Client:
         return self

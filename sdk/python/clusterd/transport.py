@@ -253,6 +253,8 @@ class Transport:
     Threads may share a transport. A copy that is forked or pickled opens its own connections.
     """
 
+    is_simulated = False
+
     def __init__(
         self, urls: Sequence[str], token: str, retry_for: float, context: ssl.SSLContext | None,
         directory: Path | None = None, cluster: str = "",
@@ -275,6 +277,9 @@ class Transport:
             raise TypeError("a client with an ssl_context cannot be pickled; create the client in the other process")
         urls = [node.url for node in self._nodes]
         return Transport, (urls, self.token, self.retry_for, self._context, self.node.directory, self._cluster)
+
+    def introduce(self, definition: Any) -> None:
+        """Precedes the start of this function. A simulation needs it, because no worker has declared it there."""
 
     def common_headers(self) -> dict[str, str]:
         headers = {"Authorization": f"Bearer {self.token}"}

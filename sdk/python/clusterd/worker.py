@@ -264,15 +264,17 @@ class Worker:
     def check(self) -> list[Mismatch]:
         """Replays every unfinished instance of this worker's workflows, without effects. This needs the role `read`.
 
+        For an unfinished task, it decodes the arguments.
+
         Returns:
             The instances that this code could not continue. Deploy it only if there are none.
         """
         client = self._connect()
         found = []
-        for definition in [each for each in self.definitions.values() if each.kind == "workflow"]:
+        for definition in [each for each in self.definitions.values() if each.kind in ("workflow", "task")]:
             for state in "running", "paused":
                 for row in client.instances(workflow=definition.name, state=state):
-                    if message := _check(client, definition, row):
+                    if message := (_check_task if definition.kind == "task" else _check)(client, definition, row):
                         found.append(Mismatch(row["id"], definition.name, message))
         return sorted(found)
 
@@ -413,6 +415,14 @@ def _in_pool() -> bool:
 def _in_build() -> bool:
     """Whether this is a task of a worker job, which becomes healthy only when it has declared its functions."""
     return bool(os.environ.get("CLUSTERD_BUILD"))
+
+
+def _check_task(client: Client, definition: Definition, row: dict[str, Any]) -> str | None:
+    try:
+        definition.signature.bind(**definition.decode(client._coder.open({"args": row["args"]})["args"]))
+    except Exception as error:  # A validator may raise anything.
+        return f"the task does not accept the instance's arguments: {error}"
+    return None
 
 
 def _check(client: Client, definition: Definition, row: dict[str, Any]) -> str | None:

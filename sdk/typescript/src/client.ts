@@ -93,6 +93,8 @@ function withArguments(args: unknown, value: string): string {
  * (for example "not_found" or "forbidden"), UnavailableError when no node responds for `retryForMs`, and TypeError for
  * a value that JSON cannot hold. A `timeoutMs` bounds the whole call, with one more second for the last response.
  *
+ * Without `urls` or `dataDir`, it uses the TestCluster or test node of a test while there is one.
+ *
  * @example
  * const client = new Client();
  * const id = await client.start("Checkout", { order }, { key: order.id });
@@ -111,7 +113,9 @@ export class Client {
   constructor(options: ClientOptions = {}) {
     this.#middleware = checkMiddleware(options.middleware ?? []);
     const fixed = { ...options, dataDir: options.dataDir && resolve(options.dataDir) };
-    this.transport = new Transport(() => findCluster(fixed, warnOnce), options.retryForMs ?? 30000, options.tls);
+    const find = (dataDir?: string) => findCluster(dataDir ? { dataDir } : fixed, warnOnce);
+    const hasAddress = Boolean(options.urls || options.dataDir);
+    this.transport = new Transport(find, options.retryForMs ?? 30000, options.tls, hasAddress);
     this.#coder = this.transport.coder = new Coder(options.codec, this.transport);
     this.jobs = new Jobs(this.transport);
   }

@@ -348,7 +348,7 @@ export class Worker {
   async check(): Promise<Mismatch[]> {
     catchStrayErrors();
     await watch();
-    return check(this.#connect(), this.functions.workflows);
+    return check(this.#connect(), this.functions);
   }
 
   /**

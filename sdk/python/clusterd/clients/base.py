@@ -10,6 +10,7 @@ import warnings
 from pathlib import Path
 from typing import Any, Callable, Iterator, Mapping, Sequence, TypeVar, Union, cast
 
+from .. import surroundings
 from ..coding import Codec, Coder
 from ..errors import APIError, DefinitionWarning, Error
 from ..logs import log
@@ -66,14 +67,23 @@ class Base:
     _find: Callable[[], Transport]
     _middleware: Sequence[Middleware]
     _codec: Codec | None = None
+    _has_address = False
 
     @functools.cached_property
-    def transport(self) -> Transport:
+    def _own_transport(self) -> Transport:
         return self._find()
 
     @property
+    def transport(self) -> Transport:
+        return (not self._has_address and surroundings.current()) or self._own_transport
+
+    @transport.setter
+    def transport(self, transport: Transport) -> None:
+        self._own_transport, self._has_address = transport, True
+
+    @property
     def _coder(self) -> Coder:
-        return Coder(self._codec, self.transport)
+        return Coder(None) if self.transport.is_simulated else Coder(self._codec, self.transport)
 
     def _shown(self, row: dict[str, Any]) -> dict[str, Any]:
         """A row keeps the values that are in files, or that this client cannot decrypt, in their encoded form."""

@@ -11,6 +11,7 @@ from typing import (
     overload,
 )
 
+from .. import surroundings
 from ..definitions import Arguments, Target, definition_of, target_of
 from ..errors import APIError, Error
 from ..failures import workflow_error
@@ -41,6 +42,11 @@ class Started(NamedTuple):
     started: bool
 
 
+def _introduce(workflow: Any) -> None:
+    if (surrounding := surroundings.current()) and not isinstance(workflow, str):
+        surrounding.introduce(definition_of(workflow, "workflow"))
+
+
 def prepare_start(
     workflow: Any, values: Sequence[Any], *, named: Arguments | None = None, key: str = "", version: int | None = None,
     priority: int | None = None, queue: str | None = None, delay: Seconds | None = None,
@@ -51,6 +57,7 @@ def prepare_start(
     for name in unknown:
         raise TypeError(f'a start has no option {name}; to pass an argument by name, use named={{"{name}": ...}}')
     lengths = {"delay": delay, "deadline": deadline, "debounce": debounce, "debounce_max": debounce_max}
+    _introduce(workflow)
     return target_of(workflow, "workflow", values, named), {
         "key": as_text("key", key), "version": version, "priority": priority, "queue": as_text("queue", queue),
         "at": None if at is None else timestamp(at),
@@ -221,6 +228,7 @@ class Starts(Base, Starting[int]):
             raise ValueError(f"there are {len(given)} keys for {len(items)} starts")
         texts = [encode({**item, "key": key}) for item, key in zip(items, given)]
         name = workflow if isinstance(workflow, str) else definition_of(workflow, "workflow").name
+        _introduce(workflow)
         query = {**prepare_start(name, (), **options)[1], "key": None, "reuse_key": "true" if reuse_key else None}
         path = with_query(f"/v1/workflows/{quote(name)}/starts", **query)
         answers: list[dict[str, Any]] = []

@@ -8,9 +8,17 @@ from . import Node, Simulation
 
 
 @pytest.fixture
-def clusterd_simulation() -> Simulation:
-    """A new Simulation."""
-    return Simulation()
+def clusterd_simulation() -> Iterator[Simulation]:
+    """A new Simulation, which the test's clients use."""
+    with Simulation() as simulation:
+        yield simulation
+
+
+@pytest.fixture
+def clusterd_eager(clusterd_simulation: Simulation) -> Simulation:
+    """The same, but a task has run when its start returns."""
+    clusterd_simulation.eager = True
+    return clusterd_simulation
 
 
 @pytest.fixture

@@ -72,6 +72,9 @@ class State:
     id: int
     execution: Execution
     queue: str | None = None
+    arguments: Entry = dataclasses.field(default_factory=dict)
+    started_ms: int = 0
+    due_ms: int = 0
     journal: list[dict[str, Any]] = dataclasses.field(default_factory=list)
     operations: dict[int, dict[str, Any]] = dataclasses.field(default_factory=dict)  # Their entries in the journal.
     open: dict[int, Entry] = dataclasses.field(default_factory=dict)  # The commands that have no outcome yet.
@@ -107,6 +110,16 @@ class TestInstance(Generic[T]):
     def id(self) -> int:
         """Its id."""
         return self._instance.id
+
+    @property
+    def name(self) -> str:
+        """The name of its workflow or task."""
+        return self._instance.execution.definition.name
+
+    @property
+    def args(self) -> dict[str, Any]:
+        """The arguments with which it was started, by name and as plain JSON."""
+        return dict(from_json(self._instance.arguments))
 
     @property
     def state(self) -> str:
@@ -159,20 +172,23 @@ class TestInstance(Generic[T]):
         """Cancels it, now or `after` this time."""
         self._simulation._later(milliseconds(after), lambda: self._simulation._cancel(self._instance))
 
+    def _await_end(self) -> Entry:
+        self._simulation._proceed(math.inf, lambda: self._instance.end is not None)
+        if self._instance.end is None:
+            raise Error(f"{self.name} never ends; it waits for: {self._waits()}")
+        return self._instance.end
+
     def result(self) -> T:
         """Lets time pass until it has ended. Returns and raises what Simulation.run does."""
-        instance, definition = self._instance, self._instance.execution.definition
-        self._simulation._proceed(math.inf, lambda: instance.end is not None)
-        if instance.end is None:
-            raise Error(f"{definition.name} never ends; it waits for: {self._waits()}")
-        if instance.end["op"] == "cancelled":
+        instance, definition, end = self._instance, self._instance.execution.definition, self._await_end()
+        if end["op"] == "cancelled":
             raise WorkflowError(instance.id, "cancelled", instance.reason)
-        if instance.end["op"] == "fail":
-            failure = {**instance.end, "message": instance.end["error"]}
+        if end["op"] == "fail":
+            failure = {**end, "message": end["error"]}
             error = workflow_error(instance.id, "failed", f"{failure['type']}: {failure['error']}", failure)
             last: BaseException = error
             while last.__cause__:
                 last = last.__cause__
             last.__context__, last.__suppress_context__ = Error(failure["traceback"]), False  # For the test's report.
             raise error
-        return cast(T, from_json(instance.end["value"], definition.result, "the result"))
+        return cast(T, from_json(end["value"], definition.result, "the result"))

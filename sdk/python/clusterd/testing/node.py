@@ -16,6 +16,7 @@ from pathlib import Path
 from ..client import Client
 from ..coding import Codec
 from ..errors import Error
+from ..surroundings import entering
 from ..worker import Worker
 from .async_steps import shared_loop
 
@@ -33,7 +34,8 @@ def _installed_program() -> str | None:
 class Node:
     """Starts a node on loopback with a temporary data directory. `close`, or the end of a `with` block, removes it.
 
-    `client` is connected to it, and `directory` is its data directory.
+    `client` is connected to it, and `directory` is its data directory. Until it is closed, every client without an
+    explicit address uses it too.
 
     Args:
         options: More command-line options for the node.
@@ -67,6 +69,7 @@ class Node:
                 time.sleep(0.01)
             self.client = stack.enter_context(Client(data_dir=self.directory, codec=codec))
             self.client.transport.request("GET", "/v1/health")
+            stack.enter_context(entering(self.client.transport))
             self._stack = stack.pop_all()
 
     def serve(self, worker: Worker) -> None:

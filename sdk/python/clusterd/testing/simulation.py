@@ -12,6 +12,7 @@ import functools
 import heapq
 import inspect
 import itertools
+import math
 import random
 import uuid
 import weakref
@@ -25,13 +26,15 @@ from ..defaults import RUN_NAME
 from ..definitions import ATTRIBUTE, Definition, Target, definition_of
 from ..errors import Error, NondeterminismError, StepError
 from ..execution import Blocked, Entry, Execution, replay
-from ..logs import collecting
+from ..logs import collecting, log
 from ..middleware import around_step
+from ..surroundings import entering
 from ..transport import Seconds, milliseconds, parse_json, timestamp
 from ..values import MILLISECOND, from_json, to_json
 from ..worker import Worker
 from .async_steps import run_async
 from .instances import Chunks, Message, State, TestInstance, message_of
+from .routes import Routes
 
 if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec
@@ -51,11 +54,15 @@ class Simulation:
 
     Steps run one at a time. Their timeouts, rates and concurrency limits, and the cluster's size limits, do not apply.
 
+    A client without an explicit address uses the simulation in its steps, and anywhere within `with simulation:`.
+
     Args:
         worker: Its functions are found when a workflow calls or starts them by name.
         replay: After every outcome, also replay the function from its start and compare what it does.
         seed: Gives each attempt of a step a random duration of up to a second, which varies their order.
         start: The virtual time at the beginning.
+        eager: A task that a client starts without a delay has ended when the start returns. It runs in the caller's
+            thread, with its retries. One that a step starts runs after that step.
 
     Attributes:
         steps: The name of each step that was attempted, in order.
@@ -64,8 +71,9 @@ class Simulation:
 
     def __init__(
         self, worker: Worker | None = None, *, replay: bool = True, seed: int | None = None,
-        start: datetime.datetime = START,
+        start: datetime.datetime = START, eager: bool = False,
     ) -> None:
+        self.eager = eager
         self.steps: list[str] = []
         self.published: dict[str, Any] = {}
         self._known = worker.definitions if worker else {}
@@ -83,7 +91,25 @@ class Simulation:
         self._queues: dict[str, collections.deque[Callable[[], None]]] = collections.defaultdict(collections.deque)
         self._absences: list[tuple[int, int]] = []
         self._shared = False  # The test has started instances that outlast a `run`.
+        self._started: dict[str, Definition] = {}  # The functions that clients have passed to a start.
+        self._eager: list[State] = []
+        self._is_proceeding = False
+        self._routes = Routes(self)
+        self._entered: list[contextlib.ExitStack] = []
         weakref.finalize(self, _drop, self._instances)
+
+    def __enter__(self) -> Simulation:
+        self._entered.append(contextlib.ExitStack())
+        self._entered[-1].enter_context(entering(self._routes))
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._entered.pop().close()
+
+    @property
+    def instances(self) -> list[TestInstance[Any]]:
+        """All instances so far, in the order of their starts."""
+        return [TestInstance(self, each) for each in self._instances.values()]
 
     @property
     def attempts(self) -> list[str]:
@@ -167,17 +193,35 @@ class Simulation:
                 _drop(self._instances)
 
     def _proceed(self, until: float, is_done: Callable[[], bool]) -> None:
-        with collecting():
-            for _ in range(EVENTS_MAX):
-                if not self._events or is_done():
-                    return
-                at = max(self._events[0][0], self._now_ms)
-                for begin, end in self._absences:
-                    at = end if begin <= at < end else at
-                if at > until:
-                    return
-                self._now_ms = at
-                heapq.heappop(self._events)[2]()
+        if self._is_proceeding:  # A step waits for another instance, which must not inherit its context.
+            return contextvars.Context().run(self._handle_events, until, is_done)
+        self._is_proceeding = True
+        try:
+            with collecting(), entering(self._routes):
+                self._handle_events(until, is_done)
+                while self._eager and until == math.inf:
+                    task = self._eager.pop(0)
+                    self._handle_events(until, lambda: task.end is not None)
+                    if task.end and "error" in task.end:
+                        log.error("the task %s has failed: %s", task.execution.definition.name, task.end["traceback"])
+        finally:
+            self._is_proceeding = False
+
+    def _run_eager(self) -> None:
+        if self._eager and not self._is_proceeding:
+            self._proceed(math.inf, lambda: True)
+
+    def _handle_events(self, until: float, is_done: Callable[[], bool]) -> None:
+        for _ in range(EVENTS_MAX):
+            if not self._events or is_done():
+                return
+            at = max(self._events[0][0], self._now_ms)
+            for begin, end in self._absences:
+                at = end if begin <= at < end else at
+            if at > until:
+                return
+            self._now_ms = at
+            heapq.heappop(self._events)[2]()
 
     def _later(self, delay_ms: int, event: Callable[[], object]) -> None:
         heapq.heappush(self._events, (self._now_ms + max(delay_ms, 0), next(self._numbers), event))
@@ -187,7 +231,9 @@ class Simulation:
     def _create(self, definition: Definition, arguments: Any, options: Entry) -> State:
         number = len(self._instances) + 1
         execution = Execution(_around_task(definition) if definition.kind == "task" else definition, number)
-        self._instances[number] = instance = State(number, execution, options.get("queue"))
+        due_ms = self._now_ms + options.get("delay_ms", 0)
+        instance = State(number, execution, options.get("queue"), arguments, self._now_ms, due_ms)
+        self._instances[number] = instance
         instance.labels.update(options.get("labels", {}))
 
         def expire() -> None:
@@ -195,9 +241,11 @@ class Simulation:
             self._cancel(instance)
 
         def join_queue() -> None:
+            if instance.due_ms > self._now_ms:  # A debounce has moved it.
+                return self._later(instance.due_ms - self._now_ms, join_queue)
             if "deadline_ms" in options:
                 self._later(options["deadline_ms"], expire)
-            begin = functools.partial(self._begin, instance, arguments)
+            begin = functools.partial(self._begin, instance, instance.arguments)
             if instance.queue is not None:
                 self._queues[instance.queue].append(begin)
             if instance.queue is None or len(self._queues[instance.queue]) == 1:
@@ -352,7 +400,7 @@ class Simulation:
         return message
 
     def _definition(self, instance: State, name: str) -> Definition:
-        definition = instance.execution.invoked.get(name) or self._known.get(name)
+        definition = instance.execution.invoked.get(name) or self._known.get(name) or self._started.get(name)
         if definition is None:
             raise Error(f"the simulation has no function for {name}; pass its worker, or use replace()")
         return definition
@@ -484,7 +532,7 @@ class Simulation:
                 self._finish(instance, ref, {"value": parse_json(result)})
             elif result["retry"] and number <= settings.get("retries", 0 if command["op"] == "start" else 2):
                 delay = min(settings.get("backoff_ms", 1000) << (number - 1), settings.get("backoff_max_ms", 60_000))
-                self._later(delay, lambda: self._attempt(instance, command, number + 1))
+                self._later(result.get("retry_after_ms", delay), lambda: self._attempt(instance, command, number + 1))
             else:
                 self._finish(instance, ref, _failed(result))
             if instance.cancel == "asked":

@@ -1,8 +1,11 @@
 // Replays the unfinished instances of a cluster against this program's workflow functions, without any effect.
 import type { Client } from "../client.js";
-import type { WorkflowCode } from "../definitions.js";
+import { describeIssues, type Schema } from "../definitions.js";
 import { ApiError, UnreadableValueError } from "../errors.js";
+import type { Instance } from "../records.js";
 import { route, type Transport } from "../transport.js";
+import { unpack } from "../values.js";
+import type { Functions } from "../worker.js";
 import { replay } from "./answer.js";
 import { Execution } from "./execution.js";
 import { readJournal } from "./journal.js";
@@ -29,7 +32,18 @@ async function mismatchOf(transport: Transport, execution: Execution): Promise<s
   }
 }
 
-export async function check(client: Client, workflows: ReadonlyMap<string, WorkflowCode>): Promise<Mismatch[]> {
+/** A plain task has no journal, so only its schema can refuse it. */
+async function mismatchOfTask(transport: Transport, schema: Schema, given: unknown): Promise<string | undefined> {
+  try {
+    const { args } = await transport.coder.open({ args: given });
+    const { issues } = await schema["~standard"].validate(unpack(args));
+    return issues && describeIssues("arguments", issues);
+  } catch (error) {
+    return String(error);
+  }
+}
+
+export async function check(client: Client, { workflows, tasks, settings }: Functions): Promise<Mismatch[]> {
   async function* unfinished() {
     for (const [workflow, code] of workflows) {
       for (const state of ["running", "paused"])
@@ -45,6 +59,15 @@ export async function check(client: Client, workflows: ReadonlyMap<string, Workf
       if (message) found.set(instance, { instance, workflow, message });
     }
   };
+  for (const workflow of tasks.keys()) {
+    const { schema } = settings.get(workflow) as { schema?: Schema };
+    for (const state of schema ? ["running", "paused"] : []) {
+      for await (const { id, args } of client.transport.list<Instance>("/v1/instances", { process: workflow, state })) {
+        const message = await mismatchOfTask(client.transport, schema!, args);
+        if (message) found.set(id, { instance: id, workflow, message });
+      }
+    }
+  }
   await Promise.all(Array.from({ length: PARALLEL }, checkSome));
   return [...found.values()].sort((left, right) => left.instance - right.instance);
 }

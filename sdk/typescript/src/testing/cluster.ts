@@ -3,6 +3,7 @@ import type { Call } from "../calls.js";
 import { nameOf, type Arguments, type Step, type Workflow } from "../definitions.js";
 import { ClusterdError, RequestError, WorkflowError } from "../errors.js";
 import type { Chunk } from "../records.js";
+import { attach, detach } from "../surroundings.js";
 import { decode, pack, unpack, type Json } from "../values.js";
 import type { Worker } from "../worker.js";
 import type { Model, Reply } from "./model.js";
@@ -18,6 +19,11 @@ export interface TestClusterOptions {
   now?: Date | number;
   /** The virtual time that an attempt of a step takes. The default is 0. */
   stepMs?: (name: string, call: Call) => number;
+  /**
+   * A task that a client starts without a delay has ended, with its retries, when the start returns. One that a step
+   * starts runs after that step.
+   */
+  eager?: boolean;
   /** Not part of the stable interface. */
   [FAULTS]?: Faults;
 }
@@ -25,6 +31,10 @@ export interface TestClusterOptions {
 /** An instance in a TestCluster. */
 export interface TestInstance<Result> {
   readonly id: number;
+  /** The name of its workflow or task. */
+  readonly name: string;
+  /** The arguments with which it was started. */
+  readonly args: Record<string, unknown>;
   /** "running", "completed", "failed" or "cancelled". */
   readonly state: string;
   /** The latest published value of each name. */
@@ -51,7 +61,8 @@ export interface TestInstance<Result> {
 }
 
 /**
- * A cluster in memory for the workflows and steps of a worker, which need not be running.
+ * A cluster in memory for the workflows and steps of a worker, which need not be running. A client without an address
+ * uses it in its steps, and anywhere between `attach` and `detach`.
  *
  * @example
  * const cluster = new TestCluster(worker, { steps: { Charge: () => "receipt-1" } });
@@ -79,6 +90,21 @@ export class TestCluster {
   /** The virtual time that has passed. */
   get elapsedMs(): number {
     return this.#world.now - this.#startedAt;
+  }
+
+  /** All instances so far, in the order of their starts. */
+  get instances(): TestInstance<unknown>[] {
+    return this.#world.instances.map((model) => this.#handle(model));
+  }
+
+  /** Makes every client without an address use this cluster, until `detach`. */
+  attach(): this {
+    attach(this.#world.surroundings);
+    return this;
+  }
+
+  detach(): void {
+    detach(this.#world.surroundings);
   }
 
   /** Replaces a step, a process or the runs of a name, as the option `steps` does. */
@@ -120,8 +146,16 @@ export class TestCluster {
     warnOfUnknown(options, ["reuseKey", "timeoutMs"]);
     const model = this.#world.start(nameOf(workflow), decode(pack(args, "the arguments")), options)?.model;
     if (!model) throw new ClusterdError(`the worker has no workflow ${nameOf(workflow)}`);
+    return this.#handle(model);
+  }
+
+  #handle(model: Model): TestInstance<unknown> {
     return {
       id: model.id,
+      name: model.workflow,
+      get args() {
+        return unpack(model.args) as Record<string, unknown>;
+      },
       get state() {
         return model.state;
       },

@@ -11,6 +11,7 @@ import type { WorkflowCode } from "../definitions.js";
 import { ClusterdError, NondeterminismError, type SentCause } from "../errors.js";
 import type { Outbox, Uplink } from "../outbox.js";
 import type { Chunk } from "../records.js";
+import { surroundingsOfCalls } from "../surroundings.js";
 import { decode, encodePlain, unpack } from "../values.js";
 import type { World } from "./world.js";
 
@@ -81,6 +82,10 @@ export class Model {
   /** Why it was cancelled, unless a caller has asked for that. */
   cancellation?: string;
   logged = "";
+  /** The arguments of its start, and the virtual times of that start and of the end of its delay. */
+  args: unknown;
+  startedAt = 0;
+  dueAt = 0;
   readonly published = new Map<string, unknown>();
   readonly labels = new Map<string, string>();
   readonly streams = new Map<string, Chunk[]>();
@@ -117,6 +122,10 @@ export class Model {
     readonly workflow: string,
     private readonly code: WorkflowCode,
   ) {}
+
+  get hasBegun(): boolean {
+    return this.#execution !== undefined || this.state !== "running";
+  }
 
   #record(outcome: object): void {
     const seq = ++this.#seq;
@@ -391,6 +400,7 @@ export class Model {
   #attempt(name: string, ref: number, number: number, work: Work, isEarly = false): Begun {
     const place = { process: name, instance: this.id, ref, attempt: number, lineage: this.world.lineage };
     const call = new Attempt(place, undefined, (text) => (this.logged += text));
+    surroundingsOfCalls.set(call, this.world.surroundings);
     if (!isEarly) this.#connect(call);
     return { call, result: call.start(work, this.code.middleware) };
   }
@@ -440,7 +450,7 @@ export class Model {
       if (!retry || number > (settings.retries ?? 2))
         return this.#reject(ref, { ...failure, ...(decode(`{${extras.slice(1)}}`) as object) });
       const delay = Math.min((settings.backoffMs ?? 1000) * 2 ** (number - 1), settings.backoffMaxMs ?? 60000);
-      this.world.later(delay, () => attempt(number + 1));
+      this.world.later(result.retryAfterMs ?? delay, () => attempt(number + 1));
     };
     if (this.#begun.has(ref) && !command.interruptible) this.#running.add(ref);
     this.world.later(0, () => attempt(1));

@@ -8,6 +8,7 @@ import { Client } from "../client.js";
 import { checks } from "../code/checks.js";
 import type { Codec } from "../coding.js";
 import { ClusterdError } from "../errors.js";
+import { attach, detach } from "../surroundings.js";
 import { sleep, steadyNow } from "../timers.js";
 import type { Worker } from "../worker.js";
 
@@ -36,7 +37,7 @@ function installedProgram(): string | undefined {
 }
 
 /**
- * Starts a cluster of one node, and waits until it is ready.
+ * Starts a cluster of one node, and waits until it is ready. Until it is stopped, clients without an address use it.
  * @param options `program` is the daemon: by default CLUSTERD_PROGRAM, or else `clusterd` in node_modules/.bin or
  * in PATH. `args` are more flags. `codec` is for `client`, and so for the workers that `serve` starts.
  * @throws ClusterdError if the node does not start, with the end of its log.
@@ -65,6 +66,7 @@ export async function startNode(options: { program?: string; args?: string[]; co
   const abandon = () => (daemon.kill("SIGKILL"), remove());
   process.once("exit", abandon);
   let client: Client | undefined;
+  const surroundings = { dataDir };
   const served = new Map<Worker, Promise<unknown>>();
   const serve = async (worker: Worker) => {
     worker.useClient(client);
@@ -82,6 +84,7 @@ export async function startNode(options: { program?: string; args?: string[]; co
       worker.useClient(undefined);
     }
     served.clear();
+    detach(surroundings);
     client?.close();
     daemon.kill("SIGTERM");
     await closed;
@@ -100,7 +103,7 @@ export async function startNode(options: { program?: string; args?: string[]; co
         () => undefined,
       )
     )
-      return { client, dataDir, serve, stop };
+      return (attach(surroundings), { client, dataDir, serve, stop });
   }
   await stop();
   throw new ClusterdError(`the node did not start: ${log}`);

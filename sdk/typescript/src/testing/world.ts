@@ -7,12 +7,16 @@ import type { StepError } from "../errors.js";
 import { checkLabels, type StartOptions } from "../options.js";
 import { loadInspector } from "../runtime.js";
 import { catchStrayErrors } from "../strays.js";
+import type { Surroundings } from "../surroundings.js";
 import type { Functions } from "../worker.js";
 import type { TestClusterOptions } from "./cluster.js";
 import { Model } from "./model.js";
+import { Routes } from "./routes.js";
+
+const DEBOUNCES_BY_DEFAULT = 10;
 
 export type TestStartOptions = Pick<StartOptions, "key" | "queue" | "delayMs" | "labels" | "deadlineMs">;
-type Placement = TestStartOptions & { reuseKey?: boolean };
+type Placement = TestStartOptions & Pick<StartOptions, "reuseKey" | "debounceMs" | "debounceMaxMs">;
 
 /** The option of a TestCluster, and its method, that only the crash test uses. */
 export const FAULTS = Symbol("faults");
@@ -31,10 +35,14 @@ export class World {
   readonly awake = new Set<Model>();
   readonly replaced: Map<string, (args: never, call: Call) => unknown>;
   readonly absences: [from: number, until: number][] = [];
+  /** The tasks that must have ended before the test goes on. */
+  readonly eager: Model[] = [];
+  readonly surroundings: Surroundings = { serve: (request) => this.#routes.serve(request) };
+  readonly #routes = new Routes(this);
   readonly #events: { at: number; action: () => unknown }[] = []; // The next one comes last.
   readonly #keys = new Map<string, Model>();
   readonly #queues = new Map<string, Model>(); // The last instance of each.
-  readonly #instances: Model[] = [];
+  readonly instances: Model[] = [];
   #busy: Promise<unknown> = loadInspector();
 
   constructor(
@@ -49,7 +57,7 @@ export class World {
   }
 
   instance(id: number | string): Model | undefined {
-    return typeof id === "string" ? this.#keys.get(id) : this.#instances[id - 1];
+    return typeof id === "string" ? this.#keys.get(id) : this.instances[id - 1];
   }
 
   strikes(kind: FaultKind, step: string): boolean {
@@ -57,7 +65,7 @@ export class World {
   }
 
   get hasEnded(): boolean {
-    return this.#instances.every(({ state }) => state !== "running");
+    return this.instances.every(({ state }) => state !== "running");
   }
 
   /** The time until a worker is there. */
@@ -75,32 +83,38 @@ export class World {
 
   /** Returns undefined if there is no such workflow. `existed` means that the key was in use. */
   start(workflow: string, args: unknown, placement: Placement): { model: Model; existed: boolean } | undefined {
-    const { key, queue, delayMs, labels, deadlineMs, reuseKey } = placement;
+    const { key, queue, delayMs, labels, deadlineMs, reuseKey, debounceMs, debounceMaxMs } = placement;
     const existing = key ? this.#keys.get(key) : undefined;
-    if (existing && (existing.state === "running" || !reuseKey)) return { model: existing, existed: true };
+    if (existing && debounceMs && !existing.hasBegun) {
+      const latest = existing.startedAt + (debounceMaxMs ?? DEBOUNCES_BY_DEFAULT * debounceMs);
+      [existing.args, existing.dueAt] = [args, Math.min(this.now + debounceMs, latest)];
+    }
+    if (existing && (debounceMs ? !existing.hasBegun : existing.state === "running" || !reuseKey))
+      return { model: existing, existed: true };
     const code = this.functions.workflows.get(workflow) ?? this.#aroundTask(workflow);
     if (!code) return undefined;
-    const model = new Model(this, this.#instances.length + 1, workflow, code);
-    this.#instances.push(model);
+    const model = new Model(this, this.instances.length + 1, workflow, code);
+    [model.args, model.startedAt, model.dueAt] = [args, this.now, this.now + (delayMs ?? 0)];
+    this.instances.push(model);
     if (key) this.#keys.set(key, model);
     for (const [name, value] of Object.entries<string>(checkLabels(labels) ?? {})) model.labels.set(name, value);
-    const enqueue = () => {
+    const enqueue = (): void => {
+      if (model.dueAt > this.now) return this.later(model.dueAt - this.now, enqueue);
       if (deadlineMs) this.later(deadlineMs, () => model.cancel("deadline exceeded"));
       const before = queue ? this.#queues.get(queue) : undefined;
       if (queue) this.#queues.set(queue, model);
-      if (before?.state === "running") before.whenEnded.push(() => model.begin(args));
-      else model.begin(args);
+      if (before?.state === "running") before.whenEnded.push(() => model.begin(model.args));
+      else model.begin(model.args);
     };
-    if (delayMs) this.later(delayMs, enqueue);
-    else enqueue();
+    enqueue();
     return { model, existed: false };
   }
 
   /** A workflow that does what the cluster does for a plain task. */
   #aroundTask(name: string): WorkflowCode | undefined {
     if (!this.functions.tasks.has(name)) return undefined;
-    const fail = ({ type, message, details }: StepError) => {
-      throw Object.assign(new Error(message), { name: type, details });
+    const fail = ({ type, message, details, traceback }: StepError) => {
+      throw Object.assign(new Error(message), { name: type, details }, traceback && { stack: traceback });
     };
     const middleware = this.functions.middleware.map((each) => ({ step: each.step?.bind(each) }));
     return { body: async (ctx, args) => ctx.call(name, args).catch(fail), middleware };
@@ -115,7 +129,11 @@ export class World {
           await model.activate();
         }
         const at = this.#events.at(-1)?.at;
-        if (done() || at === undefined || at > until) return;
+        while (this.eager[0] && this.eager[0].state !== "running") {
+          const { workflow, failure } = this.eager.shift()!;
+          if (failure) console.error(`the task ${workflow} has failed: ${failure.traceback ?? failure.message}`);
+        }
+        if ((done() && this.eager.length === 0) || at === undefined || at > until) return;
         this.now = at;
         while (this.#events.at(-1)?.at === at) await this.#events.pop()!.action();
       }

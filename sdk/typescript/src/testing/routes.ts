@@ -1,0 +1,114 @@
+// Answers a client's requests in a TestCluster. They arrive as for a node, so the client needs no second code path.
+import { isDeepStrictEqual } from "node:util";
+import { scopes } from "../ambient.js";
+import { runningFunction } from "../code/turns.js";
+import { ApiError, ClusterdError } from "../errors.js";
+import { UNSUPPORTED_IN_TEST, type Request } from "../transport.js";
+import { decode } from "../values.js";
+import type { Model, Reply } from "./model.js";
+import type { World } from "./world.js";
+
+type Query = Partial<Record<string, string>>;
+type Body = { args: unknown; value: unknown; key: string };
+
+const ROUTE = /^\/v1\/(workflows|instances)\/([^/]+)(?:\/([a-z]+))?(?:\/([^/]+))?$/;
+
+function refuse(status: number, code: string, detail: string): never {
+  throw new ApiError(status, { code, detail });
+}
+
+const json = (text: string | undefined) => (text === undefined ? undefined : decode(text));
+const number = (text: string | undefined) => (text === undefined ? undefined : parseInt(text));
+
+export class Routes {
+  readonly #responses = new Map<string | undefined, unknown>();
+
+  constructor(private readonly world: World) {}
+
+  async serve({ method, path, body, headers, waitMs = 0 }: Request): Promise<unknown> {
+    runningFunction()?.warn("the function uses a Client outside ctx.run(), so every replay repeats the request");
+    const [route = "", text] = path.split("?");
+    const parts = ROUTE.exec(route)?.map((part = "") => decodeURIComponent(part));
+    if (!parts) throw new ClusterdError(UNSUPPORTED_IN_TEST);
+    const key = headers?.["idempotency-key"];
+    if (key && this.#responses.has(key)) return this.#responses.get(key);
+    const query = Object.fromEntries(new URLSearchParams(text));
+    const response = await this.#respond(method, parts, query, json(body?.toString()) as Body, waitMs > 0);
+    this.#responses.set(key, response);
+    if (this.world.options.eager && !scopes.getStore()) await this.world.proceed(Infinity, () => true);
+    return response;
+  }
+
+  async #respond(method: string, parts: string[], query: Query, body: Body, waits: boolean): Promise<unknown> {
+    const [, subject, name = "", action = "", message = ""] = parts;
+    if (subject === "workflows" && action === "start") return this.#row(this.#start(name, body, query).model, waits);
+    if (subject === "workflows" && action === "starts") {
+      const start = ({ args, key }: Body) => ({ id: this.#start(name, args, { ...query, key }).model.id });
+      return { items: (body as unknown as Body[]).map(start) };
+    }
+    if (subject === "workflows") {
+      const { model, existed } = this.#start(name, body.args, { ...query, reuse_key: "true" }, false);
+      const sent = await this.#send(model, action, message, query.signal_key, body.value);
+      return { id: model.id, started: !existed, ...sent };
+    }
+    const model =
+      this.world.instance(name.startsWith("key:") ? name.slice(4) : Number(name)) ??
+      refuse(404, "not_found", `the TestCluster has no instance ${name}`);
+    if (method === "GET" && action === "") return this.#row(model, waits);
+    if (action === "published") return { items: Array.from(model.published, ([name, value]) => ({ name, value })) };
+    if (method !== "POST" || !["signals", "requests", "cancel"].includes(action))
+      throw new ClusterdError(UNSUPPORTED_IN_TEST);
+    if (model.state !== "running") refuse(409, "conflict", `workflow ${model.id} is not running`);
+    if (action === "cancel") return (this.world.later(0, () => model.cancel()), {});
+    return this.#send(model, action, message, query.key, body);
+  }
+
+  #start(name: string, args: unknown, query: Query, compares = true): { model: Model; existed: boolean } {
+    const { key, queue, at } = query;
+    const [debounceMs, debounceMaxMs] = [number(query.debounce), number(query.debounce_max)];
+    const delayMs = at ? Number(at) - this.world.now : (debounceMs ?? number(query.delay) ?? 0);
+    const labels = json(query.labels) as Record<string, string> | undefined;
+    const placement = { key, queue, delayMs, labels, deadlineMs: number(query.deadline), debounceMs, debounceMaxMs };
+    const started =
+      this.world.start(name, args, { ...placement, reuseKey: query.reuse_key === "true" }) ??
+      refuse(404, "not_found", `the worker of the TestCluster has no workflow or task ${name}`);
+    const { model, existed } = started;
+    if (existed && (model.workflow !== name || (compares && !isDeepStrictEqual(model.args, args))))
+      refuse(409, "idempotency_conflict", `workflow ${model.id} has the key ${key}, and other arguments`);
+    if (!existed && delayMs <= 0 && this.world.options.eager && this.world.functions.tasks.has(name))
+      this.world.eager.push(model);
+    return started;
+  }
+
+  /** The loop that lets time pass waits for each step, so a step cannot wait for that loop. */
+  async #await(model: Model, done: () => boolean): Promise<void> {
+    if (!done() && scopes.getStore())
+      throw new ClusterdError(`a step in a TestCluster cannot wait for ${model.workflow}; test this with startNode()`);
+    if (!done()) await this.world.proceed(Infinity, done);
+    if (!done()) throw new ClusterdError(`${model.workflow} waits for a signal that nothing will send`);
+  }
+
+  async #send(model: Model, action: string, name: string, key: string | undefined, value: unknown): Promise<object> {
+    let reply: Reply | undefined;
+    const respond = action === "requests" ? (given: Reply) => (reply = given) : undefined;
+    this.world.later(0, () => model.signal(name, json(key), value, { respond }));
+    if (respond) await this.#await(model, () => reply !== undefined);
+    return reply ? { instance: model.id, state: "error" in reply ? reply.error.cause : "replied", ...reply } : {};
+  }
+
+  async #row(model: Model, waits: boolean): Promise<object> {
+    if (waits) await this.#await(model, () => model.state !== "running");
+    const { id, state, args, result = null, failure = null } = model;
+    const error = failure ? `${failure.type}: ${failure.message}` : (model.cancellation ?? null);
+    return {
+      id,
+      process: model.workflow,
+      state,
+      args,
+      labels: Object.fromEntries(model.labels),
+      result,
+      error,
+      failure,
+    };
+  }
+}
