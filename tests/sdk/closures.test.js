@@ -62,6 +62,40 @@ test("every attempt starts with the variables of the call, whatever an earlier o
   assert.deepEqual(seen, [0, 0]);
 });
 
+class Tally {
+  total = 0;
+}
+
+const CHANGES = {
+  rows: () => ((rows) => () => (rows.push(1), failFirst()))([]),
+  count: () => ((count) => async () => (await sleep(1), count++, failFirst(), count))(0),
+  seen: () => ((seen) => async () => (await null, seen.add(1), failFirst()))(new Set()),
+  tally: () => ((tally) => ((add) => () => (add(), failFirst()))(() => tally.total++))(new Tally()),
+};
+for (const [name, make] of Object.entries(CHANGES)) {
+  test(`runs that change a copy get one warning with its name: ${name}`, async () => {
+    const instance = startFunction((ctx) => Promise.all([1, 2].map(() => ctx.run("add", make(), AGAIN))));
+    await instance.result();
+    assert.match(instance.log, new RegExp(`^warning: the run add changed a copy of ${name}, [^\n]*\n$`));
+  });
+}
+
+test("a late run may change what is really shared, and its function may change the rest", async () => {
+  let total = 0;
+  const outside = { list: [] };
+  const instance = startFunction(async (ctx) => {
+    const [runs, { list }] = [[], outside];
+    let page;
+    for (page = 0; page < 3; page++) {
+      runs.push(ctx.run("add", async () => (total++, list.push(page), await sleep(20), total++, failFirst()), AGAIN));
+      await null;
+    }
+    await Promise.all(runs);
+  });
+  await instance.result();
+  assert.deepEqual([total, outside.list.length, instance.log], [12, 6, ""]);
+});
+
 test("a late run needs no replay unless a variable has changed", async () => {
   const replaysOf = async (change) => {
     let begun = 0;
@@ -231,6 +265,22 @@ describe("in a worker", () => {
     worker.workflow("Delayed", overPages(3, Number));
     await worker.declare();
     assert.deepEqual(await serving(worker, () => client.run("Delayed")), [1, 2, 3]);
+  });
+
+  test("runs that wait for a slot and change a copy get one warning", async () => {
+    const worker = new Worker({ client, concurrency: 2 });
+    worker.workflow("Rows", async (ctx) => {
+      const rows = [];
+      await Promise.all([...Array(8).keys()].map((n) => ctx.run("fetch", () => sleep(30).then(() => rows.push(n)))));
+    });
+    await worker.declare();
+    await serving(worker, async () => {
+      const id = await client.start("Rows");
+      await client.wait(id);
+      const warnings = async () => (await logOf(client, id)).match(/warning: the run fetch changed a copy of rows,/g);
+      await until(warnings);
+      assert.equal((await warnings()).length, 1);
+    });
   });
 
   test("a retried run can await an operation of its function", async () => {

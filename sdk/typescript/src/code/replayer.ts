@@ -6,6 +6,7 @@ import type { Attempt } from "../calls.js";
 import { describe } from "../errors.js";
 import { sleep } from "../timers.js";
 import { placeCancel } from "./cancellation.js";
+import { Copies } from "./copies.js";
 import type { Execution } from "./execution.js";
 import type { Journal } from "./journal.js";
 import type { Run } from "./run.js";
@@ -34,6 +35,8 @@ interface Wanted {
 export class Replayer {
   readonly #runs = new Map<number, Run>(); // Those that replays have passed.
   readonly #wanted = new Map<number, Wanted>();
+  readonly #copies = new Copies();
+  #stopped: Promise<void> = Promise.resolve(); // The end of the latest replay.
   #journal?: Journal;
   #reading?: Promise<unknown>;
   #isReplaying = false;
@@ -95,7 +98,7 @@ export class Replayer {
       }
     };
     const outcomes = structuredClone(this.#journal!.outcomes); // A function may change the values that it gets.
-    await execution.replay({ ...this.#journal!, outcomes }, Infinity, () => due.size === 0);
+    await (this.#stopped = execution.replay({ ...this.#journal!, outcomes }, Infinity, () => due.size === 0));
     execution.onRun = undefined;
     for (const [ref, wanted] of due) {
       const message = `the code of ${execution.workflow} does not reach the run ${wanted.name} (ref ${ref})`;
@@ -117,6 +120,11 @@ export class Replayer {
     return this.#reach(source, run.ref, run.name, !run.isUnchanged && !known?.isUnchanged, begin);
   }
 
+  /** Calls the function of `fresh`, which a replay has made in place of `run`. */
+  invoke(run: Run, fresh: Run, attempt: Attempt): unknown {
+    return this.#copies.watch(run, fresh, attempt, this.#stopped, () => fresh.invoke(attempt));
+  }
+
   /** Continues a replay that has stopped, until it has the outcome of an operation that the attempt awaits. */
   async follow(attempt: Attempt, execution: Execution, ref: number): Promise<void> {
     const isDone = () => !execution.isOpen(ref) || !attempt.isRunning;
@@ -135,7 +143,7 @@ export async function startLate(run: Run, attempt: Attempt): Promise<unknown> {
   const begin = AsyncResource.bind(async (fresh: Run) => {
     attempt.signal.throwIfAborted();
     attempt.resetTimeout(true);
-    return fresh.invoke(attempt);
+    return attempt.source!.replayer().invoke(run, fresh, attempt);
   });
   attempt.signal.throwIfAborted();
   return attempt.source!.replayer().start(attempt.source!, run, begin);

@@ -21,8 +21,8 @@ export class Run implements Work {
   constructor(
     readonly execution: Execution,
     readonly name: string,
-    private readonly closure: AnyFunction,
-    private readonly args: readonly unknown[] | undefined,
+    readonly closure: AnyFunction,
+    readonly args: readonly unknown[] | undefined,
     readonly timeoutMs: number,
   ) {
     const { timeMs, interrupted, traceparent } = execution;
