@@ -160,7 +160,10 @@ def test_other_endings_have_no_exception(client):
 def test_a_key_is_stored_as_text_or_refused(client):
     for key, stored in (clusterd.Key("order-17"), "order-17"), (17, "17"), (uuid.UUID(int=1), str(uuid.UUID(int=1))):
         assert client.instance(client.start(child, Patch(), key=key))["key"] == stored
-    for options in {"key": ("order", 17)}, {"key": object()}, {"queue": {"name": "a"}}:
+    first = client.start(child, Patch(), key=("order", 17))
+    assert client.start_many(child, [{"patch": Patch()}], keys=[("order", 17)]) == [first]
+    assert client.instance(clusterd.Key(("order", 17)))["key"] == "('order', 17)"
+    for options in {"key": ("order", object())}, {"key": object()}, {"queue": {"name": "a"}}:
         with pytest.raises(TypeError, match="must be text"):
             client.start(child, Patch(), **options)
     with pytest.raises(TypeError, match="must be text"):
@@ -178,6 +181,17 @@ def test_every_value_gets_the_same_checks(client):
             send("a\0")
         with pytest.raises(TypeError, match="is a secret"):
             send(pydantic.create_model("Login", password=(pydantic.SecretStr, ...))(password="a"))
+
+
+def test_a_model_that_would_arrive_changed_is_refused_as_a_signal_or_request(client):
+    line = pydantic.create_model("Line", quantity=(int, pydantic.Field(1, alias="qty", exclude=True)))(qty=7)
+    for send in (
+        lambda: client.signal(1, "a", line), lambda: client.request(1, "a", [line]),
+        lambda: client.start("Child", key="a", signal=clusterd.Signal("a", line)),
+        lambda: client.bulk("signal", key="a", signal=clusterd.Signal("a", line)),
+    ):
+        with pytest.raises(TypeError, match="quantity would arrive as 1 instead of 7"):
+            send()
 
 
 def test_only_a_request_needs_a_cluster(client, tmp_path):

@@ -316,3 +316,36 @@ def test_an_exit_fails_only_its_simulated_step(error):
         return [type(each).__name__ for each in await asyncio.gather(*runs, return_exceptions=True)]
 
     assert outcome(workflow)[0] == ["StepError"] * 3
+
+
+def count(counts, series):
+    counts[series] = counts.get(series, 0) + 1
+    return counts[series]
+
+
+async def count_later(counts, series):
+    return count(counts, series)
+
+
+@pytest.mark.parametrize("given, named", [
+    ((count, collections.Counter(), "a"), "Counter in its argument counts"),
+    ((count_later, collections.OrderedDict(), "a"), "OrderedDict in its argument counts"),
+    ((lambda shop: count_later(shop["sold"], "a"), Basket(sold={})), "dict in its argument shop"),
+    ((lambda page: count(page.rows, "a"), Page({})), "dict in its argument page"),
+    ((functools.partial(count, {}), "a"), "dict in its argument counts"),
+    ((functools.partial(count, series="a", counts={}),), "dict in its argument counts"),
+])
+def test_a_run_that_changes_an_unexpected_copy_warns_once(given, named):
+    async def workflow(ctx):
+        return [await ctx.run("number", *given) for _ in range(3)]
+
+    result, log = outcome(workflow)
+    assert (result, log.count("warning")) == ([1, 1, 1], 1)
+    assert f"the run number changed a copy of the {named}," in log
+
+
+def test_a_failed_attempt_that_changes_a_copy_warns_too():
+    async def workflow(ctx):
+        await asyncio.gather(ctx.run("send", lambda todo: todo.pop() / 0, Rows([1])), return_exceptions=True)
+
+    assert outcome(workflow)[1].count("the run send changed a copy of the Rows in its argument todo") == 1

@@ -1,6 +1,7 @@
 """The commands that a function sends for requests, labels and streams, given a journal that is written by hand."""
 
 import asyncio
+import dataclasses
 
 import clusterd
 import pytest
@@ -136,3 +137,31 @@ def test_bad_input_is_refused_at_once(use, message):
 
     [failure] = Journal().replay(wrong)
     assert message in failure["error"]
+
+
+@dataclasses.dataclass
+class Price:
+    cents: int
+
+    def __post_init__(self):
+        self.cents *= 100
+
+
+@pytest.mark.parametrize("op", ["send", "ask"])
+def test_a_record_that_would_arrive_changed_is_refused_unless_it_was_sent_already(op):
+    async def sender(ctx):
+        await getattr(ctx, op)(7, "price", {"all": [Price(12)]})
+
+    failure = Journal().replay(sender)[-1]
+    assert failure["type"] == "TypeError"
+    assert "price['all'][0].cents would arrive as 120000 instead of 1200" in failure["error"]
+    assert brief(Journal().operation(op, "price").result(1).replay(sender)) == [["return", None]]
+
+
+def test_a_reply_that_would_arrive_changed_gets_a_warning():
+    async def seller(ctx):
+        (await ctx.request("price")).reply(Price(12))
+
+    instance = Simulation().start(seller)
+    assert instance.request("price") == {"cents": 1200}
+    assert "warning: the reply.cents would arrive as 120000" in instance.log

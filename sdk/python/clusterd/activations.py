@@ -19,6 +19,7 @@ from . import failures
 from .calls import Attempt, Call, Job, Result, Runner, failure, origin_of, resumption
 from .cancellation import is_delayed
 from .client import Client
+from .closures import Copies
 from .comparison import Comparison
 from .definitions import Definition
 from .errors import MESSAGE_CHARACTERS, Error, UnreadableValueError, storable
@@ -60,6 +61,12 @@ class _Turns(Job):
             self.awaited = self.awaited - 1 if run else 0
             if not self.awaited:
                 self.resume()
+
+
+def function_of(execution: Execution, operation: Operation[Any], call: Call) -> Callable[[], Any]:
+    """The function for one attempt of a run, with a copy of the arguments that no earlier attempt has changed."""
+    copies = Copies(operation.capture, execution.is_new_warning)
+    return around_step([copies] if copies.watched else [], call, copies.function)
 
 
 def prepare_run(execution: Execution, operation: Operation[Any], call: Call) -> Callable[[Any], bytes]:
@@ -304,7 +311,7 @@ class Workflows:
         job.started += (attempt,)
 
     def _attempt(self, execution: Execution, operation: Operation[Any], call: Call, has_slot: bool) -> Attempt:
-        function = around_step(execution.definition.middleware, call, operation.capture.function)
+        function = around_step(execution.definition.middleware, call, function_of(execution, operation, call))
         return self._runner.attempt(call, function, prepare_run(execution, operation, call), has_slot)
 
     def _claim(self, key: tuple[int, int]) -> Attempt:

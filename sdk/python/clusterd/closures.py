@@ -1,19 +1,23 @@
 """Gives the function of a `ctx.run` the variables that it had at the call, although it begins later.
 
 The function is copied with variables of its own, and so are the local functions in those variables, in its defaults
-and in its arguments. Other objects stay shared, since a step may have to change them.
+and in its arguments. Containers among its arguments are copied too. Other objects stay shared, since a step may have to
+change them.
 """
 
 from __future__ import annotations
 
+import contextlib
 import dis
 import functools
+import inspect
 import sys
 import types
 from copy import copy as shallow_copy
-from typing import Any, Callable, cast
+from typing import Any, Callable, Iterator
 
 from .logs import warn
+from .middleware import Middleware
 from .records import ATOMS
 
 CONTAINERS = (list, dict, set, bytearray)
@@ -66,27 +70,82 @@ def _copy_containers(value: Any, copies: dict[int, Any], other: Callable[[Any], 
     return copies[id(value)]
 
 
+def _plain_ids(values: Any, found: set[int]) -> set[int]:
+    """The plain containers that can be reached through plain containers alone."""
+    for value in values:
+        if (type(value) is tuple or type(value) in CONTAINERS) and id(value) not in found:
+            found.add(id(value))
+            _plain_ids(value.values() if type(value) is dict else value if type(value) in (list, tuple) else (), found)
+    return found
+
+
+def _contents(container: Any) -> list[Any]:
+    """What a container holds. Other objects than numbers and text stand for themselves, and compare by identity."""
+    base: Any = next(each for each in CONTAINERS if issubclass(type(container), each))
+    items = [*base.__iter__(container), *(dict.values(container) if base is dict else ())]
+    items += getattr(container, "__dict__", {}).values()
+    return [item if type(item) in ATOMS else (id(item), item) for item in items]
+
+
+class Copies(Middleware):
+    """Makes the function for one attempt, and warns if that attempt changes a copy that its author may not expect.
+
+    A plain list, dictionary or set that is given to `ctx.run` has always been copied, so it gets no warning.
+    """
+
+    def __init__(self, capture: Capture, is_new_warning: Callable[[str], bool]) -> None:
+        self.function: Callable[[], Any] = capture.call
+        self.watched: list[tuple[int | str, Any, list[Any]]] = []  # The argument, a copy within it, and its contents.
+        self._is_new_warning = is_new_warning
+        if type(call := capture.call) is functools.partial:
+            copies: dict[int, Any] = {}
+            made: list[int | str] = []
+            for label, value in [*enumerate(call.args), *call.keywords.items()]:
+                _copy_containers(value, copies)
+                made += [label] * (len(copies) - len(made))
+            self.function = call = _copy_containers(call, copies)
+            plain = _plain_ids(call.args[len(call.args) - capture.arguments:], set()) if copies else ()
+            self.watched = [
+                (label, copy, _contents(copy)) for label, (original, copy) in zip(made, copies.items())
+                if id(copy) != original and id(copy) not in plain
+            ]
+
+    @contextlib.contextmanager
+    def step(self, call: Any) -> Iterator[None]:
+        try:
+            yield
+        finally:
+            for label, copy, before in self.watched:
+                if _contents(copy) != before and self._is_new_warning(text := (
+                    f"the run {call.process} changed a copy of the {type(copy).__name__} in its argument "
+                    f"{self._name_of(label)}, so neither the function nor another attempt sees the change; return "
+                    "the new value, or use the object in a closure"
+                )):
+                    call.log.warn(text)
+
+    def _name_of(self, label: int | str) -> int | str:
+        with contextlib.suppress(TypeError, ValueError, IndexError):
+            function: Any = self.function
+            return label if isinstance(label, str) else list(inspect.signature(function.func).parameters)[label]
+        return int(label) + 1
+
+
 class Capture:
     """`assigned` has the variables that the function must share with the workflow, because it assigns them."""
 
     def __init__(self, function: Callable[..., Any], arguments: tuple[Any, ...]) -> None:
         self.assigned: dict[int, tuple[str, Any]] = {}  # The name and the cell, by the id of the cell.
+        self.arguments = len(arguments)
         call: Any = functools.partial(function, *arguments) if arguments else function
         self._copy_all(call)
         if self.assigned:  # Another function may have copied such a variable before that was known.
             self._copy_all(call)
 
-    @property
-    def function(self) -> Callable[[], Any]:
-        """The function for one attempt, with a copy of the arguments that no earlier attempt has changed."""
-        call = _copy_containers(self._call, {}) if type(self._call) is functools.partial else self._call
-        return cast("Callable[[], Any]", call)
-
     def _copy_all(self, call: Any) -> None:
         """A list of pending cells instead of recursion allows a chain of functions of any length."""
         self._copies = {key: cell for key, (_, cell) in self.assigned.items()} if self.assigned else {}
         self._pending: list[Any] = []
-        self._call = _copy_containers(call, {}, self._copy) if type(call) is functools.partial else self._copy(call)
+        self.call = _copy_containers(call, {}, self._copy) if type(call) is functools.partial else self._copy(call)
         for cell in self._pending:
             cell.cell_contents = self._copy(cell.cell_contents)
         del self._copies, self._pending

@@ -31,7 +31,7 @@ from .loop import HANDLED, Loop, Task, handling, is_unnoticed, nondeterminism, n
 from .middleware import around_workflow
 from .operations import Operation, Wait, encode_command
 from .requests import Request
-from .roundtrip import is_plain, to_checked_json
+from .roundtrip import is_plain, to_checked_json, to_checked_message
 from .settings import InitialDecimals
 from .streams import Written
 from .transport import encode, encode_value, milliseconds
@@ -518,8 +518,12 @@ class Execution:
         """Whether a value that would change is refused. Release 0.3 sent it, and its instances must replay."""
         return not self.ended and self.changed("clusterd:refused")
 
+    def refuses_model(self) -> bool:
+        """The same for a model in a signal or a request, which release 0.5 sent."""
+        return not self.ended and self.changed("clusterd:refused-model")
+
     def signal_value(self, name: str, value: Any) -> Any:
-        return to_checked_json(value, Any, f"the signal {name}", self.refuses)
+        return to_checked_message(value, f"the signal {name}", self.refuses, self.refuses_model)
 
     def issue(
         self, op: str, name: str, members: Mapping[str, Any], kind: type[Operation[Any]] = Operation

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Generic, Mapping, TypeVar
 from .errors import MESSAGE_CHARACTERS, Error, storable
 from .failures import MEMBER_BYTES
 from .masking import mask_json
-from .roundtrip import to_checked_json
+from .roundtrip import to_checked_json, to_checked_message
 from .transport import encode_value
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ class Request(Generic[T]):
             TypeError: The value has no JSON form.
             Error: The request has been replied to or refused already.
         """
-        self._answer({"value": to_checked_json(value, Any, "the reply")})
+        self._answer({"value": to_checked_message(value, "the reply", refuses_model=lambda: False)})
 
     def refuse(self, message: str, details: Any = None) -> None:
         """Raises RequestError in the caller, with this message and these details. It raises as `reply` does."""

@@ -72,6 +72,28 @@ def to_checked_json(value: Any, hint: Any, where: str, refuses: Callable[[], boo
     return data
 
 
+def to_checked_message(
+    value: Any, where: str, refuses: Callable[[], bool] = always, refuses_model: Callable[[], bool] = always
+) -> Any:
+    """For a signal, a request or a reply. Its receiver's type is unknown, so each record is read as its own class."""
+    data = to_checked_json(value, Any, where, refuses)
+    if found := next(_record_changes(value, ()), None):
+        _report(found, where, refuses_model, warn)
+    return data
+
+
+def _record_changes(value: Any, path: Path) -> Iterator[Difference]:
+    """A record that cannot be read back is not among them, because a receiver with its class refuses it."""
+    if is_record(value):
+        with contextlib.suppress(Exception):
+            got = from_json(unset.mark(value, to_json(value)), type(value))
+            yield from [each for each in _compare(value, got, type(value), path, True) if each.loses_data]
+    elif isinstance(value, CONTAINERS) and not converter_for(type(value)):
+        for key, item in value.items() if isinstance(value, collections.abc.Mapping) else enumerate(value):
+            if type(item) not in ATOMS:
+                yield from _record_changes(item, (*path, [repr(key)]))
+
+
 def to_checked_result(value: Any, hint: Any) -> Any:
     """The result of a step or a run must fit its annotation, because the function could not continue otherwise."""
     if type(value) is not hint and is_plain(value):

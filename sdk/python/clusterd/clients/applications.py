@@ -9,7 +9,7 @@ from ..definitions import definition_of
 from ..failures import request_error
 from ..following import Feed, follow
 from ..middleware import around_client
-from ..roundtrip import to_checked_json
+from ..roundtrip import to_checked_message
 from ..streams import Chunk
 from ..targets import Instance, Start, key_for_start, link_members
 from ..transport import Seconds, duration, encode, poll_seconds, quote, time_limit, with_query
@@ -42,7 +42,7 @@ class Applications(Base):
             TimeoutError: There is no reply after `timeout`. The request stays, and may still take effect.
             APIError: There is no such instance, or it has finished.
         """
-        body = to_checked_json(value, Any, f"the request {name}")
+        body = to_checked_message(value, f"the request {name}")
         signal_key = None if key is None else encode(to_json(key))
         if start is None:
             path, query = self._path(instance, f"/requests/{quote(name)}"), {"key": signal_key}

@@ -41,8 +41,12 @@ def pass_on_warning(response: Any) -> Any:
 
 
 def as_text(name: str, value: Any) -> Any:
-    """Takes a Key, a number, or an object with a `__str__` such as a UUID. Refuses what would be sent as its repr."""
+    """Takes a Key, a number, an object with a `__str__` such as a UUID, or a tuple of those, and refuses the rest."""
     value = value.key if isinstance(value, Key) else value
+    if isinstance(value, tuple):
+        for item in value:
+            as_text(f"each item of {name}", item)
+        return str(value)
     if not isinstance(value, (int, float, type(None))) and cast(Any, type(value)).__str__ is object.__str__:
         raise TypeError(f"{name} must be text, but is {value!r:.100}")
     return value
@@ -136,7 +140,7 @@ class Base:
     @staticmethod
     def _path(instance: Instance, rest: str = "") -> str:
         if isinstance(instance, Key):
-            return f"/v1/instances/{quote('key:' + instance.key)}{rest}"
+            return f"/v1/instances/{quote('key:' + str(as_text('key', instance)))}{rest}"
         if not str(instance).isdigit():
             raise TypeError(f"{instance!r} is not the id of an instance; for a key, pass clusterd.Key({instance!r})")
         return f"/v1/instances/{instance}{rest}"

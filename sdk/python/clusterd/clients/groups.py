@@ -10,7 +10,7 @@ from typing import Any, Awaitable, Callable, Iterator, Mapping
 from ..coding import Coder
 from ..definitions import Arguments, Schedule, definition_of, target_of
 from ..errors import Error
-from ..roundtrip import to_checked_json
+from ..roundtrip import to_checked_message
 from ..targets import Key, Signal, checked_labels
 from ..transport import encode, quote, timestamp, with_query
 from ..values import to_json
@@ -71,7 +71,7 @@ def _bulk_body(action: str, signal: Signal | None, from_ref: int | None, force: 
         raise TypeError("only the action \"fork\" takes from_ref and force")
     if signal is None:
         return fork_members(from_ref, force)
-    body = {"name": signal.name, "value": to_checked_json(signal.value, Any, f"the signal {signal.name}")}
+    body = {"name": signal.name, "value": to_checked_message(signal.value, f"the signal {signal.name}")}
     return body if signal.key is None else {**body, "key": to_json(signal.key)}
 
 

@@ -7,7 +7,7 @@ from typing import Any, Iterator, Sequence
 
 from ..errors import APIError
 from ..following import Feed, follow
-from ..roundtrip import to_checked_json
+from ..roundtrip import to_checked_message
 from ..targets import Instance
 from ..transport import encode, quote, with_query
 from ..values import from_json, to_json
@@ -77,7 +77,7 @@ class Instances(Storage):
         """
         path = self._path(instance, f"/signals/{quote(name)}")
         path = with_query(path, key=None if key is None else encode(to_json(key)))
-        body = encode(to_checked_json(value, Any, f"the signal {name}"))
+        body = encode(to_checked_message(value, f"the signal {name}"))
         self._post("signal", name, path, body, idempotency_key)
 
     def cancel(self, instance: Instance) -> None:

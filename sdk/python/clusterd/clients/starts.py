@@ -15,7 +15,7 @@ from .. import surroundings
 from ..definitions import Arguments, Target, definition_of, target_of
 from ..errors import APIError, Error
 from ..failures import workflow_error
-from ..roundtrip import to_checked_json
+from ..roundtrip import to_checked_message
 from ..targets import Instance, Signal, checked_labels
 from ..transport import Seconds, duration, encode, poll_seconds, quote, time_limit, timestamp, with_query
 from ..values import from_json, to_json
@@ -204,7 +204,7 @@ class Starts(Base, Starting[int]):
         query["signal_key"] = None if signal.key is None else encode(to_json(signal.key)).decode()
         query["redeliver"] = "true" if redeliver else None
         path = with_query(f"/v1/workflows/{quote(name)}/signals/{quote(signal.name)}", **query)
-        body = {"args": arguments, "value": to_checked_json(signal.value, Any, f"the signal {signal.name}")}
+        body = {"args": arguments, "value": to_checked_message(signal.value, f"the signal {signal.name}")}
         with self._needing_new_release(is_new):
             return {**self._post("signal", signal.name, path, encode(body), idempotency_key), "state": "running"}, hint
 

@@ -11,7 +11,7 @@ from ..errors import Error, NonRetryableError, WorkflowError
 from ..execution import Entry, Execution
 from ..failures import request_error, workflow_error
 from ..logs import Log, log
-from ..roundtrip import to_checked_json
+from ..roundtrip import to_checked_message
 from ..streams import Chunk, Output
 from ..transport import Seconds, milliseconds
 from ..values import from_json, to_json
@@ -34,7 +34,7 @@ class Message:
 
 
 def message_of(name: str, key: Any, value: Any) -> Message:
-    return Message(name, to_json(key), to_checked_json(value, Any, f"the signal {name}"))
+    return Message(name, to_json(key), to_checked_message(value, f"the signal {name}"))
 
 
 class Chunks(Output):

@@ -18,7 +18,7 @@ import uuid
 import weakref
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, TypeVar, cast
 
-from ..activations import prepare_run
+from ..activations import function_of, prepare_run
 from ..calls import Call, Result, convert_output, encode_step_result, failure_of
 from ..cancellation import is_delayed
 from ..context import EPOCH
@@ -506,7 +506,7 @@ class Simulation:
         convert: Callable[[Any], bytes] = functools.partial(encode_step_result, None)
         if command["op"] == "run":
             operation = instance.execution.open[ref]
-            function = self._replaced.get(name, operation.capture.function)
+            function = self._replaced.get(name, function_of(instance.execution, operation, call))
             convert = prepare_run(instance.execution, operation, call)
             if not command.get("interruptible"):
                 instance.running.add(ref)
