@@ -1,7 +1,14 @@
 #!/bin/sh
-# Installs the Vercel AI SDK into build/ai, unless it is there. It is not in package.json, because only long tests use it.
+# Usage: install.sh [oldest]
+# Installs the newest supported Vercel AI SDK into build/ai, or the oldest into build/ai-oldest, and version 6 beside it
+# as ai6. They are not in package.json, because only long tests use them.
 set -eu
 cd "$(dirname "$0")/../.."
-[ -f build/ai/node_modules/.package-lock.json ] ||
-	npm install --prefix build/ai --ignore-scripts --no-audit --no-fund --no-update-notifier --loglevel=error \
-		ai@7.1.5 @ai-sdk/openai-compatible@3.0.103 zod@4.6.7 >&2
+if [ "${1:-}" = oldest ]; then
+	set -- build/ai-oldest ai@7.0.0 @ai-sdk/openai-compatible@3.0.0
+else
+	set -- build/ai ai@7.1.5 @ai-sdk/openai-compatible@3.0.103
+fi
+[ -d "$1/node_modules/ai6" ] ||
+	npm install --prefix "$@" --ignore-scripts --no-audit --no-fund --no-update-notifier --loglevel=error \
+		zod@4.6.7 ai6@npm:ai@6.0.347 compatible6@npm:@ai-sdk/openai-compatible@2.0.92 >&2

@@ -11,7 +11,10 @@ import collections
 import http.server
 import json
 import threading
+import time
 from typing import Any, Iterator
+
+ARGUMENTS = {"ask": '{"input": "search"}', "delegate": '{"input": "pay"}'}  # Of the tools that are agents.
 
 
 class MockModel(http.server.ThreadingHTTPServer):
@@ -26,6 +29,9 @@ class MockModel(http.server.ThreadingHTTPServer):
         self.results: list[str] = []  # Of the tools, in the model's latest request.
         self.holds: set[str] = set()  # The first call with such a label stops halfway until its client has gone.
         self.failures: dict[str, int] = {}  # The status of every call with this label.
+        self.limits: dict[str, dict[str, str]] = {}  # The first call with this label gets 429, with these headers.
+        self.times: dict[str, list[float]] = collections.defaultdict(list)
+        self.requests: dict[str, Any] = {}  # The latest with each label.
         self.held: set[str] = set()
         self.final = ["All ", "is ", "done."]
 
@@ -41,8 +47,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def begin(self, label: str, kind: str) -> bool:
         self.server.calls[label] += 1
-        status = self.server.failures.get(label, 200)
+        self.server.times[label].append(time.monotonic())
+        headers = self.server.limits.get(label, {})
+        status = self.server.failures.get(label, 429 if headers and self.server.calls[label] == 1 else 200)
         self.send_response(status)
+        for name, value in headers.items():
+            self.send_header(name, value)
         self.send_header("Content-Type", kind if status == 200 else "application/json")
         self.end_headers()
         if status != 200:
@@ -68,9 +78,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
         turns, turn, left = [each.split(",") for each in script.split(";")], 0, len(results)
         while turn < len(turns) and left > 0:
             turn, left = turn + 1, left - len(turns[turn])
-        tools, label = turns[turn] if turn < len(turns) else [], f"model {turn}"
+        tools = turns[turn] if turn < len(turns) else []
+        label = f"{'inner' if request['model'] == 'inner' else 'model'} {turn}"
+        self.server.requests[label] = request
         tokens = [f"Turn {turn}", ". "] if tools else self.server.final
-        calls = [{"id": f"call-{name}", "name": name, "arguments": "{}"} for name in tools]
+        calls = [{"id": f"call-{name}", "name": name, "arguments": ARGUMENTS.get(name, "{}")} for name in tools]
         *events, whole = (chat if "messages" in request else responses)(tokens, calls)
         if not self.begin(label, "text/event-stream" if request.get("stream") else "application/json"):
             return

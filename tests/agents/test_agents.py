@@ -29,18 +29,37 @@ def until(condition):
 class Setup:
     def __init__(self, name, node, model):
         self.name, self.client, self.model, self.directory, self.worker = name, node.client, model, node.directory, None
+        self.is_released = False
 
     def kill(self):
         if self.worker:
-            self.worker.kill()
-            self.worker.wait()
+            if self.name == "vercel":
+                self.worker.kill()
+            self.worker.communicate()
 
-    def replace_worker(self):
+    def replace_worker(self, is_released=False):
+        """With `is_released`, the new worker has the SDK of release 0.5."""
+        was_released, self.is_released = self.is_released, is_released
+        if self.worker and self.name != "vercel" and was_released == is_released:
+            self.worker.stdin.write(b"\n")
+            self.worker.stdin.flush()
+            self.worker.stdout.readline()
+            return
         self.kill()
         command, route = WORKERS[self.name]
         variables = {"CLUSTERD_DATA_DIR": str(self.directory), "MODEL_URL": self.model.url, "MODEL_ROUTE": route}
         inherited = {name: value for name, value in os.environ.items() if not name.startswith("CLUSTERD_")}
-        self.worker = subprocess.Popen(command, env={**inherited, **variables})
+        directory = os.environ["RELEASED_SDK"] if is_released else None
+        if is_released:
+            variables["PYTHONPATH"] = f"{directory}/sdk/python"
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+        self.worker = subprocess.Popen(command, cwd=directory, env={**inherited, **variables}, **pipes)
+
+    def log(self, instance):
+        return "".join(each["text"] for each in self.client.logs(instance))
+
+    def run(self, workflow, script, **more):
+        return self.client.run(workflow, {"script": script, **more}, timeout=180)
 
     def start(self, script, **more):
         return self.client.start("Assist", {"script": script, **more})
@@ -179,3 +198,98 @@ def test_the_agents_of_handoffs_are_durable_too(setup):
     assert setup.client.wait(instance, 180)["text"] == "All is done."
     assert set(setup.model.calls.values()) == {1}
     assert [name for name, _ in setup.steps(instance) if name != "model"] == ["refund", "search", "tidy"]
+
+
+@pytest.mark.parametrize("script, decision, failures", [
+    pytest.param("identify;note,weather;whoami", True, {}, id="context"),
+    pytest.param("ask;weather", True, {}, id="nested"),
+    pytest.param("identify;pay;whoami", True, {}, id="approved"),
+    pytest.param("pay;tip", False, {}, id="declined"),
+    pytest.param("search", True, {"search": 500}, id="error"),
+])
+def test_the_result_and_the_requests_are_those_of_the_plain_framework(setup, script, decision, failures):
+    def begin(workflow):
+        setup.model.reset()
+        setup.model.failures = failures
+        return workflow
+
+    expected = setup.run(begin("Plain"), script, decision=decision), setup.model.requests
+    # The nested agent is one step, which is killed once, in its tool.
+    labels = [label for label in setup.model.calls if label not in failures and not label.startswith("inner")]
+    assert (setup.run(begin("Durable"), script, decision=decision), setup.model.requests) == expected
+    begin("Durable")
+    setup.model.holds = set(labels)
+    instance = setup.client.start("Durable", {"script": script, "decision": decision})
+    for label in labels:
+        until(lambda: label in setup.model.held)
+        setup.replace_worker()
+    assert (setup.client.wait(instance, 180), setup.model.requests) == expected
+    assert "warning" not in setup.log(instance)
+
+
+def test_a_change_of_the_context_that_cannot_be_recorded_gets_a_warning(setup):
+    instance = setup.client.start("Durable", {"script": "transfer"})
+    setup.client.wait(instance, 180)
+    until(lambda: "warning: the tool transfer changed bank in the context" in setup.log(instance))
+
+
+@pytest.mark.parametrize("started", ["openai-responses"], indirect=True)
+def test_parallel_tools_that_change_one_field_get_a_warning(setup):
+    instance = setup.client.start("Durable", {"script": "identify,note"})
+    assert sorted(setup.client.wait(instance, 180)["notes"]) == ["identified", "noted"]
+    until(lambda: "and a parallel one both changed notes in the context" in setup.log(instance))
+
+
+@pytest.mark.parametrize("headers", [{"Retry-After": "2"}, {"Retry-After-Ms": "2000", "Retry-After": "0"}])
+def test_the_model_is_retried_when_it_asks(setup, headers):
+    setup.model.limits = {"model 1": headers}
+    assert setup.run("Durable", "search")["text"] == "All is done."
+    first, second = setup.model.times["model 1"]
+    assert second - first >= 1.9
+
+
+def test_the_last_rate_limit_keeps_its_type_and_the_retries_stay(setup):
+    is_vercel = setup.name == "vercel"
+    for more, calls in [({}, 3), *([({"maxRetries": 0}, 3), ({"maxRetries": 4}, 5)] if is_vercel else [])]:
+        setup.model.reset()
+        setup.model.limits, setup.model.failures = {"model 0": {"Retry-After": "0"}}, {"model 0": 429}
+        assert setup.run("Durable", "search", **more) == {"error": "AI_APICallError" if is_vercel else "RateLimitError"}
+        assert setup.model.calls == {"model 0": calls}
+
+
+@pytest.mark.parametrize("started", ["openai-responses"], indirect=True)
+def test_an_approval_inside_an_agent_that_is_a_tool_is_refused(setup):
+    with pytest.raises(clusterd.WorkflowError, match="pay needs an approval"):
+        setup.run("Delegating", "search;transfer_to_boss;delegate")
+    assert not setup.model.calls
+
+
+@pytest.mark.parametrize("started", ["vercel"], indirect=True)
+def test_version_6_runs_only_without_approvals(setup):
+    for way in "setting", "function", "tool":
+        with pytest.raises(clusterd.WorkflowError, match="version 7"):
+            setup.run("Older", "search,pay", approval=way)
+    assert not setup.model.calls
+    assert setup.run("Older", "search") == "All is done."
+
+
+def test_the_journals_of_the_last_release_replay(setup):
+    """That release forgot the context and some approvals, and did not refuse the last workflow."""
+    is_vercel = setup.name == "vercel"
+    cases = [
+        ("Durable", {"script": "identify;ask;tip,picture"}, "model 3"),
+        ("Assist", {"script": "search,weather;pay"}, "model 2"),
+        ("Older", {"script": "search", "approval": "setting"}, "model 1") if is_vercel else
+        ("Delegating", {"script": "search"}, "model 1"),
+    ]
+    for workflow, arguments, last in cases:
+        setup.model.reset()
+        setup.model.holds = {last}
+        setup.replace_worker(is_released=True)
+        instance = setup.client.start(workflow, arguments)
+        if workflow == "Assist":
+            setup.client.signal(instance, "approve", True, key=setup.approval(instance)["id"])
+        until(lambda: setup.model.held and setup.steps(instance)[-1:] == [("model", "running")])
+        setup.replace_worker()
+        assert "All is done." in str(setup.client.wait(instance, 180))
+        assert {label: count for label, count in setup.model.calls.items() if count > 1} == {last: 2}

@@ -1,15 +1,29 @@
 #!/bin/bash
-# The adapters for the OpenAI Agents SDK and the Vercel AI SDK, against a mock model on loopback and under kills.
-# AGENTS_PYTHON names a Python that has openai-agents and pytest. Without it, they come from conda-forge.
+# The adapters for the OpenAI Agents SDK and the Vercel AI SDK, against a mock model on loopback and under kills, with the
+# oldest and the newest supported version of each. AGENTS_PYTHON names a Python that has openai-agents and pytest, to use
+# instead of those from PyPI.
 . "$(dirname "$0")/../build_lib.sh"
 
 tools/bootstrap --node
-python=${AGENTS_PYTHON:-$PWD/build/openai-agents/bin/python}
-if [ -z "${AGENTS_PYTHON:-}" ] && [ ! -x "$python" ]; then
-	hash micromamba 2>/dev/null || { echo "this step needs AGENTS_PYTHON, or micromamba to install openai-agents" >&2 && exit 1; }
-	quietly build/agents.log micromamba create -y -p "$PWD/build/openai-agents" -c conda-forge openai-agents pytest
+if [ "$(node -p 'parseInt(process.versions.node)')" -lt 22 ]; then
+	hash micromamba 2>/dev/null || { echo "this step needs Node.js 22, or micromamba to install it" >&2 && exit 1; }
+	[ -x build/node22/bin/node ] || quietly build/agents.log micromamba create -y -p "$PWD/build/node22" -c conda-forge nodejs=22
+	PATH=$PWD/build/node22/bin:$PATH
 fi
-tests/agents/install.sh
 build dev clusterd clusterctl
-tests/agents/run.sh "$PWD/build/dev/src/daemon/clusterd" "$PWD/build/dev/tools/clusterctl/clusterctl" "$python" \
-	"$PWD/build/ai/node_modules"
+
+# check OPENAI_AGENTS_VERSION AI_DIRECTORY
+check() {
+	local python=${AGENTS_PYTHON:-$PWD/build/openai-agents-$1/bin/python}
+	if [ -z "${AGENTS_PYTHON:-}" ] && [ ! -x "build/openai-agents-$1/bin/pytest" ]; then
+		quietly build/agents.log python3 -m venv "build/openai-agents-$1"
+		quietly build/agents.log "$python" -m pip install "openai-agents==$1" pytest
+	fi
+	tests/agents/run.sh "$PWD/build/dev/src/daemon/clusterd" "$PWD/build/dev/tools/clusterctl/clusterctl" "$python" \
+		"$PWD/$2/node_modules"
+}
+
+tests/agents/install.sh oldest
+check 0.10.5 build/ai-oldest
+tests/agents/install.sh
+check 0.30.0 build/ai

@@ -9,15 +9,22 @@ replay runs that loop again, and gets the recorded results.
 from __future__ import annotations
 
 import codecs
+import contextlib
 import copy
 import dataclasses
-from typing import Any, Awaitable, Callable, Mapping, NamedTuple
+import email.utils
+import json
+import time
+from typing import Any, Awaitable, Callable, Iterator, Mapping, NamedTuple
 
 import agents  # type: ignore[import]
 from openai.types.responses import Response  # type: ignore[import]
 
+from .agent_context import AgentContext, Change, Snapshot
 from .calls import current_call
 from .context import Context
+from .errors import RetryableError
+from .logs import warn
 from .loop import in_workflow
 from .operations import Pending
 
@@ -27,7 +34,9 @@ HOSTED_TOOLS = (
     agents.WebSearchTool,
 )
 USAGE = ("input_tokens", "input_tokens_details", "output_tokens", "output_tokens_details", "total_tokens")
+EXTRAS = ("request_id", "raw_usage", "checkpoint_reason", "end_turn")  # Of a response, in the versions that have them.
 ORIGINAL = "_clusterd_original"
+RETRY_AFTER_SECONDS = 120  # OpenAI's client ignores a longer delay too.
 
 
 class Approval(NamedTuple):
@@ -36,6 +45,16 @@ class Approval(NamedTuple):
     id: str
     tool: str
     input: str
+
+
+@dataclasses.dataclass
+class ToolResult:
+    """The result of a tool's step, if the tool has also changed the context or, as an agent, used a model."""
+
+    output: Any
+    changes: list[Change]
+    requests: int
+    usage: list[dict[str, Any]]
 
 
 async def run_agent(
@@ -54,14 +73,20 @@ async def run_agent(
 
     Raises:
         StepError: The last attempt of a model call has failed.
-        TypeError: There is a session, an MCP server or a kind of tool that cannot be a step.
+        TypeError: There is a session, an MCP server, a kind of tool that cannot be a step, or an approval within an
+            agent that is a tool.
     """
     if options.get("session") is not None:
         raise TypeError("a replay would add to a session again; pass result.to_input_list() as the next input instead")
-    config = dataclasses.replace(run_config or agents.RunConfig(), tracing_disabled=True)
+    config = run_config if isinstance(run_config, agents.RunConfig) else agents.RunConfig(**run_config or {})
+    for name in "sandbox", "input_queue":
+        if getattr(config, name, None) is not None:
+            warn(f"the {name} of a RunConfig is not durable, so a replay may differ; use function tools and signals")
     run = _Run(ctx, config, stream, steps or {})
-    if config.model is not None:
-        config = dataclasses.replace(config, model=_Model(run, config.model))
+    run.check(agent)
+    config = dataclasses.replace(
+        config, tracing_disabled=True, model=run.model(config.model), model_provider=_Provider(run)
+    )
     try:
         while True:
             result = await agents.Runner.run(run.copy_of(agent), input, run_config=config, **options)
@@ -69,11 +94,33 @@ async def run_agent(
                 return result
             input = result.to_state()
             for item in result.interruptions:
-                approved = await (approve or run.await_signal)(Approval(str(ctx.uuid()), item.name, item.arguments))
+                approval = Approval(str(ctx.uuid()), item.name, item.arguments)
+                approved = await (approve or run.await_signal)(approval)
                 input.approve(item) if approved is True else input.reject(item)
+            # The state has the context. Passing it again, as release 0.5 did, makes some versions forget the decisions.
+            if options.get("context") is not None and ctx.changed(f"clusterd:resumed {approval.id}"):
+                del options["context"]
     finally:  # The framework does not wait for the tasks that it cancels, and leaves some running.
         for step in run.issued:
             step.cancel()
+
+
+def _nested_approvals(agent: Any, is_nested: bool, seen: set[tuple[int, bool]]) -> Iterator[str]:
+    """Names the tools that need an approval and belong to an agent that runs as a tool."""
+    if agent is None or (id(agent), is_nested) in seen:
+        return
+    seen.add((id(agent), is_nested))
+    for tool in agent.tools:
+        hosted = getattr(tool, "tool_config", {}) if isinstance(tool, agents.HostedMCPTool) else None
+        asks = hosted and hosted.get("require_approval") != "never" and not tool.on_approval_request
+        if is_nested and (asks or getattr(tool, "needs_approval", False)):
+            yield tool.name
+        yield from _nested_approvals(getattr(tool, "_agent_instance", None), True, seen)
+    for server in agent.mcp_servers if is_nested else ():
+        yield from [server.name] if getattr(server, "_needs_approval_policy", False) else ()
+    for each in agent.handoffs:
+        target = each._agent_ref and each._agent_ref() if isinstance(each, agents.Handoff) else each
+        yield from _nested_approvals(target, is_nested, seen)
 
 
 class _Run:
@@ -82,6 +129,21 @@ class _Run:
         self.issued: list[Pending[Any]] = []
         self.call_ids: dict[str, int] = {}  # How often the model has used each.
         self._copies: dict[int, Any] = {}
+        self._checked: set[tuple[int, bool]] = set()
+        self._context = AgentContext(ctx._execution.definition.scope, ctx._execution.warn)
+
+    def check(self, agent: Any) -> None:
+        """The framework keeps the state of a nested agent in the worker's memory, where a replay cannot find it."""
+        for name in _nested_approvals(getattr(agent, ORIGINAL, agent), False, self._checked):
+            text = (f"{name} needs an approval inside an agent that is a tool, which a restart would lose; use a "
+                    "handoff, or as_tool(needs_approval=True) instead")
+            if self.ctx.changed("clusterd:nested-approval"):  # Release 0.5 did not refuse it.
+                raise TypeError(text)
+            warn(text)
+
+    def model(self, model: Any) -> Any:
+        """A name stays a name, because the framework derives default settings from it."""
+        return _Model(self, model) if isinstance(model, agents.Model) else model
 
     def step(self, name: str, work: Callable[[], Any], **defaults: Any) -> Pending[Any]:
         self.issued.append(self.ctx.run(name, work, **{**defaults, **self.steps.get(name, {})}))
@@ -99,9 +161,12 @@ class _Run:
         if id(agent) not in self._copies:
             if agent.mcp_servers:
                 raise TypeError(f"the agent {agent.name} has an MCP server; call it from a function tool instead")
+            self.check(agent)
+            if getattr(agent.model_settings.resolve(self.config.model_settings), "retry", None):
+                warn("the policy in ModelSettings.retry sees only a StepError; set `retries` in `steps` instead")
             self._copies[id(agent)] = durable = copy.copy(agent)
             setattr(durable, ORIGINAL, agent)
-            durable.model = _Model(self, agent.model)
+            durable.model = self.model(agent.model)
             durable.tools = [self._tool(each) for each in agent.tools]
             durable.handoffs = [self._handoff(each) for each in agent.handoffs]
         return self._copies[id(agent)]
@@ -113,11 +178,53 @@ class _Run:
             raise TypeError(f"a {type(tool).__name__} cannot be a step; use a function tool instead")
 
         async def invoke(context: Any, arguments: str) -> Any:
-            return await self.step(tool.name, lambda: tool.on_invoke_tool(context, arguments))
+            return await self._invoke(tool, context, arguments)
+
+        def needs_approval(context: Any, arguments: Any, call_id: str) -> Any:
+            """Newer versions ask if validation changes the arguments that a rule sees, but only for their own tools."""
+            prepared = tool.on_invoke_tool.prepare_arguments(json.dumps(arguments), tool.name)
+            is_changed = prepared and not prepared.unchanged and self.ctx.changed(f"clusterd:asked {call_id}"[:200])
+            return is_changed or tool.needs_approval(context, arguments, call_id)
 
         durable = copy.copy(tool)
         durable.on_invoke_tool = invoke
+        if callable(tool.needs_approval) and hasattr(tool.on_invoke_tool, "prepare_arguments"):
+            durable.needs_approval = needs_approval
         return durable
+
+    async def _invoke(self, tool: Any, context: Any, arguments: str) -> Any:
+        """`before` and `done` stay empty unless an attempt runs with this very context."""
+        tracker, since = self._context, self._context.applied
+        before: list[Snapshot] = []
+        done: list[list[Change]] = []
+
+        def lose(name: str) -> None:
+            warn(f"the tool {tool.name} changed {name} in the context in a way that cannot be recorded, so a restart "
+                 "loses the change; keep data there that a step could return")
+
+        async def work() -> Any:
+            own, usage = context, agents.Usage()
+            if tool._agent_instance is not None:
+                (own := copy.copy(context)).usage = usage
+            before.append(before.pop() if before else tracker.read(context.context))
+            try:
+                output = await tool.on_invoke_tool(own, arguments)
+            except Exception:
+                for name, *_ in tracker.changes(context.context, before[0], lose):
+                    warn(f"the tool {tool.name} changed {name} in the context and failed, so a restart may lose that")
+                raise
+            done[:] = [changes := tracker.changes(context.context, before[0], lose)]
+            entries = [_counts(each) for each in usage.request_usage_entries]
+            return ToolResult(output, changes, usage.requests, entries) if changes or usage.requests else output
+
+        result = await self.step(tool.name, work)
+        if not isinstance(result, ToolResult):
+            return result
+        tracker.apply(context.context, tool.name, result.changes, since, done == [result.changes])
+        for each in result.usage:
+            context.usage.add(_usage(each, 1))
+        context.usage.requests += result.requests - len(result.usage)
+        return result.output
 
     def _handoff(self, handoff: Any) -> Any:
         if not isinstance(handoff, agents.Handoff):
@@ -127,6 +234,15 @@ class _Run:
             return self.copy_of(await handoff.on_invoke_handoff(context, arguments))
 
         return dataclasses.replace(handoff, on_invoke_handoff=invoke)
+
+
+class _Provider(agents.ModelProvider):  # type: ignore[misc]
+    def __init__(self, run: _Run) -> None:
+        self._run = run
+
+    def get_model(self, model_name: str | None) -> Any:
+        model = _Model(self._run, model_name)
+        return model if in_workflow() else model._resolve()
 
 
 class _Model(agents.Model):  # type: ignore[misc]
@@ -139,6 +255,22 @@ class _Model(agents.Model):  # type: ignore[misc]
         model = self._model
         return model if isinstance(model, agents.Model) else self._run.config.model_provider.get_model(model)
 
+    def _ask(self, method: str, otherwise: Any, *args: Any, **named: Any) -> Any:
+        """Newer versions ask the model for its settings. A replay must work without the key that a provider needs."""
+        try:
+            return getattr(self._resolve(), method)(*args, **named)
+        except Exception:
+            return otherwise
+
+    def get_default_model_settings(self) -> Any:
+        return self._ask("get_default_model_settings", None)
+
+    def _get_request_settings(self, settings: Any, **named: Any) -> Any:
+        return self._ask("_get_request_settings", settings, settings, **named)
+
+    def _supports_default_prompt_cache_key(self) -> Any:
+        return self._ask("_supports_default_prompt_cache_key", False)
+
     def stream_response(self, *args: Any, **named: Any) -> Any:
         return self._resolve().stream_response(*args, **named)
 
@@ -147,9 +279,10 @@ class _Model(agents.Model):  # type: ignore[misc]
             return await self._resolve().get_response(*args, **named)
         data = await self._run.step("model", lambda: self._call(args, named), interruptible=True, type=dict)
         output = [self._with_unique_id(each) for each in data["output"]]
-        response = Response.construct(**{**data, "output": output})  # The framework's client does not validate either.
-        counts = {name: getattr(response.usage, name) for name in USAGE if data["usage"].get(name) is not None}
-        return agents.ModelResponse(response.output, agents.Usage(requests=1, **counts), response.id)
+        output = Response.construct(output=output).output  # The framework's client does not validate either.
+        response = agents.ModelResponse(output, _usage(data["usage"], data.get("requests", 1)), data["id"])
+        vars(response).update({name: data[name] for name in EXTRAS if name in data})
+        return response
 
     def _with_unique_id(self, item: dict[str, Any]) -> dict[str, Any]:
         """The framework applies a decision to every call with the same id."""
@@ -161,10 +294,20 @@ class _Model(agents.Model):  # type: ignore[misc]
         return item
 
     async def _call(self, args: tuple[Any, ...], named: Mapping[str, Any]) -> dict[str, Any]:
+        try:
+            return await self._request(args, named)
+        except Exception as error:
+            after = _retry_after(getattr(getattr(error, "response", None), "headers", None) or {})
+            if not 0 <= after <= RETRY_AFTER_SECONDS:
+                raise
+            kind = type(type(error).__name__, (RetryableError,), {})  # A StepError keeps the original type.
+            raise kind(str(error), after=after) from error
+
+    async def _request(self, args: tuple[Any, ...], named: Mapping[str, Any]) -> dict[str, Any]:
         """Returns plain JSON, which a later version of the framework can still read."""
         if self._run.stream is None:
             response = await self._resolve().get_response(*args, **named)
-            return _record(response.output, response.usage, response.response_id)
+            return {**_record(response, response.response_id), "requests": response.usage.requests}
         tokens, clean, final = current_call().stream(self._run.stream), _cleaner(), None
         async for event in self.stream_response(*args, **named):
             if event.type == "response.output_text.delta" and (token := clean(event.delta, False)):
@@ -175,7 +318,16 @@ class _Model(agents.Model):  # type: ignore[misc]
             raise agents.ModelBehaviorError("the model's stream ended without a response")
         if token := clean("", True):
             tokens.write(token)
-        return _record(final.output, final.usage, final.id)
+        return _record(final, final.id)
+
+
+def _retry_after(headers: Mapping[str, str]) -> float:
+    """The seconds that a response asks its client to wait, or -1."""
+    for name, unit in ("retry-after-ms", 0.001), ("retry-after", 1):
+        with contextlib.suppress(KeyError, ValueError):
+            return float(headers[name]) * unit
+    date = email.utils.parsedate_tz(headers.get("retry-after", ""))
+    return email.utils.mktime_tz(date) - time.time() if date else -1
 
 
 def _cleaner() -> Callable[[str, bool], str]:
@@ -184,15 +336,26 @@ def _cleaner() -> Callable[[str, bool], str]:
     return lambda token, last: decoder.decode(token.encode("utf-16-le", "surrogatepass"), last).replace("\0", "\ufffd")
 
 
-def _record(output: list[Any], usage: Any, id: str | None) -> dict[str, Any]:
-    def plain(part: Any) -> Any:
-        if hasattr(part, "model_dump"):
-            part = part.model_dump(exclude_unset=True)
-        if isinstance(part, dict):
-            return {name: plain(each) for name, each in part.items()}
-        if isinstance(part, list):
-            return [plain(each) for each in part]
-        return _cleaner()(part, True) if isinstance(part, str) else part
+def _plain(part: Any) -> Any:
+    if hasattr(part, "model_dump"):
+        part = part.model_dump(exclude_unset=True)
+    if isinstance(part, dict):
+        return {name: _plain(each) for name, each in part.items()}
+    if isinstance(part, list):
+        return [_plain(each) for each in part]
+    return _cleaner()(part, True) if isinstance(part, str) else part
 
-    counts = {name: plain(getattr(usage, name, None)) for name in USAGE}
-    return {"output": [plain(each) for each in output], "usage": counts, "id": id}
+
+def _counts(usage: Any) -> dict[str, Any]:
+    return {name: _plain(getattr(usage, name, None)) for name in USAGE}
+
+
+def _usage(counts: Mapping[str, Any], requests: int) -> Any:
+    built = Response.construct(usage=counts).usage
+    known = {name: getattr(built, name) for name in USAGE if counts.get(name) is not None}
+    return agents.Usage(requests=requests, **known)
+
+
+def _record(response: Any, id: str | None) -> dict[str, Any]:
+    extras = {name: _plain(value) for name in EXTRAS if (value := getattr(response, name, None)) is not None}
+    return {"output": _plain(response.output), "usage": _counts(response.usage), "id": id, **extras}

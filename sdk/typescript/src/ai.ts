@@ -4,7 +4,8 @@ import type { Call } from "./calls.js";
 import type { Context } from "./code/context.js";
 import type { RunOptions } from "./code/handles.js";
 import { checkOptions, type Schema } from "./definitions.js";
-import { CancelledError, NonRetryableError } from "./errors.js";
+import { CancelledError, NonRetryableError, RetryableError, StepError } from "./errors.js";
+import { Tools } from "./tools.js";
 
 /** A call of a tool that needs an approval. */
 export interface Approval {
@@ -29,7 +30,11 @@ export interface DurableOptions {
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- The framework's types are not a dependency.
 type Foreign = Record<string, any>;
 type ToolCall = Omit<Approval, "id">;
+type CallModel = (request: Foreign, work: (call: Call) => unknown) => Promise<unknown>;
 type Step = (name: string, work: (call: Call) => unknown, defaults?: RunOptions) => Promise<unknown>;
+
+const RETRY_AFTER_MS = 60_000; // The framework ignores a longer delay too.
+const refusals = new WeakMap<object, number>(); // How many steps of a function were to be refused.
 
 const BOOLEAN: Schema<unknown, boolean> = {
   "~standard": {
@@ -40,7 +45,8 @@ const BOOLEAN: Schema<unknown, boolean> = {
 
 /**
  * Returns a `generateText` for this workflow function, in which each call of the model and of a tool is a step.
- * It throws StepError when the last attempt of a model call has failed, and CancelledError after a cancellation.
+ * It throws StepError when the last attempt of a model call has failed, CancelledError after a cancellation, and
+ * TypeError if an approval would be skipped.
  * @example const { text } = await durable(ctx, generateText, { stream: "tokens" })({ model, tools, prompt });
  */
 export function durable<Generate extends (settings: never) => Promise<unknown>>(
@@ -54,29 +60,65 @@ export function durable<Generate extends (settings: never) => Promise<unknown>>(
     for (const name of ["abortSignal", "timeout"])
       if (settings[name] !== undefined)
         throw new TypeError(`a replay cannot repeat the setting ${name}; use ctx.race(), or timeoutMs in \`steps\``);
-    // The framework gives the model any error of a tool as its result, so a cancellation is kept and thrown again.
-    let cancellation: CancelledError | undefined;
+    for (const name of ["experimental_steering", "experimental_toolCallers"])
+      if (settings[name]) ctx.log(`warning: the setting ${name} is not durable, so a replay may differ`);
+    const asks = settings.toolApproval || Object.values<Foreign>(settings.tools ?? {}).some((one) => one.needsApproval);
+    let refusal = asks && settings.experimental_toolCallers && "tools that call tools could skip an approval";
+    // The framework gives the model any error of a tool as its result, so one that ends the run is kept and thrown again.
+    let fatal: Error | undefined;
     const step: Step = async (name, work, defaults) => {
       try {
-        if (cancellation) throw cancellation;
+        if (refusal && !fatal && isNewStep(ctx)) fatal = new TypeError(refusal);
+        if (fatal) throw fatal;
         return await ctx.run(name, work, { ...defaults, ...steps[name] });
       } catch (error) {
-        if (error instanceof CancelledError) cancellation = error;
+        if (error instanceof CancelledError) fatal = error;
         throw error;
       }
     };
+    const callModel = (request: Foreign, work: (call: Call) => unknown) => {
+      if (asks && versionOf(request) < 7) refusal = "approvals need version 7 or later of the package ai; upgrade it";
+      return step("model", work, {
+        interruptible: true,
+        retries: settings.maxRetries > 2 ? settings.maxRetries : undefined,
+      });
+    };
     const withModel = (given?: Foreign) =>
-      given?.model ? { ...given, model: durableModel(given.model, step, stream) } : given;
+      given?.model ? { ...given, model: durableModel(given.model, callModel, stream) } : given;
+    const tools = new Tools(step, (line) => ctx.log(line));
     const result = await generateText({
       ...withModel(settings),
-      tools: settings.tools && mapValues(settings.tools, (name, tool) => durableTool(name, tool, step)),
+      tools: settings.tools && mapValues(settings.tools, (name, tool) => durableTool(name, tool, tools)),
       toolApproval: approvals(settings, (call) => approve({ id: ctx.uuid(), ...call })),
       prepareStep: settings.prepareStep && (async (state: unknown) => withModel(await settings.prepareStep(state))),
     } as never);
-    if (cancellation) throw cancellation;
+    if (fatal) throw fatal;
     return result;
   };
   return generate as unknown as Generate;
+}
+
+/** False for a step that release 0.5 has recorded, which refused nothing. */
+function isNewStep(ctx: Context<never>): boolean {
+  const count = refusals.set(ctx, (refusals.get(ctx) ?? 0) + 1).get(ctx);
+  return ctx.changed(`clusterd:refused ${count}`);
+}
+
+/** The major version that the framework states in its requests, or 0. */
+function versionOf({ headers }: Foreign): number {
+  return Number(/.*(?:^| )ai\/(\d+)/.exec(headers?.["user-agent"] ?? "")?.[1] ?? 0);
+}
+
+/** The delay that the response in an error asks for, or NaN. A gateway's error has the provider's as its cause. */
+function retryAfter({ responseHeaders, cause }: Foreign): number {
+  const headers = new Map(
+    Object.entries<string>(responseHeaders ?? cause?.responseHeaders ?? {}).map(([name, value]) => [
+      name.toLowerCase(),
+      value,
+    ]),
+  );
+  const [ms, text] = [parseFloat(headers.get("retry-after-ms")!), headers.get("retry-after")!];
+  return [ms, parseFloat(text) * 1000, Date.parse(text) - Date.now()].find((one) => !Number.isNaN(one)) ?? NaN;
 }
 
 function mapValues(object: Foreign, change: (name: string, value: Foreign) => unknown): Foreign {
@@ -85,7 +127,7 @@ function mapValues(object: Foreign, change: (name: string, value: Foreign) => un
 
 const durableModels = new WeakSet<object>();
 
-function durableModel(model: Foreign | string, step: Step, stream?: string): Foreign {
+function durableModel(model: Foreign | string, callModel: CallModel, stream?: string): Foreign {
   if (typeof model === "string") throw new TypeError(`pass a model object, such as gateway(${JSON.stringify(model)})`);
   if (durableModels.has(model)) return model; // prepareStep has returned the one that it was given.
   const ask = async (call: Call, request: Foreign) => {
@@ -97,12 +139,15 @@ function durableModel(model: Foreign | string, step: Step, stream?: string): For
       );
       return { ...result, content, request: undefined, response: { id, modelId, timestamp } };
     } catch (error) {
-      const { isRetryable, message } = Object(error) as Foreign;
-      throw isRetryable === false ? new NonRetryableError(message, { cause: error }) : error;
+      const { isRetryable, message, name } = Object(error) as Foreign;
+      if (isRetryable === false) throw new NonRetryableError(message, { cause: error });
+      const after = retryAfter(Object(error));
+      if (!(after >= 0 && after < RETRY_AFTER_MS)) throw error;
+      throw Object.assign(new RetryableError(message, { after, cause: error }), { name });
     }
   };
   const doGenerate = (request: Foreign) =>
-    step("model", (call) => ask(call, { ...request, abortSignal: call.signal }), { interruptible: true });
+    callModel(request, (call) => ask(call, { ...request, abortSignal: call.signal }));
   const { specificationVersion, provider, modelId, supportedUrls } = model;
   const copy = { specificationVersion, provider, modelId, supportedUrls, doGenerate };
   durableModels.add(copy);
@@ -140,14 +185,25 @@ async function collect(model: Foreign, request: Foreign, call: Call, stream: str
   return result;
 }
 
-function durableTool(name: string, tool: Foreign, step: Step): Foreign {
+function durableTool(name: string, tool: Foreign, tools: Tools): Foreign {
   if (!tool.execute) return tool;
   const work = async (call: Call, input: unknown, options: Foreign) => {
     let output = await tool.execute(input, { ...options, abortSignal: call.signal });
     if (Symbol.asyncIterator in Object(output)) for await (const latest of output) output = latest;
     return output;
   };
-  return { ...tool, execute: (input: unknown, options: Foreign) => step(name, (call) => work(call, input, options)) };
+  const execute = (input: unknown, options: Foreign) =>
+    tools
+      .run(name, Object(options.context ?? options.experimental_context), (call) => work(call, input, options))
+      .catch(showAsOriginal);
+  return { ...tool, execute };
+}
+
+/** The framework gives the model the text of a tool's error. */
+function showAsOriginal(error: unknown): never {
+  if (error instanceof StepError && error.type)
+    Object.defineProperty(error, "toString", { value: () => `${error.type}: ${error.message}` });
+  throw error;
 }
 
 /** The framework would end its loop for the user's approval. With this setting, it waits for `approve` instead. */

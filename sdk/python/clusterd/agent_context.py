@@ -1,0 +1,107 @@
+"""Carries what a tool does to an agent's context over to the replays, which skip the tool.
+
+The tool gets the real object, as without the adapter. Its step records the fields that have changed, and a replay gives
+them those values. A field without a recorded form, such as a client, stays as it is.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from typing import Any, Callable, Mapping, NamedTuple
+
+from . import records
+from .roundtrip import try_tags
+from .transport import encode, parse_json
+from .values import EXACT, from_tagged
+
+WHOLE = ""  # The only field of a context that has none, such as a list.
+
+
+class Field(NamedTuple):
+    value: Any
+    text: str | None  # Its recorded form, if it has one.
+    digest: str
+
+
+ABSENT = Field(None, None, "")
+Snapshot = dict[str, Field]
+Change = tuple[str, str, Any, bool]  # The name, the digest before, the text or None, and whether it is the same object.
+
+
+def _fields(context: Any) -> Mapping[str, Any]:
+    if isinstance(context, dict) and all(isinstance(key, str) for key in context):
+        return context
+    declared = records.field_values(context) if records.is_record(context) else {}
+    is_container = isinstance(context, (dict, list, set))
+    return {WHOLE: context} if is_container else {**getattr(context, "__dict__", {}), **declared}
+
+
+class AgentContext:
+    def __init__(self, scope: Mapping[str, Any], warn: Callable[[str], None]) -> None:
+        self.applied = 0  # The number of tools whose changes the function has got.
+        self._scope, self._warn = scope, warn
+        self._written: dict[str, tuple[int, Any]] = {}  # For each field, the last of those tools, and its text.
+
+    def _text(self, value: Any) -> str | None:
+        try:
+            data, difference = try_tags(value, self._scope, EXACT)
+            return None if difference else encode(data).decode()
+        except (RecursionError, RuntimeError):  # It contains itself, or another tool is changing it.
+            return None
+
+    def _field(self, value: Any) -> Field:
+        """Of an object without a recorded form, only its items or public attributes are compared."""
+        content = text = self._text(value)
+        if content is None:
+            public = {name: part for name, part in getattr(value, "__dict__", {}).items() if name[:1] != "_"}
+            parts = (records.parts_of(value) or public).values()
+            content = repr([id(value), *(self._text(part) or id(part) for part in parts)])
+        return Field(value, text, hashlib.sha256(content.encode()).hexdigest()[:16])
+
+    def read(self, context: Any) -> Snapshot:
+        return {name: self._field(value) for name, value in list(_fields(context).items())}
+
+    def changes(self, context: Any, before: Snapshot, lose: Callable[[str], None]) -> list[Change]:
+        """For the step. `lose` gets each changed field that cannot be recorded."""
+        after, found = self.read(context), []
+        for name in {**before, **after}:
+            old, new = before.get(name, ABSENT), after.get(name, ABSENT)
+            if old.digest != new.digest and new.text is None and new is not ABSENT:
+                lose(name or "the items")
+            elif old.digest != new.digest:
+                found.append((name, old.digest, new.text, old.value is new.value))
+        return found
+
+    def apply(self, context: Any, tool: str, changes: list[Change], since: int, is_done: bool) -> None:
+        """For the function. `since` is `applied` at the tool's call. With `is_done`, the tool has had this object."""
+        self.applied += 1
+        for name, digest, text, is_same_object in changes:
+            other, other_text = self._written.get(name, (0, None))
+            self._written[name] = self.applied, text
+            if other > since and other_text != text:
+                self._warn(f"the tool {tool} and a parallel one both changed {name or 'the items'} in the context, so "
+                           "a restart may lose or repeat a change; give each tool its own field")
+            if is_done:
+                continue
+            fields = _fields(context)
+            now = self._field(fields[name]) if name in fields else ABSENT
+            if other or now.digest == digest:  # Otherwise it outlives the function, and has moved on.
+                self._write(context, name, now, text, is_same_object)
+
+    def _write(self, context: Any, name: str, now: Field, text: str | None, is_same_object: bool) -> None:
+        if text is None:
+            if now is not ABSENT:
+                context.pop(name) if isinstance(context, dict) else delattr(context, name)
+            return
+        old, new = now.value, from_tagged(parse_json(text.encode()), self._scope)
+        in_place = is_same_object and type(old) is type(new)  # The function may hold that object in a variable.
+        if in_place and records.is_record(old):
+            for field, value in records.field_values(new).items():
+                object.__setattr__(old, field, value)
+        elif in_place and hasattr(old, "clear"):
+            old.clear()
+            old.update(new) if hasattr(old, "update") else old.extend(new)
+        elif isinstance(context, dict):
+            context[name] = new
+        else:
+            object.__setattr__(context, name, new)

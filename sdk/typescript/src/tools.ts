@@ -1,0 +1,139 @@
+// Carries what a tool does to an agent's context over to the replays, which skip the tool. The tool gets the real object,
+// as without the adapter. Its step records the members that have changed, and a replay gives them those values. A member
+// without a recorded form, such as a client, stays as it is.
+import { createHash } from "node:crypto";
+import { inspect } from "node:util";
+import type { Call } from "./calls.js";
+import { decode, encodeExact, unpackExact } from "./values.js";
+
+type Members = Record<string, unknown>;
+type Work = (call: Call) => Promise<unknown>;
+type Member = { value: unknown; text?: string; digest: string };
+type Snapshot = Map<string, Member>;
+/** The name, the digest before, the text unless it was deleted, and whether it is the same object. */
+type Change = [string, string, string | undefined, boolean];
+
+const CHANGES = "clusterd:context"; // Marks the result of a tool that has changed its context.
+const ABSENT: Member = { value: undefined, digest: "" };
+
+function textOf(value: unknown): string | undefined {
+  try {
+    let isExact = true;
+    const text = encodeExact(value, "the context", () => (isExact = false));
+    return isExact ? text : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Of an object without a recorded form, only its items or public members are compared. */
+function memberOf(value: unknown): Member {
+  const text = textOf(value);
+  const parts = () =>
+    value instanceof Map || value instanceof Set
+      ? [...value].flat()
+      : Object.entries(Object(value)).flatMap(([name, part]) => (name[0] === "_" ? [] : [part]));
+  const content = text ?? parts().map((part) => textOf(part) ?? inspect(part, { depth: -1 }));
+  return { value, text, digest: createHash("sha256").update(String(content)).digest("hex").slice(0, 16) };
+}
+
+function readContext(context: Members): Snapshot {
+  return new Map(Object.entries(context).map(([name, value]) => [name, memberOf(value)]));
+}
+
+/** `lose` gets each changed member that cannot be recorded. */
+function changesOf(context: Members, before: Snapshot, lose: (name: string) => void): Change[] {
+  const after = readContext(context);
+  return [...new Set([...before.keys(), ...after.keys()])].flatMap((name): Change[] => {
+    const [old, now] = [before.get(name) ?? ABSENT, after.get(name) ?? ABSENT];
+    if (old.digest === now.digest && (now.text !== undefined || old.value === now.value)) return [];
+    if (now.text === undefined && now !== ABSENT) return (lose(name), []);
+    return [[name, old.digest, now.text, old.value === now.value]];
+  });
+}
+
+/** The function may hold the old object in a variable, so that is filled if the tool has kept it. */
+function write(context: Members, [name, , text, isSameObject]: Change): void {
+  if (text === undefined) return void delete context[name];
+  const [old, fresh] = [context[name] as Members, unpackExact(decode(text)) as Members];
+  const kind = isSameObject && old?.constructor === fresh?.constructor ? old?.constructor : undefined;
+  if (kind === Object || kind === Array) {
+    for (const key of Object.keys(old)) delete old[key];
+    Object.assign(old, fresh, kind === Array && { length: fresh.length });
+  } else if (kind && (old instanceof Map || old instanceof Set)) {
+    old.clear();
+    (fresh as typeof old).forEach((one, key) => (old instanceof Map ? old.set(key, one) : old.add(one)));
+  } else context[name] = fresh;
+}
+
+/** Runs the tools of one agent run as steps. */
+export class Tools {
+  #finished = 0; // The number of tools whose changes the function has got.
+  // For each member of a context, the last of those tools that has changed it, and the text.
+  readonly #written = new WeakMap<object, Map<string, [number, string | undefined]>>();
+
+  constructor(
+    private readonly step: (name: string, work: Work) => Promise<unknown>,
+    private readonly log: (line: string) => void,
+  ) {}
+
+  async run(tool: string, context: Members, work: Work): Promise<unknown> {
+    const [since, attempts] = [this.#finished, new Attempts(tool, context, work)];
+    const result = await this.step(tool, runOf(attempts));
+    const { [CHANGES]: changes, output } = Object(result) as { [CHANGES]?: Change[]; output: unknown };
+    if (!changes) return result;
+    const written = this.#written.get(context) ?? this.#written.set(context, new Map()).get(context)!;
+    const isDone = attempts.hasMade(changes);
+    this.#finished++;
+    for (const change of changes) {
+      const [name, digest, text] = change;
+      const [other, otherText] = written.get(name) ?? [0, undefined];
+      written.set(name, [this.#finished, text]);
+      if (other > since && otherText !== text)
+        this.log(
+          `warning: the tool ${tool} and a parallel one both changed ${name} in the context, so a restart may lose ` +
+            "or repeat a change; give each tool its own member",
+        );
+      // A member with another value than the tool has found outlives the function, and has moved on.
+      if (!isDone && (other > 0 || (name in context ? memberOf(context[name]) : ABSENT).digest === digest))
+        write(context, change);
+    }
+    return output;
+  }
+}
+
+const runOf = (attempts: Attempts) => (call: Call) => attempts.run(call);
+
+/** Those of one call of a tool. Its members are private, so that a recorded change gets no warning about a copy. */
+class Attempts {
+  readonly #context: Members;
+  readonly #work: Work;
+  #before?: Snapshot; // As the first attempt has found the context.
+  #made?: string;
+
+  constructor(
+    private readonly tool: string,
+    context: Members,
+    work: Work,
+  ) {
+    [this.#context, this.#work] = [context, work];
+  }
+
+  async run(call: Call): Promise<unknown> {
+    const before = (this.#before ??= readContext(this.#context));
+    const lose = (name: string, how = "in a way that cannot be recorded") =>
+      call.log(`warning: the tool ${this.tool} changed ${name} in the context ${how}, so a restart may lose that`);
+    const output = await this.#work(call).catch((error: unknown) => {
+      for (const [name] of changesOf(this.#context, before, lose)) lose(name, "and failed");
+      throw error;
+    });
+    const changes = changesOf(this.#context, before, lose);
+    this.#made = JSON.stringify(changes);
+    return changes.length > 0 ? { [CHANGES]: changes, output } : output;
+  }
+
+  /** Whether the recorded changes were made to this very context. */
+  hasMade(changes: Change[]): boolean {
+    return this.#made === JSON.stringify(changes);
+  }
+}
