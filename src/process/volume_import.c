@@ -450,17 +450,22 @@ static void delete_copy(const char *copy)
 		unlink(mark);
 }
 
-/* The new copy is spared even if the clock has gone back. */
-static void expire_copies(const struct walk *walk)
+/* The new copy is spared even if the clock has gone back. A preview precedes that copy, and only names the others. */
+static void expire_copies(struct walk *walk)
 {
 	struct walk all = {.top = walk->top};
 	glob_t found = {0};
 	name_copy(&all, NULL);
 	char *pattern = copy_path(all.top, all.copy, REPLACED);
 	glob(pattern, GLOB_NOESCAPE, NULL, &found);
-	for (size_t i = 0; i + IMPORT_COPIES_KEPT < found.gl_pathc && strstr(found.gl_pathv[i], walk->copy) == NULL;
-	     i++)
-		delete_copy(found.gl_pathv[i]);
+	size_t count = found.gl_pathc + walk->only_names;
+	for (size_t i = 0; i + IMPORT_COPIES_KEPT < count && strstr(found.gl_pathv[i], walk->copy) == NULL; i++) {
+		if (!walk->only_names)
+			delete_copy(found.gl_pathv[i]);
+		else if (!is_adopted(found.gl_pathv[i]))
+			buffer_format(&walk->names, "  deleting the oldest copy, %s\n",
+			              strrchr(found.gl_pathv[i], '/') + 1);
+	}
 	globfree(&found);
 	mem_free(pattern);
 }
@@ -480,6 +485,11 @@ int volume_import_preview(const char *volume, struct slice name, struct json_wri
 	char *upload = volume_import_path(volume, name);
 	bool waits = access(upload, F_OK) == 0 && access(volume, F_OK) == 0 && read_records(&walk, upload);
 	int code = waits && walk.old.count > 0 ? visit_top(&walk, volume, -1, make_room) : 0;
+	if (walk.counts[REPLACED] > 0) {
+		buffer_format(&walk.names, "  (replaced files are deleted after %d more such imports)\n",
+		              IMPORT_COPIES_KEPT);
+		expire_copies(&walk);
+	}
 	write_names(&walk, json);
 	mem_free(upload);
 	walk_finish(&walk);

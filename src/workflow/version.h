@@ -126,6 +126,7 @@ enum {
 	/* Release 0.6 */
 	FEATURE_GOOD_VERSIONS = 7,  /* a revert skips versions that keep crashing */
 	FEATURE_JOB_CLIENTS = 7,    /* the tasks of a worker job can start its workflows */
+	FEATURE_PORT_ADDRESSES = 7, /* job_setting has the address on which a port is published */
 	FEATURE_REFUSED_BUILDS = 7, /* a build whose names belong to others is not tried again */
 	FEATURE_TASK_BUILDS = 7,    /* plain tasks count for a build, and can move */
 	FEATURE_REPLACED_NODES = 7, /* the cluster remembers which nodes were removed or replaced */

@@ -34,6 +34,19 @@ COMMANDS = {
     "copies": Difference(
         "What a service writes to `./data` stays in the cluster.",
         "The client may be another machine.", "nothing is copied back"),
+    "local-image": Difference(
+        "An `image` comes from its registry, even if your Docker has another one of that name.",
+        "The nodes pull it themselves.", "Docker on this machine has another image"),
+    "one-offs": Difference(
+        "`down` also stops the tasks of `run -d`.", "They would keep the project's volumes in use.",
+        "stopping this task of `compose run` too"),
+    "removed": Difference(
+        "`ps -a` does not list a task of `run` that has ended.", "It has no files to keep.", "as with --rm"),
+    "pull": Difference(
+        "`pull` follows a tag even with `pull_policy: missing`.", "Nothing else would update such a service.",
+        "despite its pull_policy"),
+    "detached-input": Difference(
+        "The input of `run -d` is closed.", "No client can attach later.", "the input of a detached command is closed"),
     "exec-background": Difference(
         "What `exec` leaves in the background is killed after 2 s.",
         "Process 1 would inherit it, which can crash PostgreSQL.", "background processes were ended"),
@@ -56,6 +69,12 @@ KEYS = {
     "modes": Difference(
         "A config does not get its exact `mode`.",
         "An upload records only whether a file is executable.", "every user of the task can read the file"),
+    "external-network": Difference(
+        "A missing `external` network is created.", "A network exists while a job names it.",
+        "no other job is in the external network"),
+    "port-range": Difference(
+        "Replicas cannot share a range of published ports.", "Only its first port is used, once on each node.",
+        "needs a node of its own for the port"),
     "host-gateway": Difference(
         "`host-gateway` adds no name.", "The host would depend on where the task runs.", "will not resolve"),
 }
@@ -87,6 +106,7 @@ DEFAULTS = {
     "anonymous": Difference("Anonymous volumes outlast `down`.", RELEASED, "uses the same anonymous volumes"),
     "tags": Difference("`up` follows a tag that has moved.", RELEASED, "an image's tag has moved"),
     "replicas": Difference("Replicas restart without `restart`.", RELEASED, "its replicas are always restarted"),
+    "env-file": Difference("`--env NAME` ignores the `.env` file.", RELEASED, "does not read the .env file"),
     "builds": Difference("`up` always builds.", RELEASED, "is built even without --build"),
 }
 

@@ -56,7 +56,6 @@ struct service {
 	bool writes;    /* to a mount that outlives the task */
 	bool is_placed; /* on named nodes, or on all */
 	bool needs_anchor;
-	bool has_fixed_port;
 };
 
 struct translator {

@@ -365,7 +365,7 @@ void translate_lifecycle(struct service *service)
 	if (is(service->type, "system") && service->has_volume)
 		refuse(service->translator, service->value,
 		       "a global service cannot have a volume; use a bind mount with an absolute path");
-	if (service->count > 1 && service->has_fixed_port && service->places.count > 0)
+	if (service->count > 1 && service->job->has_fixed_port && service->places.count > 0)
 		refuse(service->translator, value_peek(service->value, "ports"),
 		       "the replicas share a volume and so a node, where only one can have a port; "
 		       "leave out the host's port, or use a `route`");

@@ -44,7 +44,7 @@ static void note_stored(struct service *service, const char *target, const char 
 bool service_can_have_volume(const struct service *service)
 {
 	return strcmp(service->type, "worker") != 0 && strcmp(service->type, "system") != 0 &&
-	       !(service->count > 1 && service->has_fixed_port);
+	       !(service->count > 1 && service->job->has_fixed_port);
 }
 
 void mount_shared(struct service *service, struct value *from, const char *target, const char *name, const char *more)

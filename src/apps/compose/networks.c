@@ -21,12 +21,15 @@ static const char *network_of(struct translator *translator, const char *key)
 	const char *name = value_string(network, "name");
 	const char *usual = compose_format(translator->arena, "%s_%s", project, key);
 	const char *driver = value_peek(network, "driver")->text;
-	value_get(network, "external"); /* a network exists as long as a job names it */
+	bool is_external = value_get(network, "external")->kind == JSON_TRUE;
 	value_get(network, "attachable");
 	if (strcmp(driver, "bridge") == 0 || strcmp(driver, "overlay") == 0)
 		value_get(network, "driver");
 	name = name[0] != '\0' ? name : usual;
-	return network_name(translator, strcmp(key, "default") == 0 && strcmp(name, usual) == 0 ? project : name);
+	name = network_name(translator, strcmp(key, "default") == 0 && strcmp(name, usual) == 0 ? project : name);
+	if (is_external && !compose_words_have(&translator->project->external_networks, name))
+		compose_words_add(&translator->project->external_networks, translator->arena, name);
+	return name;
 }
 
 /* As under Docker, one network that is not internal is enough to reach the outside. */
@@ -193,7 +196,7 @@ static void publish(struct service *service, struct value *port)
 	}
 	if (compose_words_have(&ports->keys, name))
 		name = compose_format(arena, "%s_%zu", name, ports->keys.count);
-	service->has_fixed_port = service->has_fixed_port || outer != 0;
+	service->job->has_fixed_port = service->job->has_fixed_port || outer != 0;
 	setting_put(service, "ports", name, "%s", text);
 }
 

@@ -88,7 +88,8 @@ static void translate_environment(struct service *service)
 		if (item->kind != JSON_NULL && item->key[0] != '\0')
 			translate_variable(service, item, item->key, item->text);
 		EACH (name, value_peek(service->image, "Env")) {
-			if (item->kind == JSON_NULL && strcmp(name->text, item->key) == 0)
+			if (item->kind == JSON_NULL &&
+			    slice_is((struct slice){name->text, strcspn(name->text, "=")}, item->key))
 				warn(service->translator, item,
 				     "it has no value, so the image's stays; set it to \"\" to clear it");
 		}

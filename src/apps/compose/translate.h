@@ -155,6 +155,7 @@ struct compose_job {
 	bool restarts_on_change;      /* of those secrets */
 	bool is_awaited;              /* another service needs it to be healthy, or to complete */
 	bool batch;
+	bool has_fixed_port;
 	bool has_new_keys; /* the text differs from the one that release 0.4 gave */
 };
 
@@ -173,6 +174,7 @@ struct compose_project {
 	struct compose_import *imports;
 	struct compose_words secret_paths; /* files that hold the values of secrets */
 	struct compose_words volumes;      /* the shared ones that `down --volumes` deletes */
+	struct compose_words external_networks;
 	struct compose_words warnings;
 	struct compose_words refusals; /* with any, the jobs must not run */
 };

@@ -59,12 +59,18 @@ has "stop can wait longer than the file says" "$(compose ps -a db)" "exited (5)"
 must up -dV db
 same "-V gives an empty volume, and keeps the old one" \
 	"$(said exec db ls /data) $(value_of a "SELECT count(*) AS n FROM volume WHERE job = 'app_db'")" "[0] 2"
+has "revert does not return to the old volume unasked" "$(said revert)" "db has other data at /data"
 must kill db
 has "a killed service stays stopped" "$(compose ps -a db)" "exited (137)"
 
 project "$(service web 'sleep 1; exit 1')"
 has "an update that soon crashes fails" "$(said up -d)" "the update has failed"
 until_true "the old version returns" compose exec web test -e /conf/a
+project "$(service web 'exec sleep 2000' '"healthcheck": {"test": ["CMD", "true"], "interval": "100ms"}')"
+must down -t0 --remove-orphans
+must up --wait
+must revert
+has "revert skips a down" "$(compose top web)" "sleep 1000"
 project "$(service sick "trap '' TERM; sleep 1000" '"stop_grace_period": "1h", "healthcheck": {"test": ["CMD", "false"]}')"
 has "--wait-timeout ends the wait" "$(said up --wait --wait-timeout 1)" "not ready within --wait-timeout"
 must down -t0

@@ -194,7 +194,11 @@ static int list_revisions(struct compose *compose)
 
 static int revert(struct compose *compose)
 {
+	static const char imported[] = "SELECT 1 FROM job_setting JOIN project_service ON job_name = name"
+				       " WHERE project = ?1 AND setting GLOB 'import.*' GROUP BY setting"
+				       " HAVING min(value) <> max(value)";
 	const struct arguments *arguments = compose->arguments;
+	struct compose_words cells;
 	bool lists = flag_value(arguments, "--list") != NULL;
 	long long revision = 0;
 	if (arguments->value_count > 0 &&
@@ -204,7 +208,13 @@ static int revert(struct compose *compose)
 	if (code != EXIT_DONE)
 		return code;
 	compose->project.job_count = 0; /* The file's health checks are not those of that revision. */
-	return lists ? list_revisions(compose)
-	             : compose_change(compose, PROJECT_REVERT, (struct compose_words){0}, (uint64_t)revision);
+	if (lists)
+		return list_revisions(compose);
+	code = compose_change(compose, PROJECT_REVERT, (struct compose_words){0}, (uint64_t)revision);
+	if (compose->revision > 0 && compose_query(compose, imported, NULL, &cells) == EXIT_DONE && cells.count > 0)
+		fprintf(stderr,
+		        "note: a revert leaves the files of a writable ./path as they are; for earlier ones, run "
+		        "`up` with them, or `clusterctl volume put-back` with a copy in `volume list`\n");
+	return code;
 }
 COMPOSE_HANDLER(revert)

@@ -127,6 +127,8 @@ int compose_spare_orphans(struct compose *compose);
 
 /* As exec_describe, with a terminal if this is one, or as --tty and --no-tty say. */
 bool compose_describe_command(struct compose *compose, struct exec_call *ret_call);
+/* Adds the options `--env NAME` whose value is not in the environment, but in the project's .env file. */
+void compose_complete_env(struct compose *compose, struct compose_words *env);
 /* Prints a table, or with `bare` a line for each row. The query has `count` of the parameters `name` and `named`. */
 int compose_print_rows(struct compose *compose, const char *sql, size_t count, bool bare);
 /* Sends a signal to the tasks of `named`. With 0, it replaces their grace period if the options ask for that. */

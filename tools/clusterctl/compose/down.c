@@ -19,6 +19,18 @@ static int await_one_offs(struct compose *compose)
 	return code;
 }
 
+/* Docker would leave them running. */
+static int name_one_offs(struct compose *compose)
+{
+	static const char sql[] = "SELECT j.name FROM " PROJECT_JOBS " WHERE s.value LIKE '% (run)'"
+				  " AND j.finished_ms IS NULL AND j.state <> 'stopping'";
+	struct compose_words cells = {0};
+	int code = compose->named.count == 0 ? compose_query(compose, sql, NULL, &cells) : EXIT_DONE;
+	for (size_t i = 0; i < cells.count; i++)
+		fprintf(stderr, "%s: stopping this task of `compose run` too\n", cells.all[i]);
+	return code;
+}
+
 /* If no file has been read, the named volumes are those of the last `up`. A project of release 0.4 needs its file. */
 static int find_own_volumes(struct compose *compose)
 {
@@ -140,7 +152,7 @@ static int down(struct compose *compose)
 		code = find_own_volumes(compose);
 	if (code == EXIT_DONE && deletes && (code = compose_read_revision(compose)) == EXIT_DONE)
 		code = delete_volumes(compose, true);
-	if (code == EXIT_DONE)
+	if (code == EXIT_DONE && (code = name_one_offs(compose)) == EXIT_DONE)
 		code = compose_change(compose, PROJECT_DOWN, compose->named, 0);
 	if (code == EXIT_DONE && !deletes)
 		code = compose_renew(compose, compose->named, !compose->project.like_docker);

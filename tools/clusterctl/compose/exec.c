@@ -21,6 +21,24 @@ bool compose_describe_command(struct compose *compose, struct exec_call *ret_cal
 	return valid;
 }
 
+void compose_complete_env(struct compose *compose, struct compose_words *env)
+{
+	const struct arguments *arguments = compose->arguments;
+	for (const struct given_flag *each = arguments->given; each < arguments->given + arguments->given_count;
+	     each++) {
+		struct buffer value = BUFFER_EMPTY;
+		bool found = strcmp(each->flag->name, "--env") == 0 && strchr(each->value, '=') == NULL &&
+		             getenv(each->value) == NULL && compose->input.world.variable != NULL &&
+		             compose->input.world.variable(compose, each->value, &value);
+		if (found && compose->project.like_docker)
+			compose_words_add(env, &compose->arena,
+			                  compose_format(&compose->arena, "%s=%s", each->value, buffer_string(&value)));
+		else if (found)
+			compose_note(compose, "--env does not read the .env file");
+		buffer_finish(&value);
+	}
+}
+
 /* Pairs of an allocation and its node: all that run, or the one of --task. Without any, one of `compose run`. */
 static int find_tasks(struct compose *compose, const char *service, struct compose_words *ret_tasks)
 {
@@ -68,6 +86,12 @@ static int exec(struct compose *compose)
 	if (!compose_describe_command(compose, &call))
 		return EXIT_USAGE;
 	int code = find_tasks(compose, compose->arguments->values[0], &tasks);
+	struct compose_words env = {0};
+	for (size_t i = 0; i < call.env_count; i++)
+		compose_words_add(&env, &compose->arena, call.env[i]);
+	compose_complete_env(compose, &env);
+	call.env = env.all;
+	call.env_count = env.count;
 	return code == EXIT_DONE ? run_beside(compose, tasks.all, call) : code;
 }
 COMPOSE_HANDLER(exec)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #define REGISTRY_TIMEOUT_MS 120000
+#define ENGINE_TIMEOUT_MS 3000
 
 int compose_read_pull_option(struct compose *compose)
 {
@@ -97,12 +98,35 @@ static int describe_pulled(struct compose *compose, const struct compose_job *jo
 		code = report(context);
 		if (remedy[0] != '\0')
 			fprintf(stderr, "%s\n", remedy + 1);
+		if (compose->project.like_docker)
+			fprintf(stderr, "The nodes pull images themselves. Push one that only your Docker has, or use "
+			                "`build`.\n");
 		return code;
 	}
 	*ret_description = json_check(reply.payload, NULL) == 0 ? arena_string(&compose->arena, reply.payload) : "{}";
 	add_pin(compose, job->image, slice_of(*ret_description));
 	reply_finish(&reply);
 	return EXIT_DONE;
+}
+
+/* Docker would run the image that its engine has under that name, such as one from `docker build -t`. */
+static void warn_of_local_images(struct compose *compose)
+{
+	struct buffer output = BUFFER_EMPTY;
+	for (size_t i = 0; i < compose->pins.count && compose->program.count > 0; i += 2) {
+		const char *const argv[] = {
+			"docker", "image", "inspect", "--format={{.RepoDigests}}", "--", compose->pins.all[i], NULL};
+		const struct program_call call = {.argv = argv, .output = &output, .time_limit = ENGINE_TIMEOUT_MS};
+		buffer_clear(&output);
+		if (compose_run_program(compose, call) == 0 &&
+		    strstr(buffer_string(&output), compose->pins.all[i + 1]) == NULL)
+			fprintf(stderr,
+			        "warning: Docker on this machine has another image %s, but the cluster runs that of "
+			        "the "
+			        "registry; to run yours, push it, or give the service a `build`\n",
+			        compose->pins.all[i]);
+	}
+	buffer_finish(&output);
 }
 
 /* --force-recreate applies to the services that are named, or else to all. */
@@ -173,6 +197,8 @@ int compose_learn_images(struct compose *compose, bool asks_cluster, bool builds
 		                  arena_string(&compose->arena, slice_of(job->service)));
 		compose_words_add(&compose->descriptions, &compose->arena, description);
 	}
+	if (code == EXIT_DONE && project->like_docker && !compose->has_pull_policy)
+		warn_of_local_images(compose);
 	if (code == EXIT_DONE && builds)
 		code = compose_build_images(compose);
 	if (code == EXIT_DONE)
@@ -199,6 +225,10 @@ static int pull(struct compose *compose)
 		const struct compose_job *job = compose_job_of(&compose->project, all.all[i]);
 		if (named.count > 0 && !compose_words_have(&named, job->service))
 			continue;
+		struct slice service = json_get(json_get(json_trim(compose->input.json), "services"), job->service);
+		if (job->image != NULL && job->pull_policy == PULL_MISSING &&
+		    json_kind(json_get(service, "pull_policy")) == JSON_STRING)
+			fprintf(stderr, "note: `pull` follows the tag of %s despite its pull_policy\n", job->service);
 		if (job->image != NULL && job->pull_policy != PULL_NEVER)
 			compose_words_add(&compose->selected, &compose->arena, job->service);
 		else if (!quiet)

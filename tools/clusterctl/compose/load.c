@@ -369,7 +369,7 @@ int compose_retranslate(struct compose *compose)
 	return EXIT_DONE;
 }
 
-int compose_load(struct compose *compose)
+static int read_project(struct compose *compose)
 {
 	struct buffer json = BUFFER_EMPTY;
 	const char *path = flag_value(compose->arguments, "--json");
@@ -381,6 +381,12 @@ int compose_load(struct compose *compose)
 	                                              read_variable,     describe_image, find_unfit,
 	                                              compose_list_sent, is_link,        resolve};
 	compose->input.imports = strcmp(compose->arguments->command->words, "compose convert") != 0;
+	return code;
+}
+
+int compose_load(struct compose *compose)
+{
+	int code = read_project(compose);
 	return code == EXIT_DONE ? compose_retranslate(compose) : code;
 }
 
@@ -450,8 +456,10 @@ static void select_service(struct compose *compose, const char *service)
 
 static const char *first_unknown(const struct compose *compose, const char *const *services, int count)
 {
+	struct slice json = compose->input.json;
+	struct slice known = json_check(json, NULL) == 0 ? json_get(json_trim(json), "services") : SLICE("{}");
 	for (int i = 0; i < count; i++) {
-		if (compose_job_of(&compose->project, services[i]) == NULL)
+		if (json_kind(json_get(known, services[i])) != JSON_OBJECT)
 			return services[i];
 	}
 	return NULL;
@@ -461,12 +469,12 @@ int compose_select(struct compose *compose, const char *const *services, int cou
 {
 	const struct compose_project *project = &compose->project;
 	compose->input.no_build = compose_option(compose, "--no-build") != NULL;
-	int code = compose_load(compose);
+	int code = read_project(compose);
 	if (code == EXIT_DONE && compose->program.count > 0 && first_unknown(compose, services, count) != NULL) {
 		compose->all_profiles = true; /* naming a service enables it */
-		code = compose_load(compose);
+		code = read_project(compose);
 	}
-	if (code != EXIT_DONE)
+	if (code != EXIT_DONE || (code = compose_retranslate(compose)) != EXIT_DONE)
 		return code;
 	if (first_unknown(compose, services, count) != NULL)
 		return FAIL_WITH(EXIT_USAGE, "the project %s has no service \"%s\"", compose->name,

@@ -9,8 +9,10 @@
 
 struct view {
 	struct compose *compose;
-	struct compose_words over; /* allocations: `logs` hides them, and `up` does not report their exits */
-	uint64_t index;            /* of the only replica to show, from 1; 0: all */
+	struct compose_words over;    /* allocations: `logs` hides them, and `up` does not report their exits */
+	uint64_t index;               /* of the only replica to show, from 1; 0: all */
+	struct compose_words awaited; /* with --attach-dependencies: the services whose end ends the command */
+	bool is_over;
 	bool attached;
 	bool has_stopped;
 	int signals;
@@ -21,6 +23,7 @@ static void watch_exits(struct view *view)
 {
 	static const char sql[] = "SELECT a.id, s.value, a.task + 1, " EXIT_STATUS ", a.state FROM " PROJECT_TASKS
 				  " WHERE a.finished_ms > 0 AND " IS_NAMED " ORDER BY a.finished_ms DESC LIMIT 200";
+	static const char active[] = "SELECT 1 FROM " PROJECT_JOBS " WHERE j.finished_ms IS NULL AND " IS_NAMED;
 	struct compose *compose = view->compose;
 	struct compose round = {.context = compose->context, .name = compose->name};
 	const char *chosen = compose_option(compose, "--exit-code-from");
@@ -42,6 +45,9 @@ static void watch_exits(struct view *view)
 			view->code = (int)strtol(row[3], NULL, 10);
 		stops = stops || aborts;
 	}
+	if (view->attached && view->awaited.count > 0 &&
+	    compose_query(&round, active, compose_join(&round, view->awaited), &cells) == EXIT_DONE)
+		view->is_over = cells.count == 0;
 	arena_finish(&round.arena);
 	if (view->has_stopped || !(stops || interrupt_has_come()))
 		return;
@@ -83,6 +89,8 @@ int compose_attach(struct compose *compose)
 	}
 	if (chosen != NULL && !compose_words_have(&shown, chosen))
 		return FAIL_WITH(EXIT_USAGE, "--exit-code-from needs one of the services that this command is for");
+	if (GIVEN(compose, "--attach-dependencies"))
+		view.awaited = compose->named;
 	compose->named = shown;
 	watch_exits(&view);
 	clock_gettime(CLOCK_REALTIME, &now);
@@ -96,7 +104,7 @@ int compose_attach(struct compose *compose)
 	                                .follow = true};
 	view.attached = true;
 	view.signals = interrupt_open();
-	code = print_logs(compose->context, &query, (struct log_view){false, take, &view});
+	code = print_logs(compose->context, &query, (struct log_view){false, take, &view, true, &view.is_over});
 	return view.code != 0 ? view.code : code;
 }
 
@@ -107,7 +115,6 @@ static int logs(struct compose *compose)
 		" AND " IS_NAMED " AND (a.version <> target OR a.placed_ms <"
 		" (SELECT max(time_ms) FROM project_revision WHERE project = ?1 AND services = '[]'))";
 	struct view view = {.compose = compose};
-	const struct log_view style = {GIVEN(compose, "--timestamps"), take, &view};
 	const char *index = compose_option(compose, "--index");
 	int code = index == NULL || parse_number(index, "--index", &view.index) ? compose_find_name(compose)
 	                                                                        : EXIT_USAGE;
@@ -115,6 +122,7 @@ static int logs(struct compose *compose)
 		code = compose_query(compose, replaced, compose_join(compose, compose->named), &view.over);
 	if (code == EXIT_DONE && compose->project.name != NULL && compose->context->form == OUTPUT_TABLE)
 		compose_note(compose, "replicas count from 0, and replaced tasks are included");
+	const struct log_view style = {GIVEN(compose, "--timestamps"), take, &view, compose->project.like_docker, NULL};
 	return code != EXIT_DONE ? code : print_chosen_logs(compose->context, compose->arguments, compose->name, style);
 }
 COMPOSE_HANDLER(logs)

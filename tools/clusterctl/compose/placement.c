@@ -279,12 +279,35 @@ static int check_limit(struct compose *compose, const struct compose_job *job)
 	return EXIT_DONE;
 }
 
+/* Docker fails at once if a port is taken. Without like_docker, the other replicas wait for more nodes. */
+static int check_ports(struct compose *compose, const struct compose_job *job)
+{
+	const struct compose_job *bare = &(struct compose_job){.constraints = job->constraints};
+	struct group group = {&bare, 1, {0}};
+	long long room = 0;
+	int code = find_nodes(compose, &group);
+	for (size_t k = 0; k < group.nodes.count; k += NODE_COLUMNS)
+		room += is_set(group.nodes.all + k, NODE_SUITS);
+	if (code != EXIT_DONE || strtoll(job->count, NULL, 10) <= room)
+		return code;
+	return FAIL_WITH(
+		EXIT_FAILED,
+		"services.%s.ports: each of its %s replicas needs a node of its own for the port, but the cluster "
+		"has %lld for it; leave out the host's port, or use a `route`",
+		job->service, job->count, room);
+}
+
 int compose_check_limits(struct compose *compose)
 {
 	int code = EXIT_DONE;
+	bool applies = compose->project.like_docker && compose->input.imports && compose->input.one_off == NULL;
 	for (size_t i = 0; i < compose->project.job_count && code == EXIT_DONE; i++) {
-		if (compose->project.jobs[i].max_per_node > 0)
-			code = check_limit(compose, &compose->project.jobs[i]);
+		const struct compose_job *job = &compose->project.jobs[i];
+		if (job->max_per_node > 0)
+			code = check_limit(compose, job);
+		if (code == EXIT_DONE && applies && job->has_fixed_port && job->count != NULL &&
+		    strtoll(job->count, NULL, 10) > 1 && compose_is_selected(compose, job))
+			code = check_ports(compose, job);
 	}
 	return code;
 }

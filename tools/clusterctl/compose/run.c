@@ -260,8 +260,8 @@ static int run_once(struct compose *compose)
 	int code = describe(compose, &run.call, one_off);
 	if (code == EXIT_DONE && (code = compose_read_pull_option(compose)) == EXIT_DONE)
 		code = compose_select(compose, &one_off->service, 1);
-	if (code == EXIT_DONE)
-		code = compose_judge(compose, false);
+	if (code == EXIT_DONE && (code = compose_judge(compose, false)) == EXIT_DONE)
+		compose_complete_env(compose, &one_off->env);
 	compose->selected.count = alone && code == EXIT_DONE ? 1 : compose->selected.count;
 	if (code == EXIT_DONE && (code = compose_learn_renewals(compose)) == EXIT_DONE)
 		code = compose_stage(compose, NULL);
@@ -278,6 +278,10 @@ static int run_once(struct compose *compose)
 		run.call.input = STDIN_FILENO;
 	if (run.call.input < 0 && !one_off->detached)
 		warn_of_input(compose);
+	if (compose->project.like_docker && !GIVEN(compose, "--rm"))
+		fprintf(stderr, "note: the task is removed when it ends, as with --rm\n");
+	if (one_off->detached)
+		fprintf(stderr, "note: the input of a detached command is closed, so a shell exits at once\n");
 	compose->selected = (struct compose_words){compose->selected.all + 1, compose->selected.count - 1, 0};
 	code = compose_apply(compose, true);
 	return code == EXIT_DONE ? start(&run, one_off) : code;

@@ -456,6 +456,21 @@ static int import_all(struct compose *compose, const struct compose_words *homes
 	return code;
 }
 
+/* A network exists while a job names it, so a misspelt name would give the project one of its own. */
+static void warn_of_new_networks(struct compose *compose)
+{
+	static const char sql[] =
+		"SELECT ?1 FROM job_setting, json_each(iif(setting = 'network', job_setting.value, '{}'))"
+		" WHERE key = ?2 LIMIT 1";
+	const struct compose_words *networks = &compose->project.external_networks;
+	struct compose_words cells;
+	for (size_t i = 0; i < networks->count; i++) {
+		if (compose_query(compose, sql, networks->all[i], &cells) == EXIT_DONE && cells.count == 0)
+			fprintf(stderr, "warning: no other job is in the external network %s, so it is created\n",
+			        networks->all[i]);
+	}
+}
+
 int compose_prepare_storage(struct compose *compose)
 {
 	struct compose_words homes = {0};
@@ -469,6 +484,8 @@ int compose_prepare_storage(struct compose *compose)
 		code = import_all(compose, &homes);
 	if (code == EXIT_DONE && (code = compose_retranslate(compose)) == EXIT_DONE)
 		name_new_volumes(compose);
+	if (code == EXIT_DONE)
+		warn_of_new_networks(compose);
 	return code == EXIT_DONE ? compose_report_paths(compose) : code;
 }
 
@@ -529,7 +546,8 @@ int compose_report_storage(struct compose *compose, bool has_failed)
 		plan.files.import = unconst(name);
 		if (name != NULL && ask_state(compose, &plan, false, &state) == 0 && state.applied[0] != '\0' &&
 		    strcmp(state.applied, name) != 0 && !state.uploaded)
-			code = refuse_merge(compose, &plan, "the services run with the volume as it was");
+			code = refuse_merge(compose, &plan,
+			                    "the services run with the volume as it was, and nothing was set aside");
 		else if (has_failed && state.applied[0] != '\0')
 			report_old_versions(compose, import, state.applied);
 	}

@@ -35,6 +35,8 @@ struct log_view {
 	/* Gets each line, which it may change, and NULL after each round. Returns where to print it, or NULL. Optional. */
 	FILE *(*take)(void *context, struct log_line *line);
 	void *context;
+	bool pads;           /* as Compose does, before the bar */
+	const bool *is_over; /* once it is true, the end of a round ends the output. Optional. */
 };
 
 /* Returns an exit code. */

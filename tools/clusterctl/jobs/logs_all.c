@@ -26,7 +26,7 @@ static void print_line(const struct context *context, const struct log_query *qu
 		if (query->by_task != NULL)
 			buffer_format(out, "[%" PRIu64 "] ", line->task);
 		else if (line->label[0] != '\0')
-			buffer_format(out, "%s-%" PRIu64 " | ", line->label, line->task);
+			buffer_format(out, "%s-%" PRIu64 "%s | ", line->label, line->task, view.pads ? " " : "");
 		buffer_append_slice(out, line->text);
 		buffer_append_char(out, '\n');
 	}
@@ -58,6 +58,8 @@ static int print_merged(struct context *context, const struct log_query *query, 
 	do {
 		log_merge_next(merge, (msec)time(NULL) * 1000, &event);
 		printed = printed || event.kind == LOG_EVENT_LINE;
+		if (event.kind == LOG_EVENT_WAIT && view.is_over != NULL && *view.is_over)
+			event = (struct log_event){.kind = LOG_EVENT_END, .complete = true};
 		if (view.take != NULL && (event.kind == LOG_EVENT_WAIT || event.kind == LOG_EVENT_END))
 			view.take(view.context, NULL);
 		if (event.kind == LOG_EVENT_LINE)

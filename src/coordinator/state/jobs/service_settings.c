@@ -4,6 +4,7 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "catalog/tables/jobs/services.h"
+#include "network/ipv4.h"
 #include "workflow/job.h"
 #include "workflow/version.h"
 
@@ -72,6 +73,16 @@ static int store_routes(struct catalog *catalog, const struct definition *defini
 	return code;
 }
 
+static int store_address(struct catalog *catalog, const struct definition *definition, uint32_t port)
+{
+	char text[sizeof "255.255.255.255"];
+	char *name = mem_format("address.%.*s", SLICE_ARGS(definition->job->ports[port].name));
+	snprintf(text, sizeof text, IPV4_FORMAT, IPV4_ARGS(definition->job->port_addresses[port]));
+	int code = catalog_job_setting_put(catalog, definition->name, definition->version, name, slice_of(text));
+	mem_free(name);
+	return code;
+}
+
 int service_settings_store(struct catalog *catalog, const struct definition *definition, uint64_t machine_version)
 {
 	const struct job_settings *job = definition->job;
@@ -128,6 +139,8 @@ int service_settings_store(struct catalog *catalog, const struct definition *def
 		if ((job->networks.route_only >> i & 1) != 0)
 			code = catalog_job_setting_put(catalog, definition->name, definition->version,
 			                               buffer_string(&networks), SLICE("true"));
+		if (code == 0 && job->port_addresses[i] != 0 && machine_version >= FEATURE_PORT_ADDRESSES)
+			code = store_address(catalog, definition, i);
 	}
 	buffer_finish(&volumes);
 	buffer_finish(&networks);

@@ -368,7 +368,7 @@ static int up(struct plan *plan, struct buffer *diagnostics)
 }
 
 /* `adopted` stands for the first revision, if that is not stored yet. */
-static int revert(struct plan *plan, struct slice adopted)
+static int revert(struct plan *plan, struct slice adopted, struct buffer *diagnostics)
 {
 	struct project *project = plan->project;
 	uint64_t revision = plan->change->revert_to;
@@ -398,6 +398,18 @@ static int revert(struct plan *plan, struct slice adopted)
 	project_set_targets(project, present);
 	if (code != 0 || plan->refusal.code != 0)
 		return code;
+	for (size_t i = 0; i < count && plan->machine->version >= FEATURE_GOOD_VERSIONS; i++) {
+		struct error change;
+		if (project_check_own_volumes(plan->machine, project, versions[i].definition, &change) == 0)
+			continue;
+		buffer_format(diagnostics, "warning: %s\n", change.text);
+		if (plan->change->revert_to == 0)
+			error_set(&plan->refusal, ERR_CONFLICT,
+			          "%s; to keep the data, run `up` with the earlier file, or else `revert %" PRIu64 "`",
+			          change.text, revision);
+	}
+	if (plan->refusal.code != 0)
+		return 0;
 	plan->reverted_to = revision;
 	code = plan_versions(plan, versions, count);
 	EACH_SERVICE (service, project) {
@@ -564,7 +576,7 @@ static int change_project(struct plan *plan, struct buffer *diagnostics)
 	if (change->action == PROJECT_UP)
 		code = up(plan, diagnostics);
 	else if (change->action == PROJECT_REVERT && project->revision > 0)
-		code = revert(plan, adopted);
+		code = revert(plan, adopted, diagnostics);
 	else if (change->action == PROJECT_DOWN || (project->count > 0 && change->action != PROJECT_REVERT))
 		code = control(plan);
 	else

@@ -176,13 +176,37 @@ int project_way_back(const struct machine *machine, struct project *project, uin
 		code = catalog_project_last_rolled_out(catalog, &later, &later.revision);
 		if (code == 0)
 			code = catalog_project_revision_read(catalog, project, later.revision, &services);
-		if (code == 0 && later.revision != 0 && (code = crashes(machine, project, services)) == 1) {
+		if (code == 0 && slice_is(services, "[]") && machine->version >= FEATURE_GOOD_VERSIONS)
+			services = present; /* a `down` is no release */
+		else if (code == 0 && later.revision != 0 && (code = crashes(machine, project, services)) == 1) {
 			services = present;
 			code = 0;
 		}
 	}
 	*ret_revision = later.revision;
 	return code;
+}
+
+int project_check_own_volumes(const struct machine *machine, const struct project *project,
+                              const struct definition *earlier, struct error *error)
+{
+	const struct project_service *service = project_service_of(project, earlier->name);
+	const struct job_settings *old = earlier->job;
+	if (service->target == 0)
+		return 0;
+	const struct job_settings *now = registry_find(machine->registry, earlier->name, service->target)->job;
+	for (const struct job_volume *own = now->volumes; own < now->volumes + now->volume_count; own++) {
+		for (const struct job_volume *other = old->volumes; other < old->volumes + old->volume_count; other++) {
+			if (!own->shared && !other->shared && slice_equal(own->path, other->path) &&
+			    !slice_equal(own->name, other->name))
+				return error_set(
+					error, ERR_CONFLICT,
+					"in that revision, %.*s has other data at %.*s: the volume %.*s, not %.*s",
+					SLICE_ARGS(service->name), SLICE_ARGS(own->path), SLICE_ARGS(other->name),
+					SLICE_ARGS(own->name));
+		}
+	}
+	return 0;
 }
 
 void project_set_targets(struct project *project, struct slice services)
