@@ -159,6 +159,7 @@ struct catalog_call {
 	uint32_t attempts;   /* begun so far */
 	uint32_t lost;       /* of those, the ones that ended without an outcome */
 	uint32_t earlier;    /* of the others, the ones made before the instance was last retried */
+	uint32_t crashes;    /* its latest attempts, as far as they were lost with their workers */
 	uint64_t attempt;    /* number of the current one, 0: none */
 	struct slice node;   /* where it runs; NULL */
 	uint32_t step;       /* which reduction took its result; 0: none */

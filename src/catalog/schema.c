@@ -451,7 +451,8 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 
 	/* 8. Nothing new is written until the cluster uses state machine version 7. */
 	"ALTER TABLE volume ADD COLUMN stamp TEXT;" /* base/volume_stamp.h */
-	SCHEMA_8_BUILDS,
+	SCHEMA_8_BUILDS
+	"ALTER TABLE pi_call ADD COLUMN crashes INTEGER NOT NULL DEFAULT 0;",
 };
 
 const char *schema_migration(int version)

@@ -13,7 +13,7 @@
 	"queue, phase, due_ms"
 #define CALL_COLUMNS \
 	"instance, ref, process, state, args, result, error, attempts, node, called_ms, returned_ms, kind, version, " \
-	"attempt, step, started_ms, due_ms, lost, earlier"
+	"attempt, step, started_ms, due_ms, lost, earlier, crashes"
 #define CHECKPOINT(column) "(SELECT " column " FROM pi_checkpoint WHERE instance = ?1)"
 #define OPEN_AT_CHECKPOINT "(SELECT value FROM json_each(" CHECKPOINT("open_refs") "))"
 #define CALLS_SINCE_CHECKPOINT \

@@ -41,6 +41,7 @@ struct dispatch *dispatch_create(void)
 	limits_init(dispatch);
 	TAILQ_INIT(&dispatch->blocked);
 	TAILQ_INIT(&dispatch->places);
+	TAILQ_INIT(&dispatch->suspects);
 	return dispatch;
 }
 
@@ -94,7 +95,7 @@ void dispatch_queue_enter(struct dispatch *dispatch, struct waiting *queue, enum
 }
 
 /* The place can take a call, or takes none any more: whoever waits for one like it has another try. */
-static void place_wake(struct dispatch *dispatch, const struct place *place)
+void place_wake(struct dispatch *dispatch, const struct place *place)
 {
 	struct waiting *next;
 	for (struct waiting *queue = TAILQ_FIRST(&dispatch->blocked); queue != NULL; queue = next) {
@@ -217,6 +218,10 @@ static void work_enter(struct dispatch *dispatch, struct work *work, struct plac
 {
 	TAILQ_INSERT_TAIL(&place->works, work, link);
 	work->place = place;
+	if (work->options.company != COMPANY_ANY)
+		place->suspect = work;
+	if (work->options.company == COMPANY_NONE)
+		place->reserved = work;
 	++*place_load(place, work->queue->process);
 	if (place_demand(place) > place->peak)
 		place->peak = place_demand(place);
@@ -242,6 +247,8 @@ static void work_dequeue(struct dispatch *dispatch, struct work *work)
 {
 	if (work->lane != NULL)
 		lane_remove(dispatch, work, false);
+	else if (work->is_aside)
+		suspect_leave(dispatch, work);
 }
 
 /* Out of its queue, or out of its place. */
@@ -251,6 +258,8 @@ static void work_leave(struct dispatch *dispatch, struct work *work)
 	if (place != NULL) {
 		TAILQ_REMOVE(&place->works, work, link);
 		work->place = NULL;
+		if (place->suspect == work)
+			place->suspect = place->reserved = NULL;
 		--*place_load(place, work->queue->process);
 		if (place->site != NULL)
 			place->site->running--;
@@ -371,7 +380,7 @@ void dispatch_regroup(struct dispatch *dispatch, uint64_t instance, uint32_t ref
 }
 
 /* The first call that has a place; NULL: none has one. Where all calls fail at once is always room: one that has failed there does not go
- * there again, but waits for another node. */
+ * there again, but waits for another node. The call of a crashed worker is returned without a place. */
 static struct work *lane_next(struct dispatch *dispatch, const struct lane *lane, msec now, struct place **ret_place)
 {
 	size_t seen = 0;
@@ -381,6 +390,10 @@ static struct work *lane_next(struct dispatch *dispatch, const struct lane *lane
 	for (; entry != NULL; entry = fair_queue_next(entry)) {
 		struct work *work = (struct work *)entry;
 		enum duty duty = lane->queue->process->duty;
+		if (work->options.company != COMPANY_ANY) {
+			*ret_place = NULL;
+			return work;
+		}
 		struct place *place = duty == DUTY_CALL ? best_place(lane->queue, &work->options) : duty_place(work);
 		if (place != NULL) {
 			*ret_place = place;
@@ -413,34 +426,45 @@ static void watch_over(struct dispatch *dispatch, struct work *work, msec now, m
 	work_set_deadline(dispatch, work, deadline, expiry);
 }
 
-bool dispatch_next(struct dispatch *dispatch, msec now, struct assignment *ret_assignment)
+static struct work *work_next(struct dispatch *dispatch, msec now, struct place **ret_place)
 {
+	struct work *work = suspects_next(dispatch, now, ret_place);
 	struct waiting *queue;
-	lanes_wake(dispatch, now);
-	pacing_wake(dispatch, now);
-	while ((queue = heap_top(&dispatch->runnable)) != NULL) {
-		struct place *place;
+	while (work == NULL && (queue = heap_top(&dispatch->runnable)) != NULL) {
 		struct lane *lane = heap_top(&queue->lanes);
 		if (!lane_admits(dispatch, lane, now))
 			continue;
-		struct work *work = lane_next(dispatch, lane, now, &place);
-		if (work == NULL) {
+		work = lane_next(dispatch, lane, now, ret_place);
+		if (work != NULL && *ret_place == NULL && suspect_set_aside(dispatch, work)) {
+			work = suspects_next(dispatch, now, ret_place);
+		} else if (work == NULL || *ret_place == NULL) {
 			dispatch_queue_enter(dispatch, queue, QUEUE_BLOCKED);
-			continue;
+			work = NULL;
 		}
-		/* To the end of the line: definitions take turns. */
-		dispatch_queue_enter(dispatch, queue, QUEUE_EMPTY);
-		queue->turn = ++dispatch->turns;
-		work_enter(dispatch, work, place);
-		share_note_start(&work->share, now);
-		lane_remove(dispatch, work, true);
-		dispatch->waiting_count--;
-		work->since = now;
-		watch_over(dispatch, work, now, 0);
-		*ret_assignment = (struct assignment){work_id(work), queue->process, place, work->options.refused};
-		return true;
 	}
-	return false;
+	return work;
+}
+
+bool dispatch_next(struct dispatch *dispatch, msec now, struct assignment *ret_assignment)
+{
+	struct place *place;
+	lanes_wake(dispatch, now);
+	pacing_wake(dispatch, now);
+	struct work *work = work_next(dispatch, now, &place);
+	if (work == NULL)
+		return false;
+	/* To the end of the line: definitions take turns. */
+	struct waiting *queue = work->queue;
+	dispatch_queue_enter(dispatch, queue, QUEUE_EMPTY);
+	queue->turn = ++dispatch->turns;
+	work_enter(dispatch, work, place);
+	share_note_start(&work->share, now);
+	lane_remove(dispatch, work, true);
+	dispatch->waiting_count--;
+	work->since = now;
+	watch_over(dispatch, work, now, 0);
+	*ret_assignment = (struct assignment){work_id(work), queue->process, place, work->options.refused};
+	return true;
 }
 
 void dispatch_adopt(struct dispatch *dispatch, msec now, struct call_id call, const struct definition *process,
@@ -564,6 +588,11 @@ bool dispatch_expired(struct dispatch *dispatch, msec now, struct call_id *ret_c
 	*ret_process = work->queue->process;
 	work_set_deadline(dispatch, work, MSEC_NEVER, EXPIRY_FINISH);
 	return true;
+}
+
+void dispatch_postpone(struct dispatch *dispatch, struct call_id call, msec deadline, enum expiry expiry)
+{
+	work_set_deadline(dispatch, work_find(dispatch, call.instance, call.ref), deadline, expiry);
 }
 
 void dispatch_clear(struct dispatch *dispatch)

@@ -94,6 +94,9 @@ uint32_t dispatch_place_activations(const struct place *place); /* which do not 
 void *dispatch_place_context(const struct place *place);
 uint32_t dispatch_place_running(const struct place *place);
 
+/* With which calls a call may share its worker; see dispatch_suspects.c. */
+enum company { COMPANY_ANY, COMPANY_NO_SUSPECT, COMPANY_NONE };
+
 struct ready_options {
 	const struct place_site *before; /* where the last attempt failed, or NULL; it must outlive the wait */
 	int32_t priority;                /* of the instance */
@@ -104,6 +107,7 @@ struct ready_options {
 	const void *group;               /* see dispatch_groups.c; NULL: none */
 	bool is_new;                     /* it has just become ready, so no earlier leader has handed it out since */
 	bool urgent;                     /* it may use one slot for `exec` more than a node has */
+	enum company company;
 };
 /* A call is ready. `attempt` is the number its next attempt will have. Known ones are ignored. */
 void dispatch_ready(struct dispatch *dispatch, msec now, struct call_id call, const struct definition *process,
@@ -172,6 +176,8 @@ enum expiry { EXPIRY_START, EXPIRY_FINISH, EXPIRY_HEARTBEAT };
 /* The next call whose time ran out. It has no deadline any more, but keeps its place until dispatch_close. */
 bool dispatch_expired(struct dispatch *dispatch, msec now, struct call_id *ret_call, enum expiry *ret_expiry,
                       const struct definition **ret_process);
+/* Gives a running call that has just expired another deadline. */
+void dispatch_postpone(struct dispatch *dispatch, struct call_id call, msec deadline, enum expiry expiry);
 
 /* Groups of workers. A worker joins its group before its first offer, and serves all versions of the names that it offers. */
 void dispatch_place_join(struct place *place, const void *group);

@@ -36,7 +36,7 @@ static uint32_t place_room(struct place *place, const struct definition *process
 	uint32_t limit = process->duty == DUTY_SUSPECT      ? 1
 	                 : process->duty == DUTY_ACTIVATION ? ACTIVATIONS_MAX
 	                                                    : place->credit;
-	return place->credit > 0 && load < limit ? limit - load : 0;
+	return place->credit > 0 && place->reserved == NULL && load < limit ? limit - load : 0;
 }
 
 /* Each further turn begins with the next worker, so that every worker is tried. */

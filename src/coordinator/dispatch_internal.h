@@ -48,8 +48,9 @@ struct work {
 	msec deadline; /* the earliest one, or MSEC_NEVER */
 	enum expiry expiry;
 	bool reported;
+	bool is_aside;          /* it waits in the dispatcher's `suspects` */
 	size_t heap_index;      /* in `deadlines` */
-	TAILQ_ENTRY(work) link; /* in its place */
+	TAILQ_ENTRY(work) link; /* in its place, or in `suspects` */
 	UT_hash_handle hh;
 };
 
@@ -85,6 +86,8 @@ struct place {
 	uint32_t credit;
 	uint32_t running;
 	uint32_t activations, suspects; /* these need no credit */
+	const struct work *suspect;     /* the call of a crashed worker that it runs */
+	const struct work *reserved;    /* the only call that it may be given */
 	uint64_t worker;
 	const void *group;
 	uint32_t peak; /* of place_demand */
@@ -103,6 +106,7 @@ struct dispatch {
 	struct heap throttled; /* lanes, by `throttled_until` */
 	TAILQ_HEAD(, waiting) blocked;
 	TAILQ_HEAD(, place) places;
+	TAILQ_HEAD(, work) suspects;
 	struct heap deadlines;
 	uint64_t turns;
 	msec paced_until; /* when instances that dispatch_pacing.c holds back may begin, or MSEC_NEVER */
@@ -124,6 +128,13 @@ struct waiting *dispatch_queue_find(const struct dispatch *dispatch, const struc
                                     const void *group);
 /* Call it whenever the queue's lanes have changed. */
 void dispatch_queue_enter(struct dispatch *dispatch, struct waiting *queue, enum queue_state state);
+void place_wake(struct dispatch *dispatch, const struct place *place);
+
+/* dispatch_suspects.c */
+bool suspect_set_aside(struct dispatch *dispatch, struct work *work); /* false: no worker takes such calls */
+void suspect_leave(struct dispatch *dispatch, struct work *work);     /* it no longer waits there, or has ended */
+/* A call that may start now. It is back in its lane. */
+struct work *suspects_next(struct dispatch *dispatch, msec now, struct place **ret_place);
 
 /* dispatch_limits.c */
 void limits_init(struct dispatch *dispatch);

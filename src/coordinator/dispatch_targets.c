@@ -116,7 +116,8 @@ struct place *best_place(const struct waiting *queue, const struct ready_options
 		struct place *place = queue->places[i];
 		struct place **found = elsewhere && place->site == before ? &again : &best;
 		bool reserve = options->urgent && place->kind == PLACE_EXEC && place->credit > 0;
-		if (place->running < place->credit + reserve && (*found == NULL || place_is_better(place, *found)))
+		if (place->reserved == NULL && place->running < place->credit + reserve &&
+		    (*found == NULL || place_is_better(place, *found)))
 			*found = place;
 	}
 	return best != NULL || site_fails(before) ? best : again;

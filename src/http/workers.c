@@ -40,7 +40,9 @@ struct worker {
 	struct ended_logs ended_logs;
 	struct buffer cancel; /* names of calls as JSON strings, separated by commas */
 	struct buffer taken;
-	bool broken; /* it has no poll, and its connection has closed */
+	struct buffer timed_out; /* a part of `cancel` */
+	bool broken;             /* it has no poll, and its connection has closed */
+	bool offered_broken;     /* its last offer said so */
 	bool is_new;
 	bool reports_stops; /* its polls have `stopping` */
 	bool changed;       /* it is in the list of changed workers */
@@ -166,6 +168,8 @@ static void respond(struct worker *worker)
 	}
 	json_end_array(json);
 	write_list(json, "cancel", &worker->cancel);
+	if (worker->timed_out.size != 0)
+		write_list(json, "timed_out", &worker->timed_out);
 	write_list(json, "taken", &worker->taken);
 	json_write_bool(json, "reset", worker->is_new);
 	if (node_worker_protocol(worker->http->node) > 1)
@@ -205,6 +209,7 @@ static void worker_destroy(struct worker *worker)
 	mem_free(worker->host);
 	buffer_finish(&worker->cancel);
 	buffer_finish(&worker->taken);
+	buffer_finish(&worker->timed_out);
 	mem_free(worker);
 }
 
@@ -217,6 +222,7 @@ static int send_offer(struct worker *worker, Clusterd__Wire__Offer *message, str
 	message->host = worker->host;
 	message->pid = worker->pid;
 	message->allocation = worker->allocation;
+	message->disconnected = worker->offered_broken = worker->broken;
 	return node_worker_offer(worker->http->node, worker->connection, message, error);
 }
 
@@ -240,7 +246,7 @@ static void review(void *context)
 	msec due = worker->poll != NULL ? response_due(worker) : MSEC_NEVER;
 	if (due <= now)
 		respond(worker);
-	if (worker->broken && worker->offered && worker->concurrency != 0) {
+	if (worker->broken && worker->offered && !worker->offered_broken) {
 		struct error ignored;
 		worker->concurrency = 0; /* New calls go to other workers, until its next poll. */
 		send_offer(worker, &(Clusterd__Wire__Offer)CLUSTERD__WIRE__OFFER__INIT, &ignored);
@@ -293,6 +299,10 @@ static void assign(struct worker *worker, const Clusterd__Wire__Assignment *assi
 	json_write_int(&json, "heartbeat_ms", (int64_t)assignment->heartbeat_ms);
 	if (assignment->started_ms != 0)
 		json_write_uint(&json, "started_ms", assignment->started_ms);
+	if (assignment->attempts_left != 0)
+		json_write_uint(&json, "retries_left", assignment->attempts_left - 1);
+	if (assignment->crashes != 0)
+		json_write_uint(&json, "crashes", assignment->crashes);
 	if (assignment->lineage[0] != '\0')
 		json_write_string(&json, "lineage", assignment->lineage);
 	if (assignment->traceparent[0] != '\0')
@@ -328,8 +338,11 @@ void http_send_frame(struct http *http, uint64_t connection, int frame_type, con
 		assign(worker, (const Clusterd__Wire__Assignment *)message, payload);
 	} else if (frame_type == FRAME_ABANDON) {
 		const Clusterd__Wire__Abandon *abandon = (const Clusterd__Wire__Abandon *)message;
-		end_call(worker, &worker->cancel,
-		         (struct call_name){abandon->instance, abandon->ref, abandon->attempt, 0}, 0);
+		struct call_name name = {abandon->instance, abandon->ref, abandon->attempt, 0};
+		const struct worker_call *call = call_find(worker, &name);
+		if (abandon->timed_out && call != NULL && call->deliver_at != 0)
+			add_name(&worker->timed_out, call->name);
+		end_call(worker, &worker->cancel, name, 0);
 		if (worker->reports_stops) /* Its next poll says whether the call has ended. */
 			worker->notify_at = 0;
 	} else if (frame_type == FRAME_RESULT_TAKEN) {
@@ -383,7 +396,8 @@ static bool offer(struct exchange *exchange, struct worker *worker, const struct
 	int64_t concurrency = parameter_number(exchange, "concurrency");
 	bool same = slice_equal(parameter_find(exchange, "processes")->text, buffer_slice(&worker->offers.json));
 	uint64_t allocation = (uint64_t)parameter_number(exchange, "allocation");
-	if (same && concurrency == worker->concurrency && allocation == worker->allocation)
+	worker->broken = false;
+	if (same && !worker->offered_broken && concurrency == worker->concurrency && allocation == worker->allocation)
 		return true;
 	if (!same && !offers_read(exchange, &worker->offers))
 		return false;
@@ -592,7 +606,8 @@ const struct route worker_routes[] = {
 	 .permission = PERMISSION_WORK,
 	 .response = "{calls:[Assignment{call:string,process:string,version:integer,input:object,instance:integer,ref:integer,"
 	             "attempt:integer,timeout_ms:integer,heartbeat_ms:integer,started_ms?:integer,traceparent?:string,"
-	             "lineage?:string}],cancel:[string],taken:[string],reset:boolean,"
+	             "lineage?:string,retries_left?:integer,crashes?:integer}],cancel:[string],"
+	             "timed_out?:[string],taken:[string],reset:boolean,"
 	             "protocol?:integer,retry_times?:boolean,"
 	             "warnings?:[{process:string,message:string}],signatures?:[{process:string,signature:string}]}",
 	 .parameters = PARAMETERS(

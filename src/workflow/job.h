@@ -161,6 +161,7 @@ struct job_program {
 
 #define WORKER_TASKS_MAX 10000u /* of one build */
 #define WORKER_BUILD_VARIABLE "CLUSTERD_BUILD"
+#define WORKER_EXIT_REPLACE 79 /* the exit code with which a task of a worker job asks to be replaced */
 
 /* Whether instances of old builds move to the current one without being asked. */
 enum job_move { JOB_MOVE_UNSTATED, JOB_MOVE_AUTOMATIC, JOB_MOVE_NEVER };

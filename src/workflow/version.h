@@ -124,6 +124,8 @@ enum {
 	FEATURE_VOLUME_IMPORTS = 6, /* `import` and `path` of a mount, `volume create`, and `backup` of a host path */
 
 	/* Release 0.6 */
+	/* A worker's planned exit, and the retries of the calls of a crashed one. */
+	FEATURE_DISPOSABLE_WORKERS = 7,
 	FEATURE_GOOD_VERSIONS = 7,  /* a revert skips versions that keep crashing */
 	FEATURE_JOB_CLIENTS = 7,    /* the tasks of a worker job can start its workflows */
 	FEATURE_PORT_ADDRESSES = 7, /* job_setting has the address on which a port is published */

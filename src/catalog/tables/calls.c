@@ -42,6 +42,7 @@ static struct catalog_call call_of(sqlite3_stmt *statement)
 		.due_ms = (msec)column_number(statement, 16),
 		.lost = (uint32_t)column_number(statement, 17),
 		.earlier = (uint32_t)column_number(statement, 18),
+		.crashes = (uint32_t)column_number(statement, 19),
 	};
 }
 

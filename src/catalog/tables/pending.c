@@ -45,7 +45,7 @@ static const struct column call_columns[] = {
 	OF(U64, instance), OF(U32, ref), OF(NAME, process), OF(NAME, state), OF(TEXT, args), OF(TEXT, result),
 	OF(TEXT, error), OF(U32, attempts), OF(TEXT, node), OF(U64, called_ms), OF(TIME, returned_ms), OF(NAME, kind),
 	OF(U32, version), OF(U64, attempt), OF(U32, step), OF(TIME, started_ms), OF(TIME, due_ms), OF(U32, lost),
-	OF(U32, earlier),
+	OF(U32, earlier), OF(U32, crashes),
 };
 #undef OF
 #define OF(type, field) {COLUMN_##type, offsetof(struct pending_event, field)}
@@ -376,7 +376,7 @@ static int source_connect(sqlite3 *database, void *pending, int count, const cha
 	(void)arguments;
 	(void)ret_error;
 	int code = sqlite3_declare_vtab(database, "CREATE TABLE x (c1, c2, c3, c4, c5, c6, c7, c8, c9, c10, c11, c12,"
-	                                          " c13, c14, c15, c16, c17, c18, c19)");
+	                                          " c13, c14, c15, c16, c17, c18, c19, c20)");
 	if (code != SQLITE_OK)
 		return code;
 	struct source *source = mem_zero(sizeof *source);

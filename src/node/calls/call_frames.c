@@ -37,6 +37,8 @@ void frames_send_order(struct node *node, uint64_t member, const struct call_ord
 	if (order->traceparent.size != 0)
 		message.traceparent = (char *)(uintptr_t)order->traceparent.data;
 	message.urgent = order->urgent;
+	message.attempts_left = order->attempts_left;
+	message.crashes = order->crashes;
 	message.started_ms = (uint64_t)order->started_ms;
 	message.lineage = (char *)(uintptr_t)node_lineage(node);
 	message.secrets = (ProtobufCBinaryData){order->secrets.size, (uint8_t *)(uintptr_t)order->secrets.data};
@@ -50,6 +52,16 @@ void frames_send_abandon(struct node *node, uint64_t member, struct call_id call
 {
 	Clusterd__Wire__Abandon message = CLUSTERD__WIRE__ABANDON__INIT;
 	message.stage = stage;
+	message.instance = call.instance;
+	message.ref = call.ref;
+	message.attempt = call.attempt;
+	send(node, member, FRAME_ABANDON, &message.base, SLICE(""));
+}
+
+void frames_send_timeout(struct node *node, uint64_t member, struct call_id call)
+{
+	Clusterd__Wire__Abandon message = CLUSTERD__WIRE__ABANDON__INIT;
+	message.timed_out = true;
 	message.instance = call.instance;
 	message.ref = call.ref;
 	message.attempt = call.attempt;
@@ -124,6 +136,7 @@ static Clusterd__Wire__Place *pack_place(struct arena *arena, const struct place
 	place->pid = report->origin.pid;
 	place->allocation = report->origin.allocation;
 	place->is_task = report->origin.is_task;
+	place->disconnected = report->origin.disconnected;
 	return place;
 }
 
@@ -211,6 +224,7 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		                                  worker_origin_of(place->worker, place->host, place->pid)};
 		places[i].origin.allocation = place->allocation;
 		places[i].origin.is_task = place->is_task != 0;
+		places[i].origin.disconnected = place->disconnected != 0;
 	}
 	for (size_t i = 0; i < message->n_runs; i++) {
 		const Clusterd__Wire__Run *run = message->runs[i];
@@ -277,6 +291,8 @@ static void take_order(struct node *node, uint64_t member, const Clusterd__Wire_
 		.traceparent = slice_of(message->traceparent),
 		.started_ms = (msec)message->started_ms,
 		.urgent = message->urgent,
+		.attempts_left = message->attempts_left,
+		.crashes = message->crashes,
 		.secrets = {(const char *)message->secrets.data, message->secrets.len},
 	});
 	text_release(args);
@@ -292,6 +308,8 @@ static void take_abandon(struct node *node, uint64_t member, const Clusterd__Wir
 		return; /* A leader that was stalled does not know yet that its successor has adopted the call. */
 	if (abandon->deleted_secret[0] != '\0' && node->host->calls.drop_secret != NULL)
 		node->host->calls.drop_secret(node->context, slice_of(abandon->deleted_secret));
+	else if (abandon->stage == CLUSTERD__WIRE__ABANDON__STAGE__STOP && abandon->timed_out)
+		runner_time_out(node, call);
 	else if (abandon->stage == CLUSTERD__WIRE__ABANDON__STAGE__STOP)
 		runner_abandon(node, call);
 	else if (abandon->stage == CLUSTERD__WIRE__ABANDON__STAGE__CONFIRM)

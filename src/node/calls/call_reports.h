@@ -23,6 +23,8 @@ struct call_order {
 	msec started_ms;          /* of the instance */
 	struct slice secrets;    /* a bundle of wire/crypto/user_secret.h; empty: none */
 	bool urgent;             /* see ready_options */
+	uint64_t attempts_left;  /* these two are as in an Assignment */
+	uint32_t crashes;
 };
 
 /* Runner to leader: what became of it. */
@@ -45,6 +47,7 @@ struct worker_origin {
 	uint32_t pid;
 	uint64_t allocation; /* of the task in which it runs; 0: none */
 	bool is_task;        /* it has the token of that task, which belongs to a worker job */
+	bool disconnected;   /* its connection has closed, so it has probably died */
 };
 
 /* A connected worker of a node. */

@@ -132,7 +132,7 @@ static void offer_attempt(struct node *node, const struct call *call, struct cal
 	bool paused = route.held || call_is_paused(call) || stops_hold(node, call);
 	struct ready_options options = {sites_before(node, call), call->owner->priority, paused, cause == OFFER_REFUSED,
 	                                affinity.worker,          affinity.turn,         route.build, cause == OFFER_READY,
-	                                call_is_of_notice(call)};
+	                                call_is_of_notice(call),  crashes_company(call)};
 	dispatch_ready(node->calls->dispatch, node->host->clock.now(node->context), id, call->process, options);
 }
 
@@ -305,6 +305,10 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 		.started_ms = is_trial ? 0 : call->owner->started_ms,
 		.urgent = !is_trial && call_is_of_notice(call),
 	};
+	if (!is_trial && !ref_is_activation(call->ref) && spot->place != 0) {
+		order.attempts_left = (uint64_t)call_retries_left(call) + 1;
+		order.crashes = call->crashes;
+	}
 	struct buffer secrets = BUFFER_EMPTY;
 	if (process->settings.secrets.count > 0) {
 		secrets_bundle(node, process->settings.secrets, &secrets);
@@ -545,7 +549,7 @@ void node_calls_result(struct node *node, uint64_t member, const struct call_res
 		.retryable = !result->final,
 		.cause = result->timed_out ? CAUSE_TIMEOUT : CAUSE_ERROR,
 		.value = message_text(text_slice(result->value)),
-		.metadata = exception_metadata(call, result->metadata),
+		.metadata = result->lost ? crashes_metadata(node, call) : exception_metadata(call, result->metadata),
 	};
 	sequencer_add(calls->sequencer, id.instance, &returned);
 }
@@ -626,11 +630,14 @@ void node_calls_stop_at(struct node *node, const struct site *site, struct call_
 		frames_send_abandon(node, site->member, call, CLUSTERD__WIRE__ABANDON__STAGE__STOP);
 }
 
-static void stop_call(struct node *node, struct call_id call)
+static void stop_expired(struct node *node, struct call_id call)
 {
 	const struct place *place = dispatch_close(node->calls->dispatch, call);
-	if (place != NULL)
-		node_calls_stop_at(node, ((const struct spot *)dispatch_place_context(place))->site, call);
+	const struct site *site = place != NULL ? ((const struct spot *)dispatch_place_context(place))->site : NULL;
+	if (site != NULL && site->own)
+		runner_time_out(node, call);
+	else if (site != NULL)
+		frames_send_timeout(node, site->member, call);
 }
 
 void node_calls_abandoned(struct node *node, struct call_id call)
@@ -663,10 +670,12 @@ void node_calls_expire(struct node *node)
 	while (dispatch_expired(node->calls->dispatch, node->host->clock.now(node->context), &id, &expiry, &process)) {
 		const struct call *call = machine_call(node->machine, id.instance, id.ref);
 		if (ref_is_trial(id.ref)) {
-			stop_call(node, id);
+			stop_expired(node, id);
 			trial_lost(node, id, true);
 		}
 		if (call == NULL || (expiry == EXPIRY_HEARTBEAT && repeat_if_stopped(node, call, id)))
+			continue;
+		if (crashes_postpone_expiry(node, id, expiry))
 			continue;
 		if (expiry == EXPIRY_START) {
 			dispatch_close(node->calls->dispatch, id);
@@ -677,7 +686,7 @@ void node_calls_expire(struct node *node)
 			            (long long)process->settings.start_timeout);
 			continue;
 		}
-		stop_call(node, id);
+		stop_expired(node, id);
 		if (expiry == EXPIRY_HEARTBEAT)
 			add_failure(node, id, CAUSE_TIMEOUT, false, "no heartbeat came for %lld ms",
 			            (long long)process->settings.heartbeat);

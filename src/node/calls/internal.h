@@ -60,6 +60,7 @@ void frames_send_survey(struct node *node, uint64_t member, uint64_t term, uint6
 void frames_send_order(struct node *node, uint64_t member, const struct call_order *order);
 void frames_send_deleted_secret(struct node *node, uint64_t member, struct slice name);
 void frames_send_abandon(struct node *node, uint64_t member, struct call_id call, Clusterd__Wire__Abandon__Stage stage);
+void frames_send_timeout(struct node *node, uint64_t member, struct call_id call);
 void frames_send_taken(struct node *node, uint64_t member, struct call_id call);
 void frames_send_report(struct node *node, uint64_t member, const struct node_report *report);
 void frames_send_result(struct node *node, uint64_t member, const struct call_result *result);
@@ -78,6 +79,14 @@ void activation_add_answer(struct node *node, const struct call *call, struct ca
                            struct text *metadata);
 /* The part of a failure's metadata that the state machine needs, as a new reference, or NULL. */
 struct text *exception_metadata(const struct call *call, struct text *metadata);
+
+/* crashes.c */
+enum company crashes_company(const struct call *call);
+struct text *crashes_metadata(const struct node *node,
+                              const struct call *call); /* of its failure; a new reference or NULL */
+/* A node takes some seconds to be sure that a worker is gone. Its calls do not time out meanwhile, which would use their
+ * retries. Returns whether this is such a call. */
+bool crashes_postpone_expiry(struct node *node, struct call_id id, enum expiry expiry);
 
 /* reencrypt.c */
 void reencrypt_turn(struct node *node);

@@ -389,7 +389,7 @@ static void run_stop(struct node *node, struct run *run)
 	if (run->worker == NULL)
 		node->host->calls.abandon(node->context, run->call);
 	else
-		worker_send_abandon(node, run->worker, run->call);
+		worker_send_abandon(node, run->worker, run->call, run->timed_out);
 }
 
 void runner_abandon(struct node *node, struct call_id call)
@@ -401,6 +401,14 @@ void runner_abandon(struct node *node, struct call_id call)
 	if (run->state == RUN_DONE && run->worker != NULL)
 		worker_send_taken(node, run->worker, call);
 	run_forget(&node->calls->runner, run);
+}
+
+void runner_time_out(struct node *node, struct call_id call)
+{
+	struct run *run = run_find(&node->calls->runner, call);
+	if (run != NULL)
+		run->timed_out = true;
+	runner_abandon(node, call);
 }
 
 void runner_close(struct node *node, struct call_id call)

@@ -118,6 +118,7 @@ void runner_survey(struct node *node, uint64_t leader, uint64_t term, uint64_t n
 void runner_order(struct node *node, const struct call_order *order);
 void runner_abandon(struct node *node, struct call_id call);
 /* The attempt is over for all: what runs of it is stopped, a result is forgotten. */
+void runner_time_out(struct node *node, struct call_id call); /* abandons it, and tells its worker why */
 void runner_close(struct node *node, struct call_id call);
 /* A file that a call waits for; false: none does. */
 bool runner_misses(struct node *node, struct slice *ret_hash);
@@ -142,7 +143,7 @@ struct worker *worker_at(const struct runner *runner, uint64_t place);
 /* Whether it is there, offers the process, and has credit left. */
 bool worker_takes(const struct worker *worker, struct slice process);
 void worker_send_order(struct node *node, const struct worker *worker, const struct call_order *order);
-void worker_send_abandon(struct node *node, const struct worker *worker, struct call_id call);
+void worker_send_abandon(struct node *node, const struct worker *worker, struct call_id call, bool timed_out);
 void worker_send_taken(struct node *node, const struct worker *worker, struct call_id call);
 
 #endif

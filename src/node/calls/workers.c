@@ -166,6 +166,8 @@ void worker_send_order(struct node *node, const struct worker *worker, const str
 	if (order->traceparent.size != 0)
 		message.traceparent = (char *)(uintptr_t)order->traceparent.data;
 	message.started_ms = (uint64_t)order->started_ms;
+	message.attempts_left = order->attempts_left;
+	message.crashes = order->crashes;
 	message.lineage = (char *)(uintptr_t)node_lineage(node);
 	uint64_t receipts[RECEIPTS_MAX] = {0};
 	if (worker->origin.id != 0)
@@ -179,7 +181,7 @@ void worker_send_order(struct node *node, const struct worker *worker, const str
 	text_release(args);
 }
 
-void worker_send_abandon(struct node *node, const struct worker *worker, struct call_id call)
+void worker_send_abandon(struct node *node, const struct worker *worker, struct call_id call, bool timed_out)
 {
 	Clusterd__Wire__Abandon message = CLUSTERD__WIRE__ABANDON__INIT;
 	if (worker->connection == 0)
@@ -187,6 +189,7 @@ void worker_send_abandon(struct node *node, const struct worker *worker, struct 
 	message.instance = call.instance;
 	message.ref = call.ref;
 	message.attempt = call.attempt;
+	message.timed_out = timed_out;
 	if (worker->reports_stops)
 		message.stage = CLUSTERD__WIRE__ABANDON__STAGE__CONFIRM;
 	node->host->clients.send(node->context, worker->connection, FRAME_ABANDON, &message.base, SLICE(""));
@@ -322,6 +325,7 @@ int worker_offer(struct node *node, uint64_t connection, const Clusterd__Wire__O
 	worker->origin = worker_origin_of(worker->origin.id, offer->host, offer->pid);
 	worker->origin.allocation = task != 0 ? task : offer->allocation;
 	worker->origin.is_task = task != 0;
+	worker->origin.disconnected = offer->disconnected;
 	worker_changed(runner, worker);
 	return 0;
 }
@@ -426,6 +430,7 @@ void worker_gone(struct node *node, uint64_t connection)
 		worker_end(node, worker);
 		return;
 	}
+	worker->origin.disconnected = true;
 	worker->away_until = node->host->clock.now(node->context) + WORKER_BACK_MS;
 	runner->away_count++;
 	worker_changed(runner, worker);

@@ -59,6 +59,12 @@ struct code_affinity {
 };
 
 struct code_affinity code_affinity_of(const struct call *call);
+/* The metadata of a failed result whose worker has vanished. */
+#define CRASH_METADATA "{\"crashed\":true}"
+/* Whether the next attempt of a call must have a worker to itself, to show whether it is the call that crashes. */
+bool call_runs_alone(const struct call *call);
+/* How many attempts may follow the next one, or the one that is recorded as running and so has been lost. */
+uint32_t call_retries_left(const struct call *call);
 /* The input that a worker gets with a call. The caller releases it. */
 struct text *code_call_input(const struct call *call);
 /* Why the last attempt of an activation got nowhere, or NULL. Appends the details to `message`. */

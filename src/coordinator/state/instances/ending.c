@@ -30,6 +30,29 @@ static uint32_t attempts_used(const struct call *call)
 	return call->attempts - call->lost - call->earlier;
 }
 
+uint32_t call_retries_left(const struct call *call)
+{
+	uint32_t used = attempts_used(call) - (call->state == CALL_RUNNING);
+	uint32_t retries = call_retry_policy(call).retries;
+	return retries > used ? retries - used : 0;
+}
+
+bool call_runs_alone(const struct call *call)
+{
+	return call->crashes > 1 || (call->crashes == 1 && call_retry_policy(call).retries == 1);
+}
+
+/* A crash uses a retry only if the call ran alone, since another call may have caused it. But no call is in more crashes
+ * in a row than it has attempts. Returns whether it may be tried again. */
+static bool count_crash(const struct machine *machine, struct call *call, const struct command_returned *returned)
+{
+	bool crashed = machine->version >= FEATURE_DISPOSABLE_WORKERS && slice_is(returned->metadata, CRASH_METADATA);
+	uint32_t retries = call_retry_policy(call).retries;
+	call->lost += crashed && retries > 0 && !call_runs_alone(call);
+	call->crashes = crashed ? call->crashes + 1 : 0;
+	return call->crashes <= retries;
+}
+
 uint32_t call_attempt_number(const struct machine *machine, const struct call *call)
 {
 	return machine->version >= FEATURE_ATTEMPT_NUMBERS ? attempt_number(call->attempt) : call->attempts;
@@ -151,7 +174,7 @@ int call_failed(struct machine *machine, struct call *call, const struct command
 	if (returned->attempt > call->attempt)
 		call->attempt = returned->attempt;
 	bool wanted = !running->failing && call->stop == INSTANCE_STOP_NONE;
-	if (wanted && !returned->final && attempts_used(call) <= call_retry_policy(call).retries)
+	if (count_crash(machine, call, returned) && wanted && !returned->final && attempts_used(call) <= call_retry_policy(call).retries)
 		return back_off(machine, call, returned);
 	if (runs_code(running))
 		return code_call_failed(machine, call, cause_names[returned->cause], returned->value, returned->metadata);

@@ -233,7 +233,7 @@ int fork_write_call(struct fork *fork, const struct running *running, struct cat
 	row.instance = running->id;
 	row.called_ms = row.returned_ms = now;
 	row.started_ms = 0;
-	row.attempts = row.lost = row.earlier = 0;
+	row.attempts = row.lost = row.earlier = row.crashes = 0;
 	row.node = (struct slice){NULL, 0};
 	if (!reused) {
 		row.state = SLICE("cancelled");

@@ -241,6 +241,7 @@ static int call_flush(struct machine *machine, const struct call *call)
 		.attempts = call->attempts,
 		.lost = call->lost,
 		.earlier = call->earlier,
+		.crashes = call->crashes,
 		.attempt = call->attempt,
 		.node = optional(call->node),
 		.step = call->step,
@@ -369,6 +370,7 @@ static int call_loaded(void *context, const struct catalog_call *row)
 	call->attempts = row->attempts;
 	call->lost = row->lost;
 	call->earlier = row->earlier;
+	call->crashes = row->crashes;
 	call->attempt = row->attempt;
 	call->called_ms = row->called_ms;
 	call->started_ms = row->started_ms;

@@ -403,7 +403,7 @@ static int take_for_code(struct machine *machine, struct running *running, struc
 	int code = take_returned(machine, running, &returned);
 	if (open && call->state == CALL_BACKOFF && call->process->duty == DUTY_STARTED)
 		call->process = &running->workflow->duties[DUTY_RUN]; /* Nobody has begun the next attempt. */
-	if (code == 0 && attempted && call->state == CALL_BACKOFF && returned.metadata.size == 0)
+	if (code == 0 && attempted && call->state == CALL_BACKOFF && (returned.metadata.size == 0 || call->crashes > 0))
 		code = code_attempt_lost(machine, call); /* What a worker reports has metadata. */
 	return catalog_failed(machine, code, error);
 }

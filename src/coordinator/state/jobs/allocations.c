@@ -394,6 +394,17 @@ static enum allocation_phase phase_of_end(const struct allocation *allocation, c
 	return allocation_is_unwanted(allocation) ? ALLOCATION_STOPPED : ALLOCATION_FAILED;
 }
 
+/* A worker asks for a new process with its exit code. A candidate has run no call, so it has no reason to. */
+static bool asks_for_replacement(const struct machine *machine, const struct allocation *allocation,
+                                 const struct command_allocation *change)
+{
+	if (machine->version < FEATURE_DISPOSABLE_WORKERS || !job_is_build(allocation->job) ||
+	    change->event != ALLOCATION_EVENT_ENDED || change->exit_code != WORKER_EXIT_REPLACE)
+		return false;
+	const struct build *build = machine_build(machine, allocation->definition);
+	return build != NULL && build->state != BUILD_CANDIDATE;
+}
+
 static int by_id(const struct allocation *left, const struct allocation *right)
 {
 	return (left->id > right->id) - (left->id < right->id);
@@ -424,6 +435,11 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	if (machine->version >= FEATURE_VOLUME_IMPORTS && change->backup_stop &&
 	    allocation->phase == ALLOCATION_COMPLETED)
 		allocation->phase = ALLOCATION_FAILED; /* it was interrupted, whatever its exit code */
+	if (asks_for_replacement(machine, allocation, change)) {
+		allocation->phase = ALLOCATION_STOPPED;
+		if (allocation->definition->job->retries == JOB_UNLIMITED)
+			allocation->failures = 0; /* It has worked, so the backoff after a crash begins anew. */
+	}
 	allocation->exit.known = change->event == ALLOCATION_EVENT_ENDED;
 	allocation->exit.code = change->exit_code;
 	allocation->exit.signal = change->exit_signal;
