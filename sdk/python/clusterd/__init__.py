@@ -13,7 +13,7 @@ from .errors import (
     StepError, UnavailableError, UnreadableValueError, WorkflowError,
 )
 from .lock import Lock
-from .middleware import ClientCall, Middleware
+from .middleware import ClientCall, Failure, Middleware
 from .operations import Child, Pending
 from .requests import Request
 from .streams import Chunk, Stream
@@ -34,6 +34,7 @@ __all__ = [
     "DefinitionWarning",
     "Entry",
     "Error",
+    "Failure",
     "File",
     "Key",
     "Lock",

@@ -27,10 +27,12 @@ from .errors import (
     MESSAGE_CHARACTERS, APIError, Error, NondeterminismError, NonRetryableError, RetryableError, UnreadableValueError,
     describe, leaves, storable,
 )
-from .logs import Log, Outbox, current_log, log, step_logger
+from .logs import Log, Outbox, Public, current_log, log, step_logger
 from .middleware import around_step
 from .pauses import Pauses
 from .records import ATOMS
+from .reporting import Reporter
+from .retirement import Limits
 from .roundtrip import to_checked_json, to_checked_result
 from .settings import is_initial
 from .signals import may_be_ctrl_c
@@ -68,6 +70,8 @@ class Call:
     _worker = ""
     _scratch: tempfile.TemporaryDirectory[str] | None = None
     _is_cancelled = False
+    _has_timed_out = False  # The cluster has cancelled it for that reason.
+    _is_reported = False  # The middleware has been told of its failure.
     _chunks = Output(None)
     # Only a run has these:
     _run: Operation[Any] | None = None
@@ -146,7 +150,7 @@ class Call:
         return str(shutil.copy(path, tempfile.mkdtemp(dir=self.directory)))
 
     def _describe(self) -> str:
-        return f"the step {self.process} of workflow {self.instance}"
+        return Public(f"the step {self.process} of workflow {self.instance}")
 
     def enter(self) -> None:
         for variable, value in self._run.variables.items() if self._run else ():
@@ -267,10 +271,12 @@ class Attempt(Job):
 
     function: Callable[[], Any]
     convert: Callable[[Any], bytes]
+    keeps_error = False  # For the middleware. It would keep the variables of the step alive.
     abandon: Callable[[Attempt, Result], None] | None = None  # Is set while the code runs.
 
     def cancel(self, msg: Any = None) -> bool:
         if self.done() or not self.abandon:
+            self.call._is_cancelled |= not self.done()
             return super().cancel()
         self.abandon(self, failure(CANCELLED))
         return True
@@ -298,7 +304,9 @@ class Attempt(Job):
 
     def _failed(self, error: BaseException) -> Result:
         if not isinstance(error, (NonRetryableError, RetryableError)):
-            log.error("%s failed in workflow %d", self.call.process, self.call.instance, exc_info=error)
+            log.error("%s failed in workflow %d", Public(self.call.process), self.call.instance, exc_info=error)
+        if self.keeps_error:
+            self.call.log.raised = error
         return failure_of(error, self.call)
 
     async def outcome(self) -> Result:
@@ -317,14 +325,19 @@ class Runner:
         deadlines: The attempts whose code is running, with the time at which each times out.
         abandoned: Those of them that were cancelled or have timed out. They keep their slots until their code ends.
         on_change: Is called when the code of an abandoned attempt has ended, or a slot was added.
+        retire: Is called with the reason when the process has to be replaced.
     """
 
     serve_workflow: Callable[[Definition, Mapping[str, Any], Call], Job]
 
     def __init__(
         self, definitions: Mapping[str, Definition], concurrency: int, client: Client | None,
-        finished: Callable[[Any, Result], None], steps: StepLoop, worker: str = "",
+        finished: Callable[[Any, Result], None], steps: StepLoop, worker: str = "", limits: Limits = Limits(),
     ) -> None:
+        self.retire: Callable[[str], None] = lambda reason: None
+        self.reporter = Reporter(next((each.middleware for each in definitions.values()), ()))
+        self._limits = limits
+        self._ended = 0  # Attempts whose code has run.
         self.deadlines: dict[Call, float] = {}
         self.abandoned: set[Call] = set()
         self.on_change: Callable[[], None] = lambda: None
@@ -354,16 +367,25 @@ class Runner:
             job = self.serve_workflow(definition, assignment, call)
         else:
             job = Job(loop=self.loop).start(call, self._serve_step(definition, call))
+            self._report_failure(job)
+        self.reporter.attempt_begins(call)
         self.running[call_id], job.on_end = job, self._report
         if job.done():
             self._report(job)
 
+    def _report_failure(self, job: Job) -> None:
+        if self.reporter.hooks:
+            job.add_done_callback(lambda _: self.reporter.attempt_ended(job.call, job.result()))
+
     def _report(self, job: Job) -> None:
         call_id = job.call._assignment["call"]
-        self._finished(call_id, self.running.pop(call_id).result())
+        self._finished(call_id, job.result())
+        del self.running[call_id]
 
-    def cancel(self, call_id: Any) -> None:
+    def cancel(self, call_id: Any, timed_out: bool = False) -> None:
         if call_id in self.running:
+            self.running[call_id].call._has_timed_out = timed_out
+            self.running[call_id].call._is_cancelled = True
             self.running[call_id].cancel()
 
     async def _serve_step(self, definition: Definition | None, call: Call) -> Result:
@@ -376,6 +398,7 @@ class Runner:
         except UnreadableValueError as error:  # The cluster counts no retry for this type.
             return {**failure(str(error)), "type": type(error).__name__}
         except Exception as error:
+            call.log.raised = error
             return {**failure_of(error), "retry": False}
         convert: Callable[[Any], bytes] = functools.partial(encode_step_result, definition)
         wrapped = around_step(definition.middleware, call, function)
@@ -431,15 +454,17 @@ class Runner:
     @property
     def slots(self) -> int:
         """The number of attempts that it can run now or after those in progress."""
-        return max(self._concurrency + self._spare - len(self.abandoned), 0)
+        slots = self._concurrency + self._spare - len(self.abandoned)
+        return max(min(slots, self._limits.max_calls - self._ended) if self._limits.max_calls else slots, 0)
 
     def attempt(
         self, call: Call, function: Callable[[], Any], convert: Callable[[Any], bytes], has_slot: bool = False
     ) -> Attempt:
         call._worker, call._chunks = self._worker, Output(self.sender, call._assignment.get("call"))
         attempt = Attempt(loop=self.loop)
-        attempt.function, attempt.convert = function, convert
+        attempt.function, attempt.convert, attempt.keeps_error = function, convert, bool(self.reporter.hooks)
         attempt.start(call, self._run(attempt, call, has_slot))
+        self._report_failure(attempt)
         return attempt
 
     async def _run(self, attempt: Attempt, call: Call, has_slot: bool) -> Result:
@@ -482,7 +507,10 @@ class Runner:
         elif has_slot:
             self._releases += 1
             self._add_slots(1)
-        self.deadlines.pop(call, None)
+        if self.deadlines.pop(call, None) is not None:
+            self._ended += 1
+            if reason := self._limits.reached(self._ended):
+                self.retire(reason)
         if call in self.abandoned:
             self._stuck.discard(call)
             self.abandoned.remove(call)
@@ -494,6 +522,8 @@ class Runner:
         """One slot always remains. A worker without any would get no activations either, and stop every instance."""
         if call in self.abandoned:
             self._stuck.add(call)
+            if self._limits.exits_when_stuck and (left := self.deadlines[call] - time.monotonic()) < math.inf:
+                self.loop.call_later(max(left + STUCK_SECONDS, 0), self._check_overdue, call)
             if len(self._stuck) >= self._concurrency + self._spare:
                 self._spare += 1
                 self._add_slots(1)
@@ -503,8 +533,12 @@ class Runner:
                 f"{len(self._stuck)} such steps, and offers {self.slots} of its {self._concurrency} slots. "
                 "Give blocking calls a timeout, or check current_call().cancelled"
             )
-            log.warning("%s", text)
+            log.warning("%s", Public(text))
             call.log.warn(text)
+
+    def _check_overdue(self, call: Call) -> None:
+        if call in self.abandoned:
+            self.retire(f"{call._describe()} still runs after its timeout")
 
 
 def _is_async(function: Any) -> bool:

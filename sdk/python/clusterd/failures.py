@@ -6,7 +6,7 @@ import contextlib
 from typing import Any, Callable, Mapping
 
 from .errors import RequestError, StepError, WorkflowError, message_of, storable
-from .logs import warn, warn_once
+from .logs import Public, warn, warn_once
 from .masking import mask_json
 from .roundtrip import to_checked_json, to_checked_tags
 from .transport import encode, encode_value, parse_json
@@ -14,7 +14,7 @@ from .values import from_json, from_tagged
 
 MEMBERS = ("details", "caused_by")  # Only a cluster with protocol 2 takes them.
 RETRY_TIMES = ("retry_after_ms", "jitter")  # Only a cluster that says `retry_times` takes them.
-NO_RETRY_TIMES = "`jitter` and the `after` of a RetryableError have no effect until all servers run release 0.6"
+NO_RETRY_TIMES = Public("`jitter` and the `after` of a RetryableError have no effect until all servers run release 0.6")
 MEMBER_BYTES = 16 << 10
 CAUSES = 8
 CAUSE_CHARACTERS = 1000

@@ -8,7 +8,8 @@ import contextvars
 import functools
 import logging
 import os
-from typing import Any, Iterator
+import sys
+from typing import Any, Iterable, Iterator
 
 from .errors import storable
 
@@ -16,12 +17,54 @@ LINE_CHARACTERS = 16_000
 PENDING_LINES = 10_000
 PENDING_CHARACTERS = 1 << 19
 POLL_CHARACTERS = 1 << 20
+WITHHELD = "(withheld because of the codec)"
 
 log = logging.getLogger("clusterd")
 step_logger = logging.getLogger("clusterd.step")
 step_logger.setLevel(logging.DEBUG)
 current_log: contextvars.ContextVar[Any] = contextvars.ContextVar("clusterd_log", default=None)
 warn_once = functools.lru_cache(maxsize=256)(lambda text: log.warning("%s", text))
+
+
+class Public(str):
+    """Text for `log` that has no value and no text of an error."""
+
+
+class _Privacy(logging.Filter):
+    """A node stores what the task of a job prints. With a codec, `log` there shows only arguments known to be safe."""
+
+    is_on = False
+    names: set[str] = set()
+
+    def _shown(self, value: object) -> object:
+        if isinstance(value, (int, Public)) or (isinstance(value, str) and value in self.names):
+            return value
+        return f"{type(value).__name__} {WITHHELD}" if isinstance(value, BaseException) else WITHHELD
+
+    def filter(self, record: logging.LogRecord) -> bool:
+        if self.is_on:
+            args = record.args if isinstance(record.args, tuple) else (record.args,)
+            text = str(record.msg) % tuple(map(self._shown, args)) if args else str(record.msg)
+            record.msg = f"{text}: {self._shown(record.exc_info[1])}" if record.exc_info else text
+            record.args, record.exc_info = (), None
+        return True
+
+
+privacy = _Privacy()
+log.addFilter(privacy)
+
+
+def keep_private(names: Iterable[str]) -> None:
+    """For a worker with a codec, whose functions have these names."""
+    privacy.is_on |= bool(os.environ.get("CLUSTERD_BUILD") or os.environ.get("CLUSTERD_ALLOCATION"))
+    privacy.names.update(names)
+
+
+def print_logs(logs: Iterable[dict[str, Any]]) -> None:
+    """Prints the `logs` of a poll instead of sending them."""
+    for each in logs:
+        instance = each["call"].split("-")[0]
+        sys.stderr.write(f"the log of workflow {instance}: {WITHHELD}\n" if privacy.is_on else each["text"])
 
 
 def warn(text: str) -> None:
@@ -38,6 +81,8 @@ class Log:
 
     `address` is the `call` and `ref` under which they are sent, and None until the cluster knows of the attempt.
     """
+
+    raised: BaseException | None = None  # The exception that has ended the step or the function.
 
     def __init__(self, outbox: Outbox | None, address: dict[str, Any] | None = None) -> None:
         self.address = address
@@ -107,6 +152,8 @@ class _Handler(logging.Handler):
                 target.write(self.format(record))
         except Exception:
             self.handleError(record)
+        if privacy.is_on and record.name == step_logger.name:
+            return
         # Without this handler, logging would have printed the record for lack of any other.
         if logging.lastResort and record.levelno >= logging.lastResort.level and logging.root.handlers == [self]:
             if not logging.getLogger(record.name).handlers or record.name == "root":

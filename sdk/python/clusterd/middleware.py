@@ -10,6 +10,8 @@ import inspect
 import sys
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, ContextManager, Iterable, Iterator, Sequence
 
+from .django_connections import releasing
+
 if TYPE_CHECKING:
     from .calls import Call
     from .context import Context
@@ -28,6 +30,28 @@ class ClientCall:
     operation: str
     name: str
     headers: dict[str, str] = dataclasses.field(default_factory=dict)
+
+
+@dataclasses.dataclass(frozen=True)
+class Failure:
+    """What `Middleware.failed` gets.
+
+    Attributes:
+        cause: "error", "timeout", "crash" if the attempt was lost with its worker, or "blocked" if a workflow function
+            cannot continue with this code.
+        error: The exception, or one that describes the failure if nothing was raised.
+        name: The name of the step or workflow.
+        attempt: The number of the step's attempt, or None for a workflow function.
+        will_retry: Whether another attempt follows, provided that nobody cancels the call. None if the cluster is
+            too old to tell.
+    """
+
+    cause: str
+    error: BaseException
+    name: str
+    instance: int
+    attempt: int | None
+    will_retry: bool | None
 
 
 class Middleware:
@@ -58,6 +82,9 @@ class Middleware:
         """
         return contextlib.nullcontext()
 
+    def failed(self, failure: Failure) -> None:
+        """Is called in a thread of its own for each failed attempt, and for a failed or blocked workflow function."""
+
     def client(self, call: ClientCall) -> ContextManager[object]:
         """Surrounds each call of a client that starts a workflow, or sends a signal or a request."""
         return contextlib.nullcontext()
@@ -68,7 +95,13 @@ def checked(middleware: Iterable[Middleware]) -> tuple[Middleware, ...]:
     for each in found:
         if not isinstance(each, Middleware):
             raise TypeError(f"middleware must be an object of a subclass of clusterd.Middleware, not {each!r:.100}")
+        if inspect.iscoroutinefunction(each.failed):
+            raise TypeError(f"{type(each).__name__}.failed must not be async; it runs in a thread of its own")
     return found
+
+
+def with_failure_hook(middleware: Sequence[Middleware]) -> list[Middleware]:
+    return [each for each in middleware if type(each).failed is not Middleware.failed and callable(each.failed)]
 
 
 def around_workflow(
@@ -76,7 +109,15 @@ def around_workflow(
 ) -> Awaitable[Any]:
     for each in reversed(middleware):
         function = functools.partial(each.workflow, ctx, function)
-    return function()
+    return _noting_error(ctx, function) if middleware and with_failure_hook(middleware) else function()
+
+
+async def _noting_error(ctx: Context, function: Callable[[], Awaitable[Any]]) -> Any:
+    try:
+        return await function()
+    except Exception as error:
+        ctx._execution.log.raised = error
+        raise
 
 
 def _exit(manager: ContextManager[object], *error: Any) -> None:
@@ -108,7 +149,7 @@ def around_client(middleware: Sequence[Middleware], operation: str, name: str) -
 def around_step(middleware: Sequence[Middleware], call: Call, function: Callable[[], Any]) -> Callable[[], Any]:
     """Returns a function of the same kind."""
     if not middleware:
-        return function
+        return releasing(function)
 
     async def run_async() -> Any:
         with _enter(middleware, "step", call):
@@ -136,4 +177,4 @@ def around_step(middleware: Sequence[Middleware], call: Call, function: Callable
         context.run(stack.close)
         return result
 
-    return run_async if inspect.iscoroutinefunction(function) else run
+    return releasing(run_async if inspect.iscoroutinefunction(function) else run)

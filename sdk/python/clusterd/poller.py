@@ -21,19 +21,19 @@ import math
 import os
 import re
 import socket
-import sys
 import time
 import uuid
 from typing import Any, Mapping, NamedTuple
 
 from . import failures
 from .activations import Workflows, read_journal
-from .calls import Result, Runner, failure, render
+from .calls import Call, Result, Runner, failure, render
 from .client import Client
 from .definitions import Definition
 from .errors import APIError, UnavailableError
-from .logs import Log, log
+from .logs import Log, Public, log, print_logs
 from .pauses import Pauses
+from .retirement import Limits
 from .step_loop import StepLoop
 from .threads import in_thread
 from .transport import CHECK_SECONDS, FAILURES, Node, Pinned, backoff, duration, encode, is_temporary, parse_json
@@ -55,6 +55,7 @@ class _Held:
     step: tuple[int, int]  # Its instance and ref.
     kind: str  # "activation", or the kind of its definition.
     result: Result | None = None
+    answer: tuple[Call, bytes] | None = None  # That of an activation, before any codec, for the middleware.
     alone: bool = False  # A batch with this result was refused, so it is now sent by itself.
     replaced: bool = False  # The result itself was refused, and was replaced by an error.
 
@@ -70,12 +71,15 @@ class _Poll(NamedTuple):
 
 class Poller:
     def __init__(
-        self, definitions: Mapping[str, Definition], concurrency: int, cache: int, client: Client, steps: StepLoop
+        self, definitions: Mapping[str, Definition], concurrency: int, cache: int, client: Client, steps: StepLoop,
+        limits: Limits = Limits(),
     ) -> None:
+        self.is_retiring = False  # It stops of its own accord, so that a new process can take over.
         self._client = client
         self._pauses = Pauses()
         self._worker = uuid.uuid4().hex
-        self._runner = Runner(definitions, concurrency, client, self._finished, steps, self._worker)
+        self._runner = Runner(definitions, concurrency, client, self._finished, steps, self._worker, limits)
+        self._runner.retire = self._retire
         self._runner.pauses = self._pauses
         self._workflows = Workflows(self._runner, client, self._read_journal, cache)
         self._runner.serve_workflow = self._workflows.serve
@@ -114,15 +118,24 @@ class Poller:
 
     def stop(self) -> None:
         """The first call lets running calls finish. The second abandons them."""
-        self._stops += 1
+        self._stops += not self.is_retiring
+        self.is_retiring = False
         self._busy_at = time.monotonic()
         self._offer_changed = True
         self._wake.set()
+
+    def _retire(self, reason: str) -> None:
+        if not self._stops:
+            log.warning("this worker finishes its calls and exits, because %s", Public(reason))
+            self.stop()
+            self.is_retiring = True
 
     def _finished(self, call_id: str, result: Result) -> None:
         if call_id not in self._held:
             return
         held = self._held[call_id]
+        if self._runner.reporter.hooks and held.kind == "activation" and isinstance(result, bytes):
+            held.answer = self._runner.running[call_id].call, result
 
         def report(sealed: Result) -> None:
             if self._held.get(call_id) is held:
@@ -189,6 +202,7 @@ class Poller:
             self._workflows.close()
             self._forget_polls()
             await asyncio.wait([self._leave(self._pinned.node)])
+            await self._runner.reporter.finish()
 
     def _leave(self, node: Node) -> asyncio.Future[Any]:
         body = encode({"worker": self._worker, "processes": self._leaving, "concurrency": 0, "leave": True})
@@ -275,7 +289,7 @@ class Poller:
         detailed = self._pinned.node is not self._old_node
         logs = self._runner.outbox.take() if self._runner.outbox else []
         if self._coder.codec:  # Logs may contain values.
-            sys.stderr.writelines(each["text"] for each in logs)
+            print_logs(logs)
         elif detailed and logs:
             members["logs"] = logs
         if self._target:
@@ -329,7 +343,7 @@ class Poller:
             self._takes_retry_times = response.get("retry_times", False)
             self._workflows.takes_details = self._protocol == 2
         for warning in response.get("warnings", []):
-            log.warning("%s: %s", warning["process"], warning["message"])
+            log.warning("%s: %s", warning["process"], Public(warning["message"]))
         if response["reset"]:
             self._send_results_again()
         for call_id in response["taken"] + response["cancel"]:
@@ -338,7 +352,9 @@ class Poller:
             self._unsent.pop(call_id, None)
             if held and held.result is None:
                 self._stopping[call_id] = held.step
-                self._runner.cancel(call_id)
+                self._runner.cancel(call_id, call_id in response.get("timed_out", ()))
+            if held and held.answer and call_id in response["taken"]:
+                self._runner.reporter.answer_taken(*held.answer)
             if call_id in self._workflows.endings:
                 self._workflows.settle(call_id, call_id in response["taken"])
         if pauses != self._pauses.count():
@@ -369,7 +385,7 @@ class Poller:
 
     async def _recover(self, node: Node, error: Exception) -> None:
         if self._failures == 0:
-            log.warning("polling %s failed, retrying: %s", node.url, error)
+            log.warning("polling %s failed, retrying: %s", Public(node.url), error)
         if not (isinstance(error, APIError) and error.status == 429):
             self._transport.fail_over(node)
             self._forget_polls()

@@ -57,4 +57,5 @@ class PoolServer:
             await asyncio.wait([loop.create_future() if reader.done() else reader], timeout=HEARTBEAT_SECONDS)
             for call_id in self._runner.running:
                 self._send(encode({"call": call_id, "heartbeat": True}))
+        await self._runner.reporter.finish()
         reader.result()

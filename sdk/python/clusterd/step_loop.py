@@ -16,7 +16,7 @@ import traceback
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, Iterator, TypeVar
 
 from .asyncio_private import running_loop
-from .logs import log
+from .logs import Public, log
 from .signals import may_be_ctrl_c
 from .threads import Mailbox, in_thread, notify
 from .worker_loop import WorkerLoop
@@ -129,7 +129,7 @@ class StepLoop:
             f"the event loop is blocked by {self.blocked_by}, so all async steps of this worker wait; "
             f"use asyncio.to_thread, or make the step a plain function. It is at:\n{place}"
         )
-        log.warning("%s", text)
+        log.warning("%s", Public(text))
         for call in tasks:
             call.log.warn(text)
 

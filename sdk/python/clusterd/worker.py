@@ -9,7 +9,7 @@ import multiprocessing
 import os
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Literal, NamedTuple, Sequence, TypeVar, overload
 
-from . import logs, signals
+from . import logs, retirement, signals
 from .activations import read_journal
 from .client import Client
 from .context import optional_ms
@@ -70,13 +70,21 @@ class Worker:
         client: The connection to the cluster. Default: Client(), created when it is needed.
         concurrency: The number of steps that may run at a time. A workflow that waits does not count.
         cache: The number of waiting workflow functions to keep in memory. The others are replayed when they continue.
-        middleware: Runs around every workflow function and every attempt of a step.
+        middleware: Runs around every workflow function and every attempt of a step, and sees their failures.
+        max_calls: After this many attempts of steps, it takes no more calls, and the process exits with the code 79.
+        max_memory: The same, if its resident memory is above this many bytes at the end of an attempt.
+        exit_when_stuck: The same, if a step still runs 2 s after its timeout. Default: true in a worker job, and with
+            one of those limits.
     """
 
     def __init__(
         self, client: Client | None = None, *, concurrency: int = 16, cache: int = 1000,
-        middleware: Sequence[Middleware] = (),
+        middleware: Sequence[Middleware] = (), max_calls: int | None = None, max_memory: int | None = None,
+        exit_when_stuck: bool | None = None,
     ) -> None:
+        for name, limit in ("max_calls", max_calls), ("max_memory", max_memory):
+            if limit is not None and (type(limit) is not int or limit < 1):
+                raise ValueError(f"{name} must be a whole number of at least 1, but is {limit!r:.100}")
         if concurrency < 1:
             raise ValueError("concurrency must be at least 1")
         if cache < 0:
@@ -87,6 +95,8 @@ class Worker:
         self._cache = cache
         self._middleware = checked(middleware)
         self._stop: Callable[[], object] | None = None
+        self._limits = retirement.Limits(max_calls, max_memory, exit_when_stuck)
+        self._has_retired = False
         self._stopped = False
         self._is_idle = False  # It has served and stopped, so `stop` has nothing to do.
 
@@ -256,7 +266,7 @@ class Worker:
         with client._needing_new_release(any("schedule" in each for each in body["workflows"])):
             response = _send_declarations(client, body)
         for found in response.get("diagnostics", []):
-            logs.log.warning("%s", found["message"])
+            logs.log.warning("%s", logs.Public(found["message"]))
         return list(response["processes"])
 
     declare = register
@@ -288,6 +298,7 @@ class Worker:
         Raises:
             APIError: The token is invalid or may not work, or a declaration was refused.
             TypeError: An annotation or a default has no JSON form.
+            SystemExit: It has reached a limit or has a stuck step. The process ends within 5 s in any case.
         """
         if getattr(multiprocessing.current_process(), "_inheriting", False):
             return
@@ -299,7 +310,7 @@ class Worker:
 
     async def _run(self, stopped: Callable[[], object]) -> None:
         # From Python 3.12, a handler runs in the failed task's context, so its error reaches the step's log.
-        asyncio.get_running_loop().set_exception_handler(lambda loop, context: loop.default_exception_handler(context))
+        asyncio.get_running_loop().set_exception_handler(_log_stray_error)
         await self._serve(stopped)
 
     async def serve(self) -> None:
@@ -318,18 +329,27 @@ class Worker:
             await serve_beside(self._take_calls, stopped)
         finally:
             self._is_idle, self._stopped = True, False
+        if self._has_retired:
+            raise SystemExit(retirement.EXIT_CODE)
 
     async def _take_calls(self, steps: StepLoop) -> None:
         if _in_pool():
+            if any(self._limits):
+                logs.log.warning("max_calls, max_memory and exit_when_stuck have no effect in a pool program")
             return await PoolServer(self.definitions, self._concurrency, steps).serve()
         declared = await self._declare(warn=True)
-        poller = Poller(self.definitions, self._concurrency, self._cache, self._connect(), steps)
+        if self._connect()._coder.codec:
+            logs.keep_private(self.definitions)
+        poller = Poller(self.definitions, self._concurrency, self._cache, self._connect(), steps, self._limits)
         self._stop = functools.partial(notify, asyncio.get_running_loop(), poller.stop)
         declaring = asyncio.ensure_future(self._declare_after_upgrade(declared, poller))
         try:
             if not self._stopped:
                 with logs.collecting():
                     await poller.serve()
+            if poller.is_retiring:
+                self._has_retired = True
+                retirement.exit_soon()
         finally:
             self._stop = None
             if not declaring.cancel():
@@ -375,6 +395,13 @@ class Worker:
         stop = self._stop
         if stop is not None:
             stop()
+
+
+def _log_stray_error(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+    if logs.privacy.is_on:
+        logs.log.error("nothing has caught an exception on the event loop", exc_info=context.get("exception"))
+    else:
+        loop.default_exception_handler(context)
 
 
 def _send_declarations(client: Client, body: dict[str, Any]) -> Any:

@@ -16,6 +16,8 @@ import type { FileValue } from "./files.js";
 import { through, type Middleware } from "./middleware.js";
 import { warnOnce } from "./options.js";
 import { openStream, Outbox, type Stream, type Uplink } from "./outbox.js";
+import { printDetail } from "./output.js";
+import { exitsWhenStuck, limitReached, type Limits } from "./retirement.js";
 import { clearTimeout, setTimeout, steadyNow } from "./timers.js";
 import { checkSize, decode, encodePlain, INLINE_BYTES_MAX, pack, packExact, sendableText, unpack } from "./values.js";
 
@@ -35,6 +37,8 @@ export interface Assignment extends Origin {
   input: unknown;
   directory?: string;
   timeout_ms?: number;
+  retries_left?: number;
+  crashes?: number;
 }
 
 /** One attempt of a call. */
@@ -68,6 +72,9 @@ export interface Failed extends Description {
   retry: boolean;
   timedOut?: boolean;
   retryAfterMs?: number;
+  /** These two are for the middleware. */
+  thrown?: unknown;
+  isReported?: boolean;
 }
 
 /** How an attempt ended: its encoded result, or a failure. */
@@ -155,6 +162,8 @@ export class Attempt implements Call {
   run?: Run;
   source?: Source;
   onCall?: () => void;
+  /** Called if its function still runs some time after its timeout. */
+  onStuck?: () => void;
   #timeoutMs = Infinity;
   #ended = false;
   #unsentLog = "";
@@ -316,7 +325,7 @@ export class Attempt implements Call {
     } catch (error) {
       this.#ended = true;
       const retryAfterMs = error instanceof RetryableError ? error.after : undefined;
-      return { ...describe(error), retry: !(error instanceof NonRetryableError), retryAfterMs };
+      return { ...describe(error), retry: !(error instanceof NonRetryableError), retryAfterMs, thrown: error };
     } finally {
       if (this.#temporary)
         await this.#temporary.then((path) => rm(path, { recursive: true, force: true })).catch(() => {});
@@ -330,7 +339,7 @@ export class Attempt implements Call {
       const warn = (warning: string) => this.log(`warning: ${warning}`);
       return (exact ? packExact : pack)(output, "the result", warn);
     } catch (error) {
-      return { ...describe(error), traceback: "", retry: false };
+      return { ...describe(error), traceback: "", retry: false, thrown: error };
     }
   }
 
@@ -343,11 +352,13 @@ export class Attempt implements Call {
         settle({ ...failed(`the attempt took longer than ${timeoutMs} ms`, true, "TimeoutError"), timedOut: true });
         this.cancel();
       };
-      const report = () =>
-        this.#ended ||
+      const report = () => {
+        if (this.#ended) return;
         console.error(
           `warning: ${this.process} in workflow ${this.instance} still runs after its timeout; pass call.signal to what it awaits`,
         );
+        this.onStuck?.();
+      };
       this.#timer = setTimeout(() => {
         if (this.#deadline === Infinity) return;
         this.#expire!();
@@ -367,10 +378,16 @@ export class Slots {
   onFreed?: () => void;
   /** Whether an attempt has timed out, so that its function may never end. */
   hasTimedOut = false;
+  /** Called with the reason when the process has to be replaced. */
+  retire?: (reason: string) => void;
+  /** Called for a failure of an attempt that was not cancelled before. */
+  onFailure?: (attempt: Attempt, result: Failed) => void;
+  #ended = 0;
 
   constructor(
     private readonly concurrency: number,
     private readonly middleware: readonly Middleware[],
+    private readonly limits: Limits = {},
   ) {}
 
   /** The number of slots that attempts still use although they were cancelled this long ago. */
@@ -398,7 +415,7 @@ export class Slots {
 
   /** The concurrency to offer. The cluster takes the slots of cancelled attempts for free. */
   get offered(): number {
-    return Math.max(this.#total - this.lingering(), 0);
+    return Math.max(Math.min(this.#total - this.lingering(), (this.limits.maxCalls ?? Infinity) - this.#ended), 0);
   }
 
   /** Starts the queued attempts for which there is a slot. */
@@ -421,12 +438,21 @@ export class Slots {
     const result = attempt.start(work, this.middleware);
     if (!(result instanceof Promise)) return this.#leave(attempt, result);
     this.#running.add(attempt);
+    attempt.onStuck = () =>
+      exitsWhenStuck(this.limits) && this.retire?.(`${attempt.process} in workflow ${attempt.instance} is stuck`);
     return result.then((ended) => this.#leave(attempt, ended));
   }
 
   #leave(attempt: Attempt, result: Result): Result {
     if (typeof result !== "string" && !attempt.cancelled)
-      console.error(`${attempt.process} failed in workflow ${attempt.instance}: ${result.traceback || result.message}`);
+      printDetail(
+        `${attempt.process} failed in workflow ${attempt.instance}`,
+        result.traceback || result.message,
+        result.type,
+      );
+    if (typeof result !== "string" && (result.timedOut || !attempt.cancelled)) this.onFailure?.(attempt, result);
+    const reason = limitReached(this.limits, ++this.#ended);
+    if (reason) this.retire?.(reason);
     if (typeof result !== "string" && result.timedOut) this.hasTimedOut = true;
     if (this.#running.delete(attempt) && attempt.cancelled) this.onFreed?.();
     this.#used--;

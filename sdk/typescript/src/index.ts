@@ -31,7 +31,7 @@ export type { Cause } from "./errors.js";
 export type { FileValue } from "./files.js";
 export type { JobChange, JobId, Jobs } from "./jobs.js";
 export type { Lock, LockOptions } from "./lock.js";
-export type { ClientCall, Middleware, Proceed } from "./middleware.js";
+export type { ClientCall, Failure, Middleware, Proceed } from "./middleware.js";
 export type {
   InstanceId,
   LinkOptions,

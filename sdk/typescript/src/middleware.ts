@@ -31,8 +31,23 @@ export interface ClientCall {
   readonly headers: Record<string, string>;
 }
 
+/** What `Middleware.failed` gets. */
+export interface Failure {
+  /** "crash": the attempt was lost with its worker. "blocked": a workflow function cannot continue with this code. */
+  readonly cause: "error" | "timeout" | "crash" | "blocked";
+  /** What was thrown, or an error that describes the failure if nothing was. */
+  readonly error: unknown;
+  /** The name of the step or workflow. */
+  readonly name: string;
+  readonly instance: number;
+  /** The number of the step's attempt. A workflow function has none. */
+  readonly attempt?: number;
+  /** Whether another attempt follows, provided that nobody cancels the call. An older cluster may not tell. */
+  readonly willRetry: boolean | undefined;
+}
+
 /**
- * Each method calls `proceed` and returns its result. The first middleware of a list is the outermost.
+ * Each method but `failed` calls `proceed` and returns its result. The first middleware of a list is the outermost.
  *
  * @example
  * const timing: Middleware = {
@@ -50,6 +65,8 @@ export interface Middleware {
   step?(call: Call, proceed: Proceed): Promise<unknown>;
   /** Wraps a client call together with its retries. */
   client?(call: ClientCall, proceed: Proceed): Promise<unknown>;
+  /** Is called for each failed attempt, and for a failed or blocked workflow function. */
+  failed?(failure: Failure): unknown;
   /** Not part of the stable interface. */
   [ENDED]?(ending: Ending): void;
   /** Not part of the stable interface. */
@@ -58,13 +75,13 @@ export interface Middleware {
 
 type Subjects = { workflow: Context; step: Call; client: ClientCall };
 
-const METHODS = ["workflow", "step", "client"] as const;
+const METHODS = ["workflow", "step", "client", "failed"] as const;
 
 /** Returns a copy of the option `middleware`, or throws TypeError. */
 export function checkMiddleware(list: readonly Middleware[]): readonly Middleware[] {
   const isValid = (one: Middleware) => METHODS.some((method) => typeof one?.[method] === "function");
   if (!Array.isArray(list) || !list.every(isValid))
-    throw new TypeError("middleware must be an array of objects with a method workflow, step or client");
+    throw new TypeError("middleware must be an array of objects with a method workflow, step, client or failed");
   return [...list];
 }
 

@@ -10,10 +10,12 @@ import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
 import { failed, mayHaveRetryTimes, resultMembers, withoutRetryTimes } from "./calls.js";
-import type { Assignment, CallId, Release, Result } from "./calls.js";
+import type { Assignment, Attempt, CallId, Failed, Release, Result } from "./calls.js";
 import type { Host } from "./code/host.js";
 import { isInSlice } from "./code/turns.js";
 import { ApiError, ClusterdError } from "./errors.js";
+import { printLog } from "./output.js";
+import type { Reporter } from "./reporting.js";
 import { isDebugged } from "./runtime.js";
 import { clearTimeout, setImmediate, setTimeout, steadyNow } from "./timers.js";
 import {
@@ -48,6 +50,8 @@ interface Held {
   /** The longest time between heartbeats, or 0 for none. */
   beatMs: number;
   isActivation: boolean;
+  /** Set if a middleware has to be told of its failure, and has not been. */
+  unreported?: Assignment;
   result?: Result;
   /** A batch with this result was refused, so it is now sent by itself. */
   alone?: boolean;
@@ -59,6 +63,7 @@ interface PollResponse {
   calls: (Assignment & { heartbeat_ms: number })[];
   cancel: CallId[];
   taken: CallId[];
+  timed_out?: CallId[];
   reset: boolean;
   protocol?: number;
   retry_times?: boolean;
@@ -109,11 +114,16 @@ export class Poller {
   #backoff?: NodeJS.Timeout;
   #offerChanged = false;
   #stops = 0;
+  isRetiring = false; // It stops of its own accord, so that a new process can take over.
   #drained = false; // It is stopping, and no call can be on its way.
   #failures = 0;
   #finish?: (error?: unknown) => void;
 
-  constructor(processes: Offered[], transport: Transport) {
+  constructor(
+    processes: Offered[],
+    transport: Transport,
+    private readonly reporter?: Reporter,
+  ) {
     this.#processes = processes.map((offered) => ({ ...offered }));
     this.#workflows = new Set(processes.filter(({ workflow }) => workflow).map(({ name }) => name));
     this.#transport = transport;
@@ -140,7 +150,7 @@ export class Poller {
 
   log(call: CallId, text: string, ref?: number): void {
     // With a codec, logs stay here, because they may contain values.
-    if (this.#plain || this.#transport.coder.codec || !this.#held.has(call)) return void process.stderr.write(text);
+    if (this.#plain || this.#transport.coder.codec || !this.#held.has(call)) return printLog(call, text);
     const last = this.#logs.at(-1);
     const same = last?.call === call && last.ref === ref;
     if (this.#logCharacters >= LOG_CHARACTERS) {
@@ -202,13 +212,47 @@ export class Poller {
 
   /** The first call lets running calls finish. The second abandons them. */
   stop(): void {
-    this.#stops++;
+    if (!this.isRetiring) this.#stops++;
+    this.isRetiring = false;
     this.offerAgain();
+  }
+
+  retire = (reason: string): void => {
+    if (this.stopping) return;
+    console.error(`warning: this worker finishes its calls and exits, because ${reason}`);
+    this.stop();
+    this.isRetiring = true;
+  };
+
+  /** A run that has no call yet is a first attempt with retries. Any other is reported with the result of its call. */
+  noteFailure = (attempt: Attempt, result: Failed): void => {
+    if (attempt.source || !attempt.run) return;
+    result.isReported = true;
+    this.reporter?.attemptFailed(attempt, result, 1);
+  };
+
+  #report(held: Held | undefined, result: Result | undefined): void {
+    const place = held?.unreported;
+    if (!place || result === undefined) return;
+    held.unreported = undefined;
+    if (held.isActivation) this.reporter!.answerTaken(place, result);
+    else if (typeof result !== "string" && !result.isReported && (result.type !== "Mismatch" || result.thrown))
+      this.reporter!.attemptFailed(place, result, place.retries_left);
+  }
+
+  /** Returns the call as the middleware sees it, unless it is a trial. */
+  #watch(assignment: Assignment): Assignment | undefined {
+    type Input = { run?: { name: string }; activation?: { check?: boolean } };
+    const { run, activation }: Input = this.#workflows.has(assignment.process) ? (assignment.input as Input) : {};
+    const place = { ...assignment, process: run?.name ?? assignment.process };
+    if (assignment.crashes) this.reporter!.crashed(place);
+    return activation?.check ? undefined : place;
   }
 
   #finished(call: CallId, held: Held, result: Result): void {
     if (this.#held.get(call) !== held) return;
     held.result = result;
+    if (!held.isActivation) this.#report(held, result);
     if (sizeOf(held) <= BATCH_CHARACTERS) held.beatMs = 0;
     this.#unsent.add(call);
     this.#schedule();
@@ -218,6 +262,7 @@ export class Poller {
     const held = this.#held.get(call);
     this.#held.delete(call);
     this.#unsent.delete(call);
+    if (isTaken) this.#report(held, held?.result);
     const running = held?.release?.(isTaken);
     if (running) {
       this.#stoppingCalls.add(call);
@@ -402,6 +447,8 @@ export class Poller {
     this.#takesRetryTimes = response.retry_times ?? false;
     if (response.reset) this.#sendResultsAgain();
     for (const call of response.taken) this.#forget(call, true);
+    for (const held of response.timed_out?.map((call) => this.#held.get(call)) ?? [])
+      if (!held?.isActivation) this.#report(held, { ...failed("", true), timedOut: true });
     for (const call of response.cancel) this.#forget(call);
     if (response.warnings) this.#warn(response.warnings);
     for (const { process, signature } of response.signatures ?? []) {
@@ -416,6 +463,7 @@ export class Poller {
       const beatMs = Math.min(every / 3, 60000);
       const isActivation = this.#workflows.has(assignment.process) && "activation" in (assignment.input as object);
       const held: Held = { release: undefined, beatMs, isActivation, result: undefined };
+      if (this.reporter) held.unreported = this.#watch(assignment);
       if (beatMs) this.#beatBy(now + beatMs);
       this.#held.set(call, held);
       held.release = this.#service.start(assignment, (result) => this.#finished(call, held, result));

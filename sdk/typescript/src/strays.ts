@@ -1,8 +1,10 @@
 // Keeps an error that a step or a workflow function leaves uncaught from ending the worker and its other calls. The errors
 // of other code are left to the runtime.
+import { inspect } from "node:util";
 import { scopes } from "./ambient.js";
 import { isInSlice, noteHandled, OWN_LISTENER, refusals, runningFunction, hasRejectionListener } from "./code/turns.js";
 import { describe } from "./errors.js";
+import { printDetail } from "./output.js";
 import { setImmediate } from "./timers.js";
 
 let isListening = false;
@@ -13,9 +15,10 @@ function report(error: unknown): boolean {
   const call = scope?.call;
   const player = refusals.get(error as object) ?? scope?.player ?? runningFunction();
   if (!call && !player) return false;
-  const { message, traceback } = describe(error);
-  const warning = `nothing has caught an error of ${call?.process ?? player!.workflow}: ${traceback || message}`;
-  console.error(`warning: in workflow ${(call ?? player!).instance}, ${warning}`);
+  const { type, message, traceback } = describe(error);
+  const summary = `nothing has caught an error of ${call?.process ?? player!.workflow}`;
+  const warning = `${summary}: ${traceback || message}`;
+  printDetail(`warning: in workflow ${(call ?? player!).instance}, ${summary}`, traceback || message, type);
   if (call) call.log(`warning: ${warning}`);
   else player!.warn(warning);
   return true;
@@ -31,7 +34,8 @@ function onRejection(error: unknown, promise: Promise<unknown>): void {
   if (player) return player.noteRejection(promise, error);
   if (report(error) || hasRejectionListener()) return;
   // Bun does not tell whose the promise of a `then` or a `Promise.all` is.
-  if (process.versions.bun && isInSlice()) return console.error("warning: nothing has awaited this error yet:", error);
+  if (process.versions.bun && isInSlice())
+    return printDetail("warning: nothing has awaited this error yet", inspect(error));
   process.off("unhandledRejection", onRejection);
   void Promise.reject(error);
   setImmediate(() => process.on("unhandledRejection", onRejection));

@@ -20,9 +20,12 @@ import type {
 import { ApiError, ClusterdError, NonRetryableError, UnavailableError } from "./errors.js";
 import { checkMiddleware, type Middleware } from "./middleware.js";
 import { scheduleMembers, warnOnce, type Schedule } from "./options.js";
+import { keepOutputPrivate } from "./output.js";
 import { Poller, type Offered } from "./poller.js";
 import { servePool } from "./pool.js";
 import type { Definition } from "./records.js";
+import { Reporter } from "./reporting.js";
+import { checkLimits, exitSoon, type Limits } from "./retirement.js";
 import { catchStrayErrors } from "./strays.js";
 import { setTimeout, sleep } from "./timers.js";
 import { backoff, readJson } from "./transport.js";
@@ -41,14 +44,14 @@ const STEP_SETTINGS = {
   concurrency: "concurrency",
 } as const;
 
-export interface WorkerOptions {
+export interface WorkerOptions extends Limits {
   /** The default is `new Client()`. */
   client?: Client;
   /** The number of steps to run at a time. The default is 16. */
   concurrency?: number;
   /** The number of suspended workflow functions to keep in memory. The others are replayed. The default is 1,000. */
   cache?: number;
-  /** Wraps the workflow functions and the attempts of steps. */
+  /** Wraps the workflow functions and the attempts of steps, and sees their failures. */
   middleware?: readonly Middleware[];
 }
 
@@ -143,6 +146,8 @@ export class Worker {
   readonly #moves = new Map<string, string>();
   readonly #concurrency: number;
   readonly #cache: number;
+  readonly #limits: Limits;
+  readonly #reporter?: Reporter;
   #client?: Client;
   #testClient?: Client;
   #poller?: Poller;
@@ -151,10 +156,12 @@ export class Worker {
   #starting?: AbortController;
 
   /** @throws RangeError if `concurrency` is less than 1, or `cache` is negative. */
-  constructor({ client, concurrency = 16, cache = 1000, middleware = [] }: WorkerOptions = {}) {
+  constructor({ client, concurrency = 16, cache = 1000, middleware = [], ...limits }: WorkerOptions = {}) {
     if (!Number.isInteger(concurrency) || concurrency < 1) throw new RangeError("concurrency must be at least 1");
     if (!Number.isInteger(cache) || cache < 0) throw new RangeError("cache must be a whole number, or 0 for none");
+    this.#limits = checkLimits(limits);
     middleware = checkMiddleware(middleware);
+    if (middleware.some((one) => one.failed)) middleware = [(this.#reporter = new Reporter(middleware)), ...middleware];
     this.functions = { handlers: new Map(), workflows: new Map(), settings: new Map(), tasks: new Map(), middleware };
     this.#client = client;
     this.#concurrency = concurrency;
@@ -382,7 +389,7 @@ export class Worker {
     this.#serving = true;
     catchStrayErrors();
     try {
-      if (isPool) return await servePool(handlers, new Slots(this.#concurrency, this.functions.middleware));
+      if (isPool) return await this.#servePool();
       const { signal } = (this.#starting = new AbortController());
       await watch();
       const isDeclared = await this.#tryToDeclare(signal, true);
@@ -397,6 +404,8 @@ export class Worker {
       if (refusal) throw refusal;
     } finally {
       this.#starting?.abort();
+      await this.#reporter?.finish();
+      if (this.#poller?.isRetiring) exitSoon();
       this.#serving = false;
       this.#poller = undefined;
     }
@@ -423,10 +432,21 @@ export class Worker {
     return true;
   }
 
+  #servePool(): Promise<void> {
+    if (Object.values(this.#limits).some(Boolean))
+      warnOnce("maxCalls, maxMemory and exitWhenStuck have no effect in a pool program");
+    const slots = new Slots(this.#concurrency, this.functions.middleware);
+    slots.onFailure = (attempt, result) => this.#reporter?.attemptFailed(attempt, result, undefined);
+    return servePool(this.functions.handlers, slots);
+  }
+
   async #poll(): Promise<void> {
     const client = this.#connect();
-    const slots = new Slots(this.#concurrency, this.functions.middleware);
-    this.#poller = new Poller([...this.#offered.values()], client.transport);
+    if (client.transport.coder.codec) keepOutputPrivate();
+    // A limit must not end the process of a test.
+    const slots = new Slots(this.#concurrency, this.functions.middleware, this.#testClient ? {} : this.#limits);
+    this.#poller = new Poller([...this.#offered.values()], client.transport, this.#reporter);
+    [slots.retire, slots.onFailure] = [this.#poller.retire, this.#poller.noteFailure];
     const host = new Host(this.functions, this.#cache, slots, client, this.#poller);
     try {
       await this.#poller.serve(host);

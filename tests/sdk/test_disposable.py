@@ -1,0 +1,144 @@
+"""Workers that crash, hang or reach a limit, and what a deployed one prints. WORKER is the command of another SDK's."""
+
+import base64
+import contextlib
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import clusterd
+import pytest
+from clusterd.encryption import Encryption
+from clusterd.testing import Node
+from support import until
+
+PROGRAM = Path(__file__).with_name("disposable_worker.py")
+COMMAND = os.environ.get("WORKER", "").split() or [sys.executable, str(PROGRAM)]
+KEY = base64.b64encode(bytes(range(32))).decode()
+
+
+class Cluster:
+    def __init__(self, node, directory, stack):
+        self.node, self.client, self.stack, self.file = node, node.client, stack, directory / "events"
+        self.file.touch()
+
+    def environment(self, options):
+        return {"EVENTS": str(self.file), "OPTIONS": json.dumps(options), "PYTHONPATH": os.environ["PYTHONPATH"]}
+
+    def start(self, **options):
+        environment = {**os.environ, **self.environment(options), "CLUSTERD_DATA_DIR": str(self.node.directory)}
+        process = subprocess.Popen(COMMAND, env=environment)
+        self.stack.callback(process.wait)
+        self.stack.callback(process.kill)
+        until(lambda: self.client.sql("SELECT 1 FROM process") or process.poll() is not None)
+        return process
+
+    def deploy(self, options, **more):
+        environment = {**self.environment(options), "PYTHONDONTWRITEBYTECODE": "1", **more}
+        self.client.run_jobs(f"""job App {{
+            type = worker  count = 1  exec = {json.dumps(COMMAND)}  env = {json.dumps(environment)}  backoff = 1h
+            backoff_max = 1h
+        }}""")
+        self.stack.callback(until, lambda: not self.client.sql("SELECT 1 FROM allocation WHERE state = 'running'"))
+        self.stack.callback(self.client.stop_job, "App")
+        self.stack.callback(self.open, "never")
+        until(lambda: self.client.sql("SELECT 1 FROM worker_build WHERE state = 'current'"))
+
+    def events(self, kind):
+        return [event[1:] for event in map(json.loads, self.file.read_text().splitlines()) if event[0] == kind]
+
+    def began(self):
+        return [name for name, in self.events("began")]
+
+    def open(self, gate):
+        Path(f"{self.file}.{gate}").touch()
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    with Node() as node, contextlib.ExitStack() as stack:
+        yield Cluster(node, tmp_path, stack)
+
+
+def test_only_the_guilty_call_of_a_crashed_worker_fails(cluster):
+    client, worker = cluster.client, cluster.start()
+    innocent = [client.start(name, {"name": "innocent", "gate": "later"}) for name in ("Work", "Runs") * 2]
+    once = client.start("Once", {"name": "once", "gate": "later"})
+    guilty = client.start("Work", {"name": "guilty", "gate": "crash", "crash": True})
+    until(lambda: len(client.sql("SELECT 1 FROM pi_call WHERE state = 'running'")) == len(cluster.began()) == 6)
+    cluster.open("crash")
+    worker.wait()
+    cluster.open("later")
+    while client.count(state="running"):
+        worker = cluster.start()
+        until(lambda: worker.poll() is not None or not client.count(state="running"))
+    assert all(client.wait(each) for each in innocent)
+    for each in guilty, once:
+        with pytest.raises(clusterd.WorkflowError, match="connection to its worker was lost"):
+            client.wait(each)
+    assert (cluster.began().count("guilty"), cluster.began().count("once")) == (2, 1)
+    assert [next(client.calls(each))["attempts"] for each in innocent] == [2] * 4
+    assert client.sql("SELECT sum(lost) AS free FROM pi_call") == [{"free": 5}]
+    until(lambda: ["work", "crash", 1, True] in [event[:4] for event in cluster.events("failed")])
+
+
+def test_a_worker_exits_at_its_limit_of_calls(cluster):
+    worker = cluster.start(max_calls=3)
+    instances = cluster.client.start_many("Once", [{"name": str(n)} for n in range(5)])
+    assert worker.wait() == 79
+    assert (len(cluster.began()), cluster.client.count(state="completed")) == (3, 3)
+    second = cluster.start()
+    assert {cluster.client.wait(each) for each in instances} == {worker.pid, second.pid}
+
+
+def test_a_worker_exits_at_its_limit_of_memory(cluster):
+    worker = cluster.start(max_memory=200 << 20)
+    assert cluster.client.run("Once", {"name": "small"}) == worker.pid
+    assert cluster.client.run("Once", {"name": "large", "leak": 200 << 20}) == worker.pid
+    assert worker.wait() == 79
+
+
+def test_a_deployed_worker_is_replaced_and_one_started_by_hand_stays(cluster, tmp_path_factory):
+    with Node() as node, contextlib.ExitStack() as stack:
+        other = Cluster(node, tmp_path_factory.mktemp("other"), stack)
+        by_hand = other.start()
+        other.client.start("Hang", {"name": "stuck", "gate": "never"})
+        until(other.began)
+
+        client = cluster.client
+        cluster.deploy({})
+        neighbour = client.start("Once", {"name": "neighbour", "gate": "later"})
+        until(cluster.began)
+        with pytest.raises(clusterd.WorkflowError, match="timeout|longer"):
+            client.run("Hang", {"name": "stuck", "gate": "never"})
+        until(lambda: "finishes its calls and exits" in client.task_logs(1, stderr=True))
+        until(lambda: [each["concurrency"] for each in client.workers()] == [0])
+        waiting = client.start("Once", {"name": "next"})
+        cluster.open("later")
+        assert client.wait(neighbour) != client.wait(waiting)
+        first = client.sql("SELECT state, exit_code FROM allocation WHERE id = 1")
+        assert first == [{"state": "stopped", "exit_code": 79}]
+        assert client.sql("SELECT sum(failed) AS failed FROM job") == [{"failed": 0}]
+        assert [event[:4] for event in cluster.events("failed")] == [["Hang", "timeout", 1, False]]
+
+        assert other.client.run("Once", {"name": "next"}) == by_hand.pid
+
+
+def test_a_deployed_worker_with_a_codec_prints_no_value(cluster):
+    cluster.deploy({}, KEY=KEY)
+    with clusterd.Client(data_dir=cluster.node.directory, codec=Encryption(KEY)) as client:
+        client.run("Stray", {"text": "private-1"})
+        counts = client.start("Counts")
+        client.signal(counts, "number", "private-2")
+        client.signal(counts, "number", 987654321)
+        for each in counts, client.start("Parse", {"text": "private-3"}):
+            with pytest.raises(clusterd.WorkflowError) as raised:
+                client.wait(each)
+            assert "private-" in raised.value.message
+        until(lambda: f"the log of workflow {each}: (withheld" in client.task_logs(1, stderr=True))
+        printed = client.task_logs(1) + client.task_logs(1, stderr=True)
+    assert "private-" not in printed and "987654321" not in printed
+    assert f"Parse failed in workflow {each}: " in printed and "Error (withheld because of the codec)" in printed
+    until(lambda: any("private-3" in event[-1] for event in cluster.events("failed")))

@@ -1,0 +1,95 @@
+"""A worker releases Django's database connections around each attempt, except those of a test's transaction."""
+
+import asyncio
+
+import clusterd
+import pytest
+from clusterd.testing import Node, Simulation
+from support import until
+
+django = pytest.importorskip("django", reason="install python3-django")
+from asgiref.sync import sync_to_async  # noqa: E402
+from django.conf import settings  # noqa: E402
+from django.db import connections, transaction  # noqa: E402
+
+worker = clusterd.Worker()
+used = []
+
+
+@worker.task(retries=0)
+def query(alias: str) -> None:
+    connections[alias].cursor().execute("SELECT 1")
+    used.append(connections[alias].connection)
+
+
+@worker.task(retries=0)
+async def query_async(alias: str) -> None:
+    await sync_to_async(query)(alias)
+
+
+@worker.workflow
+async def query_in_lambda(ctx, alias: str) -> None:
+    await ctx.run("query", lambda: query_async(alias))
+
+
+@worker.task(retries=0)
+def leave_open() -> None:
+    transaction.atomic("kept").__enter__()
+    query("kept")
+
+
+@worker.task(retries=0)
+async def outlast_another() -> bool:
+    await query_async("default")
+    mine = used[-1]
+    while used[-1] is mine:
+        await asyncio.sleep(0.01)
+    while is_open(used[-1]):
+        await asyncio.sleep(0.01)
+    return is_open(mine)
+
+
+def is_open(connection):
+    try:
+        return connection.total_changes >= 0
+    except connection.ProgrammingError:
+        return False
+
+
+@pytest.fixture(scope="module")
+def client(tmp_path_factory):
+    database = {"ENGINE": "django.db.backends.sqlite3", "NAME": tmp_path_factory.mktemp("django") / "db"}
+    settings.configure(DATABASES={"default": database, "kept": {**database, "CONN_MAX_AGE": None}})
+    django.setup()
+    with Node() as node:
+        node.serve(worker)
+        yield node.client
+
+
+@pytest.mark.parametrize("name", ["Query", "QueryAsync", "QueryInLambda"])
+def test_an_attempt_releases_its_connection_as_a_request_does(client, name):
+    client.run(name, {"alias": "default"})
+    assert not is_open(used[-1])
+    client.run(name, {"alias": "kept"})
+    assert is_open(used[-1])
+
+
+def test_an_async_step_does_not_close_the_connection_of_another(client):
+    used.clear()
+    first = client.start(outlast_another)
+    until(lambda: used)
+    client.run(query_async, "default")
+    assert client.wait(first)
+
+
+def test_a_transaction_that_an_attempt_leaves_open_ends(client):
+    Simulation(worker).run(leave_open)
+    assert not is_open(used[-1])
+    Simulation(worker).run(query, "kept")
+    assert not connections["kept"].in_atomic_block
+
+
+def test_the_transaction_of_a_test_stays(client):
+    with transaction.atomic():
+        Simulation(worker).run(query, "default")
+        assert used[-1] is connections["default"].connection and is_open(used[-1])
