@@ -3,7 +3,6 @@
 
 #include "wire/message.h"
 #include "workflow/code/answer.h"
-#include "workflow/code/members.h"
 
 #include <stdlib.h>
 
@@ -90,10 +89,9 @@ static void *read_result(struct exchange *exchange, struct slice object)
 		reply_invalid(exchange, "a result needs either an output or an error");
 		return NULL;
 	}
-	struct error error;
-	if (member_integer("retry_after_ms", members[RESULT_RETRY_AFTER].text, 0, RETRY_AFTER_MAX, &(int64_t){0},
-	                   &error) != 0) {
-		reply_invalid(exchange, "%s", error.text);
+	if (members[RESULT_RETRY_AFTER].given && !slice_is(members[RESULT_RETRY_AFTER].text, "null") &&
+	    json_integer(members[RESULT_RETRY_AFTER].text, 0, RETRY_AFTER_MAX, &(long long){0}) != 0) {
+		reply_invalid(exchange, "retry_after_ms must be an integer from 0 to %lld", (long long)RETRY_AFTER_MAX);
 		return NULL;
 	}
 	struct result *result = arena_alloc(&exchange->arena, sizeof *result);
