@@ -1,0 +1,7 @@
+from clusterd.django import task
+
+
+@task
+def notify(title: str, *readers: str) -> str:
+    """The shop has a task of this name too."""
+    return f"told {len(readers)} readers of {title}"

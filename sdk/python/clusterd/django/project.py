@@ -1,0 +1,111 @@
+"""What a Django project has once: the setting CLUSTERD, its client, and the tasks and workflows of all its apps."""
+
+from __future__ import annotations
+
+import functools
+import importlib
+import re
+from typing import Any, Callable, Collection
+
+from django.conf import settings
+from django.core.exceptions import ImproperlyConfigured
+from django.core.signals import setting_changed
+from django.db import transaction
+from django.utils.module_loading import autodiscover_modules, import_string
+
+from .. import surroundings
+from ..client import Client
+from ..definitions import ATTRIBUTE, Definition
+from ..worker import Worker
+
+DEFAULTS = {"CLIENT": {}, "WORKER": {}, "TASK": {}, "IMPORTS": (), "ON_COMMIT": True, "EAGER": False}
+DEFAULT_QUEUE = "default"
+VALID_NAME = re.compile(r"[A-Z]\w{0,127}", re.ASCII)
+
+_declared: dict[str, tuple[Definition, str]] = {}  # With the queue of each.
+
+
+def setting(name: str) -> Any:
+    given = getattr(settings, "CLUSTERD", {})
+    for unknown in given.keys() - DEFAULTS.keys():
+        raise ImproperlyConfigured(f"the setting CLUSTERD has no key {unknown!r}; its keys are {', '.join(DEFAULTS)}")
+    return given.get(name, DEFAULTS[name])
+
+
+@functools.cache
+def arguments_of(name: str) -> dict[str, Any]:
+    """For CLIENT and WORKER. Middleware may be the path of a class, because settings cannot import models."""
+    middleware = setting(name).get("middleware", ())
+    return {**setting(name), "middleware": [import_string(m)() if isinstance(m, str) else m for m in middleware]}
+
+
+@functools.cache
+def _client(in_test: bool) -> Client:
+    return Client(**{**arguments_of("CLIENT"), **({"urls": None, "data_dir": None} if in_test else {})})
+
+
+def get_client() -> Client:
+    """Returns the project's client. It uses a test's Simulation or Node even if the settings have an address."""
+    return _client(surroundings.current() is not None)
+
+
+@functools.cache
+def discover() -> None:
+    autodiscover_modules("tasks", "workflows")
+    for module in setting("IMPORTS"):
+        importlib.import_module(module)
+
+
+def _forget(setting: str, **_: Any) -> None:
+    if setting in ("CLUSTERD", "INSTALLED_APPS"):
+        arguments_of.cache_clear()
+        _client.cache_clear()
+        discover.cache_clear()
+
+
+setting_changed.connect(_forget)
+
+
+def get_worker(queues: Collection[str] = ()) -> Worker:
+    """Returns a new Worker with the tasks and workflows of all apps, or only with those in `queues`."""
+    discover()
+    for unknown in set(queues) - {queue for _, queue in _declared.values()}:
+        raise ImproperlyConfigured(f"no task has the queue {unknown!r}")
+    worker = Worker(get_client(), **arguments_of("WORKER"))
+    for name, (definition, queue) in _declared.items():
+        if queue in queues or not queues:
+            definition.middleware, worker.definitions[name] = worker._middleware, definition
+    return worker
+
+
+def name_of(function: Callable[..., Any], given: str | None) -> str:
+    """`shop.tasks.send_mail` becomes `Shop_Tasks_SendMail`. A valid name stays as it is."""
+    name = given or f"{function.__module__}.{function.__name__}"
+    if not VALID_NAME.fullmatch(name):
+        name = "_".join(re.sub(r"(?:^|[-_: ])(.)", lambda found: found[1].upper(), part) for part in name.split("."))
+    if not VALID_NAME.fullmatch(name):
+        raise ValueError(f'{name!r} is not a valid name; give {function.__name__} one such as name="SendMail"')
+    return name
+
+
+def declare(definition: Definition, queue: str) -> None:
+    if definition.name in _declared:
+        raise ValueError(f"two tasks or workflows are named {definition.name}; give one of them another `name`")
+    _declared[definition.name] = definition, queue
+
+
+def workflow(function: Any = None, /, *, name: str | None = None, **options: Any) -> Any:
+    """A decorator like `Worker.workflow`, which names the function like a task."""
+    if function is None:
+        return functools.partial(workflow, name=name, **options)
+    Worker().workflow(name_of(function, name), **options)(function)
+    declare(getattr(function, ATTRIBUTE), DEFAULT_QUEUE)
+    return function
+
+
+def after_commit(action: Callable[[], object], on_commit: bool | None = None, using: str | None = None) -> None:
+    """Outside a transaction, `transaction.on_commit` would connect to the database for nothing."""
+    if (setting("ON_COMMIT") if on_commit is None else on_commit) and transaction.get_connection(using).in_atomic_block:
+        transaction.on_commit(action, using)
+    else:
+        action()

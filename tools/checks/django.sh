@@ -1,0 +1,27 @@
+#!/bin/bash
+# clusterd.django with Django 4.2, 5.2 and 6.0, and examples/django deployed with PostgreSQL, under faults.
+. "$(dirname "$0")/../build_lib.sh"
+
+hash micromamba 2>/dev/null || { echo "this step needs micromamba, to install Python 3.12 and PostgreSQL" >&2 && exit 1; }
+work=$(mktemp -d) # not in the source tree, which the database's user may be unable to read
+trap 'rm -rf "$work"' EXIT
+chmod 755 "$work"
+quietly build/django.log micromamba create -y -p "$work/env" -c conda-forge python=3.12 pip postgresql
+cp -r sdk/python "$work/sdk"
+quietly build/django.log "$work/env/bin/pip" install "$work/sdk[encryption]" pytest-django 'psycopg[binary]'
+
+if [ -z "${CLUSTERD_PROGRAM:-}" ]; then
+	build dev clusterd clusterctl
+	export CLUSTERD_PROGRAM=$PWD/build/dev/src/daemon/clusterd CLUSTERCTL=$PWD/build/dev/tools/clusterctl/clusterctl
+fi
+export PATH=$work/env/bin:$PATH PYTHONPATH=$PWD/tests/sdk PYTHONDONTWRITEBYTECODE=1
+run_pytest() { python3 -m pytest -q -p no:cacheprovider -p no:django "$@"; }
+
+for version in 4.2 5.2 6.0; do
+	echo "Django $version"
+	quietly build/django.log pip install "django~=$version.0"
+	run_pytest tests/sdk/test_django.py
+	run_pytest tests/django/test_project.py -k "not faults"
+done
+run_pytest tests/django/test_backend.py
+run_pytest tests/django/test_project.py -k faults -s
