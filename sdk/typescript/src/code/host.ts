@@ -8,6 +8,7 @@ import type { Client } from "../client.js";
 import { describe, UnreadableValueError } from "../errors.js";
 import { ENDED } from "../middleware.js";
 import { Outbox } from "../outbox.js";
+import { printDetail } from "../output.js";
 import type { Poller } from "../poller.js";
 import { blocked, serveCoded, undecodable } from "../sealing.js";
 import { clearTimeout, queueMicrotask, setTimeout } from "../timers.js";
@@ -288,7 +289,7 @@ export class Host {
     for (const ref of begun.keys()) this.#abandon(instance, ref);
     // The microtasks of these attempts were discarded with those of the function.
     if (reason === "stalled") for (const { attempt } of begun.values()) attempt.giveUp();
-    else console.error(`workflow ${instance} waits for other code: ${message}`);
+    else printDetail(`workflow ${instance} waits for other code`, message);
     finish(blocked(reason, message));
   }
 
