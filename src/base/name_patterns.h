@@ -4,6 +4,9 @@
 
 #include "base/slice.h"
 
+/* Precedes the name of a worker job, in place of patterns. No pattern and no name of a token has a colon. */
+#define JOB_SCOPE_PREFIX "job:"
+
 /* A valid list has one or more patterns of letters, digits, `_` and `*`, so it needs no escaping in JSON or SQL. */
 bool name_patterns_valid(struct slice patterns);
 /* An empty list matches nothing. */

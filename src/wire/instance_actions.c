@@ -55,7 +55,7 @@ static const struct instance_action actions[] = {
 	{"terminate", "terminated", .only = ONLY_UNFINISHED, .ends = true, .request = BODY(CONTROL), .fill = fill_terminate},
 	{"pause", "paused", .state = "running", .request = BODY(CONTROL), .fill = fill_pause},
 	{"resume", "resumed", .state = "paused", .request = BODY(CONTROL), .fill = fill_resume},
-	{"move", "asked to move", .only = ONLY_UNFINISHED | ONLY_OLD_BUILDS, .request = BODY(MOVE_INSTANCE),
+	{"move", "asked to move", .only = ONLY_UNFINISHED | ONLY_OLD_BUILDS_OR_TASKS, .request = BODY(MOVE_INSTANCE),
 	 .fill = fill_move},
 	{"signal", "signalled", .only = ONLY_UNFINISHED, .request = BODY(SIGNAL), .fill = fill_signal},
 	{"delete", "deleted", .only = ONLY_FINISHED, .request = BODY(CONTROL), .fill = fill_delete},

@@ -303,6 +303,9 @@ static void add_action_conditions(struct buffer *sql, unsigned only)
 	if ((only & ONLY_UNCANCELLED) != 0)
 		buffer_append_string(sql, " AND pi_instance.phase IS NOT 'cancelling'");
 	if ((only & ONLY_OLD_BUILDS) != 0)
+		buffer_append_string(sql, " AND (pi_instance.worker_job, pi_instance.build) IN "
+		                          "(SELECT job, build FROM build WHERE state = 'old')");
+	if ((only & ONLY_OLD_BUILDS_OR_TASKS) != 0)
 		buffer_append_string(sql,
 		                     " AND ((pi_instance.worker_job, pi_instance.build) IN "
 		                     "(SELECT job, build FROM build WHERE state = 'old') OR pi_instance.build IS NULL"

@@ -45,10 +45,11 @@ enum {
 	ONLY_UNFINISHED = 1,
 	ONLY_FINISHED = 2,
 	ONLY_UNCANCELLED = 4,
-	ONLY_UNFORKED = 8, /* neither they nor their ancestors have a fork */
-	ONLY_OLD_BUILDS = 16,
-	ONLY_UNAWAITED = 32,    /* no parent would see their end */
-	ONLY_BEHIND_QUEUE = 64, /* they are queued, or await a descendant that is */
+	ONLY_UNFORKED = 8,              /* neither they nor their ancestors have a fork */
+	ONLY_OLD_BUILDS = 16,           /* clients of release 0.5 send it */
+	ONLY_UNAWAITED = 32,            /* no parent would see their end */
+	ONLY_BEHIND_QUEUE = 64,         /* they are queued, or await a descendant that is */
+	ONLY_OLD_BUILDS_OR_TASKS = 128, /* also the plain tasks that an old build will run */
 };
 
 /* NULL and 0 mean "any". */

@@ -3,6 +3,7 @@
 #ifndef CLUSTERD_WIRE_CREDENTIAL_H
 #define CLUSTERD_WIRE_CREDENTIAL_H
 
+#include "base/name_patterns.h"
 #include "base/error.h"
 #include "base/time.h"
 #include "wire/crypto/token.h"
@@ -17,7 +18,6 @@
 #define LOCAL_TOKEN_NAME "local" /* stands for the Unix socket */
 #define SCOPE_WORKFLOWS_MAX 1024 /* bytes */
 #define SCOPE_KEYS_MAX 128
-#define JOB_SCOPE_PREFIX "job:" /* No pattern and no name of a token has a colon. */
 #define JOB_SCOPE_NAME_MAX 100  /* bytes; the prefix of a job's keys must fit into a scope */
 #define TOKEN_TTL_MAX (3650LL * 24 * 3600 * 1000)
 

@@ -9,7 +9,6 @@
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/internal.h"
 #include "coordinator/state/jobs/job_builds.h"
-#include "wire/crypto/credential.h"
 
 #define CLUSTER_ISSUER "cluster" /* the name of DIR/token, which has no row */
 
