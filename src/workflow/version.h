@@ -134,6 +134,8 @@ enum {
 	FEATURE_REPLACED_NODES = 7, /* the cluster remembers which nodes were removed or replaced */
 	FEATURE_RETRY_TIMES = 7,    /* `retry_after_ms` of a failure, and the setting `jitter` */
 	FEATURE_VOLUME_STAMPS = 7,
+	FEATURE_CANCEL_WARNINGS = 7, /* also for an instance that the cancellation ends at once */
+	FEATURE_DROPPED_SIGNALS = 7, /* a cancellation drops a signal at which its function is blocked */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

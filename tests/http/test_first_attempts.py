@@ -25,9 +25,14 @@ class Cancelling(CodeTest):
 
     def test_an_instance_that_no_worker_was_given_ends_at_once(self) -> None:
         worker, path = self.begin()
-        self.assertEqual(self.node.post(f"{path}/cancel"), {})
+        self.assertIn("never began, so no clean-up ran", self.node.post(f"{path}/cancel")["warning"])
         self.assertEqual(self.end(path), ("cancelled", "cancelled"))
         self.assert_no_call(worker)
+
+    def test_a_delayed_one_gets_the_same_warning(self) -> None:
+        _, path = self.begin(query="?delay=1h")
+        self.assertIn("never began, so no clean-up ran", self.node.post(f"{path}/cancel")["warning"])
+        self.assertEqual(self.end(path), ("cancelled", "cancelled"))
 
     def test_so_does_one_whose_deadline_passes(self) -> None:
         worker, path = self.begin(query="?deadline=50ms")

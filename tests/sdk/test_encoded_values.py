@@ -184,6 +184,26 @@ def test_each_sdk_reads_the_others_values_and_the_cluster_has_none(
 
 
 @pytest.mark.parametrize("prefix", ["Py", "Js"])
+def test_a_signal_that_cannot_be_decoded_does_not_block_a_cancellation(prefix: str, caplog: Any) -> None:
+    with Node() as node, serving(node, prefix, NEW):
+        old, client = connect(node, OLD), connect(node, NEW)
+        for is_paused in False, True:  # With a pause, the cancellation comes before a worker has tried the signal.
+            instance = client.start(f"{prefix}Keep", {"value": "plain"})
+            until(lambda: len(list(client.calls(instance))) == 2)
+            if is_paused:
+                client.pause(instance)
+            for _ in range(2):
+                old.signal(instance, "go", "old")
+            until(lambda: is_paused or is_blocked(client, instance))
+            client.cancel(instance)
+            until(lambda: client.instance(instance)["state"] == "cancelled")
+            kinds = [event["kind"] for event in client.history(instance)]
+            assert (kinds.count("signal_warning"), kinds.count("cancel_raised")) == (2, 1)
+            assert clusterctl(node, "workflow", "show", str(instance)).count("dropped a signal") == 2
+        assert "which the cancellation drops" in caplog.text
+
+
+@pytest.mark.parametrize("prefix", ["Py", "Js"])
 def test_a_worker_without_the_key_drops_nothing_and_old_values_decode(prefix: str) -> None:
     with Node() as node:
         old = connect(node, OLD)

@@ -73,6 +73,11 @@ int catalog_failures_forget(struct catalog *catalog, uint64_t instance, uint64_t
 	return run(catalog, STATEMENT_FAILURES_FORGET, (const uint64_t[]){instance, seq}, 2);
 }
 
+int catalog_signal_forget(struct catalog *catalog, uint64_t instance, uint64_t seq)
+{
+	return run(catalog, STATEMENT_SIGNAL_FORGET, (const uint64_t[]){instance, seq}, 2);
+}
+
 int catalog_saved_state_delete(struct catalog *catalog, uint64_t instance)
 {
 	return run(catalog, STATEMENT_CHECKPOINT_DELETE, (const uint64_t[]){instance, 1}, 2);

@@ -28,6 +28,8 @@ int catalog_calls_unsettled(struct catalog *catalog, uint64_t instance, uint32_t
                             struct buffer *out);
 /* Turns the events of those failures into events of failed attempts, which are not part of the journal. */
 int catalog_failures_forget(struct catalog *catalog, uint64_t instance, uint64_t seq);
+/* Turns the event at `seq`, which gave a signal to a wait, into a warning, which is not part of the journal. */
+int catalog_signal_forget(struct catalog *catalog, uint64_t instance, uint64_t seq);
 int catalog_saved_state_delete(struct catalog *catalog, uint64_t instance);
 
 struct catalog_link {

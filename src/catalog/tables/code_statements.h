@@ -21,6 +21,9 @@
 	  " UNION SELECT ref FROM pi_history WHERE instance = ?1 AND seq > ?3 AND kind = 'call_failed' ORDER BY ref") \
 	X(STATEMENT_FAILURES_FORGET, \
 	  "UPDATE pi_history SET kind = 'attempt_failed' WHERE instance = ?1 AND seq > ?2 AND kind = 'call_failed'") \
+	X(STATEMENT_SIGNAL_FORGET, \
+	  "UPDATE pi_history SET kind = 'signal_warning', detail = '{\"message\":\"the cancellation dropped a signal," \
+	  " because the function was blocked before it received it\"}' WHERE instance = ?1 AND seq = ?2") \
 	X(STATEMENT_LINK_PUT, "INSERT OR REPLACE INTO instance_parent (instance, parent, ref, started, detached)" \
 	  " VALUES (?1, ?2, ?3, ?4, ?5)") \
 	X(STATEMENT_LINKS_ANY, "SELECT 1 FROM instance_parent LIMIT 1") \

@@ -347,8 +347,8 @@ void request_cancel(const struct request *request)
 	if (!load_instance(request->node, command.cancel.instance, &running))
 		return;
 	bool unseen = node_calls_withdraw_unseen(request->node, command.cancel.instance);
-	if (running != NULL && !unseen && versions_current(request->node) >= FEATURE_ORDERED_RETRIES)
-		node_calls_cancel_warning(request->node, running, &warning);
+	if (running != NULL && versions_current(request->node) >= FEATURE_ORDERED_RETRIES)
+		node_calls_cancel_warning(request->node, running, unseen, &warning);
 	machine_trim(request->node->machine);
 	command.cancel.warning = buffer_slice(&warning);
 	node_calls_propose_assigned(request->node); /* The cancellation must know which attempts have begun. */

@@ -82,8 +82,8 @@ msec calls_deadline(const struct node *node, msec now);
  * second function must then follow. It ends the instance if that has been cancelled, and else offers it again. */
 bool node_calls_withdraw_unseen(struct node *node, uint64_t instance);
 void node_calls_cancel_unseen(struct node *node, uint64_t instance);
-/* On the leader, appends a warning if no worker can replay the instance now, and nothing otherwise. */
-void node_calls_cancel_warning(const struct node *node, const struct running *running, struct buffer *out);
+/* On the leader, appends a warning if the function never began, or if no worker can replay it now. */
+void node_calls_cancel_warning(const struct node *node, const struct running *running, bool unseen, struct buffer *out);
 /* Likewise for a new instance, if the current build of no worker job has its workflow. */
 void node_calls_start_warning(const struct node *node, const struct definition *workflow, struct buffer *out);
 

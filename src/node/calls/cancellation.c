@@ -86,11 +86,25 @@ static const char *blocked_by(const struct running *running)
 	return reason;
 }
 
-void node_calls_cancel_warning(const struct node *node, const struct running *running, struct buffer *out)
+void node_calls_cancel_warning(const struct node *node, const struct running *running, bool unseen, struct buffer *out)
 {
-	if (running->code == NULL || running->workflow->step != NULL)
+	if (running->workflow->duties == NULL || running->workflow->step != NULL)
 		return;
+	if (unseen || code_is_unstarted(running)) {
+		buffer_format(out,
+		              "the function of workflow %" PRIu64 " never began, so no clean-up ran; undo anything "
+		              "that was prepared for it",
+		              running->id);
+		return;
+	}
 	const char *reason = blocked_by(running);
+	if (code_is_blocked_at_signal(node->machine, running)) {
+		buffer_format(out,
+		              "workflow %" PRIu64 " is blocked before it has received a signal, which the cancellation "
+		              "drops; it still needs a worker that can replay the rest",
+		              running->id);
+		return;
+	}
 	if (reason == NULL && has_worker(node, running->workflow))
 		return;
 	buffer_format(out, "the cancellation of workflow %" PRIu64 " stays pending until a worker can replay it: ",

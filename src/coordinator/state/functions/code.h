@@ -51,6 +51,10 @@ bool code_run_is_unwanted(const struct call *call);
 bool code_cancel_is_unanswered(const struct running *running);
 /* The open activation of a function for which no operation, answer or failed attempt is recorded, or else NULL. */
 const struct call *code_first_activation(const struct running *running);
+/* Whether a cancellation ends the function without a worker, because it is delayed, queued or paused since its start. */
+bool code_is_unstarted(const struct running *running);
+/* Whether the function is blocked by an error while it has yet to answer a signal, which a cancellation then drops. */
+bool code_is_blocked_at_signal(const struct machine *machine, const struct running *running);
 
 /* Which worker should get an activation or a run. */
 struct code_affinity {

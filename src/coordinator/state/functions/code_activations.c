@@ -185,6 +185,19 @@ static int end_cancelled(struct machine *machine, struct running *running)
 	return running_finish(machine, running, "cancelled", "cancelled", NULL, text_create(SLICE("cancelled")));
 }
 
+int activation_close(struct machine *machine, struct code_state *state)
+{
+	struct call *activation = state->activation;
+	state->activation = NULL;
+	code_dirty(machine, state);
+	return call_cancel(machine, activation);
+}
+
+bool code_is_unstarted(const struct running *running)
+{
+	return running->code == NULL || running->code->is.held;
+}
+
 int code_cancel(struct machine *machine, struct running *running, struct error *error)
 {
 	struct code_state *state = running->code;
@@ -202,7 +215,8 @@ int code_cancel(struct machine *machine, struct running *running, struct error *
 	if (machine->version >= FEATURE_MESSAGE_ORDER)
 		state->is.cancel_seq = machine->history_seq;
 	effect_add(machine, EFFECT_PAUSE_CHANGED, running->id); /* The cleanup of its parent has to wait. */
-	return code_catalog_error(machine, code != 0 ? code : code_continue(machine, running), error);
+	code = code_catalog_error(machine, code != 0 ? code : code_continue(machine, running), error);
+	return code != 0 ? code : code_drop_signal(machine, state, error);
 }
 
 const struct call *code_first_activation(const struct running *running)
@@ -612,14 +626,6 @@ static void advance(struct code_state *state, bool more)
 	}
 }
 
-static int close_activation(struct machine *machine, struct code_state *state)
-{
-	struct call *activation = state->activation;
-	state->activation = NULL;
-	code_dirty(machine, state);
-	return call_cancel(machine, activation);
-}
-
 /* The activation stays open meanwhile, so that no command causes another one. */
 static int apply_answer(struct machine *machine, struct code_state *state, const struct code_answer *answer,
                         struct slice metadata, struct error *error)
@@ -643,7 +649,7 @@ static int apply_answer(struct machine *machine, struct code_state *state, const
 		code = messages_deliver(machine, state, seen);
 	if (code == 0)
 		code = record_quick_runs(machine, state);
-	return code_catalog_error(machine, code != 0 ? code : close_activation(machine, state), error);
+	return code_catalog_error(machine, code != 0 ? code : activation_close(machine, state), error);
 }
 
 int code_take_answer(struct machine *machine, struct call *activation, const struct command_returned *returned,
@@ -672,5 +678,5 @@ int code_take_answer(struct machine *machine, struct call *activation, const str
 		return code;
 	}
 	arena_finish(&arena);
-	return code_catalog_error(machine, code, error);
+	return code != 0 ? code_catalog_error(machine, code, error) : code_drop_signal(machine, state, error);
 }

@@ -107,8 +107,13 @@ int code_save_finished(struct machine *machine, struct code_state *state, bool f
 /* Creates the call of the activation, with the input that the state describes. */
 struct call *activation_create(struct machine *machine, struct code_state *state);
 int activation_offer(struct machine *machine, struct call *activation);
+int activation_close(struct machine *machine, struct code_state *state);
 msec delay_after(uint64_t failures); /* of an attempt that got nowhere, after this many before it */
 int code_fail(struct machine *machine, struct running *running, const struct code_command *command);
+
+/* code_retry.c */
+/* If a cancellation is pending behind a signal at which the function is blocked, drops that signal and continues. */
+int code_drop_signal(struct machine *machine, struct code_state *state, struct error *error);
 
 /* code_task.c */
 int task_continue(struct machine *machine, struct running *running);

@@ -1,5 +1,6 @@
 /* Retries a code instance. The failures that the function has not acted on are taken out of its journal, and their
- * operations are opened again. A worker then replays the function with its current code. */
+ * operations are opened again. A worker then replays the function with its current code. In the same way, a cancellation
+ * takes out a signal at which the function is blocked. */
 #include "coordinator/state/functions/code_internal.h"
 
 #include "catalog/tables/code.h"
@@ -102,6 +103,60 @@ static int reopen_all(struct machine *machine, struct running *running, struct s
 	}
 	arena_finish(&arena);
 	return code;
+}
+
+static bool note_wait(void *context, const struct catalog_journal_row *row)
+{
+	*(uint32_t *)context = row->ref;
+	return false;
+}
+
+/* Takes the last signal out of the journal and opens its wait again, unless a part of an answer to it is recorded. */
+static int forget_signal(struct machine *machine, struct running *running, bool *ret_done, struct error *error)
+{
+	uint64_t seq = running->code->is.last_message;
+	struct arena arena = {0};
+	struct catalog_call row = {0};
+	uint32_t ref = 0;
+	int code = catalog_journal(machine->catalog, running->id, seq - 1, false, note_wait, &ref);
+	if (code == 0)
+		code = operation_read(machine, &arena, running->id, ref, &row);
+	*ret_done = code == 0 && row.step > running->step;
+	if (*ret_done) {
+		running->code->is.last_message = running->code->is.answered;
+		running->code->inbox_whole = false;
+		code = catalog_signal_forget(machine->catalog, running->id, seq);
+	}
+	code = code == 0 && *ret_done ? reopen(machine, running, &arena, &row, error)
+	                              : code_catalog_error(machine, code, error);
+	arena_finish(&arena);
+	return code;
+}
+
+bool code_is_blocked_at_signal(const struct machine *machine, const struct running *running)
+{
+	const struct code_state *state = running->code;
+	return machine->version >= FEATURE_DROPPED_SIGNALS && state->obstacle != NULL &&
+	       strncmp(state->obstacle->data, "error:", strlen("error:")) == 0 && state->is.cancel != CANCEL_RAISED &&
+	       state->is.last_message > state->is.answered;
+}
+
+/* Otherwise a signal that no worker can decode would keep the cancellation behind it for ever. It is dropped only between
+ * two attempts of the activation, so that no worker is acting on it. */
+int code_drop_signal(struct machine *machine, struct code_state *state, struct error *error)
+{
+	bool dropped = false;
+	if (state->is.cancel != CANCEL_PENDING || !code_is_blocked_at_signal(machine, state->owner) ||
+	    state->activation->state != CALL_BACKOFF)
+		return 0;
+	int code = forget_signal(machine, state->owner, &dropped, error);
+	if (code != 0 || !dropped)
+		return code;
+	state->is.failures = 0;
+	text_release(state->obstacle);
+	state->obstacle = NULL;
+	code = activation_close(machine, state);
+	return code_catalog_error(machine, code != 0 ? code : code_continue(machine, state->owner), error);
 }
 
 int code_resume(struct machine *machine, struct running *running, struct error *error)

@@ -50,7 +50,7 @@ static int cancel(struct machine *machine, const struct command *command, struct
 {
 	int code = apply_cancel(machine, command, ret_answer, error);
 	struct running *running = machine_find(machine, command->cancel.instance);
-	if (code != 0 || running == NULL)
+	if (code != 0 || (running == NULL && (ret_answer->code != 0 || machine->version < FEATURE_CANCEL_WARNINGS)))
 		return code;
 	if (command->cancel.warning.size != 0) {
 		struct json_writer json = {.out = &machine->scratch};
@@ -60,7 +60,7 @@ static int cancel(struct machine *machine, const struct command *command, struct
 		json_end_object(&json);
 		ret_answer->text = text_create(buffer_slice(json.out));
 	}
-	return catalog_failed(machine, set_paused(machine, running, false), error);
+	return running == NULL ? 0 : catalog_failed(machine, set_paused(machine, running, false), error);
 }
 
 static int delete_finished(struct machine *machine, uint64_t id, struct answer *ret_answer)
