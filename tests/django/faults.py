@@ -32,9 +32,9 @@ def count():
     return Order.objects.count()
 
 
-@task(max_retries=0, time_limit=120)
+@task(time_limit=120)
 def meet(directory, number, total):
-    """Ends only if `total` of them run at the same time."""
+    """Ends only if `total` of them run at the same time. It needs retries, because it may run beside `crash`."""
     Path(directory, str(number)).touch()
     while len(os.listdir(directory)) < total:
         time.sleep(0.05)

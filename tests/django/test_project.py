@@ -113,8 +113,8 @@ def test_faults_fail_only_the_guilty_tasks(postgres, project, tmp_path, monkeypa
 
             rows = list(client.instances())
             failed = collections.Counter(row["process"] for row in rows if row["state"] != "completed")
-            errors = client.sql("SELECT error FROM pi_event WHERE kind = 'attempt_failed'")
-            retried = collections.Counter(each["error"][:24] for each in errors)
+            errors = client.sql("SELECT process, error FROM pi_event WHERE kind = 'attempt_failed'")
+            retried = collections.Counter(f"{each['process']} {each['error'][:24]}" for each in errors)
             print(f"\n{len(rows)} tasks, {seconds:.0f} s; failed: {dict(failed)}; retried: {json.dumps(retried)}")
             assert failed == {"Faults_Crash": 1, "Faults_Hang": HANGS}
             assert receipts() == ORDERS and len(rows) > 2000
