@@ -225,7 +225,29 @@ def test_eager_waits_for_nothing_and_has_the_middleware():
     eager = {"EAGER": True, "WORKER": {"middleware": [f"{__name__}.Noting"]}}
     with override_settings(CLUSTERD=eager), transaction.atomic():
         outer.delay()
-        assert seen == [outer.name, note.name, (("inner",), {}), "outer"]
+        assert seen == [outer.cluster_name, note.cluster_name, (("inner",), {}), "outer"]
+
+
+def test_eager_never_reaches_the_cluster(node):
+    with override_settings(CLUSTERD={"EAGER": True}), pytest.MonkeyPatch.context() as patch:
+        patch.setattr(clusterd.surroundings, "_entered", [])
+        with pytest.raises(ImproperlyConfigured, match="Simulation"):
+            get_client()
+        assert manage("list")
+        with Simulation():
+            assert get_client().run(chain, 2)
+
+
+def test_a_task_keeps_the_name_that_celery_gave_it():
+    assert (double.name, double.cluster_name, note.name) == ("my.double-it", "My_DoubleIt", f"{__name__}.note")
+
+
+def test_a_refused_start_does_not_take_later_ones_with_it(caplog):
+    with Simulation(eager=True), transaction.atomic():
+        note.apply_async([1], task_id="same")
+        note.apply_async([2], task_id="same")
+        note.delay(3)
+    assert [args for args, _ in seen] == [(1,), (3,)] and "refused after the commit" in caplog.text
 
 
 def test_a_test_does_not_use_the_address_in_the_settings(node):
@@ -238,9 +260,10 @@ def test_clients_workflows_and_schedules_take_these_tasks(node):
     client = get_client()
     assert client.run(chain, 2) == "['ann 2', False]"
     assert client.run(loose, uuid.UUID(int=0)) == repr([uuid.UUID(int=0), False])
-    assert client.run(loose.name, {"id": 1}) == "[1, False]"
-    client.transport.write("POST", f"/v1/jobs/{yearly.name}.schedule/dispatch", b"{}")
-    assert client.wait(next(each for _ in range(10_000) for each in client.instances(workflow=yearly.name))["id"]) == 3
+    assert client.run(loose.cluster_name, {"id": 1}) == "[1, False]"
+    name = yearly.cluster_name
+    client.transport.write("POST", f"/v1/jobs/{name}.schedule/dispatch", b"{}")
+    assert client.wait(next(each for _ in range(10_000) for each in client.instances(workflow=name))["id"]) == 3
     result = note.apply_async(task_id="mine", priority=5, labels={"a": "b"}, countdown=3600)
     row = client.instance(note.AsyncResult("mine").key)
     assert (row["priority"], row["labels"], row["phase"]) == (5, {"a": "b"}, "delayed")
@@ -252,8 +275,8 @@ def test_the_command(node):
     assert manage("list", "--queue", "slow") == ["task My_DoubleIt"]
     assert "workflow Shop_Tasks_Notify@1 (unchanged)" in manage("register")
     assert manage("check") == ["every unfinished instance can continue with this code"]
-    instance = node.client.start(loose.name, {"renamed": 1}, delay=3600)
-    with pytest.raises(CommandError, match=f"{loose.name} {instance}: the task does not accept"):
+    instance = node.client.start(loose.cluster_name, {"renamed": 1}, delay=3600)
+    with pytest.raises(CommandError, match=f"{loose.cluster_name} {instance}: the task does not accept"):
         manage("check")
     with pytest.raises(CommandError, match="no task has the queue 'typo'"):
         manage("worker", "--queue", "typo")
@@ -277,7 +300,7 @@ def test_the_queue_of_a_start_warns(caplog):
     (lambda: task(acks_late=False)(manage), "acks_late"),
     (lambda: task(base=type("Base", (Task,), {"on_failure": print}))(manage), "on_failure is not supported"),
     (lambda: task(schedule="* * * * *")(failure_of), "missing a required argument"),
-    (lambda: task(name=note.name)(manage), "two tasks"),
+    (lambda: task(name=note.cluster_name)(manage), "two tasks"),
     (lambda: task(name="1")(manage), "not a valid name"),
 ])
 def test_mistakes_are_refused_before_the_commit(mistake, message):

@@ -61,8 +61,9 @@ it("groups the jobs of each project", async () => {
 it("restarts, reverts and takes down a project", async () => {
   const blog = page.locator("section", { has: page.locator("h2", { hasText: "blog" }) });
   const value = async (statement) => Object.values((await cluster.json("a", "sql", statement))[0] ?? {})[0];
-  const confirm = async (button, label) => {
+  const confirm = async (button, label, revision) => {
     await blog.getByRole("button", { name: button }).click();
+    if (revision) await page.locator("dialog select").selectOption(revision);
     await page.getByRole("button", { name: label }).click();
   };
   await open("Projects");
@@ -70,7 +71,7 @@ it("restarts, reverts and takes down a project", async () => {
   await until("a restart", async () => (await value("SELECT count(*) FROM rollout WHERE kind = 'restart'")) === 1);
   await run("compose", "-p", "blog", "down");
   await run("compose", "-p", "blog", "revert");
-  await confirm("Revert", "Revert project");
+  await confirm("Revert", "Revert project", "2");
   await until("the revision without services", async () => (await value("SELECT revision FROM project")) === 4);
   await blog.waitFor({ state: "detached" });
   await run("compose", "-p", "blog", "revert", "1");

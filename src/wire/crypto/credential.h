@@ -18,7 +18,7 @@
 #define LOCAL_TOKEN_NAME "local" /* stands for the Unix socket */
 #define SCOPE_WORKFLOWS_MAX 1024 /* bytes */
 #define SCOPE_KEYS_MAX 128
-#define JOB_SCOPE_NAME_MAX 100  /* bytes; the prefix of a job's keys must fit into a scope */
+#define JOB_SCOPE_NAME_MAX 100 /* bytes; the prefix of a job's keys must fit into a scope */
 #define TOKEN_TTL_MAX (3650LL * 24 * 3600 * 1000)
 
 /* The numbers are sent between nodes. */

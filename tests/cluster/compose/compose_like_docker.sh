@@ -31,7 +31,7 @@ must --ansi never up -d
 same "wait has the exit code" "$(said wait once)" "[3]"
 same "ps lists what has exited only with -a" "$(compose ps --services | xargs), $(compose ps -a --services | xargs)" "db web, db once web"
 same "also without the file" "$("$CLUSTERCTL" compose -p app ps | grep -c once)" 0
-has "it takes a service and a format" "$(compose ps -a --format json once)" '"State":"exited","ExitCode":3'
+has "it takes a service and a format" "$(compose ps -a --format json once)" '"State":"exited","Status":"Exited (3)","ExitCode":3'
 has "but no unknown service" "$(said ps wbe)" "no such service: wbe"
 same "ls counts the tasks" "$(compose ls --format json)" '[{"Name":"app","Status":"running(2)"}]'
 has "top shows the processes" "$(compose top web)" "sleep 1000"
@@ -50,7 +50,7 @@ rm conf/a
 has "and start a deleted one" "$(said start web)" "conf/a has changed"
 echo one >conf/a
 
-until_true "db handles signals" logged db "db-1 | begun"
+until_true "db handles signals" logged db "db-1  *| begun"
 must kill -s SIGHUP db
 until_true "kill sends one" logged db reloaded
 must exec db touch /data/mark

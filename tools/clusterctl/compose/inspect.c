@@ -88,7 +88,7 @@ static const char *as_docker(struct compose *compose)
 		"1, 1)) || substr(state, 2)),"
 		" 'ExitCode', CAST(substr(state, 9) AS INT),"
 		" 'Health', iif(health IS NULL AND state = 'running' AND EXISTS (SELECT 1 FROM job_port AS p, "
-	        "allocation AS a"
+		"allocation AS a"
 		"  WHERE a.id = listed.allocation AND p.job = a.job AND p.version = a.version AND p.checked)"
 		"  OR health = 'unhealthy' AND (SELECT started_ms FROM allocation WHERE id = "
 		"listed.allocation)"
@@ -143,7 +143,7 @@ static int ps(struct compose *compose)
 		"WITH wanted AS (SELECT %d AS stopped) SELECT %s FROM (%s AND (a.finished_ms IS NULL OR %s"
 		" OR %d AND a.state <> 'stopped' OR (j.id, a.task) IN (SELECT job, task FROM job_task)))"
 		" AS listed WHERE state GLOB '%s*' AND (allocation OR %d) AND (service NOT LIKE '%% (run)' OR %d) "
-	        "ORDER BY service, task, allocation",
+		"ORDER BY service, task, allocation",
 		all, column, sql, ended, !strict, status != NULL ? status : "", !bare,
 		GIVEN(compose, "--all") || !compose->project.like_docker);
 	code = code == EXIT_DONE ? compose_print_rows(compose, text, 2, bare) : code;

@@ -16,6 +16,8 @@ from django.utils.module_loading import autodiscover_modules, import_string
 from .. import surroundings
 from ..client import Client
 from ..definitions import ATTRIBUTE, Definition
+from ..errors import APIError
+from ..logs import log
 from ..worker import Worker
 
 DEFAULTS = {"CLIENT": {}, "WORKER": {}, "TASK": {}, "IMPORTS": (), "ON_COMMIT": True, "EAGER": False}
@@ -46,6 +48,8 @@ def _client(in_test: bool) -> Client:
 
 def get_client() -> Client:
     """Returns the project's client. It uses a test's Simulation or Node even if the settings have an address."""
+    if setting("EAGER") and surroundings.current() is None:
+        raise ImproperlyConfigured("EAGER has no cluster; call get_client inside `with Simulation(eager=True)`")
     return _client(surroundings.current() is not None)
 
 
@@ -71,7 +75,7 @@ def get_worker(queues: Collection[str] = ()) -> Worker:
     discover()
     for unknown in set(queues) - {queue for _, queue in _declared.values()}:
         raise ImproperlyConfigured(f"no task has the queue {unknown!r}")
-    worker = Worker(get_client(), **arguments_of("WORKER"))
+    worker = Worker(_client(surroundings.current() is not None), **arguments_of("WORKER"))
     for name, (definition, queue) in _declared.items():
         if queue in queues or not queues:
             definition.middleware, worker.definitions[name] = worker._middleware, definition
@@ -103,9 +107,17 @@ def workflow(function: Any = None, /, *, name: str | None = None, **options: Any
     return function
 
 
+def _log_refusal(action: Callable[[], object]) -> None:
+    """Django drops the remaining callbacks of a transaction if one raises."""
+    try:
+        action()
+    except APIError:
+        log.exception("a task has not been started, because it was refused after the commit")
+
+
 def after_commit(action: Callable[[], object], on_commit: bool | None = None, using: str | None = None) -> None:
     """Outside a transaction, `transaction.on_commit` would connect to the database for nothing."""
     if (setting("ON_COMMIT") if on_commit is None else on_commit) and transaction.get_connection(using).in_atomic_block:
-        transaction.on_commit(action, using)
+        transaction.on_commit(functools.partial(_log_refusal, action), using)
     else:
         action()

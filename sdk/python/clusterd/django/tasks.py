@@ -59,7 +59,7 @@ class Result(NamedTuple):
 
 class _Definition(Definition):
     def __init__(self, task: Task, function: Callable[..., Any], settings: Arguments) -> None:
-        super().__init__("task", task.name, task._attempt, settings)
+        super().__init__("task", task.cluster_name, task._attempt, settings)
         self.hints = {"return": Any}
         self._signature = inspect.signature(function, follow_wrapped=False)  # A decorator may add arguments.
 
@@ -99,7 +99,8 @@ class Task:
         ignore_result: bool = False, schedule: Any = None, acks_late: bool = True, **unknown: Any,
     ) -> None:
         functools.update_wrapper(self, function)
-        self.name, self.queue = name_of(function, name), queue or DEFAULT_QUEUE
+        self.name = name or f"{function.__module__}.{function.__name__}"
+        self.cluster_name, self.queue = name_of(function, name), queue or DEFAULT_QUEUE
         self.retry_backoff, self.retry_kwargs = retry_backoff, dict(retry_kwargs or {})
         refused = [*unknown, *self.retry_kwargs.keys() - {"max_retries", "countdown"}]
         for each in refused + [hook for hook in CELERY_HOOKS if hasattr(self, hook)] + ["acks_late"] * (not acks_late):
@@ -189,12 +190,12 @@ class Task:
             target = prepare_start(self, args or (), named=kwargs, **options, **times)[0]
             arguments = {**copy.deepcopy(target.arguments), **({ID: result.id} if self._bind else {})}
             options.update({} if is_eager else times, key=result.key.key)
-            after_commit(lambda: get_client().start(self.name, arguments, **options), on_commit, using)
+            after_commit(lambda: get_client().start(self.cluster_name, arguments, **options), on_commit, using)
         return result
 
     def AsyncResult(self, task_id: str) -> Result:
         """Returns the Result with this id. A token with a scope needs keys that begin with the task's name."""
-        return Result(task_id, Key(f"{self.name}-{task_id}"))
+        return Result(task_id, Key(f"{self.cluster_name}-{task_id}"))
 
 
 def task(function: Any = None, /, **options: Any) -> Any:
