@@ -257,7 +257,7 @@ struct job_settings {
 	struct slice backup; /* the method of each volume as a JSON object; empty without the setting */
 	struct job_volume *volumes; /* they imply `update.stop_first` */
 	uint32_t volume_count;
-	uint64_t task_hash; /* equal for two versions whose tasks are interchangeable */
+	uint64_t task_hash; /* see job_same_tasks */
 };
 #define JOB_UNLIMITED UINT32_MAX
 

@@ -133,6 +133,7 @@ enum {
 	FEATURE_TASK_BUILDS = 7,    /* plain tasks count for a build, and can move */
 	FEATURE_REPLACED_NODES = 7, /* the cluster remembers which nodes were removed or replaced */
 	FEATURE_RETRY_TIMES = 7,    /* `retry_after_ms` of a failure, and the setting `jitter` */
+	FEATURE_RENAMED_FILES = 7,  /* a version that only renames a file replaces the tasks */
 	FEATURE_VOLUME_STAMPS = 7,
 	FEATURE_CANCEL_WARNINGS = 7, /* also for an instance that the cancellation ends at once */
 	FEATURE_DROPPED_SIGNALS = 7, /* a cancellation drops a signal at which its function is blocked */

@@ -56,10 +56,15 @@ until_true "kill sends one" logged db reloaded
 must exec db touch /data/mark
 must stop --timeout 50 db
 has "stop can wait longer than the file says" "$(compose ps -a db)" "exited (5)"
+project "$web" "$db" # a revision with a failed service is none to return to
+must up -d --wait --remove-orphans
 must up -dV db
 same "-V gives an empty volume, and keeps the old one" \
 	"$(said exec db ls /data) $(value_of a "SELECT count(*) AS n FROM volume WHERE job = 'app_db'")" "[0] 2"
 has "revert does not return to the old volume unasked" "$(said revert)" "db has other data at /data"
+mv conf/b conf/c
+must up -d web
+same "a renamed file reaches the service" "$(compose exec web ls /conf </dev/null | xargs)" "a c"
 must kill db
 has "a killed service stays stopped" "$(compose ps -a db)" "exited (137)"
 
@@ -84,5 +89,5 @@ same "--no-deps needs no earlier up" "$(compose ps --services)" front
 
 project "$(service tests 'echo passed; exit 7')" "$web"
 same "up prints the output and the exits" "$(compose up --exit-code-from tests 2>/dev/null | sort; echo "${PIPESTATUS[0]}")" \
-	"$(printf '%s\n' 'tests-1 | passed' 'tests-1 exited with code 7' 'web-1 exited with code 143' | sort; echo 7)"
+	"$(printf '%s\n' 'tests-1  | passed' 'tests-1 exited with code 7' 'web-1 exited with code 143' | sort; echo 7)"
 finish

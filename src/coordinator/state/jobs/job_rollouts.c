@@ -172,7 +172,7 @@ int rollout_update(struct machine *machine, struct job *job, const struct defini
 	struct rollout *rollout = &job->rollout;
 	const struct definition *previous;
 	bool continues = rollout->state >= ROLLOUT_RUNNING && rollout->state <= ROLLOUT_COMPLETED &&
-	                 job_kind(job) != JOB_WORKER && definition->job->task_hash == job->definition->job->task_hash;
+	                 job_kind(job) != JOB_WORKER && job_same_tasks(machine, definition->job, job->definition->job);
 	int code = find_fallback(machine, job, &previous);
 	code = code != 0 ? code : job_set_version(machine, job, definition);
 	if (code != 0 || !has_rollouts(machine, job))

@@ -154,6 +154,18 @@ uint32_t job_next_count(const struct job *job, const struct definition *definiti
 	return scaled ? job->count : definition->job->count;
 }
 
+bool job_same_tasks(const struct machine *machine, const struct job_settings *one, const struct job_settings *other)
+{
+	if (one->task_hash != other->task_hash)
+		return false;
+	/* The hash has the contents of the files in their order, but not their paths. */
+	for (uint32_t i = 0; i < one->file_count && machine->version >= FEATURE_RENAMED_FILES; i++) {
+		if (i == other->file_count || !slice_equal(one->files[i].path, other->files[i].path))
+			return false;
+	}
+	return true;
+}
+
 /* Allocations that the new version would start in the same way become allocations of that version. */
 static void adopt_allocations(struct machine *machine, const struct job *job)
 {
@@ -161,7 +173,7 @@ static void adopt_allocations(struct machine *machine, const struct job *job)
 	for (struct allocation *allocation = job->allocations; allocation != NULL; allocation = allocation_next(allocation)) {
 		if (allocation->replaces != NULL && definition->job->group)
 			allocation_stop(machine, allocation); /* a group has no replacements */
-		if (allocation->definition == definition || allocation->definition->job->task_hash != definition->job->task_hash)
+		if (allocation->definition == definition || !job_same_tasks(machine, allocation->definition->job, definition->job))
 			continue;
 		allocation->definition = definition;
 		allocation_dirty(machine, allocation);

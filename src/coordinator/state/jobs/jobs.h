@@ -261,6 +261,9 @@ static inline bool job_is_workflow_run(const struct job *job)
 	return job->parent != 0 && job->definition->job->workflow.size != 0;
 }
 
+/* Whether the tasks of these two versions of a job are interchangeable. */
+bool job_same_tasks(const struct machine *machine, const struct job_settings *one, const struct job_settings *other);
+
 /* The version with which a task is started. While an update has failed or waits for promotion, this is the previous version, so
  * that crashes and node failures do not spread the new one. The tasks of a group cannot mix versions. */
 static inline const struct definition *job_placed_definition(const struct job *job)

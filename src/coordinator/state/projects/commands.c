@@ -139,7 +139,7 @@ static bool plan_service(struct plan *plan, struct project_service *service, con
 	/* Release 0.5 gave some files another min_healthy. That replaces no task, and must not run the migrations. */
 	const struct job_settings *old = job != NULL ? job->definition->job : definition->job;
 	bool is_retimed = plan->machine->version >= FEATURE_GOOD_VERSIONS &&
-	                  old->task_hash == definition->job->task_hash &&
+	                  job_same_tasks(plan->machine, old, definition->job) &&
 	                  old->update.min_healthy != definition->job->update.min_healthy;
 	return is_forced || (differs && !is_under_way && !is_retimed);
 }

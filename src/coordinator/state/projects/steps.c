@@ -104,7 +104,7 @@ static int run(struct machine *machine, struct project *project, struct project_
 	else if (job != NULL)
 		restarts = (job->definition == definition && job_update_has_failed(job)) ||
 		           (service->step != STEP_UP &&
-		            job_placed_definition(job)->job->task_hash == definition->job->task_hash);
+		            job_same_tasks(machine, job_placed_definition(job)->job, definition->job));
 	int code = job_run(machine, definition, &job);
 	if (code == 0)
 		code = build_deployed(machine, definition, &(struct command){0}, &warnings);
