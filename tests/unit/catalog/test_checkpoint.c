@@ -239,6 +239,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"UPDATE pi_instance SET queue = 'q'",
 		"UPDATE pi_instance SET build = 1",
 		"INSERT INTO build (job, build, state, created_ms) VALUES ('j', 1, 'current', 1)",
+		"INSERT INTO task_build VALUES ('p', 1, 'j', 1)",
 		"INSERT INTO released_version VALUES ('j', 1)",
 		"INSERT INTO image VALUES ('i', '{}', '{}', 1)",
 		"UPDATE pi_instance SET key = ''",
@@ -326,7 +327,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	}
 	/* A table that is added needs a line above. */
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'";
-	assert_int_equal(outside_number(fixture, tables), 64);
+	assert_int_equal(outside_number(fixture, tables), 65);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)
