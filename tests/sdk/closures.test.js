@@ -90,6 +90,7 @@ test("a late run may change what is really shared, and its function may change t
       runs.push(ctx.run("add", async () => (total++, list.push(page), await sleep(20), total++, failFirst()), AGAIN));
       await null;
     }
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30); // The runs end before the replay stops.
     await Promise.all(runs);
   });
   await instance.result();

@@ -6,7 +6,7 @@
 import { types } from "node:util";
 import type { Call } from "../calls.js";
 import { hasInspector } from "../runtime.js";
-import { queueMicrotask, steadyNow } from "../timers.js";
+import { nextTick, queueMicrotask, steadyNow } from "../timers.js";
 import type { Run } from "./run.js";
 import { look, valueOf, type AnyFunction } from "./variables.js";
 
@@ -94,6 +94,7 @@ export class Copies {
       );
     };
     queueMicrotask(resume); // This precedes whatever the run awaits, and follows the function's present stretch.
+    queueMicrotask(() => nextTick(resume)); // The turn has ended, and no timer of the run has fired yet.
     void stopped.then(resume);
     let output: unknown;
     try {
