@@ -24,6 +24,7 @@ async function work({ name, gate, crash, leak = 0 }) {
 worker.task("Work", work, { retries: 1, backoffMs: 1 });
 worker.task("Once", work, { retries: 0 });
 worker.task("Hang", work, { retries: 0, timeoutMs: 200 });
+worker.task("HangTwice", work, { retries: 1, timeoutMs: 200, backoffMs: 2000 });
 worker.workflow("Runs", (ctx, args) => ctx.run("work", () => work(args), { retries: 1, backoffMs: 1 }));
 worker.task("Parse", ({ text }, call) => (call.log("parsing", text), BigInt(text)), { retries: 0 });
 worker.task("Stray", ({ text }) => (setImmediate(BigInt, text), sleep(10)));

@@ -44,6 +44,7 @@ def work(name: str, gate: str = "", crash: bool = False, leak: int = 0) -> int:
 worker.task("Work", retries=1, backoff=0.001)(work)
 worker.task("Once", retries=0)(work)
 worker.task("Hang", retries=0, timeout=0.2)(work)
+worker.task("HangTwice", retries=1, timeout=0.2, backoff=2)(work)
 
 
 @worker.workflow

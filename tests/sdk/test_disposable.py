@@ -126,6 +126,24 @@ def test_a_deployed_worker_is_replaced_and_one_started_by_hand_stays(cluster, tm
         assert other.client.run("Once", {"name": "next"}) == by_hand.pid
 
 
+def test_a_retry_waits_until_the_stuck_worker_has_exited(cluster):
+    client, stuck = cluster.client, cluster.start(exit_when_stuck=True)
+    neighbour = client.start("Once", {"name": "neighbour", "gate": "later"})
+    hung = client.start("HangTwice", {"name": "stuck", "gate": "never"})
+    until(lambda: len(cluster.began()) == 2)
+    other = cluster.start()
+    until(lambda: sorted(each["concurrency"] for each in client.workers()) == [0, 16])
+    until(lambda: client.count(waiting="stopping") or cluster.began().count("stuck") == 2)
+    assert client.run("Once", {"name": "next"}) == other.pid
+    assert cluster.began().count("stuck") == 1
+    cluster.open("later")
+    assert (client.wait(neighbour), stuck.wait()) == (stuck.pid, 79)
+    cluster.open("never")
+    with contextlib.suppress(clusterd.WorkflowError):
+        client.wait(hung)
+    assert cluster.began().count("stuck") == 2
+
+
 def test_a_deployed_worker_with_a_codec_prints_no_value(cluster):
     cluster.deploy({}, KEY=KEY)
     with clusterd.Client(data_dir=cluster.node.directory, codec=Encryption(KEY)) as client:

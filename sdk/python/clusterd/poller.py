@@ -106,7 +106,8 @@ class Poller:
         self._runner.on_change = self._wake.set
         self._protocol: int | None = None  # That of its node, once the node has responded.
         self._takes_retry_times = False  # Likewise.
-        self._stopping: dict[str, tuple[int, int]] = {}  # The steps of cancelled calls, whose code may still run.
+        self._stopping: dict[str, tuple[int, int]] = {}  # The steps of ended calls, whose code may still run.
+        self._lists_overdue = limits.exits_when_stuck  # That holds back their retries, until this process exits.
         self._reported: tuple[int, list[str]] = concurrency, []  # What _capacity gave for the last poll.
         self._busy_at = 0.0
         self._offer_changed = False
@@ -169,20 +170,24 @@ class Poller:
 
     def _has_work(self) -> bool:
         now = time.monotonic()
+        is_stopping = not self._running_steps(now).isdisjoint(self._stopping.values())
         if any(until > now for call, until in self._runner.deadlines.items() if call not in self._runner.abandoned):
             self._busy_at = now
         elif any(poll.large for poll in self._polls.values()) and not self._failures:
             self._busy_at = now
-        elif now - self._busy_at > (UNREACHABLE_SECONDS if self._failures else UNTAKEN_SECONDS) and not self._stopping:
+        elif now - self._busy_at > (UNREACHABLE_SECONDS if self._failures else UNTAKEN_SECONDS) and not is_stopping:
             log.warning("stopping, although no node has taken the results of %d calls; they run again", len(self._held))
             return False
-        return bool(self._held or self._workflows.unclaimed or self._stopping or not self._drained)
+        return bool(self._held or self._workflows.unclaimed or is_stopping or not self._drained)
+
+    def _running_steps(self, after: float) -> set[tuple[int, int]]:
+        """Returns the steps whose code runs, and times out after this time."""
+        return {(call.instance, call.ref) for call, until in self._runner.deadlines.items() if until > after}
 
     def _capacity(self) -> tuple[int, list[str]]:
-        """Returns the slots to offer, and the cancelled calls that have neither ended nor timed out."""
+        """Returns the slots to offer, and the cancelled calls that the cluster should wait for."""
         if self._stopping:
-            now = time.monotonic()
-            running = {(call.instance, call.ref) for call, until in self._runner.deadlines.items() if until > now}
+            running = self._running_steps(-math.inf if self._lists_overdue else time.monotonic())
             self._stopping = {call_id: step for call_id, step in self._stopping.items() if step in running}
         return 0 if self._stops else self._runner.slots, list(self._stopping)
 
@@ -350,8 +355,9 @@ class Poller:
             held = self._held.pop(call_id, None)
             self._heartbeats.pop(call_id, None)
             self._unsent.pop(call_id, None)
-            if held and held.result is None:
+            if held and (held.result is None or isinstance(held.result, dict) and held.result.get("timed_out")):
                 self._stopping[call_id] = held.step
+            if held and held.result is None:
                 self._runner.cancel(call_id, call_id in response.get("timed_out", ()))
             if held and held.answer and call_id in response["taken"]:
                 self._runner.reporter.answer_taken(*held.answer)

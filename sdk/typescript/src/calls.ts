@@ -171,6 +171,7 @@ export class Attempt implements Call {
   #began = false;
   #deadline = Infinity;
   #expire?: () => void;
+  #function?: Promise<unknown>; // Settles when the function ends, even after its timeout.
   #timer?: NodeJS.Timeout;
   #temporary?: Promise<string>;
   #controller?: AbortController;
@@ -219,6 +220,11 @@ export class Attempt implements Call {
   /** Whether its function has begun, and has neither ended nor timed out. */
   get isRunning(): boolean {
     return this.#began && !this.#ended && !this.isOverdue;
+  }
+
+  /** The end of a function that may outlast its timeout, if that would make the worker exit. */
+  get lateEnd(): Promise<unknown> | undefined {
+    return this.onStuck && !this.#ended ? this.#function : undefined;
   }
 
   get isOverdue(): boolean {
@@ -345,6 +351,7 @@ export class Attempt implements Call {
 
   /** After a timeout the function goes on, because nothing but its signal can stop it. */
   #limit(result: Promise<Result>, timeoutMs: number): Promise<Result> {
+    this.#function = result;
     return new Promise((settle) => {
       this.#expire = () => {
         clearTimeout(this.#timer);
@@ -438,8 +445,8 @@ export class Slots {
     const result = attempt.start(work, this.middleware);
     if (!(result instanceof Promise)) return this.#leave(attempt, result);
     this.#running.add(attempt);
-    attempt.onStuck = () =>
-      exitsWhenStuck(this.limits) && this.retire?.(`${attempt.process} in workflow ${attempt.instance} is stuck`);
+    if (exitsWhenStuck(this.limits))
+      attempt.onStuck = () => this.retire?.(`${attempt.process} in workflow ${attempt.instance} is stuck`);
     return result.then((ended) => this.#leave(attempt, ended));
   }
 
@@ -465,9 +472,10 @@ export class Slots {
 export type Finish = (result: Result) => void;
 /**
  * Tells that the cluster no longer needs anything for a call, whether it has taken the result or not. If the call's code
- * still runs, it returns a promise for its end or its timeout.
+ * still runs, it returns a promise for its end or its timeout. The cluster also waits for `lateEnd`, but a stopping worker
+ * does not.
  */
-export type Release = (isTaken: boolean) => Promise<unknown> | void;
+export type Release = (isTaken: boolean) => { running?: Promise<unknown>; lateEnd?: Promise<unknown> } | void;
 
 /** Passes on the result of an attempt, as soon as its chunks are stored. */
 export function finishWith(attempt: Attempt, result: Result | Promise<Result>, finish: Finish): Release {
@@ -481,7 +489,7 @@ export function finishWith(attempt: Attempt, result: Result | Promise<Result>, f
   return () => {
     if (outbox.isUsed) outbox.refuse({ reason: "stale", message: "the call was cancelled" });
     attempt.cancel();
-    return attempt.isRunning && result instanceof Promise ? result : undefined;
+    if (result instanceof Promise) return { running: attempt.isRunning ? result : undefined, lateEnd: attempt.lateEnd };
   };
 }
 

@@ -99,6 +99,7 @@ export class Poller {
   readonly #dropped = new Set<CallId>();
   #warnings = new Set<string>();
   readonly #stoppingCalls = new Set<CallId>(); // Cancelled, but their code still runs.
+  readonly #lateCalls = new Set<CallId>(); // Likewise, even after their timeouts. That holds back their retries.
   protocol = 1; // What the node has said, or 0 before release 0.3. A node refuses the members of later protocols.
   #takesRetryTimes = false;
   #responded?: Pinned; // The node of the last response, which the watchdog would poll.
@@ -258,17 +259,20 @@ export class Poller {
     this.#schedule();
   }
 
+  #listUntil(end: Promise<unknown>, calls: Set<CallId>, call: CallId): void {
+    calls.add(call);
+    void end.then(() => (calls.delete(call), this.offerAgain()));
+    this.offerAgain();
+  }
+
   #forget(call: CallId, isTaken = false): void {
     const held = this.#held.get(call);
     this.#held.delete(call);
     this.#unsent.delete(call);
     if (isTaken) this.#report(held, held?.result);
-    const running = held?.release?.(isTaken);
-    if (running) {
-      this.#stoppingCalls.add(call);
-      void running.then(() => (this.#stoppingCalls.delete(call), this.offerAgain()));
-      this.offerAgain();
-    }
+    const code = held?.release?.(isTaken);
+    if (code?.running) this.#listUntil(code.running, this.#stoppingCalls, call);
+    if (code?.lateEnd) this.#listUntil(code.lateEnd, this.#lateCalls, call);
     // The tables that a Map has outgrown still refer to the entry, and would carry all this into the old generation.
     if (held) held.release = held.result = undefined;
   }
@@ -372,7 +376,7 @@ export class Poller {
       concurrency: this.#target || this.stopping ? 0 : this.#service.concurrency(),
       wait: duration(waitMs),
       held: [...this.#held.keys()].filter((call) => !batch.has(call)), // A result says so too.
-      stopping: this.protocol >= 2 ? [...this.#stoppingCalls] : undefined,
+      stopping: this.protocol >= 2 ? [...new Set([...this.#stoppingCalls, ...this.#lateCalls])] : undefined,
       heartbeats: large ? undefined : this.#heartbeats.splice(0).filter((call) => this.#held.has(call)),
       logs: plain || this.#logs.length === 0 ? undefined : this.#logs,
     });

@@ -58,9 +58,10 @@ void frames_send_abandon(struct node *node, uint64_t member, struct call_id call
 	send(node, member, FRAME_ABANDON, &message.base, SLICE(""));
 }
 
-void frames_send_timeout(struct node *node, uint64_t member, struct call_id call)
+void frames_send_timeout(struct node *node, uint64_t member, struct call_id call, Clusterd__Wire__Abandon__Stage stage)
 {
 	Clusterd__Wire__Abandon message = CLUSTERD__WIRE__ABANDON__INIT;
+	message.stage = stage;
 	message.timed_out = true;
 	message.instance = call.instance;
 	message.ref = call.ref;
@@ -314,6 +315,8 @@ static void take_abandon(struct node *node, uint64_t member, const Clusterd__Wir
 		runner_abandon(node, call);
 	else if (abandon->stage == CLUSTERD__WIRE__ABANDON__STAGE__CONFIRM)
 		runner_stop(node, call);
+	else if (abandon->timed_out)
+		stops_report_overdue(node, member, call);
 	else
 		stops_report(node, member, call, abandon->stage == CLUSTERD__WIRE__ABANDON__STAGE__STOPPED);
 }

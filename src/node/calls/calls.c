@@ -637,7 +637,7 @@ static void stop_expired(struct node *node, struct call_id call)
 	if (site != NULL && site->own)
 		runner_time_out(node, call);
 	else if (site != NULL)
-		frames_send_timeout(node, site->member, call);
+		frames_send_timeout(node, site->member, call, CLUSTERD__WIRE__ABANDON__STAGE__STOP);
 }
 
 void node_calls_abandoned(struct node *node, struct call_id call)

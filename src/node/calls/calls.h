@@ -149,6 +149,7 @@ void sites_turn(struct node *node);
 /* stops.c, on the leader */
 /* Whether the step must not start yet, because its instance is being cancelled or has attempts that are stopping. */
 bool stops_hold(const struct node *node, const struct call *call);
+bool stops_hold_retry(const struct node *node, const struct call *call); /* because its last attempt still runs */
 /* An instance for which that may have changed since the last call, or 0. */
 uint64_t stops_next_changed(struct node *node);
 void stops_instance_changed(struct node *node, uint64_t instance); /* its cancellation may have progressed */

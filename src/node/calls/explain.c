@@ -97,6 +97,10 @@ static const char *explain_dispatch(const struct node *node, const struct call *
 		buffer_append_string(message, "the workflow is paused");
 		return "paused";
 	}
+	if (stops_hold_retry(node, call)) {
+		buffer_append_string(message, "waiting for the last attempt to end, or for its worker to exit");
+		return "stopping";
+	}
 	if (stops_hold(node, call))
 		return explain_hold(call, message);
 	if (machine_settings(node->machine)->paused) {

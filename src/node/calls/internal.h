@@ -60,7 +60,7 @@ void frames_send_survey(struct node *node, uint64_t member, uint64_t term, uint6
 void frames_send_order(struct node *node, uint64_t member, const struct call_order *order);
 void frames_send_deleted_secret(struct node *node, uint64_t member, struct slice name);
 void frames_send_abandon(struct node *node, uint64_t member, struct call_id call, Clusterd__Wire__Abandon__Stage stage);
-void frames_send_timeout(struct node *node, uint64_t member, struct call_id call);
+void frames_send_timeout(struct node *node, uint64_t member, struct call_id call, Clusterd__Wire__Abandon__Stage stage);
 void frames_send_taken(struct node *node, uint64_t member, struct call_id call);
 void frames_send_report(struct node *node, uint64_t member, const struct node_report *report);
 void frames_send_result(struct node *node, uint64_t member, const struct call_result *result);

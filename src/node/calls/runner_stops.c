@@ -7,6 +7,7 @@ struct local_stop {
 	struct call_id call;         /* the key */
 	const struct worker *worker; /* NULL: the executor */
 	bool asked;                  /* The leader waits for its end. */
+	bool polled;                 /* Its worker has listed it, so a retry waits for it. */
 	bool listed;                 /* while a worker's list is compared */
 	UT_hash_handle hh;
 };
@@ -28,6 +29,17 @@ static void report(struct node *node, struct call_id call, bool ended)
 		frames_send_abandon(node, leader, call,
 		                    ended ? CLUSTERD__WIRE__ABANDON__STAGE__STOPPED
 		                          : CLUSTERD__WIRE__ABANDON__STAGE__STOPPING);
+}
+
+static void report_stopping(struct node *node, const struct local_stop *stop)
+{
+	uint64_t leader = node->calls->runner.leader;
+	if (!stop->polled)
+		report(node, stop->call, false);
+	else if (leader == node->id)
+		stops_report_overdue(node, leader, stop->call);
+	else if (leader != 0)
+		frames_send_timeout(node, leader, stop->call, CLUSTERD__WIRE__ABANDON__STAGE__STOPPING);
 }
 
 static void end_stop(struct node *node, struct local_stop *stop)
@@ -55,14 +67,14 @@ void runner_stop_begun(struct node *node, struct call_id call, struct worker *wo
 void runner_stop_arrived(struct node *node, struct call_id call, struct worker *worker)
 {
 	struct runner *runner = &node->calls->runner;
-	if (find_stop(runner, call) != NULL || run_find(runner, call) != NULL || worker->stop_count >= RUNS_MAX)
-		return;
-	worker->reports_stops = true;
-	runner_stop_begun(node, call, worker);
+	if (find_stop(runner, call) == NULL && run_find(runner, call) == NULL && worker->stop_count < RUNS_MAX) {
+		worker->reports_stops = true;
+		runner_stop_begun(node, call, worker);
+	}
 	struct local_stop *stop = find_stop(runner, call);
-	if (stop != NULL && versions_in_use(node, FEATURE_CLEANUP_WAITS)) {
-		stop->asked = true;
-		report(node, call, false);
+	if (stop != NULL && stop->worker == worker && !stop->polled && versions_in_use(node, FEATURE_CLEANUP_WAITS)) {
+		stop->asked = stop->polled = true;
+		report_stopping(node, stop);
 	}
 }
 
@@ -82,7 +94,7 @@ void runner_list_stops(struct node *node)
 	for (struct local_stop *stop = node->calls->runner.stops; stop != NULL; stop = stop->hh.next) {
 		stop->asked = stop->asked || versions_in_use(node, FEATURE_CLEANUP_WAITS);
 		if (stop->asked)
-			report(node, stop->call, false);
+			report_stopping(node, stop);
 	}
 }
 

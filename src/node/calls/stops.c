@@ -18,6 +18,7 @@ struct awaited_stop {
 	struct stop_key key;
 	uint64_t instance;
 	struct site *site; /* NULL unless it is an attempt on a node */
+	bool holds_retry;
 	UT_hash_handle hh;
 };
 
@@ -106,9 +107,18 @@ static void add_stop(struct node *node, struct stop_key key, uint64_t id, struct
 	count_up(node, id);
 }
 
+static void review_retry(struct node *node, const struct awaited_stop *stop)
+{
+	const struct call *call = machine_call(node->machine, stop->instance, (uint32_t)stop->key.ref);
+	if (call != NULL && node->calls->sites.leading)
+		node_calls_review(node, call);
+}
+
 static void remove_stop(struct node *node, struct awaited_stop *stop)
 {
 	HASH_DELETE(hh, node->calls->stops.awaited, stop);
+	if (stop->holds_retry)
+		review_retry(node, stop);
 	count_down(node, stop->instance);
 	mem_free(stop);
 }
@@ -177,6 +187,17 @@ void stops_report(struct node *node, uint64_t member, struct call_id call, bool 
 		remove_stop(node, stop);
 }
 
+void stops_report_overdue(struct node *node, uint64_t member, struct call_id call)
+{
+	struct stop_key key = key_of(call);
+	stops_report(node, member, call, false);
+	struct awaited_stop *stop = find_stop(node, &key);
+	if (stop == NULL || stop->holds_retry)
+		return;
+	stop->holds_retry = true;
+	review_retry(node, stop);
+}
+
 void stops_move(struct node *node, const struct site *from, struct site *to)
 {
 	for (struct awaited_stop *stop = node->calls->stops.awaited; stop != NULL; stop = stop->hh.next) {
@@ -238,12 +259,21 @@ uint64_t stops_next_changed(struct node *node)
 
 /* --- the leader's decision --- */
 
+bool stops_hold_retry(const struct node *node, const struct call *call)
+{
+	if (node->calls->stops.awaited == NULL)
+		return false;
+	const struct stop_key last = {call->owner->id, call->ref, node_calls_last_attempt(node, call), 0};
+	const struct awaited_stop *stop = find_stop(node, &last);
+	return stop != NULL && stop->holds_retry;
+}
+
 bool stops_hold(const struct node *node, const struct call *call)
 {
 	if (call->kind != INSTANCE_CALL_PROCESS || call->state >= CALL_DONE)
 		return false;
 	const struct stopping_instance *instance = find_instance(node, call->owner->id);
-	if (code_call_awaits_answer(call) || node_calls_holds_unseen_run(node, call))
+	if (code_call_awaits_answer(call) || node_calls_holds_unseen_run(node, call) || stops_hold_retry(node, call))
 		return true;
 	if (instance == NULL || !call_is_cleanup(call))
 		return false;

@@ -8,7 +8,10 @@
  * is a job, the job's state says the same.
  *
  * While an instance has such an attempt, the leader starts none of its cleanup steps. It does the same while a child
- * has one, or has a cancellation that has yet to reach its attempts. Private to this directory. */
+ * has one, or has a cancellation that has yet to reach its attempts.
+ *
+ * An attempt that has timed out also holds back its own retry, if its worker lists it in a poll. Only a worker that will
+ * exit for such an attempt does that, so the wait has an end. Private to this directory. */
 #ifndef CLUSTERD_NODE_CALLS_STOPS_H
 #define CLUSTERD_NODE_CALLS_STOPS_H
 
@@ -34,6 +37,8 @@ struct stops {
 void stops_request(struct node *node, struct site *site, struct call_id call);
 /* The member reports that the attempt is still stopping, or that it has ended. */
 void stops_report(struct node *node, uint64_t member, struct call_id call, bool ended);
+/* The attempt is still stopping, and the next one of its call has to wait for it. */
+void stops_report_overdue(struct node *node, uint64_t member, struct call_id call);
 void stops_move(struct node *node, const struct site *from, struct site *to);
 void stops_lead(struct node *node);
 /* For each instance that a new leader finds. */
@@ -45,7 +50,7 @@ msec stops_deadline(const struct node *node);
 /* runner_stops.c, on every node */
 /* `worker` is NULL for the executor. */
 void runner_stop_begun(struct node *node, struct call_id call, struct worker *worker);
-/* The worker was told to stop the attempt by another node, or before this one restarted. */
+/* A poll lists the attempt. The worker may have been told to stop it by another node, or before this one restarted. */
 void runner_stop_arrived(struct node *node, struct call_id call, struct worker *worker);
 /* Abandons the attempt, and tells the leader when it has ended. */
 void runner_stop(struct node *node, struct call_id call);
