@@ -128,6 +128,7 @@ enum {
 	FEATURE_DISPOSABLE_WORKERS = 7,
 	FEATURE_GOOD_VERSIONS = 7,  /* a revert skips versions that keep crashing */
 	FEATURE_JOB_CLIENTS = 7,    /* the tasks of a worker job can start its workflows */
+	FEATURE_PASSED_NAMES = 7,   /* another job can take over a name that only old builds declare */
 	FEATURE_PORT_ADDRESSES = 7, /* job_setting has the address on which a port is published */
 	FEATURE_REFUSED_BUILDS = 7, /* a build whose names belong to others is not tried again */
 	FEATURE_TASK_BUILDS = 7,    /* plain tasks count for a build, and can move */

@@ -88,4 +88,22 @@ quietly deploy --name staging
 refusal=$(deploy --name shop --workflows Other 2>&1) && fail "a stopped job takes back its names"
 has "a stopped job whose names were taken is refused" "$refusal" "belongs to the worker job staging"
 until_true "and has ended too" has_ended shop
+
+cat >sweep.py <<'END'
+import clusterd
+worker = clusterd.Worker()
+@worker.task
+def sweep(pages: int = 1) -> int:
+    return -pages
+worker.run()
+END
+deploy_sweep() { of b deploy --env "PYTHONPATH=$root/sdk/python" --name sweeper "$@" -- python3 -B sweep.py 2>&1; }
+has "a name of a current build stays with its job" "$(deploy_sweep --workflows Sweep)" "belongs to the worker job staging"
+sed -i '/^@worker.task(schedule/d' shop.py
+quietly deploy --name staging
+has "one that it has dropped moves only on request" "$(deploy_sweep)" "To move it here"
+quietly deploy_sweep --workflows Sweep
+same "and then runs in the other job" "$(of a workflow start Sweep 3 --wait)" -3
+has "from which a revert does not take it back" "$(of a job revert staging --wait 2>&1)" "belongs to the worker job sweeper"
+same "so it stays there" "$(of a workflow start Sweep 4 --wait)" -4
 finish

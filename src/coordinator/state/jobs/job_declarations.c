@@ -276,17 +276,30 @@ static bool takes_over_outside_scope(const struct machine *machine, const struct
 	return registry_find(machine->registry, declared->name, 0) != NULL;
 }
 
+/* A name passes to another job when its owner's current build has dropped it, and the other job's scope asks for it. */
+static bool may_pass_to(const struct machine *machine, const struct build_name *owner, const struct build *build)
+{
+	struct slice scope = build->definition->job->worker.workflows;
+	return machine->version >= FEATURE_PASSED_NAMES && owner->build->state == BUILD_OLD && scope.data != NULL &&
+	       name_patterns_match(scope, owner->declared->name);
+}
+
 static int check_owners(const struct machine *machine, const struct build *build,
                         const struct build_declaration *declaration, struct error *error)
 {
 	for (const struct build_name *name = declaration->names; name != NULL; name = name->hh.next) {
 		const struct build_name *owner = machine_name_owner(machine, name->declared->name);
-		if (owner != NULL && !slice_equal(owner->build->definition->name, build->definition->name))
+		if (owner != NULL && !slice_equal(owner->build->definition->name, build->definition->name) &&
+		    !may_pass_to(machine, owner, build))
 			return error_set(
 				error, ERR_DENIED,
 				"permission denied: %.*s belongs to the worker job %.*s; choose another name, or "
-				"stop that job",
-				SLICE_ARGS(name->declared->name), SLICE_ARGS(owner->build->definition->name));
+				"stop that job%s",
+				SLICE_ARGS(name->declared->name), SLICE_ARGS(owner->build->definition->name),
+				machine->version >= FEATURE_PASSED_NAMES
+					? ". To move it here, deploy that job without it, and this one with "
+					  "`--workflows` that match it"
+					: "");
 		if (machine->version >= FEATURE_LASTING_PROBLEMS && notice_owns_name(name->declared->name))
 			return error_set(error, ERR_DENIED, "permission denied: %.*s is reserved for notices",
 			                 SLICE_ARGS(name->declared->name));
