@@ -3,6 +3,7 @@
 import collections
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -63,6 +64,35 @@ def test_the_guide():
 
 def test_the_tests_of_the_example_with_postgres(postgres, project):
     subprocess.run([sys.executable, "-m", "pytest", "-q"], cwd=project, check=True)
+
+
+def test_a_queue_moves_to_a_job_of_its_own(project, monkeypatch):
+    tasks, settings = project / "shop/tasks.py", project / "mysite/settings.py"
+    tasks.write_text(tasks.read_text().replace(")\ndef notify", ', queue="mail")\ndef notify'))
+    settings.write_text(settings.read_text() + 'CLUSTERD["CLIENT"] = {"token": os.environ.get("SITE_TOKEN")}\n')
+    recipe = re.findall(r"^clusterctl deploy .*--queue.*", (ROOT / "docs/guides/django.md").read_text(), re.MULTILINE)
+    options = f"--env SQLITE_PATH={project}/db.sqlite3 -- {sys.executable}"
+
+    def run(command):
+        subprocess.run(command.replace("-- python3", options), shell=True, cwd=project, check=True)
+
+    with Node() as node:
+        monkeypatch.setenv("CLUSTERD_DATA_DIR", str(node.directory))
+        monkeypatch.setenv("PATH", f"{Path(os.environ['CLUSTERCTL']).parent}:{os.environ['PATH']}")
+        run("python3 manage.py migrate")
+        run("python3 manage.py shell -c 'from shop.models import Order; Order.objects.create(customer=\"ann\")'")
+        try:
+            run("clusterctl deploy --name site -- python3 manage.py clusterd worker")
+            waiting = node.client.start("Shop_Tasks_Notify", {"order_id": 1}, delay=3600)
+            for command in recipe:
+                run(command)
+            run("python3 manage.py shell -c 'from shop.tasks import charge; charge.delay(1, 5).get(60)'")
+            started = next(node.client.instances(workflow="Shop_Tasks_Notify"))["id"]
+            assert started != waiting and node.client.wait(started, 60) == "ann has paid 5.00"
+            counts = node.client.sql("SELECT job, instances FROM worker_build WHERE instances > 0")
+            assert counts == [{"job": "mail", "instances": 1}]
+        finally:
+            run("clusterctl job stop site --wait; clusterctl job stop mail --wait; true")
 
 
 def receipts():

@@ -273,13 +273,31 @@ def test_clients_workflows_and_schedules_take_these_tasks(node):
 def test_the_command(node):
     assert {"task Blog_Tasks_Notify", "task Shop_Tasks_Notify", "workflow TestDjango_Chain"} <= set(manage("list"))
     assert manage("list", "--queue", "slow") == ["task My_DoubleIt"]
-    assert "workflow Shop_Tasks_Notify@1 (unchanged)" in manage("register")
+    assert "task Shop_Tasks_Notify@1 (unchanged)" in manage("register")
     assert manage("check") == ["every unfinished instance can continue with this code"]
     instance = node.client.start(loose.cluster_name, {"renamed": 1}, delay=3600)
     with pytest.raises(CommandError, match=f"{loose.cluster_name} {instance}: the task does not accept"):
         manage("check")
+    node.client.cancel(instance)
+    gone = clusterd.Worker(node.client)
+    gone.task("Gone")(lambda: None)
+    gone.register()
+    instance = node.client.start("Gone")
+    with pytest.raises(CommandError, match=r"^Gone has unfinished instances \(1\)"):
+        manage("check")
+    assert manage("check", "--ignore", "Go*") == ["every unfinished instance can continue with this code"]
+    node.client.cancel(instance)
     with pytest.raises(CommandError, match="no task has the queue 'typo'"):
         manage("worker", "--queue", "typo")
+
+
+@pytest.mark.parametrize("limit, rate", [
+    ("60/m", "1/1000ms"), ("0.5/s", "1/2000ms"), (4, "1/250ms"), ("7/h", "1/514286ms"), ("250/s", "25/100ms"),
+    ("0/s", None), (None, None), ("100/15m", "100/15m"),
+])
+def test_a_rate_limit_spaces_the_starts(limit, rate):
+    limited = task(name=f"Limited{uuid.uuid4().hex}", rate_limit=limit)(lambda: None)
+    assert limited.__clusterd__.settings.get("rate") == rate
 
 
 def test_the_queue_of_a_start_warns(caplog):

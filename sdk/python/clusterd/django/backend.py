@@ -25,7 +25,7 @@ from ..values import from_tagged
 from .project import after_commit, discover, get_client, name_of, setting
 from .tasks import Task, final, task
 
-PREFIX = 16  # An id begins with so many characters that stand for its task, whose name may be too long for an id.
+PREFIX = 16  # An id begins with this many digits of a hash of its task's name, which may be too long for an id.
 
 _known: dict[str, tuple[Any, Task]] = {}  # Django's task and ours, by that prefix.
 
@@ -107,6 +107,8 @@ class Backend(BaseTaskBackend):
         return result
 
     def get_result(self, result_id: str) -> Any:
+        if setting("EAGER"):
+            raise NotImplementedError("with EAGER, no result is stored; use the one that enqueue has returned")
         discover()
         client, result_id = get_client(), str(result_id)
         if result_id[:PREFIX] not in _known:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import functools
 import importlib
+import os
 import re
+from collections import Counter
 from typing import Any, Callable, Collection
 
 from django.conf import settings
@@ -75,11 +77,23 @@ def get_worker(queues: Collection[str] = ()) -> Worker:
     discover()
     for unknown in set(queues) - {queue for _, queue in _declared.values()}:
         raise ImproperlyConfigured(f"no task has the queue {unknown!r}")
-    worker = Worker(_client(surroundings.current() is not None), **arguments_of("WORKER"))
+    client = _client(surroundings.current() is not None)
+    if os.environ.get("CLUSTERD_BUILD"):  # Only the token from its node lets a deployed worker serve its job.
+        given = arguments_of("CLIENT")
+        client = Client(**{name: given[name] for name in given.keys() - {"urls", "token", "data_dir"}})
+    worker = Worker(client, **arguments_of("WORKER"))
     for name, (definition, queue) in _declared.items():
         if queue in queues or not queues:
             definition.middleware, worker.definitions[name] = worker._middleware, definition
     return worker
+
+
+def unknown_names(client: Client) -> Counter[str]:
+    """Counts the unfinished instances of the tasks and workflows that the project lacks."""
+    discover()
+    known = {*_declared, "ClusterdNotice"}  # The cluster has that one itself.
+    unfinished = (row for state in ("running", "paused") for row in client.instances(state=state))
+    return Counter(row["process"] for row in unfinished if row["process"] not in known)
 
 
 def name_of(function: Callable[..., Any], given: str | None) -> str:

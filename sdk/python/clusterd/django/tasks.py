@@ -10,8 +10,11 @@ import contextlib
 import contextvars
 import copy
 import datetime
+import fractions
 import functools
 import inspect
+import math
+import re
 import types
 import uuid
 from typing import Any, Callable, ContextManager, Mapping, NamedTuple, NoReturn, Sequence
@@ -33,6 +36,7 @@ from .project import DEFAULT_QUEUE, after_commit, arguments_of, declare, get_cli
 
 POSITIONAL, ID = "*", "#id"  # Among the arguments. No parameter can have these names.
 UNLIMITED = 1_000_000
+SHORTEST_INTERVAL_MS = 100  # Faster rates start several tasks together, so that rounding and timers cost little.
 CELERY_HOOKS = ("before_start", "on_success", "on_failure", "on_retry", "after_return")
 
 
@@ -87,6 +91,18 @@ def final(error: BaseException, details: Any = None) -> NonRetryableError:
     return found
 
 
+def _spaced(rate_limit: str | float | None) -> str | None:
+    """Celery spaces the starts of a period evenly, whereas the cluster's `rate` allows them all at once."""
+    found = re.fullmatch(r"(\d*\.?\d+)(?:/([smh]))?", str(rate_limit or 0))
+    if not found:
+        return str(rate_limit)
+    if not (count := fractions.Fraction(found[1])):
+        return None
+    interval_ms = {"s": 1000, "m": 60_000, "h": 3_600_000}[found[2] or "s"] / count
+    together = math.ceil(SHORTEST_INTERVAL_MS / interval_ms)
+    return f"{together}/{math.ceil(together * interval_ms)}ms"
+
+
 class Task:
     """What `task` returns. Calling it runs the function here. A worker calls it too, so a `base` can wrap that."""
 
@@ -95,7 +111,7 @@ class Task:
         autoretry_for: Sequence[type[BaseException]] = (), max_retries: int | None = 3,
         default_retry_delay: Seconds = 180, retry_backoff: float = False, retry_backoff_max: Seconds = 600,
         retry_jitter: bool = True, retry_kwargs: Arguments | None = None, time_limit: Seconds | None = None,
-        expires: Seconds | None = None, rate_limit: str | None = None, concurrency: int | None = None,
+        expires: Seconds | None = None, rate_limit: str | float | None = None, concurrency: int | None = None,
         ignore_result: bool = False, schedule: Any = None, acks_late: bool = True, **unknown: Any,
     ) -> None:
         functools.update_wrapper(self, function)
@@ -113,7 +129,8 @@ class Task:
         self._retries = UNLIMITED if self.max_retries is None else self.max_retries
         delay = self.retry_kwargs.get("countdown", default_retry_delay) if autoretry_for else None
         self.__clusterd__ = _Definition(self, function, {**_scheduled(schedule), **_step_settings(
-            retries=self._retries, timeout=time_limit, start_timeout=expires, rate=rate_limit, concurrency=concurrency,
+            retries=self._retries, timeout=time_limit, start_timeout=expires, rate=_spaced(rate_limit),
+            concurrency=concurrency,
             backoff=float(retry_backoff) or delay, backoff_max=retry_backoff_max if retry_backoff else delay,
             jitter=bool(retry_backoff and retry_jitter),
         )})

@@ -2,13 +2,24 @@
 
 from __future__ import annotations
 
+import fnmatch
 from typing import Any
 
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management.base import BaseCommand, CommandError
 
 from ....errors import Error
-from ...project import get_worker
+from ....worker import Worker
+from ...project import get_worker, unknown_names
+
+
+def _check(worker: Worker, ignored: list[str]) -> list[str]:
+    return [f"{each.workflow} {each.instance}: {each.message}" for each in worker.check()] + [
+        f"{name} has unfinished instances ({count}), but this project has no such task or workflow; give a renamed one "
+        f"its old `name`, or pass --ignore {name} if an old build or another application serves it"
+        for name, count in sorted(unknown_names(worker._connect()).items())
+        if not any(fnmatch.fnmatchcase(name, pattern) for pattern in ignored)
+    ]
 
 
 class Command(BaseCommand):
@@ -17,8 +28,12 @@ class Command(BaseCommand):
     def add_arguments(self, parser: Any) -> None:
         parser.add_argument("action", choices=["worker", "list", "register", "check"])
         parser.add_argument("--queue", action="append", default=[], help="only the tasks of this queue; repeatable")
+        parser.add_argument(
+            "--ignore", action="append", default=[], metavar="PATTERN",
+            help="for check: names that this project does not have to serve, such as 'Billing*'; repeatable",
+        )
 
-    def handle(self, action: str, queue: list[str], **_: Any) -> None:
+    def handle(self, action: str, queue: list[str], ignore: list[str], **_: Any) -> None:
         try:
             worker = get_worker(queue)
             if action == "worker":
@@ -28,9 +43,10 @@ class Command(BaseCommand):
                     self.stdout.write(f"{definition.kind} {name}")
             elif action == "register":
                 for row in worker.register():
-                    self.stdout.write("{kind} {name}@{version}".format(**row) + " (unchanged)" * (not row["is_new"]))
-            elif mismatches := worker.check():
-                raise CommandError("\n".join(f"{each.workflow} {each.instance}: {each.message}" for each in mismatches))
+                    kind, unchanged = worker.definitions[row["name"]].kind, " (unchanged)" * (not row["is_new"])
+                    self.stdout.write(f"{kind} {row['name']}@{row['version']}{unchanged}")
+            elif findings := _check(worker, ignore):
+                raise CommandError("\n".join(findings))
             else:
                 self.stdout.write("every unfinished instance can continue with this code")
         except (Error, ImproperlyConfigured) as error:
