@@ -1,7 +1,7 @@
 """Carries what a tool does to an agent's context over to the replays, which skip the tool.
 
 The tool gets the real object, as without the adapter. Its step records the fields that have changed, and a replay gives
-them those values. A field without a recorded form, such as a client, stays as it is.
+them those values. A field that cannot be serialized, such as a client, stays as it is.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ WHOLE = ""  # The only field of a context that has none, such as a list.
 
 class Field(NamedTuple):
     value: Any
-    text: str | None  # Its recorded form, if it has one.
+    text: str | None  # Its serialized value, if it can be serialized.
     digest: str
 
 
@@ -50,7 +50,7 @@ class AgentContext:
             return None
 
     def _field(self, value: Any) -> Field:
-        """Of an object without a recorded form, only its items or public attributes are compared."""
+        """Of an object that cannot be serialized, only its items or public attributes are compared."""
         content = text = self._text(value)
         if content is None:
             public = {name: part for name, part in getattr(value, "__dict__", {}).items() if name[:1] != "_"}

@@ -1,6 +1,6 @@
 // Carries what a tool does to an agent's context over to the replays, which skip the tool. The tool gets the real object,
 // as without the adapter. Its step records the members that have changed, and a replay gives them those values. A member
-// without a recorded form, such as a client, stays as it is.
+// that cannot be serialized, such as a client, stays as it is.
 import { createHash } from "node:crypto";
 import { inspect } from "node:util";
 import type { Call } from "./calls.js";
@@ -26,7 +26,7 @@ function textOf(value: unknown): string | undefined {
   }
 }
 
-/** Of an object without a recorded form, only its items or public members are compared. */
+/** Of an object that cannot be serialized, only its items or public members are compared. */
 function memberOf(value: unknown): Member {
   const text = textOf(value);
   const parts = () =>

@@ -438,7 +438,7 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	if (asks_for_replacement(machine, allocation, change)) {
 		allocation->phase = ALLOCATION_STOPPED;
 		if (allocation->definition->job->retries == JOB_UNLIMITED)
-			allocation->failures = 0; /* It has worked, so the backoff after a crash begins anew. */
+			allocation->failures = 0; /* It has worked, so reset the backoff. */
 	}
 	allocation->exit.known = change->event == ALLOCATION_EVENT_ENDED;
 	allocation->exit.code = change->exit_code;
