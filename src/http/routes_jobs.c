@@ -159,10 +159,15 @@ static void change_rollout(struct exchange *exchange)
 	find_job(exchange, send_rollout);
 }
 
+/* A worker job ends when its first build is refused. A client that waits for the rollout must still see it fail. */
+#define ROLLOUTS_AND_REFUSALS                                                                                  \
+	"(SELECT * FROM rollout UNION ALL SELECT id, 'start', 'failed', version, NULL, error, submitted_ms,"   \
+	" finished_ms, 0, 0, 0, 0 FROM job WHERE type = 'worker' AND state = 'failed' AND started_ms IS NULL)"
+
 static void show_rollout(struct exchange *exchange)
 {
 	struct query query = query_begin("");
-	query_add_number(exchange, &query, ROLLOUT_OF_JOB, (int64_t)exchange->id);
+	query_add_number(exchange, &query, ROLLOUT_IN(ROLLOUTS_AND_REFUSALS), (int64_t)exchange->id);
 	query_reply_row(exchange, &query, "rollout of the job", parameter_text(exchange, "job"));
 }
 

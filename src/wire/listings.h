@@ -109,14 +109,15 @@
 /* The latest rollout of the job with the id ?1, and how far it has come. */
 #define ROLLOUT_IS_CURRENT "a.version = j.version AND NOT (r.restart AND a.id < r.first_allocation)"
 #define ROLLOUT_TASKS "FROM allocation AS a WHERE a.job IN " JOB_AND_BUILDS " AND a.finished_ms IS NULL"
-#define ROLLOUT_OF_JOB \
+#define ROLLOUT_OF_JOB ROLLOUT_IN("rollout")
+#define ROLLOUT_IN(table) \
 	"SELECT r.*, j.name, CASE j.type WHEN 'system' THEN j.running WHEN 'worker' THEN (SELECT coalesce(max(count), 0)" \
 	"  FROM job WHERE parent = j.id AND version = j.version AND finished_ms IS NULL) ELSE j.count END AS desired," \
 	" (SELECT count(DISTINCT a.task) " ROLLOUT_TASKS " AND NOT a.stopping AND " ROLLOUT_IS_CURRENT ") AS updated," \
 	" (SELECT count(DISTINCT e.task) FROM " HEALTHY_ENDPOINTS " AS e JOIN allocation AS a ON a.id = e.allocation" \
 	"  WHERE e.job_id IN " JOB_AND_BUILDS " AND " ROLLOUT_IS_CURRENT ") AS healthy," \
 	" (SELECT count(*) " ROLLOUT_TASKS " AND NOT (" ROLLOUT_IS_CURRENT ")) AS outdated" \
-	" FROM rollout AS r JOIN job AS j ON j.id = r.job WHERE r.job = CAST(?1 AS INTEGER)"
+	" FROM " table " AS r JOIN job AS j ON j.id = r.job WHERE r.job = CAST(?1 AS INTEGER)"
 
 /* The state of the schedule of the active periodic job with the id ?1. */
 #define SCHEDULE_OF_JOB \

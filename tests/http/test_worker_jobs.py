@@ -160,6 +160,8 @@ class WorkerJobs(NodeTest):
         self.assertIn("permission denied", shop.outcome(shop.start("Call", step="OtherFlaky"))["error"])
         thief = self.shop("thief")
         self.assertEqual(thief.deploy("one", prefix="Other")["state"], "failed")
+        until(lambda: self.node.get("/v1/jobs/thief")["state"] == "failed")
+        self.assertIn("belongs to the worker job other", self.node.get("/v1/jobs/thief/rollout")["reason"])
         self.assertIn("belongs to the worker job other", thief.ctl("job", "logs", "thief", "--stderr"))
         shop.ctl("job", "stop", "tokens")
         until(lambda: self.node.request("POST", "/v1/declarations", {}, headers).status == 401)
