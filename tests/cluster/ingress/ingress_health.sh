@@ -53,6 +53,15 @@ same "the others are healthy" "$(via=a health) $(via=c health)" "200 200"
 heal
 until_true "it is healthy when it is back" health_is 200
 until_true "and serves" serves https://shop.example.com/ shop
+
+inside b nft add rule inet faults losses udp dport 9191 drop
+until_true "a node whose tunnel is blocked fails the health URL" health_is 503
+has "and says why" "$(get http://10.0.0.1/.well-known/clusterd/health)" "that others reach"
+via=a stays 200 "on a node that reaches the task"
+same "nor on the third" "$(via=c health)" 200
+heal
+until_true "it is healthy when its tunnel is open" health_is 200
+until_true "the nodes delete their reports" is a 0 "SELECT count(*) AS n FROM kv WHERE key GLOB 'clusterd/ingress/*'"
 task=$(pgrep -o --ns "${pid_of[b]}" --nslist net -f '^[^ ]*clusterctl ingress task serve')
 stop_member b
 kill "$task"

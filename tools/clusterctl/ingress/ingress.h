@@ -130,8 +130,14 @@ int task_check(struct ingress_task *task);
 
 struct ingress_health {
 	msec reviewed_at, led_at; /* when the node was last asked for its leader, and last had one */
+	msec equal_at;            /* when no other node was last known to be better */
 	pid_t prober;
-	bool leaderless, cut_off;
+	struct missed_tasks *missed; /* the result of the prober */
+	char published[40];
+	bool has_published;
+	bool leaderless, probes_leaderless; /* now, and when the prober began */
+	bool compares;                      /* a node has a problem with its tunnel */
+	bool cut_off;
 };
 
 /* health.c: call it every second. It runs the loop while it waits for the node. */

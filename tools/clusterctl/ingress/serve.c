@@ -161,7 +161,10 @@ static bool answer(const struct server *server, struct evhttp_request *request)
 	const struct ingress_route *route = find_route(table, host, buffer_string(&path), &known);
 	bool asks_health = slice_is(buffer_slice(&path), INGRESS_HEALTH_PATH);
 	if (asks_health && server->health.cut_off)
-		respond(request, 503, SLICE("this node has no leader, and cannot reach a routed task\n"));
+		respond(request, 503,
+		        slice_of(server->health.leaderless
+		                         ? "this node has no leader, and cannot reach a routed task\n"
+		                         : "this node cannot reach a routed task that others reach\n"));
 	else if (asks_health || slice_is(buffer_slice(&path), INGRESS_ALIVE_PATH))
 		respond(request, 200, SLICE("ok\n"));
 	else if (answer_challenge(table, evhttp_request_get_uri(request), &body))
