@@ -4,6 +4,7 @@
 # With CLUSTERD_BUILD_0_5, the client of that release deploys the project first.
 # shellcheck disable=SC2016 # commands for the tasks
 set -u
+here=$(cd "$(dirname "$0")" && pwd)
 mkdir -p "$WORK"/builds/{bin,shop/{base,web}} && cd "$WORK/builds/shop" || exit 1
 log=$WORK/builds/log calls=$WORK/builds/calls
 printf '#!/bin/sh\necho "$*" >>%s\nexec %s "$@"\n' "$calls" "$(command -v docker)" >../bin/docker
@@ -93,3 +94,17 @@ sed -i 's/published/unpublished/' compose.yaml
 up
 same "and built if that fails" "$(inside web 'echo $MODE')" "a&b"
 compose down
+
+cd .. || exit 1
+# shellcheck source=/dev/null
+. "$here/../cluster/compose/rebuilds_lib.sh"
+base=127.0.0.1:5000/rebuilt-base # which BuildKit pulls without listing it
+new_base() {
+	{ printf 'FROM idle\nRUN echo %s >/release\n' $RANDOM | docker build -q -t $base - && docker push -q $base; } &>"$log" ||
+		fail "cannot publish the base"
+	forget_builds
+}
+forget_builds() { { docker image prune -af && docker builder prune -af; } &>"$log" || fail "cannot prune"; }
+stamp() { clusterctl compose exec web cat /stamp </dev/null; }
+new_base
+check_rebuilds

@@ -1,2 +1,3 @@
 clusterd_unit_test(compose clusterd_apps)
+clusterd_unit_test(dockerfile clusterd_apps)
 clusterd_unit_test(job_text clusterd_apps)

@@ -18,6 +18,8 @@ struct builder {
 	bool by_compose;
 	struct compose_words options; /* of `compose build` */
 	struct compose_words saved;   /* pairs of an identity and its archive */
+	struct compose_words before;  /* pairs of a service that is built and the identity that its image had */
+	struct timespec start;        /* of the first build */
 };
 
 /* The output of a program, or NULL if it has failed. */
@@ -90,15 +92,56 @@ static const char *tag_of(struct builder *builder, const struct compose_job *job
 	               : compose_format(&builder->compose->arena, "localhost/clusterd-compose:%s", job->name);
 }
 
-/* The configuration of the job's image in Docker's engine, with its "id"; or else empty text. */
+/* The configuration of one of the builder's images, with its "id"; or else empty text, as always for buildah. */
+static struct slice inspect_named(struct builder *builder, const char *name)
+{
+	const char *format = compose_format(
+		&builder->compose->arena,
+		"--format={\"id\": {{json .%s}}, \"architecture\": {{json .Architecture}}, "
+		"\"config\": {{json .Config}}, \"rootfs\": {\"diff_ids\": {{json .RootFS.Layers}} } }",
+		strcmp(builder->kind, "docker") == 0 ? "Id" : "ID");
+	const char *const argv[] = {builder->program, "image", "inspect", format, name, NULL};
+	const char *text = strcmp(builder->kind, "buildah") != 0 ? output_of(builder->compose, argv) : NULL;
+	return text != NULL && json_check(slice_of(text), NULL) == 0 ? json_trim(slice_of(text)) : SLICE("");
+}
+
+/* The same for the job's image, if the builder is Docker's engine. */
 static struct slice inspect(struct builder *builder, const struct compose_job *job)
 {
-	static const char format[] =
-		"--format={\"id\": {{json .Id}}, \"architecture\": {{json .Architecture}}, "
-		"\"config\": {{json .Config}}, \"rootfs\": {\"diff_ids\": {{json .RootFS.Layers}} } }";
-	const char *const argv[] = {builder->program, "image", "inspect", format, tag_of(builder, job), NULL};
-	const char *text = strcmp(builder->kind, "docker") == 0 ? output_of(builder->compose, argv) : NULL;
-	return text != NULL && json_check(slice_of(text), NULL) == 0 ? json_trim(slice_of(text)) : SLICE("");
+	return strcmp(builder->kind, "docker") == 0 ? inspect_named(builder, tag_of(builder, job)) : SLICE("");
+}
+
+static const char *local_identity(struct builder *builder, const char *name)
+{
+	struct slice image = inspect_named(builder, name);
+	return image.size != 0 ? compose_image_identity(&builder->compose->arena, image) : "";
+}
+
+/* BuildKit does not list the base images that it has pulled, so it is asked for an image that has only that FROM. */
+static const char *identify_base(void *context, const char *name)
+{
+	static const char probe[] = "localhost/clusterd-compose-base";
+	struct builder *builder = context;
+	struct compose *compose = builder->compose;
+	const char *identity = local_identity(builder, name);
+	if (identity[0] == '\0' && strcmp(builder->kind, "docker") == 0) {
+		char *directory = compose_format(&compose->arena, "%s/" COMPOSE_GENERATED "/base-XXXXXX",
+		                                 compose->stage);
+		const char *text = compose_format(&compose->arena, "FROM %s\n", name);
+		name = compose_format(&compose->arena, "%s:%d", probe, getpid());
+		if (mkdtemp(directory) != NULL &&
+		    compose_write_file(compose_format(&compose->arena, "%s/Dockerfile", directory), text) ==
+		            EXIT_DONE &&
+		    output_of(compose, PROGRAM_ARGV(builder->program, "build", "--load", "--tag", name, directory)) !=
+		            NULL)
+			identity = local_identity(builder, name);
+	}
+	const char *history = output_of(compose,
+	                                PROGRAM_ARGV(builder->program, "image", "history", "--no-trunc", name));
+	if (strncmp(name, probe, strlen(probe)) == 0)
+		output_of(compose, PROGRAM_ARGV(builder->program, "image", "rm", "--no-prune", name));
+	/* ONBUILD can copy files that the Dockerfile does not name. */
+	return identity[0] != '\0' && history != NULL && strstr(history, "ONBUILD") == NULL ? identity : NULL;
 }
 
 /* Docker prefers an image that it has or can pull, unless it is told to build. */
@@ -131,6 +174,16 @@ static void add_all(struct compose *compose, struct compose_words *words, const 
 		compose_words_add(words, &compose->arena, *more);
 }
 
+/* Podman 4.3 prefers the oldest layers in its cache, so the next build would undo one with --no-cache. */
+static void remove_if_untagged(struct builder *builder, struct slice image)
+{
+	const char *id = json_keep(&builder->compose->arena, json_get(image, "id"));
+	const char *tags = output_of(builder->compose,
+	                             PROGRAM_ARGV(builder->program, "image", "inspect", "--format={{.RepoTags}}", id));
+	if (tags != NULL && strcmp(tags, "[]\n") == 0)
+		output_of(builder->compose, PROGRAM_ARGV(builder->program, "image", "rm", id));
+}
+
 static int build_directly(struct builder *builder, const struct compose_job *job)
 {
 	struct compose *compose = builder->compose;
@@ -148,7 +201,12 @@ static int build_directly(struct builder *builder, const struct compose_job *job
 	for (size_t i = 0; i < job->build_ignored.count; i++)
 		fprintf(stderr, "warning: services.%s.build.%s: it has an effect only when Docker Compose builds\n",
 		        job->service, job->build_ignored.all[i]);
-	return run_step(builder, words.all);
+	bool renews = compose_words_have(&builder->options, "--no-cache") && strcmp(builder->kind, "docker") != 0;
+	struct slice earlier = renews ? inspect_named(builder, tag_of(builder, job)) : SLICE("");
+	int code = run_step(builder, words.all);
+	if (code == EXIT_DONE && earlier.size != 0)
+		remove_if_untagged(builder, earlier);
+	return code;
 }
 
 /* Replaces a new archive by its outline, so that it is read once, however many services have it. */
@@ -185,6 +243,22 @@ static bool has_image_of(const struct compose *compose, const struct compose_job
 	       strcmp(job->archive, maker->archive) == 0;
 }
 
+/* The outline of the image in the cluster that stands for the builder's, or NULL. */
+static const char *find_in_cluster(struct builder *builder, const struct compose_job *job, const char *identity)
+{
+	const char *before = compose_pair_value(&builder->before, job->service);
+	const struct compose_build build = {
+		.job = job,
+		.identity = identity,
+		.has_run = before != NULL,
+		.is_new = before != NULL && strcmp(before, local_identity(builder, tag_of(builder, job))) != 0,
+		.start = builder->start,
+		.identify_base = identify_base,
+		.context = builder,
+	};
+	return compose_build_find(builder->compose, &build);
+}
+
 /* `convert --dir` keeps its stage, so that needs whole archives. */
 static int stage_image(struct builder *builder, const struct compose_job *job)
 {
@@ -205,7 +279,7 @@ static int stage_image(struct builder *builder, const struct compose_job *job)
 			                     arena_string(arena, json_get(image, "config"))));
 	}
 	const char *identity = compose_image_identity(arena, image);
-	const char *same = compose->keeps_stage ? NULL : compose_image_find(compose, job, identity);
+	const char *same = compose->keeps_stage ? NULL : find_in_cluster(builder, job, identity);
 	if (same != NULL || (same = compose_pair_value(&builder->saved, identity)) != NULL) {
 		unlink(archive);
 		return link(same, archive) == 0
@@ -232,6 +306,9 @@ static int build_batch(struct builder *builder, const struct compose_job **jobs,
 		bool builds = needs_build(builder, jobs[i]);
 		if (builds)
 			compose_words_add(&words, &compose->arena, jobs[i]->service);
+		if (builds && !only_builds(compose))
+			add_all(compose, &builder->before,
+			        PROGRAM_ARGV(jobs[i]->service, local_identity(builder, tag_of(builder, jobs[i]))));
 		if (!only_builds(compose))
 			fprintf(stderr,
 			        builds ? "%s: building with %s\n" : "%s: %s has its image; --build builds it again\n",
@@ -289,7 +366,9 @@ static int build_selected(struct builder *builder)
 
 int compose_build_images(struct compose *compose)
 {
-	return build_selected(&(struct builder){.compose = compose});
+	struct builder builder = {.compose = compose};
+	clock_gettime(CLOCK_REALTIME_COARSE, &builder.start); /* the clock of files */
+	return build_selected(&builder);
 }
 
 /* In the command's table, the options after --with-dependencies are for the builder. */

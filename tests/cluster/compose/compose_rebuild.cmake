@@ -1,0 +1,2 @@
+clusterd_cluster_test(compose_rebuild 600)
+set_tests_properties(cluster/compose_rebuild PROPERTIES LABELS long)

@@ -1,0 +1,32 @@
+#!/bin/bash
+# Runs the checks of rebuilds_lib.sh with podman.
+#   compose_rebuild.sh CLUSTERD CLUSTERCTL
+# shellcheck disable=SC2034,SC2154,SC2317 # variables of the sourced files; functions that they call
+CLUSTERD=$1 CLUSTERCTL=$2
+# shellcheck source=/dev/null
+. "$(dirname "$0")/compose_lib.sh"
+# shellcheck source=/dev/null
+. "$compose_here/rebuilds_lib.sh"
+command -v docker-compose >/dev/null || skip "docker-compose is not installed"
+begin_cluster a
+confine_podman
+trap 'release_podman; cleanup_namespaces' EXIT
+make_busybox_layer
+base=localhost/box
+
+new_base() {
+	echo "$RANDOM" >>"$work/jobs/base/etc/release"
+	make_image "$work/box.tar" '{"Env": ["PATH=/bin"]}' "$work/jobs/base"
+	skopeo --tmpdir "$work" copy --quiet "oci-archive:$work/box.tar" containers-storage:$base || fail "cannot load the base"
+}
+forget_builds() {
+	podman rmi --all --force >/dev/null
+	skopeo --tmpdir "$work" copy --quiet "oci-archive:$work/box.tar" containers-storage:$base || fail "cannot load the base"
+}
+compose() { clusterctl --timeout 2m compose "$@" >"$work/said" 2>&1 </dev/null || fail "$* has failed: $(cat "$work/said")"; }
+up() { compose up --builder podman "$@"; }
+stamp() { clusterctl compose exec web cat /stamp </dev/null; }
+
+new_base
+check_rebuilds
+finish
