@@ -113,12 +113,13 @@ void rule_job(struct problem_list *list, const struct job_facts *job)
 		            plural(job->unplaced), in_one_line(list, job->why_unplaced))
 			->job = job->id;
 	if (job->healthy + job->unplaced < job->desired && (job->rolling != ROLLING_ON || job->healthy == 0))
-		problem_add(list, PROBLEM_SERVICE_UNHEALTHY, job->name, "%u of %u tasks are healthy", job->healthy,
-		            job->desired)
+		problem_add(list, PROBLEM_SERVICE_UNHEALTHY, job->name, "%u of %u tasks are healthy%s", job->healthy,
+		            job->desired, in_one_line(list, job->why_unhealthy))
 			->job = job->id;
 	else if (job->none_serves)
-		problem_add(list, PROBLEM_SERVICE_UNHEALTHY, job->name, "no task passes the check `serves`")->job =
-			job->id;
+		problem_add(list, PROBLEM_SERVICE_UNHEALTHY, job->name, "no task passes the check `serves`%s",
+		            in_one_line(list, job->why_unhealthy))
+			->job = job->id;
 }
 
 void rule_blocked_project(struct problem_list *list, const struct catalog_failures *project, uint64_t way_back)

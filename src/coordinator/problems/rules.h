@@ -36,9 +36,10 @@ void rule_calls(struct problem_list *list, const struct held_calls *calls);
 struct job_facts {
 	struct slice name;
 	uint64_t id;
-	uint32_t desired, healthy; /* tasks of a service or system job */
-	bool none_serves;          /* some are healthy, but none passes the check `serves` */
-	uint32_t unplaced;         /* tasks that wait for a node or a volume, and not for the delay after a failure */
+	uint32_t desired, healthy;  /* tasks of a service or system job */
+	bool none_serves;           /* some are healthy, but none passes the check `serves` */
+	struct slice why_unhealthy; /* for each task whose check fails, "; " and the cause */
+	uint32_t unplaced;          /* tasks that wait for a node or a volume, and not for the delay after a failure */
 	struct slice why_unplaced;
 	enum { ROLLING_NOT, ROLLING_ON, ROLLING_PAUSED, ROLLING_FAILED, ROLLING_REVERTED } rolling;
 	struct slice why_rollout_failed;

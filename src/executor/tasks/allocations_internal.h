@@ -223,7 +223,7 @@ void task_templates_destroy(struct task *task);
 
 struct health;
 struct health_handler {
-	void (*changed)(void *context, bool healthy);
+	void (*changed)(void *context, bool healthy); /* also when it fails for another cause */
 	/* It has failed too often; `why`: "GET http://127.0.0.1:4711/up: connection refused". Not called again.
 	 * If it is NULL, `changed` is called instead, and not for the failures before. */
 	void (*unwell)(void *context, const char *why);
@@ -240,6 +240,7 @@ struct health *health_create(struct loop *loop, struct children *children, const
                              const struct task_facts *facts, const struct job_check *check, const char *directory,
                              msec since, const struct health_handler *handler, void *context);
 void health_destroy(struct health *health); /* also from inside; NULL is fine */
+struct slice health_cause(const struct health *health); /* why it fails, as for `unwell`; empty if it passes or is NULL */
 
 /* ---- task_output.c ---- */
 

@@ -14,7 +14,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define ANSWER_SIZE 256    /* bytes of an HTTP answer that are looked at: its first line */
+#define ANSWER_SIZE 2048   /* bytes of an HTTP answer that are looked at */
 #define COMPLAINTS_MAX 200 /* bytes of what a command says */
 
 struct health {
@@ -33,8 +33,8 @@ struct health {
 	struct loop_timer *timer; /* the next look, or the end of patience with this one */
 	bool looking;
 	bool known;
-	bool healthy;
 	uint32_t failures; /* in a row */
+	struct buffer cause; /* of the last failure; empty while it is healthy */
 	/* One look. */
 	struct piped *command;
 	bool late;      /* the command was killed for it */
@@ -84,11 +84,14 @@ static void describe(const struct health *health, struct buffer *out)
 		buffer_format(out, "%.*s", SLICE_ARGS(check->exec[0].literal));
 }
 
-static void set_healthy(struct health *health, bool healthy)
+/* `cause` is empty if it is healthy. */
+static void set_healthy(struct health *health, struct slice cause)
 {
-	bool changed = !health->known || health->healthy != healthy;
+	bool healthy = cause.size == 0;
+	bool changed = !health->known || !slice_equal(buffer_slice(&health->cause), cause);
+	buffer_clear(&health->cause);
+	buffer_append_slice(&health->cause, cause);
 	health->known = true;
-	health->healthy = healthy;
 	if (changed)
 		health->handler.changed(health->context, healthy);
 }
@@ -105,7 +108,7 @@ static void succeed(struct health *health)
 {
 	end_look(health);
 	health->failures = 0;
-	set_healthy(health, true);
+	set_healthy(health, SLICE(""));
 }
 
 static void fail(struct health *health, const char *why)
@@ -114,21 +117,19 @@ static void fail(struct health *health, const char *why)
 	end_look(health);
 	if (loop_now(health->loop) < health->since + health->check->grace)
 		return; /* it may still be starting */
-	if (health->handler.unwell == NULL) {
-		health->failures += health->failures < health->check->failures;
-		if (health->failures == health->check->failures)
-			set_healthy(health, false);
-		return;
-	}
-	if (health->check->no_restart || ++health->failures < health->check->failures) {
-		set_healthy(health, false);
-		return;
-	}
-	loop_timer_set(health->timer, MSEC_NEVER);
 	describe(health, &text);
 	buffer_append_string(&text, ": ");
 	mask_text(secret_values_mask(health->facts->secrets), slice_of(why), &text); /* one may be newer than the command */
-	health->handler.unwell(health->context, buffer_string(&text));
+	if (health->handler.unwell == NULL) {
+		health->failures += health->failures < health->check->failures;
+		if (health->failures == health->check->failures)
+			set_healthy(health, buffer_slice(&text));
+	} else if (health->check->no_restart || ++health->failures < health->check->failures) {
+		set_healthy(health, buffer_slice(&text));
+	} else {
+		loop_timer_set(health->timer, MSEC_NEVER);
+		health->handler.unwell(health->context, buffer_string(&text));
+	}
 	buffer_finish(&text);
 }
 
@@ -191,20 +192,44 @@ static void look_by_command(struct health *health)
 
 /* ---- A connection ---- */
 
-/* "HTTP/1.1 204 …": 200 to 399 is well. */
-static void judge_answer(struct health *health)
+/* The first line of a body in plain text, in which a server says what is wrong. It has no data if more of the answer is
+ * needed. A line that does not fit is left out, since part of a secret would not be masked. */
+static struct slice explanation(const struct health *health, bool complete)
+{
+	const char *body = strstr(health->answer, "\r\n\r\n");
+	const char *type = strcasestr(health->answer, "\nContent-Type: text/plain");
+	const char *chunked = strcasestr(health->answer, "\nTransfer-Encoding: chunked");
+	if (body != NULL && (type == NULL || type > body))
+		return SLICE("");
+	const char *start = body != NULL && chunked != NULL && chunked < body ? strchr(body + 4, '\n')
+	                    : body != NULL                                    ? body + 3
+	                                                                      : NULL;
+	size_t size = start != NULL ? strcspn(++start, "\r\n") : 0;
+	if (start != NULL && (start[size] != '\0' || (complete && health->answer_size < ANSWER_SIZE)))
+		return (struct slice){start, size};
+	return complete ? SLICE("") : (struct slice){0};
+}
+
+/* "HTTP/1.1 204 …": 200 to 399 is well. `complete`: no more of the answer will be read. */
+static void judge_answer(struct health *health, bool complete)
 {
 	int status;
-	char text[64];
 	health->answer[health->answer_size] = '\0';
+	struct slice said = explanation(health, complete);
 	if (sscanf(health->answer, "HTTP/%*d.%*d %d", &status) != 1) {
 		fail(health, "the response is not HTTP");
-	} else if (status < 200 || status > 399) {
-		snprintf(text, sizeof text, "status %d", status);
-		fail(health, text);
-	} else {
+	} else if (status >= 200 && status <= 399) {
 		succeed(health);
+	} else if (said.data != NULL) {
+		char *text = mem_format("status %d%s%.*s", status, said.size != 0 ? ": " : "", SLICE_ARGS(said));
+		fail(health, text);
+		mem_free(text);
 	}
+}
+
+static bool has_status(const struct health *health)
+{
+	return memchr(health->answer, '\n', health->answer_size) != NULL;
 }
 
 static void take_answer(struct health *health)
@@ -213,14 +238,14 @@ static void take_answer(struct health *health)
 	ssize_t size = recv(health->connection, health->answer + health->answer_size, room, MSG_DONTWAIT);
 	if (size < 0 && (errno == EAGAIN || errno == EINTR))
 		return;
-	if (size < 0) {
+	if (size < 0 && !has_status(health)) {
 		fail(health, strerror(errno));
 		return;
 	}
-	health->answer_size += (size_t)size;
-	if (size == 0 || health->answer_size == ANSWER_SIZE ||
-	    memchr(health->answer, '\n', health->answer_size) != NULL)
-		judge_answer(health);
+	health->answer_size += size > 0 ? (size_t)size : 0;
+	bool complete = size <= 0 || health->answer_size == ANSWER_SIZE;
+	if (complete || has_status(health))
+		judge_answer(health, complete);
 }
 
 static void ask(struct health *health)
@@ -318,6 +343,8 @@ static void on_timer(void *context)
 	} else if (health->command != NULL) {
 		health->late = true;
 		piped_kill(health->command); /* its end follows */
+	} else if (has_status(health)) {
+		judge_answer(health, true);
 	} else {
 		snprintf(text, sizeof text, "no response within %lld ms", (long long)health->check->timeout);
 		fail(health, text);
@@ -368,5 +395,11 @@ void health_destroy(struct health *health)
 		return;
 	clean_up(health);
 	loop_timer_destroy(health->timer);
+	buffer_finish(&health->cause);
 	mem_free(health);
+}
+
+struct slice health_cause(const struct health *health)
+{
+	return health != NULL ? buffer_slice(&health->cause) : SLICE("");
 }

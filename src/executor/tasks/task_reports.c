@@ -47,6 +47,9 @@ static void report(struct task *task)
 	if (ended && task->exit_code > 0 && task->text[0] == '\0')
 		task_output_complaint(task->directory, task->exit_code,
 		                      returns ? CALL_COMPLAINT_SIZE : complaint_size(task), &text);
+	else if (task->state == ALLOCATION_RUNNING)
+		buffer_append_slice(
+			&text, health_cause(health_cause(task->health).size != 0 ? task->health : task->serving_check));
 	else if (outcome == TASK_OUTCOME_NONE)
 		buffer_append_string(&text, task->text);
 	const struct allocation_report report = {

@@ -228,9 +228,22 @@ static bool is_next_build(const struct node *node, const struct job *job)
 	       (build->state == BUILD_CANDIDATE || build_is_rolling_out(node->machine, build));
 }
 
+/* A healthy task is named only if all are, because then the check `serves` is what fails. */
+static void explain_checks(const struct node *node, const struct job *job, bool all_are_healthy, struct buffer *out)
+{
+	for (const struct allocation *one = job->allocations; one != NULL && out->size < PROBLEM_CAUSE_MAX;
+	     one = allocation_next(one)) {
+		const char *cause = placing_check_cause(node->placing, one->id);
+		if (cause != NULL && one->use->alive && placing_stays(node->placing, one) &&
+		    (all_are_healthy || !updates_is_healthy(node->placing, one)))
+			buffer_format(out, "; task %u on %s: %s", one->task, one->use->name, cause);
+	}
+}
+
 static int look_at_service(const struct node *node, const struct job *job, struct problem_list *list)
 {
 	struct buffer why = BUFFER_EMPTY;
+	struct buffer checks = BUFFER_EMPTY;
 	struct job_metrics tasks = {0};
 	struct job_facts facts = {.name = job->definition->name, .id = job->periodic != NULL ? job->parent : job->id};
 	if (job_kind(job) != JOB_WORKER) { /* Its builds are services. */
@@ -248,8 +261,11 @@ static int look_at_service(const struct node *node, const struct job *job, struc
 		facts.unplaced = why.size != 0;
 	}
 	facts.why_unplaced = buffer_slice(&why);
+	explain_checks(node, job, facts.none_serves && facts.healthy + facts.unplaced >= facts.desired, &checks);
+	facts.why_unhealthy = buffer_slice(&checks);
 	describe_rollout(node, &job->rollout, &facts);
 	rule_job(list, &facts);
+	buffer_finish(&checks);
 	buffer_finish(&why);
 	return code != 0 ? code : look_at_crashes(node, job, &facts, list);
 }

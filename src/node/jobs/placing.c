@@ -48,6 +48,7 @@ static void clear(struct placing *placing)
 	traffic_clear(placing);
 	table_finish(&placing->volume_waits);
 	table_finish(&placing->serving);
+	placing_clear_check_causes(placing);
 	buffer_finish(&placing->volume_claims);
 	templates_clear(placing);
 	placing->groups.count = placing->awaiting.count = 0;
@@ -461,6 +462,7 @@ void placing_effect(struct node *node, const struct effect *effect)
 		scheduler_released(placing->scheduler, effect->allocation);
 		homes_note_start(placing, effect->allocation, TASK_WAIT_NONE, SLICE(""));
 		table_remove(&placing->serving, effect->allocation);
+		placing_set_check_cause(placing, effect->allocation, SLICE(""));
 		placing->order_at = 0; /* a job may have waited for this */
 		allocation_effect(placing, effect);
 		task_effect(node, effect);

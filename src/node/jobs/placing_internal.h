@@ -153,6 +153,7 @@ struct placing {
 	} mark;
 	struct table volume_waits;   /* why the nodes of these allocations cannot give them their volumes (homes.c) */
 	struct table serving;      /* by allocation: what was last proposed about its check `serves` */
+	struct check_cause *check_causes; /* by allocation (reports.c) */
 	struct buffer volume_claims; /* see volume_copies.c */
 	bool volumes_listed;         /* a tenant has that flag */
 	bool stamps_due;             /* volume_stamps_turn may have work */
@@ -303,6 +304,10 @@ void placing_forget_pending(struct placing *placing, uint64_t id, bool ended); /
 void placing_cannot_order(struct placing *placing, uint64_t id);               /* it has failed */
 void placing_lose(struct placing *placing, uint64_t id, struct slice reason);
 void placing_set_health(struct placing *placing, uint64_t id, bool healthy);
+/* Why an allocation fails its check `health`, or else `serves`. Only the leader knows it; nodes tell each new one. */
+void placing_set_check_cause(struct placing *placing, uint64_t id, struct slice cause); /* empty: it passes */
+const char *placing_check_cause(const struct placing *placing, uint64_t id);            /* or NULL */
+void placing_clear_check_causes(struct placing *placing);
 
 /* groups.c */
 void groups_note(struct placing *placing, const struct job *job); /* it has changed */

@@ -76,6 +76,42 @@ void placing_set_health(struct placing *placing, uint64_t id, bool healthy)
 				.id = id, .event = ALLOCATION_EVENT_CHECKED, .exit_code = -1, .healthy = healthy});
 }
 
+struct check_cause {
+	uint64_t id;
+	struct error cause;
+	UT_hash_handle hh;
+};
+
+void placing_set_check_cause(struct placing *placing, uint64_t id, struct slice cause)
+{
+	struct check_cause *known;
+	HASH_FIND(hh, placing->check_causes, &id, sizeof id, known);
+	if (known == NULL && cause.size != 0) {
+		known = mem_zero(sizeof *known);
+		known->id = id;
+		HASH_ADD(hh, placing->check_causes, id, sizeof known->id, known);
+	}
+	if (cause.size != 0) {
+		error_set(&known->cause, ERR_IO, "%.*s", SLICE_ARGS(cause));
+	} else if (known != NULL) {
+		HASH_DELETE(hh, placing->check_causes, known);
+		mem_free(known);
+	}
+}
+
+const char *placing_check_cause(const struct placing *placing, uint64_t id)
+{
+	const struct check_cause *known;
+	HASH_FIND(hh, placing->check_causes, &id, sizeof id, known);
+	return known != NULL ? known->cause.text : NULL;
+}
+
+void placing_clear_check_causes(struct placing *placing)
+{
+	while (placing->check_causes != NULL)
+		placing_set_check_cause(placing, placing->check_causes->id, SLICE(""));
+}
+
 /* A report is compared with the last proposal, because it may undo one that has not been applied yet. */
 static void set_serving(struct placing *placing, const struct allocation *allocation, bool serving)
 {
@@ -172,6 +208,8 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 			what.healthy = report->healthy != 0;
 			change(placing, &what);
 		}
+		placing_set_check_cause(placing, report->id,
+		                        (struct slice){(const char *)report->text.data, report->text.len});
 		if (report->serving != TASK_SERVING_UNKNOWN)
 			set_serving(placing, allocation, report->serving == TASK_SERVING_YES);
 		stop_if_unwanted(placing, allocation);

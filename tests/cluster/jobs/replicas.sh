@@ -41,6 +41,15 @@ of a job rollout db --wait >/dev/null 2>&1 || fail "the rollout waits for a serv
 is a 3 "SELECT count(DISTINCT node) AS n FROM volume" || fail "two volumes are on one node"
 serving "" || fail "a task is an endpoint before it serves"
 until_true "it is a problem that none serves" says 'no task passes the check `serves`' problems
+until_true "with the cause" says "task 0 on $(node_of 0): sh: exit code 1" problems
+job_file sick "job sick { type = service exec = [\"sleep\", \"1000\"] nodes = \"b\"
+  health = {exec: [\"sh\", \"-c\", \"cat $work/cause >&2; false\"], interval: 200ms, restart: false} }"
+echo "the disk is full" >"$work/cause"
+run_job a sick >/dev/null
+until_true "a problem has the output of a health check" says "healthy; task 0 on b: sh: exit code 1: the disk is full" problems
+echo "the disk hangs" >"$work/cause"
+until_true "and follows it" says "exit code 1: the disk hangs" problems
+of a job stop sick >/dev/null
 
 job_file app 'job app { needs = "db" exec = ["true"] }'
 app=$(run_job a app)

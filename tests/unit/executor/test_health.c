@@ -147,6 +147,44 @@ static void status_of_http_says_how_it_is(void **state)
 	close(answering);
 }
 
+static const char *awaited_cause;
+
+static bool has_cause(uint64_t id)
+{
+	const char *status = strstr(fixture.told[id].text, "status");
+	return is_unhealthy(id) && status != NULL && strcmp(status, awaited_cause) == 0;
+}
+
+static void failing_check_reports_each_new_cause(void **state)
+{
+	static const char *const cases[][2] = {
+		{"HTTP/1.0 503 No\r\ncontent-type: text/plain; charset=utf-8\r\n\r\ndisk full\nmore", "status 503: disk full"},
+		{"HTTP/1.1 500 No\r\nContent-Type: text/plain\r\n\r\nno line end", "status 500: no line end"},
+		{"HTTP/1.1 503 No\r\nContent-Type: text/html\r\n\r\n<html>\n", "status 503"},
+		{"HTTP/1.1 503 No\r\nTransfer-Encoding: chunked\r\nContent-Type: text/plain\r\n\r\n4\r\nlate\r\n0\r\n\r\n",
+	         "status 503: late"},
+		{"HTTP/1.1 502 No\r\nContent-Ty", "status 502"},
+	};
+	(void)state;
+	answering = listen_somewhere(&port.number);
+	struct loop_watch *watch = loop_watch_create(fixture.loop, answering, on_asking, NULL);
+	loop_watch_set(watch, true, false);
+	struct allocation_order order = checked_order(1, JOB_CHECK_HTTP);
+	order.check.no_restart = true;
+	allocations_start(fixture.allocations, &order);
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		answer = cases[i][0];
+		awaited_cause = cases[i][1];
+		wait_until(has_cause, 1);
+	}
+	answer = "HTTP/1.1 200 OK\r\n";
+	wait_until(is_healthy, 1);
+	assert_string_equal(fixture.told[1].text, "");
+	close_asking();
+	loop_watch_destroy(watch);
+	close(answering);
+}
+
 static void command_says_how_it_is_with_the_environment_of_the_task(void **state)
 {
 	struct command_word words[] = {
@@ -200,6 +238,7 @@ int main(int argc, char **argv)
 		FACT(port_that_is_open_is_well_and_a_closed_one_ends_it),
 		FACT(service_on_the_nodes_address_or_on_ipv6_loopback_is_healthy),
 		FACT(status_of_http_says_how_it_is),
+		FACT(failing_check_reports_each_new_cause),
 		FACT(command_says_how_it_is_with_the_environment_of_the_task),
 		FACT(task_is_as_well_as_before_while_the_node_cannot_look),
 	};
