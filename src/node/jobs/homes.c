@@ -68,6 +68,21 @@ bool homes_hold(const struct node *node, const struct allocation *allocation)
 	       strcmp(home.node, allocation->use->name) == 0;
 }
 
+/* This does not depend on the leader's connections, which a new leader has yet to make. */
+bool homes_is_absent(const struct node *node, const struct job *job, uint32_t task, const struct allocation *one,
+                     struct volume_home *ret_home)
+{
+	if (machine_volume_home(node->machine, job->definition, task, ret_home) != 0 || ret_home->bound == 0)
+		return false;
+	if (one != NULL)
+		return losses_is_overdue(node, one);
+	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
+		if (use->alive && use->drain == DRAIN_NONE && strcmp(use->name, ret_home->node) == 0)
+			return false;
+	}
+	return true;
+}
+
 /* The text with which a node of release 0.3 reports such a wait, and what the user is told before and after the node's name. */
 static const struct {
 	const char *reported;

@@ -44,6 +44,9 @@ msec placing_deadline(const struct node *node);
 
 /* job_order.c */
 bool job_has_healthy_task(const struct node *node, const struct job *job);
+/* Whether a service serves, and all that is left of its start or update waits for absent nodes, which have volumes of
+ * its tasks. Then it appends what is left to `left`, unless that is NULL. */
+bool job_awaits_absent_nodes(const struct node *node, const struct job *job, struct buffer *left);
 
 /* plan.c */
 /* Prints, as JSON, what running the jobs of a registration would change. */

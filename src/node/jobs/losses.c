@@ -60,6 +60,13 @@ static msec lost_at(const struct node *node, const struct tenant *tenant, const 
 	return allocation_is_unwanted(allocation) && wait == 0 ? 0 : tenant->absent_since + wait;
 }
 
+bool losses_is_overdue(const struct node *node, const struct allocation *allocation)
+{
+	const struct tenant *tenant = tenant_of(node->placing, allocation->node);
+	return !allocation->use->alive && tenant->absent &&
+	       node->host->clock.now(node->context) - tenant->absent_since >= patience(node, allocation);
+}
+
 static const char *why_lost(const struct allocation *allocation, const char *ended)
 {
 	if (allocation->definition->job->fence)

@@ -205,6 +205,10 @@ bool updates_is_healthy(struct placing *placing, const struct allocation *alloca
 /* homes.c */
 scheduler_home_finder homes_find; /* its context is the node */
 const struct node_use *homes_live_node(const struct node *node, const char *name); /* or NULL */
+/* Whether the task cannot run, because the node of its volumes is drained, or has been away for `lost_after`. `one` is
+ * its allocation, or NULL. */
+bool homes_is_absent(const struct node *node, const struct job *job, uint32_t task, const struct allocation *one,
+                     struct volume_home *ret_home);
 /* Whether the allocation's successor is tied to the same node by its volumes. */
 bool homes_hold(const struct node *node, const struct allocation *allocation);
 /* Takes the text with which a node reports a task that is starting; an empty one when it has ended. */
@@ -277,6 +281,8 @@ void tasks_tell_leader(struct node *node, Clusterd__Wire__TaskReports *message);
 
 /* losses.c */
 void losses_turn(struct node *node);
+/* Whether its node has been away for `lost_after`. An allocation with a volume may still be kept. */
+bool losses_is_overdue(const struct node *node, const struct allocation *allocation);
 
 /* fences.c */
 void fences_placed(struct node *node, const struct allocation *allocation);

@@ -287,6 +287,11 @@ void plan_explain(const struct node *node, uint64_t id, struct buffer *out)
 	json_quote(out, buffer_slice(&why));
 	if (reason != NULL)
 		buffer_format(out, ",\"reason\":\"%s\"", reason);
+	buffer_clear(&why);
+	if (scheduler != NULL && job != NULL && job_awaits_absent_nodes(node, job, &why)) {
+		buffer_append_string(out, ",\"left_for_absent_nodes\":");
+		json_quote(out, buffer_slice(&why));
+	}
 	buffer_append_char(out, '}');
 	buffer_finish(&why);
 }

@@ -286,6 +286,48 @@ static bool canary_is_gone(const struct review *review)
 	       versions_current(review->node) >= FEATURE_STOP_FIRST;
 }
 
+bool job_awaits_absent_nodes(const struct node *node, const struct job *job, struct buffer *left)
+{
+	const struct job_settings *settings = job->definition->job;
+	const struct known_job *known = job_known(node->placing, job->id);
+	const struct review review = {
+		.placing = node->placing, .job = job, .policy = &settings->update, .time = node_time(node)};
+	if (job_kind(job) != JOB_SERVICE || settings->volume_count == 0 || known == NULL ||
+	    (job->rollout.state != ROLLOUT_RUNNING && job->rollout.state != ROLLOUT_COMPLETED) ||
+	    !job_has_healthy_task(node, job))
+		return false;
+	struct buffer absent = BUFFER_EMPTY;
+	uint32_t outdated = 0;
+	uint32_t down = 0; /* as replace_next counts them */
+	bool others_are_well = true;
+	for (uint32_t task = 0; task < job->count && others_are_well; task++) {
+		const struct allocation *one;
+		struct volume_home home;
+		HASH_FIND(by_task, job->allocations, &task, sizeof task, one);
+		if (one != NULL && is_proven(&review, one)) {
+			outdated += allocation_is_outdated(one);
+		} else if ((others_are_well = homes_is_absent(node, job, task, one, &home))) {
+			buffer_format(&absent, "%stask %u waits for %s", absent.size > 0 ? ", " : "", task, home.node);
+			down += one != NULL || settings->serves.kind != JOB_CHECK_NONE;
+		}
+	}
+	bool awaits = others_are_well && absent.size > 0 &&
+	              (outdated == 0 || down >= settings->update.max_parallel || lacks_tasks(node->placing, known, job));
+	if (awaits && left != NULL)
+		buffer_append_slice(left, buffer_slice(&absent));
+	if (awaits && left != NULL && outdated > 0)
+		buffer_format(left, ", and %u running task%s updated only after that", outdated,
+		              outdated == 1 ? " is" : "s are");
+	buffer_finish(&absent);
+	return awaits;
+}
+
+/* `compose up` has left the rest of such an update to the cluster, for whenever the node returns. */
+static bool is_left_for_later(const struct review *review)
+{
+	return review->job->definition->job->project.size != 0 && job_awaits_absent_nodes(review->node, review->job, NULL);
+}
+
 static bool is_late(const struct review *review)
 {
 	struct known_job *known = review->known;
@@ -294,7 +336,7 @@ static bool is_late(const struct review *review)
 		known->progress.proven = review->proven;
 		known->progress.at = review->now;
 	}
-	if (review->shutting_down || job_awaits_others(review->node, review->job, NULL))
+	if (review->shutting_down || job_awaits_others(review->node, review->job, NULL) || is_left_for_later(review))
 		known->progress.at = review->now;
 	return review->now - known->progress.at >= review->policy->deadline;
 }

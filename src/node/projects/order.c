@@ -57,7 +57,7 @@ static enum verdict judge_job(const struct node *node, const struct project_serv
 		return ready ? FAILED : READY;
 	if (job_kind(job) == JOB_WORKER)
 		return job->state == JOB_RUNNING && (!is_changed || rollout == ROLLOUT_COMPLETED) ? READY : AWAITS_JOB;
-	if (is_changed && has_outdated_task(job))
+	if (is_changed && has_outdated_task(job) && !job_awaits_absent_nodes(node, job, NULL))
 		return AWAITS_JOB;
 	if (!ready)
 		return has_running_task(job) || (job->started_ms != 0 && rollout != ROLLOUT_RUNNING) ? READY

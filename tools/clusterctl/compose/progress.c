@@ -73,6 +73,7 @@ struct watched {
 	bool stops;
 	bool only_starts;
 	bool has_warned;
+	bool is_left; /* it serves, and the rest waits for absent nodes */
 };
 
 static bool is(const char *const *row, enum column column, const char *text)
@@ -190,7 +191,8 @@ static enum verdict show(struct compose *compose, const char *const *row, struct
 	if (verdict == FAILED && is(row, HAS_STARTED, "1") && GIVEN(compose, "--detach"))
 		compose_note(compose, "`up --detach` waits until the services are ready");
 	if (verdict == WAITING && explains && is(row, STEP_STATE, "done") && !watched->stops)
-		tell_any_obstacle(compose->context, strtoull(row[ID], NULL, 10), row[SERVICE], &watched->obstacle);
+		watched->is_left = tell_any_obstacle(compose->context, strtoull(row[ID], NULL, 10), row[SERVICE],
+		                                     &watched->obstacle);
 	buffer_finish(&line);
 	return verdict;
 }
@@ -206,7 +208,7 @@ static int show_all(struct compose *compose, const struct compose_words *changes
 		if (strtoull(row[REVISION], NULL, 10) != compose->revision && compose->input.one_off == NULL)
 			return FAIL_WITH(EXIT_FAILED, "another command has replaced this change with revision %s",
 			                 row[REVISION]);
-		enum verdict verdict = show(compose, row, &watched[at / 2], explains);
+		enum verdict verdict = watched[at / 2].is_left ? READY : show(compose, row, &watched[at / 2], explains);
 		*ret_waits = *ret_waits || verdict == WAITING;
 		code = verdict == FAILED ? EXIT_FAILED : code;
 	}

@@ -345,22 +345,27 @@ void tell_obstacle(struct context *context, uint64_t job, struct buffer *told)
 	*told = why;
 }
 
-void tell_any_obstacle(struct context *context, uint64_t job, const char *label, struct buffer *told)
+bool tell_any_obstacle(struct context *context, uint64_t job, const char *label, struct buffer *told)
 {
 	struct buffer why = BUFFER_EMPTY;
 	struct slice reason;
 	struct reply reply;
 	if (!ask_why(context, job, &reply))
-		return;
-	if (json_member(reply.payload, SLICE("reason"), &reason) ||
+		return false;
+	bool is_left = json_get_text(reply.payload, "left_for_absent_nodes", &why)[0] != '\0';
+	if (is_left)
+		fprintf(stderr, "warning: %s serves, but is left unfinished until its nodes are back: %s\n", label,
+		        buffer_string(&why));
+	else if (json_member(reply.payload, SLICE("reason"), &reason) ||
 	    (uint64_t)json_get_number(reply.payload, "waiting") > (uint64_t)json_get_number(reply.payload, "in_backoff"))
 		json_get_text(reply.payload, "why", &why);
-	if (why.size > 0 && !slice_equal(buffer_slice(&why), buffer_slice(told)))
+	if (!is_left && why.size > 0 && !slice_equal(buffer_slice(&why), buffer_slice(told)))
 		fprintf(stderr, "%s: waiting: %s%s", label, buffer_string(&why),
 		        why.data[why.size - 1] == '\n' ? "" : "\n");
 	reply_finish(&reply);
 	buffer_finish(told);
 	*told = why;
+	return is_left;
 }
 
 static void explain(struct context *context, uint64_t id)

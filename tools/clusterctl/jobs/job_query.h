@@ -27,8 +27,9 @@ int print_part(struct context *context, const char *title, const char *sql, cons
 #define OBSTACLE_MS 2000 /* of waiting, before a command asks why */
 /* job.c: tells on stderr what a job waits for, if that is more than room on a node and differs from `told`, which it replaces. */
 void tell_obstacle(struct context *context, uint64_t job, struct buffer *told);
-/* job.c: the same after a label, and also if it waits for room. */
-void tell_any_obstacle(struct context *context, uint64_t job, const char *label, struct buffer *told);
+/* job.c: the same after a label, and also if it waits for room. Returns true if the job serves, and all that is left
+ * waits for absent nodes; then that is what it tells. */
+bool tell_any_obstacle(struct context *context, uint64_t job, const char *label, struct buffer *told);
 /* volume.c: prints the job's volumes for `job status`. */
 int print_volumes(struct context *context, const struct job_ref *job);
 /* job_schedule.c: prints the state of the schedule for `job status`, if the job has one. */
