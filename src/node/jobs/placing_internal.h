@@ -153,6 +153,7 @@ struct placing {
 	} mark;
 	struct table volume_waits;   /* why the nodes of these allocations cannot give them their volumes (homes.c) */
 	struct table serving;      /* by allocation: what was last proposed about its check `serves` */
+	struct check_cause *check_causes; /* by allocation (reports.c) */
 	struct buffer volume_claims; /* see volume_copies.c */
 	bool volumes_listed;         /* a tenant has that flag */
 	bool stamps_due;             /* volume_stamps_turn may have work */
@@ -204,6 +205,10 @@ bool updates_is_healthy(struct placing *placing, const struct allocation *alloca
 /* homes.c */
 scheduler_home_finder homes_find; /* its context is the node */
 const struct node_use *homes_live_node(const struct node *node, const char *name); /* or NULL */
+/* Whether the task cannot run, because the node of its volumes is drained, or has been away for `lost_after`. `one` is
+ * its allocation, or NULL. */
+bool homes_is_absent(const struct node *node, const struct job *job, uint32_t task, const struct allocation *one,
+                     struct volume_home *ret_home);
 /* Whether the allocation's successor is tied to the same node by its volumes. */
 bool homes_hold(const struct node *node, const struct allocation *allocation);
 /* Takes the text with which a node reports a task that is starting; an empty one when it has ended. */
@@ -276,6 +281,8 @@ void tasks_tell_leader(struct node *node, Clusterd__Wire__TaskReports *message);
 
 /* losses.c */
 void losses_turn(struct node *node);
+/* Whether its node has been away for `lost_after`. An allocation with a volume may still be kept. */
+bool losses_is_overdue(const struct node *node, const struct allocation *allocation);
 
 /* fences.c */
 void fences_placed(struct node *node, const struct allocation *allocation);
@@ -303,6 +310,10 @@ void placing_forget_pending(struct placing *placing, uint64_t id, bool ended); /
 void placing_cannot_order(struct placing *placing, uint64_t id);               /* it has failed */
 void placing_lose(struct placing *placing, uint64_t id, struct slice reason);
 void placing_set_health(struct placing *placing, uint64_t id, bool healthy);
+/* Why an allocation fails its check `health`, or else `serves`. Only the leader knows it; nodes tell each new one. */
+void placing_set_check_cause(struct placing *placing, uint64_t id, struct slice cause); /* empty: it passes */
+const char *placing_check_cause(const struct placing *placing, uint64_t id);            /* or NULL */
+void placing_clear_check_causes(struct placing *placing);
 
 /* groups.c */
 void groups_note(struct placing *placing, const struct job *job); /* it has changed */
