@@ -126,6 +126,18 @@ def test_a_deployed_worker_is_replaced_and_one_started_by_hand_stays(cluster, tm
         assert other.client.run("Once", {"name": "next"}) == by_hand.pid
 
 
+def test_a_worker_that_is_often_replaced_is_no_problem(cluster):
+    client = cluster.client
+    cluster.deploy({"max_calls": 1})
+    client.run("Once", {"name": "first"})
+    until(lambda: client.sql("SELECT 1 FROM allocation WHERE state = 'stopped'"))
+    client.transport.write("PUT", "/v1/settings/problem_after", b'{"value": "0s"}')
+    client.start_many("Once", [{"name": str(n)} for n in range(4)])
+    found = []
+    until(lambda: found.extend(client.sql("SELECT kind FROM problem")) or len(cluster.began()) == 5)
+    assert found == []
+
+
 def test_a_retry_waits_until_the_stuck_worker_has_exited(cluster):
     client, stuck = cluster.client, cluster.start(exit_when_stuck=True)
     neighbour = client.start("Once", {"name": "neighbour", "gate": "later"})

@@ -199,3 +199,18 @@ int catalog_backup_stops(struct catalog *catalog, uint64_t job, struct slice dur
 	statement_end(statement);
 	return result;
 }
+
+int catalog_task_stopped_with(struct catalog *catalog, uint64_t job, uint32_t task, uint32_t exit_code)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_TASK_STOPPED_WITH, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, job);
+	bind_number(statement, 2, task);
+	bind_number(statement, 3, exit_code);
+	if ((result = statement_row(catalog, statement)) == 1)
+		result = column_number(statement, 0) != 0;
+	statement_end(statement);
+	return result;
+}

@@ -66,7 +66,9 @@
 	  " WHERE job = ?1 AND backup_stop AND finished_ms >= (SELECT min(submitted_ms) FROM job" \
 	  "  WHERE name = ?2 AND type = 'batch' AND finished_ms IS NULL)" \
 	  " AND NOT EXISTS (SELECT 1 FROM allocation INDEXED BY allocation_job" \
-	  "  WHERE job = ?1 AND task = a.task AND id > a.id AND finished_ms IS NOT NULL)")
+	  "  WHERE job = ?1 AND task = a.task AND id > a.id AND finished_ms IS NOT NULL)") \
+	X(STATEMENT_TASK_STOPPED_WITH, "SELECT state = 'stopped' AND exit_code IS ?3 FROM allocation" \
+	  " INDEXED BY allocation_job WHERE job = ?1 AND task = ?2 AND finished_ms IS NOT NULL ORDER BY id DESC LIMIT 1")
 /* clang-format on */
 
 struct catalog;
@@ -119,5 +121,7 @@ int catalog_crashes(struct catalog *catalog, uint64_t job, msec since, msec ret_
 /* Each task of the job whose last finished attempt was stopped for a backup, during an active batch job named `during`. */
 int catalog_backup_stops(struct catalog *catalog, uint64_t job, struct slice during,
                          void (*each)(void *context, uint32_t task), void *context);
+/* Whether the task's last finished attempt has stopped with this exit code. Returns 1, 0 or an ERR_ code. */
+int catalog_task_stopped_with(struct catalog *catalog, uint64_t job, uint32_t task, uint32_t exit_code);
 
 #endif

@@ -2,6 +2,7 @@
  * queues and the calls that have had trouble, so healthy instances cost nothing. */
 #include "node/calls/internal.h"
 
+#include "catalog/tables/problems.h"
 #include "coordinator/problems/notice.h"
 #include "coordinator/problems/rules.h"
 #include "coordinator/state/cluster/problems.h"
@@ -64,6 +65,15 @@ static struct slice name_of(const struct call *call)
 	return call->process->duty == DUTY_CALL ? call->process->name : call->owner->workflow->name;
 }
 
+/* If the successor cannot start, that is a problem of its job. */
+static bool awaits_replacement(const struct node *node, const struct call *call)
+{
+	const struct build *build = call_build(node->machine, call);
+	const struct job *child = build != NULL ? build_child_job(node->machine, build) : NULL;
+	return child != NULL && child->count > 0 &&
+	       catalog_task_stopped_with(node->catalog, child->id, 0, WORKER_EXIT_REPLACE) == 1;
+}
+
 static void take_unserved(void *context, uint64_t instance, uint32_t ref, size_t count)
 {
 	struct search *search = context;
@@ -79,7 +89,8 @@ static void take_unserved(void *context, uint64_t instance, uint32_t ref, size_t
 	else
 		calls.how = HELD_NO_PLACE;
 	calls.why = buffer_slice(&search->why);
-	count_calls(search, call, calls);
+	if (calls.how != HELD_NO_WORKER || !awaits_replacement(search->node, call))
+		count_calls(search, call, calls);
 }
 
 /* An attempt that has been running for long is taken to be succeeding. */

@@ -172,6 +172,20 @@ static int excuse_planned_stops(const struct node *node, const struct job *job, 
 	return catalog_backup_stops(node->catalog, job->id, SLICE(BACKUP_JOB_NAME), excuse_task, &stops);
 }
 
+/* A worker that has asked to be replaced is not expected until its successor is healthy, or has failed. */
+static int excuse_replaced_workers(const struct node *node, const struct job *job, struct job_facts *facts)
+{
+	struct planned_stops stops = {node, job, facts};
+	for (uint32_t task = 0; job_is_build(job) && task < job->count && facts->healthy < facts->desired; task++) {
+		int code = catalog_task_stopped_with(node->catalog, job->id, task, WORKER_EXIT_REPLACE);
+		if (code < 0)
+			return code;
+		if (code == 1)
+			excuse_task(&stops, task);
+	}
+	return 0;
+}
+
 static bool is_drained(const struct node *node, const char *name)
 {
 	const struct node_use *use = machine_nodes(node->machine);
@@ -253,6 +267,7 @@ static int look_at_service(const struct node *node, const struct job *job, struc
 		facts.unplaced = count_unplaced(node, job) + homes_count_waiting(node, job);
 	}
 	int code = excuse_planned_stops(node, job, &facts);
+	code = code != 0 ? code : excuse_replaced_workers(node, job, &facts);
 	look_at_replicas(node, job, &facts);
 	if (facts.unplaced > 0)
 		plan_why(node, job, &why);
