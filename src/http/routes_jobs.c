@@ -160,8 +160,8 @@ static void change_rollout(struct exchange *exchange)
 }
 
 /* A worker job ends when its first build is refused. A client that waits for the rollout must still see it fail. */
-#define ROLLOUTS_AND_REFUSALS                                                                                  \
-	"(SELECT * FROM rollout UNION ALL SELECT id, 'start', 'failed', version, NULL, error, submitted_ms,"   \
+#define ROLLOUTS_AND_REFUSALS                                                                                \
+	"(SELECT * FROM rollout UNION ALL SELECT id, 'start', 'failed', version, NULL, error, submitted_ms," \
 	" finished_ms, 0, 0, 0, 0 FROM job WHERE type = 'worker' AND state = 'failed' AND started_ms IS NULL)"
 
 static void show_rollout(struct exchange *exchange)

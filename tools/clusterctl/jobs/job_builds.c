@@ -102,7 +102,9 @@ long long current_build(struct context *context, const struct job_ref *job)
 void tell_left_behind(struct context *context, const struct job_ref *job, long long build)
 {
 	static const char sql[] = WITH_BUILDS
-		" SELECT job, instances, failed, (SELECT move IS NOT 'never' FROM b WHERE state = 'current')"
+		" SELECT job, instances, failed, (SELECT move IS NOT 'never' FROM b WHERE state = 'current'),"
+		" (SELECT count(*) FROM pi_instance WHERE worker_job = b.job AND build = b.build AND finished_ms IS "
+	        "NULL)"
 		" FROM b WHERE build = CAST(?2 AS INTEGER) AND build <> (SELECT version FROM job WHERE id = CAST(?1 AS "
 		"INTEGER))";
 	struct buffer row = BUFFER_EMPTY;
@@ -113,11 +115,18 @@ void tell_left_behind(struct context *context, const struct job_ref *job, long l
 		fprintf(stderr, "warning: cannot count the instances of build %lld: %s\n", build, context->error.text);
 	} else if (row.size != 0) {
 		const char *name = row_text(&row, 0, &text);
-		long long unfinished = row_number(&row, 1);
-		fprintf(stderr, "%s: %lld unfinished instance%s on build %lld%s\n", name, unfinished,
-		        unfinished == 1 ? " stays" : "s stay", build,
-		        unfinished > 0 && row_number(&row, 3) != 0 ? ", but each tries to move when it next has work"
-		                                                   : "");
+		long long unfinished = row_number(&row, 4);
+		long long plain = row_number(&row, 1) - unfinished;
+		if (plain > 0)
+			fprintf(stderr,
+			        "%s: its plain tasks (%lld) run on the restored build, if that has their signature\n",
+			        name, plain);
+		if (plain == 0 || unfinished > 0)
+			fprintf(stderr, "%s: %lld unfinished instance%s on build %lld%s\n", name, unfinished,
+			        unfinished == 1 ? " stays" : "s stay", build,
+			        unfinished > 0 && row_number(&row, 3) != 0
+			                ? ", but each tries to move when it next has work"
+			                : "");
 		if (unfinished > 0)
 			fprintf(stderr,
 			        "When the revert has completed, move them with: clusterctl workflow move --all --build "
