@@ -103,6 +103,24 @@ def unsendable():
     return object()
 
 
+@task
+def total():
+    return {"sum": decimal.Decimal("1.5"), "days": (datetime.date(2026, 1, 2),)}
+
+
+@workflow
+async def doubled(ctx) -> str:
+    return str(2 * (await ctx.call(total))["sum"])
+
+
+@task(bind=True, max_retries=1)
+def gives_up(self):
+    try:
+        self.retry(countdown=0.01)
+    except self.MaxRetriesExceededError:
+        return self.request.retries
+
+
 @task(ignore_result=True)
 def ignored():
     return object()
@@ -191,8 +209,16 @@ def test_retry_ends_with_its_exception(anywhere):
         again(False)
 
 
+def test_a_task_has_celerys_exceptions(anywhere):
+    assert gives_up.delay().get() == 1
+
+
+def test_results_keep_their_types(anywhere):
+    assert total.delay().get() == total()
+
+
 def test_a_result_without_a_json_form(anywhere):
-    assert "cannot be sent as JSON" in str(failure_of(unsendable.delay()))
+    assert "has no JSON form" in str(failure_of(unsendable.delay()))
     assert ignored.delay().get() is None
 
 
@@ -259,6 +285,7 @@ def test_a_test_does_not_use_the_address_in_the_settings(node):
 def test_clients_workflows_and_schedules_take_these_tasks(node):
     client = get_client()
     assert client.run(chain, 2) == "['ann 2', False]"
+    assert (client.run(total), client.run(doubled)) == (total(), "3.0")
     assert client.run(loose, uuid.UUID(int=0)) == repr([uuid.UUID(int=0), False])
     assert client.run(loose.cluster_name, {"id": 1}) == "[1, False]"
     name = yearly.cluster_name

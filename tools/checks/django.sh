@@ -1,5 +1,5 @@
 #!/bin/bash
-# clusterd.django with Django 4.2, 5.2 and 6.0, and examples/django deployed with PostgreSQL, under faults.
+# clusterd.django with Django 4.2, 5.2, 6.0 and 6.1, and examples/django deployed with PostgreSQL, under faults.
 . "$(dirname "$0")/../build_lib.sh"
 
 hash micromamba 2>/dev/null || { echo "this step needs micromamba, to install Python 3.12 and PostgreSQL" >&2 && exit 1; }
@@ -17,7 +17,7 @@ fi
 export PATH=$work/env/bin:$PATH PYTHONPATH=$PWD/tests/sdk PYTHONDONTWRITEBYTECODE=1
 run_pytest() { python3 -m pytest -q -p no:cacheprovider -p no:django "$@"; }
 
-for version in 4.2 5.2 6.0; do
+for version in 4.2 5.2 6.0 6.1; do
 	echo "Django $version"
 	quietly build/django.log pip install "django~=$version.0"
 	run_pytest tests/sdk/test_django.py

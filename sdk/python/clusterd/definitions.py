@@ -112,8 +112,9 @@ class Definition:
                 hints[each.name] = typing.Optional[hints[each.name]]
         return hints
 
-    @property
+    @functools.cached_property
     def result(self) -> Any:
+        """The type into which a caller decodes the result."""
         return self.hints.get("return", Any)
 
     def bind(self, positional: Sequence[Any], named: Arguments, refuses: Callable[[], bool] = always) -> dict[str, Any]:

@@ -394,7 +394,7 @@ class Execution:
 
     def _encode_result(self, result: Any) -> Any:
         """Without an annotation it is for people or other programs, so a masked secret may be intended."""
-        name, hint = self.definition.name, self.definition.result
+        name, hint = self.definition.name, self.definition.hints.get("return", Any)
         try:
             value = to_checked_json(result, hint, "the result", lambda: hint not in (Any, type(None)))
             encode_value(value)

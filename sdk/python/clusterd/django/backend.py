@@ -126,7 +126,7 @@ class Backend(BaseTaskBackend):
             finished_at=_time(row.get("finished_ms")), worker_ids=[call.get("node") or ""] * call.get("attempts", 0),
         )
         if row["state"] == "completed":
-            _set(result, status=TaskResultStatus.SUCCESSFUL, _return_value=row["result"])
+            _set(result, status=TaskResultStatus.SUCCESSFUL, _return_value=from_tagged(row["result"], {}))
         elif row["state"] not in ("running", "paused"):
             path = ((row["failure"] or {}).get("details") or {}).get("class", "clusterd.WorkflowError")
             text = (row["failure"] or {}).get("traceback") or row["error"] or row["state"]

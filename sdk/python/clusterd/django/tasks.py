@@ -1,7 +1,7 @@
 """The decorator `task`, which makes a plain task with the options and methods that Celery's users call most.
 
 As in Celery, annotations have no effect. So a task is declared without parameters, and each argument carries its type,
-as the result of `ctx.run` does.
+as the result of `ctx.run` does. So does the task's result.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ from asgiref.sync import async_to_sync
 
 from ..calls import current_call
 from ..clients.starts import prepare_start
+from ..converters import register_converter
 from ..definitions import Arguments, Definition, guarded
 from ..errors import NonRetryableError, RetryableError, message_of
 from ..logs import log, warn
@@ -56,15 +57,22 @@ class Result(NamedTuple):
     simulation: ContextManager[Any] = contextlib.nullcontext()
 
     def get(self, timeout: float | None = None) -> Any:
-        """Waits like Client.wait, and returns the result as plain JSON. Before the commit, it raises APIError."""
+        """Waits like Client.wait, and returns the result. Before the commit, it raises APIError."""
         with self.simulation:
-            return get_client().wait(self.key, timeout)
+            return from_tagged(get_client().wait(self.key, timeout), {})
+
+
+class _TaggedResult:
+    """The result type that `ctx.call` and `Client.run` see, so that they restore the types too."""
+
+
+register_converter(_TaggedResult, repr, lambda data: from_tagged(data, {}))
 
 
 class _Definition(Definition):
     def __init__(self, task: Task, function: Callable[..., Any], settings: Arguments) -> None:
         super().__init__("task", task.cluster_name, task._attempt, settings)
-        self.hints = {"return": Any}
+        self.hints, self.result = {"return": Any}, _TaggedResult
         self._signature = inspect.signature(function, follow_wrapped=False)  # A decorator may add arguments.
 
     def bind(self, positional: Sequence[Any], named: Arguments, refuses: Callable[[], bool] = always) -> dict[str, Any]:
@@ -105,6 +113,8 @@ def _spaced(rate_limit: str | float | None) -> str | None:
 
 class Task:
     """What `task` returns. Calling it runs the function here. A worker calls it too, so a `base` can wrap that."""
+
+    Retry, MaxRetriesExceededError = Retry, MaxRetriesExceededError
 
     def __init__(
         self, function: Callable[..., Any], *, name: str | None = None, bind: bool = False, queue: str | None = None,
@@ -163,7 +173,10 @@ class Task:
                 raise
             log.error("%s failed in workflow %d", self.name, call.instance, exc_info=error)
             raise final(error) from error
-        return None if self._ignore_result else result
+        try:
+            return None if self._ignore_result else to_checked_tags(result, {}, "the result")
+        except TypeError as error:
+            raise final(error) from error
 
     def retry(
         self, *, exc: BaseException | None = None, countdown: Seconds | None = None,

@@ -543,16 +543,17 @@ class Simulation:
 
 def _around_task(task: Definition) -> Definition:
     """Returns a workflow that does what the cluster does for a plain task."""
+    encoded_as = task.hints.get("return", Any)  # The result of a Django task is decoded in another way.
 
     async def run(ctx: Context, /, **arguments: Any) -> Any:
         try:
-            return await ctx._invoke("call", Target(task.name, to_json(arguments), task.result, task))
+            return await ctx._invoke("call", Target(task.name, to_json(arguments), encoded_as, task))
         except StepError as error:
             failure = {"error": error.message, "type": error.type, "traceback": error.traceback}
             ctx._execution.end("fail", {**failure, "details": to_json(error.details)})
 
     workflow = Definition("workflow", task.name, run)
-    workflow.hints = {"return": task.result}
+    workflow.hints, workflow.result = {"return": encoded_as}, task.result
     return workflow
 
 
