@@ -171,6 +171,7 @@ static void run(void *context)
 		enum clusterd_standing standing = clusterd_contender_standing(bridge->contender);
 		if (standing == CLUSTERD_HOLDS && !bridge->failed && may_start(bridge))
 			run_flows(bridge);
+		problems_run(bridge, standing == CLUSTERD_HOLDS);
 		if (standing == CLUSTERD_LOST || bridge->failed)
 			leave_election(bridge);
 	}
@@ -182,6 +183,7 @@ static void stop(void *state)
 {
 	struct bridge *bridge = state;
 	leave_election(bridge);
+	problems_destroy(bridge->problems);
 	options_finish(&bridge->options);
 	free(bridge);
 }
@@ -197,6 +199,7 @@ static int start(struct clusterd_extension *extension, void **ret_state, struct 
 		stop(bridge);
 		return code;
 	}
+	bridge->problems = problems_create(bridge);
 	bridge->timer = clusterd_timer_create(extension, run, bridge);
 	bridge_wake(bridge);
 	*ret_state = bridge;

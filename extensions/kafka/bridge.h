@@ -5,6 +5,7 @@
 #ifndef KAFKA_BRIDGE_H
 #define KAFKA_BRIDGE_H
 
+#include "partitions.h"
 #include "scan.h"
 
 #include <clusterd_extension.h>
@@ -34,6 +35,7 @@ struct options {
 	uint64_t takeover_ms;
 	uint64_t stall_ms;
 	size_t value_max; /* of a produced message */
+	int64_t commit_ms;
 	rd_kafka_conf_t *producer;
 	rd_kafka_conf_t *consumer;
 	char **secrets; /* values from the properties file */
@@ -74,6 +76,8 @@ struct bridge {
 	struct clusterd_request *pause_query;
 	int64_t pause_query_ms; /* when to ask again */
 	int64_t metrics[METRICS];
+	struct problems *problems;
+	size_t batch_max[TOPICS]; /* the bytes that may be on their way, once a batch was too large; 0: any number */
 	/* These exist only while this node runs the bridge. */
 	struct connection *connection;
 	struct reader *readers[INPUT_TOPICS];
@@ -85,12 +89,33 @@ void bridge_wake(void *bridge);
 /* Counts an error, and logs it unless another one was logged recently. */
 void bridge_warn(struct bridge *bridge, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
+/* problems.c */
+
+/* A topic can be held up at each of these. */
+enum stage { STAGE_LOOKUP, STAGE_TRANSFER, STAGE_CLUSTER, STAGES };
+
+struct problems *problems_create(struct bridge *bridge);
+void problems_destroy(struct problems *problems); /* accepts NULL */
+void problems_run(struct bridge *bridge, bool holds_election);
+/* Also calls bridge_warn. */
+void problem_begin(struct bridge *bridge, enum topic topic, enum stage stage, const char *format, ...)
+	__attribute__((format(printf, 4, 5)));
+void problem_end(struct bridge *bridge, enum topic topic, enum stage stage);
+bool problem_is_known(const struct bridge *bridge, enum topic topic, enum stage stage);
+/* An error that names no topic, such as a refused login. It is added to the causes until a lookup succeeds. */
+void problems_note_client_error(struct bridge *bridge, const char *text);
+void problems_note_loss(struct bridge *bridge, enum topic topic, const struct loss *loss);
+
 /* connection.c */
+
+enum outcome { OUTCOME_STORED, OUTCOME_REFUSED, OUTCOME_TOO_LARGE /* even in a batch of its own */ };
 
 /* Receives the broker's answer to each message. It must stay valid until then, or until the connection is closed. */
 struct delivery {
-	void (*done)(void *context, bool delivered);
+	void (*done)(void *context, enum outcome outcome);
 	void *context;
+	enum topic topic; /* set by connection_send, as is `size` */
+	size_t size;
 };
 
 struct output {
@@ -101,8 +126,8 @@ struct output {
 	struct delivery *delivery;
 };
 
-/* A connection for the history writes only to Results. It is broken once a message is refused.
- * The other kind serves all other topics. NULL: it failed, and the reason is logged. */
+/* A connection for the history writes only to Results. It is broken once a message is refused, except for its
+ * size. The other kind serves all other topics. NULL: it failed, and the reason is logged. */
 struct connection *connection_open(struct bridge *bridge, bool for_history);
 bool connection_is_broken(const struct connection *connection); /* it must be closed */
 void connection_close(struct connection *connection);           /* returns immediately; accepts NULL */
@@ -111,8 +136,9 @@ bool connection_run(struct connection *connection);
 /* False: the message was not queued, for example because the queue is full; try again later. */
 bool connection_send(struct connection *connection, const struct output *output);
 rd_kafka_message_t *connection_receive(struct connection *connection, enum topic topic);
-/* Lets the consumer commit the offsets up to and including `offset`. */
-void connection_acknowledge(struct connection *connection, enum topic topic, int32_t partition, int64_t offset);
+/* Lets the consumer commit the offsets up to and including this message. */
+void connection_acknowledge(struct connection *connection, enum topic topic, int32_t partition,
+                            struct message_identity message);
 
 /* reader.c */
 
@@ -130,8 +156,9 @@ struct input {
 	TAILQ_ENTRY(input) entry;
 	struct bridge *bridge;
 	enum input_state state;
+	enum topic topic;
 	int32_t partition;
-	int64_t offset;
+	struct message_identity identity;
 	int64_t timestamp;
 	struct span key;
 	struct span value;
@@ -144,6 +171,7 @@ struct input {
 	uint64_t instance; /* that it refers to, once the handler knows */
 	bool ordered;      /* it is known to wait for the earlier messages of its partition */
 	char reason[CLUSTERD_ERROR_TEXT];
+	size_t copy_max; /* the bytes of value and headers that its dead letter may have */
 	struct delivery delivery;
 	char bytes[];
 };

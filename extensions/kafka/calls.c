@@ -57,13 +57,17 @@ static struct clusterd_call *assignment_end(struct assignment *assignment)
 	return call;
 }
 
-static void assignment_delivered(void *context, bool delivered)
+static void assignment_delivered(void *context, enum outcome outcome)
 {
 	struct assignment *assignment = context;
-	assignment->state = delivered ? SENT : UNSENT;
-	assignment->calls->bridge->metrics[METRIC_ASSIGNMENTS] += delivered;
+	assignment->state = outcome == OUTCOME_STORED ? SENT : UNSENT;
+	assignment->calls->bridge->metrics[METRIC_ASSIGNMENTS] += outcome == OUTCOME_STORED;
 	if (assignment->call == NULL)
 		assignment_free(assignment);
+	else if (outcome == OUTCOME_TOO_LARGE)
+		clusterd_call_fail(assignment_end(assignment),
+		                   "the arguments do not fit in a Kafka message; raise the topic's max.message.bytes",
+		                   true);
 }
 
 /* Returns false if the producer takes no more for now. */
@@ -109,7 +113,7 @@ static void called(void *context, struct clusterd_call *call)
 	assignment->calls = calls;
 	assignment->key = (struct call_key){clusterd_call_instance(call), clusterd_call_reference(call)};
 	assignment->call = call;
-	assignment->delivery = (struct delivery){assignment_delivered, assignment};
+	assignment->delivery = (struct delivery){.done = assignment_delivered, .context = assignment};
 	clusterd_call_set_data(call, assignment);
 	TAILQ_INSERT_TAIL(&calls->assignments, assignment, entry);
 	HASH_ADD(hh, calls->open, key, sizeof assignment->key, assignment);
@@ -131,7 +135,9 @@ static void connection_changed(void *context, const struct clusterd_error *error
 {
 	struct calls *calls = context;
 	if (error != NULL)
-		bridge_warn(calls->bridge, "cannot serve calls: %s", error->text);
+		problem_begin(calls->bridge, TOPIC_ASSIGNMENT, STAGE_CLUSTER, "cannot serve calls: %s", error->text);
+	else
+		problem_end(calls->bridge, TOPIC_ASSIGNMENT, STAGE_CLUSTER);
 }
 
 static void ignore(struct input *input)
@@ -287,7 +293,7 @@ struct calls *calls_create(struct bridge *bridge)
 	options.context = calls;
 	if (clusterd_worker_create(bridge->client, &options, &calls->worker, &error) == 0)
 		return calls;
-	bridge_warn(bridge, "cannot serve calls: %s", error.text);
+	connection_changed(calls, &error);
 	free(calls);
 	return NULL;
 }

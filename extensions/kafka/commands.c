@@ -19,7 +19,7 @@ static char *message_id(const struct input *input, struct span id)
 	if (id.size != 0)
 		return span_unquote(id);
 	snprintf(key, sizeof key, "kafka:%s:%" PRId32 ":%" PRId64 ":%" PRId64, input->bridge->options.prefix,
-	         input->partition, input->offset, input->timestamp);
+	         input->partition, input->identity.offset, input->timestamp);
 	return allocated(strdup(key));
 }
 

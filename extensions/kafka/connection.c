@@ -1,5 +1,5 @@
-/* The librdkafka clients: one producer, and a consumer for each input topic. Creating a client, looking up partitions
- * and destroying a client can all block, so a thread does these. The node's loop only adds to and takes from the
+/* The librdkafka clients: one producer, a consumer for each input topic, and one for identity.h. Creating a client,
+ * looking up partitions and destroying a client can all block, so a thread does these. The node's loop only adds to and takes from the
  * clients' queues. After connection_close the thread owns the connection, and frees it without anyone waiting.
  *
  * Only one node runs the bridge, so a consumer assigns itself all partitions and uses its group only to store offsets.
@@ -7,9 +7,9 @@
  *
  * The history has a connection of its own, which can be replaced after a refusal without disturbing any call. */
 #include "bridge.h"
-#include "partitions.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <signal.h>
@@ -22,7 +22,11 @@
 #include <unistd.h>
 
 #define PRODUCER INPUT_TOPICS /* its index among the clients */
-#define CLIENTS (INPUT_TOPICS + 1)
+#define CHECKER (INPUT_TOPICS + 1)
+#define CLIENTS (INPUT_TOPICS + 2)
+#define NO_NEWS INT_MIN
+#define UNANSWERED_MS 5000 /* after which a write counts as held up */
+#define RECORD_OVERHEAD 32
 #define LOOKUP_INTERVAL_MAX_MS 15000
 #define LOOKUPS_PER_STALL 4
 #define EXIT_WAIT_MS 3000
@@ -36,8 +40,20 @@ struct client {
 	rd_kafka_queue_t *messages;
 	char topic[TOPIC_NAME_SIZE];
 	struct partitions *partitions; /* of a consumer */
-	atomic_int lookup_error;       /* for the loop to log */
-	atomic_bool stalled;
+	/* From the thread to the loop */
+	atomic_int lookup_error; /* 0, an error or NO_NEWS */
+	atomic_bool caught_up, behind, stalled;
+};
+
+/* The messages for one topic that the broker has not answered. */
+struct unanswered {
+	size_t count, bytes;
+	size_t peak_count, peak_bytes; /* since there were none */
+	int64_t answered_ms;           /* or when the first was sent */
+	/* librdkafka retries silently, so the thread looks for the cause while the topic is held up. */
+	char topic[TOPIC_NAME_SIZE];
+	atomic_bool is_held_up;
+	atomic_int lookup_error, in_sync, replicas;
 };
 
 struct connection {
@@ -49,6 +65,8 @@ struct connection {
 	int64_t queued_bytes;
 	int64_t progress_ms; /* when the producer last got an answer or had nothing to wait for */
 
+	struct unanswered outputs[TOPICS];
+	int64_t commit_ms;
 	bool for_history;
 	int64_t stall_ms;
 	int descriptor; /* readable when a queue is no longer empty */
@@ -73,14 +91,14 @@ static bool client_create(struct connection *connection, struct client *client, 
 	rd_kafka_set_log_queue(client->handle, NULL);
 	client->events = rd_kafka_queue_get_main(client->handle);
 	rd_kafka_queue_io_event_enable(client->events, connection->descriptor, &wake_count, sizeof wake_count);
-	if (type == RD_KAFKA_PRODUCER)
+	if (client >= &connection->clients[PRODUCER])
 		return true;
 	client->messages = rd_kafka_queue_get_consumer(client->handle);
 	if (client->messages == NULL) {
 		snprintf(connection->failure, sizeof connection->failure, "the property group.id is empty");
 		return false;
 	}
-	client->partitions = partitions_create(client->handle, client->topic);
+	client->partitions = partitions_create(client->handle, connection->clients[CHECKER].handle, client->topic);
 	rd_kafka_queue_io_event_enable(client->messages, connection->descriptor, &wake_count, sizeof wake_count);
 	return true;
 }
@@ -100,19 +118,42 @@ static void client_destroy(struct client *client)
 
 static rd_kafka_resp_err_t look_up(struct connection *connection, struct client *client)
 {
-	int count = 0;
-	rd_kafka_resp_err_t code = partitions_count(client->handle, client->topic, &count);
+	struct topic_facts facts;
+	int64_t stalled_ms = 0;
+	rd_kafka_resp_err_t code = partitions_look_up(client->handle, client->topic, &facts);
 	if (client->partitions == NULL || connection->closing)
 		return code;
 	if (code != 0) {
 		partitions_excuse(client->partitions);
 		return code;
 	}
-	partitions_renew(client->partitions);
-	code = partitions_assign(client->partitions, count);
-	if (!connection->closing && partitions_stalled_ms(client->partitions) >= connection->stall_ms)
+	rd_kafka_resp_err_t committing = partitions_commit(client->partitions, true);
+	rd_kafka_resp_err_t assigning = partitions_assign(client->partitions, facts.count);
+	if (!connection->closing)
+		code = partitions_watch(client->partitions, &stalled_ms);
+	client->caught_up = stalled_ms < 0;
+	client->behind = stalled_ms >= connection->stall_ms / LOOKUPS_PER_STALL;
+	if (stalled_ms >= connection->stall_ms)
 		client->stalled = true;
-	return code;
+	return assigning != 0 ? assigning : committing != 0 ? committing : code;
+}
+
+/* The next lookup reports what fails here. */
+static void commit_and_explain(struct connection *connection)
+{
+	for (size_t i = 0; i < INPUT_TOPICS && !connection->closing; i++)
+		if (connection->clients[i].partitions != NULL)
+			partitions_commit(connection->clients[i].partitions, false);
+	for (struct unanswered *output = connection->outputs; output < connection->outputs + TOPICS; output++) {
+		struct topic_facts facts = {0};
+		if (!output->is_held_up || connection->closing)
+			continue;
+		rd_kafka_resp_err_t code = partitions_look_up(connection->clients[PRODUCER].handle, output->topic,
+		                                              &facts);
+		output->in_sync = facts.in_sync;
+		output->replicas = facts.replicas;
+		output->lookup_error = code;
+	}
 }
 
 /* Returns the number of milliseconds until the next lookup. */
@@ -159,7 +200,7 @@ static void *run_thread(void *context)
 	struct connection *connection = context;
 	struct timespec until;
 	bool created = true;
-	for (size_t i = 0; i < CLIENTS && created; i++) {
+	for (size_t i = CLIENTS; created && i-- > 0;) { /* The consumers refer to the checker. */
 		if (connection->clients[i].configuration != NULL)
 			created = client_create(connection, &connection->clients[i],
 			                        i == PRODUCER ? RD_KAFKA_PRODUCER : RD_KAFKA_CONSUMER);
@@ -167,8 +208,18 @@ static void *run_thread(void *context)
 	pthread_once(&once, register_exit_handler); /* after theirs, so that it runs first */
 	connection->state = created ? OPEN : FAILED;
 	eventfd_write(connection->descriptor, 1);
+	int64_t lookup_ms = 0;
 	do {
-		int64_t interval_ms = look_up_topics(connection);
+		if (partitions_now_ms() >= lookup_ms) {
+			int64_t pause_ms = look_up_topics(connection);
+			lookup_ms = partitions_now_ms() + pause_ms;
+		}
+		if (created)
+			commit_and_explain(connection);
+		int64_t interval_ms = lookup_ms - partitions_now_ms();
+		interval_ms = interval_ms > connection->commit_ms ? connection->commit_ms
+		              : interval_ms > 0                   ? interval_ms
+		                                                  : 0;
 		clock_gettime(CLOCK_MONOTONIC, &until);
 		int64_t nanoseconds = until.tv_nsec + interval_ms * 1000000;
 		until = (struct timespec){until.tv_sec + nanoseconds / 1000000000, nanoseconds % 1000000000};
@@ -219,6 +270,14 @@ struct connection *connection_open(struct bridge *bridge, bool for_history)
 	sem_init(&connection->closed, 0, 0);
 	connection->for_history = for_history;
 	connection->stall_ms = (int64_t)bridge->options.stall_ms;
+	connection->commit_ms = bridge->options.commit_ms;
+	for (size_t i = 0; i < CLIENTS; i++)
+		connection->clients[i].lookup_error = NO_NEWS;
+	for (size_t i = 0; i < TOPICS; i++) {
+		memcpy(connection->outputs[i].topic, bridge->options.topics[i], TOPIC_NAME_SIZE);
+		connection->outputs[i].lookup_error = NO_NEWS;
+		connection->outputs[i].answered_ms = bridge->now_ms;
+	}
 	struct client *producer = &connection->clients[PRODUCER];
 	producer->configuration = rd_kafka_conf_dup(bridge->options.producer);
 	if (for_history) {
@@ -229,6 +288,11 @@ struct connection *connection_open(struct bridge *bridge, bool for_history)
 		memcpy(connection->clients[i].topic, bridge->options.topics[i], TOPIC_NAME_SIZE);
 		if (bridge->options.consumes[i])
 			connection->clients[i].configuration = rd_kafka_conf_dup(bridge->options.consumer);
+	}
+	if (!for_history &&
+	    (bridge->options.consumes[TOPIC_COMMAND] || bridge->options.consumes[TOPIC_SEQUENCE_REQUEST])) {
+		connection->clients[CHECKER].configuration = rd_kafka_conf_dup(bridge->options.consumer);
+		rd_kafka_conf_set(connection->clients[CHECKER].configuration, "enable.partition.eof", "true", NULL, 0);
 	}
 	int code = start_thread(connection);
 	if (code != 0) {
@@ -262,6 +326,22 @@ static void count_message(struct connection *connection, size_t size, int change
 	connection->bridge->metrics[METRIC_QUEUED_BYTES] += change * (int64_t)size;
 }
 
+/* A batch has at most the bytes that are on their way, so limiting those makes it smaller. */
+static enum outcome take_refusal(struct connection *connection, enum topic topic, rd_kafka_resp_err_t code)
+{
+	struct bridge *bridge = connection->bridge;
+	const struct unanswered *output = &connection->outputs[topic];
+	problem_begin(bridge, topic, STAGE_TRANSFER, "cannot write to %s, retrying: %s", output->topic,
+	              rd_kafka_err2str(code));
+	if (code != RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE && code != RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE)
+		connection->broken |= connection->for_history;
+	else if (output->peak_count == 1)
+		return OUTCOME_TOO_LARGE;
+	else if (bridge->batch_max[topic] == 0 || bridge->batch_max[topic] > output->peak_bytes / 2)
+		bridge->batch_max[topic] = output->peak_bytes / 2;
+	return OUTCOME_REFUSED;
+}
+
 static void report_deliveries(struct connection *connection, rd_kafka_event_t *event)
 {
 	struct bridge *bridge = connection->bridge;
@@ -269,14 +349,36 @@ static void report_deliveries(struct connection *connection, rd_kafka_event_t *e
 	connection->progress_ms = bridge->now_ms;
 	while ((message = rd_kafka_event_message_next(event)) != NULL) {
 		const struct delivery *delivery = message->_private;
+		struct unanswered *output = &connection->outputs[delivery->topic];
 		count_message(connection, message->len, -1);
-		if (message->err != 0) {
-			bridge_warn(bridge, "cannot write to %s, retrying: %s", rd_kafka_topic_name(message->rkt),
-			            rd_kafka_err2str(message->err));
-			connection->broken |= connection->for_history;
-		}
-		delivery->done(delivery->context, message->err == 0);
+		output->count--;
+		output->bytes -= delivery->size;
+		output->answered_ms = bridge->now_ms;
+		if (message->err == 0)
+			problem_end(bridge, delivery->topic, STAGE_TRANSFER);
+		delivery->done(delivery->context, message->err == 0
+		                                          ? OUTCOME_STORED
+		                                          : take_refusal(connection, delivery->topic, message->err));
 	}
+}
+
+static void watch_output(struct connection *connection, enum topic topic)
+{
+	struct bridge *bridge = connection->bridge;
+	struct unanswered *output = &connection->outputs[topic];
+	bool is_quiet = bridge->now_ms - output->answered_ms >= UNANSWERED_MS;
+	int code = atomic_exchange(&output->lookup_error, NO_NEWS);
+	output->is_held_up = is_quiet && output->count != 0;
+	if (is_quiet && output->count == 0)
+		problem_end(bridge, topic, STAGE_TRANSFER);
+	else if (is_quiet && code == 0)
+		problem_begin(bridge, topic, STAGE_TRANSFER,
+		              "the brokers do not acknowledge writes to %s, which has a partition with %d of %d "
+		              "replicas in sync",
+		              output->topic, output->in_sync, output->replicas);
+	else if (is_quiet && code != NO_NEWS)
+		problem_begin(bridge, topic, STAGE_TRANSFER, "cannot write to %s, retrying: %s", output->topic,
+		              rd_kafka_err2str(code));
 }
 
 static void report_event(struct connection *connection, rd_kafka_event_t *event)
@@ -291,7 +393,10 @@ static void report_event(struct connection *connection, rd_kafka_event_t *event)
 		connection->broken |= rd_kafka_event_error_is_fatal(event) != 0;
 		if (rd_kafka_event_error_is_fatal(event) && !connection->for_history)
 			bridge->quiet_ms = 0;
-		bridge_warn(bridge, "%s", properties_censor(&bridge->options, rd_kafka_event_error_string(event)));
+		text = properties_censor(&bridge->options, rd_kafka_event_error_string(event));
+		if (rd_kafka_event_error(event) != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)
+			problems_note_client_error(bridge, text);
+		bridge_warn(bridge, "%s", text);
 	} else if (rd_kafka_event_log(event, &facility, &text, &level) == 0) {
 		text = properties_censor(&bridge->options, text);
 		/* CONFWARN says that a property from the shared file applies only to the other kind of client. */
@@ -302,18 +407,44 @@ static void report_event(struct connection *connection, rd_kafka_event_t *event)
 	}
 }
 
+static void watch_input(struct connection *connection, enum topic topic)
+{
+	struct bridge *bridge = connection->bridge;
+	struct client *client = &connection->clients[topic];
+	struct loss loss = partitions_take_loss(client->partitions);
+	if (loss.count != 0)
+		problems_note_loss(bridge, topic, &loss);
+	if (atomic_exchange(&client->caught_up, false))
+		problem_end(bridge, topic, STAGE_TRANSFER);
+	if (atomic_exchange(&client->behind, false) && !problem_is_known(bridge, topic, STAGE_TRANSFER))
+		problem_begin(bridge, topic, STAGE_TRANSFER, "the brokers do not deliver the waiting messages of %s",
+		              client->topic);
+	if (partitions_are_replaced(client->partitions)) {
+		connection->broken = true;
+		clusterd_extension_log(
+			bridge->extension, CLUSTERD_LOG_WARNING,
+			"the topic %s was created again; restarting the bridge to read it from its beginning",
+			client->topic);
+	}
+}
+
 static void run_client(struct connection *connection, struct client *client)
 {
 	struct bridge *bridge = connection->bridge;
+	enum topic topic = connection->for_history ? TOPIC_RESULTS : (enum topic)(client - connection->clients);
 	rd_kafka_event_t *event;
 	while ((event = rd_kafka_queue_poll(client->events, 0)) != NULL) {
 		report_event(connection, event);
 		rd_kafka_event_destroy(event);
 	}
-	rd_kafka_resp_err_t code = atomic_exchange(&client->lookup_error, 0);
-	if (code != 0)
-		bridge_warn(bridge, "cannot look up the topic %s or its offsets, retrying: %s", client->topic,
-		            rd_kafka_err2str(code));
+	int code = atomic_exchange(&client->lookup_error, NO_NEWS);
+	if (code == 0)
+		problem_end(bridge, topic, STAGE_LOOKUP);
+	else if (code != NO_NEWS)
+		problem_begin(bridge, topic, STAGE_LOOKUP, "cannot look up the topic %s or its offsets, retrying: %s",
+		              client->topic, rd_kafka_err2str(code));
+	if (client->partitions != NULL)
+		watch_input(connection, topic);
 	if (client->stalled) {
 		connection->broken = true;
 		bridge->metrics[METRIC_STALLS]++;
@@ -327,11 +458,16 @@ bool connection_run(struct connection *connection)
 {
 	struct bridge *bridge = connection->bridge;
 	int state = connection->state;
-	if (state == FAILED) {
-		bridge_warn(bridge, "cannot create a Kafka client: %s",
-		            properties_censor(&bridge->options, connection->failure));
+	for (enum topic topic = 0; topic < TOPICS && state == FAILED; topic++) {
+		if (topic < INPUT_TOPICS ? bridge->options.consumes[topic]
+		                         : topic == TOPIC_RESULTS && bridge->options.results)
+			problem_begin(bridge, topic, STAGE_LOOKUP, "cannot create a Kafka client: %s",
+			              properties_censor(&bridge->options, connection->failure));
 		connection->broken = true;
 	}
+	for (enum topic topic = INPUT_TOPICS; topic < TOPICS && state == OPEN; topic++)
+		if ((topic == TOPIC_RESULTS) == connection->for_history)
+			watch_output(connection, topic);
 	for (size_t i = 0; i < CLIENTS && state == OPEN; i++)
 		if (connection->clients[i].handle != NULL)
 			run_client(connection, &connection->clients[i]);
@@ -348,6 +484,35 @@ bool connection_run(struct connection *connection)
 	return state == OPEN;
 }
 
+static size_t size_in_batch(const struct output *output)
+{
+	return output->key.size + output->value.size + RECORD_OVERHEAD;
+}
+
+static bool has_room(const struct connection *connection, const struct output *output)
+{
+	const struct unanswered *unanswered = &connection->outputs[output->topic];
+	size_t batch_max = connection->bridge->batch_max[output->topic];
+	return batch_max == 0 || unanswered->count == 0 || unanswered->bytes + size_in_batch(output) <= batch_max;
+}
+
+static void count_sent(struct connection *connection, const struct output *output)
+{
+	struct unanswered *unanswered = &connection->outputs[output->topic];
+	output->delivery->topic = output->topic;
+	output->delivery->size = size_in_batch(output);
+	count_message(connection, output->value.size, +1);
+	if (unanswered->count == 0) {
+		unanswered->peak_count = unanswered->peak_bytes = 0;
+		unanswered->answered_ms = connection->bridge->now_ms;
+	}
+	unanswered->bytes += output->delivery->size;
+	if (++unanswered->count > unanswered->peak_count)
+		unanswered->peak_count = unanswered->count;
+	if (unanswered->bytes > unanswered->peak_bytes)
+		unanswered->peak_bytes = unanswered->bytes;
+}
+
 bool connection_send(struct connection *connection, const struct output *output)
 {
 	struct bridge *bridge = connection->bridge;
@@ -361,14 +526,19 @@ bool connection_send(struct connection *connection, const struct output *output)
 		{RD_KAFKA_VTYPE_HEADERS, .u.headers = output->headers},
 	};
 	size_t count = sizeof fields / sizeof *fields - (output->headers == NULL);
-	rd_kafka_error_t *error = rd_kafka_produceva(connection->clients[PRODUCER].handle, fields, count);
-	if (error == NULL) {
-		count_message(connection, output->value.size, +1);
+	rd_kafka_error_t *error = NULL;
+	if (has_room(connection, output) &&
+	    (error = rd_kafka_produceva(connection->clients[PRODUCER].handle, fields, count)) == NULL) {
+		count_sent(connection, output);
 		return true;
 	}
-	if (rd_kafka_error_code(error) != RD_KAFKA_RESP_ERR__QUEUE_FULL)
-		bridge_warn(bridge, "cannot write to %s, retrying: %s", topic, rd_kafka_error_string(error));
-	rd_kafka_error_destroy(error);
+	if (error != NULL && rd_kafka_error_code(error) != RD_KAFKA_RESP_ERR__QUEUE_FULL) {
+		connection->outputs[output->topic].answered_ms = bridge->now_ms;
+		problem_begin(bridge, output->topic, STAGE_TRANSFER, "cannot write to %s, retrying: %s", topic,
+		              rd_kafka_error_string(error));
+	}
+	if (error != NULL)
+		rd_kafka_error_destroy(error);
 	if (output->headers != NULL)
 		rd_kafka_headers_destroy(output->headers);
 	return false;
@@ -378,21 +548,18 @@ rd_kafka_message_t *connection_receive(struct connection *connection, enum topic
 {
 	struct client *client = &connection->clients[topic];
 	rd_kafka_message_t *message;
-	while ((message = rd_kafka_consume_queue(client->messages, 0)) != NULL && message->err != 0) {
-		bridge_warn(connection->bridge, "cannot read from %s: %s", client->topic,
-		            properties_censor(&connection->bridge->options, rd_kafka_message_errstr(message)));
+	while ((message = partitions_receive(client->partitions, client->messages)) != NULL && message->err != 0) {
+		problem_begin(connection->bridge, topic, STAGE_TRANSFER, "cannot read from %s: %s", client->topic,
+		              properties_censor(&connection->bridge->options, rd_kafka_message_errstr(message)));
 		rd_kafka_message_destroy(message);
 	}
-	if (message == NULL)
-		partitions_drained(client->partitions);
+	if (message != NULL)
+		problem_end(connection->bridge, topic, STAGE_TRANSFER);
 	return message;
 }
 
-void connection_acknowledge(struct connection *connection, enum topic topic, int32_t partition, int64_t offset)
+void connection_acknowledge(struct connection *connection, enum topic topic, int32_t partition,
+                            struct message_identity message)
 {
-	struct client *client = &connection->clients[topic];
-	rd_kafka_resp_err_t code = partitions_acknowledge(client->partitions, partition, offset);
-	if (code != 0)
-		bridge_warn(connection->bridge, "cannot store an offset of %s: %s", client->topic,
-		            rd_kafka_err2str(code));
+	partitions_acknowledge(connection->clients[topic].partitions, partition, message);
 }

@@ -23,13 +23,19 @@ static const struct {
 	const char *value;
 	int clients;
 } defaults[] = {
-	{"client.id", "clusterd", PRODUCER | CONSUMER},    {"reconnect.backoff.max.ms", "2000", PRODUCER | CONSUMER},
-	{"log_level", "4", PRODUCER | CONSUMER},           {"log.queue", "true", PRODUCER | CONSUMER},
-	{"enable.idempotence", "true", PRODUCER},          {"message.timeout.ms", "0", PRODUCER},
-	{"queue.buffering.max.kbytes", "16384", PRODUCER}, {"compression.codec", "lz4", PRODUCER},
-	{"partitioner", "murmur2_random", PRODUCER},       {"enable.auto.offset.store", "false", CONSUMER},
-	{"auto.commit.interval.ms", "500", CONSUMER},      {"auto.offset.reset", "earliest", CONSUMER},
-	{"queued.max.messages.kbytes", "4096", CONSUMER},  {"fetch.wait.max.ms", "100", CONSUMER},
+	{"client.id", "clusterd", PRODUCER | CONSUMER},
+	{"reconnect.backoff.max.ms", "2000", PRODUCER | CONSUMER},
+	{"log_level", "4", PRODUCER | CONSUMER},
+	{"log.queue", "true", PRODUCER | CONSUMER},
+	{"enable.idempotence", "true", PRODUCER},
+	{"message.timeout.ms", "0", PRODUCER},
+	{"queue.buffering.max.kbytes", "16384", PRODUCER},
+	{"compression.codec", "lz4", PRODUCER},
+	{"partitioner", "murmur2_random", PRODUCER},
+	{"enable.auto.offset.store", "false", CONSUMER},
+	{"auto.commit.interval.ms", "500", CONSUMER},
+	{"queued.max.messages.kbytes", "4096", CONSUMER},
+	{"fetch.wait.max.ms", "100", CONSUMER},
 };
 
 /* `names` and `values` are lists of words. Without `values`, the value is a number up to `high`, if that is not 0. */
@@ -250,6 +256,7 @@ static int check_combinations(struct options *options, struct clusterd_error *er
 		problem = "OAUTHBEARER needs sasl.oauthbearer.method=oidc, the bridge's only source of tokens";
 	if (problem != NULL)
 		return clusterd_error_set(error, CLUSTERD_ERR_INVALID, "%s", problem);
+	options->commit_ms = (int64_t)number_of(consumer, "auto.commit.interval.ms");
 	options->value_max = message_max - MESSAGE_OVERHEAD;
 	return 0;
 }
@@ -274,6 +281,7 @@ int properties_read(struct options *options, const struct clusterd_extension *ex
 			                          defaults[i].name, defaults[i].value);
 	if ((path != NULL && read_properties(options, path, error) != 0) || check_combinations(options, error) != 0)
 		return error->code;
+	set_property(options, CONSUMER, "auto.offset.reset", "error"); /* partitions.c reports the loss, and goes on */
 	if (starts_with(options->producer, "sasl.mechanisms", "SCRAM") && rd_kafka_version() < SCRAM_FIXED_VERSION)
 		clusterd_extension_log(extension, CLUSTERD_LOG_WARNING,
 		                       "SCRAM with Kafka 4 needs librdkafka 2.6.1 or later, and this is %s",

@@ -55,15 +55,14 @@ bool input_answered(struct input *input, const struct clusterd_error *error)
 	input->request = NULL;
 	input->state = INPUT_PENDING;
 	bridge_wake(input->bridge);
-	if (error == NULL)
-		return true;
-	if (!is_temporary(error->code)) {
-		input_reject(input, "%s", error->text);
-	} else {
-		bridge_warn(input->bridge, "cannot apply a message, retrying: %s", error->text);
+	if (error != NULL && is_temporary(error->code)) {
+		problem_begin(input->bridge, input->topic, STAGE_CLUSTER, "cannot apply a message, retrying: %s",
+		              error->text);
 		input->due_ms = input->bridge->now_ms + RETRY_MS;
+	} else if (error != NULL) {
+		input_reject(input, "%s", error->text);
 	}
-	return false;
+	return error == NULL;
 }
 
 bool input_has_predecessor(const struct input *input)
@@ -77,11 +76,14 @@ bool input_has_predecessor(const struct input *input)
 	return false;
 }
 
-static void dead_letter_delivered(void *context, bool delivered)
+static void dead_letter_delivered(void *context, enum outcome outcome)
 {
 	struct input *input = context;
-	input->state = delivered ? INPUT_DONE : INPUT_REJECTED;
-	input->bridge->metrics[METRIC_DEAD_LETTERS] += delivered;
+	size_t size = input->value.size + input->header_bytes;
+	input->state = outcome == OUTCOME_STORED ? INPUT_DONE : INPUT_REJECTED;
+	input->bridge->metrics[METRIC_DEAD_LETTERS] += outcome == OUTCOME_STORED;
+	if (outcome == OUTCOME_TOO_LARGE)
+		input->copy_max = (size < input->copy_max ? size : input->copy_max) / 2;
 }
 
 /* The original headers come first. They are left out if they do not fit beside the value. */
@@ -96,10 +98,11 @@ static rd_kafka_headers_t *kept_headers(const struct input *input, bool fit)
 	return headers;
 }
 
-static void send_dead_letter(struct reader *reader, struct input *input)
+/* Returns false if the producer takes no more for now. */
+static bool send_dead_letter(struct reader *reader, struct input *input)
 {
 	struct bridge *bridge = reader->bridge;
-	bool fit = input->value.size + input->header_bytes <= bridge->options.value_max;
+	bool fit = input->value.size + input->header_bytes <= input->copy_max;
 	struct output output = {TOPIC_DEAD_LETTER, input->key, input->value, kept_headers(input, fit),
 	                        &input->delivery};
 	char number[24];
@@ -107,17 +110,19 @@ static void send_dead_letter(struct reader *reader, struct input *input)
 	rd_kafka_header_add(output.headers, "topic", -1, bridge->options.topics[reader->topic], -1);
 	snprintf(number, sizeof number, "%" PRId32, input->partition);
 	rd_kafka_header_add(output.headers, "partition", -1, number, -1);
-	snprintf(number, sizeof number, "%" PRId64, input->offset);
+	snprintf(number, sizeof number, "%" PRId64, input->identity.offset);
 	rd_kafka_header_add(output.headers, "offset", -1, number, -1);
 	if (output.key.size > DEAD_LETTER_KEY_MAX)
 		output.key.size = DEAD_LETTER_KEY_MAX;
-	if (output.value.size > bridge->options.value_max)
-		output.value.size = bridge->options.value_max;
+	if (output.value.size > input->copy_max)
+		output.value.size = input->copy_max;
 	if (output.key.size != input->key.size || !fit)
 		rd_kafka_header_add(output.headers, "truncated", -1, "true", -1);
+	if (!connection_send(bridge->connection, &output))
+		return false;
 	input->due_ms = bridge->now_ms + RETRY_MS;
-	if (connection_send(bridge->connection, &output))
-		input->state = INPUT_FORWARDING;
+	input->state = INPUT_FORWARDING;
+	return true;
 }
 
 static void take_headers(struct input *input, rd_kafka_message_t *message)
@@ -147,10 +152,12 @@ static void admit(struct reader *reader, rd_kafka_message_t *message)
 	take_headers(input, message);
 	input->bridge = reader->bridge;
 	input->partition = message->partition;
-	input->offset = message->offset;
+	input->topic = reader->topic;
+	input->identity = identity_of(message);
+	input->copy_max = reader->bridge->options.value_max;
 	input->timestamp = rd_kafka_message_timestamp(message, NULL);
 	input->received_ms = reader->bridge->now_ms;
-	input->delivery = (struct delivery){dead_letter_delivered, input};
+	input->delivery = (struct delivery){.done = dead_letter_delivered, .context = input};
 	if (!scan_document(value, message->len, &input->object) || !span_is_object(input->object))
 		input_reject(input, "the message is not a valid JSON object in UTF-8%s",
 		             strstr(value, "\\u") != NULL ? ", or has the escape of NUL or of a lone surrogate" : "");
@@ -175,6 +182,7 @@ void reader_run(struct reader *reader)
 	struct bridge *bridge = reader->bridge;
 	struct input *input;
 	struct input *next;
+	bool has_room = true;
 	while (reader->count < WINDOW_MESSAGES && reader->bytes < WINDOW_BYTES) {
 		rd_kafka_message_t *message = connection_receive(bridge->connection, reader->topic);
 		if (message == NULL)
@@ -185,12 +193,13 @@ void reader_run(struct reader *reader)
 	TAILQ_FOREACH (input, &reader->inputs, entry) {
 		if (input->state == INPUT_PENDING && input->due_ms <= bridge->now_ms)
 			reader->handler(input);
-		if (input->state == INPUT_REJECTED && input->due_ms <= bridge->now_ms)
-			send_dead_letter(reader, input);
+		if (input->state == INPUT_REJECTED && input->due_ms <= bridge->now_ms && has_room)
+			has_room = send_dead_letter(reader, input);
 	}
 	for (input = TAILQ_FIRST(&reader->inputs); input != NULL && input->state == INPUT_DONE; input = next) {
 		next = TAILQ_NEXT(input, entry);
-		connection_acknowledge(bridge->connection, reader->topic, input->partition, input->offset);
+		connection_acknowledge(bridge->connection, reader->topic, input->partition, input->identity);
+		problem_end(bridge, reader->topic, STAGE_CLUSTER);
 		release(reader, input);
 		bridge_wake(bridge);
 	}

@@ -29,6 +29,7 @@ struct message {
 	uint64_t instance, first_seq, seq;
 	const struct message *previous; /* in the page, with the same key; may be NULL */
 	enum { WAITING, SENT, STORED } state;
+	bool is_too_large; /* for the topic */
 	struct delivery delivery;
 };
 
@@ -53,8 +54,11 @@ static bool answered(struct results *results, const char *action, const struct c
 	results->request = NULL;
 	bridge_wake(results->bridge);
 	if (error != NULL) {
-		bridge_warn(results->bridge, "cannot %s, retrying: %s", action, error->text);
+		problem_begin(results->bridge, TOPIC_RESULTS, STAGE_CLUSTER, "cannot %s, retrying: %s", action,
+		              error->text);
 		results->due_ms = results->bridge->now_ms + RETRY_MS;
+	} else {
+		problem_end(results->bridge, TOPIC_RESULTS, STAGE_CLUSTER);
 	}
 	return error == NULL;
 }
@@ -107,18 +111,18 @@ static struct clusterd_request *save_position(struct results *results)
 	return request;
 }
 
-static void message_delivered(void *context, bool delivered)
+static void message_delivered(void *context, enum outcome outcome)
 {
 	struct message *message = context;
-	if (delivered) /* Otherwise the connection is broken. */
-		message->state = STORED;
+	message->state = outcome == OUTCOME_STORED ? STORED : WAITING;
+	message->is_too_large |= outcome == OUTCOME_TOO_LARGE;
 }
 
 static void add_message(struct results *results, struct message message)
 {
 	struct message *added = &results->messages[results->count++];
 	*added = message;
-	added->delivery = (struct delivery){message_delivered, added};
+	added->delivery = (struct delivery){.done = message_delivered, .context = added};
 	for (const struct message *other = added; other != results->messages && added->previous == NULL;) {
 		if ((--other)->instance == added->instance)
 			added->previous = other;
@@ -155,8 +159,8 @@ static void page_read(void *context, struct clusterd_reply *reply, const struct 
 	list_messages(results, rows);
 	if (results->count == 0) {
 		if (clusterd_reply_truncated(reply))
-			bridge_warn(bridge, "cannot read the event after %" PRIu64 ": it is too large",
-			            results->position);
+			problem_begin(bridge, TOPIC_RESULTS, STAGE_CLUSTER,
+			              "cannot read the event after %" PRIu64 ": it is too large", results->position);
 		/* Slow queries become rarer. */
 		int64_t now_ms = clusterd_extension_now_ms(bridge->extension);
 		int64_t took_ms = now_ms - results->asked_ms;
@@ -231,8 +235,8 @@ static char *format_row(struct span row, size_t size_max, size_t *ret_size)
 static bool produce(struct results *results, struct message *message)
 {
 	size_t size;
-	char *text = message->row.data != NULL ? format_row(message->row, results->bridge->options.value_max, &size)
-	                                       : format_gap(message, &size);
+	size_t size_max = message->is_too_large ? 0 : results->bridge->options.value_max;
+	char *text = message->row.data != NULL ? format_row(message->row, size_max, &size) : format_gap(message, &size);
 	struct output output = {TOPIC_RESULTS, message->key, {text, size}, NULL, &message->delivery};
 	if (connection_send(results->connection, &output))
 		message->state = SENT;

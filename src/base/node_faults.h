@@ -16,6 +16,7 @@ enum node_fault {
 	FAULT_OTHER_DISK_FULL = 512,
 	FAULT_DAMAGED = 1024,  /* it has stopped, because its log or catalog is damaged */
 	FAULT_REPAIRED = 2048, /* it has the directory `damaged`, which a repair leaves */
+	FAULT_EXTENSION_FAILED = 4096,
 };
 
 #define DISK_LOW_MIB 1024

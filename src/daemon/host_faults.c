@@ -37,6 +37,8 @@ void host_review_faults(struct host *host)
 		faults |= FAULT_ADDRESS_LOST;
 	if (http_certificate_expires(host->http))
 		faults |= FAULT_CERTIFICATE_EXPIRES;
+	if (extensions_have_failed(host->extensions))
+		faults |= FAULT_EXTENSION_FAILED;
 	node_set_faults(host->node, faults);
 	node_set_fault_detail(host->node, KEY_FAULT_DISK, host->disks.detail);
 }

@@ -32,6 +32,14 @@ static void write_counters(struct extensions *runtime, struct json_writer *json)
 	write_metrics(runtime, json);
 }
 
+bool extensions_have_failed(const struct extensions *extensions)
+{
+	const struct clusterd_extension *extension = extensions != NULL ? TAILQ_FIRST(&extensions->loaded) : NULL;
+	while (extension != NULL && extension->state != EXTENSION_FAILED)
+		extension = TAILQ_NEXT(extension, entry);
+	return extension != NULL;
+}
+
 void extensions_status(struct extensions *extensions, struct buffer *out)
 {
 	if (extensions != NULL)
@@ -104,12 +112,16 @@ static void load_or_unload(struct extensions *runtime, const struct clusterd_rpc
 	char *name = mem_format("%.*s", (int)request->size, data);
 	size_t taken = strlen(name) < request->size ? strlen(name) + 1 : request->size;
 	struct slice options = {data + taken, request->size - taken};
+	struct buffer warnings = BUFFER_EMPTY;
+	resources_collect_warnings(&warnings);
 	int code = load ? loader_load(runtime, name, options, true, &error)
 	                : loader_unload(runtime, name, request->call, &error);
+	resources_collect_warnings(NULL);
 	if (code != 0)
 		clusterd_rpc_fail(&runtime->builtin, request->call, code, error.text);
 	else if (load)
-		clusterd_rpc_reply(&runtime->builtin, request->call, NULL, 0);
+		clusterd_rpc_reply(&runtime->builtin, request->call, warnings.data, warnings.size);
+	buffer_finish(&warnings);
 	mem_free(name);
 }
 

@@ -41,6 +41,8 @@ void extensions_frame(struct extensions *extensions, uint64_t member, struct sli
 /* Makes a call for a client, and answers it later. */
 void extensions_request(struct extensions *extensions, uint64_t connection, uint32_t stream,
                         const Clusterd__Wire__CallService *request, struct slice payload);
+/* Whether one could not be loaded when the node started. Accepts NULL. */
+bool extensions_have_failed(const struct extensions *extensions);
 /* Appends the RPC counters and the extensions' metrics to the JSON object of `status`. */
 void extensions_status(struct extensions *extensions, struct buffer *out);
 

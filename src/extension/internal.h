@@ -122,6 +122,8 @@ void loader_worker_idle(struct clusterd_extension *extension); /* may free the e
 void loader_stop_all(struct extensions *runtime);
 
 /* resources.c */
+/* Appends the warnings that extensions log on this thread, as lines for a terminal, until it is called with NULL. */
+void resources_collect_warnings(struct buffer *out);
 void resources_schedule_client(struct clusterd_extension *extension);
 bool resources_worker_idle(const struct clusterd_extension *extension);
 void resources_finish_work(struct clusterd_extension *extension);

@@ -70,6 +70,13 @@ const char *clusterd_extension_directory(const struct clusterd_extension *extens
 	return extension->directory;
 }
 
+static _Thread_local struct buffer *warnings;
+
+void resources_collect_warnings(struct buffer *out)
+{
+	warnings = out;
+}
+
 void clusterd_extension_log(const struct clusterd_extension *extension, enum clusterd_log_level level,
                             const char *format, ...)
 {
@@ -81,6 +88,8 @@ void clusterd_extension_log(const struct clusterd_extension *extension, enum clu
 	va_end(args);
 	log_write((unsigned)level <= CLUSTERD_LOG_DEBUG ? levels[level] : LOG_DEBUG, extension->name, "%s",
 	          buffer_string(&text));
+	if (warnings != NULL && level == CLUSTERD_LOG_WARNING)
+		buffer_format(warnings, "warning: %s\n", buffer_string(&text));
 	buffer_finish(&text);
 }
 

@@ -90,6 +90,13 @@ static void take_refused_notice(void *context, const struct catalog_failures *no
 		look->refusal_is_new = look->refusal_is_new && !notice_row_is_failure(&look->stored.all[i]);
 }
 
+static int take_reported(void *context, const struct catalog_key *key)
+{
+	struct problem_list *list = context;
+	rule_reported(list, key->key, key->value);
+	return HASH_COUNT(list->of_kind[PROBLEM_EXTENSION_FAILING]) > PROBLEMS_OF_KIND_MAX;
+}
+
 static int find_all(struct look *look)
 {
 	struct node *node = look->node;
@@ -100,6 +107,9 @@ static int find_all(struct look *look)
 	int code = jobs_find_problems(node, since, &look->found);
 	if (code == 0)
 		code = backups_find_problems(node, &look->found);
+	if (code == 0 &&
+	    (code = catalog_keys(node->catalog, SLICE(PROBLEM_KEY_PREFIX), SLICE(""), take_reported, &look->found)) > 0)
+		code = 0;
 	if (code == 0) /* Workflows are counted by the minute. */
 		code = catalog_failed_workflows(node->catalog, since - since % 60000, take_failed_workflow, look);
 	if (code == 0 && look->receiver.size != 0)

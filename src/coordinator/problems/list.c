@@ -103,6 +103,8 @@ static const struct kind {
 		"Correct the receiver of log-syslog or log-command. The node's log has the details."},
 	[PROBLEM_NOTICES_FAILING] = {"notices_failing", true, false,
 		"Correct the receiver or its secret; see `clusterctl notices status`. Then run: clusterctl notices resend"},
+	[PROBLEM_EXTENSION_FAILING] = {"extension_failing", true, false,
+		"Correct the cause, and load the extension again. See: clusterctl extension list --node $W"},
 };
 /* clang-format on */
 

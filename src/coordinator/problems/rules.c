@@ -271,6 +271,9 @@ void rule_node(struct problem_list *list, const struct node_facts *node)
 		return;
 	rule_snapshots_and_logs(list, node);
 	rule_disks(list, node);
+	if (node->faults & FAULT_EXTENSION_FAILED)
+		problem_add(list, PROBLEM_EXTENSION_FAILING, node->name,
+		            "the node could not load one of its extensions");
 	if (node->faults & FAULT_REPAIRED)
 		problem_add(list, PROBLEM_NODE_REPAIRED, node->name,
 		            "the node found damaged files, and has replaced them");
@@ -282,6 +285,17 @@ void rule_node(struct problem_list *list, const struct node_facts *node)
 	if (node->faults & FAULT_CERTIFICATE_EXPIRES)
 		problem_add(list, PROBLEM_CERTIFICATE, node->name,
 		            "the certificate of the node's HTTP address has expired, or expires soon");
+}
+
+void rule_reported(struct problem_list *list, struct slice key, struct slice value)
+{
+	struct slice subject = {key.data + strlen(PROBLEM_KEY_PREFIX), key.size - strlen(PROBLEM_KEY_PREFIX)};
+	const char *end = value.size != 0 ? memchr(value.data, '\n', value.size) : NULL;
+	struct problem *problem = problem_add(list, PROBLEM_EXTENSION_FAILING, subject, "%.*s", SLICE_ARGS(value));
+	if (end != NULL && end + 1 < value.data + value.size)
+		problem_remedy(list, problem, "%.*s", (int)(value.data + value.size - end - 1), end + 1);
+	else
+		problem_remedy(list, problem, "The log of the extension's node may have details.");
 }
 
 void rule_cluster(struct problem_list *list, bool paused, msec time_ahead)

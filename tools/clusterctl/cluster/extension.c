@@ -67,8 +67,10 @@ static int change(struct context *context, const struct arguments *arguments, co
 		buffer_append(&words, arguments->values[i], strlen(arguments->values[i]) + 1);
 	int code = call_service(context, flag_value(arguments, "--node"), NODE_SERVICE, method, buffer_slice(&words),
 	                        &reply);
-	if (code == 0)
+	if (code == 0) {
+		fprintf(stderr, "%.*s", SLICE_ARGS(reply.payload));
 		reply_finish(&reply);
+	}
 	buffer_finish(&words);
 	return code;
 }

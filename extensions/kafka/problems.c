@@ -1,0 +1,156 @@
+/* Turns what holds up a topic into a problem of the cluster. A problem is a key under cluster_problem/ with a lease, so
+ * it ends by itself when this node fails or the extension is unloaded. */
+#include "bridge.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define SETTLE_MS 2000 /* Shorter failures cause no write. */
+#define RENEWAL_MS 10000
+#define STUCK_TTL_MS 30000 /* outlasts a restart of the bridge */
+#define LOSS_TTL_MS (UINT64_C(24) * 3600 * 1000)
+#define CAUSE_SIZE 400
+
+#define STUCK_REMEDY "Correct the brokers, the topic or the bridge's properties. The bridge then continues by itself."
+#define LOSS_REMEDY "Send those messages again, and keep the topic's retention above the longest outage of the bridge."
+
+struct report {
+	struct bridge *bridge;
+	char key[TOPIC_NAME_SIZE + 64];
+	char value[3 * CAUSE_SIZE];
+	bool is_stored;
+	int64_t due_ms; /* when to write it; 0: not at all */
+	struct clusterd_request *request;
+};
+
+struct problems {
+	char causes[TOPICS][STAGES][CAUSE_SIZE];
+	char client_error[CAUSE_SIZE];
+	uint64_t lost[INPUT_TOPICS];
+	struct report stuck[TOPICS], losses[INPUT_TOPICS];
+};
+
+struct problems *problems_create(struct bridge *bridge)
+{
+	struct problems *problems = allocated(calloc(1, sizeof *problems));
+	for (size_t i = 0; i < TOPICS + INPUT_TOPICS; i++) {
+		struct report *report = i < TOPICS ? &problems->stuck[i] : &problems->losses[i - TOPICS];
+		report->bridge = bridge;
+		snprintf(report->key, sizeof report->key, "cluster_problem/kafka/%s%s",
+		         bridge->options.topics[i % TOPICS], i < TOPICS ? "" : "/lost");
+	}
+	return problems;
+}
+
+void problems_destroy(struct problems *problems)
+{
+	for (size_t i = 0; i < TOPICS + INPUT_TOPICS && problems != NULL; i++)
+		clusterd_request_cancel((i < TOPICS ? &problems->stuck[i] : &problems->losses[i - TOPICS])->request);
+	free(problems);
+}
+
+void problem_begin(struct bridge *bridge, enum topic topic, enum stage stage, const char *format, ...)
+{
+	char cause[CAUSE_SIZE];
+	va_list arguments;
+	va_start(arguments, format);
+	vsnprintf(cause, sizeof cause, format, arguments);
+	va_end(arguments);
+	memcpy(bridge->problems->causes[topic][stage], cause, sizeof cause);
+	bridge_warn(bridge, "%s", cause);
+}
+
+void problem_end(struct bridge *bridge, enum topic topic, enum stage stage)
+{
+	bridge->problems->causes[topic][stage][0] = '\0';
+	if (stage == STAGE_LOOKUP)
+		bridge->problems->client_error[0] = '\0';
+}
+
+bool problem_is_known(const struct bridge *bridge, enum topic topic, enum stage stage)
+{
+	return bridge->problems->causes[topic][stage][0] != '\0';
+}
+
+void problems_note_client_error(struct bridge *bridge, const char *text)
+{
+	snprintf(bridge->problems->client_error, CAUSE_SIZE, "%s", text);
+}
+
+void problems_note_loss(struct bridge *bridge, enum topic topic, const struct loss *loss)
+{
+	struct report *report = &bridge->problems->losses[topic];
+	char cause[CAUSE_SIZE];
+	bridge->problems->lost[topic] += loss->count;
+	snprintf(
+		cause, sizeof cause,
+		"%" PRIu64 " messages of %s were deleted before the bridge read them; the last were at offsets %" PRId64
+		" to %" PRId64 " of partition %" PRId32,
+		bridge->problems->lost[topic], bridge->options.topics[topic], loss->first, loss->last, loss->partition);
+	clusterd_extension_log(bridge->extension, CLUSTERD_LOG_WARNING, "%s", cause);
+	snprintf(report->value, sizeof report->value, "%s\n" LOSS_REMEDY, cause);
+	report->due_ms = bridge->now_ms;
+}
+
+static void written(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
+{
+	struct report *report = context;
+	(void)reply;
+	report->request = NULL;
+	if (error != NULL && report->is_stored)
+		report->due_ms = report->bridge->now_ms + RETRY_MS;
+}
+
+static void granted(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
+{
+	struct report *report = context;
+	if (error != NULL)
+		written(report, reply, error);
+	else
+		report->request = clusterd_key_put_begin(report->bridge->client, report->key, report->value,
+		                                         strlen(report->value), clusterd_reply_lease(reply),
+		                                         CLUSTERD_ALWAYS, REQUEST_TIMEOUT_MS, written, report);
+}
+
+static void store_if_due(struct report *report, uint64_t ttl_ms, int64_t next_ms)
+{
+	if (report->request != NULL || report->due_ms == 0 || report->bridge->now_ms < report->due_ms)
+		return;
+	report->due_ms = next_ms;
+	report->is_stored = true;
+	report->request = clusterd_lease_grant_begin(report->bridge->client, ttl_ms, "kafka", REQUEST_TIMEOUT_MS,
+	                                             granted, report);
+}
+
+static void review_topic(struct bridge *bridge, enum topic topic)
+{
+	struct problems *problems = bridge->problems;
+	struct report *report = &problems->stuck[topic];
+	enum stage stage = 0;
+	while (stage < STAGES && !problem_is_known(bridge, topic, stage))
+		stage++;
+	if (stage < STAGES) {
+		const char *detail = stage != STAGE_CLUSTER ? problems->client_error : "";
+		snprintf(report->value, sizeof report->value, "%.*s%s%s\n" STUCK_REMEDY, CAUSE_SIZE,
+		         problems->causes[topic][stage], detail[0] != '\0' ? "; the client's last error: " : "",
+		         detail);
+		report->due_ms = report->due_ms != 0 ? report->due_ms : bridge->now_ms + SETTLE_MS;
+		store_if_due(report, STUCK_TTL_MS, bridge->now_ms + RENEWAL_MS);
+	} else if (report->request == NULL) {
+		if (report->is_stored)
+			report->request = clusterd_key_delete_begin(bridge->client, report->key, CLUSTERD_ALWAYS,
+			                                            REQUEST_TIMEOUT_MS, written, report);
+		report->is_stored = false;
+		report->due_ms = 0;
+	}
+}
+
+void problems_run(struct bridge *bridge, bool holds_election)
+{
+	for (enum topic topic = 0; topic < TOPICS && holds_election; topic++)
+		review_topic(bridge, topic);
+	for (size_t i = 0; i < INPUT_TOPICS; i++)
+		store_if_due(&bridge->problems->losses[i], LOSS_TTL_MS, 0);
+}
