@@ -26,13 +26,13 @@ starting = threading.Lock()
 succeeded: set[str] = set()  # the operations that have returned 200 or a redirect
 
 
-def until(condition: Callable[[], Any], seconds: float = 30) -> Any:
+def until(condition: Callable[[], Any], seconds: float = 30, pause: float = 0.02) -> Any:
     """Returns the first true result of the condition."""
     deadline = time.monotonic() + seconds
     while not (result := condition()):
         if time.monotonic() > deadline:
             raise AssertionError(f"the condition was still false after {seconds} s")
-        time.sleep(0.02)
+        time.sleep(pause)
     return result
 
 

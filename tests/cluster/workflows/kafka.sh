@@ -63,8 +63,9 @@ start a --expect 3
 start b --expect 3 --join "$(address_of a)"
 start c --expect 3 --join "$(address_of a)"
 start w --role agent --join "$(address_of a)"
+exists() { kafka -L -t "$prefix.$1" -X allow.auto.create.topics=true | grep 'partition 0, leader [0-9]' >/dev/null; }
 for topic in Command SequenceRequest Assignment Results DeadLetter; do
-	kafka -L -t "$prefix.$topic" -X allow.auto.create.topics=true >/dev/null || fail "cannot create the topic $topic"
+	until_true "the broker creates the topic $topic" exists $topic
 done
 follow Assignment '%s\n' -G "$prefix.workers"
 follow Results '%k %s\n' -C -t

@@ -1,0 +1,30 @@
+#!/bin/bash
+# The Kafka bridge with three brokers of Apache Kafka 4 and one of 3.9. Needs Java 17 and Maven.
+# Run directly, it takes pytest's options.
+. "$(dirname "$0")/../build_lib.sh"
+
+hash java mvn 2>/dev/null || { echo "this step needs the packages default-jre-headless and maven" >&2 && exit 1; }
+place=$PWD/build/kafka
+for version in 4.4.0 3.9.2; do
+	jars=$place/${version%%.*}
+	[ ! -f "$jars/kafka_2.13-$version.jar" ] || continue
+	rm -rf "$jars" && mkdir -p "$jars"
+	cat >"$jars/pom.xml" <<-END
+		<project>
+		  <modelVersion>4.0.0</modelVersion> <groupId>test</groupId> <artifactId>broker</artifactId> <version>1</version>
+		  <dependencies><dependency>
+		    <groupId>org.apache.kafka</groupId> <artifactId>kafka_2.13</artifactId> <version>$version</version>
+		  </dependency></dependencies>
+		</project>
+	END
+	quietly build/kafka.log mvn --batch-mode -f "$jars/pom.xml" dependency:copy-dependencies -DoutputDirectory="$jars"
+done
+if [ ! -x "$place/python/bin/pytest" ]; then
+	python3 -m venv "$place/python"
+	quietly build/kafka.log "$place/python/bin/pip" install confluent-kafka pytest
+fi
+
+build dev clusterd clusterctl extension_kafka kafka_mock kafka_lag
+export CLUSTERD=$PWD/build/dev/src/daemon/clusterd CLUSTERCTL=$PWD/build/dev/tools/clusterctl/clusterctl
+KAFKA_JARS=$place PYTHONPATH=$PWD/tests/http:$PWD/sdk/python PYTHONDONTWRITEBYTECODE=1 \
+	"$place/python/bin/pytest" -v -s -p no:cacheprovider tests/kafka "$@"
