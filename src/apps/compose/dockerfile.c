@@ -21,7 +21,7 @@ static bool starts_with(const char *text, const char *start)
 
 static bool is_literal(const char *word)
 {
-	return strpbrk(word, "$\"'\\") == NULL;
+	return word[strcspn(word, "$\"'\\")] == '\0';
 }
 
 static bool is_stage(const struct reader *reader, const char *name)
@@ -48,15 +48,15 @@ static bool read_from(struct reader *reader, const char *const *words, size_t co
 	return true;
 }
 
-static bool read_instruction(struct reader *reader, char *line)
+static bool read_instruction(struct reader *reader, const char *line)
 {
 	struct compose_words words = {0};
 	const char *from = "";
 	size_t at = 1;
 	if (strstr(line, "<<") != NULL)
 		return false;
-	for (char *rest, *word = strtok_r(line, BLANKS, &rest); word != NULL; word = strtok_r(NULL, BLANKS, &rest))
-		compose_words_add(&words, reader->arena, word);
+	for (size_t size; (size = strcspn(line += strspn(line, BLANKS), BLANKS)) != 0; line += size)
+		compose_words_add(&words, reader->arena, arena_string(reader->arena, (struct slice){line, size}));
 	for (; at < words.count && starts_with(words.all[at], "--"); at++) {
 		if ((starts_with(words.all[at], "--mount") && !mount_has_no_input(words.all[at])) ||
 		    starts_with(words.all[at], "--platform") || starts_with(words.all[at], "--parents"))
@@ -107,7 +107,7 @@ bool dockerfile_read(struct arena *arena, const char *text, struct dockerfile_in
 		}
 		buffer_append(&joined, text, end - (text[end - 1] == '\\'));
 		if (text[end - 1] != '\\') {
-			known = read_instruction(&reader, arena_string(arena, buffer_slice(&joined)));
+			known = read_instruction(&reader, buffer_string(&joined));
 			buffer_clear(&joined);
 		}
 	}
@@ -130,7 +130,7 @@ bool dockerfile_ignores(const char *text, const char *path)
 		char *pattern = mem_format("%.*s", (int)(end - (end > 0 && text[end - 1] == '/')), text);
 		bool is_anywhere = starts_with(pattern, "**/");
 		const char *name = strrchr(path, '/');
-		if (pattern[0] != '#' && strpbrk(pattern, "[\\" BLANKS) == NULL)
+		if (pattern[0] != '#' && pattern[strcspn(pattern, "[\\" BLANKS)] == '\0')
 			ignores = ignores || fnmatch(pattern + (is_anywhere ? 3 : pattern[0] == '/'),
 			                             is_anywhere && name != NULL ? name + 1 : path, FNM_PATHNAME) == 0;
 		mem_free(pattern);

@@ -7,7 +7,6 @@
 
 #include "base/memory.h"
 #include "network/protocol.h"
-#include "workflow/job_networks.h"
 
 #include <netdb.h>
 #include <signal.h>
