@@ -74,7 +74,7 @@ def test_each_workflow_runs_once_while_brokers_and_nodes_stop(bridge, kafka):
         [name] = until(lambda: [each for each in agents if is_active(each)], 60)
         agents[name].kill()
         agents[name] = bridge.start_node(name, *joining)
-        agents[name].await_ready()
+        bridge.ctl("status", "--wait", node=agents[name])
 
     def restart(number, kill):
         kafka.stop(number, kill)

@@ -145,6 +145,9 @@ class SnapshotsAndLogs(PlacesTest):
                  lambda: shell(f"until mkdir -p {obstacle}; do sleep 0.1; done"), obstacle.rmdir),
             Case("log_forwarding", "a", "cannot forward",
                  lambda: node.post("/v1/jobs", 'job talk { exec = ["echo", "hello"] }'), working.touch),
+            Case("extension_failing", "mail/outbox", "the relay refuses",
+                 lambda: run(node, "kv", "put", "cluster_problem/mail/outbox", "the relay refuses\nAsk for access."),
+                 lambda: run(node, "kv", "delete", "cluster_problem/mail/outbox")),
         ])
 
 

@@ -262,5 +262,8 @@ of w workflow start Echo unsent --wait >/dev/null
 timeout=10s of w extension unload kafka >/dev/null || fail "unloading waits for the broker"
 load w || fail "loading waits for the broker"
 until_true "the bridge starts without a broker" metric_is w active 1
+of w setting set problem_after 0s >/dev/null
+[ -z "$mock" ] || until_true "which is a problem of its topics" \
+	query_is "SELECT kind FROM problem WHERE subject = 'kafka/$prefix.Command' AND cause LIKE '%$brokers%'" extension_failing
 stop_member w || fail "the node does not stop cleanly"
 finish

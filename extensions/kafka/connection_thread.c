@@ -1,0 +1,180 @@
+/* The part of a connection that may block: it creates and destroys the librdkafka clients, looks up topics, and commits
+ * offsets. It passes what it finds to the loop in atomic members. */
+#include "connection.h"
+
+#include <pthread.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <time.h>
+#include <unistd.h>
+
+#define LOOKUP_INTERVAL_MAX_MS 15000
+#define LOOKUPS_PER_STALL 4
+#define EXIT_WAIT_MS 3000
+
+static const uint64_t wake_count = 1;
+static atomic_int threads;
+
+static bool client_create(struct connection *connection, struct client *client, rd_kafka_type_t type)
+{
+	client->handle = rd_kafka_new(type, client->configuration, connection->failure, sizeof connection->failure);
+	if (client->handle == NULL)
+		return false;
+	client->configuration = NULL;
+	rd_kafka_set_log_queue(client->handle, NULL);
+	client->events = rd_kafka_queue_get_main(client->handle);
+	rd_kafka_queue_io_event_enable(client->events, connection->descriptor, &wake_count, sizeof wake_count);
+	if (client >= &connection->clients[PRODUCER])
+		return true;
+	client->messages = rd_kafka_queue_get_consumer(client->handle);
+	if (client->messages == NULL) {
+		snprintf(connection->failure, sizeof connection->failure, "the property group.id is empty");
+		return false;
+	}
+	client->partitions = partitions_create(client->handle, connection->clients[CHECKER].handle, client->topic);
+	rd_kafka_queue_io_event_enable(client->messages, connection->descriptor, &wake_count, sizeof wake_count);
+	return true;
+}
+
+static void client_destroy(struct client *client)
+{
+	if (client->configuration != NULL)
+		rd_kafka_conf_destroy(client->configuration);
+	if (client->handle == NULL)
+		return;
+	partitions_destroy(client->partitions);
+	if (client->messages != NULL)
+		rd_kafka_queue_destroy(client->messages);
+	rd_kafka_queue_destroy(client->events);
+	rd_kafka_destroy_flags(client->handle, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
+}
+
+static rd_kafka_resp_err_t look_up(struct connection *connection, struct client *client)
+{
+	struct topic_facts facts;
+	int64_t stalled_ms = 0;
+	rd_kafka_resp_err_t code = partitions_look_up(client->handle, client->topic, &facts);
+	if (client->partitions == NULL || connection->closing)
+		return code;
+	if (code != 0) {
+		partitions_excuse(client->partitions);
+		return code;
+	}
+	rd_kafka_resp_err_t committing = partitions_commit(client->partitions, true);
+	rd_kafka_resp_err_t assigning = partitions_assign(client->partitions, facts.count);
+	if (!connection->closing)
+		code = partitions_watch(client->partitions, &stalled_ms);
+	client->caught_up = stalled_ms < 0;
+	client->behind = stalled_ms >= connection->stall_ms / LOOKUPS_PER_STALL;
+	if (stalled_ms >= connection->stall_ms)
+		client->stalled = true;
+	return assigning != 0 ? assigning : committing != 0 ? committing : code;
+}
+
+/* The next lookup reports what fails here. */
+static void commit_and_explain(struct connection *connection)
+{
+	for (size_t i = 0; i < INPUT_TOPICS && !connection->closing; i++)
+		if (connection->clients[i].partitions != NULL)
+			partitions_commit(connection->clients[i].partitions, false);
+	for (struct unanswered *output = connection->outputs; output < connection->outputs + TOPICS; output++) {
+		struct topic_facts facts = {0};
+		if (!output->is_held_up || connection->closing)
+			continue;
+		rd_kafka_resp_err_t code = partitions_look_up(connection->clients[PRODUCER].handle, output->topic,
+		                                              &facts);
+		output->in_sync = facts.in_sync;
+		output->replicas = facts.replicas;
+		output->lookup_error = code;
+	}
+}
+
+/* Returns the number of milliseconds until the next lookup. */
+static int64_t look_up_topics(struct connection *connection)
+{
+	int64_t interval_ms = connection->stall_ms / LOOKUPS_PER_STALL;
+	for (size_t i = 0; i < CLIENTS && connection->state == OPEN && !connection->closing; i++) {
+		struct client *client = &connection->clients[i];
+		if (client->handle == NULL || client->topic[0] == '\0')
+			continue;
+		rd_kafka_resp_err_t code = look_up(connection, client);
+		client->lookup_error = code;
+		if (code != 0)
+			interval_ms = RETRY_MS;
+		eventfd_write(connection->descriptor, 1);
+	}
+	return interval_ms < LOOKUP_INTERVAL_MAX_MS ? interval_ms : LOOKUP_INTERVAL_MAX_MS;
+}
+
+void connection_free(struct connection *connection)
+{
+	for (size_t i = 0; i < CLIENTS; i++)
+		client_destroy(&connection->clients[i]);
+	sem_destroy(&connection->closed);
+	close(connection->descriptor);
+	free(connection);
+}
+
+/* The libraries below librdkafka release their global state at exit, which must not happen under a closing client. */
+static void await_threads(void)
+{
+	for (int waited = 0; threads > 0 && waited < EXIT_WAIT_MS; waited += 10)
+		usleep(10000);
+}
+
+static void register_exit_handler(void)
+{
+	atexit(await_threads);
+}
+
+static void *run_thread(void *context)
+{
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+	struct connection *connection = context;
+	struct timespec until;
+	bool created = true;
+	for (size_t i = CLIENTS; created && i-- > 0;) { /* The consumers refer to the checker. */
+		if (connection->clients[i].configuration != NULL)
+			created = client_create(connection, &connection->clients[i],
+			                        i == PRODUCER ? RD_KAFKA_PRODUCER : RD_KAFKA_CONSUMER);
+	}
+	pthread_once(&once, register_exit_handler); /* after theirs, so that it runs first */
+	connection->state = created ? OPEN : FAILED;
+	eventfd_write(connection->descriptor, 1);
+	int64_t lookup_ms = 0;
+	do {
+		if (partitions_now_ms() >= lookup_ms) {
+			int64_t pause_ms = look_up_topics(connection);
+			lookup_ms = partitions_now_ms() + pause_ms;
+		}
+		if (created)
+			commit_and_explain(connection);
+		int64_t interval_ms = lookup_ms - partitions_now_ms();
+		interval_ms = interval_ms > connection->commit_ms ? connection->commit_ms
+		              : interval_ms > 0                   ? interval_ms
+		                                                  : 0;
+		clock_gettime(CLOCK_MONOTONIC, &until);
+		int64_t nanoseconds = until.tv_nsec + interval_ms * 1000000;
+		until = (struct timespec){until.tv_sec + nanoseconds / 1000000000, nanoseconds % 1000000000};
+	} while (sem_clockwait(&connection->closed, CLOCK_MONOTONIC, &until) != 0);
+	connection_free(connection);
+	threads--;
+	return NULL;
+}
+
+int connection_start_thread(struct connection *connection)
+{
+	pthread_t thread;
+	sigset_t all;
+	sigset_t previous;
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, &previous);
+	int code = pthread_create(&thread, NULL, run_thread, connection);
+	pthread_sigmask(SIG_SETMASK, &previous, NULL);
+	if (code == 0) {
+		threads++;
+		pthread_detach(thread);
+	}
+	return code;
+}
