@@ -38,6 +38,17 @@ spec:
     - {name: clusterd, port: 9189, protocol: TCP}
     - {name: gossip, port: 9189, protocol: UDP}
 ---
+# For workers and clients in other pods. It leads only to servers that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: clusterd-http
+spec:
+  selector:
+    app: clusterd
+  ports:
+    - {name: http, port: 9180, protocol: TCP}
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -68,13 +79,21 @@ spec:
       enableServiceLinks: false # clusterd reads its options from variables named CLUSTERD_*
       securityContext:
         runAsNonRoot: true
+        runAsUser: 9189
+        runAsGroup: 9189
+        seccompProfile: {type: RuntimeDefault}
         fsGroup: 9189
         fsGroupChangePolicy: OnRootMismatch
       containers:
         - name: clusterd
           image: clusterd # built from packaging/Containerfile
           imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
           env:
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_IP
@@ -82,12 +101,16 @@ spec:
           args:
             - --name=$(POD_NAME)
             - --listen=$(POD_IP):9189 # with IPv6: [$(POD_IP)]:9189
+            - --http=0.0.0.0:9180 # with IPv6: [::]:9180
+            - --http-insecure # plain HTTP in the pod network; for HTTPS, use --tls-cert and --tls-key instead
+            - --http-hosts=clusterd-http,clusterd-http.$(NAMESPACE),clusterd-http.$(NAMESPACE).svc,clusterd-http.$(NAMESPACE).svc.cluster.local
             - --join=k8s:clusterd
             - --expect=3
             - --secret-file=/run/secrets/clusterd/secret
           ports:
             - {name: clusterd, containerPort: 9189, protocol: TCP}
             - {name: gossip, containerPort: 9189, protocol: UDP}
+            - {name: http, containerPort: 9180, protocol: TCP}
           readinessProbe:
             exec:
               command: [clusterctl, --timeout, 2s, status]
