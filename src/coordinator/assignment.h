@@ -100,6 +100,7 @@ struct allocation_order {
 	struct slice keys; /* as in struct job_settings */
 	uint32_t workers;
 	bool serves;             /* it is a task of a worker job */
+	bool approved;           /* see INGRESS_APPROVAL */
 	enum task_output output; /* of a batch job: reported with the end, when the exit code is 0 */
 	uint64_t output_max;     /* bytes of it; what has printed more has failed */
 };

@@ -37,6 +37,8 @@ static inline bool user_secret_name_is_valid(struct slice name)
 /* The ingress keeps its keys and certificates among the secrets, under names that no setting accepts. */
 #define INGRESS_SECRET_PREFIX "ingress:"
 #define INGRESS_SECRET_NAME_MAX 512
+/* Only `admin` can store those. One of this kind, followed by JOB@VERSION, exempts that version from sandbox-strict. */
+#define INGRESS_APPROVAL "approved:"
 
 static inline bool is_ingress_secret(struct slice name)
 {

@@ -136,7 +136,7 @@ int task_isolation_plan(struct task *task, const struct allocation_order *order,
 		code = allocations->ask_dns_address(allocations->dns_context, &allocations->options.dns_address, error);
 	if (code != 0)
 		return code;
-	if (!isolation_applies(policy, &order->isolation))
+	if (order->approved || !isolation_applies(policy, &order->isolation))
 		return uses_http(&task->facts.isolation) ? derive_token(task, error) : 0;
 	code = isolation_choose(policy, &order->isolation, &task->arena, &request, error);
 	if (code != 0)

@@ -1,6 +1,7 @@
 #include "node/jobs/placing_internal.h"
 
 #include "base/json.h"
+#include "coordinator/state/cluster/secrets.h"
 #include "coordinator/state/jobs/jobs.h"
 #include "coordinator/assignment.h"
 #include "coordinator/state/jobs/job_builds.h"
@@ -10,6 +11,7 @@
 #include "workflow/command_words.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 /* What a node is told to run of a job: all of it, since agents have no catalog. */
@@ -250,6 +252,14 @@ static void pack_prepare(const struct definition *definition, const struct machi
 	}
 }
 
+static bool is_approved(const struct machine *machine, const struct definition *definition)
+{
+	char name[INGRESS_SECRET_NAME_MAX];
+	snprintf(name, sizeof name, INGRESS_SECRET_PREFIX INGRESS_APPROVAL "%.*s@%u", SLICE_ARGS(definition->name),
+	         definition->version);
+	return machine_secret(machine, slice_of(name)).size != 0;
+}
+
 Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, const struct machine *machine,
                                            struct arena *arena)
 {
@@ -272,6 +282,7 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 	order->keys = to_bytes(settings->keys);
 	pack_volumes(allocation, machine, order, arena);
 	pack_isolation(&settings->isolation, order, arena);
+	order->approved = settings->isolation.sandbox == SANDBOX_OFF && is_approved(machine, definition);
 	if (settings->group)
 		pack_hosts(allocation, machine, order, arena);
 	order->cpu = settings->cpu;
@@ -520,6 +531,7 @@ int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *are
 		.keys = to_slice(packed->keys),
 		.workers = packed->workers,
 		.serves = packed->serves != 0,
+		.approved = packed->approved != 0,
 		.prepare = {to_slice(packed->prepare), packed->prepare_hash, packed->kept_builds, (uint32_t)packed->n_kept_builds},
 		.output = (enum task_output)packed->output,
 		.output_max = packed->output_max,

@@ -8,6 +8,7 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "coordinator/problems/rules.h"
+#include "workflow/secret_use.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -266,6 +267,42 @@ static int stop_job(struct context *context, const char *name, const char *type)
 	return code;
 }
 
+/* Approves exactly the versions that it has registered. If another one is run in their place, strict nodes refuse it.
+ * The registry keeps an existing version whose fingerprint is equal, and that could be forged, so the text is compared. */
+static int approve(struct enabling *enabling, const char *text, struct slice registered)
+{
+	static const char sql[] = "SELECT name || '@' || version FROM process"
+				  " WHERE name = ?1 ->> 'name' AND version = ?1 ->> 'version' AND instr(?2, source)";
+	struct arena arena = {0};
+	struct buffer row = BUFFER_EMPTY;
+	struct buffer name = BUFFER_EMPTY;
+	int code = 0;
+	JSON_EACH (job, json_get(registered, "processes")) {
+		buffer_clear(&row);
+		if (code == 0)
+			code = query_row(enabling->context, sql, (const char *[]){arena_string(&arena, job), text}, 2,
+			                 &row);
+		if (code != 0 || row.size == 0)
+			continue;
+		table_add_secret(&enabling->table, INGRESS_APPROVAL, row_text(&row, 0, &name))->listed = true;
+		code = secret_store(enabling->context, INGRESS_APPROVAL, buffer_string(&name), SLICE("approved"));
+	}
+	buffer_finish(&name);
+	buffer_finish(&row);
+	arena_finish(&arena);
+	return code;
+}
+
+static int withdraw_earlier_approvals(struct enabling *enabling)
+{
+	int code = 0;
+	for (const struct ingress_secret *one = enabling->table.secrets; one != NULL && code == 0; one = one->hh.next) {
+		if (!one->listed && strncmp(one->name, INGRESS_APPROVAL, strlen(INGRESS_APPROVAL)) == 0)
+			code = secret_remove(enabling->context, one->name, "");
+	}
+	return code;
+}
+
 /* register_text reads the files of a job from a directory. */
 static int register_jobs(struct enabling *enabling)
 {
@@ -290,6 +327,11 @@ static int register_jobs(struct enabling *enabling)
 	char *path = mem_format("%s/ingress.flow", enabling->temporary);
 	int code = ingress_write_file(enabling->temporary, "/" INGRESS_TEMPLATE, SLICE(INGRESS_TEMPLATE_TEXT),
 	                              &context->error);
+	if (code == 0)
+		code = register_text(context, path, buffer_slice(&text), REGISTRATION_ONLY, &answer);
+	if (code == 0)
+		code = approve(enabling, buffer_string(&text), buffer_slice(&answer));
+	buffer_clear(&answer);
 	if (code == 0)
 		code = register_text(context, path, buffer_slice(&text), REGISTRATION_RUN, &answer);
 	if (code == 0)
@@ -342,7 +384,7 @@ static int run_jobs(struct enabling *enabling)
 	if (code == EXIT_DONE)
 		code = show_rollout(context, &job, true);
 	if (code == EXIT_DONE)
-		code = print_listeners(enabling);
+		code = withdraw_earlier_approvals(enabling) == 0 ? print_listeners(enabling) : report(context);
 	else if (code == EXIT_FAILED)
 		fprintf(stderr,
 		        "Each node needs the program %s and clusterctl, and ports %u and %u must be free there. A port "

@@ -229,7 +229,8 @@ static struct slice sign_locally(struct server *server, const char *names)
 	return buffer_slice(&local->text);
 }
 
-/* A client that connects to an IP address sends no name, so one certificate has the addresses of all routes. */
+/* A client that connects to an IP address sends no name, so one certificate has the addresses of all routes. Load
+ * balancers send none either, and accept any certificate. */
 static struct slice find_certificate(struct server *server, const char *name)
 {
 	const struct ingress_table *table = &server->task->table;
@@ -248,6 +249,8 @@ static struct slice find_certificate(struct server *server, const char *name)
 		if (inet_pton(AF_INET, route->host, &(struct in_addr){0}) == 1)
 			buffer_format(&names, ",IP:%s", route->host);
 	}
+	if (name[0] == '\0' && names.size == 0)
+		buffer_append_string(&names, ",DNS:ingress.invalid");
 	if (names.size != 0)
 		found = sign_locally(server, buffer_string(&names) + 1);
 	buffer_finish(&names);

@@ -1,0 +1,36 @@
+#!/bin/bash
+# The ingress on a strict node, and behind a load balancer that sends no server name.
+#   ingress_strict.sh CLUSTERD CLUSTERCTL
+# shellcheck disable=SC2016,SC2034,SC2154 # texts for eval, and variables of the sourced files
+CLUSTERD=$1 CLUSTERCTL=$2
+# shellcheck source=/dev/null
+. "$(dirname "$0")/ingress_lib.sh"
+chmod 711 "$work"
+start a --sandbox-strict
+of a status --wait >/dev/null
+job_file shop 'job shop { type = service  ports = ["http"]  route = {host: "shop.example.com", port: "http"}
+	exec = ["sh", "-c", "echo hello >index.html; exec busybox httpd -f -p $CLUSTERD_PORT_HTTP"] }'
+of a job run shop.flow >/dev/null || fail "the job is refused"
+enable() { timeout=2m of a ingress enable --local "$@" >said 2>&1 || fail "the ingress does not start: $(<said)"; }
+unnamed() { curl -sk --max-time 30 -H 'Host: shop.example.com' "https://127.0.0.1$1"; }
+approvals() { of a sql "SELECT substr(name, 18) FROM secret WHERE name GLOB 'ingress:approved:*' ORDER BY 1" | sed 1d | xargs; }
+
+enable
+until_true "a request without a server name is routed by its host" eval '[ "$(unnamed /)" = hello ]'
+same "and the health URL answers" "$(unnamed /.well-known/clusterd/health)" ok
+
+# The same text, with another file for its template.
+of a token create writer --role write >writer.token
+as_writer() { "$CLUSTERCTL" --address "$(address_of a)" --token-file writer.token --timeout 2m "$@" 2>&1; }
+python3 -c 'import sqlite3, sys
+[[source]] = sqlite3.connect(f"file:{sys.argv[1]}?mode=ro", uri=True).execute("SELECT source FROM process WHERE name = ?", ["clusterd_ingress"])
+print(source)' "$work/a/catalog.db" >forged.flow
+echo '{}' >"$(sed -n 's/.*templates.*: "\(.*\)"}.*/\1/p' forged.flow)"
+has "a version that write has stored is refused" "$(as_writer job run forged.flow && as_writer job rollout clusterd_ingress --wait)" "sandbox-strict"
+has "and write cannot approve one" "$(as_writer ingress enable --local)" "admin"
+until_true "the approved version comes back" eval '[ "$(unnamed /)" = hello ]'
+
+enable --response-timeout 1m
+same "only the versions in use stay approved" "$(approvals)" "clusterd_certificates@1 clusterd_ingress@3"
+of a ingress disable || fail "the ingress does not stop"
+finish
