@@ -1,4 +1,4 @@
-/* Turns what holds up a topic into a problem of the cluster. A problem is a key under cluster_problem/ with a lease, so
+/* Turns what holds up a topic into a problem of the cluster. A problem is a key under clusterd/problems/ with a lease, so
  * it ends by itself when this node fails or the extension is unloaded. */
 #include "bridge.h"
 
@@ -38,7 +38,7 @@ struct problems *problems_create(struct bridge *bridge)
 	for (size_t i = 0; i < TOPICS + INPUT_TOPICS; i++) {
 		struct report *report = i < TOPICS ? &problems->stuck[i] : &problems->losses[i - TOPICS];
 		report->bridge = bridge;
-		snprintf(report->key, sizeof report->key, "cluster_problem/kafka/%s%s",
+		snprintf(report->key, sizeof report->key, "clusterd/problems/kafka/%s%s",
 		         bridge->options.topics[i % TOPICS], i < TOPICS ? "" : "/lost");
 	}
 	return problems;

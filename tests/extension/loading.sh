@@ -85,7 +85,11 @@ wait "${pid_of[a]}" 2>/dev/null
 start_again --extension probe --extension-option probe.start=crash
 has "an extension that crashed the node is not loaded again" "$(list)" '"state":"failed"'
 logged a "the node crashed while starting it" || fail "the crash is not logged"
+of a setting set problem_after 0s >/dev/null
+has_problem() { of a problems -o jsonl | grep '"kind":"extension_failing"' >/dev/null; }
+until_true "which is a problem" has_problem
 of a extension load probe || fail "load after a crash"
+until_true "until it is loaded" eval '! has_problem'
 of a extension unload probe
 stop_member a || fail "stop"
 

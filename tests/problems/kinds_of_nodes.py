@@ -146,8 +146,8 @@ class SnapshotsAndLogs(PlacesTest):
             Case("log_forwarding", "a", "cannot forward",
                  lambda: node.post("/v1/jobs", 'job talk { exec = ["echo", "hello"] }'), working.touch),
             Case("extension_failing", "mail/outbox", "the relay refuses",
-                 lambda: run(node, "kv", "put", "cluster_problem/mail/outbox", "the relay refuses\nAsk for access."),
-                 lambda: run(node, "kv", "delete", "cluster_problem/mail/outbox")),
+                 lambda: run(node, "kv", "put", "clusterd/problems/mail/outbox", "the relay refuses\nAsk for access."),
+                 lambda: run(node, "kv", "delete", "clusterd/problems/mail/outbox")),
         ])
 
 

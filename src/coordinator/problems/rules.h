@@ -72,7 +72,7 @@ struct node_facts {
 void rule_node(struct problem_list *list, const struct node_facts *node);
 /* `time_ahead`: how far the cluster's time is ahead of the clocks. */
 /* An extension reports a problem with the key PROBLEM_KEY_PREFIX + SUBJECT. Its lines are the cause and the remedy. */
-#define PROBLEM_KEY_PREFIX "cluster_problem/"
+#define PROBLEM_KEY_PREFIX "clusterd/problems/"
 void rule_reported(struct problem_list *list, struct slice key, struct slice value);
 void rule_cluster(struct problem_list *list, bool paused, msec time_ahead);
 
