@@ -99,7 +99,22 @@ static void describe_mount(struct isolated *isolated, const struct plan_mount *m
 	words_add(words, mount->target, NULL);
 }
 
-static void describe_mounts(struct isolated *isolated, struct words *words)
+/* bubblewrap's AppArmor profile executes only files that have a path. Neither an image nor a mount may redirect it. */
+static void describe_init(struct isolated *isolated, int init, struct words *words)
+{
+	const char *place = layers_follow(&isolated->layers, &isolated->arena, SANDBOX_INIT_DIRECTORY);
+	bool taken = place == NULL || strcmp(place, SANDBOX_INIT_DIRECTORY) != 0;
+	for (size_t i = 0; i < isolated->plan.mount_count; i++)
+		taken = taken || path_within(isolated->plan.mounts[i].target, SANDBOX_MARK);
+	if (taken)
+		isolated_fail(isolated, 0,
+		              SANDBOX_MARK " is reserved, so it can have no mount, and no link in an image");
+	words_add(words, "--tmpfs", SANDBOX_INIT_DIRECTORY, "--perms", "0555", "--file",
+	          text_format(&isolated->arena, "%d", init), SANDBOX_INIT, "--remount-ro", SANDBOX_INIT_DIRECTORY,
+	          NULL);
+}
+
+static void describe_mounts(struct isolated *isolated, int init, struct words *words)
 {
 	const struct launch_plan *plan = &isolated->plan;
 	bool image = isolated->request.image.size != 0;
@@ -115,13 +130,29 @@ static void describe_mounts(struct isolated *isolated, struct words *words)
 		if (plan->mounts[i].kind == MOUNT_COVER)
 			words_add(words, "--remount-ro", plan->mounts[i].target, NULL);
 	}
+	describe_init(isolated, init, words);
 	words_add(words, "--remount-ro", "/dev", NULL);
 	if (!image || isolated->request.confinement.read_only_root)
 		words_add(words, "--remount-ro", "/", NULL);
 }
 
+/* The AppArmor profile bwrap-userns-restrict denies all capabilities to what bwrap executes, so that users gain none
+ * from a user namespace. A root daemon creates no such namespace, and its init needs capabilities to switch users. So
+ * bwrap starts without the profile, and init applies it to the command. */
+static bool defer_profile(void)
+{
+	char line[256];
+	bool enforced = false;
+	FILE *profiles = fopen("/sys/kernel/security/apparmor/profiles", "re");
+	while (profiles != NULL && !enforced && fgets(line, sizeof line, profiles) != NULL)
+		enforced = strcmp(line, "unpriv_bwrap (enforce)\n") == 0;
+	if (profiles != NULL)
+		fclose(profiles);
+	return enforced && file_write_text(APPARMOR_NEXT_PROFILE, "exec unconfined");
+}
+
 /* Under root, bwrap needs no user namespace. */
-void bwrap_describe(struct isolated *isolated, struct words *words)
+void bwrap_describe(struct isolated *isolated, int init, struct words *words)
 {
 	const struct account *account = &isolated->account;
 	struct words capabilities = account_start_capabilities(isolated);
@@ -137,6 +168,7 @@ void bwrap_describe(struct isolated *isolated, struct words *words)
 		          "--gid", text_format(&isolated->arena, "%u", (unsigned)account->gid), NULL);
 	if (isolated->request.memory != 0)
 		words_add(words, "--unshare-cgroup-try", NULL);
-	describe_mounts(isolated, words);
-	words_add(words, "--", NULL);
+	describe_mounts(isolated, init, words);
+	words_add(words, "--", SANDBOX_INIT, NULL);
+	isolated->defers_profile = account->switches && defer_profile();
 }

@@ -27,6 +27,7 @@ struct isolated {
 	struct host_file host_files[PLAN_COPIES_MAX];
 	size_t host_file_count;
 	const char *bwrap;
+	bool defers_profile; /* bwrap starts without its AppArmor profile; see bwrap.c */
 	const char *runtime; /* NULL: the back end is bwrap */
 	pid_t parent;
 	int report; /* a pipe to the parent, which takes a struct start_report; closing it means success */
@@ -95,8 +96,9 @@ void host_files_refresh(struct isolated *isolated); /* copies those that have ch
 
 /* ---- bwrap.c ---- */
 
-/* Appends the command line that creates the planned sandbox, up to the program that runs in it. */
-void bwrap_describe(struct isolated *isolated, struct words *words);
+/* Appends the command line that creates the planned sandbox, up to the arguments of init. bwrap reads that program from
+ * the descriptor `init`. */
+void bwrap_describe(struct isolated *isolated, int init, struct words *words);
 
 /* ---- probe.c ---- */
 

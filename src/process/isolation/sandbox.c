@@ -116,6 +116,7 @@ static int write_order(const struct isolated *isolated)
 	order.attended = order.filters && isolated->request.attended;
 	order.terminal = isolated->launch->terminal;
 	order.signal_alone = isolated->plan.signal_alone;
+	order.applies_profile = isolated->defers_profile && account->capabilities == 0;
 	memcpy(order.ulimits, isolated->request.ulimits, sizeof order.ulimits);
 	order.group_count = (uint32_t)account->group_count;
 	buffer_append(&text, &order, sizeof order);
@@ -133,13 +134,13 @@ static int write_order(const struct isolated *isolated)
 	return file;
 }
 
-/* Init is executed from a sealed file in memory. It is always of this version, and the sandbox cannot change it.
+/* Init comes from a sealed file in memory. It is always of this version, and the sandbox cannot change it.
  * If a program is not readable, Linux keeps a running task from tracing it, from its first instruction on. */
 static int open_init(const struct isolated *isolated)
 {
 	size_t size = (size_t)(init_program_end - init_program);
 	int file = memfd_create("clusterd-init", MFD_ALLOW_SEALING);
-	if (file < 0 || write(file, init_program, size) != (ssize_t)size ||
+	if (file < 0 || pwrite(file, init_program, size, 0) != (ssize_t)size ||
 	    (isolated->request.beside != 0 && fchmod(file, 0111) != 0) ||
 	    fcntl(file, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK | F_SEAL_SEAL) != 0)
 		isolated_fail(isolated, errno, "cannot create the init of the sandbox");
@@ -276,17 +277,17 @@ static void start(struct monitor *monitor)
 		join_sandbox(isolated);
 	else if (isolated->runtime != NULL)
 		monitor->bundle = bundle_create(isolated);
-	else
-		bwrap_describe(isolated, &monitor->words);
+	int init = open_init(isolated);
+	if (isolated->request.beside != 0)
+		words_add(&monitor->words, text_format(&isolated->arena, "/proc/self/fd/%d", init), NULL);
+	else if (isolated->runtime == NULL)
+		bwrap_describe(isolated, init, &monitor->words);
 	prctl(PR_SET_PDEATHSIG, SIGKILL); /* switching users has cleared it */
 	if (isolated->request.template_files.count != 0)
 		prctl(PR_SET_DUMPABLE, 1); /* and this, without which the daemon needs CAP_SYS_PTRACE for the files */
 	if (getppid() != isolated->parent)
 		_exit(1);
 	open_descriptors(monitor);
-	int init = open_init(isolated);
-	snprintf(number, sizeof number, "/proc/self/fd/%d", init);
-	words_add(&monitor->words, number, NULL);
 	for (int i = 0; i < INIT_DESCRIPTORS; i++) {
 		snprintf(number, sizeof number, "%d", monitor->theirs[i]);
 		words_add(&monitor->words, number, NULL);

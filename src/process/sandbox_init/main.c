@@ -83,6 +83,15 @@ static void read_order(struct init *init, int file)
 	init->env = take_strings(&at, order->envc);
 }
 
+static void apply_profile(void)
+{
+	static const char request[] = "exec bwrap//&unpriv_bwrap";
+	int file = open(APPARMOR_NEXT_PROFILE, O_WRONLY | O_CLOEXEC);
+	if (file < 0 || write(file, request, strlen(request)) < 0)
+		fail("apply bubblewrap's AppArmor profile");
+	close(file);
+}
+
 /* These three return errno's value, or 0. */
 static int set_limits(const struct init *init)
 {
@@ -270,6 +279,8 @@ int main(int argc, char **argv)
 	for (int i = 0; i < INIT_DESCRIPTORS; i++)
 		descriptors[i] = (int)strtol(argv[1 + i], NULL, 10);
 	read_order(&init, descriptors[INIT_ORDER]);
+	if (init.order->applies_profile)
+		apply_profile();
 	if (account_confine(&init.account) != 0)
 		fail("drop privileges");
 	if (init.order->filters && filter_install(init.account.capabilities, &init.order->confinement) != 0)

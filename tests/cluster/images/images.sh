@@ -46,6 +46,11 @@ same "a step with files starts beside them" "$(step "$app files = [\"note\"]" 'c
 same "the memory limit is visible" \
 	"$(task "$app memory = \"64MiB\" exec = [\"cat\", \"/sys/fs/cgroup/memory.max\"]")" 67108864
 same "each image was pulled once" "$(grep -c 'pulled oci-archive' node.log)" 2
+if [ "$back_end" != runc ]; then
+	mkdir redirect && ln -s /srv redirect/.clusterd-init && make_image redirect.tar '{}' base redirect
+	has "an image cannot replace init" "$(step 'image = "oci-archive:redirect.tar"' true)" "/.clusterd-init is reserved"
+	has "nor can a mount" "$(task "$root volumes = {a: \"/.clusterd-init\"} exec = [\"true\"]")" "/.clusterd-init is reserved"
+fi
 
 cp base/bin/busybox bare/echo
 ln -s echo bare/sleep
