@@ -79,7 +79,8 @@ static int open_step_services(struct host *host, struct error *error)
 	const struct log_service_options options = {
 		host->node, host->config->name, executor_logs(host->executor), host->allocations, host_answer, host};
 	allocations_watch_tokens(host->allocations, host_task_token_changed);
-	host->doctor = doctor_create(host->loop, &(struct doctor_options){host->node, host->config, host_answer, host});
+	host->doctor = doctor_create(
+		host->loop, &(struct doctor_options){host->node, host->config, network_address(host->network), host_answer, host});
 	int code = log_service_create(host->loop, &options, &host->logs, error);
 	if (code == 0 && !host->config->agent)
 		code = file_keeper_create(host->loop, host->node, host->programs, host->catalog_path, host->config->program_kept,

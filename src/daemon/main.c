@@ -2,6 +2,7 @@
 #include "base/memory.h"
 #include "daemon/backups/run/backup.h"
 #include "daemon/config.h"
+#include "daemon/doctor/task_trial.h"
 #include "daemon/host.h"
 #include "daemon/storage/salvage.h"
 #include "process/cgroup.h"
@@ -69,6 +70,7 @@ int main(int argc, char **argv)
 	images_pull_main(argc, argv);
 	router_main(argc, argv);
 	backup_task_main(argc, argv);
+	task_trial_main(argc, argv);
 	spare_texts();
 	if (config_read(argc, argv, &config, &error) != 0) {
 		fprintf(stderr, "clusterd: %s\n", error.text);

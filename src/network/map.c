@@ -182,6 +182,12 @@ static void parse_daemon(struct network_map *map, struct line *line)
 	map->dns = strcmp(dns, "-") != 0 ? dns : NULL;
 }
 
+static void parse_trial(struct network_map *map, struct line *line)
+{
+	map->is_trial = true;
+	map->stays_on_host = take_number(line, 1) == 0;
+}
+
 static const struct {
 	const char *kind;
 	void (*parse)(struct network_map *map, struct line *line);
@@ -194,6 +200,7 @@ static const struct {
 	{"closed", parse_closed},     {"fixed", parse_fixed},
 	{"standby", parse_standby},   {"away", parse_away},
 	{"ingress", parse_ingress},   {"upstream", parse_upstream},
+	{"trial", parse_trial},
 };
 
 /* Room for every line that starts with `kind`. */

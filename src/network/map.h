@@ -16,6 +16,7 @@
  *   endpoint PORT ADDRESS               tasks may connect to this port of the host's loopback interface
  *   closed ID                           a task of this node may connect only to the tasks of its networks
  *   unaddressed ID                      the range had no address left for a task of this node
+ *   trial FORWARDS                      it is for `clusterctl doctor`; with 0, the host need not forward packets
  *   mtu BYTES                           the option network-mtu
  *   daemon PORT ADDRESS DNS             the port of the tunnel, the default address of ports, and HOST:PORT or -
  *
@@ -107,6 +108,8 @@ struct network_map {
 	size_t peer_count, service_count, task_count, port_count, endpoint_count, fixed_count;
 	size_t upstream_count, ingress_count;
 	bool has_ingress;       /* this node runs it */
+	bool is_trial;          /* the host's routes may overlap its range */
+	bool stays_on_host;     /* the host's forwarding is left as it is */
 	struct table addresses; /* of this node's tasks, by id; 0: it is unaddressed */
 	struct table closed;    /* has the addresses of this node's closed tasks */
 	struct table members;   /* has map_member_key for each task and network */

@@ -108,7 +108,7 @@ static int configure_link(const char *link, struct error *error)
 	snprintf(path, sizeof path, "/proc/sys/net/ipv4/conf/%s/route_localnet", link);
 	if (!file_overwrite(path, SLICE("1")))
 		return error_set(error, ERR_DENIED, "cannot write %s: %s", path, strerror(errno));
-	return enable_forwarding(error);
+	return 0;
 }
 
 static int remove_link(struct kernel *kernel, struct error *error)
@@ -126,7 +126,7 @@ int host_link_apply(struct kernel *kernel, const struct network_map *map, struct
 	if (host->address == map->host && host->router == map->router && if_nametoindex(link) != 0)
 		return 0;
 	int code = remove_link(kernel, error);
-	if (code == 0)
+	if (code == 0 && !map->is_trial)
 		code = check_routes(map->range, error);
 	if (code == 0)
 		code = command_link(kernel, kernel->namespaces.host, link, true, error,
@@ -139,6 +139,8 @@ int host_link_apply(struct kernel *kernel, const struct network_map *map, struct
 		                  IPV4_ARGS(map->host), IPV4_ARGS(map->router), link, link);
 	if (code == 0)
 		code = configure_link(link, error);
+	if (code == 0 && !map->stays_on_host)
+		code = enable_forwarding(error);
 	if (code == 0)
 		code = command_ip(kernel->namespaces.router, error,
 		                  "link set lo up\naddress replace " ROUTER_GATEWAY "/32 dev lo\n"
@@ -329,6 +331,8 @@ void host_rules_apply(struct kernel *kernel, struct kernel_round *round)
 {
 	struct host_side *host = &kernel->host;
 	int code = load_table(kernel, round);
+	if (round->view.map.stays_on_host)
+		return;
 	if (code == 0 && (!host->forwards || round->verify))
 		code = adjust_forward_chains(kernel, true, host->forwards ? &round->problem : &round->failure);
 	host->forwards = host->forwards || code == 0;

@@ -2,7 +2,7 @@
  * is never asked, and whose rules load, has no thread for this. */
 #include "daemon/doctor/doctor.h"
 
-#include "base/json.h"
+#include "base/json_reader.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "daemon/doctor/examination.h"
@@ -17,6 +17,7 @@
 #define REQUESTS_MAX 64 /* of each of the two kinds */
 #define START_TRIAL_MS 3000
 #define ANSWER_MS 25000
+#define MEMBER_LIST_MS 3000
 #define RETRY_MS 1000 /* after a trial has failed; it doubles */
 #define RETRY_MAX_MS 60000
 #define OBSTACLE_SIZE_MAX 200 /* it has to fit into gossip */
@@ -46,6 +47,7 @@ struct member {
 	uint64_t id;
 	const char *name;
 	bool live;
+	bool removed;
 	const char *report;  /* a JSON object */
 	const char *problem; /* why there is none; both NULL: it has not answered yet */
 };
@@ -55,7 +57,7 @@ struct collection {
 	const char *only; /* a name or an id; "": all members */
 	struct arena arena;
 	msec deadline;         /* 0: the members have not been asked yet */
-	uint32_t first_stream; /* member i is asked on this stream + i */
+	uint32_t first_stream; /* member i is asked on this stream + i; the one before is for the member list */
 	struct member *members;
 	size_t member_count, member_capacity;
 	size_t unanswered;
@@ -136,6 +138,7 @@ static void drop_work(struct job *job)
 {
 	struct work *work = (struct work *)job;
 	buffer_finish(&work->report);
+	task_trial_finish(&work->examination.task);
 	mem_free(work->runtime);
 	mem_free(work);
 }
@@ -207,6 +210,7 @@ static void on_examine(void *context)
 	work->runtime = mem_format("%.*s", SLICE_ARGS(runtime.program));
 	work->examination.runtime = (struct isolation_runtime){slice_of(work->runtime), runtime.required};
 	work->examination.has_cgroup_limits = doctor->options.config->cgroup_limits;
+	task_trial_init(&work->examination.task, doctor->options.config, doctor->options.address);
 	doctor->waiting.count = 0;
 	doctor->busy = true;
 	jobs_give(doctor->thread, &work->job);
@@ -248,14 +252,37 @@ static int by_name(const void *left, const void *right)
 	return strcmp(((const struct member *)left)->name, ((const struct member *)right)->name);
 }
 
+/* Gossip remembers a failed member even if an operator has removed it. Only `member list` knows, also on an agent. */
+static void ask_for_member_list(const struct doctor *doctor, struct collection *collection)
+{
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__Members body = CLUSTERD__WIRE__MEMBERS__INIT;
+	request.timeout_ms = MEMBER_LIST_MS;
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_MEMBERS;
+	request.members = &body;
+	collection->unanswered++;
+	node_request(doctor->options.node, DOCTOR_CONNECTION, collection->first_stream - 1, &request, SLICE(""));
+}
+
+static void mark_removed(struct collection *collection, struct slice member_list)
+{
+	for (struct member *one = collection->members; one < collection->members + collection->member_count; one++) {
+		one->removed = !one->live;
+		JSON_EACH (listed, member_list)
+			one->removed = one->removed && (uint64_t)json_get_number(listed, "id") != one->id;
+	}
+}
+
 static void ask_members(struct doctor *doctor, struct collection *collection)
 {
 	collection->deadline = loop_now(doctor->loop) + ANSWER_MS;
 	node_visit_members(doctor->options.node, add_member, collection);
 	if (collection->member_count > 0)
 		qsort(collection->members, collection->member_count, sizeof *collection->members, by_name);
-	collection->first_stream = doctor->next_stream;
-	doctor->next_stream += (uint32_t)collection->member_count;
+	collection->first_stream = doctor->next_stream + 1;
+	doctor->next_stream += (uint32_t)collection->member_count + 1;
+	if (collection->unanswered < collection->member_count)
+		ask_for_member_list(doctor, collection);
 	for (size_t i = 0; i < collection->member_count; i++) {
 		Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 		Clusterd__Wire__Diagnose body = CLUSTERD__WIRE__DIAGNOSE__INIT;
@@ -292,9 +319,12 @@ void doctor_answered(struct doctor *doctor, uint32_t stream, const Clusterd__Wir
 	TAILQ_FOREACH (collection, &doctor->collections, link) {
 		uint32_t index = stream - collection->first_stream;
 		struct member *member = index < collection->member_count ? &collection->members[index] : NULL;
-		if (member == NULL || member->report != NULL || member->problem != NULL)
+		if (member != NULL && member->report == NULL && member->problem == NULL)
+			take_answer(collection, member, response, payload);
+		else if (stream + 1 != collection->first_stream)
 			continue;
-		take_answer(collection, member, response, payload);
+		else if (response->error == NULL)
+			mark_removed(collection, payload);
 		if (--collection->unanswered == 0)
 			loop_timer_set(doctor->collect, loop_now(doctor->loop));
 	}
@@ -315,6 +345,8 @@ static void respond_collected(const struct doctor *doctor, const struct collecti
 	json_begin_array(&json, "nodes");
 	for (size_t i = 0; i < collection->member_count; i++) {
 		const struct member *member = &collection->members[i];
+		if (member->removed && collection->only[0] == '\0')
+			continue;
 		if (member->report != NULL) {
 			json_write_raw(&json, NULL, slice_of(member->report));
 			continue;

@@ -1,6 +1,7 @@
 /* Serves Diagnose, the request of `clusterctl doctor`. The node that a client asks collects a report from every member,
  * and each member examines itself on a thread (examination.h). A node also offers networks, sandboxes and images
- * according to its latest examination, so a report never differs from what the node does. */
+ * according to the programs and rules of its latest examination. A failed trial task (task_trial.h) is only reported,
+ * because a task that runs as another user, or never calls its node, may still work. */
 #ifndef CLUSTERD_DAEMON_DOCTOR_DOCTOR_H
 #define CLUSTERD_DAEMON_DOCTOR_DOCTOR_H
 
@@ -17,6 +18,7 @@ struct doctor;
 struct doctor_options {
 	struct node *node;
 	const struct config *config;
+	const char *address; /* at which tasks call the node */
 	desk_answer *answer;
 	void *context;
 };

@@ -68,9 +68,11 @@ struct findings {
 	struct found_tool tools[TOOL_COUNT];
 	const char *sandbox_obstacle;
 	const char *image_obstacle;
-	struct error policy;      /* ERR_DENIED: skopeo cannot load it */
-	struct error registries;  /* the same for registries.conf */
-	struct packages packages; /* that any feature lacks */
+	struct error sandbox_task; /* why the trial task has failed in a sandbox */
+	struct error network_task; /* and in a network */
+	struct error policy;       /* ERR_DENIED: skopeo cannot load it */
+	struct error registries;   /* the same for registries.conf */
+	struct packages packages;  /* that any feature lacks */
 };
 
 /* What keeps one feature from working. */
@@ -237,10 +239,17 @@ static bool needs(struct verdict *verdict, enum tool index)
 	return tool->problem == NULL;
 }
 
-static void judge_sandboxes(struct verdict *verdict)
+static void judge_bubblewrap(struct verdict *verdict)
 {
 	if (needs(verdict, BWRAP))
 		lacks(verdict, verdict->findings->sandbox_obstacle, NULL);
+}
+
+static void judge_sandboxes(struct verdict *verdict)
+{
+	judge_bubblewrap(verdict);
+	if (verdict->findings->sandbox_task.code != 0)
+		lacks(verdict, verdict->findings->sandbox_task.text, NULL);
 }
 
 /* skopeo loads its policy before it looks at the names, which are invalid here. */
@@ -270,7 +279,7 @@ static void try_registries(struct findings *findings)
 static void judge_images(struct verdict *verdict)
 {
 	const struct findings *findings = verdict->findings;
-	judge_sandboxes(verdict);
+	(isolation_has_runtime(&findings->examination->runtime) ? judge_bubblewrap : judge_sandboxes)(verdict);
 	if (findings->tools[CURL].path != NULL)
 		needs(verdict, CURL);
 	if (isolation_has_runtime(&findings->examination->runtime))
@@ -326,6 +335,8 @@ static void judge_networks(struct verdict *verdict)
 	needs(verdict, NFT);
 	needs(verdict, CONNTRACK);
 	judge_sandboxes(verdict);
+	if (verdict->findings->network_task.code != 0)
+		lacks(verdict, verdict->findings->network_task.text, NULL);
 }
 
 static void judge_tunnels(struct verdict *verdict)
@@ -475,6 +486,10 @@ void examination_run(struct examination *examination, struct json_writer *json)
 	                         : findings.sandbox_obstacle == NULL ? ISOLATES_SANDBOXES
 	                                                             : ISOLATES_NOTHING;
 	examination->isolation_is_known = bwrap == NULL || findings.tools[BWRAP].path == NULL;
+	if (findings.sandbox_obstacle == NULL &&
+	    task_trial_run(&examination->task, false, &findings.sandbox_task) == 0 &&
+	    examination->networks.obstacle.code == 0)
+		task_trial_run(&examination->task, true, &findings.network_task);
 	uname(&system);
 	json_write_string(json, "system", system_name(&findings));
 	json_write_string(json, "kernel", system.release);

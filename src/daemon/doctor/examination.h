@@ -4,6 +4,7 @@
 #define CLUSTERD_DAEMON_DOCTOR_EXAMINATION_H
 
 #include "base/json_writer.h"
+#include "daemon/doctor/task_trial.h"
 #include "node/node.h"
 #include "process/isolation/isolation.h"
 #include "router/router.h"
@@ -14,6 +15,7 @@ struct examination {
 	/* From the caller */
 	struct isolation_runtime runtime; /* its text ends with a NUL */
 	bool has_cgroup_limits;
+	struct task_trial task;
 
 	struct router_trial networks;
 	enum isolation_level isolation;

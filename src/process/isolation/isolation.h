@@ -13,6 +13,8 @@
 #define SANDBOX_MARK "/.clusterd-init" /* exists in every sandbox */
 #define SANDBOX_INIT_DIRECTORY SANDBOX_MARK "/bin"
 #define SANDBOX_INIT SANDBOX_INIT_DIRECTORY "/init" /* in those of bubblewrap */
+/* With this argument, that program only connects to the socket address on its input, and exits with errno's value. */
+#define SANDBOX_INIT_CONNECT "--connect"
 
 #define ISOLATION_SANDBOX_PROCESSES 3 /* that a sandbox has besides its command: monitor, bwrap or keeper, and init */
 #define ISOLATION_RUNTIME_THREADS 64  /* that an OCI runtime may have while it starts a container */

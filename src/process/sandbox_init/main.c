@@ -29,6 +29,7 @@
 #include <unistd.h>
 
 #define BACKGROUND_MS 2000 /* for what ends by itself after an exec, such as `tee` or the watchdog of `timeout` */
+#define CONNECT_SECONDS 3
 #define CHANNEL 3
 #define ORDER 4 /* while init executes itself again */
 
@@ -262,6 +263,20 @@ static int be_process_one(struct init *init, const sigset_t *signals)
 	_exit(WIFSIGNALED(init->status) ? 128 + WTERMSIG(init->status) : WEXITSTATUS(init->status));
 }
 
+/* ---- As the command of `clusterctl doctor` ---- */
+
+static int try_connection(void)
+{
+	struct sockaddr_storage address = {0};
+	const struct timeval limit = {.tv_sec = CONNECT_SECONDS};
+	ssize_t size = read(STDIN_FILENO, &address, sizeof address);
+	int connection = socket(address.ss_family, SOCK_STREAM, 0);
+	if (connection >= 0 && setsockopt(connection, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit) == 0 &&
+	    connect(connection, (const void *)&address, (socklen_t)size) == 0)
+		return 0;
+	return errno == EINPROGRESS ? ETIMEDOUT : errno;
+}
+
 int main(int argc, char **argv)
 {
 	static struct init init = {.user_watch = -1};
@@ -274,6 +289,8 @@ int main(int argc, char **argv)
 		report_start(&init, be_process_one(&init, &all));
 		return 127;
 	}
+	if (argc == 2 && strcmp(argv[1], SANDBOX_INIT_CONNECT) == 0)
+		return try_connection();
 	if (argc != 1 + INIT_DESCRIPTORS)
 		return 2;
 	for (int i = 0; i < INIT_DESCRIPTORS; i++)

@@ -7,7 +7,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/networks_lib.sh"
 need_tunnels
 command -v restic >/dev/null || skip "restic is not installed"
-hosts a b
+hosts a b c d
 mkdir "$work/bin"
 stand_in() { printf '#!/bin/sh\n%s\n' "$2" >"$work/bin/$1" && chmod +x "$work/bin/$1"; } # PROGRAM CODE
 # report NODE EXPRESSION: of its `node`, or of `programs`, `kernel_features` or `features` by name.
@@ -60,6 +60,38 @@ if [ "$(report a 'features["oci_runtime"]["works"]')" = True ]; then
 	rm "$work"/bin/*
 fi
 
+# --- It starts a program as a task is started
+inside a sh -c 'echo 0 >/proc/sys/net/ipv4/ip_forward'
+until_true "the job's router has gone" eval '! has_leftovers a'
+before=$(traces a && value_of a "SELECT count(*) FROM job")
+same "a program in a network calls its node" "$(report a 'features["networks"]["reason"]')" None
+same "that leaves nothing, not even a job" "$(traces a && value_of a "SELECT count(*) FROM job" && find "$work/a" -name doctor)" "$before"
+same "and does not turn forwarding on" "$(inside a cat /proc/sys/net/ipv4/ip_forward)" 0
+inside a nft 'add table ip firewall; add chain ip firewall input { type filter hook input priority 0; iifname "cdn*" drop; }'
+same "a firewall is found" "$(report a 'features["sandboxes"]["works"], features["networks"]["reason"]')" \
+	"(True, 'a program in a network cannot connect to its node at $(address_of a): Connection timed out; a firewall needs a rule such as \`ufw allow in on cdn+\`')"
+inside a nft delete table ip firewall
+service beside 'network = "shop" exec = ["sleep", "1000"]'
+until_true "a task runs in a network" has_tasks beside 1
+same "the trial works beside it" "$(report a 'features["networks"]["reason"]')" None
+has "and the task still reaches its node" "$(within "$(tasks_of beside)" "bash -c ': </dev/tcp/$(address_in a)/9189' && echo reached")" reached
+stop_all
+stand_in bwrap "for word; do shift; [ \"\$word\" != --cap-add ] || word=--cap-drop; set -- \"\$@\" \"\$word\"; done; exec $(command -v bwrap) \"\$@\""
+has "a sandbox that cannot switch users is found" "$(report a 'features["sandboxes"]["reason"]')" \
+	"a program in a sandbox could not be isolated: cannot drop privileges"
+rm "$work"/bin/*
+
+# --- A node without a leader, at an address that another machine translates, as in a cloud
+echo 1 >/proc/sys/net/ipv4/ip_forward
+[ ! -d /proc/sys/net/bridge ] || echo 0 >/proc/sys/net/bridge/bridge-nf-call-iptables # it would not return to the same port
+nft "add table ip cloud; add chain ip cloud in { type nat hook prerouting priority 0; ip daddr 10.77.0.1 tcp dport 9189 dnat to $(address_in d); };
+	add chain ip cloud out { type nat hook postrouting priority 0; ct status dnat masquerade; }" || fail "no translation"
+inside d sh -c 'echo 0 >/proc/sys/net/ipv4/ip_forward'
+start d --expect 3 --advertise 10.77.0.1:9189
+until_true "it answers" eval 'of d member list >/dev/null 2>&1'
+has "its trial leaves the machine, and needs no leader" "$(timeout=60s of d doctor | tr -s ' ')" " networks works"
+kill_member d
+
 # --- A node that lacks programs: in its mount namespace they cannot be executed.
 touch "$work/absent"
 launch() {
@@ -80,10 +112,19 @@ same "the doctor sees a program that has been installed" "$(report b 'features["
 until_true "and the node uses it" eval '[ "$(network_of b)" = "\"network\":\"\"" ]'
 
 # --- Nodes without a report
+start c --role agent --join "$(address_of a)"
+until_true "a third node is ready" capacity_is_known a 3
 has "an unknown node is refused" "$(of a doctor nobody 2>&1)" 'there is no member "nobody"'
 kill_member b
 text=$(timeout=60s of a doctor 2>&1)
 same "a node that is down makes the command fail" "$?" 1
 has "it is named" "$text" "b: no report: "
 has "and the others are still reported" "$text" "  Features"
+patience=60 until_true "that node has failed" has_failed b
+of a member remove b >/dev/null || fail "it cannot be removed"
+until_true "the agent knows that it has failed" eval 'of c doctor b 2>&1 | grep -q "declared failed"'
+for name in a c; do
+	text=$(timeout=60s of $name doctor 2>&1)
+	same "a removed node does not make it fail, on $name" "$? $(grep -o '^[a-z]*:' <<<"$text" | xargs)" "0 a: c:"
+done
 finish
