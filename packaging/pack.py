@@ -103,7 +103,8 @@ def pack_wheel(release: Release) -> None:
         tree[f"{info}/{licence}"] = release.files[licence]
     tree[f"{info}/METADATA"] = Entry(
         f"Metadata-Version: 2.1\nName: clusterd-server\nVersion: {release.version}\nSummary: {SUMMARY}\n"
-        "License: Apache-2.0; see THIRD-PARTY for the libraries that it contains\n".encode()
+        "License: Apache-2.0; see THIRD-PARTY for the libraries that it contains\n"
+        f"Description-Content-Type: text/plain\n\n{SUMMARY}. The package clusterd has the Python SDK.\n".encode()
     )
     tags = "".join(f"Tag: py3-none-{platform}\n" for platform in platforms)
     tree[f"{info}/WHEEL"] = Entry(f"Wheel-Version: 1.0\nGenerator: clusterd\nRoot-Is-Purelib: false\n{tags}".encode())
@@ -125,6 +126,8 @@ def pack_npm(release: Release) -> None:
 
     def write(name: str, tree: Tree, **fields: object) -> None:
         manifest = {"name": name, "version": release.version, "description": SUMMARY, "os": ["linux"], **fields}
+        if os.environ.get("CLUSTERD_REPOSITORY"):
+            manifest["repository"] = {"type": "git", "url": f"git+{os.environ['CLUSTERD_REPOSITORY']}.git"}
         tree = {**tree, "package.json": Entry(as_json(manifest))}
         (release.output / f"{name}-{release.version}.tgz").write_bytes(compress(as_tar(tree, "package/")))
 

@@ -28,8 +28,47 @@ jobs:
           path: dist/
           if-no-files-found: error
 
-  draft:
+  # PyPI and npm trust this file and the environment "release", so there is no token. A failed job can be run again.
+  pypi:
     needs: [test, build]
+    runs-on: ubuntu-24.04
+    environment: release
+    permissions:
+      id-token: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: dist
+          path: dist
+      - run: mkdir wheels && cp dist/*.whl wheels
+      - uses: pypa/gh-action-pypi-publish@release/v1
+        with:
+          packages-dir: wheels
+          skip-existing: true
+
+  npm:
+    needs: [test, build]
+    runs-on: ubuntu-24.04
+    environment: release
+    permissions:
+      contents: read
+      id-token: write
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          name: dist
+          path: dist
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24 # trusted publishing needs npm 11.5.1
+          check-latest: true
+      - run: tools/publish-npm dist "${GITHUB_REF_NAME#v}"
+
+  github:
+    needs: [pypi, npm]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
@@ -38,8 +77,8 @@ jobs:
         with:
           name: dist
           path: dist
-      - name: Attach the files to a draft release
-        run: gh release create "$GITHUB_REF_NAME" dist/* --draft --verify-tag --title "clusterd ${GITHUB_REF_NAME#v}"
+      - name: Publish a release with the files
+        run: gh release create "$GITHUB_REF_NAME" dist/* --verify-tag --title "clusterd ${GITHUB_REF_NAME#v}"
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
