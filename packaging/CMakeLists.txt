@@ -57,7 +57,7 @@ set(CPACK_STRIP_FILES ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION admin)
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "bubblewrap (>= 0.8.0-2+deb12u1), skopeo, curl, passt, runc, slirp4netns, iproute2, nftables, \
-conntrack, wireguard-tools, sqlite3, tzdata")
+conntrack, wireguard-tools, sqlite3, tzdata, ca-certificates")
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS librdkafka1)
 set(CPACK_PROJECT_CONFIG_FILE ${CMAKE_CURRENT_SOURCE_DIR}/cpack_options.cmake)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/postinst;${CMAKE_CURRENT_SOURCE_DIR}/prerm

@@ -47,6 +47,14 @@ missing_packages() {
 	printf '%s\n' "$diagnosis" | sed -n 's/.*"install":{[^[]*\[\([^]]*\)\].*/\1/p' | tr -d '"' | tr , ' '
 }
 
+name_firewall_rules() {
+	ufw status 2>/dev/null | grep -qx 'Status: active' || return 0
+	say "ufw is active, and the node needs these rules; to restrict a port, use: ufw allow from ADDRESS to any port PORT"
+	say "  ufw allow 9189"
+	[ ! -s $as_root ] || { say "  ufw allow 9191/udp" && say "  ufw allow in on cdn+"; }
+	[ ! -e $certificate ] || say "  ufw allow 9180/tcp"
+}
+
 recover() ( # [-- COMMAND...]
 	printf '%s\n' "$variables" | sed '/^[[:space:]]*\(#\|$\)/d' >variables
 	while IFS= read -r line; do export "${line?}"; done <variables
@@ -128,9 +136,12 @@ failure=1
 working_config=
 ! ctl status >/dev/null 2>&1 || working_config=$(cat $config)
 if [ "$(installed)" != "$version" ]; then
+	choose_package
 	say "installing clusterd $version"
 	apt_install --reinstall ./clusterd.deb
 fi
+# Registries, backups and the ingress need it, but their programs only recommend it.
+[ -s /etc/ssl/certs/ca-certificates.crt ] || apt_install ca-certificates
 if [ -z "$stored" ]; then
 	{ [ -n "$first" ] && [ -z "${repository:-}" ]; } || install -m 600 -o clusterd secret /etc/clusterd/secret
 	set_option secret_file '"/etc/clusterd/secret"'
@@ -161,9 +172,10 @@ if [ -n "$root" ]; then
 	install -Dm 644 /usr/share/clusterd/root.conf $as_root
 fi
 sync -f /etc/clusterd "$data"
+name_firewall_rules # before the wait for a node that may need them to join
 incomplete=false
 if [ -n "${repository:-}" ] && [ -z "$stored" ]; then
-	command -v restic >/dev/null || apt_install restic ca-certificates
+	command -v restic >/dev/null || apt_install restic
 	quietly systemctl disable --now clusterd # a start before the restore would create a cluster
 	rm -f "$mark" $changed
 	# shellcheck disable=SC2016 # for that shell
@@ -189,11 +201,16 @@ while dpkg --compare-versions "$version" ge 0.5; do
 	packages=$(missing_packages)
 	diagnosed=yes
 	{ [ -n "$packages" ] && [ "$packages" != "${tried:-}" ]; } || break
-	say "installing $packages"
-	case " $packages " in *" caddy "*) quietly systemctl mask caddy ;; esac # its service would take the ingress's ports
+	tried=$packages packages=
+	apt_update
+	for package in $tried; do # Ubuntu 22.04, for example, has no caddy
+		if [ -n "$(candidate "$package")" ]; then packages="$packages $package"; else say "apt has no package $package"; fi
+	done
+	[ -n "$packages" ] || break
+	say "installing$packages"
+	case "$packages " in *" caddy "*) quietly systemctl mask caddy ;; esac # its service would take the ingress's ports
 	# shellcheck disable=SC2086 # a list
 	apt_install $packages
-	tried=$packages
 done
 [ -z "${diagnosed:-}" ] || ctl doctor "$(status_of node)" 2>&1 | sed -n 's/^ *\([a-z_]*\) *no: /not available: \1: /p' >&2 || :
 [ -z "${repository:-}" ] || [ -z "$stored" ] || recover || incomplete=true

@@ -20,12 +20,49 @@ quietly() {
 	fail "failed: $*"
 }
 
+# A new machine often updates itself. apt's own option to wait covers only one of its locks.
+apt_get() {
+	deadline=$(($(date +%s) + 600)) holder=
+	until printed=$(apt-get "$@" 2>&1); do
+		held=$(echo "$printed" | sed -n 's/^E: Could not get lock /waiting for the lock /p')
+		{ [ -n "$held" ] && [ "$(date +%s)" -lt $deadline ]; } || { echo "$printed" | tail -n 20 >&2 || : && return 1; }
+		[ "$held" = "$holder" ] || say "$held"
+		holder=$held
+		sleep 2
+	done
+}
+
+apt_update() {
+	[ -n "${updated:-}" ] || apt_get update || say "continuing with the package lists that apt has"
+	updated=yes
+}
+
 apt_install() {
 	[ -z "$(dpkg --audit; ls /var/lib/dpkg/updates)" ] || dpkg --force-confold --configure -a >/dev/null 2>&1 || :
-	[ -n "${updated:-}" ] || (quietly apt-get update) || say "continuing with the package lists that apt has"
-	updated=yes
-	quietly apt-get install -y --no-install-recommends --no-remove -o DPkg::Lock::Timeout=600 \
-		-o Dpkg::Options::=--force-confold "$@"
+	apt_update
+	apt_get install -y --no-install-recommends --no-remove -o Dpkg::Options::=--force-confold "$@" ||
+		fail "failed: apt-get install $*"
+}
+
+# Prints the version of a package that apt would install, if there is one.
+candidate() { apt-cache policy "$1" | sed -n 's/^ *Candidate: \([0-9]\)/\1/p'; }
+
+# Replaces ./clusterd.deb by ./self-contained.deb if it needs later libraries than the system has.
+choose_package() {
+	apt_update
+	too_old=$(dpkg-deb -f clusterd.deb Depends | tr , '\n' | sed -n 's/^ *\([^ ]*\) (>= \([^)]*\))$/\1 \2/p' |
+		while read -r library least; do
+			! dpkg --compare-versions "$(candidate "$library")" lt-nl "$least" || printf ', %s %s' "$library" "$least"
+		done)
+	[ -n "$too_old" ] || return 0
+	too_old="the package needs${too_old#,}, but this system's are older"
+	[ -s self-contained.deb ] || fail "$too_old; put the file NAME.self-contained.deb of the same release beside NAME.deb"
+	[ "$(dpkg-deb -f self-contained.deb Package Version)" = "$(dpkg-deb -f clusterd.deb Package Version)" ] ||
+		fail "$too_old, and the self-contained package beside it is of another release"
+	[ -z "$(installed)" ] || ! dpkg-query -W -f '${Depends}' clusterd | grep -qw libc6 ||
+		fail "$too_old; if the node needs no extension but the store, name the self-contained package with --package"
+	say "$too_old; using the self-contained programs, which load no extension but the store"
+	cp self-contained.deb clusterd.deb
 }
 
 package_version() {

@@ -61,13 +61,24 @@ static const char *status_text(struct arena *arena, const struct remote_report *
 	return json_keep(arena, json_get(json_get(report->json, "status"), name));
 }
 
-static int read_package(struct context *context, const char *path, struct buffer *package)
+static int read_deb(struct context *context, const char *path, struct buffer *package)
 {
 	if (path != NULL && whole_file_read(path, PACKAGE_SIZE_MAX, package, &context->error) != 0)
 		return FAIL_WITH(EXIT_USAGE, "--package: %s", context->error.text);
 	if (path != NULL && strncmp(buffer_string(package), "!<arch>\ndebian-binary", 21) != 0)
 		return FAIL_WITH(EXIT_USAGE, "%s is not a Debian package", path);
 	return EXIT_DONE;
+}
+
+/* A release has NAME.self-contained.deb beside NAME.deb. The machine chooses one of them. */
+static int read_package(struct context *context, const char *path, struct package *package)
+{
+	int code = read_deb(context, path, &package->ordinary);
+	const char *suffix = path != NULL ? strrchr(path, '.') : NULL;
+	if (code != 0 || suffix == NULL)
+		return code;
+	path = text_format(&context->arena, "%.*s.self-contained%s", (int)(suffix - path), path, suffix);
+	return access(path, F_OK) == 0 ? read_deb(context, path, &package->self_contained) : EXIT_DONE;
 }
 
 static int load_context(struct context *context, bool to_change, struct saved_context *ret_saved)
@@ -168,7 +179,7 @@ static int record_machine(struct context *context, struct saved_context *saved, 
 }
 
 static int add(struct context *context, const struct arguments *arguments, struct saved_context *saved,
-               struct slice package)
+               struct package package)
 {
 	struct arena *arena = &context->arena;
 	const char *target = arguments->values[0];
@@ -231,7 +242,7 @@ static int read_option(struct context *context, const struct arguments *argument
 
 /* The machines that the context has had belong to the lost cluster, so it begins again with this one. */
 static int recover(struct context *context, const struct arguments *arguments, struct saved_context *saved,
-                   struct slice package)
+                   struct package package)
 {
 	const char *target = arguments->values[0];
 	const char *host, *secret, *password, *variables;
@@ -270,11 +281,11 @@ static int recover(struct context *context, const struct arguments *arguments, s
 }
 
 static int set_up(struct context *context, const struct arguments *arguments,
-                  int (*work)(struct context *, const struct arguments *, struct saved_context *, struct slice))
+                  int (*work)(struct context *, const struct arguments *, struct saved_context *, struct package))
 {
 	const char *name = flag_value(arguments, "--name");
 	const char *advertise = flag_value(arguments, "--advertise");
-	struct buffer package = BUFFER_EMPTY;
+	struct package package = {BUFFER_EMPTY, BUFFER_EMPTY};
 	struct saved_context saved;
 	struct in6_addr address;
 	if (name != NULL && !user_secret_name_is_valid(slice_of(name)))
@@ -286,8 +297,9 @@ static int set_up(struct context *context, const struct arguments *arguments,
 	if (code == 0)
 		code = load_context(context, true, &saved);
 	if (code == 0)
-		code = work(context, arguments, &saved, buffer_slice(&package));
-	buffer_finish(&package);
+		code = work(context, arguments, &saved, package);
+	buffer_finish(&package.ordinary);
+	buffer_finish(&package.self_contained);
 	return code;
 }
 
@@ -378,7 +390,7 @@ static int inspect(struct context *context, const char *cluster, struct pending 
 	return EXIT_DONE;
 }
 
-static int upgrade(struct context *context, struct pending *machines, size_t count, struct slice package,
+static int upgrade(struct context *context, struct pending *machines, size_t count, struct package package,
                    struct remote_report *report)
 {
 	struct arena *arena = &context->arena;
@@ -421,7 +433,7 @@ static int upgrade(struct context *context, struct pending *machines, size_t cou
 int run_machine_upgrade(struct context *context, const struct arguments *arguments)
 {
 	struct saved_context saved = {.fields = {[SAVED_MACHINES] = "", [SAVED_CLUSTER] = ""}};
-	struct buffer package = BUFFER_EMPTY;
+	struct package package = {BUFFER_EMPTY, BUFFER_EMPTY};
 	struct remote_report report = {0};
 	if (flag_value(arguments, "--package") == NULL)
 		return FAIL_WITH(EXIT_USAGE, "name the new Debian package with --package FILE");
@@ -442,7 +454,8 @@ int run_machine_upgrade(struct context *context, const struct arguments *argumen
 	if (code == 0)
 		code = inspect(context, saved.fields[SAVED_CLUSTER], machines, &count, &report);
 	if (code == 0)
-		code = upgrade(context, machines, count, buffer_slice(&package), &report);
-	buffer_finish(&package);
+		code = upgrade(context, machines, count, package, &report);
+	buffer_finish(&package.ordinary);
+	buffer_finish(&package.self_contained);
 	return code;
 }

@@ -13,9 +13,9 @@
 #define SCRIPT_REFUSED 77 /* see common.sh */
 #define REPORT "clusterd-report "
 
-/* Stores three files, each of which follows its size, in a private directory, and runs the first as root. */
+/* Stores four files, each of which follows its size, in a private directory, and runs the first as root. */
 static const char receiver[] = "sh -c 'umask 077; d=$(mktemp -d) && cd $d || exit; trap \"rm -rf $d\" EXIT; for f in "
-			       "script secret clusterd.deb; do "
+			       "script secret clusterd.deb self-contained.deb; do "
 			       "read -r n && dd of=$f bs=64k count=$n iflag=count_bytes,fullblock status=none && [ "
 			       "$(wc -c <$f) = $n ] || exit; done; "
 			       "s=; [ $(id -u) = 0 ] || s=\"sudo -n\"; $s sh script \"$SSH_CONNECTION\"'";
@@ -61,7 +61,9 @@ const char *remote_script(struct context *context, const struct remote_call *cal
 int remote_run(struct context *context, const char *target, const struct remote_call *call,
                struct remote_report *ret_report)
 {
-	const struct slice files[] = {slice_of(remote_script(context, call)), call->secret, call->package};
+	const struct slice files[] = {slice_of(remote_script(context, call)), call->secret,
+	                              buffer_slice(&call->package.ordinary),
+	                              buffer_slice(&call->package.self_contained)};
 	struct buffer input = BUFFER_EMPTY;
 	struct buffer output = BUFFER_EMPTY;
 	bool checks_keys = false;

@@ -8,11 +8,16 @@
 /* The build makes these from the files NAME.sh. */
 extern const char script_common[], script_add[], script_upgrade[];
 
+struct package {
+	struct buffer ordinary;       /* becomes ./clusterd.deb */
+	struct buffer self_contained; /* becomes ./self-contained.deb; may be empty */
+};
+
 struct remote_call {
 	const char *const *settings; /* names and values of shell variables in turn; a NULL name ends them */
 	const char *script;          /* follows script_common */
 	struct slice secret;         /* becomes ./secret */
-	struct slice package;        /* becomes ./clusterd.deb */
+	struct package package;
 };
 
 /* What a script has printed, in the context's arena. */

@@ -9,6 +9,7 @@ if [ "$(installed)" = "$version" ] && [ "$running" = "$(clusterd --version | cut
 fi
 dpkg --compare-versions "$version" ge "$(installed)" || fail "$version is older than $(installed); a node cannot be downgraded"
 failure=1
+choose_package
 apt_install --reinstall --download-only ./clusterd.deb
 
 # Gossip needs some seconds to notice a failure, so each voter is asked.
