@@ -15,7 +15,7 @@ services:
       per_replica: [data]
       keys: true
       # A standby is healthy once it counts for commits, so an update never leaves the primary without one.
-      health: {http: 8008, path: /read-only-quorum, interval: 1s, restart: false}
+      health: {http: 8008, path: /healthy, interval: 1s, restart: false}
       serves: {http: 8008, path: /primary, interval: 500ms, failures: 2}
       update: {drain: 0s, min_healthy: 3s, deadline: 1h}
       backup: {data: {exec: [python3, /opt/backup.py], any_replica: true}}

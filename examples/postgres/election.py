@@ -1,62 +1,131 @@
-"""Runs Patroni with a stricter rule for which replica may become the primary.
+"""Which replica may become the primary. The rule is stricter than Patroni's, and does not rely on clocks.
 
-The key `sync` lists members and a number `quorum`: of any `quorum` + 1 members, one has every acknowledged commit. The
-new primary must be the most advanced of that many. Patroni's own rule differs in three ways, which can lose commits:
+When the leader key is gone and the primary does not say that it commits, each standby disconnects from it and then
+votes with its timeline and position. A vote is for one version of the key `election`, which every new leader changes.
+The new primary is at least as advanced as `quorum` + 1 members of the key `sync` (quorum.py), so it has every
+acknowledged commit, and the former primary can get no more acknowledged.
 
-- It ignores timelines, although a former primary may have gone further on one that was abandoned.
-- It takes the position of a standby that has restarted, and is still replaying its WAL.
-- It exempts the leader that the key names, which is still the former one during the first commits after a failover.
+Patroni's own rule can lose commits. It ignores timelines, although a former primary may have gone further on one that
+was abandoned. It takes the position of a standby that is still replaying its WAL or still receiving more, and it
+exempts the former leader and the candidate of a manual failover.
 """
 
 import logging
-import os
-from collections.abc import Collection
-from contextlib import suppress
+import time
+from concurrent.futures import ThreadPoolExecutor, as_completed, wait
+from typing import Any, NamedTuple
 
-from patroni.__main__ import main
-from patroni.postgresql import Postgresql  # Patroni's circular imports must start here.
-from patroni.api import RestApiHandler
-from patroni.dcs import Member
-from patroni.exceptions import PostgresException
+import psycopg2
 from patroni.ha import Ha
-from patroni.psycopg import Error
 
-# A standby asks for more WAL, or waits for a source of it, only when it has replayed its own.
-POSITION = """
-    SELECT (SELECT max(left(name, 8)) FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'),
-        (greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) - '0/0')::bigint
-    WHERE pg_last_wal_receive_lsn() IS NOT NULL
-        OR EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'RecoveryRetrieveRetryInterval')"""
+import health
+import quorum
+import standby
+import volume
+import wal
+from replica import NAME, NAMES, TIMEOUT, define_replication_role, status_of
+
 logger = logging.getLogger(__name__)
-plain_status = RestApiHandler.get_postgresql_status
+pool = ThreadPoolExecutor(4 * len(NAMES))
 
 
-def status_with_position(handler: RestApiHandler, retry: bool = False) -> dict[str, object]:
-    status = plain_status(handler, retry)
-    if handler.path == "/patroni" and "xlog" in status:
-        with suppress(Error, PostgresException):
-            status["position"] = handler.query(POSITION)
-    return status
+class Vote(NamedTuple):
+    position: tuple[int, int]
+    can_lead: bool
 
 
-def may_be_promoted(ha: Ha, members: Collection[Member], **_: object) -> bool:
-    sync, statuses = ha.cluster.sync, ha.fetch_nodes_statuses([member for member in members if member.api_url])
-    if any(status.in_recovery is False for status in statuses):
+own_vote: tuple[int, wal.Position, float] | None = None  # the version of `election`, and when it was last confirmed
+has_defined_role = False
+
+
+def published_vote() -> dict[str, Any]:
+    """The fields of this replica's status. `position` has the form that the recipe of release 0.5 reads."""
+    if not (vote := own_vote) or standby.source:
+        return {"election": None}
+    version, position, confirmed = vote
+    can_lead = not health.own_trouble() and time.monotonic() < confirmed + health.STALL_SECONDS
+    return {"election": version, "position": [[f"{position.timeline:08X}", position.lsn]], "can_lead": can_lead}
+
+
+def vote_of(name: str, version: int) -> Vote | None:
+    deadline = time.monotonic() + TIMEOUT
+    while True:
+        status = published_vote() if name == NAME else status_of(name, "/patroni")
+        if status.get("position") and status.get("election", version) == version:
+            timeline, lsn = status["position"][0]
+            return Vote((int(timeline, 16), lsn), status.get("can_lead", True))
+        if time.monotonic() > deadline:
+            return None
+        time.sleep(0.1)
+
+
+def collect_votes(members: set[str], needed: int, version: int) -> dict[str, Vote]:
+    futures = {pool.submit(vote_of, name, version): name for name in members}
+    count = 0
+    for future in as_completed(futures):
+        if (count := count + bool(future.result())) >= needed:
+            break
+    # If another is further, electing it saves a rewind.
+    return {futures[future]: vote for future in wait(futures, 0.3).done if (vote := future.result())}
+
+
+def winners(votes: dict[str, Vote], needed: int, candidate: str | None, former: str | None) -> set[str]:
+    """Of those that have every acknowledged commit, the best. A switchover names a candidate or the former leader."""
+    ranks = {
+        name: (vote.can_lead, name == candidate, name != former, vote.position) for name, vote in votes.items()
+        if sum(other.position <= vote.position for other in votes.values()) >= needed
+    }
+    return {name for name, rank in ranks.items() if rank == max(ranks.values())}
+
+
+def primary_commits() -> bool:
+    """A primary loses the key while its daemon is down, which is no reason to replace it."""
+    status = status_of(standby.source.member.name, "/primary") if standby.source else {}
+    return bool(status and status.get("commits", True))
+
+
+def may_be_promoted(ha: Ha) -> bool:
+    global own_vote
+    if ha.state_handler.is_primary():
+        return bool(ha.dcs.election().leader == NAME)
+    if ha.state_handler.is_starting() or primary_commits():
         return False
-    votes = {s.member.name: p for s in statuses if s.member.name in sync.members for p in s.data.get("position", [])}
-    logger.info("an election needs %d of %s; timelines and positions: %s", sync.quorum + 1, sync.members, votes)
-    return len(votes) > sync.quorum and votes.get(ha.state_handler.name) == max(votes.values())
+    standby.leave_primary(ha)
+    for _ in range(10):
+        if position := wal.final_position(ha.state_handler):
+            break
+        time.sleep(0.1)
+    else:
+        own_vote = None
+        return False
+    version, sync, request = ha.dcs.election_version(), ha.cluster.sync, ha.cluster.failover
+    own_vote = version, position, time.monotonic()
+    members, needed = quorum.members_of(sync), sync.quorum + 1
+    votes = collect_votes(members, needed, version)
+    logger.info("an election needs %d of %s; timelines and positions: %s", needed, sorted(members),
+                {name: vote.position for name, vote in votes.items()})
+    return NAME in winners(votes, needed, request and request.candidate, request and request.leader)
 
 
-def discard_and_exit(postgresql: Postgresql) -> None:
-    """`patronictl reinit` would delete and copy in place. start.py does both so that an interruption is harmless."""
-    os.rename(postgresql.data_dir, "/data/partial")
-    os.write(2, b"restarting, to copy the primary again\n")
-    os._exit(0)
+def prepare_promotion(ha: Ha) -> bool:
+    global own_vote, has_defined_role
+    own_vote, has_defined_role = None, False
+    if not quorum.begin(ha):
+        return False
+    timeline = max(ha.dcs.election().timeline, wal.newest_timeline()) + 1
+    if not ha.dcs.claim_timeline(timeline):
+        return False
+    wal.skip_timelines_before(timeline)
+    volume.record_lineage(ha.dcs.entries)
+    return True
 
 
-if __name__ == "__main__":
-    RestApiHandler.get_postgresql_status = status_with_position
-    Ha._is_healthiest_node = may_be_promoted
-    Postgresql.remove_data_directory = discard_and_exit
-    main()
+def finish_promotion(ha: Ha) -> None:
+    """An import may have changed the role of replication."""
+    global has_defined_role
+    if not has_defined_role and ha.state_handler.is_primary():
+        try:
+            define_replication_role("/tmp")
+            has_defined_role = True
+        except psycopg2.Error as error:
+            logger.error("cannot define the role of replication: %s", error)

@@ -1,7 +1,7 @@
-"""Lets Patroni 4.0 keep its state in clusterd's keys and leases. The image installs this as patroni.dcs.clusterd.
+"""Lets Patroni keep its state in clusterd's keys and leases. The image installs this as patroni.dcs.clusterd.
 
 Each replica has one lease, which holds its member key and, on the primary, the leader key. Reads are linearizable.
-A method raises DCSError only if the cluster has not answered, because Patroni then enters its failsafe mode.
+A method raises DCSError only if the cluster has not answered, because a primary then goes on without the keys.
 """
 
 import http.client
@@ -12,16 +12,30 @@ import threading
 import time
 import urllib.parse
 from contextlib import closing, suppress
-from typing import Any, Callable, NamedTuple
+from typing import Any, Callable, Mapping, NamedTuple
 
 from patroni.dcs import (
     AbstractDCS, Cluster, ClusterConfig, Failover, Leader, Member, Status, SyncState, TimelineHistory,
 )
-from patroni.exceptions import DCSError
+from patroni.exceptions import DCSError, PatroniException
 
 logger = logging.getLogger(__name__)
 # Patroni logs the outcome of each cycle, once a second.
 logging.getLogger("patroni.__main__").addFilter(lambda record: not str(record.msg).startswith("no action."))
+# The lease may be short, because its end starts an election only if the primary does not commit (election.py).
+LEASE_SECONDS = 8
+# The recipe's own election and quorum rely on these, and replace the failsafe mode.
+FIXED_SETTINGS = {
+    "ttl": 20, "loop_wait": 1, "failsafe_mode": False,
+    "synchronous_mode": "quorum", "synchronous_mode_strict": True, "synchronous_node_count": 1,
+}
+
+
+class Election(NamedTuple):
+    """The key `election`: the last replica to have taken the leader key, and the last timeline to have been started."""
+
+    leader: str = ""
+    timeline: int = 0
 
 
 class Entry(NamedTuple):
@@ -61,17 +75,19 @@ class Keys:
         return {i["key"].removeprefix(self.prefix): Entry(i["value"], i["version"], i["lease"]) for i in items}
 
     def write(
-        self, values: dict[str, str | None], versions: dict[str, int | None] | None = None, lease: int | None = None
+        self, values: dict[str, str | None], versions: Mapping[str, int | None] | None = None,
+        lease: int | None = None,
     ) -> int:
         """Atomically writes the values, and deletes the keys with None, if each key has the given version.
 
-        Returns the new version, or 0 if a version differs or the lease has ended.
+        The first key gets the lease. Returns the new version, or 0 if a version differs or the lease has ended.
         """
-        attached = {"lease": lease} if lease else {}
+        attached = {next(iter(values)): {"lease": lease}} if lease else {}
         response = self.request("POST", "transactions", {
             "if": [{"key": self.prefix + key, "version": v} for key, v in (versions or {}).items() if v is not None],
             "then": [
-                {"key": self.prefix + key, **({"delete": True} if value is None else {"value": value, **attached})}
+                {"key": self.prefix + key, **attached.get(key, {})}
+                | ({"delete": True} if value is None else {"value": value})
                 for key, value in values.items()
             ],
         })
@@ -84,6 +100,8 @@ class Clusterd(AbstractDCS):
         self._keys = Keys(config["prefix"], config.get("retry_timeout", 10))
         self._ttl, self._parameters = config.get("ttl", 30), config["parameters"]
         self._lease: int | None = None
+        self.entries: dict[str, Entry] = {}  # from which Patroni has its present view of the cluster
+        self.member_fields: dict[str, Any] = {}  # added to this replica's member key
         if not self._ctl:
             threading.Thread(target=self._watch_leader, daemon=True).start()
 
@@ -92,8 +110,7 @@ class Clusterd(AbstractDCS):
         return self._ttl
 
     def set_ttl(self, ttl: int) -> None:
-        if ttl != self._ttl:
-            self._ttl, self._lease = ttl, None
+        self._ttl = ttl
 
     def set_retry_timeout(self, retry_timeout: int) -> None:
         self._keys.timeout = retry_timeout
@@ -106,6 +123,8 @@ class Clusterd(AbstractDCS):
 
     def _postgresql_cluster_loader(self, path: str) -> Cluster:
         keys = self._keys.read()
+        if threading.current_thread() is threading.main_thread():  # A vote must not see the keys change under it.
+            self.entries = keys
         members = {
             name: Member.from_node(entry.version, name, entry.lease, entry.value)
             for key, entry in keys.items() if (name := key.removeprefix("members/")) != key
@@ -136,10 +155,22 @@ class Clusterd(AbstractDCS):
             failsafe=parse("failsafe", lambda _, value: json.loads(value)),
         )
 
+    def read_keys(self) -> dict[str, Entry]:
+        return self._keys.read()
+
+    def _entry(self, key: str) -> Entry:
+        return self.entries.get(key, Entry())
+
+    def election(self) -> Election:
+        return Election(**json.loads(self._entry("election").value or "{}"))
+
+    def election_version(self) -> int:
+        return self._entry("election").version
+
     def _renew(self) -> int:
         """Returns this replica's lease with its whole TTL, or a new one if it has ended."""
         if not self._lease or not self._keys.request("POST", f"leases/{self._lease}/renew"):
-            self._lease = self._keys.request("POST", "leases", {"ttl": f"{self._ttl}s", "owner": self._name})["id"]
+            self._lease = self._keys.request("POST", "leases", {"ttl": f"{LEASE_SECONDS}s", "owner": self._name})["id"]
         return self._lease
 
     def _put(self, key: str, value: str | None, version: int | None = None) -> int:
@@ -150,7 +181,7 @@ class Clusterd(AbstractDCS):
 
     def touch_member(self, data: dict[str, Any]) -> bool:
         with suppress(DCSError):
-            lease, cluster = self._renew(), self.cluster
+            lease, cluster, data = self._renew(), self.cluster, {**data, **self.member_fields}
             member = cluster and cluster.get_member(self._name, fallback_to_leader=False)
             if member and member.session == lease and member.data == data:
                 return True
@@ -158,7 +189,18 @@ class Clusterd(AbstractDCS):
         return False
 
     def attempt_to_acquire_leader(self) -> bool:
-        return bool(self._keys.write({"leader": self._name}, {"leader": 0}, self._renew()))
+        """Fails if there has been another leader or quorum since the keys were read, which voids the votes."""
+        election = json.dumps(self.election()._replace(leader=self._name)._asdict())
+        versions = {"leader": 0, "election": self.election_version(), "sync": self._entry("sync").version}
+        return bool(self._keys.write({"leader": self._name, "election": election}, versions, self._renew()))
+
+    def claim_timeline(self, timeline: int) -> bool:
+        election = json.dumps(Election(self._name, timeline)._asdict())
+        return bool(self._keys.write({"election": election}, {"leader": self._entry("leader").version}))
+
+    def revoke_lease(self) -> None:
+        with suppress(DCSError):
+            self._keys.request("DELETE", f"leases/{self._lease}")
 
     def take_leader(self) -> bool:
         return self.attempt_to_acquire_leader()
@@ -168,7 +210,8 @@ class Clusterd(AbstractDCS):
         if leader.session == lease:
             return True
         # The key has the lease of this replica's previous process, or has just expired.
-        return any(self._keys.write({"leader": self._name}, {"leader": v}, lease) for v in (leader.version, 0))
+        is_taken_over = self._keys.write({"leader": self._name}, {"leader": leader.version}, lease)
+        return bool(is_taken_over) or self.attempt_to_acquire_leader()
 
     def _delete_leader(self, leader: Leader) -> bool:
         with suppress(DCSError):
@@ -187,13 +230,15 @@ class Clusterd(AbstractDCS):
         raise NotImplementedError("`clusterctl compose down --volumes` removes the keys together with the data")
 
     def set_config_value(self, value: str, version: int | None = None) -> bool:
+        if changed := [name for name, fixed in FIXED_SETTINGS.items() if json.loads(value).get(name) != fixed]:
+            raise PatroniException(f"the recipe does not allow a change of {', '.join(changed)}")
         return bool(self._put("config", value, version))
 
     def set_failover_value(self, value: str, version: int | None = None) -> bool:
         return bool(self._put("failover", value, version))
 
     def set_history_value(self, value: str) -> bool:
-        return bool(self._put("history", value))
+        return value == self._entry("history").value or bool(self._put("history", value))
 
     def set_sync_state_value(self, value: str, version: int | None = None) -> int | bool:
         return self._put("sync", value, version) or False

@@ -91,7 +91,7 @@ freeze_daemon() {
 	expect_problem node_unreachable "$target"
 }
 
-declare -A command_of=([postgres]='^[^ ]*postgres -D' [patroni]='^python3 /opt/election.py' [worker]='^python3 worker.py'
+declare -A command_of=([postgres]='^[^ ]*postgres -D' [patroni]='^python3 /opt/patches.py' [worker]='^python3 worker.py'
 	[web]='^python3 web.py' [quotes]='^[^ ]*node quotes.mjs' [caddy]='^[^ ]*caddy run' [router]='--router-1' [supervisor]='--supervise-1')
 # signal KILL|STOP PROGRAM NODE: the oldest such process of that machine, or else of the next that has one.
 signal() {
