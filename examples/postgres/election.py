@@ -16,6 +16,7 @@ from concurrent.futures import ThreadPoolExecutor, as_completed, wait
 from typing import Any, NamedTuple
 
 import psycopg2
+from patroni.dcs.clusterd import keys_of
 from patroni.ha import Ha
 
 import health
@@ -40,7 +41,7 @@ has_defined_role = False
 
 def published_vote() -> dict[str, Any]:
     """The fields of this replica's status. `position` has the form that the recipe of release 0.5 reads."""
-    if not (vote := own_vote) or standby.source:
+    if not (vote := own_vote):
         return {"election": None}
     version, position, confirmed = vote
     can_lead = not health.own_trouble() and time.monotonic() < confirmed + health.STALL_SECONDS
@@ -78,17 +79,27 @@ def winners(votes: dict[str, Vote], needed: int, candidate: str | None, former: 
     return {name for name, rank in ranks.items() if rank == max(ranks.values())}
 
 
-def primary_commits() -> bool:
-    """A primary loses the key while its daemon is down, which is no reason to replace it."""
-    status = status_of(standby.source.member.name, "/primary") if standby.source else {}
+def withdraw_vote() -> None:
+    global own_vote
+    own_vote = None
+
+
+def primary_commits(ha: Ha) -> bool:
+    """A primary's lease ends while its daemon is down, which is no reason to replace it."""
+    if not standby.source:
+        return False
+    primary = standby.source.member
+    if any(member.session == primary.session for member in ha.cluster.members):
+        return False  # It has its lease, so it has given up the key.
+    status = status_of(primary.name, "/primary")
     return bool(status and status.get("commits", True))
 
 
 def may_be_promoted(ha: Ha) -> bool:
     global own_vote
     if ha.state_handler.is_primary():
-        return bool(ha.dcs.election().leader == NAME)
-    if ha.state_handler.is_starting() or primary_commits():
+        return bool(keys_of(ha.dcs).election().leader == NAME)
+    if ha.state_handler.is_starting() or primary_commits(ha):
         return False
     standby.leave_primary(ha)
     for _ in range(10):
@@ -96,9 +107,9 @@ def may_be_promoted(ha: Ha) -> bool:
             break
         time.sleep(0.1)
     else:
-        own_vote = None
+        withdraw_vote()
         return False
-    version, sync, request = ha.dcs.election_version(), ha.cluster.sync, ha.cluster.failover
+    version, sync, request = keys_of(ha.dcs).election_version(), ha.cluster.sync, ha.cluster.failover
     own_vote = version, position, time.monotonic()
     members, needed = quorum.members_of(sync), sync.quorum + 1
     votes = collect_votes(members, needed, version)
@@ -108,15 +119,16 @@ def may_be_promoted(ha: Ha) -> bool:
 
 
 def prepare_promotion(ha: Ha) -> bool:
-    global own_vote, has_defined_role
-    own_vote, has_defined_role = None, False
+    global has_defined_role
+    has_defined_role = False
+    withdraw_vote()
     if not quorum.begin(ha):
         return False
-    timeline = max(ha.dcs.election().timeline, wal.newest_timeline()) + 1
-    if not ha.dcs.claim_timeline(timeline):
+    timeline = max(keys_of(ha.dcs).election().timeline, wal.newest_timeline()) + 1
+    if not keys_of(ha.dcs).claim_timeline(timeline):
         return False
     wal.skip_timelines_before(timeline)
-    volume.record_lineage(ha.dcs.entries)
+    volume.record_lineage(keys_of(ha.dcs).entries)
     return True
 
 

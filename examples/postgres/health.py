@@ -18,7 +18,7 @@ from typing import Any
 import psycopg2
 import psycopg2.errors
 from patroni.dcs import SyncState
-from patroni.dcs.clusterd import Entry
+from patroni.dcs.clusterd import Entry, keys_of
 from patroni.exceptions import DCSError
 from patroni.ha import Ha
 
@@ -107,7 +107,7 @@ def report_readiness(ha: Ha) -> None:
     """Tells the primary, through the keys, with which replicas this one could go on without it."""
     while True:
         peers = [name for name in NAMES if name != NAME and ask(name, "/liveness")]
-        ha.dcs.member_fields = {"ready_with": [] if local.failure(3) else peers}
+        keys_of(ha.dcs).member_fields = {"ready_with": [] if local.failure(3) else peers}
         time.sleep(2)
 
 
@@ -131,7 +131,7 @@ def give_way(ha: Ha, cause: str) -> None:
     if postmaster := ha.state_handler.is_running():
         with suppress(ProcessLookupError):
             os.kill(postmaster.pid, signal.SIGQUIT)
-    ha.dcs.revoke_lease()
+    keys_of(ha.dcs).revoke_lease()
     os.set_blocking(sys.stderr.fileno(), False)
     with suppress(OSError):
         os.write(sys.stderr.fileno(), f"restarting, so that another replica becomes the primary: {cause}\n".encode())
@@ -146,7 +146,7 @@ def watch_primary(ha: Ha) -> None:
         no_alternative.cause = commit_trouble(2)
         with suppress(DCSError):
             if no_alternative.cause and ha.is_leader() and not ha.is_paused():
-                if others_could_commit(ha.dcs.read_keys()):
+                if others_could_commit(keys_of(ha.dcs).read_keys()):
                     if cause := no_alternative.failure(STALL_SECONDS - 2):
                         give_way(ha, cause)
                     continue

@@ -46,6 +46,8 @@ def choose_standbys(_: Original, ha: Ha) -> None:
 
 
 def choose_primary(_: Original, ha: Ha, cluster: Cluster) -> Member | None:
+    if not cluster.is_unlocked():
+        election.withdraw_vote()
     return standby.member_to_follow(ha, cluster)
 
 

@@ -91,7 +91,7 @@ class Keys:
                 for key, value in values.items()
             ],
         })
-        return response["version"] if response and response["succeeded"] else 0
+        return int(response["version"]) if response and response["succeeded"] else 0
 
 
 class Clusterd(AbstractDCS):
@@ -107,7 +107,7 @@ class Clusterd(AbstractDCS):
 
     @property
     def ttl(self) -> int:
-        return self._ttl
+        return int(self._ttl)
 
     def set_ttl(self, ttl: int) -> None:
         self._ttl = ttl
@@ -210,7 +210,7 @@ class Clusterd(AbstractDCS):
         if leader.session == lease:
             return True
         # The key has the lease of this replica's previous process, or has just expired.
-        is_taken_over = self._keys.write({"leader": self._name}, {"leader": leader.version}, lease)
+        is_taken_over = self._keys.write({"leader": self._name}, {"leader": int(leader.version)}, lease)
         return bool(is_taken_over) or self.attempt_to_acquire_leader()
 
     def _delete_leader(self, leader: Leader) -> bool:
@@ -272,3 +272,8 @@ class Clusterd(AbstractDCS):
         is_woken = self.event.wait(timeout)
         self.event.clear()
         return is_woken
+
+
+def keys_of(dcs: AbstractDCS) -> Clusterd:
+    assert isinstance(dcs, Clusterd)
+    return dcs

@@ -68,8 +68,10 @@ def adjust(ha: Ha) -> None:
         return
     standbys = {name for name, streams, _, _ in postgresql.query(SENDERS) if streams and name in NAMES}
     wanted = standbys | {NAME}
-    if not wanted <= members_of(sync) and not (sync := extend(ha, sync, wanted)):
-        return
+    if not wanted <= members_of(sync):
+        if not (extended := extend(ha, sync, wanted)):
+            return
+        sync = extended
     if not allow(postgresql, standbys or members_of(sync) - {NAME}) or not standbys:
         return
     if (members_of(sync), sync.quorum) == (wanted, len(wanted) - 2):

@@ -46,8 +46,8 @@ def wait_for(connection: psycopg2.extensions.connection, seconds: float) -> None
             raise psycopg2.OperationalError(f"PostgreSQL has not answered within {seconds} s")
 
 
-def connect(host: str, user: str, **more: str) -> psycopg2.extensions.connection:
-    connection = psycopg2.connect(
+def connect(host: str, user: str, **more: Any) -> psycopg2.extensions.connection:
+    connection: psycopg2.extensions.connection = psycopg2.connect(
         host=host, user=user, password=PASSWORD_FILE.read_text(), dbname="postgres", async_=True, **more,
         options="-c synchronous_commit=local -c default_transaction_read_only=off -c statement_timeout=0")
     wait_for(connection, TIMEOUT)
@@ -81,10 +81,14 @@ def define_replication_role(host: str) -> None:
 def connect_to_primary(name: str) -> psycopg2.extensions.connection:
     """This is a replication connection, so it succeeds when the application has taken all others.
 
-    During an update the primary may have an earlier DB_PASSWORD, or a recipe that lacked the role.
+    During an update the primary may have an earlier DB_PASSWORD, or a recipe that lacked the role. An import may have
+    replaced the database in which the role had its privileges.
     """
     try:
-        return connect(name, REPLICATION_ROLE, replication="database")
+        connection = connect(name, REPLICATION_ROLE, replication="database")
+        if query(connection, "SELECT has_function_privilege('pg_ls_dir(text, boolean, boolean)', 'execute')")[0]:
+            return connection
+        connection.close()
     except psycopg2.OperationalError as error:
         if REPLICATION_ROLE not in str(error):
             raise

@@ -29,6 +29,10 @@ SHARED_SETTINGS = {
 }
 
 
+def major_version() -> str:
+    return subprocess.check_output(["postgres", "--version"], text=True).split()[2].partition(".")[0]
+
+
 def own_settings() -> dict[str, str]:
     """Exits if DB_SETTINGS is invalid, which stops an update at its first replica. Patroni would skip such a value."""
     words = shlex.split(os.environ.get("DB_SETTINGS", ""))
@@ -36,8 +40,7 @@ def own_settings() -> dict[str, str]:
         sys.exit("DB_SETTINGS must be words of the form NAME=VALUE")
     settings = dict(word.split("=", 1) for word in words)
     with TemporaryDirectory() as directory:
-        version = subprocess.check_output(["postgres", "--version"], text=True).split()[2]
-        Path(directory, "PG_VERSION").write_text(version.partition(".")[0] + "\n")
+        Path(directory, "PG_VERSION").write_text(f"{major_version()}\n")
         Path(directory, "postgresql.conf").touch()
         Path(directory, "pg_notify").mkdir()
         if words and subprocess.run(["postgres", "--check", "-D", directory, *(f"-c{w}" for w in words)]).returncode:
@@ -62,6 +65,7 @@ def write_configuration(prefix: str) -> None:
             "listen": "0.0.0.0:5432", "connect_address": f"{NAME}:5432", "data_dir": str(CURRENT),
             "use_unix_socket": True, "use_unix_socket_repl": True, "pgpass": "/tmp/patroni.pgpass",
             "authentication": {"superuser": account, "replication": {**account, "username": REPLICATION_ROLE}},
+            "pg_ctl_timeout": 10,  # Until then, Patroni lets no standby that is starting follow the primary.
             "use_pg_rewind": False,  # standby.py decides that.
             "parameters": {"unix_socket_directories": "/tmp"},
             "pg_hba": [

@@ -16,6 +16,7 @@ from typing import NamedTuple, NoReturn
 
 import psycopg2
 from patroni.dcs import Cluster, Member
+from patroni.dcs.clusterd import keys_of
 from patroni.ha import Ha
 
 import volume
@@ -51,7 +52,7 @@ def repair(ha: Ha, primary: str, is_behind: bool) -> None:
         return
     cause = "no longer has the WAL that this replica needs" if is_behind else "has another history than this replica"
     print(f"the primary {primary} {cause}", file=sys.stderr, flush=True)
-    if not volume.has_lineage(ha.dcs.entries):
+    if not volume.has_lineage(keys_of(ha.dcs).entries):
         volume.set_aside()
     elif is_behind:
         volume.discard()
@@ -64,7 +65,9 @@ def compare(ha: Ha, primary: Member) -> str:
     """Sets `source`, or returns why it has not."""
     global source, last_streamed
     postgresql = ha.state_handler
-    if not postgresql.is_running() or postgresql.is_starting() or not (position := wal.final_position(postgresql)):
+    if not postgresql.is_running():
+        return "PostgreSQL is not running"
+    if not (position := wal.position_in_files() if postgresql.is_starting() else wal.final_position(postgresql)):
         return "it is replaying its WAL"
     if wal.unreached_histories():
         postgresql.stop(checkpoint=False)  # Patroni starts it again, without them.
@@ -82,7 +85,7 @@ def compare(ha: Ha, primary: Member) -> str:
         if position.is_replayed:
             repair(ha, primary.name, is_behind)
         return f"its WAL differs from that of {primary.name}"
-    volume.record_lineage(ha.dcs.entries)
+    volume.record_lineage(keys_of(ha.dcs).entries)
     source, last_streamed = Source(primary, int(timeline, 16)), time.monotonic()
     return ""
 
@@ -90,14 +93,17 @@ def compare(ha: Ha, primary: Member) -> str:
 def member_to_follow(ha: Ha, cluster: Cluster) -> Member | None:
     """Without a leader, the standby keeps its source until it votes (election.py)."""
     global source, trouble, last_streamed
-    if not cluster.is_unlocked():
+    had_source = bool(source)
+    if cluster.leader and not cluster.is_unlocked():
         leader = cluster.leader.member
         if source and ha.state_handler.state == "running" and ha.state_handler.replication_state() == "streaming":
             last_streamed = time.monotonic()
-        if source and (source.member.name != leader.name or source.timeline < ha.dcs.election().timeline
+        if source and (source.member.name != leader.name or source.timeline < keys_of(ha.dcs).election().timeline
                        or time.monotonic() > last_streamed + RETRY_SECONDS):
             source, trouble = None, f"it does not receive WAL from {leader.name}"
-        elif not source and leader.name != NAME and leader.conn_url:
+        elif source:
+            source = source._replace(member=leader)
+        elif leader.name != NAME and leader.conn_url:
             try:
                 found = compare(ha, leader)
             except psycopg2.Error as error:
@@ -105,7 +111,10 @@ def member_to_follow(ha: Ha, cluster: Cluster) -> Member | None:
             if found and found != trouble:
                 logger.info("this replica does not follow the primary yet: %s", found)
             trouble = found
-    return source.member if source else None
+    member = source.member if source else None
+    if ha.state_handler.is_starting() and bool(source) != had_source:  # Patroni would wait until it has started.
+        ha.state_handler.follow(member, do_reload=True)
+    return member
 
 
 def leave_primary(ha: Ha) -> None:

@@ -35,7 +35,7 @@ from patroni.exceptions import DCSError
 
 import volume
 from replica import CURRENT, NAME, NAMES, PORT, ask
-from settings import SHARED_SETTINGS, write_configuration
+from settings import SHARED_SETTINGS, major_version, write_configuration
 from volume import GENERATION, RESTORED, own_generation, system_id
 
 keys = Keys(os.environ["CLUSTERD_KEYS"], timeout=10)
@@ -189,6 +189,10 @@ def rewind(primary: str) -> None:
 def main() -> None:
     if len(NAMES) < 3:
         sys.exit("the database needs at least three replicas")
+    for file in CURRENT / "PG_VERSION", RESTORED / "PG_VERSION":
+        if file.exists() and (version := file.read_text().strip()) != major_version():
+            sys.exit(f"PostgreSQL {major_version()} cannot read this database of version {version}; return to that "
+                     "version in the Dockerfile, and upgrade with a dump")
     os.umask(0o077)
     write_configuration(keys.prefix)
     if sys.argv[1:2] == ["--rewind"]:
@@ -198,6 +202,7 @@ def main() -> None:
                "lacks; recover them or delete it")
     wait_for_data()
     shutil.rmtree(RESTORED, ignore_errors=True)
+    (CURRENT / "patroni.dynamic.json").unlink(missing_ok=True)  # a copy of the key `config`, which Patroni never syncs
     os.execvp("python3", ["python3", "/opt/patches.py", os.environ["PATRONICTL_CONFIG_FILE"]])
 
 

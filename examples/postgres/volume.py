@@ -99,16 +99,20 @@ def finish_copy(primary: str, keys: Keys) -> None:
         "--hot_standby=off",  # A hot standby would refuse limits that are lower than the primary's.
         "--listen_addresses=", f"--hba_file={PARTIAL}/pg_hba.conf", f"--ident_file={PARTIAL}/pg_ident.conf",
         f"--primary_conninfo=host={primary} user={REPLICATION_ROLE} application_name=copy", "--primary_slot_name=",
+        "--logging_collector=off", "--log_destination=stderr", "--log_min_messages=warning", "--lc_messages=C",
     ])
     pg_ctl = ["pg_ctl", "--silent", "--timeout=86400", "-D", str(PARTIAL)]
-    subprocess.run([*pg_ctl, "start", "-o", options], check=True)
+    log = Path("/tmp/copy.log")  # Without hot_standby, nothing else tells that the copy is consistent.
+    log.write_bytes(b"")
     try:
-        while "Backup start location: 0/0 " not in " ".join(run("pg_controldata", PARTIAL).split()):
+        run(*pg_ctl, "start", "-o", options, "-l", log)
+        while b"consistent recovery state reached" not in log.read_bytes():
             run(*pg_ctl, "status")
             if not status_of(primary, "/primary"):
                 raise subprocess.SubprocessError(f"{primary} is no longer the primary")
             time.sleep(0.2)
     finally:
+        sys.stderr.write(log.read_text(errors="replace"))
         run(*pg_ctl, "stop")
     rename_to_current(PARTIAL, keys)
 

@@ -5,6 +5,9 @@ would take the same number. Each election therefore assigns the number, and empt
 the replica has missed.
 """
 
+import re
+import subprocess
+import sys
 from pathlib import Path
 from typing import NamedTuple
 
@@ -45,6 +48,20 @@ def final_position(postgresql: Postgresql) -> Position | None:
     """Nothing while the standby is connected to a primary, or has not found the end of its WAL since it started."""
     rows = postgresql.query(POSITION)
     return Position(timeline_of(segments()[-1]), *rows[0]) if rows else None
+
+
+def position_in_files() -> Position | None:
+    """For a standby that cannot be asked. It may accept no connections until it has received more WAL."""
+    for file in reversed(segments()):
+        start = (int(file.name[8:16], 16) << 32) + int(file.name[16:], 16) * file.stat().st_size
+        with file.open("rb") as content:
+            if int.from_bytes(content.read(16)[8:], sys.byteorder) != start:  # It is kept for future use.
+                continue
+        listing = subprocess.run(["pg_waldump", file], capture_output=True).stdout
+        if records := re.findall(rb"^rmgr: .*? len \(rec/tot\): *\d+/ *(\d+), .*? lsn: (\w+)/(\w+),", listing, re.M):
+            length, high, low = records[-1]
+            return Position(timeline_of(file), (int(high, 16) << 32) + int(low, 16) + int(length), True)
+    return None
 
 
 def newest_timeline() -> int:

@@ -10,14 +10,14 @@ services:
     image: shop-app
     init: true
     command: [python3, database.py]
-    secrets: [db_password]
+    secrets: [db_password, shop_db_password]
     depends_on: {db: {condition: service_healthy}}
 
   worker:
     image: shop-app
     init: true
     command: [python3, worker.py]
-    secrets: [db_password]
+    secrets: [shop_db_password]
     depends_on: {migrate: {condition: service_completed_successfully}}
     deploy: {replicas: 2, placement: {max_replicas_per_node: 1}}
     x-clusterd: {type: worker}
@@ -35,4 +35,5 @@ services:
       route: {host: "${SHOP_HOST:-shop.localhost}", port: 8000}
 
 secrets:
+  shop_db_password: {environment: SHOP_DB_PASSWORD}
   token: {environment: SHOP_TOKEN}

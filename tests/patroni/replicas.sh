@@ -14,8 +14,8 @@ must_commit() { commits "$@" || fail "replica $1 does not commit"; }
 set_aside() { find "$work"/db-? -maxdepth 1 -name 'diverged-*' | wc -l; }
 lose_volume() { find "$work/db-$1" -mindepth 1 -delete; }
 fill() { fallocate -l "$(df -B1 --output=avail "$work/db-$1" | tail -n 1)" "$work/db-$1/filler" || fail "cannot fill the disk"; }
-signal() { in_replica "$1" sh -c "kill -$2 $3"; } # N SIGNAL PIDS
-patroni_of() { in_replica "$1" sh -c 'grep -l "/opt/[a-z]*.py./tmp/patroni" /proc/[0-9]*/cmdline' | cut -d / -f 3 | sort -n | head -n 1; }
+signal() { in_replica "$1" sh -c "kill -$2 $3" || fail "cannot send a signal"; } # N SIGNAL PIDS
+patroni_of() { in_replica "$1" sh -c 'grep -l "patches[.]py" /proc/[0-9]*/cmdline' | cut -d / -f 3 | sort -n | head -n 1; }
 refuse_replication() { inside "db-$1" nft add rule inet faults losses iifname out tcp dport 5432 reject with tcp reset; }
 keeps_role() { # SECONDS
 	local before
@@ -46,14 +46,34 @@ part_reused_timeline() {
 	same "and not set aside" "$(set_aside)" 0
 }
 
+# The primary goes on writing while its predecessor is rewound.
+part_rewind_during_writes() {
+	local old=$p client
+	cut_replicas "$p" "$s1" && cut_replicas "$p" "$s2"
+	sql "$p" 'SET synchronous_commit = local; INSERT INTO t VALUES (70)'
+	crash "$p"
+	await "another primary commits" "one_commits $s1 $s2"
+	heal
+	limit=100 in_replica "$(primary)" sh -c 'echo "INSERT INTO t VALUES (0)" | pgbench -h /tmp -nf - -R 200 -T 100' >/dev/null 2>&1 &
+	client=$!
+	boot "$old"
+	await "it is rewound" "grep 'rewound the database' $work/db-$old.log"
+	has "and was consistent before it took its place" "$(sed '/rewound the database/q' "$work/db-$old.log" | sed -n '/pg_rewind/,$p')" \
+		"consistent recovery state reached"
+	until_whole
+	sql "$p" "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'pgbench'" >/dev/null
+	wait $client
+	are_equal "$(count_of 70)" 0
+}
+
 # The former primary has gone further, but on a timeline that was abandoned.
 part_abandoned_timeline() {
 	local second third
 	cut_replicas "$p" "$s1" && cut_replicas "$p" "$s2"
 	sql "$p" 'SET synchronous_commit = local; INSERT INTO t SELECT 70 FROM generate_series(1, 100000)'
 	crash "$p"
-	heal
 	await "another primary commits" "one_commits $s1 $s2"
+	heal
 	second=$(primary) && third=$((3 - p - second))
 	must_commit "$second" 1
 	crash "$second"
@@ -98,17 +118,30 @@ part_forgotten_volume() {
 		echo '$(count_of 70)' | postgres --single -D . postgres" 2>&1)" 'count = "1"'
 }
 
-# A copy was promoted elsewhere, to the same timeline as the primary.
+# A copy has run as a primary elsewhere, on the same timeline.
 part_same_timeline() {
-	local old=$p
 	crash "$s1"
-	in_replica "$p" sh -c 'pg_basebackup -cfast -h /tmp -D /data/copy && echo "INSERT INTO t VALUES (70)" | postgres --single -D /data/copy postgres' \
-		>/dev/null 2>&1 || fail "cannot make a copy"
+	limit=60 in_replica "$p" sh -c 'pg_basebackup -cfast -h /tmp -D /data/copy && echo "INSERT INTO t VALUES (70)" |
+		postgres --single -D /data/copy -c synchronous_commit=local postgres' >"$work/copy.log" 2>&1 || fail "cannot make a copy"
 	rm -r "$work/db-$s1/current" && mv "$work/db-$p/copy" "$work/db-$s1/current"
 	boot "$s1"
 	patience=40 until_whole
 	must_commit "$p" 1
 	patience=10 are_equal "SELECT sum(n) FROM t" 1
+}
+
+# During a transaction with many subtransactions, a standby that starts accepts no connections until it has more WAL.
+part_needs_wal_to_start() {
+	local client
+	limit=100 sql "$p" "BEGIN; $(printf 'SAVEPOINT s; INSERT INTO t VALUES (1); %.0s' {1..100}) SELECT pg_sleep(100)" >/dev/null &
+	client=$!
+	await "the transaction is open" "sql $p 'SELECT wait_event FROM pg_stat_activity' | grep PgSleep"
+	sql "$p" CHECKPOINT && sleep 2 && sql "$s1" CHECKPOINT
+	crash "$s1"
+	sql "$p" "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'" >/dev/null
+	wait $client
+	boot "$s1"
+	until_whole
 }
 
 part_missing_wal() {
@@ -199,7 +232,7 @@ part_cut_from_standbys() {
 }
 part_frozen_postgresql() {
 	signal "$p" STOP "$(head -n 1 "$work/db-$p/current/postmaster.pid")"
-	gives_way "does not accept connections"
+	gives_way PostgreSQL
 	until_whole
 }
 part_all_disks_full() {
@@ -253,7 +286,7 @@ part_standby_health() {
 	refuse_replication "$p"
 	crash "$s1" && boot "$s1"
 	patience=30 await "a standby says why it is not healthy" "health $s1 | grep 'follows no primary, because it cannot query db-$p'"
-	! is_healthy "$s1" || fail "it counts as healthy"
+	! health_path=healthy is_healthy "$s1" || fail "it counts as healthy"
 }
 
 # A dump has changed the passwords of both roles.
@@ -285,6 +318,7 @@ for part in "${parts[@]}"; do
 	if [ -n "${WITHOUT:-}" ]; then
 		grep -q ", $WITHOUT),\$" "$recipe/patches.py" || fail "there is no patch $WITHOUT"
 		sed -i "/, $WITHOUT),\$/d" "$recipe/patches.py"
+		health_path=read-only-quorum # Patroni's own, which needs no patch
 		crash 0 1 2 && boot 0 1 2
 		await "the replicas run without $WITHOUT" 'is_healthy 0 && is_healthy 1 && is_healthy 2 && commits "$(primary)"'
 		p=$(primary) && s1=$(((p + 1) % 3)) s2=$(((p + 2) % 3))

@@ -7,7 +7,7 @@
 #	sql N SQL, commits N, primary, health N, in_replica N COMMAND...
 #	cut_replicas N M           in both directions, until `heal`
 #	cut_keys N                 the same between a replica and the node
-# shellcheck shell=bash disable=SC2034,SC2154 # variables that are shared with the other files
+# shellcheck shell=bash disable=SC2015,SC2034,SC2154 # any step may fail; variables that are shared with the other files
 patroni_here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 [ "$(id -u)" = 0 ] || { echo "skipped: only root can start the replicas" && exit 77; }
 for file in namespaces_lib.sh node.sh nodes.sh; do

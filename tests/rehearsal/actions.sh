@@ -189,6 +189,7 @@ replicate() {
 	single_database='' backup=''
 	write_compose_files
 	must compose up db
+	must compose exec db psql -c "CREATE ROLE shop LOGIN PASSWORD 'shop-${setting[password]}'"
 	input=$work/dump must compose exec db psql -v ON_ERROR_STOP=1
 	reopen_shop
 }

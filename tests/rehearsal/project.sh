@@ -37,7 +37,7 @@ write_compose_files() {
 	[ "${setting[image]}" = pull ] || pages='build: pages'
 	[ -n "$old_servers" ] || move=', x-clusterd: {move: never}'
 	printf '%s\n' "DB_PASSWORD=${setting[password]}" "SHOP_TOKEN=${setting[token]}" "DB_SETTINGS=max_connections=${setting[connections]}" \
-		"SHOP_HOST=${shop_host:-}" >.env
+		"SHOP_DB_PASSWORD=shop-${setting[password]}" "SHOP_HOST=${shop_host:-}" >.env
 	sed "s|build: \\.$|image: $registry/shop-db|" "$source_tree/examples/postgres/compose.yaml" >../postgres/compose.yaml
 	sed "/ build: /d; /like_docker/d; s|image: shop-app|image: $registry/shop-app|" "$source_tree/examples/stack/compose.yaml" >compose.yaml
 	cat >compose.override.yaml <<END
