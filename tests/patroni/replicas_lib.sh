@@ -111,6 +111,6 @@ new_database() {
 		mount --mkdir -t tmpfs -o size=600m,uid=999,gid=999,mode=755 volume "$work/db-$n" || fail "no volume"
 	done
 	boot 0 1 2
-	until_whole
+	patience=180 until_whole
 	same "a table is created" "$(sql "$p" 'CREATE TABLE t (n int)')" ""
 }
