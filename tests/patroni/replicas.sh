@@ -314,15 +314,12 @@ for part in "${parts[@]}"; do
 	declare -F "part_$part" >/dev/null || fail "there is no part $part"
 	echo "--- $part"
 	use_recipe
-	new_database >/dev/null
 	if [ -n "${WITHOUT:-}" ]; then
 		grep -q ", $WITHOUT),\$" "$recipe/patches.py" || fail "there is no patch $WITHOUT"
 		sed -i "/, $WITHOUT),\$/d" "$recipe/patches.py"
 		health_path=read-only-quorum # Patroni's own, which needs no patch
-		crash 0 1 2 && boot 0 1 2
-		await "the replicas run without $WITHOUT" 'is_healthy 0 && is_healthy 1 && is_healthy 2 && commits "$(primary)"'
-		p=$(primary) && s1=$(((p + 1) % 3)) s2=$(((p + 2) % 3))
 	fi
+	new_database >/dev/null
 	"part_$part"
 done
 finish

@@ -87,7 +87,7 @@ await() { until_true "$1" eval "{ $2; } >/dev/null 2>&1 || ! sleep 0.3"; } # WHA
 one_commits() { for n in "$@"; do commits "$n" && return; done; return 1; }
 # Also names the primary p, and the standbys s1 and s2.
 until_whole() {
-	await "all replicas are healthy" 'is_healthy 0 && is_healthy 1 && is_healthy 2 && key sync | grep ":1,.*db-.,db-."'
+	await "${1:-all replicas are healthy}" 'is_healthy 0 && is_healthy 1 && is_healthy 2 && key sync | grep ":1,.*db-.,db-."'
 	p=$(primary) && s1=$(((p + 1) % 3)) s2=$(((p + 2) % 3))
 }
 are_equal() { # SQL RESULT
@@ -111,6 +111,6 @@ new_database() {
 		mount --mkdir -t tmpfs -o size=600m,uid=999,gid=999,mode=755 volume "$work/db-$n" || fail "no volume"
 	done
 	boot 0 1 2
-	patience=180 until_whole
+	patience=180 until_whole "the new database starts"
 	same "a table is created" "$(sql "$p" 'CREATE TABLE t (n int)')" ""
 }
