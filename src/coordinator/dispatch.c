@@ -166,7 +166,7 @@ struct place *dispatch_place_add(struct dispatch *dispatch, enum place_kind kind
 {
 	struct place *place = mem_zero(sizeof *place);
 	assert((kind == PLACE_POOL) == (only != NULL));
-	place->site = site;
+	place->node = place->site = site;
 	place->kind = kind;
 	place->credit = credit;
 	place->context = context;

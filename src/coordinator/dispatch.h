@@ -89,6 +89,8 @@ void dispatch_place_credit(struct dispatch *dispatch, struct place *place, uint3
  * is released. */
 bool dispatch_place_remove(struct dispatch *dispatch, struct place *take_place, struct call_id *ret_call);
 void dispatch_place_identify(struct place *place, uint64_t worker); /* for ready_options.worker */
+/* The node of a worker, for ready_options.before. Its tags and counts do not apply to the worker. */
+void dispatch_place_locate(struct place *place, const struct place_site *node);
 const struct offer *dispatch_place_offers(const struct place *place, size_t *ret_count);
 uint32_t dispatch_place_activations(const struct place *place); /* which do not count as running */
 void *dispatch_place_context(const struct place *place);

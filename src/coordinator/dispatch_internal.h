@@ -82,7 +82,8 @@ struct place {
 	enum place_kind kind;
 	void *context;
 	const struct definition *only;
-	struct place_site *site; /* NULL: none */
+	struct place_site *site;       /* NULL: none */
+	const struct place_site *node; /* the same, but a worker has one too; only for `before` */
 	uint32_t credit;
 	uint32_t running;
 	uint32_t activations, suspects; /* these need no credit */

@@ -96,11 +96,16 @@ static bool place_is_better(const struct place *place, const struct place *than)
 	return place->credit - place->running > than->credit - than->running;
 }
 
+void dispatch_place_locate(struct place *place, const struct place_site *node)
+{
+	place->node = node;
+}
+
 /* Whether another node accepts such calls, even if it is busy now. */
 static bool queue_goes_elsewhere(const struct waiting *queue, const struct place_site *site)
 {
 	for (size_t i = 0; i < queue->place_count; i++) {
-		if (queue->places[i]->site != site && queue->places[i]->credit > 0)
+		if (queue->places[i]->node != site && queue->places[i]->credit > 0)
 			return true;
 	}
 	return false;
@@ -114,11 +119,11 @@ struct place *best_place(const struct waiting *queue, const struct ready_options
 	struct place *again = NULL;
 	for (size_t i = 0; i < queue->place_count; i++) {
 		struct place *place = queue->places[i];
-		struct place **found = elsewhere && place->site == before ? &again : &best;
+		struct place **found = elsewhere && place->node == before ? &again : &best;
 		bool reserve = options->urgent && place->kind == PLACE_EXEC && place->credit > 0;
 		if (place->reserved == NULL && place->running < place->credit + reserve &&
 		    (*found == NULL || place_is_better(place, *found)))
 			*found = place;
 	}
-	return best != NULL || site_fails(before) ? best : again;
+	return best != NULL || (again != NULL && site_fails(again->site)) ? best : again;
 }

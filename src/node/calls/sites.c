@@ -244,6 +244,7 @@ static void take_place(struct node *node, struct site *site, const struct place_
 		worker = mem_zero(sizeof *worker);
 		worker->spot = (struct spot){site, report->place};
 		worker->place = dispatch_place_add(node->calls->dispatch, PLACE_WORKER, 0, &worker->spot, NULL, NULL);
+		dispatch_place_locate(worker->place, &site->on);
 		HASH_ADD(hh, site->workers, spot.place, sizeof worker->spot.place, worker);
 	}
 	worker->credit = report->credit;

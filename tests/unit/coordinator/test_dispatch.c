@@ -650,9 +650,25 @@ static void paused_call_neither_starts_nor_times_out(void **state)
 	assert_order(fixture, 200, "1");
 }
 
+static void retry_goes_to_a_worker_on_another_node_while_that_has_room(void **state)
+{
+	struct fixture *fixture = *state;
+	struct place *near = worker(fixture, "Offered", "", 9);
+	struct place *far = worker(fixture, "Offered", "", 1);
+	dispatch_place_locate(near, &fixture->one);
+	dispatch_place_locate(far, &fixture->other);
+	for (uint64_t instance = 1; instance <= 2; instance++) {
+		dispatch_ready(fixture->dispatch, 0, call(instance), &fixture->offered,
+		               (struct ready_options){.before = &fixture->one});
+		assert_int_equal(next(fixture, 0), instance);
+		assert_ptr_equal(dispatch_where(fixture->dispatch, call(instance)), instance == 1 ? far : near);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		TEST(retry_goes_to_a_worker_on_another_node_while_that_has_room),
 		TEST(calls_are_handed_out_in_order_as_far_as_credit_goes),
 		TEST(definitions_take_turns),
 		TEST(instances_take_turns),
