@@ -31,7 +31,7 @@ build=$(realpath -e "$1") && images=$(realpath -e "$2") || exit 2
 CLUSTERD=$build/src/daemon/clusterd CLUSTERCTL=$build/tools/clusterctl/clusterctl
 # shellcheck source=/dev/null
 . "$rehearsal/../stack/shop_lib.sh"
-for file in operator disks setup project orders actions failures copies recovery leftovers; do
+for file in operator ../stack/disks_lib setup project orders actions failures copies recovery leftovers; do
 	# shellcheck source=/dev/null
 	. "$rehearsal/$file.sh"
 done

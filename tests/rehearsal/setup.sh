@@ -25,7 +25,7 @@ wait_for_endpoint() { [ -n "${may_end:-}" ] || patience=60 until_true "recovery:
 
 release_machines() {
 	keep_logs
-	foreign_disks none | xargs umount -l "$work/disks"
+	release_disks
 	release_podman
 	cleanup_namespaces
 }
@@ -65,8 +65,7 @@ prepare_machines() { # RELEASE
 	[ "$1" = current ] || copy_programs 0.4 "${CLUSTERD_BUILD_0_4:?the plan begins on release 0.4}"
 	for name in operator "${machines[@]}"; do install_release "$name" "$1"; done
 	CLUSTERCTL=$work/programs/operator/clusterctl PATH=$work/programs/operator:$PATH
-	mount --mkdir -t tmpfs disks "$work/disks" || fail "cannot mount $work/disks"
-	for name in "${machines[@]}"; do create_disks "$name" && mount_disks "$name"; done
+	provide_disks
 	sed -i 's/127.0.0.1:5000/:5000/' "$work/registry.yml"
 	printf '[[registry]]\nlocation = "%s"\ninsecure = true\n' $registry >/etc/containers/registries.conf
 	# Release 0.4 gives a service no URL of its node.

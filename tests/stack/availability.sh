@@ -1,23 +1,43 @@
 #!/bin/bash
 # Tests what docs/guides/availability.md promises, with examples/stack on three machines.
 #   availability.sh CLUSTERD CLUSTERCTL IMAGES [PART...], where IMAGES has the result of build_debian.sh
-# The parts are the functions part_NAME below; the default is all. FAULTS (15) and SEED choose the random faults.
+# The parts are the functions part_NAME below; the default is all. FAULTS (20) and SEED choose the random faults, and
+# KINDS those of the part `each`. LOAD_SECONDS (600) is the length of the part `load`. A failure leaves logs in $KEEP_LOGS.
 # A pause that is too long fails the test at its end, so that one run measures them all.
 # shellcheck disable=SC2034,SC2154,SC2317 # variables of the sourced files; functions that are called by name
 CLUSTERD=$1 CLUSTERCTL=$2 images=$(realpath "$3")
 parts=("${@:4}")
-[ $# -gt 3 ] || parts=(update drain daemon faults power disk repairs settings pending restore partial starts outdated timeline diverged replay snapshot)
+[ $# -gt 3 ] || parts=(update drain daemon each faults load power disk repairs settings pending restore partial starts outdated timeline diverged replay snapshot)
 guide=$(realpath "$(dirname "$0")/../../docs/guides/availability.md")
 # shellcheck source=/dev/null
 . "$(dirname "$0")/shop_lib.sh"
+# shellcheck source=/dev/null
+. "$shop_here/disks_lib.sh"
+# shellcheck source=/dev/null
+. "$shop_here/faults_lib.sh"
 too_long=()
+
+keep_logs() {
+	[ -n "${KEEP_LOGS:-}" ] && mkdir -p "$KEEP_LOGS" || return 0
+	for name in "${machines[@]}"; do mend_network "$name"; done
+	cp "$work"/{?.log,orders,commits} "$KEEP_LOGS"
+	clusterctl --timeout 30s compose -p shop logs --timestamps >"$KEEP_LOGS/shop.log" 2>&1
+}
+end_test() { # EXIT_CODE
+	if [ "$1" = 1 ]; then explain_failure >&2; fi
+	mend_disks
+	if [ "$1" = 1 ]; then keep_logs; fi
+	(power_off "${!init_of[@]}")
+	release_disks
+	release_machines
+}
 
 pause_is_within() { # SECONDS WHAT SINCE NODE...
 	local pause
 	orders_succeed "${@:4}"
 	pause=$(longest_pause "${@:3}")
-	echo "$2: orders paused for $pause s (limit $1 s, load $(cut -d ' ' -f 1 /proc/loadavg))"
-	[ "${pause/./}" -le "${1}0" ] || too_long+=("$2: $pause s")
+	echo "$2: ${acknowledged:-orders} paused for $pause s (limit $1 s, load $(cut -d ' ' -f 1 /proc/loadavg))"
+	[ "${pause/./}" -le "${1}0" ] || too_long+=("$2: ${acknowledged:-orders}, $pause s")
 }
 follow_guide() { # NAME of a block
 	awk -v mark="<!-- recipe: $1 -->" '$0 == mark { found = 1 } found && /^```/ { if (inside++) exit; next } inside' "$guide" |
@@ -33,6 +53,12 @@ with_orders() {
 	"$@"
 	stop_orders
 	check_orders
+	check_equal
+}
+with_writers() {
+	start_writers
+	"$@"
+	stop_writers
 }
 
 # --- Orders continue
@@ -80,28 +106,95 @@ daemon() {
 }
 part_daemon() { with_orders daemon; }
 
-# A fault lasts until the others have given the machine up, and orders succeed.
-fault() { # power_off|isolate NODE
+health_of() { curl -s -m 3 -o /dev/null -w '%{http_code}' "http://$(address_in "$1")/.well-known/clusterd/health"; }
+is_out_of_service() { # NODE
+	[ "$(health_of "$1") $(health_of "${survivors[0]}") $(health_of "${survivors[1]}")" = "503 200 200" ] || ! sleep 1
+}
+recover() {
+	until_whole >/dev/null
+	orders_succeed "${machines[@]}"
+	commits_succeed "${machines[@]}"
+	check_replicas >/dev/null
+}
+# A fault lasts until the others have given the machine up, and writes succeed.
+single_fault() { # KIND NODE
 	local what since=$EPOCHREALTIME
 	what="$1 $2 (primary $(primary_node), leader $(status_field a leader))"
+	echo "$(date -u +%T) $what"
 	survivors_of "$2"
-	"$1" "$2"
+	[ "$1" != link ] || { survivors=("${survivors[1]}") && use "${survivors[0]}"; } # Either end may lose the leader.
+	"break_$1" "$2"
 	sleep 30
-	orders_succeed "${survivors[@]}"
-	if [ "$1" = isolate ]; then heal; else power_on "$2"; fi
-	until_whole >/dev/null
-	orders_succeed "$2"
+	patience=90 commits_succeed "${survivors[@]}"
+	patience=90 orders_succeed "${survivors[@]}"
+	[ "$1" != tunnel ] || patience=20 until_true "only $2 fails the health URL" is_out_of_service "$2" >/dev/null
+	"mend_$1" "$2"
+	recover
+	acknowledged=commits pause_is_within 35 "$what" "$since" "${survivors[@]}"
 	pause_is_within 35 "$what" "$since" "${survivors[@]}"
 }
+# The second one hits another machine, either during the first or as that ends. Writes need to resume only afterwards.
+pair_of_faults() { # KIND NODE KIND 0|1 SECONDS during|after
+	local second since
+	survivors_of "$2"
+	second=${survivors[$4]}
+	echo "$(date -u +%T) $1 $2, and $5 s later, $6 that, $3 $second (primary $(primary_node))"
+	"break_$1" "$2"
+	sleep "$5"
+	[ "$6" = during ] || "mend_$1" "$2"
+	"break_$3" "$second"
+	sleep 20
+	[ "$6" = after ] || "mend_$1" "$2"
+	"mend_$3" "$second"
+	since=$EPOCHREALTIME
+	recover
+	echo "commits resumed $(acknowledged=commits longest_pause "$since" "${survivors[1 - $4]}") s after both had ended"
+}
+
+each_fault() { for kind in ${KINDS:-${fault_kinds[*]}}; do single_fault "$kind" "$(primary_node)"; done; }
+part_each() { with_orders with_writers each_fault; }
+
+# Half of the faults begin on the primary's machine, and a third are pairs.
 faults() {
-	local kinds=(power_off isolate) seed=${SEED:-$RANDOM} number
+	local seed=${SEED:-$RANDOM} orders=(during after) count=${#fault_kinds[@]} number name
 	echo "SEED=$seed"
 	RANDOM=$seed
-	for ((number = 0; number < ${FAULTS:-15}; number++)); do
-		fault "${kinds[RANDOM % 2]}" "${machines[RANDOM % 3]}"
+	for ((number = 0; number < ${FAULTS:-20}; number++)); do
+		name=$(primary_node)
+		survivors_of "$name"
+		((RANDOM % 2)) || name=${survivors[RANDOM % 2]}
+		if ((RANDOM % 3)); then
+			single_fault "${fault_kinds[RANDOM % count]}" "$name"
+		else
+			pair_of_faults "${fault_kinds[RANDOM % count]}" "$name" "${fault_kinds[RANDOM % count]}" $((RANDOM % 2)) \
+				$((RANDOM % 30)) "${orders[RANDOM % 2]}"
+		fi
 	done
 }
-part_faults() { with_orders faults; }
+part_faults() { with_orders with_writers faults; }
+
+# pgbench has more clients than the machines have processors. A transaction stays open throughout, and a backup is taken.
+part_load() {
+	local seconds=${LOAD_SECONDS:-600} identity before transaction bench
+	identity='SELECT pg_postmaster_start_time(), timeline_id FROM pg_control_checkpoint()'
+	before=$(query "$identity")
+	must compose exec db pgbench --initialize --scale 10
+	configure_backups
+	clusterctl --timeout 1h compose exec db psql -c "BEGIN; CREATE TABLE held (); SELECT pg_sleep($seconds); ROLLBACK" \
+		</dev/null >"$work/transaction" 2>&1 &
+	transaction=$!
+	clusterctl --timeout 1h compose exec db pgbench --client $((16 * $(nproc) < 64 ? 16 * $(nproc) : 64)) --jobs "$(nproc)" \
+		--time "$seconds" </dev/null >"$work/pgbench" 2>&1 &
+	bench=$!
+	sleep $((seconds / 2))
+	must clusterctl --timeout 10m backup run
+	wait $bench || fail "pgbench has failed: $(tail "$work/pgbench")"
+	wait $transaction || fail "the long transaction has failed: $(tail "$work/transaction")"
+	echo "pgbench: $(grep -E 'actually processed|^tps' "$work/pgbench" | xargs) (load $(cut -d ' ' -f 1 /proc/loadavg))"
+	same "the primary is the same after $seconds s of pgbench" "$(query "$identity")" "$before"
+	must compose exec db pgbench --initialize --init-steps d
+	until_whole
+}
 
 power() {
 	local since
@@ -156,7 +249,6 @@ part_repairs() {
 	with_orders true
 }
 
-on_replica() { compose exec --task "$1" db psql -h /tmp -tAc "$2"; } # TASK SQL
 on_each_replica() { for task in 0 1 2; do on_replica "$task" "$1"; done | xargs; }
 part_settings() {
 	local bad started
@@ -187,11 +279,14 @@ part_pending() {
 # --- Restores
 
 contents() { query 'SELECT count(*), md5(string_agg(item, id::text ORDER BY id)) FROM orders'; }
+configure_backups() {
+	printf %s backup-password | must clusterctl secret put backup-password
+	must clusterctl backup configure --repository "$work/backups" --password-secret backup-password --schedule @yearly
+}
 back_up() {
 	with_orders true
 	saved=$(contents)
-	printf %s backup-password | must clusterctl secret put backup-password
-	must clusterctl backup configure --repository "$work/backups" --password-secret backup-password --schedule @yearly
+	configure_backups
 	must clusterctl --timeout 10m backup run
 }
 has_data() { # WHEN
@@ -387,7 +482,7 @@ part_snapshot() {
 	power_off "$stale"
 	until_true "another primary commits" eval "query \"INSERT INTO marks VALUES ('later')\" >/dev/null 2>&1 || ! sleep 1"
 	power_off "${survivors[@]}"
-	for name in "${machines[@]}"; do rm -rf "${work:?}/$name"; done
+	for name in "${machines[@]}"; do must find "$work/$name" -mindepth 1 -delete; done
 	use "$stale"
 	must clusterctl --timeout 5m snapshot restore "$work/snapshot.db" --data-dir "$work/$stale"
 	power_on "$stale"
@@ -402,6 +497,7 @@ part_snapshot() {
 for part in "${parts[@]}"; do
 	declare -F "part_$part" >/dev/null || fail "there is no part $part"
 done
+provide_disks
 begin_shop "$images"
 for part in "${parts[@]}"; do
 	echo "--- $part"

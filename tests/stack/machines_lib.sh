@@ -1,7 +1,7 @@
 # Three machines a, b and c, whose plugs can be pulled. Source it first, with CLUSTERD and CLUSTERCTL set; it includes
 # compose_lib.sh. A machine has its own network, processes, mounts, /run and boot id, and all of them end when it is
 # switched off. Its files stay, including writes that were not synced, unless a script replaces the three
-# functions for disks, as tests/rehearsal/disks.sh does.
+# functions for disks, as disks_lib.sh does.
 #
 #	form_cluster        boots them as a cluster
 #	load_debian IMAGES  gives podman the image that build_debian.sh has put into IMAGES
@@ -96,12 +96,18 @@ release_machines() {
 	cleanup_namespaces
 }
 
+end_test() { # EXIT_CODE
+	if [ "$1" = 1 ]; then explain_failure >&2; fi
+	power_off "${!init_of[@]}"
+	release_machines
+}
+
 form_cluster() {
 	local name
 	hosts "${machines[@]}"
 	for name in "${machines[@]}"; do boot "$name"; done
 	patience=60 until_true "the nodes are ready" capacity_is_known a 3
-	trap 'if [ $? = 1 ]; then explain_failure >&2; fi; power_off "${!init_of[@]}"; release_machines' EXIT
+	trap 'end_test $?' EXIT
 	confine_podman
 }
 load_debian() {

@@ -5,6 +5,7 @@
 #	start_orders, stop_orders  a client for each machine's address, which logs to $work/orders
 #	orders_succeed NODE...     waits for three more orders through each of these
 #	longest_pause SINCE NODE...  in seconds, since that $EPOCHREALTIME, of any one of these addresses
+#	                           these two read another log in $work if $acknowledged names one
 #	check_orders               after stop_orders: each acknowledged order is in the database, once
 # shellcheck shell=bash disable=SC2034,SC2154 # variables that are shared with the other files
 shop_here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -32,7 +33,7 @@ current_tasks() { # COLUMN CONDITION
 }
 primary_node() { current_tasks node_name "job_name = 'shop_db' AND serving"; }
 is_whole() {
-	[ "$(current_tasks job_name "job_name GLOB 'shop_*' AND healthy" 2>/dev/null | sort | xargs)" = \
+	[ "$(current_tasks job_name "job_name IN ('shop_db', 'shop_web', 'shop_worker') AND healthy" 2>/dev/null | sort | xargs)" = \
 		"shop_db shop_db shop_db shop_web shop_web shop_worker shop_worker" ] && [ "$(query \
 		"SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum' AND state = 'streaming'" 2>/dev/null)" = 2 ]
 }
@@ -63,13 +64,13 @@ start_orders() {
 }
 stop_orders() { touch "$work/stop" && wait "$orders_client" && rm "$work/stop"; }
 has_orders() { # SINCE ADDRESS
-	awk -v since="$1" -v address="$2" '$1 > since && $2 == address && $3 == "ok" { n++ } END { exit n < 3 }' "$work/orders" ||
-		! sleep 0.5
+	awk -v since="$1" -v address="$2" '$1 > since && $2 == address && $3 == "ok" { n++ } END { exit n < 3 }' \
+		"$work/${acknowledged:-orders}" || ! sleep 0.5
 }
 orders_succeed() {
 	local name since=$EPOCHREALTIME
 	for name in "$@"; do
-		until_true "orders succeed through $name" has_orders "$since" "$(address_in "$name")" >/dev/null
+		until_true "${acknowledged:-orders} succeed through $name" has_orders "$since" "$(address_in "$name")" >/dev/null
 	done
 }
 longest_pause() {
@@ -77,7 +78,7 @@ longest_pause() {
 		function reach(address, time) { if (time - last[address] > longest) longest = time - last[address]; last[address] = time }
 		BEGIN { for (i = split(addresses, list); i; i--) last[list[i]] = since }
 		$1 > since && $3 == "ok" && $2 in last { reach($2, $1) }
-		END { for (address in last) reach(address, now); printf "%.1f\n", longest }' "$work/orders"
+		END { for (address in last) reach(address, now); printf "%.1f\n", longest }' "$work/${acknowledged:-orders}"
 }
 check_orders() {
 	query "SELECT item || ' ' || id FROM orders" | sort >"$work/stored"

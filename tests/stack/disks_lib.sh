@@ -18,20 +18,26 @@ mount_disks() { # NAME
 		rm -df "$work/$disk/lost+found"
 	done
 }
+provide_disks() { # before the machines boot
+	local name
+	mount --mkdir -t tmpfs disks "$work/disks" || fail "cannot mount $work/disks"
+	for name in "${machines[@]}"; do create_disks "$name" && mount_disks "$name"; done
+}
+release_disks() { foreign_disks none | xargs umount -l "$work/disks"; }
 is_detached() {
 	! mountpoint -q "$work/$1" || umount "$work/$1" 2>/dev/null
 	[ -z "$(losetup --associated "$work/disks/$1")" ]
 }
 unmount_disks() { # NAME
 	local disk
-	for disk in "$1"{,-volumes}; do until_true "the disk $disk is released" is_detached "$disk"; done
+	for disk in "$1"{,-volumes}; do until_true "the disk $disk is released" is_detached "$disk" >/dev/null; done
 }
 # A freeze or shutdown acts on the whole file system of a path, so it must never reach that of the host.
 need_own_disk() {
 	local device
 	device=$(findmnt -no SOURCE --mountpoint "$work/$1")
 	[[ $device == /dev/loop* && $(losetup -nO NAME --associated "$work/disks/$1") == "$device" ]] ||
-		fail "$work/$1 is not a disk of this rehearsal"
+		fail "$work/$1 is not a disk of this test"
 }
 copy_disks() { # NAME SET: a snapshot of both at one moment
 	local suffix code=0
