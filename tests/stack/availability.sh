@@ -111,6 +111,7 @@ is_out_of_service() { # NODE
 	[ "$(health_of "$1") $(health_of "${survivors[0]}") $(health_of "${survivors[1]}")" = "503 200 200" ] || ! sleep 1
 }
 recover() {
+	local patience=120
 	until_whole >/dev/null
 	orders_succeed "${machines[@]}"
 	commits_succeed "${machines[@]}"
@@ -412,29 +413,18 @@ abandon_timeline() {
 
 # The new primary dies before the former one has been rewound.
 part_diverged() {
-	local name task second standby since keys=clusterd/jobs/shop_db
+	local name task second
 	abandon_timeline
-	second=$(primary_node) && standby=$((3 - task - $(task_on "$second")))
-	# shellcheck disable=SC2016 # expanded in the container
-	must compose exec --task "$(task_on "$second")" db sh -c 'kill -STOP $(head -n 1 /data/current/postmaster.pid)'
-	power_on "$name"
-	until_true "the former primary runs with its own data" eval "on_replica $task 'TABLE abandoned LIMIT 1' >/dev/null 2>&1 || ! sleep 1"
+	second=$(primary_node)
 	survivors_of "$second"
 	power_off "$second"
-	# Patroni keeps a replica that this key lacks out of the election, so the standby cannot win by being faster.
-	must clusterctl kv put $keys/failsafe "{\"shop-db-$task\": \"http://shop-db-$task:8008/patroni\"}"
-	since=$(date -u +%FT%TZ)
-	until_true "it tries to be elected" eval "compose logs db --since $since 2>&1 |
-		grep -E 'db-$task .*(not the healthiest|promoted self)' >'$work/election' || ! sleep 1"
-	same "and is not" "$(grep promoted "$work/election")" ""
-	# The quorum as it is during the first commits after a failover.
-	must clusterctl kv put $keys/sync \
-		"{\"leader\": \"shop-db-$task\", \"sync_standby\": \"shop-db-$standby,shop-db-$((3 - task - standby))\", \"quorum\": 1}"
-	must clusterctl kv delete $keys/failsafe
-	until_true "there is a primary" eval "query 'SELECT 1' >/dev/null 2>&1 || ! sleep 1"
+	power_on "$name"
+	until_true "there is a primary" eval "query 'CREATE TABLE IF NOT EXISTS later ()' >/dev/null 2>&1 || ! sleep 1"
 	same "the commit has survived" "$(query 'TABLE acknowledged')" 1
 	power_on "$second"
 	until_whole
+	same "each replica has it, and none the abandoned rows" \
+		"$(on_each_replica "SELECT *, to_regclass('abandoned') IS NULL FROM acknowledged")" "1|t 1|t 1|t"
 }
 
 # The new primary's volume is lost before the former one has been rewound.

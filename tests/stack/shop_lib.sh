@@ -42,7 +42,7 @@ until_whole() { until_true "every service has all of its replicas" eval 'is_whol
 copy_examples() {
 	(cd "$shop_here/../.." && cp -R --parents examples/{postgres,stack,traefik} sdk/python/clusterd "$work/jobs") || fail "cannot copy"
 	cd "$work/jobs/examples/stack" || exit 1
-	echo DB_PASSWORD=example-password >.env
+	printf '%s\n' DB_PASSWORD=example-password SHOP_DB_PASSWORD=password-of-the-shop >.env
 	echo "SHOP_TOKEN=$(clusterctl token create shop --role app --workflows Order 2>/dev/null)" >>.env
 }
 
