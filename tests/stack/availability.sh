@@ -132,7 +132,8 @@ single_fault() { # KIND NODE
 	"mend_$1" "$2"
 	recover
 	acknowledged=commits pause_is_within 35 "$what" "$since" "${survivors[@]}"
-	pause_is_within 35 "$what" "$since" "${survivors[@]}"
+	# Both workers may be at the ends of a broken link. The leader then waits for a TCP timeout before `lost_after` begins.
+	pause_is_within "$(if [ "$1" = link ]; then echo 60; else echo 35; fi)" "$what" "$since" "${survivors[@]}"
 }
 # The second one hits another machine, either during the first or as that ends. Writes need to resume only afterwards.
 pair_of_faults() { # KIND NODE KIND 0|1 SECONDS during|after
