@@ -71,6 +71,7 @@ mend_disks() {
 start_writers() {
 	python3 -B "$shop_here/writer.py" record "$work/commits" &
 	recorder=$!
+	must query "CREATE TABLE IF NOT EXISTS commits (item text PRIMARY KEY, filler bytea); GRANT INSERT ON commits TO PUBLIC"
 	cp "$shop_here/writer.py" .
 	cat >writer.yaml <<-'END'
 		services:

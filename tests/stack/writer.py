@@ -31,7 +31,6 @@ def write() -> None:
             signal.alarm(ANSWER_SECONDS)
             connection = connect()
             connection.autocommit = True
-            connection.execute("CREATE TABLE IF NOT EXISTS commits (item text PRIMARY KEY, filler bytea)")
             while True:
                 signal.alarm(ANSWER_SECONDS)
                 item = uuid.uuid4().hex
