@@ -448,7 +448,7 @@ part_replay() {
 	name=$(primary_node)
 	survivors_of "$name"
 	slow=$(task_on "${survivors[0]}") fast=$(task_on "${survivors[1]}")
-	must compose exec --task "$slow" db sh -c "echo recovery_min_apply_delay=50s >>$settings && pg_ctl reload -D /data/current"
+	must compose exec --task "$slow" db sh -c "echo recovery_min_apply_delay=50s >>$settings && sync $settings && pg_ctl reload -D /data/current"
 	must query 'CREATE TABLE on_both ()'
 	until_true "the fast standby is ahead" eval "on_replica $fast 'TABLE on_both' >/dev/null 2>&1"
 	must compose exec --task "$(task_on "$name")" db sh -c \
@@ -458,7 +458,7 @@ part_replay() {
 	power_on "${survivors[@]}"
 	until_true "there is a primary" eval "query 'CREATE TABLE IF NOT EXISTS on_both ()' >/dev/null 2>&1 || ! sleep 1"
 	same "the commit has survived" "$(query 'TABLE on_one')" 1
-	must compose exec --task "$slow" db sed -i /^recovery_min_apply_delay/d $settings
+	must compose exec --task "$slow" db sh -c "sed -i /^recovery_min_apply_delay/d $settings && sync -f $settings"
 	power_on "$name"
 	until_whole
 }
