@@ -150,7 +150,7 @@ pair_of_faults() { # KIND NODE KIND 0|1 SECONDS during|after
 	"mend_$3" "$second"
 	since=$EPOCHREALTIME
 	recover
-	echo "commits resumed $(acknowledged=commits longest_pause "$since" "${survivors[1 - $4]}") s after both had ended"
+	echo "after both had ended, commits paused for $(acknowledged=commits longest_pause "$since" "${survivors[1 - $4]}") s"
 }
 
 each_fault() { for kind in ${KINDS:-${fault_kinds[*]}}; do single_fault "$kind" "$(primary_node)"; done; }
