@@ -113,7 +113,8 @@ class Bridge:
     def await_history(self):
         """Returns the events that a consumer keeps by the guide's rule for duplicates. They must be all there are."""
         expected = [row["seq"] for row in self.rows("SELECT seq FROM pi_event ORDER BY seq")]
-        position = f"SELECT 1 FROM kv WHERE key = 'kafka/{self.prefix}/position' AND CAST(value AS INT) >= {expected[-1]}"
+        key = f"kafka/{self.prefix}/position"
+        position = f"SELECT 1 FROM kv WHERE key = '{key}' AND CAST(value AS INT) >= {expected[-1]}"
         until(lambda: self.rows(position), 120)
         newest, kept = {}, []
         for event in [json.loads(each.value()) for each in self.kafka.read(self.topic("Results"))]:

@@ -103,8 +103,8 @@ void tell_left_behind(struct context *context, const struct job_ref *job, long l
 {
 	static const char sql[] = WITH_BUILDS
 		" SELECT job, instances, failed, (SELECT move IS NOT 'never' FROM b WHERE state = 'current'),"
-		" (SELECT count(*) FROM pi_instance WHERE worker_job = b.job AND build = b.build AND finished_ms IS "
-	        "NULL)"
+		" (SELECT count(*) FROM pi_instance WHERE worker_job = b.job AND build = b.build"
+		"  AND finished_ms IS NULL)"
 		" FROM b WHERE build = CAST(?2 AS INTEGER) AND build <> (SELECT version FROM job WHERE id = CAST(?1 AS "
 		"INTEGER))";
 	struct buffer row = BUFFER_EMPTY;

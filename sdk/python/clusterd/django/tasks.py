@@ -66,7 +66,7 @@ class _TaggedResult:
     """The result type that `ctx.call` and `Client.run` see, so that they restore the types too."""
 
 
-register_converter(_TaggedResult, repr, lambda data: from_tagged(data, {}))
+register_converter(_TaggedResult, repr, functools.partial(from_tagged, scope={}))
 
 
 class _Definition(Definition):
