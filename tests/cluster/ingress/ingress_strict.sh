@@ -31,6 +31,7 @@ has "and write cannot approve one" "$(as_writer ingress enable --local)" "admin"
 until_true "the approved version comes back" eval '[ "$(unnamed /)" = hello ]'
 
 enable --response-timeout 1m
-same "only the versions in use stay approved" "$(approvals)" "clusterd_certificates@1 clusterd_ingress@3"
+same "only the versions of admin are approved" "$(approvals)" "clusterd_certificates@1 clusterd_ingress@1 clusterd_ingress@3"
+timeout=2m of a job revert clusterd_ingress 1 --wait >said 2>&1 || fail "an earlier one is refused: $(<said)"
 of a ingress disable || fail "the ingress does not stop"
 finish

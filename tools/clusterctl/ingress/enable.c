@@ -282,24 +282,13 @@ static int approve(struct enabling *enabling, const char *text, struct slice reg
 		if (code == 0)
 			code = query_row(enabling->context, sql, (const char *[]){arena_string(&arena, job), text}, 2,
 			                 &row);
-		if (code != 0 || row.size == 0)
-			continue;
-		table_add_secret(&enabling->table, INGRESS_APPROVAL, row_text(&row, 0, &name))->listed = true;
-		code = secret_store(enabling->context, INGRESS_APPROVAL, buffer_string(&name), SLICE("approved"));
+		if (code == 0 && row.size != 0)
+			code = secret_store(enabling->context, INGRESS_APPROVAL, row_text(&row, 0, &name),
+			                    SLICE("approved"));
 	}
 	buffer_finish(&name);
 	buffer_finish(&row);
 	arena_finish(&arena);
-	return code;
-}
-
-static int withdraw_earlier_approvals(struct enabling *enabling)
-{
-	int code = 0;
-	for (const struct ingress_secret *one = enabling->table.secrets; one != NULL && code == 0; one = one->hh.next) {
-		if (!one->listed && strncmp(one->name, INGRESS_APPROVAL, strlen(INGRESS_APPROVAL)) == 0)
-			code = secret_remove(enabling->context, one->name, "");
-	}
 	return code;
 }
 
@@ -384,7 +373,7 @@ static int run_jobs(struct enabling *enabling)
 	if (code == EXIT_DONE)
 		code = show_rollout(context, &job, true);
 	if (code == EXIT_DONE)
-		code = withdraw_earlier_approvals(enabling) == 0 ? print_listeners(enabling) : report(context);
+		code = print_listeners(enabling);
 	else if (code == EXIT_FAILED)
 		fprintf(stderr,
 		        "Each node needs the program %s and clusterctl, and ports %u and %u must be free there. A port "
