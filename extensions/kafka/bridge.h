@@ -170,6 +170,7 @@ struct input {
 	struct clusterd_request *request;
 	uint64_t instance; /* that it refers to, once the handler knows */
 	bool ordered;      /* it is known to wait for the earlier messages of its partition */
+	enum { KEY_POSITION, KEY_UNCHECKED, KEY_CONTENT, KEY_ID } key_form; /* see commands.c */
 	char reason[CLUSTERD_ERROR_TEXT];
 	size_t copy_max; /* the bytes of value and headers that its dead letter may have */
 	struct delivery delivery;

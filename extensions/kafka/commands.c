@@ -12,25 +12,53 @@ static const char *const names[] = {"start", "arguments", "signal", "instance", 
 #define ID_MAX_BYTES 200    /* leaves room for a prefix in an idempotency key */
 #define NAME_MAX_BYTES 2048 /* above the cluster's limits, and far below the size of a request */
 
-/* The timestamp distinguishes messages at the same offset of a topic that was deleted and created again. */
-static char *message_id(const struct input *input, struct span id)
+/* Without an id, the key is the message's position and timestamp, as in release 0.5. A topic that was created again can
+ * repeat those, since a producer may set the timestamp. If the key turns out to be another message's, a hash is added. */
+static char *message_id(struct input *input, struct span id)
 {
 	char key[ID_MAX_BYTES + 1];
-	if (id.size != 0)
+	if (id.size != 0) {
+		input->key_form = KEY_ID;
 		return span_unquote(id);
-	snprintf(key, sizeof key, "kafka:%s:%" PRId32 ":%" PRId64 ":%" PRId64, input->bridge->options.prefix,
-	         input->partition, input->identity.offset, input->timestamp);
+	}
+	int size = snprintf(key, sizeof key, "kafka:%s:%" PRId32 ":%" PRId64 ":%" PRId64, input->bridge->options.prefix,
+	                    input->partition, input->identity.offset, input->timestamp);
+	if (input->key_form == KEY_CONTENT)
+		snprintf(key + size, sizeof key - (size_t)size, ":%" PRIx64, input->identity.hash);
 	return allocated(strdup(key));
 }
 
-static void applied(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
+static void applied(struct input *input)
 {
-	struct input *input = context;
-	(void)reply;
-	if (!input_answered(input, error))
-		return;
 	input->state = INPUT_DONE;
 	input->bridge->metrics[METRIC_COMMANDS]++;
+}
+
+static void started(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
+{
+	struct input *input = context;
+	if (!input_answered(input, error))
+		return;
+	if (!clusterd_reply_other_arguments(reply))
+		applied(input);
+	else if (input->key_form == KEY_POSITION)
+		input->key_form = KEY_CONTENT;
+	else
+		input_reject(input, "an instance with this id was started with other arguments");
+}
+
+/* Release 0.5 sent no fingerprint, so a key that is in use is first tried without one. */
+static void signalled(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
+{
+	struct input *input = context;
+	bool tries_next = error != NULL && error->code == CLUSTERD_ERR_REUSED && input->key_form < KEY_CONTENT;
+	(void)reply;
+	if (!input_answered(input, tries_next ? NULL : error))
+		return;
+	if (tries_next)
+		input->key_form++;
+	else
+		applied(input);
 }
 
 static void start_workflow(struct input *input, const struct span *members)
@@ -39,7 +67,7 @@ static void start_workflow(struct input *input, const struct span *members)
 	char *arguments = span_copy(members[ARGUMENTS]);
 	char *id = message_id(input, members[ID]);
 	input_await(input, clusterd_workflow_start_begin(input->bridge->client, workflow, arguments, id,
-	                                                 REQUEST_TIMEOUT_MS, applied, input));
+	                                                 REQUEST_TIMEOUT_MS, started, input));
 	free(id);
 	free(arguments);
 	free(workflow);
@@ -70,14 +98,18 @@ static void find_instance(struct input *input, struct span quoted)
 static void send_signal(struct input *input, const struct span *members)
 {
 	char scoped[ID_MAX_BYTES + 48];
+	char fingerprint[24] = "";
 	char *name = span_unquote(members[SIGNAL]);
 	char *key = span_copy(members[KEY]);
 	char *value = span_copy(members[VALUE]);
 	char *id = message_id(input, members[ID]);
 	/* All clients of the cluster share one set of keys, but an id need be unique only within its instance. */
 	snprintf(scoped, sizeof scoped, "kafka-signal:%" PRIu64 ":%s", input->instance, id);
-	input_await(input, clusterd_workflow_signal_once_begin(input->bridge->client, input->instance, name, key, value,
-	                                                       scoped, REQUEST_TIMEOUT_MS, applied, input));
+	if (input->key_form == KEY_POSITION)
+		snprintf(fingerprint, sizeof fingerprint, "%" PRIx64, input->identity.hash);
+	input_await(input,
+	            clusterd_workflow_signal_checked_begin(input->bridge->client, input->instance, name, key, value,
+	                                                   scoped, fingerprint, REQUEST_TIMEOUT_MS, signalled, input));
 	free(id);
 	free(value);
 	free(key);

@@ -19,7 +19,7 @@
 struct report {
 	struct bridge *bridge;
 	char key[TOPIC_NAME_SIZE + 64];
-	char value[3 * CAUSE_SIZE];
+	char value[(STAGES + 2) * CAUSE_SIZE];
 	bool is_stored;
 	int64_t due_ms; /* when to write it; 0: not at all */
 	struct clusterd_request *request;
@@ -38,6 +38,7 @@ struct problems *problems_create(struct bridge *bridge)
 	for (size_t i = 0; i < TOPICS + INPUT_TOPICS; i++) {
 		struct report *report = i < TOPICS ? &problems->stuck[i] : &problems->losses[i - TOPICS];
 		report->bridge = bridge;
+		report->is_stored = i < TOPICS; /* An earlier bridge may have left it. */
 		snprintf(report->key, sizeof report->key, "clusterd/problems/kafka/%s%s",
 		         bridge->options.topics[i % TOPICS], i < TOPICS ? "" : "/lost");
 	}
@@ -128,14 +129,14 @@ static void review_topic(struct bridge *bridge, enum topic topic)
 {
 	struct problems *problems = bridge->problems;
 	struct report *report = &problems->stuck[topic];
-	enum stage stage = 0;
-	while (stage < STAGES && !problem_is_known(bridge, topic, stage))
-		stage++;
-	if (stage < STAGES) {
-		const char *detail = stage != STAGE_CLUSTER ? problems->client_error : "";
-		snprintf(report->value, sizeof report->value, "%.*s%s%s\n" STUCK_REMEDY, CAUSE_SIZE,
-		         problems->causes[topic][stage], detail[0] != '\0' ? "; the client's last error: " : "",
-		         detail);
+	int size = 0;
+	for (enum stage stage = 0; stage < STAGES; stage++)
+		if (problem_is_known(bridge, topic, stage))
+			size += sprintf(report->value + size, "%s%s", size != 0 ? "; " : "",
+			                problems->causes[topic][stage]);
+	if (size != 0) {
+		sprintf(report->value + size, "%s%s\n" STUCK_REMEDY,
+		        problems->client_error[0] != '\0' ? "; the client's last error: " : "", problems->client_error);
 		report->due_ms = report->due_ms != 0 ? report->due_ms : bridge->now_ms + SETTLE_MS;
 		store_if_due(report, STUCK_TTL_MS, bridge->now_ms + RENEWAL_MS);
 	} else if (report->request == NULL) {

@@ -282,6 +282,10 @@ int properties_read(struct options *options, const struct clusterd_extension *ex
 	if ((path != NULL && read_properties(options, path, error) != 0) || check_combinations(options, error) != 0)
 		return error->code;
 	set_property(options, CONSUMER, "auto.offset.reset", "error"); /* partitions.c reports the loss, and goes on */
+	if (starts_with(options->consumer, "isolation.level", "read_uncommitted"))
+		clusterd_extension_log(
+			extension, CLUSTERD_LOG_WARNING,
+			"with isolation.level=read_uncommitted, the commands of aborted transactions take effect");
 	if (starts_with(options->producer, "sasl.mechanisms", "SCRAM") && rd_kafka_version() < SCRAM_FIXED_VERSION)
 		clusterd_extension_log(extension, CLUSTERD_LOG_WARNING,
 		                       "SCRAM with Kafka 4 needs librdkafka 2.6.1 or later, and this is %s",

@@ -101,6 +101,13 @@ struct clusterd_request *clusterd_workflow_signal_once_begin(struct clusterd_cli
                                                              const char *name, const char *key, const char *value,
                                                              const char *idempotency_key, int timeout_ms,
                                                              clusterd_done *done, void *context);
+/* The same, but it fails with CLUSTERD_ERR_REUSED if that key was used with another `fingerprint`, or with none. */
+struct clusterd_request *clusterd_workflow_signal_checked_begin(struct clusterd_client *client, uint64_t instance,
+                                                                const char *name, const char *key, const char *value,
+                                                                const char *idempotency_key, const char *fingerprint,
+                                                                int timeout_ms, clusterd_done *done, void *context);
+/* Of a start: an instance with its key was started with other arguments, so these were ignored. */
+bool clusterd_reply_other_arguments(const struct clusterd_reply *reply);
 /* Reads up to `limit` history events of all workflows whose seq is above `after`, in order. The reply is that of a
  * query, with the columns seq, instance, time_ms, kind, ref, process, args, result, error and detail. */
 struct clusterd_request *clusterd_history_read_begin(struct clusterd_client *client, uint64_t after, uint32_t limit,

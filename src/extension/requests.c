@@ -17,16 +17,31 @@ struct clusterd_request *clusterd_workflow_signal_once_begin(struct clusterd_cli
                                                              const char *idempotency_key, int timeout_ms,
                                                              clusterd_done *done, void *context)
 {
+	return clusterd_workflow_signal_checked_begin(client, instance, name, key, value, idempotency_key, NULL,
+	                                              timeout_ms, done, context);
+}
+
+struct clusterd_request *clusterd_workflow_signal_checked_begin(struct clusterd_client *client, uint64_t instance,
+                                                                const char *name, const char *key, const char *value,
+                                                                const char *idempotency_key, const char *fingerprint,
+                                                                int timeout_ms, clusterd_done *done, void *context)
+{
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__Signal body = CLUSTERD__WIRE__SIGNAL__INIT;
 	body.instance = instance;
 	body.name = field(name);
 	body.key = field(key);
 	request.idempotency_key = field(idempotency_key);
+	request.fingerprint = field(fingerprint);
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_SIGNAL;
 	request.signal = &body;
 	return request_begin_public(client, &request, slice_of(value != NULL ? value : "null"), timeout_ms, done,
 	                            context);
+}
+
+bool clusterd_reply_other_arguments(const struct clusterd_reply *reply)
+{
+	return clusterd_reply_existed(reply) && reply->response->started->other_arguments;
 }
 
 struct clusterd_request *clusterd_history_read_begin(struct clusterd_client *client, uint64_t after, uint32_t limit,

@@ -15,6 +15,11 @@ process Length(text: Text) -> Number
 workflow Twice(n: Number) -> Number { Double(n) }
 workflow Measure(text: Text) -> Number { Length(text) }
 workflow Echo(text: Text) -> Text { text }
+workflow Pair() -> [Number] {
+  first = signal("number") as Number
+  second = (signal("number") as Number) after first
+  [first, second]
+}
 """
 
 

@@ -3,6 +3,7 @@
 import os
 import signal
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -39,6 +40,30 @@ def test_a_topic_is_created_again_while_the_bridge_is_frozen(bridge, kafka, new)
     bridge.await_count(20 + new)
     bridge.await_commit(new)
     assert bridge.count("args LIKE '%new-%'") == new
+
+
+def test_a_new_topic_repeats_the_timestamps_of_the_old_one(bridge, kafka):
+    bridge.create_topics()
+    bridge.prepare().load()
+    day = int(time.time()) // 86400 * 86400_000
+    pair = bridge.ctl("workflow", "start", "Pair").strip()
+    for number in 1, 2:
+        kafka.send(bridge.command, [{"signal": "number", "instance": int(pair), "value": number}], timestamp=day)
+        bridge.start(number, 2 + number, timestamp=day)
+        bridge.await_commit(3 + number)
+        kafka.delete(bridge.command)
+        kafka.create(bridge.command)
+    bridge.await_count(8)
+    assert bridge.count("result = '[1,2]'") == 1
+
+
+def test_an_id_with_other_arguments_is_a_dead_letter(bridge, kafka):
+    bridge.create_topics()
+    bridge.prepare().load()
+    kafka.send(bridge.command, [{"start": "Echo", "arguments": {"text": text}, "id": "same"} for text in "aab"])
+    bridge.await_commit(3)
+    [letter] = kafka.read(bridge.topic("DeadLetter"))
+    assert b"other arguments" in dict(letter.headers())["error"] and bridge.count() == 1
 
 
 def test_an_offset_of_a_deleted_topic_is_committed_late(bridge, kafka):

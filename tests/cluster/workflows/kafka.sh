@@ -81,6 +81,10 @@ has "an unknown option is refused" "$(load w broker=x 2>&1)" "unknown option bro
 has "so is a bad number" "$(load w concurrency=0 2>&1)" "from 1 to 5000"
 echo "enable.auto.offset.store = true" >"$work/properties"
 has "and a property that would lose messages" "$(load w "properties=$work/properties" 2>&1)" "cannot be set"
+echo isolation.level=read_uncommitted >"$work/properties"
+has "loading warns of a risky one" \
+	"$(prefix=$prefix-unused load w "properties=$work/properties" results=false 2>&1)" "aborted transactions take effect"
+of w extension unload kafka
 same "clusterd does not link librdkafka" "$(ldd "$CLUSTERD" | grep -c rdkafka)" 0
 
 first=$leader
