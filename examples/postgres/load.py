@@ -12,6 +12,8 @@ from collections.abc import Iterable, Iterator
 from replica import REPLICATION_ROLE
 
 SKIPPED = re.compile(rf"DROP ROLE |ALTER ROLE (postgres|{REPLICATION_ROLE}) WITH ".encode())
+# PostgreSQL accepts any other grantor than its first superuser only if that has the role with ADMIN OPTION.
+GRANTOR = re.compile(rb'^(GRANT .*) GRANTED BY (?:[^ "]+|"(?:[^"]|"")*");$')
 
 
 def adapt(lines: Iterable[bytes]) -> Iterator[bytes]:
@@ -24,6 +26,7 @@ def adapt(lines: Iterable[bytes]) -> Iterator[bytes]:
                 break
             if SKIPPED.match(line):
                 continue
+            line = GRANTOR.sub(rb"\1;", line)
             if line.startswith(b"CREATE ROLE "):
                 line = b"DO $role$ BEGIN %b EXCEPTION WHEN duplicate_object THEN END $role$;\n" % line.rstrip()
         if line.startswith((b"CREATE DATABASE ", b"\\connect ")):

@@ -68,9 +68,9 @@ def write_configuration(prefix: str) -> None:
             "pg_ctl_timeout": 10,  # Until then, Patroni lets no standby that is starting follow the primary.
             "use_pg_rewind": False,  # standby.py decides that.
             "parameters": {"unix_socket_directories": "/tmp"},
-            "pg_hba": [
+            "pg_hba": [  # `md5` uses SCRAM, except for an imported role that has only an MD5 password.
                 f"{kind} {database} all {rule}" for database in ("all", "replication")
-                for kind, rule in (("local", "trust"), ("host", "all scram-sha-256"))
+                for kind, rule in (("local", "trust"), ("host", "all md5"))
             ],
         },
     }, ensure_ascii=False))

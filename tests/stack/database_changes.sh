@@ -44,7 +44,7 @@ order="SELECT string_agg(word, '' ORDER BY word) FROM words"
 as_app() { compose exec -e PGPASSWORD=app-password db psql -qtA -U app -d "$1" -c "$order" 2>&1; } # DATABASE
 
 # The old server runs in the files of debian.tar, and listens only on a socket there.
-on_old_server() { chroot --userspec postgres "$work/old" env PATH=/usr/lib/postgresql/17/bin:/usr/bin PGHOST=/tmp "$@"; }
+on_old_server() { chroot --userspec postgres "$work/old" env PATH=/usr/lib/postgresql/17/bin:/usr/bin PGHOST=/tmp PGUSER=shop PGDATABASE=postgres "$@"; }
 part_import() {
 	new_project
 	up
@@ -53,13 +53,15 @@ part_import() {
 
 	mkdir -p "$work/old/image" && tar -xf "$images/debian.tar" -C "$work/old/image" &&
 		tar -xf "$(find "$work/old/image/blobs" -type f -size +1M)" -C "$work/old" && mount --rbind /dev "$work/old/dev" || fail "cannot unpack"
-	must on_old_server sh -ec 'initdb -N --locale=C.UTF-8 /tmp/db && pg_ctl start -D /tmp/db -l /tmp/log -o "-k /tmp --listen_addresses="'
-	must on_old_server psql -v ON_ERROR_STOP=1 -c "ALTER ROLE postgres PASSWORD 'other'" -c "CREATE ROLE app LOGIN PASSWORD 'app-password'" \
+	must on_old_server sh -ec 'initdb -N -U shop --locale=C.UTF-8 /tmp/db && pg_ctl start -D /tmp/db -l /tmp/log -o "-k /tmp --listen_addresses="'
+	must on_old_server psql -v ON_ERROR_STOP=1 -c "CREATE ROLE postgres SUPERUSER LOGIN PASSWORD 'other'" -c 'CREATE ROLE readers' \
+		-c 'SET password_encryption = md5' -c "CREATE ROLE app LOGIN PASSWORD 'app-password' IN ROLE readers" \
 		-c "$words" -c "CREATE DATABASE english OWNER app TEMPLATE template0 LOCALE 'en_US.utf8'" -c '\c english' -c "$words"
 	pg_dumpall() { on_old_server pg_dumpall "$@"; }
 	export -f pg_dumpall on_old_server
 	work=$work old=host=/tmp follow_guide import
 	same "each database has its sort order, and the role its password" "$(as_app postgres) $(as_app english)" "Bac aBc"
+	same "and its membership" "$(query "SELECT pg_has_role('app', 'readers', 'member')")" t
 	work=$work old=host=/tmp follow_guide import
 	has "a dump that would change the order is refused" \
 		"$(pg_dumpall | clusterctl compose exec -T db python3 /opt/load.py 2>&1)" "nothing was loaded"
