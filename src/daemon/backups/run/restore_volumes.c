@@ -287,8 +287,10 @@ static int restore_if_missing(struct backup *backup, const struct history *histo
 	bool alone = selection->volume[0] != '\0';
 	struct slice found;
 	if (volume->node_id == 0 && selection->node[0] == '\0')
-		return backup_fail("cannot restore %s: its node %s is not alive; start it, or name another with --node",
-		                   volume->label, volume->node);
+		return backup_fail("cannot restore %s: its node %s is not alive; start it, or %s", volume->label,
+		                   volume->node,
+		                   selection->replace ? "give up that copy with `clusterctl volume forget`"
+		                                      : "name another with --node");
 	if (volume->node_id == 0)
 		return import(backup, history, volume, selection->node, alone, false);
 	int code = backup_ask_volume(backup, volume, VOLUME_ACTION(MEASURE), "", &found);
