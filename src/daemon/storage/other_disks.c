@@ -7,12 +7,15 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define HUNG_MS 60000
+#define WRITE_EVERY_MS 15000
 #define CLOSE_MS 1000
 #define PATH_SHOWN 80 /* bytes from its end */
 
@@ -20,7 +23,7 @@ struct other_disks {
 	struct job job; /* first */
 	struct jobs *thread;
 	char *data, *volumes;
-	msec asked_at;
+	msec asked_at, written_at;
 	struct disks_report found; /* the thread has it while the job runs */
 	struct disks_report report;
 };
@@ -59,6 +62,21 @@ static int64_t look_at(struct disks_report *report, const char *path, dev_t know
 	return (int64_t)room;
 }
 
+/* A disk that hangs still answers stat from memory. Errors are left to look_at; this only has to return. */
+static void write_to_volumes(struct other_disks *disks, dev_t known)
+{
+	struct stat status;
+	if (disks->asked_at - disks->written_at < WRITE_EVERY_MS || stat(disks->volumes, &status) != 0 ||
+	    status.st_dev == known)
+		return;
+	disks->written_at = disks->asked_at;
+	int file = open(disks->volumes, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+	if (file >= 0 && write(file, "\n", 1) == 1)
+		fdatasync(file);
+	if (file >= 0)
+		close(file);
+}
+
 static void look(struct job *job)
 {
 	struct other_disks *disks = (struct other_disks *)job;
@@ -76,6 +94,7 @@ static void look(struct job *job)
 	}
 	if (directory != NULL)
 		closedir(directory);
+	write_to_volumes(disks, data.st_dev);
 }
 
 static void looked(struct job *job)
