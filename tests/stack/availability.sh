@@ -385,7 +385,9 @@ part_outdated() {
 	local name task
 	back_up
 	must query 'DELETE FROM orders'
-	name=$(primary_node) && task=$(task_on "$name")
+	name=$(primary_node)
+	[ "$name" != a ] || name=c # a has the repository
+	task=$(task_on "$name")
 	must compose stop
 	survivors_of "$name"
 	power_off "$name"
