@@ -8,8 +8,8 @@ include(extensions)
 include(lto)
 
 add_subdirectory(proto)
-foreach(directory base lang cron network workflow apps election membership catalog store wire net process client discovery coordinator node
-    executor router http extension daemon)
+foreach(directory base lang cron overlay workflow apps election membership catalog store wire queries net process sandbox client discovery
+    coordinator node executor overlay/router backup http extension daemon)
   add_subdirectory(src/${directory})
 endforeach()
 file(GLOB extension_lists CONFIGURE_DEPENDS extensions/*/CMakeLists.txt)

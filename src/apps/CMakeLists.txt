@@ -1,1 +1,1 @@
-clusterd_library(apps USES clusterd_base clusterd_network clusterd_workflow)
+clusterd_library(apps USES clusterd_base clusterd_overlay clusterd_workflow)

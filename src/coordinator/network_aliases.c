@@ -1,7 +1,7 @@
 /* See network_aliases.h. */
 #include "coordinator/network_aliases.h"
 
-#include "network/names.h"
+#include "overlay/names.h"
 
 static const struct slice *find_task_name(const struct slice *aliases, uint32_t count, struct slice job)
 {

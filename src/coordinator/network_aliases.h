@@ -1,4 +1,4 @@
-/* In a cluster network, the name of a task comes before an alias (network/names.h). The leader refuses an alias that
+/* In a cluster network, the name of a task comes before an alias (overlay/names.h). The leader refuses an alias that
  * would lose in this way, so that it does not silently lead to another job. */
 #ifndef CLUSTERD_COORDINATOR_NETWORK_ALIASES_H
 #define CLUSTERD_COORDINATOR_NETWORK_ALIASES_H

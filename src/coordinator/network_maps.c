@@ -5,7 +5,7 @@
 #include "base/table.h"
 #include "catalog/tables/jobs/networks.h"
 #include "coordinator/state/jobs/networks.h"
-#include "network/map.h"
+#include "overlay/map.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* Derives the map of each node (network/map.h) from the replicated state. A node's map has only the networks in which
+/* Derives the map of each node (overlay/map.h) from the replicated state. A node's map has only the networks in which
  * it has tasks, and the nodes that share them. A node of the ingress also gets the routed ports of all tasks. */
 #ifndef CLUSTERD_COORDINATOR_NETWORK_MAPS_H
 #define CLUSTERD_COORDINATOR_NETWORK_MAPS_H

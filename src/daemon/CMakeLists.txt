@@ -3,12 +3,8 @@ clusterd_library(restore
   SOURCES storage/restore.c storage/backup_checksum.c
   USES clusterd_base clusterd_catalog clusterd_executor clusterd_store clusterd_wire)
 
-# clusterctl also reads a repository without a node.
-file(GLOB backup_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} backups/run/*.c)
-clusterd_library(backup SOURCES ${backup_sources} USES clusterd_client clusterd_node clusterd_restore)
-
 clusterd_library(daemon
-  EXCEPT main.c storage/restore.c storage/backup_checksum.c ${backup_sources}
+  EXCEPT main.c storage/restore.c storage/backup_checksum.c
   USES clusterd_node clusterd_http clusterd_executor clusterd_net clusterd_dns_server clusterd_discovery
        clusterd_lang clusterd_client clusterd_extension clusterd_backup clusterd_router)
 

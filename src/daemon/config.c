@@ -9,7 +9,7 @@
 #include "executor/calls/executor.h"
 #include "executor/tasks/allocations.h"
 #include "lang/parser.h"
-#include "network/map.h"
+#include "overlay/map.h"
 #include "node/node.h"
 #include "discovery/discovery.h"
 #include "workflow/types/quantity.h"

@@ -1,6 +1,6 @@
 #include "base/log.h"
 #include "base/memory.h"
-#include "daemon/backups/run/backup.h"
+#include "backup/backup.h"
 #include "daemon/config.h"
 #include "daemon/doctor/task_trial.h"
 #include "daemon/host.h"
@@ -11,7 +11,7 @@
 #include "executor/images/images.h"
 #include "process/launch.h"
 #include "process/supervisor.h"
-#include "router/router.h"
+#include "overlay/router/router.h"
 
 #include <openssl/crypto.h>
 

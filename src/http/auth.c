@@ -3,7 +3,7 @@
  * role of the credential that asked for the code, and ends with it. */
 #include "http/internal.h"
 #include "net/address.h"
-#include "network/protocol.h"
+#include "overlay/protocol.h"
 #include "wire/crypto/login_token.h"
 #include "wire/request.h"
 #include "wire/crypto/secret.h"

@@ -1,4 +1,4 @@
-/* Turns the query parameters that select instances into the SQL of wire/instance_query.h. */
+/* Turns the query parameters that select instances into the SQL of queries/instance_query.h. */
 #include "http/instance_filter.h"
 
 #include <assert.h>

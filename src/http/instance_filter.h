@@ -3,7 +3,7 @@
 #define CLUSTERD_HTTP_INSTANCE_FILTER_H
 
 #include "http/internal.h"
-#include "wire/instance_query.h"
+#include "queries/instance_query.h"
 
 /* clang-format off */
 #define FILTER_PARAMETERS \

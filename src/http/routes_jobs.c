@@ -1,7 +1,7 @@
 /* The routes for jobs, their allocations and their endpoints. routes_definitions.c has the one that runs a job file. */
 #include "base/utf8.h"
 #include "http/internal.h"
-#include "wire/listings.h"
+#include "queries/listings.h"
 
 #define JOB_SHAPE                                                                                                    \
 	"Job{id:integer,key:string?,name:string,version:integer,type:" JOB_TYPE_SHAPE ",state:" JOB_STATE_SHAPE      \

@@ -1,6 +1,6 @@
 /* The merged logs of jobs, as a stream of JSON lines. It asks for more only when the client has taken what it has. */
 #include "http/internal.h"
-#include "wire/log_merge.h"
+#include "queries/log_merge.h"
 
 #define READERS_MAX 32 /* each may hold 16 MiB */
 #define WRITE_SIZE (64u << 10)

@@ -4,7 +4,7 @@
  * node therefore keeps nothing between pages, and any node can continue. The cursor has the last id that was handled and
  * the last id that matched at the beginning, so that a run ends even though new instances match. */
 #include "http/instance_filter.h"
-#include "wire/instance_actions.h"
+#include "queries/instance_actions.h"
 
 #define PAGE_SIZE_MAX 1000
 #define PAGE_MS 2000 /* after which a page ends early, so that the client can show progress */

@@ -1,6 +1,6 @@
 /* Lists the running tasks of a job with what they use. It asks their nodes one after the other. */
 #include "http/internal.h"
-#include "wire/task_listing.h"
+#include "queries/task_listing.h"
 
 struct listing {
 	struct slice rows;

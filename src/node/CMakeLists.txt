@@ -1,3 +1,3 @@
-clusterd_library(node USES clusterd_base clusterd_election clusterd_membership clusterd_workflow clusterd_coordinator
+clusterd_library(node USES clusterd_base clusterd_queries clusterd_election clusterd_membership clusterd_workflow clusterd_coordinator
   clusterd_catalog clusterd_wire clusterd_store)
 set_source_files_properties(cluster/releases.c PROPERTIES COMPILE_DEFINITIONS CLUSTERD_VERSION="${PROJECT_VERSION}")

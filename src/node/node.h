@@ -195,7 +195,7 @@ struct node_host {
 		void (*list_volumes)(void *context, struct buffer *inherited, struct buffer *used, struct buffer *all);
 		void (*retire_volume)(void *context, struct slice job, struct slice name,
 		                      uint32_t task); /* as outdated */
-		/* Takes the node's map (network/map.h), which is empty if it needs none. Returns the node's public WireGuard
+		/* Takes the node's map (overlay/map.h), which is empty if it needs none. Returns the node's public WireGuard
 		 * key and its port, or NULL. The function may be NULL. */
 		const char *(*set_network)(void *context, struct slice map, uint16_t *ret_port);
 	} tasks;

@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "net/jobs.h"
 #include "process/cgroup.h"
-#include "process/isolation/isolation.h"
+#include "sandbox/isolation.h"
 #include "process/launch.h"
 #include "process/order_file.h"
 #include "process/rights.h"

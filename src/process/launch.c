@@ -1,6 +1,6 @@
 #include "process/launch.h"
 
-#include "process/isolation/isolation.h"
+#include "sandbox/isolation.h"
 #include "process/terminal.h"
 
 #include <errno.h>

@@ -4,7 +4,7 @@
 #include "process/order_file.h"
 
 #include "base/buffer.h"
-#include "process/isolation/isolation.h"
+#include "sandbox/isolation.h"
 
 #include <errno.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* Reads the memory counters of /proc; see resident.h. */
 #include "process/resident.h"
 
-#include "process/isolation/isolation.h"
+#include "sandbox/isolation.h"
 
 #include <linux/kcmp.h>
 #include <linux/magic.h>

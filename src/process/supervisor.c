@@ -3,7 +3,7 @@
 #include "process/cgroup.h"
 #include "process/descendants.h"
 #include "process/inherited.h"
-#include "process/isolation/isolation.h"
+#include "sandbox/isolation.h"
 #include "process/launch.h"
 #include "process/order_file.h"
 #include "process/rights.h"

@@ -4,7 +4,7 @@ target_link_libraries(compat_refusals PRIVATE clusterd_example_flags libclusterd
 clusterd_extension(older TEST SOURCES extension_0.2.c) # only for its warnings: the test compiles it against older headers
 
 add_executable(compat_statements statements.c)
-target_link_libraries(compat_statements PRIVATE clusterd_flags clusterd_wire)
+target_link_libraries(compat_statements PRIVATE clusterd_flags clusterd_queries)
 add_test(NAME compat/statements_0.5 COMMAND compat_statements ${CMAKE_CURRENT_SOURCE_DIR}/released/0.5/statements.txt)
 
 set(programs $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl>)

@@ -1,7 +1,7 @@
 /* A node authorizes the SQL of an `app` token by its exact text, so it must still know each text that a released
  * clusterctl sends. To change a statement, add the new text and keep the old one.
  *   compat_statements released/RELEASE/statements.txt */
-#include "wire/instance_statements.h"
+#include "queries/instance_statements.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* Translates networks, the names of a service in them, and published ports. */
 #include "apps/compose/internal.h"
 
-#include "network/ipv4.h"
+#include "overlay/ipv4.h"
 #include "workflow/job.h"
 
 #include <strings.h>

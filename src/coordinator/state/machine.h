@@ -13,7 +13,7 @@
 #include "catalog/catalog.h"
 #include "coordinator/command.h"
 #include "coordinator/state/cluster/clock.h"
-#include "network/ipv4.h"
+#include "overlay/ipv4.h"
 #include "workflow/engine/instance.h"
 #include "workflow/registry.h"
 

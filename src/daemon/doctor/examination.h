@@ -6,8 +6,8 @@
 #include "base/json_writer.h"
 #include "daemon/doctor/task_trial.h"
 #include "node/node.h"
-#include "process/isolation/isolation.h"
-#include "router/router.h"
+#include "sandbox/isolation.h"
+#include "overlay/router/router.h"
 
 #define EXAMINATION_PROGRAM_MS 5000 /* for each program that it runs */
 

@@ -7,10 +7,10 @@
 #include "executor/files/file_io.h"
 #include "executor/tasks/volume_files.h"
 #include "net/address.h"
-#include "network/ipv4.h"
-#include "network/protocol.h"
+#include "overlay/ipv4.h"
+#include "overlay/protocol.h"
 #include "process/program.h"
-#include "router/router.h"
+#include "overlay/router/router.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

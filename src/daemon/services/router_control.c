@@ -6,9 +6,9 @@
 #include "base/memory.h"
 #include "executor/files/file_io.h"
 #include "net/jobs.h"
-#include "network/ipv4.h"
-#include "network/protocol.h"
-#include "router/router.h"
+#include "overlay/ipv4.h"
+#include "overlay/protocol.h"
+#include "overlay/router/router.h"
 #include "wire/crypto/tunnel_key.h"
 
 #include <errno.h>

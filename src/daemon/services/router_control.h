@@ -1,4 +1,4 @@
-/* The daemon's side of the node's router (router/router.h). It stores each map for the router, starts one whenever it
+/* The daemon's side of the node's router (overlay/router/router.h). It stores each map for the router, starts one whenever it
  * is needed and missing, and reports its status. A node that has never had a map has no thread, timer or file for this. */
 #ifndef CLUSTERD_DAEMON_ROUTER_CONTROL_H
 #define CLUSTERD_DAEMON_ROUTER_CONTROL_H
@@ -16,7 +16,7 @@ struct router_options {
 	const char *dns;  /* NULL: likewise */
 	uint16_t port;    /* of the tunnel; 0: the default */
 	uint32_t mtu;     /* of the tasks; 0: it follows the routes */
-	/* From the loop. Each text may be "". `answering` is described in network/protocol.h. */
+	/* From the loop. Each text may be "". `answering` is described in overlay/protocol.h. */
 	void (*report)(void *context, const char *state, const char *problem, const char *answering);
 	void *context;
 };

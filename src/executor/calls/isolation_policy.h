@@ -1,10 +1,10 @@
 /* Combines the isolation settings of a step or task with the options of its node. The checks that need the file
- * system or the user database are left to process/isolation. */
+ * system or the user database are left to sandbox. */
 #ifndef CLUSTERD_EXECUTOR_CALLS_ISOLATION_POLICY_H
 #define CLUSTERD_EXECUTOR_CALLS_ISOLATION_POLICY_H
 
 #include "executor/images/images.h"
-#include "process/isolation/isolation.h"
+#include "sandbox/isolation.h"
 #include "workflow/isolation.h"
 
 /* Zeroed, it isolates only the work that asks for it. The lists are borrowed. */

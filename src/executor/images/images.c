@@ -11,7 +11,7 @@
 #include "executor/calls/output.h"
 #include "executor/calls/piped.h"
 #include "executor/images/outline.h"
-#include "process/isolation/isolation.h"
+#include "sandbox/isolation.h"
 #include "workflow/image_name.h"
 
 #include <assert.h>

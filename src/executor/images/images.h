@@ -1,5 +1,5 @@
 /* This node's container images. Each is unpacked once, into DIR/images/HASH, by a child process (pull.c), and shares
- * its layers with the others (process/isolation/layers.h). The directory appears by a rename when it is complete, and
+ * its layers with the others (sandbox/layers.h). The directory appears by a rename when it is complete, and
  * sandboxes lock it while they use it. Everything that is known about an image is therefore on disk.
  * All functions are called on the loop's thread. */
 #ifndef CLUSTERD_EXECUTOR_IMAGES_IMAGES_H

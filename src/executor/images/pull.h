@@ -7,7 +7,7 @@
 #define CLUSTERD_EXECUTOR_IMAGES_PULL_H
 
 #include "executor/images/internal.h"
-#include "process/isolation/words.h"
+#include "sandbox/words.h"
 #include "process/program.h"
 #include "wire/crypto/digest.h"
 #include "workflow/image_name.h"

@@ -1,4 +1,4 @@
-/* Stores the layers of the image that is being pulled, in the format of process/isolation/layers.h.
+/* Stores the layers of the image that is being pulled, in the format of sandbox/layers.h.
  *
  * What a layer's directory contains depends on the layers below it, so its name is a hash of their content and its own.
  * An overlay takes only so many directories. The top one therefore gets all the layers that would not fit, and on a file

@@ -1,11 +1,11 @@
 /* Removes unused images. An image is in use while a sandbox holds a lock on its directory, which also covers the tasks
  * that an earlier daemon has started. The directory's modification time is the last time that it was seen in use.
- * A layer is removed with the last image or pull that has a link to it (process/isolation/layers.h). */
+ * A layer is removed with the last image or pull that has a link to it (sandbox/layers.h). */
 #include "executor/images/internal.h"
 
 #include "base/log.h"
 #include "base/memory.h"
-#include "process/isolation/layers.h"
+#include "sandbox/layers.h"
 #include "wire/crypto/digest.h"
 
 #include <dirent.h>

@@ -1,9 +1,9 @@
-/* Applies the tar stream of an OCI layer to the top directory of a stack of layers (process/isolation/layers.h). */
+/* Applies the tar stream of an OCI layer to the top directory of a stack of layers (sandbox/layers.h). */
 #ifndef CLUSTERD_EXECUTOR_IMAGES_UNPACK_H
 #define CLUSTERD_EXECUTOR_IMAGES_UNPACK_H
 
 #include "executor/images/tar.h"
-#include "process/isolation/layers.h"
+#include "sandbox/layers.h"
 
 /* The top directory may have files already, and nobody else may change it. Links are resolved within the image, so
  * nothing outside that directory is written. Only root keeps the owners. `progress` is called after each entry and each

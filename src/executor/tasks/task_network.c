@@ -1,8 +1,8 @@
 /* What differs for a task in a cluster network: how it reaches its node, and how its health check reaches it. */
 #include "executor/tasks/allocations_internal.h"
 
-#include "network/ipv4.h"
-#include "network/protocol.h"
+#include "overlay/ipv4.h"
+#include "overlay/protocol.h"
 
 #include <errno.h>
 #include <fcntl.h>

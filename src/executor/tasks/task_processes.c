@@ -3,7 +3,7 @@
 
 #include "base/json_writer.h"
 #include "executor/tasks/allocations_internal.h"
-#include "process/isolation/isolation.h"
+#include "sandbox/isolation.h"
 #include "process/processes.h"
 
 #include <errno.h>

@@ -5,7 +5,7 @@
  *   signal    exists while the task has not been told of a change
  *   outdated  exists if the task needs a restart
  *
- * A sandbox mounts files/ and has links to it (process/isolation/templates.c). Any other task gets copies in its
+ * A sandbox mounts files/ and has links to it (sandbox/templates.c). Any other task gets copies in its
  * working directory.
  *
  * If a file has a secret, files/ stays empty on disk. The sandbox's monitor covers it with a tmpfs in a mount namespace

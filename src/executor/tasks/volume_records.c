@@ -7,7 +7,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "executor/tasks/volume_files.h"
-#include "process/isolation/isolation.h"
+#include "sandbox/isolation.h"
 #include "process/volume_import.h"
 #include "workflow/job.h"
 

@@ -4,7 +4,7 @@
 #include "base/arena.h"
 #include "base/name_patterns.h"
 #include "base/utf8.h"
-#include "wire/instance_statements.h"
+#include "queries/instance_statements.h"
 #include "workflow/code/declaration.h"
 #include "workflow/version.h"
 

@@ -1,4 +1,4 @@
-/* The leader's part in backups. A run itself is a task on some node; see daemon/backups/run. */
+/* The leader's part in backups. A run itself is a task on some node; see backup. */
 #ifndef CLUSTERD_NODE_BACKUPS_BACKUPS_H
 #define CLUSTERD_NODE_BACKUPS_BACKUPS_H
 

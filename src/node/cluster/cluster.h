@@ -12,7 +12,7 @@
 #define KEY_NO_NETWORKS "no-networks" /* gossip: why it cannot run a job with `network`; absent or empty: it can */
 #define KEY_BACKUPS "backups" /* gossip: see node_set_backups */
 #define KEY_NETWORK "network" /* gossip: the state of its router, for `node status`; absent or empty: it has none */
-#define KEY_ANSWERING "answering" /* gossip: nodes without a daemon whose routers answer its own (network/protocol.h) */
+#define KEY_ANSWERING "answering" /* gossip: nodes without a daemon whose routers answer its own (overlay/protocol.h) */
 #define KEY_LEAVING "leaving" /* gossip: "1": it is to leave for good, and waits until it has no vote */
 #define KEY_LIMITS "limits"   /* gossip: how this node enforces memory limits */
 #define KEY_MACHINE "machine" /* gossip: the highest version of the state machine that this node knows */

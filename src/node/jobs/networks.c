@@ -3,7 +3,7 @@
 
 #include "catalog/tables/jobs/networks.h"
 #include "coordinator/network_maps.h"
-#include "network/map.h"
+#include "overlay/map.h"
 #include "node/jobs/placing_internal.h"
 #include "wire/bytes.h"
 

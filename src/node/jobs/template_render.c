@@ -29,7 +29,7 @@ struct rendering {
 
 /* --- inputs --- */
 
-/* In a task with a network of its own, this address leads to 127.0.0.1 on the host (process/isolation/frames.h). */
+/* In a task with a network of its own, this address leads to 127.0.0.1 on the host (sandbox/frames.h). */
 #define HOST_LOOPBACK "169.254.77.1"
 #define DNS_PORT 53
 

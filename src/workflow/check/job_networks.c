@@ -1,7 +1,7 @@
 /* Checks the settings `network` and `aliases`, and the parts of `ports` and `health` that need a network. */
 #include "workflow/check/check_settings.h"
 
-#include "network/ipv4.h"
+#include "overlay/ipv4.h"
 
 #define EXPECTED \
 	"a name such as \"shop\", a list of names, or names with their aliases such as {front: [\"www\"], back: []}"

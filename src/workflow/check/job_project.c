@@ -3,7 +3,7 @@
  * Any job may use them. */
 #include "workflow/check/check_settings.h"
 
-#include "network/ipv4.h"
+#include "overlay/ipv4.h"
 #include "workflow/types/quantity.h"
 
 #define HOST_NAME_SIZE_MAX 64 /* of the kernel */

@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "catalog_fixture.h"
-#include "wire/instance_query.h"
+#include "queries/instance_query.h"
 
 #define INSTANCES "100000"
 #define COST_MAX 5000 /* a scan costs several instructions for each row */

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "daemon/backups/run/backup.h"
+#include "backup/backup.h"
 
 /* Each backup is its id, a mark, and a letter for each volume; the newest comes first. The mark is + if it is complete,
  * - if it is incomplete, ! if it was interrupted, and @ if it is another cluster's. Returns y or n for each with a -. */

@@ -14,7 +14,7 @@
 #include "unit/support/node_fixture.h"
 #include "wire/content.h"
 #include "wire/frame.h"
-#include "wire/instance_statements.h"
+#include "queries/instance_statements.h"
 #include "wire/request.h"
 #include "wire/crypto/secret.h"
 #include "wire/crypto/user_secret.h"

@@ -1,5 +1,5 @@
 /* The exchange of addresses between a sandbox and slirp4netns, checked by computing the checksums anew. */
-#include "process/isolation/frames.h"
+#include "sandbox/frames.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* The rules of the launch plan, on a host that is described in a table. */
-#include "process/isolation/plan.h"
+#include "sandbox/plan.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -1,6 +1,6 @@
 /* The relay must forget a socket that it closes, although the monitor that made it may not have closed its own copy yet.
  * The test plays a monitor that is that slow. Both sides are the loopback interface. */
-#include "process/isolation/forwarder.h"
+#include "sandbox/forwarder.h"
 #include "process/rights.h"
 
 #include <setjmp.h>

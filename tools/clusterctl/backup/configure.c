@@ -1,5 +1,5 @@
 /* `clusterctl backup configure`, which writes the jobs of workflow/backup_jobs.h. */
-#include "backup.h"
+#include "support.h"
 
 #include "ask.h"
 #include "base/duration.h"

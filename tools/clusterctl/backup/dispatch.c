@@ -1,5 +1,5 @@
 /* The commands that have a node do something: they start one of the backup jobs, and follow it. */
-#include "backup.h"
+#include "support.h"
 
 #include "ask.h"
 #include "base/json_writer.h"

@@ -1,5 +1,5 @@
 /* `clusterctl backup list`. The cluster keeps a copy of the repository's list, which each run rewrites. */
-#include "backup.h"
+#include "support.h"
 #include "cluster/local_backups.h"
 
 #include "base/json_reader.h"

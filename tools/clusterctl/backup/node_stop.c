@@ -1,6 +1,6 @@
 /* `clusterctl node stop`, the first step of a recovery. It needs no quorum and no running daemon. As at a shutdown of the
  * machine, the daemon gets SIGTERM first and the supervisors afterwards, so their tasks count as lost and not as failed. */
-#include "backup.h"
+#include "support.h"
 
 #include "process/strays.h"
 #include "store/lock.h"

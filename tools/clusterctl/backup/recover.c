@@ -5,7 +5,7 @@
  * Stamps do not keep a task from a drill's copy of the same backup, or from an empty host path, and a catalog of 0.5 has
  * none. So a cluster from a repository starts paused, and is resumed when no volume or path is in doubt.
  * A file in the data directory tells that pause from one that the user has asked for. */
-#include "backup.h"
+#include "support.h"
 
 #include "ask.h"
 #include "base/memory.h"

@@ -1,7 +1,7 @@
 /* `clusterctl backup restore`, which has the steps of recover.c one by one. A cluster is restored in two: its first data
  * directory without a node, and its volumes once the nodes run. In between, the catalog knows that the volumes exist, so
  * their tasks wait for them. */
-#include "backup.h"
+#include "support.h"
 
 #include "base/json_reader.h"
 #include "executor/files/file_io.h"

@@ -1,6 +1,6 @@
 /* Unpacks the copy of a host path on this machine, for `recover --host-paths`. No node does this, because a node writes only
  * below its own directories, and may lack the rights to keep owners. */
-#include "backup.h"
+#include "support.h"
 
 #include "executor/files/file_io.h"
 

@@ -1,5 +1,5 @@
-/* Connects the code of daemon/backups/run to clusterctl's options, connection and other commands. */
-#include "backup.h"
+/* Connects the code of backup to clusterctl's options, connection and other commands. */
+#include "support.h"
 
 #include <assert.h>
 

@@ -7,7 +7,7 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "coordinator/state/cluster/setting_text.h"
-#include "wire/listings.h"
+#include "queries/listings.h"
 #include "workflow/types/quantity.h"
 
 #include <errno.h>

@@ -98,7 +98,7 @@ COMPOSE_HANDLER(exec)
 
 /* ---- cp ---- */
 
-#define TEMPLATES "/.clusterd-templates" /* where the links of secrets lead; see process/isolation/isolation.h */
+#define TEMPLATES "/.clusterd-templates" /* where the links of secrets lead; see sandbox/isolation.h */
 
 struct place {
 	const char *directory;

@@ -5,7 +5,7 @@
 
 #include "base/json_reader.h"
 #include "base/json_writer.h"
-#include "wire/listings.h"
+#include "queries/listings.h"
 #include "workflow/job.h"
 #include "workflow/version.h"
 

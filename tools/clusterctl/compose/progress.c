@@ -4,7 +4,7 @@
 #include "interrupt.h"
 #include "jobs/job_query.h"
 
-#include "wire/listings.h"
+#include "queries/listings.h"
 
 #include <stdlib.h>
 

@@ -6,7 +6,7 @@
 #include "ingress.h"
 
 #include "base/memory.h"
-#include "network/protocol.h"
+#include "overlay/protocol.h"
 
 #include <netdb.h>
 #include <signal.h>

@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 #include "executor/files/file_io.h"
-#include "network/protocol.h"
+#include "overlay/protocol.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -6,7 +6,7 @@
 
 #include "base/json_reader.h"
 #include "lang/parser.h"
-#include "wire/listings.h"
+#include "queries/listings.h"
 
 #include <string.h>
 

@@ -6,7 +6,7 @@
 #include "job_query.h"
 
 #include "base/memory.h"
-#include "wire/listings.h"
+#include "queries/listings.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

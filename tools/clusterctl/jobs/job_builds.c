@@ -1,7 +1,7 @@
 /* The builds of a worker job: their part of `job status`, finding one for `job logs`, and what a revert leaves on one. */
 #include "job_query.h"
 
-#include "wire/listings.h"
+#include "queries/listings.h"
 
 #include <inttypes.h>
 

@@ -3,7 +3,7 @@
 
 #include "ask.h"
 
-#include "wire/listings.h"
+#include "queries/listings.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -4,7 +4,7 @@
 #include "job_query.h"
 
 #include "base/json_writer.h"
-#include "wire/listings.h"
+#include "queries/listings.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 #include "job_query.h"
 #include "parse_time.h"
 
-#include "wire/listings.h"
+#include "queries/listings.h"
 
 #include <time.h>
 

@@ -2,7 +2,7 @@
 #include "ask.h"
 #include "job_query.h"
 
-#include "wire/task_listing.h"
+#include "queries/task_listing.h"
 
 static void ask_node(struct context *context, uint64_t node, uint64_t job, struct buffer *usage)
 {

@@ -1,7 +1,7 @@
 #include "logs.h"
 
 #include "base/json.h"
-#include "wire/listings.h"
+#include "queries/listings.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #define CLUSTERCTL_LOGS_H
 
 #include "job_query.h"
-#include "wire/log_merge.h"
+#include "queries/log_merge.h"
 
 #define PIECE_SIZE (256u << 10)
 

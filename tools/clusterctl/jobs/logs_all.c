@@ -1,4 +1,4 @@
-/* `logs`, `compose logs` and `job logs --all`, which print what wire/log_merge.c gives them. */
+/* `logs`, `compose logs` and `job logs --all`, which print what queries/log_merge.c gives them. */
 #include "logs.h"
 
 #include "parse_time.h"

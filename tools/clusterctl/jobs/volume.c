@@ -11,7 +11,7 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/volume_stamp.h"
-#include "wire/listings.h"
+#include "queries/listings.h"
 
 #include <errno.h>
 #include <fcntl.h>

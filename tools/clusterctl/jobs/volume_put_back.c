@@ -5,7 +5,7 @@
 #include "job_query.h"
 
 #include "base/volume_stamp.h"
-#include "wire/listings.h"
+#include "queries/listings.h"
 
 void volume_name_displaced(struct slice response, const char *volume)
 {

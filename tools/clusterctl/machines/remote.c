@@ -3,7 +3,7 @@
 
 #include "base/json_reader.h"
 #include "net/secret_file.h"
-#include "process/isolation/words.h"
+#include "sandbox/words.h"
 #include "process/program.h"
 
 #include <inttypes.h>

@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "discovery/whole_file.h"
 #include "net/secret_file.h"
-#include "process/isolation/words.h"
+#include "sandbox/words.h"
 #include "workflow/secret_use.h"
 
 #include <dirent.h>

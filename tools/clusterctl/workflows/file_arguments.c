@@ -1,7 +1,7 @@
 /* File values on the command line: arguments are paths and are uploaded, and the files of a result can be downloaded.
  * Also the commands `file put` and `file get`. */
 #include "base/memory.h"
-#include "wire/instance_statements.h"
+#include "queries/instance_statements.h"
 #include "executor/calls/directory_listing.h"
 #include "ask.h"
 #include "files.h"

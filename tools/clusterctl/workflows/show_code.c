@@ -3,7 +3,7 @@
 #include "show_code.h"
 
 #include "base/json_reader.h"
-#include "wire/instance_statements.h"
+#include "queries/instance_statements.h"
 
 #include <inttypes.h>
 

@@ -7,7 +7,7 @@
 
 #include "base/json_reader.h"
 #include "base/labels.h"
-#include "wire/instance_statements.h"
+#include "queries/instance_statements.h"
 
 #include <inttypes.h>
 

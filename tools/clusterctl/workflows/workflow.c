@@ -1,8 +1,8 @@
 #include "ask.h"
 
 #include "base/memory.h"
-#include "wire/instance_statements.h"
-#include "wire/listings.h"
+#include "queries/instance_statements.h"
+#include "queries/listings.h"
 
 #include <inttypes.h>
 #include <stdio.h>

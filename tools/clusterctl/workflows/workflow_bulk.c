@@ -1,4 +1,4 @@
-/* Applies an action to one instance, or with --all to every instance that matches the filters. wire/instance_actions.h has
+/* Applies an action to one instance, or with --all to every instance that matches the filters. queries/instance_actions.h has
  * the actions. A run counts first, and then goes from the oldest instance to the newest, so that queues and schedules keep
  * their order. It takes each instance at most once, and none that was started after it began. */
 #include "ask.h"

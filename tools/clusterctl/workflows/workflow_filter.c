@@ -1,4 +1,4 @@
-/* Reads the options that select instances, and sends the SQL of wire/instance_query.h. */
+/* Reads the options that select instances, and sends the SQL of queries/instance_query.h. */
 #include "workflow_filter.h"
 
 #include "ask.h"
@@ -7,7 +7,7 @@
 #include "base/json_writer.h"
 #include "base/labels.h"
 #include "base/utf8.h"
-#include "wire/instance_statements.h"
+#include "queries/instance_statements.h"
 
 #include <stddef.h>
 #include <time.h>

@@ -5,7 +5,7 @@
 #include "command.h"
 
 #include "base/json.h"
-#include "wire/instance_actions.h"
+#include "queries/instance_actions.h"
 
 /* Start with {0}, and release with selection_finish. */
 struct selection {
@@ -31,7 +31,7 @@ int ask_instances(struct context *context, const struct instance_filter *filter,
 /* The same with the columns of `workflow list`. */
 int ask_instance_list(struct context *context, const struct instance_filter *filter, struct reply *ret_reply);
 
-/* workflow_bulk.c: applies an action of wire/instance_actions.h to the instance that the first value names, or with --all
+/* workflow_bulk.c: applies an action of queries/instance_actions.h to the instance that the first value names, or with --all
  * to those that match the filters. The command needs BULK_FLAGS. */
 int run_action(struct context *context, const struct arguments *arguments, const char *name,
                const struct action_options *options);

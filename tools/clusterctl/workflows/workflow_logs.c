@@ -2,7 +2,7 @@
 #include "ask.h"
 
 #include "base/memory.h"
-#include "wire/instance_statements.h"
+#include "queries/instance_statements.h"
 
 #include <inttypes.h>
 #include <unistd.h>

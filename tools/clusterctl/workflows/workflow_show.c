@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 #include "base/terminal.h"
-#include "wire/instance_statements.h"
+#include "queries/instance_statements.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -2,7 +2,7 @@
  * value gets a line of JSON. */
 #include "ask.h"
 
-#include "wire/instance_statements.h"
+#include "queries/instance_statements.h"
 
 #include <inttypes.h>
 

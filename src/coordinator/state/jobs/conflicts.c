@@ -1,7 +1,7 @@
 /* See conflicts.h. */
 #include "coordinator/state/jobs/conflicts.h"
 
-#include "network/names.h"
+#include "overlay/names.h"
 #include "workflow/route.h"
 
 #define NEW_JOB UINT64_MAX /* in place of an id */

@@ -5,7 +5,7 @@
 #include "base/table.h"
 #include "catalog/tables/jobs/networks.h"
 #include "coordinator/state/jobs/internal.h"
-#include "network/map.h"
+#include "overlay/map.h"
 
 static bool skip_taken(void *context, uint32_t address, const struct address_owner *owner)
 {

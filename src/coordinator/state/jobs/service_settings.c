@@ -4,7 +4,7 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "catalog/tables/jobs/services.h"
-#include "network/ipv4.h"
+#include "overlay/ipv4.h"
 #include "workflow/job.h"
 #include "workflow/version.h"
 

@@ -1,0 +1,1 @@
+clusterd_library(backup USES clusterd_client clusterd_node clusterd_restore)

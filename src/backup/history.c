@@ -1,0 +1,95 @@
+/* A restored cluster keeps the origin of its backups, while the original may still be running. Each backup therefore has
+ * a history, "CLUSTER:ID/...": the cluster that took it and its ancestors, each with the last of its runs that counts. */
+#include "backup/backup.h"
+
+#define KEY_HISTORY "cluster_backup/history" /* that of the newest run */
+
+/* Puts the cluster first, in place of its earlier entry. */
+static const char *with_run(struct backup *backup, const char *history, const char *cluster, const char *id)
+{
+	const char *entry = strstr(history, cluster);
+	if (entry == NULL || strchr(entry, '/') == NULL)
+		return backup_format(backup, "%s:%s/%s", cluster, id, history);
+	return backup_format(backup, "%s:%s/%.*s%s", cluster, id, (int)(entry - history), history,
+	                     strchr(entry, '/') + 1);
+}
+
+static bool reaches(const char *entry, const char *id)
+{
+	const char *colon = entry != NULL ? strchr(entry, ':') : NULL;
+	return colon != NULL && strcmp(id, colon + 1) <= 0;
+}
+
+/* A backup that is newer than the cluster's last run shows that all servers were rolled back. The cluster then goes on
+ * under another name, as a restored one does, so that its old data does not displace the backups of the newer data. */
+static int load_name(struct backup *backup, const char *last_id, const char *new_id)
+{
+	struct backup_snapshots snapshots = {0};
+	const char *cluster, *name;
+	if (backup_status(backup, "cluster", &cluster))
+		return EXIT_FAILURE;
+	const char *key = backup_format(backup, "cluster_backup/name/%s", cluster);
+	if (backup_get(backup, key, &name) || (new_id != NULL && backup_read_snapshots(backup, &snapshots)))
+		return EXIT_FAILURE;
+	backup->cluster = name[0] != '\0' ? name : cluster;
+	for (size_t i = 0; i < snapshots.count && strcmp(snapshots.all[i].id, last_id) > 0; i++) {
+		if (strcmp(snapshots.all[i].cluster, backup->cluster) != 0)
+			continue;
+		fprintf(stderr, "warning: this cluster has been rolled back to a time before its backup %s\n",
+		        snapshots.all[i].id);
+		return backup_put(backup, key, backup->cluster = backup_format(backup, "%.8s-%s", cluster, new_id));
+	}
+	return EXIT_SUCCESS;
+}
+
+int backup_load_history(struct backup *backup, const char *new_id)
+{
+	const char *history, *current;
+	if (backup_get(backup, KEY_HISTORY, &history) || backup_get(backup, BACKUP_KEY_CURRENT, &current) ||
+	    load_name(backup, current, new_id))
+		return EXIT_FAILURE;
+	if (!reaches(history, current)) /* an earlier release has made the last run, or there was none */
+		history = with_run(backup, history, BACKUP_UNKNOWN_CLUSTER,
+		                   current[0] != '\0' || new_id != NULL ? current : BACKUP_ANY_ID);
+	backup->history = with_run(backup, history, backup->cluster, BACKUP_ANY_ID);
+	if (new_id == NULL)
+		return EXIT_SUCCESS;
+	return backup_put(backup, KEY_HISTORY, with_run(backup, history, backup->cluster, new_id));
+}
+
+static bool is_in_history(const struct backup_snapshot *one, const char *history)
+{
+	return reaches(strstr(history, one->cluster), one->id);
+}
+
+struct backup_snapshots backup_select(struct backup *backup, const struct backup_snapshots *snapshots,
+                                      const char *origin, const char *history)
+{
+	struct backup_snapshots own = {arena_alloc(&backup->arena, (snapshots->count + 1) * sizeof *own.all), 0};
+	for (const struct backup_snapshot *one = snapshots->all; one < snapshots->all + snapshots->count; one++) {
+		if (strcmp(one->origin, origin) == 0 && is_in_history(one, history))
+			own.all[own.count++] = *one;
+	}
+	return own;
+}
+
+void backup_narrow(struct backup *backup, struct backup_snapshots *snapshots, const struct backup_snapshot **last)
+{
+	size_t newer = (size_t)(*last - snapshots->all);
+	*snapshots = backup_select(backup, &(struct backup_snapshots){snapshots->all + newer, snapshots->count - newer},
+	                           (*last)->origin, (*last)->history);
+	*last = snapshots->count > 0 ? snapshots->all : *last;
+}
+
+void backup_warn_of_others(const struct backup_snapshots *snapshots, const char *origin, const char *history)
+{
+	for (const struct backup_snapshot *one = snapshots->all; one < snapshots->all + snapshots->count; one++) {
+		if (!one->is_last || strcmp(one->origin, origin) != 0 || is_in_history(one, history))
+			continue;
+		fprintf(stderr,
+		        "warning: a later state or another copy of this cluster has taken backups, most recently %s; "
+		        "they are not removed, and are restored only by their id (see docs/operations/recovery.md)\n",
+		        one->id);
+		return;
+	}
+}

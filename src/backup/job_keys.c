@@ -1,0 +1,78 @@
+/* The keys of a job with the setting `keys` describe the data in its volumes, so they are saved and restored with those.
+ * Without them, a replica with an empty volume could take itself for the first, and with newer ones, the restored replicas
+ * could all take themselves for outdated. Keys with a lease belong to running tasks, and are not saved. */
+#include "backup/backup.h"
+
+#include "base/json_reader.h"
+#include "workflow/job.h"
+
+#define KEYS_OF_JOB \
+	"FROM kv WHERE key >= '" JOB_KEYS_PREFIX "' || ?1 || '/' AND key < '" JOB_KEYS_PREFIX "' || ?1 || '0'"
+
+int backup_read_keys(struct backup *backup, const struct backup_volume *volume, const char **ret_keys)
+{
+	static const char sql[] = "SELECT (SELECT json_group_array(json_array(key, hex(value))) " KEYS_OF_JOB
+				  " AND lease IS NULL)"
+				  " FROM job_setting WHERE name = ?1 AND setting = 'keys' LIMIT 1";
+	return backup_query(backup, sql, volume->job, ret_keys);
+}
+
+static int put_key(struct backup *backup, const char *key, const char *hex)
+{
+	Clusterd__Wire__Put put = CLUSTERD__WIRE__PUT__INIT;
+	size_t size = strlen(hex) / 2;
+	char *value = arena_alloc(&backup->arena, size + 1);
+	for (size_t i = 0; i < size; i++)
+		value[i] = (char)strtoul((char[]){hex[2 * i], hex[2 * i + 1], '\0'}, NULL, 16);
+	put.key = BACKUP_FIELD(key);
+	return backup_tell(backup, BACKUP_REQUEST(PUT, put, &put), (struct slice){value, size});
+}
+
+/* The others are deleted last, so that an interruption does not leave the job without keys. */
+int backup_restore_keys(struct backup *backup, struct slice entry)
+{
+	const char *job = backup_member(backup, entry, "job");
+	struct slice keys = json_get(entry, "keys");
+	const char *text;
+	if (json_kind(keys) != JSON_ARRAY)
+		return EXIT_SUCCESS;
+	int code = backup_query(backup, "SELECT json_group_array(json_array(key, version)) " KEYS_OF_JOB, job, &text);
+	JSON_EACH (pair, keys) {
+		if (code == EXIT_SUCCESS)
+			code = put_key(backup, backup_text(backup, json_at(pair, 0)),
+			               backup_text(backup, json_at(pair, 1)));
+	}
+	JSON_EACH (pair, slice_of(code == EXIT_SUCCESS ? text : "")) { /* Those that were just put have new versions. */
+		Clusterd__Wire__DeleteKey old = CLUSTERD__WIRE__DELETE_KEY__INIT;
+		old.key = BACKUP_FIELD(backup_text(backup, json_at(pair, 0)));
+		old.conditional = true;
+		old.version = strtoull(backup_text(backup, json_at(pair, 1)), NULL, 10);
+		int result = backup_ask(backup, BACKUP_REQUEST(DELETE_KEY, delete_key, &old), SLICE(""));
+		if (result != 0 && result != ERR_CONFLICT && result != ERR_NOT_FOUND)
+			return backup_fail("cannot restore the keys of %s: %s", job, backup->error.text);
+	}
+	if (code == EXIT_SUCCESS)
+		fprintf(stderr, "restored the keys of %s\n", job);
+	return code;
+}
+
+int backup_restore_keys_if_alone(struct backup *backup, const struct backup_volume *volume, struct slice entry)
+{
+	struct backup_volume *volumes;
+	struct slice unused;
+	size_t count;
+	if (json_kind(json_get(entry, "keys")) != JSON_ARRAY)
+		return EXIT_SUCCESS;
+	int code = backup_list_volumes(backup, &volumes, &count);
+	for (const struct backup_volume *other = volumes; other < volumes + count; other++) {
+		if (strcmp(other->job, volume->job) != 0 || strcmp(other->label, volume->label) == 0)
+			continue;
+		if (other->node_id == 0)
+			fprintf(stderr, "kept the keys of %s, because %s is on %s, which is away\n", volume->job,
+			        other->label, other->node);
+		if (other->node_id == 0 ||
+		    backup_ask_volume(backup, other, VOLUME_ACTION(MEASURE), "", &unused) != ERR_NOT_FOUND)
+			return EXIT_SUCCESS;
+	}
+	return code != EXIT_SUCCESS ? code : backup_restore_keys(backup, entry);
+}

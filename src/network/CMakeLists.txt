@@ -1,1 +1,0 @@
-clusterd_library(network USES clusterd_base)

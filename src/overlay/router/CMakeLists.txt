@@ -1,0 +1,1 @@
+clusterd_library(router USES clusterd_base clusterd_overlay clusterd_net clusterd_dns_server clusterd_process)

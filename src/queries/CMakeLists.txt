@@ -1,0 +1,1 @@
+clusterd_library(queries USES clusterd_base clusterd_wire)

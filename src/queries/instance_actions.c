@@ -1,0 +1,156 @@
+/* The table of actions on instances. */
+#include "queries/instance_actions.h"
+
+#include "base/json.h"
+#include "wire/content.h"
+
+#include <inttypes.h>
+
+#define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
+#define CONTROL(name) CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_##name
+
+static void fill_retry(void *body, const struct action_options *options)
+{
+	((Clusterd__Wire__Retry *)body)->same_versions = options->same_versions;
+}
+
+static void fill_move(void *body, const struct action_options *options)
+{
+	((Clusterd__Wire__MoveInstance *)body)->force = options->force;
+}
+
+static void fill_fork(void *body, const struct action_options *options)
+{
+	Clusterd__Wire__Fork *fork = body;
+	fork->from_ref = options->from;
+	fork->force = options->force;
+	fork->once = options->is_bulk;
+}
+
+static void fill_signal(void *body, const struct action_options *options)
+{
+	Clusterd__Wire__Signal *signal = body;
+	signal->name = (char *)(uintptr_t)options->signal;
+	signal->key = (char *)(uintptr_t)(options->signal_key != NULL ? options->signal_key : "");
+}
+
+#define FILL_CONTROL(function, name)                                           \
+	static void function(void *body, const struct action_options *options) \
+	{                                                                      \
+		(void)options;                                                 \
+		((Clusterd__Wire__Control *)body)->action = CONTROL(name);     \
+	}
+
+FILL_CONTROL(fill_pause, PAUSE)
+FILL_CONTROL(fill_resume, RESUME)
+FILL_CONTROL(fill_terminate, TERMINATE)
+FILL_CONTROL(fill_delete, DELETE)
+
+/* clang-format off */
+static const struct instance_action actions[] = {
+	{"retry", "retried", .state = "failed", .reaches_children = true, .request = BODY(RETRY), .fill = fill_retry},
+	{"fork", "forked", .state = "failed", .takes_other_state = true, .only = ONLY_UNFORKED, .request = BODY(FORK),
+	 .fill = fill_fork},
+	{"cancel", "cancelled", .only = ONLY_UNFINISHED | ONLY_UNCANCELLED, .ends = true, .request = BODY(CANCEL)},
+	{"terminate", "terminated", .only = ONLY_UNFINISHED, .ends = true, .request = BODY(CONTROL), .fill = fill_terminate},
+	{"pause", "paused", .state = "running", .request = BODY(CONTROL), .fill = fill_pause},
+	{"resume", "resumed", .state = "paused", .request = BODY(CONTROL), .fill = fill_resume},
+	{"move", "asked to move", .only = ONLY_UNFINISHED | ONLY_OLD_BUILDS_OR_TASKS, .request = BODY(MOVE_INSTANCE),
+	 .fill = fill_move},
+	{"signal", "signalled", .only = ONLY_UNFINISHED, .request = BODY(SIGNAL), .fill = fill_signal},
+	{"delete", "deleted", .only = ONLY_FINISHED, .request = BODY(CONTROL), .fill = fill_delete},
+};
+/* clang-format on */
+
+int action_find(const char *name, const struct instance_action **ret_action, struct error *error)
+{
+	struct buffer names = BUFFER_EMPTY;
+	for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++) {
+		if (strcmp(name, actions[i].name) == 0) {
+			*ret_action = &actions[i];
+			return 0;
+		}
+	}
+	for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++)
+		buffer_format(&names, "%s%s", i != 0 ? ", " : "", actions[i].name);
+	error_set(error, ERR_NOT_FOUND, "the action must be one of %s, not \"%s\"", buffer_string(&names), name);
+	buffer_finish(&names);
+	return ERR_NOT_FOUND;
+}
+
+static bool takes_state(const struct instance_action *action, const char *state)
+{
+	bool unfinished = strcmp(state, "running") == 0 || strcmp(state, "paused") == 0;
+	if (action->state != NULL && !action->takes_other_state)
+		return strcmp(state, action->state) == 0;
+	return (action->only & (unfinished ? ONLY_FINISHED : ONLY_UNFINISHED)) == 0;
+}
+
+int action_narrow(const struct instance_action *action, struct instance_filter *filter, struct error *error)
+{
+	if (filter->state != NULL && !takes_state(action, filter->state))
+		return error_set(error, ERR_INVALID, "a %s workflow cannot be %s", filter->state, action->past);
+	if (filter->state == NULL)
+		filter->state = action->state;
+	filter->only |= action->only;
+	return 0;
+}
+
+enum action_pass action_first_pass(const struct instance_action *action, const struct instance_filter *filter)
+{
+	return action->ends && filter->phase == NULL ? PASS_QUEUED : PASS_REST;
+}
+
+struct instance_filter action_filter_of_pass(const struct instance_filter *filter, enum action_pass pass)
+{
+	struct instance_filter narrowed = *filter;
+	if (pass == PASS_QUEUED) {
+		narrowed.phase = "queued";
+		narrowed.only |= filter->queue == NULL ? ONLY_UNAWAITED : 0;
+	}
+	narrowed.only |= pass == PASS_AWAITING ? ONLY_BEHIND_QUEUE : 0;
+	return narrowed;
+}
+
+/* The cluster's keys are global, so the one of a request names its action and its instance. */
+static void add_key(const struct instance_action *action, const struct action_options *options, uint64_t id,
+                    struct arena *arena, Clusterd__Wire__Request *request)
+{
+	struct buffer text = BUFFER_EMPTY;
+	if (options->signal != NULL) {
+		json_quote(&text, slice_of(options->signal));
+		json_quote(&text, slice_of(options->signal_key != NULL ? options->signal_key : ""));
+		buffer_append_slice(&text, options->value);
+	} else {
+		buffer_format(&text, "%d %u %d", options->same_versions, options->from, options->force);
+	}
+	request->fingerprint = arena_alloc(arena, CONTENT_HASH_SIZE);
+	content_hash(buffer_slice(&text), request->fingerprint);
+	buffer_clear(&text);
+	buffer_format(&text, "%s/%" PRIu64 "/%s", action->name, id, options->idempotency_key);
+	request->idempotency_key = arena_string(arena, buffer_slice(&text));
+	buffer_finish(&text);
+}
+
+void action_prepare(const struct instance_action *action, const struct action_options *options, uint64_t id,
+                    struct arena *arena, Clusterd__Wire__Request *request)
+{
+	const ProtobufCFieldDescriptor *field = protobuf_c_message_descriptor_get_field(
+		&clusterd__wire__request__descriptor, action->request);
+	const ProtobufCMessageDescriptor *type = field->descriptor;
+	char *body = arena_alloc(arena, type->sizeof_message);
+	type->message_init((ProtobufCMessage *)(void *)body);
+	memcpy(body + protobuf_c_message_descriptor_get_field_by_name(type, "instance")->offset, &id, sizeof id);
+	if (action->fill != NULL)
+		action->fill(body, options);
+	request->body_case = action->request;
+	memcpy((char *)request + field->offset, &body, sizeof body);
+	if (options->idempotency_key != NULL)
+		add_key(action, options, id, arena, request);
+}
+
+bool action_error_is_local(int code)
+{
+	return code == ERR_CONFLICT || code == ERR_NOT_FOUND || code == ERR_INVALID || code == ERR_TYPE ||
+	       code == ERR_LIMIT || code == ERR_REUSED;
+}

@@ -1,0 +1,63 @@
+/* Recognizes the statements of instance_statements.h. */
+#include "queries/instance_statements.h"
+
+static const char *const list_columns[] = {"id", SQL_LIST_COLUMNS, SQL_LIST_TABLE_COLUMNS, SQL_LABELED_COLUMNS,
+                                           SQL_LABELED_TABLE_COLUMNS};
+
+/* NOLINTBEGIN(bugprone-suspicious-missing-comma): the statements are concatenated on purpose */
+static const char *const statements[] = {
+	SQL_INSTANCE_EXISTS,
+	SQL_INSTANCE_OPTIONS,
+	SQL_HAS_LABELS,
+	SQL_INSTANCE_MAY_LOG,
+	SQL_INSTANCE_RESULT,
+	SQL_HISTORY,
+	SQL_HISTORY_TABLE,
+	SQL_MOVES,
+	SQL_HAS_PARENTS,
+	SQL_PARENT,
+	SQL_WARNINGS,
+	SQL_STREAMS,
+	SQL_HAS_REQUESTS,
+	SQL_REQUESTS_OWED,
+	SQL_PUBLISHED(SQL_WHOLE_VALUE),
+	SQL_PUBLISHED(SQL_SHORT_VALUE),
+	SQL_CHILDREN,
+	SQL_SIGNALS(SQL_WHOLE_VALUE),
+	SQL_SIGNALS(SQL_SHORT_VALUE),
+	SQL_TIMELINE_INSTANCE SQL_PAGE("id"),
+	SQL_TIMELINE_CALLS("") SQL_PAGE("ref"),
+	SQL_TIMELINE_CALLS(SQL_WHOLE_CALL_VALUES) SQL_PAGE("ref"),
+	SQL_TIMELINE_CALLS(SQL_SHORT_CALL_VALUES) SQL_PAGE("ref"),
+	SQL_TIMELINE_CAUSES SQL_PAGE("seq"),
+};
+/* NOLINTEND(bugprone-suspicious-missing-comma) */
+
+static bool has_format(const char *sql, const char *format)
+{
+	while (*format != '\0') {
+		if (strncmp(format, SQL_NUMBER, strlen(SQL_NUMBER)) == 0) {
+			size_t digits = strspn(sql, "0123456789");
+			if (digits == 0)
+				return false;
+			sql += digits;
+			format += strlen(SQL_NUMBER);
+		} else if (*sql++ != *format++) {
+			return false;
+		}
+	}
+	return *sql == '\0';
+}
+
+bool instance_statement_is_known(const char *sql, const char *const *parameters, size_t count)
+{
+	for (size_t i = 0; i < sizeof statements / sizeof statements[0]; i++) {
+		if (has_format(sql, statements[i]))
+			return true;
+	}
+	for (size_t i = 0; i < sizeof list_columns / sizeof list_columns[0]; i++) {
+		if (instance_query_is_built(sql, parameters, count, list_columns[i]))
+			return true;
+	}
+	return false;
+}

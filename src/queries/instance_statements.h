@@ -1,0 +1,81 @@
+/* The SQL with which clusterctl reads instances. A node runs no other SQL for the client of an `app` token, and limits
+ * these statements to the token's workflows (catalog/scoped_query.h). List a new one in instance_statements.c. */
+#ifndef CLUSTERD_QUERIES_INSTANCE_STATEMENTS_H
+#define CLUSTERD_QUERIES_INSTANCE_STATEMENTS_H
+
+#include "queries/instance_query.h"
+
+/* clang-format off */
+/* The columns of lists. */
+#define SQL_LIST_COLUMNS INSTANCE_QUERY_COLUMNS ", " INSTANCE_WAIT_COLUMNS
+#define SQL_LIST_TABLE_COLUMNS \
+	"id, process || '@' || version AS process, " \
+	"state || coalesce(' (' || " INSTANCE_NEWER_COLUMN("phase") " || ')', '') AS state, key, " \
+	"datetime(started_ms / 1000, 'unixepoch') AS started, finished_ms - started_ms AS ms, coalesce(result, error) AS outcome"
+#define SQL_HAS_LABELS "SELECT 1 FROM sqlite_schema WHERE name = 'instance_label'"
+#define SQL_LABELED_COLUMNS SQL_LIST_COLUMNS ", " INSTANCE_OPTION_COLUMNS
+#define SQL_LABELED_TABLE_COLUMNS SQL_LIST_TABLE_COLUMNS ", " INSTANCE_LABELS("group_concat(name || '=' || value, ' ')") " AS labels"
+
+/* In these, ?1 is the id of an instance. */
+#define SQL_INSTANCE_EXISTS "SELECT 1 FROM pi_instance WHERE id = CAST(?1 AS INTEGER)"
+#define SQL_INSTANCE_MAY_LOG \
+	SQL_INSTANCE_EXISTS " AND finished_ms IS NULL AND NOT EXISTS (SELECT 1 FROM pi_call WHERE instance = id" \
+	" AND ref = CAST(?2 AS INTEGER) AND returned_ms IS NOT NULL)"
+#define SQL_INSTANCE_RESULT "SELECT process, version, coalesce(result, '') FROM pi_instance WHERE id = CAST(?1 AS INTEGER)"
+#define SQL_EVENTS_AFTER " FROM pi_event WHERE instance = CAST(?1 AS INTEGER) AND seq > CAST(?2 AS INTEGER) ORDER BY seq"
+#define SQL_HISTORY "SELECT seq, instance, time_ms, kind, ref, process, args, result, detail" SQL_EVENTS_AFTER
+#define SQL_HISTORY_TABLE \
+	"SELECT seq, strftime('%H:%M:%f', time_ms / 1000.0, 'unixepoch') AS time, kind, nullif(ref, 0) AS ref, process, " \
+	"coalesce(args, result, detail) AS what" SQL_EVENTS_AFTER
+#define SQL_INSTANCE_OPTIONS "SELECT " INSTANCE_OPTION_COLUMNS ", worker_job || '@' || build, refusal" \
+	" FROM pi_instance WHERE id = CAST(?1 AS INTEGER)"
+#define SQL_MOVES \
+	"SELECT json_group_array(json_object('time_ms', time_ms, 'from', detail ->> '$.from', 'to', detail ->> '$.build'))," \
+	" group_concat(coalesce('from ' || (detail ->> '$.from') || ' ', '') || 'to ' || (detail ->> '$.build') || ' at '" \
+	" || datetime(time_ms / 1000, 'unixepoch'), ', ') FROM (SELECT * FROM (SELECT seq, time_ms, detail FROM pi_history" \
+	" WHERE instance = CAST(?1 AS INTEGER) AND kind = 'moved' ORDER BY seq DESC LIMIT 10) ORDER BY seq)"
+#define SQL_HAS_PARENTS "SELECT 1 FROM sqlite_schema WHERE name = 'instance_parent'"
+#define SQL_PARENT "SELECT parent FROM instance_parent WHERE instance = ?1 AND started"
+#define SQL_WARNINGS \
+	"SELECT ref, json_extract(detail, '$.message') FROM pi_history WHERE instance = ?1 AND kind GLOB '*_warning'" \
+	" ORDER BY seq DESC LIMIT 10"
+#define SQL_STREAMS "SELECT name, chunks, bytes FROM stream WHERE instance = ?1 ORDER BY name"
+#define SQL_HAS_REQUESTS "SELECT 1 FROM sqlite_schema WHERE name = 'request'"
+#define SQL_REQUESTS_OWED \
+	"SELECT id, name, datetime(created_ms / 1000, 'unixepoch') FROM request" \
+	" WHERE instance = ?1 AND received AND finished_ms IS NULL ORDER BY seq LIMIT 1000"
+#define SQL_WHOLE_VALUE "value"
+#define SQL_SHORT_VALUE "substr(value, 1, 256)"
+#define SQL_PUBLISHED(value) "SELECT name, " value " FROM published WHERE instance = ?1 ORDER BY name"
+
+/* These are formats. Each SQL_NUMBER takes an unsigned long long. */
+#define SQL_NUMBER "%llu"
+#define SQL_CHILDREN \
+	"SELECT ref, id, process, state FROM instance_parent JOIN pi_instance ON id = instance WHERE parent = ?1" \
+	" ORDER BY ref, id LIMIT " SQL_NUMBER
+#define SQL_SIGNALS(value) \
+	"SELECT seq, name, key, " value ", (SELECT count(*) FROM signal WHERE instance = " SQL_NUMBER ")" \
+	" FROM signal WHERE instance = " SQL_NUMBER " ORDER BY seq LIMIT " SQL_NUMBER
+
+/* These are formats, too, and are read in pages: SQL_PAGE completes them. */
+#define SQL_PAGE(order) " " SQL_NUMBER " ORDER BY " order
+#define SQL_TIMELINE_INSTANCE \
+	"SELECT " SQL_LIST_COLUMNS ", CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)" \
+	" FROM pi_instance WHERE id = " SQL_NUMBER " AND id >"
+#define SQL_WHOLE_CALL_VALUES ", args, result, error"
+/* The other kinds of call store the worker's command, of which only the user's value is of interest. */
+#define SQL_SHORT_CALL_VALUES \
+	", substr(iif(kind IN ('process', 'sleep', 'signal', 'restart'), args," \
+	" coalesce(args -> '$.value', args -> '$.args')), 1, 256), substr(result, 1, 256), substr(error, 1, 256)"
+#define SQL_TIMELINE_CALLS(values) \
+	"SELECT ref, process, kind, state, node, attempts, called_ms, iif(state IN ('ready', 'backoff'), NULL, started_ms)," \
+	" returned_ms" values " FROM pi_call WHERE instance = " SQL_NUMBER " AND ref >"
+#define SQL_TIMELINE_CAUSES \
+	"SELECT seq, ref, kind = 'call' FROM pi_history WHERE instance = " SQL_NUMBER \
+	" AND kind IN ('call', 'return', 'call_failed') AND seq >"
+/* clang-format on */
+
+/* Whether it is one of the statements above, or a list with the columns above or only with `id`. */
+bool instance_statement_is_known(const char *sql, const char *const *parameters, size_t count);
+
+#endif

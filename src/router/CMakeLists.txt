@@ -1,1 +1,0 @@
-clusterd_library(router USES clusterd_base clusterd_network clusterd_net clusterd_dns_server clusterd_process)

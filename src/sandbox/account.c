@@ -1,0 +1,183 @@
+/* The user that an isolated command runs as: looking it up, handing over the working directory, and switching. */
+#include "sandbox/internal.h"
+
+#include "base/capabilities.h"
+#include "base/root_daemon.h"
+#include "net/self_contained.h"
+#include "process/terminal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fts.h>
+#include <grp.h>
+#include <linux/capability.h>
+#include <pwd.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static void find_groups(struct isolated *isolated)
+{
+	struct account *account = &isolated->account;
+	int count = 32;
+	do
+		account->groups = arena_alloc(&isolated->arena, (size_t)count * sizeof *account->groups);
+	while (getgrouplist(account->name, account->gid, account->groups, &count) < 0);
+	account->group_count = (size_t)count;
+}
+
+void account_find(struct isolated *isolated)
+{
+	struct account *account = &isolated->account;
+	*account = (struct account){.uid = geteuid(), .gid = getegid()};
+	if (isolated->request.user.size != 0) {
+		const char *name = isolated->request.user.data;
+		const struct passwd *entry = getpwnam(name);
+		if (entry == NULL)
+			isolated_fail(isolated, 0, "there is no user \"%s\" on this node%s", name,
+			              self_contained_note(SELF_CONTAINED_USERS));
+		*account = (struct account){.name = name,
+		                            .switches = entry->pw_uid != geteuid(),
+		                            .uid = entry->pw_uid,
+		                            .gid = entry->pw_gid};
+	}
+	if (account->switches && geteuid() != 0)
+		isolated_fail(isolated, 0,
+		              "cannot switch to user \"%s\", because the daemon does not run as root" ROOT_DAEMON_HINT,
+		              account->name);
+	if (isolated->request.sandbox && account->uid == 0)
+		isolated_fail(isolated, 0, "a sandbox cannot run as root; set `user` to another user");
+	if (account->switches)
+		find_groups(isolated);
+}
+
+void account_give_directory(const struct isolated *isolated)
+{
+	const struct account *account = &isolated->account;
+	char here[] = ".";
+	char *const paths[] = {here, NULL};
+	FTSENT *entry;
+	if (!account->switches)
+		return;
+	FTS *walk = fts_open(paths, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+	if (walk == NULL)
+		isolated_fail(isolated, errno, "cannot read the working directory");
+	while ((entry = fts_read(walk)) != NULL) {
+		bool shared = entry->fts_level == 1 && slice_is(isolated->request.program, entry->fts_name);
+		if (entry->fts_level == 1 &&
+		    strncmp(entry->fts_name, ISOLATION_CALL_PREFIX, strlen(ISOLATION_CALL_PREFIX)) == 0)
+			fts_set(walk, entry, FTS_SKIP);
+		/* A directory gets its new owner after its content. */
+		else if (entry->fts_info != FTS_D && !shared &&
+		         lchown(entry->fts_accpath, account->uid, account->gid) != 0)
+			isolated_fail(isolated, errno, "cannot change the owner of %s", entry->fts_path);
+	}
+	fts_close(walk);
+}
+
+void account_give_pipes(const struct isolated *isolated)
+{
+	const struct account *account = &isolated->account;
+	struct stat status;
+	for (int i = 0; account->switches && i <= STDERR_FILENO; i++) {
+		if (fstat(i, &status) != 0 || !S_ISFIFO(status.st_mode))
+			continue;
+		/* Root in an image may switch to any user. A pipe has no name, so only those who hold it can open it. */
+		if (fchown(i, account->uid, account->gid) != 0 || (account->capabilities != 0 && fchmod(i, 0666) != 0))
+			isolated_fail(isolated, errno, "cannot switch to user \"%s\"", account->name);
+	}
+}
+
+void account_borrow(const struct isolated *isolated)
+{
+	const struct account *account = &isolated->account;
+	if (account->switches && (setgroups(account->group_count, account->groups) != 0 || setegid(account->gid) != 0 ||
+	                          seteuid(account->uid) != 0))
+		isolated_fail(isolated, errno, "cannot switch to user \"%s\"", account->name);
+}
+
+void account_return(const struct isolated *isolated)
+{
+	if (isolated->account.switches && (seteuid(0) != 0 || setegid(getgid()) != 0))
+		isolated_fail(isolated, errno, "cannot switch back to root");
+}
+
+struct words account_start_capabilities(struct isolated *isolated)
+{
+	struct words words = {.arena = &isolated->arena};
+	uint32_t to_switch = isolated->account.switches ? 1U << CAP_SETUID | 1U << CAP_SETGID | 1U << CAP_SETPCAP : 0;
+	for (unsigned i = 0; i < CAPABILITIES; i++) {
+		if (((isolated->account.capabilities | to_switch) >> i & 1) != 0)
+			words_add(&words, capability_name(i), NULL);
+	}
+	return words;
+}
+
+/* Cuts `path` after the first directory that the account may not enter. Returns false if there is none. */
+static bool find_barrier(const struct isolated *isolated, char *path)
+{
+	char *slash = strchr(path + 1, '/');
+	account_borrow(isolated);
+	for (; slash != NULL; slash = strchr(slash + 1, '/')) {
+		*slash = '\0';
+		if (faccessat(AT_FDCWD, path, X_OK, AT_EACCESS) != 0)
+			break;
+		*slash = '/';
+	}
+	account_return(isolated);
+	return slash != NULL;
+}
+
+/* Creates `path` and the missing directories above it. */
+static int make_directories(char *path)
+{
+	for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+		*slash = '\0';
+		if (access(path, F_OK) != 0 && mkdir(path, 0755) != 0)
+			return -1;
+		*slash = '/';
+	}
+	return mkdir(path, 0755);
+}
+
+/* The account cannot enter the data directory, but programs use the absolute path of their working directory. In a
+ * private mount namespace, the closed directory is therefore replaced by one that leads only there. The working
+ * directory becomes a mount, so the command also cannot link a foreign file into it for the daemon to read. */
+static void open_way_to_directory(struct isolated *isolated)
+{
+	char *barrier = arena_string(&isolated->arena, slice_of(isolated->directory));
+	char *path = arena_string(&isolated->arena, slice_of(isolated->directory));
+	if (!find_barrier(isolated, barrier))
+		return;
+	mode_t mask = umask(0);
+	if (unshare(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0 ||
+	    mount("tmpfs", barrier, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755,size=64k") != 0 ||
+	    make_directories(path) != 0 || mount(".", path, NULL, MS_BIND, NULL) != 0 || chdir(path) != 0)
+		isolated_fail(isolated, errno,
+		              "cannot mount the working directory for user \"%s\" (the daemon needs CAP_SYS_ADMIN)",
+		              isolated->account.name);
+	umask(mask);
+}
+
+void account_execute(struct isolated *isolated)
+{
+	struct start_report report = {0};
+	host_make_plan(isolated);
+	if (isolated->account.switches)
+		open_way_to_directory(isolated);
+	if (account_become(&isolated->account) != 0)
+		isolated_fail(isolated, errno, "cannot switch to user \"%s\"", isolated->account.name);
+	prctl(PR_SET_PDEATHSIG, SIGKILL); /* the switch has cleared it */
+	if (getppid() != isolated->parent)
+		_exit(1);
+	if (isolated->launch->terminal && (report.failure = terminal_attach()) != 0)
+		isolated_fail(isolated, report.failure, "cannot open a terminal");
+	report.failure = launch_execute(isolated->plan.argv, isolated->plan.env);
+	launch_describe(report.text, sizeof report.text, isolated->plan.argv[0], NULL, report.failure);
+	_exit(write(isolated->report, &report, sizeof report) > 0 ? 127 : 126);
+}

@@ -1,0 +1,117 @@
+/* Forks the process that isolates a command, and waits until the command has started or the reason for failure is
+ * known. Any failure ends that process, so a command never runs with less isolation than was requested. */
+#include "sandbox/internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define START_SECONDS 30
+#define REPORT 3 /* the first descriptor after the standard ones */
+#define PREFIX "could not be isolated: "
+
+static struct start_report last_report;
+
+const char *isolation_failure(void)
+{
+	return last_report.text;
+}
+
+void isolated_fail(const struct isolated *isolated, int failure, const char *format, ...)
+{
+	struct start_report report = {.failure = failure != 0 ? failure : EPERM};
+	char text[sizeof report.text];
+	va_list args;
+	va_start(args, format);
+	vsnprintf(text, sizeof text, format, args);
+	va_end(args);
+	bool fits = snprintf(report.text, sizeof report.text, PREFIX "%s%s%s", text, failure != 0 ? ": " : "",
+	                     failure != 0 ? strerror(failure) : "") < (int)sizeof report.text;
+	if (!fits)
+		memcpy(report.text + sizeof report.text - sizeof "...", "...", sizeof "...");
+	_exit(write(isolated->report, &report, sizeof report) > 0 ? 127 : 126);
+}
+
+static void join_cgroup(const char *path)
+{
+	int file = open(path, O_WRONLY | O_CLOEXEC);
+	if (file < 0)
+		return; /* as in launch_prepare, the process tree has to suffice then */
+	while (write(file, "0", 1) < 0 && errno == EINTR)
+		continue;
+	close(file);
+}
+
+static _Noreturn void isolate(const struct launch *launch, pid_t parent, int report)
+{
+	struct isolated isolated = {
+		.request = *launch->isolation, .launch = launch, .parent = parent, .report = report};
+	char directory[PATH_MAX];
+	int failure = launch_prepare(launch, parent);
+	if (failure != 0 || getcwd(directory, sizeof directory) == NULL)
+		isolated_fail(&isolated, failure != 0 ? failure : errno, "cannot use the working directory");
+	if (report != REPORT && dup3(report, REPORT, O_CLOEXEC) < 0)
+		isolated_fail(&isolated, errno, "cannot duplicate a descriptor");
+	isolated.report = REPORT;
+	close_range(REPORT + 1, ~0U, 0);
+	isolated.directory = directory;
+	if (isolated.request.cgroup.size != 0)
+		join_cgroup(isolated.request.cgroup.data);
+	if (isolated.request.image.size != 0)
+		image_open(&isolated);
+	else
+		account_find(&isolated);
+	account_give_pipes(&isolated);
+	if (isolated.request.beside == 0)
+		account_give_directory(&isolated);
+	volumes_give(&isolated);
+	if (isolated.request.sandbox)
+		sandbox_run(&isolated);
+	account_execute(&isolated);
+}
+
+/* A file system or user database that does not respond must not block a shim or supervisor for ever. */
+static int await_report(pid_t pid, int report)
+{
+	struct pollfd ready = {.fd = report, .events = POLLIN};
+	int count;
+	while ((count = poll(&ready, 1, START_SECONDS * 1000)) < 0 && errno == EINTR)
+		continue;
+	if (count <= 0) {
+		kill(pid, SIGKILL);
+		snprintf(last_report.text, sizeof last_report.text, PREFIX "the setup took more than %d s",
+		         START_SECONDS);
+		return ETIMEDOUT;
+	}
+	if (read(report, &last_report, sizeof last_report) != (ssize_t)sizeof last_report)
+		return 0;
+	last_report.text[sizeof last_report.text - 1] = '\0';
+	/* It exits next. The caller collects it, and can then remove its cgroup. */
+	waitid(P_PID, (id_t)pid, &(siginfo_t){0}, WEXITED | WNOWAIT);
+	return last_report.failure;
+}
+
+pid_t isolation_start(const struct launch *launch, int *ret_failure)
+{
+	int report[2];
+	pid_t parent = getpid();
+	if (pipe2(report, O_CLOEXEC) != 0) {
+		*ret_failure = errno;
+		return -1;
+	}
+	pid_t pid = fork();
+	if (pid == 0)
+		isolate(launch, parent, report[1]);
+	int failure = errno;
+	close(report[1]);
+	*ret_failure = pid < 0 ? failure : await_report(pid, report[0]);
+	close(report[0]);
+	return pid;
+}

@@ -1,3 +1,0 @@
-clusterd_unit_test(network_rules clusterd_network)
-clusterd_unit_test(network_names clusterd_network)
-clusterd_unit_test(network_addresses job_fixture)

@@ -1,0 +1,3 @@
+clusterd_unit_test(network_rules clusterd_overlay)
+clusterd_unit_test(network_names clusterd_overlay)
+clusterd_unit_test(network_addresses job_fixture)
