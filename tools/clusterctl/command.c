@@ -76,6 +76,16 @@ const char *flag_value(const struct arguments *arguments, const char *name)
 	return arguments->flags[flag_index(arguments->command->flags, name)];
 }
 
+bool flag_given(const struct arguments *arguments, const char *name)
+{
+	return flag_value(arguments, name) != NULL;
+}
+
+bool flag_number(const struct arguments *arguments, const char *name, uint64_t *ret_number)
+{
+	return !flag_given(arguments, name) || parse_number(flag_value(arguments, name), name, ret_number);
+}
+
 void print_error(const char *format, ...)
 {
 	va_list values;

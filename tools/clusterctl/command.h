@@ -106,6 +106,9 @@ const struct command_line *command_at(size_t index);
 size_t flag_index(const struct flag *flags, const char *name);
 /* The value of one of the command's options, by long name: "" for a switch, NULL if it was not given. */
 const char *flag_value(const struct arguments *arguments, const char *name);
+bool flag_given(const struct arguments *arguments, const char *name);
+/* Reads the option as parse_number does. If it was not given, this returns true and leaves the number alone. */
+bool flag_number(const struct arguments *arguments, const char *name, uint64_t *ret_number);
 /* reference.c: prints the manual in Markdown. */
 void print_reference(void);
 

@@ -132,12 +132,12 @@ int run_status(struct context *context, const struct arguments *arguments)
 {
 	Clusterd__Wire__Status body = CLUSTERD__WIRE__STATUS__INIT;
 	struct reply reply;
-	int code = arguments->flags[0] != NULL ? await_node(context) : need_client(context);
+	int code = flag_given(arguments, "--wait") ? await_node(context) : need_client(context);
 	if (code != 0)
 		return code;
-	body.wait_ready = arguments->flags[0] != NULL && arguments->flags[1] == NULL;
+	body.wait_ready = flag_given(arguments, "--wait") && !flag_given(arguments, "--follow");
 	Clusterd__Wire__Request *request = REQUEST_WITH(status, &body);
-	if (arguments->flags[1] != NULL)
+	if (flag_given(arguments, "--follow"))
 		return follow_lead(context);
 	code = try_ask(context, request, &reply);
 	if (code == ERR_TIMEOUT && body.wait_ready) {
@@ -148,7 +148,7 @@ int run_status(struct context *context, const struct arguments *arguments)
 	}
 	if (code != 0)
 		return report(context);
-	if (context->form == OUTPUT_TABLE && flag_value(arguments, "--all") == NULL && isatty(STDOUT_FILENO))
+	if (context->form == OUTPUT_TABLE && !flag_given(arguments, "--all") && isatty(STDOUT_FILENO))
 		print_status_summary(reply.payload);
 	else
 		output_object(context->form, reply.payload, stdout);
@@ -206,10 +206,10 @@ int run_member_list(struct context *context, const struct arguments *arguments)
 	int code = need_client(context);
 	if (code != 0)
 		return code;
-	if (arguments->flags[0] != NULL)
+	if (flag_given(arguments, "--follow"))
 		return follow_members(context);
-	if (arguments->flags[1] != NULL)
-		return pick_members(context, arguments->flags[1]);
+	if (flag_given(arguments, "--pick"))
+		return pick_members(context, flag_value(arguments, "--pick"));
 	if (try_ask(context, REQUEST(members, Members, NO_FIELDS), &reply) != 0)
 		return report(context);
 	output_objects(context->form, reply.payload, stdout);
@@ -220,7 +220,8 @@ int run_member_list(struct context *context, const struct arguments *arguments)
 int run_member_promote(struct context *context, const struct arguments *arguments)
 {
 	return ask_simple(context,
-	                  REQUEST(promote, Promote, .member = unconst(arguments->values[0]), .instead_of = unconst(arguments->flags[0])),
+	                  REQUEST(promote, Promote, .member = unconst(arguments->values[0]),
+	                          .instead_of = unconst(flag_value(arguments, "--instead-of"))),
 	                  SLICE(""));
 }
 
@@ -236,7 +237,7 @@ int run_sql(struct context *context, const struct arguments *arguments)
 {
 	struct reply reply;
 	long long limit = 0;
-	if (arguments->flags[0] != NULL && json_integer(slice_of(arguments->flags[0]), 1, 10000000, &limit) != 0) {
+	if (flag_given(arguments, "--limit") && json_integer(slice_of(flag_value(arguments, "--limit")), 1, 10000000, &limit) != 0) {
 		fprintf(stderr, "clusterctl: --limit must be a number from 1 to 10000000\n");
 		return EXIT_USAGE;
 	}
@@ -419,6 +420,6 @@ int run_snapshot_save(struct context *context, const struct arguments *arguments
 	if (code != 0)
 		return report(context);
 	fprintf(stderr, "saved %llu bytes to %s\n", size, arguments->values[0]);
-	code = save_backup_files(context, arguments->values[0], flag_value(arguments, "--with-files") != NULL);
+	code = save_backup_files(context, arguments->values[0], flag_given(arguments, "--with-files"));
 	return code != 0 ? report(context) : EXIT_DONE;
 }

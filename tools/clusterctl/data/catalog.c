@@ -49,9 +49,9 @@ int run_catalog_watch(struct context *context, const struct arguments *arguments
 	options.table_count = (size_t)arguments->value_count;
 	options.told = print_change;
 	options.context = &watch;
-	if (arguments->flags[0] != NULL && !parse_number(arguments->flags[0], "--from", &options.from))
+	if (!flag_number(arguments, "--from", &options.from))
 		return EXIT_USAGE;
-	if (arguments->flags[1] != NULL && !parse_number(arguments->flags[1], "--count", &watch.left))
+	if (!flag_number(arguments, "--count", &watch.left))
 		return EXIT_USAGE;
 	int code = need_client(context);
 	if (code != 0)

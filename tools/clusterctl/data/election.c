@@ -125,7 +125,7 @@ int run_observe(struct context *context, const struct arguments *arguments)
 	int code = need_client(context);
 	if (code != 0)
 		return code;
-	if (arguments->flags[0] == NULL)
+	if (!flag_given(arguments, "--once"))
 		code = observe(context, arguments->values[0], &shown, &error);
 	else
 		code = show_leader(context, arguments->values[0], &shown, &error);

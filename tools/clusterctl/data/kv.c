@@ -105,11 +105,12 @@ int run_kv_put(struct context *context, const struct arguments *arguments)
 	struct buffer input = BUFFER_EMPTY;
 	int code = 0;
 	if (!check_text(arguments->values[0], "the key") ||
-	    !read_condition(arguments->flags[0], arguments->flags[1], true, &body.conditional, &body.version))
+	    !read_condition(flag_value(arguments, "--if-version"), flag_value(arguments, "--if-absent"), true,
+	                    &body.conditional, &body.version))
 		return EXIT_USAGE;
-	if (arguments->flags[2] != NULL && !parse_number(arguments->flags[2], "--lease", &body.lease))
+	if (!flag_number(arguments, "--lease", &body.lease))
 		return EXIT_USAGE;
-	if (arguments->flags[2] != NULL && body.lease == 0) {
+	if (flag_given(arguments, "--lease") && body.lease == 0) {
 		fprintf(stderr, "clusterctl: 0 is not a valid lease id; omit --lease to store a permanent key\n");
 		return EXIT_USAGE;
 	}
@@ -186,7 +187,7 @@ int kv_delete_prefix(struct context *context, const char *prefix, uint64_t *coun
 static int delete_prefix(struct context *context, const struct arguments *arguments, const char *prefix)
 {
 	uint64_t count = 0;
-	if (arguments->value_count > 0 || flag_value(arguments, "--if-version") != NULL) {
+	if (arguments->value_count > 0 || flag_given(arguments, "--if-version")) {
 		fprintf(stderr, "clusterctl: --prefix cannot be used with KEY or --if-version\n");
 		return EXIT_USAGE;
 	}
@@ -205,14 +206,14 @@ static int delete_prefix(struct context *context, const struct arguments *argume
 int run_kv_delete(struct context *context, const struct arguments *arguments)
 {
 	Clusterd__Wire__DeleteKey body = CLUSTERD__WIRE__DELETE_KEY__INIT;
-	if (flag_value(arguments, "--prefix") != NULL)
+	if (flag_given(arguments, "--prefix"))
 		return delete_prefix(context, arguments, flag_value(arguments, "--prefix"));
 	if (arguments->value_count == 0) {
 		fprintf(stderr, "clusterctl: kv delete needs KEY or --prefix\n");
 		return EXIT_USAGE;
 	}
 	if (!check_text(arguments->values[0], "the key") ||
-	    !read_condition(arguments->flags[0], NULL, false, &body.conditional, &body.version))
+	    !read_condition(flag_value(arguments, "--if-version"), NULL, false, &body.conditional, &body.version))
 		return EXIT_USAGE;
 	body.key = unconst(arguments->values[0]);
 	return ask_written(context, REQUEST_WITH(delete_key, &body), SLICE(""), arguments->values[0]);
@@ -313,13 +314,13 @@ static int list_page(struct context *context, const char *prefix, char **after, 
 
 int run_kv_list(struct context *context, const struct arguments *arguments)
 {
-	struct rows rows = {.keys_only = arguments->flags[0] != NULL, .exact = context->form != OUTPUT_TABLE};
+	struct rows rows = {.keys_only = flag_given(arguments, "--keys-only"), .exact = context->form != OUTPUT_TABLE};
 	struct clusterd_error error;
 	uint64_t limit = UINT64_MAX;
 	char *after = NULL;
 	if (arguments->value_count > 0 && !check_text(arguments->values[0], "the prefix"))
 		return EXIT_USAGE;
-	if (arguments->flags[1] != NULL && !parse_number(arguments->flags[1], "--limit", &limit))
+	if (!flag_number(arguments, "--limit", &limit))
 		return EXIT_USAGE;
 	int code = need_client(context);
 	if (code != 0)
@@ -400,12 +401,13 @@ int run_kv_watch(struct context *context, const struct arguments *arguments)
 {
 	struct watching watching = {.form = context->form, .left = UINT64_MAX};
 	struct clusterd_watch_options options = CLUSTERD_WATCH_OPTIONS;
-	const char *prefix = arguments->flags[0];
-	if (arguments->flags[1] != NULL && !parse_number(arguments->flags[1], "--from", &options.from))
+	const char *prefix = flag_value(arguments, "--prefix");
+	if (!flag_number(arguments, "--from", &options.from))
 		return EXIT_USAGE;
-	if (arguments->flags[3] != NULL && !parse_number(arguments->flags[3], "--count", &watching.left))
+	if (!flag_number(arguments, "--count", &watching.left))
 		return EXIT_USAGE;
-	if ((prefix != NULL && arguments->value_count > 0) || (arguments->flags[1] != NULL && arguments->flags[2] != NULL)) {
+	if ((prefix != NULL && arguments->value_count > 0) ||
+	    (flag_given(arguments, "--from") && flag_given(arguments, "--state"))) {
 		fprintf(stderr, "clusterctl: KEY cannot be used with --prefix, and --from cannot be used with --state\n");
 		return EXIT_USAGE;
 	}
@@ -416,7 +418,7 @@ int run_kv_watch(struct context *context, const struct arguments *arguments)
 	int code = need_client(context);
 	if (code != 0)
 		return code;
-	options.state = arguments->flags[2] != NULL;
+	options.state = flag_given(arguments, "--state");
 	options.changed = print_event;
 	options.context = &watching;
 	struct clusterd_watch *watch = clusterd_watch_create(client_library(context->client), &options);

@@ -12,8 +12,8 @@ int run_lease_grant(struct context *context, const struct arguments *arguments)
 	msec ttl = 0;
 	uint64_t lease = 0;
 	struct clusterd_error error;
-	const char *owner = arguments->flags[1] != NULL ? arguments->flags[1] : "";
-	if (arguments->flags[0] == NULL || parser_duration(slice_of(arguments->flags[0]), &ttl) != 0) {
+	const char *owner = flag_given(arguments, "--owner") ? flag_value(arguments, "--owner") : "";
+	if (!flag_given(arguments, "--ttl") || parser_duration(slice_of(flag_value(arguments, "--ttl")), &ttl) != 0) {
 		fprintf(stderr, "clusterctl: --ttl is required and must be a duration such as 10s\n");
 		return EXIT_USAGE;
 	}
@@ -73,7 +73,7 @@ int run_lease_keep_alive(struct context *context, const struct arguments *argume
 		return code;
 	if (keep(context, lease, &ttl) != 0)
 		return report(context);
-	return arguments->flags[0] != NULL ? EXIT_DONE : keep_on(context, lease, ttl);
+	return flag_given(arguments, "--once") ? EXIT_DONE : keep_on(context, lease, ttl);
 }
 
 int run_lease_revoke(struct context *context, const struct arguments *arguments)

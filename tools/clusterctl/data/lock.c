@@ -301,14 +301,14 @@ static bool read_duration(const char *word, const char *flag, msec *duration)
 	return false;
 }
 
-/* flags: --ttl, --wait, --grace */
 static int run_holder(struct context *context, const struct arguments *arguments, const char *kind, struct slice value)
 {
 	struct holder holder = {.context = context, .kind = kind, .name = arguments->values[0], .grace = GRACE_DEFAULT};
 	msec ttl = TTL_DEFAULT;
 	msec patience = MSEC_NEVER;
-	if (!read_duration(arguments->flags[0], "--ttl", &ttl) || !read_duration(arguments->flags[1], "--wait", &patience) ||
-	    !read_duration(arguments->flags[2], "--grace", &holder.grace))
+	if (!read_duration(flag_value(arguments, "--ttl"), "--ttl", &ttl) ||
+	    !read_duration(flag_value(arguments, "--wait"), "--wait", &patience) ||
+	    !read_duration(flag_value(arguments, "--grace"), "--grace", &holder.grace))
 		return EXIT_USAGE;
 	if (arguments->rest != NULL && arguments->rest_count == 0) {
 		fprintf(stderr, "clusterctl: expected a command after \"--\"\n");

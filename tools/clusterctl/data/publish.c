@@ -206,20 +206,19 @@ static int finish(struct feeder *feeder, const char *topic)
 	return code;
 }
 
-/* flags: --slow, --schema, --listen, --advertise, --subscribers */
 static int publish(struct context *context, const struct arguments *arguments,
                    struct clusterd_publisher_options *options, bool collection, bool keeper)
 {
 	struct feeder feeder = {.context = context};
 	options->topic = arguments->values[0];
-	options->schema = arguments->flags[1];
-	options->listen = arguments->flags[2];
-	options->advertise = arguments->flags[3];
+	options->schema = flag_value(arguments, "--schema");
+	options->listen = flag_value(arguments, "--listen");
+	options->advertise = flag_value(arguments, "--advertise");
 	options->allocation = own_allocation();
 	options->told = told;
 	options->context = &feeder;
-	if (!read_slow(arguments->flags[0], &options->slow) ||
-	    (arguments->flags[4] != NULL && !parse_number(arguments->flags[4], "--subscribers", &feeder.awaited)))
+	if (!read_slow(flag_value(arguments, "--slow"), &options->slow) ||
+	    !flag_number(arguments, "--subscribers", &feeder.awaited))
 		return EXIT_USAGE;
 	int code = need_client(context);
 	if (code != 0)
@@ -241,7 +240,7 @@ static int publish(struct context *context, const struct arguments *arguments,
 int run_topic_publish(struct context *context, const struct arguments *arguments)
 {
 	struct clusterd_publisher_options options = CLUSTERD_PUBLISHER_OPTIONS;
-	if (!read_partition(arguments->flags[5], &options))
+	if (!read_partition(flag_value(arguments, "--partition"), &options))
 		return EXIT_USAGE;
 	return publish(context, arguments, &options, false, false);
 }
@@ -249,5 +248,5 @@ int run_topic_publish(struct context *context, const struct arguments *arguments
 int run_collection_publish(struct context *context, const struct arguments *arguments)
 {
 	struct clusterd_publisher_options options = CLUSTERD_PUBLISHER_OPTIONS;
-	return publish(context, arguments, &options, true, arguments->flags[5] != NULL);
+	return publish(context, arguments, &options, true, flag_given(arguments, "--keeper"));
 }

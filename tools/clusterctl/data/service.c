@@ -169,7 +169,6 @@ static void serve(struct server *server)
 	}
 }
 
-/* flags: --schema, --listen, --advertise */
 int run_service_announce(struct context *context, const struct arguments *arguments)
 {
 	struct clusterd_service_options options = CLUSTERD_SERVICE_OPTIONS;
@@ -185,9 +184,9 @@ int run_service_announce(struct context *context, const struct arguments *argume
 	signal(SIGPIPE, SIG_IGN);
 	server.client = client_library(context->client);
 	options.topic = arguments->values[0];
-	options.schema = arguments->flags[0];
-	options.listen = arguments->flags[1];
-	options.advertise = arguments->flags[2];
+	options.schema = flag_value(arguments, "--schema");
+	options.listen = flag_value(arguments, "--listen");
+	options.advertise = flag_value(arguments, "--advertise");
 	/* An isolated task, which has no socket, may announce only for its own allocation. */
 	options.allocation = getenv("CLUSTERD_SOCKET") == NULL ? own_allocation() : 0;
 	options.called = called;
@@ -221,7 +220,6 @@ int run_service_announce(struct context *context, const struct arguments *argume
 
 /* --- calling ------------------------------------------------------------------------------------------------------- */
 
-/* flags: --schema, --wait */
 int run_service_call(struct context *context, const struct arguments *arguments)
 {
 	struct clusterd_binding_options options = CLUSTERD_BINDING_OPTIONS;
@@ -234,8 +232,8 @@ int run_service_call(struct context *context, const struct arguments *arguments)
 	if (code != 0)
 		return code;
 	options.topic = arguments->values[0];
-	options.schema = arguments->flags[0];
-	options.wait = arguments->flags[1] != NULL;
+	options.schema = flag_value(arguments, "--schema");
+	options.wait = flag_given(arguments, "--wait");
 	code = clusterd_service_bind(client_library(context->client), &options, &binding, &error);
 	if (code != 0)
 		return report_failure(context, &error);

@@ -96,7 +96,6 @@ static bool read_wanted(const char *word, int *ret_wanted)
 	return false;
 }
 
-/* flags: --schema, --wait, … */
 static int subscribe(struct context *context, const struct arguments *arguments,
                      struct clusterd_subscriber_options *options)
 {
@@ -107,8 +106,8 @@ static int subscribe(struct context *context, const struct arguments *arguments,
 		return code;
 	struct clusterd_client *client = client_library(context->client);
 	options->topic = arguments->values[0];
-	options->schema = arguments->flags[0];
-	options->wait = arguments->flags[1] != NULL;
+	options->schema = flag_value(arguments, "--schema");
+	options->wait = flag_given(arguments, "--wait");
 	options->came = came;
 	options->told = told;
 	options->context = &printer;
@@ -125,7 +124,7 @@ static int subscribe(struct context *context, const struct arguments *arguments,
 int run_topic_subscribe(struct context *context, const struct arguments *arguments)
 {
 	struct clusterd_subscriber_options options = CLUSTERD_SUBSCRIBER_OPTIONS;
-	if (arguments->flags[2] != NULL && !parse_number(arguments->flags[2], "--from", &options.from))
+	if (!flag_number(arguments, "--from", &options.from))
 		return EXIT_USAGE;
 	return subscribe(context, arguments, &options);
 }
@@ -134,8 +133,8 @@ int run_collection_subscribe(struct context *context, const struct arguments *ar
 {
 	struct clusterd_subscriber_options options = CLUSTERD_SUBSCRIBER_OPTIONS;
 	options.collection = true;
-	options.keeper = arguments->flags[3] != NULL;
-	if (!read_wanted(arguments->flags[2], &options.wanted))
+	options.keeper = flag_given(arguments, "--keeper");
+	if (!read_wanted(flag_value(arguments, "--want"), &options.wanted))
 		return EXIT_USAGE;
 	return subscribe(context, arguments, &options);
 }

@@ -72,7 +72,7 @@ int run_topic_lookup(struct context *context, const struct arguments *arguments)
 	struct reply reply;
 	struct buffer text = BUFFER_EMPTY;
 	Clusterd__Wire__Request *request = REQUEST(lookup_topic, LookupTopic, .topic = unconst(arguments->values[0]),
-	                                           .wait = arguments->flags[0] != NULL);
+	                                           .wait = flag_given(arguments, "--wait"));
 	int code = ask(context, request, &reply);
 	if (code != 0)
 		return code;

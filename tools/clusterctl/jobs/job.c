@@ -70,7 +70,7 @@ int run_job_wait(struct context *context, const struct arguments *arguments)
 	int code = find_job(context, arguments->values[0], &job);
 	if (code == 0)
 		code = need_client(context);
-	return code != 0 ? code : await_job(context, job.id, arguments->flags[0] != NULL);
+	return code != 0 ? code : await_job(context, job.id, flag_given(arguments, "--running"));
 }
 
 /* --- running ------------------------------------------------------------------------------------------------------- */
@@ -128,7 +128,7 @@ int run_job_run(struct context *context, const struct arguments *arguments)
 				print_run(row);
 			fflush(stdout);
 			warn_of_earlier_run(context, row);
-			if (arguments->flags[0] != NULL &&
+			if (flag_given(arguments, "--wait") &&
 			    (code = await_job(context, (uint64_t)json_get_number(row, "id"), false)) != 0)
 				break;
 		}
@@ -147,7 +147,7 @@ int run_job_dispatch(struct context *context, const struct arguments *arguments)
 		return code;
 	if (parse_version(arguments->values[0], &body.name, &body.version, &context->error) != 0)
 		return report(context);
-	body.key = unconst(arguments->flags[0] != NULL ? arguments->flags[0] : "");
+	body.key = unconst(flag_given(arguments, "--key") ? flag_value(arguments, "--key") : "");
 	body.words = unconst(arguments->values + 1);
 	body.n_words = (size_t)arguments->value_count - 1;
 	struct arena uploaded = {0};
@@ -163,7 +163,7 @@ int run_job_dispatch(struct context *context, const struct arguments *arguments)
 	reply_finish(&reply);
 	printf("%" PRIu64 "\n", id);
 	fflush(stdout);
-	return arguments->flags[1] != NULL ? await_job(context, id, false) : EXIT_DONE;
+	return flag_given(arguments, "--wait") ? await_job(context, id, false) : EXIT_DONE;
 }
 
 /* The runs of a periodic job are jobs of their own. */
@@ -194,7 +194,7 @@ int run_job_stop(struct context *context, const struct arguments *arguments)
 		return EXIT_FAILED;
 	}
 	code = ask(context, REQUEST(stop_job, StopJob, .job = job.id), NULL);
-	return code != 0 || flag_value(arguments, "--wait") == NULL ? code : await_tasks(context, &job);
+	return code != 0 || !flag_given(arguments, "--wait") ? code : await_tasks(context, &job);
 }
 
 int run_job_scale(struct context *context, const struct arguments *arguments)
@@ -483,10 +483,10 @@ int run_allocation_ready(struct context *context, const struct arguments *argume
 int run_allocation_list(struct context *context, const struct arguments *arguments)
 {
 	struct job_ref job = {0};
-	const char *node = arguments->flags[1] != NULL ? arguments->flags[1] : "";
-	const char *parameters[] = {job.text, node, arguments->flags[2] != NULL ? "1" : "0"};
-	int code = arguments->flags[0] != NULL && arguments->flags[0][0] != '\0'
-	                   ? find_job(context, arguments->flags[0], &job)
+	const char *node = flag_given(arguments, "--node") ? flag_value(arguments, "--node") : "";
+	const char *parameters[] = {job.text, node, flag_given(arguments, "--all") ? "1" : "0"};
+	int code = flag_given(arguments, "--job") && flag_value(arguments, "--job")[0] != '\0'
+	                   ? find_job(context, flag_value(arguments, "--job"), &job)
 	                   : 0;
 	if (code != 0)
 		return code;
@@ -509,8 +509,8 @@ int run_allocation_status(struct context *context, const struct arguments *argum
 
 int run_node_eligibility(struct context *context, const struct arguments *arguments)
 {
-	bool enable = arguments->flags[0] != NULL;
-	if (enable == (arguments->flags[1] != NULL)) {
+	bool enable = flag_given(arguments, "--enable");
+	if (enable == (flag_given(arguments, "--disable"))) {
 		fprintf(stderr, "clusterctl: specify either --enable or --disable\n");
 		return EXIT_USAGE;
 	}

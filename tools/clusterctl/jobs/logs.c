@@ -191,34 +191,34 @@ static int print_output(struct source *source, const char *follow, const char *t
 int run_job_logs(struct context *context, const struct arguments *arguments)
 {
 	uint64_t number;
-	struct source source = {.context = context, .standard_error = arguments->flags[1] != NULL};
-	const char *task = arguments->flags[0];
+	struct source source = {.context = context, .standard_error = flag_given(arguments, "--stderr")};
+	const char *task = flag_value(arguments, "--task");
 	struct job_ref job;
 	if (task != NULL && !parse_number(task, "--task", &number))
 		return EXIT_USAGE;
-	bool all = flag_value(arguments, "--all") != NULL;
+	bool all = flag_given(arguments, "--all");
 	if (all && task != NULL) {
 		fprintf(stderr, "clusterctl: --all and --task cannot be combined\n");
 		return EXIT_USAGE;
 	}
 	int code = find_job(context, arguments->values[0], &job);
-	if (code == 0 && flag_value(arguments, "--build") != NULL)
+	if (code == 0 && flag_given(arguments, "--build"))
 		code = find_build(context, flag_value(arguments, "--build"), &job);
 	if (code == 0 && all) {
 		struct log_query query = {.names = (const char *[]){job.text},
 		                          .name_count = 1,
-		                          .follow = arguments->flags[2] != NULL,
-		                          .has_tail = arguments->flags[3] != NULL,
+		                          .follow = flag_given(arguments, "--follow"),
+		                          .has_tail = flag_given(arguments, "--tail"),
 		                          .by_task = source.standard_error ? "stderr" : "stdout"};
-		if (query.has_tail && !parse_number(arguments->flags[3], "--tail", &query.tail))
+		if (query.has_tail && !parse_number(flag_value(arguments, "--tail"), "--tail", &query.tail))
 			return EXIT_USAGE;
 		return print_logs(context, &query, (struct log_view){0});
 	}
 	if (code == 0)
 		code = find_task(&source, job.text, task != NULL ? task : "");
-	if (code == 0 && flag_value(arguments, "--build") != NULL && task == NULL && flag_value(arguments, "--follow") == NULL)
+	if (code == 0 && flag_given(arguments, "--build") && task == NULL && !flag_given(arguments, "--follow"))
 		code = find_crash(&source, job.text);
-	return code != 0 ? code : print_output(&source, arguments->flags[2], arguments->flags[3]);
+	return code != 0 ? code : print_output(&source, flag_value(arguments, "--follow"), flag_value(arguments, "--tail"));
 }
 
 /* An isolated task may not query the catalog. For its own output it need not, because it talks to its own node. */
@@ -235,12 +235,12 @@ static bool is_own_allocation(const struct source *source, const char *id)
 int run_allocation_logs(struct context *context, const struct arguments *arguments)
 {
 	uint64_t number;
-	struct source source = {.context = context, .standard_error = arguments->flags[0] != NULL};
+	struct source source = {.context = context, .standard_error = flag_given(arguments, "--stderr")};
 	if (!parse_number(arguments->values[0], "the allocation id", &number))
 		return EXIT_USAGE;
 	source.allocation = number;
 	int code = need_client(context);
 	if (code == 0 && !is_own_allocation(&source, arguments->values[0]))
 		code = find_allocation(context, arguments->values[0], &source.allocation, &source.node);
-	return code != 0 ? code : print_output(&source, arguments->flags[1], arguments->flags[2]);
+	return code != 0 ? code : print_output(&source, flag_value(arguments, "--follow"), flag_value(arguments, "--tail"));
 }

@@ -7,8 +7,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { FLAG_NAME, FLAG_PLACEMENT, FLAG_EXECUTORS, FLAG_ON, FLAG_WORKERS, FLAG_GROUP };
-
 /* --- names --------------------------------------------------------------------------------------------------------- */
 
 static bool is_letter_or_digit(char byte)
@@ -107,10 +105,10 @@ static bool read_placement(const char *word, struct submit_options *options)
 bool submit_options_read(const struct arguments *arguments, struct submit_options *ret_options)
 {
 	static const char *const groups[] = {"stop", "restart"};
-	const char *const *flags = arguments->flags;
+	const char *name = flag_value(arguments, "--name");
 	struct submit_options *options = ret_options;
-	*options = (struct submit_options){.group = flags[FLAG_GROUP]};
-	options->name = flags[FLAG_NAME] != NULL ? mem_string(flags[FLAG_NAME]) : name_of(arguments->values[0]);
+	*options = (struct submit_options){.group = flag_value(arguments, "--group")};
+	options->name = name != NULL ? mem_string(name) : name_of(arguments->values[0]);
 	if (!is_job_name(options->name)) {
 		fprintf(stderr,
 		        "clusterctl: --name must start with a letter, contain only letters, digits and _, and not be a "
@@ -118,12 +116,12 @@ bool submit_options_read(const struct arguments *arguments, struct submit_option
 		        options->name);
 		return false;
 	}
-	if (!read_nodes(flags[FLAG_ON], options))
+	if (!read_nodes(flag_value(arguments, "--on"), options))
 		return false;
 	options->tasks = options->node_count > 0 ? options->node_count : 1;
-	return read_count("--executors", flags[FLAG_EXECUTORS], JOB_COUNT_MAX, &options->tasks) &&
-	       read_count("--workers", flags[FLAG_WORKERS], JOB_WORKERS_MAX, &options->workers) &&
-	       read_placement(flags[FLAG_PLACEMENT], options) &&
+	return read_count("--executors", flag_value(arguments, "--executors"), JOB_COUNT_MAX, &options->tasks) &&
+	       read_count("--workers", flag_value(arguments, "--workers"), JOB_WORKERS_MAX, &options->workers) &&
+	       read_placement(flag_value(arguments, "--placement"), options) &&
 	       (options->group == NULL || is_one_of("--group", options->group, groups, 2));
 }
 

@@ -416,7 +416,7 @@ int run_register(struct context *context, const struct arguments *arguments)
 	struct buffer json = BUFFER_EMPTY;
 	struct arena arena = {0};
 	struct slice rows;
-	bool check_only = arguments->flags[0] != NULL;
+	bool check_only = flag_given(arguments, "--check");
 	int code = need_client(context);
 	if (code != 0)
 		return code;
@@ -498,7 +498,7 @@ int run_run(struct context *context, const struct arguments *arguments)
 		return report(context);
 	}
 	print_warnings(buffer_slice(&json));
-	char *workflow = choose_workflow(buffer_slice(&json), arguments->flags[0]);
+	char *workflow = choose_workflow(buffer_slice(&json), flag_value(arguments, "--process"));
 	buffer_finish(&json);
 	if (workflow == NULL)
 		return EXIT_USAGE;

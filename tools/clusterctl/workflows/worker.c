@@ -383,11 +383,11 @@ int run_worker(struct context *context, const struct arguments *arguments)
 {
 	struct worker worker = {.context = context, .files.context = context};
 	long long slots = sysconf(_SC_NPROCESSORS_ONLN);
-	if (arguments->flags[0] == NULL || arguments->rest_count == 0) {
+	if (!flag_given(arguments, "--process") || arguments->rest_count == 0) {
 		fprintf(stderr, "usage: clusterctl worker run -p PROCESS [--slots N] -- COMMAND…\n");
 		return EXIT_USAGE;
 	}
-	if (arguments->flags[1] != NULL && json_integer(slice_of(arguments->flags[1]), 1, 5000, &slots) != 0) {
+	if (flag_given(arguments, "--slots") && json_integer(slice_of(flag_value(arguments, "--slots")), 1, 5000, &slots) != 0) {
 		fprintf(stderr, "clusterctl: --slots must be a number from 1 to 5000\n");
 		return EXIT_USAGE;
 	}
@@ -399,7 +399,7 @@ int run_worker(struct context *context, const struct arguments *arguments)
 	int code = need_client(context);
 	if (code != 0)
 		return code;
-	if (parse_version(arguments->flags[0], &worker.name, &worker.version, &context->error) != 0)
+	if (parse_version(flag_value(arguments, "--process"), &worker.name, &worker.version, &context->error) != 0)
 		return report(context);
 	struct loop *loop = client_loop(context->client);
 	worker.signals[0] = loop_signal_create(loop, SIGTERM, asked_to_stop, &worker);

@@ -135,7 +135,7 @@ int run_process_show(struct context *context, const struct arguments *arguments)
 	Clusterd__Wire__InspectProcess process = CLUSTERD__WIRE__INSPECT_PROCESS__INIT;
 	if (parse_version(arguments->values[0], &process.name, &process.version, &context->error) != 0)
 		return report(context);
-	process.term = arguments->flags[0] != NULL;
+	process.term = flag_given(arguments, "--term");
 	what.what_case = CLUSTERD__WIRE__INSPECT__WHAT_PROCESS;
 	what.process = &process;
 	int code;
@@ -169,7 +169,7 @@ int run_workflow_graph(struct context *context, const struct arguments *argument
 
 int run_process_list(struct context *context, const struct arguments *arguments)
 {
-	if (arguments->flags[0] != NULL)
+	if (flag_given(arguments, "--all"))
 		return print_query(context, DEFINITION_VERSIONS " ORDER BY name, version", NULL, 0);
 	return print_query(context, DEFINITION_LISTING " ORDER BY name", NULL, 0);
 }
@@ -196,9 +196,9 @@ int run_workflow_show(struct context *context, const struct arguments *arguments
 	int code = find_instance(context, arguments->values[0], &id);
 	if (code != 0)
 		return code;
-	if (arguments->flags[0] != NULL || arguments->flags[1] != NULL)
-		return inspect_instance(context, id, arguments->flags[1]);
-	return show_instance(context, id, flag_value(arguments, "--all") != NULL);
+	if (flag_given(arguments, "--state") || flag_given(arguments, "--step"))
+		return inspect_instance(context, id, flag_value(arguments, "--step"));
+	return show_instance(context, id, flag_given(arguments, "--all"));
 }
 
 /* --- history ------------------------------------------------------------------------------------------------------- */
@@ -260,14 +260,14 @@ int run_history(struct context *context, const struct arguments *arguments)
 	if (code != 0)
 		return code;
 	snprintf(id_text, sizeof id_text, "%" PRIu64, id);
-	if (arguments->flags[0] != NULL && context->form == OUTPUT_JSON)
+	if (flag_given(arguments, "--follow") && context->form == OUTPUT_JSON)
 		context->form = OUTPUT_JSONL;
 	code = need_row(context, "workflow", "pi_instance", id_text);
 	if (code == 0)
 		code = print_events(context, id_text, &last_seq, &table);
-	if (code == 0 && arguments->flags[0] != NULL)
+	if (code == 0 && flag_given(arguments, "--follow"))
 		client_end_with_reader(context->client);
-	while (code == 0 && arguments->flags[0] != NULL && !finished) {
+	while (code == 0 && flag_given(arguments, "--follow") && !finished) {
 		code = await_growth(context, id, last_seq, &finished);
 		if (code == 0)
 			code = print_events(context, id_text, &last_seq, &table);
