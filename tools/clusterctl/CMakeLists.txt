@@ -10,5 +10,5 @@ foreach(name common add upgrade) # the scripts of `machine` become strings
 endforeach()
 target_include_directories(clusterctl PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
 target_compile_definitions(clusterctl PRIVATE CLUSTERD_VERSION="${PROJECT_VERSION}")
-target_link_libraries(clusterctl PRIVATE clusterd_apps clusterd_backup clusterd_client clusterd_coordinator clusterd_discovery clusterd_executor clusterd_queries clusterd_restore clusterd_wire clusterd_net clusterd_workflow clusterd_lang PkgConfig::LIBEVENT_HTTPS)
+target_link_libraries(clusterctl PRIVATE clusterd_apps clusterd_backup clusterd_client clusterd_coordinator clusterd_discovery clusterd_executor clusterd_ingress clusterd_queries clusterd_restore clusterd_wire clusterd_net clusterd_workflow clusterd_lang)
 install(TARGETS clusterctl RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})

@@ -3,33 +3,6 @@
 
 #include "jobs/job_query.h"
 
-#include <assert.h>
-#include <string.h>
-
-/* Gives a message that began as zeros what its generated initializer would have: a descriptor and empty strings. */
-static void complete(ProtobufCMessage *message, const ProtobufCMessageDescriptor *descriptor)
-{
-	message->descriptor = descriptor;
-	for (unsigned i = 0; i < descriptor->n_fields; i++) {
-		const ProtobufCFieldDescriptor *field = &descriptor->fields[i];
-		const char **text = (void *)((char *)message + field->offset);
-		if (field->type == PROTOBUF_C_TYPE_STRING && field->label != PROTOBUF_C_LABEL_REPEATED &&
-		    (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) == 0 && *text == NULL)
-			*text = field->default_value;
-	}
-}
-
-Clusterd__Wire__Request *request_complete(Clusterd__Wire__Request *request, const char *member)
-{
-	const ProtobufCFieldDescriptor *field = protobuf_c_message_descriptor_get_field_by_name(
-		&clusterd__wire__request__descriptor, strcmp(member, "register_") == 0 ? "register" : member);
-	assert(field != NULL && (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0);
-	complete(&request->base, &clusterd__wire__request__descriptor);
-	complete(*(ProtobufCMessage **)(void *)((char *)request + field->offset), field->descriptor);
-	request->body_case = field->id;
-	return request;
-}
-
 int try_ask(struct context *context, Clusterd__Wire__Request *request, struct reply *ret_reply)
 {
 	return client_ask(context->client, request, SLICE(""), ret_reply, &context->error);
@@ -40,6 +13,17 @@ int try_ask_within(struct context *context, msec timeout, Clusterd__Wire__Reques
 	client_set_timeout(context->client, timeout);
 	int code = try_ask(context, request, ret_reply);
 	client_set_timeout(context->client, context->timeout);
+	return code;
+}
+
+int try_send(struct context *context, Clusterd__Wire__Request *request, struct slice payload, struct slice *ret_json)
+{
+	struct reply reply = {.payload = SLICE("")};
+	int code = client_ask(context->client, request, payload, &reply, &context->error);
+	reply_finish(&context->reply);
+	context->reply = reply;
+	if (ret_json != NULL)
+		*ret_json = reply.payload;
 	return code;
 }
 

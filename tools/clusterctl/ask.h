@@ -9,16 +9,7 @@
 #include "command.h"
 
 #include "base/json_reader.h"
-
-/* A pointer to a request that lives until the end of the enclosing block. The arguments are a member of Request's
- * `body`, the type of that member, and initializers of its fields, or NO_FIELDS. A NULL string is sent as empty. */
-#define REQUEST(member, type, ...) REQUEST_WITH(member, (&(Clusterd__Wire__##type){__VA_ARGS__}))
-#define NO_FIELDS .base.descriptor = NULL
-/* The same for a body that exists. */
-#define REQUEST_WITH(member, body) request_complete(&(Clusterd__Wire__Request){.member = (body)}, #member)
-#define QUERY(text, values, count) \
-	REQUEST(query, Query, .sql = unconst(text), .parameters = unconst(values), .n_parameters = (count))
-Clusterd__Wire__Request *request_complete(Clusterd__Wire__Request *request, const char *member); /* for the macros */
+#include "queries/request_builder.h"
 
 /* A reply for the functions of output.h, from the names of columns and a JSON array of rows. It lives like a request. */
 #define ROWS(names, count, json)                                                                                   \
@@ -27,18 +18,16 @@ Clusterd__Wire__Request *request_complete(Clusterd__Wire__Request *request, cons
 	                                                                                .n_columns = (count)}},    \
 		.payload = (json)})
 
-/* The fields of messages are not const, although sending does not change them. */
-static inline void *unconst(const void *pointer)
-{
-	return (void *)(uintptr_t)pointer;
-}
-
 /* Connects if necessary, and sends a request without a payload. Returns 0 and a reply to release, or an exit code after
  * printing the error. `ret_reply` may be NULL, here and below. */
 int ask(struct context *context, Clusterd__Wire__Request *request, struct reply *ret_reply);
 /* These need a connection, print nothing, and return an ERR_ code with its message in the context. */
 int try_ask(struct context *context, Clusterd__Wire__Request *request, struct reply *ret_reply);
 int try_ask_within(struct context *context, msec timeout, Clusterd__Wire__Request *request, struct reply *ret_reply);
+
+/* As try_ask with a payload. The payload of the response is in the context, until the next call of this function. It is
+ * empty after an error, and `ret_json` may be NULL. */
+int try_send(struct context *context, Clusterd__Wire__Request *request, struct slice payload, struct slice *ret_json);
 
 /* For a command that asks repeatedly until something has happened, or until --timeout has passed:
  *

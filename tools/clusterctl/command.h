@@ -57,6 +57,7 @@ struct context {
 	bool timeout_given;
 	enum clusterd_consistency consistency;
 	struct error error;
+	struct reply reply;           /* the last one of try_send */
 };
 
 struct command_line {

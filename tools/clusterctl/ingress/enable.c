@@ -1,5 +1,5 @@
 /* `clusterctl ingress enable` and `disable`, which store the settings, and run and stop the jobs of apps/ingress/jobs.c. */
-#include "ingress.h"
+#include "support.h"
 
 #include "jobs/job_query.h"
 
@@ -9,6 +9,8 @@
 #include "base/memory.h"
 #include "coordinator/problems/rules.h"
 #include "workflow/secret_use.h"
+#include "queries/ingress.h"
+#include "lang/parser.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -24,6 +26,7 @@
 
 struct enabling {
 	struct context *context;
+	struct ingress_node *node;
 	const struct arguments *arguments;
 	const char *program;
 	const char *email; /* NULL: the local authority signs every certificate */
@@ -143,54 +146,36 @@ static void write_given(struct json_writer *json, const char *key, const struct 
 /* Without an option, the ingress stays where it was. That of release 0.4 was where its volume is. */
 static int choose_nodes(struct enabling *enabling)
 {
-	static const char sql[] = "WITH given AS (SELECT DISTINCT value FROM json_each(?1) ORDER BY 1)"
-				  " SELECT (SELECT min(value) FROM given WHERE value NOT IN (SELECT name FROM node)),"
-				  " coalesce(nullif((SELECT json_group_array(value) FROM given), '[]'), nullif(?2, ''),"
-				  "  (SELECT json_array(node) FROM volume WHERE job = '" INGRESS_JOB
-				  "'), json_array(?3))";
-	struct context *context = enabling->context;
+	struct ingress_node *node = enabling->node;
+	struct arena *arena = &enabling->context->arena;
 	struct slice before = json_get(table_value(&enabling->table, SETTINGS, ""), "nodes");
-	struct arena arena = {0};
-	struct buffer row = BUFFER_EMPTY;
-	struct reply reply;
-	int code = try_ask(context, REQUEST(status, Status, NO_FIELDS), &reply);
-	if (code != 0)
-		return code;
+	const char *kept = flag_given(enabling->arguments, "--all-nodes") ? "[]"
+	                   : json_kind(before) == JSON_ARRAY              ? arena_string(arena, before)
+	                                                                  : "";
 	write_given(&(struct json_writer){.out = &enabling->nodes}, NULL, enabling->arguments, "--node");
-	const char *values[] = {buffer_string(&enabling->nodes),
-	                        flag_value(enabling->arguments, "--all-nodes") != NULL ? "[]"
-	                        : json_kind(before) == JSON_ARRAY                      ? arena_string(&arena, before)
-	                                                                               : "",
-	                        json_keep(&arena, json_get(reply.payload, "node"))};
-	reply_finish(&reply);
-	code = query_row(context, sql, values, sizeof values / sizeof *values, &row);
-	if (code == 0 && json_kind(json_at(buffer_slice(&row), 0)) == JSON_STRING)
-		code = error_set(&context->error, ERR_NOT_FOUND,
+	int code = ingress_ask(node, REQUEST(status, Status, NO_FIELDS));
+	if (code == 0)
+		code = ingress_ask(node, SQL(INGRESS_CHOOSE_NODES, buffer_string(&enabling->nodes), kept,
+		                             json_keep(arena, json_get(node->response, "node"))));
+	if (code == 0 && json_kind(ingress_cell(node, 0)) == JSON_STRING)
+		return error_set(node->error, ERR_NOT_FOUND,
 		                 "there is no node named \"%s\"; see `clusterctl node list`",
-		                 row_text(&row, 0, &enabling->nodes));
-	row_text(&row, 1, &enabling->nodes);
-	buffer_finish(&row);
-	arena_finish(&arena);
+		                 json_keep(arena, ingress_cell(node, 0)));
+	json_text(ingress_cell(node, 1), &enabling->nodes);
 	return code;
 }
 
 /* Such a node would pass its health check, and fail every request for the job. */
 static int check_networks(struct enabling *enabling)
 {
-	struct arena arena = {0};
-	struct reply reply;
-	int code = find_unreachable(enabling->context, buffer_slice(&enabling->nodes), &reply);
-	if (code != 0)
+	struct ingress_node *node = enabling->node;
+	struct arena *arena = &enabling->context->arena;
+	int code = ingress_ask_with_members(node, INGRESS_UNREACHABLE, buffer_slice(&enabling->nodes));
+	if (code != 0 || json_count(node->response) == 0)
 		return code;
-	struct slice row = json_at(reply.payload, 0);
-	if (json_kind(row) == JSON_ARRAY)
-		code = error_set(
-			&enabling->context->error, ERR_CONFLICT,
-			"node %s cannot join private networks, so it would not reach job %s; see `clusterctl doctor`",
-			json_keep(&arena, json_at(row, 1)), json_keep(&arena, json_at(row, 0)));
-	arena_finish(&arena);
-	reply_finish(&reply);
-	return code;
+	return error_set(node->error, ERR_CONFLICT,
+	                 "node %s cannot join private networks, so it would not reach job %s; see `clusterctl doctor`",
+	                 json_keep(arena, ingress_cell(node, 1)), json_keep(arena, ingress_cell(node, 0)));
 }
 
 /* --- the secrets --- */
@@ -220,25 +205,24 @@ static void write_settings(struct enabling *enabling)
 
 static int store_secrets(struct enabling *enabling)
 {
-	struct context *context = enabling->context;
+	struct ingress_node *node = enabling->node;
 	struct ingress_table *table = &enabling->table;
 	struct slice settings = buffer_slice(&enabling->settings);
 	struct buffer account = BUFFER_EMPTY;
 	struct buffer value = BUFFER_EMPTY;
-	int code = table_secret(table, SETTINGS, "") == NULL ? import_volume(context, settings, enabling->temporary)
-	                                                     : 0;
+	int code = table_secret(table, SETTINGS, "") == NULL ? import_volume(node, settings, enabling->temporary) : 0;
 	if (code == 0)
-		code = table_query(context, table);
+		code = table_query(node, table);
 	if (code == 0 && table_value(table, AUTHORITY, "").size == 0 && keys_sign(SLICE(""), NULL, &value))
-		code = secret_store(context, AUTHORITY, "", buffer_slice(&value));
+		code = secret_store(node, AUTHORITY, "", buffer_slice(&value));
 	buffer_clear(&value);
 	keys_create_account(&value);
 	if (code == 0 && enabling->email != NULL &&
 	    table_value(table, ACCOUNT, json_get_text(settings, "account", &account)).size == 0)
-		code = secret_store(context, ACCOUNT, buffer_string(&account), buffer_slice(&value));
+		code = secret_store(node, ACCOUNT, buffer_string(&account), buffer_slice(&value));
 	buffer_finish(&value);
 	buffer_finish(&account);
-	return code != 0 ? code : secret_store(context, SETTINGS, "", settings);
+	return code != 0 ? code : secret_store(node, SETTINGS, "", settings);
 }
 
 /* --- the jobs --- */
@@ -246,12 +230,10 @@ static int store_secrets(struct enabling *enabling)
 /* Waits for the end of the job, so that its ports are free afterwards. */
 static int stop_job(struct context *context, const char *name, const char *type)
 {
-	static const char sql[] =
-		"SELECT id FROM job WHERE name = ?1 AND type GLOB ?2 AND parent IS NULL AND finished_ms IS NULL";
 	const char *values[] = {name, type};
 	struct buffer row = BUFFER_EMPTY;
 	int code = EXIT_DONE;
-	if (query_row(context, sql, values, 2, &row) != 0)
+	if (query_row(context, ACTIVE_JOB_OF_TYPE, values, 2, &row) != 0)
 		code = report(context);
 	else if (row.size == 0 && strcmp(type, "*") == 0)
 		fprintf(stderr, "clusterctl: the ingress is not enabled\n");
@@ -260,7 +242,7 @@ static int stop_job(struct context *context, const char *name, const char *type)
 	struct waiting waiting = {.context = context, .interval = POLL_MS};
 	while (code == EXIT_DONE && row.size != 0) {
 		code = wait_more(&waiting, "Caddy is still stopping");
-		if (code == EXIT_DONE && query_row(context, sql, values, 2, &row) != 0)
+		if (code == EXIT_DONE && query_row(context, ACTIVE_JOB_OF_TYPE, values, 2, &row) != 0)
 			code = report(context);
 	}
 	buffer_finish(&row);
@@ -269,26 +251,24 @@ static int stop_job(struct context *context, const char *name, const char *type)
 
 /* Approves exactly the versions that it has registered. If another one is run in their place, strict nodes refuse it.
  * The registry keeps an existing version whose fingerprint is equal, and that could be forged, so the text is compared. */
-static int approve(struct enabling *enabling, const char *text, struct slice registered)
+static int approve(struct enabling *enabling, struct slice text, struct slice registered)
 {
-	static const char sql[] = "SELECT name || '@' || version FROM process"
-				  " WHERE name = ?1 ->> 'name' AND version = ?1 ->> 'version' AND instr(?2, source)";
-	struct arena arena = {0};
-	struct buffer row = BUFFER_EMPTY;
-	struct buffer name = BUFFER_EMPTY;
-	int code = 0;
-	JSON_EACH (job, json_get(registered, "processes")) {
-		buffer_clear(&row);
-		if (code == 0)
-			code = query_row(enabling->context, sql, (const char *[]){arena_string(&arena, job), text}, 2,
-			                 &row);
-		if (code == 0 && row.size != 0)
-			code = secret_store(enabling->context, INGRESS_APPROVAL, row_text(&row, 0, &name),
+	struct ingress_node *node = enabling->node;
+	struct arena *arena = &enabling->context->arena;
+	struct source source = {.text = text};
+	struct diagnostics diagnostics = {0};
+	struct syntax syntax = {0};
+	int code = parser_parse(&source, 1, &syntax, &diagnostics, node->error);
+	for (uint32_t i = 0; code == 0 && i < syntax.files[0].declaration_count; i++) {
+		code = ingress_ask(node,
+		                   SQL(REGISTERED_WITH_SOURCE, arena_string(arena, json_get(registered, "processes")),
+		                       arena_string(arena, span_text(syntax.files[0].declarations[i].span))));
+		if (code == 0 && json_count(node->response) != 0)
+			code = secret_store(node, INGRESS_APPROVAL, json_keep(arena, ingress_cell(node, 0)),
 			                    SLICE("approved"));
 	}
-	buffer_finish(&name);
-	buffer_finish(&row);
-	arena_finish(&arena);
+	syntax_finish(&syntax);
+	diagnostics_finish(&diagnostics);
 	return code;
 }
 
@@ -319,7 +299,7 @@ static int register_jobs(struct enabling *enabling)
 	if (code == 0)
 		code = register_text(context, path, buffer_slice(&text), REGISTRATION_ONLY, &answer);
 	if (code == 0)
-		code = approve(enabling, buffer_string(&text), buffer_slice(&answer));
+		code = approve(enabling, buffer_slice(&text), buffer_slice(&answer));
 	buffer_clear(&answer);
 	if (code == 0)
 		code = register_text(context, path, buffer_slice(&text), REGISTRATION_RUN, &answer);
@@ -335,17 +315,10 @@ static int register_jobs(struct enabling *enabling)
 /* A rollout can complete without a node that is down or cut off. Returns an exit code. */
 static int print_listeners(const struct enabling *enabling)
 {
-	static const char sql[] =
-		"SELECT up, group_concat(name, ', ') FROM (SELECT value ->> 'name' AS name,"
-		" max(value ->> 'state' = 'alive'"
-		" AND value ->> 'name' IN (SELECT node FROM endpoint WHERE job = '" INGRESS_JOB "')) AS up"
-		" FROM json_each(?1) WHERE value ->> 'state' <> 'left' GROUP BY 1)"
-		" WHERE ?2 = '[]' OR name IN (SELECT value FROM json_each(?2)) GROUP BY up ORDER BY up DESC";
 	struct buffer names = BUFFER_EMPTY;
-	struct reply reply;
-	if (query_members(enabling->context, sql, buffer_slice(&enabling->nodes), &reply) != 0)
+	if (ingress_ask_with_members(enabling->node, INGRESS_LISTENERS, buffer_slice(&enabling->nodes)) != 0)
 		return report(enabling->context);
-	JSON_EACH (row, reply.payload) {
+	JSON_EACH (row, enabling->node->response) {
 		json_text(json_at(row, 1), &names);
 		if (json_number(json_at(row, 0)) != 0)
 			fprintf(stderr, "Caddy listens on ports %u and %u of %s.\n", enabling->http_port,
@@ -355,7 +328,6 @@ static int print_listeners(const struct enabling *enabling)
 			        buffer_string(&names));
 	}
 	fputs("See: clusterctl ingress status\n", stderr);
-	reply_finish(&reply);
 	buffer_finish(&names);
 	return EXIT_DONE;
 }
@@ -386,14 +358,15 @@ static int run_jobs(struct enabling *enabling)
 static int enable(struct enabling *enabling)
 {
 	struct context *context = enabling->context;
-	if (table_query(context, &enabling->table) != 0 || choose_nodes(enabling) != 0 || check_networks(enabling) != 0)
+	if (table_query(enabling->node, &enabling->table) != 0 || choose_nodes(enabling) != 0 ||
+	    check_networks(enabling) != 0)
 		return report(context);
 	write_settings(enabling);
 	if (store_secrets(enabling) != 0)
 		return report(context);
 	int code = run_jobs(enabling);
 	struct slice before = table_value(&enabling->table, SETTINGS, "");
-	if (code == EXIT_FAILED && before.size != 0 && secret_store(context, SETTINGS, "", before) != 0)
+	if (code == EXIT_FAILED && before.size != 0 && secret_store(enabling->node, SETTINGS, "", before) != 0)
 		report(context); /* A failed update is reverted, and so are its settings. */
 	return code == EXIT_DONE && enabling->email == NULL ? stop_job(context, ISSUER_JOB, "service") : code;
 }
@@ -408,7 +381,7 @@ int run_ingress_enable(struct context *context, const struct arguments *argument
 	if (fault != NULL || !check_text(enabling.program, "--caddy"))
 		return EXIT_USAGE;
 	int code = root == NULL || read_acme_root(root, &enabling.acme_root, &context->error) == 0
-	                   ? need_client(context)
+	                   ? need_ingress_node(context, &enabling.node)
 	                   : report(context);
 	enabling.temporary = mem_format("%s/ingress.XXXXXX", getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/tmp");
 	if (code == EXIT_DONE && mkdtemp(enabling.temporary) == NULL) {

@@ -1,11 +1,11 @@
 /* Lets `ingress status` describe an ingress of release 0.4 that has not been upgraded. A command beside its Caddy reads
  * the certificates and the log of orders, and they go into the table in place of secrets. */
-#include "ingress.h"
+#include "support.h"
 
 #include "jobs/exec.h"
-#include "jobs/job_query.h"
 
 #include "base/memory.h"
+#include "queries/ingress.h"
 
 #include <errno.h>
 #include <sys/mman.h>
@@ -45,23 +45,19 @@ static void take_output(struct ingress_table *table, FILE *output)
 	buffer_finish(&host);
 }
 
-int old_ingress_read(struct context *context, struct ingress_table *table, bool authority)
+int old_ingress_read(struct context *context, struct ingress_node *node, struct ingress_table *table, bool authority)
 {
-	static const char sql[] = "SELECT a.id, a.node FROM job AS j JOIN allocation AS a ON a.job = j.id"
-				  " WHERE j.name = '" INGRESS_JOB "' AND a.finished_ms IS NULL AND a.state = 'running'";
-	struct buffer row = BUFFER_EMPTY;
 	table->old = true;
-	if (table_query(context, table) != 0 || query_row(context, sql, NULL, 0, &row) != 0)
+	if (table_query(node, table) != 0 || ingress_ask(node, SQL(INGRESS_RUNNING_TASKS)) != 0)
 		return report(context);
 	const struct exec_call call = {
-		.allocation = (uint64_t)row_number(&row, 0),
-		.node = (uint64_t)row_number(&row, 1),
+		.allocation = (uint64_t)json_number(ingress_cell(node, 0)),
+		.node = (uint64_t)json_number(ingress_cell(node, 1)),
 		.argv = (const char *[]){"sh", "-c", authority ? print_root : print_hosts},
 		.argc = 3,
 		.input = -1,
 		.output = memfd_create("output", MFD_CLOEXEC),
 	};
-	buffer_finish(&row);
 	FILE *output = fdopen(call.output, "r");
 	if (output == NULL) {
 		error_set(&context->error, ERR_IO, "cannot create a file in memory: %s", strerror(errno));

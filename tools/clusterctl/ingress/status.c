@@ -1,225 +1,34 @@
-/* `clusterctl ingress status`, and the periodic check whose failure is the problem `certificate`. */
-#include "ingress.h"
+/* `clusterctl ingress status`. */
+#include "support.h"
 
-#include "jobs/job_query.h"
+#include "queries/ingress.h"
 
-#include "base/json_writer.h"
-#include "base/memory.h"
-#include "coordinator/problems/rules.h"
-
-#include <time.h>
-
-#define WARNING_PART 6 /* of its life is left when a certificate should long have been renewed */
-#define LIST_SIZE 100  /* after this many bytes, further hosts are only counted */
-
-/* For a local name, that of the authority, since each node signs its own as needed. */
-static struct slice certificate_of(const struct ingress_table *table, const char *host)
-{
-	enum certificate_source source = table_source(table, host);
-	return source == FROM_UPLOAD  ? table_upload(table, host)
-	       : source == FROM_LOCAL ? table_value(table, AUTHORITY, "")
-	       : source == FROM_ACME  ? table_value(table, ISSUED, host)
-	                              : SLICE("");
-}
-
-/* Why the host has no certificate, or no new one. The result is empty if nothing has failed. */
-static const char *find_reason(const struct ingress_table *table, const char *host, struct buffer *ret_reason)
-{
-	enum certificate_source source = table_source(table, host);
-	json_get_text(source == FROM_ACME ? table_value(table, ATTEMPT, host) : SLICE(""), "error", ret_reason);
-	if (source == FROM_NOWHERE && host_is_valid(host))
-		buffer_append_string(ret_reason, "a wildcard needs a certificate from `clusterctl ingress upload`");
-	if (source == FROM_UPLOAD && keys_time_left(table_upload(table, host), WARNING_PART) < wall_time())
-		buffer_append_string(ret_reason, "the uploaded certificate is near or past its end; upload a new one");
-	return buffer_string(ret_reason);
-}
-
-/* Lists the hosts without a good certificate. Returns the first for which there is a reason, or else the first, or NULL. */
-static const char *list_hosts(const struct ingress_table *table, struct buffer *out, struct buffer *ret_reason)
-{
-	const char *chosen = NULL;
-	size_t more = 0;
-	for (const struct ingress_route *route = table->hosts; route != NULL; route = route->hh.next) {
-		struct slice certificate = certificate_of(table, route->host);
-		if (!host_is_valid(route->host) || keys_time_left(certificate, WARNING_PART) > wall_time())
-			continue;
-		if ((ret_reason->size == 0 && *find_reason(table, route->host, ret_reason) != '\0') || chosen == NULL)
-			chosen = route->host;
-		time_t end = (time_t)(keys_time_left(certificate, 0) / 1000);
-		char date[32];
-		strftime(date, sizeof date, "%F %R UTC", gmtime(&end));
-		if (out->size > LIST_SIZE)
-			more++;
-		else if (end == 0)
-			buffer_format(out, "%s has no certificate; ", route->host);
-		else
-			buffer_format(out, "the certificate of %s ends on %s; ", route->host, date);
-	}
-	if (more > 0)
-		buffer_format(out, "other such hosts: %zu; ", more);
-	return chosen;
-}
-
-/* Prints one line, which rule_failed_run splits into the problem's cause and remedy. */
-int task_check(struct ingress_task *task)
-{
-	const struct ingress_table *table = &task->table;
-	struct buffer reason = BUFFER_EMPTY;
-	struct buffer cause = BUFFER_EMPTY;
-	if (table_query(task->context, &task->table) != 0)
-		return report(task->context);
-	const char *host = list_hosts(table, &cause, &reason);
-	const struct ingress_route *taken = table->routes;
-	while (taken < table->routes + table->route_count && taken->taken_by == NULL)
-		taken++;
-	bool duplicate = taken < table->routes + table->route_count;
-	if (duplicate)
-		buffer_format(&cause, "the route %s%s of job %s is not served, because job %s has it; ", taken->host,
-		              taken->path, taken->job, taken->taken_by);
-	if (reason.size > 0) { /* A long reason loses its start, where Caddy says what it was doing. */
-		buffer_format(&cause, "for %s: ", host);
-		size_t room = cause.size + strlen("...") < PROBLEM_CAUSE_MAX
-		                      ? PROBLEM_CAUSE_MAX - cause.size - strlen("...")
-		                      : 0;
-		buffer_format(&cause, "%s%s; ", reason.size > room ? "..." : "",
-		              buffer_string(&reason) + (reason.size > room ? reason.size - room : 0));
-	}
-	for (size_t i = 0; i < cause.size; i++)
-		cause.data[i] = cause.data[i] == '\n' ? ' ' : cause.data[i];
-	int code = cause.size > 0 ? EXIT_FAILED : EXIT_DONE;
-	if (code == EXIT_FAILED)
-		fprintf(stderr, "clusterctl: %.*s" CERTIFICATES_REMEDY "%s%sSee: clusterctl ingress status\n",
-		        (int)(cause.size - 2 < PROBLEM_CAUSE_MAX ? cause.size - 2 : PROBLEM_CAUSE_MAX), cause.data,
-		        host == NULL ? ""
-		        : table_source(table, host) == FROM_ACME
-		                ? "Check that each name is public and leads to port 80 of the ingress. To order again "
-		                  "at once, repeat `clusterctl ingress enable`. "
-		                : "Supply a certificate with `clusterctl ingress upload`. ",
-		        duplicate ? "Remove the duplicate route from one of the jobs. " : "");
-	buffer_finish(&cause);
-	buffer_finish(&reason);
-	return code;
-}
-
-/* --- the report --- */
-
-static void write_certificate(struct json_writer *json, struct slice text, const char *otherwise)
-{
-	char issuer[128] = "";
-	X509 *certificate = keys_certificate(text);
-	if (certificate == NULL) {
-		json_write_string(json, "certificate", otherwise);
-		json_write_null(json, "issuer");
-		json_write_null(json, "expires_ms");
-		return;
-	}
-	X509_NAME_get_text_by_NID(X509_get_issuer_name(certificate), NID_commonName, issuer, sizeof issuer);
-	msec end = keys_time_left(text, 0);
-	json_write_string(json, "certificate", end >= wall_time() ? "valid" : "expired");
-	json_write_string(json, "issuer", issuer);
-	json_write_int(json, "expires_ms", end);
-	X509_free(certificate);
-}
-
-static void write_route(struct json_writer *json, const struct ingress_table *table, const struct ingress_route *route,
-                        struct slice unreachable)
-{
-	struct buffer reason = BUFFER_EMPTY;
-	struct buffer problem = BUFFER_EMPTY;
-	bool failed = *find_reason(table, route->host, &reason) != '\0';
-	if (route->host[0] != '\0' && !host_is_valid(route->host))
-		buffer_append_string(&problem, "not served: a host cannot begin with a dot, or have two in a row");
-	else if (route->taken_by != NULL)
-		buffer_format(&problem, "not served: job %s has the same route", route->taken_by);
-	else if (failed)
-		buffer_append_slice(&problem, buffer_slice(&reason));
-	else if (route->upstreams == NULL && route->redirect[0] == '\0')
-		buffer_append_string(&problem, route->idle
-		                                       ? "no version of the job that has this route has a healthy task"
-		                                       : "the job has no healthy task");
-	JSON_EACH (row, unreachable) {
-		if (problem.size == 0 && route->upstreams != NULL && json_is(json_at(row, 0), route->job))
-			buffer_format(
-				&problem,
-				"not served by node %s, which cannot join private networks; see `clusterctl doctor`",
-				json_text(json_at(row, 1), &reason));
-	}
-	json_begin_object(json, NULL);
-	json_write_string(json, "host", route->host[0] != '\0' ? route->host : "*");
-	json_write_string(json, "path", route->path);
-	json_write_string(json, "job", route->job);
-	json_write_uint(json, "tasks", route->upstreams != NULL ? route->upstreams->count : 0);
-	write_certificate(json, certificate_of(table, route->host),
-	                  !host_is_valid(route->host) ? "none"
-	                  : failed                    ? "failed"
-	                                              : "pending");
-	json_write_string(json, "problem", problem.size > 0 ? buffer_string(&problem) : NULL);
-	json_end_object(json);
-	buffer_finish(&problem);
-	buffer_finish(&reason);
-}
-
-int query_members(struct context *context, const char *sql, struct slice nodes, struct reply *ret_reply)
-{
-	struct reply members;
-	int code = try_ask(context, REQUEST(members, Members, NO_FIELDS), &members);
-	if (code != 0)
-		return code;
-	char *list = mem_format("%.*s", SLICE_ARGS(nodes));
-	const char *values[] = {members.payload.data, list};
-	code = try_ask(context, QUERY(sql, values, 2), ret_reply);
-	mem_free(list);
-	reply_finish(&members);
-	return code;
-}
-
-int find_unreachable(struct context *context, struct slice nodes, struct reply *ret_reply)
-{
-	static const char sql[] =
-		"SELECT s.job, min(m.value ->> 'name') FROM json_each(?1) AS m, network_service AS s"
-		" WHERE m.value ->> 'network' = 'unavailable'"
-		" AND s.job IN (SELECT job FROM route WHERE redirect IS NULL)"
-		" AND (?2 = '[]' OR m.value ->> 'name' IN (SELECT value FROM json_each(?2))) GROUP BY 1";
-	return query_members(context, sql, nodes, ret_reply);
-}
-
-static int print_routes(struct context *context, const struct ingress_table *table)
+static int print_routes(struct context *context, struct ingress_node *node, const struct ingress_table *table)
 {
 	struct buffer out = BUFFER_EMPTY;
-	struct json_writer json = {.out = &out};
-	struct reply reply = {.payload = SLICE("[]")};
-	if (!table->old && find_unreachable(context, json_get(table_value(table, SETTINGS, ""), "nodes"), &reply) != 0)
+	if (!table->old && ingress_ask_with_members(node, INGRESS_UNREACHABLE,
+	                                            json_get(table_value(table, SETTINGS, ""), "nodes")) != 0)
 		return report(context);
-	json_begin_array(&json, NULL);
-	for (size_t i = 0; i < table->route_count; i++)
-		write_route(&json, table, &table->routes[i], reply.payload);
-	json_end_array(&json);
+	ingress_describe_routes(table, table->old ? SLICE("[]") : node->response, &out);
 	if (table->route_count == 0 && context->form == OUTPUT_TABLE)
 		fprintf(stderr, "No job has a route. Add one: route = {host: \"shop.example.com\", port: \"http\"}\n");
 	else
 		output_objects_report(context->form, buffer_slice(&out), stdout);
-	reply_finish(&reply);
 	buffer_finish(&out);
 	return EXIT_DONE;
 }
 
 /* Returns an exit code. `ret_old`: it is the ingress of release 0.4. */
-static int check_running(struct context *context, bool *ret_old)
+static int check_running(struct context *context, struct ingress_node *node, bool *ret_old)
 {
-	static const char sql[] = "SELECT type = 'service', EXISTS (SELECT 1 FROM allocation WHERE job = job.id"
-				  " AND finished_ms IS NULL AND state = 'running') FROM job WHERE name = '" INGRESS_JOB
-				  "' AND finished_ms IS NULL";
-	struct buffer row = BUFFER_EMPTY;
-	int code = query_row(context, sql, NULL, 0, &row) == 0 ? EXIT_DONE : report(context);
-	if (code == EXIT_DONE && row_number(&row, 1) == 0) {
-		fputs(row.size == 0 ? "clusterctl: the ingress is not enabled\nSee: clusterctl ingress enable --help\n"
-		                    : "clusterctl: Caddy is not running\nSee: clusterctl job status " INGRESS_JOB "\n",
-		      stderr);
-		code = EXIT_FAILED;
-	}
-	*ret_old = row_number(&row, 0) != 0;
-	buffer_finish(&row);
-	return code;
+	if (ingress_ask(node, SQL(INGRESS_STATE)) != 0)
+		return report(context);
+	*ret_old = json_number(ingress_cell(node, 0)) != 0;
+	if (json_count(node->response) == 0)
+		return FAIL_WITH(EXIT_FAILED, "the ingress is not enabled\nSee: clusterctl ingress enable --help");
+	if (json_number(ingress_cell(node, 1)) == 0)
+		return FAIL_WITH(EXIT_FAILED, "Caddy is not running\nSee: clusterctl job status " INGRESS_JOB);
+	return EXIT_DONE;
 }
 
 int run_ingress_status(struct context *context, const struct arguments *arguments)
@@ -228,15 +37,16 @@ int run_ingress_status(struct context *context, const struct arguments *argument
 	struct buffer root = BUFFER_EMPTY;
 	bool wants_root = flag_value(arguments, "--root-certificate") != NULL;
 	bool old = false;
-	int code = need_client(context);
+	struct ingress_node *node;
+	int code = need_ingress_node(context, &node);
 	if (code == EXIT_DONE)
-		code = check_running(context, &old);
+		code = check_running(context, node, &old);
 	if (code == EXIT_DONE && old)
-		code = old_ingress_read(context, &table, wants_root);
-	else if (code == EXIT_DONE && table_query(context, &table) != 0)
+		code = old_ingress_read(context, node, &table, wants_root);
+	else if (code == EXIT_DONE && table_query(node, &table) != 0)
 		code = report(context);
 	if (code == EXIT_DONE && !wants_root)
-		code = print_routes(context, &table);
+		code = print_routes(context, node, &table);
 	else if (code == EXIT_DONE && keys_copy_certificates(table_value(&table, AUTHORITY, ""), &root) > 0)
 		fputs(buffer_string(&root), stdout);
 	buffer_finish(&root);

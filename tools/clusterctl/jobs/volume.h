@@ -4,8 +4,6 @@
 
 #include "command.h"
 
-#define VOLUME_ACTION(name) CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_##name
-
 /* The id of the node that the client is connected to, or 0 with a message in the context. */
 uint64_t volume_own_node(struct context *context);
 /* Prints how to remove the directories that live nodes still have of a deleted volume, or of all of the job's

@@ -1,4 +1,4 @@
-/* The query for all that the ingress (tools/clusterctl/ingress) needs to know. Its tasks get the result through
+/* The query for all that the ingress (src/ingress) needs to know. Its tasks get the result through
  * ingress_table() in a template. The result is one JSON text:
  *
  *   {"routes": [[HOST, PATH, REDIRECT, JOB, PORT, IDLE]…], "upstreams": [[PORT, ["ADDRESS:NUMBER"…]]…],

@@ -2,12 +2,11 @@
  *
  * An attempt is stored before it begins, and removed after its certificate has been stored. So whatever ends the issuer,
  * it loses at most the order in progress, and its successor waits before it repeats that. */
-#include "ingress.h"
-
-#include "jobs/job_query.h"
+#include "ingress/ingress.h"
 
 #include "base/json_writer.h"
 #include "base/memory.h"
+#include "queries/ingress.h"
 
 #include <signal.h>
 #include <stdlib.h>
@@ -21,7 +20,7 @@
 #define REASON_SIZE_MAX 1000
 #define RENEWAL_PART 3 /* of its life is left when a certificate is renewed */
 
-int store_issued(struct context *context, struct slice settings, const char *directory, const char *host)
+int store_issued(struct ingress_node *node, struct slice settings, const char *directory, const char *host)
 {
 	struct buffer path = BUFFER_EMPTY;
 	struct buffer value = BUFFER_EMPTY;
@@ -32,8 +31,8 @@ int store_issued(struct context *context, struct slice settings, const char *dir
 	bool found = ingress_read_file(buffer_string(&path), ".crt", &value);
 	buffer_append_char(&value, '\n');
 	int code = found && ingress_read_file(buffer_string(&path), ".key", &value)
-	                   ? secret_store(context, ISSUED, host, buffer_slice(&value))
-	                   : error_set(&context->error, ERR_NOT_FOUND, "Caddy has not stored the certificate");
+	                   ? secret_store(node, ISSUED, host, buffer_slice(&value))
+	                   : error_set(node->error, ERR_NOT_FOUND, "Caddy has not stored the certificate");
 	buffer_finish(&value);
 	buffer_finish(&path);
 	return code;
@@ -57,7 +56,7 @@ static int store_attempt(struct ingress_task *task, const char *host, struct sli
 	json_write_slice(&json, "error",
 	                 (struct slice){reason.data, reason.size < REASON_SIZE_MAX ? reason.size : REASON_SIZE_MAX});
 	json_end_object(&json);
-	int code = secret_store(task->context, ATTEMPT, host, buffer_slice(&text));
+	int code = secret_store(task->node, ATTEMPT, host, buffer_slice(&text));
 	buffer_finish(&text);
 	return code;
 }
@@ -106,7 +105,7 @@ static enum outcome read_outcome(bool exited, struct buffer *ret_reason)
 /* With a key but no registration, Caddy registers the key, and the authority answers with its account if it has one. */
 static int start_order(struct ingress_task *task, struct slice settings, const char *host)
 {
-	struct error *error = &task->context->error;
+	struct error *error = task->node->error;
 	struct buffer account = BUFFER_EMPTY;
 	struct buffer text = BUFFER_EMPTY;
 	const char *port = getenv("CLUSTERD_PORT_SOLVER");
@@ -131,8 +130,8 @@ static int start_order(struct ingress_task *task, struct slice settings, const c
 static enum outcome await_order(struct ingress_task *task, struct buffer *ret_reason)
 {
 	enum outcome outcome = PENDING;
-	msec deadline = client_clock(task->context->client) + ORDER_MS;
-	while (outcome == PENDING && client_clock(task->context->client) < deadline) {
+	msec deadline = loop_now(task->node->loop) + ORDER_MS;
+	while (outcome == PENDING && loop_now(task->node->loop) < deadline) {
 		task_pause(task,
 		           POLL_MS); /* also when it is to stop, since the order may end within the grace period */
 		outcome = read_outcome(task->caddy == 0, ret_reason);
@@ -147,7 +146,7 @@ static enum outcome await_order(struct ingress_task *task, struct buffer *ret_re
 
 static int order(struct ingress_task *task, const char *host)
 {
-	struct context *context = task->context;
+	struct ingress_node *node = task->node;
 	struct slice settings = table_value(&task->table, SETTINGS, "");
 	struct buffer reason = BUFFER_EMPTY;
 	int code = store_attempt(task, host, slice_of(json_get_text(attempt_of(&task->table, host), "error", &reason)));
@@ -155,9 +154,9 @@ static int order(struct ingress_task *task, const char *host)
 	if (code == 0)
 		code = start_order(task, settings, host);
 	if (code == 0 && await_order(task, &reason) == OBTAINED) {
-		while ((code = store_issued(context, settings, ".", host)) != 0 && code != ERR_NOT_FOUND &&
+		while ((code = store_issued(node, settings, ".", host)) != 0 && code != ERR_NOT_FOUND &&
 		       !task->stopping) {
-			fprintf(stderr, "cannot store the certificate of %s yet: %s\n", host, context->error.text);
+			fprintf(stderr, "cannot store the certificate of %s yet: %s\n", host, node->error->text);
 			task_pause(task, RETRY_MS);
 		}
 		if (code == 0)
@@ -235,15 +234,10 @@ static const struct ingress_secret *find_obsolete(const struct ingress_table *ta
 /* A challenge would fail if it reached a node on which Caddy has yet to start. */
 static int order_if_served(struct ingress_task *task, const char *host)
 {
-	static const char sql[] = "SELECT 1 FROM endpoint AS e WHERE job = '" INGRESS_JOB "' AND NOT EXISTS"
-				  " (SELECT 1 FROM rollout WHERE job = e.job_id AND state = 'running')";
-	struct buffer row = BUFFER_EMPTY;
-	int code = query_row(task->context, sql, NULL, 0, &row);
-	if (code == 0 && row.size != 0)
-		code = order(task, host);
-	else
-		task_pause(task, RETRY_MS / 2);
-	buffer_finish(&row);
+	int code = ingress_ask(task->node, SQL(INGRESS_IS_SERVING));
+	if (code == 0 && json_count(task->node->response) != 0)
+		return order(task, host);
+	task_pause(task, RETRY_MS / 2);
 	return code;
 }
 
@@ -251,22 +245,22 @@ static int order_if_served(struct ingress_task *task, const char *host)
 int task_issue(struct ingress_task *task)
 {
 	while (!task->stopping) {
-		int code = table_query(task->context, &task->table);
+		int code = table_query(task->node, &task->table);
 		if (code == 0 && table_account(&task->table).size == 0)
-			code = error_set(&task->context->error, ERR_NOT_FOUND,
+			code = error_set(task->node->error, ERR_NOT_FOUND,
 			                 "there is no ACME account; run `clusterctl ingress enable`");
 		msec now = wall_time();
 		msec wake = now + json_get_number(table_value(&task->table, SETTINGS, ""), "renew_check_ms");
 		const struct ingress_secret *obsolete = code == 0 ? find_obsolete(&task->table, now) : NULL;
 		const char *host = code == 0 && obsolete == NULL ? choose_host(&task->table, now, &wake) : NULL;
 		if (obsolete != NULL)
-			code = secret_remove(task->context, obsolete->name, "");
+			code = secret_remove(task->node, obsolete->name, "");
 		else if (host != NULL)
 			code = order_if_served(task, host);
 		else if (code == 0)
 			task_pause(task, wake - now);
 		if (code != 0) {
-			report(task->context);
+			fprintf(stderr, "clusterctl: %s\n", task->node->error->text);
 			task_pause(task, 5 * RETRY_MS);
 		}
 	}

@@ -1,12 +1,10 @@
 /* The routes, upstreams and secrets of the ingress in memory, and the rules that choose a host's certificate. */
-#include "ingress.h"
-
-#include "jobs/job_query.h"
+#include "ingress/ingress.h"
 
 #include "base/memory.h"
-#include "catalog/tables/jobs/ingress_table.h"
 #include "workflow/route.h"
 #include "workflow/secret_use.h"
+#include "queries/ingress.h"
 
 #include <ctype.h>
 #include <openssl/crypto.h>
@@ -114,35 +112,31 @@ static void load_routes(struct ingress_table *table, struct slice text)
 
 /* The node decrypts the envelope, so no key travels between nodes in the clear. A secret that was encrypted under another
  * cluster secret counts as missing, and so is replaced. */
-static int fetch(struct context *context, struct ingress_secret *secret, long long stamp, bool without_key)
+static int fetch(struct ingress_node *node, struct ingress_secret *secret, long long stamp, bool without_key)
 {
-	struct buffer row = BUFFER_EMPTY;
 	struct buffer hex = BUFFER_EMPTY;
-	struct reply reply;
 	long size = 0;
 	char *name = mem_format(INGRESS_SECRET_PREFIX "%s", secret->name);
-	int code = query_row(context, "SELECT hex(envelope) FROM secret WHERE name = ?1", (const char *[]){name}, 1,
-	                     &row);
-	char *envelope = code == 0 && row.size != 0 ? (char *)OPENSSL_hexstr2buf(row_text(&row, 0, &hex), &size) : NULL;
+	int code = ingress_ask(node, SQL(SECRET_ENVELOPE, name));
+	char *envelope = code == 0 && json_count(node->response) != 0
+	                         ? (char *)OPENSSL_hexstr2buf(json_text(ingress_cell(node, 0), &hex), &size)
+	                         : NULL;
 	if (envelope != NULL)
-		code = client_ask(
-			context->client,
-			REQUEST(open_ingress_secret, OpenIngressSecret, .name = name, .without_key = without_key),
-			(struct slice){envelope, (size_t)size}, &reply, &context->error);
+		code = node->send(
+			node, REQUEST(open_ingress_secret, OpenIngressSecret, .name = name, .without_key = without_key),
+			(struct slice){envelope, (size_t)size});
 	if (envelope != NULL && code == 0) {
 		buffer_clear(&secret->value);
-		buffer_append_slice(&secret->value, reply.payload);
+		buffer_append_slice(&secret->value, node->response);
 		secret->stamp = stamp;
 		secret->renewal_ms = 0;
-		reply_finish(&reply);
 	} else if (code == ERR_INVALID) {
-		fprintf(stderr, "clusterctl: warning: %s\n", context->error.text);
+		fprintf(stderr, "clusterctl: warning: %s\n", node->error->text);
 		code = 0;
 	}
 	OPENSSL_free(envelope);
 	mem_free(name);
 	buffer_finish(&hex);
-	buffer_finish(&row);
 	return code;
 }
 
@@ -172,10 +166,10 @@ struct ingress_secret *table_add_secret(struct ingress_table *table, const char 
 	return secret;
 }
 
-int table_load(struct context *context, struct ingress_table *table, struct slice text)
+int table_load(struct ingress_node *node, struct ingress_table *table, struct slice text)
 {
 	struct buffer name = BUFFER_EMPTY;
-	int code = json_check(text, &context->error);
+	int code = json_check(text, node->error);
 	if (code != 0)
 		return code;
 	load_routes(table, text);
@@ -183,27 +177,20 @@ int table_load(struct context *context, struct ingress_table *table, struct slic
 		struct ingress_secret *secret = table_add_secret(table, json_text(json_at(row, 0), &name), "");
 		secret->listed = true;
 		if (code == 0 && secret->stamp != json_number(json_at(row, 1)))
-			code = fetch(context, secret, json_number(json_at(row, 1)), table->without_keys);
+			code = fetch(node, secret, json_number(json_at(row, 1)), table->without_keys);
 	}
 	drop_unlisted(table);
 	buffer_finish(&name);
 	return code;
 }
 
-/* The ingress of release 0.4 serves the routes of the newest version, from the tasks of all versions. */
-#define OLD_ROUTES                                                                                                    \
-	"WITH rollout AS (SELECT * FROM main.rollout WHERE 0), endpoint AS (SELECT job, job_id, allocation, address," \
-	" port_name, port, (SELECT version FROM job WHERE id = job_id) AS version FROM main.endpoint) "
-
-int table_query(struct context *context, struct ingress_table *table)
+int table_query(struct ingress_node *node, struct ingress_table *table)
 {
-	struct buffer row = BUFFER_EMPTY;
 	struct buffer text = BUFFER_EMPTY;
-	int code = query_row(context, table->old ? OLD_ROUTES INGRESS_TABLE_SQL : INGRESS_TABLE_SQL, NULL, 0, &row);
+	int code = ingress_ask(node, SQL(table->old ? INGRESS_OLD_TABLE : INGRESS_TABLE_SQL));
 	if (code == 0)
-		code = table_load(context, table, slice_of(row_text(&row, 0, &text)));
+		code = table_load(node, table, slice_of(json_text(ingress_cell(node, 0), &text)));
 	buffer_finish(&text);
-	buffer_finish(&row);
 	return code;
 }
 
@@ -213,19 +200,18 @@ void ingress_table_finish(struct ingress_table *table)
 	drop_unlisted(table);
 }
 
-int secret_store(struct context *context, const char *kind, const char *host, struct slice value)
+int secret_store(struct ingress_node *node, const char *kind, const char *host, struct slice value)
 {
 	char *name = mem_format(INGRESS_SECRET_PREFIX "%s%s", kind, host);
-	int code = client_ask(context->client, REQUEST(put_secret, PutSecret, .name = name), value, NULL,
-	                      &context->error);
+	int code = node->send(node, REQUEST(put_secret, PutSecret, .name = name), value);
 	mem_free(name);
 	return code;
 }
 
-int secret_remove(struct context *context, const char *kind, const char *host)
+int secret_remove(struct ingress_node *node, const char *kind, const char *host)
 {
 	char *name = mem_format(INGRESS_SECRET_PREFIX "%s%s", kind, host);
-	int code = try_ask(context, REQUEST(delete_secret, DeleteSecret, .name = name), NULL);
+	int code = ingress_ask(node, REQUEST(delete_secret, DeleteSecret, .name = name));
 	mem_free(name);
 	return code;
 }
@@ -291,4 +277,14 @@ enum certificate_source table_source(const struct ingress_table *table, const ch
 	for (size_t i = 0; i < sizeof reserved / sizeof *reserved && !local; i++)
 		local = strcmp(top, reserved[i]) == 0;
 	return local ? FROM_LOCAL : host[0] == '*' ? FROM_NOWHERE : FROM_ACME;
+}
+
+int ingress_ask_with_members(struct ingress_node *node, const char *sql, struct slice nodes)
+{
+	struct arena arena = {0};
+	int code = ingress_ask(node, REQUEST(members, Members, NO_FIELDS));
+	if (code == 0)
+		code = ingress_ask(node, SQL(sql, arena_string(&arena, node->response), arena_string(&arena, nodes)));
+	arena_finish(&arena);
+	return code;
 }

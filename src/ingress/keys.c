@@ -1,5 +1,5 @@
 /* Keys and certificates, with OpenSSL. Each node signs the certificates of local names itself, so they need no issuer. */
-#include "ingress.h"
+#include "ingress/ingress.h"
 
 #include <openssl/core_names.h>
 #include <openssl/pem.h>

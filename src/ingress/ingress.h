@@ -1,20 +1,22 @@
-/* What the files of the ingress share. Private to this folder.
+/* The HTTPS ingress. It is a client of a node, and runs in clusterctl, whose `ingress` commands also use its table.
  *
- * `enable` stores its settings and runs three jobs, whose tasks are `clusterctl ingress task ROLE`:
+ * `ingress enable` stores the settings and runs three jobs, whose tasks are `clusterctl ingress task ROLE`:
  *
  *   serve  on each node: runs the front Caddy, and tells it where a request goes and which certificate to use (serve.c)
  *   issue  once, fenced: runs a Caddy for each certificate that is due, and stores the result (issue.c)
  *   check  periodically: fails if a certificate is missing or about to expire, which is a problem (status.c)
  *
  * No task keeps anything on its disk. The state is in secrets that no job setting can name (workflow/secret_use.h). */
-#ifndef CLUSTERCTL_INGRESS_INGRESS_H
-#define CLUSTERCTL_INGRESS_INGRESS_H
-
-#include "ask.h"
+#ifndef CLUSTERD_INGRESS_INGRESS_H
+#define CLUSTERD_INGRESS_INGRESS_H
 
 #include "apps/ingress/caddy.h"
+#include "base/json_reader.h"
+#include "net/loop.h"
+#include "queries/request_builder.h"
 
 #include <openssl/x509.h>
+#include <stdio.h>
 #include <sys/types.h>
 #include <uthash.h>
 
@@ -29,6 +31,28 @@
 	"attempt:" /* JSON: count, time_ms and error of orders without success, and the stamp of their settings */
 
 #define DAY_MS 86400000
+
+/* The connection to a node, which the caller provides. Its loop runs during both calls. The functions that take it return
+ * 0, or an ERR_ code with its message in `error`. */
+struct ingress_node {
+	int (*send)(struct ingress_node *node, Clusterd__Wire__Request *request, struct slice payload);
+	void (*await)(struct ingress_node *node, const bool *flag, msec deadline); /* until it is set */
+	struct loop *loop;
+	struct error *error;
+	msec timeout;          /* of a request */
+	struct slice response; /* the payload of the last one */
+};
+
+static inline int ingress_ask(struct ingress_node *node, Clusterd__Wire__Request *request)
+{
+	return node->send(node, request, SLICE(""));
+}
+
+/* A column of the first row of the last query. */
+static inline struct slice ingress_cell(const struct ingress_node *node, size_t column)
+{
+	return json_at(json_at(node->response, 0), column);
+}
 
 /* --- table.c --- */
 
@@ -72,11 +96,12 @@ struct ingress_table {
 
 enum certificate_source { FROM_NOWHERE, FROM_UPLOAD, FROM_LOCAL, FROM_ACME };
 
-/* These return an ERR_ code, with its message in the context. They run the loop while they wait for the node. */
-int table_load(struct context *context, struct ingress_table *table, struct slice text); /* INGRESS_TABLE_SQL */
-int table_query(struct context *context, struct ingress_table *table);
-int secret_store(struct context *context, const char *kind, const char *host, struct slice value);
-int secret_remove(struct context *context, const char *kind, const char *host);
+/* Runs a query with the members as ?1, and the JSON array `nodes` as ?2. */
+int ingress_ask_with_members(struct ingress_node *node, const char *sql, struct slice nodes);
+int table_load(struct ingress_node *node, struct ingress_table *table, struct slice text); /* INGRESS_TABLE_SQL */
+int table_query(struct ingress_node *node, struct ingress_table *table);
+int secret_store(struct ingress_node *node, const char *kind, const char *host, struct slice value);
+int secret_remove(struct ingress_node *node, const char *kind, const char *host);
 
 struct ingress_secret *table_add_secret(struct ingress_table *table, const char *kind, const char *host); /* or find */
 void ingress_table_finish(struct ingress_table *table);
@@ -105,7 +130,7 @@ msec keys_time_left(struct slice text, int part);
 /* --- task.c --- */
 
 struct ingress_task {
-	struct context *context;
+	struct ingress_node *node;
 	struct ingress_table table;
 	bool woken;   /* by any signal */
 	bool changed; /* INGRESS_TABLE_FILE has */
@@ -123,10 +148,10 @@ bool ingress_read_file(const char *path, const char *suffix, struct buffer *out)
 int ingress_write_file(const char *path, const char *suffix, struct slice content, struct error *error);
 void ingress_remove_tree(const char *path);
 
-/* The roles. These two return an ERR_ code, and the check an exit code. */
+/* Serves with these options, or issues if they are NULL, until SIGTERM. The other two are its halves. */
+int task_run(struct ingress_node *node, const char *options);
 int task_serve(struct ingress_task *task, struct slice options);
 int task_issue(struct ingress_task *task);
-int task_check(struct ingress_task *task);
 
 struct ingress_health {
 	msec reviewed_at, led_at; /* when the node was last asked for its leader, and last had one */
@@ -143,15 +168,17 @@ struct ingress_health {
 /* health.c: call it every second. It runs the loop while it waits for the node. */
 void health_review(struct ingress_health *health, struct ingress_task *task);
 
-/* status.c: rows of a routed job in a network, and one of `nodes`, a JSON array, that cannot join networks. */
-int find_unreachable(struct context *context, struct slice nodes, struct reply *ret_reply);
-/* status.c: runs a query with the members as ?1 and `nodes` as ?2. */
-int query_members(struct context *context, const char *sql, struct slice nodes, struct reply *ret_reply);
+/* status.c: the periodic check. If it fails, it prints why. */
+bool task_check(const struct ingress_table *table);
+/* status.c: appends a JSON array with an object for each route. `unreachable` has the rows of INGRESS_UNREACHABLE. */
+void ingress_describe_routes(const struct ingress_table *table, struct slice unreachable, struct buffer *out);
+/* upload.c: appends the chain and the key in these files, if Caddy can serve them. */
+int upload_read(const char *const *paths, int count, struct buffer *out, struct error *error);
+/* upload.c: stores that for each of its names, and prints those to `stored`. */
+int upload_store(struct ingress_node *node, struct slice pair, FILE *stored);
 /* issue.c: stores the certificate of a host from Caddy's storage in `directory`. ERR_NOT_FOUND: there is none. */
-int store_issued(struct context *context, struct slice settings, const char *directory, const char *host);
-/* old_status.c: fills in the table for an ingress of release 0.4, with its authority or all else. Returns an exit code. */
-int old_ingress_read(struct context *context, struct ingress_table *table, bool authority);
+int store_issued(struct ingress_node *node, struct slice settings, const char *directory, const char *host);
 /* import.c: takes over the volume of an ingress of release 0.4, if there is one. `directory` is for temporary files. */
-int import_volume(struct context *context, struct slice settings, const char *directory);
+int import_volume(struct ingress_node *node, struct slice settings, const char *directory);
 
 #endif

@@ -1,5 +1,5 @@
-/* `clusterctl ingress task`, the program of the ingress's jobs: its signals, its private directory and its Caddy. */
-#include "ingress.h"
+/* What the tasks of the ingress have in common: their signals, their private directory and their Caddy. */
+#include "ingress/ingress.h"
 
 #include "base/memory.h"
 #include "executor/files/file_io.h"
@@ -82,12 +82,12 @@ static void become_caddy(pid_t parent, const char *program, const char *log)
 	    setenv("XDG_DATA_HOME", ".", 1) == 0 && setenv("XDG_CONFIG_HOME", ".", 1) == 0)
 		execlp(program, program, "run", "--config", CONFIGURATION, (char *)NULL);
 	fprintf(stderr, "clusterctl: cannot run %s: %s\n", program, strerror(errno));
-	_exit(EXIT_FAILED);
+	_exit(EXIT_FAILURE);
 }
 
 int task_start_caddy(struct ingress_task *task, const char *program, struct slice configuration, const char *log)
 {
-	struct error *error = &task->context->error;
+	struct error *error = task->node->error;
 	pid_t parent = getpid();
 	if (ingress_write_file(CONFIGURATION, "", configuration, error) != 0 ||
 	    (log != NULL && ingress_write_file(log, "", SLICE(""), error) != 0))
@@ -103,14 +103,14 @@ int task_start_caddy(struct ingress_task *task, const char *program, struct slic
 
 void task_pause(struct ingress_task *task, msec duration)
 {
-	client_await(task->context->client, &task->woken, client_clock(task->context->client) + duration);
+	task->node->await(task->node, &task->woken, loop_now(task->node->loop) + duration);
 	task->woken = false;
 }
 
 void task_wake(struct ingress_task *task)
 {
 	task->woken = true;
-	loop_stop(client_loop(task->context->client));
+	loop_stop(task->node->loop);
 }
 
 /* The loop goes on, because the front Caddy finishes its requests. */
@@ -144,13 +144,13 @@ static void on_stop(void *context)
 	task_wake(task);
 }
 
-static int run_service(struct ingress_task *task, const char *options)
+int task_run(struct ingress_node *node, const char *options)
 {
-	struct loop *loop = client_loop(task->context->client);
+	struct ingress_task *task = &(struct ingress_task){.node = node, .changed = true};
+	struct loop *loop = task->node->loop;
 	umask(077);
 	if (mkdir(PRIVATE, 0700) != 0 || chdir(PRIVATE) != 0)
-		return error_set(&task->context->error, ERR_IO, "cannot create a private directory: %s",
-		                 strerror(errno));
+		return error_set(task->node->error, ERR_IO, "cannot create a private directory: %s", strerror(errno));
 	struct loop_signal *signals[] = {loop_signal_create(loop, SIGCHLD, on_child, task),
 	                                 loop_signal_create(loop, SIGHUP, on_change, task),
 	                                 loop_signal_create(loop, SIGTERM, on_stop, task)};
@@ -159,25 +159,6 @@ static int run_service(struct ingress_task *task, const char *options)
 		loop_signal_destroy(signals[i]);
 	if (chdir("..") == 0) /* the directory of a task outlasts it */
 		ingress_remove_tree(PRIVATE);
-	return code;
-}
-
-int run_ingress_task(struct context *context, const struct arguments *arguments)
-{
-	struct ingress_task task = {.context = context, .changed = true};
-	const char *role = arguments->values[0];
-	const char *options = arguments->value_count > 1 ? arguments->values[1] : NULL;
-	bool checks = strcmp(role, "check") == 0;
-	if (getenv("CLUSTERD_ALLOCATION") == NULL || (options != NULL && json_check(slice_of(options), NULL) != 0) ||
-	    (!checks && strcmp(role, options != NULL ? "serve" : "issue") != 0)) {
-		fputs("clusterctl: only the jobs of `clusterctl ingress enable` run this command\n", stderr);
-		return EXIT_USAGE;
-	}
-	int code = need_client(context);
-	if (code == EXIT_DONE && checks)
-		code = task_check(&task);
-	else if (code == EXIT_DONE && run_service(&task, options) != 0)
-		code = report(context);
-	ingress_table_finish(&task.table);
+	ingress_table_finish(&task->table);
 	return code;
 }

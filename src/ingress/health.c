@@ -3,9 +3,10 @@
  * - Without a leader, its table cannot change, and it is cut off if one of the tasks accepts no connection.
  * - While any node has a problem with its tunnel, all nodes store which tasks they miss, and compare that. A node is cut
  *   off if another misses fewer, or as many while more nodes agree with it. So the best nodes always stay in service. */
-#include "ingress.h"
+#include "ingress/ingress.h"
 
 #include "base/memory.h"
+#include "queries/ingress.h"
 #include "overlay/protocol.h"
 
 #include <netdb.h>
@@ -76,65 +77,49 @@ static void start_prober(struct ingress_health *health, const struct ingress_tab
 	health->probes_leaderless = health->leaderless;
 	if ((health->prober = fork()) == 0) {
 		find_missed(table, health->leaderless, health->missed);
-		_exit(EXIT_DONE);
+		_exit(EXIT_SUCCESS);
 	}
 	if (health->prober < 0)
 		munmap(shared, sizeof *health->missed);
 }
 
-static bool any_tunnel_fails(struct context *context)
+static bool any_tunnel_fails(struct ingress_node *node)
 {
 	struct buffer state = BUFFER_EMPTY;
-	struct reply reply;
 	bool fails = false;
-	if (try_ask(context, REQUEST(members, Members, NO_FIELDS), &reply) != 0)
+	if (ingress_ask(node, REQUEST(members, Members, NO_FIELDS)) != 0)
 		return false;
-	JSON_EACH (member, reply.payload)
+	JSON_EACH (member, node->response)
 		fails = fails || (json_is(json_get(member, "state"), "alive") &&
 		                  strstr(json_get_text(member, "network", &state), "problem") != NULL);
-	reply_finish(&reply);
 	buffer_finish(&state);
 	return fails;
 }
 
 /* An empty value deletes the node's key. Returns whether the cluster has the value. */
-static bool publish(struct ingress_health *health, struct context *context, const char *value)
+static bool publish(struct ingress_health *health, struct ingress_node *node, const char *value)
 {
 	if (health->has_published && strcmp(health->published, value) == 0)
 		return true;
 	char *key = mem_format(MISSED_KEY "%s", getenv("CLUSTERD_NODE"));
-	int code = client_ask(context->client,
-	                      value[0] != '\0' ? REQUEST(put, Put, .key = key)
-	                                       : REQUEST(delete_key, DeleteKey, .key = key),
-	                      slice_of(value), NULL, &context->error);
+	int code = node->send(
+		node, value[0] != '\0' ? REQUEST(put, Put, .key = key) : REQUEST(delete_key, DeleteKey, .key = key),
+		slice_of(value));
 	mem_free(key);
 	snprintf(health->published, sizeof health->published, "%s", value);
 	return health->has_published = code == 0 || code == ERR_NOT_FOUND;
 }
 
-/* Only live nodes with an ingress count, because the others may have left a key behind. */
-static bool is_outranked(struct ingress_health *health, struct context *context, struct missed_tasks missed)
+static bool is_outranked(struct ingress_health *health, struct ingress_node *node, struct missed_tasks missed)
 {
-	static const char sql[] =
-		"WITH report AS (SELECT key, CAST(value AS INTEGER) AS missed,"
-		" count(*) OVER (PARTITION BY value) AS alike FROM kv WHERE key IN (SELECT ?1 || n.name FROM job AS j"
-		"  JOIN allocation AS a ON a.job = j.id JOIN node AS n ON n.id = a.node"
-		"  WHERE j.name = ?3 AND a.finished_ms IS NULL AND a.state = 'running' AND n.state = 'alive'))"
-		" SELECT count(*) FROM report AS own, report AS other"
-		" WHERE own.key = ?1 || ?2 AND (other.missed, own.alike) < (own.missed, other.alike)";
-	const char *const parameters[] = {MISSED_KEY, getenv("CLUSTERD_NODE"), INGRESS_JOB};
 	char value[sizeof health->published];
-	struct reply reply;
 	snprintf(value, sizeof value, "%llu %llx", missed.count, missed.hash);
-	if (!publish(health, context, value) || missed.count == 0 ||
-	    try_ask(context, QUERY(sql, parameters, 3), &reply) != 0)
-		return false;
-	bool outranked = json_number(json_at(json_at(reply.payload, 0), 0)) > 0;
-	reply_finish(&reply);
-	return outranked;
+	return publish(health, node, value) && missed.count != 0 &&
+	       ingress_ask(node, SQL(INGRESS_BETTER_NODES, MISSED_KEY, getenv("CLUSTERD_NODE"), INGRESS_JOB)) == 0 &&
+	       json_number(ingress_cell(node, 0)) > 0;
 }
 
-static void take_result(struct ingress_health *health, struct context *context, msec now)
+static void take_result(struct ingress_health *health, struct ingress_node *node, msec now)
 {
 	const struct missed_tasks missed = *health->missed;
 	munmap(health->missed, sizeof missed);
@@ -145,28 +130,25 @@ static void take_result(struct ingress_health *health, struct context *context, 
 		health->cut_off = missed.count > 0;
 		return;
 	}
-	if (!health->compares || !is_outranked(health, context, missed))
+	if (!health->compares || !is_outranked(health, node, missed))
 		health->equal_at = now;
 	health->cut_off = now >= health->equal_at + OUTRANKED_MS;
 }
 
 void health_review(struct ingress_health *health, struct ingress_task *task)
 {
-	struct reply reply;
-	msec now = client_clock(task->context->client);
+	msec now = loop_now(task->node->loop);
 	if (health->prober > 0 && waitpid(health->prober, NULL, WNOHANG) == health->prober)
-		take_result(health, task->context, now);
+		take_result(health, task->node, now);
 	if (now < health->reviewed_at + REVIEW_MS)
 		return;
 	health->reviewed_at = now;
-	if (try_ask(task->context, REQUEST(status, Status, NO_FIELDS), &reply) == 0) {
-		if (json_get_bool(reply.payload, "ready"))
-			health->led_at = now;
-		reply_finish(&reply);
-	}
+	if (ingress_ask(task->node, REQUEST(status, Status, NO_FIELDS)) == 0 &&
+	    json_get_bool(task->node->response, "ready"))
+		health->led_at = now;
 	health->leaderless = now >= health->led_at + LEADERLESS_MS;
-	if (health->led_at == now && !(health->compares = any_tunnel_fails(task->context)))
-		publish(health, task->context, "");
+	if (health->led_at == now && !(health->compares = any_tunnel_fails(task->node)))
+		publish(health, task->node, "");
 	if (!health->compares)
 		health->equal_at = now;
 	health->cut_off = health->cut_off && (health->leaderless || health->compares);

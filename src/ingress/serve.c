@@ -1,6 +1,6 @@
 /* The task on each node of the ingress. It runs the front Caddy, and answers its two questions from memory: where a request
  * goes, and which certificate a name has. It forwards no traffic, and needs neither the daemon nor a leader to go on. */
-#include "ingress.h"
+#include "ingress/ingress.h"
 
 #include "base/hex.h"
 #include "base/memory.h"
@@ -194,8 +194,7 @@ static void on_lookup(struct evhttp_request *request, void *context)
 	if (answer(server, request))
 		return;
 	mem_grow(server->held, server->held_capacity, server->held_count + 1);
-	server->held[server->held_count++] = (struct held){request,
-	                                                   client_clock(server->task->context->client) + TASK_WAIT_MS};
+	server->held[server->held_count++] = (struct held){request, loop_now(server->task->node->loop) + TASK_WAIT_MS};
 }
 
 static void review_held(struct server *server, msec now)
@@ -282,7 +281,7 @@ static void on_handshake(struct evhttp_request *request, void *context)
 static struct evhttp *listen_on(struct server *server, void *address, socklen_t size,
                                 void (*call)(struct evhttp_request *request, void *context))
 {
-	struct event_base *base = loop_base(client_loop(server->task->context->client));
+	struct event_base *base = loop_base(server->task->node->loop);
 	struct evconnlistener *listener = evconnlistener_new_bind(
 		base, NULL, NULL, LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC, SOMAXCONN, address, (int)size);
 	if (listener == NULL)
@@ -302,8 +301,8 @@ static int load_table(struct ingress_task *task)
 	struct buffer text = BUFFER_EMPTY;
 	task->changed = false;
 	int code = ingress_read_file("../" INGRESS_TABLE_FILE, "", &text)
-	                   ? table_load(task->context, &task->table, buffer_slice(&text))
-	                   : error_set(&task->context->error, ERR_IO, "cannot read the routes: %s", strerror(errno));
+	                   ? table_load(task->node, &task->table, buffer_slice(&text))
+	                   : error_set(task->node->error, ERR_IO, "cannot read the routes: %s", strerror(errno));
 	task->changed = task->changed || code != 0;
 	buffer_finish(&text);
 	return code;
@@ -321,18 +320,18 @@ static int run_front(struct server *server, struct slice options, unsigned port)
 		code = task_start_caddy(task, json_get_text(options, "program", &text), buffer_slice(&configuration),
 		                        NULL);
 	/* A node that is cut off must not delay the next table, or a stop, by waiting for a secret. */
-	client_set_timeout(task->context->client, 2 * RETRY_MS);
-	server->health.led_at = client_clock(task->context->client);
+	task->node->timeout = 2 * RETRY_MS;
+	server->health.led_at = loop_now(task->node->loop);
 	while (task->caddy != 0 && !task->stopping) {
 		health_review(&server->health, task);
 		task_pause(task, RETRY_MS);
 		if (task->changed && load_table(task) != 0)
 			fprintf(stderr, "clusterctl: warning: cannot read the new certificates: %s\n",
-			        task->context->error.text);
-		review_held(server, client_clock(task->context->client));
+			        task->node->error->text);
+		review_held(server, loop_now(task->node->loop));
 	}
 	if (code == 0 && !task->stopping)
-		code = error_set(&task->context->error, ERR_IO, "Caddy has exited");
+		code = error_set(task->node->error, ERR_IO, "Caddy has exited");
 	review_held(server, MSEC_NEVER);
 	task_end_caddy(task, SIGTERM);
 	buffer_finish(&text);
@@ -352,7 +351,7 @@ int task_serve(struct ingress_task *task, struct slice options)
 	int allocations = open(ALLOCATIONS,
 	                       O_RDONLY | O_CLOEXEC); /* The lock keeps the node's router while the daemon is down. */
 	if (flock(allocations, LOCK_SH) != 0)
-		return error_set(&task->context->error, ERR_IO, "cannot lock the directory of allocations: %s",
+		return error_set(task->node->error, ERR_IO, "cannot lock the directory of allocations: %s",
 		                 strerror(errno));
 	if (getrlimit(RLIMIT_NOFILE, &files) == 0) /* each held request has a connection */
 		setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
@@ -361,7 +360,7 @@ int task_serve(struct ingress_task *task, struct slice options)
 	                                      : NULL;
 	int code = second != NULL && getrandom(token, sizeof token, 0) == sizeof token
 	                   ? 0
-	                   : error_set(&task->context->error, ERR_IO, "cannot listen for Caddy: %s", strerror(errno));
+	                   : error_set(task->node->error, ERR_IO, "cannot listen for Caddy: %s", strerror(errno));
 	if (code == 0) {
 		hex_encode(token, sizeof token, server.token);
 		code = run_front(&server, options, ntohs(certificates.sin_port));

@@ -1,0 +1,1 @@
+clusterd_library(ingress USES clusterd_apps clusterd_executor clusterd_net clusterd_queries PkgConfig::LIBEVENT_HTTPS)
