@@ -3,10 +3,13 @@ groups:
   - name: clusterd
     rules:
       # One alert for each line of `clusterctl problems` that is not acknowledged. It has the labels kind, subject and severity.
+      # A failed service has a series for both service_failed and job_failed; the last two lines leave out the second.
       - alert: ClusterdProblem
         expr: >
           max by (job, kind, subject, severity) (clusterd_problem_start_time_seconds)
           unless max by (job, kind, subject, severity) (clusterd_problem_acknowledged_until_seconds) > time()
+          unless on (job, kind, subject) (clusterd_problem_start_time_seconds{kind="job_failed"}
+            and on (job, subject) clusterd_problem_start_time_seconds{kind="service_failed"})
         annotations:
           summary: "{{ $labels.kind }}: {{ $labels.subject }}. `clusterctl problems` has the cause and a remedy."
 

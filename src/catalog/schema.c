@@ -452,7 +452,12 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	/* 8. Nothing new is written until the cluster uses state machine version 7. */
 	"ALTER TABLE volume ADD COLUMN stamp TEXT;" /* base/volume_stamp.h */
 	SCHEMA_8_BUILDS
-	"ALTER TABLE pi_call ADD COLUMN crashes INTEGER NOT NULL DEFAULT 0;",
+	"ALTER TABLE pi_call ADD COLUMN crashes INTEGER NOT NULL DEFAULT 0;"
+	"DROP VIEW problem;" /* for the second row, see problem_row_alias */
+	"CREATE VIEW problem AS SELECT kind, subject, severity, cause, remedy, since_ms, instance, job,"
+	" acknowledged_until_ms FROM problem_record WHERE ended_ms IS NULL"
+	" UNION ALL SELECT 'job_failed', subject, 'warning', cause, remedy, since_ms, instance, job,"
+	" acknowledged_until_ms FROM problem_record WHERE ended_ms IS NULL AND kind = 'service_failed';",
 };
 
 const char *schema_migration(int version)

@@ -38,6 +38,7 @@ enum job_action {
 	JOB_ACTION_CORRECT_BUILD, /* since version 6: `job`, `build`, and as `text` the `env` of RolloutJob */
 	JOB_ACTION_CREATE_VOLUME, /* since version 6: as JOB_ACTION_ASSIGN_VOLUME */
 	JOB_ACTION_STAMP_VOLUMES, /* since version 7: `node_name`, and as `text` a part of its list of directories */
+	JOB_ACTION_START,         /* since version 7: `job` or `job_name`; `build` is the version, or 0 */
 	JOB_ACTION_END,
 };
 

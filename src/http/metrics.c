@@ -271,9 +271,8 @@ struct problem_series {
 	size_t count;
 };
 
-static void write_problem(void *context, const struct problem_row *row)
+static void write_problem_series(const struct problem_series *series, const struct problem_row *row)
 {
-	struct problem_series *series = context;
 	struct buffer label = BUFFER_EMPTY;
 	msec time = series->of_acknowledgements ? row->acknowledged_until_ms : row->since_ms;
 	if (row->ended_ms != 0 || (series->of_acknowledgements && time == 0))
@@ -282,9 +281,18 @@ static void write_problem(void *context, const struct problem_row *row)
 	buffer_format(series->out, "clusterd_problem_%s_seconds{kind=\"%.*s\",%s,severity=\"%.*s\"} %" PRId64 "\n",
 	              series->of_acknowledgements ? "acknowledged_until" : "start_time", SLICE_ARGS(row->kind),
 	              format_label(&label, "subject", subject), SLICE_ARGS(row->severity), time / 1000);
-	series->count++;
 	mem_free(subject);
 	buffer_finish(&label);
+}
+
+static void write_problem(void *context, const struct problem_row *row)
+{
+	struct problem_series *series = context;
+	struct problem_row alias;
+	series->count += row->ended_ms == 0;
+	write_problem_series(series, row);
+	if (problem_row_alias(row, &alias))
+		write_problem_series(series, &alias);
 }
 
 static void write_problems(struct buffer *out, const struct node *node)

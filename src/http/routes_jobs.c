@@ -1,6 +1,7 @@
 /* The routes for jobs, their allocations and their endpoints. routes_definitions.c has the one that runs a job file. */
 #include "base/utf8.h"
 #include "http/internal.h"
+#include "queries/health.h"
 #include "queries/listings.h"
 
 #define JOB_SHAPE                                                                                                    \
@@ -9,7 +10,7 @@
 	"count:integer,running:integer,completed:integer,failed:integer,lost:integer,submitted_ms:integer,"          \
 	"started_ms:integer?,finished_ms:integer?,parent:integer?,priority:integer?,next_ms:integer?,"               \
 	"next_task:integer,instance:integer?,ref:integer?,attempt:integer?,output:any,rollout?:" ROLLOUT_STATE_SHAPE \
-	"?}"
+	"?,health?:string,problem?:string?}"
 #define ALLOCATION_SHAPE                                                                                              \
 	"Allocation{id:integer,job:integer,name:string?,task:integer,version:integer,node:integer,node_name:string?," \
 	"state:" ALLOCATION_STATE_SHAPE                                                                               \
@@ -100,9 +101,16 @@ static void dispatch(struct exchange *exchange)
 	native_send(&exchange->native, exchange->body, dispatched);
 }
 
+static struct query select_jobs(const struct exchange *exchange)
+{
+	return query_begin(node_has_problems(exchange->http->node)
+	                           ? "SELECT *, " JOB_HEALTH("job") " AS health, " JOB_PROBLEM("job") " AS problem"
+	                           : "SELECT *");
+}
+
 static void list_jobs(struct exchange *exchange)
 {
-	struct query query = query_begin("SELECT *");
+	struct query query = select_jobs(exchange);
 	if (parameter_number(exchange, "rollout"))
 		buffer_append_string(&query.sql, ", (SELECT state FROM rollout WHERE job = job.id) AS rollout");
 	buffer_append_string(&query.sql, " FROM job WHERE 1");
@@ -122,8 +130,8 @@ static void list_jobs(struct exchange *exchange)
 
 static void show_job(struct exchange *exchange)
 {
-	struct query query = query_begin("SELECT * FROM job");
-	query_add_number(exchange, &query, "WHERE id = ?", (int64_t)exchange->id);
+	struct query query = select_jobs(exchange);
+	query_add_number(exchange, &query, "FROM job WHERE id = ?", (int64_t)exchange->id);
 	query_reply_row(exchange, &query, "job", parameter_text(exchange, "job"));
 }
 
@@ -386,6 +394,11 @@ const struct route job_routes[] = {
 	 .parameters = PARAMETERS(JOB, MEMBER("count", AS_NUMBER, "The number of tasks", .field = "count", .required = true))},
 	{"POST", "/v1/jobs/{job}/stop", "stopJob", "Stop a job", handle_for_job,
 	 .request = BODY(STOP_JOB), .parameters = PARAMETERS(JOB)},
+	{"POST", "/v1/jobs/{job}/start", "startJob", "Start a job that has ended again, from its stored definition",
+	 handle_native, .request = BODY(START_JOB),
+	 .response = "{id:integer,name:string,version:integer,change:(started|unchanged),diagnostics:string}",
+	 .parameters = PARAMETERS(PATH("job", AS_TEXT, "An id, or a name", .field = "job"),
+		MEMBER("version", AS_NUMBER, "Default: the one that it had", .field = "version"))},
 	{"POST", "/v1/jobs/{name}/prune", "pruneJob", "Release the files of up to 20 old versions of a job", handle_native,
 	 .request = BODY(PRUNE_JOB), .response = "{released:[integer],in_use:[integer],more:boolean}",
 	 .parameters = PARAMETERS(PATH("name", AS_TEXT, "The name of the job", .field = "name"),

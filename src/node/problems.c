@@ -234,3 +234,8 @@ bool node_visit_problems(const struct node *node, void (*each)(void *context, co
 	/* The node's next write reports a failure of the catalog. */
 	return catalog_problems(node->catalog, each, context) == 0;
 }
+
+bool node_has_problems(const struct node *node)
+{
+	return versions_in_use(node, FEATURE_PROBLEMS);
+}

@@ -135,6 +135,7 @@ static const struct request_type types[] = {
 
 	/* Jobs */
 	[BODY(DISPATCH_JOB)]     = {"dispatch_job",   REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
+	[BODY(START_JOB)]        = {"start_job",      REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(PRUNE_JOB)]        = {"prune_job",      REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(APPLY_PROJECT)]    = {"apply_project",  REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},
 	[BODY(CHANGE_PROJECT)]   = {"change_project", REQUEST_WRITE,   ROUTE_LEADER,     never,          PERMISSION_WRITE},

@@ -136,6 +136,8 @@ enum {
 	FEATURE_RETRY_TIMES = 7,    /* `retry_after_ms` of a failure, and the setting `jitter` */
 	FEATURE_RENAMED_FILES = 7,  /* a version that only renames a file replaces the tasks */
 	FEATURE_VOLUME_STAMPS = 7,
+	FEATURE_JOB_START = 7,
+	FEATURE_PROBLEM_ALIAS = 7,   /* acknowledging job_failed also finds service_failed */
 	FEATURE_CANCEL_WARNINGS = 7, /* also for an instance that the cancellation ends at once */
 	FEATURE_DROPPED_SIGNALS = 7, /* a cancellation drops a signal at which its function is blocked */
 };

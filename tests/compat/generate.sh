@@ -24,8 +24,8 @@ pack() { tar -c --sort=name --owner=0 --group=0 --numeric-owner "${@:2}" | xz -9
 # Prints the options of a help text, with "=" after those that take a value.
 options() { sed -nE 's/^  (-[a-z], )?(--[a-z-]+)( [^ ])?.*/\1\2\3/p' | sed -E 's/^(-.), (--[a-z-]+)(.*)/\1\3\n\2\3/' | sed 's/ .$/=/'; }
 {
-	"$CLUSTERCTL" --help | options | sed 's/^/status /'
-	"$CLUSTERCTL" --help | sed -nE '/^Options:/,$d; s/^  ([a-z][a-z-]*( [a-z-]+)?)( .*)?$/\1/p' | while read -ra words; do
+	"$CLUSTERCTL" help --all | options | sed 's/^/status /'
+	"$CLUSTERCTL" help --all | sed -nE '/^Options:/,$d; s/^  ([a-z][a-z-]*( [a-z-]+)?)( .*)?$/\1/p' | while read -ra words; do
 		echo "${words[*]}"
 		"$CLUSTERCTL" "${words[@]}" --help | options | sed "s/^/${words[*]} /"
 	done

@@ -509,6 +509,10 @@ class Api(NodeTest):
         self.node.post(f"/v1/jobs/{job}/scale", {"count": 2})
         self.assertEqual(self.node.get("/v1/jobs/web")["count"], 2)
         self.node.post("/v1/jobs/web/stop")
+        again = self.node.post("/v1/jobs/web/start")
+        self.assertEqual(again["change"], "started")
+        self.assertIn(self.node.get(f"/v1/jobs/{again['id']}")["health"], ("pending", "running"))
+        self.node.post("/v1/jobs/web/stop")
         self.assertEqual(self.node.get("/v1/jobs/web?wait=30s")["state"], "stopped")
 
     def test_project(self) -> None:

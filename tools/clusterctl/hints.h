@@ -4,9 +4,11 @@
 
 #include "command.h"
 
-/* For words that are not a command: appends what to use instead, as the end of a sentence. `second` may be NULL. Returns
- * false if the words mean nothing that is known, which leaves misspellings to the caller. */
-bool hint_for_command(const char *first, const char *second, struct buffer *out);
+/* These print on stderr what is wrong, and what to use instead. `words` are the arguments that are not options. */
+void refuse_command(const char *const *words, int count);
+void refuse_option(const char *const *words, int count, const struct flag *flags, struct slice option);
+/* After the usage of a command that has too many or too few arguments: names another command, if one fits better. */
+void hint_for_arguments(const struct command_line *command, bool too_many);
 
 /* After a failed connection: what to do if the address seems to be that of the HTTP API, or else NULL. */
 const char *hint_for_address(const struct context *context);

@@ -1,16 +1,16 @@
+#include "aliases.h"
 #include "command.h"
 #include "default_node.h"
+#include "help.h"
 #include "hints.h"
 #include "safe_streams.h"
 
-#include "base/suggest.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "lang/parser.h"
 #include "net/address.h"
 #include "process/child.h"
-#include "process/help_text.h"
 #include "store/room.h"
 
 #include <assert.h>
@@ -129,173 +129,6 @@ int need_client(struct context *context)
 	return EXIT_UNREACHABLE;
 }
 
-/* --- help ---------------------------------------------------------------------------------------------------------- */
-
-static void print_row(FILE *file, const char *head, size_t width, const char *text)
-{
-	struct buffer out = BUFFER_EMPTY;
-	help_row(&out, head, width, text);
-	fputs(buffer_string(&out), file);
-	buffer_finish(&out);
-}
-
-static void print_paragraph(const char *text)
-{
-	struct buffer out = BUFFER_EMPTY;
-	help_paragraph(&out, text);
-	fputs(buffer_string(&out), stdout);
-	buffer_finish(&out);
-}
-
-static void print_flags(const struct flag *flags)
-{
-	for (; flags->name != NULL; flags++) {
-		char head[64];
-		snprintf(head, sizeof head, "%s%s%s%s%s", flags->letter != NULL ? flags->letter : "",
-		         flags->letter != NULL ? ", " : "", flags->name, flags->argument != NULL ? " " : "",
-		         flags->argument != NULL ? flags->argument : "");
-		print_row(stdout, head, 24, flags->help);
-	}
-}
-
-static bool has_noun(const struct command_line *command, const char *noun)
-{
-	size_t length = strlen(noun);
-	return strncmp(command->words, noun, length) == 0 && command->words[length] == ' ';
-}
-
-static void print_command(FILE *file, const struct command_line *command)
-{
-	char head[128];
-	snprintf(head, sizeof head, "%s%s%s", command->words, command->usage[0] != '\0' ? " " : "", command->usage);
-	print_row(file, head, 34, command->summary);
-}
-
-static void print_commands(FILE *file, const char *noun)
-{
-	for (size_t i = 0; i < command_count(); i++) {
-		if (has_noun(command_at(i), noun))
-			print_command(file, command_at(i));
-	}
-}
-
-static void print_help(void)
-{
-	print_paragraph("usage: clusterctl [OPTION]… COMMAND");
-	for (const struct command_topic *const *topic = command_topics; *topic != NULL; topic++) {
-		printf("\n%s:\n", (*topic)->title);
-		for (size_t i = 0; i < (*topic)->count; i++)
-			print_command(stdout, &(*topic)->commands[i]);
-	}
-	printf("\nOptions:\n");
-	print_flags(global_flags);
-	print_paragraph("\nExit codes: " EXIT_CODES_TEXT ".\nRun clusterctl COMMAND --help for the options of a command.");
-	printf("\nExample:\n  clusterctl run examples/countdown/countdown.flow 3\n");
-}
-
-static void print_command_help(const struct command_line *command)
-{
-	char *text = mem_format("usage: clusterctl %s%s%s%s\n\n%s", command->words, command->flags[0].name != NULL ? " [OPTION]…" : "",
-	                        command->usage[0] != '\0' ? " " : "", command->usage, command->summary);
-	print_paragraph(text);
-	mem_free(text);
-	if (command->flags[0].name != NULL) {
-		printf("\nOptions:\n");
-		print_flags(command->flags);
-	}
-	printf("\nExample:\n  %s\n", command->example);
-}
-
-static void print_noun_help(const char *noun)
-{
-	size_t first = 0;
-	while (!has_noun(command_at(first), noun))
-		first++;
-	printf("usage: clusterctl %s VERB …\n\nCommands:\n", noun);
-	print_commands(stdout, noun);
-	printf("\nRun clusterctl %s VERB --help for details.\n\nExample:\n  %s\n", noun, command_at(first)->example);
-}
-
-/* --- which command ------------------------------------------------------------------------------------------------- */
-
-/* What was meant is nearer than this to what was typed: a short word has few letters to get wrong. */
-static size_t reach(const char *typed)
-{
-	size_t far = strlen(typed) / 3 + 1;
-	return far < 3 ? far : 3;
-}
-
-/* The command, or the noun, that is nearly what was typed; false: none is. */
-static bool find_nearest(const char *typed, char *ret_nearest, size_t size)
-{
-	size_t best = reach(typed);
-	bool found = false;
-	for (size_t i = 0; i < command_count(); i++) {
-		const char *words = command_at(i)->words;
-		size_t lengths[] = {strlen(words), strcspn(words, " ")};
-		for (int j = 0; j < 2; j++) {
-			char candidate[64];
-			snprintf(candidate, sizeof candidate, "%.*s", (int)lengths[j], words);
-			bool begun = strlen(typed) > 2 && strncmp(candidate, typed, strlen(typed)) == 0;
-			size_t far = begun ? 0 : edit_distance(slice_of(typed), slice_of(candidate));
-			if (far < best) {
-				best = far;
-				snprintf(ret_nearest, size, "%s", candidate);
-				found = true;
-			}
-		}
-	}
-	return found;
-}
-
-static bool is_noun(const char *word)
-{
-	for (size_t i = 0; i < command_count(); i++) {
-		if (has_noun(command_at(i), word))
-			return true;
-	}
-	return false;
-}
-
-static const struct command_line *find_command(const char *const *words, int count, int *ret_taken)
-{
-	for (int taken = count < 2 ? count : 2; taken > 0; taken--) {
-		char joined[128];
-		snprintf(joined, sizeof joined, "%s%s%s", words[0], taken > 1 ? " " : "", taken > 1 ? words[1] : "");
-		for (size_t i = 0; i < command_count(); i++) {
-			if (strcmp(command_at(i)->words, joined) == 0) {
-				*ret_taken = taken;
-				return command_at(i);
-			}
-		}
-	}
-	return NULL;
-}
-
-static void report_unknown(const char *const *words, int count)
-{
-	char joined[128];
-	char nearest[64];
-	bool noun = is_noun(words[0]);
-	if (noun && count == 1) {
-		fprintf(stderr, "clusterctl: \"%s\" needs a verb:\n", words[0]);
-		print_commands(stderr, words[0]);
-		return;
-	}
-	if (strcmp(words[0], "compose") == 0 && compose_refuse("", slice_of(words[1])))
-		return;
-	snprintf(joined, sizeof joined, "%s%s%s", words[0], count > 1 ? " " : "", count > 1 ? words[1] : "");
-	fprintf(stderr, "clusterctl: unknown command \"%s\"; ", joined);
-	struct buffer hint = BUFFER_EMPTY;
-	if (hint_for_command(words[0], count > 1 ? words[1] : NULL, &hint))
-		fprintf(stderr, "%s\n", buffer_string(&hint));
-	else if (find_nearest(joined, nearest, sizeof nearest) || (!noun && find_nearest(words[0], nearest, sizeof nearest)))
-		fprintf(stderr, "did you mean \"%s\"?\n", nearest);
-	else
-		fprintf(stderr, "see clusterctl %s%s--help\n", noun ? words[0] : "", noun ? " " : "");
-	buffer_finish(&hint);
-}
-
 /* --- what was typed ------------------------------------------------------------------------------------------------ */
 
 struct typed {
@@ -308,6 +141,7 @@ struct typed {
 	int given_count;
 	const char *const *rest;
 	int rest_count;
+	bool all_help;
 };
 
 static const char *global_value(const struct typed *typed, const char *name)
@@ -329,39 +163,11 @@ static const struct flag *flag_find(const struct flag *flags, const char *word, 
 static const struct flag *flags_of(const struct typed *typed)
 {
 	static const struct flag none[1] = {{NULL, NULL, NULL, NULL}};
-	for (int taken = 2; taken > 0; taken--) {
-		char joined[128];
-		if (typed->word_count < taken)
-			continue;
-		snprintf(joined, sizeof joined, "%s%s%s", typed->words[0], taken > 1 ? " " : "",
-		         taken > 1 ? typed->words[1] : "");
-		for (size_t i = 0; i < command_count(); i++) {
-			if (strcmp(command_at(i)->words, joined) == 0)
-				return command_at(i)->flags;
-		}
-	}
+	int taken;
+	const struct command_line *command = find_command(typed->words, typed->word_count, &taken);
+	if (command != NULL)
+		return command->flags;
 	return typed->word_count == 1 && strcmp(typed->words[0], "compose") == 0 ? compose_project_flags : none;
-}
-
-static void refuse_flag(const struct flag *table, const char *word, size_t length)
-{
-	const struct flag *tables[] = {table, global_flags};
-	char typed[64];
-	const char *nearest = NULL;
-	snprintf(typed, sizeof typed, "%.*s", (int)length, word);
-	size_t best = reach(typed);
-	for (int i = 0; i < 2; i++) {
-		for (const struct flag *flag = tables[i]; flag->name != NULL; flag++) {
-			size_t far = edit_distance(slice_of(typed), slice_of(flag->name));
-			nearest = far < best ? flag->name : nearest;
-			best = far < best ? far : best;
-		}
-	}
-	fprintf(stderr, "clusterctl: unknown option %s; ", typed);
-	if (nearest != NULL)
-		fprintf(stderr, "did you mean %s?\n", nearest);
-	else
-		fprintf(stderr, "see --help, or put -- before arguments that start with a dash\n");
 }
 
 static int take_flag(struct typed *typed, char **argv, int *at)
@@ -394,7 +200,7 @@ static int take_flag(struct typed *typed, char **argv, int *at)
 		place = flag != NULL ? &typed->globals[flag - global_flags] : NULL;
 	}
 	if (flag == NULL) {
-		refuse_flag(table, word, length);
+		refuse_option(typed->words, typed->word_count, table, (struct slice){word, length});
 		return EXIT_USAGE;
 	}
 	if (flag->argument == NULL && equals != NULL) {
@@ -448,6 +254,11 @@ static bool looks_like_number(const char *word)
 	return word[0] == '-' && (word[1] == '.' || (word[1] >= '0' && word[1] <= '9'));
 }
 
+static bool runs_program(const struct command_line *command)
+{
+	return command->command_follows || strstr(command->usage, "-- ") != NULL;
+}
+
 static int read_words(int argc, char **argv, struct typed *typed)
 {
 	for (int at = 1; at < argc; at++) {
@@ -459,13 +270,25 @@ static int read_words(int argc, char **argv, struct typed *typed)
 		}
 		int taken = 0;
 		const struct command_line *command = find_command(typed->words, typed->word_count, &taken);
-		if (command != NULL && command->command_follows && typed->word_count - taken == command->values_max &&
-		    strcmp(word, "--help") != 0) {
+		bool is_full = command != NULL && typed->word_count - taken == command->values_max;
+		/* As with Docker Compose, its options end with the service. Others may have options until the command. */
+		if (is_full && command->command_follows &&
+		    (word[0] != '-' || (verb_of(command, "compose") != NULL && strcmp(word, "--help") != 0))) {
 			typed->rest = (const char *const *)(argv + at);
 			typed->rest_count = argc - at;
 			return 0;
 		}
-		if (word[0] == '-' && word[1] != '\0' && !looks_like_number(word)) {
+		/* What follows may be a program's options, which must not be taken for ours. */
+		if (command != NULL && runs_program(command) &&
+		    ((is_full && word[0] != '-') || (typed->word_count > taken && strcmp(word, "--version") == 0))) {
+			fprintf(stderr, "clusterctl: unexpected argument \"%s\"; put -- before what is meant for the program\n", word);
+			print_command_usage(command);
+			return EXIT_USAGE;
+		}
+		if (is_among(word, "--all,-a") && (typed->word_count == 0 ? global_value(typed, "--help") != NULL
+		                                                          : strcmp(typed->words[0], "help") == 0)) {
+			typed->all_help = true;
+		} else if (word[0] == '-' && word[1] != '\0' && !looks_like_number(word)) {
 			int code = take_flags(typed, argv, &at);
 			if (code != 0)
 				return code;
@@ -502,7 +325,7 @@ static int read_globals(const struct typed *typed, struct context *context)
 	context->data_dir = global_value(typed, "--data-dir");
 	if (form != NULL) {
 		context->form_given = true;
-		if (strcmp(form, "table") == 0)
+		if (is_among(form, "table,wide"))
 			context->form = OUTPUT_TABLE;
 		else if (strcmp(form, "json") == 0)
 			context->form = OUTPUT_JSON;
@@ -527,7 +350,7 @@ static int read_globals(const struct typed *typed, struct context *context)
 /* Where no command comes behind "--", words do, whatever they begin with. */
 static void take_rest_as_words(const struct command_line *command, struct typed *typed)
 {
-	if (command->command_follows || strstr(command->usage, "-- ") != NULL)
+	if (runs_program(command))
 		return;
 	while (typed->rest_count > 0 && typed->word_count < WORDS_MAX) {
 		typed->words[typed->word_count++] = *typed->rest++;
@@ -552,9 +375,16 @@ static int run_command(const struct command_line *command, struct typed *typed, 
 	if (arguments.value_count < command->values_min || too_many) {
 		if (too_many)
 			fprintf(stderr, "clusterctl: unexpected argument \"%s\"\n", arguments.values[command->values_max]);
-		fprintf(stderr, "usage: clusterctl %s%s%s\nSee: clusterctl %s --help\n", command->words,
-		        command->usage[0] != '\0' ? " " : "", command->usage, command->words);
+		print_command_usage(command);
+		hint_for_arguments(command, too_many);
 		return EXIT_USAGE;
+	}
+	/* An option between the two words of a command was looked up for the first word alone. */
+	for (int i = 0; i < typed->given_count && verb_of(command, "compose") == NULL; i++) {
+		const struct flag *flag = typed->given[i].flag;
+		if (flag != flag_find(command->flags, flag->name, strlen(flag->name)) &&
+		    flag != flag_find(global_flags, flag->name, strlen(flag->name)))
+			return FAIL_WITH(EXIT_USAGE, "put %s after \"%s\"", flag->name, command->words);
 	}
 	context->arguments = &arguments;
 	int code = command->run(context, &arguments);
@@ -565,7 +395,7 @@ static int run_command(const struct command_line *command, struct typed *typed, 
 /* `help job stop` and `job help` mean the same as --help. */
 static void take_help_word(struct typed *typed)
 {
-	int at = typed->word_count > 1 && is_noun(typed->words[0]) ? 1 : 0;
+	int at = typed->word_count > 1 && noun_named(typed->words[0]) != NULL ? 1 : 0;
 	int taken;
 	if (typed->word_count == 0 || strcmp(typed->words[at], "help") != 0 ||
 	    find_command(typed->words, typed->word_count, &taken) != NULL)
@@ -590,21 +420,21 @@ static int run(int argc, char **argv)
 	if (code != 0)
 		return code;
 	take_help_word(&typed);
-	if (global_value(&typed, "--version") != NULL) {
+	if (global_value(&typed, "--version") != NULL || (typed.word_count == 1 && strcmp(typed.words[0], "version") == 0)) {
 		puts("clusterctl " CLUSTERD_VERSION);
 		return 0;
 	}
 	if (typed.word_count == 0) {
-		print_help();
+		(typed.all_help ? print_all_help : print_help)();
 		return global_value(&typed, "--help") != NULL ? EXIT_DONE : EXIT_USAGE;
 	}
 	const struct command_line *command = find_command(typed.words, typed.word_count, &taken);
-	if (command == NULL && global_value(&typed, "--help") != NULL && typed.word_count == 1 && is_noun(typed.words[0])) {
-		print_noun_help(typed.words[0]);
+	if (command == NULL && global_value(&typed, "--help") != NULL && typed.word_count == 1 && noun_named(typed.words[0]) != NULL) {
+		print_noun_help(noun_named(typed.words[0]));
 		return EXIT_DONE;
 	}
 	if (command == NULL) {
-		report_unknown(typed.words, typed.word_count);
+		refuse_command(typed.words, typed.word_count);
 		return EXIT_USAGE;
 	}
 	if (global_value(&typed, "--help") != NULL) {

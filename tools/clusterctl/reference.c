@@ -1,6 +1,6 @@
 /* Prints docs/reference/clusterctl.md from the command tables. Options that several commands share are described under
  * the first of them, and the others link there. Nothing is padded, so a new command or option changes few lines. */
-#include "command.h"
+#include "aliases.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -86,8 +86,9 @@ void print_reference(void)
 		"If no option or environment variable names a node, clusterctl uses the socket in `./clusterd-data`, "
 		"then a node that runs in the nearest `clusterd-data` of yours in a parent directory, "
 		"then the socket in `/var/lib/clusterd`, then `127.0.0.1:9189`. "
-		"If it passes over a `clusterd-data`, it says so on standard error.\n\n"
-		"## Global options\n\n");
+		"If it passes over a `clusterd-data`, it says so on standard error.\n\n");
+	aliases_describe(&out);
+	buffer_append_string(&out, "\n\n## Global options\n\n");
 	for (const struct flag *flag = global_flags; flag->name != NULL; flag++)
 		append_flag(&out, flag);
 	for (const struct command_topic *const *topic = command_topics; *topic != NULL; topic++) {

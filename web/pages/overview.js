@@ -121,7 +121,7 @@ function rateCard(view, activity) {
   );
 }
 
-const PROBLEMS = "SELECT * FROM problem ORDER BY severity, since_ms, kind, subject";
+const PROBLEMS = "SELECT * FROM problem_record WHERE ended_ms IS NULL ORDER BY severity, since_ms, kind, subject";
 
 /** @param {Row} problem */
 function addressOf({ kind, subject, instance, job }) {

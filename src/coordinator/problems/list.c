@@ -51,7 +51,8 @@ static const struct kind {
 	[PROBLEM_SERVICE_CRASHING] = {"service_crashing", false, true,
 		"Correct the cause; see `clusterctl logs $J`. Then run: clusterctl job restart $J"},
 	[PROBLEM_SERVICE_FAILED] = {"service_failed", true, true,
-		"Correct the cause, and start the job again; see `clusterctl logs $J`. If it is no longer needed, run: "
+		"Correct the cause, which `clusterctl logs $J` may show, and run the job again. `clusterctl job start $J` "
+		"does that with the same definition. If it is no longer needed, run: "
 		"clusterctl job stop $J"},
 	[PROBLEM_ROLLOUT_FAILED] = {"rollout_failed", false, true,
 		"Run a corrected version of the job. See: clusterctl job status $J"},

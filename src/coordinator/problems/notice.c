@@ -94,21 +94,29 @@ static bool gather(const struct problem_rows *stored, struct notice_reminders re
 	return false;
 }
 
+static void write_row(struct json_writer *json, const struct problem_row *row)
+{
+	json_begin_object(json, NULL);
+	json_write_slice(json, "kind", row->kind);
+	json_write_slice(json, "subject", row->subject);
+	json_write_slice(json, "severity", row->severity);
+	json_write_slice(json, "cause", row->cause);
+	json_write_slice(json, "remedy", row->remedy);
+	json_write_int(json, "since_ms", row->since_ms);
+	json_end_object(json);
+}
+
 static void write_list(struct json_writer *json, bool ended, const struct problem_rows *news)
 {
+	struct problem_row alias;
 	json_begin_array(json, ended ? "ended" : "began");
 	for (size_t i = 0; i < news->count; i++) {
 		const struct problem_row *row = &news->all[i];
 		if (ended ? row->ended_ms == 0 : is_announced_end(row))
 			continue;
-		json_begin_object(json, NULL);
-		json_write_slice(json, "kind", row->kind);
-		json_write_slice(json, "subject", row->subject);
-		json_write_slice(json, "severity", row->severity);
-		json_write_slice(json, "cause", row->cause);
-		json_write_slice(json, "remedy", row->remedy);
-		json_write_int(json, "since_ms", row->since_ms);
-		json_end_object(json);
+		write_row(json, row);
+		if (problem_row_alias(row, &alias))
+			write_row(json, &alias);
 	}
 	json_end_array(json);
 }

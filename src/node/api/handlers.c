@@ -104,6 +104,7 @@ static const struct request_handler handlers[] = {
 
 	/* Jobs */
 	[BODY(DISPATCH_JOB)] = {.handle = request_dispatch_job},
+	[BODY(START_JOB)] = {.handle = request_start_job, .audit = {"job start", "job"}},
 	[BODY(PRUNE_JOB)] = {.handle = request_prune_job, .frees_space = true, .audit = {"job prune", "name"}},
 	[BODY(STOP_JOB)] = {.handle = request_stop_job, .frees_space = true, .audit = {"job stop", "job"}},
 	[BODY(SCALE_JOB)] = {.handle = request_scale_job, .audit = {"job scale", "job"}},

@@ -115,6 +115,7 @@ void request_create_volume(const struct request *request);
 void request_prepare_volume(const struct request *request);
 void request_control_schedule(const struct request *request); /* in requests_schedules.c */
 void request_task_ready(const struct request *request);
+void request_start_job(const struct request *request);
 void request_prune_job(const struct request *request);
 void request_stop_job(const struct request *request);
 void request_explain_job(const struct request *request);

@@ -37,10 +37,14 @@ lines_up() {
 	done
 }
 ctl submit --help | lines_up || exit 1
-ctl --help | lines_up || exit 1
+ctl help --all | lines_up || exit 1
 ok "options line up, whatever characters they have"
 
-same "help is grouped by topic" "$(ctl --help | sed -n '/^Keys and locks:$/,/^$/p' | grep -c '^  \(kv get\|lock\|job list\) ')" 2
+same "help fits a screen" "$(($(COLUMNS=80 ctl --help | wc -l) <= 50))" 1
+ctl --help | sed -nE '/^More/,$d; s/^  ([a-z]+( [a-z]+)?) .*/\1/p' | while read -ra words; do
+	[[ $(ctl "${words[@]}" --help) = *Example:*clusterctl* ]] || fail "${words[*]} has no help with an example"
+done || exit 1
+same "help is grouped by topic" "$(ctl help --all | sed -n '/^Keys and locks:$/,/^$/p' | grep -c '^  \(kv get\|lock\|job list\) ')" 2
 "$here/../../../tools/generate-reference" --check "$CLUSTERD" "$CLUSTERCTL" || fail "the reference pages are out of date"
 ok "the reference pages match the help"
 
@@ -58,7 +62,7 @@ ok "so do the others"
 
 says "a noun needs a verb" 2 "job scale NAME|ID COUNT" job
 says "a verb that is misspelt is named" 2 'did you mean "job list"?' job lst
-says "and a noun" 2 'did you mean "job"?' jobs
+says "and a noun" 2 'did you mean "job"?' jobb
 says "what is like nothing gets no advice that is wrong" 2 "see clusterctl --help" xyzzy
 says "an option that is misspelt is named" 2 'did you mean --state?' workflow list --stat running
 says "and one of all commands" 2 'did you mean --timeout?' workflow list --tiemout 3s

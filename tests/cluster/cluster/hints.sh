@@ -35,14 +35,21 @@ advises() { # CODE PART COMMAND...
 	has "${*:4}" "$(cat said)" "$2"
 }
 advises 2 'did you mean "kv put"?' ctl kv set a b
-advises 2 'did you mean "kv delete"?' ctl kv rm a
+advises 2 'did you mean "kv delete"?' ctl kv revoke a
 advises 2 'did you mean "setting list"?' ctl setting get retention
 advises 2 'did you mean "job stop"?' ctl job cancel 1
-advises 2 'did you mean "workflow show"?' ctl workflow status 1
-advises 2 'did you mean "job list"?' ctl list job
-advises 2 'use clusterctl --version' ctl version
+advises 2 'did you mean "workflow show"?' ctl workflow get 1
+advises 2 'did you mean "job stop"?' ctl stop job
+advises 2 'use "job run FILE"' ctl apply -f web.yaml
+advises 2 'use -o json' ctl job list --format json
+advises 0 'clusterctl 0.' ctl version
+for words in "job top" "job stats" "job stat" "node top" "kv gut" "config view" "backup top" "top job"; do
+	# shellcheck disable=SC2086
+	! ctl $words 2>&1 | grep -E '"[a-z]+ (stop|start|put|set|save)[" ]' || fail "the hint for $words changes something"
+done
+ok "no hint leads from reading to changing"
 advises 2 '"workflow wait", "job wait" or "compose wait"?' ctl wait 1
-advises 2 'did you mean "snapshot save"?' ctl backup file
+advises 2 'see clusterctl backup --help' ctl backup file
 advises 2 'did you mean --data-dir?' ctl --data_dir x status
 advises 2 'did you mean --data-dir?' "$CLUSTERD" --data_dir x
 advises 2 'did you mean --listen?' "$CLUSTERD" --lisen=x

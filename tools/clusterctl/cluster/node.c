@@ -109,7 +109,7 @@ static int follow_members(struct context *context)
 }
 
 /* The fields of the status that an operator checks first. Null and missing fields are omitted. */
-static void print_status_summary(struct slice status)
+static void print_status_summary(struct context *context, struct slice status)
 {
 	static const char *const names[] = {"node",         "address",      "role",          "state",         "ready",   "leader",
 	                                    "members_live", "members_dead", "calls_running", "calls_waiting", "problem", "unserved",
@@ -119,12 +119,16 @@ static void print_status_summary(struct slice status)
 	json_begin_object(&json, NULL);
 	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
 		struct slice value = json_get(status, names[i]);
-		if (json_kind(value) != JSON_NULL)
+		if (json_kind(value) != JSON_NULL && !(json_is(value, "") && strcmp(names[i], "problem") == 0))
 			json_write_raw(&json, names[i], json_is(value, "") ? SLICE("\"none\"") : value);
 	}
 	json_end_object(&json);
 	output_object(OUTPUT_TABLE, buffer_slice(&summary), stdout);
 	puts("Use --all to show every field.");
+	fflush(stdout);
+	client_set_timeout(context->client, msec_earlier(context->timeout, 2 * LATE_ANSWER_MS));
+	if (json_get_bool(status, "ready"))
+		print_problem_summary(context);
 	buffer_finish(&summary);
 }
 
@@ -149,7 +153,7 @@ int run_status(struct context *context, const struct arguments *arguments)
 	if (code != 0)
 		return report(context);
 	if (context->form == OUTPUT_TABLE && !flag_given(arguments, "--all") && isatty(STDOUT_FILENO))
-		print_status_summary(reply.payload);
+		print_status_summary(context, reply.payload);
 	else
 		output_object(context->form, reply.payload, stdout);
 	code = json_get_bool(reply.payload, "ready") ? EXIT_DONE : EXIT_TIME;

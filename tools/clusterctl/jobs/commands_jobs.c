@@ -77,8 +77,17 @@ static const struct command_line commands[] = {
 	{
 		.words = "job list",
 		.usage = "",
-		.summary = "list jobs, newest first",
-		.example = "clusterctl job list",
+		.summary = "list jobs, newest first; on a terminal, active ones come first, and a schedule has one row",
+		.example = "clusterctl job list --type service --active",
+		.flags =
+			{
+				{"--name", NULL, "TEXT", "only jobs whose name contains this, in any case"},
+				{"--type", NULL, "TYPE", "only service, batch, periodic, system or worker jobs"},
+				{"--state", NULL, "STATE",
+                                 "only jobs with this state or health, such as failed or crashing"},
+				{"--active", NULL, NULL, "only jobs that have not ended"},
+				{"--all", "-a", NULL, "on a terminal, list each run of a schedule, with all columns"},
+			},
 		.run = run_job_list,
 	},
 	{
@@ -288,6 +297,28 @@ static const struct command_line commands[] = {
 		.run = run_job_stop,
 	},
 	{
+		.words = "job start",
+		.usage = "NAME[@V]|ID",
+		.summary = "start a job that has ended again, with the definition, arguments and number of tasks that "
+                           "it had",
+		.example = "clusterctl job start web",
+		.values_min = 1,
+		.values_max = 1,
+		.run = run_job_start,
+	},
+	{
+		.words = "exec",
+		.usage = "JOB [--] COMMAND…",
+		.summary = "run a command in a running task of a job, and exit with its exit code",
+		.example = "clusterctl exec -t web sh",
+		.values_min = 1,
+		.values_max = 1,
+		.flags = {{"--task", NULL, "N", "the number of the task (default: the first that runs)"},
+                          TASK_EXEC_FLAGS},
+		.command_follows = true,
+		.run = run_exec,
+	},
+	{
 		.words = "logs",
 		.usage = "[JOB…]",
 		.summary = "print the output of all tasks of jobs, including ended ones, in order of time",
@@ -295,8 +326,8 @@ static const struct command_line commands[] = {
 		.values_max = -1,
 		.flags =
 			{
-				{"--project", "-p", "NAME",
-                                 "the services of this Compose project: all, or those that are named"},
+				{"--project", "-p",
+                                 "NAME", "the services of this Compose project: all, or those that are named"},
 				LOG_FLAGS,
 			},
 		.run = run_logs,
@@ -325,13 +356,13 @@ static const struct command_line commands[] = {
 	},
 	{
 		.words = "allocation exec",
-		.usage = "ID -- COMMAND…",
+		.usage = "ID|JOB [--] COMMAND…",
 		.summary = "run a command in a task's directory and environment, and exit with its exit code",
 		.example = "clusterctl allocation exec 31 -- cat state.json",
 		.values_min = 1,
 		.values_max = 1,
-		.flags = {{"--tty", "-t", NULL, "give the command a terminal, as for an interactive shell"},
-                          EXEC_FLAGS},
+		.flags = {TASK_EXEC_FLAGS},
+		.command_follows = true,
 		.run = run_allocation_exec,
 	},
 	{

@@ -1,4 +1,7 @@
 #include "exec.h"
+#include "help.h"
+#include "job_query.h"
+#include "queries/listings.h"
 
 #include "ask.h"
 #include "exec_terminal.h"
@@ -281,23 +284,58 @@ bool exec_describe(const struct arguments *arguments, struct arena *arena, struc
 	return true;
 }
 
-int run_allocation_exec(struct context *context, const struct arguments *arguments)
+/* Of a worker job, the current build comes first; of a periodic job, the newest run. */
+static int find_running_task(struct context *context, const char *name, const char *task, struct exec_call *call)
 {
-	struct arena arena = {0};
+	static const char sql[] = "SELECT id, node FROM allocation WHERE job IN " JOB_AND_RUNS " AND state = 'running'"
+				  " AND finished_ms IS NULL AND (?2 = '' OR task = CAST(?2 AS INTEGER))"
+				  " ORDER BY stopping, job = " RUN_OF("CAST(?1 AS INTEGER)") " DESC, job DESC, task, id DESC LIMIT 1";
+	struct buffer row = BUFFER_EMPTY;
+	struct job_ref job;
+	int code = find_job(context, name, &job);
+	if (code == 0)
+		code = need_client(context);
+	if (code == 0 && query_row(context, sql, (const char *[]){job.text, task}, 2, &row) != 0)
+		code = report(context);
+	if (code == 0 && row.size == 0)
+		code = FAIL_WITH(EXIT_FAILED, "job %s has no running task%s%s\nSee: clusterctl job status %s", name,
+		                 task[0] != '\0' ? " " : "", task, name);
+	call->allocation = (uint64_t)row_number(&row, 0);
+	call->node = (uint64_t)row_number(&row, 1);
+	buffer_finish(&row);
+	return code;
+}
+
+/* With `task`, the argument is a job; else it is the id of an allocation. */
+static int exec_in_task(struct context *context, const struct arguments *arguments, const char *task)
+{
 	struct exec_call call;
-	uint64_t id;
-	if (!parse_number(arguments->values[0], "the allocation id", &id))
-		return EXIT_USAGE;
 	if (arguments->rest_count == 0) {
-		fprintf(stderr, "usage: clusterctl allocation exec ID -- COMMAND…\n");
+		print_command_usage(arguments->command);
 		return EXIT_USAGE;
 	}
-	int code = exec_describe(arguments, &arena, &call)
-	                   ? find_allocation(context, arguments->values[0], &call.allocation, &call.node)
-	                   : EXIT_USAGE;
-	call.terminal = flag_value(arguments, "--tty") != NULL;
-	if (code == 0)
-		code = exec_run(context, &call);
-	arena_finish(&arena);
-	return code;
+	if (!exec_describe(arguments, &context->arena, &call))
+		return EXIT_USAGE;
+	call.terminal = flag_given(arguments, "--tty");
+	int code = task != NULL ? find_running_task(context, arguments->values[0], task, &call)
+	                        : find_allocation(context, arguments->values[0], &call.allocation, &call.node);
+	return code != 0 ? code : exec_run(context, &call);
+}
+
+int run_exec(struct context *context, const struct arguments *arguments)
+{
+	uint64_t number;
+	if (!flag_number(arguments, "--task", &number))
+		return EXIT_USAGE;
+	return exec_in_task(context, arguments, flag_given(arguments, "--task") ? flag_value(arguments, "--task") : "");
+}
+
+int run_allocation_exec(struct context *context, const struct arguments *arguments)
+{
+	const char *word = arguments->values[0];
+	bool is_name = word[strspn(word, "+-.0123456789")] != '\0';
+	uint64_t id;
+	if (!is_name && !parse_number(word, "the allocation id", &id))
+		return EXIT_USAGE;
+	return exec_in_task(context, arguments, is_name ? "" : NULL);
 }

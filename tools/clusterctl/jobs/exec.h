@@ -12,6 +12,9 @@
 	{"--user", "-u", "USER", "run as this user of the image, or as USER:GROUP"}, \
 	{"--workdir", "-w", "DIR", "start in this directory of the image"}, \
 	{"--env", "-e", "NAME=VALUE", "set a variable; may be repeated"}
+#define TASK_EXEC_FLAGS \
+	{"--tty", "-t", NULL, "give the command a terminal, as for an interactive shell"}, \
+	{"--interactive", "-i", NULL, "accepted as in Docker; input is always passed on"}, EXEC_FLAGS
 /* clang-format on */
 
 #define EXEC_NOT_WAITING (-1)

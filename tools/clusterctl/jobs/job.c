@@ -4,9 +4,11 @@
 #include "interrupt.h"
 #include "build_space.h"
 #include "job_query.h"
+#include "workflows/registration.h"
 
 #include "base/memory.h"
 #include "queries/listings.h"
+#include "workflow/version.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -197,6 +199,31 @@ int run_job_stop(struct context *context, const struct arguments *arguments)
 	return code != 0 || !flag_given(arguments, "--wait") ? code : await_tasks(context, &job);
 }
 
+int run_job_start(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__StartJob body = CLUSTERD__WIRE__START_JOB__INIT;
+	struct reply reply;
+	int code = check_text(arguments->values[0], "the job name") ? need_client(context) : EXIT_USAGE;
+	if (code != 0)
+		return code;
+	if (parse_version(arguments->values[0], &body.job, &body.version, &context->error) != 0)
+		return report(context);
+	int known = cluster_has_feature(context, FEATURE_JOB_START);
+	code = known < 0    ? report(context)
+	       : known == 0 ? FAIL_WITH(EXIT_FAILED, "job start needs release 0.6 on every server; use `job run FILE`")
+	                    : ask(context, REQUEST_WITH(start_job, &body), &reply);
+	mem_free(body.job);
+	if (code != 0)
+		return code;
+	print_warnings(reply.payload);
+	if (context->form == OUTPUT_TABLE)
+		print_run(reply.payload);
+	else
+		output_json(reply.payload, stdout);
+	reply_finish(&reply);
+	return EXIT_DONE;
+}
+
 int run_job_scale(struct context *context, const struct arguments *arguments)
 {
 	uint64_t count;
@@ -212,17 +239,6 @@ int run_job_scale(struct context *context, const struct arguments *arguments)
 }
 
 /* --- looking ------------------------------------------------------------------------------------------------------- */
-
-int run_job_list(struct context *context, const struct arguments *arguments)
-{
-	(void)arguments;
-	return print_query(context,
-	                   "SELECT id, name, version, type, state, priority, count, running, completed, failed, "
-	                   "submitted_ms, next_ms,"
-	                   " finished_ms"
-	                   " FROM job WHERE type <> 'build' ORDER BY id DESC",
-	                   NULL, 0);
-}
 
 /* Of a job that has failed, that of what failed last: others of a group end after it. While it runs, what was told to stop does not
  * count. */
@@ -407,6 +423,7 @@ int run_job_status(struct context *context, const struct arguments *arguments)
 		" FROM job WHERE id = CAST(?1 AS INTEGER)");
 	if (code != EXIT_DONE || context->form != OUTPUT_TABLE)
 		return code;
+	print_problems_of_job(context, job.text);
 	print_rollout_summary(context, &job);
 	code = print_builds(context, &job);
 	if (code == EXIT_DONE)

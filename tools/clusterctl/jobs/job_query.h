@@ -22,6 +22,8 @@ int query_row(struct context *context, const char *sql, const char *const *param
 long long row_number(const struct buffer *row, size_t column);
 const char *row_text(const struct buffer *row, size_t column, struct buffer *ret_text);
 
+/* job_list.c: the SQL for the health of the job `j`, as far as the servers know it. Returns an exit code. */
+int job_health_sql(struct context *context, const char **ret_sql);
 /* job.c: prints a titled table, unless it is empty. The query has one parameter. Returns an exit code. */
 int print_part(struct context *context, const char *title, const char *sql, const char *const *parameters);
 #define OBSTACLE_MS 2000 /* of waiting, before a command asks why */

@@ -4,11 +4,13 @@
 
 #include "base/memory.h"
 #include "lang/parser.h"
+#include "queries/listings.h"
 #include "workflow/version.h"
 
 enum column { KIND, SUBJECT, SEVERITY, CAUSE, REMEDY, SINCE, INSTANCE, JOB, ACKNOWLEDGED };
 
 #define SQL_ACKNOWLEDGED "iif(acknowledged_until_ms > strftime('%s') * 1000 + 999, acknowledged_until_ms, NULL)"
+#define SUMMARY_MAX 8
 #define ACKNOWLEDGED_DEFAULT_MS (24 * 3600 * 1000)
 
 /* Until then the view is missing or empty, which must not be taken for health. */
@@ -51,24 +53,93 @@ static void print_paragraphs(struct slice rows)
 	buffer_finish(&text);
 }
 
+/* People read problem_record, because the view lists a failed service twice; see problem_row_alias. */
+static int ask_problems(struct context *context, bool for_people, long long version, const char *job,
+                        struct reply *ret_reply)
+{
+	const char *before = for_people ? "datetime(" : "";
+	const char *after = for_people ? " / 1000, 'unixepoch')" : "";
+	char *sql = mem_format("SELECT kind, subject, severity, cause, remedy, %ssince_ms%s, instance, job, %s%s%s AS"
+	                       " acknowledged_until_ms FROM %s AND (?1 = '' OR job IN " JOB_AND_RUNS ")"
+	                       " ORDER BY severity, since_ms, kind, subject",
+	                       before, after, before, version >= FEATURE_LASTING_PROBLEMS ? SQL_ACKNOWLEDGED : "NULL",
+	                       after, for_people ? "problem_record WHERE ended_ms IS NULL" : "problem WHERE 1");
+	int code = try_ask(context, QUERY(sql, &job, 1), ret_reply);
+	mem_free(sql);
+	return code;
+}
+
+void print_problems_of_job(struct context *context, const char *job)
+{
+	struct reply reply;
+	if (ask_problems(context, true, 0, job, &reply) != 0)
+		return;
+	if (json_count(reply.payload) > 0) {
+		puts("\nProblems");
+		print_paragraphs(reply.payload);
+	}
+	reply_finish(&reply);
+}
+
+void print_problem_summary(struct context *context)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct reply reply;
+	size_t count = 0;
+	if (ask_problems(context, true, 0, "", &reply) != 0) {
+		printf("\nThe problems are unknown: %s\n", context->error.text);
+		return;
+	}
+	JSON_EACH (row, reply.payload) {
+		if (count++ >= SUMMARY_MAX)
+			continue;
+		printf("%s[%s] ", count == 1 ? "\n" : "", json_text(json_at(row, SEVERITY), &text));
+		printf("%s ", json_text(json_at(row, KIND), &text));
+		printf("%s\n", json_text(json_at(row, SUBJECT), &text));
+	}
+	if (count == 0)
+		puts("\nNo problems.");
+	else
+		printf("%zu problem%s. For causes and remedies, run: clusterctl problems\n", count,
+		       count == 1 ? "" : "s");
+	buffer_finish(&text);
+	reply_finish(&reply);
+}
+
+/* The list needs a leader. During an election that is worth waiting for, but not without a quorum. */
+static int need_quorum(struct context *context)
+{
+	struct buffer why = BUFFER_EMPTY;
+	struct reply reply;
+	int code = ask(context, REQUEST(status, Status, NO_FIELDS), &reply);
+	if (code != EXIT_DONE)
+		return code;
+	json_get_text(reply.payload, "problem", &why);
+	if (json_kind(json_get(reply.payload, "quorum")) != JSON_NULL && !json_get_bool(reply.payload, "quorum"))
+		code = FAIL_WITH(
+			EXIT_TIME,
+			"%s\nNothing can change until a majority of the voters is back. `clusterctl member list` "
+			"shows which are missing, and `problems --consistency local` the last known list.",
+			buffer_string(&why));
+	else if (json_is(json_get(reply.payload, "leader"), ""))
+		print_error("waiting for a leader%s%s", why.size > 0 ? "; " : "", buffer_string(&why));
+	buffer_finish(&why);
+	reply_finish(&reply);
+	return code;
+}
+
 int run_problems(struct context *context, const struct arguments *arguments)
 {
 	bool for_people = context->form == OUTPUT_TABLE;
 	long long version;
 	struct reply reply;
-	int code = need_problems(context, &version);
+	int code = context->consistency != CLUSTERD_LOCAL ? need_quorum(context) : EXIT_DONE;
+	if (code == EXIT_DONE)
+		code = need_problems(context, &version);
 	if (code != EXIT_DONE)
 		return code;
-	const char *before = for_people ? "datetime(" : "";
-	const char *after = for_people ? " / 1000, 'unixepoch')" : "";
-	char *sql = mem_format("SELECT kind, subject, severity, cause, remedy, %ssince_ms%s, instance, job, %s%s%s AS"
-	                       " acknowledged_until_ms FROM problem ORDER BY severity, since_ms, kind, subject",
-	                       before, after, before, version >= FEATURE_LASTING_PROBLEMS ? SQL_ACKNOWLEDGED : "NULL",
-	                       after);
-	code = ask_query(context, sql, NULL, 0, &reply);
-	mem_free(sql);
-	if (code != EXIT_DONE)
-		return code;
+	if (ask_problems(context, for_people, version, "", &reply) != 0)
+		return report(context);
 	if (for_people)
 		print_paragraphs(reply.payload);
 	else

@@ -5,49 +5,99 @@
 #include "base/json_writer.h"
 #include "wire/start.h"
 
+#include <errno.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #define FILE_SIZE_MAX (256u << 20)
-#define BATCH_BYTES (2u << 20) /* after which a request takes no further line */
+#define LINE_SIZE_MAX (16u << 20) /* no request is larger */
+#define BATCH_BYTES (2u << 20)    /* after which a request takes no further line */
 
+/* The file is read twice, a line at a time, so that a mistake in any line starts nothing. */
 struct starts {
 	struct context *context;
 	Clusterd__Wire__Start *body;
 	const char *key; /* the prefix; empty: none */
 	bool has_files;
-	struct slice rest; /* of the file */
+	FILE *file;
+	struct buffer line;
+	size_t number, size;            /* of the last line that was read, and of the file up to there */
+	size_t numbers[START_MANY_MAX]; /* of the lines in a request */
 	size_t taken, answered, refused;
 };
 
-static struct slice take_line(struct slice *rest)
+/* Reads the next line that is not blank, and appends all that it reads to `copy`, if there is one. `ret_line` is empty at
+ * the end. */
+static int take_line(struct starts *starts, FILE *copy, struct slice *ret_line)
 {
-	const char *end = memchr(rest->data, '\n', rest->size);
-	struct slice line = {rest->data, end != NULL ? (size_t)(end - rest->data) + 1 : rest->size};
-	*rest = (struct slice){rest->data + line.size, rest->size - line.size};
-	return line;
-}
-
-static int check_lines(struct slice rest, struct error *error)
-{
-	for (size_t number = 1; rest.size != 0; number++) {
-		struct slice line = take_line(&rest);
-		if (json_check(line, NULL) != 0 || json_kind(json_trim(line)) != JSON_OBJECT)
-			return error_set(error, ERR_INVALID, "line %zu is not a JSON object; nothing was started",
-			                 number);
+	struct error *error = &starts->context->error;
+	*ret_line = SLICE("");
+	while (ret_line->size == 0 && !feof(starts->file)) {
+		buffer_clear(&starts->line);
+		for (int c = 0;
+		     c != '\n' && starts->line.size <= LINE_SIZE_MAX && (c = getc_unlocked(starts->file)) != EOF;)
+			buffer_append_char(&starts->line, (char)c);
+		struct slice line = slice_of(buffer_string(&starts->line));
+		line.size = starts->line.size;
+		starts->number++;
+		starts->size += line.size;
+		if (ferror(starts->file) || (copy != NULL && fwrite(line.data, 1, line.size, copy) != line.size))
+			return error_set(error, ERR_IO, "cannot read or copy the lines: %s", strerror(errno));
+		if (starts->size > FILE_SIZE_MAX)
+			return error_set(error, ERR_LIMIT, "the file is larger than the limit of %u bytes",
+			                 FILE_SIZE_MAX);
+		if (line.size > LINE_SIZE_MAX)
+			return error_set(error, ERR_LIMIT, "line %zu is longer than the limit of %u bytes",
+			                 starts->number, LINE_SIZE_MAX);
+		if (starts->number == 1 && strncmp(line.data, "\xEF\xBB\xBF", 3) == 0)
+			line = (struct slice){line.data + 3, line.size - 3};
+		*ret_line = json_trim(line);
 	}
 	return 0;
 }
 
-static int write_item(struct starts *starts, struct json_writer *json)
+/* Leaves the file at its start. A pipe is replaced with a copy. */
+static int check_lines(struct starts *starts)
+{
+	struct error *error = &starts->context->error;
+	struct stat status;
+	struct slice line;
+	FILE *copy = NULL;
+	off_t start = ftello(starts->file);
+	int code;
+	if (fstat(fileno(starts->file), &status) == 0 && S_ISREG(status.st_mode))
+		starts->size = status.st_size - start > FILE_SIZE_MAX ? FILE_SIZE_MAX + 1 : 0;
+	else if ((copy = tmpfile()) == NULL && (copy = fdopen(memfd_create("lines", MFD_CLOEXEC), "w+")) == NULL)
+		return error_set(error, ERR_IO, "cannot create a temporary file: %s", strerror(errno));
+	while ((code = take_line(starts, copy, &line)) == 0 && line.size > 0) {
+		if (json_check(line, NULL) == 0 && json_kind(line) == JSON_OBJECT)
+			continue;
+		code = error_set(error, ERR_INVALID, "line %zu is not a JSON object; nothing was started",
+		                 starts->number);
+		break;
+	}
+	if (copy != NULL) {
+		fclose(starts->file);
+		starts->file = copy;
+	}
+	starts->number = starts->size = 0;
+	if (code == 0 && fseeko(starts->file, copy != NULL ? 0 : start, SEEK_SET) != 0)
+		return error_set(error, ERR_IO, "cannot read the lines again: %s", strerror(errno));
+	return code;
+}
+
+static int write_item(struct starts *starts, struct slice args, struct json_writer *json)
 {
 	struct arena arena = {0};
 	struct buffer key = BUFFER_EMPTY;
-	struct slice args = json_trim(take_line(&starts->rest));
 	char **no_words = NULL;
 	int code = starts->has_files ? upload_arguments(starts->context, starts->body->process, starts->body->version,
 	                                                &arena, &no_words, 0, &args)
 	                             : 0;
-	buffer_format(&key, "%s-%zu", starts->key, ++starts->taken);
+	buffer_format(&key, "%s-%zu", starts->key, starts->number);
+	starts->numbers[starts->taken++ % START_MANY_MAX] = starts->number;
 	json_begin_object(json, NULL);
 	json_write_raw(json, "args", args);
 	if (starts->key[0] != '\0')
@@ -58,16 +108,16 @@ static int write_item(struct starts *starts, struct json_writer *json)
 	return code;
 }
 
-/* A refused line gets an empty line, so that the output matches the input. */
+/* A refused line gets an empty line, so that the output has a line for each start. */
 static void print_answers(struct starts *starts, struct slice answers)
 {
 	struct buffer text = BUFFER_EMPTY;
 	JSON_EACH (item, json_get(answers, "items")) {
 		long long id = json_get_number(item, "id");
-		starts->answered++;
+		size_t number = starts->numbers[starts->answered++ % START_MANY_MAX];
 		starts->refused += id == 0;
 		if (json_get_text(item, id != 0 ? "warning" : "error", &text)[0] != '\0')
-			fprintf(stderr, "clusterctl: %sline %zu: %s\n", id != 0 ? "warning: " : "", starts->answered,
+			fprintf(stderr, "clusterctl: %sline %zu: %s\n", id != 0 ? "warning: " : "", number,
 			        buffer_string(&text));
 		printf("%.0lld\n", id);
 	}
@@ -80,18 +130,22 @@ static int send_batch(struct starts *starts)
 	struct buffer items = BUFFER_EMPTY;
 	struct json_writer json = {.out = &items};
 	struct reply reply;
+	struct slice line;
+	size_t first = starts->number + 1;
 	int code = 0;
 	json_begin_array(&json, NULL);
-	while (code == 0 && starts->rest.size != 0 && starts->taken - starts->answered < START_MANY_MAX &&
-	       items.size < BATCH_BYTES)
-		code = write_item(starts, &json);
+	while (code == 0 && starts->taken - starts->answered < START_MANY_MAX && items.size < BATCH_BYTES &&
+	       (code = take_line(starts, NULL, &line)) == 0 && line.size > 0)
+		code = write_item(starts, line, &json);
 	json_end_array(&json);
-	if (code == 0)
+	if (code == 0 && starts->taken > starts->answered)
 		code = client_ask(context->client, REQUEST_WITH(start_many, starts->body), buffer_slice(&items), &reply,
 		                  &context->error);
 	buffer_finish(&items);
 	if (code != 0)
-		return error_prefix(&context->error, "from line %zu on", starts->answered + 1);
+		return error_prefix(&context->error, "from line %zu on", first);
+	if (starts->taken == starts->answered)
+		return 0;
 	print_answers(starts, reply.payload);
 	reply_finish(&reply);
 	return 0;
@@ -100,23 +154,23 @@ static int send_batch(struct starts *starts)
 int start_each(struct context *context, Clusterd__Wire__Start *body, const char *path)
 {
 	struct starts starts = {.context = context, .body = body, .key = body->key};
-	struct buffer file = BUFFER_EMPTY;
 	struct arena arena = {0};
 	struct slice arguments = SLICE(""), result;
-	int code = read_file_or_stdin(path, FILE_SIZE_MAX, &file, &context->error);
-	starts.rest = buffer_slice(&file);
-	if (code == 0)
-		code = check_lines(starts.rest, &context->error);
+	starts.file = strcmp(path, "-") == 0 ? fdopen(dup(STDIN_FILENO), "r") : fopen(path, "re");
+	if (starts.file == NULL)
+		return error_set(&context->error, ERR_IO, "cannot read %s: %s", path, strerror(errno));
+	int code = check_lines(&starts);
 	if (code == 0)
 		code = ask_file_shapes(context, body->process, body->version, &arena, &arguments, &result);
 	starts.has_files = arguments.size != 0;
 	body->key = unconst("");
-	while (code == 0 && starts.rest.size != 0)
+	while (code == 0 && !feof(starts.file))
 		code = send_batch(&starts);
 	if (code == 0 && starts.refused != 0)
 		code = error_set(&context->error, ERR_CONFLICT, "%zu of %zu starts were refused", starts.refused,
 		                 starts.answered);
-	buffer_finish(&file);
+	fclose(starts.file);
+	buffer_finish(&starts.line);
 	arena_finish(&arena);
 	return code;
 }

@@ -36,6 +36,25 @@ int catalog_job_newest(struct catalog *catalog, struct slice name, struct catalo
 	return result < 0 ? result : 0;
 }
 
+int catalog_job_run_read(struct catalog *catalog, uint64_t id, struct catalog_job_run *run)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_JOB_RUN, &statement);
+	if (result != 0)
+		return result;
+	bind_number(statement, 1, id);
+	result = statement_row(catalog, statement);
+	if (result == 1) {
+		buffer_append_slice(&run->name, column_text(statement, 0));
+		buffer_append_slice(&run->args, column_text(statement, 1));
+		run->version = (uint32_t)column_number(statement, 2);
+		run->count = (uint32_t)column_number(statement, 3);
+		run->is_part = column_number(statement, 4) != 0;
+	}
+	statement_end(statement);
+	return result < 0 ? result : 0;
+}
+
 int catalog_jobs_remember(struct catalog *catalog, msec before, int count)
 {
 	sqlite3_stmt *statement;

@@ -15,6 +15,17 @@ struct catalog_job_outcome {
 
 /* The newest job of this name that is not a run of a periodic job. It may have expired. */
 int catalog_job_newest(struct catalog *catalog, struct slice name, struct catalog_job_outcome *ret_outcome);
+
+/* What a job ran with. The caller starts it as all zero, and finishes the buffers. */
+struct catalog_job_run {
+	uint64_t id;
+	struct buffer name, args;
+	uint32_t version, count;
+	bool is_part; /* of another job, or of a workflow */
+};
+
+/* Changes nothing if there is no such job. */
+int catalog_job_run_read(struct catalog *catalog, uint64_t id, struct catalog_job_run *run);
 /* Keeps the outcomes of the jobs that catalog_jobs_expire may delete with the same arguments: one row for each name. */
 int catalog_jobs_remember(struct catalog *catalog, msec before, int count);
 

@@ -54,6 +54,8 @@ int problems_set_notice_workflow(struct machine *machine, struct slice name, str
 static int acknowledge(struct machine *machine, const struct problem_row *row, msec until, struct answer *ret_answer)
 {
 	int found = catalog_problem_acknowledge(machine->catalog, row->kind, row->subject, until);
+	if (found == 0 && machine->version >= FEATURE_PROBLEM_ALIAS && slice_is(row->kind, "job_failed"))
+		found = catalog_problem_acknowledge(machine->catalog, SLICE("service_failed"), row->subject, until);
 	if (found == 0)
 		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no problem %.*s %.*s; see `clusterctl problems`",
 		                           SLICE_ARGS(row->kind), SLICE_ARGS(row->subject));

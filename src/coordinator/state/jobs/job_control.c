@@ -8,6 +8,8 @@
 int apply_job_control(struct machine *machine, const struct command *command, struct answer *ret_answer)
 {
 	const struct job_control *control = &command->job_control;
+	if (control->action == JOB_ACTION_START)
+		return job_start(machine, control, ret_answer);
 	if (control->action == JOB_ACTION_PRUNE)
 		return job_prune(machine, control, ret_answer);
 	if (control->action >= JOB_ACTION_DECLARE_BUILD && control->action <= JOB_ACTION_MOVE_INSTANCE)

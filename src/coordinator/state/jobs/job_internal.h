@@ -49,6 +49,9 @@ int rollout_allocation_failed(struct machine *machine, const struct allocation *
 bool rollout_abandoned(const struct allocation *allocation);
 int apply_rollout(struct machine *machine, const struct command *command, struct answer *ret_answer);
 
+/* job_start.c */
+int job_start(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
+
 /* job_volumes.c */
 /* Binds the task's volumes to the node. `ret_bound` is false if they are elsewhere or in use. */
 int volumes_bind(struct machine *machine, const struct job *job, uint32_t task, const struct node_use *use,

@@ -1,0 +1,74 @@
+#!/bin/bash
+# Commands that people know from other tools: aliases, `job start`, `exec` by name, and lists that fit a screen.
+# Usage: habits.sh CLUSTERD CLUSTERCTL
+CLUSTERD=$1 CLUSTERCTL=$2
+# shellcheck source=tests/cluster/lib/node.sh
+. "$(dirname "$0")/../lib/node.sh"
+
+cd "$work" || exit 1
+on_terminal() { script -qc "'$CLUSTERCTL' --data-dir '$data' $*" /dev/null </dev/null | tr -d '\r'; }
+is() { [ "$(sql "$2")" = "$1" ]; }
+web_runs() { is "$1" "SELECT count(*) FROM allocation JOIN job ON job.id = job WHERE name = 'web' AND allocation.state = 'running'"; }
+start_node
+until_true "the cluster has its version" is 1 "SELECT value >= 7 FROM meta WHERE key = 'machine_version'"
+
+for version in 1 2; do
+	echo "job web { type = service exec = [\"sleep\", \"600\"] env = {V: \"$version\"} update = {min_healthy: 0s} }" >web.flow
+	ctl job run web.flow >/dev/null && ctl job rollout web --wait >/dev/null 2>&1 || fail "version $version does not run"
+done
+ctl job revert web >/dev/null 2>&1 && ctl job scale web 2 && ctl job rollout web --wait >/dev/null 2>&1 || fail "cannot revert"
+until_true "two tasks run" web_runs 2
+same "starting an active job changes nothing" "$(ctl job start web)" "1  web@1  unchanged"
+ctl job stop web --wait
+rm web.flow
+same "a stopped job starts with the version that it had" "$(ctl job start web)" "2  web@1  started"
+until_true "and with its number of tasks" web_runs 2
+has "another version is refused while it runs" "$(ctl job start web@2 2>&1)" "job revert"
+has "an unknown job is refused" "$(ctl job start wbe 2>&1)" "there is no job"
+
+same "exec takes a name, and passes options on" "$(ctl exec web sh -c 'echo $V $0' --version </dev/null)" "1 --version"
+same "and a task" "$(ctl job exec web --task 1 -i -- printenv CLUSTERD_TASK </dev/null)" 1
+same "allocation exec passes them on" "$(ctl allocation exec web echo a --help </dev/null)" "a --help"
+has "other commands refuse the line" "$(ctl lock x python --version 2>&1)" "put -- before"
+has "also after the program" "$(ctl submit ./program --version 2>&1)" "put -- before"
+
+for words in "node list" "nodes" "get nodes" "node describe"; do
+	# shellcheck disable=SC2086
+	same "$words" "$(ctl $words)" "$(ctl node status)"
+done
+for name in one two; do echo value | ctl secret put $name; done
+same "show picks a row of a list" "$(ctl secret show two -o jsonl | cut -d, -f1)" '{"name":"two"'
+ctl secret inspect three 2>/dev/null && fail "a row that is missing is no error"
+
+cat >jobs.flow <<'END'
+job tick { type = periodic schedule = "@every 1s" exec = ["true"] }
+job crash { type = service exec = ["false"] backoff = 10ms }
+job report { params = {day: Text} exec = ["echo", "${day}"] }
+END
+ctl job run jobs.flow >/dev/null && id=$(ctl job dispatch report monday --wait) || fail "cannot run the jobs"
+again=$(ctl job start "$id" | cut -d' ' -f1)
+ctl job wait "$again"
+same "a batch job starts with its arguments" "$(ctl job logs "$again")" monday
+until_true "the schedule has runs" is 1 "SELECT count(*) > 1 FROM job WHERE name = 'tick' AND parent IS NOT NULL"
+until_true "the service crashes" is 1 "SELECT count(*) FROM problem WHERE kind = 'service_crashing'"
+has "a run cannot be started" "$(ctl job start "$(sql 'SELECT max(id) FROM job WHERE parent')" 2>&1)" "start that instead"
+same "a terminal gets one row for a schedule" "$(on_terminal job list | grep -c ' tick ')" 1
+same "a program gets every run" "$(($(ctl job list --name TIC --type batch | wc -l) > 2))" 1
+has "the list has the verdict of the problems" "$(on_terminal ps | grep ' crash ')" crashing
+same "which is a filter" "$(ctl job list --state crashing -o jsonl | grep -c '"name":"crash".*"health":"crashing"')" 1
+has "job status has the problem" "$(ctl job status crash)" "service_crashing crash"
+has "and so has status" "$(on_terminal status)" "service_crashing crash"
+ctl job stop tick && ctl job stop crash && ctl job stop web --wait
+
+echo 'workflow Main(n: Number) -> Number { n }' >main.flow
+ctl process register main.flow >/dev/null
+same "blank lines are skipped" "$(printf '\xef\xbb\xbf{"n": 1}\r\n \r\n{"n": 2}\n\n' | ctl workflow start Main --each - --key k | wc -l)" 2
+same "and keys have the numbers of lines" "$(sql "SELECT group_concat(key) FROM (SELECT key FROM pi_instance ORDER BY id)")" k-1,k-3
+truncate -s 300M large
+has "a large file is refused" "$(ctl workflow start Main --each large 2>&1)" "larger than the limit"
+has "a long line is refused" "$(ctl workflow start Main --each - < <(cat large) 2>&1)" "line 1 is longer"
+
+for i in $(seq 201); do echo "job p_$i { exec = [\"true\"] project = {name: \"p\", service: \"s$i\"} }"; done >project.flow
+has "a project with too many services is refused" "$(ctl job run project.flow 2>&1)" "at most 200 services"
+stop_node
+finish
