@@ -245,7 +245,12 @@ static void host_replicate(void *context, uint64_t token, const struct file_ids 
 
 static void host_task_start(void *context, const struct allocation_order *order)
 {
-	step_logs_add_task(executor_logs(((struct host *)context)->executor), order);
+	const struct allocation_call *call = &order->call;
+	const struct step_log_entry entry = {
+		.instance = call->instance, .ref = call->ref, .attempt = call->attempt, .allocation = order->id};
+	if (call->instance != 0)
+		step_logs_add_task(executor_logs(((struct host *)context)->executor), entry, call->process,
+		                   order->output == TASK_OUTPUT_UNIT || call->result_path.size != 0);
 	allocations_start(((struct host *)context)->allocations, order);
 	allocations_take_templates(((struct host *)context)->allocations, order);
 }

@@ -237,25 +237,16 @@ void step_log_close(struct step_log *log, bool failed)
 	mem_free(log);
 }
 
-void step_logs_add_task(struct step_logs *logs, const struct allocation_order *order)
+void step_logs_add_task(struct step_logs *logs, struct step_log_entry entry, struct slice process, bool with_stdout)
 {
-	const struct allocation_call *call = &order->call;
-	if (call->instance == 0)
-		return;
 	for (size_t i = 0; i < logs->count; i++) {
-		if (logs->entries[i].allocation == order->id)
+		if (logs->entries[i].allocation == entry.allocation)
 			return;
 	}
-	struct step_log_entry entry = {
-		.instance = call->instance,
-		.ref = call->ref,
-		.attempt = call->attempt,
-		.allocation = order->id,
-		.process = mem_format("%.*s", SLICE_ARGS(call->process)),
-	};
+	entry.process = mem_format("%.*s", SLICE_ARGS(process));
 	step_log_close(step_log_open(logs, &entry), false);
 	entry.standard_output = true;
-	if (order->output == TASK_OUTPUT_UNIT || call->result_path.size != 0)
+	if (with_stdout)
 		step_log_close(step_log_open(logs, &entry), false);
 	mem_free(entry.process);
 }

@@ -38,8 +38,8 @@ struct step_log *step_log_open(struct step_logs *logs, const struct step_log_ent
 void step_log_write(struct step_log *log, struct slice bytes);
 /* The log of a failed attempt is kept longer than others. NULL is fine. */
 void step_log_close(struct step_log *log, bool failed);
-/* If the task runs a workflow call, records that its output is the log of that attempt. Repeating it has no effect. */
-void step_logs_add_task(struct step_logs *logs, const struct allocation_order *order);
+/* Records that the stderr of the entry's task is the log of that attempt. Repeating it has no effect. */
+void step_logs_add_task(struct step_logs *logs, struct step_log_entry entry, struct slice process, bool with_stdout);
 /* The task has failed. If it ran a call, its log is kept longer, and includes its standard output. */
 void step_logs_task_failed(struct step_logs *logs, uint64_t allocation);
 /* Whether a log of the instance has been deleted. */

@@ -40,6 +40,8 @@ struct task_isolation {
 /* What must be known of a task after a restart of the daemon. Strings are in an arena. */
 struct task_facts {
 	uint64_t job;
+	struct slice job_name;
+	uint32_t version;
 	uint32_t task;
 	msec timeout;
 	struct slice volume_job;      /* the job's name if the task has volumes; else empty */
@@ -346,6 +348,11 @@ struct task {
 	TAILQ_ENTRY(task) link;
 	UT_hash_handle hh;
 };
+
+static inline uint64_t task_job(const struct task *task)
+{
+	return task->facts.job;
+}
 
 TAILQ_HEAD(task_queue, task);
 

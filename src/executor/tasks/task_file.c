@@ -39,6 +39,8 @@ void task_facts_of(const struct allocations_options *options, const struct alloc
                    struct arena *arena, struct task_facts *ret_facts)
 {
 	struct task_facts facts = {.job = order->job,
+	                           .job_name = slice_of(arena_string(arena, order->job_name)),
+	                           .version = order->version,
 	                           .task = order->task,
 	                           .timeout = order->timeout,
 	                           .check = keep_check(order, &order->check, arena),
@@ -308,6 +310,8 @@ int task_facts_read(const char *directory, struct arena *arena, struct task_fact
 	if (code == 0) {
 		struct task_facts facts = {
 			.job = (uint64_t)number(object, "job"),
+			.job_name = slice_of(json_keep(arena, json_get(object, "name"))),
+			.version = (uint32_t)number(object, "version"),
 			.task = (uint32_t)number(object, "task"),
 			.timeout = number(object, "timeout_ms"),
 			.output = (enum task_output)number(object, "output"),

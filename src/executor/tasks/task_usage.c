@@ -24,7 +24,7 @@ void task_usage_prepare(const struct allocations *allocations, uint64_t job, str
 {
 	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
 		const struct measured entry = {.pid = task->pid, .id = task->id};
-		if (task->facts.job == job && task->supervised != NULL && task->pid > 0)
+		if (task_job(task) == job && task->supervised != NULL && task->pid > 0)
 			buffer_append(tasks, &entry, sizeof entry);
 	}
 }
