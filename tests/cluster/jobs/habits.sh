@@ -43,7 +43,7 @@ ctl secret inspect three 2>/dev/null && fail "a row that is missing is no error"
 cat >jobs.flow <<'END'
 job tick { type = periodic schedule = "@every 1s" exec = ["true"] }
 job crash { type = service exec = ["false"] backoff = 10ms }
-job report { params = {day: Text} exec = ["echo", "${day}"] }
+job report { parameters = {day: "never"} exec = ["echo", day] }
 END
 ctl job run jobs.flow >/dev/null && id=$(ctl job dispatch report monday --wait) || fail "cannot run the jobs"
 again=$(ctl job start "$id" | cut -d' ' -f1)
