@@ -74,7 +74,7 @@ void status_print(struct node *node, struct buffer *out)
 	status_text(out, "problem", node_problem(node, &problem));
 	struct cluster_voters voters = cluster_voters(node);
 	if (!node->agent && voters.count > 0)
-		buffer_format(out, ",\"quorum\":%s",
+		buffer_format(out, ",\"has_quorum\":%s",
 		              voters.live > voters.count / 2 || leader[0] != '\0' ? "true" : "false");
 	status_text(out, "address", node->address);
 	status_number(out, "term", node_leader_term(node));

@@ -71,7 +71,7 @@ kill_member b
 kill_member c
 is_inactive() { [ "$(status_field a state)" = inactive ]; }
 until_true "the last of three is inactive" is_inactive
-lacks_quorum() { [ "$(status_field a quorum)" = false ]; }
+lacks_quorum() { [ "$(status_field a has_quorum)" = false ]; }
 until_true "its status says why" lacks_quorum
 has "problems says so without waiting" "$(of a problems --timeout 1h 2>&1)" "no quorum: 1 of 3 voters"
 told() { tail -n 1 "$work/states" | grep -q "\"state\":\"$1\",\"leader\":\"$2\""; }

@@ -42,22 +42,23 @@ ctl secret inspect three 2>/dev/null && fail "a row that is missing is no error"
 
 cat >jobs.flow <<'END'
 job tick { type = periodic schedule = "@every 1s" exec = ["true"] }
-job crash { type = service exec = ["false"] backoff = 10ms }
+job crash { type = service exec = ["false"] }
 job report { parameters = {day: "never"} exec = ["echo", day] }
 END
+ctl setting set problem_after 3s
 ctl job run jobs.flow >/dev/null && id=$(ctl job dispatch report monday --wait) || fail "cannot run the jobs"
 again=$(ctl job start "$id" | cut -d' ' -f1)
 ctl job wait "$again"
 same "a batch job starts with its arguments" "$(ctl job logs "$again")" monday
 until_true "the schedule has runs" is 1 "SELECT count(*) > 1 FROM job WHERE name = 'tick' AND parent IS NOT NULL"
-until_true "the service crashes" is 1 "SELECT count(*) FROM problem WHERE kind = 'service_crashing'"
+until_true "the service crashes" is 1 "SELECT count(*) FROM problem WHERE kind = 'service_unhealthy'"
 has "a run cannot be started" "$(ctl job start "$(sql 'SELECT max(id) FROM job WHERE parent')" 2>&1)" "start that instead"
 same "a terminal gets one row for a schedule" "$(on_terminal job list | grep -c ' tick ')" 1
 same "a program gets every run" "$(($(ctl job list --name TIC --type batch | wc -l) > 2))" 1
-has "the list has the verdict of the problems" "$(on_terminal ps | grep ' crash ')" crashing
-same "which is a filter" "$(ctl job list --state crashing -o jsonl | grep -c '"name":"crash".*"health":"crashing"')" 1
-has "job status has the problem" "$(ctl job status crash)" "service_crashing crash"
-has "and so has status" "$(on_terminal status)" "service_crashing crash"
+has "the list has the verdict of the problems" "$(on_terminal ps | grep ' crash ')" unhealthy
+same "which is a filter" "$(ctl job list --state unhealthy -o jsonl | grep -c '"name":"crash".*"health":"unhealthy"')" 1
+has "job status has the problem" "$(ctl job status crash)" "service_unhealthy crash"
+has "and so has status" "$(on_terminal status)" "service_unhealthy crash"
 ctl job stop tick && ctl job stop crash && ctl job stop web --wait
 
 echo 'workflow Main(n: Number) -> Number { n }' >main.flow

@@ -115,7 +115,7 @@ static int need_quorum(struct context *context)
 	if (code != EXIT_DONE)
 		return code;
 	json_get_text(reply.payload, "problem", &why);
-	if (json_kind(json_get(reply.payload, "quorum")) != JSON_NULL && !json_get_bool(reply.payload, "quorum"))
+	if (json_kind(json_get(reply.payload, "has_quorum")) != JSON_NULL && !json_get_bool(reply.payload, "has_quorum"))
 		code = FAIL_WITH(
 			EXIT_TIME,
 			"%s\nNothing can change until a majority of the voters is back. `clusterctl member list` "
