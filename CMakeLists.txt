@@ -8,7 +8,7 @@ include(extensions)
 include(lto)
 
 add_subdirectory(proto)
-foreach(directory base lang cron overlay workflow apps election membership catalog store wire queries net process sandbox client discovery
+foreach(directory base os lang cron overlay workflow apps election membership catalog store wire queries net process sandbox client discovery
     coordinator node executor overlay/router backup ingress http extension daemon)
   add_subdirectory(src/${directory})
 endforeach()

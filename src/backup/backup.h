@@ -77,7 +77,6 @@ struct backup {
 void backup_finish(struct backup *backup); /* removes the stage, but leaves the client */
 int backup_need_stage(struct backup *backup, const char *parent);
 const char *backup_staged(struct backup *backup, const char *name); /* its path */
-msec backup_clock(void);                                            /* monotonic */
 void backup_sleep(msec time);
 /* Returns the result of `work`, which runs at a low priority in a task, as do the programs that it starts. */
 int backup_in_background(struct backup *backup, int (*work)(struct backup *backup, void *context), void *context);

@@ -1,6 +1,7 @@
 /* Keeps tasks stopped while their volumes are copied. The node counts such a stop as a failure, so it must not fall into
  * a rollout. Nor may it follow the previous one so closely that a service loses more than one task at a time. */
 #include "backup/backup.h"
+#include "os/clock.h"
 
 #include "workflow/job.h"
 
@@ -44,11 +45,11 @@ static int await_turn(struct backup *backup, const struct backup_volume *volume,
 	                                    is_shared(volume) ? "null" : volume->task,
 	                                    pause->tasks != NULL ? pause->tasks : "[]");
 	bool patient = pause->given_up == NULL || strcmp(pause->given_up, jobs) != 0;
-	msec deadline = backup_clock() + (patient ? PATIENCE_MS : 0);
+	msec deadline = monotonic_ms() + (patient ? PATIENCE_MS : 0);
 	const char *obstacle;
 	int code;
 	while ((code = backup_query(backup, obstacle_sql, request, &obstacle)) == EXIT_SUCCESS && obstacle[0] != '\0') {
-		if (backup_clock() >= deadline) {
+		if (monotonic_ms() >= deadline) {
 			pause->given_up = jobs;
 			return backup_fail("cannot stop the task of %s: %s after %d s", volume->label, obstacle,
 			                   PATIENCE_MS / 1000);

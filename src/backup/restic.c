@@ -2,6 +2,7 @@
 #include "backup/backup.h"
 
 #include "executor/files/file_io.h"
+#include "os/clock.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -49,16 +50,16 @@ static int write_file(struct backup *backup, struct backup_stream *stream, struc
 /* restic repeats a refused upload for many minutes, during which a service may be stopped. */
 static int write_pipe(struct backup *backup, struct backup_stream *stream, struct slice bytes)
 {
-	for (msec moved = backup_clock(); bytes.size > 0;) {
+	for (msec moved = monotonic_ms(); bytes.size > 0;) {
 		ssize_t size = write(stream->file, bytes.data, bytes.size);
 		if (size >= 0) {
 			bytes = (struct slice){bytes.data + size, bytes.size - (size_t)size};
-			moved = backup_clock();
+			moved = monotonic_ms();
 			continue;
 		}
 		if ((errno != EAGAIN && errno != EINTR) || program_wait(stream->program, 0))
 			return error_set(&backup->error, ERR_IO, "the program did not read all of its input");
-		if (backup_clock() - moved >= BACKUP_STALL_MS)
+		if (monotonic_ms() - moved >= BACKUP_STALL_MS)
 			program_stop(stream->program, ERR_TIMEOUT, "made no progress for 300 s");
 		poll(&(struct pollfd){.fd = stream->file, .events = POLLOUT}, 1, MESSAGES_EVERY_MS);
 		if (stream->waiting != NULL)
@@ -206,7 +207,7 @@ int backup_try_restic(struct backup *backup, struct restic_call call)
 		int code = backup_in_background(backup, run_once, &attempt);
 		if (attempt.stream_failed)
 			return code;
-		if (code == ERR_CONFLICT && !call.is_urgent && backup_clock() + lock_delay < backup->lock_deadline) {
+		if (code == ERR_CONFLICT && !call.is_urgent && monotonic_ms() + lock_delay < backup->lock_deadline) {
 			fprintf(stderr, "waiting for the lock of the repository\n");
 			backup_sleep(lock_delay);
 			lock_delay = msec_earlier(2 * lock_delay + RETRY_DELAY_MS, LOCK_DELAY_MAX_MS);

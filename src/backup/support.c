@@ -1,8 +1,8 @@
 /* What the parts of a backup share: a temporary directory, a clock and the report of failures. */
 #include "backup/backup.h"
+#include "os/file.h"
 
 #include <errno.h>
-#include <ftw.h>
 #include <poll.h>
 #include <pthread.h>
 #include <sys/resource.h>
@@ -15,19 +15,10 @@ const char *backup_message_prefix = "clusterctl: ";
 static struct buffer first_failure;
 static unsigned failure_count;
 
-static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *walk)
-{
-	(void)status;
-	(void)kind;
-	(void)walk;
-	remove(path);
-	return 0;
-}
-
 void backup_finish(struct backup *backup)
 {
 	if (backup->stage != NULL)
-		nftw(backup->stage, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+		file_remove_tree(backup->stage);
 	clusterd_reply_destroy(backup->reply);
 	arena_finish(&backup->arena);
 }
@@ -44,13 +35,6 @@ int backup_need_stage(struct backup *backup, const char *parent)
 const char *backup_staged(struct backup *backup, const char *name)
 {
 	return backup_format(backup, "%s/%s", backup->stage, name);
-}
-
-msec backup_clock(void)
-{
-	struct timespec time;
-	clock_gettime(CLOCK_MONOTONIC, &time);
-	return (msec)time.tv_sec * 1000 + time.tv_nsec / 1000000;
 }
 
 void backup_sleep(msec time)

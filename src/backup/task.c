@@ -4,6 +4,7 @@
 #include "backup/backup.h"
 
 #include "base/duration.h"
+#include "os/clock.h"
 #include "wire/crypto/digest.h"
 
 #include <limits.h>
@@ -148,7 +149,7 @@ int backup_task(const char *socket, const char *allocation, const char *request,
 {
 	struct backup backup = {.connect = connect_to_node, .timeout_ms = REQUEST_TIMEOUT_MS, .socket = socket};
 	const char *job = "";
-	msec started = backup_clock();
+	msec started = monotonic_ms();
 	backup_message_prefix = "";
 	int code = identify(&backup, allocation, strict, &job);
 	if (code == EXIT_SUCCESS) {

@@ -4,6 +4,7 @@
 
 #include "base/terminal.h"
 #include "base/volume_stamp.h"
+#include "os/clock.h"
 
 #include <errno.h>
 #include <sys/random.h>
@@ -50,7 +51,7 @@ struct command_run {
 
 static int ask_again(struct command_run *run)
 {
-	run->asked = backup_clock();
+	run->asked = monotonic_ms();
 	return backup_ask(run->backup, BACKUP_REQUEST(CONTINUE_EXEC, continue_exec, &run->next), SLICE(""));
 }
 
@@ -58,7 +59,7 @@ static int ask_again(struct command_run *run)
 static void show_interest(void *context)
 {
 	struct command_run *run = context;
-	if (backup_clock() - run->asked >= SIGN_MS)
+	if (monotonic_ms() - run->asked >= SIGN_MS)
 		ask_again(run);
 }
 
@@ -77,7 +78,7 @@ static int begin_command(struct command_run *run, const struct backup_volume *vo
 		return error_set(&backup->error, ERR_IO, "cannot get random bytes: %s", strerror(errno));
 	run->next.exec = body.exec |= 1;
 	run->next.input_ended = true;
-	run->asked = backup_clock();
+	run->asked = monotonic_ms();
 	return backup_ask(backup, BACKUP_REQUEST(BEGIN_EXEC, begin_exec, &body), SLICE(""));
 }
 
@@ -117,7 +118,7 @@ static int follow_command(struct command_run *run, struct backup_stream *stream,
 {
 	struct backup *backup = run->backup;
 	struct buffer out = BUFFER_EMPTY; /* a copy, since show_interest replaces the reply */
-	msec printed = backup_clock();
+	msec printed = monotonic_ms();
 	int code = 0;
 	for (msec delay = LOOK_MS; code == 0; code = code != 0 ? code : ask_again(run)) {
 		const Clusterd__Wire__Exec *exec = backup->response->exec;
@@ -134,8 +135,8 @@ static int follow_command(struct command_run *run, struct backup_stream *stream,
 		code = code != 0 ? code : backup_write(backup, stream, buffer_slice(&out));
 		if (ended)
 			break;
-		printed = out.size > 0 ? backup_clock() : printed;
-		if (code == 0 && backup_clock() - printed >= backup->time_limit / 4)
+		printed = out.size > 0 ? monotonic_ms() : printed;
+		if (code == 0 && monotonic_ms() - printed >= backup->time_limit / 4)
 			code = error_set(&backup->error, ERR_TIMEOUT,
 			                 "it has printed nothing for %lld s, a quarter of the backup's --time-limit",
 			                 (long long)(backup->time_limit / 4 + 999) / 1000);

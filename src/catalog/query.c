@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "catalog/functions.h"
 #include "catalog/statement.h"
+#include "os/clock.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -98,13 +99,6 @@ static int authorize(void *context, int action, const char *first, const char *s
 	return SQLITE_DENY;
 }
 
-static int64_t clock_ms(void)
-{
-	struct timespec now;
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 static bool is_unwanted(const struct query_reader *reader)
 {
 	return reader->unwanted != NULL && reader->unwanted(reader->context);
@@ -131,7 +125,7 @@ static int has_to_end(void *context)
 {
 	struct query_reader *reader = context;
 	reader->lacks_room = ++reader->looks % LOOKS_BETWEEN_ROOM == 0 && free_room(reader) < reader->room_least;
-	return reader->lacks_room || clock_ms() >= reader->deadline_ms || is_unwanted(reader);
+	return reader->lacks_room || monotonic_ms() >= reader->deadline_ms || is_unwanted(reader);
 }
 
 /* The directory that SQLite chooses, which is named by the path of a file that it would make there. */
@@ -561,7 +555,7 @@ int query_run_typed(struct query_reader *reader, const char *sql, const char *co
 		row_limit = QUERY_ROWS_DEFAULT;
 	if (time_limit <= 0)
 		time_limit = QUERY_TIME_DEFAULT;
-	reader->deadline_ms = clock_ms() + time_limit;
+	reader->deadline_ms = monotonic_ms() + time_limit;
 	int result = run(reader, sql, parameters, types, parameter_count, row_limit, time_limit, ret_result, error);
 	if (result != ERR_INVALID || strcmp(error->text, FUNCTIONS_PATTERN_ERROR) != 0)
 		return result;

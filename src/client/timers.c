@@ -1,12 +1,11 @@
 #include "client/timers.h"
+#include "os/clock.h"
 
 #include <time.h>
 
 msec timers_now(void)
 {
-	struct timespec now;
-	clock_gettime(CLOCK_BOOTTIME, &now);
-	return (msec)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+	return clock_us(CLOCK_BOOTTIME) / 1000;
 }
 
 void timers_finish(struct timers *timers)

@@ -2,6 +2,7 @@
 
 #include "daemon/storage/patrol.h"
 #include "daemon/storage/servers.h"
+#include "os/clock.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -20,10 +21,8 @@ static msec host_wall(void *context)
 
 long long host_now_us(void *context)
 {
-	struct timespec now;
 	(void)context;
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (long long)now.tv_sec * 1000000 + now.tv_nsec / 1000;
+	return clock_us(CLOCK_MONOTONIC);
 }
 
 static void host_append(void *context, const struct wal_record *records, size_t count)

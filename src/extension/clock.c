@@ -1,16 +1,9 @@
 /* The hybrid logical clock of extensions and RPC. It is separate from the clock of the Raft log, so that a timestamp
  * which an extension observes cannot make workflow timers fire early. */
 #include "extension/internal.h"
+#include "os/clock.h"
 
 #include <time.h>
-
-/* The loop's cached time cannot be read from other threads. */
-static msec wall_clock(void)
-{
-	struct timespec now;
-	clock_gettime(CLOCK_REALTIME, &now);
-	return (msec)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
 
 uint64_t clock_stamp(struct extensions *runtime, msec wall)
 {
@@ -30,12 +23,12 @@ int clock_witness(struct extensions *runtime, uint64_t timestamp, msec wall)
 
 uint64_t clusterd_clock_now(struct clusterd_extension *extension)
 {
-	return clock_stamp(extension->runtime, wall_clock());
+	return clock_stamp(extension->runtime, wall_ms());
 }
 
 int clusterd_clock_observe(struct clusterd_extension *extension, uint64_t timestamp)
 {
-	return clock_witness(extension->runtime, timestamp, wall_clock());
+	return clock_witness(extension->runtime, timestamp, wall_ms());
 }
 
 int clusterd_clock_compare(uint64_t left, uint64_t left_node, uint64_t right, uint64_t right_node)

@@ -8,6 +8,7 @@
 
 #include "base/json.h"
 #include "net/self_contained.h"
+#include "os/file.h"
 
 #include <dirent.h>
 #include <dlfcn.h>
@@ -70,16 +71,7 @@ static int write_state(const struct extensions *runtime, const char *name, const
                        struct clusterd_error *error)
 {
 	char *path = state_path(runtime, name, suffix);
-	char *temporary = state_path(runtime, name, ".new");
-	int file = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	if (file >= 0)
-		errno = ENOSPC; /* A short write sets no errno. */
-	bool written = file >= 0 && (bytes.size == 0 ||
-	                             (write(file, bytes.data, bytes.size) == (ssize_t)bytes.size && fsync(file) == 0));
-	int code = written && rename(temporary, path) == 0 ? 0 : system_error(error, "write", path);
-	if (file >= 0)
-		close(file);
-	mem_free(temporary);
+	int code = file_replace(AT_FDCWD, path, bytes, 0600, FILE_SYNCED) == 0 ? 0 : system_error(error, "write", path);
 	mem_free(path);
 	return code;
 }

@@ -1,5 +1,6 @@
 /* Creates and destroys the HTTP server, and runs the work that its callbacks have queued. */
 #include "http/internal.h"
+#include "os/clock.h"
 
 #include <string.h>
 #include <stdio.h>
@@ -37,9 +38,7 @@ void http_credential_ended(struct http *http)
 
 bool http_slice_is_over(struct http *http)
 {
-	struct timespec time;
-	clock_gettime(CLOCK_MONOTONIC, &time); /* loop_now stands still during an iteration. */
-	long long now_us = (long long)time.tv_sec * 1000000 + time.tv_nsec / 1000;
+	long long now_us = clock_us(CLOCK_MONOTONIC); /* loop_now stands still during an iteration. */
 	if (http->slice_started_us == 0)
 		http->slice_started_us = now_us;
 	return now_us - http->slice_started_us > SLICE_US;

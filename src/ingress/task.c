@@ -47,7 +47,7 @@ bool ingress_read_file(const char *path, const char *suffix, struct buffer *out)
 int ingress_write_file(const char *path, const char *suffix, struct slice content, struct error *error)
 {
 	char *name = mem_format("%s%s", path, suffix);
-	int file = name[0] == '/' || file_make_parents(AT_FDCWD, name) == 0
+	int file = name[0] == '/' || file_make_parents(AT_FDCWD, name, 0777) == 0
 	                   ? open(name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600)
 	                   : -1;
 	int code = file >= 0 && file_write_all(file, content) == 0

@@ -1,4 +1,4 @@
-clusterd_library(net EXCEPT dns_message.c dns_server.c https.c USES clusterd_base PkgConfig::LIBEVENT PkgConfig::SSL pthread)
+clusterd_library(net EXCEPT dns_message.c dns_server.c https.c USES clusterd_os clusterd_base PkgConfig::LIBEVENT PkgConfig::SSL pthread)
 
 # Separate, because the client library does not need an HTTP client.
 clusterd_library(https

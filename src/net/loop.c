@@ -3,6 +3,7 @@
 #include "base/error.h"
 #include "base/memory.h"
 #include "net/turn.h"
+#include "os/clock.h"
 
 #include <event2/event.h>
 
@@ -75,13 +76,6 @@ struct loop_signal {
 	loop_call *call;
 	void *context;
 };
-
-static long long clock_us(clockid_t clock)
-{
-	struct timespec time;
-	clock_gettime(clock, &time);
-	return (long long)time.tv_sec * 1000000 + time.tv_nsec / 1000;
-}
 
 /* Neither descriptors nor memory of the kernel are left for the loop itself: nothing can go on without it. */
 static void must(bool done, const char *what)

@@ -2,6 +2,7 @@
 
 #include "base/hex.h"
 #include "base/memory.h"
+#include "os/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -31,19 +32,6 @@ char *secret_file_own(void)
 }
 
 /* --- making it ----------------------------------------------------------------------------------------------------- */
-
-/* Those that are not there, down to the one that the file is in. An errno's value. */
-static int make_directories(char *path)
-{
-	for (char *at = strchr(path + 1, '/'); at != NULL; at = strchr(at + 1, '/')) {
-		*at = '\0';
-		int failure = mkdir(path, 0700) == 0 ? 0 : errno;
-		*at = '/';
-		if (failure != 0 && failure != EEXIST)
-			return failure;
-	}
-	return 0;
-}
 
 int secret_file_generate(struct buffer *out, struct error *error)
 {
@@ -77,7 +65,7 @@ static int write_random(int descriptor)
 /* It has its name only once it is whole, and only where no other has it: the first one stays. */
 static int make(const char *path, char *temporary)
 {
-	int failure = make_directories(temporary);
+	int failure = file_make_parents(AT_FDCWD, temporary, 0700) == 0 ? 0 : errno;
 	int descriptor = failure == 0 ? mkostemp(temporary, O_CLOEXEC) : -1; /* mode 0600 */
 	if (descriptor < 0)
 		return failure != 0 ? failure : errno;

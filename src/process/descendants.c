@@ -1,6 +1,7 @@
 #include "process/descendants.h"
 
 #include "process/processes.h"
+#include "os/clock.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,13 +15,6 @@
 #define FREEZE_SCANS 64
 
 enum place { UNKNOWN, BELOW, ELSEWHERE }; /* the mark of a process */
-
-static int64_t monotonic_ms(void)
-{
-	struct timespec now;
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
 
 /* __WALL: children whose end is told by another signal than SIGCHLD, too. */
 bool descendants_reap(descendants_reaped *reaped, void *context)

@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "base/terminal.h"
+#include "os/clock.h"
 #include "process/program_cause.h"
 
 #include <assert.h>
@@ -51,13 +52,6 @@ struct program {
 	struct error stop;  /* why it was ended */
 	bool stop_is_whole; /* that error is the caller's own, and needs neither the name nor the messages */
 };
-
-static msec now(void)
-{
-	struct timespec time;
-	clock_gettime(CLOCK_MONOTONIC, &time);
-	return (msec)time.tv_sec * 1000 + time.tv_nsec / 1000000;
-}
 
 static off_t size_of(int file)
 {
@@ -236,7 +230,7 @@ int program_start(const struct program_call *call, struct program **ret_program,
 		return error_set(error, code, "%s", failure.text);
 	}
 	program->watch = (int)syscall(SYS_pidfd_open, program->pid, 0);
-	program->started = program->moved = now();
+	program->started = program->moved = monotonic_ms();
 	*ret_program = program;
 	return 0;
 }
@@ -325,26 +319,26 @@ static void check_limits(struct program *program)
 	int64_t work = call->progress != NULL ? call->progress(call->context, &program->stop) : 0;
 	off_t printed = size_of(program->output);
 	if (work + printed != program->work)
-		program->moved = now();
+		program->moved = monotonic_ms();
 	program->work = work + printed;
 	program->stop_is_whole = work < 0;
 	if (work < 0 || (size_t)printed > output_max(call))
 		end_and_reap(program);
 	else if (program->cause.rule != NULL && program->cause.rule->stops)
 		program_stop(program, program->cause.rule->code, "failed");
-	else if (call->time_limit > 0 && now() - program->started >= call->time_limit)
+	else if (call->time_limit > 0 && monotonic_ms() - program->started >= call->time_limit)
 		stop_after(program, "did not finish within", call->time_limit);
-	else if (call->silence_limit > 0 && now() - program->moved >= call->silence_limit)
+	else if (call->silence_limit > 0 && monotonic_ms() - program->moved >= call->silence_limit)
 		stop_after(program, "made no progress for", call->silence_limit);
 }
 
 bool program_wait(struct program *program, msec patience)
 {
-	const msec start = now();
+	const msec start = monotonic_ms();
 	while (!has_exited(program)) {
 		bool read_all = read_messages(program);
 		check_limits(program);
-		msec left = patience - (now() - start);
+		msec left = patience - (monotonic_ms() - start);
 		if (!program->ended && left <= 0)
 			return false;
 		if (!program->ended && read_all)
@@ -479,7 +473,7 @@ int program_run(const struct program_call *call, struct error *error)
 		mem_free(line);
 		if (call->output != NULL)
 			call->output->size = output_size;
-		for (msec end = now() + delay, left = delay; left > 0; left = end - now())
+		for (msec end = monotonic_ms() + delay, left = delay; left > 0; left = end - monotonic_ms())
 			poll(NULL, 0, (int)left);
 		delay = msec_earlier(2 * delay, RETRY_DELAY_MAX_MS);
 	}

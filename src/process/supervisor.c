@@ -9,6 +9,7 @@
 #include "process/rights.h"
 #include "process/strays.h"
 #include "process/supervisor_internal.h"
+#include "os/clock.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -72,13 +73,6 @@ struct supervisor {
 	struct supervised_exit exit;
 };
 
-static msec clock_ms(clockid_t clock)
-{
-	struct timespec now;
-	clock_gettime(clock, &now);
-	return (msec)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 int supervisor_group(const char *directory, char ret_name[SUPERVISOR_GROUP_SIZE])
 {
 	struct stat status;
@@ -118,7 +112,7 @@ static void refuse(const struct supervisor *supervisor, int failure)
 static void tell_running(const struct supervisor *supervisor)
 {
 	tell(supervisor, SUPERVISOR_RUNNING " %d %" PRId64 " %" PRId64, (int)supervisor->first_pid, supervisor->exit.started_ms,
-	     clock_ms(CLOCK_MONOTONIC) - supervisor->since);
+	     monotonic_ms() - supervisor->since);
 }
 
 static void disconnect(struct supervisor *supervisor)
@@ -182,7 +176,7 @@ static void stop(struct supervisor *supervisor)
 	if (supervisor->stopping)
 		return;
 	supervisor->stopping = true;
-	supervisor->kill_at = clock_ms(CLOCK_MONOTONIC) + supervisor->stop_grace;
+	supervisor->kill_at = monotonic_ms() + supervisor->stop_grace;
 	if (supervisor->pid > 0)
 		kill(supervisor->stop_alone ? supervisor->pid : -supervisor->pid, supervisor->stop_signal);
 }
@@ -199,7 +193,7 @@ static void end_grace(struct supervisor *supervisor)
 
 static bool is_past_deadline(const struct supervisor *supervisor)
 {
-	return supervisor->deadline != 0 && clock_ms(CLOCK_BOOTTIME) >= supervisor->deadline;
+	return supervisor->deadline != 0 && clock_us(CLOCK_BOOTTIME) / 1000 >= supervisor->deadline;
 }
 
 static void set_deadline(struct supervisor *supervisor, msec deadline)
@@ -239,7 +233,7 @@ static bool take_order(struct supervisor *supervisor)
 	if (strncmp(text, SUPERVISOR_GRACE, strlen(SUPERVISOR_GRACE)) == 0) {
 		supervisor->stop_grace = strtoll(text + strlen(SUPERVISOR_GRACE), NULL, 10);
 		if (supervisor->kill_at != MSEC_NEVER)
-			supervisor->kill_at = clock_ms(CLOCK_MONOTONIC) + supervisor->stop_grace;
+			supervisor->kill_at = monotonic_ms() + supervisor->stop_grace;
 	} else if (strcmp(text, SUPERVISOR_STOP) == 0)
 		stop(supervisor);
 	else if (strcmp(text, SUPERVISOR_KILL) == 0)
@@ -273,7 +267,7 @@ static int time_left(const struct supervisor *supervisor)
 {
 	if (supervisor->kill_at == MSEC_NEVER)
 		return -1;
-	msec left = supervisor->kill_at - clock_ms(CLOCK_MONOTONIC);
+	msec left = supervisor->kill_at - monotonic_ms();
 	return left <= 0 ? 0 : left < 3600000 ? (int)left : 3600000;
 }
 
@@ -412,8 +406,8 @@ static void start_command(struct supervisor *supervisor)
 		             order->secret_count, supervisor->token);
 	}
 	set_limits(supervisor, &launch);
-	supervisor->exit.started_ms = clock_ms(CLOCK_REALTIME);
-	supervisor->since = clock_ms(CLOCK_MONOTONIC);
+	supervisor->exit.started_ms = wall_ms();
+	supervisor->since = monotonic_ms();
 	strays_mark_children(supervisor->command.directory);
 	supervisor->pid = launch_start(&launch, &failure);
 	strays_mark_children(NULL);
@@ -481,7 +475,7 @@ static void run(struct supervisor *supervisor)
 static void write_record(struct supervisor *supervisor)
 {
 	const struct timespec moment = {.tv_sec = 1};
-	supervisor->exit.ended_ms = clock_ms(CLOCK_REALTIME);
+	supervisor->exit.ended_ms = wall_ms();
 	supervisor->exit.out_of_memory = cgroup_was_out_of_memory(supervisor->cgroup);
 	for (int i = 0; i < OUTPUTS; i++)
 		supervisor->exit.dropped += supervisor->outputs[i].dropped;

@@ -4,6 +4,7 @@
 
 #include "base/mask.h"
 #include "base/memory.h"
+#include "os/clock.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -68,9 +69,7 @@ static size_t write_some(struct output *output, const char *data, size_t size)
 
 static void mark_time(struct output *output)
 {
-	struct timespec now;
-	clock_gettime(CLOCK_REALTIME, &now);
-	const struct output_mark mark = {output->size, (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000};
+	const struct output_mark mark = {output->size, (uint64_t)clock_us(CLOCK_REALTIME)};
 	write_some(output->times, (const char *)&mark, sizeof mark);
 }
 

@@ -3,12 +3,12 @@
 
 #include "base/memory.h"
 #include "base/table.h"
+#include "os/file.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
-#include <ftw.h>
 #include <glob.h>
 #include <limits.h>
 #include <stdio.h>
@@ -298,12 +298,6 @@ static bool imitate(int directory, const struct stat *model)
 	       futimens(directory, (const struct timespec[]){model->st_mtim, model->st_mtim}) == 0;
 }
 
-static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *place)
-{
-	(void)status, (void)kind, (void)place;
-	return remove(path);
-}
-
 /* --- what an import displaces --- */
 
 /* The names of a volume's copies sort by their time. Without a time, the result is a pattern for all of them. */
@@ -446,7 +440,7 @@ static void delete_copy(const char *copy)
 {
 	char mark[PATH_MAX];
 	hidden_path(copy, "", mark);
-	if (!is_adopted(copy) && nftw(copy, remove_one, 16, FTW_DEPTH | FTW_PHYS) == 0)
+	if (!is_adopted(copy) && file_remove_tree(copy) == 0)
 		unlink(mark);
 }
 
@@ -610,7 +604,7 @@ int volume_import_apply(const char *volume, struct error *error)
 		expire_copies(&walk);
 	if (code == 0 && active >= 0 && fstat(active, &status) == 0 && status.st_nlink > 0) {
 		unlinkat(active, RECORD, 0); /* first, so that a part of a discarded upload is never applied */
-		nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+		file_remove_tree(path);
 	}
 	if (active >= 0)
 		close(active);

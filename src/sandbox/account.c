@@ -4,6 +4,7 @@
 #include "base/capabilities.h"
 #include "base/root_daemon.h"
 #include "net/self_contained.h"
+#include "os/file.h"
 #include "process/terminal.h"
 
 #include <errno.h>
@@ -133,18 +134,6 @@ static bool find_barrier(const struct isolated *isolated, char *path)
 	return slash != NULL;
 }
 
-/* Creates `path` and the missing directories above it. */
-static int make_directories(char *path)
-{
-	for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
-		*slash = '\0';
-		if (access(path, F_OK) != 0 && mkdir(path, 0755) != 0)
-			return -1;
-		*slash = '/';
-	}
-	return mkdir(path, 0755);
-}
-
 /* The account cannot enter the data directory, but programs use the absolute path of their working directory. In a
  * private mount namespace, the closed directory is therefore replaced by one that leads only there. The working
  * directory becomes a mount, so the command also cannot link a foreign file into it for the daemon to read. */
@@ -157,7 +146,8 @@ static void open_way_to_directory(struct isolated *isolated)
 	mode_t mask = umask(0);
 	if (unshare(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0 ||
 	    mount("tmpfs", barrier, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755,size=64k") != 0 ||
-	    make_directories(path) != 0 || mount(".", path, NULL, MS_BIND, NULL) != 0 || chdir(path) != 0)
+	    file_make_parents(AT_FDCWD, path, 0755) != 0 || mkdir(path, 0755) != 0 ||
+	    mount(".", path, NULL, MS_BIND, NULL) != 0 || chdir(path) != 0)
 		isolated_fail(isolated, errno,
 		              "cannot mount the working directory for user \"%s\" (the daemon needs CAP_SYS_ADMIN)",
 		              isolated->account.name);

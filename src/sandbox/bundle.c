@@ -4,6 +4,7 @@
  * monitor no longer needs by then. Sources are mounted here first, through the descriptors that the planner has
  * checked, because a runtime only takes names. */
 #include "sandbox/runtime.h"
+#include "os/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -43,16 +44,10 @@ static const char *open_directory(struct isolated *isolated, const char *path)
 	return name_of(isolated, directory);
 }
 
-static void make_directories(const struct isolated *isolated, char *path)
+static void make_directories(const struct isolated *isolated, const char *path)
 {
-	for (char *slash = path; slash != NULL;) {
-		if ((slash = strchr(slash + 1, '/')) != NULL)
-			*slash = '\0';
-		if (access(path, F_OK) != 0 && mkdir(path, 0755) != 0)
-			isolated_fail(isolated, errno, "cannot create %s", path);
-		if (slash != NULL)
-			*slash = '/';
-	}
+	if (file_make_parents(AT_FDCWD, path, 0755) != 0 || (mkdir(path, 0755) != 0 && errno != EEXIST))
+		isolated_fail(isolated, errno, "cannot create %s", path);
 }
 
 /* The changes end with the command, so `volatile` spares the kernel from syncing them. */

@@ -10,6 +10,7 @@
 #include "sandbox/forwarder.h"
 
 #include "base/memory.h"
+#include "os/clock.h"
 #include "sandbox/internal.h"
 
 #include <errno.h>
@@ -138,14 +139,14 @@ static void on_closing(struct hook *hook)
 {
 	(void)hook;
 	watch_closings(false);
-	state.all_listened = relay_now();
+	state.all_listened = monotonic_ms();
 	state.next_look = state.all_listened + LOOK_MS;
 }
 
 /* What listens only on the task's loopback addresses stays private. */
 static void look_inside(void)
 {
-	msec now = relay_now();
+	msec now = monotonic_ms();
 	bool watched = watch_closings(true);
 	bool all = true;
 	for (size_t i = 0; i < state.count; i++) {
@@ -254,9 +255,9 @@ void forwarder_open(struct isolated *isolated)
 void forwarder_run(void)
 {
 	msec due;
-	state.started = state.all_listened = relay_now();
+	state.started = state.all_listened = monotonic_ms();
 	do {
-		if (state.next_look <= relay_now())
+		if (state.next_look <= monotonic_ms())
 			look_inside();
 		due = listeners_follow();
 	} while (relay_step(due < state.next_look ? due : state.next_look));

@@ -41,7 +41,6 @@ bool relay_open(struct door *door);                                   /* false, 
 int relay_accept(int listener);                      /* nonblocking; -1 if there is no connection to take */
 void relay_hook(struct hook *hook, uint32_t events); /* of epoll; 0: none */
 void relay_close(int socket);                        /* no event of it is reported afterwards */
-msec relay_now(void);
 bool relay_has_monitor(void);
 /* Handles one event, or waits `until` that time, which may be MSEC_NEVER. Returns false if the monitor has ended. */
 bool relay_step(msec until);

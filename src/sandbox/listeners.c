@@ -8,6 +8,7 @@
 
 #include "base/buffer.h"
 #include "base/memory.h"
+#include "os/clock.h"
 #include "process/rights.h"
 
 #include <errno.h>
@@ -142,22 +143,15 @@ static void publish(size_t first)
 		close(file);
 }
 
-static int64_t used_microseconds(void)
-{
-	struct timespec time;
-	clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &time);
-	return (int64_t)time.tv_sec * 1000000 + time.tv_nsec / 1000;
-}
-
 static bool poll_host(void)
 {
 	struct buffer list = BUFFER_EMPTY;
 	struct stat status = {0};
-	int64_t before = used_microseconds();
+	int64_t before = clock_us(CLOCK_PROCESS_CPUTIME_ID);
 	bool answered = append_listeners(AF_INET, &list);
 	append_listeners(AF_INET6, &list);
-	msec rest = (used_microseconds() - before) * REST / 1000;
-	host.due = relay_now() + (rest < POLL_MS ? POLL_MS : rest < POLL_MAX_MS ? rest : POLL_MAX_MS);
+	msec rest = (clock_us(CLOCK_PROCESS_CPUTIME_ID) - before) * REST / 1000;
+	host.due = monotonic_ms() + (rest < POLL_MS ? POLL_MS : rest < POLL_MAX_MS ? rest : POLL_MAX_MS);
 	stat("/etc/resolv.conf", &status);
 	bool same = slice_equal(buffer_slice(&list), buffer_slice(&host.list)) &&
 	            memcmp(&status.st_ctim, &host.name_servers, sizeof status.st_ctim) == 0;
@@ -208,7 +202,7 @@ static void receive_list(struct hook *hook)
 		return;
 	if (file < 0) {
 		close_peer();
-		host.due = relay_now() + getpid() % POLL_MS; /* so that most followers find the new poller ready */
+		host.due = monotonic_ms() + getpid() % POLL_MS; /* so that most followers find the new poller ready */
 		return;
 	}
 	buffer_clear(&host.list);
@@ -250,7 +244,7 @@ bool listeners_open(const char *directory, listeners_changed *changed)
 
 msec listeners_follow(void)
 {
-	if (host.due > relay_now())
+	if (host.due > monotonic_ms())
 		return host.due;
 	if (host.peer.socket < 0)
 		join();

@@ -4,6 +4,7 @@
 
 #include "base/buffer.h"
 #include "base/memory.h"
+#include "os/clock.h"
 #include "process/rights.h"
 
 #include <errno.h>
@@ -55,13 +56,6 @@ static size_t connections;
 static size_t session_count;
 static TAILQ_HEAD(, session) sessions = TAILQ_HEAD_INITIALIZER(sessions); /* the least recently used first */
 static char chunk[CHUNK];
-
-msec relay_now(void)
-{
-	struct timespec time;
-	clock_gettime(CLOCK_MONOTONIC, &time);
-	return (msec)time.tv_sec * 1000 + time.tv_nsec / 1000000;
-}
 
 static bool watch(int operation, int socket, uint32_t events, void *owner)
 {
@@ -319,7 +313,7 @@ static void pass_datagram(const struct door *door)
 	struct session *session = size >= 0 ? find_session(door, &client, &asked) : NULL;
 	if (session == NULL)
 		return;
-	session->used = relay_now();
+	session->used = monotonic_ms();
 	TAILQ_REMOVE(&sessions, session, link);
 	TAILQ_INSERT_TAIL(&sessions, session, link);
 	send(session->socket, chunk, (size_t)size, 0);
@@ -365,7 +359,7 @@ static bool step(msec timeout)
 
 bool relay_step(msec until)
 {
-	msec now = relay_now();
+	msec now = monotonic_ms();
 	while (session_count != 0 && TAILQ_FIRST(&sessions)->used + SESSION_IDLE_MS <= now)
 		close_oldest_session();
 	if (session_count != 0 && TAILQ_FIRST(&sessions)->used + SESSION_IDLE_MS < until)
@@ -375,8 +369,8 @@ bool relay_step(msec until)
 
 void relay_drain(msec duration)
 {
-	msec end = relay_now() + duration;
+	msec end = monotonic_ms() + duration;
 	watch(EPOLL_CTL_DEL, monitor, 0, NULL);
-	for (msec left = duration; connections != 0 && left > 0; left = end - relay_now())
+	for (msec left = duration; connections != 0 && left > 0; left = end - monotonic_ms())
 		step(left);
 }

@@ -247,7 +247,7 @@ int make_directories(const char *path, struct error *error)
 {
 	struct stat status;
 	char *inside = mem_format("%s/", path);
-	file_make_parents(AT_FDCWD, inside);
+	file_make_parents(AT_FDCWD, inside, 0777);
 	mem_free(inside);
 	if (stat(path, &status) == 0 && S_ISDIR(status.st_mode))
 		return 0;

@@ -6,6 +6,7 @@
 #include "base/node_faults.h"
 #include "daemon/forwarding/sources.h"
 #include "net/jobs.h"
+#include "os/clock.h"
 
 #include <inttypes.h>
 #include <stdatomic.h>
@@ -51,13 +52,6 @@ msec log_forwarder_grace(const struct config *config)
 	return log_forwarder_wanted(config) ? GRACE_MS : 0;
 }
 
-static msec thread_now(void)
-{
-	struct timespec now;
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (msec)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 /* A batch that is left from the last round is the only one of this round, so that the positions can be saved. */
 static void run_round(struct job *job)
 {
@@ -66,14 +60,14 @@ static void run_round(struct job *job)
 	*result = (struct error){0};
 	forwarder->delivered = forwarder->caught_up = false;
 	log_sources_survey(forwarder->sources, &forwarder->open);
-	msec end = log_sink_size(forwarder->sink) == 0 ? thread_now() + SENDING_MS : 0;
+	msec end = log_sink_size(forwarder->sink) == 0 ? monotonic_ms() + SENDING_MS : 0;
 	do {
 		if (log_sink_size(forwarder->sink) == 0)
 			log_sources_fill(forwarder->sources, forwarder->sink);
 		forwarder->caught_up = log_sink_size(forwarder->sink) == 0;
 		result->code = log_sink_flush(forwarder->sink, result);
 		forwarder->delivered |= result->code == 0;
-	} while (result->code == 0 && !forwarder->caught_up && !forwarder->stopping && thread_now() < end);
+	} while (result->code == 0 && !forwarder->caught_up && !forwarder->stopping && monotonic_ms() < end);
 	if (result->code == 0)
 		result->code = log_sources_save(forwarder->sources, result);
 }

@@ -141,16 +141,10 @@ int log_sources_save(struct log_sources *sources, struct error *error)
 		}
 	}
 	char *path = mem_format("%s/" POSITIONS_FILE, sources->data_dir);
-	char *fresh = mem_format("%s.new", path);
-	int file = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	int code = 0;
-	if (file < 0 || file_write_all(file, buffer_slice(&text)) != 0 || fdatasync(file) != 0 ||
-	    rename(fresh, path) != 0)
+	if (file_replace(AT_FDCWD, path, buffer_slice(&text), 0600, FILE_SYNCED) != 0)
 		code = error_set(error, ERR_IO, "cannot write %s: %s", path, strerror(errno));
-	if (file >= 0)
-		close(file);
 	sources->changed = code != 0;
-	mem_free(fresh);
 	mem_free(path);
 	buffer_finish(&text);
 	return code;

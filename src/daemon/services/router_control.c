@@ -66,19 +66,6 @@ struct router_control {
 
 /* --- Files --- */
 
-static bool replace_file(const struct router_control *control, const char *name, struct slice text)
-{
-	char fresh[32];
-	snprintf(fresh, sizeof fresh, "%s.new", name);
-	int file = openat(control->directory, fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	bool written = file >= 0 && file_write_all(file, text) == 0;
-	int failure = errno;
-	if (file >= 0)
-		close(file);
-	errno = failure;
-	return written && renameat(control->directory, fresh, control->directory, name) == 0;
-}
-
 static size_t read_file(const struct router_control *control, const char *name, void *ret_bytes, size_t size)
 {
 	int file = openat(control->directory, name, O_RDONLY | O_CLOEXEC);
@@ -100,10 +87,11 @@ static bool load_key(struct router_control *control)
 	char text[TUNNEL_KEY_TEXT_SIZE];
 	if (read_file(control, SEED_FILE, key, sizeof key) != sizeof key &&
 	    (getrandom(key, sizeof key, 0) != sizeof key ||
-	     !replace_file(control, SEED_FILE, (struct slice){(const char *)key, sizeof key})))
+	     file_replace(control->directory, SEED_FILE, (struct slice){(const char *)key, sizeof key}, 0600,
+	                  FILE_ATOMIC) != 0))
 		return false;
 	tunnel_key_format(key, text);
-	if (!replace_file(control, ROUTER_KEY, slice_of(text)))
+	if (file_replace(control->directory, ROUTER_KEY, slice_of(text), 0600, FILE_ATOMIC) != 0)
 		return false;
 	errno = ENOTSUP;
 	return tunnel_key_public(key, control->public_key);
@@ -198,7 +186,8 @@ static void run_work(struct job *job)
 		stop_router(control);
 	if (control->work.write && control->work.map.size == 0)
 		unlinkat(control->directory, ROUTER_MAP, 0);
-	else if (control->work.write && !replace_file(control, ROUTER_MAP, buffer_slice(&control->work.map)))
+	else if (control->work.write &&
+	         file_replace(control->directory, ROUTER_MAP, buffer_slice(&control->work.map), 0600, FILE_ATOMIC) != 0)
 		error_set(&control->work.failure, ERR_IO, "cannot write %s/" ROUTER_MAP ": %s", control->path,
 		          strerror(errno));
 	bool has_map = has_file(control, ROUTER_MAP);

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "os/clock.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -209,13 +210,6 @@ bool disk_job_again(struct disk_job *job)
 	return true;
 }
 
-static long long now_us(void)
-{
-	struct timespec now;
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (long long)now.tv_sec * 1000000 + now.tv_nsec / 1000;
-}
-
 static int append_entries(struct disk_job *job)
 {
 	if (job->disk->uncut)
@@ -226,14 +220,14 @@ static int append_entries(struct disk_job *job)
 static void append_run(struct job *base)
 {
 	struct disk_job *job = (struct disk_job *)base;
-	long long began_us = now_us();
+	long long began_us = clock_us(CLOCK_MONOTONIC);
 	do
 		job->code = append_entries(job);
 	while (disk_job_again(job));
 	if (job->code == 0)
 		job->code = wal_sync(job->disk->wal, &job->error);
 	job->wants_prepare = job->code == 0 && wal_wants_prepare(job->disk->wal);
-	job->took_us = now_us() - began_us;
+	job->took_us = clock_us(CLOCK_MONOTONIC) - began_us;
 	disk_job_measure(job);
 }
 
@@ -268,7 +262,7 @@ static void append_done(struct job *base)
 	struct disk_job *job = (struct disk_job *)base;
 	struct disk *disk = job->disk;
 	disk->syncs++;
-	short_syncs_note(&disk->short_syncs, now_us(), job->took_us, job->here);
+	short_syncs_note(&disk->short_syncs, clock_us(CLOCK_MONOTONIC), job->took_us, job->here);
 	if (disk_job_finish(job))
 		disk->handler->synced(disk->context, job->records[job->count - 1].index);
 	if (job->wants_prepare && !disk->failed)
@@ -279,7 +273,7 @@ static void append_done(struct job *base)
 /* A loop that ends has no more pauses. */
 static bool wants_here(const struct disk *disk, const struct wal_record *records, size_t count)
 {
-	return disk->pause != NULL && !disk->checkpointing && short_syncs_expect(&disk->short_syncs, now_us(), records, count) &&
+	return disk->pause != NULL && !disk->checkpointing && short_syncs_expect(&disk->short_syncs, clock_us(CLOCK_MONOTONIC), records, count) &&
 	       jobs_idle(disk->jobs) && wal_fits(disk->wal, records, count);
 }
 

@@ -5,6 +5,7 @@
 #include "daemon/transport/secret_source.h"
 #include "net/address.h"
 #include "net/datagram.h"
+#include "os/file.h"
 
 #include <ifaddrs.h>
 #include <net/if.h>
@@ -51,19 +52,11 @@ int network_write_file(const struct network *network, const char *name, const ch
 		mem_free(path);
 		return 0;
 	}
-	char *temporary = mem_format("%s.new", path);
-	int code = 0;
-	unlink(temporary); /* whatever mode it had */
-	int descriptor = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
-	if (descriptor < 0 || dprintf(descriptor, "%s\n", line) < 0)
-		code = errno;
-	if (descriptor >= 0 && close(descriptor) != 0)
-		code = errno;
-	if (code == 0 && rename(temporary, path) != 0)
-		code = errno;
+	char *text = mem_format("%s\n", line);
+	int code = file_replace(AT_FDCWD, path, slice_of(text), mode, FILE_ATOMIC) != 0 ? errno : 0;
 	if (code != 0)
 		code = error_set(error, code == ENOSPC ? ERR_NO_SPACE : ERR_IO, "cannot write %s: %s", path, strerror(code));
-	mem_free(temporary);
+	mem_free(text);
 	mem_free(path);
 	return code;
 }

@@ -270,7 +270,7 @@ int attachments_link(const struct process_file *files, uint32_t count, const cha
 		const char *path = from + strlen(staging) + 1;
 		bool is_directory = from[strlen(from) - 1] == '/';
 		if (process_file_is_stored(&files[i]) &&
-		    (is_directory ? file_make_parents(handle, path) : file_link_below(from, handle, path)) != 0)
+		    (is_directory ? file_make_parents(handle, path, 0777) : file_link_below(from, handle, path)) != 0)
 			result = io_error(error, "link", path);
 		mem_free(from);
 	}

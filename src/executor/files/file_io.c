@@ -57,53 +57,16 @@ int file_open_inside(const char *directory, const char *other, const char *path,
 	return code;
 }
 
-ssize_t file_read_all(int descriptor, char *ret_bytes, size_t size)
-{
-	size_t done = 0;
-	while (done < size) {
-		ssize_t got = read(descriptor, ret_bytes + done, size - done);
-		if (got < 0 && errno != EINTR)
-			return -1;
-		if (got == 0)
-			break;
-		done += got > 0 ? (size_t)got : 0;
-	}
-	return (ssize_t)done;
-}
-
-int file_write_all(int descriptor, struct slice bytes)
-{
-	while (bytes.size > 0) {
-		ssize_t written = write(descriptor, bytes.data, bytes.size);
-		if (written < 0 && errno != EINTR)
-			return -1;
-		if (written > 0)
-			bytes = (struct slice){bytes.data + written, bytes.size - (size_t)written};
-	}
-	return 0;
-}
-
-int file_make_parents(int directory, const char *path)
-{
-	char parent[PATH_MAX];
-	for (const char *slash = strchr(path + (path[0] == '/'), '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
-		snprintf(parent, sizeof parent, "%.*s", (int)(slash - path), path);
-		if (mkdirat(directory, parent, 0777) != 0 && errno != EEXIST)
-			return -1;
-	}
-	return 0;
-}
-
 int file_create_below(int directory, const char *path, mode_t mode)
 {
-	if (file_make_parents(directory, path) != 0)
+	if (file_make_parents(directory, path, 0777) != 0)
 		return -1;
 	return openat(directory, path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, mode);
 }
 
 int file_link_below(const char *from, int directory, const char *path)
 {
-	return file_make_parents(directory, path) != 0 ? -1 : linkat(AT_FDCWD, from, directory, path, 0);
+	return file_make_parents(directory, path, 0777) != 0 ? -1 : linkat(AT_FDCWD, from, directory, path, 0);
 }
 
 void file_start_writing(int descriptor, uint64_t offset, uint64_t size)
@@ -117,16 +80,4 @@ int file_install(int descriptor, const char *path, const char *stored)
 	if (fchmod(descriptor, 0555) != 0 || futimens(descriptor, times) != 0 || fsync(descriptor) != 0)
 		return -1;
 	return rename(path, stored);
-}
-
-int file_sync_directory(const char *path)
-{
-	int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (directory < 0)
-		return -1;
-	int result = fsync(directory);
-	int failure = errno;
-	close(directory);
-	errno = failure;
-	return result;
 }

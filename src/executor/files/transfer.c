@@ -41,7 +41,7 @@ static struct transfer_item *add_item(struct transfer *transfer, struct slice pa
 static void make_empty_directory(struct transfer *transfer, struct slice path)
 {
 	char *whole = mem_format("%s/%.*s", transfer->directory, SLICE_ARGS(path));
-	if (check_path_fault(check_attachment_path(path)) != NULL || file_make_parents(AT_FDCWD, whole) != 0)
+	if (check_path_fault(check_attachment_path(path)) != NULL || file_make_parents(AT_FDCWD, whole, 0777) != 0)
 		transfer->failure = "cannot create an empty directory of a Directory argument";
 	mem_free(whole);
 }

@@ -3,6 +3,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "os/clock.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -42,13 +43,6 @@ void pull_fail_with(const struct error *error)
 	pull_fail(error->code == ERR_TIMEOUT ? PULL_TIMED_OUT : PULL_FAILED, "%s", error->text);
 }
 
-static msec now(void)
-{
-	struct timespec time;
-	clock_gettime(CLOCK_MONOTONIC, &time);
-	return (msec)time.tv_sec * 1000 + time.tv_nsec / 1000000;
-}
-
 static int64_t bytes_in(const char *directory)
 {
 	int64_t bytes = 0;
@@ -76,9 +70,9 @@ int64_t pull_note_progress(enum pull_phase phase)
 	static msec checked;
 	static msec told;
 	static int64_t bytes;
-	if (pull_order.is_lookup || now() - checked < CHECK_MS)
+	if (pull_order.is_lookup || monotonic_ms() - checked < CHECK_MS)
 		return bytes;
-	checked = now();
+	checked = monotonic_ms();
 	pull_check_space();
 	bytes = phase != PULL_UNPACKING ? bytes_in(".") : 0;
 	if (checked - told < PROGRESS_MS)

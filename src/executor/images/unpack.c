@@ -3,10 +3,10 @@
 #include "executor/images/unpack.h"
 
 #include "executor/files/file_io.h"
+#include "os/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <limits.h>
 #include <string.h>
 #include <sys/xattr.h>
@@ -69,17 +69,11 @@ static struct written *note_written(struct unpacker *unpacker, const char *path)
 	return one;
 }
 
-static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *place)
-{
-	(void)status, (void)kind, (void)place;
-	return remove(path);
-}
-
 /* The directory above `path` must exist in the top layer. */
 static int remove_from_top(struct unpacker *unpacker, const char *path)
 {
 	const char *host = on_host(unpacker, path);
-	bool gone = unlink(host) == 0 || errno == ENOENT || nftw(host, remove_one, 16, FTW_DEPTH | FTW_PHYS) == 0;
+	bool gone = unlink(host) == 0 || errno == ENOENT || file_remove_tree(host) == 0;
 	return gone ? 0 : fail(unpacker, path);
 }
 

@@ -17,11 +17,11 @@
 #include "base/path.h"
 #include "executor/files/file_io.h"
 #include "executor/tasks/allocations_internal.h"
+#include "os/file.h"
 #include "wire/crypto/envelope.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -89,7 +89,7 @@ static bool link_file(int work, const char *path, uint32_t index)
 {
 	char target[64];
 	snprintf(target, sizeof target, ISOLATION_TEMPLATES "/%u", index);
-	return file_make_parents(work, path) == 0 && symlinkat(target, work, path) == 0;
+	return file_make_parents(work, path, 0777) == 0 && symlinkat(target, work, path) == 0;
 }
 
 static bool is_in_memory(const struct task *task)
@@ -172,21 +172,12 @@ static int change_files(struct task *task, int directory, int files, struct erro
 	return 0;
 }
 
-static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *walk)
-{
-	(void)status;
-	(void)kind;
-	(void)walk;
-	remove(path);
-	return 0;
-}
-
 void task_templates_remove(const struct task *task)
 {
 	if (task->templates == NULL && !task->adopted)
 		return;
 	char *path = mem_format("%s/templates", task->directory);
-	nftw(path, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+	file_remove_tree(path);
 	mem_free(path);
 }
 

@@ -166,12 +166,3 @@ bool file_overwrite(const char *path, struct slice text)
 	int file = open(path, O_WRONLY | O_CLOEXEC);
 	return close_after(file, file >= 0 && write(file, text.data, text.size) == (ssize_t)text.size);
 }
-
-bool file_replace(const char *path, struct slice text, mode_t mode)
-{
-	char fresh[64];
-	snprintf(fresh, sizeof fresh, "%s.new", path);
-	int file = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
-	return close_after(file, file >= 0 && write(file, text.data, text.size) == (ssize_t)text.size &&
-	                                 rename(fresh, path) == 0);
-}

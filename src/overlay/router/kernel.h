@@ -5,6 +5,7 @@
 #include "overlay/protocol.h"
 #include "overlay/rules.h"
 #include "process/program.h"
+#include "os/file.h"
 
 #include <net/if.h>
 #include <sys/types.h>
@@ -136,6 +137,5 @@ void command_forget_flows(int namespace, const char *option, const char *value, 
 /* Any thread may use these. They return false with errno set. */
 bool file_read(const char *path, struct buffer *out);
 bool file_overwrite(const char *path, struct slice text); /* of /proc */
-bool file_replace(const char *path, struct slice text, mode_t mode);
 
 #endif

@@ -79,7 +79,8 @@ void resolver_review(struct router *router)
 		text = BUFFER_EMPTY;
 		find_servers(buffer_string(&resolver->host_file), &resolver->servers);
 		names_resolv_conf(buffer_slice(&resolver->host_file), &text);
-		resolver->written = file_replace(ROUTER_RESOLV_CONF, buffer_slice(&text), 0644);
+		resolver->written = file_replace(AT_FDCWD, ROUTER_RESOLV_CONF, buffer_slice(&text), 0644,
+		                                 FILE_ATOMIC) == 0;
 	}
 	buffer_finish(&text);
 }

@@ -68,7 +68,7 @@ static void write_status(const struct error *fatal)
 	buffer_finish(&answering);
 	json_write_string(&json, "network_problem", problem.text);
 	json_end_object(&json);
-	file_replace(ROUTER_STATUS, buffer_slice(&text), 0600);
+	file_replace(AT_FDCWD, ROUTER_STATUS, buffer_slice(&text), 0600, FILE_ATOMIC);
 	buffer_finish(&text);
 }
 

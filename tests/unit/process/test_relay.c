@@ -2,6 +2,7 @@
  * The test plays a monitor that is that slow. Both sides are the loopback interface. */
 #include "sandbox/forwarder.h"
 #include "process/rights.h"
+#include "os/clock.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -80,7 +81,7 @@ static void a_closed_connection_is_not_watched(void **state)
 	const struct address entrance = address_of(door.socket);
 	int copy = offer_socket(SOCK_STREAM);
 	assert_int_equal(connect(client, &entrance.any, entrance.size), 0);
-	assert_true(relay_step(relay_now() + PATIENCE_MS));
+	assert_true(relay_step(monotonic_ms() + PATIENCE_MS));
 	assert_int_equal(count_watched(), before + 1);
 	int accepted = accept(server, NULL, NULL);
 	/* A reset ends the connection while the relay still waits for both of its sockets. */

@@ -4,6 +4,7 @@
 #include "ask.h"
 #include "base/json_writer.h"
 #include "jobs/job_query.h"
+#include "os/clock.h"
 
 #define PIECE_SIZE 65536
 
@@ -70,7 +71,7 @@ static int follow(struct backup *backup, const char *name, const char *id, bool 
 	struct waiting waiting = {.context = context, .interval = BACKUP_POLL_MS};
 	Clusterd__Wire__ReadOutput read = CLUSTERD__WIRE__READ_OUTPUT__INIT;
 	struct buffer row = BUFFER_EMPTY;
-	msec explain_at = backup_clock() + OBSTACLE_MS;
+	msec explain_at = monotonic_ms() + OBSTACLE_MS;
 	const char *consequence = attended ? "nothing more is restored" : "the job continues in the background";
 	int code;
 	read.standard_error = true;
@@ -88,7 +89,7 @@ static int follow(struct backup *backup, const char *name, const char *id, bool 
 		read.node = (uint64_t)json_number(json_at(buffer_slice(&row), 3));
 		while (print_messages(context, &read))
 			continue;
-		if (json_is(json_at(buffer_slice(&row), 0), "pending") && backup_clock() >= explain_at) {
+		if (json_is(json_at(buffer_slice(&row), 0), "pending") && monotonic_ms() >= explain_at) {
 			explain_at = MSEC_NEVER;
 			explain_wait(context, name, strtoull(id, NULL, 10));
 		}

@@ -4,6 +4,7 @@
 
 #include "process/strays.h"
 #include "store/lock.h"
+#include "os/clock.h"
 
 #include <errno.h>
 #include <glob.h>
@@ -44,7 +45,7 @@ static int signal_tasks(void)
 
 int run_node_stop(struct context *context, const struct arguments *arguments)
 {
-	msec deadline = context->timeout_given ? backup_clock() + context->timeout : MSEC_NEVER;
+	msec deadline = context->timeout_given ? monotonic_ms() + context->timeout : MSEC_NEVER;
 	const char *directory = context->data_dir;
 	(void)arguments;
 	if (directory == NULL || strstr(context->address, directory) != context->address)
@@ -62,7 +63,7 @@ int run_node_stop(struct context *context, const struct arguments *arguments)
 		if (left < 0)
 			return FAIL_WITH(EXIT_FAILED, "cannot stop the tasks of %s: %s; run this as root", directory,
 			                 strerror(errno));
-		if (backup_clock() >= deadline)
+		if (monotonic_ms() >= deadline)
 			return FAIL_WITH(EXIT_TIME, "the node or a task is still stopping; repeat this command");
 	}
 	fprintf(stderr, "The node and its tasks have stopped. If it is a service, disable that, or it starts at the "

@@ -10,6 +10,7 @@
 #include "ask.h"
 #include "base/memory.h"
 #include "dev/local_node.h"
+#include "os/clock.h"
 #include "files.h"
 #include "store/lock.h"
 
@@ -117,7 +118,7 @@ static int start_node(const char *const *argv, char **environment, pid_t *ret_pi
 static int await_node(struct context *context, const char *const *argv, char **environment)
 {
 	struct client_options options = client_options_of(context);
-	msec deadline = context->timeout_given ? backup_clock() + context->timeout : MSEC_NEVER;
+	msec deadline = context->timeout_given ? monotonic_ms() + context->timeout : MSEC_NEVER;
 	pid_t starter = 0;
 	int status = 0;
 	if (argv != NULL && start_node(argv, environment, &starter) != EXIT_DONE)
@@ -125,7 +126,7 @@ static int await_node(struct context *context, const char *const *argv, char **e
 	if (argv == NULL)
 		fputs("Waiting for that node. If you interrupt this, repeat it when the node runs.\n", stderr);
 	options.timeout = ANSWER_MS;
-	while (status == 0 && backup_clock() < deadline) {
+	while (status == 0 && monotonic_ms() < deadline) {
 		struct client *client = NULL;
 		bool listens = client_open(&options, &client, &context->error) == 0;
 		client_close(client);

@@ -44,7 +44,7 @@ static int unpack(struct backup *backup, void *path, struct backup_stream *strea
 	int ends[2];
 	if (size == 0)
 		return 0; /* restic has failed */
-	if (file_make_parents(AT_FDCWD, directory) != 0 || pipe2(ends, O_CLOEXEC) != 0)
+	if (file_make_parents(AT_FDCWD, directory, 0777) != 0 || pipe2(ends, O_CLOEXEC) != 0)
 		return error_set(&backup->error, ERR_IO, "%s", strerror(errno));
 	struct backup_stream tar = {.file = ends[1]};
 	struct program_call call = {.argv = WORDS("tar", "-xpf-", "--same-owner", "--numeric-owner", "--ignore-zeros",

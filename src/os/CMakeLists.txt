@@ -1,0 +1,1 @@
+clusterd_library(os USES clusterd_base)
