@@ -1,11 +1,13 @@
 /* The routes of projects. Each change is one native request; the leader does the rest. */
 #include "coordinator/project_change.h"
 #include "http/internal.h"
+#include "queries/health.h"
 
-#define PROJECT_SHAPE                                                                                             \
-	"Project{name:string,revision:integer,services:[{service:string,name:string,id:integer?,type:string?,"    \
-	"state:string?,version:integer?,running:integer,step:(done|waiting|blocked|cancelled)?,reason:string?}]," \
-	"revisions:[{revision:integer,action:(adopt|up|down|revert),time_ms:integer,"                             \
+#define PROJECT_SHAPE                                                                                          \
+	"Project{name:string,revision:integer,services:[{service:string,name:string,id:integer?,type:string?," \
+	"state:string?,health:string?,problem:string?,"                                                        \
+	"version:integer?,running:integer,step:(done|waiting|blocked|cancelled)?,reason:string?}],"            \
+	"revisions:[{revision:integer,action:(adopt|up|down|revert),time_ms:integer,"                          \
 	"services:[{service:string,job:string,version:integer}]}]}"
 #define CHANGE_MEMBERS                                                                                              \
 	"revision:integer,reverted_to?:integer,"                                                                    \
@@ -16,6 +18,7 @@
 
 /* The services are the active jobs, which need not have been adopted, and what else the newest revision has. The tasks
  * of a worker job belong to its builds, which are its children. */
+/* clang-format off */
 static const char projects_sql[] =
 	"WITH service AS MATERIALIZED (SELECT p.value AS project, s.value AS service, j.name, j.id FROM job AS j"
 	" CROSS JOIN job_setting AS p ON p.name = j.name AND p.version = j.version AND p.setting = 'project.name'"
@@ -26,6 +29,7 @@ static const char projects_sql[] =
 	" SELECT name, coalesce((SELECT revision FROM project WHERE name = p.name), 0) AS revision,"
 	" (SELECT json_group_array(json(item)) FROM (SELECT json_object('service', s.service, 'name', s.name,"
 	"  'id', j.id, 'type', j.type, 'state', j.state, 'version', j.version, 'step', t.state,"
+	"  'health', " JOB_HEALTH("j") ", 'problem', " JOB_PROBLEM("j") ","
 	"  'reason', iif(t.state = 'blocked', t.reason, NULL), 'running', (SELECT count(*) FROM allocation"
 	"   WHERE state = 'running' AND job IN (SELECT j.id UNION ALL SELECT id FROM job WHERE parent = j.id))) AS item"
 	"  FROM service AS s LEFT JOIN job AS j ON j.id = s.id LEFT JOIN project_service AS t ON t.job_name = s.name"
@@ -33,6 +37,7 @@ static const char projects_sql[] =
 	" (SELECT json_group_array(json_object('revision', revision, 'action', action, 'time_ms', time_ms,"
 	"  'services', json(services))) FROM project_revision WHERE project = p.name) AS \"$revisions\""
 	" FROM (SELECT project AS name FROM service";
+/* clang-format on */
 
 /* A project that is down is not listed, but can still be shown. */
 static void list_projects(struct exchange *exchange)
