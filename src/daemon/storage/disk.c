@@ -273,7 +273,8 @@ static void append_done(struct job *base)
 /* A loop that ends has no more pauses. */
 static bool wants_here(const struct disk *disk, const struct wal_record *records, size_t count)
 {
-	return disk->pause != NULL && !disk->checkpointing && short_syncs_expect(&disk->short_syncs, clock_us(CLOCK_MONOTONIC), records, count) &&
+	return disk->pause != NULL && !disk->checkpointing &&
+	       short_syncs_expect(&disk->short_syncs, clock_us(CLOCK_MONOTONIC), records, count) &&
 	       jobs_idle(disk->jobs) && wal_fits(disk->wal, records, count);
 }
 
