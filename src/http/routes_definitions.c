@@ -1,6 +1,6 @@
 /* The routes that register .flow files and show what is registered. Running or planning jobs is a registration, too. */
 #include "http/internal.h"
-#include "queries/listings.h"
+#include "queries/workflows.h"
 #include "wire/content.h"
 #include "wire/message.h"
 #include "workflow/code/declaration.h"

@@ -2,7 +2,8 @@
 #include "base/utf8.h"
 #include "http/internal.h"
 #include "queries/health.h"
-#include "queries/listings.h"
+#include "queries/jobs.h"
+#include "queries/builds.h"
 
 #define JOB_SHAPE                                                                                                    \
 	"Job{id:integer,key:string?,name:string,version:integer,type:" JOB_TYPE_SHAPE ",state:" JOB_STATE_SHAPE      \
@@ -166,11 +167,6 @@ static void change_rollout(struct exchange *exchange)
 {
 	find_job(exchange, send_rollout);
 }
-
-/* A worker job ends when its first build is refused. A client that waits for the rollout must still see it fail. */
-#define ROLLOUTS_AND_REFUSALS                                                                                \
-	"(SELECT * FROM rollout UNION ALL SELECT id, 'start', 'failed', version, NULL, error, submitted_ms," \
-	" finished_ms, 0, 0, 0, 0 FROM job WHERE type = 'worker' AND state = 'failed' AND started_ms IS NULL)"
 
 static void show_rollout(struct exchange *exchange)
 {
@@ -342,7 +338,7 @@ static void read_output(struct exchange *exchange, const Clusterd__Wire__Respons
 		return;
 	}
 	Clusterd__Wire__ReadOutput *body = native_bind(exchange);
-	body->node = (uint64_t)row_number(row, 0);
+	body->node = (uint64_t)row_number(row, 1);
 	body->standard_error = strcmp(parameter_text(exchange, "stream"), "stderr") == 0;
 	if (body->size == 0)
 		body->size = LOG_BYTES_DEFAULT;
@@ -356,8 +352,8 @@ static void get_logs(struct exchange *exchange)
 		reply_invalid(exchange, "stream must be stdout or stderr");
 		return;
 	}
-	struct query query = query_begin("SELECT node FROM allocation");
-	query_filter(exchange, &query, "WHERE id = ?", "id");
+	struct query query = query_begin("");
+	query_add_number(exchange, &query, ALLOCATION_NODE, parameter_number(exchange, "id"));
 	query_send(exchange, &query, 1, read_output);
 }
 

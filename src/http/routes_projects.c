@@ -1,7 +1,7 @@
 /* The routes of projects. Each change is one native request; the leader does the rest. */
 #include "coordinator/project_change.h"
+#include "queries/projects.h"
 #include "http/internal.h"
-#include "queries/health.h"
 
 #define PROJECT_SHAPE                                                                                          \
 	"Project{name:string,revision:integer,services:[{service:string,name:string,id:integer?,type:string?," \
@@ -16,33 +16,10 @@
 	"]"
 #define CHANGE_SHAPE "ProjectChange{" CHANGE_MEMBERS "}"
 
-/* The services are the active jobs, which need not have been adopted, and what else the newest revision has. The tasks
- * of a worker job belong to its builds, which are its children. */
-/* clang-format off */
-static const char projects_sql[] =
-	"WITH service AS MATERIALIZED (SELECT p.value AS project, s.value AS service, j.name, j.id FROM job AS j"
-	" CROSS JOIN job_setting AS p ON p.name = j.name AND p.version = j.version AND p.setting = 'project.name'"
-	" CROSS JOIN job_setting AS s ON s.name = j.name AND s.version = j.version AND s.setting = 'project.service'"
-	" WHERE j.finished_ms IS NULL AND j.parent IS NULL"
-	" UNION ALL SELECT project, service, job_name, job FROM project_service WHERE target > 0"
-	" AND NOT EXISTS (SELECT 1 FROM job WHERE name = job_name AND finished_ms IS NULL))"
-	" SELECT name, coalesce((SELECT revision FROM project WHERE name = p.name), 0) AS revision,"
-	" (SELECT json_group_array(json(item)) FROM (SELECT json_object('service', s.service, 'name', s.name,"
-	"  'id', j.id, 'type', j.type, 'state', j.state, 'version', j.version, 'step', t.state,"
-	"  'health', " JOB_HEALTH("j") ", 'problem', " JOB_PROBLEM("j") ","
-	"  'reason', iif(t.state = 'blocked', t.reason, NULL), 'running', (SELECT count(*) FROM allocation"
-	"   WHERE state = 'running' AND job IN (SELECT j.id UNION ALL SELECT id FROM job WHERE parent = j.id))) AS item"
-	"  FROM service AS s LEFT JOIN job AS j ON j.id = s.id LEFT JOIN project_service AS t ON t.job_name = s.name"
-	"  WHERE s.project = p.name ORDER BY s.service, s.id)) AS \"$services\","
-	" (SELECT json_group_array(json_object('revision', revision, 'action', action, 'time_ms', time_ms,"
-	"  'services', json(services))) FROM project_revision WHERE project = p.name) AS \"$revisions\""
-	" FROM (SELECT project AS name FROM service";
-/* clang-format on */
-
 /* A project that is down is not listed, but can still be shown. */
 static void list_projects(struct exchange *exchange)
 {
-	struct query query = query_begin(projects_sql);
+	struct query query = query_begin(PROJECT_LISTING);
 	buffer_append_string(&query.sql, " GROUP BY 1) AS p");
 	query_filter(exchange, &query, "WHERE name > ?", "after");
 	query_reply_list(exchange, &query, "ORDER BY name");
@@ -50,7 +27,7 @@ static void list_projects(struct exchange *exchange)
 
 static void get_project(struct exchange *exchange)
 {
-	struct query query = query_begin(projects_sql);
+	struct query query = query_begin(PROJECT_LISTING);
 	query_add_text(exchange, &query, "UNION SELECT name FROM project) AS p WHERE name = ?",
 	               parameter_text(exchange, "name"));
 	query_reply_row(exchange, &query, "project", parameter_text(exchange, "name"));

@@ -44,7 +44,6 @@
 /* The encrypted value of the secret ?1. */
 #define SECRET_ENVELOPE \
 	"SELECT hex(envelope) FROM secret WHERE name = ?1"
-
 #define INGRESS_OLD_VOLUME "data"
 /* The node with the volume of release 0.4, and its id if it is alive. */
 #define INGRESS_OLD_VOLUME_NODE \
@@ -72,15 +71,6 @@
 	" AND value ->> 'name' IN (SELECT node FROM endpoint WHERE job = '" INGRESS_JOB "')) AS up" \
 	" FROM json_each(?1) WHERE value ->> 'state' <> 'left' GROUP BY 1)" \
 	" WHERE ?2 = '[]' OR name IN (SELECT value FROM json_each(?2)) GROUP BY up ORDER BY up DESC"
-
-/* The active job with the name ?1 whose type matches the pattern ?2. */
-#define ACTIVE_JOB_OF_TYPE \
-	"SELECT id FROM job WHERE name = ?1 AND type GLOB ?2 AND parent IS NULL AND finished_ms IS NULL"
-
-/* NAME@VERSION of the definition in the JSON array ?1 whose text is ?2. */
-#define REGISTERED_WITH_SOURCE \
-	"SELECT name || '@' || version FROM json_each(?1) AS r JOIN process ON name = r.value ->> 'name'" \
-	" AND version = r.value ->> 'version' WHERE source = ?2"
 
 /* clang-format on */
 

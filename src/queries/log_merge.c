@@ -6,7 +6,7 @@
 #include "base/heap.h"
 #include "base/json_reader.h"
 #include "base/memory.h"
-#include "queries/listings.h"
+#include "queries/jobs.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -4,8 +4,7 @@
 #define CLUSTERD_QUERIES_TASK_LISTING_H
 
 #include "base/json_writer.h"
-#include "queries/listings.h"
-
+#include "queries/jobs.h"
 #define TASK_USAGE_WAIT_MS 3000 /* for one node */
 
 /* clang-format off */

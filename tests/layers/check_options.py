@@ -14,7 +14,7 @@ from pathlib import Path
 FUNCTION = re.compile(r"^(static )?[a-z][^;{}(=\n]*?(\w+)\([^;{}]*\)\n\{\n.*?^\}", re.S | re.M)
 COMMAND = re.compile(r'\.words = "([^"]+)",.*?\.run = (\w+)', re.S)
 COMPOSE_COMMAND = re.compile(r'\{VERB\("([^"]+)", "[^"]*", [^,]+, [^,]+, (\w+)\)')
-READ = re.compile(r'\b(?:flag_(?:value|given|number)|compose_option)\([\w>.()-]+,\s+"([^"]*)"')
+READ = re.compile(r'\b(?:flag_(?:value|given|number|or)|compose_option|GIVEN)\([\w>.()-]+,\s+"([^"]*)"')
 
 Name = tuple[str, str]  # the file, if the function is static, and the name
 

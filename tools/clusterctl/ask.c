@@ -3,6 +3,11 @@
 
 #include "jobs/job_query.h"
 
+#include "os/clock.h"
+
+#include <inttypes.h>
+#include <unistd.h>
+
 int try_ask(struct context *context, Clusterd__Wire__Request *request, struct reply *ret_reply)
 {
 	return client_ask(context->client, request, SLICE(""), ret_reply, &context->error);
@@ -16,41 +21,93 @@ int try_ask_within(struct context *context, msec timeout, Clusterd__Wire__Reques
 	return code;
 }
 
-int try_send(struct context *context, Clusterd__Wire__Request *request, struct slice payload, struct slice *ret_json)
-{
-	struct reply reply = {.payload = SLICE("")};
-	int code = client_ask(context->client, request, payload, &reply, &context->error);
-	reply_finish(&context->reply);
-	context->reply = reply;
-	if (ret_json != NULL)
-		*ret_json = reply.payload;
-	return code;
-}
-
 int ask(struct context *context, Clusterd__Wire__Request *request, struct reply *ret_reply)
 {
 	int code = need_client(context);
 	return code == 0 && try_ask(context, request, ret_reply) != 0 ? report(context) : code;
 }
 
+int try_json(struct context *context, Clusterd__Wire__Request *request, struct slice *ret_json)
+{
+	struct reply reply;
+	int code = try_ask(context, request, &reply);
+	*ret_json = SLICE("");
+	if (code != 0)
+		return code;
+	if (context->last_json.data == NULL || !slice_equal(context->last_json, reply.payload))
+		context->last_json = (struct slice){arena_string(&context->arena, reply.payload), reply.payload.size};
+	reply_finish(&reply);
+	*ret_json = context->last_json;
+	return 0;
+}
+
+int ask_json(struct context *context, Clusterd__Wire__Request *request, struct slice *ret_json)
+{
+	int code = need_client(context);
+	*ret_json = SLICE("");
+	return code == 0 && try_json(context, request, ret_json) != 0 ? report(context) : code;
+}
+
+static int take_first_row(int code, struct slice *rows)
+{
+	*rows = json_kind(json_at(*rows, 0)) == JSON_ARRAY ? json_at(*rows, 0) : SLICE("");
+	return code;
+}
+
+int try_row(struct context *context, Clusterd__Wire__Request *request, struct slice *ret_row)
+{
+	return take_first_row(try_json(context, request, ret_row), ret_row);
+}
+
+int ask_row(struct context *context, Clusterd__Wire__Request *request, struct slice *ret_row)
+{
+	return take_first_row(ask_json(context, request, ret_row), ret_row);
+}
+
+char *write_decimal(char text[24], uint64_t number)
+{
+	snprintf(text, 24, "%" PRIu64, number);
+	return text;
+}
+
+msec timeout_or(const struct context *context, msec otherwise)
+{
+	return context->timeout_given ? context->timeout : otherwise;
+}
+
+void allow_time(struct context *context, msec otherwise)
+{
+	client_set_timeout(context->client, timeout_or(context, otherwise));
+}
+
+msec waiting_time(struct waiting *waiting)
+{
+	msec now = monotonic_ms();
+	waiting->start = waiting->start != 0 ? waiting->start : now;
+	return now - waiting->start;
+}
+
+bool waiting_should_explain(struct waiting *waiting)
+{
+	bool is_due = waiting_time(waiting) >= waiting->explained + OBSTACLE_MS;
+	waiting->explained = is_due ? waiting_time(waiting) : waiting->explained;
+	return is_due;
+}
+
 int wait_more(struct waiting *waiting, const char *consequence)
 {
 	struct context *context = waiting->context;
-	msec now = client_clock(context->client);
-	if (!waiting->begun) {
-		waiting->begun = true;
-		waiting->deadline = context->timeout_given ? now + context->timeout : MSEC_NEVER;
-		waiting->explain_at = now + OBSTACLE_MS;
-	}
-	if (now >= waiting->deadline) {
-		fprintf(stderr, "clusterctl: timed out; %s\n", consequence);
-		return EXIT_TIME;
-	}
-	if (waiting->job != 0 && now >= waiting->explain_at) {
+	msec waited = waiting_time(waiting);
+	if (waited >= timeout_or(context, waiting->limit != 0 ? waiting->limit : MSEC_NEVER))
+		return consequence != NULL ? FAIL_WITH(EXIT_TIME, "timed out; %s", consequence) : EXIT_TIME;
+	if (waiting->job != 0 && waiting_should_explain(waiting))
 		tell_obstacle(context, waiting->job, &waiting->explanation);
-		waiting->explain_at = client_clock(context->client) + OBSTACLE_MS;
-	}
-	client_idle(context->client, client_clock(context->client) + waiting->interval);
+	msec pause = waiting->interval_max != 0 ? msec_earlier(waiting->interval + waited / 50, waiting->interval_max)
+	                                        : waiting->interval;
+	if (context->client != NULL)
+		client_idle(context->client, client_clock(context->client) + pause);
+	else
+		usleep((useconds_t)pause * 1000);
 	return 0;
 }
 

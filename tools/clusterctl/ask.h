@@ -25,9 +25,23 @@ int ask(struct context *context, Clusterd__Wire__Request *request, struct reply 
 int try_ask(struct context *context, Clusterd__Wire__Request *request, struct reply *ret_reply);
 int try_ask_within(struct context *context, msec timeout, Clusterd__Wire__Request *request, struct reply *ret_reply);
 
-/* As try_ask with a payload. The payload of the response is in the context, until the next call of this function. It is
- * empty after an error, and `ret_json` may be NULL. */
-int try_send(struct context *context, Clusterd__Wire__Request *request, struct slice payload, struct slice *ret_json);
+/* The same two for a response whose payload is JSON, and for the first row of a query. The result lasts as long as the
+ * command, and is empty after an error or without a row. Polling uses no memory as long as the result stays the same. */
+int ask_json(struct context *context, Clusterd__Wire__Request *request, struct slice *ret_json);
+int try_json(struct context *context, Clusterd__Wire__Request *request, struct slice *ret_json);
+int ask_row(struct context *context, Clusterd__Wire__Request *request, struct slice *ret_row);
+int try_row(struct context *context, Clusterd__Wire__Request *request, struct slice *ret_row);
+/* A column of a row. NULL is 0, or the empty string. */
+#define cell_number(row, column) json_number(json_at(row, column))
+#define cell_is(row, column, text) json_is(json_at(row, column), text)
+#define cell_text(context, row, column) json_keep(&(context)->arena, json_at(row, column))
+/* A number as the parameter of a query. It lives like a request. */
+#define DECIMAL(number) write_decimal((char[24]){0}, (uint64_t)(number))
+char *write_decimal(char text[24], uint64_t number);
+
+/* --timeout if it was given, and otherwise a limit that suits the request, which may be MSEC_NEVER. */
+msec timeout_or(const struct context *context, msec otherwise);
+void allow_time(struct context *context, msec otherwise); /* gives that to the following requests */
 
 /* For a command that asks repeatedly until something has happened, or until --timeout has passed:
  *
@@ -37,17 +51,20 @@ int try_send(struct context *context, Clusterd__Wire__Request *request, struct s
  *	waiting_finish(&waiting);
  */
 struct waiting {
-	struct context *context;
+	struct context *context; /* it need not be connected */
 	msec interval;
-	uint64_t job; /* if not 0, the user is told from time to time what this job waits for */
+	msec interval_max; /* if not 0, the interval grows to this as time passes */
+	msec limit;        /* applies without --timeout; 0: none */
+	uint64_t job;      /* if not 0, the user is told from time to time what this job waits for */
 
-	bool begun;
-	msec deadline;
-	msec explain_at;
+	msec start, explained; /* 0: not yet */
 	struct buffer explanation;
 };
-/* Pauses for one interval and returns 0, or prints "timed out; CONSEQUENCE" and returns EXIT_TIME. */
+/* Pauses for one interval and returns 0, or returns EXIT_TIME. It then prints "timed out; CONSEQUENCE" unless that is NULL. */
 int wait_more(struct waiting *waiting, const char *consequence);
+msec waiting_time(struct waiting *waiting); /* since the first call of any of these */
+/* True every OBSTACLE_MS, for a command that says by itself why it waits. */
+bool waiting_should_explain(struct waiting *waiting);
 void waiting_finish(struct waiting *waiting); /* needed only with a job */
 
 #endif

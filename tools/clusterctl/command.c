@@ -81,6 +81,33 @@ bool flag_given(const struct arguments *arguments, const char *name)
 	return flag_value(arguments, name) != NULL;
 }
 
+const char *flag_or(const struct arguments *arguments, const char *name, const char *otherwise)
+{
+	return flag_given(arguments, name) ? flag_value(arguments, name) : otherwise;
+}
+
+const struct given_flag *flag_next(const struct arguments *arguments, const char *name, const struct given_flag *last)
+{
+	for (int i = last != NULL ? (int)(last - arguments->given) + 1 : 0; i < arguments->given_count; i++) {
+		if (strcmp(arguments->given[i].flag->name, name) == 0)
+			return &arguments->given[i];
+	}
+	return NULL;
+}
+
+int call_command(struct context *context, const char *words, const char *const *values, const char *const *options)
+{
+	const char *flags[FLAGS_MAX] = {NULL};
+	struct arguments arguments = {.command = command_at(0), .flags = flags, .values = values};
+	for (size_t i = 1; strcmp(arguments.command->words, words) != 0; i++)
+		arguments.command = command_at(i);
+	for (; options != NULL && options[0] != NULL; options += 2)
+		flags[flag_index(arguments.command->flags, options[0])] = options[1];
+	while (values[arguments.value_count] != NULL)
+		arguments.value_count++;
+	return arguments.command->run(context, &arguments);
+}
+
 bool flag_number(const struct arguments *arguments, const char *name, uint64_t *ret_number)
 {
 	return !flag_given(arguments, name) || parse_number(flag_value(arguments, name), name, ret_number);

@@ -57,7 +57,8 @@ struct context {
 	bool timeout_given;
 	enum clusterd_consistency consistency;
 	struct error error;
-	struct reply reply;           /* the last one of try_send */
+	struct slice last_json;       /* of try_json */
+	struct reply ingress_reply;   /* the last one that src/ingress has got */
 };
 
 struct command_line {
@@ -108,6 +109,13 @@ size_t flag_index(const struct flag *flags, const char *name);
 /* The value of one of the command's options, by long name: "" for a switch, NULL if it was not given. */
 const char *flag_value(const struct arguments *arguments, const char *name);
 bool flag_given(const struct arguments *arguments, const char *name);
+const char *flag_or(const struct arguments *arguments, const char *name, const char *otherwise);
+/* Declares `given`, and runs the next statement each time that the option was given. */
+#define FLAG_EACH(given, arguments, name) \
+	for (const struct given_flag *given = NULL; (given = flag_next(arguments, name, given)) != NULL;)
+const struct given_flag *flag_next(const struct arguments *arguments, const char *name, const struct given_flag *last);
+/* Runs another command in this process. `options` has pairs of a name and a value, and may be NULL. The lists end with NULL. */
+int call_command(struct context *context, const char *words, const char *const *values, const char *const *options);
 /* Reads the option as parse_number does. If it was not given, this returns true and leaves the number alone. */
 bool flag_number(const struct arguments *arguments, const char *name, uint64_t *ret_number);
 /* reference.c: prints the manual in Markdown. */

@@ -57,12 +57,11 @@ void tell_of_fallback(const struct context *context)
 	if (context->address_is_default &&
 	    (strcmp(context->address, SERVICE_SOCKET) == 0 || strcmp(context->address, DEFAULT_PORT) == 0) &&
 	    find_project(project))
-		fprintf(stderr, "clusterctl: no node is running in %s; using the node at %s\n", project,
-		        context->address);
+		print_error("no node is running in %s; using the node at %s", project, context->address);
 	const char *url = getenv("CLUSTERD_URL");
 	if (context->address_is_default && url != NULL && url[0] != '\0')
-		fprintf(stderr, "clusterctl: CLUSTERD_URL is only for the SDKs; using the node at %s (see --address)\n",
-		        context->address);
+		print_error("CLUSTERD_URL is only for the SDKs; using the node at %s (see --address)",
+		            context->address);
 }
 
 static char *socket_in(const char *directory)
@@ -123,8 +122,7 @@ static int find_token(const char *file, const char *data_dir, char **ret_token)
 	if (file != NULL) {
 		if (read_token(file, ret_token) == 0)
 			return 0;
-		fprintf(stderr, "clusterctl: cannot read a token from %s\n", file);
-		return EXIT_USAGE;
+		return FAIL_WITH(EXIT_USAGE, "cannot read a token from %s", file);
 	}
 	if (getenv("CLUSTERD_TOKEN") != NULL) {
 		*ret_token = mem_string(getenv("CLUSTERD_TOKEN"));

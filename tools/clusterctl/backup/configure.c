@@ -3,6 +3,7 @@
 
 #include "ask.h"
 #include "base/duration.h"
+#include "queries/cluster.h"
 
 #define KEEP_OPTIONS 5
 #define COUNT_MAX 10000
@@ -10,11 +11,6 @@
 
 static const char *const keep_options[] = {"--keep-last", "--keep-hourly", "--keep-daily", "--keep-weekly",
                                            "--keep-monthly"};
-
-static const char *value_or(const struct arguments *arguments, const char *option, const char *otherwise)
-{
-	return flag_value(arguments, option) != NULL ? flag_value(arguments, option) : otherwise;
-}
 
 static bool is_assignment(const char *text)
 {
@@ -46,7 +42,7 @@ static const char *find_fault(struct backup *backup)
 		hidden = hidden ||
 		         (strcmp(name, "--secret") == 0 && strstr(given->value, "RESTIC_REPOSITORY=") == given->value);
 		bool keeps = strstr(name, "--keep-") == name;
-		if (keeps && flag_value(arguments, "--no-prune") != NULL)
+		if (keeps && flag_given(arguments, "--no-prune"))
 			return backup_format(backup, "%s has no effect with --no-prune", name);
 		if (!keeps && strcmp(name, "--verify-parts") != 0)
 			continue;
@@ -57,7 +53,7 @@ static const char *find_fault(struct backup *backup)
 	}
 	if ((repository != NULL) == hidden)
 		return "name the repository, either with --repository or with --secret RESTIC_REPOSITORY=NAME";
-	if (flag_value(arguments, "--password-secret") == NULL)
+	if (!flag_given(arguments, "--password-secret"))
 		return "give --password-secret NAME, the secret that has the repository's password";
 	if (repository != NULL && has_password(repository))
 		return "the repository's URL has a password; put the URL in a secret, and pass --secret "
@@ -65,9 +61,9 @@ static const char *find_fault(struct backup *backup)
 	if (repository != NULL && repository[0] != '/' &&
 	    (strchr(repository, ':') == NULL || strstr(repository, "local:") == repository))
 		return "--repository takes an absolute path on a node, or a location such as s3:https://HOST/BUCKET";
-	if (duration_parse(slice_of(value_or(arguments, "--time-limit", "12h")), &limit) != 0 || limit <= 0)
+	if (duration_parse(slice_of(flag_or(arguments, "--time-limit", "12h")), &limit) != 0 || limit <= 0)
 		return "--time-limit takes a duration such as 12h";
-	if (duration_parse(slice_of(value_or(arguments, "--verify-every", "1d")), &limit) != 0 || limit <= 0)
+	if (duration_parse(slice_of(flag_or(arguments, "--verify-every", "1d")), &limit) != 0 || limit <= 0)
 		return "--verify-every takes a duration such as 7d";
 	return NULL;
 }
@@ -86,12 +82,9 @@ static void write_variables(struct buffer *out, const struct arguments *argument
 {
 	if (value != NULL)
 		write_entry(out, name, value);
-	for (const struct given_flag *given = arguments->given; given < arguments->given + arguments->given_count;
-	     given++) {
-		if (strcmp(given->flag->name, option) == 0)
-			write_entry(out, (struct slice){given->value, strcspn(given->value, "=")},
-			            strchr(given->value, '=') + 1);
-	}
+	FLAG_EACH (given, arguments, option)
+		write_entry(out, (struct slice){given->value, strcspn(given->value, "=")},
+		            strchr(given->value, '=') + 1);
 	buffer_append_string(out, "}\n");
 }
 
@@ -106,26 +99,24 @@ static void write_text(struct buffer *out, const char *before, const char *text,
 static void begin_job(struct buffer *out, const struct arguments *arguments, const char *name, const char *node)
 {
 	buffer_format(out, "job %s {\n  sandbox = false\n  retries = 0\n  env = {", name);
-	write_entry(out, SLICE(BACKUP_LIMIT_VARIABLE), value_or(arguments, "--time-limit", "12h"));
-	if (flag_value(arguments, "--verify-every") != NULL)
+	write_entry(out, SLICE(BACKUP_LIMIT_VARIABLE), flag_or(arguments, "--time-limit", "12h"));
+	if (flag_given(arguments, "--verify-every"))
 		write_entry(out, SLICE(BACKUP_EVERY_VARIABLE), flag_value(arguments, "--verify-every"));
-	if (flag_value(arguments, "--verify-parts") != NULL)
+	if (flag_given(arguments, "--verify-parts"))
 		write_entry(out, SLICE(BACKUP_PARTS_VARIABLE), flag_value(arguments, "--verify-parts"));
 	write_variables(out, arguments, "--env", SLICE("RESTIC_REPOSITORY"), flag_value(arguments, "--repository"));
 	buffer_append_string(out, "  secrets = {");
 	write_variables(out, arguments, "--secret", SLICE("RESTIC_PASSWORD"),
 	                flag_value(arguments, "--password-secret"));
-	write_text(out, "  timeout = ", value_or(arguments, "--time-limit", "12h"), "\n");
+	write_text(out, "  timeout = ", flag_or(arguments, "--time-limit", "12h"), "\n");
 	const char *before = "  nodes = [";
-	for (int i = 0; i < arguments->given_count; i++) {
-		if (strcmp(arguments->given[i].flag->name, "--node") == 0) {
-			write_text(out, before, arguments->given[i].value, "");
-			before = ", ";
-		}
+	FLAG_EACH (given, arguments, "--node") {
+		write_text(out, before, given->value, "");
+		before = ", ";
 	}
 	if (node != NULL)
 		write_text(out, before, node, "");
-	buffer_append_string(out, node != NULL || flag_value(arguments, "--node") != NULL ? "]\n" : "");
+	buffer_append_string(out, node != NULL || flag_given(arguments, "--node") ? "]\n" : "");
 }
 
 static void write_tool(struct buffer *out, const struct arguments *arguments, const char *name, const char *node)
@@ -148,12 +139,11 @@ static void write_schedule(struct backup *backup, struct buffer *out, const char
 			words[count++] = backup_format(backup, "%s=%ld", keep_options[i], strtol(number, NULL, 10));
 	}
 	begin_job(out, arguments, BACKUP_JOB, node);
-	write_text(out, "  type = periodic\n  schedule = ", value_or(arguments, "--schedule", "0 3 * * *"), "\n");
-	write_text(out, "  timezone = ", value_or(arguments, "--timezone", "UTC"), "\n");
-	write_text(
-		out, "  exec = [\"clusterctl\", \"backup\", \"task\", ",
-		backup_request_of(backup, count > 1 || flag_value(arguments, "--no-prune") != NULL ? words : standard),
-		"]\n}\n");
+	write_text(out, "  type = periodic\n  schedule = ", flag_or(arguments, "--schedule", "0 3 * * *"), "\n");
+	write_text(out, "  timezone = ", flag_or(arguments, "--timezone", "UTC"), "\n");
+	write_text(out, "  exec = [\"clusterctl\", \"backup\", \"task\", ",
+	           backup_request_of(backup, count > 1 || flag_given(arguments, "--no-prune") ? words : standard),
+	           "]\n}\n");
 }
 
 static int submit(struct backup *backup, const struct buffer *text, enum registration_mode mode)
@@ -178,10 +168,7 @@ static int check_names(struct backup *backup)
 			name = strchr(name, '=') + 1;
 		else if (!is_node && strcmp(option, "--password-secret") != 0)
 			continue;
-		code = backup_query(backup,
-		                    is_node ? "SELECT name FROM node WHERE name = ?1 AND state = 'alive'"
-		                            : "SELECT name FROM secret WHERE name = ?1",
-		                    name, &found);
+		code = backup_query(backup, is_node ? NODE_IS_ALIVE : SECRET_EXISTS, name, &found);
 		if (code == EXIT_DONE && found[0] == '\0')
 			code = backup_fail("there is no %s named \"%s\"; see `clusterctl %s`",
 			                   is_node ? "live node" : "secret", name,
@@ -230,7 +217,7 @@ static int install_jobs(struct backup *backup, const char *node)
 	write_schedule(backup, &schedule, node);
 	const char *after = backup_format(backup, "%s %s", backup_approval_of(backup, buffer_slice(&schedule)),
 	                                  backup_approval_of(backup, buffer_slice(&tool)));
-	int code = backup_query(backup, "SELECT value FROM setting WHERE name = ?1", BACKUP_APPROVAL_SETTING, &before);
+	int code = backup_query(backup, SETTING_VALUE, BACKUP_APPROVAL_SETTING, &before);
 	if (code == EXIT_DONE)
 		code = submit(backup, &schedule, REGISTRATION_CHECK);
 	if (code == EXIT_DONE)
@@ -259,20 +246,16 @@ static int describe(struct backup *backup, const char *node)
 	const struct arguments *arguments = arguments_of(backup);
 	struct backup_volume *volumes;
 	size_t count;
-	for (int i = 0; i < arguments->given_count; i++) {
-		const char *name = arguments->given[i].value;
-		if (strcmp(arguments->given[i].flag->name, "--node") == 0)
-			node = node != NULL ? backup_format(backup, "%s or %s", node, name) : name;
-	}
+	FLAG_EACH (given, arguments, "--node")
+		node = node != NULL ? backup_format(backup, "%s or %s", node, given->value) : given->value;
 	fprintf(stderr,
 	        "Backups run at \"%s\" on %s. Keep the repository's password and the cluster secret outside the "
 	        "cluster: a restore needs both.\n",
-	        value_or(arguments, "--schedule", "0 3 * * *"), node != NULL ? node : "any node");
+	        flag_or(arguments, "--schedule", "0 3 * * *"), node != NULL ? node : "any node");
 	int code = backup_list_volumes(backup, &volumes, &count);
 	for (size_t i = 0; i < count; i++) {
 		if (volumes[i].plan.doubt != NULL)
-			fprintf(stderr, "clusterctl: warning: %s gets no reliable copy: %s\n", volumes[i].label,
-			        volumes[i].plan.doubt);
+			print_error("warning: %s gets no reliable copy: %s", volumes[i].label, volumes[i].plan.doubt);
 	}
 	return code;
 }
@@ -282,15 +265,12 @@ static int configure(struct backup *backup)
 	const struct arguments *arguments = arguments_of(backup);
 	const char *node = NULL;
 	const char *fault = find_fault(backup);
-	if (fault != NULL) {
-		backup_fail("%s", fault);
-		return EXIT_USAGE;
-	}
+	if (fault != NULL)
+		return FAIL_WITH(EXIT_USAGE, "%s", fault);
 	int code = check_names(backup);
 	if (code == EXIT_DONE)
 		code = backup_refuse_paused_cluster(backup, BACKUP_SETUP_JOB);
-	if (code == EXIT_DONE && flag_value(arguments, "--node") == NULL &&
-	    value_or(arguments, "--repository", "")[0] == '/')
+	if (code == EXIT_DONE && !flag_given(arguments, "--node") && flag_or(arguments, "--repository", "")[0] == '/')
 		code = backup_status(backup, "node", &node);
 	if (code == EXIT_DONE)
 		code = install_jobs(backup, node);

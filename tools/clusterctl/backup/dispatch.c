@@ -3,8 +3,10 @@
 
 #include "ask.h"
 #include "base/json_writer.h"
+#include "queries/cluster.h"
+#include "queries/backups.h"
+#include "queries/workflows.h"
 #include "jobs/job_query.h"
-#include "os/clock.h"
 
 #define PIECE_SIZE 65536
 
@@ -12,8 +14,7 @@
 int backup_refuse_paused_cluster(struct backup *backup, const char *job)
 {
 	const char *paused;
-	int code = backup_query(backup, "SELECT name FROM setting WHERE name = 'paused' AND value = 'true'", NULL,
-	                        &paused);
+	int code = backup_query(backup, CLUSTER_IS_PAUSED, NULL, &paused);
 	if (code != EXIT_DONE || paused[0] == '\0')
 		return code;
 	return backup_fail(
@@ -62,48 +63,35 @@ static void explain_wait(struct context *context, const char *name, uint64_t job
 /* A task that is lost with its node starts again on another, so the messages may come from several. */
 static int follow(struct backup *backup, const char *name, const char *id, bool attended)
 {
-	static const char sql[] =
-		"SELECT j.state, j.finished_ms, a.id, a.node, a.state = 'failed' AND a.exit_code = 1, j.error,"
-		" EXISTS (SELECT 1 FROM kv WHERE key = '" BACKUP_KEY_QUESTION "' || j.id)"
-		" FROM job AS j LEFT JOIN allocation AS a ON a.job = j.id"
-		" WHERE j.id = CAST(?1 AS INTEGER) ORDER BY a.id DESC LIMIT 1";
 	struct context *context = context_of(backup);
 	struct waiting waiting = {.context = context, .interval = BACKUP_POLL_MS};
-	Clusterd__Wire__ReadOutput read = CLUSTERD__WIRE__READ_OUTPUT__INIT;
-	struct buffer row = BUFFER_EMPTY;
-	msec explain_at = monotonic_ms() + OBSTACLE_MS;
+	Clusterd__Wire__ReadOutput read = {.standard_error = true, .size = PIECE_SIZE};
+	struct slice row;
+	bool has_explained = false;
 	const char *consequence = attended ? "nothing more is restored" : "the job continues in the background";
 	int code;
-	read.standard_error = true;
-	read.size = PIECE_SIZE;
 	do {
-		if (query_row(context, sql, &id, 1, &row) != 0) {
-			code = report(context);
-			break;
-		}
-		if (json_number(json_at(buffer_slice(&row), 6)) != 0)
+		if ((code = ask_row(context, SQL(BACKUP_RUN_STATE, id), &row)) != EXIT_DONE)
+			return code;
+		if (cell_number(row, 6) != 0)
 			backup_put(backup, backup_format(backup, BACKUP_KEY_QUESTION "%s", id), NULL);
-		uint64_t allocation = (uint64_t)json_number(json_at(buffer_slice(&row), 2));
+		uint64_t allocation = (uint64_t)cell_number(row, 2);
 		read.offset = allocation == read.allocation ? read.offset : 0;
 		read.allocation = allocation;
-		read.node = (uint64_t)json_number(json_at(buffer_slice(&row), 3));
+		read.node = (uint64_t)cell_number(row, 3);
 		while (print_messages(context, &read))
 			continue;
-		if (json_is(json_at(buffer_slice(&row), 0), "pending") && monotonic_ms() >= explain_at) {
-			explain_at = MSEC_NEVER;
+		if (json_is(json_at(row, 0), "pending") && !has_explained && waiting_should_explain(&waiting)) {
+			has_explained = true;
 			explain_wait(context, name, strtoull(id, NULL, 10));
 		}
-		code = EXIT_DONE;
-	} while (json_number(json_at(buffer_slice(&row), 1)) == 0 &&
-	         (code = wait_more(&waiting, consequence)) == EXIT_DONE);
-	struct slice last = buffer_slice(&row);
-	bool explained = read.offset > 0 && json_number(json_at(last, 4)) != 0;
-	if (code == EXIT_DONE && !json_is(json_at(last, 0), "completed"))
+	} while (cell_number(row, 1) == 0 && (code = wait_more(&waiting, consequence)) == EXIT_DONE);
+	bool explained = read.offset > 0 && cell_number(row, 4) != 0;
+	if (code == EXIT_DONE && !json_is(json_at(row, 0), "completed"))
 		code = explained ? EXIT_FAILED
-		                 : backup_fail("job %s is %s%s%s", id, json_keep(&backup->arena, json_at(last, 0)),
-		                               json_kind(json_at(last, 5)) == JSON_STRING ? ": " : "",
-		                               json_keep(&backup->arena, json_at(last, 5)));
-	buffer_finish(&row);
+		                 : backup_fail("job %s is %s%s%s", id, json_keep(&backup->arena, json_at(row, 0)),
+		                               json_kind(json_at(row, 5)) == JSON_STRING ? ": " : "",
+		                               json_keep(&backup->arena, json_at(row, 5)));
 	return code;
 }
 
@@ -115,7 +103,7 @@ int backup_dispatch(struct backup *backup, const char *job, const char *const *r
 	                           : "";
 	struct reply reply;
 	const char *found;
-	int code = backup_query(backup, "SELECT name FROM process WHERE name = ?1", job, &found);
+	int code = backup_query(backup, DEFINITION_EXISTS, job, &found);
 	if (code == EXIT_DONE && found[0] == '\0')
 		return backup_fail("no repository is configured; see `clusterctl backup configure --help`");
 	if (code == EXIT_DONE)
@@ -134,10 +122,9 @@ int backup_dispatch(struct backup *backup, const char *job, const char *const *r
 
 int backup_run_tool(struct backup *backup, const char *const *request)
 {
-	if (flag_value(arguments_of(backup), "--password-file") == NULL)
+	if (!flag_given(arguments_of(backup), "--password-file"))
 		return backup_dispatch(backup, BACKUP_TOOL_JOB, request);
-	backup_fail("--password-file needs --repository");
-	return EXIT_USAGE;
+	return FAIL_WITH(EXIT_USAGE, "--password-file needs --repository");
 }
 
 static int run(struct backup *backup)
@@ -151,7 +138,7 @@ static int run(struct backup *backup)
 
 static int verify(struct backup *backup)
 {
-	if (flag_value(arguments_of(backup), "--repository") == NULL)
+	if (!flag_given(arguments_of(backup), "--repository"))
 		return backup_run_tool(backup, WORDS("verify"));
 	int code = backup_use_repository(backup);
 	return code != EXIT_DONE ? code : backup_verify(backup);
@@ -169,8 +156,7 @@ static int resume(struct backup *backup)
 	if (code == EXIT_DONE)
 		code = backup_put(backup, BACKUP_KEY_CLUSTER, cluster);
 	if (code == EXIT_DONE)
-		code = backup_command(backup,
-		                      (struct backup_command){.command = "job resume", .words = WORDS(schedule)});
+		code = call_command(context_of(backup), "job resume", WORDS(schedule), NULL);
 	return code;
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/json_reader.h"
 #include "base/json_writer.h"
+#include "queries/backups.h"
 
 static int list_repository(struct backup *backup, struct json_writer *json)
 {
@@ -27,19 +28,14 @@ static int list_repository(struct backup *backup, struct json_writer *json)
 
 static int list_cluster(struct backup *backup, struct json_writer *json)
 {
-	static const char sql[] =
-		"SELECT json_group_array(json_object('id', id, 'time_ms', time_ms, 'location', 'repository',"
-		" 'state', state, 'volumes', volumes, 'possibly_inconsistent', possibly_inconsistent,"
-		" 'bytes', NULL)) FROM (" BACKUP_LIST_SQL ")";
 	const char *list;
 	bool paused = false;
-	int code = backup_query(backup, sql, NULL, &list);
+	int code = backup_query(backup, BACKUP_OBJECTS, NULL, &list);
 	if (code == EXIT_DONE)
 		code = backup_is_paused(backup, &paused);
 	if (paused)
-		fprintf(stderr,
-		        "clusterctl: backups are paused since the restore, and the repository may have newer ones; "
-		        "see `clusterctl backup resume --help`\n");
+		print_error("backups are paused since the restore, and the repository may have newer ones; see "
+		            "`clusterctl backup resume --help`");
 	if (code == EXIT_DONE)
 		code = local_backups_list(context_of(backup), json);
 	JSON_EACH (row, slice_of(list))
@@ -52,8 +48,8 @@ static int list(struct backup *backup)
 	struct buffer rows = BUFFER_EMPTY;
 	struct json_writer json = {.out = &rows};
 	json_begin_array(&json, NULL);
-	int code = flag_value(arguments_of(backup), "--repository") != NULL ? list_repository(backup, &json)
-	                                                                    : list_cluster(backup, &json);
+	int code = flag_given(arguments_of(backup), "--repository") ? list_repository(backup, &json)
+	                                                            : list_cluster(backup, &json);
 	json_end_array(&json);
 	if (code == EXIT_DONE)
 		output_objects_report(context_of(backup)->form, buffer_slice(&rows), stdout);

@@ -1,10 +1,10 @@
 /* `clusterctl node stop`, the first step of a recovery. It needs no quorum and no running daemon. As at a shutdown of the
  * machine, the daemon gets SIGTERM first and the supervisors afterwards, so their tasks count as lost and not as failed. */
 #include "support.h"
+#include "ask.h"
 
 #include "process/strays.h"
 #include "store/lock.h"
-#include "os/clock.h"
 
 #include <errno.h>
 #include <glob.h>
@@ -45,7 +45,7 @@ static int signal_tasks(void)
 
 int run_node_stop(struct context *context, const struct arguments *arguments)
 {
-	msec deadline = context->timeout_given ? monotonic_ms() + context->timeout : MSEC_NEVER;
+	struct waiting waiting = {.context = context, .interval = BACKUP_POLL_MS};
 	const char *directory = context->data_dir;
 	(void)arguments;
 	if (directory == NULL || strstr(context->address, directory) != context->address)
@@ -59,11 +59,11 @@ int run_node_stop(struct context *context, const struct arguments *arguments)
 		return FAIL_WITH(EXIT_FAILED,
 		                 "cannot signal the daemon of %s; stop it yourself, and repeat this for its tasks",
 		                 directory);
-	for (int left; (left = lock_is_held(".") ? 1 : signal_tasks()) != 0; backup_sleep(BACKUP_POLL_MS)) {
+	for (int left; (left = lock_is_held(".") ? 1 : signal_tasks()) != 0;) {
 		if (left < 0)
 			return FAIL_WITH(EXIT_FAILED, "cannot stop the tasks of %s: %s; run this as root", directory,
 			                 strerror(errno));
-		if (monotonic_ms() >= deadline)
+		if (wait_more(&waiting, NULL) != 0)
 			return FAIL_WITH(EXIT_TIME, "the node or a task is still stopping; repeat this command");
 	}
 	fprintf(stderr, "The node and its tasks have stopped. If it is a service, disable that, or it starts at the "

@@ -10,9 +10,10 @@
 #include "ask.h"
 #include "base/memory.h"
 #include "dev/local_node.h"
-#include "os/clock.h"
 #include "files.h"
 #include "store/lock.h"
+#include "queries/cluster.h"
+#include "queries/backups.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -23,7 +24,6 @@
 #include <unistd.h>
 
 #define ANSWER_MS 1000
-#define ALIVE_SQL "SELECT 1 FROM node WHERE name = ?1 AND state = 'alive'"
 #define OWN_PAUSE "%s/paused-by-recover"
 
 struct recovery {
@@ -90,9 +90,9 @@ static int restore_survivor(struct backup *backup, const char *directory, const 
 	if (code == EXIT_DONE)
 		code = make_room(backup, directory, &from);
 	const char *store = backup_format(backup, "%s/" STORE_FILE, from);
-	return code != EXIT_DONE ? code
-	                         : backup_install_cluster(backup, store,
-	                                                  flag_value(arguments_of(backup), "--host-paths") != NULL);
+	return code != EXIT_DONE
+	               ? code
+	               : backup_install_cluster(backup, store, flag_given(arguments_of(backup), "--host-paths"));
 }
 
 /* --- the node --- */
@@ -118,7 +118,7 @@ static int start_node(const char *const *argv, char **environment, pid_t *ret_pi
 static int await_node(struct context *context, const char *const *argv, char **environment)
 {
 	struct client_options options = client_options_of(context);
-	msec deadline = context->timeout_given ? monotonic_ms() + context->timeout : MSEC_NEVER;
+	struct waiting waiting = {.context = context, .interval = BACKUP_POLL_MS};
 	pid_t starter = 0;
 	int status = 0;
 	if (argv != NULL && start_node(argv, environment, &starter) != EXIT_DONE)
@@ -126,7 +126,7 @@ static int await_node(struct context *context, const char *const *argv, char **e
 	if (argv == NULL)
 		fputs("Waiting for that node. If you interrupt this, repeat it when the node runs.\n", stderr);
 	options.timeout = ANSWER_MS;
-	while (status == 0 && monotonic_ms() < deadline) {
+	do {
 		struct client *client = NULL;
 		bool listens = client_open(&options, &client, &context->error) == 0;
 		client_close(client);
@@ -134,8 +134,7 @@ static int await_node(struct context *context, const char *const *argv, char **e
 			return EXIT_DONE;
 		if (starter != 0)
 			waitpid(starter, &status, WNOHANG);
-		backup_sleep(BACKUP_POLL_MS);
-	}
+	} while (status == 0 && wait_more(&waiting, NULL) == 0);
 	backup_fail("the node has not started; start it, and repeat this command");
 	return status != 0 ? EXIT_FAILED : EXIT_TIME;
 }
@@ -149,7 +148,7 @@ static int await_listing(struct backup *backup)
 	int code = ask(waiting.context, REQUEST(status, Status, .wait_ready = true), NULL);
 	if (code == EXIT_DONE)
 		code = backup_status(backup, "node", &name);
-	while (code == EXIT_DONE && (code = backup_query(backup, ALIVE_SQL, name, &listed)) == EXIT_DONE &&
+	while (code == EXIT_DONE && (code = backup_query(backup, NODE_IS_ALIVE, name, &listed)) == EXIT_DONE &&
 	       listed[0] == '\0')
 		code = wait_more(&waiting, "repeat this command when the node is ready");
 	return code;
@@ -166,8 +165,8 @@ static int note_doubt(struct recovery *recovery, const struct backup_volume *vol
 	if (backup_status(backup, "cluster", &cluster) || backup_get(backup, key, &accepted))
 		return EXIT_FAILED;
 	if (strcmp(accepted, cluster) == 0)
-		return backup_command(backup, (struct backup_command){"volume adopt", WORDS(volume->job, volume->name),
-		                                                      WORDS("--task", volume->task)}) ||
+		return call_command(context_of(backup), "volume adopt", WORDS(volume->job, volume->name),
+		                    WORDS("--task", volume->task)) ||
 		       backup_put(backup, key, backup_format(backup, "%s done", cluster));
 	NOTE_MISSING(recovery,
 	             "%s: not restored, and the directory on %s %s. Stop its job, and run `clusterctl backup restore "
@@ -186,8 +185,8 @@ static int note_existing(struct recovery *recovery, const struct backup_volume *
 	struct backup *backup = recovery->backup;
 	const struct arguments *arguments = arguments_of(backup);
 	const char *complaint = NULL;
-	if (flag_value(arguments, "--repository") == NULL ||
-	    (flag_value(arguments, "--from") != NULL && !json_get_bool(found, "empty")))
+	if (!flag_given(arguments, "--repository") ||
+	    (flag_given(arguments, "--from") && !json_get_bool(found, "empty")))
 		return EXIT_DONE;
 	int code = backup_check_existing(backup, volume, found, &complaint);
 	if (complaint != NULL)
@@ -248,11 +247,11 @@ static int recover_path(struct recovery *recovery, const struct backup_snapshot 
 		return backup_fail("the tag path=%s names no host path", copy->path);
 	*path++ = '\0';
 	if (backup_status(backup, "cluster", &cluster) || backup_status(backup, "node", &self) ||
-	    backup_get(backup, key, &restored) || backup_query(backup, ALIVE_SQL, node, &alive))
+	    backup_get(backup, key, &restored) || backup_query(backup, NODE_IS_ALIVE, node, &alive))
 		return EXIT_FAILED;
 	if (strcmp(restored, cluster) == 0)
 		return EXIT_DONE;
-	bool wanted = flag_value(arguments, "--host-paths") != NULL;
+	bool wanted = flag_given(arguments, "--host-paths");
 	const char *remedy = "repeat this on that node with --host-paths";
 	if (wanted && strcmp(alive[0] == '\0' && heir != NULL ? heir : node, self) == 0) {
 		bool has_data = backup_path_has_data(path);
@@ -272,12 +271,6 @@ static int recover_path(struct recovery *recovery, const struct backup_snapshot 
 
 static int note_backup(struct recovery *recovery, const struct backup_outcome *outcome)
 {
-	static const char dumps_sql[] =
-		"SELECT group_concat(printf('The backup of %s of the job %s is only the dump %s,"
-		" which may need loading.%s',"
-		" e.key, s.name, e.value ->> 'file', char(10)), '') FROM job_setting AS s,"
-		" json_each(iif(s.setting = 'backup', s.value, '{}')) AS e WHERE e.value ->> 'file' IS NOT NULL"
-		" AND s.version = (SELECT version FROM job WHERE name = s.name ORDER BY id DESC LIMIT 1)";
 	const struct backup_snapshots *snapshots = &outcome->snapshots;
 	const char *dumps;
 	recovery->in_doubt |= outcome->needs_root != NULL || snapshots->count == 0;
@@ -286,7 +279,7 @@ static int note_backup(struct recovery *recovery, const struct backup_outcome *o
 		             "the owners of files: run %s as root and repeat this, or give them up with `clusterctl "
 		             "backup restore --volumes` and this --repository\n",
 		             outcome->needs_root);
-	int code = backup_query(recovery->backup, dumps_sql, NULL, &dumps);
+	int code = backup_query(recovery->backup, BACKUP_DUMP_NOTES, NULL, &dumps);
 	for (size_t i = 0; code == EXIT_DONE && i < snapshots->count; i++) {
 		if (backup_is_newest_of_path(snapshots, &snapshots->all[i]))
 			code = recover_path(recovery, &snapshots->all[i]);
@@ -299,15 +292,14 @@ static int end_own_pause(struct recovery *recovery)
 {
 	struct backup *backup = recovery->backup;
 	const char *marker = backup_format(backup, OWN_PAUSE, recovery->directory);
-	if (access(marker, F_OK) != 0 || flag_value(arguments_of(backup), "--repository") == NULL ||
-	    flag_value(arguments_of(backup), "--paused") != NULL)
+	if (access(marker, F_OK) != 0 || !flag_given(arguments_of(backup), "--repository") ||
+	    flag_given(arguments_of(backup), "--paused"))
 		return EXIT_DONE;
 	if (recovery->in_doubt) {
 		fputs("The cluster is paused until this command finds every volume restored or accepted.\n", stderr);
 		return EXIT_DONE;
 	}
-	int code = backup_command(backup,
-	                          (struct backup_command){.command = "setting set", .words = WORDS("paused", "false")});
+	int code = call_command(context_of(backup), "setting set", WORDS("paused", "false"), NULL);
 	if (code == EXIT_DONE && unlink(marker) != 0)
 		code = backup_fail("cannot remove %s: %s", marker, strerror(errno));
 	return code;
@@ -318,7 +310,7 @@ static int note_cluster(struct recovery *recovery)
 	struct backup *backup = recovery->backup;
 	const char *text;
 	bool paused = false;
-	int code = backup_query(backup, "SELECT value FROM meta WHERE key = 'awaited_nodes'", NULL, &text);
+	int code = backup_query(backup, META_VALUE, "awaited_nodes", &text);
 	JSON_EACH (name, slice_of(text))
 		NOTE_MISSING(recovery,
 		             "node %s: start it with an empty data directory and --join, or give it up with "
@@ -336,8 +328,7 @@ static int note_cluster(struct recovery *recovery)
 		NOTE_PAUSED(recovery,
 		            "the store: unless you have, load that extension on this node, and then on the others\n");
 	if (code == EXIT_DONE)
-		code = backup_query(backup, "SELECT 1 FROM setting WHERE name = 'paused' AND value = 'true'", NULL,
-		                    &text);
+		code = backup_query(backup, CLUSTER_IS_PAUSED, NULL, &text);
 	if (code == EXIT_DONE && text[0] != '\0')
 		NOTE_PAUSED(recovery, "jobs, schedules and steps: run `clusterctl setting set paused false`\n");
 	if (code == EXIT_DONE && (code = backup_query(backup, BACKUP_SCHEDULE_SQL, NULL, &text)) == EXIT_DONE &&
@@ -358,7 +349,7 @@ static int make_cluster(struct recovery *recovery, const char *id, char **enviro
 	const char **argv = arena_alloc(&backup->arena, ((size_t)arguments->rest_count + 1) * sizeof *argv);
 	for (int i = 0; i < arguments->rest_count; i++)
 		argv[i] = arguments->rest[i];
-	bool may_resume = flag_value(arguments, "--host-paths") != NULL && flag_value(arguments, "--paused") == NULL;
+	bool may_resume = flag_given(arguments, "--host-paths") && !flag_given(arguments, "--paused");
 	int code = from != NULL ? restore_survivor(backup, recovery->directory, from)
 	                        : backup_restore_cluster(backup, id, NULL, &may_resume);
 	if (code != EXIT_DONE)
@@ -376,8 +367,7 @@ static int check_running_node(struct backup *backup, const char *directory)
 {
 	const char *restored = "";
 	fprintf(stderr, "A node runs in %s, so its catalog is kept.\n", directory);
-	if (backup_query(backup, "SELECT 1 FROM meta WHERE key = 'restored_jobs'", NULL, &restored) == EXIT_DONE &&
-	    restored[0] != '\0')
+	if (backup_query(backup, CLUSTER_WAS_RESTORED, NULL, &restored) == EXIT_DONE && restored[0] != '\0')
 		return EXIT_DONE;
 	return backup_fail(
 		"that node is not part of a working, recovered cluster; to replace its cluster, stop all nodes first");
@@ -392,17 +382,15 @@ static int recover(struct backup *backup)
 	const char *node = flag_value(arguments, "--node");
 	struct backup_selection selection = {arguments->value_count > 0 ? arguments->values[0] : "", "", "",
 	                                     node != NULL ? node : "", .ret_outcome = &outcome};
-	bool has_repository = flag_value(arguments, "--repository") != NULL;
+	bool has_repository = flag_given(arguments, "--repository");
 	if (context->data_dir == NULL ||
 	    strcmp(context->address, backup_format(backup, "%s/clusterd.sock", context->data_dir)) != 0 ||
-	    (!has_repository &&
-	     (flag_value(arguments, "--from") == NULL || node != NULL || selection.id[0] != '\0' ||
-	      flag_value(arguments, "--password-file") != NULL || flag_value(arguments, "--host-paths") != NULL))) {
-		backup_fail(
+	    (!has_repository && (!flag_given(arguments, "--from") || node != NULL || selection.id[0] != '\0' ||
+	                         flag_given(arguments, "--password-file") || flag_given(arguments, "--host-paths"))))
+		return FAIL_WITH(
+			EXIT_USAGE,
 			"give --data-dir and no --address, and --repository or --from; ID, --node, --host-paths and "
 			"--password-file need --repository");
-		return EXIT_USAGE;
-	}
 	size_t count = 0; /* The node must not inherit the variables that are set for restic. */
 	while (environ[count] != NULL)
 		count++;

@@ -55,10 +55,9 @@ static int install(struct backup *backup, const char *source, const char *name)
 int backup_install_cluster(struct backup *backup, const char *store, bool paused)
 {
 	const char *log = backup_format(backup, "%s-wal", store);
-	paused = paused || flag_value(arguments_of(backup), "--paused") != NULL;
-	int code = backup_command(backup, (struct backup_command){.command = "snapshot restore",
-	                                                          .words = WORDS(backup_staged(backup, BACKUP_CATALOG)),
-	                                                          .options = paused ? WORDS("--paused", "") : NULL});
+	paused = paused || flag_given(arguments_of(backup), "--paused");
+	int code = call_command(context_of(backup), "snapshot restore", WORDS(backup_staged(backup, BACKUP_CATALOG)),
+	                        paused ? WORDS("--paused", "") : NULL);
 	if (code != EXIT_DONE || access(store, F_OK) != 0)
 		return code;
 	fprintf(stderr, "The backup has the store. Load that extension on this node, and then on the others.\n");
@@ -134,8 +133,8 @@ int backup_restore_cluster(struct backup *backup, const char *id, struct slice *
 	}
 	bool paused = name_host_paths(&snapshots);
 	if (ret_may_resume != NULL)
-		*ret_may_resume = (!paused || flag_value(arguments_of(backup), "--host-paths") != NULL) &&
-		                  flag_value(arguments_of(backup), "--paused") == NULL;
+		*ret_may_resume = (!paused || flag_given(arguments_of(backup), "--host-paths")) &&
+		                  !flag_given(arguments_of(backup), "--paused");
 	return backup_install_cluster(backup, backup_staged(backup, BACKUP_STORE), paused || ret_may_resume != NULL);
 }
 
@@ -143,7 +142,7 @@ int backup_restore_cluster(struct backup *backup, const char *id, struct slice *
 
 static const char *value_of(const struct arguments *arguments, const char *option)
 {
-	return flag_value(arguments, option) != NULL ? flag_value(arguments, option) : "";
+	return flag_given(arguments, option) ? flag_value(arguments, option) : "";
 }
 
 /* Returns what is wrong with the options, or NULL. */
@@ -152,19 +151,19 @@ static const char *find_fault(struct backup *backup, bool whole)
 	const struct arguments *arguments = arguments_of(backup);
 	const char *volume = flag_value(arguments, "--volume");
 	const char *task = flag_value(arguments, "--task");
-	if (volume != NULL && flag_value(arguments, "--volumes") != NULL)
+	if (volume != NULL && flag_given(arguments, "--volumes"))
 		return "--volume and --volumes cannot be combined";
 	if (volume != NULL && strchr(volume, '/') == NULL)
 		return "--volume takes JOB/NAME, as in db/data";
 	if (task != NULL && (volume == NULL || task[0] == '\0' || task[strspn(task, "0123456789")] != '\0'))
 		return "--task takes a number, and needs --volume";
-	if (flag_value(arguments, "--replace") != NULL && (volume == NULL || flag_value(arguments, "--node") != NULL))
+	if (flag_given(arguments, "--replace") && (volume == NULL || flag_given(arguments, "--node")))
 		return "--replace needs --volume, and cannot be combined with --node";
 	if (!whole)
-		return flag_value(arguments, "--paused") != NULL ? "--paused only applies to a whole cluster" : NULL;
-	if (flag_value(arguments, "--node") != NULL)
+		return flag_given(arguments, "--paused") ? "--paused only applies to a whole cluster" : NULL;
+	if (flag_given(arguments, "--node"))
 		return "--node needs --volume or --volumes";
-	if (flag_value(arguments, "--repository") == NULL || context_of(backup)->data_dir == NULL)
+	if (!flag_given(arguments, "--repository") || context_of(backup)->data_dir == NULL)
 		return "give --repository and a new --data-dir to restore a cluster, or --volume or --volumes to "
 		       "restore "
 		       "volumes in a running one";
@@ -177,14 +176,12 @@ static int restore(struct backup *backup)
 	struct backup_selection selection = {arguments->value_count > 0 ? arguments->values[0] : "",
 	                                     value_of(arguments, "--volume"), value_of(arguments, "--task"),
 	                                     value_of(arguments, "--node"),
-	                                     .replace = flag_value(arguments, "--replace") != NULL};
-	bool whole = flag_value(arguments, "--volume") == NULL && flag_value(arguments, "--volumes") == NULL;
+	                                     .replace = flag_given(arguments, "--replace")};
+	bool whole = !flag_given(arguments, "--volume") && !flag_given(arguments, "--volumes");
 	const char *fault = find_fault(backup, whole);
-	if (fault != NULL) {
-		backup_fail("%s", fault);
-		return EXIT_USAGE;
-	}
-	if (flag_value(arguments, "--repository") == NULL)
+	if (fault != NULL)
+		return FAIL_WITH(EXIT_USAGE, "%s", fault);
+	if (!flag_given(arguments, "--repository"))
 		return backup_run_tool(backup, WORDS("restore", selection.id, selection.volume, selection.task,
 		                                     selection.node, selection.replace ? "replace" : NULL));
 	struct slice manifest;

@@ -1,7 +1,5 @@
-/* Connects the code of backup to clusterctl's options, connection and other commands. */
+/* Connects the code of backup to clusterctl's options and connection. */
 #include "support.h"
-
-#include <assert.h>
 
 struct invocation {
 	struct backup backup;
@@ -56,30 +54,7 @@ int backup_use_repository(struct backup *backup)
 	if (getenv("RESTIC_PASSWORD") != NULL || getenv("RESTIC_PASSWORD_FILE") != NULL ||
 	    getenv("RESTIC_PASSWORD_COMMAND") != NULL)
 		return EXIT_DONE;
-	backup_fail("--repository needs the repository's password; pass --password-file FILE, or set RESTIC_PASSWORD");
-	return EXIT_USAGE;
-}
-
-static int count_words(const char *const *words)
-{
-	int count = 0;
-	while (words != NULL && words[count] != NULL)
-		count++;
-	return count;
-}
-
-int backup_command(struct backup *backup, struct backup_command call)
-{
-	const char *flags[FLAGS_MAX] = {NULL};
-	size_t index = 0;
-	while (index < command_count() && strcmp(command_at(index)->words, call.command) != 0)
-		index++;
-	assert(index < command_count());
-	const struct command_line *command = command_at(index);
-	for (int i = 0; i < count_words(call.options); i += 2)
-		flags[flag_index(command->flags, call.options[i])] = call.options[i + 1];
-	return command->run(context_of(backup), &(struct arguments){.command = command,
-	                                                            .flags = flags,
-	                                                            .values = call.words,
-	                                                            .value_count = count_words(call.words)});
+	return FAIL_WITH(
+		EXIT_USAGE,
+		"--repository needs the repository's password; pass --password-file FILE, or set RESTIC_PASSWORD");
 }

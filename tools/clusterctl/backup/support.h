@@ -16,15 +16,6 @@ const struct arguments *arguments_of(struct backup *backup);
 /* Makes restic use the repository of the option --repository. */
 int backup_use_repository(struct backup *backup);
 
-struct backup_command {
-	const char *command;
-	const char *const *words;   /* its values; may be NULL */
-	const char *const *options; /* pairs of a name and a value; may be NULL */
-};
-
-/* Runs another command of clusterctl in this process. */
-int backup_command(struct backup *backup, struct backup_command call);
-
 /* ---- restore.c ---- */
 
 #define STORE_FILE "extensions/store/store.db" /* in a data directory */

@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "parse_time.h"
 #include "wire/crypto/credential.h"
+#include "queries/cluster.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -14,15 +15,13 @@
 
 #define AUDIT_LIMIT_MAX 100000
 
-/* Returns an exit code. The caller finishes the reply if that is 0. */
-static int ask_json(struct context *context, Clusterd__Wire__Request *request, struct reply *ret_reply)
+/* As ask_json, and checks the text. */
+static int ask_checked(struct context *context, Clusterd__Wire__Request *request, struct slice *ret_json)
 {
-	int code = ask(context, request, ret_reply);
-	if (code != 0 || json_check(ret_reply->payload, NULL) == 0)
-		return code;
-	reply_finish(ret_reply);
-	fputs("clusterctl: unexpected response from the node (expected JSON)\n", stderr);
-	return EXIT_FAILED;
+	int code = ask_json(context, request, ret_json);
+	if (code == 0 && json_check(*ret_json, NULL) != 0)
+		return FAIL_WITH(EXIT_FAILED, "unexpected response from the node (expected JSON)");
+	return code;
 }
 
 /* Returns the JSON array of the nodes that have not confirmed a change, and warns if there are any. */
@@ -32,8 +31,8 @@ static struct slice unconfirmed_nodes(struct slice payload, const char *conseque
 	if (json_kind(nodes) != JSON_ARRAY)
 		return SLICE("[]");
 	if (json_count(nodes) != 0)
-		fprintf(stderr, "clusterctl: warning: these nodes have not confirmed the change: %.*s; %s\n",
-		        SLICE_ARGS(nodes), consequence);
+		print_error("warning: these nodes have not confirmed the change: %.*s; %s", SLICE_ARGS(nodes),
+		            consequence);
 	return nodes;
 }
 
@@ -45,17 +44,13 @@ static bool read_scope(const struct arguments *arguments, const char *role_name,
 	enum token_role role;
 	struct token_scope scope;
 	struct error error;
-	if ((workflows != NULL && workflows[0] == '\0') || (keys != NULL && keys[0] == '\0')) {
-		fputs("clusterctl: --workflows and --keys must not be empty\n", stderr);
-		return false;
-	}
+	if ((workflows != NULL && workflows[0] == '\0') || (keys != NULL && keys[0] == '\0'))
+		return FAIL_WITH(false, "--workflows and --keys must not be empty");
 	body->workflows = unconst(workflows != NULL ? workflows : "");
 	body->keys = unconst(keys != NULL ? keys : "");
 	if (token_scope_parse(slice_of(role_name), slice_of(body->workflows), slice_of(body->keys), &role, &scope,
-	                      &error) != 0) {
-		fprintf(stderr, "clusterctl: %s\n", error.text);
-		return false;
-	}
+	                      &error) != 0)
+		return FAIL_WITH(false, "%s", error.text);
 	body->role = unconst(token_role_wire_name(role));
 	return true;
 }
@@ -66,18 +61,12 @@ static bool read_token_options(const struct arguments *arguments, Clusterd__Wire
 	const char *ttl = flag_value(arguments, "--ttl");
 	struct error error;
 	int64_t ms = 0;
-	if (token_name_check(slice_of(arguments->values[0]), &error) != 0) {
-		fprintf(stderr, "clusterctl: %s\n", error.text);
-		return false;
-	}
-	if (role == NULL || token_role_parse(slice_of(role)) == TOKEN_ROLE_NONE) {
-		fputs("clusterctl: --role must be read, work, write or admin, or app with a scope\n", stderr);
-		return false;
-	}
-	if (ttl != NULL && (duration_parse(slice_of(ttl), &ms) != 0 || ms <= 0 || ms > TOKEN_TTL_MAX)) {
-		fputs("clusterctl: --ttl must be a duration such as 12h or 30d, from 1ms to 3650d\n", stderr);
-		return false;
-	}
+	if (token_name_check(slice_of(arguments->values[0]), &error) != 0)
+		return FAIL_WITH(false, "%s", error.text);
+	if (role == NULL || token_role_parse(slice_of(role)) == TOKEN_ROLE_NONE)
+		return FAIL_WITH(false, "--role must be read, work, write or admin, or app with a scope");
+	if (ttl != NULL && (duration_parse(slice_of(ttl), &ms) != 0 || ms <= 0 || ms > TOKEN_TTL_MAX))
+		return FAIL_WITH(false, "--ttl must be a duration such as 12h or 30d, from 1ms to 3650d");
 	body->name = unconst(arguments->values[0]);
 	body->ttl_ms = (uint64_t)ms;
 	return read_scope(arguments, role, body);
@@ -105,34 +94,30 @@ int run_token_create(struct context *context, const struct arguments *arguments)
 	unsigned char random[TOKEN_RANDOM_SIZE];
 	char token[TOKEN_TEXT_SIZE];
 	struct token_key key;
-	struct reply reply;
+	struct slice json;
 	if (!read_token_options(arguments, &body))
 		return EXIT_USAGE;
-	if (getrandom(random, sizeof random, 0) != sizeof random) {
-		fprintf(stderr, "clusterctl: cannot get random numbers from the system: %s\n", strerror(errno));
-		return EXIT_FAILED;
-	}
+	if (getrandom(random, sizeof random, 0) != sizeof random)
+		return FAIL_WITH(EXIT_FAILED, "cannot get random numbers from the system: %s", strerror(errno));
 	token_format(random, token);
 	token_derive(slice_of(token), &key);
 	body.identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, key.identity};
 	body.key = (ProtobufCBinaryData){TOKEN_KEY_SIZE, key.key};
-	int code = ask_json(context, REQUEST_WITH(create_token, &body), &reply);
+	int code = ask_checked(context, REQUEST_WITH(create_token, &body), &json);
 	if (code != 0)
 		return code;
-	print_token(context, arguments, token, reply.payload);
-	reply_finish(&reply);
+	print_token(context, arguments, token, json);
 	return EXIT_DONE;
 }
 
 int run_token_list(struct context *context, const struct arguments *arguments)
 {
 	(void)arguments;
-	struct reply reply;
-	int code = ask_json(context, REQUEST(list_tokens, ListTokens, NO_FIELDS), &reply);
+	struct slice json;
+	int code = ask_checked(context, REQUEST(list_tokens, ListTokens, NO_FIELDS), &json);
 	if (code != 0)
 		return code;
-	output_objects_report(context->form, reply.payload, stdout);
-	reply_finish(&reply);
+	output_objects_report(context->form, json, stdout);
 	return EXIT_DONE;
 }
 
@@ -143,34 +128,31 @@ static int revoke_links_of(struct context *context, char *name)
 		error_prefix(&context->error, "token %s is revoked, but its links may still work", name);
 		return report(context);
 	}
-	fprintf(stderr,
-	        "clusterctl: revoked the links of token %s. Links from before release 0.5 have no issuer; only "
-	        "`clusterctl link revoke --all` covers all of those\n",
-	        name);
-	return EXIT_DONE;
+	return FAIL_WITH(EXIT_DONE,
+	                 "revoked the links of token %s. Links from before release 0.5 have no issuer; only "
+	                 "`clusterctl link revoke --all` covers all of those",
+	                 name);
 }
 
 int run_token_revoke(struct context *context, const struct arguments *arguments)
 {
 	Clusterd__Wire__RevokeToken body = CLUSTERD__WIRE__REVOKE_TOKEN__INIT;
-	struct reply reply;
+	struct slice json;
 	if (!check_text(arguments->values[0], "the name"))
 		return EXIT_USAGE;
 	body.name = unconst(arguments->values[0]);
-	int code = ask_json(context, REQUEST_WITH(revoke_token, &body), &reply);
+	int code = ask_checked(context, REQUEST_WITH(revoke_token, &body), &json);
 	if (code != 0)
 		return code;
-	unconfirmed_nodes(reply.payload, "until they reach the leader, the token may still read their local data");
+	unconfirmed_nodes(json, "until they reach the leader, the token may still read their local data");
 	if (context->form != OUTPUT_TABLE)
-		output_json(reply.payload, stdout);
-	reply_finish(&reply);
-	if (flag_value(arguments, "--links") != NULL)
+		output_json(json, stdout);
+	if (flag_given(arguments, "--links"))
 		return revoke_links_of(context, body.name);
-	fprintf(stderr,
-	        "clusterctl: any links that token %s has created still work; to end them, run `clusterctl link revoke "
-	        "--issuer %s`\n",
-	        body.name, body.name);
-	return EXIT_DONE;
+	return FAIL_WITH(
+		EXIT_DONE,
+		"any links that token %s has created still work; to end them, run `clusterctl link revoke --issuer %s`",
+		body.name, body.name);
 }
 
 int run_audit(struct context *context, const struct arguments *arguments)
@@ -180,23 +162,13 @@ int run_audit(struct context *context, const struct arguments *arguments)
 	const char *limit = flag_value(arguments, "--limit");
 	long long count = 0;
 	msec from = 0;
-	char from_text[24];
-	if (since != NULL && !parse_time(since, (msec)time(NULL) * 1000, &from)) {
-		fputs("clusterctl: --since must be a duration such as 2h, or a time such as 2026-03-01T14:30\n",
-		      stderr);
-		return EXIT_USAGE;
-	}
-	if (limit != NULL && json_integer(slice_of(limit), 1, AUDIT_LIMIT_MAX, &count) != 0) {
-		fprintf(stderr, "clusterctl: --limit must be a number from 1 to %d\n", AUDIT_LIMIT_MAX);
-		return EXIT_USAGE;
-	}
+	if (since != NULL && !parse_time(since, (msec)time(NULL) * 1000, &from))
+		return FAIL_WITH(EXIT_USAGE,
+		                 "--since must be a duration such as 2h, or a time such as 2026-03-01T14:30");
+	if (limit != NULL && json_integer(slice_of(limit), 1, AUDIT_LIMIT_MAX, &count) != 0)
+		return FAIL_WITH(EXIT_USAGE, "--limit must be a number from 1 to %d", AUDIT_LIMIT_MAX);
 	if (by != NULL && !check_text(by, "--by"))
 		return EXIT_USAGE;
-	snprintf(from_text, sizeof from_text, "%" PRId64, from);
-	const char *parameters[] = {by != NULL ? by : "", from_text, limit != NULL ? limit : "100"};
-	return print_query(
-		context,
-		"SELECT time_ms, token, action, object FROM (SELECT * FROM audit WHERE ?1 IN ('', token)"
-		" AND time_ms >= CAST(?2 AS INTEGER) ORDER BY id DESC LIMIT CAST(?3 AS INTEGER)) ORDER BY id",
-		parameters, 3);
+	const char *parameters[] = {by != NULL ? by : "", DECIMAL(from), limit != NULL ? limit : "100"};
+	return print_query(context, AUDIT_TABLE, parameters, 3);
 }

@@ -61,7 +61,7 @@ int verify_backup_files(const char *backup, struct error *error)
 		char *path = mem_format("%s/%s", directory, files.all[i].hash);
 		bool expected = files.all[i].size != FILE_SIZE_UNKNOWN || access(path, F_OK) == 0;
 		if (expected && !is_intact(path, files.all[i].hash) && bad++ == 0)
-			fprintf(stderr, "clusterctl: %s is missing or damaged\n", path);
+			print_error("%s is missing or damaged", path);
 		mem_free(path);
 	}
 	if (bad > 0)
@@ -88,7 +88,7 @@ static int download_all(struct context *context, const struct file_ids *files, c
 		if (code != 0 && code != ERR_NOT_FOUND)
 			return code;
 		if (code != 0 && file->size != FILE_SIZE_UNKNOWN && missing++ == 0)
-			fprintf(stderr, "clusterctl: %s\n", context->error.text);
+			print_error("%s", context->error.text);
 		saved += code == 0;
 	}
 	if (file_sync_directory(directory) != 0)
@@ -108,9 +108,8 @@ int save_backup_files(struct context *context, const char *backup, bool include)
 		if (include)
 			return error_set(&context->error, ERR_INVALID,
 			                 "--with-files needs a regular file, but %s is none", backup);
-		fprintf(stderr,
-		        "clusterctl: this backup does not include the files of workflows, if there are any. Unlike "
-		        "one in a regular file, it may contain deleted data and earlier values of keys\n");
+		print_error("this backup does not include the files of workflows, if there are any. Unlike one in a "
+		            "regular file, it may contain deleted data and earlier values of keys");
 		return 0;
 	}
 	char *directory = mem_format("%s.files", backup);
@@ -118,12 +117,10 @@ int save_backup_files(struct context *context, const char *backup, bool include)
 	if (code == 0 && include && files.count > 0)
 		code = download_all(context, &files, directory);
 	else if (code == 0 && count > 0)
-		fprintf(stderr,
-		        "clusterctl: the backup does not include the %zu stored files that it refers to; use "
-		        "--with-files\n",
-		        count);
+		print_error("the backup does not include the %zu stored files that it refers to; use --with-files",
+		            count);
 	else if (code == 0 && files.count > 0)
-		fputs("clusterctl: keys or jobs may name stored files, which only --with-files includes\n", stderr);
+		print_error("keys or jobs may name stored files, which only --with-files includes");
 	file_ids_finish(&files);
 	mem_free(directory);
 	return code;
@@ -202,7 +199,7 @@ static int restore_all(const char *backup, DIR *files, const char *data_dir, str
 		               ? restore_file(backup, store, entry->d_name, &owner, error)
 		               : 0;
 		if (code == ERR_NOT_FOUND)
-			fprintf(stderr, "clusterctl: %s.files/%s is damaged\n", backup, entry->d_name);
+			print_error("%s.files/%s is damaged", backup, entry->d_name);
 		code = code == ERR_NOT_FOUND ? 0 : code;
 	}
 	if (code == 0 && (file_sync_directory(store) != 0 || file_sync_directory(data_dir) != 0))
@@ -222,11 +219,9 @@ int restore_backup_files(const char *backup, const char *data_dir, struct error 
 		code = restore_all(backup, directory, data_dir, error);
 	size_t missing = code == 0 ? count_missing_files(backup, data_dir) : 0;
 	if (missing > 0)
-		fprintf(stderr,
-		        "clusterctl: %zu of the %zu stored files that the backup refers to are missing or damaged in "
-		        "%s; "
-		        "steps that need them will fail\n",
-		        missing, count, path);
+		print_error("%zu of the %zu stored files that the backup refers to are missing or damaged in %s; steps "
+		            "that need them will fail",
+		            missing, count, path);
 	if (directory != NULL)
 		closedir(directory);
 	file_ids_finish(&files);

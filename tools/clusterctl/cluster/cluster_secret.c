@@ -6,39 +6,27 @@
 #include "base/memory.h"
 #include "net/secret_file.h"
 #include "wire/crypto/keyring.h"
+#include "queries/cluster.h"
 
 #include <stdlib.h>
 
 #define OBSTACLES_SHOWN 10
 
 struct cluster_state {
-	struct arena arena;
-	struct reply members; /* an array of objects */
-	struct reply values;  /* rows of a key id and the number of values that are encrypted with it */
+	struct slice members; /* an array of objects */
+	struct slice values;  /* rows of a key id and the number of values that are encrypted with it */
 };
 
 static int ask_state(struct context *context, struct cluster_state *ret_state)
 {
-	int code = ask(context, REQUEST(list_secret_keys, ListSecretKeys, NO_FIELDS), &ret_state->members);
+	int code = ask_json(context, REQUEST(list_secret_keys, ListSecretKeys, NO_FIELDS), &ret_state->members);
 	if (code != 0)
 		return code;
 	/* A server of release 0.1 has no such view, and a cluster that has such a server stores no values. */
 	bool upgraded = true;
-	JSON_EACH (member, ret_state->members.payload)
+	JSON_EACH (member, ret_state->members)
 		upgraded = upgraded && json_kind(json_get(member, "upgraded")) != JSON_FALSE;
-	const char *sql = upgraded ? "SELECT key_id, count(*) FROM encrypted_value GROUP BY 1 ORDER BY 1"
-	                           : "SELECT '', 0 WHERE 0";
-	code = ask_query(context, sql, NULL, 0, &ret_state->values);
-	if (code != 0)
-		reply_finish(&ret_state->members);
-	return code;
-}
-
-static void state_finish(struct cluster_state *state)
-{
-	arena_finish(&state->arena);
-	reply_finish(&state->members);
-	reply_finish(&state->values);
+	return upgraded ? ask_json(context, SQL(VALUES_BY_SECRET), &ret_state->values) : EXIT_DONE;
 }
 
 static void print_state_json(const struct cluster_state *state)
@@ -47,9 +35,9 @@ static void print_state_json(const struct cluster_state *state)
 	struct buffer id = BUFFER_EMPTY;
 	struct json_writer json = {.out = &text};
 	json_begin_object(&json, NULL);
-	json_write_raw(&json, "members", state->members.payload);
+	json_write_raw(&json, "members", state->members);
 	json_begin_object(&json, "stored_values");
-	JSON_EACH (row, state->values.payload)
+	JSON_EACH (row, state->values)
 		json_write_raw(&json, json_text(json_at(row, 0), &id), json_at(row, 1));
 	json_end_object(&json);
 	json_end_object(&json);
@@ -66,14 +54,13 @@ int run_cluster_secret_status(struct context *context, const struct arguments *a
 	if (code != 0)
 		return code;
 	if (context->form == OUTPUT_TABLE) {
-		output_objects(OUTPUT_TABLE, state.members.payload, stdout);
-		JSON_EACH (row, state.values.payload)
-			printf("Stored values encrypted with %s: %lld\n", json_keep(&state.arena, json_at(row, 0)),
-			       json_number(json_at(row, 1)));
+		output_objects(OUTPUT_TABLE, state.members, stdout);
+		JSON_EACH (row, state.values)
+			printf("Stored values encrypted with %s: %lld\n", json_keep(&context->arena, json_at(row, 0)),
+			       cell_number(row, 1));
 	} else {
 		print_state_json(&state);
 	}
-	state_finish(&state);
 	return EXIT_DONE;
 }
 
@@ -123,25 +110,22 @@ static int check_step(struct context *context, const struct keyring *keyring, co
 	int code = ask_state(context, &state);
 	if (code != 0)
 		return code;
-	JSON_EACH (member, state.members.payload) {
-		if (member_obstacle(keyring, member, &state.arena, &obstacle) && obstacles++ < OBSTACLES_SHOWN)
-			fprintf(stderr, "clusterctl: member %s (%s) %s\n",
-			        json_keep(&state.arena, json_get(member, "name")),
-			        json_keep(&state.arena, json_get(member, "state")), obstacle.text);
+	JSON_EACH (member, state.members) {
+		if (member_obstacle(keyring, member, &context->arena, &obstacle) && obstacles++ < OBSTACLES_SHOWN)
+			print_error("member %s (%s) %s", json_keep(&context->arena, json_get(member, "name")),
+			            json_keep(&context->arena, json_get(member, "state")), obstacle.text);
 	}
 	if (obstacles > OBSTACLES_SHOWN)
-		fprintf(stderr, "clusterctl: and %zu more members\n", obstacles - OBSTACLES_SHOWN);
-	JSON_EACH (row, state.values.payload) {
-		struct slice key = slice_of(json_keep(&state.arena, json_at(row, 0)));
+		print_error("and %zu more members", obstacles - OBSTACLES_SHOWN);
+	JSON_EACH (row, state.values) {
+		struct slice key = slice_of(json_keep(&context->arena, json_at(row, 0)));
 		if (find_key(keyring, key, &index))
 			continue;
-		fprintf(stderr,
-		        "clusterctl: stored values are still encrypted with %.*s (%.*s in all); wait until the leader "
-		        "has re-encrypted them\n",
-		        SLICE_ARGS(key), SLICE_ARGS(json_at(row, 1)));
+		print_error("stored values are still encrypted with %.*s (%.*s in all); wait until the leader has "
+		            "re-encrypted them",
+		            SLICE_ARGS(key), SLICE_ARGS(json_at(row, 1)));
 		obstacles++;
 	}
-	state_finish(&state);
 	if (obstacles != 0)
 		fprintf(stderr, "%s was not changed. Use --force to change it anyway.\n", path);
 	return obstacles != 0 ? EXIT_FAILED : EXIT_DONE;
@@ -222,7 +206,7 @@ static int run_step(struct context *context, const struct arguments *arguments, 
 	if (load(path, &keyring, &context->error) != 0 ||
 	    edit(&keyring, path, arguments->values[1], remove, &context->error) != 0)
 		code = report(context);
-	if (code == EXIT_DONE && flag_value(arguments, "--force") == NULL)
+	if (code == EXIT_DONE && !flag_given(arguments, "--force"))
 		code = check_step(context, &keyring, path);
 	if (code == EXIT_DONE && save(path, &keyring, &context->error) != 0)
 		code = report(context);

@@ -43,7 +43,7 @@ int call_service(struct context *context, const char *node, const char *service,
 		return code;
 	if (!answered)
 		return report(context);
-	fprintf(stderr, "clusterctl: %s\n", context->error.text);
+	print_error("%s", context->error.text);
 	return context->error.code == ERR_TIMEOUT ? EXIT_TIME : EXIT_FAILED;
 }
 

@@ -9,12 +9,10 @@
 static bool read_text(const struct arguments *arguments, const char *name, char **field)
 {
 	const char *value = flag_value(arguments, name);
-	if (value != NULL && value[0] == '\0') {
-		fprintf(stderr, "clusterctl: %s must not be empty\n", name);
-		return false;
-	}
+	if (value != NULL && value[0] == '\0')
+		return FAIL_WITH(false, "%s must not be empty", name);
 	if (value != NULL)
-		*field = (char *)(uintptr_t)value;
+		*field = unconst(value);
 	return value == NULL || check_text(value, name);
 }
 
@@ -22,16 +20,12 @@ static bool read_options(const struct arguments *arguments, Clusterd__Wire__Crea
 {
 	const char *ttl = flag_value(arguments, "--ttl");
 	int64_t ms = 0;
-	if ((arguments->value_count == 1) == (flag_value(arguments, "--start") != NULL)) {
-		fputs("clusterctl: give either the id of an instance or --start WORKFLOW\n", stderr);
-		return false;
-	}
-	if (ttl != NULL && (duration_parse(slice_of(ttl), &ms) != 0 || ms <= 0 || ms > LINK_TTL_MAX)) {
-		fputs("clusterctl: --ttl must be a duration such as 12h or 30d, from 1ms to 3650d\n", stderr);
-		return false;
-	}
+	if ((arguments->value_count == 1) == (flag_given(arguments, "--start")))
+		return FAIL_WITH(false, "give either the id of an instance or --start WORKFLOW");
+	if (ttl != NULL && (duration_parse(slice_of(ttl), &ms) != 0 || ms <= 0 || ms > LINK_TTL_MAX))
+		return FAIL_WITH(false, "--ttl must be a duration such as 12h or 30d, from 1ms to 3650d");
 	body->ttl_ms = (uint64_t)ms;
-	body->credentials = flag_value(arguments, "--credentials") != NULL;
+	body->credentials = flag_given(arguments, "--credentials");
 	return read_text(arguments, "--signal", &body->signal) && read_text(arguments, "--key", &body->key) &&
 	       read_text(arguments, "--start", &body->workflow);
 }
@@ -44,10 +38,8 @@ static int print_link(struct context *context, struct slice base, struct slice c
 	struct json_writer json = {.out = &text};
 	struct slice value;
 	if (json_check(created, NULL) != 0 || json_kind(created) != JSON_OBJECT ||
-	    !json_member(created, SLICE("link"), &value) || json_kind(value) != JSON_STRING) {
-		fputs("clusterctl: unexpected response from the node (expected a link)\n", stderr);
-		return EXIT_FAILED;
-	}
+	    !json_member(created, SLICE("link"), &value) || json_kind(value) != JSON_STRING)
+		return FAIL_WITH(EXIT_FAILED, "unexpected response from the node (expected a link)");
 	buffer_append_slice(&url, base);
 	json_unquote(&url, value);
 	json_begin_object(&json, NULL);
@@ -66,31 +58,14 @@ static int print_link(struct context *context, struct slice base, struct slice c
 int run_link_create(struct context *context, const struct arguments *arguments)
 {
 	Clusterd__Wire__CreateLink body = CLUSTERD__WIRE__CREATE_LINK__INIT;
-	struct reply created;
-	struct reply base;
+	struct slice created, base;
 	if (!read_options(arguments, &body))
 		return EXIT_USAGE;
 	int code = arguments->value_count == 1 ? find_instance(context, arguments->values[0], &body.instance) : 0;
-	if (code != 0 || (code = need_client(context)) != 0)
-		return code;
-	if (try_ask(context, REQUEST_WITH(create_link, &body), &created) != 0)
-		return report(context);
-	if (try_ask(context, REQUEST(get_link_url, GetLinkUrl, NO_FIELDS), &base) != 0) {
-		reply_finish(&created);
-		return report(context);
-	}
-	code = print_link(context, base.payload, created.payload);
-	reply_finish(&base);
-	reply_finish(&created);
+	if (code == 0 && (code = ask_json(context, REQUEST_WITH(create_link, &body), &created)) == 0 &&
+	    (code = ask_json(context, REQUEST(get_link_url, GetLinkUrl, NO_FIELDS), &base)) == 0)
+		code = print_link(context, base, created);
 	return code;
-}
-
-static void write_optional(struct json_writer *json, const char *key, const char *text)
-{
-	if (text[0] != '\0')
-		json_write_string(json, key, text);
-	else
-		json_write_null(json, key);
 }
 
 int run_link_show(struct context *context, const struct arguments *arguments)
@@ -99,10 +74,8 @@ int run_link_show(struct context *context, const struct arguments *arguments)
 	struct json_writer json = {.out = &text};
 	struct link_claims link;
 	char id[LINK_ID_DIGITS + 1];
-	if (!link_find(slice_of(arguments->values[0]), &link)) {
-		fputs("clusterctl: that is not the URL of a link, or a part of it is missing\n", stderr);
-		return EXIT_USAGE;
-	}
+	if (!link_find(slice_of(arguments->values[0]), &link))
+		return FAIL_WITH(EXIT_USAGE, "that is not the URL of a link, or a part of it is missing");
 	link_id(&link, id);
 	json_begin_object(&json, NULL);
 	json_write_string(&json, "id", id);
@@ -111,7 +84,7 @@ int run_link_show(struct context *context, const struct arguments *arguments)
 		json_write_uint(&json, "instance", link.instance);
 	if (link.kind != LINK_READ)
 		json_write_string(&json, "name", link.name);
-	write_optional(&json, "issuer", link.issuer);
+	json_write_string(&json, "issuer", link.issuer[0] != '\0' ? link.issuer : NULL);
 	json_write_int(&json, "created_ms", link.created);
 	json_write_int(&json, "expires_ms", link.expires);
 	json_end_object(&json);
@@ -124,12 +97,10 @@ int run_link_revoke(struct context *context, const struct arguments *arguments)
 {
 	Clusterd__Wire__RevokeLinks body = CLUSTERD__WIRE__REVOKE_LINKS__INIT;
 	const char *instance = flag_value(arguments, "--instance");
-	body.all = flag_value(arguments, "--all") != NULL;
-	int named = (flag_value(arguments, "--start") != NULL) + (flag_value(arguments, "--issuer") != NULL);
-	if (arguments->value_count + (instance != NULL) + named + (body.all != 0) != 1) {
-		fputs("clusterctl: give exactly one of a URL, --instance, --start, --issuer and --all\n", stderr);
-		return EXIT_USAGE;
-	}
+	body.all = flag_given(arguments, "--all");
+	int named = (flag_given(arguments, "--start")) + (flag_given(arguments, "--issuer"));
+	if (arguments->value_count + (instance != NULL) + named + (body.all != 0) != 1)
+		return FAIL_WITH(EXIT_USAGE, "give exactly one of a URL, --instance, --start, --issuer and --all");
 	if (arguments->value_count == 1)
 		body.link = unconst(arguments->values[0]);
 	if (!read_text(arguments, "--start", &body.workflow) || !read_text(arguments, "--issuer", &body.issuer) ||

@@ -6,21 +6,16 @@
 #include "base/memory.h"
 #include "client/client.h"
 #include "net/address.h"
+#include "queries/volumes.h"
 
 #define VOLUMES_MS 5000
-
-/* A node that is removed has no volumes if its successor runs under the same name. */
-static const char volumes_sql[] =
-	"SELECT group_concat(iif(job = 'all-jobs', name, job || '/' || name || '.' || task), ', ') FROM volume"
-	" WHERE (node = ?1 OR node IN (SELECT name FROM node WHERE CAST(id AS TEXT) = ?1))"
-	" AND (?2 = 'running' OR node NOT IN (SELECT name FROM node WHERE state = 'alive'))";
 
 const char *volumes_of_node(struct context *context, const char *node, bool running)
 {
 	const char *parameters[] = {node, running ? "running" : ""};
 	struct reply reply;
 	int code = try_ask_within(context, msec_earlier(context->timeout, VOLUMES_MS),
-	                          QUERY(volumes_sql, parameters, 2), &reply);
+	                          QUERY(VOLUMES_OF_NODE, parameters, 2), &reply);
 	if (code != 0)
 		return code == ERR_INVALID ? "" : NULL; /* servers before release 0.3 have no volumes */
 	const char *volumes = json_keep(&context->arena, json_at(json_at(reply.payload, 0), 0));
@@ -41,7 +36,7 @@ void warn_of_volumes(const char *node, const char *volumes)
 static const char *connect_only_to(struct context *context, const char *address)
 {
 	struct client_options options = client_options_of(context);
-	struct reply reply;
+	struct slice json;
 	char *token = options.token == NULL && !address_is_file(address) ? token_beside_socket(context->address) : NULL;
 	options.token = token != NULL ? token : options.token;
 	options.address = address;
@@ -49,11 +44,9 @@ static const char *connect_only_to(struct context *context, const char *address)
 	context->client = NULL;
 	int code = client_open(&options, &context->client, &context->error);
 	mem_free(token);
-	if (code != 0 || try_ask(context, REQUEST(status, Status, NO_FIELDS), &reply) != 0)
+	if (code != 0 || try_json(context, REQUEST(status, Status, NO_FIELDS), &json) != 0)
 		return NULL;
-	const char *name = json_keep(&context->arena, json_get(reply.payload, "node"));
-	reply_finish(&reply);
-	return name;
+	return json_keep(&context->arena, json_get(json, "node"));
 }
 
 /* The client's own addresses come first, because it may be unable to reach the advertised one. */

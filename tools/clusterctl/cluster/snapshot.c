@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "catalog/file/copy.h"
 #include "catalog/query.h"
+#include "queries/backups.h"
 #include "daemon/storage/restore.h"
 
 #include <inttypes.h>
@@ -35,8 +36,7 @@ static int count_tables(struct query_reader *reader, struct buffer *out, struct 
 {
 	struct buffer names = BUFFER_EMPTY;
 	int code = run_query(reader,
-	                     "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite_%'"
-	                     " AND name NOT GLOB 'guard_*' ORDER BY name",
+	                     BACKUP_TABLES,
 	                     &names, error);
 	buffer_append_char(out, '{');
 	for (size_t i = 0; code == 0 && i < json_count(buffer_slice(&names)); i++) {
@@ -55,19 +55,11 @@ static int count_tables(struct query_reader *reader, struct buffer *out, struct 
 	return code;
 }
 
-#define MEMBERS                                                                                           \
-	"SELECT json_group_array(json_object('id', m.id, 'name', n.name, 'address', n.address, 'voter', " \
-	"json(m.voter)))"                                                                                 \
-	" FROM (SELECT json_extract(value, '$.id') AS id,"                                                \
-	" CASE json_extract(value, '$.voter') WHEN 1 THEN 'true' ELSE 'false' END AS voter"               \
-	" FROM json_each((SELECT value FROM meta WHERE key = 'raft_configuration'), '$.members')) AS m"   \
-	" LEFT JOIN node AS n ON n.id = m.id"
-
 /* Who was in the group: a JSON array of objects. */
 static int list_members(struct query_reader *reader, struct buffer *out, struct error *error)
 {
 	struct buffer rows = BUFFER_EMPTY;
-	int code = run_query(reader, MEMBERS, &rows, error);
+	int code = run_query(reader, BACKUP_MEMBERS, &rows, error);
 	if (code == 0)
 		json_unquote(out, only_value(&rows));
 	buffer_finish(&rows);
@@ -170,12 +162,6 @@ static int verify(const char *path, struct error *error)
 	return code != 0 ? code : backup_checksum_verify(path, &checksum, error);
 }
 
-#define NAMES_SHOWN "20"
-#define REVIVED(name, rows)                                                                                \
-	"SELECT n || ' (' || (SELECT group_concat(x, ', ') FROM (SELECT " name " AS x " rows " ORDER BY 1" \
-	" LIMIT " NAMES_SHOWN ")) || iif(n > " NAMES_SHOWN ", ', ...)', ')')"                              \
-	" FROM (SELECT count(*) AS n " rows ") WHERE n > 0"
-
 /* The backup cannot know what was ended after it was taken, so everything that is in force is listed. */
 static void tell_revived(const char *path)
 {
@@ -185,31 +171,27 @@ static void tell_revived(const char *path)
 		const char *sql;
 	} kinds[] = {
 		{"tokens", "token revoke",
-	         REVIVED("name", "FROM token WHERE expires_ms IS NULL OR expires_ms > unixepoch() * 1000")},
+	         REVIVED_TOKENS},
 		{"secrets", "secret put, secret delete",
-	         REVIVED("name", "FROM secret WHERE name NOT GLOB 'ingress:*'")},
+	         REVIVED_SECRETS},
 		{"certificates", "ingress upload, ingress forget",
-	         REVIVED("substr(name, 18)", "FROM secret WHERE name GLOB 'ingress:uploaded:*'")},
-		{"schedules", "job stop", REVIVED("name", "FROM job WHERE type = 'periodic' AND state = 'running'")},
+	         REVIVED_CERTIFICATES},
+		{"schedules", "job stop", REVIVED_SCHEDULES},
 		{"jobs", "job stop",
-	         REVIVED("name", "FROM job WHERE type <> 'periodic' AND state IN ('pending', 'running')")},
+	         REVIVED_JOBS},
 		{"places of volumes",
 	         "volume adopt. A node that has been away since its volume was moved or forgotten cannot know that its "
 	         "copy is outdated; in that case restore with --paused, and adopt the current copy first",
-	         REVIVED("job || '/' || name || '.' || task || ' on ' || node", "FROM volume WHERE created")},
+	         REVIVED_VOLUMES},
 		{"volumes of release 0.5 or earlier, for which any directory passes, even an empty one",
 	         "volume list. Unless their disks are as before, restore with --paused",
-	         REVIVED("job || '/' || name || '.' || task",
-	                 "FROM volume WHERE created"
-	                 " AND (SELECT CAST(value AS INTEGER) FROM meta WHERE key = 'machine_version') < 7")},
+	         REVIVED_OLD_VOLUMES},
 		{"host paths, for which no task waits",
 	         "recover --host-paths. If one is lost, restore with --paused, and put it back first",
-	         REVIVED("e.key", "FROM job JOIN job_setting AS s USING (name, version),"
-	                          " json_each(iif(s.setting = 'backup', s.value, '{}')) AS e"
-	                          " WHERE finished_ms IS NULL AND e.key GLOB '/*' AND e.value ->> 'method' <> 'skip'")},
+	         REVIVED_HOST_PATHS},
 		{"workflows", "workflow cancel",
-	         REVIVED("process || ' ' || id", "FROM pi_instance WHERE finished_ms IS NULL")},
-		{"settings", "setting set", REVIVED("name || '=' || value", "FROM setting")},
+	         REVIVED_WORKFLOWS},
+		{"settings", "setting set", REVIVED_SETTINGS},
 	};
 	struct query_reader *reader;
 	struct error error;

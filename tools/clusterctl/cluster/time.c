@@ -7,7 +7,6 @@ int run_time_correct(struct context *context, const struct arguments *arguments)
 	(void)arguments;
 	int code = ask_simple(context, REQUEST(correct_time, CorrectTime, NO_FIELDS), SLICE(""));
 	if (code == 0)
-		fputs("clusterctl: warning: scheduled times that have fired while the time was ahead will fire again\n",
-		      stderr);
+		print_error("warning: scheduled times that have fired while the time was ahead will fire again");
 	return code;
 }

@@ -22,7 +22,7 @@ static const char *browser_program(void)
 /* The browser may run until the user closes it, so it is detached from the terminal and not awaited. */
 static void open_browser(const char *program, const char *url)
 {
-	char *words[] = {(char *)(uintptr_t)program, (char *)(uintptr_t)url, NULL};
+	char *words[] = {unconst(program), unconst(url), NULL};
 	posix_spawn_file_actions_t actions;
 	posix_spawnattr_t attributes;
 	pid_t pid;
@@ -35,8 +35,7 @@ static void open_browser(const char *program, const char *url)
 	posix_spawnattr_destroy(&attributes);
 	posix_spawn_file_actions_destroy(&actions);
 	if (code != 0)
-		fprintf(stderr, "clusterctl: cannot start %s: %s; open the link yourself, or set BROWSER\n", program,
-		        strerror(code));
+		print_error("cannot start %s: %s; open the link yourself, or set BROWSER", program, strerror(code));
 }
 
 /* The link comes from the node, and becomes an argument of a program that would also open files and other schemes. */
@@ -71,7 +70,7 @@ int run_ui(struct context *context, const struct arguments *arguments)
 		buffer_finish(&url);
 		return report(context);
 	}
-	const char *program = flag_value(arguments, "--no-browser") == NULL ? browser_program() : NULL;
+	const char *program = !flag_given(arguments, "--no-browser") ? browser_program() : NULL;
 	if (context->form == OUTPUT_TABLE)
 		puts(buffer_string(&url));
 	else

@@ -384,7 +384,7 @@ static int build(struct compose *compose)
 			        PROGRAM_ARGV(each->flag->name, each->flag->argument != NULL ? each->value : NULL));
 	}
 	int code = compose_select(compose, arguments->values, arguments->value_count);
-	if (arguments->value_count > 0 && flag_value(arguments, "--with-dependencies") == NULL)
+	if (arguments->value_count > 0 && !flag_given(arguments, "--with-dependencies"))
 		compose->selected = compose->named;
 	for (size_t i = 0; i < compose->selected.count && code == EXIT_DONE; i++) {
 		const struct compose_job *job = compose_job_of(&compose->project, compose->selected.all[i]);

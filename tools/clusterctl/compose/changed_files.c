@@ -35,10 +35,6 @@ static const char *find_change(struct compose *compose, const char *name, const 
 
 void compose_warn_of_changes(struct compose *compose)
 {
-	static const char sql[] =
-		"SELECT value ->> 'path', value ->> 'hash' FROM project_service AS s"
-		" JOIN process AS p ON p.name = job_name AND p.version = s.version JOIN unit AS u ON u.id = p.unit,"
-		" json_each(u.attachments) WHERE project = ?1 AND service = ?2";
 	const struct compose_project *project = &compose->project;
 	if (project->name == NULL || compose_learn_storage(compose) != EXIT_DONE ||
 	    compose_retranslate(compose) != EXIT_DONE || compose_stage(compose, NULL) != EXIT_DONE) {
@@ -48,7 +44,7 @@ void compose_warn_of_changes(struct compose *compose)
 	for (const struct compose_job *job = project->jobs; job < project->jobs + project->job_count; job++) {
 		struct compose_words sent;
 		if ((compose->named.count > 0 && !compose_words_have(&compose->named, job->service)) ||
-		    compose_query(compose, sql, job->service, &sent) != EXIT_DONE || sent.count == 0)
+		    compose_query(compose, SERVICE_FILES, job->service, &sent) != EXIT_DONE || sent.count == 0)
 			continue;
 		compose_words_add(&compose->selected, &compose->arena, job->service);
 		JSON_EACH (name, slice_of(job->files)) {

@@ -4,23 +4,15 @@
 #ifndef CLUSTERCTL_COMPOSE_COMPOSE_H
 #define CLUSTERCTL_COMPOSE_COMPOSE_H
 
-#include "command.h"
+#include "ask.h"
 #include "coordinator/project_change.h"
+#include "queries/projects.h"
 #include "jobs/exec.h"
 #include "apps/compose/translate.h"
 
-#define COMPOSE_POLL_MS 50
 #define COMPOSE_NOTHING (-2) /* in place of an exit code: the command ends early, with success */
 #define COMPOSE_FLOW "compose.flow"
 
-/* The jobs of the project ?1 as `j`, with their service as `s.value`. */
-#define PROJECT_JOBS                                                                                                 \
-	"job AS j JOIN job_setting AS p ON p.name = j.name AND p.version = j.version AND p.setting = 'project.name'" \
-	" AND p.value = ?1 JOIN job_setting AS s ON s.name = j.name AND s.version = j.version AND s.setting = "      \
-	"'project.service'"
-#define PROJECT_TASKS PROJECT_JOBS " JOIN allocation AS a ON a.job = j.id"
-#define IS_NAMED "(?2 = '' OR instr(?2, ' ' || s.value || ' '))" /* ?2 is from compose_join */
-#define EXIT_STATUS "iif(a.exit_signal > 0, 128 + a.exit_signal, iif(a.exit_code >= 0, a.exit_code, 1))"
 #define LIKE_DOCKER_KEY "clusterd/like_docker/" /* and a project that has the option; for commands that read no file */
 #define RENEWAL_KEY "clusterd/anonymous/"       /* and a job; its anonymous volumes are named after the key's version */
 
@@ -51,10 +43,9 @@ struct compose {
 /* program_run as all `compose` commands need it: Ctrl-C reaches the program, and its output is limited to COMPOSE_SIZE_MAX.
  * Returns an ERR_ code, with the message in the context, and prints nothing itself. */
 int compose_run_program(struct compose *compose, struct program_call call);
-/* Runs another command of clusterctl. `flag` may be NULL. */
-int compose_run_command(struct compose *compose, const char *words, struct compose_words values, const char *flag,
-                        const char *flag_text, struct compose_words rest);
-/* The cells of all rows, row after row, as texts. NULL is "". The parameters are the project's name and `parameter`. */
+/* The cells of all rows, row after row, as texts. NULL is "". */
+int compose_cells(struct compose *compose, Clusterd__Wire__Request *query, struct compose_words *ret_cells);
+/* The same for a query whose parameters are the project's name and `parameter`. */
 int compose_query(struct compose *compose, const char *sql, const char *parameter, struct compose_words *ret_cells);
 const char *compose_join(struct compose *compose, struct compose_words words); /* each between blanks */
 /* As flag_value, but the command need not have the option. */
@@ -65,8 +56,12 @@ int compose_read_seconds(const struct compose *compose, const char *option, msec
 /* Tells of a difference from Docker, unless the file has chosen. */
 void compose_note(const struct compose *compose, const char *difference);
 int compose_stop_job(struct compose *compose, const char *id);
-/* Waits a moment. Returns EXIT_TIME, with a message, once --timeout has passed since `start`. */
-int compose_pause(struct compose *compose, msec start);
+#define COMPOSE_WAITING(compose)                                                   \
+	{                                                                          \
+		.context = (compose)->context, .interval = 50, .interval_max = 500 \
+	}
+/* wait_more, which also obeys --wait-timeout. */
+int compose_pause(struct compose *compose, struct waiting *waiting);
 
 /* ---- load.c ---- */
 

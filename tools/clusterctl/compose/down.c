@@ -9,12 +9,11 @@
 /* One-off tasks are not among the services that are followed. */
 static int await_one_offs(struct compose *compose)
 {
-	static const char sql[] = "SELECT j.id FROM " PROJECT_JOBS " WHERE j.state = 'stopping' LIMIT 1";
 	struct compose_words cells;
-	msec start = client_clock(compose->context->client);
+	struct waiting waiting = COMPOSE_WAITING(compose);
 	int code;
-	while ((code = compose_query(compose, sql, NULL, &cells)) == EXIT_DONE && cells.count > 0 &&
-	       (code = compose_pause(compose, start)) == EXIT_DONE)
+	while ((code = compose_query(compose, PROJECT_IS_STOPPING, NULL, &cells)) == EXIT_DONE && cells.count > 0 &&
+	       (code = compose_pause(compose, &waiting)) == EXIT_DONE)
 		continue;
 	return code;
 }
@@ -22,10 +21,8 @@ static int await_one_offs(struct compose *compose)
 /* Docker would leave them running. */
 static int name_one_offs(struct compose *compose)
 {
-	static const char sql[] = "SELECT j.name FROM " PROJECT_JOBS " WHERE s.value LIKE '% (run)'"
-				  " AND j.finished_ms IS NULL AND j.state <> 'stopping'";
 	struct compose_words cells = {0};
-	int code = compose->named.count == 0 ? compose_query(compose, sql, NULL, &cells) : EXIT_DONE;
+	int code = compose->named.count == 0 ? compose_query(compose, PROJECT_ONE_OFFS, NULL, &cells) : EXIT_DONE;
 	for (size_t i = 0; i < cells.count; i++)
 		fprintf(stderr, "%s: stopping this task of `compose run` too\n", cells.all[i]);
 	return code;
@@ -34,11 +31,9 @@ static int name_one_offs(struct compose *compose)
 /* If no file has been read, the named volumes are those of the last `up`. A project of release 0.4 needs its file. */
 static int find_own_volumes(struct compose *compose)
 {
-	static const char sql[] =
-		"SELECT value FROM project LEFT JOIN json_each(volumes) WHERE name = ?1 AND volumes IS NOT NULL";
 	int code = compose_read_revision(compose);
 	if (code == EXIT_DONE)
-		code = compose_query(compose, sql, NULL, &compose->project.volumes);
+		code = compose_query(compose, PROJECT_NAMED_VOLUMES, NULL, &compose->project.volumes);
 	return code == EXIT_DONE && compose->project.volumes.count == 0 ? compose_load(compose) : code;
 }
 
@@ -69,17 +64,8 @@ static int check_node(struct compose *compose, const char *const *row)
 /* Compose never deletes the source of a bind mount, so the volumes that stand for those are kept. */
 static int delete_volumes(struct compose *compose, bool only_checks)
 {
-	static const char sql[] =
-		"SELECT job, name, task, node,"
-		" (SELECT coalesce(max(id), 0) FROM node WHERE node.name = volume.node AND state = 'alive')"
-		" FROM volume WHERE job IN"
-		" (SELECT name FROM job_setting WHERE setting = 'project.name' AND value = ?1) OR job = 'all-jobs' AND "
-		"name IN"
-		" (SELECT substr(v.setting, 15) FROM job_setting AS p JOIN job_setting AS v USING (name, version)"
-		"  WHERE p.setting = 'project.name' AND p.value = ?1 AND v.setting GLOB 'shared_volume.*') ORDER BY 1, "
-		"2, 3";
 	struct compose_words cells;
-	int code = compose_query(compose, sql, NULL, &cells);
+	int code = compose_query(compose, PROJECT_VOLUMES, NULL, &cells);
 	for (size_t i = 0; i < cells.count; i += 5) {
 		bool keeps = strcmp(cells.all[i], "all-jobs") == 0 &&
 		             !compose_words_have(&compose->project.volumes, cells.all[i + 1]);
@@ -89,8 +75,9 @@ static int delete_volumes(struct compose *compose, bool only_checks)
 			fprintf(stderr, "volume %s %s: kept\n", cells.all[i], cells.all[i + 1]);
 		if (keeps || only_checks)
 			continue;
-		int result = compose_run_command(compose, "volume delete", (struct compose_words){cells.all + i, 2, 0},
-		                                 "--task", cells.all[i + 2], (struct compose_words){0});
+		int result = call_command(compose->context, "volume delete",
+		                          PROGRAM_ARGV(cells.all[i], cells.all[i + 1]),
+		                          PROGRAM_ARGV("--task", cells.all[i + 2]));
 		if (result == EXIT_DONE)
 			fprintf(stderr, "volume %s %s: deleted\n", cells.all[i], cells.all[i + 1]);
 		else
@@ -105,17 +92,9 @@ static int delete_volumes(struct compose *compose, bool only_checks)
  * a volume that a failure leaves behind must not look like the survivor of lost disks. */
 static int delete_keys(struct compose *compose)
 {
-	static const char sql[] =
-		"SELECT DISTINCT k.value FROM job_setting AS p JOIN job_setting AS k USING (name, version)"
-		" WHERE p.setting = 'project.name' AND p.value = ?1 AND k.setting = 'keys'"
-		" AND EXISTS (SELECT 1 FROM kv WHERE key >= k.value AND key < rtrim(k.value, '/') || '0')"
-		" AND NOT EXISTS (SELECT 1 FROM job WHERE name = p.name AND finished_ms IS NULL)"
-		" AND NOT EXISTS (SELECT 1 FROM volume AS v WHERE v.job = 'all-jobs'"
-		"  AND NOT instr(?2, ' ' || v.name || ' ') AND EXISTS"
-		"  (SELECT 1 FROM job_setting WHERE name = p.name AND setting = 'shared_volume.' || v.name"
-		"   AND version = (SELECT max(version) FROM process WHERE name = p.name)))";
 	struct compose_words prefixes;
-	int code = compose_query(compose, sql, compose_join(compose, compose->project.volumes), &prefixes);
+	int code = compose_query(compose, PROJECT_FREE_KEYS, compose_join(compose, compose->project.volumes),
+	                         &prefixes);
 	for (size_t i = 0; i < prefixes.count && code == EXIT_DONE; i++) {
 		code = kv_delete_prefix(compose->context, prefixes.all[i], &(uint64_t){0});
 		if (code == EXIT_DONE)
@@ -127,10 +106,8 @@ static int delete_keys(struct compose *compose)
 /* A restore or a move leaves the previous files behind. The user may still need them, so they are not deleted. */
 static int name_copies(struct compose *compose)
 {
-	static const char sql[] =
-		"SELECT DISTINCT name FROM job_setting WHERE setting = 'project.name' AND value = ?1 ORDER BY 1";
 	struct compose_words jobs;
-	int code = compose_query(compose, sql, NULL, &jobs);
+	int code = compose_query(compose, PROJECT_JOB_NAMES, NULL, &jobs);
 	for (size_t i = 0; i < jobs.count && code == EXIT_DONE; i++)
 		code = volume_name_copies(compose->context, jobs.all[i], NULL);
 	for (size_t i = 0; i < compose->project.volumes.count && code == EXIT_DONE; i++)
@@ -141,7 +118,7 @@ static int name_copies(struct compose *compose)
 static int down(struct compose *compose)
 {
 	const struct arguments *arguments = compose->arguments;
-	bool deletes = flag_value(arguments, "--volumes") != NULL;
+	bool deletes = flag_given(arguments, "--volumes");
 	int code = GIVEN(compose, "--file") || (deletes && GIVEN(compose, "--json")) ? compose_load(compose)
 	                                                                             : compose_find_name(compose);
 	if (code == EXIT_DONE && (code = compose_spare_orphans(compose)) == EXIT_DONE && deletes &&

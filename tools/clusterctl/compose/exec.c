@@ -15,9 +15,8 @@ bool compose_describe_command(struct compose *compose, struct exec_call *ret_cal
 {
 	const struct arguments *arguments = compose->arguments;
 	bool valid = exec_describe(arguments, &compose->arena, ret_call);
-	ret_call->terminal = flag_value(arguments, "--no-tty") == NULL &&
-	                     (flag_value(arguments, "--tty") != NULL ||
-	                      (isatty(STDIN_FILENO) && isatty(STDOUT_FILENO)));
+	ret_call->terminal = !flag_given(arguments, "--no-tty") &&
+	                     (flag_given(arguments, "--tty") || (isatty(STDIN_FILENO) && isatty(STDOUT_FILENO)));
 	return valid;
 }
 
@@ -42,10 +41,6 @@ void compose_complete_env(struct compose *compose, struct compose_words *env)
 /* Pairs of an allocation and its node: all that run, or the one of --task. Without any, one of `compose run`. */
 static int find_tasks(struct compose *compose, const char *service, struct compose_words *ret_tasks)
 {
-	static const char sql[] =
-		"SELECT a.id, a.node, iif(s.value = ?2, a.task, 'run') FROM " PROJECT_TASKS
-		" WHERE s.value IN (?2, ?2 || ' (run)') AND j.finished_ms IS NULL AND a.state = 'running'"
-		" ORDER BY s.value, a.stopping, a.task, a.id DESC";
 	const char *task = flag_value(compose->arguments, "--task");
 	const char *index = flag_value(compose->arguments, "--index");
 	struct compose_words cells = {0};
@@ -56,7 +51,7 @@ static int find_tasks(struct compose *compose, const char *service, struct compo
 	task = index != NULL ? compose_format(&compose->arena, "%lld", number - 1) : task;
 	int code = check_text(service, "the service") ? compose_find_name(compose) : EXIT_USAGE;
 	if (code == EXIT_DONE)
-		code = compose_query(compose, sql, service, &cells);
+		code = compose_query(compose, SERVICE_TASKS, service, &cells);
 	for (size_t i = 0; i < cells.count; i += 3) {
 		if (task != NULL ? strcmp(task, cells.all[i + 2]) != 0 : i > 0 && strcmp(cells.all[i + 2], "run") == 0)
 			continue;
@@ -141,7 +136,7 @@ static int run_as_root(struct compose *compose, const char *const *task, struct 
 		call.argc++;
 	int code = run_beside(compose, task, call);
 	if (code == 127)
-		fprintf(stderr, "clusterctl: `cp` needs sh and tar in the service's image\n");
+		print_error("`cp` needs sh and tar in the service's image");
 	return code;
 }
 
@@ -194,7 +189,7 @@ static int upload(struct compose *compose, const char *const *task, const char *
 	struct place source = place_of(compose, from);
 	struct place target;
 	struct stat status;
-	bool keeps = flag_value(compose->arguments, "--archive") != NULL;
+	bool keeps = flag_given(compose->arguments, "--archive");
 	if (strcmp(from, "-") == 0)
 		return run_as_root(
 			compose, task,
@@ -222,7 +217,7 @@ static int download(struct compose *compose, const char *const *task, const char
 	struct place source = place_of(compose, from);
 	struct place target;
 	struct stat status;
-	bool keeps = flag_value(compose->arguments, "--archive") != NULL;
+	bool keeps = flag_given(compose->arguments, "--archive");
 	bool is_secret; /* Its file is a link only so that it can be replaced. */
 	int code = test_path(compose, task,
 	                     "for file in " TEMPLATES "/*; do [ \"$0\" -ef \"$file\" ] && exit; done;"

@@ -5,6 +5,8 @@
 
 #include "ask.h"
 
+#include "queries/workflows.h"
+
 #include <stdlib.h>
 
 #define REGISTRY_TIMEOUT_MS 120000
@@ -21,8 +23,7 @@ int compose_read_pull_option(struct compose *compose)
 	}
 	if (word == NULL || compose->has_pull_policy || strcmp(word, "policy") == 0)
 		return EXIT_DONE;
-	fprintf(stderr, "clusterctl: --pull takes always, missing or never\n");
-	return EXIT_USAGE;
+	return FAIL_WITH(EXIT_USAGE, "--pull takes always, missing or never");
 }
 
 /* A registration has one digest for each name, so of the services with this image, the one that pulls most decides.
@@ -37,7 +38,7 @@ static int add_policy(struct compose *compose, Clusterd__Wire__DescribeImage *bo
 	for (const struct compose_job *job = project->jobs; job < project->jobs + project->job_count; job++) {
 		if (job->image == NULL || strcmp(job->image, body->name) != 0 || !compose_is_selected(compose, job))
 			continue;
-		body->jobs[body->n_jobs++] = (char *)(uintptr_t)job->name;
+		body->jobs[body->n_jobs++] = unconst(job->name);
 		body->policy = job->pull_policy < body->policy ? job->pull_policy : body->policy;
 		if (code == EXIT_DONE && running == NULL)
 			code = compose_find_running(compose, job, &running);
@@ -69,8 +70,7 @@ static void add_pin(struct compose *compose, const char *image, struct slice des
 
 static int describe_pulled(struct compose *compose, const struct compose_job *job, const char **ret_description)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__DescribeImage body = CLUSTERD__WIRE__DESCRIBE_IMAGE__INIT;
+	Clusterd__Wire__DescribeImage body = {.name = unconst(job->image), .secret = unconst(job->image_secret)};
 	struct context *context = compose->context;
 	struct reply reply;
 	for (size_t i = 0; i < compose->descriptions.count; i += 2) {
@@ -80,16 +80,11 @@ static int describe_pulled(struct compose *compose, const struct compose_job *jo
 			return EXIT_DONE;
 		}
 	}
-	body.name = (char *)(uintptr_t)job->image;
-	body.secret = (char *)(uintptr_t)job->image_secret;
 	int code = add_policy(compose, &body);
 	if (code != EXIT_DONE)
 		return code;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_DESCRIBE_IMAGE;
-	request.describe_image = &body;
-	client_set_timeout(context->client, context->timeout_given ? context->timeout : REGISTRY_TIMEOUT_MS);
-	code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
-	client_set_timeout(context->client, context->timeout);
+	code = try_ask_within(context, timeout_or(context, REGISTRY_TIMEOUT_MS), REQUEST_WITH(describe_image, &body),
+	                      &reply);
 	if (code != 0) {
 		const char *text = client_whole_text(context->client, &context->error);
 		const char *remedy = arena_string(&compose->arena, slice_of(text + strcspn(text, "\n")));
@@ -134,7 +129,7 @@ static bool is_forced(const struct compose *compose, const char *service)
 {
 	const struct arguments *arguments = compose->arguments;
 	const struct compose_words named = {unconst(arguments->values), (size_t)arguments->value_count, 0};
-	return arguments->command->run == run_compose_up && flag_value(arguments, "--force-recreate") != NULL &&
+	return arguments->command->run == run_compose_up && flag_given(arguments, "--force-recreate") &&
 	       (named.count == 0 || compose_words_have(&named, service));
 }
 
@@ -142,15 +137,10 @@ static bool is_forced(const struct compose *compose, const char *service)
  * that release for as long as the cluster finds that text unchanged. */
 static int keep_adopted(struct compose *compose)
 {
-	static const char sql[] =
-		"SELECT p.name FROM job_setting AS p WHERE p.setting = 'project.name' AND p.value = ?1"
-		" AND p.version = (SELECT max(version) FROM process WHERE name = p.name) AND NOT EXISTS"
-		" (SELECT 1 FROM job_setting WHERE name = p.name AND version = p.version AND setting = "
-		"'project.format')";
 	const struct compose_project *project = &compose->project;
 	struct compose_words *adopted = &compose->input.adopted;
 	struct compose_words old;
-	int code = compose_query(compose, sql, NULL, &old);
+	int code = compose_query(compose, PROJECT_OLD_JOBS, NULL, &old);
 	for (const struct compose_job *job = project->jobs; job < project->jobs + project->job_count; job++) {
 		if (job->has_new_keys && !is_forced(compose, job->service) && compose_is_selected(compose, job) &&
 		    compose_words_have(&old, job->name))
@@ -171,9 +161,7 @@ static int keep_adopted(struct compose *compose)
 			const char *name = compose_job_of(project, candidates.all[i])->name;
 			struct compose_words newest = {0};
 			if (code == EXIT_DONE && json_is(json_get(row, "name"), name))
-				code = compose_query(compose,
-				                     "SELECT max(version) FROM process WHERE name = ?2 AND ?1 <> ''",
-				                     name, &newest);
+				code = compose_cells(compose, SQL(NEWEST_VERSION, name), &newest);
 			if (newest.count > 0 && strtoll(newest.all[0], NULL, 10) == json_get_number(row, "version"))
 				compose_words_add(adopted, &compose->arena, candidates.all[i]);
 		}
@@ -219,7 +207,7 @@ static int pull(struct compose *compose)
 		return code;
 	const struct compose_words named = {unconst(arguments->values), (size_t)arguments->value_count, 0};
 	const struct compose_words all = compose->selected;
-	bool quiet = flag_value(arguments, "--quiet") != NULL;
+	bool quiet = flag_given(arguments, "--quiet");
 	compose->selected = (struct compose_words){0};
 	for (size_t i = 0; i < all.count; i++) {
 		const struct compose_job *job = compose_job_of(&compose->project, all.all[i]);

@@ -4,6 +4,7 @@
 
 #include "ask.h"
 #include "executor/files/file_io.h"
+#include "queries/cluster.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -76,7 +77,7 @@ struct compose_words compose_command(struct compose *compose, const char *file, 
 static int config(struct compose *compose)
 {
 	int status = EXIT_FAILED;
-	if (flag_value(compose->arguments, "--json") != NULL)
+	if (flag_given(compose->arguments, "--json"))
 		return FAIL_WITH(EXIT_USAGE, "`config` is what prints the input of --json; use --file");
 	if (!find_program(compose))
 		return EXIT_FAILED;
@@ -141,7 +142,7 @@ static enum compose_path inspect(void *context, const char *path)
 		return errno == ENOENT || errno == ENOTDIR ? PATH_MISSING : PATH_OTHER;
 	if (!S_ISDIR(status.st_mode))
 		return S_ISREG(status.st_mode) ? PATH_FILE : PATH_OTHER;
-	FTS *walk = fts_open((char *const[]){(char *)(uintptr_t)path, NULL}, FTS_LOGICAL | FTS_NOCHDIR, NULL);
+	FTS *walk = fts_open((char *const[]){unconst(path), NULL}, FTS_LOGICAL | FTS_NOCHDIR, NULL);
 	const FTSENT *entry = NULL;
 	while (walk != NULL && (entry = fts_read(walk)) != NULL &&
 	       (entry->fts_info == FTS_D || entry->fts_info == FTS_DP))
@@ -177,7 +178,7 @@ static struct compose_words find_unfit(struct arena *arena, const char *source, 
 	*ret_has_others = false;
 	for (size_t i = 0; i < secrets->count; i++)
 		count += stat(secrets->all[i], &files[count]) == 0;
-	FTS *walk = fts_open((char *const[]){(char *)(uintptr_t)source, NULL}, FTS_LOGICAL | FTS_NOCHDIR, NULL);
+	FTS *walk = fts_open((char *const[]){unconst(source), NULL}, FTS_LOGICAL | FTS_NOCHDIR, NULL);
 	for (FTSENT *entry; walk != NULL && (entry = fts_read(walk)) != NULL;) {
 		int kind = entry->fts_info;
 		bool odd = entry->fts_level > 0 && (kind == FTS_DC || kind == FTS_SLNONE || kind == FTS_DEFAULT);
@@ -301,7 +302,7 @@ static int find_directory(struct compose *compose)
 		file = arena_string(arena, (struct slice){listed, strcspn(listed, ":")});
 	const char *path = given != NULL ? given : file != NULL ? compose_format(arena, "%s/..", file) : ".";
 	const char *directory = compose_path_clean(arena, here, path);
-	bool searches = given == NULL && file == NULL && flag_value(compose->arguments, "--json") == NULL;
+	bool searches = given == NULL && file == NULL && !flag_given(compose->arguments, "--json");
 	const char *above = directory;
 	while (searches && strcmp(above, "/") != 0 && !has_default_file(compose, above))
 		above = compose_path_clean(arena, above, "..");
@@ -351,8 +352,8 @@ static int read_from_compose(struct compose *compose, struct buffer *ret_json)
 static int read_given(struct compose *compose, const char *path, struct buffer *ret_json)
 {
 	const struct arguments *arguments = compose->arguments;
-	if (first_file(compose) != NULL || flag_value(arguments, "--profile") != NULL ||
-	    flag_value(arguments, "--env-file") != NULL || flag_value(arguments, "--project-name") != NULL)
+	if (first_file(compose) != NULL || flag_given(arguments, "--profile") || flag_given(arguments, "--env-file") ||
+	    flag_given(arguments, "--project-name"))
 		return FAIL_WITH(EXIT_USAGE, "with --json, give --file, --profile, --env-file and --project-name to "
 		                             "Docker Compose instead");
 	return read_file_or_stdin(path, COMPOSE_SIZE_MAX, ret_json, &compose->context->error) == 0
@@ -413,7 +414,7 @@ int compose_find_name(struct compose *compose)
 {
 	const char *name = flag_value(compose->arguments, "--project-name");
 	bool has_file = first_file(compose) != NULL || getenv("COMPOSE_FILE") != NULL;
-	bool has_json = flag_value(compose->arguments, "--json") != NULL;
+	bool has_json = flag_given(compose->arguments, "--json");
 	struct compose_words keys;
 	if (name == NULL && !has_file && !has_json && find_directory(compose) == EXIT_DONE &&
 	    !has_default_file(compose, compose->input.directory))
@@ -423,7 +424,8 @@ int compose_find_name(struct compose *compose)
 	compose->name = name;
 	if (name[0] == '\0' || name[strspn(name, NAME_CHARACTERS)] != '\0')
 		return FAIL_WITH(EXIT_USAGE, "the name of a project consists of lowercase letters, digits, - and _");
-	int code = compose_query(compose, "SELECT 1 FROM kv WHERE key = '" LIKE_DOCKER_KEY "' || ?1", NULL, &keys);
+	int code = compose_cells(compose, SQL(KEY_EXISTS, compose_format(&compose->arena, LIKE_DOCKER_KEY "%s", name)),
+	                         &keys);
 	compose->project.like_docker = keys.count > 0;
 	return keys.count > 0 && first_file(compose) != NULL ? compose_load(compose) : code;
 }
@@ -433,10 +435,7 @@ int compose_find_named(struct compose *compose)
 	struct compose_words known = {0};
 	int code = compose->name == NULL ? compose_find_name(compose) : EXIT_DONE;
 	if (code == EXIT_DONE && compose->named.count > 0)
-		code = compose_query(compose,
-		                     "SELECT service FROM project_service WHERE project = ?1 UNION SELECT s.value "
-		                     "FROM " PROJECT_JOBS,
-		                     NULL, &known);
+		code = compose_query(compose, PROJECT_SERVICES, NULL, &known);
 	for (size_t i = 0; i < compose->named.count && code == EXIT_DONE; i++) {
 		const char *name = compose->named.all[i];
 		if (!compose_words_have(&known, name) && compose_job_of(&compose->project, name) == NULL)

@@ -21,9 +21,6 @@ struct view {
 
 static void watch_exits(struct view *view)
 {
-	static const char sql[] = "SELECT a.id, s.value, a.task + 1, " EXIT_STATUS ", a.state FROM " PROJECT_TASKS
-				  " WHERE a.finished_ms > 0 AND " IS_NAMED " ORDER BY a.finished_ms DESC LIMIT 200";
-	static const char active[] = "SELECT 1 FROM " PROJECT_JOBS " WHERE j.finished_ms IS NULL AND " IS_NAMED;
 	struct compose *compose = view->compose;
 	struct compose round = {.context = compose->context, .name = compose->name};
 	const char *chosen = compose_option(compose, "--exit-code-from");
@@ -31,7 +28,7 @@ static void watch_exits(struct view *view)
 	bool on_exit = GIVEN(compose, "--abort-on-container-exit") || (chosen != NULL && !on_failure);
 	bool stops = view->has_stopped;
 	struct compose_words cells;
-	compose_query(&round, sql, compose_join(&round, compose->named), &cells);
+	compose_query(&round, PROJECT_EXITS, compose_join(&round, compose->named), &cells);
 	for (size_t i = cells.count; i > 0; i -= 5) {
 		const char *const *row = cells.all + i - 5;
 		if (compose_words_have(&view->over, row[0]))
@@ -46,7 +43,7 @@ static void watch_exits(struct view *view)
 		stops = stops || aborts;
 	}
 	if (view->attached && view->awaited.count > 0 &&
-	    compose_query(&round, active, compose_join(&round, view->awaited), &cells) == EXIT_DONE)
+	    compose_query(&round, PROJECT_IS_ACTIVE, compose_join(&round, view->awaited), &cells) == EXIT_DONE)
 		view->is_over = cells.count == 0;
 	arena_finish(&round.arena);
 	if (view->has_stopped || !(stops || interrupt_has_come()))
@@ -110,18 +107,15 @@ int compose_attach(struct compose *compose)
 
 static int logs(struct compose *compose)
 {
-	static const char replaced[] =
-		"SELECT a.id FROM " PROJECT_TASKS " JOIN project_service ON job_name = j.name WHERE a.finished_ms > 0"
-		" AND " IS_NAMED " AND (a.version <> target OR a.placed_ms <"
-		" (SELECT max(time_ms) FROM project_revision WHERE project = ?1 AND services = '[]'))";
 	struct view view = {.compose = compose};
 	const char *index = compose_option(compose, "--index");
 	int code = index == NULL || parse_number(index, "--index", &view.index) ? compose_find_name(compose)
 	                                                                        : EXIT_USAGE;
 	if (code == EXIT_DONE && compose->project.like_docker)
-		code = compose_query(compose, replaced, compose_join(compose, compose->named), &view.over);
+		code = compose_query(compose, PROJECT_REPLACED_TASKS, compose_join(compose, compose->named),
+		                     &view.over);
 	if (code == EXIT_DONE && compose->project.name != NULL && compose->context->form == OUTPUT_TABLE)
-		compose_note(compose, "replicas count from 0, and replaced tasks are included");
+		compose_note(compose, "replicas count from 0, and PROJECT_REPLACED_TASKS tasks are included");
 	const struct log_view style = {GIVEN(compose, "--timestamps"), take, &view, compose->project.like_docker, NULL};
 	return code != EXIT_DONE ? code : print_chosen_logs(compose->context, compose->arguments, compose->name, style);
 }

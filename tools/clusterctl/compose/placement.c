@@ -5,6 +5,7 @@
 #include "ask.h"
 
 #include "base/json_writer.h"
+#include "queries/volumes.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -16,21 +17,6 @@ struct group {
 	size_t count;
 	struct compose_words nodes; /* NODE_COLUMNS cells for each */
 };
-
-/* A node suits if it meets the constraints of the jobs and has all their volumes that are settled or external. */
-static const char nodes_sql[] =
-	"SELECT n.id, n.name, NOT EXISTS (SELECT 1 FROM json_each(?2, '$.constraints') AS c WHERE"
-	"  json_extract(c.value, '$.nodes') <> '[]' AND NOT EXISTS (SELECT 1 FROM json_each(c.value, '$.nodes')"
-	"   WHERE value IN (n.name, CAST(n.id AS TEXT), trim(rtrim(rtrim(n.address, '0123456789'), ':'), '[]')))"
-	"  OR EXISTS (SELECT 1 FROM json_each(c.value, '$.datacenter') WHERE value IS NOT n.datacenter)"
-	"  OR EXISTS (SELECT 1 FROM json_each(c.value, '$.on') AS o WHERE (o.value GLOB '!*') = EXISTS"
-	"   (SELECT 1 FROM json_each(n.tags) AS t WHERE ltrim(o.value, '!') IN (t.key, t.key || '=' || t.value))))"
-	" AND NOT EXISTS (SELECT 1 FROM volume AS v WHERE v.node <> n.name AND (v.job = 'all-jobs'"
-	"  AND v.name IN (SELECT value FROM json_each(?2, '$.shared')) AND (" VOLUME_IS_SETTLED
-	"   OR v.name IN (SELECT value FROM json_each(?2, '$.external')))"
-	"  OR v.task = 0 AND v.job || '/' || v.name IN (SELECT value FROM json_each(?2, '$.own')))),"
-	" n.eligible, n.state = 'alive' FROM node AS n WHERE ?1 <> '' AND n.state <> 'left'"
-	" AND n.id = (SELECT id FROM node WHERE name = n.name ORDER BY state <> 'alive', id DESC) ORDER BY n.name";
 
 static int find_nodes(struct compose *compose, struct group *group)
 {
@@ -58,7 +44,7 @@ static int find_nodes(struct compose *compose, struct group *group)
 		json_end_array(&json);
 	}
 	json_end_object(&json);
-	int code = compose_query(compose, nodes_sql, buffer_string(&text), &group->nodes);
+	int code = compose_cells(compose, SQL(PLACEMENT_NODES, buffer_string(&text)), &group->nodes);
 	buffer_finish(&text);
 	return code;
 }
@@ -71,18 +57,14 @@ static bool is_set(const char *const *node, int column)
 /* Returns 1 if the node has the path, 0 if not, or an ERR_ code. Without a path, it fails if it cannot run images. */
 static int has_path(struct compose *compose, const char *const *node, const char *path)
 {
-	struct reply reply;
+	struct slice json;
 	if (!is_set(node, NODE_ALIVE))
 		return error_set(&compose->context->error, ERR_NOT_FOUND, "it is away");
-	int code = try_ask(compose->context,
-	                   REQUEST(prepare_volume, VolumeFiles, .node = strtoull(node[NODE_ID], NULL, 10),
-	                           .action = VOLUME_ACTION(FIND_PATH), .host_path = unconst(path)),
-	                   &reply);
-	if (code != 0)
-		return code;
-	code = json_get_bool(reply.payload, "exists");
-	reply_finish(&reply);
-	return code;
+	int code = try_json(compose->context,
+	                    REQUEST(prepare_volume, VolumeFiles, .node = strtoull(node[NODE_ID], NULL, 10),
+	                            .action = VOLUME_ACTION(FIND_PATH), .host_path = unconst(path)),
+	                    &json);
+	return code != 0 ? code : json_get_bool(json, "exists");
 }
 
 /* Returns the names of the nodes that have the path, with commas. If there are any, the others no longer suit. */
@@ -189,12 +171,10 @@ static int place(struct compose *compose, const struct compose_words *settled, s
 	const char *said = reasons;
 	const char *node = code == EXIT_DONE ? choose(compose, group, &reasons) : NULL;
 	if (code == EXIT_DONE && node == NULL)
-		fprintf(stderr,
-		        "clusterctl: no node has all that %s%s needs, by its constraints, volumes and paths%s\n"
-		        "Nothing has changed. Move the data, or name a node with the constraint node.hostname == "
-		        "NAME.\n",
-		        group->jobs[0]->service, group->count > 1 ? ", with the services that share its data," : "",
-		        reasons);
+		print_error("no node has all that %s%s needs, by its constraints, volumes and paths%s\nNothing has "
+		            "changed. Move the data, or name a node with the constraint node.hostname == NAME.",
+		            group->jobs[0]->service, group->count > 1 ? ", with the services that share its data," : "",
+		            reasons);
 	for (size_t i = 0; i < group->count && node != NULL; i++) {
 		const struct compose_job *job = group->jobs[i];
 		if (!compose_will_run(compose, job))
@@ -225,8 +205,6 @@ static bool belong_together(const struct compose *compose, const struct compose_
 /* The task would wait for ever, because it can only run where its volumes are. */
 static int check_constraints(struct compose *compose, const struct compose_job *job)
 {
-	static const char sql[] =
-		"SELECT node FROM volume WHERE job = 'all-jobs' AND name = ?2 AND created AND ?1 <> ''";
 	const struct compose_job *bare = &(struct compose_job){.constraints = job->constraints};
 	struct group group = {&bare, 1, {0}};
 	int code = job->shared.count > 0 ? find_nodes(compose, &group) : EXIT_DONE;
@@ -234,16 +212,14 @@ static int check_constraints(struct compose *compose, const struct compose_job *
 		const char **node = group.nodes.all + k;
 		for (size_t i = 0; i < job->shared.count && !is_set(node, NODE_SUITS) && code == EXIT_DONE; i++) {
 			struct compose_words home = {0};
-			code = compose_query(compose, sql, job->shared.all[i], &home);
+			code = compose_cells(compose, SQL(CREATED_VOLUME_NODE, job->shared.all[i]), &home);
 			if (!compose_words_have(&home, node[NODE_NAME]))
 				continue;
-			fprintf(stderr,
-			        "clusterctl: the constraints of %s exclude %s, which has its volume %s\n"
-			        "Nothing has changed. Allow that node, or move the volume first with `clusterctl "
-			        "volume "
-			        "export`, `delete` and `import`.\n",
-			        job->service, node[NODE_NAME], job->shared.all[i]);
-			code = EXIT_FAILED;
+			code = FAIL_WITH(EXIT_FAILED,
+			                 "the constraints of %s exclude %s, which has its volume %s\nNothing has "
+			                 "changed. Allow that node, or move the volume first with `clusterctl volume "
+			                 "export`, `delete` and `import`.",
+			                 job->service, node[NODE_NAME], job->shared.all[i]);
 		}
 	}
 	return code;
@@ -252,16 +228,11 @@ static int check_constraints(struct compose *compose, const struct compose_job *
 /* A new service waits for more nodes. One that runs without the limit keeps running without it, and gets a warning. */
 static int check_limit(struct compose *compose, const struct compose_job *job)
 {
-	static const char sql[] =
-		"SELECT (SELECT count(*) FROM volume WHERE job = ?2 GROUP BY name, node ORDER BY 1 DESC LIMIT 1)"
-		" FROM process AS p WHERE name = ?2 AND ?1 <> ''"
-		" AND version = (SELECT max(version) FROM process WHERE name = ?2) AND NOT EXISTS"
-		" (SELECT 1 FROM job_setting WHERE name = ?2 AND version = p.version AND setting = 'max_per_node')";
 	const struct compose_job *bare = &(struct compose_job){.constraints = job->constraints};
 	struct group group = {&bare, 1, {0}};
 	struct compose_words most;
 	long long room = 0;
-	int code = compose_query(compose, sql, job->name, &most);
+	int code = compose_cells(compose, SQL(MOST_VOLUMES_ON_A_NODE, job->name), &most);
 	if (code != EXIT_DONE || most.count == 0 || (code = find_nodes(compose, &group)) != EXIT_DONE)
 		return code;
 	for (size_t k = 0; k < group.nodes.count; k += NODE_COLUMNS)
@@ -314,39 +285,34 @@ int compose_check_limits(struct compose *compose)
 
 int compose_check_sharing(struct compose *compose, const struct compose_job *job)
 {
-	static const char sql[] = "SELECT name FROM volume WHERE job = ?2 AND created AND ?1 <> ''";
 	struct compose_words own = {0};
 	struct compose_words shared = {0};
-	int code = job->shared.count > 0 ? compose_query(compose, sql, job->name, &own) : EXIT_DONE;
+	int code = job->shared.count > 0 ? compose_cells(compose, SQL(CREATED_VOLUMES_OF, job->name), &own) : EXIT_DONE;
 	if (code == EXIT_DONE && job->anonymous.count > 0)
-		code = compose_query(compose, sql, "all-jobs", &shared);
+		code = compose_cells(compose, SQL(CREATED_VOLUMES_OF, "all-jobs"), &shared);
 	for (size_t i = 0; i < job->shared.count + job->anonymous.count && code == EXIT_DONE; i++) {
 		bool shares = i < job->shared.count;
 		const char *name = shares ? job->shared.all[i] : job->anonymous.all[i - job->shared.count];
 		if (!compose_words_have(shares ? &own : &shared, name) ||
 		    !compose_words_have(&compose->project.volumes, name))
 			continue;
-		fprintf(stderr,
-		        "clusterctl: %s would start without its data, because the volume %s was created %s "
-		        "`per_replica`\n"
-		        "Nothing has changed. Undo that change, or move the files with `clusterctl volume export`, "
-		        "`import` and `delete`.\n",
-		        job->service, name, shares ? "with" : "without");
-		code = EXIT_FAILED;
+		code = FAIL_WITH(EXIT_FAILED,
+		                 "%s would start without its data, because the volume %s was created %s "
+		                 "`per_replica`\nNothing has changed. Undo that change, or move the files with "
+		                 "`clusterctl volume export`, `import` and `delete`.",
+		                 job->service, name, shares ? "with" : "without");
 	}
 	return code;
 }
 
 int compose_choose_nodes(struct compose *compose, struct compose_words *homes)
 {
-	static const char sql[] =
-		"SELECT name FROM volume AS v WHERE job = 'all-jobs' AND ?1 <> '' AND " VOLUME_IS_SETTLED;
 	size_t most = compose->project.job_count + 1;
 	bool *grouped = arena_alloc(&compose->arena, most * sizeof *grouped);
 	struct group group = {.jobs = arena_alloc(&compose->arena, most * sizeof(void *))};
 	struct compose_words settled;
 	const struct compose_job *job;
-	int code = compose_query(compose, sql, NULL, &settled);
+	int code = compose_cells(compose, SQL(SETTLED_VOLUMES), &settled);
 	for (size_t i = 0; code == EXIT_DONE && (job = compose_job_at(compose, i)) != NULL; i++) {
 		if (compose_will_run(compose, job) && !is_directed(compose, &settled, job))
 			code = check_constraints(compose, job);

@@ -3,7 +3,6 @@
 
 #include "ask.h"
 
-#include <assert.h>
 #include <signal.h>
 #include <stdlib.h>
 
@@ -15,31 +14,11 @@ int compose_run_program(struct compose *compose, struct program_call call)
 	return program_run(&call, &compose->context->error);
 }
 
-int compose_run_command(struct compose *compose, const char *words, struct compose_words values, const char *flag,
-                        const char *flag_text, struct compose_words rest)
+int compose_cells(struct compose *compose, Clusterd__Wire__Request *query, struct compose_words *ret_cells)
 {
-	const char *flags[FLAGS_MAX] = {NULL};
-	size_t index = 0;
-	while (index < command_count() && strcmp(command_at(index)->words, words) != 0)
-		index++;
-	assert(index < command_count());
-	const struct command_line *command = command_at(index);
-	if (flag != NULL)
-		flags[flag_index(command->flags, flag)] = flag_text;
-	return command->run(compose->context, &(struct arguments){.command = command,
-	                                                          .flags = flags,
-	                                                          .values = values.all,
-	                                                          .value_count = (int)values.count,
-	                                                          .rest = rest.all,
-	                                                          .rest_count = (int)rest.count});
-}
-
-int compose_query(struct compose *compose, const char *sql, const char *parameter, struct compose_words *ret_cells)
-{
-	const char *parameters[] = {compose->name, parameter};
 	struct reply reply;
 	*ret_cells = (struct compose_words){0};
-	int code = ask_query(compose->context, sql, parameters, parameter != NULL ? 2 : 1, &reply);
+	int code = ask(compose->context, query, &reply);
 	if (code != 0)
 		return code;
 	JSON_EACH (row, reply.payload) {
@@ -51,6 +30,12 @@ int compose_query(struct compose *compose, const char *sql, const char *paramete
 	}
 	reply_finish(&reply);
 	return EXIT_DONE;
+}
+
+int compose_query(struct compose *compose, const char *sql, const char *parameter, struct compose_words *ret_cells)
+{
+	return compose_cells(compose, parameter != NULL ? SQL(sql, compose->name, parameter) : SQL(sql, compose->name),
+	                     ret_cells);
 }
 
 const char *compose_join(struct compose *compose, struct compose_words words)
@@ -93,15 +78,9 @@ int compose_stop_job(struct compose *compose, const char *id)
 	return code == 0 || code == ERR_CONFLICT ? EXIT_DONE : report(compose->context);
 }
 
-int compose_pause(struct compose *compose, msec start)
+int compose_pause(struct compose *compose, struct waiting *waiting)
 {
-	struct context *context = compose->context;
-	msec waited = client_clock(context->client) - start;
-	if (compose->wait_limit > 0 && waited >= compose->wait_limit)
+	if (compose->wait_limit > 0 && waiting_time(waiting) >= compose->wait_limit)
 		return FAIL_WITH(EXIT_FAILED, "the services are not ready within --wait-timeout; see `compose ps`");
-	if (context->timeout_given && waited >= context->timeout)
-		return FAIL_WITH(EXIT_TIME,
-		                 "timed out; the cluster continues in the background\nSee: clusterctl compose ps");
-	client_idle(context->client, client_clock(context->client) + COMPOSE_POLL_MS + msec_earlier(waited / 50, 450));
-	return EXIT_DONE;
+	return wait_more(waiting, "the cluster continues in the background\nSee: clusterctl compose ps");
 }

@@ -4,8 +4,6 @@
 #include "interrupt.h"
 #include "jobs/job_query.h"
 
-#include "queries/listings.h"
-
 #include <stdlib.h>
 
 #define RECOVERY_MS 60000 /* for a new service that has crashed, as many do until their database answers */
@@ -33,31 +31,6 @@ enum column {
 	HAS_STARTED,
 	COLUMNS
 };
-
-static const char sql[] =
-	"SELECT j.id, s.service, j.type, j.state, j.error, r.state, r.previous_version > 0 AND r.kind "
-	"= 'update', coalesce(nullif(r.reason, ''), (SELECT 'task ' || task || ' has '"
-	"  || coalesce('failed: ' || nullif(error, ''), 'exited with code ' || exit_code) FROM allocation"
-	"  WHERE job = j.id AND version = j.version AND finished_ms IS NOT NULL AND state <> 'stopped'"
-	"  ORDER BY id DESC LIMIT 1)),"
-	/* A replica that has exited and will not restart is not awaited. */
-	" min(j.count, j.count - j.next_task + (SELECT count(*) FROM job_task WHERE job = j.id)"
-	"  + (SELECT count(*) FROM allocation WHERE job = j.id AND finished_ms IS NULL)),"
-	" (SELECT count(DISTINCT allocation) FROM " HEALTHY_ENDPOINTS " WHERE job_id = j.id),"
-	" (SELECT count(*) FROM allocation WHERE job = j.id AND state = 'running'),"
-	" (SELECT min(id) FROM allocation WHERE job = j.id AND state = 'running' AND healthy = 0"
-	"  AND version = j.version AND NOT stopping),"
-	" EXISTS (SELECT 1 FROM allocation WHERE job = j.id AND state = 'running'"
-	"  AND version = j.version AND NOT stopping),"
-	" s.job_name, s.step, s.state, s.reason, (SELECT revision FROM project WHERE name = ?1),"
-	" EXISTS (SELECT 1 FROM project_service JOIN rollout USING (job)"
-	"  WHERE project = ?1 AND rollout.state = 'paused'),"
-	" coalesce(r.kind, 'start') = 'start' AND max(j.count, 1) <= (SELECT count(DISTINCT task) FROM allocation AS a"
-	"  WHERE job = j.id AND (started_ms OR exit_code >= 0 OR exit_signal) AND task NOT IN"
-	"  (SELECT task FROM job_task WHERE job = j.id AND attempts = 0) AND id = (SELECT max(id) FROM allocation "
-	"WHERE job = j.id AND task = a.task))"
-	" FROM project_service AS s LEFT JOIN job AS j ON j.id = s.job LEFT JOIN rollout AS r ON r.job = j.id"
-	" WHERE instr(?2, ' ' || s.job_name || ' ') ORDER BY j.finished_ms NULLS LAST, j.id";
 
 enum verdict { WAITING, READY, FAILED };
 
@@ -217,16 +190,14 @@ static int show_all(struct compose *compose, const struct compose_words *changes
 
 int compose_follow(struct compose *compose, const struct compose_words *changes)
 {
-	struct client *client = compose->context->client;
 	size_t count = changes->count / 2;
 	struct watched *watched = arena_alloc(&compose->arena, (count + 1) * sizeof *watched);
 	struct compose_words names = {0};
-	msec start = client_clock(client);
-	msec explain_at = start + OBSTACLE_MS;
+	struct waiting waiting = COMPOSE_WAITING(compose);
 	int code = EXIT_DONE;
 	for (size_t i = 0; i < count; i++) {
 		compose_words_add(&names, &compose->arena, changes->all[2 * i]);
-		watched[i].since = start;
+		watched[i].since = client_clock(compose->context->client);
 		watched[i].is_dependency = strcmp(changes->all[2 * i + 1], "kept") == 0;
 		watched[i].stops = strcmp(changes->all[2 * i + 1], "stopped") == 0;
 	}
@@ -234,14 +205,13 @@ int compose_follow(struct compose *compose, const struct compose_words *changes)
 	for (bool waits = true; waits && code == EXIT_DONE;) {
 		struct compose round = {.context = compose->context, .name = compose->name};
 		struct compose_words cells;
-		bool explains = client_clock(client) >= explain_at;
+		bool explains = waiting_should_explain(&waiting);
 		waits = false;
-		code = compose_query(&round, sql, compose_join(&round, names), &cells);
+		code = compose_query(&round, PROJECT_PROGRESS, compose_join(&round, names), &cells);
 		if (code == EXIT_DONE && cells.count > 0)
 			code = show_all(compose, changes, watched, &cells, explains, &waits);
 		arena_finish(&round.arena);
-		explain_at = explains ? client_clock(client) + OBSTACLE_MS : explain_at;
-		code = waits && code == EXIT_DONE ? compose_pause(compose, start) : code;
+		code = waits && code == EXIT_DONE ? compose_pause(compose, &waiting) : code;
 	}
 	for (size_t i = 0; i < count; i++) {
 		buffer_finish(&watched[i].shown);

@@ -5,6 +5,8 @@
 
 #include "ask.h"
 
+#include "queries/cluster.h"
+
 #define BUILD_KEY "clusterd/builds/" /* and a job; its value is a list of words, as below */
 #define REPEATS_MAX 100
 
@@ -15,7 +17,7 @@ static struct compose_words read_record(struct compose *compose, const char *key
 {
 	struct compose_words cells = {0};
 	struct compose_words record = {0};
-	compose_query(compose, "SELECT value FROM kv WHERE key = ?2 AND ?1 <> ''", key, &cells);
+	compose_cells(compose, SQL(KEY_VALUE, key), &cells);
 	char *rest = compose_format(&compose->arena, "%s", cells.count > 0 ? cells.all[0] : "");
 	for (const char *word; (word = strtok_r(rest, " ", &rest)) != NULL;)
 		compose_words_add(&record, &compose->arena, word);

@@ -9,6 +9,8 @@
 
 #include "net/loop.h"
 #include "workflow/job.h"
+#include "queries/jobs.h"
+#include "queries/volumes.h"
 
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -34,7 +36,7 @@ static int exit_code_of(const char *const *row)
 {
 	long signal = strtol(row[SIGNAL], NULL, 10);
 	if (signal > 0 && row[ERROR][0] != '\0')
-		fprintf(stderr, "clusterctl: %s\n", row[ERROR]);
+		print_error("%s", row[ERROR]);
 	if (signal > 0)
 		return EXIT_SIGNAL + (int)signal;
 	if (row[CODE][0] != '\0' && row[CODE][0] != '-')
@@ -46,24 +48,19 @@ static int exit_code_of(const char *const *row)
 /* Waits for the task, attaches to it, and waits for its exit code. */
 static int follow(struct run *run)
 {
-	static const char sql[] = "SELECT j.finished_ms, j.error, a.id, a.node, a.exit_code, a.exit_signal,"
-				  " a.started_ms OR a.exit_code >= 0 FROM " PROJECT_JOBS
-				  " LEFT JOIN allocation AS a ON a.job = j.id WHERE j.id = CAST(?2 AS INTEGER)"
-				  " ORDER BY a.id DESC LIMIT 1";
 	struct compose *compose = run->compose;
 	struct context *context = compose->context;
 	struct buffer explanation = BUFFER_EMPTY;
-	msec start = client_clock(context->client);
-	msec explain_at = start + OBSTACLE_MS;
+	struct waiting waiting = COMPOSE_WAITING(compose);
 	bool attached = false;
 	bool detached = compose->input.one_off->detached;
 	int signals = interrupt_open();
 	int code = -1;
-	run->call.deadline = context->timeout_given ? start + context->timeout : 0;
+	run->call.deadline = context->timeout_given ? client_clock(context->client) + context->timeout : 0;
 	while (code < 0 && !interrupt_has_come()) {
 		struct compose round = {.context = context, .name = compose->name};
 		struct compose_words row;
-		if (compose_query(&round, sql, run->id, &row) != EXIT_DONE || row.count != COLUMNS) {
+		if (compose_query(&round, PROJECT_RUN_STATE, run->id, &row) != EXIT_DONE || row.count != COLUMNS) {
 			code = EXIT_FAILED;
 		} else if (detached && row.all[STARTED][0] == '1') {
 			code = puts(compose->project.one_off.name) < 0;
@@ -77,12 +74,10 @@ static int follow(struct run *run)
 			code = attached && result != EXIT_DONE ? result : code;
 		}
 		arena_finish(&round.arena);
-		if (code < 0 && !attached && client_clock(context->client) >= explain_at) {
+		if (code < 0 && !attached && waiting_should_explain(&waiting))
 			tell_any_obstacle(context, strtoull(run->id, NULL, 10), compose->input.one_off->service,
 			                  &explanation);
-			explain_at = client_clock(context->client) + OBSTACLE_MS;
-		}
-		if (code < 0 && compose_pause(compose, start) != EXIT_DONE)
+		if (code < 0 && compose_pause(compose, &waiting) != EXIT_DONE)
 			code = EXIT_TIME;
 	}
 	if (!detached || code != EXIT_DONE)
@@ -95,22 +90,19 @@ static int follow(struct run *run)
 /* The volumes are free only when the task has ended. Those that remain are deleted by `down --volumes`. */
 static void delete_anonymous(const struct run *run)
 {
-	static const char running[] = "SELECT ?1 FROM job WHERE id = CAST(?2 AS INTEGER) AND finished_ms IS NULL";
-	static const char volumes[] = "SELECT v.job, v.name FROM volume AS v JOIN job AS j ON j.name = v.job"
-				      " WHERE j.id = CAST(?2 AS INTEGER) AND ?1 <> ''";
 	struct compose *compose = run->compose;
 	const struct compose_words *own = &compose->project.one_off.anonymous;
 	struct compose_words cells;
-	msec start = client_clock(compose->context->client);
+	struct waiting waiting = COMPOSE_WAITING(compose);
 	interrupt_say("clusterctl: " VOLUMES_REMAIN);
-	while (compose_query(compose, running, run->id, &cells) == EXIT_DONE && cells.count > 0 &&
-	       client_clock(compose->context->client) < start + STOP_MS && compose_pause(compose, start) == EXIT_DONE)
+	while (compose_cells(compose, SQL(JOB_IS_ACTIVE, run->id), &cells) == EXIT_DONE && cells.count > 0 &&
+	       waiting_time(&waiting) < STOP_MS && compose_pause(compose, &waiting) == EXIT_DONE)
 		continue;
-	bool deleted = compose_query(compose, volumes, run->id, &cells) == EXIT_DONE;
+	bool deleted = compose_cells(compose, SQL(OWN_VOLUMES_OF_JOB, run->id), &cells) == EXIT_DONE;
 	for (size_t i = 0; i < cells.count && deleted; i += 2)
 		deleted = !compose_words_have(own, cells.all[i + 1]) ||
-		          compose_run_command(compose, "volume delete", (struct compose_words){cells.all + i, 2, 0},
-		                              "--task", "0", (struct compose_words){0}) == EXIT_DONE;
+		          call_command(compose->context, "volume delete", PROGRAM_ARGV(cells.all[i], cells.all[i + 1]),
+		                       NULL) == EXIT_DONE;
 	if (!deleted)
 		fputs("warning: " VOLUMES_REMAIN, stderr);
 }
@@ -118,7 +110,6 @@ static void delete_anonymous(const struct run *run)
 /* The key also keeps other clients from choosing this name. */
 static int claim_name(struct compose *compose, uint64_t lease, bool *ret_claimed)
 {
-	static const char active[] = "SELECT ?1 FROM job WHERE name = ?2 AND finished_ms IS NULL";
 	struct context *context = compose->context;
 	struct compose_words cells;
 	char *key = compose_format(&compose->arena, JOB_ATTACHED_KEY "%s", compose->project.one_off.name);
@@ -126,7 +117,7 @@ static int claim_name(struct compose *compose, uint64_t lease, bool *ret_claimed
 	int code = try_ask(context, REQUEST(put, Put, .key = key, .lease = lease, .conditional = true), NULL);
 	if (code != 0)
 		return code == ERR_CONFLICT ? EXIT_DONE : report(context);
-	code = compose_query(compose, active, compose->project.one_off.name, &cells);
+	code = compose_cells(compose, SQL(JOB_NAME_IS_ACTIVE, compose->project.one_off.name), &cells);
 	*ret_claimed = cells.count == 0;
 	return code;
 }
@@ -215,7 +206,7 @@ static int describe(struct compose *compose, struct exec_call *ret_call, struct 
 		return EXIT_USAGE;
 	*ret = (struct compose_one_off){
 		.unique = "",
-		.detached = flag_value(arguments, "--detach") != NULL,
+		.detached = flag_given(arguments, "--detach"),
 		.service = arguments->values[0],
 		.command = {unconst(call.argv), call.argc, 0},
 		.entry_point = flag_value(arguments, "--entrypoint"),
@@ -234,7 +225,7 @@ static int describe(struct compose *compose, struct exec_call *ret_call, struct 
 		if (!check_text(arguments->given[i].value, arguments->given[i].flag->name))
 			return EXIT_USAGE;
 	}
-	bool has_input = call.terminal || flag_value(arguments, "--interactive") != NULL;
+	bool has_input = call.terminal || flag_given(arguments, "--interactive");
 	*ret_call = (struct exec_call){
 		.terminal = call.terminal, .input = has_input ? STDIN_FILENO : -1, .output = STDOUT_FILENO};
 	return EXIT_DONE;
@@ -254,7 +245,7 @@ static void warn_of_input(const struct compose *compose)
 static int run_once(struct compose *compose)
 {
 	struct compose_one_off *one_off = arena_alloc(&compose->arena, sizeof *one_off);
-	bool alone = flag_value(compose->arguments, "--no-deps") != NULL;
+	bool alone = flag_given(compose->arguments, "--no-deps");
 	compose->input.one_off = one_off;
 	struct run run = {.compose = compose};
 	int code = describe(compose, &run.call, one_off);

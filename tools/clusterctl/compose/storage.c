@@ -5,13 +5,14 @@
 #include "ask.h"
 
 #include "base/memory.h"
+#include "queries/volumes.h"
+#include "queries/cluster.h"
+#include "queries/jobs.h"
 
 #include <stdlib.h>
 #include <xxhash.h>
 
-#define IS_BIND_VOLUME "v.job = 'all-jobs' AND instr(v.name, substr(?1 || '_bind', 1, 16)) = 1"
 #define ONCE_KEY "clusterd/once/" /* followed by a volume, and a path in it that has had `seed: once` */
-#define HAS_SETTING(prefix) "EXISTS (SELECT 1 FROM job_setting WHERE setting = '" prefix "' || v.name)"
 
 /* What a volume's node says about it. */
 struct state {
@@ -47,14 +48,8 @@ bool compose_will_run(const struct compose *compose, const struct compose_job *j
 /* A service stays on the node that its newest version names. One that has the anchor stays with that. */
 static int learn_placement(struct compose *compose, const struct compose_job *job)
 {
-	static const char sql[] =
-		"SELECT iif(setting = 'project.node', value, '') FROM job_setting WHERE name = ?2"
-		" AND version = (SELECT max(version) FROM job_setting WHERE name = ?2)"
-		" AND (setting = 'project.node' AND value IN (SELECT name FROM node WHERE state <> 'left')"
-		"  OR value = '/.compose-node' AND setting IN (SELECT 'shared_volume.' || name FROM volume))"
-		" AND ?1 <> '' ORDER BY 1 DESC LIMIT 1";
 	struct compose_words cells;
-	int code = compose_query(compose, sql, job->name, &cells);
+	int code = compose_cells(compose, SQL(PLACEMENT_OF_JOB, job->name), &cells);
 	if (cells.count > 0 ? cells.all[0][0] != '\0' : compose->input.imports) {
 		compose_words_add(&compose->input.placements, &compose->arena,
 		                  arena_string(&compose->arena, slice_of(job->service)));
@@ -65,18 +60,11 @@ static int learn_placement(struct compose *compose, const struct compose_job *jo
 
 int compose_learn_storage(struct compose *compose)
 {
-	static const char all[] = "SELECT name FROM volume AS v WHERE " IS_BIND_VOLUME
-				  " AND (created OR " HAS_SETTING("shared_volume.") ")";
-	static const char old[] = "SELECT name FROM volume AS v WHERE " IS_BIND_VOLUME
-				  " AND " HAS_SETTING("shared_volume.") " AND NOT " HAS_SETTING("import.");
-	static const char names[] =
-		"SELECT v.name, s.value FROM job_setting AS s JOIN process AS p USING (name, version)"
-		" JOIN volume AS v ON v.name = substr(s.setting, 8) WHERE s.setting GLOB 'import.*'"
-		" AND " IS_BIND_VOLUME " ORDER BY p.registered_ms, p.version";
 	struct compose_input *input = &compose->input;
-	int code = compose_query(compose, all, NULL, &input->shared_volumes);
-	if (code == EXIT_DONE && (code = compose_query(compose, old, NULL, &input->old_volumes)) == EXIT_DONE)
-		code = compose_query(compose, names, NULL, &input->import_names);
+	int code = compose_query(compose, PROJECT_BIND_VOLUMES, NULL, &input->shared_volumes);
+	if (code == EXIT_DONE &&
+	    (code = compose_query(compose, PROJECT_OLD_BIND_VOLUMES, NULL, &input->old_volumes)) == EXIT_DONE)
+		code = compose_query(compose, PROJECT_IMPORTS, NULL, &input->import_names);
 	for (size_t i = 0; i < compose->project.job_count && code == EXIT_DONE; i++) {
 		if (compose->project.jobs[i].needs_node)
 			code = learn_placement(compose, &compose->project.jobs[i]);
@@ -87,12 +75,9 @@ int compose_learn_storage(struct compose *compose)
 /* Sets `node` and `files`. `home` is the node that has been chosen for a new volume, or NULL. */
 static int locate(struct compose *compose, const char *volume, const char *home, struct plan *plan)
 {
-	static const char of_volume[] =
-		"SELECT node, (SELECT max(id) FROM node WHERE name = v.node AND state = 'alive')"
-		" FROM volume AS v WHERE job = 'all-jobs' AND name = ?2 AND ?1 <> ''";
-	static const char of_node[] = "SELECT ?2, max(id) FROM node WHERE name = ?2 AND state = 'alive' AND ?1 <> ''";
 	struct compose_words cells;
-	int code = compose_query(compose, home != NULL ? of_node : of_volume, home != NULL ? home : volume, &cells);
+	int code = compose_cells(compose, home != NULL ? SQL(LIVE_NODE_ID, home) : SQL(SHARED_VOLUME_NODE, volume),
+	                         &cells);
 	plan->node = cells.count > 0 ? cells.all[0] : NULL;
 	plan->files = (Clusterd__Wire__VolumeFiles){.node = cells.count > 0 ? strtoull(cells.all[1], NULL, 10) : 0,
 	                                            .job = unconst("all-jobs"),
@@ -109,12 +94,10 @@ static int check_externals(struct compose *compose, const struct compose_job *jo
 		const char *name = job->externals.all[i];
 		if ((code = locate(compose, name, NULL, &plan)) != EXIT_DONE || plan.node != NULL)
 			continue;
-		fprintf(stderr,
-		        "clusterctl: volumes.%s.external: the cluster has no shared volume %s; correct the name, or "
-		        "run "
-		        "`clusterctl volume create %s`\n",
-		        job->externals.all[i + 1], name, name);
-		code = EXIT_FAILED;
+		code = FAIL_WITH(EXIT_FAILED,
+		                 "volumes.%s.external: the cluster has no shared volume %s; correct the name, or run "
+		                 "`clusterctl volume create %s`",
+		                 job->externals.all[i + 1], name, name);
 	}
 	return code;
 }
@@ -122,18 +105,17 @@ static int check_externals(struct compose *compose, const struct compose_job *jo
 /* Returns an ERR_ code. */
 static int ask_state(struct compose *compose, struct plan *plan, bool compare, struct state *ret_state)
 {
-	struct reply reply;
+	struct slice json;
 	if (plan->files.node == 0)
 		return error_set(&compose->context->error, ERR_NOT_FOUND, "it is away");
 	plan->files.action = VOLUME_ACTION(IMPORT_STATE);
 	plan->files.compare = compare;
-	int code = try_ask(compose->context, REQUEST_WITH(prepare_volume, &plan->files), &reply);
+	int code = try_json(compose->context, REQUEST_WITH(prepare_volume, &plan->files), &json);
 	if (code != 0)
 		return code;
-	*ret_state = (struct state){json_keep(&compose->arena, json_get(reply.payload, "applied")),
-	                            json_get_bool(reply.payload, "uploaded"), json_get_bool(reply.payload, "changed"),
-	                            json_get_bool(reply.payload, "lacks_part")};
-	reply_finish(&reply);
+	*ret_state = (struct state){json_keep(&compose->arena, json_get(json, "applied")),
+	                            json_get_bool(json, "uploaded"), json_get_bool(json, "changed"),
+	                            json_get_bool(json, "lacks_part")};
 	return 0;
 }
 
@@ -142,12 +124,11 @@ static int refuse_merge(struct compose *compose, const struct plan *plan, const 
 	const char *source = plan->import->source;
 	const char *directory = compose->input.directory;
 	bool inside = compose_path_within(source, directory);
-	fprintf(stderr,
-	        "clusterctl: %s has changed, and so has its volume on %s; %s\n"
-	        "In the service's x-clusterd, write `seed: {%s%s: once}` to keep the volume as it is,\n"
-	        "or `sync` in place of `once` to copy your changed files into it.\n",
-	        source, plan->node, outcome, inside ? "." : "", source + (inside ? strlen(directory) : 0));
-	return EXIT_FAILED;
+	return FAIL_WITH(
+		EXIT_FAILED,
+		"%s has changed, and so has its volume on %s; %s\nIn the service's x-clusterd, write `seed: {%s%s: "
+		"once}` to keep the volume as it is,\nor `sync` in place of `once` to copy your changed files into it.",
+		source, plan->node, outcome, inside ? "." : "", source + (inside ? strlen(directory) : 0));
 }
 
 /* `base` is the name of the volume's last import, or "". */
@@ -196,13 +177,11 @@ static int check_parts(struct compose *compose, struct plan plan, bool is_left_a
 			enum compose_path kind = compose->input.world.inspect(compose, path);
 			if (kind != PATH_FILE && kind != PATH_DIRECTORY)
 				continue;
-			fprintf(stderr,
-			        "clusterctl: %s mounts %s, but the volume of %s lacks it, and `seed: once` or `run` "
-			        "imports nothing more\nNothing has changed. Move it out of that directory, or put it "
-			        "into "
-			        "the volume with `clusterctl compose cp`.\n",
-			        job->service, path, import->source);
-			return EXIT_FAILED;
+			return FAIL_WITH(EXIT_FAILED,
+			                 "%s mounts %s, but the volume of %s lacks it, and `seed: once` or `run` "
+			                 "imports nothing more\nNothing has changed. Move it out of that directory, or "
+			                 "put it into the volume with `clusterctl compose cp`.",
+			                 job->service, path, import->source);
 		}
 	}
 	return EXIT_DONE;
@@ -211,12 +190,11 @@ static int check_parts(struct compose *compose, struct plan plan, bool is_left_a
 /* `once` within `sync` is a fact about the data, so it outlasts the service that states it, until the volume is new. */
 static int recall_kept(struct compose *compose, struct plan *plan, bool is_fresh)
 {
-	static const char sql[] = "SELECT key FROM kv WHERE key > ?2 || '/' AND key < ?2 || '0' AND ?1 <> ''";
 	struct arena *arena = &compose->arena;
 	struct compose_import *import = plan->import;
 	const char *prefix = compose_format(arena, ONCE_KEY "%s", import->volume);
 	struct compose_words keys = {0};
-	int code = compose_query(compose, sql, prefix, &keys);
+	int code = compose_cells(compose, SQL(KEYS_BELOW, prefix), &keys);
 	for (size_t i = 0; i < import->kept.count; i++) {
 		const char *key = compose_format(arena, "%s%s", prefix, import->kept.all[i] + strlen(import->source));
 		if (!compose_words_have(&keys, key))
@@ -336,10 +314,9 @@ static bool is_mounted(const struct compose *compose, const char *volume)
 /* An application that moves in may have data in each of these, even in one that only its image declares. */
 static void name_new_volumes(struct compose *compose)
 {
-	static const char sql[] = "SELECT job || ' ' || name FROM volume WHERE created AND ?1 <> ''";
 	const struct compose_project *project = &compose->project;
 	struct compose_words known;
-	if (compose_query(compose, sql, NULL, &known) != EXIT_DONE)
+	if (compose_cells(compose, SQL(CREATED_VOLUMES), &known) != EXIT_DONE)
 		return;
 	for (const struct compose_job *job = project->jobs; job < project->jobs + project->job_count; job++) {
 		for (size_t i = 0; compose_will_run(compose, job) && i < job->shared.count + job->anonymous.count;
@@ -381,19 +358,18 @@ void compose_warn_of_imports(struct compose *compose)
 
 static int name_displaced(struct compose *compose, struct plan *plan)
 {
-	struct reply reply;
+	struct slice json;
 	plan->files.action = VOLUME_ACTION(IMPORT_STATE);
 	plan->files.compare = false;
-	int code = ask(compose->context, REQUEST_WITH(prepare_volume, &plan->files), &reply);
+	int code = ask_json(compose->context, REQUEST_WITH(prepare_volume, &plan->files), &json);
 	if (code != EXIT_DONE)
 		return code;
-	if (!json_member(reply.payload, SLICE("displaced"), &(struct slice){0}))
+	if (!json_member(json, SLICE("displaced"), &(struct slice){0}))
 		fprintf(stderr,
 		        "warning: until %s is upgraded, it does not keep the files that an import replaces or "
 		        "removes\n",
 		        plan->node);
-	volume_name_displaced(reply.payload, plan->files.name);
-	reply_finish(&reply);
+	volume_name_displaced(json, plan->files.name);
 	return EXIT_DONE;
 }
 
@@ -434,8 +410,7 @@ static int import_all(struct compose *compose, const struct compose_words *homes
 	size_t count = 0;
 	size_t capacity = 0;
 	int code = EXIT_DONE;
-	if (!context->timeout_given)
-		client_set_timeout(context->client, MSEC_NEVER); /* a node takes long to read many files */
+	allow_time(context, MSEC_NEVER); /* a node takes long to read many files */
 	for (struct compose_import *import = compose->project.imports; import != NULL && code == EXIT_DONE;
 	     import = import->next) {
 		if (!is_mounted(compose, import->volume))
@@ -459,13 +434,11 @@ static int import_all(struct compose *compose, const struct compose_words *homes
 /* A network exists while a job names it, so a misspelt name would give the project one of its own. */
 static void warn_of_new_networks(struct compose *compose)
 {
-	static const char sql[] =
-		"SELECT ?1 FROM job_setting, json_each(iif(setting = 'network', job_setting.value, '{}'))"
-		" WHERE key = ?2 LIMIT 1";
 	const struct compose_words *networks = &compose->project.external_networks;
 	struct compose_words cells;
 	for (size_t i = 0; i < networks->count; i++) {
-		if (compose_query(compose, sql, networks->all[i], &cells) == EXIT_DONE && cells.count == 0)
+		if (compose_cells(compose, SQL(NETWORK_IS_USED, networks->all[i]), &cells) == EXIT_DONE &&
+		    cells.count == 0)
 			fprintf(stderr, "warning: no other job is in the external network %s, so it is created\n",
 			        networks->all[i]);
 	}
@@ -494,27 +467,23 @@ int compose_prepare_storage(struct compose *compose)
 static void report_old_volume(struct compose *compose, const char *service, const char *volume, const char *source)
 {
 	struct plan plan = {0};
-	struct reply reply;
+	struct slice json;
 	if (locate(compose, volume, NULL, &plan) != EXIT_DONE || plan.files.node == 0 ||
-	    try_ask(compose->context, REQUEST_WITH(measure_volume, &plan.files), &reply) != 0)
+	    try_json(compose->context, REQUEST_WITH(measure_volume, &plan.files), &json) != 0)
 		return; /* it does not exist yet, and the task's log says the same */
-	if (json_get_bool(reply.payload, "differs"))
+	if (json_get_bool(json, "differs"))
 		fprintf(stderr,
 		        "warning: %s differs from its copy in the cluster, which is kept because %s has changed it\n"
 		        "To discard that copy, run `clusterctl compose down` and `clusterctl volume delete all-jobs "
 		        "%s`.\n",
 		        source, service, volume);
-	reply_finish(&reply);
 }
 
 /* A volume has one content for all versions, so the task that has failed has already brought the new files. */
 static void report_old_versions(struct compose *compose, const struct compose_import *import, const char *applied)
 {
-	static const char sql[] =
-		"SELECT DISTINCT s.value, i.value FROM " PROJECT_JOBS " JOIN job_setting AS i ON i.name = j.name"
-		" AND i.version = j.version AND i.setting = 'import.' || ?2 WHERE j.finished_ms IS NULL";
 	struct compose_words cells = {0};
-	compose_query(compose, sql, import->volume, &cells);
+	compose_query(compose, PROJECT_IMPORTERS, import->volume, &cells);
 	for (size_t i = 0; i < cells.count; i += 2) {
 		if (strcmp(cells.all[i + 1], applied) != 0)
 			fprintf(stderr,

@@ -13,11 +13,6 @@
 
 #define ARCHIVE_DIGEST_SIZE 33
 
-/* Whether the shared volume `v` can no longer be given another node: it has files, or an active job mounts it. */
-#define VOLUME_IS_SETTLED                                                                          \
-	"(v.created OR EXISTS (SELECT 1 FROM job AS j JOIN job_setting AS s USING (name, version)" \
-	" WHERE j.finished_ms IS NULL AND s.setting = 'shared_volume.' || v.name))"
-
 /* ---- storage.c ---- */
 
 /* Tells the translator's input what the cluster has of the project's storage. The caller translates again. */

@@ -10,12 +10,10 @@
 /* Sends the request to each running task, and prints the processes that the answers list. */
 static int ask_tasks(struct compose *compose, Clusterd__Wire__Request *request, Clusterd__Wire__TaskControl *body)
 {
-	static const char sql[] = "SELECT a.id, a.node, s.value, a.task FROM " PROJECT_TASKS
-				  " WHERE a.state = 'running' AND " IS_NAMED " ORDER BY 3, 4";
 	struct buffer rows = BUFFER_EMPTY;
 	struct compose_words cells;
 	struct reply reply;
-	int code = compose_query(compose, sql, compose_join(compose, compose->named), &cells);
+	int code = compose_query(compose, PROJECT_RUNNING_TASKS, compose_join(compose, compose->named), &cells);
 	struct json_writer json = {.out = &rows};
 	json_begin_array(&json, NULL);
 	for (size_t i = 0; i < cells.count; i += 4) {
@@ -85,21 +83,18 @@ COMPOSE_HANDLER(send_signal)
 
 static int await_exit(struct compose *compose)
 {
-	static const char newest[] =
-		"SELECT max(a.id) FROM " PROJECT_TASKS " WHERE " IS_NAMED
-		" AND j.id IN (SELECT job FROM project_service WHERE target > 0) GROUP BY j.id, a.task";
-	static const char ended[] = "SELECT " EXIT_STATUS ", ?1 FROM allocation AS a WHERE id = ?2 AND finished_ms > 0";
 	struct compose_words tasks = {0};
 	struct compose_words cells = {0};
 	int status = 0;
 	int code = compose_find_named(compose);
-	if (code != EXIT_DONE ||
-	    (code = compose_query(compose, newest, compose_join(compose, compose->named), &tasks)) != EXIT_DONE)
+	if (code != EXIT_DONE || (code = compose_query(compose, PROJECT_NEWEST_TASKS,
+	                                               compose_join(compose, compose->named), &tasks)) != EXIT_DONE)
 		return code;
-	msec start = client_clock(compose->context->client);
+	struct waiting waiting = COMPOSE_WAITING(compose);
 	for (size_t i = 0; i < tasks.count && code == EXIT_DONE; i += cells.count > 0) {
-		if ((code = compose_query(compose, ended, tasks.all[i], &cells)) == EXIT_DONE && cells.count == 0)
-			code = compose_pause(compose, start);
+		if ((code = compose_cells(compose, SQL(ALLOCATION_EXIT, tasks.all[i]), &cells)) == EXIT_DONE &&
+		    cells.count == 0)
+			code = compose_pause(compose, &waiting);
 		status = status == 0 && cells.count > 0 ? (int)strtol(cells.all[0], NULL, 10) : status;
 	}
 	if (tasks.count == 0)

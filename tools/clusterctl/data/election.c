@@ -3,6 +3,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "client/request.h"
+#include "queries/cluster.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -106,13 +107,10 @@ static int observe(struct context *context, const char *name, uint64_t *shown, s
 	return error->code;
 }
 
-/* Of each election: the one whose key election/NAME/… was created first. */
 static int print_leaders(struct context *context)
 {
 	return print_query(context,
-	                   "SELECT substr(directory, 10, length(directory) - 10) AS election, min(created) AS token, value "
-	                   "FROM (SELECT rtrim(key, replace(key, '/', '')) AS directory, created, value "
-	                   "FROM kv WHERE key GLOB 'election/*/*') GROUP BY directory ORDER BY directory",
+	                   ELECTION_LEADERS,
 	                   NULL, 0);
 }
 

@@ -2,6 +2,7 @@
 
 #include "client/request.h"
 #include "lang/parser.h"
+#include "queries/cluster.h"
 
 #include <inttypes.h>
 
@@ -94,7 +95,6 @@ int run_lease_list(struct context *context, const struct arguments *arguments)
 {
 	(void)arguments;
 	return print_query(context,
-	                   "SELECT id, ttl_ms, owner, granted_ms, state, "
-	                   "(SELECT count(*) FROM lease_key WHERE lease = lease.id) AS keys FROM lease ORDER BY id",
+	                   LEASE_TABLE,
 	                   NULL, 0);
 }

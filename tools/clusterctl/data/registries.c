@@ -13,10 +13,9 @@ static char *secret_of(const struct arguments *arguments)
 	const char *host = arguments->value_count > 0 ? arguments->values[0] : IMAGE_DEFAULT_REGISTRY;
 	if (image_registry_parse(slice_of(host), registry))
 		return image_login_secret(registry);
-	fprintf(stderr,
-	        "clusterctl: \"%s\" is not a registry; give the host with which the names of its images start, "
-	        "such as ghcr.io or registry.example.com:5000\n",
-	        host);
+	print_error("\"%s\" is not a registry; give the host with which the names of its images start, such as ghcr.io "
+	            "or registry.example.com:5000",
+	            host);
 	return NULL;
 }
 
@@ -29,8 +28,8 @@ static int check_version(struct context *context)
 		return code;
 	int64_t version = json_check(reply.payload, NULL) == 0 ? json_get_number(reply.payload, "machine_version") : 0;
 	if (version > 0 && version < FEATURE_REGISTRY_LOGINS)
-		fprintf(stderr, "clusterctl: warning: only nodes of release 0.5 or later use the login; until all "
-		                "are upgraded, set `image_secret`\n");
+		print_error("warning: only nodes of release 0.5 or later use the login; until all are upgraded, set "
+		            "`image_secret`");
 	reply_finish(&reply);
 	return EXIT_DONE;
 }
@@ -65,10 +64,10 @@ int run_registry_login(struct context *context, const struct arguments *argument
 
 int run_registry_logout(struct context *context, const struct arguments *arguments)
 {
-	const char *secret = secret_of(arguments);
+	char *secret = secret_of(arguments);
 	if (secret == NULL)
 		return EXIT_USAGE;
-	int code = run_secret_delete(context, &(struct arguments){.values = &secret, .value_count = 1});
-	mem_free((char *)(uintptr_t)secret);
+	int code = call_command(context, "secret delete", (const char *[]){secret, NULL}, NULL);
+	mem_free(secret);
 	return code;
 }

@@ -93,8 +93,7 @@ static bool check_name(const char *name)
 	struct error error;
 	if (user_secret_check_name(slice_of(name), &error) == 0)
 		return true;
-	fprintf(stderr, "clusterctl: %s\n", error.text);
-	return false;
+	return FAIL_WITH(false, "%s", error.text);
 }
 
 int put_secret_from_input(struct context *context, const char *name, const char *user)
@@ -105,11 +104,9 @@ int put_secret_from_input(struct context *context, const char *name, const char 
 	int code = need_client(context);
 	if (code != 0)
 		return code;
-	if (client_library(context->client)->base.plaintext) {
-		fprintf(stderr,
-		        "clusterctl: a secret is never sent without TLS; omit --plaintext and CLUSTERD_PLAINTEXT\n");
-		return EXIT_USAGE;
-	}
+	if (client_library(context->client)->base.plaintext)
+		return FAIL_WITH(EXIT_USAGE,
+		                 "a secret is never sent without TLS; omit --plaintext and CLUSTERD_PLAINTEXT");
 	code = read_value(name, user, &value, &context->error) != 0
 	               ? report(context)
 	               : ask_simple(context, REQUEST(put_secret, PutSecret, .name = unconst(name)),

@@ -40,9 +40,9 @@ static int append_stdin(struct buffer *out)
 	int code = EXIT_FAILED;
 	value.size = fread(buffer_reserve(&value, INPUT_MAX), 1, INPUT_MAX, stdin);
 	if (ferror(stdin)) {
-		fprintf(stderr, "clusterctl: cannot read the value from stdin: %s\n", strerror(errno));
+		print_error("cannot read the value from stdin: %s", strerror(errno));
 	} else if (value.size == INPUT_MAX) {
-		fprintf(stderr, "clusterctl: the value is too large; the limit is 512 KiB\n");
+		print_error("the value is too large; the limit is 512 KiB");
 	} else {
 		append_netstring(out, buffer_slice(&value));
 		code = 0;
@@ -56,7 +56,7 @@ static int call_method_on(struct context *context, const char *node, const char 
 {
 	int code = call_service(context, node, "store", method, request, ret_reply);
 	if (code != 0 && context->error.code == ERR_NOT_FOUND)
-		fprintf(stderr, "clusterctl: load the store on this node with `clusterctl extension load store`\n");
+		print_error("load the store on this node with `clusterctl extension load store`");
 	return code;
 }
 
@@ -90,10 +90,8 @@ int run_store_put(struct context *context, const struct arguments *arguments)
 {
 	int count = arguments->value_count;
 	bool with_stdin = count == 2 || (count == 3 && strcmp(arguments->values[2], "-") == 0);
-	if (!with_stdin && count % 2 == 0) {
-		fprintf(stderr, "clusterctl: the last key has no value\n");
-		return EXIT_USAGE;
-	}
+	if (!with_stdin && count % 2 == 0)
+		return FAIL_WITH(EXIT_USAGE, "the last key has no value");
 	struct reply reply;
 	int code = call_store(context, arguments, "put", with_stdin ? 2 : count, with_stdin, &reply);
 	if (code == 0)
@@ -114,10 +112,8 @@ static int print_value(const struct context *context, const struct arguments *ar
 {
 	struct slice key;
 	struct slice value;
-	if (!take_netstring(&entries, &key) || !take_netstring(&entries, &value)) {
-		fprintf(stderr, "clusterctl: keyspace %s has no key %s\n", arguments->values[0], arguments->values[1]);
-		return EXIT_FAILED;
-	}
+	if (!take_netstring(&entries, &key) || !take_netstring(&entries, &value))
+		return FAIL_WITH(EXIT_FAILED, "keyspace %s has no key %s", arguments->values[0], arguments->values[1]);
 	if (context->form == OUTPUT_TABLE) {
 		fwrite(value.data, 1, value.size, stdout);
 		if (isatty(STDOUT_FILENO))
@@ -207,8 +203,7 @@ int run_store_forget(struct context *context, const struct arguments *arguments)
 
 static int cannot_write(const char *path)
 {
-	fprintf(stderr, "clusterctl: cannot write %s: %s\n", path, strerror(errno));
-	return EXIT_FAILED;
+	return FAIL_WITH(EXIT_FAILED, "cannot write %s: %s", path, strerror(errno));
 }
 
 /* Each reply has the next request and a piece of the file. The last piece is empty. */
@@ -223,8 +218,7 @@ static int download_backup(struct context *context, const char *node, FILE *file
 		struct slice rest = reply.payload;
 		buffer_clear(&request);
 		if (!take_netstring(&rest, &next) || !take_netstring(&rest, &piece)) {
-			fprintf(stderr, "clusterctl: the store sent a malformed reply\n");
-			code = EXIT_FAILED;
+			code = FAIL_WITH(EXIT_FAILED, "the store sent a malformed reply");
 		} else if (fwrite(piece.data, 1, piece.size, file) != piece.size) {
 			code = cannot_write(path);
 		} else {
@@ -242,10 +236,8 @@ int run_store_backup(struct context *context, const struct arguments *arguments)
 {
 	const char *path = arguments->values[0];
 	struct stat status;
-	if (strcmp(path, "-") == 0 || (stat(path, &status) == 0 && !S_ISREG(status.st_mode))) {
-		fprintf(stderr, "clusterctl: cannot save the backup as %s; give the name of a regular file\n", path);
-		return EXIT_USAGE;
-	}
+	if (strcmp(path, "-") == 0 || (stat(path, &status) == 0 && !S_ISREG(status.st_mode)))
+		return FAIL_WITH(EXIT_USAGE, "cannot save the backup as %s; give the name of a regular file", path);
 	char *partial = mem_format("%s.XXXXXX", path);
 	int descriptor = mkostemp(partial, O_CLOEXEC);
 	FILE *file = descriptor >= 0 ? fdopen(descriptor, "w") : NULL;
@@ -277,14 +269,12 @@ int store_hand_over(struct context *context, bool *ret_frozen)
 		if (code != ERR_UNSUPPORTED && code != ERR_INVALID && code != ERR_VERSION)
 			return report(context);
 	} else if (code == ERR_INVALID) {
-		fprintf(stderr, "clusterctl: warning: this node's store is too old to hand over its latest writes; "
-		                "keep extensions/store/store.db from its data directory\n");
+		print_error("warning: this node's store is too old to hand over its latest writes; keep "
+		            "extensions/store/store.db from its data directory");
 	} else if (code != ERR_NOT_FOUND) {
-		fprintf(stderr,
-		        "clusterctl: the node stays, because it may have the only copy of writes to the store: %s\n"
-		        "To leave anyway, run `clusterctl store backup FILE` and `clusterctl extension unload "
-		        "store`.\n",
-		        context->error.text);
+		print_error("the node stays, because it may have the only copy of writes to the store: %s\nTo leave "
+		            "anyway, run `clusterctl store backup FILE` and `clusterctl extension unload store`.",
+		            context->error.text);
 		return code == ERR_TIMEOUT ? EXIT_TIME : EXIT_FAILED;
 	}
 	return 0;

@@ -1,5 +1,7 @@
 #include "ask.h"
 
+#include "queries/cluster.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -22,10 +24,7 @@ int run_topic_list(struct context *context, const struct arguments *arguments)
 {
 	(void)arguments;
 	return print_query(context,
-	                   "SELECT id, name, kind, schema, partitions,"
-	                   " (SELECT count(*) FROM publication WHERE topic = topic.id) AS publications,"
-	                   " (SELECT count(*) FROM subscription WHERE topic = topic.id) AS subscriptions"
-	                   " FROM topic ORDER BY name",
+	                   TOPIC_TABLE,
 	                   NULL, 0);
 }
 

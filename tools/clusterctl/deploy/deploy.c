@@ -13,6 +13,8 @@
 #include "base/path.h"
 #include "process/program.h"
 #include "workflow/version.h"
+#include "queries/builds.h"
+#include "queries/jobs.h"
 
 #include <errno.h>
 #include <string.h>
@@ -27,7 +29,7 @@
 /* The usual cause is build output that .gitignore excludes. `prepare` may create it. */
 static void warn_of_missing_files(const struct arguments *arguments, const struct pack *pack)
 {
-	for (int i = 0; i < arguments->rest_count && flag_value(arguments, "--prepare") == NULL; i++) {
+	for (int i = 0; i < arguments->rest_count && !flag_given(arguments, "--prepare"); i++) {
 		struct stat status;
 		char *path = mem_format("%.*s", SLICE_ARGS(pack_trim(arguments->rest[i])));
 		if (path[0] != '/' && stat(path, &status) == 0 && S_ISREG(status.st_mode) &&
@@ -43,10 +45,7 @@ static void warn_of_missing_files(const struct arguments *arguments, const struc
 
 static int read_included(const struct arguments *arguments, struct pack_paths *included, struct error *error)
 {
-	for (const struct given_flag *each = arguments->given; each < arguments->given + arguments->given_count;
-	     each++) {
-		if (strcmp(each->flag->name, "--include") != 0)
-			continue;
+	FLAG_EACH (each, arguments, "--include") {
 		if (!path_stays_inside(pack_trim(each->value)))
 			return error_set(error, ERR_INVALID,
 			                 "--include %.200s: the path must be within the working directory",
@@ -72,7 +71,7 @@ static const struct pack_entry *first_link(const struct pack *pack)
 static int adapt_links(struct context *context, const struct arguments *arguments, struct pack_rules *rules,
                        struct pack *pack)
 {
-	if (flag_value(arguments, "--print") != NULL) {
+	if (flag_given(arguments, "--print")) {
 		fprintf(stderr, "warning: the printed job has copies in place of links, such as %s\n",
 		        first_link(pack)->name);
 	} else {
@@ -123,54 +122,35 @@ static void print_check(const char *name, long long build, struct slice result)
 	buffer_finish(&text);
 }
 
-static int await_check(struct context *context, const char *name, const char *build, uint64_t job, struct buffer *row)
-{
-	static const char sql[] = "SELECT check_state, check_report FROM worker_build WHERE job = ?1"
-				  " AND build = CAST(?2 AS INTEGER)";
-	const char *parameters[] = {name, build};
-	struct buffer state = BUFFER_EMPTY;
-	struct waiting waiting = {.context = context, .interval = POLL_MS, .job = job};
-	int code = EXIT_DONE;
-	interrupt_say("clusterctl: the check continues in the background\nSee: clusterctl job status %s\n", name);
-	while (code == EXIT_DONE) {
-		if (query_row(context, sql, parameters, 2, row) != 0)
-			code = report(context);
-		else if (strcmp(row_text(row, 0, &state), "running") == 0)
-			code = wait_more(&waiting, "the check continues in the background");
-		else
-			break;
-	}
-	waiting_finish(&waiting);
-	buffer_finish(&state);
-	return code;
-}
-
 static int follow_check(struct context *context, const char *name, struct slice job)
 {
-	struct buffer row = BUFFER_EMPTY;
-	struct buffer result = BUFFER_EMPTY;
-	struct buffer text = BUFFER_EMPTY;
-	char build[24];
-	snprintf(build, sizeof build, "%lld", json_get_number(job, "version"));
-	fprintf(stderr, "%s: starting build %s without giving it work\n", name, build);
-	int code = await_check(context, name, build, (uint64_t)json_get_number(job, "id"), &row);
-	if (code == EXIT_DONE && (row.size == 0 || *row_text(&row, 1, &result) == '\0')) {
-		fprintf(stderr, "clusterctl: the check of build %s was ended by another change of the job\n", build);
-		code = EXIT_FAILED;
-	} else if (code == EXIT_DONE && strcmp(row_text(&row, 0, &text), "done") != 0) {
-		fprintf(stderr, "clusterctl: build %s did not start: %s\n", build,
-		        json_get_text(buffer_slice(&result), "error", &text));
-		outcome_print_failure(context, name, json_get_number(job, "version"));
-		code = EXIT_FAILED;
-	} else if (code == EXIT_DONE && context->form == OUTPUT_TABLE) {
-		print_check(name, json_get_number(job, "version"), buffer_slice(&result));
-	} else if (code == EXIT_DONE) {
-		output_object(context->form, buffer_slice(&result), stdout);
+	struct waiting waiting = {.context = context, .interval = POLL_MS, .job = (uint64_t)json_get_number(job, "id")};
+	long long build = json_get_number(job, "version");
+	struct slice row;
+	int code;
+	fprintf(stderr, "%s: starting build %lld without giving it work\n", name, build);
+	interrupt_say("clusterctl: the check continues in the background\nSee: clusterctl job status %s\n", name);
+	do
+		code = ask_row(context, SQL(BUILD_CHECK, name, DECIMAL(build)), &row);
+	while (cell_is(row, 0, "running") &&
+	       (code = wait_more(&waiting, "the check continues in the background")) == 0);
+	waiting_finish(&waiting);
+	if (code != EXIT_DONE)
+		return code;
+	struct slice result = slice_of(cell_text(context, row, 1));
+	if (result.size == 0)
+		return FAIL_WITH(EXIT_FAILED, "the check of build %lld was ended by another change of the job", build);
+	if (!cell_is(row, 0, "done")) {
+		print_error("build %lld did not start: %s", build,
+		            json_keep(&context->arena, json_get(result, "error")));
+		outcome_print_failure(context, name, build);
+		return EXIT_FAILED;
 	}
-	buffer_finish(&text);
-	buffer_finish(&result);
-	buffer_finish(&row);
-	return code;
+	if (context->form == OUTPUT_TABLE)
+		print_check(name, build, result);
+	else
+		output_object(context->form, result, stdout);
+	return EXIT_DONE;
 }
 
 /* --- the command --- */
@@ -178,28 +158,20 @@ static int follow_check(struct context *context, const char *name, struct slice 
 /* A job has one rollout, so the one that has ended may be that of a later deployment. */
 static int confirm_build(struct context *context, const char *name, struct slice job)
 {
-	static const char sql[] = "SELECT version FROM job WHERE id = CAST(?1 AS INTEGER)";
-	struct buffer row = BUFFER_EMPTY;
-	char id[24];
-	snprintf(id, sizeof id, "%lld", json_get_number(job, "id"));
-	int code = query_row(context, sql, (const char *[]){id}, 1, &row) != 0 ? report(context) : EXIT_DONE;
-	if (code == EXIT_DONE && row_number(&row, 0) != json_get_number(job, "version")) {
-		fprintf(stderr, "clusterctl: another deployment of %s has replaced build %lld with build %lld\n", name,
-		        json_get_number(job, "version"), row_number(&row, 0));
-		code = EXIT_FAILED;
-	}
-	buffer_finish(&row);
+	struct slice row;
+	int code = ask_row(context, SQL(JOB_VERSION, DECIMAL(json_get_number(job, "id"))), &row);
+	if (code == EXIT_DONE && cell_number(row, 0) != json_get_number(job, "version"))
+		return FAIL_WITH(EXIT_FAILED, "another deployment of %s has replaced build %lld with build %lld", name,
+		                 json_get_number(job, "version"), cell_number(row, 0));
 	return code;
 }
 
 static int follow_rollout(struct context *context, const char *name, struct slice job, const char *before)
 {
 	struct job_ref ref = {.id = (uint64_t)json_get_number(job, "id")};
-	struct buffer change = BUFFER_EMPTY;
 	snprintf(ref.text, sizeof ref.text, "%lld", json_get_number(job, "id"));
-	if (strcmp(json_get_text(job, "change", &change), "unchanged") == 0)
+	if (json_is(json_get(job, "change"), "unchanged"))
 		fprintf(stderr, "%s: nothing has changed since build %lld\n", name, json_get_number(job, "version"));
-	buffer_finish(&change);
 	int code = show_rollout(context, &ref, true);
 	if (code == EXIT_FAILED)
 		outcome_print_failure(context, name, json_get_number(job, "version"));
@@ -216,7 +188,7 @@ static const char *find_commit(const struct arguments *arguments, struct buffer 
 	const struct program_call git = {.argv = PROGRAM_ARGV("git", "rev-parse", "--verify", "--quiet", "HEAD"),
 	                                 .output = head};
 	struct error ignored;
-	if (flag_value(arguments, "--commit") != NULL)
+	if (flag_given(arguments, "--commit"))
 		return flag_value(arguments, "--commit");
 	if (program_run(&git, &ignored) != 0)
 		return "";
@@ -227,44 +199,40 @@ static const char *find_commit(const struct arguments *arguments, struct buffer 
 static int send_job(struct context *context, const struct arguments *arguments, const char *name, struct slice text,
                     const struct pack *pack)
 {
-	struct buffer before = BUFFER_EMPTY;
-	bool check = flag_value(arguments, "--check") != NULL;
+	bool check = flag_given(arguments, "--check");
 	struct buffer json = BUFFER_EMPTY;
 	struct buffer head = BUFFER_EMPTY;
 	const struct project_files files = {
 		.chosen = pack, .archive = options_archive(arguments), .commit = find_commit(arguments, &head)};
 	int code = need_client(context);
-	if (code == EXIT_DONE && flag_value(arguments, "--token-env") != NULL)
+	if (code == EXIT_DONE && flag_given(arguments, "--token-env"))
 		code = steps_token_provide(context, name, flag_value(arguments, "--workflows"));
-	if (code == EXIT_DONE && !check)
-		outcome_read_workflows(context, name, &before);
+	const char *before = code == EXIT_DONE && !check ? outcome_read_workflows(context, name) : "";
 	if (code == EXIT_DONE && register_project(context, SOURCE_PATH, text, files,
 	                                          check ? REGISTRATION_CHECK_BUILD : REGISTRATION_RUN, &json) != 0)
 		code = report(context);
 	if (code == EXIT_DONE) {
 		print_warnings(buffer_slice(&json));
 		struct slice job = json_at(json_get(buffer_slice(&json), "jobs"), 0);
-		code = check ? follow_check(context, name, job)
-		             : follow_rollout(context, name, job, buffer_string(&before));
+		code = check ? follow_check(context, name, job) : follow_rollout(context, name, job, before);
 	}
-	if (code == EXIT_DONE && !check && flag_value(arguments, "--token-env") != NULL)
+	if (code == EXIT_DONE && !check && flag_given(arguments, "--token-env"))
 		code = steps_token_deliver(context, name, flag_value(arguments, "--workflows"));
 	buffer_finish(&head);
-	buffer_finish(&before);
 	buffer_finish(&json);
 	return code;
 }
 
 static const char *usage_fault(const struct arguments *arguments, bool sends_files)
 {
-	if (arguments->rest_count == 0 && flag_value(arguments, "--image") == NULL)
+	if (arguments->rest_count == 0 && !flag_given(arguments, "--image"))
 		return "give the worker's command after --, as in `clusterctl deploy -- python3 shop.py`, or an "
 		       "--image";
-	if (!sends_files && flag_value(arguments, "--include") != NULL)
+	if (!sends_files && flag_given(arguments, "--include"))
 		return "--include has no effect with --no-files, or without a command";
-	if (!sends_files && flag_value(arguments, "--exclude") != NULL)
+	if (!sends_files && flag_given(arguments, "--exclude"))
 		return "--exclude has no effect with --no-files, or without a command";
-	if (flag_value(arguments, "--check") != NULL && flag_value(arguments, "--print") != NULL)
+	if (flag_given(arguments, "--check") && flag_given(arguments, "--print"))
 		return "--check and --print cannot be combined";
 	return NULL;
 }
@@ -274,18 +242,18 @@ int run_deploy(struct context *context, const struct arguments *arguments)
 	struct pack pack = {0};
 	struct buffer name = BUFFER_EMPTY;
 	struct buffer text = BUFFER_EMPTY;
-	bool sends_files = arguments->rest_count > 0 && flag_value(arguments, "--no-files") == NULL;
+	bool sends_files = arguments->rest_count > 0 && !flag_given(arguments, "--no-files");
 	const char *fault = usage_fault(arguments, sends_files);
 	if (fault != NULL)
-		fprintf(stderr, "clusterctl: %s\n", fault);
+		print_error("%s", fault);
 	int code = fault == NULL && options_job_name(arguments, &name) ? EXIT_DONE : EXIT_USAGE;
 	if (code == EXIT_DONE && sends_files)
 		code = select_files(context, arguments, &pack);
 	if (code == EXIT_DONE && !options_write_job(arguments, buffer_string(&name), &pack, &text))
 		code = EXIT_USAGE;
-	if (code == EXIT_DONE && sends_files && flag_value(arguments, "--print") != NULL)
+	if (code == EXIT_DONE && sends_files && flag_given(arguments, "--print"))
 		fputs("warning: once `job run` has sent them, the role read can read these files\n", stderr);
-	if (code == EXIT_DONE && flag_value(arguments, "--print") != NULL)
+	if (code == EXIT_DONE && flag_given(arguments, "--print"))
 		fputs(buffer_string(&text), stdout);
 	else if (code == EXIT_DONE)
 		code = send_job(context, arguments, buffer_string(&name), buffer_slice(&text), &pack);

@@ -34,10 +34,9 @@ bool options_job_name(const struct arguments *arguments, struct buffer *ret_name
 	const char *name = buffer_string(ret_name);
 	if (is_name(slice_of(name)) && name[0] != '_')
 		return true;
-	fprintf(stderr, "clusterctl: %s; it must be a letter, then letters, digits and _\n",
-	        given != NULL ? "--name is not a valid name for a job"
-	                      : "the name of this directory cannot be that of a job, so give one with --name");
-	return false;
+	return FAIL_WITH(false, "%s; it must be a letter, then letters, digits and _",
+	                 given != NULL ? "--name is not a valid name for a job"
+	                               : "the name of this directory cannot be that of a job, so give one with --name");
 }
 
 const char *options_archive(const struct arguments *arguments)
@@ -48,8 +47,7 @@ const char *options_archive(const struct arguments *arguments)
 
 static bool refuse_option(const char *message)
 {
-	fprintf(stderr, "clusterctl: %s\n", message);
-	return false;
+	return FAIL_WITH(false, "%s", message);
 }
 
 /* A .flow file can name only an archive below its own directory. Any other goes by the last part of its path. */
@@ -60,10 +58,8 @@ static bool read_image(const struct arguments *arguments, struct arena *arena, s
 	const char *slash = archive != NULL ? strrchr(archive, '/') : NULL;
 	if (image == NULL)
 		return true;
-	if (archive != NULL && access(archive, R_OK) != 0) {
-		fprintf(stderr, "clusterctl: --image: cannot read %s: %s\n", archive, strerror(errno));
-		return false;
-	}
+	if (archive != NULL && access(archive, R_OK) != 0)
+		return FAIL_WITH(false, "--image: cannot read %s: %s", archive, strerror(errno));
 	bool renames = slash != NULL && !image_name_is_valid(slice_of(image));
 	char *name = mem_format("%.*s%s", renames ? (int)(archive - image) : 0, image, renames ? slash + 1 : image);
 	deployment->image = arena_string(arena, slice_of(name));
@@ -71,8 +67,8 @@ static bool read_image(const struct arguments *arguments, struct arena *arena, s
 	if (!image_name_is_valid(slice_of(deployment->image)))
 		return refuse_option(
 			"--image must be a name such as postgres:17, or a tar file as in oci-archive:web.tar");
-	if (renames && flag_value(arguments, "--print") != NULL)
-		fprintf(stderr, "clusterctl: the job expects %s, or a link to it, beside its .flow file\n", archive);
+	if (renames && flag_given(arguments, "--print"))
+		print_error("the job expects %s, or a link to it, beside its .flow file", archive);
 	return check_text(deployment->image, "--image");
 }
 
@@ -113,16 +109,11 @@ static bool read_pairs(const struct arguments *arguments, const char *option, co
 	const char **all = arena_alloc(arena, ((size_t)arguments->given_count + 1) * sizeof *all);
 	all[0] = first;
 	*pairs = (struct deploy_texts){all, first[0] != '\0'};
-	for (const struct given_flag *each = arguments->given; each < arguments->given + arguments->given_count;
-	     each++) {
-		if (strcmp(each->flag->name, option) != 0)
-			continue;
+	FLAG_EACH (each, arguments, option) {
 		struct slice name = {each->value, strcspn(each->value, "=")};
-		if (!is_name(name) || each->value[name.size] != '=') {
-			fprintf(stderr, "clusterctl: %s must be %s, where VARIABLE has letters, digits and _\n", option,
-			        each->flag->argument);
-			return false;
-		}
+		if (!is_name(name) || each->value[name.size] != '=')
+			return FAIL_WITH(false, "%s must be %s, where VARIABLE has letters, digits and _", option,
+			                 each->flag->argument);
 		if (!check_text(each->value + name.size + 1, option))
 			return false;
 		all[pairs->count++] = each->value;

@@ -5,8 +5,8 @@
 
 #include "command.h"
 
-/* Appends the workflows that the job serves now, with their schedules, as JSON for the next function. */
-void outcome_read_workflows(struct context *context, const char *job, struct buffer *out);
+/* The workflows that the job serves now, with their schedules, as JSON for the next function. */
+const char *outcome_read_workflows(struct context *context, const char *job);
 /* Lists the workflows and schedules that differ from those `before`, and the instances that stay on older builds. */
 void outcome_print_changes(struct context *context, const char *job, const char *before);
 /* Prints the end of the output of the build's last task that has failed. */

@@ -97,7 +97,7 @@ static void node_ended(struct dev *dev)
 		return;
 	}
 	char *how = monitor_describe(&dev->node, "clusterd");
-	fprintf(stderr, "clusterctl: the node %s\n", how);
+	print_error("the node %s", how);
 	mem_free(how);
 	give_up(dev);
 }
@@ -127,7 +127,7 @@ static void start_worker(struct dev *dev)
 		fprintf(stderr, " %s", *word);
 	fputs("\n", stderr);
 	if (!monitor_start(&dev->worker, dev->command, WORKER_GRACE_MS)) {
-		fprintf(stderr, "clusterctl: cannot start the worker: %s\n", strerror(errno));
+		print_error("cannot start the worker: %s", strerror(errno));
 		give_up(dev);
 	}
 }
@@ -228,16 +228,11 @@ static int check_arguments(const struct arguments *arguments)
 	for (int i = 0; i < arguments->given_count; i++) {
 		const char *name = arguments->given[i].flag->name;
 		for (size_t j = 0; j < sizeof refused / sizeof refused[0]; j++) {
-			if (strcmp(name, refused[j]) == 0) {
-				fprintf(stderr, "clusterctl: %s does not apply to dev, which runs a local node\n",
-				        name);
-				return EXIT_USAGE;
-			}
+			if (strcmp(name, refused[j]) == 0)
+				return FAIL_WITH(EXIT_USAGE, "%s does not apply to dev, which runs a local node", name);
 		}
-		if (arguments->rest_count == 0 && (strcmp(name, "--watch") == 0 || strcmp(name, "--ignore") == 0)) {
-			fprintf(stderr, "clusterctl: %s needs a worker; give its command after --\n", name);
-			return EXIT_USAGE;
-		}
+		if (arguments->rest_count == 0 && (strcmp(name, "--watch") == 0 || strcmp(name, "--ignore") == 0))
+			return FAIL_WITH(EXIT_USAGE, "%s needs a worker; give its command after --", name);
 	}
 	if (arguments->rest_count == 0 || launch_finds(arguments->rest[0]))
 		return 0;
@@ -245,8 +240,7 @@ static int check_arguments(const struct arguments *arguments)
 	const char *program = arguments->rest[0];
 	bool exists = strchr(program, '/') != NULL && access(program, F_OK) == 0;
 	launch_describe(text, sizeof text, program, NULL, exists ? EACCES : ENOENT);
-	fprintf(stderr, "clusterctl: the worker %s\n", text);
-	return EXIT_USAGE;
+	return FAIL_WITH(EXIT_USAGE, "the worker %s", text);
 }
 
 /* An absolute path, because the worker may change its directory. NULL with errno if there is no working directory. */
@@ -283,10 +277,8 @@ int run_dev(struct context *context, const struct arguments *arguments)
 	if (code != 0)
 		return code;
 	struct dev dev = {.context = context, .data_dir = choose_data_dir(context)};
-	if (dev.data_dir == NULL) {
-		fprintf(stderr, "clusterctl: cannot find the working directory: %s\n", strerror(errno));
-		return EXIT_FAILED;
-	}
+	if (dev.data_dir == NULL)
+		return FAIL_WITH(EXIT_FAILED, "cannot find the working directory: %s", strerror(errno));
 	if (arguments->rest_count > 0) {
 		dev.command = (char *const *)(uintptr_t)arguments->rest; /* the end of argv, so NULL follows it */
 		dev.sources = sources_create(arguments, dev.data_dir);

@@ -47,7 +47,7 @@ char *local_node_find_daemon(void)
 	if (chosen != NULL && chosen[0] != '\0') {
 		if (launch_finds(chosen))
 			return mem_string(chosen);
-		fprintf(stderr, "clusterctl: CLUSTERD_PROGRAM is %s, which is not an executable file\n", chosen);
+		print_error("CLUSTERD_PROGRAM is %s, which is not an executable file", chosen);
 		return NULL;
 	}
 	char *path = find_beside_self();
@@ -55,9 +55,8 @@ char *local_node_find_daemon(void)
 		return path;
 	if (launch_finds("clusterd"))
 		return mem_string("clusterd");
-	fputs("clusterctl: cannot find the program clusterd next to clusterctl or in PATH; install it, or set "
-	      "CLUSTERD_PROGRAM\n",
-	      stderr);
+	print_error(
+		"cannot find the program clusterd next to clusterctl or in PATH; install it, or set CLUSTERD_PROGRAM");
 	return NULL;
 }
 
@@ -101,7 +100,7 @@ bool local_node_start(struct monitor *monitor, const char *data_dir)
 	words[count] = NULL;
 	bool started = monitor_start(monitor, (char *const *)(uintptr_t)words, GRACE_MS);
 	if (!started)
-		fprintf(stderr, "clusterctl: cannot start %s: %s\n", program, strerror(errno));
+		print_error("cannot start %s: %s", program, strerror(errno));
 	mem_free(program);
 	return started;
 }

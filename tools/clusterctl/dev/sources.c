@@ -349,7 +349,7 @@ struct sources *sources_create(const struct arguments *arguments, const char *da
 	for (int i = 0; i < arguments->given_count; i++) {
 		const char *path = option_at(sources, i, "--watch");
 		if (path != NULL && access(path, R_OK) != 0) {
-			fprintf(stderr, "clusterctl: cannot watch %s: %s\n", path, strerror(errno));
+			print_error("cannot watch %s: %s", path, strerror(errno));
 			sources_destroy(sources);
 			return NULL;
 		}

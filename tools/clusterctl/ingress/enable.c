@@ -11,6 +11,8 @@
 #include "workflow/secret_use.h"
 #include "queries/ingress.h"
 #include "lang/parser.h"
+#include "queries/jobs.h"
+#include "queries/workflows.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -47,12 +49,6 @@ static bool consists_of(const char *text, const char *characters)
 	return text[strspn(text, characters)] == '\0' && strlen(text) <= WORD_SIZE_MAX;
 }
 
-static const char *value_or(const struct arguments *arguments, const char *option, const char *otherwise)
-{
-	const char *value = flag_value(arguments, option);
-	return value != NULL ? value : otherwise;
-}
-
 /* 0 if the text is no port. */
 static unsigned port_of(const char *text)
 {
@@ -80,15 +76,15 @@ static bool read_duration(const char *text, msec least, msec *ret_duration)
 /* Returns what is wrong with them, or NULL. */
 static const char *read_options(const struct arguments *arguments, struct enabling *options)
 {
-	options->program = value_or(arguments, "--caddy", "caddy");
+	options->program = flag_or(arguments, "--caddy", "caddy");
 	options->email = flag_value(arguments, "--email");
-	options->directory = value_or(arguments, "--acme-directory", DEFAULT_DIRECTORY);
-	options->http_port = port_of(value_or(arguments, "--http-port", "80"));
-	options->https_port = port_of(value_or(arguments, "--https-port", "443"));
-	bool local = flag_value(arguments, "--local") != NULL;
+	options->directory = flag_or(arguments, "--acme-directory", DEFAULT_DIRECTORY);
+	options->http_port = port_of(flag_or(arguments, "--http-port", "80"));
+	options->https_port = port_of(flag_or(arguments, "--https-port", "443"));
+	bool local = flag_given(arguments, "--local");
 	const char *at = options->email != NULL ? strchr(options->email, '@') : NULL;
-	if (local && (options->email != NULL || flag_value(arguments, "--acme-root") != NULL ||
-	              flag_value(arguments, "--acme-directory") != NULL))
+	if (local && (options->email != NULL || flag_given(arguments, "--acme-root") ||
+	              flag_given(arguments, "--acme-directory")))
 		return "--local cannot be combined with --email, --acme-directory or --acme-root";
 	if (!local && options->email == NULL)
 		return "give --email ADDRESS for certificates from an ACME directory, or --local for the cluster's own";
@@ -100,17 +96,16 @@ static const char *read_options(const struct arguments *arguments, struct enabli
 		return "--acme-directory must be a URL that begins with https://";
 	if (options->http_port == 0 || options->https_port == 0 || options->http_port == options->https_port)
 		return "--http-port and --https-port must be different numbers from 1 to 65535";
-	if (!read_duration(value_or(arguments, "--renew-check", "10m"), 1000, &options->renew_check_ms))
+	if (!read_duration(flag_or(arguments, "--renew-check", "10m"), 1000, &options->renew_check_ms))
 		return "--renew-check must be a duration from 1s to 1d";
-	if (!read_duration(value_or(arguments, "--response-timeout", "0s"), 0, &options->response_timeout_ms))
+	if (!read_duration(flag_or(arguments, "--response-timeout", "0s"), 0, &options->response_timeout_ms))
 		return "--response-timeout must be a duration of up to 1d";
 	if (options->program[0] != '/' && (options->program[0] == '\0' || strchr(options->program, '/') != NULL))
 		return "--caddy must be the name of a program, or its absolute path on the nodes";
-	if (flag_value(arguments, "--all-nodes") != NULL && flag_value(arguments, "--node") != NULL)
+	if (flag_given(arguments, "--all-nodes") && flag_given(arguments, "--node"))
 		return "--all-nodes cannot be combined with --node";
-	for (const struct given_flag *given = arguments->given; given < arguments->given + arguments->given_count;
-	     given++) {
-		if (strcmp(given->flag->name, "--trusted-proxy") == 0 && !is_address_range(given->value))
+	FLAG_EACH (given, arguments, "--trusted-proxy") {
+		if (!is_address_range(given->value))
 			return "--trusted-proxy must be an IP address, or a range such as 10.0.0.0/8";
 	}
 	return NULL;
@@ -134,10 +129,8 @@ static void write_given(struct json_writer *json, const char *key, const struct 
                         const char *option)
 {
 	json_begin_array(json, key);
-	for (int i = 0; i < arguments->given_count; i++) {
-		if (strcmp(arguments->given[i].flag->name, option) == 0)
-			json_write_string(json, NULL, arguments->given[i].value);
-	}
+	FLAG_EACH (given, arguments, option)
+		json_write_string(json, NULL, given->value);
 	json_end_array(json);
 }
 
@@ -230,22 +223,16 @@ static int store_secrets(struct enabling *enabling)
 /* Waits for the end of the job, so that its ports are free afterwards. */
 static int stop_job(struct context *context, const char *name, const char *type)
 {
-	const char *values[] = {name, type};
-	struct buffer row = BUFFER_EMPTY;
-	int code = EXIT_DONE;
-	if (query_row(context, ACTIVE_JOB_OF_TYPE, values, 2, &row) != 0)
-		code = report(context);
-	else if (row.size == 0 && strcmp(type, "*") == 0)
-		fprintf(stderr, "clusterctl: the ingress is not enabled\n");
-	if (row.size != 0)
-		code = ask_simple(context, REQUEST(stop_job, StopJob, .job = (uint64_t)row_number(&row, 0)), SLICE(""));
 	struct waiting waiting = {.context = context, .interval = POLL_MS};
-	while (code == EXIT_DONE && row.size != 0) {
-		code = wait_more(&waiting, "Caddy is still stopping");
-		if (code == EXIT_DONE && query_row(context, ACTIVE_JOB_OF_TYPE, values, 2, &row) != 0)
-			code = report(context);
-	}
-	buffer_finish(&row);
+	struct slice row;
+	int code = ask_row(context, SQL(ACTIVE_JOB_OF_TYPE, name, type), &row);
+	if (code == EXIT_DONE && row.size == 0 && strcmp(type, "*") == 0)
+		print_error("the ingress is not enabled");
+	if (row.size != 0)
+		code = ask_simple(context, REQUEST(stop_job, StopJob, .job = (uint64_t)cell_number(row, 0)), SLICE(""));
+	while (code == EXIT_DONE && row.size != 0 &&
+	       (code = wait_more(&waiting, "Caddy is still stopping")) == EXIT_DONE)
+		code = ask_row(context, SQL(ACTIVE_JOB_OF_TYPE, name, type), &row);
 	return code;
 }
 
@@ -324,8 +311,7 @@ static int print_listeners(const struct enabling *enabling)
 			fprintf(stderr, "Caddy listens on ports %u and %u of %s.\n", enabling->http_port,
 			        enabling->https_port, buffer_string(&names));
 		else
-			fprintf(stderr, "clusterctl: warning: unreachable, or without a healthy Caddy: %s\n",
-			        buffer_string(&names));
+			print_error("warning: unreachable, or without a healthy Caddy: %s", buffer_string(&names));
 	}
 	fputs("See: clusterctl ingress status\n", stderr);
 	buffer_finish(&names);
@@ -377,7 +363,7 @@ int run_ingress_enable(struct context *context, const struct arguments *argument
 	const char *fault = read_options(arguments, &enabling);
 	const char *root = flag_value(arguments, "--acme-root");
 	if (fault != NULL)
-		fprintf(stderr, "clusterctl: %s\n", fault);
+		print_error("%s", fault);
 	if (fault != NULL || !check_text(enabling.program, "--caddy"))
 		return EXIT_USAGE;
 	int code = root == NULL || read_acme_root(root, &enabling.acme_root, &context->error) == 0

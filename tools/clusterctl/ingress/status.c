@@ -35,7 +35,7 @@ int run_ingress_status(struct context *context, const struct arguments *argument
 {
 	struct ingress_table table = {.without_keys = true};
 	struct buffer root = BUFFER_EMPTY;
-	bool wants_root = flag_value(arguments, "--root-certificate") != NULL;
+	bool wants_root = flag_given(arguments, "--root-certificate");
 	bool old = false;
 	struct ingress_node *node;
 	int code = need_ingress_node(context, &node);

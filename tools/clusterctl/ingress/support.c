@@ -11,8 +11,13 @@ struct connection {
 static int send_request(struct ingress_node *node, Clusterd__Wire__Request *request, struct slice payload)
 {
 	struct context *context = ((struct connection *)node)->context;
+	struct reply reply = {.payload = SLICE("")};
 	client_set_timeout(context->client, node->timeout);
-	return try_send(context, request, payload, &node->response);
+	int code = client_ask(context->client, request, payload, &reply, node->error);
+	reply_finish(&context->ingress_reply);
+	context->ingress_reply = reply;
+	node->response = reply.payload;
+	return code;
 }
 
 static void await_flag(struct ingress_node *node, const bool *flag, msec deadline)

@@ -33,31 +33,24 @@ int run_job_prune(struct context *context, const struct arguments *arguments)
 	struct buffer released = BUFFER_EMPTY;
 	struct buffer in_use = BUFFER_EMPTY;
 	struct json_writer list = {.out = &released};
-	const char *given = flag_value(arguments, "--keep");
 	uint64_t keep = KEEP_DEFAULT;
-	if (!check_text(arguments->values[0], "the name") || (given != NULL && !parse_number(given, "--keep", &keep)))
+	if (!check_text(arguments->values[0], "the name") || !flag_number(arguments, "--keep", &keep))
 		return EXIT_USAGE;
-	if (keep == 0) {
-		fprintf(stderr, "clusterctl: --keep must be at least 1\n");
-		return EXIT_USAGE;
-	}
+	if (keep == 0)
+		return FAIL_WITH(EXIT_USAGE, "--keep must be at least 1");
 	Clusterd__Wire__Request *request = REQUEST(prune_job, PruneJob, .name = unconst(arguments->values[0]),
 	                                           .keep = keep < UINT32_MAX ? (uint32_t)keep : UINT32_MAX);
-	int code = need_client(context);
+	int code = EXIT_DONE;
 	for (bool more = true; code == EXIT_DONE && more;) {
-		struct reply reply;
-		if (try_ask(context, request, &reply) != 0) {
-			code = report(context);
-			break;
-		}
-		JSON_EACH (version, json_get(reply.payload, "released"))
+		struct slice json;
+		code = ask_json(context, request, &json);
+		JSON_EACH (version, json_get(json, "released"))
 			json_write_raw(&list, NULL, version);
 		buffer_clear(&in_use);
 		struct json_writer used = {.out = &in_use};
-		JSON_EACH (version, json_get(reply.payload, "in_use"))
+		JSON_EACH (version, json_get(json, "in_use"))
 			json_write_raw(&used, NULL, version);
-		more = json_get_bool(reply.payload, "more");
-		reply_finish(&reply);
+		more = json_get_bool(json, "more");
 	}
 	if (code == EXIT_DONE)
 		print_result(context, &released, &in_use);

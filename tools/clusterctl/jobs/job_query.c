@@ -3,7 +3,7 @@
 
 #include "ask.h"
 
-#include "queries/listings.h"
+#include "queries/jobs.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -35,17 +35,13 @@ const char *row_text(const struct buffer *row, size_t column, struct buffer *ret
 
 static int find_by_name(struct context *context, const char *name, struct job_ref *job)
 {
-	struct buffer row = BUFFER_EMPTY;
-	int code = check_text(name, "the job name") ? need_client(context) : EXIT_USAGE;
-	if (code == 0 && query_row(context, JOB_OF_NAME, &name, 1, &row) != 0)
-		code = report(context);
-	job->id = (uint64_t)row_number(&row, 0);
-	job->ambiguous = row_number(&row, 1) > 1;
-	buffer_finish(&row);
+	struct slice row = {0};
+	int code = check_text(name, "the job name") ? ask_row(context, SQL(JOB_OF_NAME, name), &row) : EXIT_USAGE;
+	job->id = (uint64_t)cell_number(row, 0);
+	job->ambiguous = cell_number(row, 1) > 1;
 	if (code != 0 || job->id != 0)
 		return code;
-	error_set(&context->error, ERR_NOT_FOUND, "there is no job named \"%s\"; see `clusterctl job list`", name);
-	return report(context);
+	return FAIL_WITH(EXIT_FAILED, "there is no job named \"%s\"; see `clusterctl job list`", name);
 }
 
 int find_job(struct context *context, const char *word, struct job_ref *ret_job)

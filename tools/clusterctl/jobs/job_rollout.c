@@ -4,7 +4,8 @@
 #include "job_query.h"
 
 #include "base/json_writer.h"
-#include "queries/listings.h"
+#include "queries/jobs.h"
+#include "queries/builds.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -12,9 +13,6 @@
 #define POLL_MS 200
 
 enum action { ACTION_PROMOTE, ACTION_REVERT, ACTION_RESTART, ACTION_REBALANCE, ACTION_CORRECT }; /* of RolloutJob */
-
-static const char rollout_sql[] = "SELECT job, name, kind, state, version, previous_version, desired, updated, healthy,"
-				  " outdated, started_ms, finished_ms, reason FROM (" ROLLOUT_OF_JOB ")";
 
 enum column {
 	ID,
@@ -32,69 +30,62 @@ enum column {
 	REASON
 };
 
-static bool row_is(const struct buffer *row, enum column column, const char *value)
-{
-	struct buffer text = BUFFER_EMPTY;
-	bool equal = strcmp(row_text(row, column, &text), value) == 0;
-	buffer_finish(&text);
-	return equal;
-}
-
 /* A rollout with nothing to fall back to completes after a failure, once its tasks have stayed healthy. */
-static bool is_recovering(const struct buffer *row)
+static bool is_recovering(struct slice row)
 {
-	return row_is(row, STATE, "failed") && (!row_is(row, KIND, "update") || row_number(row, PREVIOUS) == 0) &&
-	       row_number(row, OUTDATED) == 0 && row_number(row, HEALTHY) > 0 &&
-	       row_number(row, HEALTHY) >= row_number(row, DESIRED);
+	return cell_is(row, STATE, "failed") && (!cell_is(row, KIND, "update") || cell_number(row, PREVIOUS) == 0) &&
+	       cell_number(row, OUTDATED) == 0 && cell_number(row, HEALTHY) > 0 &&
+	       cell_number(row, HEALTHY) >= cell_number(row, DESIRED);
 }
 
-static void describe_state(const struct buffer *row, struct buffer *out)
+static void describe_state(struct slice row, struct buffer *out)
 {
 	struct buffer text = BUFFER_EMPTY;
-	const char *verb = row_is(row, KIND, "restart")  ? "restart of"
-	                   : row_is(row, KIND, "revert") ? "return to"
-	                                                 : "rollout of";
-	buffer_format(out, "%s: %s version %lld ", row_text(row, NAME, &text), verb, row_number(row, VERSION));
-	if (row_is(row, STATE, "reverting") || row_is(row, STATE, "reverted"))
+	const char *verb = cell_is(row, KIND, "restart")  ? "restart of"
+	                   : cell_is(row, KIND, "revert") ? "return to"
+	                                                  : "rollout of";
+	buffer_format(out, "%s: %s version %lld ", json_text(json_at(row, NAME), &text), verb,
+	              cell_number(row, VERSION));
+	if (cell_is(row, STATE, "reverting") || cell_is(row, STATE, "reverted"))
 		buffer_format(out, "failed and %s reverted to version %lld",
-		              row_is(row, STATE, "reverted") ? "was" : "is being", row_number(row, PREVIOUS));
-	else if (row_is(row, STATE, "running"))
+		              cell_is(row, STATE, "reverted") ? "was" : "is being", cell_number(row, PREVIOUS));
+	else if (cell_is(row, STATE, "running"))
 		buffer_append_string(out, "is in progress");
 	else if (is_recovering(row))
 		buffer_append_string(out, "is recovering from a failure");
-	else if (row_is(row, STATE, "paused") && row_number(row, HEALTHY) > 0 &&
-	         row_number(row, HEALTHY) >= row_number(row, UPDATED))
+	else if (cell_is(row, STATE, "paused") && cell_number(row, HEALTHY) > 0 &&
+	         cell_number(row, HEALTHY) >= cell_number(row, UPDATED))
 		buffer_append_string(out, "is paused, its canaries are healthy");
-	else if (row_is(row, STATE, "paused"))
+	else if (cell_is(row, STATE, "paused"))
 		buffer_append_string(out, "is paused, and a canary is missing or unhealthy");
 	else
-		buffer_append_string(out, row_text(row, STATE, &text));
-	buffer_format(out, " (%lld of %lld tasks updated, %lld healthy, %lld outdated)\n", row_number(row, UPDATED),
-	              row_number(row, DESIRED), row_number(row, HEALTHY), row_number(row, OUTDATED));
+		buffer_append_string(out, json_text(json_at(row, STATE), &text));
+	buffer_format(out, " (%lld of %lld tasks updated, %lld healthy, %lld outdated)\n", cell_number(row, UPDATED),
+	              cell_number(row, DESIRED), cell_number(row, HEALTHY), cell_number(row, OUTDATED));
 	buffer_finish(&text);
 }
 
 /* The reason for a failure, and what the user can do next. */
-static void describe_outcome(const struct buffer *row, struct buffer *out)
+static void describe_outcome(struct slice row, struct buffer *out)
 {
 	struct buffer text = BUFFER_EMPTY;
-	if (*row_text(row, REASON, &text) != '\0') {
+	if (*json_text(json_at(row, REASON), &text) != '\0') {
 		buffer_append_string(out, "Reason: ");
 		output_word(out, buffer_slice(&text), ' ');
 		buffer_append_char(out, '\n');
 	}
-	const char *name = row_text(row, NAME, &text);
+	const char *name = json_text(json_at(row, NAME), &text);
 	char back[24] = ""; /* With the version, the advice is harmless if it is followed twice. */
-	if (row_number(row, PREVIOUS) != 0)
-		snprintf(back, sizeof back, " %lld", row_number(row, PREVIOUS));
-	if (row_is(row, STATE, "paused"))
+	if (cell_number(row, PREVIOUS) != 0)
+		snprintf(back, sizeof back, " %lld", cell_number(row, PREVIOUS));
+	if (cell_is(row, STATE, "paused"))
 		buffer_format(
 			out,
 			"Continue with `clusterctl job promote %s`, or undo it with `clusterctl job revert %s%s`.\n",
 			name, name, back);
-	else if (row_is(row, STATE, "failed") && back[0] != '\0' && row_is(row, KIND, "restart"))
+	else if (cell_is(row, STATE, "failed") && back[0] != '\0' && cell_is(row, KIND, "restart"))
 		buffer_format(out, "Run a corrected version, or `clusterctl job restart %s` to retry.\n", name);
-	else if (row_is(row, STATE, "failed") && back[0] != '\0')
+	else if (cell_is(row, STATE, "failed") && back[0] != '\0')
 		buffer_format(
 			out,
 			"Run a corrected version, `clusterctl job revert %s%s`, or `clusterctl job restart %s` to "
@@ -103,7 +94,7 @@ static void describe_outcome(const struct buffer *row, struct buffer *out)
 	buffer_finish(&text);
 }
 
-static void print_described(const struct buffer *row)
+static void print_described(struct slice row)
 {
 	struct buffer text = BUFFER_EMPTY;
 	describe_state(row, &text);
@@ -115,32 +106,20 @@ static void print_described(const struct buffer *row)
 /* A server of the previous release has no table rollout, so an error is not reported. */
 void print_rollout_summary(struct context *context, const struct job_ref *job)
 {
-	const char *parameters[] = {job->text};
-	struct buffer row = BUFFER_EMPTY;
-	if (query_row(context, rollout_sql, parameters, 1, &row) == 0 && row.size != 0) {
+	struct slice row;
+	if (try_row(context, SQL(ROLLOUT_SUMMARY, job->text), &row) == 0 && row.size != 0) {
 		puts("\nRollout");
-		print_described(&row);
+		print_described(row);
 	}
-	buffer_finish(&row);
 }
 
-static int read_rollout(struct context *context, const struct job_ref *job, struct buffer *ret_row)
+static int read_rollout(struct context *context, const struct job_ref *job, struct slice *ret_row)
 {
-	static const char failure_sql[] = "SELECT printf('job %s has failed: %s', name, error) FROM job"
-					  " WHERE id = CAST(?1 AS INTEGER) AND error IS NOT NULL AND type = 'worker'";
-	const char *parameters[] = {job->text};
-	if (query_row(context, rollout_sql, parameters, 1, ret_row) != 0)
-		return report(context);
+	int code = ask_row(context, SQL(ROLLOUT_SUMMARY, job->text), ret_row);
+	if (code != 0 || ret_row->size != 0 || (code = ask_row(context, SQL(WORKER_FAILURE, job->text), ret_row)) != 0)
+		return code;
 	if (ret_row->size != 0)
-		return 0;
-	if (query_row(context, failure_sql, parameters, 1, ret_row) != 0)
-		return report(context);
-	if (ret_row->size != 0) {
-		struct buffer text = BUFFER_EMPTY;
-		error_set(&context->error, ERR_CONFLICT, "%s", row_text(ret_row, 0, &text));
-		buffer_finish(&text);
-		return report(context);
-	}
+		return FAIL_WITH(EXIT_FAILED, "%s", cell_text(context, *ret_row, 0));
 	return FAIL_WITH(EXIT_FAILED,
 	                 "job %s has no rollout: it is not an active service, system or worker job, or it has not "
 	                 "changed"
@@ -148,24 +127,24 @@ static int read_rollout(struct context *context, const struct job_ref *job, stru
 	                 job->text);
 }
 
-static bool is_in_progress(const struct buffer *row)
+static bool is_in_progress(struct slice row)
 {
-	return row_is(row, STATE, "running") || row_is(row, STATE, "reverting") || is_recovering(row);
+	return cell_is(row, STATE, "running") || cell_is(row, STATE, "reverting") || is_recovering(row);
 }
 
 /* Reports progress on stderr until the rollout ends or pauses. `ret_undone`: a `job revert` replaced it meanwhile. */
-static int follow(struct context *context, const struct job_ref *job, struct buffer *row, bool *ret_undone)
+static int follow(struct context *context, const struct job_ref *job, struct slice *row, bool *ret_undone)
 {
 	struct buffer line = BUFFER_EMPTY;
 	struct buffer shown = BUFFER_EMPTY;
 	struct waiting waiting = {.context = context, .interval = POLL_MS, .job = job->id};
-	long long started = row_number(row, STARTED);
+	long long started = cell_number(*row, STARTED);
 	int code = 0;
 	interrupt_say("clusterctl: the rollout continues in the background\nSee: clusterctl job rollout %s\n",
 	              job->text);
-	while (code == 0 && is_in_progress(row)) {
+	while (code == 0 && is_in_progress(*row)) {
 		buffer_clear(&line);
-		describe_state(row, &line);
+		describe_state(*row, &line);
 		if (strcmp(buffer_string(&line), buffer_string(&shown)) != 0)
 			fputs(buffer_string(&line), stderr);
 		buffer_clear(&shown);
@@ -173,7 +152,7 @@ static int follow(struct context *context, const struct job_ref *job, struct buf
 		if ((code = wait_more(&waiting, "the rollout continues in the background")) != 0)
 			break;
 		code = read_rollout(context, job, row);
-		*ret_undone = *ret_undone || (row_number(row, STARTED) != started && row_is(row, KIND, "revert"));
+		*ret_undone = *ret_undone || (cell_number(*row, STARTED) != started && cell_is(*row, KIND, "revert"));
 	}
 	waiting_finish(&waiting);
 	buffer_finish(&shown);
@@ -183,7 +162,7 @@ static int follow(struct context *context, const struct job_ref *job, struct buf
 
 int show_rollout(struct context *context, const struct job_ref *job, bool wait)
 {
-	struct buffer row = BUFFER_EMPTY;
+	struct slice row = {0};
 	bool undone = false;
 	int code = need_row(context, "job", "job", job->text);
 	if (code == 0)
@@ -191,13 +170,12 @@ int show_rollout(struct context *context, const struct job_ref *job, bool wait)
 	if (code == 0 && wait)
 		code = follow(context, job, &row, &undone);
 	if (code == 0 && context->form == OUTPUT_TABLE)
-		print_described(&row);
+		print_described(row);
 	else if (code == 0)
-		code = print_record(context, "job", job->text, rollout_sql);
-	if (code == 0 && (undone || row_is(&row, STATE, "failed") || row_is(&row, STATE, "reverting") ||
-	                  row_is(&row, STATE, "reverted")))
+		code = print_record(context, "job", job->text, ROLLOUT_SUMMARY);
+	if (code == 0 && (undone || cell_is(row, STATE, "failed") || cell_is(row, STATE, "reverting") ||
+	                  cell_is(row, STATE, "reverted")))
 		code = EXIT_FAILED;
-	buffer_finish(&row);
 	return code;
 }
 
@@ -205,7 +183,7 @@ int run_job_rollout(struct context *context, const struct arguments *arguments)
 {
 	struct job_ref job;
 	int code = find_job(context, arguments->values[0], &job);
-	return code != 0 ? code : show_rollout(context, &job, flag_value(arguments, "--wait") != NULL);
+	return code != 0 ? code : show_rollout(context, &job, flag_given(arguments, "--wait"));
 }
 
 static int ask_rollout(struct context *context, uint64_t job, enum action action, uint32_t version, const char *env)
@@ -242,7 +220,7 @@ static int control(struct context *context, const struct arguments *arguments, e
 		          "`job env` needs release 0.5 on every server; upgrade all servers first");
 	if (code != 0)
 		return report(context);
-	if (action != ACTION_CORRECT && flag_value(arguments, "--wait") != NULL)
+	if (action != ACTION_CORRECT && flag_given(arguments, "--wait"))
 		code = show_rollout(context, &job, true);
 	else if (action == ACTION_REVERT)
 		fprintf(stderr, "The revert has started. Wait for it with: clusterctl job rollout %s --wait\n",
@@ -272,10 +250,8 @@ int run_job_revert(struct context *context, const struct arguments *arguments)
 	uint64_t version = 0;
 	if (arguments->value_count > 1 && !parse_number(arguments->values[1], "the version", &version))
 		return EXIT_USAGE;
-	if (arguments->value_count > 1 && (version == 0 || version > UINT32_MAX)) {
-		fprintf(stderr, "clusterctl: the version must be between 1 and %" PRIu32 "\n", UINT32_MAX);
-		return EXIT_USAGE;
-	}
+	if (arguments->value_count > 1 && (version == 0 || version > UINT32_MAX))
+		return FAIL_WITH(EXIT_USAGE, "the version must be between 1 and %" PRIu32, UINT32_MAX);
 	return control(context, arguments, ACTION_REVERT, (uint32_t)version, "");
 }
 
@@ -288,17 +264,12 @@ static bool write_corrections(const struct arguments *arguments, struct buffer *
 		const char *equals = strchr(pair, '=');
 		if (!check_text(pair, "a variable"))
 			return false;
-		if (equals == NULL) {
-			fprintf(stderr, "clusterctl: give each variable as VARIABLE=VALUE\n");
-			return false;
-		}
+		if (equals == NULL)
+			return FAIL_WITH(false, "give each variable as VARIABLE=VALUE");
 		json_write_key(&json, (struct slice){pair, (size_t)(equals - pair)});
 		json_write_string(&json, NULL, equals + 1);
 	}
-	for (const struct given_flag *each = arguments->given; each < arguments->given + arguments->given_count;
-	     each++) {
-		if (strcmp(each->flag->name, "--reset") != 0)
-			continue;
+	FLAG_EACH (each, arguments, "--reset") {
 		if (!check_text(each->value, "--reset"))
 			return false;
 		json_write_key(&json, slice_of(each->value));
@@ -314,11 +285,9 @@ int run_job_env(struct context *context, const struct arguments *arguments)
 	uint64_t build;
 	if (!parse_number(arguments->values[1], "the build", &build))
 		return EXIT_USAGE;
-	if (build == 0 || build > UINT32_MAX) {
-		fprintf(stderr, "clusterctl: the build must be between 1 and %" PRIu32 "\n", UINT32_MAX);
-		return EXIT_USAGE;
-	}
-	if (arguments->value_count == 2 && flag_value(arguments, "--reset") == NULL)
+	if (build == 0 || build > UINT32_MAX)
+		return FAIL_WITH(EXIT_USAGE, "the build must be between 1 and %" PRIu32, UINT32_MAX);
+	if (arguments->value_count == 2 && !flag_given(arguments, "--reset"))
 		return FAIL_WITH(EXIT_USAGE,
 		                 "give VARIABLE=VALUE or --reset VARIABLE; `job status` shows the corrections");
 	int code = write_corrections(arguments, &env)
@@ -337,9 +306,5 @@ int run_job_endpoints(struct context *context, const struct arguments *arguments
 		code = need_row(context, "job", "job", job.text);
 	if (code != 0)
 		return code;
-	return print_query(
-		context,
-		"SELECT job, node, address, port_name, port, task, allocation, version FROM (" ENDPOINT_LISTING ")"
-		" ORDER BY task, allocation, port_name",
-		parameters, 1);
+	return print_query(context, ENDPOINT_TABLE, parameters, 1);
 }

@@ -3,55 +3,44 @@
 #include "job_query.h"
 #include "parse_time.h"
 
-#include "queries/listings.h"
+#include "queries/jobs.h"
 
 #include <time.h>
 
 #define ACTION(name) CLUSTERD__WIRE__SCHEDULE_ACTION__SCHEDULE_##name
-#define SKIPPED \
-	"SELECT first_ms, last_ms, count, reason FROM schedule_skip WHERE job = CAST(?1 AS INTEGER) ORDER BY seq DESC"
 
 static int control(struct context *context, const char *word, Clusterd__Wire__ControlSchedule *body)
 {
 	struct job_ref job;
-	struct reply reply;
-	struct slice queued;
+	struct slice json, queued;
 	int code = find_job(context, word, &job);
 	if (code != 0)
 		return code;
 	body->job = job.id;
-	if ((code = ask(context, REQUEST_WITH(control_schedule, body), &reply)) != 0)
+	if ((code = ask_json(context, REQUEST_WITH(control_schedule, body), &json)) != 0)
 		return code;
-	if (reply.payload.size != 0 && context->form != OUTPUT_TABLE)
-		output_json(reply.payload, stdout);
-	else if (reply.payload.size != 0 && json_member(reply.payload, SLICE("queued"), &queued))
+	if (json.size != 0 && context->form != OUTPUT_TABLE)
+		output_json(json, stdout);
+	else if (json.size != 0 && json_member(json, SLICE("queued"), &queued))
 		printf("queued %.*s run%s\n", SLICE_ARGS(queued), slice_is(queued, "1") ? "" : "s");
-	reply_finish(&reply);
 	return EXIT_DONE;
 }
 
 int run_job_pause(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__ControlSchedule body = CLUSTERD__WIRE__CONTROL_SCHEDULE__INIT;
-	body.action = ACTION(PAUSE);
-	return control(context, arguments->values[0], &body);
+	return control(context, arguments->values[0], &(Clusterd__Wire__ControlSchedule){.action = ACTION(PAUSE)});
 }
 
 int run_job_resume(struct context *context, const struct arguments *arguments)
 {
-	Clusterd__Wire__ControlSchedule body = CLUSTERD__WIRE__CONTROL_SCHEDULE__INIT;
-	body.action = ACTION(RESUME);
-	return control(context, arguments->values[0], &body);
+	return control(context, arguments->values[0], &(Clusterd__Wire__ControlSchedule){.action = ACTION(RESUME)});
 }
 
 static bool take_time(const char *text, const char *flag, uint64_t *ret_time)
 {
 	msec parsed;
-	if (!parse_time(text, (msec)time(NULL) * 1000, &parsed) || parsed <= 0) {
-		fprintf(stderr, "clusterctl: %s takes a time such as 2026-03-01T14:30:00Z, or an age such as 2h\n",
-		        flag);
-		return false;
-	}
+	if (!parse_time(text, (msec)time(NULL) * 1000, &parsed) || parsed <= 0)
+		return FAIL_WITH(false, "%s takes a time such as 2026-03-01T14:30:00Z, or an age such as 2h", flag);
 	*ret_time = (uint64_t)parsed;
 	return true;
 }
@@ -61,11 +50,9 @@ int run_job_backfill(struct context *context, const struct arguments *arguments)
 	Clusterd__Wire__ControlSchedule body = CLUSTERD__WIRE__CONTROL_SCHEDULE__INIT;
 	const char *from = flag_value(arguments, "--from");
 	const char *to = flag_value(arguments, "--to");
-	bool cancel = flag_value(arguments, "--cancel") != NULL;
-	if (cancel ? from != NULL || to != NULL : from == NULL || to == NULL) {
-		fprintf(stderr, "clusterctl: specify either --from and --to, or --cancel\n");
-		return EXIT_USAGE;
-	}
+	bool cancel = flag_given(arguments, "--cancel");
+	if (cancel ? from != NULL || to != NULL : from == NULL || to == NULL)
+		return FAIL_WITH(EXIT_USAGE, "specify either --from and --to, or --cancel");
 	if (!cancel && (!take_time(from, "--from", &body.from_ms) || !take_time(to, "--to", &body.to_ms)))
 		return EXIT_USAGE;
 	body.action = cancel ? ACTION(CANCEL_BACKFILL) : ACTION(BACKFILL);
@@ -79,21 +66,19 @@ int run_job_skipped(struct context *context, const struct arguments *arguments)
 	int code = find_job(context, arguments->values[0], &job);
 	if (code == 0)
 		code = need_row(context, "job", "job", job.text);
-	return code != 0 ? code : print_query(context, SKIPPED, parameters, 1);
+	return code != 0 ? code : print_query(context, SKIPPED_TIMES, parameters, 1);
 }
 
 /* A server of an earlier release lacks the tables, so an error is not reported. */
 int print_schedule(struct context *context, const struct job_ref *job)
 {
 	const char *parameters[] = {job->text};
-	struct buffer row = BUFFER_EMPTY;
-	bool periodic = query_row(context, "SELECT paused, queued FROM (" SCHEDULE_OF_JOB ")", parameters, 1, &row) ==
-	                        0 &&
-	                row.size != 0;
-	if (row_number(&row, 0) != 0)
+	struct slice row;
+	try_row(context, SQL(SCHEDULE_BACKLOG, job->text), &row);
+	if (cell_number(row, 0) != 0)
 		printf("\nThe schedule is paused. Continue with `clusterctl job resume %s`.\n", job->text);
-	if (row_number(&row, 1) != 0)
-		printf("\nScheduled times waiting for their run: %lld\n", row_number(&row, 1));
-	buffer_finish(&row);
-	return periodic ? print_part(context, "Newest skipped times", SKIPPED " LIMIT 12", parameters) : EXIT_DONE;
+	if (cell_number(row, 1) != 0)
+		printf("\nScheduled times waiting for their run: %lld\n", cell_number(row, 1));
+	return row.size != 0 ? print_part(context, "Newest skipped times", SKIPPED_TIMES " LIMIT 12", parameters)
+	                     : EXIT_DONE;
 }

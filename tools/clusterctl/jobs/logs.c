@@ -1,7 +1,8 @@
 #include "logs.h"
+#include "ask.h"
 
 #include "base/json.h"
-#include "queries/listings.h"
+#include "queries/jobs.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -12,21 +13,13 @@
 #define LOOK_MS 100     /* for more, when there was none; longer and longer, up to */
 #define LOOK_MAX_MS 500
 
-#define RUN_OF_JOB RUN_OF("CAST(?1 AS INTEGER)")
-
 int read_piece(const struct source *source, int64_t offset, uint32_t size, struct reply *ret_reply)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__ReadOutput body = CLUSTERD__WIRE__READ_OUTPUT__INIT;
 	struct context *context = source->context;
-	body.allocation = source->allocation;
-	body.node = source->node;
-	body.standard_error = source->standard_error;
-	body.offset = offset;
-	body.size = size;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_READ_OUTPUT;
-	request.read_output = &body;
-	int code = client_ask(context->client, &request, SLICE(""), ret_reply, &context->error);
+	int code = try_ask(context,
+	                   REQUEST(read_output, ReadOutput, .allocation = source->allocation, .node = source->node,
+	                           .standard_error = source->standard_error, .offset = offset, .size = size),
+	                   ret_reply);
 	if (code == 0 && ret_reply->response->body_case != CLUSTERD__WIRE__RESPONSE__BODY_OUTPUT) {
 		reply_finish(ret_reply);
 		code = error_set(&context->error, ERR_INVALID, "unexpected response from the node (expected task output)");
@@ -96,79 +89,35 @@ static int print_from(const struct source *source, int64_t offset, int64_t end)
 
 /* --- which allocation ---------------------------------------------------------------------------------------------- */
 
-/* The first row's numbers. 1: there is one; 0: none; else an error that was told, as an exit code below 0. */
-static int find_row(struct context *context, const char *sql, const char *const *parameters, size_t count,
-                    uint64_t *const *ret_numbers, size_t number_count)
+/* Sets the allocation and its node from the first row of a query, if there is one. Returns an exit code. */
+static int find_source(struct source *source, Clusterd__Wire__Request *query)
 {
-	struct reply reply;
-	struct json_iterator rows;
-	struct json_iterator cells;
-	struct slice key;
 	struct slice row;
-	struct slice cell;
-	int code = ask_query(context, sql, parameters, count, &reply);
-	if (code != 0)
-		return -code;
-	json_iterate(&rows, reply.payload);
-	bool found = json_next(&rows, &key, &row);
-	if (found) {
-		json_iterate(&cells, row);
-		for (size_t i = 0; i < number_count && json_next(&cells, &key, &cell); i++) {
-			long long number = 0;
-			json_integer(cell, 0, INT64_MAX, &number);
-			*ret_numbers[i] = (uint64_t)number;
-		}
+	int code = ask_row(source->context, query, &row);
+	if (row.size != 0) {
+		source->allocation = (uint64_t)cell_number(row, 0);
+		source->node = (uint64_t)cell_number(row, 1);
 	}
-	reply_finish(&reply);
-	return found;
+	return code;
 }
 
 static int find_task(struct source *source, const char *job, const char *task)
 {
-	const char *parameters[] = {job, task};
-	uint64_t *numbers[] = {&source->allocation, &source->node};
-	uint64_t count;
-	uint64_t *counts[] = {&count};
-	int found = find_row(source->context,
-	                     "SELECT id, node FROM allocation WHERE job = " RUN_OF_JOB " AND task = CASE ?2 WHEN ''"
-	                     " THEN (SELECT min(task) FROM allocation WHERE job = " RUN_OF_JOB ")"
-	                     " ELSE CAST(?2 AS INTEGER) END ORDER BY id DESC LIMIT 1",
-	                     parameters, 2, numbers, 2);
-	if (found != 0)
-		return found < 0 ? -found : 0;
-	found = find_row(source->context, "SELECT count FROM job WHERE id = CAST(?1 AS INTEGER)", parameters, 1, counts, 1);
-	if (found < 0)
-		return -found;
-	if (found == 0)
-		fprintf(stderr, "clusterctl: there is no job with the id %s\n", job);
-	else if (task[0] != '\0')
-		fprintf(stderr, "clusterctl: task %s of job %s has not been placed\nSee: clusterctl job status %s\n", task, job,
-		        job);
-	else
-		fprintf(stderr, "clusterctl: no task of job %s has been placed\nSee: clusterctl job status %s\n", job, job);
-	return EXIT_FAILED;
-}
-
-/* While the tasks of a build keep failing, the newest has often not written its error yet. */
-static int find_crash(struct source *source, const char *job)
-{
-	uint64_t *numbers[] = {&source->allocation, &source->node};
-	int found = find_row(source->context,
-	                     "SELECT id, node FROM allocation WHERE id = (SELECT max(id) FROM allocation"
-	                     " WHERE job = CAST(?1 AS INTEGER) AND finished_ms IS NOT NULL) AND state IN ('failed', 'completed')"
-	                     " AND NOT EXISTS (SELECT 1 FROM allocation WHERE job = CAST(?1 AS INTEGER)"
-	                     " AND finished_ms IS NULL AND healthy)",
-	                     &job, 1, numbers, 2);
-	return found < 0 ? -found : 0;
+	int code = find_source(source, SQL(NEWEST_ATTEMPT, job, task));
+	if (code != 0 || source->allocation != 0 || (code = need_row(source->context, "job", "job", job)) != 0)
+		return code;
+	if (task[0] != '\0')
+		return FAIL_WITH(EXIT_FAILED, "task %s of job %s has not been placed\nSee: clusterctl job status %s", task, job, job);
+	return FAIL_WITH(EXIT_FAILED, "no task of job %s has been placed\nSee: clusterctl job status %s", job, job);
 }
 
 int find_allocation(struct context *context, const char *id, uint64_t *ret_allocation, uint64_t *ret_node)
 {
-	uint64_t *numbers[] = {ret_allocation, ret_node};
-	int found = find_row(context, "SELECT id, node FROM allocation WHERE id = CAST(?1 AS INTEGER)", &id, 1, numbers, 2);
-	if (found == 0)
-		fprintf(stderr, "clusterctl: there is no allocation with the id %s\n", id);
-	return found < 0 ? -found : found == 0 ? EXIT_FAILED : 0;
+	struct source source = {.context = context};
+	int code = find_source(&source, SQL(ALLOCATION_NODE, id));
+	*ret_allocation = source.allocation;
+	*ret_node = source.node;
+	return code == 0 && source.allocation == 0 ? FAIL_WITH(EXIT_FAILED, "there is no allocation with the id %s", id) : code;
 }
 
 static int print_output(struct source *source, const char *follow, const char *tail)
@@ -182,8 +131,7 @@ static int print_output(struct source *source, const char *follow, const char *t
 		return report(source->context);
 	if (follow != NULL) {
 		client_end_with_reader(source->context->client);
-		if (!source->context->timeout_given) /* another node may come to lead meanwhile */
-			client_set_timeout(source->context->client, MSEC_NEVER);
+		allow_time(source->context, MSEC_NEVER); /* another node may come to lead meanwhile */
 	}
 	return print_from(source, offset, end);
 }
@@ -217,7 +165,7 @@ int run_job_logs(struct context *context, const struct arguments *arguments)
 	if (code == 0)
 		code = find_task(&source, job.text, task != NULL ? task : "");
 	if (code == 0 && flag_given(arguments, "--build") && task == NULL && !flag_given(arguments, "--follow"))
-		code = find_crash(&source, job.text);
+		code = find_source(&source, SQL(LAST_CRASH, job.text)); /* the newest task may not have written its error yet */
 	return code != 0 ? code : print_output(&source, flag_value(arguments, "--follow"), flag_value(arguments, "--tail"));
 }
 

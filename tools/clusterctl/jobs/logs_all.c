@@ -1,5 +1,6 @@
 /* `logs`, `compose logs` and `job logs --all`, which print what queries/log_merge.c gives them. */
 #include "logs.h"
+#include "ask.h"
 
 #include "parse_time.h"
 
@@ -33,14 +34,11 @@ static void print_line(const struct context *context, const struct log_query *qu
 	fwrite(out->data, 1, out->size, file);
 }
 
-static void ask(struct context *context, struct log_merge *merge, Clusterd__Wire__Request *request, bool follow)
+static void read_more(struct context *context, struct log_merge *merge, Clusterd__Wire__Request *request, bool follow)
 {
 	struct reply reply;
-	msec for_catalog = follow && !context->timeout_given ? MSEC_NEVER : context->timeout;
-	client_set_timeout(context->client,
-	                   request->body_case == CLUSTERD__WIRE__REQUEST__BODY_QUERY || context->timeout_given
-	                           ? for_catalog
-	                           : LOG_NODE_WAIT_MS);
+	bool is_query = request->body_case == CLUSTERD__WIRE__REQUEST__BODY_QUERY;
+	allow_time(context, !is_query ? LOG_NODE_WAIT_MS : follow ? MSEC_NEVER : context->timeout);
 	if (client_ask(context->client, request, SLICE(""), &reply, &context->error) != 0) {
 		log_merge_fail(merge, context->error.code, context->error.text);
 		return;
@@ -67,9 +65,9 @@ static int print_merged(struct context *context, const struct log_query *query, 
 		else if (fflush(stdout) != 0)
 			break;
 		else if (event.kind == LOG_EVENT_WARNING)
-			fprintf(stderr, "clusterctl: %s\n", event.error->text);
+			print_error("%s", event.error->text);
 		else if (event.kind == LOG_EVENT_ASK)
-			ask(context, merge, &event.request, query->follow);
+			read_more(context, merge, &event.request, query->follow);
 		else if (event.kind == LOG_EVENT_WAIT)
 			client_idle(context->client, client_clock(context->client) + LOG_POLL_MS);
 	} while (event.kind != LOG_EVENT_END && event.kind != LOG_EVENT_FAILED);
@@ -79,7 +77,7 @@ static int print_merged(struct context *context, const struct log_query *query, 
 		return report(context);
 	}
 	if (!printed && query->grep != NULL && strpbrk(query->grep, "|*[\\^$") != NULL)
-		fprintf(stderr, "clusterctl: no line matched; --grep takes plain text, not a regular expression\n");
+		print_error("no line matched; --grep takes plain text, not a regular expression");
 	return event.complete || (query->follow && query->by_task != NULL) ? EXIT_DONE : EXIT_FAILED;
 }
 
@@ -104,9 +102,7 @@ static bool take_time(const struct arguments *arguments, const char *option, mse
 	clock_gettime(CLOCK_REALTIME, &now);
 	if (text == NULL || parse_time(text, (msec)now.tv_sec * 1000 + now.tv_nsec / 1000000, ret_time))
 		return true;
-	fprintf(stderr, "clusterctl: %s takes a duration such as 2h, or a time such as \"2026-03-01 14:30\" (UTC)\n",
-	        option);
-	return false;
+	return FAIL_WITH(false, "%s takes a duration such as 2h, or a time such as \"2026-03-01 14:30\" (UTC)", option);
 }
 
 int print_chosen_logs(struct context *context, const struct arguments *arguments, const char *project,
@@ -118,8 +114,8 @@ int print_chosen_logs(struct context *context, const struct arguments *arguments
 	                          .name_count = (size_t)arguments->value_count,
 	                          .project = project,
 	                          .grep = flag_value(arguments, "--grep"),
-	                          .ignore_case = flag_value(arguments, "--ignore-case") != NULL,
-	                          .follow = flag_value(arguments, "--follow") != NULL,
+	                          .ignore_case = flag_given(arguments, "--ignore-case"),
+	                          .follow = flag_given(arguments, "--follow"),
 	                          .has_tail = tail != NULL};
 	if (!take_time(arguments, "--since", &query.since) || !take_time(arguments, "--until", &query.until) ||
 	    (tail != NULL && !parse_number(tail, "--tail", &query.tail)) ||

@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "client/request.h"
+#include "queries/workflows.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -18,11 +19,6 @@
 #define LINES_MAX 15
 #define FIRST_CHECK_MS 2000 /* for calls that no node can run; the interval then doubles */
 #define LAST_CHECK_MS 64000
-
-static const char calls_sql[] =
-	"SELECT process, count(*), sum(state = 'done'), sum(state = 'running'), sum(state = 'backoff'), "
-	"sum(state IN ('failed', 'cancelled')), max(CASE WHEN state = 'running' THEN coalesce(started_ms, called_ms) END), "
-	"max(attempts) FROM pi_call WHERE instance = CAST(?1 AS INTEGER) GROUP BY process ORDER BY min(ref)";
 
 struct screen {
 	unsigned lines; /* drawn, to be drawn over */
@@ -62,11 +58,8 @@ static void draw_process(struct screen *screen, const long long *counts, const c
 
 static void draw(struct context *context, struct screen *screen, uint64_t id)
 {
-	char id_text[24];
-	const char *parameters[1] = {id_text};
 	struct reply reply;
-	snprintf(id_text, sizeof id_text, "%" PRIu64, id);
-	if (try_ask(context, QUERY(calls_sql, parameters, 1), &reply) != 0)
+	if (try_ask(context, SQL(CALL_PROGRESS, DECIMAL(id)), &reply) != 0)
 		return;
 	screen_clear(screen);
 	fprintf(stderr, "workflow %" PRIu64 "\n", id);

@@ -7,11 +7,11 @@
 #include "base/memory.h"
 #include "wire/crypto/digest.h"
 #include "workflow/job.h"
+#include "queries/jobs.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -35,20 +35,10 @@ struct submission {
 	char **at;            /* names of nodes that have it */
 	size_t at_capacity;
 	uint32_t copies;
-	struct buffer members; /* JSON */
+	struct slice members; /* JSON */
 };
 
-static int says(const char *format, ...) __attribute__((format(printf, 1, 2)));
-static int says(const char *format, ...)
-{
-	va_list args;
-	va_start(args, format);
-	fprintf(stderr, "clusterctl: ");
-	vfprintf(stderr, format, args);
-	fputc('\n', stderr);
-	va_end(args);
-	return EXIT_FAILED;
-}
+#define says(...) FAIL_WITH(EXIT_FAILED, __VA_ARGS__)
 
 /* --- the file ------------------------------------------------------------------------------------------------------ */
 
@@ -133,21 +123,10 @@ static void node_finish(struct node *node)
 	mem_free(node->host);
 }
 
-static int ask_members(struct submission *submission)
-{
-	struct context *context = submission->context;
-	struct reply reply;
-	if (try_ask(context, REQUEST(members, Members, NO_FIELDS), &reply) != 0)
-		return report(context);
-	buffer_append_slice(&submission->members, reply.payload);
-	reply_finish(&reply);
-	return 0;
-}
-
 static void count_nodes(const struct submission *submission, uint32_t *ret_up, uint32_t *ret_voters)
 {
 	*ret_up = *ret_voters = 0;
-	JSON_EACH (row, buffer_slice(&submission->members)) {
+	JSON_EACH (row, submission->members) {
 		struct node node;
 		read_node(row, &node);
 		*ret_up += node.up;
@@ -174,7 +153,7 @@ static unsigned find_node(const struct submission *submission, const char *word,
 {
 	unsigned found = 0;
 	char digits[24];
-	JSON_EACH (row, buffer_slice(&submission->members)) {
+	JSON_EACH (row, submission->members) {
 		struct node node;
 		read_node(row, &node);
 		snprintf(digits, sizeof digits, "%lld", node.id);
@@ -298,7 +277,7 @@ static int make_copies(struct submission *submission, const char *asked)
 	count_nodes(submission, &up, &voters);
 	uint32_t needed = voters / 2 + 1;
 	for (int others = 0; others < 2; others++) {
-		JSON_EACH (row, buffer_slice(&submission->members)) {
+		JSON_EACH (row, submission->members) {
 			struct node node;
 			read_node(row, &node);
 			bool is_asked = strcmp(node.name, asked) == 0;
@@ -321,15 +300,10 @@ static int make_copies(struct submission *submission, const char *asked)
 static int send_program(struct submission *submission)
 {
 	struct context *context = submission->context;
-	struct buffer asked = BUFFER_EMPTY;
-	struct reply reply;
-	if (upload(submission) != 0 || try_ask(context, REQUEST(status, Status, NO_FIELDS), &reply) != 0)
+	struct slice status;
+	if (upload(submission) != 0 || try_json(context, REQUEST(status, Status, NO_FIELDS), &status) != 0)
 		return report(context);
-	json_get_text(reply.payload, "node", &asked);
-	reply_finish(&reply);
-	int code = make_copies(submission, buffer_string(&asked)) != 0 ? report(context) : 0;
-	buffer_finish(&asked);
-	return code;
+	return make_copies(submission, json_keep(&context->arena, json_get(status, "node"))) != 0 ? report(context) : 0;
 }
 
 /* --- the job ------------------------------------------------------------------------------------------------------- */
@@ -366,43 +340,17 @@ static int run_text(struct submission *submission, struct slice text, uint64_t *
 }
 
 /* The newest version of a name is what `job dispatch` begins, for everybody: none but of a submitted program is replaced. */
-#define SQL_OTHERS \
-	"SELECT name FROM (SELECT name, source FROM process WHERE name = ?1 ORDER BY version DESC LIMIT 1)" \
-	" WHERE source NOT LIKE '%program = {path: %'"
-
 static int check_name(struct submission *submission)
 {
-	struct reply reply;
-	const char *parameters[] = {submission->options.name};
-	int code = ask_query(submission->context, SQL_OTHERS, parameters, 1, &reply);
-	if (code != 0)
-		return code;
-	if (json_count(reply.payload) != 0)
-		code = says("%s is already registered and is not a submitted program; choose another name with --name", parameters[0]);
-	reply_finish(&reply);
+	const char *name = submission->options.name;
+	struct slice row;
+	int code = ask_row(submission->context, SQL(NAME_IS_NO_SUBMISSION, name), &row);
+	if (row.size != 0)
+		code = says("%s is already registered and is not a submitted program; choose another name with --name", name);
 	return code;
 }
 
 /* --- until it runs ------------------------------------------------------------------------------------------------- */
-
-#define SQL_BEGUN \
-	"SELECT count(DISTINCT task) FROM allocation WHERE job = CAST(?1 AS INTEGER)" \
-	" AND (started_ms IS NOT NULL OR exit_code >= 0 OR exit_signal > 0)"
-
-/* Tasks that have begun, however they have ended. */
-static int count_begun(struct submission *submission, uint64_t id, uint64_t *ret_count)
-{
-	struct reply reply;
-	char digits[24];
-	const char *parameters[] = {digits};
-	snprintf(digits, sizeof digits, "%" PRIu64, id);
-	int code = ask_query(submission->context, SQL_BEGUN, parameters, 1, &reply);
-	if (code != 0)
-		return code;
-	*ret_count = (uint64_t)json_number(json_at(json_at(reply.payload, 0), 0));
-	reply_finish(&reply);
-	return 0;
-}
 
 static int await(struct submission *submission, uint64_t id, bool running, msec deadline, struct reply *ret_reply)
 {
@@ -418,7 +366,7 @@ static int give_up(struct submission *submission, uint64_t id, uint64_t begun, m
 	if (try_ask(context, REQUEST(stop_job, StopJob, .job = id), NULL) != 0 ||
 	    await(submission, id, false, client_clock(context->client) + STOP_MS, NULL) != 0)
 		report(context);
-	says("job %" PRIu64 " did not run within %lld ms: %" PRIu64 " of its %" PRIu64 " tasks had started%s; it has been stopped\n"
+	print_error("job %" PRIu64 " did not run within %lld ms: %" PRIu64 " of its %" PRIu64 " tasks had started%s; it has been stopped\n"
 	     "See: clusterctl job status %" PRIu64,
 	     id, (long long)waited, begun, submission->options.tasks,
 	     submission->options.group != NULL ? ", not all had registered" : "", id);
@@ -438,8 +386,9 @@ static int ask_state(struct submission *submission, uint64_t id, msec deadline, 
 static int wait_until_it_runs(struct submission *submission, uint64_t id)
 {
 	struct context *context = submission->context;
-	msec wait = context->timeout_given ? context->timeout : WAIT_MS;
-	msec deadline = client_clock(context->client) + wait;
+	struct waiting waiting = {.context = context, .interval = LOOK_MS, .limit = WAIT_MS};
+	msec wait = timeout_or(context, WAIT_MS);
+	msec deadline = client_clock(context->client) + wait - waiting_time(&waiting);
 	uint64_t begun = 0;
 	interrupt_say("clusterctl: job %" PRIu64 " remains submitted and will run when capacity is available\n"
 	              "See: clusterctl job stop %" PRIu64 "\n", id, id);
@@ -449,7 +398,9 @@ static int wait_until_it_runs(struct submission *submission, uint64_t id)
 		int code = ask_state(submission, id, deadline, &reply, &state);
 		if (code != 0 && code != ERR_TIMEOUT)
 			return report(context);
-		int failed = count_begun(submission, id, &begun);
+		struct slice row;
+		int failed = ask_row(context, SQL(TASKS_BEGUN, DECIMAL(id)), &row);
+		begun = failed == 0 ? (uint64_t)cell_number(row, 0) : begun;
 		if (code == ERR_TIMEOUT)
 			return give_up(submission, id, begun, wait);
 		bool over = strcmp(state, "running") != 0;
@@ -463,9 +414,8 @@ static int wait_until_it_runs(struct submission *submission, uint64_t id)
 		reply_finish(&reply);
 		if (failed != 0 || good)
 			return failed;
-		if (client_clock(context->client) >= deadline)
+		if (wait_more(&waiting, NULL) != 0)
 			return give_up(submission, id, begun, wait);
-		client_idle(context->client, client_clock(context->client) + LOOK_MS);
 	}
 }
 
@@ -480,9 +430,7 @@ int run_submit(struct context *context, const struct arguments *arguments)
 	if (code == 0)
 		code = look_at_file(&submission);
 	if (code == 0)
-		code = need_client(context);
-	if (code == 0)
-		code = ask_members(&submission);
+		code = ask_json(context, REQUEST(members, Members, NO_FIELDS), &submission.members);
 	if (code == 0)
 		code = check_nodes(&submission, submission.options.nodes, submission.options.node_count);
 	if (code == 0)
@@ -505,7 +453,6 @@ int run_submit(struct context *context, const struct arguments *arguments)
 	for (uint32_t i = 0; i < submission.copies; i++)
 		mem_free(submission.at[i]);
 	mem_free(submission.at);
-	buffer_finish(&submission.members);
 	submit_options_finish(&submission.options);
 	return code;
 }

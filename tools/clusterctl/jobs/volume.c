@@ -11,7 +11,8 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/volume_stamp.h"
-#include "queries/listings.h"
+#include "queries/volumes.h"
+#include "queries/cluster.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -20,23 +21,15 @@
 #include <string.h>
 #include <unistd.h>
 
-#define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define ACTION VOLUME_ACTION
 #define PIECE_SIZE (1U << 20)
 #define CANCEL_SECONDS 3
 
-static const char where_sql[] =
-	"SELECT v.node, coalesce(nullif(?4, ''), v.node) AS wanted,"
-	" (SELECT max(id) FROM node WHERE name = coalesce(nullif(?4, ''), v.node) AND state = 'alive'), v.in_use,"
-	" v.node_id, iif(v.created, " VOLUME_STAMP_SQL ", '')"
-	" FROM (SELECT 1) LEFT JOIN (" VOLUME_LISTING
-	") AS v ON v.job = ?1 AND v.name = ?2 AND v.task = CAST(?3 AS INTEGER)";
-
 struct volume {
 	Clusterd__Wire__VolumeFiles files; /* its `node` is 0 if that node is not alive */
-	struct buffer home;                /* the node that the catalog names; may be empty */
-	struct buffer node;                /* the node to work on: that of --node, or else the home */
-	struct buffer stamp;               /* in the catalog; empty if the volume has not been created */
+	const char *home;                  /* the node that the catalog names; may be empty */
+	const char *node;                  /* the node to work on: that of --node, or else the home */
+	const char *stamp;                 /* in the catalog; empty if the volume has not been created */
 	uint64_t home_id;                  /* 0: the home is not alive */
 	bool in_use;
 };
@@ -46,60 +39,49 @@ typedef int volume_command(struct context *context, struct volume *volume, const
 static int with_volume(struct context *context, const struct arguments *arguments, const char *node,
                        volume_command *run)
 {
-	struct volume volume = {.files = CLUSTERD__WIRE__VOLUME_FILES__INIT};
-	struct buffer row = BUFFER_EMPTY;
-	const char *task = flag_value(arguments, "--task") != NULL ? flag_value(arguments, "--task") : "0";
-	const char *parameters[] = {arguments->values[0], arguments->values[1], task, node != NULL ? node : ""};
+	const char *job = arguments->values[0];
+	const char *name = arguments->values[1];
+	const char *task = flag_or(arguments, "--task", "0");
+	struct slice row;
 	uint64_t index;
-	if (!parse_number(task, "the task number", &index) || !check_text(parameters[0], "the job name") ||
-	    !check_text(parameters[1], "the volume name") || !check_text(parameters[3], "the node name"))
+	if (!parse_number(task, "the task number", &index) || !check_text(job, "the job name") ||
+	    !check_text(name, "the volume name") || !check_text(node, "the node name"))
 		return EXIT_USAGE;
-	if (index > UINT32_MAX) {
-		fprintf(stderr, "clusterctl: there is no task %s\n", task);
-		return EXIT_USAGE;
-	}
-	int code = need_client(context);
-	if (code == 0 && query_row(context, where_sql, parameters, 4, &row) != 0)
-		code = report(context);
-	volume.files.job = (char *)(uintptr_t)parameters[0];
-	volume.files.name = (char *)(uintptr_t)parameters[1];
-	volume.files.task = (uint32_t)index;
-	volume.files.node = (uint64_t)row_number(&row, 2);
-	volume.in_use = row_number(&row, 3) != 0;
-	volume.home_id = (uint64_t)row_number(&row, 4);
-	row_text(&row, 0, &volume.home);
-	row_text(&row, 1, &volume.node);
-	volume.files.stamp = unconst(row_text(&row, 5, &volume.stamp));
-	if (code == 0)
-		code = run(context, &volume, arguments);
-	buffer_finish(&volume.stamp);
-	buffer_finish(&volume.node);
-	buffer_finish(&volume.home);
-	buffer_finish(&row);
-	return code;
+	if (index > UINT32_MAX)
+		return FAIL_WITH(EXIT_USAGE, "there is no task %s", task);
+	int code = ask_row(context, SQL(VOLUME_WHERE, job, name, task, node), &row);
+	struct volume volume = {
+		.files = {.job = unconst(job),
+	                  .name = unconst(name),
+	                  .task = (uint32_t)index,
+	                  .node = (uint64_t)cell_number(row, 2),
+	                  .stamp = cell_text(context, row, 5)},
+		.home = cell_text(context, row, 0),
+		.node = cell_text(context, row, 1),
+		.stamp = cell_text(context, row, 5),
+		.home_id = (uint64_t)cell_number(row, 4),
+		.in_use = cell_number(row, 3) != 0,
+	};
+	return code != 0 ? code : run(context, &volume, arguments);
 }
 
 static int need_node(struct context *context, struct volume *volume)
 {
-	if (volume->files.node != 0) {
-		if (!context->timeout_given)
-			client_set_timeout(context->client, MSEC_NEVER); /* syncing or deleting many files takes long */
-		return 0;
-	}
-	if (volume->node.size == 0)
-		error_set(
-			&context->error, ERR_NOT_FOUND,
+	if (volume->files.node == 0 && volume->node[0] == '\0')
+		return FAIL_WITH(
+			EXIT_FAILED,
 			"task %u of job %s has no volume %s; see `clusterctl volume list`, or name a node with --node",
 			volume->files.task, volume->files.job, volume->files.name);
-	else
-		error_set(&context->error, ERR_NOT_FOUND,
-		          "there is no live node named %s; see `clusterctl node status`", buffer_string(&volume->node));
-	return report(context);
+	if (volume->files.node == 0)
+		return FAIL_WITH(EXIT_FAILED, "there is no live node named %s; see `clusterctl node status`",
+		                 volume->node);
+	allow_time(context, MSEC_NEVER); /* syncing or deleting many files takes long */
+	return 0;
 }
 
 static bool is_at_home(const struct volume *volume)
 {
-	return slice_equal(buffer_slice(&volume->home), buffer_slice(&volume->node));
+	return strcmp(volume->home, volume->node) == 0;
 }
 
 /* With --node, a deletion refuses the volume itself. */
@@ -121,20 +103,13 @@ static int change(struct context *context, const struct volume *volume, bool onl
 /* Returns an ERR_ code. `ret_number`: the size or the transfer's id, if the response has one. */
 static int ask_node(struct context *context, Clusterd__Wire__VolumeFiles *files, uint32_t action, long long *ret_number)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	struct reply reply;
-	struct slice number;
+	bool measures = action == ACTION(MEASURE);
+	struct slice json;
 	files->action = action;
-	request.body_case = action == ACTION(MEASURE) ? BODY(MEASURE_VOLUME) : BODY(BEGIN_VOLUME);
-	request.begin_volume = files; /* the two share a union */
-	int code = client_ask(context->client, &request, SLICE(""), &reply, &context->error);
-	if (code != 0)
-		return code;
-	if (reply.payload.size != 0 &&
-	    json_member(reply.payload, action == ACTION(MEASURE) ? SLICE("bytes") : SLICE("transfer"), &number))
-		json_integer(number, 0, INT64_MAX, ret_number);
-	reply_finish(&reply);
-	return 0;
+	int code = try_json(context, measures ? REQUEST_WITH(measure_volume, files) : REQUEST_WITH(begin_volume, files),
+	                    &json);
+	json_integer(json_get(json, measures ? "bytes" : "transfer"), 0, INT64_MAX, ret_number);
+	return code;
 }
 
 static volatile sig_atomic_t ending_signal;
@@ -167,28 +142,23 @@ static void replace_handlers(void (*from)(int), void (*to)(int))
 static int transfer(struct context *context, struct volume *volume, uint32_t action)
 {
 	static char input[PIECE_SIZE];
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__ContinueVolume body = CLUSTERD__WIRE__CONTINUE_VOLUME__INIT;
 	long long id = 0;
 	size_t size;
 	int refusal = ask_node(context, &volume->files, action, &id);
 	if (refusal != 0) {
 		int code = report(context);
 		if (refusal == ERR_CONFLICT && action == ACTION(IMPORT) && !is_at_home(volume))
-			offer("If that copy is not needed, remove it", "delete", &volume->files,
-			      buffer_string(&volume->node));
+			offer("If that copy is not needed, remove it", "delete", &volume->files, volume->node);
 		return code;
 	}
-	body.node = volume->files.node;
-	body.transfer = (uint64_t)id;
-	request.body_case = BODY(CONTINUE_VOLUME);
-	request.continue_volume = &body;
+	Clusterd__Wire__ContinueVolume body = {.node = volume->files.node, .transfer = (uint64_t)id};
+	Clusterd__Wire__Request *request = REQUEST_WITH(continue_volume, &body);
 	struct reply reply;
 	do {
 		size = action == ACTION(IMPORT) ? fread(input, 1, sizeof input, stdin) : 0;
 		if (ferror(stdin))
 			break;
-		if (client_ask(context->client, &request, (struct slice){input, size}, &reply, &context->error) != 0)
+		if (client_ask(context->client, request, (struct slice){input, size}, &reply, &context->error) != 0)
 			return report(context);
 		if (action == ACTION(EXPORT) && reply.payload.size != 0)
 			size = fwrite(reply.payload.data, 1, reply.payload.size, stdout);
@@ -198,12 +168,10 @@ static int transfer(struct context *context, struct volume *volume, uint32_t act
 	if (!ferror(stdin) && !ferror(stdout) && fflush(stdout) == 0)
 		return EXIT_DONE;
 	if (ending_signal == 0)
-		fprintf(stderr, "clusterctl: cannot %s the archive: %s\n", ferror(stdin) ? "read" : "write",
-		        strerror(errno));
+		print_error("cannot %s the archive: %s", ferror(stdin) ? "read" : "write", strerror(errno));
 	body.offset = UINT64_MAX; /* A wrong offset ends the transfer, for which a task may be waiting. */
 	client_set_timeout(context->client, (msec)CANCEL_SECONDS * 1000);
-	if (client_ask(context->client, &request, SLICE(""), &reply, &(struct error){0}) == 0)
-		reply_finish(&reply);
+	try_ask(context, request, NULL);
 	return EXIT_FAILED;
 }
 
@@ -211,15 +179,14 @@ static bool is_redirected(int file)
 {
 	if (!isatty(file))
 		return true;
-	fprintf(stderr, "clusterctl: the archive is a tar stream; redirect standard %s\n",
-	        file == STDIN_FILENO ? "input" : "output");
-	return false;
+	return FAIL_WITH(false, "the archive is a tar stream; redirect standard %s",
+	                 file == STDIN_FILENO ? "input" : "output");
 }
 
 static int export_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
 {
-	volume->files.live = flag_value(arguments, "--live") != NULL;
-	if (flag_value(arguments, "--node") != NULL) /* it asks for that copy, whatever it is */
+	volume->files.live = flag_given(arguments, "--live");
+	if (flag_given(arguments, "--node")) /* it asks for that copy, whatever it is */
 		volume->files.stamp = unconst("");
 	int code = is_redirected(STDOUT_FILENO) ? need_node(context, volume) : EXIT_USAGE;
 	if (code != 0)
@@ -237,8 +204,7 @@ static int need_destination(struct context *context, struct volume *volume)
 	int code = need_node(context, volume);
 	if (code != 0 || !volume->in_use || is_at_home(volume))
 		return code;
-	fprintf(stderr, "clusterctl: the task is running on %s; stop its job first\n", buffer_string(&volume->home));
-	return EXIT_FAILED;
+	return FAIL_WITH(EXIT_FAILED, "the task is running on %s; stop its job first", volume->home);
 }
 
 /* Whether the node that the catalog names has a directory of the volume, or cannot tell. */
@@ -253,24 +219,23 @@ static bool home_may_have_copy(struct context *context, const struct volume *vol
 
 static void name_previous_copy(struct volume *volume)
 {
-	fprintf(stderr, "The previous copy is still on %s. ", buffer_string(&volume->home));
-	offer("Remove it", "delete", &volume->files, buffer_string(&volume->home));
+	fprintf(stderr, "The previous copy is still on %s. ", volume->home);
+	offer("Remove it", "delete", &volume->files, volume->home);
 }
 
 static int adopt_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
 {
-	struct reply reply;
+	struct slice json;
 	(void)arguments;
 	volume->files.action = ACTION(ADOPT);
 	int code = need_destination(context, volume);
-	if (code != 0 || (code = ask(context, REQUEST_WITH(begin_volume, &volume->files), &reply)) != 0)
+	if (code != 0 || (code = ask_json(context, REQUEST_WITH(begin_volume, &volume->files), &json)) != 0)
 		return code;
-	volume->files.stamp = unconst(json_get_text(reply.payload, "stamp", &volume->stamp));
-	reply_finish(&reply);
-	code = change(context, volume, false, buffer_string(&volume->node));
+	volume->files.stamp = json_keep(&context->arena, json_get(json, "stamp"));
+	code = change(context, volume, false, volume->node);
 	if (code == 0)
 		recover_accept_volume(context, volume->files.job, volume->files.name, volume->files.task);
-	if (code == 0 && volume->home.size != 0 && !is_at_home(volume) && home_may_have_copy(context, volume))
+	if (code == 0 && volume->home[0] != '\0' && !is_at_home(volume) && home_may_have_copy(context, volume))
 		name_previous_copy(volume);
 	return code;
 }
@@ -281,72 +246,70 @@ static int import_volume(struct context *context, struct volume *volume, const s
 	if (code == 0)
 		code = transfer(context, volume, ACTION(IMPORT));
 	/* The stamp may have changed meanwhile. */
-	return code != 0 ? code : with_volume(context, arguments, buffer_string(&volume->node), adopt_volume);
+	return code != 0 ? code : with_volume(context, arguments, volume->node, adopt_volume);
 }
 
 /* Asks a node for the directories of a job's volumes, or of all if `job` is empty. Returns an ERR_ code. */
-static int ask_directories(struct context *context, uint64_t node, const char *job, struct reply *ret_reply)
+static int ask_directories(struct context *context, uint64_t node, const char *job, struct slice *ret_list)
 {
-	return try_ask(context, REQUEST(measure_volume, VolumeFiles, .node = node, .job = unconst(job)), ret_reply);
+	return try_json(context, REQUEST(measure_volume, VolumeFiles, .node = node, .job = unconst(job)), ret_list);
+}
+
+/* What the node with this id has of the volume. Returns an ERR_ code. */
+static int judge_copy(struct context *context, const struct volume *volume, uint64_t node,
+                      enum volume_verdict *ret_verdict)
+{
+	struct slice list;
+	int code = ask_directories(context, node, volume->files.job, &list);
+	if (code != 0)
+		return code;
+	const struct volume_copy copy = volume_copy_find(list, volume->files.name, volume->files.task);
+	*ret_verdict = volume_judge(volume_stamp_parse(slice_of(volume->stamp)).versions[0], &copy);
+	return 0;
 }
 
 /* No copy is deleted while it is unclear which one is the volume. `is_spare`: the command names a copy with --node. */
 static int need_intact_volume(struct context *context, struct volume *volume, bool is_spare)
 {
-	const char *node = buffer_string(&volume->node);
-	const char *fault = "cannot be reached";
+	const Clusterd__Wire__VolumeFiles *files = &volume->files;
 	enum volume_verdict verdict = VOLUME_MISSING;
-	struct reply reply;
-	if (volume->home.size == 0 || (!is_spare && (volume->home_id == 0 || volume->stamp.size == 0)))
+	if (volume->home[0] == '\0' || (!is_spare && (volume->home_id == 0 || volume->stamp[0] == '\0')))
 		return 0;
-	if (volume->home_id != 0 && ask_directories(context, volume->home_id, volume->files.job, &reply) == 0) {
-		const struct volume_copy copy = volume_copy_find(reply.payload, volume->files.name, volume->files.task);
-		verdict = volume_judge(volume_stamp_parse(buffer_slice(&volume->stamp)).versions[0], &copy);
-		fault = "has no directory of it";
-		reply_finish(&reply);
-	} else if (!is_spare) {
+	bool answers = volume->home_id != 0 && judge_copy(context, volume, volume->home_id, &verdict) == 0;
+	if (!answers && !is_spare)
 		return report(context);
-	}
 	if (verdict != VOLUME_CURRENT && verdict != VOLUME_MISSING)
-		error_set(&context->error, ERR_CONFLICT,
-		          "nothing was deleted, because the directory on %s %s; " VOLUME_DOUBT_REMEDY,
-		          buffer_string(&volume->home), volume_verdict_text(verdict));
-	else if (is_spare && is_at_home(volume))
-		error_set(
-			&context->error, ERR_CONFLICT,
+		return FAIL_WITH(EXIT_FAILED,
+		                 "nothing was deleted, because the directory on %s %s; " VOLUME_DOUBT_REMEDY,
+		                 volume->home, volume_verdict_text(verdict));
+	if (is_spare && is_at_home(volume))
+		return FAIL_WITH(
+			EXIT_FAILED,
 			"the directory on %s is the volume itself, not an old copy; to delete the volume, omit --node",
-			node);
-	else if (is_spare && verdict == VOLUME_MISSING)
-		error_set(&context->error, ERR_CONFLICT,
-		          "the copy on %s may be the only one, because the volume's node %s %s; keep it with "
-		          "`clusterctl volume adopt %s %s --task %u --node %s`, or give the volume up with "
-		          "`clusterctl volume forget` first",
-		          node, buffer_string(&volume->home), fault, volume->files.job, volume->files.name,
-		          volume->files.task, node);
-	else
-		return 0;
-	return report(context);
+			volume->node);
+	if (is_spare && verdict == VOLUME_MISSING)
+		return FAIL_WITH(EXIT_FAILED,
+		                 "the copy on %s may be the only one, because the volume's node %s %s; keep it with "
+		                 "`clusterctl volume adopt %s %s --task %u --node %s`, or give the volume up with "
+		                 "`clusterctl volume forget` first",
+		                 volume->node, volume->home, answers ? "has no directory of it" : "cannot be reached",
+		                 files->job, files->name, files->task, volume->node);
+	return 0;
 }
 
 /* The catalog keeps the volume, which is then missing. */
 static int delete_doubtful_copy(struct context *context, struct volume *volume)
 {
-	struct reply reply;
+	enum volume_verdict verdict = VOLUME_MISSING;
 	int code = need_node(context, volume);
 	if (code != 0)
 		return code;
-	if (ask_directories(context, volume->files.node, volume->files.job, &reply) != 0)
+	if (judge_copy(context, volume, volume->files.node, &verdict) != 0)
 		return report(context);
-	const struct volume_copy copy = volume_copy_find(reply.payload, volume->files.name, volume->files.task);
-	reply_finish(&reply);
-	if (!is_at_home(volume) ||
-	    volume_judge(volume_stamp_parse(buffer_slice(&volume->stamp)).versions[0], &copy) == VOLUME_CURRENT)
-		error_set(&context->error, ERR_CONFLICT,
-		          "the directory on %s is not in doubt; see `clusterctl volume list`",
-		          buffer_string(&volume->node));
-	else if (ask_node(context, &volume->files, ACTION(DELETE), &(long long){0}) == 0)
-		return EXIT_DONE;
-	return report(context);
+	if (!is_at_home(volume) || verdict == VOLUME_CURRENT)
+		return FAIL_WITH(EXIT_FAILED, "the directory on %s is not in doubt; see `clusterctl volume list`",
+		                 volume->node);
+	return ask_node(context, &volume->files, ACTION(DELETE), &(long long){0}) == 0 ? EXIT_DONE : report(context);
 }
 
 /* The catalog changes only if the node could delete the files (daemon/services/volume_service.c). */
@@ -364,9 +327,9 @@ static int give_up(struct context *context, struct volume *volume)
 static int delete_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
 {
 	long long unused;
-	if (flag_value(arguments, "--in-doubt") != NULL)
+	if (flag_given(arguments, "--in-doubt"))
 		return delete_doubtful_copy(context, volume);
-	int code = need_intact_volume(context, volume, flag_value(arguments, "--node") != NULL);
+	int code = need_intact_volume(context, volume, flag_given(arguments, "--node"));
 	if (code == 0)
 		code = need_node(context, volume);
 	if (code == 0 && is_at_home(volume))
@@ -379,8 +342,7 @@ static int delete_volume(struct context *context, struct volume *volume, const s
 		return EXIT_DONE;
 	code = report(context);
 	if (is_at_home(volume))
-		offer("The volume is no longer listed. Delete its files", "delete", &volume->files,
-		      buffer_string(&volume->node));
+		offer("The volume is no longer listed. Delete its files", "delete", &volume->files, volume->node);
 	return code;
 }
 
@@ -397,70 +359,58 @@ static int forget_volume(struct context *context, struct volume *volume, const s
 
 uint64_t volume_own_node(struct context *context)
 {
-	struct reply reply;
-	if (try_ask(context,
-	            REQUEST(prepare_volume, VolumeFiles, .action = ACTION(FIND_PATH), .host_path = unconst("/")),
-	            &reply) != 0)
-		return 0;
-	uint64_t id = (uint64_t)json_get_number(reply.payload, "node");
-	reply_finish(&reply);
-	return id;
+	struct slice json;
+	try_json(context, REQUEST(prepare_volume, VolumeFiles, .action = ACTION(FIND_PATH), .host_path = unconst("/")),
+	         &json);
+	return (uint64_t)json_get_number(json, "node");
 }
 
 /* As with Docker, it is not an error if the volume exists. */
 int run_volume_create(struct context *context, const struct arguments *arguments)
 {
-	static const char sql[] = "SELECT coalesce((SELECT node FROM volume WHERE job = 'all-jobs' AND name = ?1),"
-				  " (SELECT name FROM node WHERE id = CAST(?2 AS INTEGER)))";
+	const char *name = arguments->values[0];
 	const char *node = flag_value(arguments, "--node");
-	struct buffer row = BUFFER_EMPTY;
-	struct buffer name = BUFFER_EMPTY;
-	if (!check_text(arguments->values[0], "the volume name") ||
-	    (node != NULL && !check_text(node, "the node name")))
+	if (!check_text(name, "the volume name") || (node != NULL && !check_text(node, "the node name")))
 		return EXIT_USAGE;
 	int code = need_client(context);
 	if (code == 0 && node == NULL) {
+		struct slice row = {0};
 		uint64_t own = volume_own_node(context);
-		buffer_format(&name, "%llu", (unsigned long long)own);
-		const char *parameters[] = {arguments->values[0], buffer_string(&name)};
-		code = own != 0 && query_row(context, sql, parameters, 2, &row) == 0 ? 0 : report(context);
-		node = row_text(&row, 0, &name);
+		code = own != 0 ? ask_row(context, SQL(VOLUME_NODE_OR_DEFAULT, name, DECIMAL(own)), &row)
+		                : report(context);
+		node = cell_text(context, row, 0);
 	}
 	if (code == 0)
 		code = ask(context,
-		           REQUEST(create_volume, ChangeVolume, .name = unconst(arguments->values[0]),
-		                   .move_to = unconst(node)),
-		           NULL);
+		           REQUEST(create_volume, ChangeVolume, .name = unconst(name), .move_to = unconst(node)), NULL);
 	if (code == 0)
-		fprintf(stderr, "The volume %s is on %s.\n", arguments->values[0], node);
-	buffer_finish(&name);
-	buffer_finish(&row);
+		fprintf(stderr, "The volume %s is on %s.\n", name, node);
 	return code;
 }
 
 int run_volume_export(struct context *context, const struct arguments *arguments)
 {
-	return with_volume(context, arguments, flag_value(arguments, "--node"), export_volume);
+	return with_volume(context, arguments, flag_or(arguments, "--node", ""), export_volume);
 }
 
 int run_volume_import(struct context *context, const struct arguments *arguments)
 {
-	return with_volume(context, arguments, flag_value(arguments, "--node"), import_volume);
+	return with_volume(context, arguments, flag_or(arguments, "--node", ""), import_volume);
 }
 
 int run_volume_adopt(struct context *context, const struct arguments *arguments)
 {
-	return with_volume(context, arguments, flag_value(arguments, "--node"), adopt_volume);
+	return with_volume(context, arguments, flag_or(arguments, "--node", ""), adopt_volume);
 }
 
 int run_volume_delete(struct context *context, const struct arguments *arguments)
 {
-	return with_volume(context, arguments, flag_value(arguments, "--node"), delete_volume);
+	return with_volume(context, arguments, flag_or(arguments, "--node", ""), delete_volume);
 }
 
 int run_volume_forget(struct context *context, const struct arguments *arguments)
 {
-	return with_volume(context, arguments, NULL, forget_volume);
+	return with_volume(context, arguments, "", forget_volume);
 }
 
 /* A line of `volume list`: a volume of the catalog, a directory on a node, or both. */
@@ -491,22 +441,6 @@ static struct listed *add_listed(struct listing *listing, struct slice object, c
 	listed->files.task = (uint32_t)json_get_number(object, "task");
 	listed->files.node = node_id;
 	return listed;
-}
-
-/* A node that does not answer adds nothing. Its volumes are then shown as unreachable. */
-static void add_directories(struct context *context, struct listing *listing, const char *job, struct slice node)
-{
-	uint64_t id = (uint64_t)json_get_number(node, "id");
-	const char *name = json_keep(&listing->arena, json_get(node, "name"));
-	struct json_iterator entries;
-	struct slice key;
-	struct slice entry;
-	struct reply reply;
-	if (ask_directories(context, id, job, &reply) != 0)
-		return;
-	for (json_iterate(&entries, reply.payload); json_next(&entries, &key, &entry);)
-		add_listed(listing, entry, name, id)->copy = volume_copy_parse(entry);
-	reply_finish(&reply);
 }
 
 static int by_directory(const struct listed *a, const struct listed *b)
@@ -575,40 +509,17 @@ static void print_listing(struct context *context, struct listing *listing)
 	buffer_finish(&list);
 }
 
-/* The rows have the one column of the query, a JSON object. They are copied, because a reply does not outlast the next request. */
-static int query_objects(struct context *context, struct listing *listing, const char *sql, const char *job,
-                         struct json_iterator *ret_rows)
-{
-	struct reply reply;
-	int code = ask_query(context, sql, &job, job != NULL, &reply);
-	if (code != 0)
-		return code;
-	json_iterate(ret_rows, slice_of(arena_string(&listing->arena, reply.payload)));
-	reply_finish(&reply);
-	return 0;
-}
-
-static bool next_object(struct listing *listing, struct json_iterator *rows, struct slice *ret_object)
-{
-	struct json_iterator cells;
-	struct slice key;
-	struct slice value;
-	if (!json_next(rows, &key, &value))
-		return false;
-	json_iterate(&cells, value);
-	*ret_object = json_next(&cells, &key, &value) ? slice_of(json_keep(&listing->arena, value)) : SLICE("{}");
-	return true;
-}
-
+/* A node that does not answer adds nothing. Its volumes are then shown as unreachable. */
 static int add_all_directories(struct context *context, struct listing *listing, const char *job)
 {
-	static const char sql[] =
-		"SELECT json_object('id', max(id), 'name', name) FROM node WHERE state = 'alive' GROUP BY name";
-	struct json_iterator rows;
-	struct slice row;
-	int code = query_objects(context, listing, sql, NULL, &rows);
-	while (code == 0 && next_object(listing, &rows, &row))
-		add_directories(context, listing, job, row);
+	struct slice nodes, list;
+	int code = ask_json(context, SQL(LIVE_NODES), &nodes);
+	JSON_EACH (node, nodes) {
+		uint64_t id = (uint64_t)cell_number(node, 0);
+		ask_directories(context, id, job, &list);
+		JSON_EACH (entry, list)
+			add_listed(listing, entry, cell_text(context, node, 1), id)->copy = volume_copy_parse(entry);
+	}
 	return code;
 }
 
@@ -640,16 +551,12 @@ int volume_name_copies(struct context *context, const char *job, const char *nam
 
 int run_volume_list(struct context *context, const struct arguments *arguments)
 {
-	static const char volumes_sql[] =
-		"SELECT json_object('job', job, 'name', name, 'task', task, 'node', node, 'id', coalesce(node_id, 0),"
-		" 'in_use', in_use, 'created', created, 'stamp', " VOLUME_STAMP_SQL ") FROM (" VOLUME_LISTING
-		") AS v WHERE ?1 IN ('', job)";
 	const char *job = arguments->value_count > 0 ? arguments->values[0] : "";
 	struct listing listing = {0};
-	struct json_iterator rows;
-	struct slice row;
-	int code = query_objects(context, &listing, volumes_sql, job, &rows);
-	while (code == 0 && next_object(&listing, &rows, &row)) {
+	struct slice rows;
+	int code = ask_json(context, SQL(VOLUME_OBJECTS, job), &rows);
+	JSON_EACH (cells, rows) {
+		struct slice row = slice_of(cell_text(context, cells, 0));
 		struct listed *listed = add_listed(&listing, row, json_keep(&listing.arena, json_get(row, "node")),
 		                                   (uint64_t)json_get_number(row, "id"));
 		listed->current = true;
@@ -669,13 +576,7 @@ int run_volume_list(struct context *context, const struct arguments *arguments)
 /* A server of an earlier release lacks the table, so an error is not reported. */
 int print_volumes(struct context *context, const struct job_ref *job)
 {
-	static const char sql[] = "SELECT v.name, iif(v.job = j.name, v.task, 'shared') AS task, v.node FROM job AS j"
-				  " JOIN volume AS v ON v.job IN (j.name, 'all-jobs') WHERE j.id = CAST(?1 AS INTEGER)"
-				  " AND (v.job = j.name OR " VOLUME_IS_SHARED_BY(
-					  "j.version") ") ORDER BY v.task, v.name LIMIT 40";
-	const char *parameters[] = {job->text};
-	struct buffer row = BUFFER_EMPTY;
-	bool any = query_row(context, sql, parameters, 1, &row) == 0 && row.size != 0;
-	buffer_finish(&row);
-	return any ? print_part(context, "Volumes", sql, parameters) : EXIT_DONE;
+	struct slice row;
+	try_row(context, SQL(VOLUMES_OF_JOB, job->text), &row);
+	return row.size != 0 ? print_part(context, "Volumes", VOLUMES_OF_JOB, (const char *[]){job->text}) : EXIT_DONE;
 }

@@ -5,7 +5,7 @@
 #include "job_query.h"
 
 #include "base/volume_stamp.h"
-#include "queries/listings.h"
+#include "queries/volumes.h"
 
 void volume_name_displaced(struct slice response, const char *volume)
 {
@@ -20,34 +20,25 @@ void volume_name_displaced(struct slice response, const char *volume)
 
 int run_volume_put_back(struct context *context, const struct arguments *arguments)
 {
-	static const char sql[] = "SELECT node_id, " VOLUME_STAMP_SQL " FROM (" VOLUME_LISTING
-				  ") AS v WHERE job = 'all-jobs' AND name = ?1";
 	const char *name = arguments->values[0];
-	struct buffer row = BUFFER_EMPTY;
-	struct buffer stamp = BUFFER_EMPTY;
-	struct reply reply;
-	int code = check_text(name, "the volume name") && check_text(arguments->values[1], "the copy's name")
-	                   ? need_client(context)
-	                   : EXIT_USAGE;
+	struct slice row, json;
+	if (!check_text(name, "the volume name") || !check_text(arguments->values[1], "the copy's name"))
+		return EXIT_USAGE;
+	int code = ask_row(context, SQL(SHARED_VOLUME_LOCATION, name), &row);
 	if (code != 0)
 		return code;
-	if ((code = query_row(context, sql, &name, 1, &row)) == 0 && row_number(&row, 0) == 0)
-		code = error_set(&context->error, ERR_NOT_FOUND,
-		                 "no live node has a shared volume %s; see `clusterctl volume list`", name);
-	client_set_timeout(context->client, context->timeout_given ? context->timeout : MSEC_NEVER);
-	if (code == 0)
-		code = try_ask(context,
-		               REQUEST(begin_volume, VolumeFiles, .node = (uint64_t)row_number(&row, 0),
-		                       .job = unconst("all-jobs"), .name = unconst(name),
-		                       .action = VOLUME_ACTION(IMPORT), .other = unconst(arguments->values[1]),
-		                       .stamp = unconst(row_text(&row, 1, &stamp))),
-		               &reply);
-	buffer_finish(&stamp);
-	buffer_finish(&row);
+	if (cell_number(row, 0) == 0)
+		return FAIL_WITH(EXIT_FAILED, "no live node has a shared volume %s; see `clusterctl volume list`",
+		                 name);
+	allow_time(context, MSEC_NEVER);
+	code = ask_json(context,
+	                REQUEST(begin_volume, VolumeFiles, .node = (uint64_t)cell_number(row, 0),
+	                        .job = unconst("all-jobs"), .name = unconst(name), .action = VOLUME_ACTION(IMPORT),
+	                        .other = unconst(arguments->values[1]), .stamp = cell_text(context, row, 1)),
+	                &json);
 	if (code != 0)
-		return report(context);
-	volume_name_displaced(reply.payload, name);
-	reply_finish(&reply);
+		return code;
+	volume_name_displaced(json, name);
 	fprintf(stderr, "The files are back. Restart the tasks that must read them again.\n");
 	return EXIT_DONE;
 }

@@ -183,7 +183,7 @@ static int add(struct context *context, const struct arguments *arguments, struc
 {
 	struct arena *arena = &context->arena;
 	const char *target = arguments->values[0];
-	bool print = flag_value(arguments, "--print") != NULL;
+	bool print = flag_given(arguments, "--print");
 	const char *host = NULL;
 	const char *join = "";
 	const char *names = "";
@@ -215,10 +215,10 @@ static int add(struct context *context, const struct arguments *arguments, struc
 		"cluster_version", status_text(arena, &report, "version"), "join", join, "names_in_use", names, "host", host,
 		"names_of_members", member_names(arena, &report),
 		"reached", json_keep(arena, json_get(json_get(report.json, "reached"), "node")),
-		"replace", flag_value(arguments, "--replace") != NULL ? "yes" : "",
+		"replace", flag_given(arguments, "--replace") ? "yes" : "",
 		"name", flag_value(arguments, "--name"), "advertise", flag_value(arguments, "--advertise"),
-		"root", flag_value(arguments, "--root") != NULL ? "yes" : "",
-		"https", flag_value(arguments, "--https") != NULL ? "yes" : "", NULL};
+		"root", flag_given(arguments, "--root") ? "yes" : "",
+		"https", flag_given(arguments, "--https") ? "yes" : "", NULL};
 	/* clang-format on */
 	struct remote_call call = {settings, script_add, slice_of(report.rest), package};
 	if (print)
@@ -250,7 +250,7 @@ static int recover(struct context *context, const struct arguments *arguments, s
 	    read_option(context, arguments, "--password-file", &password) ||
 	    read_option(context, arguments, "--env-file", &variables) || remote_host(context, target, &host, NULL))
 		return EXIT_USAGE;
-	if (flag_value(arguments, "--repository") == NULL || flag_value(arguments, "--repository")[0] == '\0' ||
+	if (!flag_given(arguments, "--repository") || flag_value(arguments, "--repository")[0] == '\0' ||
 	    password[0] == '\0')
 		return FAIL_WITH(EXIT_USAGE, "give --repository, and its password with --password-file");
 	struct remote_report report = ask_member(context, saved, target, NULL);
@@ -262,9 +262,9 @@ static int recover(struct context *context, const struct arguments *arguments, s
 		"repository", flag_value(arguments, "--repository"), "password", password, "variables", variables,
 		"backup", arguments->value_count > 1 ? arguments->values[1] : "", "heir", flag_value(arguments, "--node"),
 		"name", flag_value(arguments, "--name"), "advertise", flag_value(arguments, "--advertise"),
-		"paused", flag_value(arguments, "--paused") != NULL ? "yes" : "",
-		"root", flag_value(arguments, "--root") != NULL ? "yes" : "",
-		"https", flag_value(arguments, "--https") != NULL ? "yes" : "", NULL};
+		"paused", flag_given(arguments, "--paused") ? "yes" : "",
+		"root", flag_given(arguments, "--root") ? "yes" : "",
+		"https", flag_given(arguments, "--https") ? "yes" : "", NULL};
 	/* clang-format on */
 	int code = remote_run(context, target, &(struct remote_call){settings, script_add, slice_of(secret), package},
 	                      &report);
@@ -435,7 +435,7 @@ int run_machine_upgrade(struct context *context, const struct arguments *argumen
 	struct saved_context saved = {.fields = {[SAVED_MACHINES] = "", [SAVED_CLUSTER] = ""}};
 	struct package package = {BUFFER_EMPTY, BUFFER_EMPTY};
 	struct remote_report report = {0};
-	if (flag_value(arguments, "--package") == NULL)
+	if (!flag_given(arguments, "--package"))
 		return FAIL_WITH(EXIT_USAGE, "name the new Debian package with --package FILE");
 	int code = context->context_name != NULL ? load_context(context, false, &saved) : EXIT_DONE;
 	if (code != 0)

@@ -1,5 +1,6 @@
 /* Runs a script on a machine; see remote.h. */
 #include "remote.h"
+#include "ask.h"
 
 #include "base/json_reader.h"
 #include "net/secret_file.h"
@@ -44,8 +45,7 @@ int remote_host(struct context *context, const char *target, const char **ret_ho
 const char *remote_script(struct context *context, const struct remote_call *call)
 {
 	struct buffer text = BUFFER_EMPTY;
-	buffer_format(&text, "#!/bin/sh\npatience=%" PRId64 "ms\n",
-	              context->timeout_given ? context->timeout : PATIENCE_MS);
+	buffer_format(&text, "#!/bin/sh\npatience=%" PRId64 "ms\n", timeout_or(context, PATIENCE_MS));
 	for (const char *const *setting = call->settings; setting != NULL && *setting != NULL; setting += 2) {
 		buffer_format(&text, "%s='", setting[0]);
 		for (const char *at = setting[1]; at != NULL && *at != '\0'; at++)

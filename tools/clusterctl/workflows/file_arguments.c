@@ -132,8 +132,7 @@ int upload_arguments(struct context *context, const char *name, uint32_t version
 		*json = slice_of(replaced[count]);
 	}
 	/* The response comes when the files have been copied to other servers, which takes as long as it takes. */
-	if (!context->timeout_given)
-		client_set_timeout(context->client, MSEC_NEVER);
+	allow_time(context, MSEC_NEVER);
 	return code;
 }
 
@@ -260,13 +259,12 @@ static int save_result(struct context *context, struct slice row, const char *di
 	struct buffer name = BUFFER_EMPTY;
 	struct buffer result = BUFFER_EMPTY;
 	struct slice arguments, shape;
-	long long version = json_number(json_at(row, 1));
+	long long version = cell_number(row, 1);
 	json_text(json_at(row, 0), &name);
 	json_text(json_at(row, 2), &result);
 	int code = ask_file_shapes(context, buffer_string(&name), (uint32_t)version, &arena, &arguments, &shape);
 	if (code == 0 && shape.size == 0)
-		fprintf(stderr, "clusterctl: the result of %s has no File, so nothing was downloaded\n",
-		        buffer_string(&name));
+		print_error("the result of %s has no File, so nothing was downloaded", buffer_string(&name));
 	if (code == 0 && json_check(buffer_slice(&result), NULL) == 0)
 		code = stored_values_map(shape, buffer_slice(&result), save_value, save_directory, &saving, NULL);
 	HASH_CLEAR(hh, saving.names);
@@ -278,23 +276,18 @@ static int save_result(struct context *context, struct slice row, const char *di
 
 int await_end_with_files(struct context *context, uint64_t id, const char *directory)
 {
-	struct reply reply;
-	char digits[24];
+	struct slice row;
 	if (directory != NULL && make_directories(directory, &context->error) != 0)
 		return report(context);
 	int code = await_end(context, id);
 	if (code != EXIT_DONE || directory == NULL)
 		return code;
 	fflush(stdout);
-	snprintf(digits, sizeof digits, "%" PRIu64, id);
-	code = ask_query(context, SQL_INSTANCE_RESULT, &(const char *){digits}, 1, &reply);
-	if (code != EXIT_DONE)
+	if ((code = ask_row(context, SQL(SQL_INSTANCE_RESULT, DECIMAL(id)), &row)) != EXIT_DONE)
 		return code;
-	code = json_count(reply.payload) != 0
-	               ? save_result(context, json_at(reply.payload, 0), directory)
-	               : error_set(&context->error, ERR_NOT_FOUND, "workflow %s is no longer retained", digits);
-	reply_finish(&reply);
-	return code != 0 ? report(context) : EXIT_DONE;
+	if (row.size == 0)
+		return FAIL_WITH(EXIT_FAILED, "workflow %" PRIu64 " is no longer retained", id);
+	return save_result(context, row, directory) != 0 ? report(context) : EXIT_DONE;
 }
 
 /* ---- Commands ---- */
@@ -319,10 +312,8 @@ int run_file_get(struct context *context, const struct arguments *arguments)
 	const char *path = arguments->value_count > 1 ? arguments->values[1] : NULL;
 	for (size_t i = 0; i < FILE_HASH_SIZE && arguments->values[0][i] != '\0'; i++)
 		hash[i] = (char)tolower((unsigned char)arguments->values[0][i]);
-	if (path != NULL && lstat(path, &status) == 0 && !S_ISREG(status.st_mode)) {
-		fprintf(stderr, "clusterctl: %s is not a regular file; omit PATH to write to standard output\n", path);
-		return EXIT_USAGE;
-	}
+	if (path != NULL && lstat(path, &status) == 0 && !S_ISREG(status.st_mode))
+		return FAIL_WITH(EXIT_USAGE, "%s is not a regular file; omit PATH to write to standard output", path);
 	int code = need_client(context);
 	if (code != 0)
 		return code;

@@ -2,11 +2,11 @@
 
 #include "ask.h"
 #include "files.h"
-#include "jobs/job_query.h"
 
 #include "base/memory.h"
 #include "wire/content.h"
 #include "workflow/registry.h"
+#include "queries/cluster.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -166,11 +166,9 @@ static int leave_to_node(const struct parcel *parcel, bool is_named_file, int co
 
 int cluster_has_feature(struct context *context, int feature)
 {
-	struct buffer row = BUFFER_EMPTY;
-	int code = query_row(context, "SELECT value FROM meta WHERE key = 'machine_version'", NULL, 0, &row);
-	code = code != 0 ? code : row_number(&row, 0) >= feature;
-	buffer_finish(&row);
-	return code;
+	struct slice row;
+	int code = try_row(context, SQL(META_VALUE, "machine_version"), &row);
+	return code != 0 ? code : cell_number(row, 0) >= feature;
 }
 
 static void choose_entry(struct parcel *parcel, const struct pack_entry *entry, bool is_named)

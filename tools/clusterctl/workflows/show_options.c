@@ -1,7 +1,7 @@
 /* Reads and prints the labels, the deadline, the origin and the build of an instance. A server of an earlier release has none. */
 #include "show_options.h"
+#include "ask.h"
 
-#include "jobs/job_query.h"
 #include "timeline.h"
 #include "workflow_filter.h"
 
@@ -11,74 +11,46 @@
 
 #include <inttypes.h>
 
-static void read_row(struct slice row, struct instance_options *options)
+static void write_text(struct json_writer *json, const char *key, const char *text)
 {
-	json_text(json_at(row, 0), &options->labels);
-	options->deadline_ms = json_number(json_at(row, 1));
-	options->forked_from = json_number(json_at(row, 2));
-	json_text(json_at(row, 3), &options->build);
-	json_text(json_at(row, 4), &options->refusal);
-}
-
-void instance_options_finish(struct instance_options *options)
-{
-	buffer_finish(&options->labels);
-	buffer_finish(&options->build);
-	buffer_finish(&options->refusal);
-	buffer_finish(&options->moves);
-	buffer_finish(&options->moves_text);
-}
-
-static void write_text(struct json_writer *json, const char *key, const struct buffer *text)
-{
-	if (text->size != 0)
-		json_write_slice(json, key, buffer_slice(text));
-	else
-		json_write_null(json, key);
-}
-
-/* A server of release 0.4 does not know this statement, and refuses it to an `app` token. */
-static int load_moves(struct context *context, const char *id, struct instance_options *options)
-{
-	struct buffer row = BUFFER_EMPTY;
-	int code = query_row(context, SQL_MOVES, &id, 1, &row);
-	if (code == 0) {
-		row_text(&row, 0, &options->moves);
-		row_text(&row, 1, &options->moves_text);
-	}
-	buffer_finish(&row);
-	return code == 0 || code == ERR_DENIED ? 0 : report(context);
+	json_write_string(json, key, text[0] != '\0' ? text : NULL);
 }
 
 int instance_options_load(struct context *context, uint64_t id, struct instance_options *ret_options)
 {
-	struct reply reply;
-	char text[24];
+	struct slice row = {0}, moves = {0};
 	bool has_tables = false;
-	*ret_options = (struct instance_options){0};
-	buffer_append_string(&ret_options->labels, "{}");
-	snprintf(text, sizeof text, "%" PRIu64, id);
 	int code = ask_has_labels(context, &has_tables);
-	if (code != 0 || !has_tables ||
-	    (code = ask_query(context, SQL_INSTANCE_OPTIONS, (const char *[]){text}, 1, &reply)) != 0)
-		return code;
-	if (json_count(reply.payload) != 0)
-		read_row(json_at(reply.payload, 0), ret_options);
-	reply_finish(&reply);
-	return ret_options->build.size != 0 ? load_moves(context, text, ret_options) : 0;
+	if (has_tables)
+		code = ask_row(context, SQL(SQL_INSTANCE_OPTIONS, DECIMAL(id)), &row);
+	const char *build = cell_text(context, row, 3);
+	/* A server of release 0.4 does not know this statement, and refuses it to an `app` token. */
+	if (build[0] != '\0' && try_row(context, SQL(SQL_MOVES, DECIMAL(id)), &moves) != 0 &&
+	    context->error.code != ERR_DENIED)
+		code = report(context);
+	*ret_options = (struct instance_options){
+		.labels = row.size != 0 ? cell_text(context, row, 0) : "{}",
+		.deadline_ms = cell_number(row, 1),
+		.forked_from = cell_number(row, 2),
+		.build = build,
+		.refusal = cell_text(context, row, 4),
+		.moves = moves.size != 0 ? cell_text(context, moves, 0) : "[]",
+		.moves_text = cell_text(context, moves, 1),
+	};
+	return code;
 }
 
 void instance_options_write(const struct instance_options *options, struct json_writer *json)
 {
-	json_write_raw(json, "labels", buffer_slice(&options->labels));
+	json_write_raw(json, "labels", slice_of(options->labels));
 	timeline_write_time(json, "deadline_ms", options->deadline_ms);
 	if (options->forked_from != 0)
 		json_write_int(json, "forked_from", options->forked_from);
 	else
 		json_write_null(json, "forked_from");
-	write_text(json, "build", &options->build);
-	json_write_raw(json, "moves", options->moves.size != 0 ? buffer_slice(&options->moves) : SLICE("[]"));
-	write_text(json, "not_moved", &options->refusal);
+	write_text(json, "build", options->build);
+	json_write_raw(json, "moves", slice_of(options->moves));
+	write_text(json, "not_moved", options->refusal);
 }
 
 static int append_label(void *context, struct slice name, struct slice value)
@@ -92,7 +64,7 @@ size_t instance_options_add(const struct instance_options *options, const char *
 {
 	struct buffer text = BUFFER_EMPTY;
 	size_t count = 0;
-	labels_each(buffer_slice(&options->labels), append_label, &text);
+	labels_each(slice_of(options->labels), append_label, &text);
 	if (text.size != 0) {
 		columns[count++] = "labels";
 		json_write_slice(row, NULL, buffer_slice(&text));
@@ -106,17 +78,17 @@ size_t instance_options_add(const struct instance_options *options, const char *
 		columns[count++] = "forked_from";
 		json_write_int(row, NULL, options->forked_from);
 	}
-	if (options->build.size != 0) {
+	if (options->build[0] != '\0') {
 		columns[count++] = "build";
-		write_text(row, NULL, &options->build);
+		write_text(row, NULL, options->build);
 	}
-	if (options->moves_text.size != 0) {
+	if (options->moves_text[0] != '\0') {
 		columns[count++] = "moves";
-		write_text(row, NULL, &options->moves_text);
+		write_text(row, NULL, options->moves_text);
 	}
-	if (options->refusal.size != 0) {
+	if (options->refusal[0] != '\0') {
 		columns[count++] = "not_moved";
-		write_text(row, NULL, &options->refusal);
+		write_text(row, NULL, options->refusal);
 	}
 	return count;
 }

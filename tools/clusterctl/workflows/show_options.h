@@ -8,16 +8,15 @@
 #define OPTION_COLUMNS_MAX 6
 
 struct instance_options {
-	struct buffer labels;               /* a JSON object */
-	struct buffer build;                /* JOB@VERSION; empty: no worker job runs it */
-	struct buffer refusal;              /* why it did not move to a newer build */
-	struct buffer moves, moves_text;    /* its last moves, as a JSON array and for a table */
+	const char *labels;                 /* a JSON object */
+	const char *build;                  /* JOB@VERSION; empty: no worker job runs it */
+	const char *refusal;                /* why it did not move to a newer build */
+	const char *moves, *moves_text;     /* its last moves, as a JSON array and for a table */
 	long long deadline_ms, forked_from; /* 0: none */
 };
 
-/* Returns an exit code. Call instance_options_finish even after a failure. */
+/* Returns an exit code. */
 int instance_options_load(struct context *context, uint64_t id, struct instance_options *ret_options);
-void instance_options_finish(struct instance_options *options);
 void instance_options_write(const struct instance_options *options, struct json_writer *json); /* as members */
 /* Appends the cells that are not empty to a row, stores their names in `columns`, and returns their number. */
 size_t instance_options_add(const struct instance_options *options, const char **columns, struct json_writer *row);

@@ -121,10 +121,8 @@ int timeline_load(struct timeline_source source, uint64_t id, enum timeline_valu
 	int code = read_pages(source, sql, "id", take_instance, ret_timeline);
 	if (code != 0)
 		return code;
-	if (ret_timeline->id == 0) {
-		fprintf(stderr, "clusterctl: there is no workflow with the id %" PRIu64 "\n", id);
-		return EXIT_FAILED;
-	}
+	if (ret_timeline->id == 0)
+		return FAIL_WITH(EXIT_FAILED, "there is no workflow with the id %" PRIu64, id);
 	if (ret_timeline->end_ms < ret_timeline->started_ms)
 		ret_timeline->end_ms = ret_timeline->started_ms;
 	snprintf(sql, sizeof sql,
@@ -152,11 +150,10 @@ struct timeline_call *timeline_find(const struct timeline *timeline, uint64_t re
 /* Only the leader knows the reasons. If it cannot be asked, the rest is still worth showing. */
 bool ask_reasons(struct context *context, uint64_t id, struct reply *ret_reply)
 {
-	int code = try_ask_within(context, context->timeout_given ? context->timeout : EXPLAIN_TIMEOUT_MS,
+	int code = try_ask_within(context, timeout_or(context, EXPLAIN_TIMEOUT_MS),
 	                          REQUEST(explain_instance, ExplainInstance, .instance = id), ret_reply);
 	if (code != 0)
-		fprintf(stderr, "clusterctl: warning: cannot ask the leader why calls are waiting: %s\n",
-		        context->error.text);
+		print_error("warning: cannot ask the leader why calls are waiting: %s", context->error.text);
 	return code == 0;
 }
 

@@ -272,8 +272,7 @@ bool timeline_format_of(const struct context *context, const struct arguments *a
 			return true;
 		}
 	}
-	fprintf(stderr, "clusterctl: --format must be table, json, csv or html, not \"%s\"\n", name);
-	return false;
+	return FAIL_WITH(false, "--format must be table, json, csv or html, not \"%s\"", name);
 }
 
 void timeline_print(const struct timeline *timeline, enum timeline_format format)
@@ -310,13 +309,11 @@ int run_workflow_metrics(struct context *context, const struct arguments *argume
 	bool single = arguments->value_count == 1;
 	if (!timeline_format_of(context, arguments, &format))
 		return EXIT_USAGE;
-	if (format == TIMELINE_HTML && !single) {
-		fprintf(stderr, "clusterctl: --format html shows one workflow; give its id, or use csv\n");
-		return EXIT_USAGE;
-	}
+	if (format == TIMELINE_HTML && !single)
+		return FAIL_WITH(EXIT_USAGE, "--format html shows one workflow; give its id, or use csv");
 	int code = select_instances(context, arguments, &ids, &count);
 	if (code == 0 && count == 0)
-		fprintf(stderr, "clusterctl: no workflow matches the filters\n");
+		print_error("no workflow matches the filters");
 	if (code == 0 && count == 0 && format == TIMELINE_CSV)
 		print_csv_header();
 	for (size_t i = 0; i < count && code == 0; i++)

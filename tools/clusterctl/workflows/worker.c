@@ -6,6 +6,7 @@
 #include "executor/calls/executor.h"
 #include "lang/parser.h"
 #include "process/launch.h"
+#include "queries/workflows.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -193,8 +194,7 @@ static int look_up(struct context *context, struct slice name, uint32_t version,
 	struct reply reply;
 	int code;
 	Clusterd__Wire__Request *request = QUERY(
-		"SELECT signature, source FROM process WHERE name = ?1 AND CAST(?2 AS INTEGER) IN (0, version) "
-		"ORDER BY version DESC LIMIT 1",
+		DEFINITION_TEXT,
 		parameters, 2);
 	while ((code = try_ask(context, request, &reply)) != 0 && request_may_pass(code) && !client_interrupted(context->client))
 		report(context);

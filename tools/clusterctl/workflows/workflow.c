@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "queries/instance_statements.h"
-#include "queries/listings.h"
+#include "queries/workflows.h"
 
 #include <inttypes.h>
 #include <stdio.h>

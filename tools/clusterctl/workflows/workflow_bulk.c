@@ -43,9 +43,9 @@ static void print_warning_of(const struct run *run, uint64_t id, const struct re
 		return;
 	}
 	if (run->options.is_bulk || run->action->request == CLUSTERD__WIRE__REQUEST__BODY_RETRY)
-		fprintf(stderr, "clusterctl: warning: workflow %" PRIu64 ": %s\n", id, buffer_string(&text));
+		print_error("warning: workflow %" PRIu64 ": %s", id, buffer_string(&text));
 	else
-		fprintf(stderr, "clusterctl: warning: %s\n", buffer_string(&text));
+		print_error("warning: %s", buffer_string(&text));
 	buffer_finish(&text);
 }
 
@@ -96,7 +96,7 @@ static int can_retry(struct context *context, uint64_t id, bool *ret_can)
 	if (json_member(reply.payload, SLICE("no_retry"), &reason)) {
 		*ret_can = false;
 		json_unquote(&text, reason);
-		fprintf(stderr, "clusterctl: %s\n", buffer_string(&text));
+		print_error("%s", buffer_string(&text));
 	}
 	buffer_finish(&text);
 	reply_finish(&reply);
@@ -115,7 +115,7 @@ static int print_selected(const struct run *run)
 	JSON_EACH (row, reply.payload) {
 		bool can = true;
 		if (code == 0 && run->action->request == CLUSTERD__WIRE__REQUEST__BODY_RETRY)
-			code = can_retry(run->context, (uint64_t)json_number(json_at(row, 0)), &can);
+			code = can_retry(run->context, (uint64_t)cell_number(row, 0), &can);
 		if (can)
 			json_write_raw(&json, NULL, row);
 	}
@@ -177,7 +177,7 @@ static int check_refusal(struct run *run, uint64_t id, bool *ret_still_matches)
 	*ret_still_matches = json_count(reply.payload) > 0;
 	reply_finish(&reply);
 	if (*ret_still_matches)
-		fprintf(stderr, "clusterctl: %" PRIu64 ": %s\n", id, refusal.text);
+		print_error("%" PRIu64 ": %s", id, refusal.text);
 	return 0;
 }
 
@@ -225,7 +225,7 @@ static int act_in_order(struct run *run, enum action_pass pass)
 			break;
 		more = json_count(reply.payload) != 0;
 		for (struct slice row = {0}; code == 0 && json_step(reply.payload, &row);) {
-			page.after_id = (uint64_t)json_number(json_at(row, 0));
+			page.after_id = (uint64_t)cell_number(row, 0);
 			code = act_on_match(run, page.after_id);
 		}
 		reply_finish(&reply);
@@ -266,10 +266,8 @@ static bool check_no_empty_option(const struct arguments *arguments)
 {
 	for (int i = 0; i < arguments->given_count; i++) {
 		const struct given_flag *given = &arguments->given[i];
-		if (given->flag->argument != NULL && given->value[0] == '\0') {
-			fprintf(stderr, "clusterctl: with --all, %s must not be empty\n", given->flag->name);
-			return false;
-		}
+		if (given->flag->argument != NULL && given->value[0] == '\0')
+			return FAIL_WITH(false, "with --all, %s must not be empty", given->flag->name);
 	}
 	return true;
 }
@@ -283,11 +281,11 @@ static int act_on_all(struct run *run, const struct arguments *arguments)
 	if (run->filter.state != NULL)
 		snprintf(run->state, sizeof run->state, "%s ", run->filter.state);
 	int code = (run->filter.only & ONLY_UNFORKED) != 0 ? need_labels(run->context, "forking") : 0;
-	if (code == 0 && flag_value(arguments, "--dry-run") != NULL)
+	if (code == 0 && flag_given(arguments, "--dry-run"))
 		return print_selected(run);
 	if (code != 0 || (code = count(run)) != 0)
 		return code;
-	if (run->total > 0 && flag_value(arguments, "--yes") == NULL && !confirm(run))
+	if (run->total > 0 && !flag_given(arguments, "--yes") && !confirm(run))
 		return EXIT_FAILED;
 	add_key(run);
 	return act_on_pages(run);
@@ -298,16 +296,14 @@ int run_action(struct context *context, const struct arguments *arguments, const
 {
 	struct run run = {.context = context, .options = *options};
 	struct selection selection = {0};
-	bool all = run.options.is_bulk = flag_value(arguments, "--all") != NULL;
-	const char *option = flag_value(arguments, "--dry-run") != NULL ? "--dry-run" : given_filter(arguments);
+	bool all = run.options.is_bulk = flag_given(arguments, "--all");
+	const char *option = flag_given(arguments, "--dry-run") ? "--dry-run" : given_filter(arguments);
 	if (run.options.value.data == NULL)
 		run.options.value = SLICE("");
 	if (action_find(name, &run.action, &context->error) != 0)
 		return report(context);
-	if (!all && option != NULL) {
-		fprintf(stderr, "clusterctl: %s needs --all\n", option);
-		return EXIT_USAGE;
-	}
+	if (!all && option != NULL)
+		return FAIL_WITH(EXIT_USAGE, "%s needs --all", option);
 	if (all == (arguments->value_count > 0)) {
 		fprintf(stderr, "usage: clusterctl %s %s\nSee: clusterctl %s --help\n", arguments->command->words,
 		        arguments->command->usage, arguments->command->words);

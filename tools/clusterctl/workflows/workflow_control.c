@@ -101,8 +101,8 @@ static int read_signal_options(const struct arguments *arguments, Clusterd__Wire
 		code = read_text_option(arguments, "--signal-value", &value, error);
 	if (value != NULL)
 		body->signal_value = (ProtobufCBinaryData){strlen(value), (uint8_t *)value};
-	body->reuse_key = flag_value(arguments, "--reuse-key") != NULL;
-	body->redeliver = flag_value(arguments, "--redeliver") != NULL;
+	body->reuse_key = flag_given(arguments, "--reuse-key");
+	body->redeliver = flag_given(arguments, "--redeliver");
 	return code;
 }
 
@@ -131,7 +131,7 @@ static int read_start_options(const struct arguments *arguments, Clusterd__Wire_
 		return error_set(error, ERR_INVALID,
 		                 "pass the arguments either on the command line or with --args, not both");
 	if (each_path(arguments) != NULL &&
-	    (path != NULL || arguments->value_count > 1 || flag_value(arguments, "--wait") != NULL))
+	    (path != NULL || arguments->value_count > 1 || flag_given(arguments, "--wait")))
 		return error_set(error, ERR_INVALID, "--each cannot be combined with other arguments or with --wait");
 	body->key = unconst(key != NULL ? key : "");
 	body->priority = (int32_t)priority;
@@ -143,7 +143,7 @@ static int read_start_options(const struct arguments *arguments, Clusterd__Wire_
 uint64_t started_id(const Clusterd__Wire__Started *started)
 {
 	if (started->warning[0] != '\0')
-		fprintf(stderr, "clusterctl: warning: %s\n", started->warning);
+		print_error("warning: %s", started->warning);
 	return started->instance;
 }
 
@@ -196,7 +196,7 @@ int run_start(struct context *context, const struct arguments *arguments)
 		return code;
 	if (start_workflow(context, arguments->values[0], arguments, &id) != 0)
 		return report(context);
-	if (flag_value(arguments, "--wait") != NULL)
+	if (flag_given(arguments, "--wait"))
 		return await_end(context, id);
 	if (each_path(arguments) == NULL)
 		printf("%" PRIu64 "\n", id);
@@ -229,7 +229,7 @@ int run_resume(struct context *context, const struct arguments *arguments)
 
 int run_move(struct context *context, const struct arguments *arguments)
 {
-	const struct action_options options = {.force = flag_value(arguments, "--force") != NULL};
+	const struct action_options options = {.force = flag_given(arguments, "--force")};
 	return run_action(context, arguments, "move", &options);
 }
 
@@ -245,7 +245,7 @@ int run_workflow_delete(struct context *context, const struct arguments *argumen
 
 int run_retry(struct context *context, const struct arguments *arguments)
 {
-	const struct action_options options = {.same_versions = flag_value(arguments, "--same-versions") != NULL};
+	const struct action_options options = {.same_versions = flag_given(arguments, "--same-versions")};
 	return run_action(context, arguments, "retry", &options);
 }
 
@@ -253,13 +253,9 @@ int run_fork(struct context *context, const struct arguments *arguments)
 {
 	const char *from = flag_value(arguments, "--from");
 	long long ref = 0;
-	if (from != NULL && json_integer(slice_of(from), 1, INT32_MAX, &ref) != 0) {
-		fprintf(stderr, "clusterctl: --from must be the ref of a call, as in workflow show, not \"%s\"\n",
-		        from);
-		return EXIT_USAGE;
-	}
-	const struct action_options options = {.from = (uint32_t)ref,
-	                                       .force = flag_value(arguments, "--force") != NULL};
+	if (from != NULL && json_integer(slice_of(from), 1, INT32_MAX, &ref) != 0)
+		return FAIL_WITH(EXIT_USAGE, "--from must be the ref of a call, as in workflow show, not \"%s\"", from);
+	const struct action_options options = {.from = (uint32_t)ref, .force = flag_given(arguments, "--force")};
 	return run_action(context, arguments, "fork", &options);
 }
 
@@ -270,22 +266,18 @@ int run_signal(struct context *context, const struct arguments *arguments)
 	const char *path = flag_value(arguments, "--file");
 	struct arguments target = *arguments;
 	struct buffer value = BUFFER_EMPTY;
-	int name_at = target.value_count = flag_value(arguments, "--all") == NULL;
+	int name_at = target.value_count = !flag_given(arguments, "--all");
 	int given = arguments->value_count - name_at;
 	if (given < 1 || given > 2) {
 		fprintf(stderr, "usage: clusterctl workflow signal %s\nSee: clusterctl workflow signal --help\n",
 		        arguments->command->usage);
 		return EXIT_USAGE;
 	}
-	if (path != NULL && given == 2) {
-		fprintf(stderr, "clusterctl: pass the value either on the command line or with --file, not both\n");
-		return EXIT_USAGE;
-	}
+	if (path != NULL && given == 2)
+		return FAIL_WITH(EXIT_USAGE, "pass the value either on the command line or with --file, not both");
 	if (options.idempotency_key != NULL &&
-	    (options.idempotency_key[0] == '\0' || !utf8_is_text(slice_of(options.idempotency_key)))) {
-		fprintf(stderr, "clusterctl: --idempotency-key must be UTF-8 text and not empty\n");
-		return EXIT_USAGE;
-	}
+	    (options.idempotency_key[0] == '\0' || !utf8_is_text(slice_of(options.idempotency_key))))
+		return FAIL_WITH(EXIT_USAGE, "--idempotency-key must be UTF-8 text and not empty");
 	if (path == NULL)
 		buffer_append_string(&value, given == 2 ? arguments->values[name_at + 1] : "null");
 	int code = path != NULL && read_json(path, &value, &context->error) != 0 ? report(context) : 0;

@@ -33,13 +33,11 @@ static const struct {
 int read_labels(const struct arguments *arguments, struct buffer *out, struct error *error)
 {
 	struct json_writer json = {.out = out};
-	if (flag_value(arguments, "--label") == NULL)
+	if (!flag_given(arguments, "--label"))
 		return 0;
 	json_begin_object(&json, NULL);
-	for (int i = 0; i < arguments->given_count; i++) {
-		const char *text = arguments->given[i].value;
-		if (strcmp(arguments->given[i].flag->name, "--label") != 0)
-			continue;
+	FLAG_EACH (given, arguments, "--label") {
+		const char *text = given->value;
 		const char *equals = strchr(text, '=');
 		if (equals == NULL || !utf8_is_text(slice_of(text)))
 			return error_set(error, ERR_INVALID,
@@ -71,11 +69,10 @@ static bool read_time(const char *option, const char *text, msec *ret_time)
 		*ret_time = *ret_time > 0 ? *ret_time : 1; /* 0 would mean no bound at all. */
 		return true;
 	}
-	fprintf(stderr,
-	        "clusterctl: %s must be a duration such as 2h, or a time such as 2026-03-01 or 2026-03-01T14:30:00Z, "
-	        "not \"%s\"\n",
-	        option, text);
-	return false;
+	return FAIL_WITH(
+		false,
+		"%s must be a duration such as 2h, or a time such as 2026-03-01 or 2026-03-01T14:30:00Z, not \"%s\"",
+		option, text);
 }
 
 static int read_option(struct context *context, size_t index, const char *text, struct instance_filter *filter)
@@ -96,16 +93,11 @@ static int read_option(struct context *context, size_t index, const char *text, 
 
 static int ask_waiting(struct context *context, struct selection *selection)
 {
-	struct reply reply;
-	Clusterd__Wire__Request *request = REQUEST(find_waiting, FindWaiting,
-	                                           .reason = unconst(selection->filter.waiting));
-	int code = ask(context, request, &reply);
-	if (code != 0)
-		return code;
-	buffer_append_slice(&selection->waiting_ids, reply.payload);
-	selection->filter.waiting_ids = buffer_string(&selection->waiting_ids);
-	reply_finish(&reply);
-	return 0;
+	struct slice ids;
+	int code = ask_json(context, REQUEST(find_waiting, FindWaiting, .reason = unconst(selection->filter.waiting)),
+	                    &ids);
+	selection->filter.waiting_ids = ids.data;
+	return code;
 }
 
 int selection_read(struct context *context, const struct arguments *arguments, struct selection *selection)
@@ -126,10 +118,8 @@ int selection_read(struct context *context, const struct arguments *arguments, s
 		return EXIT_USAGE;
 	}
 	filter->labels = selection->labels.size != 0 ? buffer_string(&selection->labels) : NULL;
-	if (instance_filter_check(filter, &member, &context->error) != 0) {
-		fprintf(stderr, "clusterctl: --%s: %s\n", member, context->error.text);
-		return EXIT_USAGE;
-	}
+	if (instance_filter_check(filter, &member, &context->error) != 0)
+		return FAIL_WITH(EXIT_USAGE, "--%s: %s", member, context->error.text);
 	if (filter->labels != NULL || filter->forked_from != 0)
 		code = need_labels(context, "a filter by label or fork");
 	else if (filter->build != NULL)
@@ -140,18 +130,14 @@ int selection_read(struct context *context, const struct arguments *arguments, s
 void selection_finish(struct selection *selection)
 {
 	buffer_finish(&selection->labels);
-	buffer_finish(&selection->waiting_ids);
 }
 
 int ask_has_labels(struct context *context, bool *ret_has)
 {
-	struct reply reply;
-	int code = ask_query(context, SQL_HAS_LABELS, NULL, 0, &reply);
-	if (code != 0)
-		return code;
-	*ret_has = json_count(reply.payload) > 0;
-	reply_finish(&reply);
-	return 0;
+	struct slice row;
+	int code = ask_row(context, SQL(SQL_HAS_LABELS), &row);
+	*ret_has = row.size != 0;
+	return code;
 }
 
 int need_labels(struct context *context, const char *what)
@@ -160,8 +146,7 @@ int need_labels(struct context *context, const char *what)
 	int code = ask_has_labels(context, &has);
 	if (code != 0 || has)
 		return code;
-	fprintf(stderr, "clusterctl: %s needs release 0.4 on every server; upgrade all servers first\n", what);
-	return EXIT_FAILED;
+	return FAIL_WITH(EXIT_FAILED, "%s needs release 0.4 on every server; upgrade all servers first", what);
 }
 
 int ask_instances(struct context *context, const struct instance_filter *filter, const char *columns,

@@ -10,7 +10,7 @@
 /* Start with {0}, and release with selection_finish. */
 struct selection {
 	struct instance_filter filter;
-	struct buffer labels, waiting_ids; /* the filter points into them */
+	struct buffer labels; /* the filter points into it */
 };
 
 /* The functions that return an int return an exit code, after printing any error. */

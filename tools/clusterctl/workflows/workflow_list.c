@@ -27,8 +27,8 @@ int find_instance(struct context *context, const char *word, uint64_t *ret_id)
 	reply_finish(&reply);
 	if (*ret_id != 0)
 		return 0;
-	fprintf(stderr, "clusterctl: there is no workflow with the key \"%s\"%s\n", filter.key,
-	        prefixed ? "" : ", and a workflow id must be a positive integer");
+	print_error("there is no workflow with the key \"%s\"%s", filter.key,
+	            prefixed ? "" : ", and a workflow id must be a positive integer");
 	return prefixed ? EXIT_FAILED : EXIT_USAGE;
 }
 
@@ -36,10 +36,8 @@ static int read_list_options(struct context *context, const struct arguments *ar
 {
 	const char *limit_text = flag_value(arguments, "--limit");
 	long long limit = 50;
-	if (limit_text != NULL && json_integer(slice_of(limit_text), 1, 1000000, &limit) != 0) {
-		fprintf(stderr, "clusterctl: --limit must be a number from 1 to 1000000\n");
-		return EXIT_USAGE;
-	}
+	if (limit_text != NULL && json_integer(slice_of(limit_text), 1, 1000000, &limit) != 0)
+		return FAIL_WITH(EXIT_USAGE, "--limit must be a number from 1 to 1000000");
 	selection->filter.limit = (uint32_t)limit;
 	return selection_read(context, arguments, selection);
 }
@@ -84,7 +82,7 @@ static void print_list(struct context *context, const struct reply *list)
 	json_begin_array(&json, NULL);
 	JSON_EACH (row, list->payload) {
 		struct slice cell = {0};
-		long long id = json_number(json_at(row, 0));
+		long long id = cell_number(row, 0);
 		buffer_clear(&reason);
 		json_begin_array(&json, NULL);
 		for (size_t i = 0; json_step(row, &cell); i++) {
@@ -130,8 +128,8 @@ static void print_groups(const struct context *context, const char *by, struct s
 	long long total = 0;
 	json_begin_array(&json, NULL);
 	JSON_EACH (row, rows) {
-		long long count = json_number(json_at(row, 1));
-		total = json_number(json_at(row, 2));
+		long long count = cell_number(row, 1);
+		total = cell_number(row, 2);
 		shown += count;
 		json_begin_object(&json, NULL);
 		json_write_int(&json, "count", count);
@@ -141,7 +139,7 @@ static void print_groups(const struct context *context, const char *by, struct s
 	json_end_array(&json);
 	output_objects(context->form, buffer_slice(&groups), stdout);
 	if (shown < total)
-		fprintf(stderr, "clusterctl: %lld more workflows are in smaller groups\n", total - shown);
+		print_error("%lld more workflows are in smaller groups", total - shown);
 	buffer_finish(&groups);
 }
 
@@ -150,10 +148,8 @@ int run_workflow_count(struct context *context, const struct arguments *argument
 	struct selection selection = {.filter.form = COUNT_ALL};
 	const char *by = flag_value(arguments, "--by");
 	struct reply reply;
-	if (by != NULL && instance_form_of_groups(by, &selection.filter.form, &context->error) != 0) {
-		fprintf(stderr, "clusterctl: --by: %s\n", context->error.text);
-		return EXIT_USAGE;
-	}
+	if (by != NULL && instance_form_of_groups(by, &selection.filter.form, &context->error) != 0)
+		return FAIL_WITH(EXIT_USAGE, "--by: %s", context->error.text);
 	int code = selection_read(context, arguments, &selection);
 	if (code == 0)
 		code = ask_instances(context, &selection.filter, "", &reply);
@@ -176,7 +172,7 @@ static int select_by_filter(struct context *context, struct instance_filter *fil
 		if (code != 0)
 			return code;
 		for (struct slice row = {0}; *count < filter->limit && json_step(reply.payload, &row);)
-			ids[(*count)++] = filter->before_id = (uint64_t)json_number(json_at(row, 0));
+			ids[(*count)++] = filter->before_id = (uint64_t)cell_number(row, 0);
 		more = reply.response->rows->truncated;
 		reply_finish(&reply);
 	}
@@ -186,11 +182,9 @@ static int select_by_filter(struct context *context, struct instance_filter *fil
 int select_instances(struct context *context, const struct arguments *arguments, uint64_t **ret_ids, size_t *ret_count)
 {
 	struct selection selection = {0};
-	bool filtered = given_filter(arguments) != NULL || flag_value(arguments, "--limit") != NULL;
-	if (filtered == (arguments->value_count > 0)) {
-		fprintf(stderr, "clusterctl: give either the ids of workflows, or filters such as --process\n");
-		return EXIT_USAGE;
-	}
+	bool filtered = given_filter(arguments) != NULL || flag_given(arguments, "--limit");
+	if (filtered == (arguments->value_count > 0))
+		return FAIL_WITH(EXIT_USAGE, "give either the ids of workflows, or filters such as --process");
 	int code = read_list_options(context, arguments, &selection);
 	*ret_ids = mem_array((size_t)arguments->value_count + selection.filter.limit + 1, sizeof **ret_ids);
 	for (*ret_count = 0; code == 0 && *ret_count < (size_t)arguments->value_count; ++*ret_count)

@@ -55,10 +55,9 @@ static void print_item(struct printer *printer, struct slice item)
 	}
 	fflush(stdout);
 	if (!same && !first && !printer->labelled)
-		fprintf(stderr, "clusterctl: attempt %.*s, on node %.*s\n", SLICE_ARGS(attempt), SLICE_ARGS(node));
+		print_error("attempt %.*s, on node %.*s", SLICE_ARGS(attempt), SLICE_ARGS(node));
 	if (!slice_is(skipped, "0"))
-		fprintf(stderr, "clusterctl: %.*s bytes of output are missing here: they are no longer retained\n",
-		        SLICE_ARGS(skipped));
+		print_error("%.*s bytes of output are missing here: they are no longer retained", SLICE_ARGS(skipped));
 	buffer_clear(&printer->last);
 	buffer_append_string(&printer->last, identity);
 	json_unquote(&text, json_get(item, "text"));
@@ -83,14 +82,11 @@ static void print_page(struct printer *printer, struct slice page)
 	}
 	fflush(stdout);
 	if (json_count(missing) > 0 && !slice_equal(missing, buffer_slice(&printer->missing)))
-		fprintf(stderr, "clusterctl: the logs of these nodes are unavailable: %.*s\n", (int)missing.size - 2,
-		        missing.data + 1);
+		print_error("the logs of these nodes are unavailable: %.*s", (int)missing.size - 2, missing.data + 1);
 	struct slice removed = json_get(page, "removed");
 	if (!printer->told_removed && json_kind(removed) == JSON_ARRAY && json_count(removed) > 0) {
-		fprintf(stderr,
-		        "clusterctl: logs of this workflow are missing: these nodes no longer retain all of them: "
-		        "%.*s\n",
-		        (int)removed.size - 2, removed.data + 1);
+		print_error("logs of this workflow are missing: these nodes no longer retain all of them: %.*s",
+		            (int)removed.size - 2, removed.data + 1);
 		printer->told_removed = true;
 	}
 	buffer_clear(&printer->missing);
@@ -120,21 +116,6 @@ static int print_new(struct printer *printer, Clusterd__Wire__ReadLogs *body)
 	return EXIT_DONE;
 }
 
-/* Whether the workflow, or the call if one was chosen, can still log something. A call may not exist yet. */
-static int is_running(struct context *context, const Clusterd__Wire__ReadLogs *body, bool *ret_running)
-{
-	char *parameters[] = {mem_format("%" PRIu64, body->instance), mem_format("%u", body->ref)};
-	struct reply reply;
-	int code = ask_query(context, SQL_INSTANCE_MAY_LOG, (const char *const *)parameters, 2, &reply);
-	mem_free(parameters[0]);
-	mem_free(parameters[1]);
-	if (code != 0)
-		return code;
-	*ret_running = json_count(reply.payload) > 0;
-	reply_finish(&reply);
-	return EXIT_DONE;
-}
-
 static int follow(struct printer *printer, Clusterd__Wire__ReadLogs *body)
 {
 	struct context *context = printer->context;
@@ -142,10 +123,11 @@ static int follow(struct printer *printer, Clusterd__Wire__ReadLogs *body)
 	bool running = true;
 	int code = EXIT_DONE;
 	client_end_with_reader(context->client);
-	if (!context->timeout_given)
-		client_set_timeout(context->client, MSEC_NEVER);
+	allow_time(context, MSEC_NEVER);
 	while (code == EXIT_DONE && running) {
-		code = is_running(context, body, &running);
+		struct slice row; /* The workflow or the call can still log something. A call may not exist yet. */
+		code = ask_row(context, SQL(SQL_INSTANCE_MAY_LOG, DECIMAL(body->instance), DECIMAL(body->ref)), &row);
+		running = row.size != 0;
 		if (code == EXIT_DONE)
 			code = print_new(printer, body);
 		wait = printer->printed ? POLL_MS : msec_earlier(2 * wait, POLL_MAX_MS);
@@ -159,20 +141,16 @@ int run_workflow_logs(struct context *context, const struct arguments *arguments
 {
 	Clusterd__Wire__ReadLogs body = CLUSTERD__WIRE__READ_LOGS__INIT;
 	const char *call = flag_value(arguments, "--call");
-	bool following = flag_value(arguments, "--follow") != NULL;
+	bool following = flag_given(arguments, "--follow");
 	struct printer printer = {.context = context, .labelled = call == NULL};
 	long long ref = 0;
-	char id[24];
-	if (call != NULL && json_integer(slice_of(call), 1, UINT32_MAX, &ref) != 0) {
-		fprintf(stderr, "clusterctl: --call must be the number of a call, as listed by workflow show\n");
-		return EXIT_USAGE;
-	}
+	if (call != NULL && json_integer(slice_of(call), 1, UINT32_MAX, &ref) != 0)
+		return FAIL_WITH(EXIT_USAGE, "--call must be the number of a call, as listed by workflow show");
 	int code = find_instance(context, arguments->values[0], &body.instance);
 	if (code != 0)
 		return code;
 	body.ref = (uint32_t)ref;
-	snprintf(id, sizeof id, "%" PRIu64, body.instance);
-	code = need_row(context, "workflow", "pi_instance", id);
+	code = need_row(context, "workflow", "pi_instance", DECIMAL(body.instance));
 	if (code != 0)
 		return code;
 	if (following && context->form == OUTPUT_JSON)

@@ -22,12 +22,6 @@ struct question {
 	char fingerprint[CONTENT_HASH_SIZE];
 };
 
-static char *text_option(const struct arguments *arguments, const char *option)
-{
-	const char *text = flag_value(arguments, option);
-	return (char *)(uintptr_t)(text != NULL ? text : "");
-}
-
 static int check_usage(const struct arguments *arguments, struct error *error)
 {
 	static const char *const texts[] = {"--key", "--idempotency-key", "--start"};
@@ -40,14 +34,13 @@ static int check_usage(const struct arguments *arguments, struct error *error)
 		if (arguments->values[i][0] == '\0' || !utf8_is_text(slice_of(arguments->values[i])))
 			return error_set(error, ERR_INVALID, "ID and NAME must be UTF-8 text and not empty");
 	}
-	if (flag_value(arguments, "--file") != NULL && arguments->value_count > 2)
+	if (flag_given(arguments, "--file") && arguments->value_count > 2)
 		return error_set(error, ERR_INVALID,
 		                 "pass the value either on the command line or with --file, not both");
-	if (flag_value(arguments, "--args") != NULL && flag_value(arguments, "--start") == NULL)
+	if (flag_given(arguments, "--args") && !flag_given(arguments, "--start"))
 		return error_set(error, ERR_INVALID, "--args needs --start");
 	long long id;
-	if (flag_value(arguments, "--start") != NULL &&
-	    json_integer(slice_of(arguments->values[0]), 1, INT64_MAX, &id) == 0)
+	if (flag_given(arguments, "--start") && json_integer(slice_of(arguments->values[0]), 1, INT64_MAX, &id) == 0)
 		return error_set(error, ERR_INVALID, "--start needs the key of the instance, not an id; write key:%lld",
 		                 id);
 	return 0;
@@ -65,16 +58,16 @@ static int read_values(const struct arguments *arguments, struct question *quest
 
 static int address(const struct arguments *arguments, struct question *question, struct error *error)
 {
-	char *word = (char *)(uintptr_t)arguments->values[0];
-	char *name = (char *)(uintptr_t)arguments->values[1];
+	char *word = unconst(arguments->values[0]);
+	char *name = unconst(arguments->values[1]);
 	char *key = strncmp(word, KEY_PREFIX, strlen(KEY_PREFIX)) == 0 ? word + strlen(KEY_PREFIX) : word;
 	long long id = 0;
 	bool is_id = json_integer(slice_of(word), 1, INT64_MAX, &id) == 0;
-	if (flag_value(arguments, "--start") == NULL) {
+	if (!flag_given(arguments, "--start")) {
 		question->signal.instance = is_id ? (uint64_t)id : 0;
 		question->signal.instance_key = is_id ? question->signal.instance_key : key;
 		question->signal.name = name;
-		question->signal.key = text_option(arguments, "--key");
+		question->signal.key = unconst(flag_or(arguments, "--key", ""));
 		question->request.body_case = CLUSTERD__WIRE__REQUEST__BODY_ASK;
 		question->request.ask = &question->signal;
 		return 0;
@@ -84,7 +77,7 @@ static int address(const struct arguments *arguments, struct question *question,
 	question->start.process = question->workflow;
 	question->start.key = key;
 	question->start.signal = name;
-	question->start.signal_key = text_option(arguments, "--key");
+	question->start.signal_key = unconst(flag_or(arguments, "--key", ""));
 	question->start.signal_value = (ProtobufCBinaryData){question->value.size, (uint8_t *)question->value.data};
 	question->start.ask = true;
 	start_attach(&question->request, &question->start);
@@ -97,7 +90,7 @@ static void make_idempotent(const struct arguments *arguments, struct question *
 	struct buffer *text = &question->idempotency_key;
 	char instance[CONTENT_HASH_SIZE];
 	json_quote(text, slice_of(arguments->values[1]));
-	json_quote(text, slice_of(text_option(arguments, "--key")));
+	json_quote(text, slice_of(flag_or(arguments, "--key", "")));
 	buffer_append_slice(text, buffer_slice(&question->value));
 	content_hash(buffer_slice(text), question->fingerprint);
 	content_hash(slice_of(arguments->values[0]), instance);
@@ -117,10 +110,9 @@ static int print_reply(const struct reply *reply)
 	}
 	json_get_text(reply->payload, "message", &message);
 	if (body->state == CLUSTERD__WIRE__REPLY_STATE__REPLY_STATE_REFUSED)
-		fprintf(stderr, "clusterctl: workflow %" PRIu64 " refused the request: %s\n", body->instance,
-		        buffer_string(&message));
+		print_error("workflow %" PRIu64 " refused the request: %s", body->instance, buffer_string(&message));
 	else
-		fprintf(stderr, "clusterctl: %s\n", buffer_string(&message));
+		print_error("%s", buffer_string(&message));
 	buffer_finish(&message);
 	return EXIT_FAILED;
 }
@@ -129,16 +121,13 @@ static int await_reply(struct context *context, uint64_t id, uint64_t instance)
 {
 	struct reply reply;
 	interrupt_say("clusterctl: workflow %" PRIu64 " keeps the request, and may still act on it\n", instance);
-	client_set_timeout(context->client, context->timeout_given ? context->timeout : MSEC_NEVER);
+	allow_time(context, MSEC_NEVER);
 	int code = try_ask(context, REQUEST(await_reply, AwaitReply, .request = id, .wait = true), &reply);
-	if (code == ERR_TIMEOUT) {
-		fprintf(stderr,
-		        "clusterctl: workflow %" PRIu64
-		        " did not reply before the timeout; it keeps the request, and may "
-		        "still act on it\nSee: clusterctl workflow show %" PRIu64 "\n",
-		        instance, instance);
-		return EXIT_TIME;
-	}
+	if (code == ERR_TIMEOUT)
+		return FAIL_WITH(EXIT_TIME,
+		                 "workflow %" PRIu64 " did not reply before the timeout; it keeps the request, and may "
+		                 "still act on it\nSee: clusterctl workflow show %" PRIu64,
+		                 instance, instance);
 	if (code != 0)
 		return report(context);
 	code = print_reply(&reply);
@@ -176,7 +165,7 @@ int run_request(struct context *context, const struct arguments *arguments)
 	int code = read_values(arguments, &question, &context->error);
 	if (code == 0)
 		code = address(arguments, &question, &context->error);
-	if (code == 0 && flag_value(arguments, "--idempotency-key") != NULL)
+	if (code == 0 && flag_given(arguments, "--idempotency-key"))
 		make_idempotent(arguments, &question);
 	code = code != 0 ? report(context) : send_question(context, &question);
 	buffer_finish(&question.value);

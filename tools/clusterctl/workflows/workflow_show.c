@@ -26,13 +26,13 @@ static const char *const instance_columns[] = {"id",   "key",    "process", "ver
                                                "args", "result", "error",   "started_ms", "finished_ms"};
 
 /* The rows are seq, name, key, value and the number of all such signals. */
-static int ask_signals(struct context *context, uint64_t id, struct reply *ret_reply)
+static int ask_signals(struct context *context, uint64_t id, struct slice *ret_rows)
 {
 	char sql[300];
 	snprintf(sql, sizeof sql,
 	         context->form == OUTPUT_TABLE ? SQL_SIGNALS(SQL_SHORT_VALUE) : SQL_SIGNALS(SQL_WHOLE_VALUE),
 	         (unsigned long long)id, (unsigned long long)id, (unsigned long long)SIGNALS_SHOWN);
-	return ask_query(context, sql, NULL, 0, ret_reply);
+	return ask_json(context, SQL(sql), ret_rows);
 }
 
 /* Writes each signal as an object, or as a row of a table. */
@@ -40,7 +40,7 @@ static void write_signals(struct json_writer *json, struct timeline *timeline, s
 {
 	long long total = 0;
 	JSON_EACH (row, rows) {
-		total = json_number(json_at(row, 4));
+		total = cell_number(row, 4);
 		(as_objects ? json_begin_object : json_begin_array)(json, NULL);
 		json_write_raw(json, as_objects ? "seq" : NULL, json_at(row, 0));
 		json_write_raw(json, as_objects ? "name" : NULL, json_at(row, 1));
@@ -49,8 +49,8 @@ static void write_signals(struct json_writer *json, struct timeline *timeline, s
 		(as_objects ? json_end_object : json_end_array)(json);
 	}
 	if ((size_t)total > json_count(rows))
-		fprintf(stderr, "clusterctl: showing %zu of %lld unconsumed signals; the table \"signal\" has all\n",
-		        json_count(rows), total);
+		print_error("showing %zu of %lld unconsumed signals; the table \"signal\" has all", json_count(rows),
+		            total);
 }
 
 static void print_signals(struct timeline *timeline, struct slice signals)
@@ -269,21 +269,20 @@ int show_instance(struct context *context, uint64_t id, bool all)
 	struct timeline timeline;
 	enum timeline_values values = context->form == OUTPUT_TABLE ? VALUES_FOR_TABLE : VALUES_WHOLE;
 	int code = timeline_load(timeline_source_of(context), id, values, &timeline);
-	struct reply signals;
+	struct slice signals;
 	struct code_details details = {0};
 	if (code == 0)
 		code = code_details_load(context, id, &details);
 	if (code == 0)
 		code = ask_signals(context, id, &signals);
 	if (code != 0) {
-		code_details_finish(&details);
 		timeline_finish(&timeline);
 		return code;
 	}
 	if (timeline.finished_ms == 0)
 		timeline_add_reasons(context, &timeline);
 	if (context->form != OUTPUT_TABLE) {
-		print_json(&timeline, signals.payload, &details, context->form);
+		print_json(&timeline, signals, &details, context->form);
 	} else {
 		struct buffer first_line = BUFFER_EMPTY;
 		const char *traceback = split_error(&timeline, &first_line);
@@ -294,12 +293,10 @@ int show_instance(struct context *context, uint64_t id, bool all)
 			putchar('\n');
 		}
 		print_calls(&timeline, all ? SIZE_MAX : CALLS_SHOWN);
-		print_signals(&timeline, signals.payload);
+		print_signals(&timeline, signals);
 		code_details_print(&details, all);
 		buffer_finish(&first_line);
 	}
-	code_details_finish(&details);
-	reply_finish(&signals);
 	timeline_finish(&timeline);
 	return 0;
 }

@@ -37,7 +37,7 @@ static bool read_rule(const char *option, const char *text, struct simulation_ru
 		rule->failures = (uint32_t)failures;
 	}
 	if (expected != NULL)
-		fprintf(stderr, "clusterctl: %s must be %s, not \"%s\"\n", option, expected, text);
+		print_error("%s must be %s, not \"%s\"", option, expected, text);
 	return expected == NULL;
 }
 
@@ -46,10 +46,8 @@ static bool read_options(const struct arguments *arguments, struct simulation_ru
 {
 	const char *calls_text = flag_value(arguments, "--max-calls");
 	long long calls = CALLS_DEFAULT;
-	if (calls_text != NULL && json_integer(slice_of(calls_text), 1, CALLS_MAX, &calls) != 0) {
-		fprintf(stderr, "clusterctl: --max-calls must be a number from 1 to %d\n", CALLS_MAX);
-		return false;
-	}
+	if (calls_text != NULL && json_integer(slice_of(calls_text), 1, CALLS_MAX, &calls) != 0)
+		return FAIL_WITH(false, "--max-calls must be a number from 1 to %d", CALLS_MAX);
 	*options = (struct simulation_options){
 		.workflow = flag_value(arguments, "--process"),
 		.words = arguments->values + 1,
@@ -76,10 +74,8 @@ static int query_scratch(void *reader, const char *sql, struct buffer *rows)
 {
 	struct query_result result;
 	struct error error = {0};
-	if (query_run(reader, sql, NULL, 0, 0, 0, &result, &error) != 0) {
-		fprintf(stderr, "clusterctl: %s\n", error.text);
-		return EXIT_FAILED;
-	}
+	if (query_run(reader, sql, NULL, 0, 0, 0, &result, &error) != 0)
+		return FAIL_WITH(EXIT_FAILED, "%s", error.text);
 	buffer_append_slice(rows, buffer_slice(&result.rows));
 	query_result_finish(&result);
 	return 0;
@@ -101,8 +97,7 @@ static int print_outcome(struct query_reader *reader, const struct simulation_ou
 	}
 	fflush(stdout);
 	if (outcome->stopped != NULL)
-		fprintf(stderr, "clusterctl: the simulation stopped before the workflow finished: %s\n",
-		        outcome->stopped);
+		print_error("the simulation stopped before the workflow finished: %s", outcome->stopped);
 	timeline_finish(&timeline);
 	return code;
 }
@@ -152,8 +147,7 @@ static int simulate(struct context *context, const struct simulation_options *op
 		code = simulate_in(context, directory, options, format);
 		remove_directory(directory);
 	} else {
-		fprintf(stderr, "clusterctl: cannot create %s: %s; set TMPDIR to a writable directory\n", directory,
-		        strerror(errno));
+		print_error("cannot create %s: %s; set TMPDIR to a writable directory", directory, strerror(errno));
 	}
 	mem_free(directory);
 	return code;

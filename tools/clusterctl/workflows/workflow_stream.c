@@ -30,7 +30,7 @@ static void note_attempt(struct printer *printer, long long ref, long long attem
 	    printer->recent[ref % RECENT_MAX].attempt < attempt) {
 		end_line(printer);
 		fflush(stdout);
-		fprintf(stderr, "clusterctl: attempt %lld of call %lld replaces its earlier chunks\n", attempt, ref);
+		print_error("attempt %lld of call %lld replaces its earlier chunks", attempt, ref);
 	}
 	printer->recent[ref % RECENT_MAX].ref = ref;
 	printer->recent[ref % RECENT_MAX].attempt = attempt;
@@ -83,18 +83,15 @@ static int print_chunks(struct printer *printer, Clusterd__Wire__ReadChunks *bod
 			more = json_get_bool(page, "more") || (body->wait && !json_get_bool(page, "finished"));
 		}
 		reply_finish(&reply);
-		if (!valid) {
-			fputs("clusterctl: unexpected response from the node (expected chunks)\n", stderr);
-			return EXIT_FAILED;
-		}
+		if (!valid)
+			return FAIL_WITH(EXIT_FAILED, "unexpected response from the node (expected chunks)");
 	}
 	return EXIT_DONE;
 }
 
 static int list_streams(struct context *context, uint64_t instance)
 {
-	char id[24];
-	snprintf(id, sizeof id, "%" PRIu64, instance);
+	const char *id = DECIMAL(instance);
 	int code = need_row(context, "workflow", "pi_instance", id);
 	return code != 0 ? code : print_query(context, SQL_STREAMS, (const char *const[]){id}, 1);
 }
@@ -104,11 +101,9 @@ int run_workflow_stream(struct context *context, const struct arguments *argumen
 	Clusterd__Wire__ReadChunks body = CLUSTERD__WIRE__READ_CHUNKS__INIT;
 	const char *after = flag_value(arguments, "--after");
 	struct printer printer = {.context = context};
-	body.wait = flag_value(arguments, "--follow") != NULL;
-	if (arguments->value_count == 1 && (body.wait || after != NULL)) {
-		fputs("clusterctl: --follow and --after need the name of a stream\n", stderr);
-		return EXIT_USAGE;
-	}
+	body.wait = flag_given(arguments, "--follow");
+	if (arguments->value_count == 1 && (body.wait || after != NULL))
+		return FAIL_WITH(EXIT_USAGE, "--follow and --after need the name of a stream");
 	if ((after != NULL && !parse_number(after, "--after", &body.after)) ||
 	    (arguments->value_count == 2 && !check_text(arguments->values[1], "the name")))
 		return EXIT_USAGE;
@@ -121,8 +116,7 @@ int run_workflow_stream(struct context *context, const struct arguments *argumen
 	if (body.wait) {
 		context->form = context->form == OUTPUT_JSON ? OUTPUT_JSONL : context->form;
 		client_end_with_reader(context->client);
-		if (!context->timeout_given)
-			client_set_timeout(context->client, MSEC_NEVER);
+		allow_time(context, MSEC_NEVER);
 	}
 	code = print_chunks(&printer, &body);
 	end_line(&printer);

@@ -1,0 +1,116 @@
+/* The SQL about the builds of worker jobs. See jobs.h for the conventions. */
+#ifndef CLUSTERD_QUERIES_BUILDS_H
+#define CLUSTERD_QUERIES_BUILDS_H
+
+/* clang-format off */
+
+/* A column that an older server lacks. There the name refers to the NULL of the enclosing query. */
+#define NEWER_BUILD_COLUMN(name) \
+	", (SELECT (SELECT " name " FROM worker_build AS own WHERE own.job = listed.job AND own.build = listed.build)" \
+	" FROM (SELECT NULL AS " name ")) AS " name
+
+/* The builds of the worker job with the id ?1. */
+#define BUILDS_OF_JOB \
+	"SELECT build, job, state, tasks, healthy, instances, failed, created_ms, promoted_ms, check_state, check_report" \
+	NEWER_BUILD_COLUMN("activity") NEWER_BUILD_COLUMN("commit_id") NEWER_BUILD_COLUMN("author") \
+	NEWER_BUILD_COLUMN("move") NEWER_BUILD_COLUMN("env") NEWER_BUILD_COLUMN("reverted") \
+	" FROM worker_build AS listed WHERE job = (SELECT name FROM job WHERE id = CAST(?1 AS INTEGER) AND type = 'worker')"
+
+/* The same as `b`, for the following statements. */
+#define WITH_BUILDS "WITH b AS MATERIALIZED (" BUILDS_OF_JOB ")"
+
+#define BUILD_SHOWN_STATE \
+	"CASE WHEN state = 'old' AND activity IN ('crashing', 'waking') THEN activity" \
+	" WHEN state = 'old' AND tasks = 0 THEN coalesce(activity, 'sleeping')" \
+	" WHEN activity = 'crashing' THEN state || ', crashing' ELSE state END"
+
+/* Of the released builds, only those that are newer than all others are of interest: they have failed or been checked. */
+#define BUILD_TABLE \
+	WITH_BUILDS " SELECT build, " BUILD_SHOWN_STATE " AS state, tasks, healthy, instances, failed, created_ms, promoted_ms," \
+	" iif(length(commit_id) IN (40, 64), substr(commit_id, 1, 12), commit_id) AS \"commit\", author, move" \
+	" FROM b WHERE state <> 'released' OR build > (SELECT coalesce(max(build), 0) FROM b WHERE state <> 'released')" \
+	" ORDER BY build DESC LIMIT 200"
+
+#define CRASHING_BUILDS \
+	WITH_BUILDS " SELECT build, 'clusterctl job logs ' || job || ' --build ' || build || ' --stderr' AS see" \
+	" FROM b WHERE activity = 'crashing' ORDER BY build DESC LIMIT 200"
+#define BUILD_CORRECTIONS \
+	WITH_BUILDS " SELECT build, e.key AS variable, e.value FROM b, json_each(b.env) AS e ORDER BY build DESC, 2 LIMIT 200"
+
+/* Why instances could not move to a newer build. */
+#define BUILD_REFUSALS \
+	"SELECT build, count(*) AS instances, min(id) AS example, refusal AS reason FROM pi_instance" \
+	" WHERE worker_job = (SELECT name FROM job WHERE id = CAST(?1 AS INTEGER)) AND finished_ms IS NULL" \
+	" AND build IS NOT NULL AND (finished_ms IS NULL OR state = 'failed') AND refusal IS NOT NULL" \
+	" GROUP BY build, refusal ORDER BY 2 DESC, 1 LIMIT 10"
+
+#define JOB_IS_WORKER "SELECT type = 'worker' FROM job WHERE id = CAST(?1 AS INTEGER)"
+
+/* Whether the job ?1 is a worker job, the last job that had tasks of its build ?2, and its name. */
+#define JOB_OF_BUILD \
+	"SELECT type = 'worker', (SELECT max(id) FROM job AS c WHERE c.type = 'build' AND c.name = p.name" \
+	" AND c.version = CAST(?2 AS INTEGER) AND EXISTS (SELECT 1 FROM allocation WHERE job = c.id)), name" \
+	" FROM job AS p WHERE id = CAST(?1 AS INTEGER)"
+
+#define CURRENT_BUILD WITH_BUILDS " SELECT build FROM b WHERE state = 'current'"
+
+/* Unless the build ?2 is the job's version: the job, the build's instances, its failed ones, whether they may move,
+ * and its unfinished ones. */
+#define BUILD_LEFT_BEHIND \
+	WITH_BUILDS " SELECT job, instances, failed, (SELECT move IS NOT 'never' FROM b WHERE state = 'current')," \
+	" (SELECT count(*) FROM pi_instance WHERE worker_job = b.job AND build = b.build" \
+	"  AND finished_ms IS NULL) FROM b WHERE build = CAST(?2 AS INTEGER) AND build <> (SELECT version FROM job" \
+	" WHERE id = CAST(?1 AS INTEGER))"
+
+/* The state and the report of the check of build ?2 of the job named ?1. */
+#define BUILD_CHECK \
+	"SELECT check_state, check_report FROM worker_build WHERE job = ?1" \
+	" AND build = CAST(?2 AS INTEGER)"
+
+#define WORKER_IS_ACTIVE "EXISTS (SELECT 1 FROM job WHERE name = ?1 AND type = 'worker' AND state = 'running')"
+/* An object with a member for each workflow of the current build of job ?1: its schedule as a text, or null. A
+ * stopped job still has its workflows, but no schedules. */
+#define BUILD_WORKFLOWS \
+	"SELECT json_group_object(json_extract(w.value, '$.name'), iif(" WORKER_IS_ACTIVE "," \
+	" json_extract(w.value, '$.schedule.cron') || coalesce(' ' || json_extract(w.value, '$.schedule.timezone'), '')," \
+	" NULL))" \
+	" FROM build AS b, json_each(b.declaration, '$.workflows') AS w WHERE b.job = ?1 AND b.state = 'current'"
+#define BUILD_DIFFERENCE(order, verb, these, others) \
+	"SELECT " order " AS rank, key, '" verb " the workflow ' || key AS line FROM " these \
+	" WHERE key NOT IN (SELECT key FROM " others ")" \
+	" UNION ALL SELECT " order " + 2, key, printf('" verb " the schedule of %s (%s)', key, value) FROM " these \
+	" WHERE value IS NOT NULL AND (key, value) NOT IN (SELECT key, value FROM " others " WHERE value IS NOT NULL)"
+
+/* A JSON array of sentences on what has changed since ?2, an earlier result of BUILD_WORKFLOWS. */
+#define BUILD_CHANGES \
+	"WITH old AS MATERIALIZED (SELECT key, value FROM json_each(?2))," \
+	" new AS MATERIALIZED (SELECT key, value FROM json_each((" BUILD_WORKFLOWS ")))" \
+	" SELECT json_group_array(line) FROM (SELECT line FROM (" BUILD_DIFFERENCE("0", "removed", "old", "new") \
+	" UNION ALL " BUILD_DIFFERENCE("1", "added", "new", "old") \
+	" UNION ALL SELECT 4, build, printf('%d unfinished instance%s on build %d', instances," \
+	"  iif(instances = 1, ' stays', 's stay'), build) FROM worker_build" \
+	"  WHERE job = ?1 AND state = 'old' AND instances > 0" \
+	" UNION ALL SELECT 5, key, printf('warning: it takes over %s from the stopped job %s, whose unfinished instances" \
+	" may now move to this code', key, job) FROM (SELECT DISTINCT new.key, b.job" \
+	"  FROM new, build AS b, json_each(b.declaration, '$.workflows') AS w" \
+	"  WHERE new.key NOT IN (SELECT key FROM old) AND b.job <> ?1 AND json_extract(w.value, '$.name') = new.key" \
+	"  AND EXISTS (SELECT 1 FROM pi_instance WHERE finished_ms IS NULL AND process = new.key))) ORDER BY rank, key)"
+
+/* First the allocation, with its node, whose output best explains the failure of build ?2 of the job named ?1. */
+#define BUILD_FAILED_TASK \
+	"SELECT a.id, a.node FROM job AS j JOIN allocation AS a ON a.job = j.id WHERE j.name = ?1 AND j.type = 'build'" \
+	" AND j.version = CAST(?2 AS INTEGER) ORDER BY j.id DESC, a.state IN ('failed', 'completed') DESC, a.id DESC"
+
+/* A sentence, if ?1 is a worker job that has failed. */
+#define WORKER_FAILURE \
+	"SELECT printf('job %s has failed: %s', name, error) FROM job" \
+	" WHERE id = CAST(?1 AS INTEGER) AND error IS NOT NULL AND type = 'worker'"
+
+/* A worker job ends when its first build is refused. A client that waits for the rollout must still see it fail. */
+#define ROLLOUTS_AND_REFUSALS \
+	"(SELECT * FROM rollout UNION ALL SELECT id, 'start', 'failed', version, NULL, error, submitted_ms," \
+	" finished_ms, 0, 0, 0, 0 FROM job WHERE type = 'worker' AND state = 'failed' AND started_ms IS NULL)"
+
+/* clang-format on */
+
+#endif

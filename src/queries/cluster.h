@@ -1,0 +1,57 @@
+/* The SQL about nodes, settings, keys, secrets and topics. See jobs.h for the conventions. */
+#ifndef CLUSTERD_QUERIES_CLUSTER_H
+#define CLUSTERD_QUERIES_CLUSTER_H
+
+/* clang-format off */
+
+/* Nodes with the number of their unfinished tasks. */
+#define NODE_LISTING \
+	"SELECT node.*, coalesce(used.tasks, 0) AS tasks FROM node LEFT JOIN" \
+	" (SELECT node, count(*) AS tasks FROM allocation INDEXED BY allocation_finished WHERE finished_ms IS NULL" \
+	"  GROUP BY node) AS used ON used.node = node.id"
+
+/* The cluster settings that have been changed. */
+#define SETTING_LISTING "SELECT name, value FROM setting"
+
+/* The id and the name of each live node. */
+#define LIVE_NODES "SELECT max(id), name FROM node WHERE state = 'alive' GROUP BY name"
+
+/* Each of these has a row, with a text, if what it says is true. */
+#define CLUSTER_IS_PAUSED "SELECT name FROM setting WHERE name = 'paused' AND value = 'true'"
+#define NODE_IS_ALIVE "SELECT name FROM node WHERE name = ?1 AND state = 'alive'"
+#define KEY_EXISTS "SELECT key FROM kv WHERE key = ?1"
+#define SECRET_EXISTS "SELECT name FROM secret WHERE name = ?1"
+
+/* The value of the setting, the key, or the fact about the catalog with the name ?1. */
+#define SETTING_VALUE "SELECT value FROM setting WHERE name = ?1"
+#define KEY_VALUE "SELECT value FROM kv WHERE key = ?1"
+#define META_VALUE "SELECT value FROM meta WHERE key = ?1"
+
+#define TOPIC_TABLE \
+	"SELECT id, name, kind, schema, partitions, (SELECT count(*) FROM publication WHERE topic = topic.id) AS publications," \
+	" (SELECT count(*) FROM subscription WHERE topic = topic.id) AS subscriptions" \
+	" FROM topic ORDER BY name"
+#define LEASE_TABLE \
+	"SELECT id, ttl_ms, owner, granted_ms, state, (SELECT count(*) FROM lease_key WHERE lease = lease.id) AS keys FROM lease" \
+	" ORDER BY id"
+
+/* Of each election, the candidate whose key election/NAME/… was created first. */
+#define ELECTION_LEADERS \
+	"SELECT substr(directory, 10, length(directory) - 10) AS election, min(created) AS token, value" \
+	" FROM (SELECT rtrim(key, replace(key, '/', '')) AS directory, created, value FROM kv WHERE key GLOB 'election/*/*')" \
+	" GROUP BY directory ORDER BY directory"
+
+/* The last ?3 entries since the time ?2, of the token ?1 unless that is empty. */
+#define AUDIT_TABLE \
+	"SELECT time_ms, token, action, object FROM (SELECT * FROM audit WHERE ?1 IN ('', token)" \
+	" AND time_ms >= CAST(?2 AS INTEGER) ORDER BY id DESC LIMIT CAST(?3 AS INTEGER)) ORDER BY id"
+
+/* How many stored values are encrypted with each cluster secret. */
+#define VALUES_BY_SECRET "SELECT key_id, count(*) FROM encrypted_value GROUP BY 1 ORDER BY 1"
+
+#define LIVE_NODE_ID "SELECT ?1, max(id) FROM node WHERE name = ?1 AND state = 'alive'"
+#define KEYS_BELOW "SELECT key FROM kv WHERE key > ?1 || '/' AND key < ?1 || '0'"
+
+/* clang-format on */
+
+#endif

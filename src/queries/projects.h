@@ -1,0 +1,266 @@
+/* The SQL about Compose projects. ?1 is the name of a project. See jobs.h for the conventions. */
+#ifndef CLUSTERD_QUERIES_PROJECTS_H
+#define CLUSTERD_QUERIES_PROJECTS_H
+
+#include "apps/ingress/caddy.h"
+#include "queries/health.h"
+#include "queries/volumes.h"
+
+/* clang-format off */
+
+/* The start of a list of projects, which has no parameter. The services are the active jobs, which need not have been
+ * adopted, and what else the newest revision has. The tasks of a worker job belong to its builds, which are its
+ * children. */
+#define PROJECT_LISTING \
+	"WITH service AS MATERIALIZED (SELECT p.value AS project, s.value AS service, j.name, j.id FROM job AS j" \
+	" CROSS JOIN job_setting AS p ON p.name = j.name AND p.version = j.version AND p.setting = 'project.name'" \
+	" CROSS JOIN job_setting AS s ON s.name = j.name AND s.version = j.version AND s.setting = 'project.service'" \
+	" WHERE j.finished_ms IS NULL AND j.parent IS NULL" \
+	" UNION ALL SELECT project, service, job_name, job FROM project_service WHERE target > 0" \
+	" AND NOT EXISTS (SELECT 1 FROM job WHERE name = job_name AND finished_ms IS NULL))" \
+	" SELECT name, coalesce((SELECT revision FROM project WHERE name = p.name), 0) AS revision," \
+	" (SELECT json_group_array(json(item)) FROM (SELECT json_object('service', s.service, 'name', s.name," \
+	"  'id', j.id, 'type', j.type, 'state', j.state, 'version', j.version, 'step', t.state," \
+	"  'health', " JOB_HEALTH("j") ", 'problem', " JOB_PROBLEM("j") "," \
+	"  'reason', iif(t.state = 'blocked', t.reason, NULL), 'running', (SELECT count(*) FROM allocation" \
+	"   WHERE state = 'running' AND job IN (SELECT j.id UNION ALL SELECT id FROM job WHERE parent = j.id))) AS item" \
+	"  FROM service AS s LEFT JOIN job AS j ON j.id = s.id LEFT JOIN project_service AS t ON t.job_name = s.name" \
+	"  WHERE s.project = p.name ORDER BY s.service, s.id)) AS \"$services\"," \
+	" (SELECT json_group_array(json_object('revision', revision, 'action', action, 'time_ms', time_ms," \
+	"  'services', json(services))) FROM project_revision WHERE project = p.name) AS \"$revisions\"" \
+	" FROM (SELECT project AS name FROM service"
+
+/* The jobs of the project ?1 as `j`, with their service as `s.value`. */
+#define PROJECT_JOBS \
+	"job AS j JOIN job_setting AS p ON p.name = j.name AND p.version = j.version AND p.setting = 'project.name'" \
+	" AND p.value = ?1 JOIN job_setting AS s ON s.name = j.name AND s.version = j.version AND s.setting = 'project.service'"
+#define PROJECT_TASKS PROJECT_JOBS " JOIN allocation AS a ON a.job = j.id"
+
+/* Whether ?2 is empty, or has the service between blanks. */
+#define IS_NAMED "(?2 = '' OR instr(?2, ' ' || s.value || ' '))"
+
+#define EXIT_STATUS "iif(a.exit_signal > 0, 128 + a.exit_signal, iif(a.exit_code >= 0, a.exit_code, 1))"
+#define PROJECT_IS_STOPPING "SELECT j.id FROM " PROJECT_JOBS " WHERE j.state = 'stopping' LIMIT 1"
+
+/* The active jobs of `compose run`. */
+#define PROJECT_ONE_OFFS \
+	"SELECT j.name FROM " PROJECT_JOBS " WHERE s.value LIKE '% (run)'" \
+	" AND j.finished_ms IS NULL AND j.state <> 'stopping'"
+
+/* Those of the last `up`. */
+#define PROJECT_NAMED_VOLUMES \
+	"SELECT value FROM project LEFT JOIN json_each(volumes) WHERE name = ?1 AND volumes IS NOT NULL"
+
+/* Each volume's job, name, task and node, and the node's id if it is alive. */
+#define PROJECT_VOLUMES \
+	"SELECT job, name, task, node, (SELECT coalesce(max(id), 0) FROM node WHERE node.name = volume.node AND state = 'alive')" \
+	" FROM volume WHERE job IN (SELECT name FROM job_setting WHERE setting = 'project.name' AND value = ?1)" \
+	" OR job = 'all-jobs' AND name IN" \
+	" (SELECT substr(v.setting, 15) FROM job_setting AS p JOIN job_setting AS v USING (name, version)" \
+	"  WHERE p.setting = 'project.name' AND p.value = ?1 AND v.setting GLOB 'shared_volume.*') ORDER BY 1, 2, 3"
+
+/* The prefixes of the keys of stopped services that have no shared volume except those in ?2, between blanks. */
+#define PROJECT_FREE_KEYS \
+	"SELECT DISTINCT k.value FROM job_setting AS p JOIN job_setting AS k USING (name, version)" \
+	" WHERE p.setting = 'project.name' AND p.value = ?1 AND k.setting = 'keys'" \
+	" AND EXISTS (SELECT 1 FROM kv WHERE key >= k.value AND key < rtrim(k.value, '/') || '0')" \
+	" AND NOT EXISTS (SELECT 1 FROM job WHERE name = p.name AND finished_ms IS NULL)" \
+	" AND NOT EXISTS (SELECT 1 FROM volume AS v WHERE v.job = 'all-jobs'" \
+	"  AND NOT instr(?2, ' ' || v.name || ' ') AND EXISTS" \
+	"  (SELECT 1 FROM job_setting WHERE name = p.name AND setting = 'shared_volume.' || v.name" \
+	"   AND version = (SELECT max(version) FROM process WHERE name = p.name)))"
+
+#define PROJECT_JOB_NAMES "SELECT DISTINCT name FROM job_setting WHERE setting = 'project.name' AND value = ?1 ORDER BY 1"
+
+/* The running allocations of the service ?2, each with its node, and its task or 'run'. */
+#define SERVICE_TASKS \
+	"SELECT a.id, a.node, iif(s.value = ?2, a.task, 'run') FROM " PROJECT_TASKS \
+	" WHERE s.value IN (?2, ?2 || ' (run)') AND j.finished_ms IS NULL AND a.state = 'running'" \
+	" ORDER BY s.value, a.stopping, a.task, a.id DESC"
+
+/* The last allocations that have finished, each with its service, replica, exit code and state. */
+#define PROJECT_EXITS \
+	"SELECT a.id, s.value, a.task + 1, " EXIT_STATUS ", a.state FROM " PROJECT_TASKS \
+	" WHERE a.finished_ms > 0 AND " IS_NAMED " ORDER BY a.finished_ms DESC LIMIT 200"
+
+#define PROJECT_IS_ACTIVE "SELECT 1 FROM " PROJECT_JOBS " WHERE j.finished_ms IS NULL AND " IS_NAMED
+
+#define PROJECT_REPLACED_TASKS \
+	"SELECT a.id FROM " PROJECT_TASKS " JOIN project_service ON job_name = j.name WHERE a.finished_ms > 0" \
+	" AND " IS_NAMED " AND (a.version <> target OR a.placed_ms <" \
+	" (SELECT max(time_ms) FROM project_revision WHERE project = ?1 AND services = '[]'))"
+
+/* The paths and hashes of the files that were sent with the service ?2. */
+#define SERVICE_FILES \
+	"SELECT value ->> 'path', value ->> 'hash' FROM project_service AS s" \
+	" JOIN process AS p ON p.name = job_name AND p.version = s.version JOIN unit AS u ON u.id = p.unit," \
+	" json_each(u.attachments) WHERE project = ?1 AND service = ?2"
+
+/* The jobs whose newest version was registered under release 0.4. */
+#define PROJECT_OLD_JOBS \
+	"SELECT p.name FROM job_setting AS p WHERE p.setting = 'project.name' AND p.value = ?1" \
+	" AND p.version = (SELECT max(version) FROM process WHERE name = p.name) AND NOT EXISTS" \
+	" (SELECT 1 FROM job_setting WHERE name = p.name AND version = p.version AND setting = 'project.format')"
+
+#define PROJECT_RUNNING_TASKS \
+	"SELECT a.id, a.node, s.value, a.task FROM " PROJECT_TASKS \
+	" WHERE a.state = 'running' AND " IS_NAMED " ORDER BY 3, 4"
+#define PROJECT_NEWEST_TASKS \
+	"SELECT max(a.id) FROM " PROJECT_TASKS " WHERE " IS_NAMED \
+	" AND j.id IN (SELECT job FROM project_service WHERE target > 0) GROUP BY j.id, a.task"
+
+/* The exit code of the allocation ?1, once it has finished. */
+#define ALLOCATION_EXIT "SELECT " EXIT_STATUS " FROM allocation AS a WHERE id = ?1 AND finished_ms > 0"
+
+/* Each node's id and name, and whether it suits, is eligible and is alive. Here ?1 is a JSON object. A node suits if
+ * it meets the constraints in that, and has all of its volumes that are settled or external. */
+#define PLACEMENT_NODES \
+	"SELECT n.id, n.name, NOT EXISTS (SELECT 1 FROM json_each(?1, '$.constraints') AS c WHERE" \
+	"  json_extract(c.value, '$.nodes') <> '[]' AND NOT EXISTS (SELECT 1 FROM json_each(c.value, '$.nodes')" \
+	"   WHERE value IN (n.name, CAST(n.id AS TEXT), trim(rtrim(rtrim(n.address, '0123456789'), ':'), '[]')))" \
+	"  OR EXISTS (SELECT 1 FROM json_each(c.value, '$.datacenter') WHERE value IS NOT n.datacenter)" \
+	"  OR EXISTS (SELECT 1 FROM json_each(c.value, '$.on') AS o WHERE (o.value GLOB '!*') = EXISTS" \
+	"   (SELECT 1 FROM json_each(n.tags) AS t WHERE ltrim(o.value, '!') IN (t.key, t.key || '=' || t.value))))" \
+	" AND NOT EXISTS (SELECT 1 FROM volume AS v WHERE v.node <> n.name AND (v.job = 'all-jobs'" \
+	"  AND v.name IN (SELECT value FROM json_each(?1, '$.shared')) AND (" VOLUME_IS_SETTLED \
+	"   OR v.name IN (SELECT value FROM json_each(?1, '$.external')))" \
+	"  OR v.task = 0 AND v.job || '/' || v.name IN (SELECT value FROM json_each(?1, '$.own'))))," \
+	" n.eligible, n.state = 'alive' FROM node AS n WHERE n.state <> 'left'" \
+	" AND n.id = (SELECT id FROM node WHERE name = n.name ORDER BY state <> 'alive', id DESC) ORDER BY n.name"
+
+/* Whether the volume `v` stands for a relative path of the project. */
+#define IS_BIND_VOLUME "v.job = 'all-jobs' AND instr(v.name, substr(?1 || '_bind', 1, 16)) = 1"
+#define VOLUME_HAS_SETTING(prefix) "EXISTS (SELECT 1 FROM job_setting WHERE setting = '" prefix "' || v.name)"
+#define PROJECT_BIND_VOLUMES \
+	"SELECT name FROM volume AS v WHERE " IS_BIND_VOLUME \
+	" AND (created OR " VOLUME_HAS_SETTING("shared_volume.") ")"
+#define PROJECT_OLD_BIND_VOLUMES \
+	"SELECT name FROM volume AS v WHERE " IS_BIND_VOLUME \
+	" AND " VOLUME_HAS_SETTING("shared_volume.") " AND NOT " VOLUME_HAS_SETTING("import.")
+
+/* Each such volume with the name of an import, oldest first. */
+#define PROJECT_IMPORTS \
+	"SELECT v.name, s.value FROM job_setting AS s JOIN process AS p USING (name, version)" \
+	" JOIN volume AS v ON v.name = substr(s.setting, 8) WHERE s.setting GLOB 'import.*'" \
+	" AND " IS_BIND_VOLUME " ORDER BY p.registered_ms, p.version"
+
+/* The node that the newest version of the job named ?1 has chosen, or '' if it has the anchor volume. */
+#define PLACEMENT_OF_JOB \
+	"SELECT iif(setting = 'project.node', value, '') FROM job_setting WHERE name = ?1" \
+	" AND version = (SELECT max(version) FROM job_setting WHERE name = ?1)" \
+	" AND (setting = 'project.node' AND value IN (SELECT name FROM node WHERE state <> 'left')" \
+	"  OR value = '/.compose-node' AND setting IN (SELECT 'shared_volume.' || name FROM volume))" \
+	" ORDER BY 1 DESC LIMIT 1"
+
+/* The active services with the volume ?2, and the import that each names. */
+#define PROJECT_IMPORTERS \
+	"SELECT DISTINCT s.value, i.value FROM " PROJECT_JOBS " JOIN job_setting AS i ON i.name = j.name" \
+	" AND i.version = j.version AND i.setting = 'import.' || ?2 WHERE j.finished_ms IS NULL"
+
+/* The end and the error of the job ?2, and its last allocation with its node, exit code and signal, and whether it has
+ * started. */
+#define PROJECT_RUN_STATE \
+	"SELECT j.finished_ms, j.error, a.id, a.node, a.exit_code, a.exit_signal," \
+	" a.started_ms OR a.exit_code >= 0 FROM " PROJECT_JOBS \
+	" LEFT JOIN allocation AS a ON a.job = j.id WHERE j.id = CAST(?2 AS INTEGER)" \
+	" ORDER BY a.id DESC LIMIT 1"
+
+/* How far the jobs in ?2, between blanks, have come. clusterctl's compose/progress.c names the columns. */
+#define PROJECT_PROGRESS \
+	"SELECT j.id, s.service, j.type, j.state, j.error, r.state, r.previous_version > 0" \
+	" AND r.kind = 'update', coalesce(nullif(r.reason, ''), (SELECT 'task ' || task || ' has '" \
+	"  || coalesce('failed: ' || nullif(error, ''), 'exited with code ' || exit_code) FROM allocation" \
+	"  WHERE job = j.id AND version = j.version AND finished_ms IS NOT NULL AND state <> 'stopped'" \
+	"  ORDER BY id DESC LIMIT 1))," \
+	/* A replica that has exited and will not restart is not awaited. */ \
+	" min(j.count, j.count - j.next_task + (SELECT count(*) FROM job_task WHERE job = j.id)" \
+	"  + (SELECT count(*) FROM allocation WHERE job = j.id AND finished_ms IS NULL))," \
+	" (SELECT count(DISTINCT allocation) FROM " HEALTHY_ENDPOINTS " WHERE job_id = j.id)," \
+	" (SELECT count(*) FROM allocation WHERE job = j.id AND state = 'running')," \
+	" (SELECT min(id) FROM allocation WHERE job = j.id AND state = 'running' AND healthy = 0" \
+	"  AND version = j.version AND NOT stopping)," \
+	" EXISTS (SELECT 1 FROM allocation WHERE job = j.id AND state = 'running'" \
+	"  AND version = j.version AND NOT stopping)," \
+	" s.job_name, s.step, s.state, s.reason, (SELECT revision FROM project WHERE name = ?1)," \
+	" EXISTS (SELECT 1 FROM project_service JOIN rollout USING (job)" \
+	"  WHERE project = ?1 AND rollout.state = 'paused')," \
+	" coalesce(r.kind, 'start') = 'start' AND max(j.count, 1) <= (SELECT count(DISTINCT task) FROM allocation AS a" \
+	"  WHERE job = j.id AND (started_ms OR exit_code >= 0 OR exit_signal) AND task NOT IN" \
+	"  (SELECT task FROM job_task WHERE job = j.id AND attempts = 0) AND id = (SELECT max(id) FROM allocation" \
+	" WHERE job = j.id AND task = a.task))" \
+	" FROM project_service AS s LEFT JOIN job AS j ON j.id = s.job LEFT JOIN rollout AS r ON r.job = j.id" \
+	" WHERE instr(?2, ' ' || s.job_name || ' ') ORDER BY j.finished_ms NULLS LAST, j.id"
+
+#define PROJECT_SERVICES "SELECT service FROM project_service WHERE project = ?1 UNION SELECT s.value FROM " PROJECT_JOBS
+
+/* For `compose ps`: the unfinished jobs, and the newest of each service, unless it is a one-off task. */
+#define PS_IS_CURRENT \
+	"j.parent IS NULL AND (j.finished_ms IS NULL OR s.value NOT LIKE '% (run)' AND j.id IN (SELECT max(j.id)" \
+	" FROM " PROJECT_JOBS " WHERE j.parent IS NULL GROUP BY j.name))"
+#define PS_IS_OF_JOB "a.job IN (SELECT j.id UNION ALL SELECT id FROM job WHERE parent = j.id)"
+#define SETTING_OF_PORT(prefix) \
+	"(SELECT value FROM job_setting WHERE name = e.job AND version = e.version AND setting = '" prefix "' || e.port_name)"
+#define PORT_ADDRESS "coalesce(" SETTING_OF_PORT("address.") ", e.address)"
+#define PORT_TARGET "iif(e.port_name GLOB 'p[0-9]*', CAST(substr(e.port_name, 2) AS INTEGER), e.port_name)"
+#define PUBLISHED_PORTS \
+	HEALTHY_ENDPOINTS " AS e WHERE e.port AND (" SETTING_OF_PORT("route_only.") " IS NULL OR NOT EXISTS" \
+	" (SELECT 1 FROM job AS i WHERE i.name = '" INGRESS_JOB "' AND i.type = 'system' AND i.state IN ('pending', 'running')))"
+#define PS_TASKS \
+	"SELECT s.value AS service, j.name AS job, a.task, a.id AS allocation, n.name AS node," \
+	" CASE WHEN a.id IS NULL THEN CASE j.state WHEN 'running' THEN 'idle' ELSE j.state END" \
+	"  WHEN a.finished_ms IS NULL AND n.state IS NOT 'alive' THEN 'unreachable'" \
+	"  WHEN a.finished_ms IS NULL THEN iif(a.stopping, 'stopping', replace(a.state, 'placed', 'starting'))" \
+	"  WHEN EXISTS (SELECT 1 FROM job_task WHERE job = j.id AND task = a.task) THEN 'restarting'" \
+	"  WHEN a.exit_code >= 0 OR stopped THEN 'exited (' || " EXIT_STATUS \
+	" || ')' ELSE a.state END AS state, CASE WHEN a.finished_ms IS NULL AND n.state = 'alive'" \
+	"  THEN nullif(trim(CASE a.healthy WHEN 1 THEN 'healthy' WHEN 0 THEN 'unhealthy' ELSE '' END" \
+	"   || iif(" ALLOCATION_SERVING " AND NOT a.stopping, ', serving', ''), ', '), '') END AS health," \
+	" (SELECT group_concat(" PORT_ADDRESS " || ':' || e.port || '->' || " PORT_TARGET ", ', ')" \
+	"  FROM " PUBLISHED_PORTS " AND e.allocation = a.id) AS ports" \
+	" FROM wanted, " PROJECT_JOBS " LEFT JOIN allocation AS a ON " PS_IS_OF_JOB \
+	" AND (a.finished_ms IS NULL OR a.job = j.id AND (a.state <> 'stopped' OR stopped AND a.task < max(j.count, 1))" \
+	"  AND a.id = (SELECT max(id) FROM allocation WHERE job = j.id AND task = a.task)) LEFT JOIN node AS n ON n.id = a.node" \
+	" WHERE " PS_IS_CURRENT " AND (a.id IS NOT NULL OR j.finished_ms IS NULL) AND " IS_NAMED
+
+/* A format for the whole statement: whether stopped tasks count, the columns, PS_TASKS, the condition for ended tasks,
+ * whether exited ones stay, the start of a state, and whether rows without a task, and one-off tasks, are listed. */
+#define PS_FORMAT \
+	"WITH wanted AS (SELECT %d AS stopped) SELECT %s FROM (%s AND (a.finished_ms IS NULL OR %s" \
+	" OR %d AND a.state <> 'stopped' OR (j.id, a.task) IN (SELECT job, task FROM job_task)))" \
+	" AS listed WHERE state GLOB '%s*' AND (allocation OR %d) AND (service NOT LIKE '%% (run)' OR %d)" \
+	" ORDER BY service, task, allocation"
+
+/* A format for a column with Compose's names: a JSON object with the time for which each job counts as starting, the
+ * present time, and PUBLISHED_PORTS. */
+#define PS_AS_DOCKER_FORMAT \
+	"json_object('ID', '' || allocation, 'Name', ?1 || '-' || service || '-' || (task + 1), 'Project', ?1," \
+	" 'Service', service, 'Image', (SELECT value FROM job_setting AS s, allocation AS a WHERE a.id = listed.allocation" \
+	"  AND s.name = listed.job AND s.version = a.version AND setting = 'image')," \
+	" 'State', rtrim(state, ' (0123456789)'), 'Status', iif(state = 'running', 'Up', upper(substr(state, 1," \
+	" 1)) || substr(state, 2))," \
+	" 'ExitCode', CAST(substr(state, 9) AS INT), 'Health', iif(health IS NULL AND state = 'running' AND EXISTS (SELECT 1" \
+	" FROM job_port AS p, allocation AS a" \
+	"  WHERE a.id = listed.allocation AND p.job = a.job AND p.version = a.version AND p.checked)" \
+	"  OR health = 'unhealthy' AND (SELECT started_ms FROM allocation WHERE id = listed.allocation)" \
+	"  + ('%s' ->> job) > %lld, 'starting', replace(coalesce(health, ''), ', serving', ''))," \
+	" 'Ports', coalesce(ports, ''), 'Publishers', json((SELECT json_group_array(json_object('URL', " PORT_ADDRESS "," \
+	"  'TargetPort', " PORT_TARGET ", 'PublishedPort', e.port, 'Protocol', 'tcp'))" \
+	"  FROM %s AND e.allocation = listed.allocation)))"
+
+/* Each service that the last change has not reached, and why. */
+#define PROJECT_UNFINISHED_STEPS \
+	"SELECT service, CASE state WHEN 'blocked' THEN 'the last change did not reach it: ' || reason" \
+	" WHEN 'waiting' THEN 'its change waits for other services'" \
+	" ELSE 'its update is unfinished: ' || reason END FROM project_service WHERE project = ?1" \
+	" AND (state IN ('waiting', 'blocked')" \
+	" OR reason IS NOT NULL AND step NOT IN ('up', 'recreate')) ORDER BY 1"
+
+/* A format for `compose ls`, without a parameter: the columns, and whether stopped projects are listed. */
+#define LS_FORMAT \
+	"SELECT %s FROM (SELECT project AS name, iif(sum(running), 'running(' || sum(running), 'exited(' || count(*))" \
+	" || ')' AS status FROM project_service AS s LEFT JOIN job AS j ON j.id = s.job WHERE target > 0" \
+	" GROUP BY project HAVING %d OR max(j.id AND j.finished_ms IS NULL) ORDER BY 1)"
+
+/* clang-format on */
+
+#endif

@@ -1,0 +1,42 @@
+/* The SQL about definitions and queues; that about instances is in instance_*.h. See jobs.h for the conventions. */
+#ifndef CLUSTERD_QUERIES_WORKFLOWS_H
+#define CLUSTERD_QUERIES_WORKFLOWS_H
+
+/* clang-format off */
+
+/* All versions of all definitions, and only the newest version of each. */
+#define DEFINITION_VERSIONS "SELECT name, version, kind, signature, registered_ms FROM process AS p"
+#define DEFINITION_LISTING DEFINITION_VERSIONS " WHERE version = (SELECT max(version) FROM process WHERE name = p.name)"
+
+/* Version ?2 of the definition ?1. Version 0 means the newest. */
+#define DEFINITION_OF_NAME \
+	"SELECT name, version, kind, signature, source, registered_ms FROM process" \
+	" WHERE name = ?1 AND CAST(?2 AS INTEGER) IN (0, version) ORDER BY version DESC LIMIT 1"
+
+/* The calls of the instance ?1, counted by process and state. */
+#define CALL_PROGRESS \
+	"SELECT process, count(*), sum(state = 'done'), sum(state = 'running'), sum(state = 'backoff'), sum(state IN ('failed'," \
+	" 'cancelled')), max(CASE WHEN state = 'running' THEN coalesce(started_ms, called_ms) END), max(attempts) FROM pi_call" \
+	" WHERE instance = CAST(?1 AS INTEGER) GROUP BY process ORDER BY min(ref)"
+
+/* Each limit, and each queue that is not idle. */
+#define QUEUE_TABLE \
+	"SELECT name || iif(is_prefix, '*', '') AS queue, concurrency, NULL AS running, NULL AS waiting" \
+	" FROM queue_limit WHERE is_prefix OR name NOT IN (SELECT queue FROM queue_entry) UNION ALL" \
+	" SELECT e.queue, coalesce((SELECT concurrency FROM queue_limit WHERE is_prefix = 0 AND name = e.queue)," \
+	"  (SELECT concurrency FROM queue_limit WHERE is_prefix = 1 AND name = substr(e.queue, 1, length(name))" \
+	"   ORDER BY name DESC LIMIT 1), 1), sum(phase IS NOT 'queued'), sum(phase IS 'queued')" \
+	" FROM queue_entry AS e JOIN pi_instance ON id = e.instance GROUP BY e.queue ORDER BY 1"
+
+#define DEFINITION_TEXT "SELECT signature, source FROM (" DEFINITION_OF_NAME ")"
+#define DEFINITION_EXISTS "SELECT name FROM process WHERE name = ?1"
+#define NEWEST_VERSION "SELECT max(version) FROM process WHERE name = ?1"
+
+/* NAME@VERSION of the definition in the JSON array ?1 whose text is ?2. */
+#define REGISTERED_WITH_SOURCE \
+	"SELECT name || '@' || version FROM json_each(?1) AS r JOIN process ON name = r.value ->> 'name'" \
+	" AND version = r.value ->> 'version' WHERE source = ?2"
+
+/* clang-format on */
+
+#endif
