@@ -22,6 +22,7 @@ int error_setv(struct error *error, int code, const char *format, va_list args)
 		return code;
 	error->code = code;
 	error->cause = 0;
+	error->reason = REASON_NONE;
 	int length = vsnprintf(error->text, sizeof error->text, format, args);
 	if (length >= (int)sizeof error->text)
 		cut_at_character(error->text, sizeof error->text);
@@ -45,17 +46,26 @@ int error_prefix(struct error *error, const char *format, ...)
 	if (error == NULL)
 		return 0;
 	int cause = error->cause;
+	enum error_reason reason = error->reason;
 	memcpy(tail, error->text, sizeof tail);
 	va_start(args, format);
 	vsnprintf(head, sizeof head, format, args);
 	va_end(args);
-	return error_caused(error, error_set(error, error->code, "%s: %s", head, tail), cause);
+	error_set(error, error->code, "%s: %s", head, tail);
+	return error_because(error, error_caused(error, error->code, cause), reason);
 }
 
 int error_caused(struct error *error, int code, int cause)
 {
 	if (error != NULL)
 		error->cause = cause;
+	return code;
+}
+
+int error_because(struct error *error, int code, enum error_reason reason)
+{
+	if (error != NULL)
+		error->reason = reason;
 	return code;
 }
 

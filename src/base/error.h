@@ -29,12 +29,25 @@ enum {
 	ERR_REUSED = -19,     /* the idempotency key belongs to a different request */
 };
 
+/* What a caller may act on where the code is too coarse, so that none has to read the text. These numbers are sent as
+ * Error.reason, and a node before release 0.6 sends none. */
+enum error_reason {
+	REASON_NONE = 0,
+	REASON_NO_TOKEN = 1,    /* a connection was refused, and the user had named no token */
+	REASON_WRONG_TOKEN = 2, /* or one that is wrong, has expired or has been revoked */
+	REASON_NOT_A_NODE = 3,  /* something else listens at the address */
+	REASON_WRONG_LOGIN = 4, /* a registry has refused the user or the password */
+	REASON_NO_IMAGE = 5,    /* it has not, but lacks the image or denies access to it */
+	REASON_NO_JOB = 6,      /* the files that were to be run declare no job */
+};
+
 #define ERROR_TEXT_SIZE 480
 
 /* An error with its text; by the caller, on the stack. */
 struct error {
 	int code; /* 0: none */
 	int cause; /* errno's value, when error_caused has noted it; else 0 */
+	enum error_reason reason;
 	char text[ERROR_TEXT_SIZE];
 };
 
@@ -47,6 +60,8 @@ int error_setv(struct error *error, int code, const char *format, va_list args)
 int error_prefix(struct error *error, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Notes what the system said, for those who act on it, with the error that was set last, and returns its `code`. `error` may be NULL. */
 int error_caused(struct error *error, int code, int cause);
+/* The same for a reason. error_set clears both, and error_prefix keeps them. */
+int error_because(struct error *error, int code, enum error_reason reason);
 /* "not found", "busy", …; never NULL. */
 const char *error_name(int code);
 

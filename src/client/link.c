@@ -127,14 +127,16 @@ static bool next_address(struct link *link)
 	return all;
 }
 
-static void failed(struct link *link, int code, const char *text)
+static void failed_with(struct link *link, const struct error *cause)
 {
+	int code = cause->code;
+	const char *text = cause->text;
 	bool was_open = link->state == LINK_OPEN;
 	const char *address = link_address(link);
 	if (was_open)
 		error_set(&link->failure, code, "the connection to %s was lost: %s", address, text);
 	else if (code == ERR_DENIED)
-		login_refused(address, text, link->shows_own, &link->failure);
+		login_refused(address, cause, link->shows_own, &link->failure);
 	else if (code == ERR_TIMEOUT)
 		error_set(&link->failure, ERR_CLOSED, "timed out waiting for %s", address);
 	else if (code == ERR_CONFLICT)
@@ -142,12 +144,21 @@ static void failed(struct link *link, int code, const char *text)
 	else
 		error_set(&link->failure, code == ERR_VERSION ? code : ERR_CLOSED, "cannot connect to a node at %s: %s", address,
 		          text);
+	if (code != ERR_DENIED)
+		link->failure.reason = cause->reason;
 	disconnect(link);
 	timers_set(&link->base->timers, &link->timer, MSEC_NEVER);
 	bool all = next_address(link);
 	link->wanted = false;
 	struct error error = link->failure;
 	link->handler->lost(link->context, &error, all && !was_open);
+}
+
+static void failed(struct link *link, int code, const char *text)
+{
+	struct error cause;
+	error_set(&cause, code, "%s", text);
+	failed_with(link, &cause);
 }
 
 /* --- the cluster --------------------------------------------------------------------------------------------------- */
@@ -376,7 +387,7 @@ static void opened(struct link *link)
 		error_set(&error, ERR_CONFLICT, "%s, not %s; " CLUSTER_ID_REMEDY, cluster, link->base->required);
 		if (cluster[0] == '\0')
 			error_set(&error, ERR_CLOSED, "it has not joined a cluster yet");
-		failed(link, error.code, error.text);
+		failed_with(link, &error);
 		return;
 	}
 	link->state = LINK_OPEN;
@@ -413,7 +424,7 @@ static void take_input(struct link *link)
 		if (event == CONNECTION_OPENED)
 			opened(link);
 		else if (event == CONNECTION_GOODBYE || event == CONNECTION_FAILED)
-			failed(link, error.code, error.text);
+			failed_with(link, &error);
 		else if (event == CONNECTION_FRAME)
 			take_frame(link, &frame);
 	}
@@ -436,7 +447,7 @@ static void take_encrypted(struct link *link, struct slice received)
 		return;
 	login_explain(link->tls, link->has_token, &error);
 	link_flush(link); /* the alert */
-	failed(link, error.code, error.text);
+	failed_with(link, &error);
 }
 
 static void readable(struct link *link)

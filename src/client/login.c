@@ -55,23 +55,32 @@ struct tls *login_start_tls(const char *token)
 
 void login_explain(const struct tls *tls, bool has_token, struct error *error)
 {
-	if (error->code == ERR_DENIED)
+	if (error->code == ERR_DENIED) {
 		error_set(error, ERR_DENIED, has_token ? CONNECTION_WRONG_TOKEN : CONNECTION_NO_TOKEN);
-	else if (error->code == ERR_VERSION && connection_is_plain_reply(tls_first_bytes(tls)))
+		error->reason = has_token ? REASON_WRONG_TOKEN : REASON_NO_TOKEN;
+	} else if (error->code == ERR_VERSION && connection_is_plain_reply(tls_first_bytes(tls))) {
 		error_set(
 			error, ERR_VERSION,
 			"it runs an older version without TLS; upgrade it, or use --plaintext (CLUSTERD_PLAINTEXT=1), "
 			"which sends the token in clear text");
-	else if (error->code == ERR_VERSION)
+	} else if (error->code == ERR_VERSION) {
 		error_set(error, ERR_CLOSED, "the reply is not from a clusterd node; check the address and the port");
-	else
+		error->reason = REASON_NOT_A_NODE;
+	} else {
 		error->code = ERR_CLOSED;
+	}
 }
 
-void login_refused(const char *address, const char *reason, bool own, struct error *ret_error)
+void login_refused(const char *address, const struct error *refusal, bool own, struct error *ret_error)
 {
+	enum error_reason reason = refusal->reason;
+	if (reason == REASON_NONE) /* an older node says it only in words */
+		reason = strcmp(refusal->text, CONNECTION_WRONG_TOKEN) == 0 ? REASON_WRONG_TOKEN
+		         : strcmp(refusal->text, CONNECTION_NO_TOKEN) == 0  ? REASON_NO_TOKEN
+		                                                            : REASON_NONE;
 	char *file = own ? secret_file_own() : NULL;
-	error_set(ret_error, ERR_DENIED, "the node at %s refused the connection: %s%s%s", address, reason,
+	error_set(ret_error, ERR_DENIED, "the node at %s refused the connection: %s%s%s", address, refusal->text,
 	          file != NULL ? "; the default token is derived from " : "", file != NULL ? file : "");
+	ret_error->reason = reason == REASON_WRONG_TOKEN && file != NULL ? REASON_NO_TOKEN : reason;
 	mem_free(file);
 }

@@ -14,6 +14,6 @@ struct tls *login_start_tls(const char *token);
 /* Rewrites an error of tls_receive for the user. */
 void login_explain(const struct tls *tls, bool has_token, struct error *error);
 /* The error for a node that refuses the client. `own`: the token came from login_own_token. */
-void login_refused(const char *address, const char *reason, bool own, struct error *ret_error);
+void login_refused(const char *address, const struct error *refusal, bool own, struct error *ret_error);
 
 #endif

@@ -466,6 +466,7 @@ static void take_reply(struct clusterd_request *request, struct clusterd_reply *
 		return;
 	}
 	error_set(&request->why, refusal->code < 0 ? refusal->code : ERR_INVALID, "%s", refusal->text);
+	request->why.reason = (enum error_reason)refusal->reason;
 	if (goes_on(request, refusal))
 		return;
 	struct error why = request->why;

@@ -307,7 +307,8 @@ static int connect_first(struct client *client, struct error *error)
 	int timeout = client->timeout > INT32_MAX ? CLUSTERD_NO_TIMEOUT : (int)client->timeout;
 	if (clusterd_client_connect(client->library, timeout, &failure) == 0)
 		return 0;
-	return error_set(error, failure.code, "%s", failure.text);
+	error_set(error, failure.code, "%s", failure.text);
+	return error_because(error, failure.code, link_failure(client->library->link)->reason);
 }
 
 int client_open(const struct client_options *options, struct client **ret_client, struct error *error)

@@ -58,6 +58,7 @@ struct pull {
 	size_t waiting_capacity;
 	struct arena arena;
 	TAILQ_ENTRY(pull) link;
+	enum error_reason reason; /* of its failure */
 };
 
 struct images {
@@ -149,6 +150,7 @@ static void finish(struct pull *pull, int code, const char *cause)
 	if (cause != NULL)
 		error_set(&error, code, "cannot %s image %.*s: %s", pull->is_lookup ? "find" : "pull",
 		          SLICE_ARGS(name_beside(pull->image.name, cause)), cause);
+	error.reason = pull->reason;
 	TAILQ_REMOVE(&images->pulls, pull, link);
 	clean_up(pull);
 	loop_timer_set(images->turn, loop_now(images->loop));
@@ -225,7 +227,11 @@ static void on_ended(void *context, const struct child_exit *how)
 		output_plain(&cause, piped_complaints(pull->child));
 	else
 		output_exit(&cause, how, SLICE(""));
-	finish(pull, how->code == PULL_FAILED ? ERR_INVALID : ERR_IO, how->code == 0 ? NULL : buffer_string(&cause));
+	pull->reason = how->code == PULL_WRONG_LOGIN ? REASON_WRONG_LOGIN
+	               : how->code == PULL_NO_IMAGE  ? REASON_NO_IMAGE
+	                                             : REASON_NONE;
+	finish(pull, how->code == PULL_FAILED || pull->reason != REASON_NONE ? ERR_INVALID : ERR_IO,
+	       how->code == 0 ? NULL : buffer_string(&cause));
 	buffer_finish(&cause);
 }
 

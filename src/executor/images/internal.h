@@ -17,7 +17,13 @@
 #define PULL_MESSAGE_MARK '!'
 #define PULL_ARCHIVE "archive.tar"
 enum { PULL_TASK = 2, PULL_NAME, PULL_TIMEOUT, PULL_PIN, PULL_TARGET, PULL_ARGUMENTS };
-enum { PULL_FAILED = 1, PULL_NO_SPACE = 3, PULL_TIMED_OUT = 4 }; /* exit codes */
+enum {
+	PULL_FAILED = 1,
+	PULL_NO_SPACE = 3,
+	PULL_TIMED_OUT = 4,
+	PULL_WRONG_LOGIN = 5,
+	PULL_NO_IMAGE = 6
+}; /* exit codes */
 
 /* ---- removal.c ---- */
 

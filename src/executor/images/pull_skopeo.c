@@ -62,6 +62,8 @@ static struct slice run(const char *const *argv)
 	if (program_run(&call, &error) == ERR_TIMEOUT && source.is_remote)
 		error_prefix(&error, "the registry has sent nothing for %g s; see the node option image-timeout",
 		             (double)pull_order.timeout / 1000);
+	if (error.code == ERR_NOT_FOUND && source.is_remote)
+		error.reason = REASON_NO_IMAGE;
 	if (error.code != 0)
 		pull_fail_with(&error);
 	struct slice kept = {arena_string(&pull_order.arena, buffer_slice(&output)), output.size};

@@ -40,6 +40,8 @@ void pull_fail_with(const struct error *error)
 {
 	if (error->code == ERR_NO_SPACE)
 		pull_fail(PULL_NO_SPACE, PULL_NO_ROOM);
+	if (error->reason != REASON_NONE)
+		pull_fail(error->reason == REASON_WRONG_LOGIN ? PULL_WRONG_LOGIN : PULL_NO_IMAGE, "%s", error->text);
 	pull_fail(error->code == ERR_TIMEOUT ? PULL_TIMED_OUT : PULL_FAILED, "%s", error->text);
 }
 

@@ -140,13 +140,16 @@ static const char *explanation(const struct request *request)
 static int refuse(const struct request *request, struct error *error)
 {
 	const char *said = explanation(request);
-	if (request->status == 401 && strstr(request->settings, "user = ") != NULL)
-		return error_set(error, ERR_DENIED, "%s denies access (%s); " IMAGE_WRONG_LOGIN ", so " PULL_LOGIN_HINT,
-		                 source.host, said);
-	if (request->status == 401 || request->status == 403)
-		return error_set(error, ERR_DENIED, "%s denies access (%s); " PULL_LOGIN_HINT, source.host, said);
+	bool wrong_login = request->status == 401 && strstr(request->settings, "user = ") != NULL;
+	if (request->status == 401 || request->status == 403) {
+		error_set(error, ERR_DENIED, "%s denies access (%s); %s" PULL_LOGIN_HINT, source.host, said,
+		          wrong_login ? IMAGE_WRONG_LOGIN ", so " : "");
+		return error_because(error, ERR_DENIED, wrong_login ? REASON_WRONG_LOGIN : REASON_NO_IMAGE);
+	}
 	if (request->status == 404)
-		return error_set(error, ERR_NOT_FOUND, "%s has no such %s", source.host, request->what);
+		return error_because(error,
+		                     error_set(error, ERR_NOT_FOUND, "%s has no such %s", source.host, request->what),
+		                     REASON_NO_IMAGE);
 	if (request->status == 429)
 		return error_set(error, ERR_BUSY,
 		                 "%s limits the rate of pulls (%s); wait, or use `clusterctl registry login`",
@@ -338,8 +341,10 @@ static int fetch_token(const char *challenge, const char *login, struct error *e
 	buffer_finish(&request.headers);
 	if (code != 0 && strstr(error->text, source.host) == NULL)
 		error_prefix(error, "%s", source.host);
-	if (code != 0 || request.status != 200)
-		return code != 0 ? code : refuse(&request, error);
+	if (code == 0 && request.status != 200)
+		code = refuse(&request, error);
+	if (code != 0) /* A missing address of tokens says nothing about the image. */
+		return code == ERR_NOT_FOUND ? error_because(error, code, REASON_NONE) : code;
 	struct slice answer = pull_json(pull_read_file(request.path));
 	const char *token = pull_text(answer, pull_text(answer, "token")[0] != '\0' ? "token" : "access_token");
 	source.authorization = setting("header", text_format(arena, "Authorization: Bearer %s", token));

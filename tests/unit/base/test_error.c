@@ -93,10 +93,22 @@ static void every_code_has_a_name(void **state)
 		assert_string_not_equal(error_name(code), "unknown error");
 }
 
+static void a_prefix_keeps_the_reason_and_a_new_error_does_not(void **state)
+{
+	(void)state;
+	struct error error;
+	assert_int_equal(error_because(&error, error_set(&error, ERR_DENIED, "no"), REASON_WRONG_LOGIN), ERR_DENIED);
+	assert_int_equal(error_prefix(&error, "a mirror"), ERR_DENIED);
+	assert_int_equal(error.reason, REASON_WRONG_LOGIN);
+	error_set(&error, ERR_IO, "other");
+	assert_int_equal(error.reason, REASON_NONE);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(set_gives_code_and_text),
+		cmocka_unit_test(a_prefix_keeps_the_reason_and_a_new_error_does_not),
 		cmocka_unit_test(no_error_may_be_asked_for),
 		cmocka_unit_test(prefix_keeps_code_and_text),
 		cmocka_unit_test(cause_is_that_of_the_last_error),

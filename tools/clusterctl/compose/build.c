@@ -6,10 +6,12 @@
 #include "files.h"
 
 #include <fcntl.h>
+#include <regex.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #define PROBE_MS 60000
+#define NAME_PART "[[:lower:][:digit:]]+(([._]|__|-+)[[:lower:][:digit:]]+)*"
 
 struct builder {
 	struct compose *compose;
@@ -292,6 +294,31 @@ static int stage_image(struct builder *builder, const struct compose_job *job)
 	return code == EXIT_DONE && !compose->keeps_stage ? upload(compose->context, archive) : code;
 }
 
+/* By Docker's grammar. Compose derives a name that breaks it from a service such as `Web`, or a project such as `shop_`. */
+static bool is_tag(const char *name)
+{
+	regex_t grammar;
+	if (regcomp(&grammar, "^([^/]+/)?" NAME_PART "(/" NAME_PART ")*(:[[:alnum:]_][[:alnum:]_.-]*)?$",
+	            REG_EXTENDED) != 0)
+		return true;
+	bool matches = regexec(&grammar, name, 0, NULL, 0) == 0;
+	regfree(&grammar);
+	return matches;
+}
+
+/* A dry run of a trivial project fails only if Compose refuses this machine's buildx. */
+static bool compose_can_build(struct compose *compose)
+{
+	struct compose_words words = {0};
+	add_all(compose, &words, compose->program.all);
+	add_all(compose, &words, PROGRAM_ARGV("--dry-run", "--project-name", "probe", "--file", "-", "build"));
+	const struct program_call call = {
+		.argv = words.all,
+		.time_limit = PROBE_MS,
+		.input = SLICE("services: {probe: {build: {dockerfile_inline: FROM scratch}}}\n")};
+	return program_run(&call, &(struct error){0}) == 0;
+}
+
 static int build_batch(struct builder *builder, const struct compose_job **jobs, size_t count)
 {
 	struct compose *compose = builder->compose;
@@ -302,8 +329,10 @@ static int build_batch(struct builder *builder, const struct compose_job **jobs,
 	add_all(compose, &words, builder->options.all);
 	const char *cause = compose->context->error.text;
 	size_t first = words.count;
+	bool has_valid_names = true;
 	for (size_t i = 0; i < count; i++) {
 		bool builds = needs_build(builder, jobs[i]);
+		has_valid_names = has_valid_names && (!builds || is_tag(name_of(compose, jobs[i])));
 		if (builds)
 			compose_words_add(&words, &compose->arena, jobs[i]->service);
 		if (builds && !only_builds(compose))
@@ -315,7 +344,7 @@ static int build_batch(struct builder *builder, const struct compose_job **jobs,
 			        jobs[i]->service, builder->program);
 	}
 	if (builder->by_compose && words.count > first && (code = run_step(builder, words.all)) != EXIT_DONE &&
-	    (strstr(cause, "requires buildx") != NULL || strstr(cause, "invalid tag") != NULL)) {
+	    (!has_valid_names || !compose_can_build(compose))) {
 		fprintf(stderr, "warning: Compose cannot use this buildx or name, so `docker build` takes its place\n");
 		builder->by_compose = false;
 		code = EXIT_DONE;

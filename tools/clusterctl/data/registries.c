@@ -34,15 +34,27 @@ static int check_version(struct context *context)
 	return EXIT_DONE;
 }
 
+/* A leader of release 0.5 says it only in words. */
+static enum error_reason older_reason(const char *text)
+{
+	if (strstr(text, IMAGE_WRONG_LOGIN) != NULL)
+		return REASON_WRONG_LOGIN;
+	return strstr(text, "manifest unknown") != NULL || strstr(text, "denies access") != NULL ? REASON_NO_IMAGE
+	                                                                                         : REASON_NONE;
+}
+
 /* The leader asks for an image that need not exist, because a registry checks the login first. */
 static void try_login(struct context *context, const char *host)
 {
 	char *name = mem_format("%s/clusterd/login", host);
 	int code = try_ask(context, REQUEST(describe_image, DescribeImage, .name = name), NULL);
 	const char *text = code != 0 ? client_whole_text(context->client, &context->error) : "";
-	if (strstr(text, IMAGE_WRONG_LOGIN) != NULL)
+	enum error_reason reason = code == 0                              ? REASON_NONE
+	                           : context->error.reason != REASON_NONE ? context->error.reason
+	                                                                  : older_reason(text);
+	if (reason == REASON_WRONG_LOGIN)
 		print_error("warning: the login is stored, but %s says that " IMAGE_WRONG_LOGIN "; log in again", host);
-	else if (code != 0 && strstr(text, "manifest unknown") == NULL && strstr(text, "denies access") == NULL)
+	else if (code != 0 && reason != REASON_NO_IMAGE)
 		print_error("warning: the login is stored, but could not be confirmed: %s", text);
 	mem_free(name);
 }

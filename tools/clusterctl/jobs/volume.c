@@ -324,6 +324,16 @@ static int give_up(struct context *context, struct volume *volume)
 	return code != 0 ? code : change(context, volume, true, "");
 }
 
+/* ERR_NOT_FOUND may also mean that the node is gone. This keeps the error in the context. */
+static bool has_no_directory(struct context *context, const struct volume *volume)
+{
+	const struct error error = context->error;
+	struct slice list;
+	bool answers = ask_directories(context, volume->files.node, volume->files.job, &list) == 0;
+	context->error = error;
+	return answers && !volume_copy_find(list, volume->files.name, volume->files.task).exists;
+}
+
 static int delete_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
 {
 	long long unused;
@@ -337,8 +347,7 @@ static int delete_volume(struct context *context, struct volume *volume, const s
 	if (code != 0)
 		return code;
 	code = ask_node(context, &volume->files, ACTION(DELETE), &unused);
-	if (code == 0 ||
-	    (code == ERR_NOT_FOUND && is_at_home(volume) && strstr(context->error.text, "missing") != NULL))
+	if (code == 0 || (code == ERR_NOT_FOUND && is_at_home(volume) && has_no_directory(context, volume)))
 		return EXIT_DONE;
 	code = report(context);
 	if (is_at_home(volume))

@@ -7,6 +7,7 @@
 #include "wire/content.h"
 #include "workflow/registry.h"
 #include "queries/cluster.h"
+#include "lang/parser.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -290,13 +291,24 @@ static int add_attachments(struct parcel *parcel, struct error *error)
 	return code;
 }
 
-static bool may_name_images(const struct parcel *parcel)
+/* Whether a declaration has this keyword or name among its first tokens. */
+static bool has_token(const struct parcel *parcel, const char *token, uint32_t within_first)
 {
-	for (size_t i = 0; i < parcel->message.n_files; i++) {
-		if (memmem(parcel->sources[i].text.data, parcel->sources[i].text.size, "image", strlen("image")) != NULL)
-			return true;
+	bool found = false;
+	for (size_t i = 0; i < parcel->message.n_files && !found; i++) {
+		struct source source = {.text = parcel->sources[i].text};
+		struct diagnostics diagnostics = {0};
+		struct syntax syntax = {0};
+		parser_parse(&source, 1, &syntax, &diagnostics, NULL);
+		for (uint32_t k = 0; syntax.file_count > 0 && k < syntax.files[0].declaration_count; k++) {
+			const struct syntax_declaration *declaration = &syntax.files[0].declarations[k];
+			for (uint32_t at = 0; at < declaration->token_count && at < within_first; at++)
+				found = found || slice_is(declaration->tokens[at], token);
+		}
+		syntax_finish(&syntax);
+		diagnostics_finish(&diagnostics);
 	}
-	return false;
+	return found;
 }
 
 static int send_parcel(struct context *context, struct parcel *parcel, struct buffer *ret_json)
@@ -304,13 +316,15 @@ static int send_parcel(struct context *context, struct parcel *parcel, struct bu
 	struct reply reply;
 	if (parcel->uploaded && !context->timeout_given) /* the files are copied to other servers first */
 		client_set_timeout(context->client, MSEC_NEVER);
-	else if (!context->timeout_given && may_name_images(parcel))
+	else if (!context->timeout_given && has_token(parcel, "image", UINT32_MAX))
 		client_set_timeout(context->client, REGISTRY_TIMEOUT_MS);
 	int code = try_ask(context, parcel->message.project != NULL ? REQUEST_WITH(apply_project, &parcel->message)
 	                                                            : REQUEST_WITH(register_, &parcel->message), &reply);
 	const char *text = client_whole_text(context->client, &context->error);
 	if (code != 0 && strchr(text, '\n') != NULL)
 		return refuse_sources(text, code, &context->error);
+	if (code == ERR_NOT_FOUND && parcel->message.run_jobs && !has_token(parcel, "job", 1))
+		context->error.reason = REASON_NO_JOB;
 	if (code != 0)
 		return code;
 	buffer_append_slice(ret_json, reply.payload);
