@@ -126,6 +126,8 @@ static void asked_to_stop(void *context)
 	          (long long)host->config->drain_timeout);
 	if (init_is_running())
 		node_tasks_end_with_daemon(host->node);
+	else if (service_manager_shuts_down())
+		node_machine_shuts_down(host->node);
 	node_drain(host->node);
 	loop_timer_set(host->drain_timer, loop_now(host->loop) + host->config->drain_timeout);
 }

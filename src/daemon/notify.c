@@ -1,5 +1,7 @@
 #include "daemon/notify.h"
 
+#include "process/program.h"
+
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,4 +25,19 @@ void notify_service_manager(const char *state)
 	(void)!sendto(descriptor, state, strlen(state), MSG_NOSIGNAL, (const struct sockaddr *)&address,
 	              (socklen_t)(offsetof(struct sockaddr_un, sun_path) + length));
 	close(descriptor);
+}
+
+bool service_manager_shuts_down(void)
+{
+	struct buffer state = BUFFER_EMPTY;
+	struct error ignored; /* The program exits with 0 only in the state "running". */
+	if (getenv("NOTIFY_SOCKET") != NULL)
+		program_run(&(struct program_call){.argv = PROGRAM_ARGV("systemctl", "is-system-running"),
+		                                   .output = &state,
+		                                   .time_limit = 500,
+		                                   .hang_is_final = true},
+		            &ignored);
+	bool stopping = strcmp(buffer_string(&state), "stopping\n") == 0;
+	buffer_finish(&state);
+	return stopping;
 }

@@ -465,6 +465,8 @@ void node_set_backups(struct node *node, const char *list); /* "SECONDS:BYTES" f
 void node_drain(struct node *node);
 /* Call it before node_drain if the tasks cannot outlive the daemon. The leader then replaces them at once. */
 void node_tasks_end_with_daemon(struct node *node);
+/* Call it before node_drain if the tasks will end some time after the daemon. They are then unlisted as after a crash. */
+void node_machine_shuts_down(struct node *node);
 bool node_quiet(const struct node *node);
 bool node_ready(const struct node *node);
 bool node_requires_tls(const struct node *node); /* the setting require_tls; agents know it too */

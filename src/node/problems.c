@@ -97,6 +97,27 @@ static int take_reported(void *context, const struct catalog_key *key)
 	return HASH_COUNT(list->of_kind[PROBLEM_EXTENSION_FAILING]) > PROBLEMS_OF_KIND_MAX;
 }
 
+static int take_outbox(void *context, const struct catalog_key *key)
+{
+	struct problem_list *list = context;
+	rule_outbox(list, key->key, key->value);
+	return HASH_COUNT(list->of_kind[PROBLEM_OUTBOX_UNDELIVERED]) > PROBLEMS_OF_KIND_MAX;
+}
+
+static int find_outboxes(const struct node *node, struct problem_list *list)
+{
+	int code = catalog_keys(node->catalog, SLICE(OUTBOX_KEY_PREFIX), SLICE(""), take_outbox, list);
+	for (const struct job *job = machine_jobs_named(node->machine); job != NULL && code == 0;
+	     job = job->by_name.next) {
+		if (job_kind(job) != JOB_WORKER)
+			continue;
+		char *prefix = mem_format(JOB_KEYS_PREFIX "%.*s/" OUTBOX_KEY_PREFIX, SLICE_ARGS(job->definition->name));
+		code = catalog_keys(node->catalog, slice_of(prefix), SLICE(""), take_outbox, list);
+		mem_free(prefix);
+	}
+	return code < 0 ? code : 0;
+}
+
 static int find_all(struct look *look)
 {
 	struct node *node = look->node;
@@ -110,6 +131,8 @@ static int find_all(struct look *look)
 	if (code == 0 &&
 	    (code = catalog_keys(node->catalog, SLICE(PROBLEM_KEY_PREFIX), SLICE(""), take_reported, &look->found)) > 0)
 		code = 0;
+	if (code == 0)
+		code = find_outboxes(node, &look->found);
 	if (code == 0) /* Workflows are counted by the minute. */
 		code = catalog_failed_workflows(node->catalog, since - since % 60000, take_failed_workflow, look);
 	if (code == 0 && look->receiver.size != 0)

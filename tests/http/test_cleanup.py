@@ -46,7 +46,9 @@ class Cleanup(CodeTest):
                     pages.append(self.node.post(f"{path}&after={pages[-1]['next']}"))
                 done = [one["id"] for page in pages for one in page["done"]]
             else:
-                done = list(map(int, self.node.ctl("workflow", "cancel", "--all", "--label=batch=0").stdout.split()))
+                result = self.node.ctl("workflow", "cancel", "--all", "--label=batch=0")
+                self.assertIn("warning: queued children (1) are taken after their parents", result.stderr)
+                done = list(map(int, result.stdout.split()))
             self.assertEqual(done, [self.instance, self.instance + 1, child, holder])
             self.assertNotIn("begin", self.events(f"/v1/instances/{child}"))
 

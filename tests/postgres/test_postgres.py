@@ -226,7 +226,11 @@ def test_rows_that_a_restore_has_lost(system, tmp_path):
     outbox.signal(Key("notes-saved"), "note", "new")
     outbox.signal(Key("notes-lost"), "note")  # A refused row overtakes nothing.
     assert settled(system)[2:] == ["lost", "lost", "delivered", "refused"]
+    problems = "SELECT cause FROM problem WHERE kind = 'outbox_undelivered'"
+    admin = Client(url, Cluster(tmp_path).line("new", "token"))
+    until(lambda: [row["cause"][-3:] for row in admin.sql(problems)] == [": 2"])
     system.connection.execute(next(line for line in log.read_text().splitlines() if "UPDATE" in line))
+    until(lambda: not admin.sql(problems))
     assert settled(system)[2:5] == ["delivered", "refused", "delivered"]
     until(lambda: "row 4 of clusterd_outbox is refused: the later row 5" in log.read_text())
     system.connection.execute("UPDATE clusterd_outbox SET state = 'pending' WHERE id = 4")
@@ -351,3 +355,4 @@ def test_a_deployed_worker_relays_with_the_token_of_its_job(system, tmp_path):
     assert system.column(STATES) == ["delivered"] * 5
     client.delete("clusterd/jobs/bank/outbox/receipt")  # As a restore would.
     until(lambda: system.column(STATES) == ["delivered"] + ["lost"] * 4)
+    until(lambda: client.sql("SELECT 1 FROM problem WHERE kind = 'outbox_undelivered'"))

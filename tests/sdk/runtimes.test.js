@@ -73,6 +73,17 @@ test("a rejection of the rest of the program still ends it", async (t) => {
   assert.match(child.printed, /mine/);
 });
 
+test("an error in a step's timer leaves the worker running, or on Deno is explained", async (t) => {
+  const code = `worker.workflow("Timer", (ctx) => ctx.run("timer", () => (setTimeout(() => ctx.missing()), sleep(100, 1))));`;
+  if (!/deno/.test(process.env.WORKER_RUNTIME))
+    return withWorker(t, code, async () => assert.equal(await client.run("Timer"), 1));
+  const child = spawnWorker(t, node, code);
+  await child.connected;
+  await client.start("Timer");
+  await child.exited;
+  assert.match(child.printed, /catch the error in the callback/);
+});
+
 test("a worker changes no global, and can be served again after it has stopped", (t) => {
   const code = `
     const generator = Object.getPrototypeOf(async function* () {}.prototype);

@@ -35,6 +35,7 @@ POLL_SECONDS = 0.1
 RETRY_SECONDS = 1.0
 PRUNE_BATCH = 500
 POLLS_PER_CHECK = 10
+POLLS_PER_COUNT = 100
 ISOLATIONS = ("read committed", "repeatable read", "serializable")
 REFUSALS = {
     "invalid", "type_mismatch", "forbidden", "not_found", "conflict", "already_exists", "idempotency_conflict",
@@ -108,6 +109,7 @@ STAMP_JOB_ROWS = "UPDATE clusterd_outbox SET receipt = %s, job = %s WHERE id = A
 LOST = """the cluster has been restored to a time before %d rows of clusterd_outbox were delivered.
 Their workflows will run again, and a transact without a key will commit again. To send them again:
     UPDATE clusterd_outbox SET state = 'pending' WHERE state = 'lost'"""
+UNDELIVERED = "SELECT count(*) FROM clusterd_outbox WHERE state IN ('lost', 'unknown')"
 LINEAGE = "SELECT value FROM meta WHERE key IN ('lineage_id', 'cluster_id') ORDER BY key DESC LIMIT 1"
 GONE = """SELECT value FROM json_each(?1) WHERE CASE WHEN value LIKE 'key:%'
     THEN NOT EXISTS (SELECT 1 FROM pi_instance i WHERE i.key = substr(value, 5))
@@ -269,9 +271,12 @@ class Database:
                 with self._connect() as connection:
                     if _job_of(client):
                         _execute(connection, f"DO $$ BEGIN {LOCK_TABLES} {JOB_COLUMN} END $$")
+                    _report_undelivered(connection, client, True)
                     while not stop.is_set():
-                        if next(turns) % POLLS_PER_CHECK == 0:
+                        if (turn := next(turns)) % POLLS_PER_CHECK == 0:
                             _check_receipts(connection, client, [])
+                        if turn % POLLS_PER_COUNT == 0:
+                            _report_undelivered(connection, client, False)
                         if not _deliver(connection, client):
                             stop.wait(POLL_SECONDS)
             except Exception as error:
@@ -329,6 +334,19 @@ def _marker(client: Client, key: str) -> str:
     return f"{key} {client.transport.write('PUT', path, b'', once(key))['version']}"
 
 
+def _report_undelivered(connection: Any, client: Client, may_be_new: bool) -> None:
+    """Keeps the number of lost and unknown rows in a key, which the cluster lists as a problem.
+
+    Counting reads the whole table, so it is skipped while no such row is known.
+    """
+    key = _own_key(client, "undelivered/" + _execute(connection, "SELECT current_database()::text")[0][0])
+    if (entry := client.get(key)) or may_be_new:
+        if count := _execute(connection, UNDELIVERED)[0][0]:
+            client.put(key, str(count))
+        elif entry:
+            client.delete(key)
+
+
 def _check_receipts(connection: Any, client: Client, numbers: list[int]) -> None:
     """Sets aside the rows that a restore has lost, and then gives these rows a new receipt.
 
@@ -346,6 +364,8 @@ def _check_receipts(connection: Any, client: Client, numbers: list[int]) -> None
             connection.execute(STAMP_JOB_ROWS, (-client.put(key, "", if_version=version), job, numbers))
         elif numbers:
             connection.execute(STAMP_ROWS, (client.put(key, "", if_version=version), numbers))
+    if lost:
+        _report_undelivered(connection, client, True)
 
 
 def _deliver(connection: Any, client: Client) -> bool:
@@ -356,6 +376,7 @@ def _deliver(connection: Any, client: Client) -> bool:
     _check_receipts(connection, client, list(paths))  # The cluster may be lost before the second one.
     marker = _marker(client, uuid.uuid4().hex)
     for number in paths:
+        state = ""
         _execute(connection, CLAIM_ROW, marker, _target(paths[number]), number)
         with connection.transaction():
             for path, body, key, first, known, newer, _ in _cursor(connection).execute(LOCK_ROW, [number]).fetchall():
@@ -370,6 +391,8 @@ def _deliver(connection: Any, client: Client) -> bool:
                 if error and (state, error) != ("pending", known):
                     log.error("row %d of clusterd_outbox is %s: %s", number, state, error)
                 connection.execute(END_ROW, (state, error, instance, number))
+        if state == "unknown":
+            _report_undelivered(connection, client, True)
     _check_receipts(connection, client, list(paths))
     return True
 

@@ -16,6 +16,7 @@ const POLL_MS = 100;
 const RETRY_MS = 1000;
 const PRUNE_BATCH = 500;
 const POLLS_PER_CHECK = 10;
+const POLLS_PER_COUNT = 100;
 const ISOLATIONS = ["read committed", "repeatable read", "serializable"] as const;
 const REFUSALS = /^(invalid|type_mismatch|forbidden|not_found|(idempotency_)?conflict|already_exists|too_large)$/;
 
@@ -82,6 +83,7 @@ const STAMP_ROWS = `UPDATE clusterd_outbox SET receipt = $1 WHERE id = ANY($2)`;
 const LOSE_JOB_ROWS = `UPDATE clusterd_outbox SET state = 'lost' WHERE state = 'delivered' AND receipt < $1 AND job = $2
     RETURNING id`;
 const STAMP_JOB_ROWS = `UPDATE clusterd_outbox SET receipt = $1, job = $2 WHERE id = ANY($3)`;
+const UNDELIVERED = `SELECT count(*)::text AS count FROM clusterd_outbox WHERE state IN ('lost', 'unknown')`;
 const RESEND = `UPDATE clusterd_outbox SET state = 'pending' WHERE state = 'lost'`;
 const LINEAGE = `SELECT value FROM meta WHERE key IN ('lineage_id', 'cluster_id') ORDER BY key DESC LIMIT 1`;
 const GONE = `SELECT value FROM json_each(?1) WHERE CASE WHEN value LIKE 'key:%'
@@ -208,13 +210,17 @@ export class Database<C extends Connection = Connection> {
    */
   async relay(client: Client, { signal }: { signal?: AbortSignal } = {}): Promise<void> {
     let hasColumn = false;
+    let mustCount = true;
     for (let turn = 0; !signal?.aborted; turn++) {
       try {
         if (!hasColumn && jobOf(client)) await this.#execute(`DO $$ BEGIN ${LOCK_TABLES} ${JOB_COLUMN} END $$`);
         hasColumn = true;
         if (turn % POLLS_PER_CHECK === 0) await this.#checkReceipts(client, []);
+        if (mustCount || turn % POLLS_PER_COUNT === 0) await this.#reportUndelivered(client, mustCount);
+        mustCount = false;
         if (!(await this.#deliver(client))) await sleep(POLL_MS);
       } catch (error) {
+        mustCount = true;
         if (error instanceof ApiError && [401, 403].includes(error.status)) throw error;
         console.error(`warning: the outbox relay has failed, and will try again: ${String(error)}`);
         await sleep(RETRY_MS);
@@ -223,11 +229,25 @@ export class Database<C extends Connection = Connection> {
   }
 
   /**
+   * Keeps the number of lost and unknown rows in a key, which the cluster lists as a problem. Counting reads the whole
+   * table, so it is skipped while no such row is known.
+   */
+  async #reportUndelivered(client: Client, mayBeNew: boolean): Promise<void> {
+    const [database] = await this.#execute("SELECT current_database()::text AS name");
+    const key = ownKey(client, `undelivered/${database!.name}`);
+    const entry = await client.get(key);
+    if (!entry && !mayBeNew) return;
+    const count = (await this.#execute(UNDELIVERED))[0]!.count!;
+    if (count !== "0") await client.put(key, count);
+    else if (entry) await client.delete(key);
+  }
+
+  /**
    * Sets aside the rows that a restore has lost, and then gives these rows a new receipt. A receipt is a version of the
    * key outbox/receipt, or of a job's own. Only a restore takes a key back to an earlier version.
    */
-  #checkReceipts(client: Client, rows: Row[]): Promise<void> {
-    return this.#transaction(async (connection) => {
+  async #checkReceipts(client: Client, rows: Row[]): Promise<void> {
+    const hasLost = await this.#transaction(async (connection) => {
       await connection.query(LOCK_RECEIPT);
       const [job, key] = [jobOf(client), ownKey(client, "receipt")];
       const versionOf = async (key: string) => (await client.get(key))?.version ?? 0;
@@ -238,11 +258,13 @@ export class Database<C extends Connection = Connection> {
       const risk = "Their workflows will run again, and a transact without a key will commit again.";
       if (length > 0) console.error(`${lost}.\n${risk} To send them again:\n    ${RESEND}`);
       const ids = rows.map(({ id }) => id);
-      if (ids.length === 0) return;
+      if (ids.length === 0) return length > 0;
       const receipt = await client.put(key, "", { ifVersion });
       if (job) await rowsOf(connection, STAMP_JOB_ROWS, -receipt, job, ids);
       else await rowsOf(connection, STAMP_ROWS, receipt, ids);
+      return length > 0;
     });
+    if (hasLost) await this.#reportUndelivered(client, true);
   }
 
   /** Returns false if no row of the outbox is due. Relays take turns at each row, which keeps the order. */
@@ -253,9 +275,9 @@ export class Database<C extends Connection = Connection> {
     const marker = await markerOf(client, randomUUID());
     for (const { id, path } of open) {
       await this.#execute(CLAIM_ROW, marker, targetOf(path!), id);
-      await this.#transaction(async (connection) => {
+      const outcome = await this.#transaction(async (connection) => {
         const [row] = await rowsOf(connection, LOCK_ROW, id);
-        if (!row) return;
+        if (!row) return undefined;
         const isRemembered =
           row.marker === marker || row.marker === (await markerOf(client, row.marker!.split(" ")[0]!));
         const isSafe = isRemembered || (await hasStarted(client, row.path!));
@@ -264,7 +286,9 @@ export class Database<C extends Connection = Connection> {
         if (error && (state !== "pending" || error !== row.error))
           console.error(`row ${id} of clusterd_outbox is ${state}: ${error}`);
         await connection.query(END_ROW, [state, error, instance, id]);
+        return state;
       });
+      if (outcome === "unknown") await this.#reportUndelivered(client, true);
     }
     await this.#checkReceipts(client, open);
     return true;

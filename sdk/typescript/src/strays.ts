@@ -7,6 +7,10 @@ import { describe } from "./errors.js";
 import { printDetail } from "./output.js";
 import { setImmediate } from "./timers.js";
 
+const DENO_WARNING =
+  "warning: an uncaught error ends this worker, and its calls will run again. Deno does not tell which step " +
+  "a timer's callback belongs to, so if a step has set that timer, catch the error in the callback.";
+
 let isListening = false;
 
 /** Returns false if the running code belongs to no step or function. */
@@ -26,7 +30,9 @@ function report(error: unknown): boolean {
 
 /** The runtime calls this just before it decides whether to exit. */
 function onUncaught(error: unknown): void {
-  if (!process.hasUncaughtExceptionCaptureCallback() && report(error)) process.once("uncaughtException", () => {});
+  if (process.hasUncaughtExceptionCaptureCallback()) return;
+  if (report(error)) process.once("uncaughtException", () => {});
+  else if (process.versions.deno && process.listenerCount("uncaughtException") === 0) console.error(DENO_WARNING);
 }
 
 function onRejection(error: unknown, promise: Promise<unknown>): void {

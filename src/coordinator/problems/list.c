@@ -106,6 +106,9 @@ static const struct kind {
 		"Correct the receiver or its secret; see `clusterctl notices status`. Then run: clusterctl notices resend"},
 	[PROBLEM_EXTENSION_FAILING] = {"extension_failing", true, false,
 		"Correct the cause, and load the extension again. See: clusterctl extension list --node $W"},
+	[PROBLEM_OUTBOX_UNDELIVERED] = {"outbox_undelivered", true, true,
+		"In the table clusterd_outbox, set the state of each such row to 'pending' to send it again, or delete it. "
+		"A running relay then ends this problem."},
 };
 /* clang-format on */
 

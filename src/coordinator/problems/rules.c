@@ -298,6 +298,14 @@ void rule_reported(struct problem_list *list, struct slice key, struct slice val
 		problem_remedy(list, problem, "The log of the extension's node may have details.");
 }
 
+void rule_outbox(struct problem_list *list, struct slice key, struct slice value)
+{
+	const char *name = (const char *)memmem(key.data, key.size, OUTBOX_KEY_PREFIX, strlen(OUTBOX_KEY_PREFIX)) +
+	                   strlen(OUTBOX_KEY_PREFIX);
+	problem_add(list, PROBLEM_OUTBOX_UNDELIVERED, (struct slice){name, key.size - (size_t)(name - key.data)},
+	            "rows of this database's outbox that are 'lost' or 'unknown': %.*s", SLICE_ARGS(value));
+}
+
 void rule_cluster(struct problem_list *list, bool paused, msec time_ahead)
 {
 	if (paused)

@@ -74,6 +74,9 @@ void rule_node(struct problem_list *list, const struct node_facts *node);
 /* An extension reports a problem with the key PROBLEM_KEY_PREFIX + SUBJECT. Its lines are the cause and the remedy. */
 #define PROBLEM_KEY_PREFIX "clusterd/problems/"
 void rule_reported(struct problem_list *list, struct slice key, struct slice value);
+/* A relay of the SDKs counts its lost and unknown rows in the key OUTBOX_KEY_PREFIX + DATABASE, or in that of its job. */
+#define OUTBOX_KEY_PREFIX "outbox/undelivered/"
+void rule_outbox(struct problem_list *list, struct slice key, struct slice value);
 void rule_cluster(struct problem_list *list, bool paused, msec time_ahead);
 
 #endif

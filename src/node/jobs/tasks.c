@@ -300,6 +300,11 @@ void node_tasks_end_with_daemon(struct node *node)
 	node->tasks->end_together = true;
 }
 
+void node_machine_shuts_down(struct node *node)
+{
+	node->tasks->notice.over = true;
+}
+
 bool tasks_quiet(const struct node *node)
 {
 	return !node->tasks->ordered || node->tasks->notice.over;

@@ -127,6 +127,15 @@ until_true "a crash unlists the task" listed far 0
 restart c
 until_true "the task is adopted" listed far 1
 until_true "the cluster is whole" agree a b c
+stop_member c
+mkdir "$work/bin" && printf '#!/bin/sh\necho stopping\nexit 1\n' >"$work/bin/systemctl" && chmod +x "$work/bin/systemctl"
+PATH=$work/bin:$PATH NOTIFY_SOCKET=$work/unheard restart c
+until_true "it returns under systemd" is a alive "SELECT state FROM node WHERE name = 'c'"
+until_true "and has its orders" eval 'agree a b c && of c exec far true </dev/null'
+stop_member c
+until_true "a shutdown of the machine unlists the task" listed far 0
+restart c
+until_true "the cluster is whole again" eval 'listed far 1 && agree a b c'
 of c member leave >/dev/null || fail "c cannot leave"
 until_true "the task of a node that has left ends without waiting for lost_after" \
 	is a 0 "SELECT running AS n FROM job WHERE name = 'far'"

@@ -147,6 +147,30 @@ static int count(struct run *run)
 	return 0;
 }
 
+/* A queued child is taken after its parents. If one of those has its queue's turn, the child may get that turn. */
+static int warn_of_children(const struct run *run)
+{
+	struct instance_filter filter = action_filter_of_pass(&run->filter, PASS_QUEUED);
+	long long children = 0;
+	if (action_first_pass(run->action, &run->filter) != PASS_QUEUED || run->filter.queue != NULL)
+		return 0;
+	filter.form = COUNT_ALL;
+	for (int sign = -1; sign <= 1; sign += 2, filter.only = run->filter.only) {
+		struct reply reply;
+		int code = ask_instances(run->context, &filter, "", &reply);
+		if (code != 0)
+			return code;
+		children += sign * json_number(json_at(json_at(reply.payload, 0), 0));
+		reply_finish(&reply);
+	}
+	if (children > 0)
+		print_error("warning: queued children (%lld) are taken after their parents, and may begin meanwhile; "
+		            "to prevent "
+		            "that, first %s their queue with --queue",
+		            children, run->action->name);
+	return 0;
+}
+
 /* Only a person at a terminal is asked. A retry has never asked, and scripts with a terminal rely on that. */
 static bool confirm(const struct run *run)
 {
@@ -283,7 +307,7 @@ static int act_on_all(struct run *run, const struct arguments *arguments)
 	int code = (run->filter.only & ONLY_UNFORKED) != 0 ? need_labels(run->context, "forking") : 0;
 	if (code == 0 && flag_given(arguments, "--dry-run"))
 		return print_selected(run);
-	if (code != 0 || (code = count(run)) != 0)
+	if (code != 0 || (code = count(run)) != 0 || (code = warn_of_children(run)) != 0)
 		return code;
 	if (run->total > 0 && !flag_given(arguments, "--yes") && !confirm(run))
 		return EXIT_FAILED;
