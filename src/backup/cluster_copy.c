@@ -244,7 +244,7 @@ static int save_store(struct backup *backup)
 	    away[0] == '\0')
 		return code;
 	return backup_fail("cannot save the store: its node %s is not alive; if the store is permanently lost, run "
-	                   "`clusterctl kv delete " BACKUP_KEY_STORE "`",
+	                   "`clusterctl backup forget-store`",
 	                   away);
 }
 

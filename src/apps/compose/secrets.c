@@ -138,9 +138,27 @@ static unsigned hash_around_secrets(const struct translator *translator, const c
 	return hash;
 }
 
+/* Whether the Compose file itself has each value that is in the text, as with the password `postgres`. */
+static bool is_in_file(const struct translator *translator, const char *text)
+{
+	struct slice file = translator->input->literal;
+	for (size_t i = 0; i < translator->declared_secrets; i++) {
+		struct slice value = without_line_end(translator->project->secrets[i].value);
+		if (memmem(text, strlen(text), value.data, value.size) != NULL &&
+		    (file.size == 0 || memmem(file.data, file.size, value.data, value.size) == NULL))
+			return false;
+	}
+	return true;
+}
+
 void secrets_check_text(struct translator *translator, struct value *from, const char *text)
 {
-	if (has_secret(translator, text))
+	if (!has_secret(translator, text))
+		return;
+	if (is_in_file(translator, text))
+		warn(translator, from,
+		     "it contains the value of a secret, as the Compose file does; both are clear text");
+	else
 		refuse(translator, from,
 		       "%s contains the value of a secret, which would be stored in clear text; read it from "
 		       "/run/secrets or from a variable, or give the secret a value that does not occur here",

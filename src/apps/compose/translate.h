@@ -75,6 +75,7 @@ struct compose_input {
 	struct slice json;
 	struct slice unresolved; /* the same with its paths as they were written; may be empty */
 	struct slice extended;   /* the same with the x-clusterd of each service, if `json` lacks it; may be empty */
+	struct slice literal;    /* the same with its variables as they were written; may be empty */
 	struct slice sample;     /* what the same Compose prints for a bind mount in the short syntax; may be empty */
 	const char *directory;   /* of the project; absolute */
 	bool no_build;

@@ -34,7 +34,10 @@ run_job a slow >/dev/null
 succeeds "a job is awaited through an agent" "" of b job wait slow
 
 of a secret put pw <password.txt >/dev/null
-succeeds "backups are configured" "on b" of b backup configure --repository "$work/repository" --password-secret pw
+succeeds "backups are configured" "on b" of b backup configure --repository "$work/repository" --password-secret pw \
+	--env NOTE=1 --keep-daily 3
+succeeds "a repeat names the options that it drops" "no longer apply: --env NOTE, --keep-daily" \
+	of b backup configure --repository "$work/repository" --password-secret pw
 job_file dump "job dump { type = service nodes = [\"a\"] volumes = {data: \"data\"} exec = [\"sleep\", \"1000\"]
 	backup = {data: {exec: [\"cat\", \"$work/dump.txt\"], file: \"dump.txt\"}} update = {min_healthy: 100ms} }"
 run_job a dump >/dev/null
@@ -59,7 +62,7 @@ succeeds "its store is saved" "saved the backup" backup run
 stop_member c
 until_true "the node is away" is a 2 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
 fails "a backup without the store is incomplete" "cannot save the store: its node c is not alive" backup run
-of a kv delete cluster_backup/store >/dev/null
+of a backup forget-store
 
 # The task stays away for three seconds. A notice would also report a problem that has already ended.
 job_file rest 'job rest { type = service nodes = ["a"] volumes = {data: "data"} backup = {data: stop} backoff = 3s

@@ -32,7 +32,7 @@ service() { # NAME MOUNTS [KEYS]
 on_node() { echo "\"deploy\": {$quick, \"placement\": {\"constraints\": [\"node.hostname == $1\"]}}"; }
 define() { (IFS=, && echo "{\"name\": \"$name\", ${top:-} \"services\": {$*}}") >"$work/project.json"; }
 compose() { "$CLUSTERCTL" --timeout 60s compose --json "$work/project.json" "$@" </dev/null 2>&1; }
-up() { compose up >"$work/up" || fail "up has failed: $(cat "$work/up")"; }
+up() { compose up "$@" >"$work/up" || fail "up has failed: $(cat "$work/up")"; }
 refused() { compose up >"$work/up" && fail "$1: up has succeeded"; has "$1" "$(cat "$work/up")" "$2"; }
 in_service() { "$CLUSTERCTL" compose -p "$name" exec "$1" sh -c "$2" </dev/null 2>&1; }
 down() { "$CLUSTERCTL" compose -p "$name" down 2>/dev/null; }
@@ -172,9 +172,8 @@ echo 3 >blog/code && mkdir -p blog/lib/.git && touch blog/lib/.git/config
 has "run says that its files are old" "$(compose run web true)" "blog has changed"
 up
 same "once outlasts its mount, and .git stays out" "$(in_service web 'echo $(cat /blog/code /blog/up/photo; ls -A /blog/lib)')" "3 1"
-of a kv delete "$(grep -o 'clusterd/once/[^`]*' "$work/up")"
-up
-same "until its key is deleted" "$(in_service web 'cat /blog/up/photo')" 2
+up --sync "$(sed -n 's/.* --sync //p' "$work/up")"
+same "until it is synced on purpose" "$(in_service web 'cat /blog/up/photo')" 2
 down
 of a volume delete all-jobs "$(value_of a "SELECT name FROM volume WHERE name GLOB 'mixed_*'")"
 has "revert refuses a deleted volume" "$("$CLUSTERCTL" --timeout 60s compose -p mixed revert 2>&1)" "has been deleted"

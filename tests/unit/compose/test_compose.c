@@ -18,6 +18,7 @@ static struct compose_words adopted;
 static bool imports;
 static const struct compose_one_off *one_off;
 static const char *sample = "";
+static const char *literal = "";
 static const char *secret_value = PASSWORD "\n";
 
 static char *with_quotes(const char *text)
@@ -107,6 +108,7 @@ static void translate(const char *keys, const char *others)
 	                                  keys, others);
 	const struct compose_input input = {.json = slice_of(with_quotes(json)),
 	                                    .sample = slice_of(with_quotes(sample)),
+	                                    .literal = slice_of(literal),
 	                                    .directory = "/p",
 	                                    .one_off = one_off,
 	                                    .adopted = adopted,
@@ -243,6 +245,20 @@ static void so_does_a_short_secret(void **state)
 		translate("'secrets': [{'source': 's'}], 'environment': {'URL': 'db://pw12@db'}", "");
 		assert_false(has(0, "pw1"));
 	}
+}
+
+static void a_value_that_the_file_has_anyway_gets_a_warning(void **state)
+{
+	(void)state;
+	secret_value = "postgres";
+	literal = "pg_isready -U ${USER}";
+	translate("'secrets': [{'source': 's'}], 'command': ['-U', 'postgres']", "");
+	assert_int_equal(project.refusals.count, 1);
+	literal = "pg_isready -U postgres";
+	translate("'secrets': [{'source': 's'}], 'command': ['-U', 'postgres']", "");
+	literal = "";
+	assert_int_equal(project.refusals.count, 0);
+	assert_int_equal(project.warnings.count, 1);
 }
 
 static void a_variable_is_named_by_the_text_around_its_secret(void **state)
@@ -559,6 +575,7 @@ int main(void)
 		cmocka_unit_test_teardown(conditions_and_names, finish),
 		cmocka_unit_test_teardown(files_keep_their_modes, finish),
 		cmocka_unit_test_teardown(a_container_has_its_default_name, finish),
+		cmocka_unit_test_teardown(a_value_that_the_file_has_anyway_gets_a_warning, finish),
 		cmocka_unit_test_teardown(names_that_a_network_confuses_are_refused, finish),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -80,6 +80,13 @@ static const struct command_line commands[] = {
 		.run = run_backup_resume,
 	},
 	{
+		.words = "backup forget-store",
+		.usage = "",
+		.summary = "let backups be complete without the store, after its last replica is lost",
+		.example = "clusterctl backup forget-store",
+		.run = run_backup_forget_store,
+	},
+	{
 		.words = "recover",
 		.usage = "[ID] [-- COMMAND…]",
 		.summary = "rebuild a lost cluster in --data-dir, whose node COMMAND starts, and list what is still paused or missing",

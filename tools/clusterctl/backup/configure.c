@@ -1,5 +1,6 @@
 /* `clusterctl backup configure`, which writes the jobs of workflow/backup_jobs.h. */
 #include "support.h"
+#include "dropped_options.h"
 
 #include "ask.h"
 #include "base/duration.h"
@@ -272,9 +273,13 @@ static int configure(struct backup *backup)
 		code = backup_refuse_paused_cluster(backup, BACKUP_SETUP_JOB);
 	if (code == EXIT_DONE && !flag_given(arguments, "--node") && flag_or(arguments, "--repository", "")[0] == '/')
 		code = backup_status(backup, "node", &node);
-	if (code == EXIT_DONE)
-		code = install_jobs(backup, node);
-	return code != EXIT_DONE ? code : describe(backup, node);
+	if (code != EXIT_DONE)
+		return code;
+	warn_of_dropped_options(context_of(backup), BACKUP_JOB);
+	if ((code = install_jobs(backup, node)) != EXIT_DONE)
+		return code;
+	remember_options(context_of(backup), BACKUP_JOB, "");
+	return describe(backup, node);
 }
 
 int run_backup_configure(struct context *context, const struct arguments *arguments)

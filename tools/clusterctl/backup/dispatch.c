@@ -170,6 +170,16 @@ int run_backup_verify(struct context *context, const struct arguments *arguments
 	return backup_with(context, arguments, verify);
 }
 
+static int forget_store(struct backup *backup)
+{
+	return backup_put(backup, BACKUP_KEY_STORE, NULL);
+}
+
+int run_backup_forget_store(struct context *context, const struct arguments *arguments)
+{
+	return backup_with(context, arguments, forget_store);
+}
+
 int run_backup_resume(struct context *context, const struct arguments *arguments)
 {
 	return backup_with(context, arguments, resume);

@@ -41,6 +41,7 @@ static const struct command_line commands[] = {
 		{"--build", NULL, NULL, "build the images even if Docker has them (default, but not with like_docker)"},
 		WAIT_FLAGS,
 		{"--scale", NULL, "SERVICE=N", "run this many replicas; may be repeated"},
+		{"--sync", NULL, "PATH", "sync this path, although it had `seed: once` in an earlier file; may be repeated"},
 		{"--renew-anon-volumes", "-V", NULL, "start with new anonymous volumes"},
 		{"--abort-on-container-exit", NULL, NULL, "print the output; stop all when one exits"},
 		{"--abort-on-container-failure", NULL, NULL, "the same when one fails"},

@@ -336,6 +336,11 @@ static int read_from_compose(struct compose *compose, struct buffer *ret_json)
 		return FAIL_WITH(EXIT_FAILED,
 		                 "Docker Compose could not read the project (it must be 2.26 or later): %s",
 		                 compose->context->error.text);
+	struct buffer literal = BUFFER_EMPTY;
+	if (json_kind(json_get(buffer_slice(ret_json), "secrets")) == JSON_OBJECT &&
+	    run_config(compose, NULL, "--no-interpolate", true, &literal) != 0)
+		buffer_clear(&literal);
+	compose->input.literal = keep(compose, &literal);
 	bool has_binds = strstr(buffer_string(ret_json), "\"bind\"") != NULL;
 	if (has_binds && run_config(compose, NULL, "--no-path-resolution", true, &unresolved) != 0)
 		buffer_clear(&unresolved);

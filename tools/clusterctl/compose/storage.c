@@ -204,13 +204,17 @@ static int recall_kept(struct compose *compose, struct plan *plan, bool is_fresh
 		const char *path = compose_format(arena, "%s%s", import->source, keys.all[i] + strlen(prefix));
 		if (compose_words_have(&import->kept, path))
 			continue;
-		if (is_fresh) {
+		bool is_released = false;
+		FLAG_EACH (given, compose->arguments, "--sync")
+			is_released |= strcmp(compose_path_clean(arena, compose->input.directory, given->value),
+			                      path) == 0;
+		if (is_fresh || is_released) {
 			compose_words_add(&plan->old_keys, arena, keys.all[i]);
 		} else if (strcmp(import->seed, "sync") == 0) {
 			compose_words_add(&import->kept, arena, path);
 			fprintf(stderr,
-			        "%s keeps its earlier `seed: once`; to sync it, run `clusterctl kv delete %s`\n", path,
-			        keys.all[i]);
+			        "%s keeps its earlier `seed: once`; to overwrite it, repeat `up` with --sync %s\n",
+			        path, path);
 		}
 	}
 	return code;

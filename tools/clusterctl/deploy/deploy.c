@@ -1,6 +1,7 @@
 /* `clusterctl deploy`: sends the working directory as a worker job, and follows its rollout or its check. It is a
  * shorthand for writing a .flow file, `job run` and `job rollout --wait`. */
 #include "ask.h"
+#include "dropped_options.h"
 #include "options.h"
 #include "outcome.h"
 #include "steps_token.h"
@@ -205,6 +206,8 @@ static int send_job(struct context *context, const struct arguments *arguments, 
 	const struct project_files files = {
 		.chosen = pack, .archive = options_archive(arguments), .commit = find_commit(arguments, &head)};
 	int code = need_client(context);
+	if (code == EXIT_DONE)
+		warn_of_dropped_options(context, name);
 	if (code == EXIT_DONE && flag_given(arguments, "--token-env"))
 		code = steps_token_provide(context, name, flag_value(arguments, "--workflows"));
 	const char *before = code == EXIT_DONE && !check ? outcome_read_workflows(context, name) : "";
@@ -216,6 +219,8 @@ static int send_job(struct context *context, const struct arguments *arguments, 
 		struct slice job = json_at(json_get(buffer_slice(&json), "jobs"), 0);
 		code = check ? follow_check(context, name, job) : follow_rollout(context, name, job, before);
 	}
+	if (code == EXIT_DONE && !check)
+		remember_options(context, name, "--name,--move,--commit");
 	if (code == EXIT_DONE && !check && flag_given(arguments, "--token-env"))
 		code = steps_token_deliver(context, name, flag_value(arguments, "--workflows"));
 	buffer_finish(&head);

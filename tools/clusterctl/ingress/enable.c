@@ -1,5 +1,6 @@
 /* `clusterctl ingress enable` and `disable`, which store the settings, and run and stop the jobs of apps/ingress/jobs.c. */
 #include "support.h"
+#include "dropped_options.h"
 
 #include "jobs/job_query.h"
 
@@ -347,10 +348,13 @@ static int enable(struct enabling *enabling)
 	if (table_query(enabling->node, &enabling->table) != 0 || choose_nodes(enabling) != 0 ||
 	    check_networks(enabling) != 0)
 		return report(context);
+	warn_of_dropped_options(context, INGRESS_JOB);
 	write_settings(enabling);
 	if (store_secrets(enabling) != 0)
 		return report(context);
 	int code = run_jobs(enabling);
+	if (code == EXIT_DONE)
+		remember_options(context, INGRESS_JOB, "--node,--all-nodes,--local");
 	struct slice before = table_value(&enabling->table, SETTINGS, "");
 	if (code == EXIT_FAILED && before.size != 0 && secret_store(enabling->node, SETTINGS, "", before) != 0)
 		report(context); /* A failed update is reverted, and so are its settings. */
