@@ -8,6 +8,7 @@
 #include "base/time.h"
 #include "workflow/definition.h"
 #include "workflow/job_networks.h"
+#include "workflow/job_table.h"
 #include "workflow/template.h"
 
 #define PROJECT_TEXT_SIZE_MAX 256 /* of the name of a project or service */
@@ -23,7 +24,6 @@
 #define JOB_CPU_MAX 1000000u /* thousandths of a processor */
 #define JOB_MEMORY_MIN (UINT64_C(1) << 20) /* bytes */
 #define JOB_MEMORY_MAX (UINT64_C(1) << 50)
-#define JOB_PROCESSES_MAX 1000000u /* of one task, with their threads */
 #define JOB_DELAY_MAX (24 * 3600 * 1000)
 #define JOB_CHECK_INTERVAL_MIN 100
 #define JOB_CHECK_FAILURES_MAX 1000u
@@ -82,10 +82,6 @@ struct job_update {
 #define JOB_LOST_AFTER_UNSET (-1)
 #define JOB_FENCE_DEFAULT_MS 20000
 #define JOB_FENCE_MIN_MS 1000
-#define JOB_TAG_NO_FENCING "clusterd.no-fencing" /* the leader gives it to nodes that are too old to fence tasks */
-#define JOB_TAG_BEFORE_0_3 "clusterd.before-0.3" /* and this to nodes that would ignore a task setting of release 0.3 */
-#define JOB_TAG_BEFORE_0_4 "clusterd.before-0.4"
-#define JOB_TAG_BEFORE_0_5 "clusterd.before-0.5"
 #define JOB_CPU_LIMIT_MIN 10u /* the kernel's least quota, in thousandths of a processor */
 #define JOB_ATTACHED_KEY "clusterd/compose/" /* followed by its name: an `attached` job is stopped when this key is deleted */
 #define JOB_KEYS_PREFIX "clusterd/jobs/" /* followed by its name and a slash: the keys of a job with `keys` */
@@ -177,6 +173,9 @@ struct job_worker {
 };
 
 struct job_settings {
+#define MEMBER(name, kind, ...) SETTING_##kind##_TYPE name;
+	JOB_SETTINGS(MEMBER, MEMBER, SETTING_SKIP)
+#undef MEMBER
 	enum job_type type;
 	struct job_worker worker;
 	struct command_word *exec; /* at least one word; a parameter's name stands for its value */
@@ -194,34 +193,22 @@ struct job_settings {
 	uint32_t count; /* tasks; SYSTEM: 1, on each node. default 1 */
 
 	enum job_placement placement;
-	uint32_t max_per_node; /* tasks; 0: no limit */
 	struct slice *nodes; /* names, ids or hosts; none twice. PINNED: all of them; else only these may be taken */
 	uint32_t node_count;
 	struct job_tag *on;
 	uint32_t on_count;
 	struct slice datacenter; /* empty: any */
-	uint32_t priority;       /* 1 to 100; default 50. A higher one may put out a lower one when there is no room */
-	uint32_t cpu;            /* thousandths of a processor that are set aside; `cpu = 0.5`; default 0: none */
-	uint32_t cpu_limit;      /* thousandths of a processor that a task may use; default 0: no limit */
-	uint64_t memory;         /* bytes, set aside and not to be exceeded; `memory = "256MiB"`; default 0: no limit */
-	uint32_t processes;      /* with their threads, at most; `processes = 100`; default 0: as the node says */
-	uint64_t disk;           /* bytes in its working directory, at most; `disk = "1GiB"`; default 0: as the node says */
 	struct isolation_settings isolation;
 	struct job_port *ports;
 	uint32_t port_count;
 	uint32_t port_addresses[JOB_PORTS_MAX]; /* the IPv4 address on which each is published; 0: the default */
 	struct job_networks networks;
 
-	/* BATCH, PERIODIC: further attempts of a task; default 2. SERVICE, SYSTEM: restarts within `retry_window`; default
+	/* BATCH, PERIODIC: further attempts of a task; default 2. SERVICE, SYSTEM: restarts within `retries_within`; default
 	 * JOB_UNLIMITED. */
 	uint32_t retries;
-	msec retry_window;      /* `retries_within`; default 0: for ever */
-	msec backoff;           /* default 1 s, doubles */
-	msec backoff_max;       /* default 1 min */
-	msec timeout;           /* BATCH, PERIODIC: of an attempt; default 0: none */
 	int stop_signal;        /* `stop_signal = "TERM"`; default SIGTERM */
 	bool stop_alone;        /* `stop_children = false`: the signal goes to the command, not to its process group */
-	msec stop_grace;        /* from it to SIGKILL; default 10 s */
 	struct job_check check; /* `health = {tcp: "http", interval: 5s}`; SERVICE, SYSTEM */
 	struct job_check serves; /* unless its kind is NONE, it alone selects the tasks that the job's name leads to */
 	struct slice keys;       /* the prefix of the keys that its tasks get a token for; empty: none */
@@ -230,28 +217,18 @@ struct job_settings {
 	 * job runs when all of them have registered. */
 	bool group;
 	enum job_group_policy group_policy;
-	msec register_timeout; /* of the barrier; default 30 s */
-	uint32_t workers;      /* threads that each process is told to have; default 1 */
 
 	struct slice schedule; /* PERIODIC: five fields, as cron(5) has them, or "@hourly" … */
 	struct slice timezone; /* "Europe/Vienna"; default "UTC" */
 	enum job_overlap overlap;
-	bool no_catch_up;      /* `catch_up = false` */
 	struct slice workflow; /* PERIODIC: the workflow that each run starts instead of tasks; empty: none */
 	struct slice args;     /* its arguments, a JSON object */
 
-	msec lost_after; /* how long a task outlives the failure of its node; JOB_LOST_AFTER_UNSET: the cluster setting */
 	bool fail_lost;  /* `on_lost = fail` */
-	/* A task is killed `lost_after` after its node last reached the leader, and is replaced only afterwards. Such a job
-	 * always has its own `lost_after`: node and leader must agree on it, and the cluster setting can change. */
-	bool fence;
 	struct job_update update;
 	struct slice *needs; /* names of jobs that must be ready before a task is placed */
 	uint32_t need_count;
 	uint32_t started_needs; /* bit N: it is enough that job N has started */
-	bool ends_on_success;   /* `restart_on_success = false` */
-	bool ends_alone;        /* `end_alone`: a task that is not restarted stays ended, and the others go on */
-	bool attached;          /* the task waits for a client, which gets its standard streams */
 	struct slice project;   /* `project = {name: …, service: …}`; both are empty without it */
 	struct slice project_service;
 	struct slice backup; /* the method of each volume as a JSON object; empty without the setting */
@@ -287,6 +264,10 @@ static inline const struct image_settings *definition_image(const struct definit
 {
 	return definition->kind == DEFINITION_JOB ? &definition->job->isolation.image : &definition->settings.isolation.image;
 }
+
+/* The tag that the leader gives to nodes older than this version of the state machine, which would ignore its settings. */
+#define JOB_TAG_FIRST_VERSION 3
+struct slice job_tag_before(unsigned version);
 
 /* Fills in the defaults for the job's type. */
 void job_set_defaults(struct job_settings *job);

@@ -3,6 +3,7 @@
 #include "apps/compose/internal.h"
 
 #include "base/name_index.h"
+#include "workflow/job.h"
 
 #include <ctype.h>
 
@@ -107,11 +108,9 @@ static const char *print_key(struct arena *arena, const char *key)
 	return is_word(key) ? key : quote(arena, key);
 }
 
-static bool is_among(const char *word, const char *const *words)
+static bool has_flag(const char *setting, enum setting_flag flag)
 {
-	while (*words != NULL && strcmp(*words, word) != 0)
-		words++;
-	return *words != NULL;
+	return (job_setting_flags(setting) & flag) != 0;
 }
 
 /* ---- x-clusterd ---- */
@@ -128,39 +127,14 @@ static const char *key_of(struct service *service, const char *setting, struct v
 	                                                                                    : item->key;
 }
 
-/* Compose makes a text of any value with a variable. These settings have no text that looks like a number or Boolean. */
+/* Compose makes a text of any value with a variable. Some settings have no text that looks like a number or Boolean. */
 static bool is_scalar_as_text(const char *setting, const struct value *value)
 {
-	static const char *const settings[] = {"count",
-	                                       "priority",
-	                                       "cpu",
-	                                       "cpu_limit",
-	                                       "outbound",
-	                                       "end_alone",
-	                                       "memory",
-	                                       "processes",
-	                                       "disk",
-	                                       "root_disk",
-	                                       "retries",
-	                                       "ulimits",
-	                                       "ports",
-	                                       "update",
-	                                       "health",
-	                                       "init",
-	                                       "read_only_root",
-	                                       "restart_on_success",
-	                                       "stop_children",
-	                                       "fence",
-	                                       "catch_up",
-	                                       "serves",
-	                                       "keys",
-	                                       "max_per_node",
-	                                       NULL};
 	struct slice text = slice_of(value->text);
 	bool is_number = isdigit((unsigned char)value->text[0]) &&
 	                 value->text[strspn(value->text, "0123456789.")] == '\0' && json_check(text, NULL) == 0;
 	bool is_command = value->parent->kind == JSON_ARRAY && strcmp(setting, "ulimits") != 0;
-	return is_among(setting, settings) && !is_command &&
+	return has_flag(setting, YAML_SCALARS) && !is_command &&
 	       (is_number || slice_is(text, "true") || slice_is(text, "false"));
 }
 
@@ -168,9 +142,6 @@ static bool is_scalar_as_text(const char *setting, const struct value *value)
 /* NOLINTNEXTLINE(misc-no-recursion): JSON_DEPTH limits it */
 static const char *print_value(struct service *service, const char *setting, struct value *value)
 {
-	static const char *const with_words[] = {"type",    "placement", "group",  "overlap", "on_lost", "retries",
-	                                         "ulimits", "needs",     "backup", "move",    NULL};
-	static const char *const with_image[] = {"health", "directory", NULL};
 	struct arena *arena = service->translator->arena;
 	struct buffer out = BUFFER_EMPTY;
 	bool of_target = strcmp(value->key, "port") == 0 && value->parent != service->extension &&
@@ -179,9 +150,9 @@ static const char *print_value(struct service *service, const char *setting, str
 		return quote(arena, translate_port_name(service, value->text));
 	secrets_check_text(service->translator, value, value->text);
 	if (value->kind == JSON_STRING) {
-		bool word = (is_among(setting, with_words) && is_word(value->text) &&
+		bool word = (has_flag(setting, YAML_WORDS) && is_word(value->text) &&
 		             value->parent->kind != JSON_ARRAY && !is_backup_file(service, setting, value)) ||
-		            (is_among(setting, with_image) && value->parent == service->extension &&
+		            (has_flag(setting, YAML_IMAGE) && value->parent == service->extension &&
 		             strcmp(value->text, "image") == 0);
 		return word || is_scalar_as_text(setting, value) ? value->text : quote(arena, value->text);
 	}
@@ -200,15 +171,6 @@ static const char *print_value(struct service *service, const char *setting, str
 
 void settings_extend(struct service *service)
 {
-	static const char *const objects[] = {"env",       "secrets", "file_modes", "mounts",
-	                                      "templates", "ports",   "update",     NULL};
-	static const char *const lists[] = {"files", "aliases", NULL};
-	static const char *const not_once[] = {
-		"type",      "count",    "route",     "metrics",   "health",         "update",
-		"ports",     "aliases",  "retries",   "idle",      "schedule",       "timezone",
-		"overlap",   "catch_up", "workflows", "prepare",   "retries_within", "restart_on_success",
-		"on_change", "backup",   "on_lost",   "end_alone", "serves",         "keys",
-		"move",      NULL};
 	struct translator *translator = service->translator;
 	value_accept(service->extension);
 	if (service->extension->kind != JSON_OBJECT && service->extension->kind != JSON_NULL) {
@@ -216,9 +178,9 @@ void settings_extend(struct service *service)
 		return;
 	}
 	EACH (item, service->extension) {
-		bool merges = item->kind == JSON_OBJECT ? is_among(item->key, objects)
-		                                        : item->kind == JSON_ARRAY && is_among(item->key, lists);
-		if ((service->one_off != NULL && is_among(item->key, not_once)) || strcmp(item->key, "seed") == 0 ||
+		bool merges = item->kind == JSON_OBJECT ? has_flag(item->key, MERGES_OBJECT)
+		                                        : item->kind == JSON_ARRAY && has_flag(item->key, MERGES_LIST);
+		if ((service->one_off != NULL && has_flag(item->key, NOT_FOR_RUN)) || strcmp(item->key, "seed") == 0 ||
 		    strcmp(item->key, "per_replica") == 0)
 			continue;
 		if (!is_word(item->key) || strcmp(item->key, "project") == 0) {

@@ -51,7 +51,7 @@ static const struct machine_settings default_settings = {
 	.network_range = NETWORK_RANGE_DEFAULT,
 };
 
-struct setting_rule {
+struct cluster_rule {
 	const char *name;
 	size_t offset, size; /* of its member in struct machine_settings */
 	long long low;
@@ -62,7 +62,7 @@ struct setting_rule {
 
 #define SETTING(name) #name, offsetof(struct machine_settings, name), sizeof default_settings.name
 
-static const struct setting_rule setting_rules[] = {
+static const struct cluster_rule setting_rules[] = {
 	{SETTING(retention), 1000, 10ll * 365 * 24 * 3600 * 1000, true, 0},
 	{SETTING(each_window), 1, 10000, false, 0},
 	{SETTING(reductions_max), 100, 10000000, false, 0},
@@ -97,7 +97,7 @@ bool setting_is_duration(const char *name)
 	return false;
 }
 
-static void setting_put(struct machine_settings *settings, const struct setting_rule *rule, long long value)
+static void setting_put(struct machine_settings *settings, const struct cluster_rule *rule, long long value)
 {
 	void *member = (char *)settings + rule->offset;
 	if (rule->size == sizeof(bool))
@@ -143,7 +143,7 @@ static int setting_apply(struct machine *machine, uint64_t version, struct slice
 	if (version >= FEATURE_NETWORKS)
 		suggestion_try(&similar, SLICE(NETWORK_RANGE_SETTING));
 	for (size_t i = 0; i < sizeof setting_rules / sizeof setting_rules[0]; i++) {
-		const struct setting_rule *rule = &setting_rules[i];
+		const struct cluster_rule *rule = &setting_rules[i];
 		long long number = 0;
 		if (version >= FEATURE_SETTING_HINTS && version >= rule->since)
 			suggestion_try(&similar, slice_of(rule->name));

@@ -66,7 +66,7 @@ static bool waits_for_late_run(const struct job *job)
 {
 	const struct job_settings *settings = job->definition->job;
 	const struct job *run = LIST_FIRST(&job->runs);
-	if (job->schedule.paused || settings->no_catch_up)
+	if (job->schedule.paused || !settings->catch_up)
 		return false;
 	while (run != NULL && run->submitted_ms < job->next_ms)
 		run = LIST_NEXT(run, of_periodic);

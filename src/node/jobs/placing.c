@@ -93,15 +93,11 @@ static void tell_node(struct node *node, const struct node_use *use)
 	bool full = seen && !cluster_has_room(&member);
 	size_t tag_count = tags_of(slice_of(use->tags), &words, &tags);
 	size_t capacity = tag_count;
-	mem_grow(tags, capacity, tag_count + 5 + ISOLATION_TAGS_MAX);
-	if (seen && versions_of_member(&member) < 3)
-		tags[tag_count++] = SLICE(JOB_TAG_NO_FENCING);
-	if (seen && versions_of_member(&member) < FEATURE_STOP_FIRST)
-		tags[tag_count++] = SLICE(JOB_TAG_BEFORE_0_3);
-	if (seen && versions_of_member(&member) < FEATURE_CONTAINERS)
-		tags[tag_count++] = SLICE(JOB_TAG_BEFORE_0_4);
-	if (seen && versions_of_member(&member) < FEATURE_ATTACHED_JOBS)
-		tags[tag_count++] = SLICE(JOB_TAG_BEFORE_0_5);
+	mem_grow(tags, capacity, tag_count + MACHINE_VERSION + ISOLATION_TAGS_MAX);
+	for (unsigned version = JOB_TAG_FIRST_VERSION; seen && version <= MACHINE_VERSION; version++) {
+		if (versions_of_member(&member) < version)
+			tags[tag_count++] = job_tag_before(version);
+	}
 	if (networks_are_unavailable(node, use->id))
 		tags[tag_count++] = SLICE(TAG_NO_NETWORKS);
 	tag_count += isolation_level_tags(node, use->id, tags + tag_count);
@@ -177,7 +173,7 @@ uint32_t job_missing(const struct job *job)
 	uint32_t placed = HASH_CNT(by_task, job->allocations);
 	uint32_t missing = job->count > placed ? job->count - placed : 0;
 	uint32_t waiting = HASH_COUNT(job->waiting) + job->count - job->next_task;
-	return job_placed_definition(job)->job->ends_alone && waiting < missing ? waiting : missing;
+	return job_placed_definition(job)->job->end_alone && waiting < missing ? waiting : missing;
 }
 
 /* `anew`: it has another version now, which is not to wait for what the last one has failed at. */
@@ -326,7 +322,7 @@ static void job_effect(struct node *node, uint64_t id)
 	const struct allocation *allocation;
 	bool anew = known != NULL && job != NULL && job_placed_definition(job) != known->definition;
 	/* A rollout starts the tasks again that have ended alone. */
-	anew = anew || (known != NULL && job != NULL && known->definition->job->ends_alone &&
+	anew = anew || (known != NULL && job != NULL && known->definition->job->end_alone &&
 	                job->rollout.revision != known->rollout);
 	if (known != NULL && (job == NULL || job->state == JOB_STOPPING || anew || job->count < known->count)) {
 		forget_job(placing, known);

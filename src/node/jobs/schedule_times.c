@@ -41,9 +41,9 @@ msec schedule_advance(const struct job *job, const struct timetable *timetable, 
 	if (job->schedule.paused) {
 		*ret_skipped = passed;
 		ret_skipped->reason = SKIP_PAUSED;
-	} else if (settings->no_catch_up && (passed.count == 0 || now - passed.last > ON_TIME_MS)) {
+	} else if (!settings->catch_up && (passed.count == 0 || now - passed.last > ON_TIME_MS)) {
 		*ret_skipped = passed;
-	} else if (settings->no_catch_up && passed.count > 1) {
+	} else if (!settings->catch_up && passed.count > 1) {
 		*ret_skipped = times_until(timetable, zone, due, passed.last - 1);
 		return passed.last;
 	} else if (settings->workflow.size != 0 && passed.count != 0 && passed.count <= CATCH_UP_MAX) {

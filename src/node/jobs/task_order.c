@@ -260,6 +260,9 @@ static bool is_approved(const struct machine *machine, const struct definition *
 	return machine_secret(machine, slice_of(name)).size != 0;
 }
 
+#define PACK(name, kind, ...) \
+	order->SETTING_##kind##_FIELD(name) = (__typeof__(order->SETTING_##kind##_FIELD(name)))settings->name;
+
 Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, const struct machine *machine,
                                            struct arena *arena)
 {
@@ -285,17 +288,9 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 	order->approved = settings->isolation.sandbox == SANDBOX_OFF && is_approved(machine, definition);
 	if (settings->group)
 		pack_hosts(allocation, machine, order, arena);
-	order->cpu = settings->cpu;
-	order->cpu_limit = settings->cpu_limit;
-	order->attached = settings->attached;
-	order->memory = settings->memory;
-	order->processes = settings->processes;
-	order->disk = settings->disk;
 	order->stop_signal = (uint32_t)settings->stop_signal;
 	order->stop_alone = settings->stop_alone;
-	order->stop_grace_ms = (uint64_t)settings->stop_grace;
-	order->timeout_ms = (uint64_t)settings->timeout;
-	order->workers = settings->workers;
+	JOB_SETTINGS(SETTING_SKIP, PACK, SETTING_SKIP)
 	order->serves = settings->worker.enabled;
 	if (settings->worker.prepare.size != 0)
 		pack_prepare(definition, machine, order, arena);

@@ -217,7 +217,7 @@ void job_check_image(const struct setting_context *context)
 		need_sandbox(context, image->name.size != 0      ? "`image`"
 		                      : job->networks.count != 0 ? "`network`"
 		                                                 : "a port with `to`");
-		job_avoid_nodes_before_0_3(context);
+		job_avoid_nodes_before(context, FEATURE_IMAGES);
 	}
 	if (isolation_asks_for_sandbox(&job->isolation) && context->checker->version >= FEATURE_IMAGES)
 		job_avoid_tag(context, job, image->name.size != 0 ? TAG_NO_IMAGES : TAG_NO_SANDBOX);
@@ -226,7 +226,7 @@ void job_check_image(const struct setting_context *context)
 	if (settings_get(context, "exec") == NULL)
 		use_entry_point(context, job);
 	if (context->checker->version >= FEATURE_CONTAINERS && has_parts(context->checker, image->name))
-		job_avoid_tag(context, job, JOB_TAG_BEFORE_0_4);
+		job_avoid_nodes_before(context, FEATURE_CONTAINERS);
 	add_secret(context, image->secret, &job->secrets);
 	image->own_stop_signal = settings_get(context, "stop_signal") != NULL;
 	job->task_hash ^= XXH3_64bits(image->pin.data, image->pin.size);

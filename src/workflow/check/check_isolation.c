@@ -140,7 +140,7 @@ void setting_isolation(struct setting_context *context, const struct syntax_sett
 	else
 		take_paths(context, setting, &isolation->writable, &isolation->writable_count);
 	if (context->rules == job_rules)
-		job_avoid_old_nodes(context, context->definition->job);
+		job_avoid_nodes_before(context, FEATURE_ISOLATION);
 }
 
 /* It is an error rather than a warning, because the work would run without the isolation that it asks for. */

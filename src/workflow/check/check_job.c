@@ -2,14 +2,9 @@
 
 #include <signal.h>
 
-#define BATCH (1u << JOB_BATCH | 1u << JOB_PERIODIC)
-#define SERVICE (1u << JOB_SERVICE | 1u << JOB_SYSTEM)
-#define PERIODIC (1u << JOB_PERIODIC)
-#define COUNTED (BATCH | 1u << JOB_SERVICE)
-
 static const char *const type_names[] = {"batch", "service", "system", "periodic", "worker", NULL};
 
-static void apply_type(struct setting_context *context, const struct syntax_setting *setting)
+void job_type_setting(struct setting_context *context, const struct syntax_setting *setting)
 {
 	static const char *const older_names[] = {"batch", "service", "system", "periodic", NULL};
 	static const enum job_type values[] = {JOB_BATCH, JOB_SERVICE, JOB_SYSTEM, JOB_PERIODIC, JOB_SERVICE};
@@ -115,7 +110,7 @@ static bool take_param(struct setting_context *context, const struct syntax_entr
 	return false;
 }
 
-static void apply_parameters(struct setting_context *context, const struct syntax_setting *setting)
+void job_parameters(struct setting_context *context, const struct syntax_setting *setting)
 {
 	const struct syntax_value *value = setting->value;
 	bool fine = true;
@@ -134,7 +129,7 @@ static void apply_parameters(struct setting_context *context, const struct synta
 
 /* What is run. */
 
-static void apply_exec(struct setting_context *context, const struct syntax_setting *setting)
+void job_exec(struct setting_context *context, const struct syntax_setting *setting)
 {
 	struct job_settings *job = context->definition->job;
 	/* Without parameters their names would be told as unknown. */
@@ -142,121 +137,45 @@ static void apply_exec(struct setting_context *context, const struct syntax_sett
 		setting_command(context, &setting->key, setting->value, true, &job->exec, &job->exec_count);
 }
 
-static void apply_files(struct setting_context *context, const struct syntax_setting *setting)
+void job_files(struct setting_context *context, const struct syntax_setting *setting)
 {
 	setting_files(context, setting, &context->definition->job->files, &context->definition->job->file_count);
 }
 
-static void apply_env(struct setting_context *context, const struct syntax_setting *setting)
+void job_env(struct setting_context *context, const struct syntax_setting *setting)
 {
 	setting_env(context, setting, &context->definition->job->env, &context->definition->job->env_count);
 }
 
-static void apply_catch_up(struct setting_context *context, const struct syntax_setting *setting)
-{
-	context->definition->job->no_catch_up = setting->value->kind == SYNTAX_VALUE_FALSE;
-	if (setting->value->kind != SYNTAX_VALUE_FALSE && setting->value->kind != SYNTAX_VALUE_TRUE)
-		setting_refuse(context, &setting->key, setting->value, "true or false");
-}
-
-/* Applied in this order. */
-const struct setting_rule job_rules[] = {
-	{.name = "type", .apply = apply_type},
-	{"parameters", apply_parameters, false, BATCH, "only dispatched batch jobs take arguments"},
-	{.name = "exec", .apply = apply_exec},
-	{.name = "command", .apply = job_command, .since = FEATURE_IMAGES},
-	{.name = "files", .apply = apply_files},
-	{.name = "program", .apply = job_program},
-	{.name = "env", .apply = apply_env},
-	{"count", job_count, false, COUNTED, "it runs one task on every matching node"},
-	{"placement", job_placement, false, COUNTED, "it runs one task on every matching node"},
-	{.name = "nodes", .apply = job_nodes},
-	{.name = "on", .apply = job_on},
-	{"max_per_node", job_max_per_node, FEATURE_REPLICAS, COUNTED, "it runs one task on every matching node"},
-	{.name = "secrets", .apply = job_secrets, .since = FEATURE_SECRETS},
-	{.name = "datacenter", .apply = job_datacenter},
-	{.name = "priority", .apply = job_priority},
-	{.name = "cpu", .apply = job_cpu},
-	{.name = "cpu_limit", .apply = job_cpu_limit, .since = FEATURE_ATTACHED_JOBS},
-	{.name = "memory", .apply = job_memory},
-	{.name = "processes", .apply = job_processes},
-	{.name = "disk", .apply = job_disk},
-	ISOLATION_RULES,
-	{.name = "ports", .apply = job_ports},
-	{.name = "network", .apply = job_network, .since = FEATURE_NETWORKS},
-	{.name = "aliases", .apply = job_aliases, .since = FEATURE_NETWORKS},
-	{.name = "outbound", .apply = job_outbound, .since = FEATURE_ATTACHED_JOBS},
-	{"route", job_target, FEATURE_TEMPLATES, SERVICE, "only services and system jobs receive traffic"},
-	{.name = "metrics", .apply = job_target, .since = FEATURE_TEMPLATES},
-	{.name = "retries", .apply = job_retries},
-	{"retries_within", job_retries_within, false, SERVICE, "all attempts of a task count"},
-	{.name = "backoff", .apply = job_backoff},
-	{.name = "backoff_max", .apply = job_backoff_max},
-	{"timeout", job_timeout, false, BATCH, "it runs until it is stopped; use `health` to detect a hung task"},
-	{.name = "stop_signal", .apply = job_stop_signal},
-	{.name = "stop_grace", .apply = job_stop_grace},
-	{"health", job_health, false, SERVICE, "it runs to completion; use `timeout` to stop a hung attempt"},
-	{"serves", job_serves, FEATURE_REPLICAS, SERVICE, "only services and system jobs receive traffic"},
-	{"group", job_group, false, COUNTED, "its nodes change over time, but the tasks of a group start together"},
-	{"register_timeout", job_register_timeout, false, COUNTED, "only a `group` registers"},
-	{.name = "workers", .apply = job_workers},
-	{"schedule", job_schedule, false, PERIODIC, "only a periodic job runs on a schedule"},
-	{"timezone", job_timezone, false, PERIODIC, "only a periodic job runs on a schedule"},
-	{"overlap", job_overlap, false, PERIODIC, "only a periodic job runs on a schedule"},
-	{"catch_up", apply_catch_up, FEATURE_SCHEDULE_CONTROL, PERIODIC, "only a periodic job runs on a schedule"},
-	{"workflow", job_workflow, 3, PERIODIC, "only a periodic job starts a workflow"},
-	{"args", job_args, 3, PERIODIC, "only a periodic job starts a workflow"},
-	{"update", job_update_policy, 3, SERVICE, "only services and system jobs are updated while they run"},
-	{.name = "lost_after", .apply = job_lost_after, .since = FEATURE_LOST_TASKS},
-	{.name = "on_lost", .apply = job_on_lost, .since = FEATURE_LOST_TASKS},
-	{.name = "fence", .apply = job_fence, .since = FEATURE_LOST_TASKS},
-	{.name = "needs", .apply = job_needs, .since = FEATURE_STOP_FIRST},
-	{.name = "volumes", .apply = job_volumes, .since = FEATURE_VOLUMES},
-	{.name = "templates", .apply = job_templates, .since = FEATURE_TEMPLATES},
-	{.name = "on_change", .apply = job_on_change, .since = FEATURE_TEMPLATES},
-	{.name = "prepare", .apply = job_worker_prepare, .since = FEATURE_BUILDS},
-	{.name = "move", .apply = job_worker_move, .since = FEATURE_FIRST_BUILD},
-	{.name = "idle", .apply = job_worker_idle, .since = FEATURE_BUILDS},
-	{.name = "workflows", .apply = job_worker_workflows, .since = FEATURE_BUILDS},
-	{.name = "init", .apply = job_init, .since = FEATURE_CONTAINERS},
-	{.name = "stop_children", .apply = job_stop_children, .since = FEATURE_CONTAINERS},
-	{.name = "root_disk", .apply = job_root_disk, .since = FEATURE_CONTAINERS},
-	{.name = "read_only_root", .apply = job_read_only_root, .since = FEATURE_CONTAINERS},
-	{.name = "directory", .apply = job_directory, .since = FEATURE_CONTAINERS},
-	{.name = "host_name", .apply = job_host_name, .since = FEATURE_CONTAINERS},
-	{.name = "hosts", .apply = job_hosts, .since = FEATURE_CONTAINERS},
-	{.name = "project", .apply = job_project, .since = FEATURE_CONTAINERS},
-	{"attached", job_attached, FEATURE_ATTACHED_JOBS, 1u << JOB_BATCH, "a client attaches to a single command"},
-	{"end_alone", job_end_alone, FEATURE_ATTACHED_JOBS, 1u << JOB_SERVICE, "only the tasks of a service can"},
-	{"restart_on_success", job_restart_on_success, FEATURE_CONTAINERS, 1u << JOB_SERVICE,
-         "only a service with one task can end in that way"},
-	{.name = "file_modes", .apply = job_file_modes, .since = FEATURE_CONTAINERS},
-	{.name = "mounts", .apply = job_mounts, .since = FEATURE_CONTAINERS},
-	{.name = "backup", .apply = job_backup, .since = FEATURE_CONTAINERS},
-	{.name = "capabilities", .apply = job_capabilities, .since = FEATURE_CONTAINERS},
-	{.name = "allow_calls", .apply = job_allow_calls, .since = FEATURE_ALLOW_CALLS},
-	{.name = "ulimits", .apply = job_ulimits, .since = FEATURE_CONTAINERS},
-	{.name = "sysctls", .apply = job_sysctls, .since = FEATURE_CONTAINERS},
-	{.name = "keys", .apply = job_keys, .since = FEATURE_REPLICAS},
-};
+#define SCALAR(name, kind, least, most, value, version, ...) \
+	{SCALAR_RULE(job_settings, name, kind, least, most), .preset = (value), .since = (version), __VA_ARGS__},
+#define TASK(...) SCALAR(__VA_ARGS__, .for_task = true)
+#define OTHER(key, function, version, ...) {.name = #key, .apply = (function), .since = (version), __VA_ARGS__},
+const struct setting_rule job_rules[] = {JOB_SETTINGS(SCALAR, TASK, OTHER)};
 const size_t job_rule_count = sizeof job_rules / sizeof job_rules[0];
 
 #define JOB_RULE_COUNT (sizeof job_rules / sizeof job_rules[0])
 
+unsigned job_setting_flags(const char *name)
+{
+	for (const struct setting_rule *rule = job_rules; rule < job_rules + JOB_RULE_COUNT; rule++) {
+		bool is_text = rule->kind == SETTING_OTHER || rule->kind == SETTING_DURATION;
+		if (strcmp(rule->name, name) == 0)
+			return rule->flags | (is_text ? 0 : YAML_SCALARS);
+	}
+	return 0;
+}
+
+#define PRESET(name, kind, least, most, value, ...) job->name = (value);
+
 void job_set_defaults(struct job_settings *job)
 {
 	bool ends = job->type == JOB_BATCH || job->type == JOB_PERIODIC;
+	JOB_SETTINGS(PRESET, PRESET, SETTING_SKIP)
 	job->count = 1;
 	job->placement = ends ? JOB_PACK : JOB_SPREAD;
-	job->priority = 50;
 	job->retries = ends ? 2 : JOB_UNLIMITED;
-	job->backoff = 1000;
-	job->backoff_max = 60 * 1000;
 	job->stop_signal = SIGTERM;
-	job->stop_grace = 10 * 1000;
-	job->register_timeout = 30 * 1000;
-	job->workers = 1;
-	job->lost_after = JOB_LOST_AFTER_UNSET;
 	job->update = (struct job_update){.max_parallel = 1, .min_healthy = 10 * 1000, .deadline = 5 * 60 * 1000};
 	job->update.drain = JOB_DRAIN_UNSET;
 	job->args = SLICE("{}");
@@ -277,7 +196,7 @@ static void check_fits_type(const struct setting_context *context, size_t rule)
 	                                                  "a %s job has no `%s`: %s",
 	                                                  type_names[job_declared_type(context->definition->job)],
 	                                                  job_rules[rule].name, job_rules[rule].why);
-	if (types == PERIODIC)
+	if (types == 1u << JOB_PERIODIC)
 		diagnostics_hint(context->checker->diagnostics, diagnostic, "type = periodic");
 }
 

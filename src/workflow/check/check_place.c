@@ -116,27 +116,6 @@ void job_datacenter(struct setting_context *context, const struct syntax_setting
 
 /* What it takes there. */
 
-void job_priority(struct setting_context *context, const struct syntax_setting *setting)
-{
-	setting_integer(context, &setting->key, setting->value, 1, JOB_PRIORITY_MAX,
-	                &context->definition->job->priority);
-}
-
-void job_cpu(struct setting_context *context, const struct syntax_setting *setting)
-{
-	const struct syntax_value *value = setting->value;
-	uint64_t thousandths;
-	if (value->kind == SYNTAX_VALUE_NUMBER &&
-	    quantity_decimal(value->text, 1000, JOB_CPU_MAX, true, &thousandths)) {
-		context->definition->job->cpu = (uint32_t)thousandths;
-		return;
-	}
-	struct diagnostic *diagnostic = setting_refuse(
-		context, &setting->key, value,
-		check_format(context->checker, "a number of CPUs from 0 to %u, with at most three decimals", JOB_CPU_MAX / 1000));
-	diagnostics_hint(context->checker->diagnostics, diagnostic, "for half a CPU: cpu = 0.5");
-}
-
 void setting_bytes(struct setting_context *context, const struct syntax_setting *setting, const char *nothing,
                    uint64_t *ret_bytes)
 {
@@ -162,21 +141,6 @@ void setting_bytes(struct setting_context *context, const struct syntax_setting 
 			check_needs_version(context->checker, FEATURE_COMMON_SPELLINGS, value->span, "this spelling");
 		*ret_bytes = bytes;
 	}
-}
-
-void job_memory(struct setting_context *context, const struct syntax_setting *setting)
-{
-	setting_bytes(context, setting, "no limit", &context->definition->job->memory);
-}
-
-void job_disk(struct setting_context *context, const struct syntax_setting *setting)
-{
-	setting_bytes(context, setting, "the node's default", &context->definition->job->disk);
-}
-
-void job_processes(struct setting_context *context, const struct syntax_setting *setting)
-{
-	setting_integer(context, &setting->key, setting->value, 0, JOB_PROCESSES_MAX, &context->definition->job->processes);
 }
 
 /* Ports. */

@@ -125,42 +125,6 @@ static void apply_stdout(struct setting_context *context, const struct syntax_se
 
 /* How long, and how often. */
 
-static void take_time(const struct setting_context *context, const struct syntax_setting *setting, msec at_least,
-                      msec *ret_time)
-{
-	setting_duration(context, &setting->key, setting->value, at_least, DURATION_MAX_MS, ret_time);
-}
-
-static void apply_timeout(struct setting_context *context, const struct syntax_setting *setting)
-{
-	take_time(context, setting, 1, &settings_of(context)->timeout);
-}
-
-static void apply_start_timeout(struct setting_context *context, const struct syntax_setting *setting)
-{
-	take_time(context, setting, 0, &settings_of(context)->start_timeout);
-}
-
-static void apply_heartbeat(struct setting_context *context, const struct syntax_setting *setting)
-{
-	take_time(context, setting, 0, &settings_of(context)->heartbeat);
-}
-
-static void apply_backoff(struct setting_context *context, const struct syntax_setting *setting)
-{
-	take_time(context, setting, 0, &settings_of(context)->backoff);
-}
-
-static void apply_backoff_max(struct setting_context *context, const struct syntax_setting *setting)
-{
-	take_time(context, setting, 0, &settings_of(context)->backoff_max);
-}
-
-static void apply_jitter(struct setting_context *context, const struct syntax_setting *setting)
-{
-	settings_of(context)->jitter = setting_switch(context, &setting->key, setting->value);
-}
-
 static void apply_retries(struct setting_context *context, const struct syntax_setting *setting)
 {
 	const struct syntax_value *value = setting->value;
@@ -199,12 +163,6 @@ static void apply_result(struct setting_context *context, const struct syntax_se
 }
 
 /* Limits for the whole cluster. */
-
-static void apply_concurrency(struct setting_context *context, const struct syntax_setting *setting)
-{
-	setting_integer(context, &setting->key, setting->value, 1, SETTING_CONCURRENCY_MAX,
-	                &settings_of(context)->concurrency);
-}
 
 static void apply_limit_by(struct setting_context *context, const struct syntax_setting *setting)
 {
@@ -388,15 +346,20 @@ const struct setting_rule process_rules[] = {
 	{.name = "pool", .apply = apply_command},
 	{.name = "job", .apply = apply_job},
 	{.name = "files", .apply = apply_files},
-	ISOLATION_RULES,
-	{.name = "timeout", .apply = apply_timeout},
-	{.name = "start_timeout", .apply = apply_start_timeout},
-	{.name = "heartbeat", .apply = apply_heartbeat},
+	{.name = "user", .apply = setting_isolation, .since = FEATURE_ISOLATION},
+	{.name = "sandbox", .apply = setting_isolation, .since = FEATURE_ISOLATION},
+	{.name = "read_only", .apply = setting_isolation, .since = FEATURE_ISOLATION},
+	{.name = "writable", .apply = setting_isolation, .since = FEATURE_ISOLATION},
+	{.name = "image", .apply = setting_image, .since = FEATURE_IMAGES},
+	{.name = "image_secret", .apply = setting_image_secret, .since = FEATURE_IMAGES},
+	{SCALAR_RULE(process_settings, timeout, DURATION, 1, DURATION_MAX_MS)},
+	{SCALAR_RULE(process_settings, start_timeout, DURATION, 0, DURATION_MAX_MS)},
+	{SCALAR_RULE(process_settings, heartbeat, DURATION, 0, DURATION_MAX_MS)},
 	{.name = "retries", .apply = apply_retries},
-	{.name = "backoff", .apply = apply_backoff},
-	{.name = "backoff_max", .apply = apply_backoff_max},
-	{.name = "jitter", .apply = apply_jitter, .since = FEATURE_RETRY_TIMES},
-	{.name = "concurrency", .apply = apply_concurrency, .since = FEATURE_CALL_LIMITS},
+	{SCALAR_RULE(process_settings, backoff, DURATION, 0, DURATION_MAX_MS)},
+	{SCALAR_RULE(process_settings, backoff_max, DURATION, 0, DURATION_MAX_MS)},
+	{SCALAR_RULE(process_settings, jitter, BOOLEAN, 0, 1), .since = FEATURE_RETRY_TIMES},
+	{SCALAR_RULE(process_settings, concurrency, INTEGER, 1, SETTING_CONCURRENCY_MAX), .since = FEATURE_CALL_LIMITS},
 	{.name = "rate", .apply = apply_rate, .since = FEATURE_CALL_LIMITS},
 	{.name = "limit_by", .apply = apply_limit_by, .since = FEATURE_LIMIT_BY},
 	{.name = "fatal_exit_codes", .apply = apply_fatal_exit_codes, .since = FEATURE_STEP_RESULTS},

@@ -2,13 +2,8 @@
 
 #include "cron/timetable.h"
 
+#include <assert.h>
 #include <signal.h>
-
-static void take_delay(const struct setting_context *context, const struct syntax_setting *setting, msec at_least,
-                       msec *ret_delay)
-{
-	setting_duration(context, &setting->key, setting->value, at_least, JOB_DELAY_MAX, ret_delay);
-}
 
 /* Trying again. */
 
@@ -25,28 +20,7 @@ void job_retries(struct setting_context *context, const struct syntax_setting *s
 			check_format(context->checker, "an integer from 0 to %u, or unlimited", SETTING_RETRIES_MAX));
 }
 
-void job_retries_within(struct setting_context *context, const struct syntax_setting *setting)
-{
-	take_delay(context, setting, 1, &context->definition->job->retry_window);
-}
-
-void job_backoff(struct setting_context *context, const struct syntax_setting *setting)
-{
-	take_delay(context, setting, 0, &context->definition->job->backoff);
-}
-
-void job_backoff_max(struct setting_context *context, const struct syntax_setting *setting)
-{
-	take_delay(context, setting, 0, &context->definition->job->backoff_max);
-}
-
 /* Ending. */
-
-void job_timeout(struct setting_context *context, const struct syntax_setting *setting)
-{
-	setting_duration(context, &setting->key, setting->value, 1, DURATION_MAX_MS,
-	                 &context->definition->job->timeout);
-}
 
 void setting_signal(const struct setting_context *context, const struct syntax_setting *setting, const char *due,
                     int *ret_signal)
@@ -81,17 +55,7 @@ void job_stop_signal(struct setting_context *context, const struct syntax_settin
 	               &context->definition->job->stop_signal);
 }
 
-void job_stop_grace(struct setting_context *context, const struct syntax_setting *setting)
-{
-	take_delay(context, setting, 0, &context->definition->job->stop_grace);
-}
-
 /* Lost tasks. */
-
-void job_lost_after(struct setting_context *context, const struct syntax_setting *setting)
-{
-	take_delay(context, setting, 0, &context->definition->job->lost_after);
-}
 
 void job_on_lost(struct setting_context *context, const struct syntax_setting *setting)
 {
@@ -99,6 +63,15 @@ void job_on_lost(struct setting_context *context, const struct syntax_setting *s
 	uint32_t index;
 	if (setting_choice(context, &setting->key, setting->value, words, &index))
 		context->definition->job->fail_lost = index == 1;
+}
+
+struct slice job_tag_before(unsigned version)
+{
+	static const char *const tags[] = {"clusterd.no-fencing", "clusterd.before-0.3", "clusterd.before-0.4",
+	                                   "clusterd.before-0.5", "clusterd.before-0.6"};
+	_Static_assert(sizeof tags / sizeof *tags == MACHINE_VERSION + 1 - JOB_TAG_FIRST_VERSION, "each version has a tag");
+	assert(version >= JOB_TAG_FIRST_VERSION && version <= MACHINE_VERSION);
+	return slice_of(tags[version - JOB_TAG_FIRST_VERSION]);
 }
 
 void job_avoid_tag(const struct setting_context *context, struct job_settings *job, const char *tag)
@@ -112,25 +85,18 @@ void job_avoid_tag(const struct setting_context *context, struct job_settings *j
 	job->on = on;
 }
 
-void job_avoid_old_nodes(const struct setting_context *context, struct job_settings *job)
+void job_avoid_nodes_before(const struct setting_context *context, unsigned version)
 {
-	job_avoid_tag(context, job, JOB_TAG_NO_FENCING);
+	job_avoid_tag(context, context->definition->job, job_tag_before(version).data);
 }
 
-void job_avoid_nodes_before_0_3(const struct setting_context *context)
-{
-	job_avoid_tag(context, context->definition->job, JOB_TAG_BEFORE_0_3);
-}
-
-/* After job_on and job_lost_after. */
+/* A fenced task is killed `lost_after` after its node last reached the leader, and is replaced only afterwards. Such a job
+ * always has its own `lost_after`: node and leader must agree on it, and the cluster setting can change. */
 void job_fence(struct setting_context *context, const struct syntax_setting *setting)
 {
 	struct job_settings *job = context->definition->job;
-	job->fence = setting->value->kind == SYNTAX_VALUE_TRUE;
-	if (!job->fence && setting->value->kind != SYNTAX_VALUE_FALSE)
-		setting_refuse(context, &setting->key, setting->value, "true or false");
 	if (job->fence)
-		job_avoid_old_nodes(context, job);
+		job_avoid_nodes_before(context, FEATURE_LOST_TASKS);
 	if (job->fence && job->lost_after == JOB_LOST_AFTER_UNSET)
 		job->lost_after = JOB_FENCE_DEFAULT_MS;
 	if (job->fence && job->lost_after < JOB_FENCE_MIN_MS)
@@ -149,16 +115,6 @@ void job_group(struct setting_context *context, const struct syntax_setting *set
 		return;
 	context->definition->job->group = true;
 	context->definition->job->group_policy = values[index];
-}
-
-void job_register_timeout(struct setting_context *context, const struct syntax_setting *setting)
-{
-	take_delay(context, setting, 1, &context->definition->job->register_timeout);
-}
-
-void job_workers(struct setting_context *context, const struct syntax_setting *setting)
-{
-	setting_integer(context, &setting->key, setting->value, 1, JOB_WORKERS_MAX, &context->definition->job->workers);
 }
 
 /* Schedules. */

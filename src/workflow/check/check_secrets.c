@@ -105,5 +105,5 @@ void job_secrets(struct setting_context *context, const struct syntax_setting *s
 	take_uses(context, setting, &job->secrets);
 	check_conflicts(context, job->secrets, job->env, job->env_count);
 	if (job->secrets.count > 0)
-		job_avoid_old_nodes(context, job);
+		job_avoid_nodes_before(context, FEATURE_SECRETS);
 }

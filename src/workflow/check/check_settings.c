@@ -2,7 +2,9 @@
 
 #include "base/json.h"
 #include "lang/parser.h"
+#include "workflow/types/quantity.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 /* Which settings there are. */
@@ -66,13 +68,54 @@ const struct syntax_setting *settings_get(const struct setting_context *context,
 	return context->found[index];
 }
 
-void settings_apply(struct setting_context *context, size_t rule)
+static void take_cores(const struct setting_context *context, const struct syntax_setting *setting,
+                       const struct setting_rule *rule, uint32_t *ret_thousandths)
 {
-	const struct syntax_setting *setting = context->found[rule];
-	if (context->rules[rule].apply != NULL)
-		context->rules[rule].apply(context, setting);
-	check_needs_version(context->checker, context->rules[rule].since, setting->key.span,
-	                    check_format(context->checker, "`%s`", context->rules[rule].name));
+	uint64_t thousandths;
+	if (setting->value->kind == SYNTAX_VALUE_NUMBER &&
+	    quantity_decimal(setting->value->text, 1000, (uint64_t)rule->most, true, &thousandths) &&
+	    thousandths >= (uint64_t)rule->least) {
+		*ret_thousandths = (uint32_t)thousandths;
+		return;
+	}
+	struct diagnostic *diagnostic = setting_refuse(
+		context, &setting->key, setting->value,
+		check_format(context->checker, "a number of CPUs from %g to %g, with at most three decimals",
+		             (double)rule->least / 1000, (double)rule->most / 1000));
+	if (rule->least == 0)
+		diagnostics_hint(context->checker->diagnostics, diagnostic, "for half a CPU: %s = 0.5", rule->name);
+}
+
+int64_t setting_scalar(const struct setting_rule *rule, const void *settings)
+{
+	const void *member = (const char *)settings + rule->offset;
+	assert(rule->kind != SETTING_OTHER);
+	if (rule->kind == SETTING_BOOLEAN)
+		return *(const bool *)member;
+	return rule->kind == SETTING_INTEGER || rule->kind == SETTING_CORES ? *(const uint32_t *)member : *(const int64_t *)member;
+}
+
+void settings_apply(struct setting_context *context, size_t index)
+{
+	const struct setting_rule *rule = &context->rules[index];
+	const struct syntax_setting *setting = context->found[index];
+	char *settings = context->rules == job_rules ? (char *)context->definition->job : (char *)&context->definition->settings;
+	void *member = settings + rule->offset;
+	if (rule->kind == SETTING_BOOLEAN)
+		*(bool *)member = setting_switch(context, &setting->key, setting->value);
+	else if (rule->kind == SETTING_INTEGER)
+		setting_integer(context, &setting->key, setting->value, (uint32_t)rule->least, (uint32_t)rule->most, member);
+	else if (rule->kind == SETTING_CORES)
+		take_cores(context, setting, rule, member);
+	else if (rule->kind == SETTING_SIZE)
+		setting_bytes(context, setting, rule->zero, member);
+	else if (rule->kind == SETTING_DURATION)
+		setting_duration(context, &setting->key, setting->value, rule->least, rule->most, member);
+	if (rule->for_task && rule->since != 0 && setting_scalar(rule, settings) != rule->preset)
+		job_avoid_nodes_before(context, rule->since);
+	if (rule->apply != NULL)
+		rule->apply(context, setting);
+	check_needs_version(context->checker, rule->since, setting->key.span, check_format(context->checker, "`%s`", rule->name));
 }
 
 /* With or without quotes. */

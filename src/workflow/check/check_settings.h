@@ -18,8 +18,6 @@
 #define SETTING_PATH_SIZE_MAX 1024u
 #define SETTING_RETRIES_MAX 1000000u
 
-struct setting_rule;
-
 struct setting_context {
 	struct checker *checker;
 	struct declared *declared;
@@ -31,13 +29,9 @@ struct setting_context {
 	bool params_broken;                  /* jobs: in its parameters */
 };
 
-struct setting_rule {
-	const char *name;
-	void (*apply)(struct setting_context *context, const struct syntax_setting *setting);
-	unsigned since;  /* the state machine version that introduced it; 0: the first */
-	unsigned types;  /* of jobs that it fits: 1 << JOB_…; 0: all */
-	const char *why; /* it fits no others */
-};
+/* The members of a scalar's rule. `owner` is the struct that has it. */
+#define SCALAR_RULE(owner, member, type, low, high) \
+	.name = #member, .kind = SETTING_##type, .offset = offsetof(struct owner, member), .least = (low), .most = (high)
 
 /* check_settings.c */
 
@@ -46,7 +40,7 @@ void settings_find(struct setting_context *context, const struct syntax_settings
 /* NULL: it is not set. `name` is one of the rules'. */
 const struct syntax_setting *settings_get(const struct setting_context *context, const char *name);
 /* Applies the one that was found for this rule; refuses it if the cluster's version is too old. */
-void settings_apply(struct setting_context *context, size_t rule);
+void settings_apply(struct setting_context *context, size_t index);
 /* `backoff_max` is not shorter than `backoff`: an error when it was set, else it follows. */
 void settings_order_backoff(const struct setting_context *context, msec backoff, msec *backoff_max);
 
@@ -88,20 +82,10 @@ void setting_env(const struct setting_context *context, const struct syntax_sett
 void settings_check_pool_env(const struct setting_context *context);
 
 /* check_isolation.c */
-/* Rows of both tables. `sandbox` comes before the paths, and in a job all of them come after `on`. */
-#define ISOLATION_RULE(key) {.name = (key), .apply = setting_isolation, .since = FEATURE_ISOLATION}
-#define ISOLATION_RULES \
-	ISOLATION_RULE("user"), ISOLATION_RULE("sandbox"), ISOLATION_RULE("read_only"), ISOLATION_RULE("writable"), \
-		{.name = "image", .apply = setting_image, .since = FEATURE_IMAGES}, \
-		{.name = "image_secret", .apply = setting_image_secret, .since = FEATURE_IMAGES}
 struct isolation_settings *settings_isolation(const struct setting_context *context); /* of the process or job */
-void setting_isolation(struct setting_context *context, const struct syntax_setting *setting);
 void process_check_isolation(const struct setting_context *context); /* after all settings */
 
 /* check_image.c */
-void setting_image(struct setting_context *context, const struct syntax_setting *setting);
-void setting_image_secret(struct setting_context *context, const struct syntax_setting *setting);
-void job_command(struct setting_context *context, const struct syntax_setting *setting);
 /* Takes `{to: N}` for the port that is added next. `ret_number` is its number on the node, if it has a fixed one. */
 void job_forwarded_port(const struct setting_context *context, const struct syntax_value *value, uint32_t *ret_number);
 void process_check_image(const struct setting_context *context); /* after all settings */
@@ -112,7 +96,6 @@ void process_secrets(struct setting_context *context, const struct syntax_settin
 void process_check_secrets(const struct setting_context *context);
 /* Warns of a `heartbeat` that the program cannot send. */
 void process_check_heartbeat(const struct setting_context *context); /* after all settings */
-void job_secrets(struct setting_context *context, const struct syntax_setting *setting); /* after `env` and `on` */
 
 /* check_word.c */
 /* Compiles a value of kind SYNTAX_VALUE_EXPR. False after an error. */
@@ -125,89 +108,41 @@ bool setting_word_fits(struct checker *checker, const struct type *type, bool sp
 extern const struct setting_rule process_rules[];
 extern const size_t process_rule_count;
 
-/* check_job.c */
-extern const struct setting_rule job_rules[];
-extern const size_t job_rule_count;
-
-/* check_place.c */
-void job_count(struct setting_context *context, const struct syntax_setting *setting);
-void job_placement(struct setting_context *context, const struct syntax_setting *setting);
-void job_nodes(struct setting_context *context, const struct syntax_setting *setting);
-void job_on(struct setting_context *context, const struct syntax_setting *setting);
-void job_datacenter(struct setting_context *context, const struct syntax_setting *setting);
-void job_priority(struct setting_context *context, const struct syntax_setting *setting);
-void job_cpu(struct setting_context *context, const struct syntax_setting *setting);
-void job_memory(struct setting_context *context, const struct syntax_setting *setting);
-void job_processes(struct setting_context *context, const struct syntax_setting *setting);
-void job_disk(struct setting_context *context, const struct syntax_setting *setting);
-void job_ports(struct setting_context *context, const struct syntax_setting *setting);
+/* The functions of the table of job settings. */
+#define DECLARE(name, function, ...) void function(struct setting_context *context, const struct syntax_setting *setting);
+JOB_SETTINGS(SETTING_SKIP, SETTING_SKIP, DECLARE)
+#undef DECLARE
+void job_fence(struct setting_context *context, const struct syntax_setting *setting);
+void job_end_alone(struct setting_context *context, const struct syntax_setting *setting);
+void job_restart_on_success(struct setting_context *context, const struct syntax_setting *setting);
 
 /* job_worker.c */
 void job_worker_defaults(struct job_settings *job);
 void job_worker_count(struct setting_context *context, const struct syntax_setting *setting);
-void job_worker_prepare(struct setting_context *context, const struct syntax_setting *setting);
-void job_worker_move(struct setting_context *context, const struct syntax_setting *setting);
-void job_worker_idle(struct setting_context *context, const struct syntax_setting *setting);
-void job_worker_workflows(struct setting_context *context, const struct syntax_setting *setting);
 void job_check_worker(const struct setting_context *context); /* after all settings */
 
 /* check_run.c */
-void job_retries(struct setting_context *context, const struct syntax_setting *setting);
-void job_retries_within(struct setting_context *context, const struct syntax_setting *setting);
-void job_backoff(struct setting_context *context, const struct syntax_setting *setting);
-void job_backoff_max(struct setting_context *context, const struct syntax_setting *setting);
-void job_timeout(struct setting_context *context, const struct syntax_setting *setting);
-void job_stop_signal(struct setting_context *context, const struct syntax_setting *setting);
-void job_stop_grace(struct setting_context *context, const struct syntax_setting *setting);
-void job_group(struct setting_context *context, const struct syntax_setting *setting);
-void job_register_timeout(struct setting_context *context, const struct syntax_setting *setting);
-void job_workers(struct setting_context *context, const struct syntax_setting *setting);
-void job_schedule(struct setting_context *context, const struct syntax_setting *setting);
-void job_timezone(struct setting_context *context, const struct syntax_setting *setting);
-void job_overlap(struct setting_context *context, const struct syntax_setting *setting);
-void job_lost_after(struct setting_context *context, const struct syntax_setting *setting);
-void job_on_lost(struct setting_context *context, const struct syntax_setting *setting);
-void job_fence(struct setting_context *context, const struct syntax_setting *setting);
-/* Keeps the job off nodes that would ignore a setting of version 3. After job_on. */
-void job_avoid_old_nodes(const struct setting_context *context, struct job_settings *job);
-/* The same for a setting of version 4. */
-void job_avoid_nodes_before_0_3(const struct setting_context *context);
+/* Keeps the job off nodes that would ignore a setting of this version. After job_on. */
+void job_avoid_nodes_before(const struct setting_context *context, unsigned version);
 void job_avoid_tag(const struct setting_context *context, struct job_settings *job, const char *tag);
 
 void setting_signal(const struct setting_context *context, const struct syntax_setting *setting, const char *due,
                     int *ret_signal);
 
-/* job_templates.c, job_targets.c; after `env`, `files`, `secrets`, `ports` and the settings of isolation */
-void job_templates(struct setting_context *context, const struct syntax_setting *setting);
-void job_on_change(struct setting_context *context, const struct syntax_setting *setting);
-void job_target(struct setting_context *context, const struct syntax_setting *setting);
-
-/* job_networks.c; after `on` */
-void job_network(struct setting_context *context, const struct syntax_setting *setting);
-void job_aliases(struct setting_context *context, const struct syntax_setting *setting);
+/* job_networks.c */
 void job_port_address(const struct setting_context *context, const struct syntax_entry *entry); /* of the next port */
 void job_port_route_only(const struct setting_context *context, const struct syntax_entry *entry);
 /* Takes `tcp: 5432` or `http: 80` of a job in a network. Returns false if the entry is not of that form. */
 bool job_health_private_port(const struct setting_context *context, const struct syntax_entry *entry,
                              struct job_check *check);
 
-/* job_volumes.c; after the isolation settings, `update`, `group` and `overlap` */
-void job_volumes(struct setting_context *context, const struct syntax_setting *setting);
+/* job_volumes.c */
 /* For each volume in `mounts`. `place` is where errors are reported. */
 void job_mount_volume(const struct setting_context *context, struct span place, const struct job_volume *volume);
 
 /* check_place.c; `nothing` says what 0 stands for, and may be NULL */
 void setting_bytes(struct setting_context *context, const struct syntax_setting *setting, const char *nothing,
                    uint64_t *ret_bytes);
-
-void job_file_modes(struct setting_context *context, const struct syntax_setting *setting); /* after `files` */
-
-/* job_mounts.c, job_privileges.c; after `files`, `ports`, `update`, `volumes` and `templates` */
-void job_mounts(struct setting_context *context, const struct syntax_setting *setting);
-void job_capabilities(struct setting_context *context, const struct syntax_setting *setting);
-void job_allow_calls(struct setting_context *context, const struct syntax_setting *setting);
-void job_ulimits(struct setting_context *context, const struct syntax_setting *setting);
-void job_sysctls(struct setting_context *context, const struct syntax_setting *setting);
 
 /* job_container.c */
 bool setting_switch(const struct setting_context *context, const struct syntax_name *key,
@@ -216,45 +151,14 @@ void job_need_image(const struct setting_context *context, const struct syntax_n
 /* For a setting of release 0.4 that takes an object. Returns whether there are entries to take. */
 bool job_container_object(const struct setting_context *context, const struct syntax_setting *setting,
                           const char *expected, uint32_t limit);
-void job_init(struct setting_context *context, const struct syntax_setting *setting);
-void job_stop_children(struct setting_context *context, const struct syntax_setting *setting);
-void job_directory(struct setting_context *context, const struct syntax_setting *setting);
-void job_host_name(struct setting_context *context, const struct syntax_setting *setting);
-void job_hosts(struct setting_context *context, const struct syntax_setting *setting);
-void job_backup(struct setting_context *context, const struct syntax_setting *setting); /* after volumes and retries */
-void job_project(struct setting_context *context, const struct syntax_setting *setting);
-void job_read_only_root(struct setting_context *context, const struct syntax_setting *setting);
-void job_restart_on_success(struct setting_context *context, const struct syntax_setting *setting);
-void job_end_alone(struct setting_context *context, const struct syntax_setting *setting);
-void job_attached(struct setting_context *context, const struct syntax_setting *setting);
-void job_cpu_limit(struct setting_context *context, const struct syntax_setting *setting);
-void job_outbound(struct setting_context *context, const struct syntax_setting *setting);
-void job_root_disk(struct setting_context *context, const struct syntax_setting *setting);
 void job_default_to_docker(const struct setting_context *context); /* for a job that runs its image's entry point */
 
-/* job_needs.c */
-void job_needs(struct setting_context *context, const struct syntax_setting *setting);
-
 /* job_update.c */
-void job_update_policy(struct setting_context *context, const struct syntax_setting *setting);
 void job_check_overlap(const struct setting_context *context); /* after all settings */
 void job_hash_tasks(const struct setting_context *context); /* after all settings */
 
 /* job_workflow.c */
-void job_workflow(struct setting_context *context, const struct syntax_setting *setting);
-void job_args(struct setting_context *context, const struct syntax_setting *setting);
 void job_check_workflow(const struct setting_context *context); /* after all settings */
-
-/* check_program.c */
-void job_program(struct setting_context *context, const struct syntax_setting *setting);
-
-/* check_health.c; after job_ports */
-void job_health(struct setting_context *context, const struct syntax_setting *setting);
-void job_serves(struct setting_context *context, const struct syntax_setting *setting);
-
-/* job_replicas.c */
-void job_max_per_node(struct setting_context *context, const struct syntax_setting *setting);
-void job_keys(struct setting_context *context, const struct syntax_setting *setting); /* after all settings */
 
 /* check_bound.c */
 /* The batch job that a process is bound to. False: it is none, or does not fit, which is reported. */

@@ -16,11 +16,6 @@ void job_need_image(const struct setting_context *context, const struct syntax_n
 		                  SLICE_ARGS(key->text));
 }
 
-static void avoid_nodes_before_0_4(const struct setting_context *context)
-{
-	job_avoid_tag(context, context->definition->job, JOB_TAG_BEFORE_0_4);
-}
-
 bool job_container_object(const struct setting_context *context, const struct syntax_setting *setting,
                           const char *expected, uint32_t limit)
 {
@@ -30,7 +25,7 @@ bool job_container_object(const struct setting_context *context, const struct sy
 		return false;
 	}
 	if (value->entry_count > 0)
-		avoid_nodes_before_0_4(context);
+		job_avoid_nodes_before(context, FEATURE_CONTAINERS);
 	return value->entry_count > 0 && setting_fits(context, &setting->key, value, value->entry_count, limit);
 }
 
@@ -40,14 +35,14 @@ void job_init(struct setting_context *context, const struct syntax_setting *sett
 	context->definition->job->isolation.init = setting_switch(context, &setting->key, setting->value) ? INIT_OURS
 	                                                                                                  : INIT_NEVER;
 	if (context->definition->job->isolation.init == INIT_NEVER)
-		avoid_nodes_before_0_4(context);
+		job_avoid_nodes_before(context, FEATURE_CONTAINERS);
 }
 
 void job_stop_children(struct setting_context *context, const struct syntax_setting *setting)
 {
 	context->definition->job->stop_alone = !setting_switch(context, &setting->key, setting->value);
 	if (context->definition->job->stop_alone)
-		avoid_nodes_before_0_4(context);
+		job_avoid_nodes_before(context, FEATURE_CONTAINERS);
 }
 
 void job_root_disk(struct setting_context *context, const struct syntax_setting *setting)
@@ -55,7 +50,7 @@ void job_root_disk(struct setting_context *context, const struct syntax_setting 
 	job_need_image(context, &setting->key);
 	setting_bytes(context, setting, "the node's default", &context->definition->job->isolation.root_disk);
 	if (context->definition->job->isolation.root_disk != 0)
-		avoid_nodes_before_0_4(context);
+		job_avoid_nodes_before(context, FEATURE_CONTAINERS);
 }
 
 /* A version from before FEATURE_CONTAINERS was written for our init, and is always compiled as it was then. */

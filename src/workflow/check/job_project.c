@@ -1,10 +1,8 @@
 /* Checks the settings that a service of a Compose file needs besides those of any image: `project`, `directory`,
- * `host_name`, `hosts`, `read_only_root`, `restart_on_success`, `end_alone`, `attached`, `cpu_limit` and `outbound`.
- * Any job may use them. */
+ * `host_name`, `hosts`, `read_only_root`, `restart_on_success`, `end_alone` and `outbound`. Any job may use them. */
 #include "workflow/check/check_settings.h"
 
 #include "overlay/ipv4.h"
-#include "workflow/types/quantity.h"
 
 #define HOST_NAME_SIZE_MAX 64 /* of the kernel */
 #define HOSTS_NAME_SIZE_MAX 253
@@ -31,8 +29,7 @@ void job_project(struct setting_context *context, const struct syntax_setting *s
 void job_restart_on_success(struct setting_context *context, const struct syntax_setting *setting)
 {
 	struct job_settings *job = context->definition->job;
-	job->ends_on_success = !setting_switch(context, &setting->key, setting->value);
-	if (job->ends_on_success && job->type == JOB_SERVICE && !job->ends_alone &&
+	if (!job->restart_on_success && job->type == JOB_SERVICE && !job->end_alone &&
 	    (job->count != 1 || job->worker.enabled))
 		diagnostics_error(context->checker->diagnostics, setting->key.span,
 		                  "only a service with one task can have `restart_on_success = false`");
@@ -41,37 +38,15 @@ void job_restart_on_success(struct setting_context *context, const struct syntax
 void job_end_alone(struct setting_context *context, const struct syntax_setting *setting)
 {
 	struct job_settings *job = context->definition->job;
-	job->ends_alone = setting_switch(context, &setting->key, setting->value);
-	if (job->ends_alone && (job->group || job->worker.enabled))
+	if (job->end_alone && (job->group || job->worker.enabled))
 		diagnostics_error(context->checker->diagnostics, setting->key.span,
 		                  "the tasks of a group or a worker job cannot end alone");
-}
-
-void job_attached(struct setting_context *context, const struct syntax_setting *setting)
-{
-	struct job_settings *job = context->definition->job;
-	job->attached = setting_switch(context, &setting->key, setting->value);
-	if (job->attached)
-		job_avoid_tag(context, job, JOB_TAG_BEFORE_0_5);
-}
-
-void job_cpu_limit(struct setting_context *context, const struct syntax_setting *setting)
-{
-	struct job_settings *job = context->definition->job;
-	uint64_t thousandths = 0;
-	if (setting->value->kind != SYNTAX_VALUE_NUMBER ||
-	    !quantity_decimal(setting->value->text, 1000, JOB_CPU_MAX, true, &thousandths) ||
-	    thousandths < JOB_CPU_LIMIT_MIN)
-		setting_refuse(context, &setting->key, setting->value,
-		               "a number of CPUs from 0.01 to 1000, with at most three decimals");
-	job->cpu_limit = (uint32_t)thousandths;
-	job_avoid_tag(context, job, JOB_TAG_BEFORE_0_5);
 }
 
 static struct container_settings *begin(const struct setting_context *context, const struct syntax_setting *setting)
 {
 	job_need_image(context, &setting->key);
-	job_avoid_tag(context, context->definition->job, JOB_TAG_BEFORE_0_4);
+	job_avoid_nodes_before(context, FEATURE_CONTAINERS);
 	return &context->definition->job->isolation.container;
 }
 
@@ -121,7 +96,7 @@ void job_outbound(struct setting_context *context, const struct syntax_setting *
 	need_network(context, setting);
 	job->networks.closed = !setting_switch(context, &setting->key, setting->value);
 	if (job->networks.closed)
-		job_avoid_tag(context, job, JOB_TAG_BEFORE_0_5);
+		job_avoid_nodes_before(context, FEATURE_ATTACHED_JOBS);
 	if (job->networks.closed && job->worker.enabled)
 		diagnostics_error(context->checker->diagnostics, setting->key.span,
 		                  "a worker must reach its node, so it cannot have `outbound = false`");

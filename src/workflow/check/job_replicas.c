@@ -1,15 +1,9 @@
-/* Checks the settings `max_per_node` and `keys`, with which the tasks of a job can be replicas of each other. */
+/* Checks the setting `keys`, with which the tasks of a job can be replicas of each other. */
 #include "workflow/check/check_settings.h"
 
 #include <stdio.h>
 
 #define KEYS_NAME_MAX 110 /* The prefix must fit into the scope of a token. */
-
-void job_max_per_node(struct setting_context *context, const struct syntax_setting *setting)
-{
-	setting_integer(context, &setting->key, setting->value, 1, JOB_COUNT_MAX,
-	                &context->definition->job->max_per_node);
-}
 
 static bool is_given(struct slice variable)
 {
@@ -47,5 +41,5 @@ void job_keys(struct setting_context *context, const struct syntax_setting *sett
 		                  KEYS_NAME_MAX);
 	snprintf(prefix, sizeof prefix, JOB_KEYS_PREFIX "%.*s/", SLICE_ARGS(name));
 	job->keys = slice_of(arena_string(&context->checker->unit->arena, slice_of(prefix)));
-	job_avoid_tag(context, job, JOB_TAG_BEFORE_0_5);
+	job_avoid_nodes_before(context, FEATURE_REPLICAS);
 }

@@ -77,9 +77,7 @@ void job_hash_tasks(const struct setting_context *context)
 	for (size_t i = 0; i < context->rule_count; i++) {
 		const struct syntax_setting *setting = context->found[i];
 		/* Each task of a group is given the addresses of all others, so its count matters. */
-		if (setting == NULL || slice_is(setting->key.text, "update") || slice_is(setting->key.text, "needs") ||
-		    slice_is(setting->key.text, "route") || slice_is(setting->key.text, "metrics") ||
-		    slice_is(setting->key.text, "aliases") || slice_is(setting->key.text, "backup") ||
+		if (setting == NULL || (context->rules[i].flags & KEEPS_TASKS) != 0 ||
 		    (slice_is(setting->key.text, "count") && !job->group))
 			continue;
 		buffer_format(&text, "\n%s=", context->rules[i].name);

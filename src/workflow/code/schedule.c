@@ -49,7 +49,7 @@ static int read_times(struct arena *arena, const struct slice *values, struct jo
 	if (code != 0 || (code = member_text(arena, "timezone", values[TIMEZONE], &job->timezone, error)) != 0 ||
 	    (code = member_flag("catch_up", values[CATCH_UP], &catch_up, error)) != 0)
 		return code;
-	job->no_catch_up = !catch_up;
+	job->catch_up = catch_up;
 	if (job->schedule.size == 0 || job->schedule.size > JOB_SCHEDULE_SIZE_MAX)
 		return error_set(error, ERR_INVALID,
 		                 "cron must be an expression such as \"0 3 * * *\", of at most %u bytes",
@@ -97,7 +97,7 @@ static void describe(struct arena *arena, struct definition *definition)
 	json_write_slice(&json, "cron", job->schedule);
 	json_write_slice(&json, "timezone", job->timezone);
 	json_write_string(&json, "overlap", overlaps[job->overlap]);
-	json_write_bool(&json, "catch_up", !job->no_catch_up);
+	json_write_bool(&json, "catch_up", job->catch_up);
 	json_end_object(&json);
 	definition->source = (struct slice){arena_string(arena, buffer_slice(&text)), text.size};
 	definition->fingerprint = XXH3_64bits(text.data, text.size);

@@ -159,6 +159,8 @@ static void keys_become_settings(void **state)
 		{"'x-clusterd': {'type': 'worker'}", "type = worker"},
 		{"'x-clusterd': {'type': 'worker', 'move': 'never'}", "move = never"},
 		{"'x-clusterd': {'count': {'max': '4'}}", "count = {max: 4}"},
+		{"'x-clusterd': {'workers': '4'}", "workers = 4"},
+		{"'x-clusterd': {'stop_grace': '0'}", "stop_grace = '0'"},
 		{"'x-clusterd': {'update': {'auto_revert': 'true'}}", "auto_revert: true"},
 		{"'x-clusterd': {'count': '4 }'}", "count = '4 }'"},
 		{"'x-clusterd': {'env': {'n': '4'}}", "n: '4'"},

@@ -59,7 +59,7 @@ static void old_nodes_get_no_isolated_work(void **state)
 		const struct job_settings *job = registered(source, "j")->job;
 		assert_int_equal(job->on_count, i == 0 ? 2 : 3);
 		assert_true(i == 0 || (job->on[2].without && slice_is(job->on[2].text, TAG_NO_SANDBOX)));
-		assert_true(job->on[1].without && slice_is(job->on[1].text, JOB_TAG_NO_FENCING));
+		assert_true(job->on[1].without && slice_is(job->on[1].text, "clusterd.no-fencing"));
 		mem_free(source);
 		registry_fixture_finish(&fixture);
 		registry_fixture_init(&fixture);

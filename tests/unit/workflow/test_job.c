@@ -160,7 +160,7 @@ static void settings_are_taken(void **state)
 	assert_int_equal(job->ports[0].number, 8080);
 	assert_int_equal(job->ports[1].number, 0);
 	assert_int_equal(job->retries, 5);
-	assert_int_equal(job->retry_window, 600000);
+	assert_int_equal(job->retries_within, 600000);
 	assert_int_equal(job->backoff, 2000);
 	assert_int_equal(job->backoff_max, 300000);
 	assert_int_equal(job->stop_signal, SIGINT);

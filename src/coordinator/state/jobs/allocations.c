@@ -274,7 +274,7 @@ static bool count_failure(struct machine *machine, struct allocation *ended)
 	    machine->now - ended->started_ms > settings->backoff_max)
 		ended->failures = 0;
 	if (ended->window_ms == 0 ||
-	    (settings->retry_window > 0 && machine->now - ended->window_ms > settings->retry_window)) {
+	    (settings->retries_within > 0 && machine->now - ended->window_ms > settings->retries_within)) {
 		ended->window_ms = machine->now;
 		ended->failures = 0;
 	}
@@ -307,8 +307,8 @@ static int group_ends(struct machine *machine, struct job *job, uint32_t ended)
 static bool has_succeeded(const struct allocation *ended)
 {
 	const struct job_settings *settings = ended->definition->job;
-	return settings->ends_on_success && ended->exit.error == NULL && ended->exit.code == 0 &&
-	       ended->exit.signal == 0 && (ended->job->count == 1 || settings->ends_alone);
+	return !settings->restart_on_success && ended->exit.error == NULL && ended->exit.code == 0 &&
+	       ended->exit.signal == 0 && (ended->job->count == 1 || settings->end_alone);
 }
 
 static int task_failed(struct machine *machine, struct job *job, struct allocation *ended, const char *node)
@@ -320,9 +320,9 @@ static int task_failed(struct machine *machine, struct job *job, struct allocati
 	    settings->retries != JOB_UNLIMITED)
 		return task_again(machine, job, ended, 0);
 	if (has_succeeded(ended))
-		return settings->ends_alone ? task_end_alone(machine, job, NULL) : job_stop(machine, job, NULL);
+		return settings->end_alone ? task_end_alone(machine, job, NULL) : job_stop(machine, job, NULL);
 	bool again = count_failure(machine, ended);
-	if (!again && settings->ends_alone)
+	if (!again && settings->end_alone)
 		return task_end_alone(machine, job, failure_text(machine->version, ended, node));
 	if (!again && job_is_build(job)) {
 		/* A build that only some instances need must not end the job. */

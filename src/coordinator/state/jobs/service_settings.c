@@ -73,6 +73,20 @@ static int store_routes(struct catalog *catalog, const struct definition *defini
 	return code;
 }
 
+static int store_scalars(struct catalog *catalog, const struct definition *definition)
+{
+	int code = 0;
+	for (const struct setting_rule *rule = job_rules; rule < job_rules + job_rule_count && code == 0; rule++) {
+		char text[24];
+		if ((rule->flags & IN_CATALOG) == 0 || setting_scalar(rule, definition->job) == rule->preset)
+			continue;
+		snprintf(text, sizeof text, "%lld", (long long)setting_scalar(rule, definition->job));
+		code = catalog_job_setting_put(catalog, definition->name, definition->version, rule->name,
+		                               slice_of(text));
+	}
+	return code;
+}
+
 static int store_address(struct catalog *catalog, const struct definition *definition, uint32_t port)
 {
 	char text[sizeof "255.255.255.255"];
@@ -93,8 +107,6 @@ int service_settings_store(struct catalog *catalog, const struct definition *def
 	struct buffer networks = BUFFER_EMPTY;
 	print_networks(&job->networks, &networks);
 	bool has_node = machine_version >= FEATURE_VOLUME_IMPORTS && job->project.size != 0 && job->node_count == 1;
-	char limit[16];
-	snprintf(limit, sizeof limit, "%u", job->max_per_node);
 	const struct {
 		const char *name;
 		struct slice value;
@@ -112,9 +124,10 @@ int service_settings_store(struct catalog *catalog, const struct definition *def
 		{"project.node", has_node ? job->nodes[0] : SLICE("")},
 		{"backup", job->backup},
 		{"keys", job->keys},
-		{"max_per_node", job->max_per_node != 0 ? slice_of(limit) : SLICE("")},
 	};
-	int code = store_routes(catalog, definition);
+	int code = store_scalars(catalog, definition);
+	if (code == 0)
+		code = store_routes(catalog, definition);
 	for (size_t i = 0; i < sizeof rows / sizeof *rows && code == 0; i++) {
 		if (rows[i].value.size != 0)
 			code = catalog_job_setting_put(catalog, definition->name, definition->version, rows[i].name,
