@@ -1,5 +1,5 @@
-/* The messages between a node and the executor of its tasks: the assignment of a task, and the report on its state. They are
- * declared here so that the node, which does no I/O, needs no header of the executor. */
+/* What an executor reports to its node about a task, whose order is a TaskOrder message. It is declared here so that the node,
+ * which does no I/O, needs no header of the executor. */
 #ifndef CLUSTERD_COORDINATOR_ASSIGNMENT_H
 #define CLUSTERD_COORDINATOR_ASSIGNMENT_H
 
@@ -16,94 +16,7 @@ enum task_outcome {
 	TASK_OUTCOME_FAULT, /* why it is none, for a person */
 };
 
-/* The workflow call that a task runs; zeroed if there is none. */
-struct allocation_call {
-	uint64_t instance;
-	uint32_t ref;
-	uint32_t attempt;
-	struct slice process;
-	struct slice result_path;  /* empty: the result is on stdout */
-	struct slice result_files; /* a shape of workflow/types/file_value.h */
-};
-
-#define ALLOCATION_TEMPLATE_PURPOSE "template" /* of the envelopes below */
-
-struct allocation_template {
-	struct slice path;
-	struct slice content;
-	bool secret; /* the content is an envelope */
-};
-
-/* As TaskTemplates in wire.proto. */
-struct allocation_templates {
-	struct allocation_template files[TEMPLATES_MAX];
-	uint32_t count;
-	struct slice failure;
-	struct slice secrets;
-	int signal;
-	bool restart;
-};
-
-/* What the group has decided. Everything that the node needs is in it: agents have no catalog. Kept in the allocation's directory
- * (file `order`, JSON), so that it is known after a restart. Borrowed during the call. */
-struct allocation_prepare {
-	struct slice command; /* for a shell; empty: none */
-	uint64_t hash;        /* tells two builds with one version apart, as after a restore */
-	const uint32_t *kept; /* the versions of the job's builds that may run again */
-	uint32_t kept_count;
-};
-
-struct allocation_order {
-	uint64_t id; /* of the allocation, never given twice */
-	uint64_t job;
-	struct slice job_name;
-	uint32_t version;
-	uint32_t task;    /* index, from 0 */
-	uint32_t count;   /* tasks of the job */
-	uint32_t attempt; /* from 1 on */
-	bool begun;       /* the group knows that it has begun: if it is not known here, it is lost */
-	const struct slice *argv;
-	uint32_t argv_count;
-	const struct process_variable *env;
-	uint32_t env_count;
-	struct slice secrets; /* a bundle of wire/crypto/user_secret.h; empty: none */
-	const struct process_file *files;
-	uint32_t file_count;
-	struct job_program program;
-	struct allocation_prepare prepare;
-	/* NULL if it has none. */
-	const struct allocation_templates *templates;
-	const struct slice *hosts; /* HOST:PORT of each task of a group, in order of their indices */
-	uint32_t host_count;
-	const struct job_port *ports; /* with their numbers */
-	uint32_t port_count;
-	uint32_t assigned_ports; /* bit i: the scheduler chose the number of ports[i] */
-	const struct job_volume *volumes;
-	uint32_t volume_count;
-	uint32_t created_volumes; /* bit i: volumes[i] has been used, so the task must wait if it is missing */
-	struct volume_version volume_versions[JOB_VOLUMES_MAX]; /* in the catalog */
-	uint32_t cpu;
-	uint32_t cpu_limit;
-	bool attached; /* as in struct job_settings */
-	uint64_t memory;
-	uint64_t processes; /* with their threads; 0: as the node says */
-	uint64_t disk;      /* bytes in work/; 0: as the node says */
-	struct isolation_settings isolation;
-	int stop_signal;
-	bool stop_alone; /* as in struct job_settings */
-	msec stop_grace;
-	msec timeout;  /* 0: none */
-	msec deadline; /* on the node's clock: the task is killed then unless this is extended; 0: it is not fenced */
-	struct allocation_call call;
-	struct job_check check;
-	struct job_check serving_check;
-	struct slice keys; /* as in struct job_settings */
-	uint32_t workers;
-	bool serves;             /* it is a task of a worker job */
-	bool approved;           /* see INGRESS_APPROVAL */
-	enum task_output output; /* of a batch job: reported with the end, when the exit code is 0 */
-	uint64_t output_max;     /* bytes of it; what has printed more has failed */
-};
+#define ALLOCATION_TEMPLATE_PURPOSE "template" /* of the envelopes in a TaskTemplates message */
 
 enum allocation_state {
 	ALLOCATION_STARTING,

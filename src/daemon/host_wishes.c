@@ -242,16 +242,18 @@ static void host_replicate(void *context, uint64_t token, const struct file_ids 
 	programs_replicate(((struct host *)context)->programs, token, files, source, voters, voter_count);
 }
 
-static void host_task_start(void *context, const struct allocation_order *order)
+static void host_task_start(void *context, const Clusterd__Wire__TaskOrder *order, msec deadline)
 {
-	const struct allocation_call *call = &order->call;
-	const struct step_log_entry entry = {
-		.instance = call->instance, .ref = call->ref, .attempt = call->attempt, .allocation = order->id};
-	if (call->instance != 0)
-		step_logs_add_task(executor_logs(((struct host *)context)->executor), entry, call->process,
-		                   order->output == TASK_OUTPUT_UNIT || call->result_path.size != 0);
-	allocations_start(((struct host *)context)->allocations, order);
-	allocations_take_templates(((struct host *)context)->allocations, order);
+	struct host *host = context;
+	const Clusterd__Wire__TaskCall *call = order->call;
+	if (call != NULL && call->instance != 0) {
+		const struct step_log_entry entry = {
+			.instance = call->instance, .ref = call->ref, .attempt = call->attempt, .allocation = order->id};
+		step_logs_add_task(executor_logs(host->executor), entry, to_slice(call->process),
+		                   call->output == TASK_OUTPUT_UNIT || call->result_path.len != 0);
+	}
+	allocations_start(host->allocations, order, deadline);
+	allocations_take_templates(host->allocations, order);
 }
 
 static void host_task_stop(void *context, uint64_t allocation)

@@ -19,7 +19,6 @@
 
 struct node;
 struct timetable_zone;
-struct allocation_order;
 struct allocation_report;
 struct job_program;
 struct file_ids;
@@ -181,7 +180,8 @@ struct node_host {
 
 	/* Tasks of jobs on this machine (allocations.h). What is known of each is reported, at once or later: node_task_report. */
 	struct {
-		void (*start)(void *context, const struct allocation_order *order);
+		/* The order is valid. `deadline` is when a fenced task is killed unless it is extended; 0 for any other. */
+		void (*start)(void *context, const Clusterd__Wire__TaskOrder *order, msec deadline);
 		void (*stop)(void *context, uint64_t allocation);
 		void (*extend)(void *context, uint64_t allocation, msec deadline); /* moves a fenced task's deadline later */
 		void (*taken)(void *context, uint64_t allocation); /* its end is written down: it may be forgotten */

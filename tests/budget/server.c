@@ -144,9 +144,10 @@ static void host_start_call(void *context, struct call_id call, const struct def
 	counts.programs++;
 }
 
-static void host_start_task(void *context, const struct allocation_order *order)
+static void host_start_task(void *context, const Clusterd__Wire__TaskOrder *order, msec deadline)
 {
 	struct server *server = context;
+	(void)deadline;
 	if (server->task_count == TASKS_MAX)
 		fail("the node runs more than %d tasks", TASKS_MAX);
 	server->tasks[server->task_count++] = (struct allocation_report){

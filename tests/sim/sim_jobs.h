@@ -130,7 +130,7 @@ struct job_run {
 };
 
 /* sim_tasks.c */
-void tasks_start(struct server *server, const struct allocation_order *order);
+void tasks_start(struct server *server, const Clusterd__Wire__TaskOrder *order, msec deadline);
 void tasks_stop(struct server *server, uint64_t id);
 void tasks_extend(void *context, uint64_t id, msec deadline); /* the context is the server */
 void tasks_taken(struct server *server, uint64_t id);

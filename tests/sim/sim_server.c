@@ -198,10 +198,10 @@ static void host_call_abandon(void *context, struct call_id call)
 		calls_abandon(context, call);
 }
 
-static void host_task_start(void *context, const struct allocation_order *order)
+static void host_task_start(void *context, const Clusterd__Wire__TaskOrder *order, msec deadline)
 {
 	if (host_enter(context))
-		tasks_start(context, order);
+		tasks_start(context, order, deadline);
 }
 
 static void host_task_stop(void *context, uint64_t allocation)

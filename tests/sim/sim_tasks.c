@@ -1,4 +1,5 @@
 #include "sim/sim_bugs.h"
+#include "wire/bytes.h"
 #include "sim/sim_builds.h"
 #include "sim/sim_jobs.h"
 
@@ -347,9 +348,9 @@ static struct sim_task *add(struct server *server, uint64_t id)
 	return task;
 }
 
-static void take_order(struct server *server, struct sim_task *task, const struct allocation_order *order)
+static void take_order(struct server *server, struct sim_task *task, const Clusterd__Wire__TaskOrder *order, msec deadline)
 {
-	size_t size = order->argv_count > 0 ? order->argv[0].size : 0;
+	size_t size = order->n_argv > 0 ? order->argv[0].len : 0;
 	if (size == 0 || size >= sizeof task->kind)
 		server_fail(server, "is to run something that no job has");
 	memcpy(task->kind, order->argv[0].data, size);
@@ -357,14 +358,18 @@ static void take_order(struct server *server, struct sim_task *task, const struc
 		server_fail(server, "is to run a task that is to be on no node with its tags");
 	task->job = order->job;
 	task->task = order->task;
-	task->grace = order->stop_grace;
-	task->deadline = order->deadline != 0 ? simulated_time(server, order->deadline) : 0;
-	if (order->output != TASK_OUTPUT_NONE && !(sim_faulty(server->sim, SIM_CALLS) && sim_chance(server->sim, 3)))
-		snprintf(task->output, sizeof task->output, "%llu", 4 * strtoull(order->argv[1].data, NULL, 10));
+	task->grace = (msec)order->stop_grace_ms;
+	task->deadline = deadline != 0 ? simulated_time(server, deadline) : 0;
+	uint32_t output = order->call != NULL ? order->call->output : order->output;
+	if (output != TASK_OUTPUT_NONE && !(sim_faulty(server->sim, SIM_CALLS) && sim_chance(server->sim, 3))) {
+		char number[32];
+		snprintf(number, sizeof number, "%.*s", SLICE_ARGS(to_slice(order->argv[1])));
+		snprintf(task->output, sizeof task->output, "%llu", 4 * strtoull(number, NULL, 10));
+	}
 	task->cpu = order->cpu;
-	task->port_count = order->port_count;
-	for (uint32_t i = 0; i < order->port_count; i++)
-		task->ports[i] = order->ports[i].number;
+	task->port_count = (uint32_t)order->n_ports;
+	for (uint32_t i = 0; i < order->n_ports; i++)
+		task->ports[i] = (uint16_t)order->ports[i]->number;
 	struct sim_ran *ran = task->ran = ran_need(server->sim, order->id);
 	if (ran->starts > 0 && (ran->job != order->job || ran->task != order->task))
 		server_fail(server, "allocation %" PRIu64 " is of two tasks", order->id);
@@ -374,20 +379,20 @@ static void take_order(struct server *server, struct sim_task *task, const struc
 	ran->server = server;
 	ran->cpu = order->cpu;
 	ran->group = group_kind(task->kind);
-	ran->fenced = order->job_name.size > 5 && memcmp(order->job_name.data, "fence", 5) == 0;
-	ran->shares = order->volume_count > 0 && order->volumes[0].shared;
-	if (order->volume_count > 0)
-		snprintf(ran->volume, sizeof ran->volume, "%.*s", SLICE_ARGS(order->job_name));
-	if (ran->fenced && order->deadline == 0)
+	ran->fenced = order->job_name.len > 5 && memcmp(order->job_name.data, "fence", 5) == 0;
+	ran->shares = (order->shared_volumes & 1) != 0;
+	if (order->n_volumes > 0)
+		snprintf(ran->volume, sizeof ran->volume, "%.*s", SLICE_ARGS(to_slice(order->job_name)));
+	if (ran->fenced && deadline == 0)
 		server_fail(server, "is to start allocation %" PRIu64 " of a fenced job without a deadline", order->id);
-	if (group_kind(task->kind) && order->host_count != order->count)
+	if (group_kind(task->kind) && order->n_hosts != order->count)
 		server_fail(server, "task %u of job %" PRIu64 " is one of %u, and is told where %u are", order->task, order->job,
-		            order->count, order->host_count);
-	ran->port_count = order->port_count;
+		            order->count, (unsigned)order->n_hosts);
+	ran->port_count = (uint32_t)order->n_ports;
 	memcpy(ran->ports, task->ports, sizeof ran->ports);
 }
 
-void tasks_start(struct server *server, const struct allocation_order *order)
+void tasks_start(struct server *server, const Clusterd__Wire__TaskOrder *order, msec deadline)
 {
 	struct sim_task *task = task_of(server, order->id);
 	if (task != NULL) {
@@ -407,7 +412,7 @@ void tasks_start(struct server *server, const struct allocation_order *order)
 		end_unknown(server, task, "it is not known here any more");
 		return;
 	}
-	take_order(server, task, order);
+	take_order(server, task, order, deadline);
 	task->state = ALLOCATION_STARTING;
 	task->waits = forgotten_run(server);
 	note(server, task);

@@ -161,60 +161,57 @@ void log_sources_destroy(struct log_sources *sources)
 
 /* --- surveying --- */
 
-static void copy_member(struct json_writer *json, const char *key, struct slice object, const char *name)
+static bool describe_task(const char *directory, struct source *source, struct json_writer *json)
 {
-	struct slice value;
-	if (json_member(object, slice_of(name), &value))
-		json_write_raw(json, key, value);
-}
-
-/* The standard output of a task that runs a step can be that step's result, which is data and not a log. */
-static bool prints_result(struct slice order)
-{
-	struct slice value;
-	long long output = TASK_OUTPUT_NONE;
-	if (json_member(order, SLICE("output"), &value))
-		json_integer(value, 0, INT_MAX, &output);
-	return output != TASK_OUTPUT_NONE && output != TASK_OUTPUT_UNIT &&
-	       !json_member(order, SLICE("result_path"), &value);
-}
-
-static void set_labels(struct source *source, struct slice description)
-{
-	struct buffer text = BUFFER_EMPTY;
-	struct json_writer json = {.out = &text, .comma = true};
-	if (source->key.is_step) {
-		copy_member(&json, "instance", description, "instance");
-		copy_member(&json, "ref", description, "ref");
-		copy_member(&json, "process", description, "process");
-		source->names[0] = STEP_LOG_NAME;
-	} else {
-		copy_member(&json, "job", description, "name");
-		copy_member(&json, "task", description, "task");
-		json_write_uint(&json, "allocation", source->key.id);
-		source->names[0] = prints_result(description) ? NULL : "stdout";
+	struct arena arena = {0};
+	const Clusterd__Wire__TaskRecord *record = task_record_read(directory, &arena);
+	if (record != NULL) {
+		const Clusterd__Wire__TaskOrder *order = record->order;
+		json_write_slice(json, "job", to_slice(order->job_name));
+		json_write_uint(json, "task", order->task);
+		json_write_uint(json, "allocation", source->key.id);
+		json_write_uint(json, "attempt", order->attempt);
+		/* The standard output of a task that runs a step can be that step's result, which is data and not a log. */
+		bool is_result = order->output != TASK_OUTPUT_NONE && order->output != TASK_OUTPUT_UNIT &&
+		                 order->call->result_path.len == 0;
+		source->names[0] = is_result ? NULL : "stdout";
 		source->names[1] = "stderr";
 	}
-	copy_member(&json, "attempt", description, "attempt");
-	source->labels = mem_string(buffer_string(&text));
-	buffer_finish(&text);
+	arena_finish(&arena);
+	return record != NULL;
+}
+
+static bool describe_step(const char *path, struct source *source, struct json_writer *json)
+{
+	static const char *const names[] = {"instance", "ref", "process", "attempt"};
+	int file = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+	if (file < 0)
+		return false;
+	char *text = mem_alloc(DESCRIPTION_MAX);
+	ssize_t size = file_read_all(file, text, DESCRIPTION_MAX);
+	struct slice object = json_trim((struct slice){text, size > 0 ? (size_t)size : 0});
+	struct slice value;
+	bool is_whole = json_check(object, NULL) == 0 && json_kind(object) == JSON_OBJECT;
+	for (size_t i = 0; is_whole && i < sizeof names / sizeof *names; i++) {
+		if (json_member(object, slice_of(names[i]), &value))
+			json_write_raw(json, names[i], value);
+	}
+	source->names[0] = is_whole ? STEP_LOG_NAME : NULL;
+	mem_free(text);
+	close(file);
+	return is_whole;
 }
 
 /* Reads whose log it is. The file may not be complete yet. */
 static void describe(const struct log_sources *sources, struct source *source)
 {
 	char path[PATH_MAX];
-	path_of(sources, source, source->key.is_step ? "call" : "order", path);
-	int file = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-	if (file < 0)
-		return;
-	char *text = mem_alloc(DESCRIPTION_MAX);
-	ssize_t size = file_read_all(file, text, DESCRIPTION_MAX);
-	struct slice object = json_trim((struct slice){text, size > 0 ? (size_t)size : 0});
-	if (json_check(object, NULL) == 0 && json_kind(object) == JSON_OBJECT)
-		set_labels(source, object);
-	mem_free(text);
-	close(file);
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer json = {.out = &text, .comma = true};
+	path_of(sources, source, source->key.is_step ? "call" : "", path);
+	if (source->key.is_step ? describe_step(path, source, &json) : describe_task(path, source, &json))
+		source->labels = mem_string(buffer_string(&text));
+	buffer_finish(&text);
 }
 
 /* Reads into `sources->bytes`, from `*offset` or from the oldest output after it. False: the directory has moved. */

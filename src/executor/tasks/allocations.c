@@ -36,10 +36,9 @@ static void on_again(void *context)
 
 static void take_up(struct allocations *allocations, uint64_t id)
 {
-	struct error error;
 	struct task *task = task_add(allocations, id);
-	if (task_facts_read(task->directory, &task->arena, &task->facts, &error) != 0)
-		log_write(LOG_WARNING, "jobs", "%s", error.text);
+	if (!task_record_load(task))
+		log_write(LOG_WARNING, "jobs", "%s/order is incomplete or damaged", task->directory);
 	task->stopping = task_reason_read(task->directory, task->text, sizeof task->text);
 	task->adopted = true;
 	task->supervised = supervised_adopt(allocations->supervisors, task->directory, &task_supervised_handler, task);
@@ -48,7 +47,7 @@ static void take_up(struct allocations *allocations, uint64_t id)
 		supervised_stop(task->supervised);
 	}
 	task_secrets_load(task);
-	if (task->facts.secrets_lost && task_checks_by_command(&task->facts))
+	if (task->secrets_lost && task_checks_by_command(task))
 		task_stop_because(task, "secrets", "its health check needs values that this node can no longer decrypt");
 }
 
@@ -178,12 +177,23 @@ void allocations_report_all(struct allocations *allocations)
 		task_note(task);
 }
 
+static int compare_ids(const void *left, const void *right)
+{
+	const uint64_t *one = left, *other = right;
+	return (*one > *other) - (*one < *other);
+}
+
+static bool is_among(uint64_t id, const uint64_t *known, size_t count)
+{
+	return count > 0 && bsearch(&id, known, count, sizeof *known, compare_ids) != NULL;
+}
+
 void allocations_keep_only(struct allocations *allocations, const uint64_t *known, size_t count)
 {
 	struct task *next;
 	for (struct task *task = allocations->tasks; task != NULL; task = next) {
 		next = task->hh.next;
-		if (task_is_among(task->id, known, count))
+		if (is_among(task->id, known, count))
 			continue;
 		task_stop(task);
 		if (task->state == ALLOCATION_ENDED)

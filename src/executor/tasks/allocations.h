@@ -13,7 +13,7 @@
 #include "executor/calls/isolation_policy.h"
 #include "executor/files/transfer.h"
 #include "net/loop.h"
-#include "workflow/job.h"
+#include "wire/task_order.h"
 
 /* The directory of an allocation, DIR/allocations/ID: what process/supervisor.h says, `order` (what must be known
  * after a restart) and `reason`
@@ -73,10 +73,10 @@ void allocations_destroy(struct allocations *allocations);
 
 /* Begins it, once its turn has come and all those have ended that the group does not know any more: it may have been given their ports. One
  * that is known (also as ended) is reported again and nothing else. An order is ignored if one of its secrets is missing or
- * has an unknown key. */
-void allocations_start(struct allocations *allocations, const struct allocation_order *order);
+ * has an unknown key. A fenced task is killed at `deadline`, on the loop's clock, unless that is extended; any other has 0. */
+void allocations_start(struct allocations *allocations, const Clusterd__Wire__TaskOrder *order, msec deadline);
 /* Call it after allocations_start. It takes the order's rendered templates, also for a task that already runs. */
-void allocations_take_templates(struct allocations *allocations, const struct allocation_order *order);
+void allocations_take_templates(struct allocations *allocations, const Clusterd__Wire__TaskOrder *order);
 /* The program that tasks wait for is in the file `path`, whole, with its executable bit; NULL: it cannot be had, and `why`. */
 void allocations_supply(struct allocations *allocations, struct slice hash, const char *path, const char *why);
 void allocations_stop(struct allocations *allocations,
@@ -130,6 +130,10 @@ int allocations_find_output(const struct allocations *allocations, uint64_t id, 
 /* The output `name` (stdout, stderr) in that directory: as allocations_read_output. `ret_at_end`: up to what there is now. No state. */
 int task_output_read(const char *directory, const char *name, int64_t offset, size_t size, struct buffer *ret_output,
                      uint64_t *ret_offset, bool *ret_at_end, struct error *error);
+
+/* The file `order` in that directory; NULL: it is missing or damaged. The order's `isolation`, `call`, `program` and checks are never
+ * NULL. No state. */
+const Clusterd__Wire__TaskRecord *task_record_read(const char *directory, struct arena *arena);
 
 /* Before a start: a task that has filled the disk would keep the node from starting, and so from ending it. The largest ones in the
  * directory of allocations are ended, and have failed, until there is room; nothing while there is. */

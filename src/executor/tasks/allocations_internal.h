@@ -18,93 +18,33 @@
 #define ALLOCATION_TEXT_SIZE 400
 #define TASK_TOKEN_BYTES 32
 
-/* ---- task_file.c: what is kept of an order, and what its command is executed with ---- */
+struct task;
 
-/* How a task was isolated when it started. The node's options may have changed since. */
-struct task_isolation {
-	struct slice user; /* empty: the daemon's */
-	bool sandbox;
-	bool network; /* of its own */
-	bool serves;  /* it is a task of a worker job, which has a token even if it is not isolated */
-	struct slice keys; /* the prefix that its token is for, even if it is not isolated; empty: none */
-	bool in_cluster_network;
-	struct slice image;   /* its directory; empty: none */
-	bool image_directory; /* these four are as in struct isolation_request */
-	struct confinement confinement;
-	struct isolation_ulimit ulimits[ISOLATION_ULIMITS];
-	struct slice directory;
-	const char *token; /* not stored; NULL: it has none */
-	pid_t pid;         /* not stored; as in struct task */
-};
+/* ---- task_record.c ---- */
 
-/* What must be known of a task after a restart of the daemon. Strings are in an arena. */
-struct task_facts {
-	uint64_t job;
-	struct slice job_name;
-	uint32_t version;
-	uint32_t task;
-	msec timeout;
-	struct slice volume_job;      /* the job's name if the task has volumes; else empty */
-	struct slice *shared_volumes; /* their names */
-	uint32_t shared_volume_count;
-	struct slice prepared_job; /* the job's name if it has `prepare`; else empty */
-	uint32_t prepared_version;
-	struct slice worker_job; /* the job's name if it is a worker job; else empty */
-	struct task_isolation isolation;
-	struct job_check check;         /* here, `private_port` always has the number of the port */
-	struct job_check serving_check; /* likewise */
-	const char **check_env;        /* of a check that is a command: the same as the task's; NULL at the end */
-	struct secret_values *secrets; /* held; NULL: none. They are in neither `check_env` nor the file `order` */
-	bool secrets_lost;             /* they could not be decrypted after a restart */
-	enum task_output output;
-	uint64_t output_max;
-	struct slice result_path; /* NUL-terminated unless empty; see struct allocation_call */
-	struct slice result_files;
-	uint32_t cpu;
-	uint32_t cpu_limit;
-	uint64_t memory;    /* 0: no limit */
-	uint64_t processes; /* 0: no limit */
-	uint64_t disk;
-	uint64_t root_disk; /* 0: no limit, or no image */
-};
+/* Copies an order that has just arrived, and applies the node's defaults. */
+void task_hold_order(struct task *task, const Clusterd__Wire__TaskOrder *given);
+/* Keeps only the part of an order that a task needs once it has started, and releases the one that was held. */
+void task_keep_order(struct task *task, const Clusterd__Wire__TaskOrder *order);
+int task_record_write(const struct task *task, struct error *error); /* as task_make_directories */
+bool task_record_load(struct task *task); /* false: the file is missing or damaged, so the order is empty */
 
-void task_facts_of(const struct allocations_options *options, const struct allocation_order *order, const char *home,
-                   struct arena *arena, struct task_facts *ret_facts);
+/* ---- task_file.c: the task's directory, and what its command is executed with ---- */
+
 /* ERR_IO, ERR_NO_SPACE, ERR_BUSY (launch_error) */
 int task_make_directories(const char *directory, const char *work, struct error *error);
 /* Replaces a file of the directory atomically. As task_make_directories. */
 int task_write_file(const char *directory, const char *name, struct slice text, struct error *error);
-/* The file `order` of the directory. As task_make_directories; ERR_CORRUPT: it is not whole. */
-int task_facts_write(const char *directory, const struct allocation_order *order, const struct task_facts *facts,
-                     struct error *error);
-int task_facts_read(const char *directory, struct arena *arena, struct task_facts *ret_facts, struct error *error);
 /* "NAME=value", NULL at the end, in the arena. */
-const char **task_environment(const struct allocations_options *options, const struct allocation_order *order,
+const char **task_environment(const struct allocations_options *options, const Clusterd__Wire__TaskOrder *order,
                               const char *home, struct arena *arena);
-bool task_asks_for_dns(const struct allocation_order *order);
-const char *const *task_words(const struct slice *words, uint32_t count, struct arena *arena);
+bool task_asks_for_dns(const Clusterd__Wire__TaskOrder *order);
+const char *const *task_words(const ProtobufCBinaryData *words, size_t count, struct arena *arena);
 
 /* That it was told to end (the file `reason`), and why when that was the daemon's own wish, else "": kept beside it until its end is told.
  * false: it was not told. */
 void task_reason_write(const char *directory, const char *text);
 bool task_reason_read(const char *directory, char *ret_text, size_t size);
-
-/* ---- task_hold.c: an order that waits, for its program or until others have ended ---- */
-
-struct task_hold {
-	struct allocation_order order;
-	struct arena arena;
-};
-struct task_hold *task_hold_create(const struct allocation_order *order);
-void task_hold_destroy(struct task_hold *hold);                       /* NULL is fine */
-bool task_is_among(uint64_t id, const uint64_t *known, size_t count); /* in ascending order */
-/* A second name, in `work`, of the file that all tasks of this program on this node have: it takes no room. None: nothing. ERR_IO. */
-int task_place_program(const struct job_program *program, const char *from, const char *work, struct error *error);
-
-static inline bool task_checks_by_command(const struct task_facts *facts)
-{
-	return facts->check.kind == JOB_CHECK_EXEC || facts->serving_check.kind == JOB_CHECK_EXEC;
-}
 
 /* ---- task_starts.c ---- */
 
@@ -148,36 +88,37 @@ void task_limits_remove(struct task_limits *limits, uint64_t id); /* NULL, and o
 
 /* ---- task_resources.c ---- */
 
-struct task;
-struct cgroup_limits task_cgroup_limits(const struct task_facts *facts);
+struct cgroup_limits task_cgroup_limits(const struct task *task);
 /* Starts to monitor the limits of a running task that the kernel does not enforce. */
 void task_enforce_limits(const struct task *task);
 /* A port that the scheduler chose for the task but another program holds; 0: there is none. */
-uint16_t task_port_in_use(const struct allocation_order *order);
+uint16_t task_port_in_use(const Clusterd__Wire__TaskOrder *order);
 
 /* ---- task_isolation.c: they do nothing for a task that is not isolated ---- */
 
-/* Fills in `facts.isolation`. ERR_DENIED: the node's policy forbids the task. Other errors as task_make_directories. */
-int task_isolation_plan(struct task *task, const struct allocation_order *order, struct error *error);
+/* Fills in the record. ERR_DENIED: the node's policy forbids the task. Other errors as task_make_directories. */
+int task_isolation_plan(struct task *task, struct error *error);
 /* Add the isolation request and the token to the task's command, and to its health check. */
-void task_isolate(const struct task *task, const struct allocation_order *order, struct supervised_options *options,
+void task_isolate(const struct task *task, struct supervised_options *options,
                   struct arena *arena);
-void task_isolate_check(const struct task_isolation *isolation, struct child_options *options, struct arena *arena);
+void task_isolate_check(const struct task *task, struct child_options *options, struct arena *arena);
+/* The settings in an order, as steps have them too. They borrow from the order and the arena. */
+struct isolation_settings task_isolation_settings(const Clusterd__Wire__TaskOrder *order, struct arena *arena);
 void task_token_announce(const struct task *task, bool valid);
 
 /* ---- task_network.c ---- */
 
 /* The node's address or URL as this task has to write it. */
-struct slice task_network_node_address(const struct allocation_order *order, const char *address, struct arena *arena);
+struct slice task_network_node_address(const Clusterd__Wire__TaskOrder *order, const char *address, struct arena *arena);
 /* Returns a TCP socket inside a running task of a cluster network, and the task's address; -1 with errno set. */
-int task_network_socket(const struct task_isolation *isolation, struct address *ret_address);
+int task_network_socket(const struct task *task, struct address *ret_address);
 
 /* ---- task_prepare.c ---- */
 
 /* Without `prepare`, the command is that of the order, and the other two do nothing. */
-const char *const *task_command(const struct task *task, const struct allocation_order *order, struct arena *arena);
-int task_prepare_install(const struct task *task, const struct allocation_order *order, struct error *error);
-void task_prepare_describe(const struct task *task, const struct allocation_order *order,
+const char *const *task_command(const struct task *task, struct arena *arena);
+int task_prepare_install(const struct task *task, struct error *error);
+void task_prepare_describe(const struct task *task,
                            struct isolation_request *request, struct arena *arena);
 
 /* ---- volume_reports.c ---- */
@@ -192,20 +133,20 @@ void volume_reports_destroy(struct volume_reports *reports); /* NULL is fine */
 /* ---- task_volumes.c ---- */
 
 /* Takes the catalog's stamps from an order, also from one that is repeated. */
-void task_volumes_expect(struct task *task, const struct allocation_order *order);
+void task_volumes_expect(struct task *task, const Clusterd__Wire__TaskOrder *order);
 void task_volumes_release(const struct task *task); /* its process has exited */
 /* Whether the task cannot start yet, because a volume is missing or in use. It then gets another turn later. */
 bool task_volumes_wait(struct task *task);
 /* Creates new volumes, and links all into `work` unless the task has a sandbox. ERR_IO. */
-int task_volumes_install(const struct task *task, const struct allocation_order *order, const char *work,
+int task_volumes_install(const struct task *task, const char *work,
                          struct error *error);
-void task_volumes_describe(const struct task *task, const struct allocation_order *order,
+void task_volumes_describe(const struct task *task,
                            struct isolation_request *request, struct arena *arena);
 
 /* ---- task_secrets.c ---- */
 
 int task_secrets_save(const struct task *task, struct error *error); /* as task_make_directories */
-void task_secrets_load(struct task *task);                           /* after its facts were read */
+void task_secrets_load(struct task *task);                           /* after task_record_load */
 /* Adds the new values of a running task's templates, given as "VARIABLE=value" and a NUL each. Returns false if only a new task can
  * have one of them, because it is also in the environment or the task has had too many. */
 bool task_secrets_add(struct task *task, struct slice entries);
@@ -237,10 +178,9 @@ struct health_hosts {
 };
 /* 127.0.0.1, ::1, and the node's own address (HOST:PORT). Blocks if that is a host name. */
 void health_find_hosts(const char *node_address, struct health_hosts *ret_hosts);
-/* `hosts`, `facts`, `check` and `directory` are held. `since`: when it started, on the loop's clock. */
-struct health *health_create(struct loop *loop, struct children *children, const struct health_hosts *hosts,
-                             const struct task_facts *facts, const struct job_check *check, const char *directory,
-                             msec since, const struct health_handler *handler, void *context);
+/* `task` and `check` are held. `since`: when it started, on the loop's clock. The handler's context is the task. */
+struct health *health_create(struct task *task, const Clusterd__Wire__TaskCheck *check, msec since,
+                             const struct health_handler *handler);
 void health_destroy(struct health *health); /* also from inside; NULL is fine */
 struct slice health_cause(const struct health *health); /* why it fails, as for `unwell`; empty if it passes or is NULL */
 
@@ -254,11 +194,10 @@ void task_output_complaint(const char *directory, int exit_code, size_t size, st
 
 /* ---- task_files.c ---- */
 
-struct task;
 /* Starts placing the stored files of the order, if it has any. task_files_moved follows each transfer. */
-int task_files_stage(struct task *task, const struct allocation_order *order, struct error *error);
+int task_files_stage(struct task *task, struct error *error);
 bool task_files_busy(const struct task *task);
-int task_files_install(const struct task *task, const struct allocation_order *order, const char *work,
+int task_files_install(struct task *task, const char *work,
                        struct error *error);
 /* As task_output_value, into an empty buffer. TASK_OUTCOME_NONE: its files are still being collected. */
 enum task_outcome task_result(struct task *task, struct buffer *ret_value);
@@ -307,10 +246,16 @@ struct task {
 	struct allocations *allocations;
 	char *directory;
 	struct arena arena;
-	struct task_facts facts;
+	/* Its `isolation`, `call`, `program` and checks are never NULL, and a check's `private_port` has the port's number. */
+	Clusterd__Wire__TaskOrder *order;
+	Clusterd__Wire__TaskRecord record; /* what the node has decided; its `order` is not used */
+	struct secret_values *secrets;     /* held; NULL: none */
+	bool secrets_lost;                 /* they could not be decrypted after a restart */
+	const char *token;                 /* NULL: it has none */
+	msec deadline;                     /* as for allocations_start, while the order is held */
 	enum allocation_state state;
-	struct task_hold *
-		hold; /* until it runs; without `supervised` it waits: for its turn, its program, the machine, forgotten ones */
+	bool holds_order;  /* until it runs; without `supervised` it waits: for its turn, its program, the machine, forgotten ones */
+	struct arena hold; /* has the whole order for that long */
 	struct task_start start;
 	enum task_wait wait;
 	pid_t stray;                      /* the process for which it last waited with TASK_WAIT_VOLUME_STRAY */
@@ -351,7 +296,22 @@ struct task {
 
 static inline uint64_t task_job(const struct task *task)
 {
-	return task->facts.job;
+	return task->order->job;
+}
+
+static inline bool task_is_isolated(const struct task *task)
+{
+	return task->record.sandbox || task->record.user.len != 0;
+}
+
+static inline bool task_checks_by_command(const struct task *task)
+{
+	return task->order->check->kind == JOB_CHECK_EXEC || task->order->serving_check->kind == JOB_CHECK_EXEC;
+}
+
+static inline bool task_has_volumes_of(const struct task *task, struct slice job)
+{
+	return task->order->n_volumes > 0 && slice_equal(to_slice(task->order->job_name), job);
 }
 
 TAILQ_HEAD(task_queue, task);

@@ -19,16 +19,13 @@
 
 struct health {
 	struct loop *loop;
-	struct children *children;
-	const struct task_facts *facts;
-	const struct job_check *check;
+	struct task *task;
+	const Clusterd__Wire__TaskCheck *check;
 	const struct health_hosts *hosts;
 	struct health_hosts own; /* of a task in a cluster network */
 	size_t host;             /* the one that is tried now, and first in the next check */
 	size_t tried;            /* how many this check has tried */
-	const char *directory;
 	struct health_handler handler;
-	void *context;
 	msec since;
 	struct loop_timer *timer; /* the next look, or the end of patience with this one */
 	bool looking;
@@ -60,7 +57,7 @@ static void clean_up(struct health *health)
 static struct address target(const struct health *health)
 {
 	struct address address = health->hosts->all[health->host];
-	address_set_port(&address, health->check->private_port);
+	address_set_port(&address, (uint16_t)health->check->private_port);
 	return address;
 }
 
@@ -73,15 +70,15 @@ static void format_target(const struct health *health, char ret_text[ADDRESS_TEX
 /* What was looked at, for people. */
 static void describe(const struct health *health, struct buffer *out)
 {
-	const struct job_check *check = health->check;
+	const Clusterd__Wire__TaskCheck *check = health->check;
 	char address[ADDRESS_TEXT_SIZE];
 	format_target(health, address);
 	if (check->kind == JOB_CHECK_HTTP)
-		buffer_format(out, "GET http://%s%.*s", address, SLICE_ARGS(check->path));
+		buffer_format(out, "GET http://%s%.*s", address, SLICE_ARGS(to_slice(check->path)));
 	else if (check->kind == JOB_CHECK_TCP)
 		buffer_format(out, "connecting to %s", address);
 	else
-		buffer_format(out, "%.*s", SLICE_ARGS(check->exec[0].literal));
+		buffer_format(out, "%.*s", SLICE_ARGS(to_slice(check->exec[0])));
 }
 
 /* `cause` is empty if it is healthy. */
@@ -93,7 +90,7 @@ static void set_healthy(struct health *health, struct slice cause)
 	buffer_append_slice(&health->cause, cause);
 	health->known = true;
 	if (changed)
-		health->handler.changed(health->context, healthy);
+		health->handler.changed(health->task, healthy);
 }
 
 /* The next one follows. Where the machine gave nothing to look with that is all: it says nothing of the task. */
@@ -101,7 +98,7 @@ static void end_look(struct health *health)
 {
 	clean_up(health);
 	health->looking = false;
-	loop_timer_set(health->timer, loop_now(health->loop) + health->check->interval);
+	loop_timer_set(health->timer, loop_now(health->loop) + (msec)health->check->interval_ms);
 }
 
 static void succeed(struct health *health)
@@ -115,11 +112,11 @@ static void fail(struct health *health, const char *why)
 {
 	struct buffer text = BUFFER_EMPTY;
 	end_look(health);
-	if (loop_now(health->loop) < health->since + health->check->grace)
+	if (loop_now(health->loop) < health->since + (msec)health->check->grace_ms)
 		return; /* it may still be starting */
 	describe(health, &text);
 	buffer_append_string(&text, ": ");
-	mask_text(secret_values_mask(health->facts->secrets), slice_of(why), &text); /* one may be newer than the command */
+	mask_text(secret_values_mask(health->task->secrets), slice_of(why), &text); /* one may be newer than the command */
 	if (health->handler.unwell == NULL) {
 		health->failures += health->failures < health->check->failures;
 		if (health->failures == health->check->failures)
@@ -128,7 +125,7 @@ static void fail(struct health *health, const char *why)
 		set_healthy(health, buffer_slice(&text));
 	} else {
 		loop_timer_set(health->timer, MSEC_NEVER);
-		health->handler.unwell(health->context, buffer_string(&text));
+		health->handler.unwell(health->task, buffer_string(&text));
 	}
 	buffer_finish(&text);
 }
@@ -154,7 +151,7 @@ static void on_ended(void *context, const struct child_exit *how)
 		return;
 	}
 	if (health->late)
-		buffer_format(&text, "timed out after %lld ms", (long long)health->check->timeout);
+		buffer_format(&text, "timed out after %lld ms", (long long)health->check->timeout_ms);
 	else
 		output_exit(&text, how, piped_complaints(health->command));
 	fail(health, buffer_string(&text));
@@ -164,22 +161,21 @@ static void on_ended(void *context, const struct child_exit *how)
 static void look_by_command(struct health *health)
 {
 	static const struct piped_handler handler = {.printed = on_printed, .ended = on_ended};
-	const struct job_check *check = health->check;
+	const Clusterd__Wire__TaskCheck *check = health->check;
 	struct arena arena = {0};
 	struct error error;
-	char *work = mem_format("%s/work", health->directory);
-	const char **words = arena_alloc(&arena, ((size_t)check->exec_count + 1) * sizeof *words);
-	for (uint32_t i = 0; i < check->exec_count; i++)
-		words[i] = arena_string(&arena, check->exec[i].literal);
-	struct child_options options = {.argv = words, .env = health->facts->check_env, .directory = work};
-	task_isolate_check(&health->facts->isolation, &options, &arena);
-	options.env = secret_values_environment(health->facts->secrets, options.env, &arena);
-	options.no_core_dumps = health->facts->secrets != NULL;
+	char *work = mem_format("%s/work", health->task->directory);
+	const Clusterd__Wire__TaskRecord *record = &health->task->record;
+	struct child_options options = {.argv = task_words(check->exec, check->n_exec, &arena),
+	                                .env = task_words(record->check_env, record->n_check_env, &arena), .directory = work};
+	task_isolate_check(health->task, &options, &arena);
+	options.env = secret_values_environment(health->task->secrets, options.env, &arena);
+	options.no_core_dumps = health->task->secrets != NULL;
 	health->late = false;
-	int code = piped_start(health->loop, health->children, &options, COMPLAINTS_MAX, &handler, health,
+	int code = piped_start(health->loop, health->task->allocations->children, &options, COMPLAINTS_MAX, &handler, health,
 	                       &health->command, &error);
 	if (code == 0) {
-		piped_mask(health->command, secret_values_mask(health->facts->secrets), false);
+		piped_mask(health->command, secret_values_mask(health->task->secrets), false);
 		piped_finish(health->command);
 	}
 	arena_finish(&arena);
@@ -255,7 +251,7 @@ static void ask(struct health *health)
 	format_target(health, address);
 	buffer_format(&request,
 	              "GET %.*s HTTP/1.1\r\nHost: %s\r\nUser-Agent: clusterd\r\nConnection: close\r\n\r\n",
-	              SLICE_ARGS(health->check->path), address);
+	              SLICE_ARGS(to_slice(health->check->path)), address);
 	ssize_t size = send(health->connection, request.data, request.size, MSG_NOSIGNAL | MSG_DONTWAIT);
 	bool sent = size == (ssize_t)request.size;
 	buffer_finish(&request);
@@ -305,8 +301,8 @@ static void look_by_connection(struct health *health)
 {
 	health->connected = false;
 	health->answer_size = 0;
-	if (health->facts->isolation.in_cluster_network) {
-		health->connection = task_network_socket(&health->facts->isolation, &health->own.all[0]);
+	if (task_is_isolated(health->task) && task_in_cluster_network(health->task->order)) {
+		health->connection = task_network_socket(health->task, &health->own.all[0]);
 		health->own.count = 1;
 		health->hosts = &health->own;
 	} else {
@@ -335,7 +331,7 @@ static void on_timer(void *context)
 	if (!health->looking) {
 		health->looking = true;
 		health->tried = 0;
-		loop_timer_set(health->timer, loop_now(health->loop) + health->check->timeout);
+		loop_timer_set(health->timer, loop_now(health->loop) + (msec)health->check->timeout_ms);
 		if (health->check->kind == JOB_CHECK_EXEC)
 			look_by_command(health);
 		else
@@ -346,7 +342,7 @@ static void on_timer(void *context)
 	} else if (has_status(health)) {
 		judge_answer(health, true);
 	} else {
-		snprintf(text, sizeof text, "no response within %lld ms", (long long)health->check->timeout);
+		snprintf(text, sizeof text, "no response within %lld ms", (long long)health->check->timeout_ms);
 		fail(health, text);
 	}
 }
@@ -367,21 +363,18 @@ void health_find_hosts(const char *node_address, struct health_hosts *ret_hosts)
 	}
 }
 
-struct health *health_create(struct loop *loop, struct children *children, const struct health_hosts *hosts,
-                             const struct task_facts *facts, const struct job_check *check, const char *directory,
-                             msec since, const struct health_handler *handler, void *context)
+struct health *health_create(struct task *task, const Clusterd__Wire__TaskCheck *check, msec since,
+                             const struct health_handler *handler)
 {
-	if (check->kind == JOB_CHECK_NONE || (check->kind == JOB_CHECK_EXEC && check->exec_count == 0))
+	struct loop *loop = task->allocations->loop;
+	if (check->kind == JOB_CHECK_NONE || (check->kind == JOB_CHECK_EXEC && check->n_exec == 0))
 		return NULL;
 	struct health *health = mem_zero(sizeof *health);
 	health->loop = loop;
-	health->children = children;
-	health->hosts = hosts;
-	health->facts = facts;
+	health->hosts = &task->allocations->hosts;
+	health->task = task;
 	health->check = check;
-	health->directory = directory;
 	health->handler = *handler;
-	health->context = context;
 	health->since = since;
 	health->connection = -1;
 	health->timer = loop_timer_create(loop, on_timer, health);

@@ -6,17 +6,18 @@
 
 #include <inttypes.h>
 
-bool task_is_backup(const struct allocation_order *order)
+bool task_is_backup(const struct task *task)
 {
-	const struct isolation_settings *isolation = &order->isolation;
-	bool named = slice_is(order->job_name, BACKUP_JOB) || slice_is(order->job_name, BACKUP_TOOL_JOB) ||
-	             slice_is(order->job_name, BACKUP_SETUP_JOB);
-	return named && order->argv_count == 4 && slice_is(order->argv[0], "clusterctl") &&
-	       slice_is(order->argv[1], "backup") && slice_is(order->argv[2], "task") &&
-	       isolation->sandbox == SANDBOX_OFF && isolation->user.size == 0 && isolation->image.name.size == 0 &&
-	       order->check.kind == JOB_CHECK_NONE && order->file_count == 0 && order->program.path.size == 0 &&
-	       order->templates == NULL && order->volume_count == 0 && order->prepare.command.size == 0 &&
-	       !order->serves && order->serving_check.kind == JOB_CHECK_NONE && order->keys.size == 0;
+	const Clusterd__Wire__TaskOrder *order = task->order;
+	const Clusterd__Wire__TaskIsolation *isolation = order->isolation;
+	struct slice job = to_slice(order->job_name);
+	bool named = slice_is(job, BACKUP_JOB) || slice_is(job, BACKUP_TOOL_JOB) || slice_is(job, BACKUP_SETUP_JOB);
+	return named && order->n_argv == 4 && slice_is(to_slice(order->argv[0]), "clusterctl") &&
+	       slice_is(to_slice(order->argv[1]), "backup") && slice_is(to_slice(order->argv[2]), "task") &&
+	       isolation->sandbox == SANDBOX_OFF && isolation->user.len == 0 && isolation->image.len == 0 &&
+	       order->check->kind == JOB_CHECK_NONE && order->n_files == 0 && order->program->path.len == 0 &&
+	       task->templates == NULL && order->n_volumes == 0 && order->prepare.len == 0 && !order->serves &&
+	       order->serving_check->kind == JOB_CHECK_NONE && order->keys.len == 0;
 }
 
 static const char *keep(struct arena *arena, char *take_text)
@@ -26,7 +27,7 @@ static const char *keep(struct arena *arena, char *take_text)
 	return kept;
 }
 
-void task_backup_describe(const struct allocations_options *options, const struct allocation_order *order,
+void task_backup_describe(const struct allocations_options *options, const Clusterd__Wire__TaskOrder *order,
                           struct supervised_options *how, struct arena *arena)
 {
 	size_t count = 0;
@@ -40,7 +41,7 @@ void task_backup_describe(const struct allocations_options *options, const struc
 	argv[1] = BACKUP_TASK_MARK;
 	argv[BACKUP_ARG_SOCKET] = options->socket;
 	argv[BACKUP_ARG_ALLOCATION] = keep(arena, mem_format("%" PRIu64, order->id));
-	argv[BACKUP_ARG_REQUEST] = arena_string(arena, order->argv[3]);
+	argv[BACKUP_ARG_REQUEST] = arena_string(arena, to_slice(order->argv[3]));
 	argv[BACKUP_ARG_STRICT] = options->isolation.strict ? "strict" : "lenient";
 	how->argv = argv;
 	how->env = env;

@@ -33,21 +33,34 @@ static void on_placed(void *owner, const char *failure, struct slice value)
 	task_files_moved(task, failure);
 }
 
-int task_files_stage(struct task *task, const struct allocation_order *order, struct error *error)
+static const struct process_file *list_files(struct task *task)
+{
+	const Clusterd__Wire__TaskOrder *order = task->order;
+	struct process_file *files = arena_alloc(&task->hold, order->n_files * sizeof *files);
+	for (size_t i = 0; i < order->n_files; i++)
+		files[i] = (struct process_file){to_slice(order->files[i]->path), to_slice(order->files[i]->hash),
+		                                 order->files[i]->mode};
+	return files;
+}
+
+int task_files_stage(struct task *task, struct error *error)
 {
 	const struct allocations_options *options = &task->allocations->options;
-	if (!attachments_are_stored(order->files, order->file_count) && order->isolation.image.name.size == 0)
+	const struct isolation_settings isolation = task_isolation_settings(task->order, &task->hold);
+	const struct process_file *list = list_files(task);
+	uint32_t count = (uint32_t)task->order->n_files;
+	if (!attachments_are_stored(list, count) && isolation.image.name.size == 0)
 		return 0;
 	struct task_files *files = files_of(task);
 	int code = workdirs_add(task->allocations->workdirs, &files->staging, error);
 	if (code != 0)
 		return code;
 	struct transfer *transfer = transfer_create(files->staging, on_placed, task);
-	transfer->isolated = isolation_applies(&task->allocations->options.isolation, &order->isolation);
-	transfer->lasting = order->call.instance == 0;
-	transfer_add_attachments(transfer, order->files, order->file_count);
-	files->transfer = images_start_transfer(options->isolation.images, &order->isolation.image, task->facts.secrets,
-	                                        transfer, &options->store);
+	transfer->isolated = isolation_applies(&options->isolation, &isolation);
+	transfer->lasting = task->order->call->instance == 0;
+	transfer_add_attachments(transfer, list, count);
+	files->transfer = images_start_transfer(options->isolation.images, &isolation.image, task->secrets, transfer,
+	                                        &options->store);
 	return 0;
 }
 
@@ -56,12 +69,13 @@ bool task_files_busy(const struct task *task)
 	return task->files != NULL && task->files->transfer != NULL;
 }
 
-int task_files_install(const struct task *task, const struct allocation_order *order, const char *work,
-                       struct error *error)
+int task_files_install(struct task *task, const char *work, struct error *error)
 {
-	int code = attachments_place(task->allocations->attachments, order->files, order->file_count, work, error);
+	const struct process_file *list = list_files(task);
+	uint32_t count = (uint32_t)task->order->n_files;
+	int code = attachments_place(task->allocations->attachments, list, count, work, error);
 	if (code == 0 && task->files != NULL)
-		code = attachments_link(order->files, order->file_count, task->files->staging, work, error);
+		code = attachments_link(list, count, task->files->staging, work, error);
 	return code;
 }
 
@@ -76,17 +90,21 @@ static void on_collected(void *owner, const char *failure, struct slice value)
 
 static enum task_outcome read_result(const struct task *task, const char *work, struct buffer *ret_value)
 {
-	const struct task_facts *facts = &task->facts;
+	const Clusterd__Wire__TaskOrder *order = task->order;
 	struct error error = {0};
-	if (facts->result_path.size == 0 || facts->output > TASK_OUTPUT_UNIT)
-		return task_output_value(task->directory, facts->output, facts->output_max, task->dropped, ret_value);
-	if (facts->secrets_lost)
-		error_set(&error, ERR_NOT_FOUND, "cannot mask the result: the task's secrets could not be decrypted");
-	else if (output_file_value((enum stdout_form)(facts->output - TASK_OUTPUT_JSON), work, facts->result_path.data,
-	                           facts->output_max, secret_values_mask(facts->secrets), ret_value, &error) == 0)
-		return TASK_OUTCOME_VALUE;
-	buffer_append_string(ret_value, error.text);
-	return TASK_OUTCOME_FAULT;
+	if (order->call->result_path.len == 0 || order->output > TASK_OUTPUT_UNIT)
+		return task_output_value(task->directory, (enum task_output)order->output, order->output_max,
+		                         task->dropped, ret_value);
+	char *path = mem_format("%.*s", SLICE_ARGS(to_slice(order->call->result_path)));
+	int code = task->secrets_lost
+	                   ? error_set(&error, ERR_NOT_FOUND,
+	                               "cannot mask the result: the task's secrets could not be decrypted")
+	                   : output_file_value((enum stdout_form)(order->output - TASK_OUTPUT_JSON), work, path,
+	                                       order->output_max, secret_values_mask(task->secrets), ret_value, &error);
+	mem_free(path);
+	if (code != 0)
+		buffer_append_string(ret_value, error.text);
+	return code == 0 ? TASK_OUTCOME_VALUE : TASK_OUTCOME_FAULT;
 }
 
 enum task_outcome task_result(struct task *task, struct buffer *ret_value)
@@ -99,13 +117,14 @@ enum task_outcome task_result(struct task *task, struct buffer *ret_value)
 	}
 	char *work = mem_format("%s/work", task->directory);
 	enum task_outcome outcome = read_result(task, work, ret_value);
-	if (outcome == TASK_OUTCOME_VALUE && (task->facts.secrets != NULL || task->facts.secrets_lost) &&
+	if (outcome == TASK_OUTCOME_VALUE && (task->secrets != NULL || task->secrets_lost) &&
 	    strstr(buffer_string(ret_value), MASK_REPLACEMENT) != NULL)
 		task_output_add_line(task->directory, SLICE(MASKED_RESULT_WARNING));
-	if (outcome == TASK_OUTCOME_VALUE && json_check(task->facts.result_files, NULL) == 0) {
+	if (outcome == TASK_OUTCOME_VALUE && json_check(to_slice(task->order->call->result_files), NULL) == 0) {
 		struct transfer *transfer = transfer_create(work, on_collected, task);
-		transfer->isolated = task->facts.isolation.sandbox || task->facts.isolation.user.size != 0;
-		transfer_add_results(transfer, task->facts.result_files, buffer_slice(ret_value), NULL, true);
+		transfer->isolated = task_is_isolated(task);
+		transfer_add_results(transfer, to_slice(task->order->call->result_files), buffer_slice(ret_value), NULL,
+		                     true);
 		files_of(task)->transfer = transfer_start(transfer, &task->allocations->options.store);
 	}
 	mem_free(work);

@@ -26,15 +26,12 @@
 
 _Static_assert(JOB_PORTS_MAX == ISOLATION_FORWARDED_MAX, "every port can be forwarded");
 
-static bool is_isolated(const struct task_isolation *isolation)
+static bool uses_http(const Clusterd__Wire__TaskOrder *order)
 {
-	return isolation->sandbox || isolation->user.size != 0;
+	return order->serves || order->keys.len != 0;
 }
 
-static bool uses_http(const struct task_isolation *isolation)
-{
-	return isolation->serves || isolation->keys.size != 0;
-}
+/* ---- Tokens ---- */
 
 /* The file is not synced. If a power failure leaves it incomplete, no task is running that needs the old key. */
 static int load_key(struct allocations *allocations, struct error *error)
@@ -70,16 +67,17 @@ static int derive_token(struct task *task, struct error *error)
 	           slice_of(id), bytes, sizeof bytes);
 	char *token = arena_alloc(&task->arena, 2 * sizeof bytes + 1);
 	hex_encode(bytes, sizeof bytes, token);
-	task->facts.isolation.token = token;
+	task->token = token;
 	return 0;
 }
 
 void task_token_announce(const struct task *task, bool valid)
 {
 	const struct allocations *allocations = task->allocations;
-	if (task->facts.isolation.token != NULL && allocations->token_changed != NULL)
-		allocations->token_changed(allocations->context, task->id, slice_of(task->facts.isolation.token),
-		                           task->facts.worker_job, task->facts.isolation.keys, valid);
+	if (task->token != NULL && allocations->token_changed != NULL)
+		allocations->token_changed(allocations->context, task->id, slice_of(task->token),
+		                           task->order->serves ? to_slice(task->order->job_name) : SLICE(""),
+		                           to_slice(task->order->keys), valid);
 }
 
 void allocations_watch_tokens(struct allocations *allocations, allocations_token_changed *changed)
@@ -87,8 +85,7 @@ void allocations_watch_tokens(struct allocations *allocations, allocations_token
 	struct error error;
 	allocations->token_changed = changed;
 	for (struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
-		if (task->supervised == NULL ||
-		    !(is_isolated(&task->facts.isolation) || uses_http(&task->facts.isolation)))
+		if (task->supervised == NULL || !(task_is_isolated(task) || uses_http(task->order)))
 			continue;
 		if (derive_token(task, &error) != 0)
 			log_write(LOG_WARNING, "jobs", "allocation %" PRIu64 " has lost its token: %s", task->id,
@@ -119,138 +116,203 @@ static const char *const *with_token(const char *const *env, const char *token, 
 	return changed;
 }
 
-int task_isolation_plan(struct task *task, const struct allocation_order *order, struct error *error)
+/* ---- Requests ---- */
+
+static struct slice *slices_of(const ProtobufCBinaryData *texts, size_t count, struct arena *arena)
+{
+	struct slice *slices = arena_alloc(arena, count * sizeof *slices);
+	for (size_t i = 0; i < count; i++)
+		slices[i] = to_slice(texts[i]);
+	return slices;
+}
+
+#define UNPACK(type, name, refusal) .name = (type)packed->name,
+
+static struct container_settings container_of(const Clusterd__Wire__TaskIsolation *packed, struct arena *arena)
+{
+	struct container_settings container = {
+		.mounts = arena_alloc(arena, packed->n_mounts * sizeof *container.mounts),
+		.ulimits = arena_alloc(arena, packed->n_ulimits * sizeof *container.ulimits),
+		.sysctls = arena_alloc(arena, packed->n_sysctls * sizeof *container.sysctls),
+		.confinement = {CONFINEMENT_SETTINGS(UNPACK)},
+		.directory = to_slice(packed->directory),
+		.hosts = to_slice(packed->hosts),
+	};
+	for (size_t i = 0; i < packed->n_mounts; i++)
+		container.mounts[container.mount_count++] = task_mount(packed->mounts[i]);
+	for (size_t i = 0; i < packed->n_ulimits; i++) {
+		const Clusterd__Wire__TaskUlimit *limit = packed->ulimits[i];
+		container.ulimits[container.ulimit_count++] = (struct container_ulimit){limit->resource, limit->soft,
+		                                                                        limit->hard};
+	}
+	for (size_t i = 0; i < packed->n_sysctls; i++) {
+		const Clusterd__Wire__TaskVariable *one = packed->sysctls[i];
+		container.sysctls[container.sysctl_count++] = (struct container_sysctl){to_slice(one->name),
+		                                                                        to_slice(one->value)};
+	}
+	return container;
+}
+
+struct isolation_settings task_isolation_settings(const Clusterd__Wire__TaskOrder *order, struct arena *arena)
+{
+	const Clusterd__Wire__TaskIsolation *packed = order->isolation;
+	return (struct isolation_settings){
+		.user = to_slice(packed->user),
+		.sandbox = (enum sandbox_setting)packed->sandbox,
+		.read_only = slices_of(packed->read_only, packed->n_read_only, arena),
+		.writable = slices_of(packed->writable, packed->n_writable, arena),
+		.read_only_count = (uint32_t)packed->n_read_only,
+		.writable_count = (uint32_t)packed->n_writable,
+		.image = {to_slice(packed->image), to_slice(packed->image_pin),
+	                  .own_stop_signal = packed->own_stop_signal},
+		.container = container_of(packed, arena),
+		.init = (enum init_setting)packed->init,
+		.root_disk = packed->root_disk,
+	};
+}
+
+#define NO_VALUE(...) false,
+#define IS_SET(name, kind, ...) order->SETTING_##kind##_FIELD(name) != 0,
+
+static int check_strict(const Clusterd__Wire__TaskOrder *order, struct error *error)
+{
+	const bool is_set[] = {JOB_SETTINGS(NO_VALUE, IS_SET, NO_VALUE)};
+	for (size_t i = 0; i < job_rule_count; i++) {
+		if (is_set[i] && (job_rules[i].flags & NOT_STRICT) != 0)
+			return error_set(error, ERR_DENIED,
+			                 "`%s` is not allowed on this node, which has the option sandbox-strict",
+			                 job_rules[i].name);
+	}
+	return 0;
+}
+
+int task_isolation_plan(struct task *task, struct error *error)
 {
 	struct allocations *allocations = task->allocations;
 	const struct isolation_policy *policy = &allocations->options.isolation;
+	const Clusterd__Wire__TaskOrder *order = task->order;
+	const struct isolation_settings settings = task_isolation_settings(order, &task->hold);
 	struct isolation_request request;
-	task->facts.isolation.serves = order->serves;
-	task->facts.isolation.keys = slice_of(arena_string(&task->arena, order->keys));
-	int code = 0;
-	if (uses_http(&task->facts.isolation))
+	int code = policy->strict && !order->approved ? check_strict(order, error) : 0;
+	if (code == 0 && uses_http(order))
 		code = allocations->ask_http_port(allocations->http_context, &allocations->options.http_port, error);
-	if (code == 0 && task_asks_for_dns(order) && (order->isolation.network || order->isolation.in_cluster_network))
+	if (code == 0 && task_asks_for_dns(order) && task_has_network(order))
 		code = error_set(error, ERR_INVALID,
 		                 "CLUSTERD_DNS needs the host's network; remove `network` and `to`");
 	else if (code == 0 && task_asks_for_dns(order))
 		code = allocations->ask_dns_address(allocations->dns_context, &allocations->options.dns_address, error);
 	if (code != 0)
 		return code;
-	if (order->approved || !isolation_applies(policy, &order->isolation))
-		return uses_http(&task->facts.isolation) ? derive_token(task, error) : 0;
-	code = isolation_choose(policy, &order->isolation, &task->arena, &request, error);
+	if (order->approved || !isolation_applies(policy, &settings))
+		return uses_http(order) ? derive_token(task, error) : 0;
+	code = isolation_choose(policy, &settings, &task->arena, &request, error);
 	if (code != 0)
 		return code;
-	bool has_files = order->file_count != 0 || order->program.path.size != 0 || task->facts.result_path.size != 0 ||
-	                 task->facts.result_files.size != 0;
-	task->facts.isolation.sandbox = request.sandbox;
-	task->facts.isolation.network = order->isolation.network;
-	task->facts.isolation.in_cluster_network = order->isolation.in_cluster_network;
-	task->facts.isolation.image = request.image;
-	const struct container_settings *container = &order->isolation.container;
-	task->facts.isolation.image_directory = !has_files || slice_is(order->argv[0], IMAGE_ENTRY_POINT) ||
-	                                        container->image_directory || container->directory.size != 0;
-	task->facts.isolation.confinement = container->confinement;
-	memcpy(task->facts.isolation.ulimits, request.ulimits, sizeof request.ulimits);
-	if (container->directory.size != 0)
-		task->facts.isolation.directory = slice_of(arena_string(&task->arena, container->directory));
-	task->facts.isolation.user = slice_of(request.user.size != 0 ? arena_string(&task->arena, request.user) : "");
+	bool has_files = order->n_files + order->program->path.len + order->call->result_path.len +
+	                         order->call->result_files.len !=
+	                 0;
+	task->record.sandbox = request.sandbox;
+	task->record.image = to_bytes(request.image);
+	task->record.image_directory = !has_files || slice_is(to_slice(order->argv[0]), IMAGE_ENTRY_POINT) ||
+	                               order->isolation->image_directory || order->isolation->directory.len != 0;
+	task->record.user = to_bytes(slice_of(request.user.size != 0 ? arena_string(&task->arena, request.user) : ""));
 	return derive_token(task, error);
 }
 
-static void describe_network(const struct allocations *allocations, const struct allocation_order *order,
+static void describe_network(const struct allocations *allocations, const Clusterd__Wire__TaskOrder *order,
                              struct isolation_request *request)
 {
 	const struct allocations_options *options = &allocations->options;
-	for (uint32_t i = 0; i < order->port_count; i++) {
-		uint16_t outer = order->ports[i].number;
-		uint16_t inner = order->isolation.inner_ports[i];
+	for (uint32_t i = 0; i < order->n_ports; i++) {
+		uint16_t outer = (uint16_t)order->ports[i]->number;
+		uint16_t inner = task_inner_port(order, i);
 		request->ports[i] = (struct isolation_port){outer, inner != 0 ? inner : outer};
 	}
 	request->network = true;
-	request->allocation = order->isolation.in_cluster_network ? order->id : 0;
-	request->port_count = order->port_count;
+	request->allocation = task_in_cluster_network(order) ? order->id : 0;
+	request->port_count = (uint32_t)order->n_ports;
 	request->tasks_directory = slice_of(allocations->directory);
 	request->node_address = slice_of(options->address);
-	request->node_http_port = order->serves || order->keys.size != 0 ? options->http_port : 0;
+	request->node_http_port = uses_http(order) ? options->http_port : 0;
 	request->node_dns = options->isolation.dns;
 	request->port_low = options->isolation.port_low;
 	request->port_high = options->isolation.port_high;
 }
 
-static void describe_container(const struct task *task, struct isolation_request *request, struct arena *arena)
-{
-	char *changes = mem_format("%s/" TASK_ROOT_CHANGES, task->directory);
-	request->root_changes = slice_of(arena_string(arena, slice_of(changes)));
-	mem_free(changes);
-}
-
 /* A host name has up to 63 letters, digits and hyphens. */
-static void name_host(const struct allocation_order *order, struct isolation_request *request, struct arena *arena)
+static void name_host(const Clusterd__Wire__TaskOrder *order, struct isolation_request *request, struct arena *arena)
 {
 	char name[64];
-	request->host_name = order->isolation.container.host_name;
+	request->host_name = to_slice(order->isolation->host_name);
 	if (request->host_name.size != 0)
 		return;
-	snprintf(name, sizeof name, "%.*s-%u", order->job_name.size < 50 ? (int)order->job_name.size : 50,
-	         order->job_name.data, order->task);
+	snprintf(name, sizeof name, "%.*s-%u", order->job_name.len < 50 ? (int)order->job_name.len : 50,
+	         to_slice(order->job_name).data, order->task);
 	for (char *at = name; *at != '\0'; at++)
 		*at = isalnum((unsigned char)*at) ? *at : at == name ? 'x' : '-';
 	request->host_name = slice_of(arena_string(arena, slice_of(name)));
 }
 
-void task_isolate(const struct task *task, const struct allocation_order *order, struct supervised_options *options,
-                  struct arena *arena)
+void task_isolate(const struct task *task, struct supervised_options *options, struct arena *arena)
 {
-	const struct task_facts *facts = &task->facts;
-	if (facts->isolation.token != NULL)
-		options->env = with_token(options->env, facts->isolation.token, arena);
-	if (!is_isolated(&facts->isolation))
+	const Clusterd__Wire__TaskOrder *order = task->order;
+	if (task->token != NULL)
+		options->env = with_token(options->env, task->token, arena);
+	if (!task_is_isolated(task))
 		return;
+	const struct isolation_settings settings = task_isolation_settings(order, arena);
 	struct isolation_request *request = arena_alloc(arena, sizeof *request);
-	int code = isolation_choose(&task->allocations->options.isolation, &order->isolation, arena, request, NULL);
+	int code = isolation_choose(&task->allocations->options.isolation, &settings, arena, request, NULL);
 	assert(code == 0);
-	request->program = order->program.path;
-	request->memory = facts->memory;
+	request->program = to_slice(order->program->path);
+	request->memory = order->memory;
 	request->signal_alone = order->stop_alone;
 	request->is_task = true;
 	request->new_volumes = ~order->created_volumes;
-	if (request->image.size != 0)
-		describe_container(task, request, arena);
+	if (request->image.size != 0) {
+		char *changes = mem_format("%s/" TASK_ROOT_CHANGES, task->directory);
+		request->root_changes = slice_of(arena_string(arena, slice_of(changes)));
+		mem_free(changes);
+	}
 	name_host(order, request, arena);
-	request->image_directory = facts->isolation.image_directory;
-	request->entry_point = request->image.size != 0 && slice_is(order->argv[0], IMAGE_ENTRY_POINT);
+	request->image_directory = task->record.image_directory;
+	request->entry_point = request->image.size != 0 && slice_is(to_slice(order->argv[0]), IMAGE_ENTRY_POINT);
 	task_templates_describe(task, request, arena);
-	task_volumes_describe(task, order, request, arena);
-	task_prepare_describe(task, order, request, arena);
-	if (facts->isolation.network)
+	task_volumes_describe(task, request, arena);
+	task_prepare_describe(task, request, arena);
+	if (task_has_network(order))
 		describe_network(task->allocations, order, request);
 	options->isolation = request;
 	options->argv += request->entry_point;
 }
 
-static struct isolation_request request_beside(const struct task_isolation *isolation)
+static struct isolation_request request_beside(const struct task *task)
 {
-	struct isolation_request request = {.user = isolation->user,
-	                                    .sandbox = isolation->sandbox,
-	                                    .beside = isolation->pid,
-	                                    .network = isolation->network,
-	                                    .image = isolation->image,
-	                                    .confinement = isolation->confinement,
-	                                    .directory = isolation->directory,
-	                                    .image_directory = isolation->image_directory};
-	memcpy(request.ulimits, isolation->ulimits, sizeof request.ulimits);
+	const Clusterd__Wire__TaskIsolation *packed = task->order->isolation;
+	struct isolation_request request = {.user = to_slice(task->record.user),
+	                                    .sandbox = task->record.sandbox,
+	                                    .beside = task->pid,
+	                                    .network = task_has_network(task->order),
+	                                    .image = to_slice(task->record.image),
+	                                    .confinement = {CONFINEMENT_SETTINGS(UNPACK)},
+	                                    .directory = to_slice(packed->directory),
+	                                    .image_directory = task->record.image_directory};
+	for (size_t i = 0; i < packed->n_ulimits; i++) {
+		const Clusterd__Wire__TaskUlimit *limit = packed->ulimits[i];
+		if (limit->resource < ISOLATION_ULIMITS) /* it may come from a damaged file */
+			request.ulimits[limit->resource] = (struct isolation_ulimit){true, limit->soft, limit->hard};
+	}
 	return request;
 }
 
-void task_isolate_check(const struct task_isolation *isolation, struct child_options *options, struct arena *arena)
+void task_isolate_check(const struct task *task, struct child_options *options, struct arena *arena)
 {
-	if (!is_isolated(isolation))
+	if (!task_is_isolated(task))
 		return;
 	struct isolation_request *request = arena_alloc(arena, sizeof *request);
-	*request = request_beside(isolation);
+	*request = request_beside(task);
 	options->isolation = request;
-	options->env = with_token(options->env, isolation->token, arena);
+	options->env = with_token(options->env, task->token, arena);
 }
 
 int allocations_find_isolation(const struct allocations *allocations, uint64_t id,
@@ -259,17 +321,16 @@ int allocations_find_isolation(const struct allocations *allocations, uint64_t i
 	const struct task *task;
 	HASH_FIND(hh, allocations->tasks, &id, sizeof id, task);
 	assert(task != NULL);
-	if (task->adopted && task->facts.job == 0)
+	if (task->adopted && task->order->job == 0)
 		return error_set(error, ERR_CONFLICT, "the node could not read the settings of allocation %" PRIu64,
 		                 id);
-	if (allocations->options.isolation.strict && !task->facts.isolation.sandbox)
+	if (allocations->options.isolation.strict && !task->record.sandbox)
 		return error_set(error, ERR_DENIED,
 		                 "allocation %" PRIu64
 		                 " has no sandbox, but its node now has the option sandbox-strict; "
 		                 "restart the job",
 		                 id);
-	*ret_request = is_isolated(&task->facts.isolation) ? request_beside(&task->facts.isolation)
-	                                                   : (struct isolation_request){0};
+	*ret_request = task_is_isolated(task) ? request_beside(task) : (struct isolation_request){0};
 	return 0;
 }
 

@@ -6,56 +6,112 @@
 #include "executor/images/health_check.h"
 #include "executor/tasks/task_backup.h"
 
+#include <assert.h>
+#include <errno.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #define QUICK_PORT_CONFLICTS 64
 
-static int execute(struct task *task, const struct allocation_order *order, const char *program, struct error *error)
+/* Turns the check `health = image` into the command that the image names. */
+static int take_image_check(struct task *task, Clusterd__Wire__TaskCheck *check, struct error *error)
 {
-	struct allocations *allocations = task->allocations;
-	const struct allocations_options *options = &allocations->options;
-	struct arena arena = {0};
-	char *work = mem_format("%s/work", task->directory);
-	int code = order->argv_count > 0 ? 0 : error_set(error, ERR_INVALID, "no command to execute");
-	if (task_is_backup(order))
-		task->facts.disk = 0; /* it watches the free space itself */
-	else if (code == 0)
-		code = task_isolation_plan(task, order, error);
-	if (code == 0 && task->facts.check.kind == JOB_CHECK_IMAGE)
-		code = image_check_read(task->facts.isolation.image, &task->arena, &task->facts.check, error);
+	struct job_check found = {.interval = (msec)check->interval_ms,
+	                          .timeout = (msec)check->timeout_ms,
+	                          .failures = check->failures,
+	                          .grace = (msec)check->grace_ms};
+	int code = image_check_read(to_slice(task->record.image), &task->hold, &found, error);
+	if (code != 0)
+		return code;
+	check->kind = JOB_CHECK_EXEC;
+	check->interval_ms = (uint64_t)found.interval;
+	check->timeout_ms = (uint64_t)found.timeout;
+	check->failures = found.failures;
+	check->grace_ms = (uint64_t)found.grace;
+	check->exec = arena_alloc(&task->hold, found.exec_count * sizeof *check->exec);
+	for (check->n_exec = 0; check->n_exec < found.exec_count; check->n_exec++)
+		check->exec[check->n_exec] = to_bytes(found.exec[check->n_exec].literal);
+	return 0;
+}
+
+/* A check that is a command gets the environment that the task has started with. */
+static void keep_check_env(struct task *task, const char *const *env)
+{
+	size_t count = 0;
+	while (env[count] != NULL)
+		count++;
+	task->record.n_check_env = count;
+	task->record.check_env = arena_alloc(&task->arena, count * sizeof *task->record.check_env);
+	for (size_t i = 0; i < count; i++)
+		task->record.check_env[i] = to_bytes(slice_of(arena_string(&task->arena, slice_of(env[i]))));
+}
+
+/* All tasks of a program on this node have links to one file. */
+static int place_program(const struct task *task, const char *work, struct error *error)
+{
+	char *path = mem_format("%s/%.*s", work, SLICE_ARGS(to_slice(task->order->program->path)));
+	int code = link(task->program, path) == 0
+	                   ? 0
+	                   : error_set(error, ERR_IO, "cannot create %s: %s", path, strerror(errno));
+	mem_free(path);
+	return code;
+}
+
+static int fill_directory(struct task *task, const char *work, struct error *error)
+{
+	int code = task_make_directories(task->directory, work, error);
 	if (code == 0)
-		code = task_make_directories(task->directory, work, error);
-	if (code == 0)
-		code = task_facts_write(task->directory, order, &task->facts, error);
+		code = task_record_write(task, error);
 	if (code == 0)
 		code = task_secrets_save(task, error);
 	if (code == 0)
-		code = task_files_install(task, order, work, error);
+		code = task_files_install(task, work, error);
+	if (code == 0 && task->order->program->path.len != 0)
+		code = place_program(task, work, error);
 	if (code == 0)
-		code = task_place_program(&order->program, program, work, error);
+		code = task_volumes_install(task, work, error);
 	if (code == 0)
-		code = task_volumes_install(task, order, work, error);
-	if (code == 0)
-		code = task_prepare_install(task, order, error);
-	if (code == 0 && (code = task_templates_install(task, error)) == 0) {
+		code = task_prepare_install(task, error);
+	return code == 0 ? task_templates_install(task, error) : code;
+}
+
+static int execute(struct task *task, struct error *error)
+{
+	struct allocations *allocations = task->allocations;
+	const struct allocations_options *options = &allocations->options;
+	Clusterd__Wire__TaskOrder *order = task->order;
+	assert(task_is_held(task) && order->n_argv > 0);
+	if (task_is_backup(task))
+		order->disk = 0; /* it watches the free space itself */
+	int code = task_is_backup(task) ? 0 : task_isolation_plan(task, error);
+	if (code == 0 && order->check->kind == JOB_CHECK_IMAGE)
+		code = take_image_check(task, order->check, error);
+	if (code != 0)
+		return code;
+	struct arena arena = {0};
+	char *work = mem_format("%s/work", task->directory);
+	const char **env = task_environment(options, order, work, &arena);
+	if (task_checks_by_command(task))
+		keep_check_env(task, env);
+	if ((code = fill_directory(task, work, error)) == 0) {
 		struct supervised_options how = {
 			.directory = task->directory,
-			.argv = task_command(task, order, &arena),
-			.env = task_environment(options, order, work, &arena),
-			.secret_count = secret_values_count(task->facts.secrets),
-			.stop_signal = order->stop_signal,
+			.argv = task_command(task, &arena),
+			.env = env,
+			.secret_count = secret_values_count(task->secrets),
+			.stop_signal = (int)order->stop_signal,
 			.streams = task->streams,
 			.stop_alone = order->stop_alone,
-			.stop_grace = order->stop_grace,
-			.limits = task_cgroup_limits(&task->facts),
-			.deadline = order->deadline,
+			.stop_grace = (msec)order->stop_grace_ms,
+			.limits = task_cgroup_limits(task),
+			.deadline = task->deadline,
 			.log_size = options->log_size,
 			.log_files = options->log_files,
 		};
-		task_isolate(task, order, &how, &arena);
-		how.env = secret_values_environment(task->facts.secrets, how.env, &arena);
-		if (task_is_backup(order))
+		task_isolate(task, &how, &arena);
+		how.env = secret_values_environment(task->secrets, how.env, &arena);
+		if (task_is_backup(task))
 			task_backup_describe(options, order, &how, &arena);
 		code = supervised_start(allocations->supervisors, &how, &task_supervised_handler, task,
 		                        &task->supervised, error);
@@ -73,7 +129,7 @@ static bool give_back_ports(struct task *task)
 {
 	struct allocations *allocations = task->allocations;
 	struct supervised_exit how = {.code = -1, .lost = true};
-	uint16_t port = task_port_in_use(&task->hold->order);
+	uint16_t port = task_port_in_use(task->order);
 	if (port == 0) {
 		allocations->port_conflicts = 0;
 		return false;
@@ -97,14 +153,14 @@ void task_begin(void *context, struct task_start *start)
 		task_starts_done(allocations->starts, start);
 		return;
 	}
-	if (task_volumes_wait(task) || (task->hold->order.assigned_ports != 0 && give_back_ports(task)))
+	if (task_volumes_wait(task) || (task->order->assigned_ports != 0 && give_back_ports(task)))
 		return;
-	task->awaits_client = task->hold->order.attached && task->streams == NULL;
+	task->awaits_client = task->order->attached && task->streams == NULL;
 	if (task->awaits_client) {
 		task_starts_done(allocations->starts, start);
 		return;
 	}
-	int code = execute(task, &task->hold->order, task->program, &error);
+	int code = execute(task, &error);
 	if (code == ERR_BUSY && task_retry_start(task))
 		return;
 	if (code != 0)
@@ -113,7 +169,17 @@ void task_begin(void *context, struct task_start *start)
 		task_note(task);
 }
 
-void allocations_start(struct allocations *allocations, const struct allocation_order *order)
+static void want_program(struct task *task)
+{
+	const Clusterd__Wire__TaskProgram *packed = task->order->program;
+	struct slice nodes[JOB_PROGRAM_NODES_MAX];
+	struct job_program program = {to_slice(packed->path), to_slice(packed->hash), packed->size, nodes, 0};
+	for (; program.at_count < packed->n_at && program.at_count < JOB_PROGRAM_NODES_MAX; program.at_count++)
+		nodes[program.at_count] = to_slice(packed->at[program.at_count]);
+	task->allocations->handler.want(task->allocations->context, &program);
+}
+
+void allocations_start(struct allocations *allocations, const Clusterd__Wire__TaskOrder *order, msec deadline)
 {
 	struct task *task = task_find(allocations, order->id);
 	if (task != NULL) {
@@ -130,25 +196,23 @@ void allocations_start(struct allocations *allocations, const struct allocation_
 	}
 	struct secret_values *secrets = NULL;
 	struct error error;
-	int code = secret_values_open(allocations->options.secret, order->secrets, &secrets, &error);
+	int code = secret_values_open(allocations->options.secret, to_slice(order->secrets), &secrets, &error);
 	if (code == ERR_NOT_FOUND)
 		return;
 	task = task_add(allocations, order->id);
-	char *work = mem_format("%s/work", task->directory);
-	task_facts_of(&allocations->options, order, work, &task->arena, &task->facts);
-	mem_free(work);
-	task->facts.secrets = secrets;
-	task->wants = order->program.path.size != 0;
-	task->hold = task_hold_create(order);
+	task_hold_order(task, order);
+	task->secrets = secrets;
+	task->deadline = deadline;
+	task->wants = task->order->program->path.len != 0;
 	task_volumes_expect(task, order);
-	if (code != 0 || task_files_stage(task, order, &error) != 0) {
+	if (code != 0 || task_files_stage(task, &error) != 0) {
 		task_end_unstarted(task, error.text);
 		return;
 	}
 	task_note(task);
 	task_queue_start(task); /* unless forgotten tasks still run, which may have its ports */
 	if (task->wants)
-		allocations->handler.want(allocations->context, &task->hold->order.program);
+		want_program(task);
 }
 
 int allocations_attach(struct allocations *allocations, uint64_t id, const struct supervised_streams *streams,
@@ -193,7 +257,7 @@ void allocations_supply(struct allocations *allocations, struct slice hash, cons
 	struct task *next;
 	for (struct task *task = allocations->tasks; task != NULL; task = next) {
 		next = task->hh.next;
-		if (task_is_held(task) && slice_equal(task->hold->order.program.hash, hash))
+		if (task_is_held(task) && slice_equal(to_slice(task->order->program->hash), hash))
 			supply(task, path, why);
 	}
 }

@@ -13,13 +13,13 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-struct slice task_network_node_address(const struct allocation_order *order, const char *address, struct arena *arena)
+struct slice task_network_node_address(const Clusterd__Wire__TaskOrder *order, const char *address, struct arena *arena)
 {
 	uint32_t number = 0;
 	const char *scheme = strstr(address, "://");
 	const char *host = scheme != NULL ? scheme + strlen("://") : address;
 	const struct slice name = {host, strcspn(host, ":")};
-	if (!order->isolation.in_cluster_network ||
+	if (!task_in_cluster_network(order) ||
 	    !(slice_is(name, "localhost") || (ipv4_parse(name, &number) && ipv4_is_loopback(number))))
 		return slice_of(address);
 	size_t size = strlen(address) + sizeof ROUTER_HOST;
@@ -51,10 +51,10 @@ static int socket_in(pid_t pid)
 }
 
 /* The interface is missing for a moment if the router was killed. That says nothing about the task's health. */
-int task_network_socket(const struct task_isolation *isolation, struct address *ret_address)
+int task_network_socket(const struct task *task, struct address *ret_address)
 {
 	struct ifreq interface = {.ifr_name = ROUTER_TASK_INTERFACE};
-	int made = socket_in(isolation->pid);
+	int made = socket_in(task->pid);
 	address_parse("127.0.0.1:1", ret_address);
 	if (made >= 0 && ioctl(made, SIOCGIFADDR, &interface) == 0)
 		ret_address->any = interface.ifr_addr;

@@ -39,8 +39,8 @@ bool allocations_stop_for_backup(struct allocations *allocations, struct slice j
 {
 	bool running = false;
 	for (struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
-		if (task->supervised != NULL && (index == EVERY_TASK || task->facts.task == index) &&
-		    slice_equal(task->facts.volume_job, job)) {
+		if (task->supervised != NULL && (index == EVERY_TASK || task->order->task == index) &&
+		    task_has_volumes_of(task, job)) {
 			task_stop_for_copy(task);
 			running = true;
 		}
@@ -52,7 +52,7 @@ bool allocations_stop_job_for_backup(struct allocations *allocations, uint64_t j
 {
 	bool running = false;
 	for (struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
-		if (task->supervised != NULL && task->facts.job == job) {
+		if (task->supervised != NULL && task->order->job == job) {
 			task_stop_for_copy(task);
 			running = true;
 		}

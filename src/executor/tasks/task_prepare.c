@@ -37,10 +37,11 @@ static const char script[] =
 	") 9>\"$shared/lock\" || exit\n"
 	"cd \"$HOME\" && exec \"$@\"\n";
 
-static const char *directory_of(const struct task *task, const struct allocation_order *order, struct arena *arena)
+static const char *directory_of(const struct task *task, struct arena *arena)
 {
+	const Clusterd__Wire__TaskOrder *order = task->order;
 	char *path = mem_format("%s/" ROOT "/%.*s/%u-%016" PRIx64, task->allocations->options.volume_directory,
-	                        SLICE_ARGS(order->job_name), order->version, order->prepare.hash);
+	                        SLICE_ARGS(to_slice(order->job_name)), order->version, order->prepare_hash);
 	const char *kept = arena_string(arena, slice_of(path));
 	mem_free(path);
 	return kept;
@@ -51,19 +52,20 @@ static const char *directory_of(const struct task *task, const struct allocation
 static bool is_in_use(const struct allocations *allocations, const char *job, const char *build)
 {
 	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
-		if (task->supervised != NULL && slice_is(task->facts.prepared_job, job) &&
-		    (build == NULL || task->facts.prepared_version == strtoul(build, NULL, 10)))
+		if (task->supervised != NULL && task->order->prepare.len != 0 &&
+		    slice_is(to_slice(task->order->job_name), job) &&
+		    (build == NULL || task->order->version == strtoul(build, NULL, 10)))
 			return true;
 	}
 	return false;
 }
 
-static bool is_kept(const struct allocation_order *order, const char *build)
+static bool is_kept(const Clusterd__Wire__TaskOrder *order, const char *build)
 {
 	unsigned long version = strtoul(build, NULL, 10);
 	bool kept = version >= order->version; /* The list has only older builds. */
-	for (uint32_t i = 0; i < order->prepare.kept_count && !kept; i++)
-		kept = order->prepare.kept[i] == version;
+	for (uint32_t i = 0; i < order->n_kept_builds && !kept; i++)
+		kept = order->kept_builds[i] == version;
 	return kept;
 }
 
@@ -82,7 +84,7 @@ static void discard(struct allocations *allocations, char *take_path)
 	mem_free(trash);
 }
 
-static void remove_released_builds(struct allocations *allocations, const struct allocation_order *order,
+static void remove_released_builds(struct allocations *allocations, const Clusterd__Wire__TaskOrder *order,
                                    const char *root, const char *job)
 {
 	char *path = mem_format("%s/%s", root, job);
@@ -99,14 +101,14 @@ static void remove_released_builds(struct allocations *allocations, const struct
 	mem_free(path);
 }
 
-static void remove_unneeded(struct allocations *allocations, const struct allocation_order *order)
+static void remove_unneeded(struct allocations *allocations, const Clusterd__Wire__TaskOrder *order)
 {
 	char *root = mem_format("%s/" ROOT, allocations->options.volume_directory);
 	DIR *directory = opendir(root);
 	time_t now = loop_wall(allocations->loop) / 1000;
 	for (const struct dirent *entry; directory != NULL && (entry = readdir(directory)) != NULL;) {
 		struct stat status;
-		if (slice_is(order->job_name, entry->d_name))
+		if (slice_is(to_slice(order->job_name), entry->d_name))
 			remove_released_builds(allocations, order, root, entry->d_name);
 		else if (entry->d_name[0] != '.' && fstatat(dirfd(directory), entry->d_name, &status, 0) == 0 &&
 		         now - status.st_mtime > UNUSED_SECONDS && !is_in_use(allocations, entry->d_name, NULL))
@@ -152,15 +154,16 @@ void task_prepared_measure(struct buffer *builds)
 
 /* --- starting --- */
 
-int task_prepare_install(const struct task *task, const struct allocation_order *order, struct error *error)
+int task_prepare_install(const struct task *task, struct error *error)
 {
-	if (order->prepare.command.size == 0)
+	const Clusterd__Wire__TaskOrder *order = task->order;
+	if (order->prepare.len == 0)
 		return 0;
 	struct arena arena = {0};
 	char *first = mem_format("%s/" ROOT "/-", task->allocations->options.volume_directory);
 	int code = volume_make_parents(first, error);
 	if (code == 0)
-		code = volume_create(directory_of(task, order, &arena), error);
+		code = volume_create(directory_of(task, &arena), error);
 	if (code == 0)
 		remove_unneeded(task->allocations, order);
 	mem_free(first);
@@ -168,32 +171,33 @@ int task_prepare_install(const struct task *task, const struct allocation_order 
 	return code != 0 ? error_prefix(error, "`prepare` needs a directory in the node's volume-dir") : 0;
 }
 
-const char *const *task_command(const struct task *task, const struct allocation_order *order, struct arena *arena)
+const char *const *task_command(const struct task *task, struct arena *arena)
 {
-	const char *const *words = task_words(order->argv, order->argv_count, arena);
-	if (order->prepare.command.size == 0)
+	const Clusterd__Wire__TaskOrder *order = task->order;
+	const char *const *words = task_words(order->argv, order->n_argv, arena);
+	if (order->prepare.len == 0)
 		return words;
 	const char *const start[] = {"/bin/sh",
 	                             "-c",
 	                             script,
 	                             "prepare",
-	                             task->facts.isolation.sandbox ? SANDBOX_PATH : directory_of(task, order, arena),
-	                             arena_string(arena, order->prepare.command)};
+	                             task->record.sandbox ? SANDBOX_PATH : directory_of(task, arena),
+	                             arena_string(arena, to_slice(order->prepare))};
 	size_t count = sizeof start / sizeof start[0];
-	const char **all = arena_alloc(arena, (count + order->argv_count + 1) * sizeof *all);
+	const char **all = arena_alloc(arena, (count + order->n_argv + 1) * sizeof *all);
 	memcpy(all, start, sizeof start);
-	memcpy(all + count, words, order->argv_count * sizeof *words);
+	memcpy(all + count, words, order->n_argv * sizeof *words);
 	return all;
 }
 
 /* For the sandbox and the user it is a shared volume. A worker job has no other. */
-void task_prepare_describe(const struct task *task, const struct allocation_order *order,
-                           struct isolation_request *request, struct arena *arena)
+void task_prepare_describe(const struct task *task, struct isolation_request *request, struct arena *arena)
 {
-	if (order->prepare.command.size == 0)
+	const Clusterd__Wire__TaskOrder *order = task->order;
+	if (order->prepare.len == 0)
 		return;
 	struct slice *paths = arena_alloc(arena, 2 * sizeof *paths);
-	paths[0] = slice_of(directory_of(task, order, arena));
+	paths[0] = slice_of(directory_of(task, arena));
 	paths[1] = SLICE(SANDBOX_PATH);
 	request->volume_sources = (struct isolation_paths){paths, 1};
 	request->volume_targets = (struct isolation_paths){paths + 1, 1};

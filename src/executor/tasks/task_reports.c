@@ -41,7 +41,7 @@ static void report(struct task *task)
 	struct buffer text = BUFFER_EMPTY;
 	enum task_outcome outcome = TASK_OUTCOME_NONE;
 	bool ended = task->state == ALLOCATION_ENDED && !task->lost;
-	bool returns = ended && task->facts.output != TASK_OUTPUT_NONE;
+	bool returns = ended && task->order->output != TASK_OUTPUT_NONE;
 	if (returns && task->exit_code == 0 && (outcome = task_result(task, &output)) == TASK_OUTCOME_NONE)
 		return;
 	if (ended && task->exit_code > 0 && task->text[0] == '\0')
@@ -54,8 +54,8 @@ static void report(struct task *task)
 		buffer_append_string(&text, task->text);
 	const struct allocation_report report = {
 		.id = task->id,
-		.job = task->facts.job,
-		.task = task->facts.task,
+		.job = task->order->job,
+		.task = task->order->task,
 		.state = task->state,
 		.wait = task->wait,
 		.checked = task->checked,
@@ -97,8 +97,9 @@ void task_reports_send(void *context)
 void task_report_lost(struct allocations *allocations, uint64_t id, uint64_t job, uint32_t index)
 {
 	struct task *task = task_add(allocations, id);
-	task->facts.job = job;
-	task->facts.task = index;
+	task_keep_order(task, &(Clusterd__Wire__TaskOrder)CLUSTERD__WIRE__TASK_ORDER__INIT);
+	task->order->job = job;
+	task->order->task = index;
 	task->put_by = true;
 	task_take_exit(task, &(struct supervised_exit){
 				     .code = -1, .lost = true, .text = "the node no longer has a record of this task"});
@@ -115,7 +116,7 @@ bool task_report_kept(struct allocations *allocations, uint64_t id)
 	mem_free(task->directory);
 	task->directory = mem_string(path);
 	task->put_by = true;
-	task_facts_read(path, &task->arena, &task->facts, NULL);
+	task_record_load(task);
 	supervised_read_exit(path, &how);
 	task->stopping = task_reason_read(task->directory, task->text, sizeof task->text);
 	task_take_exit(task, &how);

@@ -7,38 +7,40 @@
 
 #include <errno.h>
 
-static uint64_t uncounted_processes(const struct task_facts *facts)
+static uint64_t uncounted_processes(const struct task *task)
 {
-	bool forwarded = facts->isolation.network && !facts->isolation.in_cluster_network;
+	bool forwarded = task_has_network(task->order) && !task_in_cluster_network(task->order);
 	uint64_t network = forwarded ? ISOLATION_NETWORK_PROCESSES : 0;
-	return facts->isolation.sandbox && facts->processes != 0 ? ISOLATION_SANDBOX_PROCESSES + network : 0;
+	return task->record.sandbox && task->record.processes != 0 ? ISOLATION_SANDBOX_PROCESSES + network : 0;
 }
 
-struct cgroup_limits task_cgroup_limits(const struct task_facts *facts)
+struct cgroup_limits task_cgroup_limits(const struct task *task)
 {
 	/* pids.max only makes fork fail. It is set higher, so that the task exceeds its own limit and is killed with a clear message. */
-	uint64_t processes = 2 * facts->processes + uncounted_processes(facts);
-	if (processes != 0 && facts->isolation.image.size != 0)
+	uint64_t processes = 2 * task->record.processes + uncounted_processes(task);
+	if (processes != 0 && task->record.image.len != 0)
 		processes += ISOLATION_RUNTIME_THREADS;
-	return (struct cgroup_limits){
-		.cpu = facts->cpu, .cpu_limit = facts->cpu_limit, .memory = facts->memory, .processes = processes};
+	return (struct cgroup_limits){.cpu = task->order->cpu,
+	                              .cpu_limit = task->order->cpu_limit,
+	                              .memory = task->order->memory,
+	                              .processes = processes};
 }
 
 /* A restart of the service resets the cgroups of running tasks. Their limits can be restored, but the kernel then counts only memory
  * that is allocated afterwards, so adopted tasks are measured as well. */
 void task_enforce_limits(const struct task *task)
 {
-	const struct cgroup_limits limits = task_cgroup_limits(&task->facts);
+	const struct cgroup_limits limits = task_cgroup_limits(task);
 	bool by_kernel = (task->adopted || limits.memory > 0) && supervised_limit(task->supervised, &limits);
-	uint64_t uncounted = uncounted_processes(&task->facts);
+	uint64_t uncounted = uncounted_processes(task);
 	const struct task_limit limit = {
 		.id = task->id,
 		.pid = task->pid,
 		.directory = mem_format("%s/work", task->directory),
-		.processes = task->facts.processes,
+		.processes = task->record.processes,
 		.uncounted = uncounted > 0 && isolation_runs_process_one(task->pid) ? uncounted - 1 : uncounted,
-		.disk = task->facts.disk,
-		.root_disk = task->facts.root_disk,
+		.disk = task->order->disk,
+		.root_disk = task->record.root_disk,
 		.memory = by_kernel && !task->adopted ? 0 : limits.memory,
 	};
 	task_limits_add(task->allocations->limits, &limit);
@@ -58,11 +60,11 @@ static bool is_in_use(uint16_t port)
 	return false;
 }
 
-uint16_t task_port_in_use(const struct allocation_order *order)
+uint16_t task_port_in_use(const Clusterd__Wire__TaskOrder *order)
 {
-	for (uint32_t i = 0; i < order->port_count; i++) {
-		if ((order->assigned_ports >> i & 1) != 0 && is_in_use(order->ports[i].number))
-			return order->ports[i].number;
+	for (uint32_t i = 0; i < order->n_ports; i++) {
+		if ((order->assigned_ports >> i & 1) != 0 && is_in_use((uint16_t)order->ports[i]->number))
+			return (uint16_t)order->ports[i]->number;
 	}
 	return 0;
 }
@@ -73,9 +75,8 @@ void allocations_extend(struct allocations *allocations, uint64_t id, msec deadl
 	HASH_FIND(hh, allocations->tasks, &id, sizeof id, task);
 	if (task == NULL)
 		return;
-	msec *held = task->hold != NULL ? &task->hold->order.deadline : NULL;
-	if (held != NULL && *held > loop_now(allocations->loop) && *held < deadline)
-		*held = deadline;
+	if (task->holds_order && task->deadline > loop_now(allocations->loop) && task->deadline < deadline)
+		task->deadline = deadline;
 	if (task->supervised != NULL)
 		supervised_extend(task->supervised, deadline);
 }

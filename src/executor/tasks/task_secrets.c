@@ -18,7 +18,7 @@
 static const char *const *entries_of(const struct task *task, struct arena *arena)
 {
 	static const char *const none[] = {NULL};
-	return secret_values_environment(task->facts.secrets, none, arena);
+	return secret_values_environment(task->secrets, none, arena);
 }
 
 static bool is_for_templates(const char *entry)
@@ -29,7 +29,7 @@ static bool is_for_templates(const char *entry)
 static bool needs_file(const struct task *task)
 {
 	struct arena arena = {0};
-	bool needed = task_checks_by_command(&task->facts) || task->facts.output != TASK_OUTPUT_NONE;
+	bool needed = task_checks_by_command(task) || task->order->output != TASK_OUTPUT_NONE;
 	for (const char *const *entry = entries_of(task, &arena); *entry != NULL; entry++)
 		needed = needed || is_for_templates(*entry);
 	arena_finish(&arena);
@@ -40,10 +40,9 @@ int task_secrets_save(const struct task *task, struct error *error)
 {
 	const struct allocations *allocations = task->allocations;
 	struct buffer bundle = BUFFER_EMPTY;
-	if (task->facts.secrets == NULL || !needs_file(task))
+	if (task->secrets == NULL || !needs_file(task))
 		return 0;
-	secret_values_seal(task->facts.secrets, allocations->options.secret, (uint64_t)loop_wall(allocations->loop),
-	                   &bundle);
+	secret_values_seal(task->secrets, allocations->options.secret, (uint64_t)loop_wall(allocations->loop), &bundle);
 	int code = task_write_file(task->directory, FILE_NAME, buffer_slice(&bundle), error);
 	buffer_finish(&bundle);
 	return code;
@@ -70,10 +69,9 @@ void task_secrets_load(struct task *task)
 	if (file >= 0)
 		close(file);
 	bundle.size = size > 0 ? (size_t)size : 0;
-	if (secret_values_open(task->allocations->options.secret, buffer_slice(&bundle), &task->facts.secrets,
-	                       &error) != 0)
+	if (secret_values_open(task->allocations->options.secret, buffer_slice(&bundle), &task->secrets, &error) != 0)
 		log_write(LOG_WARNING, "jobs", "%s: %s", task->directory, error.text);
-	task->facts.secrets_lost = task->facts.secrets == NULL;
+	task->secrets_lost = task->secrets == NULL;
 	buffer_finish(&bundle);
 	save_again(task);
 }
@@ -93,10 +91,10 @@ static bool add_value(struct task *task, struct slice value)
 {
 	const struct secret *secret = task->allocations->options.secret;
 	uint64_t nonce = (uint64_t)loop_wall(task->allocations->loop);
-	uint32_t count = secret_values_count(task->facts.secrets);
+	uint32_t count = secret_values_count(task->secrets);
 	struct buffer bundle = BUFFER_EMPTY;
 	struct buffer envelope = BUFFER_EMPTY;
-	struct secret_values *old = task->facts.secrets;
+	struct secret_values *old = task->secrets;
 	struct error error;
 	char variable[sizeof ISOLATION_TEMPLATE_SECRET + 10];
 	if (old == NULL || count == SECRET_USES_MAX)
@@ -106,13 +104,13 @@ static bool add_value(struct task *task, struct slice value)
 	secret_values_seal(old, secret, nonce, &bundle);
 	user_secret_seal(secret, use.name, nonce, value, &envelope);
 	bundle_add(&bundle, use, buffer_slice(&envelope));
-	bool opened = secret_values_open(secret, buffer_slice(&bundle), &task->facts.secrets, &error) == 0;
+	bool opened = secret_values_open(secret, buffer_slice(&bundle), &task->secrets, &error) == 0;
 	bool saved = opened && task_secrets_save(task, &error) == 0;
 	if (opened)
-		secret_values_release(saved ? old : task->facts.secrets);
+		secret_values_release(saved ? old : task->secrets);
 	if (!saved) {
 		log_write(LOG_WARNING, "jobs", "%s", error.text);
-		task->facts.secrets = old;
+		task->secrets = old;
 	}
 	buffer_finish(&envelope);
 	buffer_finish(&bundle);
@@ -140,7 +138,7 @@ bool task_secrets_are_masked(struct task *task)
 
 void task_secrets_remove(const struct task *task)
 {
-	if (task->facts.secrets == NULL && !task->facts.secrets_lost)
+	if (task->secrets == NULL && !task->secrets_lost)
 		return;
 	char *path = mem_format("%s/" FILE_NAME, task->directory);
 	unlink(path);

@@ -25,13 +25,14 @@ struct task *task_add(struct allocations *allocations, uint64_t id)
 	task->allocations = allocations;
 	task->directory = mem_format("%s/%llu", allocations->directory, (unsigned long long)id);
 	task->exit_code = -1;
+	clusterd__wire__task_record__init(&task->record);
 	HASH_ADD(hh, allocations->tasks, id, sizeof task->id, task);
 	return task;
 }
 
 bool task_is_held(const struct task *task)
 {
-	return task->hold != NULL && task->supervised == NULL;
+	return task->holds_order && task->supervised == NULL;
 }
 
 void task_queue_start(struct task *task)
@@ -75,14 +76,14 @@ void task_release(struct task *task)
 	task_limits_remove(task->allocations->limits, task->id);
 	if (task->dirty)
 		TAILQ_REMOVE(&task->allocations->dirty, task, link);
-	task_hold_destroy(task->hold);
+	arena_finish(&task->hold);
 	end_checks(task);
 	loop_timer_destroy(task->timeout);
 	loop_timer_destroy(task->again);
 	task_files_destroy(task);
 	task_templates_destroy(task);
 	supervised_release(task->supervised);
-	secret_values_release(task->facts.secrets);
+	secret_values_release(task->secrets);
 	close_streams(task);
 	arena_finish(&task->arena);
 	mem_free(task->directory);
@@ -106,8 +107,8 @@ static void set_ended(struct task *task)
 	task->state = ALLOCATION_ENDED;
 	close_streams(task);
 	task_templates_remove(task);
-	task_hold_destroy(task->hold);
-	task->hold = NULL;
+	if (task->holds_order)
+		task_keep_order(task, task->order);
 	task_limits_remove(task->allocations->limits, task->id);
 	task_starts_done(task->allocations->starts, &task->start);
 	if (task->ended_ms == 0)
@@ -169,7 +170,7 @@ static void on_timeout(void *context)
 {
 	struct task *task = context;
 	char text[80];
-	snprintf(text, sizeof text, "it ran for longer than %lld ms", (long long)task->facts.timeout);
+	snprintf(text, sizeof text, "it ran for longer than %lld ms", (long long)task->order->timeout_ms);
 	task_stop_because(task, "timeout", text);
 }
 
@@ -213,22 +214,19 @@ static void on_started(void *context, int pid, msec started_ms, msec ran)
 	struct allocations *allocations = task->allocations;
 	msec since = loop_now(allocations->loop) - ran;
 	task_starts_done(allocations->starts, &task->start);
-	task_hold_destroy(task->hold);
-	task->hold = NULL;
+	if (task->holds_order)
+		task_keep_order(task, task->order);
 	close_streams(task);
-	task->pid = task->facts.isolation.pid = pid;
+	task->pid = pid;
 	task->started_ms = started_ms;
 	task_enforce_limits(task);
 	if (!task->stopping) {
 		task->state = ALLOCATION_RUNNING;
-		task->health = health_create(allocations->loop, allocations->children, &allocations->hosts,
-		                             &task->facts, &task->facts.check, task->directory, since, &handler, task);
-		task->serving_check = health_create(allocations->loop, allocations->children, &allocations->hosts,
-		                                    &task->facts, &task->facts.serving_check, task->directory, since,
-		                                    &serving_handler, task);
-		if (task->facts.timeout > 0) {
+		task->health = health_create(task, task->order->check, since, &handler);
+		task->serving_check = health_create(task, task->order->serving_check, since, &serving_handler);
+		if (task->order->timeout_ms > 0) {
 			task->timeout = loop_timer_create(allocations->loop, on_timeout, task);
-			loop_timer_set(task->timeout, since + task->facts.timeout);
+			loop_timer_set(task->timeout, since + (msec)task->order->timeout_ms);
 		}
 	}
 	task_note(task);

@@ -35,6 +35,22 @@
 #define RETRY_MS 5000
 #define NOT_MASKED 1
 
+struct allocation_template {
+	struct slice path;
+	struct slice content;
+	bool secret;
+};
+
+/* A TaskTemplates message after decryption. Its texts end with a NUL. */
+struct allocation_templates {
+	struct allocation_template files[TEMPLATES_MAX];
+	uint32_t count;
+	struct slice failure;
+	struct slice secrets;
+	int signal;
+	bool restart;
+};
+
 struct task_templates {
 	struct allocation_templates wanted; /* decrypted, in the arena */
 	struct arena arena;
@@ -132,7 +148,7 @@ static int open_files(const struct task *task, int directory)
 static bool write_file(const struct task *task, int files, uint32_t index, const char *name, bool first)
 {
 	const struct allocation_template *file = &task->templates->wanted.files[index];
-	bool sandbox = task->facts.isolation.sandbox;
+	bool sandbox = task->record.sandbox;
 	bool done = true;
 	if (file->path.data[0] != '/' && (first || !sandbox)) {
 		int work = open_below(task, "work");
@@ -245,7 +261,7 @@ static bool handles_signal(pid_t pid, int number)
 /* Only the command gets it, not its children. Returns false if it is too early. */
 static bool send_signal(const struct task *task, int number)
 {
-	pid_t pid = task->facts.isolation.sandbox ? isolation_sandbox_command(task->pid) : task->pid;
+	pid_t pid = task->record.sandbox ? isolation_sandbox_command(task->pid) : task->pid;
 	if (pid <= 0 ||
 	    (!handles_signal(pid, number) && loop_wall(task->allocations->loop) - task->started_ms < HANDLER_WAIT_MS))
 		return false;
@@ -321,47 +337,55 @@ static bool keep(const struct task *task, struct slice *text, bool encrypted, st
 	return kept;
 }
 
-static void copy_templates(const struct task *task, struct allocation_templates *copy, struct arena *arena)
+static struct allocation_templates copy_templates(const struct task *task, const Clusterd__Wire__TaskTemplates *packed,
+                                                  struct arena *arena)
 {
-	bool readable = keep(task, &copy->secrets, copy->secrets.size != 0, arena);
-	keep(task, &copy->failure, false, arena);
-	for (uint32_t i = 0; i < copy->count; i++) {
-		struct allocation_template *file = &copy->files[i];
+	struct allocation_templates copy = {.failure = to_slice(packed->failure),
+	                                    .secrets = to_slice(packed->secrets),
+	                                    .signal = packed->signal <= INT8_MAX ? (int)packed->signal : 0,
+	                                    .restart = packed->restart};
+	bool readable = keep(task, &copy.secrets, copy.secrets.size != 0, arena);
+	keep(task, &copy.failure, false, arena);
+	for (; copy.count < packed->n_files && copy.count < TEMPLATES_MAX; copy.count++) {
+		const Clusterd__Wire__TaskTemplate *from = packed->files[copy.count];
+		struct allocation_template *file = &copy.files[copy.count];
+		*file = (struct allocation_template){to_slice(from->path), to_slice(from->content), from->secret};
 		size_t slash = file->path.size > 0 && file->path.data[0] == '/';
 		if (!path_stays_inside((struct slice){file->path.data + slash, file->path.size - slash}))
-			copy->failure = SLICE("a template has an invalid path");
+			copy.failure = SLICE("a template has an invalid path");
 		keep(task, &file->path, false, arena);
 		readable = keep(task, &file->content, file->secret, arena) && readable;
 	}
 	if (!readable)
-		copy->failure = SLICE("the node cannot decrypt a template; give it the leader's cluster secret");
-	if (copy->failure.size != 0)
-		copy->count = 0;
+		copy.failure = SLICE("the node cannot decrypt a template; give it the leader's cluster secret");
+	if (copy.failure.size != 0)
+		copy.count = 0;
+	return copy;
 }
 
 /* A task that has not started yet must get the values that its files have. */
-static bool renew_secrets(struct task *task, const struct allocation_order *order)
+static bool renew_secrets(struct task *task, const Clusterd__Wire__TaskOrder *order)
 {
 	struct secret_values *values = NULL;
-	if (task->facts.secrets == NULL)
+	if (task->secrets == NULL)
 		return true;
-	if (secret_values_open(task->allocations->options.secret, order->secrets, &values, &(struct error){0}) != 0 ||
+	if (secret_values_open(task->allocations->options.secret, to_slice(order->secrets), &values,
+	                       &(struct error){0}) != 0 ||
 	    values == NULL)
 		return false;
-	secret_values_release(task->facts.secrets);
-	task->facts.secrets = values;
+	secret_values_release(task->secrets);
+	task->secrets = values;
 	return true;
 }
 
-void allocations_take_templates(struct allocations *allocations, const struct allocation_order *order)
+void allocations_take_templates(struct allocations *allocations, const Clusterd__Wire__TaskOrder *order)
 {
 	struct task *task;
 	struct arena arena = {0};
 	HASH_FIND(hh, allocations->tasks, &order->id, sizeof order->id, task);
 	if (order->templates == NULL || task == NULL || task->state == ALLOCATION_ENDED)
 		return;
-	struct allocation_templates copy = *order->templates;
-	copy_templates(task, &copy, &arena);
+	struct allocation_templates copy = copy_templates(task, order->templates, &arena);
 	struct task_templates *templates = task->templates;
 	if (templates != NULL && task->supervised == NULL && copy.failure.size == 0 && !renew_secrets(task, order))
 		copy.failure = SLICE("the node cannot decrypt its secrets");

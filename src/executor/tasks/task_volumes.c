@@ -17,17 +17,18 @@
 
 #define RETRY_MS 1000
 
-static char *path_of(const struct task *task, const struct allocation_order *order, uint32_t index)
+static char *path_of(const struct task *task, const Clusterd__Wire__TaskOrder *order, uint32_t index)
 {
-	const struct job_volume *volume = &order->volumes[index];
-	return volume_path(task->allocations->options.volume_directory, volume_job_name(volume, order->job_name),
-	                   volume->name, volume_task(volume, order->task));
+	const struct job_volume volume = task_volume(order, index);
+	return volume_path(task->allocations->options.volume_directory,
+	                   volume_job_name(&volume, to_slice(order->job_name)), volume.name,
+	                   volume_task(&volume, order->task));
 }
 
 static bool has_writer(const struct allocations *allocations, struct slice job, uint32_t index)
 {
 	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
-		if (task->supervised != NULL && task->facts.task == index && slice_equal(task->facts.volume_job, job))
+		if (task->supervised != NULL && task->order->task == index && task_has_volumes_of(task, job))
 			return true;
 	}
 	return false;
@@ -35,8 +36,8 @@ static bool has_writer(const struct allocations *allocations, struct slice job, 
 
 static bool runs_with(const struct task *task, struct slice shared_volume)
 {
-	for (uint32_t i = 0; task->supervised != NULL && i < task->facts.shared_volume_count; i++) {
-		if (slice_equal(task->facts.shared_volumes[i], shared_volume))
+	for (uint32_t i = 0; task->supervised != NULL && i < task->order->n_volumes; i++) {
+		if (task_volume(task->order, i).shared && slice_equal(task_volume(task->order, i).name, shared_volume))
 			return true;
 	}
 	return false;
@@ -68,21 +69,24 @@ pid_t allocations_stray_writer(const struct allocations *allocations, const char
 }
 
 /* A task can already be running on an earlier state if its machine was rolled back together with its memory. */
-void task_volumes_expect(struct task *task, const struct allocation_order *order)
+void task_volumes_expect(struct task *task, const Clusterd__Wire__TaskOrder *order)
 {
-	if (task->volumes == NULL && order->volume_count > 0) {
-		task->volumes = arena_alloc(&task->arena, order->volume_count * sizeof *task->volumes);
-		for (; task->volume_count < order->volume_count; task->volume_count++) {
+	if (task->volumes == NULL && order->n_volumes > 0) {
+		task->volumes = arena_alloc(&task->arena, order->n_volumes * sizeof *task->volumes);
+		for (; task->volume_count < order->n_volumes; task->volume_count++) {
 			char *path = path_of(task, order, task->volume_count);
 			task->volumes[task->volume_count].path = arena_string(&task->arena, slice_of(path));
 			mem_free(path);
 		}
 	}
-	if (task->hold != NULL)
-		task->hold->order.created_volumes = order->created_volumes;
+	if (task->holds_order)
+		task->order->created_volumes = order->created_volumes;
 	for (uint32_t i = 0; i < task->volume_count; i++) {
 		struct used_volume *volume = &task->volumes[i];
-		volume->expected = order->volume_versions[i];
+		const uint64_t *stamps = order->volume_versions;
+		volume->expected = 2 * i + 1 < order->n_volume_versions
+		                           ? (struct volume_version){stamps[2 * (size_t)i], stamps[2 * (size_t)i + 1]}
+		                           : (struct volume_version){0};
 		if (task->supervised != NULL && volume->expected.id == 0) { /* it has run since an older release */
 			volume_note_use(volume->path, volume->expected);
 			allocations_volumes_changed(task->allocations, false);
@@ -131,7 +135,7 @@ static void describe_wait(struct task *task, const char *path)
 }
 
 /* The reason reaches the leader with the task's next report. */
-static bool is_unavailable(struct task *task, const struct allocation_order *order)
+static bool is_unavailable(struct task *task, const Clusterd__Wire__TaskOrder *order)
 {
 	char before[sizeof task->text];
 	memcpy(before, task->text, sizeof before);
@@ -140,9 +144,9 @@ static bool is_unavailable(struct task *task, const struct allocation_order *ord
 	task->wait = volume_is_held(pause) ? TASK_WAIT_VOLUME_EXPORTED : TASK_WAIT_NONE;
 	describe_wait(task, "that is a path of the host");
 	mem_free(pause);
-	for (uint32_t i = 0; i < order->volume_count && task->wait == TASK_WAIT_NONE; i++) {
+	for (uint32_t i = 0; i < order->n_volumes && task->wait == TASK_WAIT_NONE; i++) {
 		const char *path = task->volumes[i].path;
-		struct slice import = order->volumes[i].import;
+		struct slice import = task_volume(order, i).import;
 		/* An upload that went to another node must not be replaced by an empty directory. */
 		bool lacks_upload = import.size != 0 && !volume_exists(path) &&
 		                    volume_import_find(path, import) == IMPORT_ABSENT;
@@ -150,8 +154,8 @@ static bool is_unavailable(struct task *task, const struct allocation_order *ord
 		describe_wait(task, path);
 	}
 	if (task->wait != TASK_WAIT_NONE && strcmp(task->text, before) != 0) {
-		log_write(LOG_WARNING, "jobs", "task %u of job %.*s is %s", order->task, SLICE_ARGS(order->job_name),
-		          task->text);
+		log_write(LOG_WARNING, "jobs", "task %u of job %.*s is %s", order->task,
+		          SLICE_ARGS(to_slice(order->job_name)), task->text);
 		allocations_volumes_changed(task->allocations, false);
 	}
 	return task->wait != TASK_WAIT_NONE;
@@ -164,14 +168,11 @@ static bool activate_import(struct allocations *allocations, struct slice name, 
 	struct slice import = SLICE("");
 	bool is_used = false;
 	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
-		const struct allocation_order *order = task->supervised == NULL && task->hold != NULL
-		                                               ? &task->hold->order
-		                                               : NULL;
-		for (uint32_t i = 0; order != NULL && i < order->volume_count; i++) {
-			const struct job_volume *volume = &order->volumes[i];
-			if (volume->import.size != 0 && slice_equal(volume->name, name) &&
-			    volume_import_find(path, volume->import) >= IMPORT_UPLOADED)
-				import = volume->import;
+		for (uint32_t i = 0; task_is_held(task) && i < task->order->n_volumes; i++) {
+			const struct job_volume volume = task_volume(task->order, i);
+			if (volume.import.size != 0 && slice_equal(volume.name, name) &&
+			    volume_import_find(path, volume.import) >= IMPORT_UPLOADED)
+				import = volume.import;
 		}
 	}
 	if (import.size == 0)
@@ -187,12 +188,13 @@ static bool activate_import(struct allocations *allocations, struct slice name, 
 	return !is_used;
 }
 
-static bool activate_imports(struct task *task, const struct allocation_order *order)
+static bool activate_imports(struct task *task, const Clusterd__Wire__TaskOrder *order)
 {
 	bool ready = true;
-	for (uint32_t i = 0; i < order->volume_count; i++) {
+	for (uint32_t i = 0; i < order->n_volumes; i++) {
 		const char *path = task->volumes[i].path;
-		if (order->volumes[i].shared && !activate_import(task->allocations, order->volumes[i].name, path))
+		if (task_volume(order, i).shared &&
+		    !activate_import(task->allocations, task_volume(order, i).name, path))
 			ready = false;
 	}
 	return ready;
@@ -201,9 +203,9 @@ static bool activate_imports(struct task *task, const struct allocation_order *o
 bool task_volumes_wait(struct task *task)
 {
 	struct allocations *allocations = task->allocations;
-	const struct allocation_order *order = &task->hold->order;
-	if (order->volume_count + order->isolation.container.mount_count == 0 ||
-	    (!has_writer(allocations, order->job_name, order->task) && !is_unavailable(task, order) &&
+	const Clusterd__Wire__TaskOrder *order = task->order;
+	if (order->n_volumes + order->isolation->n_mounts == 0 ||
+	    (!has_writer(allocations, to_slice(order->job_name), order->task) && !is_unavailable(task, order) &&
 	     activate_imports(task, order)))
 		return false;
 	task_starts_done(allocations->starts, &task->start);
@@ -248,57 +250,57 @@ static void guard_volume(const struct task *task, const char *volume)
 	struct stat status;
 	char *parent = mem_format("%.*s", (int)(strrchr(volume, '/') - volume), volume);
 	bool found = stat(parent, &status) == 0;
-	if (found && task->facts.isolation.image.size != 0)
+	if (found && task->record.image.len != 0)
 		chmod(parent, status.st_mode & 07700);
-	else if (found && !task->facts.isolation.sandbox)
+	else if (found && !task->record.sandbox)
 		chmod(parent, (status.st_mode & 07777) | S_IXGRP | S_IXOTH);
 	mem_free(parent);
 }
 
-int task_volumes_install(const struct task *task, const struct allocation_order *order, const char *work,
-                         struct error *error)
+int task_volumes_install(const struct task *task, const char *work, struct error *error)
 {
+	const Clusterd__Wire__TaskOrder *order = task->order;
 	int code = 0;
-	for (uint32_t i = 0; i < order->volume_count && code == 0; i++) {
+	for (uint32_t i = 0; i < order->n_volumes && code == 0; i++) {
 		const char *path = task->volumes[i].path;
-		const struct job_volume *volume = &order->volumes[i];
+		const struct job_volume volume = task_volume(order, i);
 		bool is_new = (order->created_volumes >> i & 1) == 0;
 		if (is_new && (code = volume_create(path, error)) != 0)
 			error_prefix(error, "no volume in the node's volume-dir");
 		if (code == 0) {
-			bool is_first = !volume->shared ||
+			bool is_first = !volume.shared ||
 			                !allocations_use_volume(task->allocations, SLICE(SHARED_VOLUME_JOB),
-			                                        volume->name, 0);
+			                                        volume.name, 0);
 			record_start(task, &task->volumes[i], is_new && is_first);
 			guard_volume(task, path);
 		}
-		if (code == 0 && !task->facts.isolation.sandbox)
-			code = link_volume(path, work, volume->path, error);
+		if (code == 0 && !task->record.sandbox)
+			code = link_volume(path, work, volume.path, error);
 	}
 	return code;
 }
 
-void task_volumes_describe(const struct task *task, const struct allocation_order *order,
-                           struct isolation_request *request, struct arena *arena)
+void task_volumes_describe(const struct task *task, struct isolation_request *request, struct arena *arena)
 {
-	struct slice *sources = arena_alloc(arena, (order->volume_count + 1) * sizeof *sources);
-	struct slice *targets = arena_alloc(arena, (order->volume_count + 1) * sizeof *targets);
-	struct slice *seeds = arena_alloc(arena, (order->volume_count + 1) * sizeof *seeds);
-	struct slice *subpaths = arena_alloc(arena, (order->volume_count + 1) * sizeof *subpaths);
-	for (uint32_t i = 0; i < order->volume_count; i++) {
-		struct slice path = order->volumes[i].path;
+	const Clusterd__Wire__TaskOrder *order = task->order;
+	struct slice *sources = arena_alloc(arena, (order->n_volumes + 1) * sizeof *sources);
+	struct slice *targets = arena_alloc(arena, (order->n_volumes + 1) * sizeof *targets);
+	struct slice *seeds = arena_alloc(arena, (order->n_volumes + 1) * sizeof *seeds);
+	struct slice *subpaths = arena_alloc(arena, (order->n_volumes + 1) * sizeof *subpaths);
+	for (uint32_t i = 0; i < order->n_volumes; i++) {
+		struct slice path = task_volume(order, i).path;
 		char *relative = mem_format("%s/work/%.*s", task->directory, SLICE_ARGS(path));
 		sources[i] = slice_of(arena_string(arena, slice_of(task->volumes[i].path)));
 		targets[i] = path.data[0] == '/' ? path : slice_of(arena_string(arena, slice_of(relative)));
-		seeds[i] = order->volumes[i].seed;
-		subpaths[i] = order->volumes[i].subpath;
-		request->shared_volumes |= (uint32_t)order->volumes[i].shared << i;
-		request->read_only_volumes |= (uint32_t)order->volumes[i].read_only << i;
-		request->copied_volumes |= (uint32_t)order->volumes[i].copy << i;
+		seeds[i] = task_volume(order, i).seed;
+		subpaths[i] = task_volume(order, i).subpath;
 		mem_free(relative);
 	}
-	request->volume_sources = (struct isolation_paths){sources, order->volume_count};
-	request->volume_seeds = (struct isolation_paths){seeds, order->volume_count};
-	request->volume_subpaths = (struct isolation_paths){subpaths, order->volume_count};
-	request->volume_targets = (struct isolation_paths){targets, order->volume_count};
+	request->shared_volumes = order->shared_volumes;
+	request->read_only_volumes = order->read_only_volumes;
+	request->copied_volumes = order->copied_volumes;
+	request->volume_sources = (struct isolation_paths){sources, (uint32_t)order->n_volumes};
+	request->volume_seeds = (struct isolation_paths){seeds, (uint32_t)order->n_volumes};
+	request->volume_subpaths = (struct isolation_paths){subpaths, (uint32_t)order->n_volumes};
+	request->volume_targets = (struct isolation_paths){targets, (uint32_t)order->n_volumes};
 }

@@ -39,13 +39,7 @@ static void drop(struct held_order **link)
 
 static void release(struct node *node, struct held_order **link)
 {
-	struct arena arena = {0};
-	struct allocation_order order;
-	if (task_order_unpack((*link)->packed, &arena, &order) == 0) {
-		order.deadline = (*link)->deadline;
-		node->host->tasks.start(node->context, &order);
-	}
-	arena_finish(&arena);
+	node->host->tasks.start(node->context, (*link)->packed, (*link)->deadline);
 	drop(link);
 }
 

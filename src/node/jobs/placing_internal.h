@@ -271,8 +271,7 @@ bool pulls_explain(const struct node *node, const struct job *job, struct buffer
 
 /* task_image.c */
 void task_image_pack(const struct isolation_settings *isolation, Clusterd__Wire__TaskIsolation *packed, struct arena *arena);
-int task_image_unpack(const Clusterd__Wire__TaskIsolation *packed, struct arena *arena,
-                      struct isolation_settings *isolation); /* ERR_INVALID */
+bool task_image_is_valid(const Clusterd__Wire__TaskIsolation *packed);
 void task_image_pull(struct node *node, const Clusterd__Wire__ImagePull *pull);
 
 /* tasks.c */
@@ -351,8 +350,8 @@ bool task_report_held(struct node *node, const struct allocation *allocation, co
 
 #define TASK_ORDER_ELEMENTS_MAX 9000u
 size_t task_order_elements(const Clusterd__Wire__TaskOrder *order);
-/* ERR_INVALID: it cannot be one. */
-int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *arena, struct allocation_order *ret_order);
+/* The executor relies on it. */
+bool task_order_is_valid(const Clusterd__Wire__TaskOrder *order);
 /* Restores the links among the arguments in its command and environment. */
 void task_order_unseal(Clusterd__Wire__TaskOrder *order, const struct secret *secret, struct arena *arena);
 

@@ -1,10 +1,9 @@
 /* The image and the forwarded ports of a task, as they travel from the leader to its node. */
 #include "node/jobs/placing_internal.h"
 
-#include "wire/bytes.h"
+#include "wire/task_order.h"
 
 #define PACK(type, name, refusal) packed->name = container->confinement.name;
-#define UNPACK(type, name, refusal) .name = (type)packed->name,
 
 static void pack_container(const struct container_settings *container, Clusterd__Wire__TaskIsolation *packed,
                            struct arena *arena)
@@ -45,49 +44,23 @@ static void pack_container(const struct container_settings *container, Clusterd_
 	}
 }
 
-static bool unpack_container(const Clusterd__Wire__TaskIsolation *packed, struct arena *arena,
-                             struct container_settings *container)
+static bool container_is_valid(const Clusterd__Wire__TaskIsolation *packed)
 {
+	struct slice directory = to_slice(packed->directory);
 	bool valid = packed->n_mounts <= CONTAINER_MOUNTS_MAX && packed->n_ulimits <= CONTAINER_ULIMITS &&
-	             packed->n_sysctls <= CONTAINER_SYSCTLS_MAX;
-	if (!valid)
-		return false;
-	*container = (struct container_settings){
-		.mounts = arena_alloc(arena, packed->n_mounts * sizeof *container->mounts),
-		.ulimits = arena_alloc(arena, packed->n_ulimits * sizeof *container->ulimits),
-		.sysctls = arena_alloc(arena, packed->n_sysctls * sizeof *container->sysctls),
-		.mount_count = (uint32_t)packed->n_mounts,
-		.ulimit_count = (uint32_t)packed->n_ulimits,
-		.sysctl_count = (uint32_t)packed->n_sysctls,
-		.confinement = {CONFINEMENT_SETTINGS(UNPACK)},
-		.directory = to_slice(packed->directory),
-		.image_directory = packed->image_directory != 0,
-		.host_name = to_slice(packed->host_name),
-		.hosts = to_slice(packed->hosts),
-	};
-	valid = (container->host_name.size == 0 || container_host_name_is_valid(container->host_name)) &&
-	        (container->directory.size == 0 || slice_is(container->directory, "/") ||
-	         isolation_path_is_valid(container->directory));
-	for (size_t i = 0; i < packed->n_mounts; i++) {
-		const Clusterd__Wire__TaskMount *mount = packed->mounts[i];
-		container->mounts[i] = (struct container_mount){(enum mount_from)mount->from,
-		                                                to_slice(mount->target),
-		                                                to_slice(mount->source),
-		                                                mount->read_only != 0,
-		                                                mount->size,
-		                                                mount->create != 0};
-		valid = valid && container_mount_is_valid(&container->mounts[i]);
+	             packed->n_sysctls <= CONTAINER_SYSCTLS_MAX &&
+	             (packed->host_name.len == 0 || container_host_name_is_valid(to_slice(packed->host_name))) &&
+	             (directory.size == 0 || slice_is(directory, "/") || isolation_path_is_valid(directory));
+	for (size_t i = 0; i < packed->n_mounts && valid; i++) {
+		const struct container_mount mount = task_mount(packed->mounts[i]);
+		valid = container_mount_is_valid(&mount);
 	}
-	for (size_t i = 0; i < packed->n_ulimits; i++) {
-		const Clusterd__Wire__TaskUlimit *limit = packed->ulimits[i];
-		container->ulimits[i] = (struct container_ulimit){limit->resource, limit->soft, limit->hard};
-		valid = valid && limit->resource < CONTAINER_ULIMITS && limit->soft <= limit->hard;
-	}
-	for (size_t i = 0; i < packed->n_sysctls; i++) {
-		container->sysctls[i] = (struct container_sysctl){to_slice(packed->sysctls[i]->name),
-		                                                  to_slice(packed->sysctls[i]->value)};
-		valid = valid && container_sysctl_is_valid(&container->sysctls[i]);
-	}
+	for (size_t i = 0; i < packed->n_ulimits && valid; i++)
+		valid = packed->ulimits[i]->resource < CONTAINER_ULIMITS &&
+		        packed->ulimits[i]->soft <= packed->ulimits[i]->hard;
+	for (size_t i = 0; i < packed->n_sysctls && valid; i++)
+		valid = container_sysctl_is_valid(&(struct container_sysctl){to_slice(packed->sysctls[i]->name),
+		                                                             to_slice(packed->sysctls[i]->value)});
 	return valid;
 }
 
@@ -113,24 +86,14 @@ static bool is_valid(const struct image_settings *image)
 	return image_name_is_valid(image->name) && image_hash(image).size != 0;
 }
 
-int task_image_unpack(const Clusterd__Wire__TaskIsolation *packed, struct arena *arena,
-                      struct isolation_settings *isolation)
+bool task_image_is_valid(const Clusterd__Wire__TaskIsolation *packed)
 {
-	isolation->image = (struct image_settings){.name = to_slice(packed->image),
-	                                           .pin = to_slice(packed->image_pin),
-	                                           .own_stop_signal = packed->own_stop_signal != 0};
-	if (packed->init > INIT_NEVER || !unpack_container(packed, arena, &isolation->container))
-		return ERR_INVALID;
-	isolation->init = (enum init_setting)packed->init;
-	isolation->root_disk = packed->root_disk;
-	isolation->network = packed->n_inner_ports != 0;
-	isolation->in_cluster_network = isolation->network && packed->in_cluster_network;
+	const struct image_settings image = {.name = to_slice(packed->image), .pin = to_slice(packed->image_pin)};
 	for (size_t i = 0; i < packed->n_inner_ports; i++) {
 		if (i == ISOLATION_PORTS_MAX || packed->inner_ports[i] > UINT16_MAX)
-			return ERR_INVALID;
-		isolation->inner_ports[i] = (uint16_t)packed->inner_ports[i];
+			return false;
 	}
-	return packed->image.len == 0 || is_valid(&isolation->image) ? 0 : ERR_INVALID;
+	return packed->init <= INIT_NEVER && container_is_valid(packed) && (image.name.size == 0 || is_valid(&image));
 }
 
 void task_image_pull(struct node *node, const Clusterd__Wire__ImagePull *pull)

@@ -7,6 +7,7 @@
 #include "coordinator/state/jobs/job_builds.h"
 #include "wire/bytes.h"
 #include "wire/crypto/digest.h"
+#include "wire/task_order.h"
 #include "workflow/check/check.h"
 #include "workflow/command_words.h"
 
@@ -335,62 +336,20 @@ int task_order_check(const struct job_settings *settings, uint32_t tasks, struct
 	return 0;
 }
 
-/* --- unpacking ------------------------------------------------------------------------------------------------------ */
+/* --- validating ----------------------------------------------------------------------------------------------------- */
 
-static struct slice *unpack_slices(const ProtobufCBinaryData *packed, size_t count, struct arena *arena)
+static bool check_is_valid(const Clusterd__Wire__TaskCheck *check)
 {
-	struct slice *slices = arena_alloc(arena, count * sizeof *slices);
-	for (size_t i = 0; i < count; i++)
-		slices[i] = to_slice(packed[i]);
-	return slices;
+	return check == NULL || check->kind == JOB_CHECK_NONE ||
+	       (check->kind <= JOB_CHECK_IMAGE && check->n_exec <= ELEMENTS_MAX && check->interval_ms <= JOB_DELAY_MAX &&
+	        check->timeout_ms <= JOB_DELAY_MAX && check->grace_ms <= JOB_DELAY_MAX);
 }
 
-static int unpack_check(const Clusterd__Wire__TaskCheck *packed, struct arena *arena, struct job_check *ret_check)
+static bool program_is_valid(const Clusterd__Wire__TaskProgram *program)
 {
-	struct command_word *words;
-	*ret_check = (struct job_check){0};
-	if (packed == NULL || packed->kind == JOB_CHECK_NONE)
-		return 0;
-	if (packed->kind > JOB_CHECK_IMAGE || packed->n_exec > ELEMENTS_MAX || packed->interval_ms > JOB_DELAY_MAX ||
-	    packed->timeout_ms > JOB_DELAY_MAX || packed->grace_ms > JOB_DELAY_MAX)
-		return ERR_INVALID;
-	words = arena_alloc(arena, packed->n_exec * sizeof *words);
-	for (size_t i = 0; i < packed->n_exec; i++)
-		words[i] = (struct command_word){to_slice(packed->exec[i]), -1, NULL};
-	*ret_check = (struct job_check){
-		.kind = (enum job_check_kind)packed->kind,
-		.exec = words,
-		.exec_count = (uint32_t)packed->n_exec,
-		.port = packed->port,
-		.private_port = (uint16_t)packed->private_port,
-		.path = to_slice(packed->path),
-		.interval = (msec)packed->interval_ms,
-		.timeout = (msec)packed->timeout_ms,
-		.failures = packed->failures,
-		.no_restart = packed->no_restart != 0,
-		.grace = (msec)packed->grace_ms,
-	};
-	return 0;
-}
-
-static int unpack_program(const Clusterd__Wire__TaskProgram *packed, struct arena *arena,
-                          struct job_program *ret_program)
-{
-	*ret_program = (struct job_program){0};
-	if (packed == NULL)
-		return 0;
-	*ret_program = (struct job_program){
-		.path = to_slice(packed->path),
-		.hash = to_slice(packed->hash),
-		.size = packed->size,
-		.at_count = packed->n_at <= JOB_PROGRAM_NODES_MAX ? (uint32_t)packed->n_at : JOB_PROGRAM_NODES_MAX,
-	};
-	ret_program->at = unpack_slices(packed->at, ret_program->at_count, arena);
-	bool plain = check_path_fault(ret_program->path) == NULL &&
-	             memchr(ret_program->path.data, '/', ret_program->path.size) == NULL;
-	return plain && digest_is_hex(ret_program->hash) && packed->size > 0 && packed->size <= JOB_PROGRAM_SIZE_MAX
-	               ? 0
-	               : ERR_INVALID;
+	return program == NULL ||
+	       (check_path_fault(to_slice(program->path)) == NULL && memchr(to_slice(program->path).data, '/', program->path.len) == NULL &&
+	        digest_is_hex(to_slice(program->hash)) && program->size > 0 && program->size <= JOB_PROGRAM_SIZE_MAX);
 }
 
 static bool paths_are_valid(const ProtobufCBinaryData *paths, size_t count)
@@ -402,146 +361,47 @@ static bool paths_are_valid(const ProtobufCBinaryData *paths, size_t count)
 	return count <= ISOLATION_PATHS_MAX;
 }
 
-static int unpack_isolation(const Clusterd__Wire__TaskIsolation *packed, struct arena *arena,
-                            struct isolation_settings *ret_isolation)
+static bool isolation_is_valid(const Clusterd__Wire__TaskIsolation *isolation)
 {
-	*ret_isolation = (struct isolation_settings){0};
-	if (packed == NULL)
-		return 0;
-	if (packed->sandbox > SANDBOX_OFF ||
-	    (packed->user.len != 0 && !isolation_image_user_is_valid(to_slice(packed->user))) ||
-	    !paths_are_valid(packed->read_only, packed->n_read_only) ||
-	    !paths_are_valid(packed->writable, packed->n_writable))
-		return ERR_INVALID;
-	*ret_isolation = (struct isolation_settings){
-		.user = to_slice(packed->user),
-		.sandbox = (enum sandbox_setting)packed->sandbox,
-		.read_only = unpack_slices(packed->read_only, packed->n_read_only, arena),
-		.writable = unpack_slices(packed->writable, packed->n_writable, arena),
-		.read_only_count = (uint32_t)packed->n_read_only,
-		.writable_count = (uint32_t)packed->n_writable,
-	};
-	return task_image_unpack(packed, arena, ret_isolation);
+	return isolation == NULL ||
+	       (isolation->sandbox <= SANDBOX_OFF &&
+	        (isolation->user.len == 0 || isolation_image_user_is_valid(to_slice(isolation->user))) &&
+	        paths_are_valid(isolation->read_only, isolation->n_read_only) &&
+	        paths_are_valid(isolation->writable, isolation->n_writable) && task_image_is_valid(isolation));
 }
 
-static int unpack_volumes(const Clusterd__Wire__TaskOrder *packed, struct arena *arena, struct allocation_order *order)
+static bool volumes_are_valid(const Clusterd__Wire__TaskOrder *order)
 {
-	if (packed->n_volumes > JOB_VOLUMES_MAX || (packed->n_volumes > 0 && !volume_name_is_valid(order->job_name)))
-		return ERR_INVALID;
-	struct job_volume *volumes = arena_alloc(arena, packed->n_volumes * sizeof *volumes);
-	for (size_t i = 0; i < packed->n_volumes; i++) {
-		volumes[i] = (struct job_volume){
-			to_slice(packed->volumes[i]->name),
-			to_slice(packed->volumes[i]->value),
-			packed->shared_volumes >> i & 1,
-			packed->read_only_volumes >> i & 1,
-			packed->copied_volumes >> i & 1,
-			i < packed->n_volume_seeds ? to_slice(packed->volume_seeds[i]) : SLICE(""),
-			.import = i < packed->n_volume_imports ? to_slice(packed->volume_imports[i]) : SLICE(""),
-			.subpath = i < packed->n_volume_subpaths ? to_slice(packed->volume_subpaths[i]) : SLICE("")};
-		if (!volume_name_is_valid(volumes[i].name) || !volume_path_is_valid(volumes[i].path) ||
-		    (volumes[i].import.size != 0 && !volume_import_is_valid(volumes[i].import)) ||
-		    (volumes[i].subpath.size != 0 && check_path_fault(volumes[i].subpath) != NULL) ||
-		    (volumes[i].seed.size != 0 && check_path_fault(volumes[i].seed) != NULL))
-			return ERR_INVALID;
+	if (order->n_volumes > JOB_VOLUMES_MAX || (order->n_volumes > 0 && !volume_name_is_valid(to_slice(order->job_name))))
+		return false;
+	for (size_t i = 0; i < order->n_volumes; i++) {
+		const struct job_volume volume = task_volume(order, i);
+		if (!volume_name_is_valid(volume.name) || !volume_path_is_valid(volume.path) ||
+		    (volume.import.size != 0 && !volume_import_is_valid(volume.import)) ||
+		    (volume.subpath.size != 0 && check_path_fault(volume.subpath) != NULL) ||
+		    (volume.seed.size != 0 && check_path_fault(volume.seed) != NULL))
+			return false;
 	}
-	for (size_t i = 0; i < packed->n_volumes && 2 * i + 1 < packed->n_volume_versions; i++)
-		order->volume_versions[i] = (struct volume_version){packed->volume_versions[2 * i],
-		                                                    packed->volume_versions[2 * i + 1]};
-	order->volumes = volumes;
-	order->volume_count = (uint32_t)packed->n_volumes;
-	order->created_volumes = packed->created_volumes;
-	return 0;
+	return true;
 }
 
-static bool sizes_fit(const Clusterd__Wire__TaskOrder *packed)
+static bool sizes_fit(const Clusterd__Wire__TaskOrder *order)
 {
-	return packed->n_argv > 0 && packed->n_argv <= ELEMENTS_MAX && packed->n_env <= ELEMENTS_MAX &&
-	       packed->n_files <= ELEMENTS_MAX && packed->n_hosts <= JOB_COUNT_MAX &&
-	       packed->n_ports <= JOB_PORTS_MAX && packed->output <= TASK_OUTPUT_UNIT &&
-	       packed->stop_signal <= INT8_MAX && packed->stop_grace_ms <= JOB_DELAY_MAX &&
-	       packed->fence_ms <= JOB_DELAY_MAX && packed->timeout_ms <= INT64_MAX / 2;
+	return order->n_argv > 0 && order->n_argv <= ELEMENTS_MAX && order->n_env <= ELEMENTS_MAX &&
+	       order->n_files <= ELEMENTS_MAX && order->n_hosts <= JOB_COUNT_MAX &&
+	       order->n_ports <= JOB_PORTS_MAX && order->output <= TASK_OUTPUT_UNIT &&
+	       order->stop_signal <= INT8_MAX && order->stop_grace_ms <= JOB_DELAY_MAX &&
+	       order->fence_ms <= JOB_DELAY_MAX && order->timeout_ms <= INT64_MAX / 2;
 }
 
-int task_order_unpack(const Clusterd__Wire__TaskOrder *packed, struct arena *arena, struct allocation_order *ret_order)
+bool task_order_is_valid(const Clusterd__Wire__TaskOrder *order)
 {
-	struct job_check check, serving_check;
-	struct job_program program;
-	struct isolation_settings isolation;
-	if (!sizes_fit(packed) || unpack_check(packed->check, arena, &check) != 0 ||
-	    unpack_check(packed->serving_check, arena, &serving_check) != 0 ||
-	    unpack_program(packed->program, arena, &program) != 0 ||
-	    unpack_isolation(packed->isolation, arena, &isolation) != 0)
-		return ERR_INVALID;
-	struct process_variable *env = arena_alloc(arena, packed->n_env * sizeof *env);
-	struct process_file *files = arena_alloc(arena, packed->n_files * sizeof *files);
-	struct job_port *ports = arena_alloc(arena, packed->n_ports * sizeof *ports);
-	for (size_t i = 0; i < packed->n_env; i++)
-		env[i] = (struct process_variable){to_slice(packed->env[i]->name), to_slice(packed->env[i]->value),
-		                                   NULL};
-	for (size_t i = 0; i < packed->n_files; i++)
-		files[i] = (struct process_file){to_slice(packed->files[i]->path), to_slice(packed->files[i]->hash),
-		                                 packed->files[i]->mode};
-	for (size_t i = 0; i < packed->n_ports; i++) {
-		if (packed->ports[i]->number > UINT16_MAX)
-			return ERR_INVALID;
-		ports[i] = (struct job_port){to_slice(packed->ports[i]->name), (uint16_t)packed->ports[i]->number};
+	for (size_t i = 0; i < order->n_ports; i++) {
+		if (order->ports[i]->number > UINT16_MAX)
+			return false;
 	}
-	*ret_order = (struct allocation_order){
-		.id = packed->id,
-		.job = packed->job,
-		.job_name = to_slice(packed->job_name),
-		.version = packed->version,
-		.task = packed->task,
-		.count = packed->count,
-		.attempt = packed->attempt,
-		.begun = packed->begun != 0,
-		.argv = unpack_slices(packed->argv, packed->n_argv, arena),
-		.argv_count = (uint32_t)packed->n_argv,
-		.env = env,
-		.env_count = (uint32_t)packed->n_env,
-		.secrets = to_slice(packed->secrets),
-		.files = files,
-		.file_count = (uint32_t)packed->n_files,
-		.program = program,
-		.templates = templates_unpack(packed->templates, arena),
-		.hosts = unpack_slices(packed->hosts, packed->n_hosts, arena),
-		.host_count = (uint32_t)packed->n_hosts,
-		.ports = ports,
-		.port_count = (uint32_t)packed->n_ports,
-		.assigned_ports = packed->assigned_ports,
-		.cpu = packed->cpu,
-		.cpu_limit = packed->cpu_limit,
-		.attached = packed->attached != 0,
-		.memory = packed->memory,
-		.processes = packed->processes,
-		.disk = packed->disk,
-		.isolation = isolation,
-		.stop_signal = (int)packed->stop_signal,
-		.stop_alone = packed->stop_alone != 0,
-		.stop_grace = (msec)packed->stop_grace_ms,
-		.timeout = (msec)packed->timeout_ms,
-		.check = check,
-		.serving_check = serving_check,
-		.keys = to_slice(packed->keys),
-		.workers = packed->workers,
-		.serves = packed->serves != 0,
-		.approved = packed->approved != 0,
-		.prepare = {to_slice(packed->prepare), packed->prepare_hash, packed->kept_builds, (uint32_t)packed->n_kept_builds},
-		.output = (enum task_output)packed->output,
-		.output_max = packed->output_max,
-	};
-	const Clusterd__Wire__TaskCall *call = packed->call;
-	if (call != NULL && call->output <= TASK_OUTPUT_UNIT) {
-		ret_order->output = (enum task_output)call->output;
-		ret_order->call = (struct allocation_call){call->instance,
-		                                           call->ref,
-		                                           call->attempt,
-		                                           to_slice(call->process),
-		                                           to_slice(call->result_path),
-		                                           to_slice(call->result_files)};
-	}
-	return unpack_volumes(packed, arena, ret_order);
+	return sizes_fit(order) && check_is_valid(order->check) && check_is_valid(order->serving_check) &&
+	       program_is_valid(order->program) && isolation_is_valid(order->isolation) && volumes_are_valid(order);
 }
 
 static void unseal(const struct secret *secret, ProtobufCBinaryData *bytes, struct arena *arena)

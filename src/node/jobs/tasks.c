@@ -170,24 +170,23 @@ static msec take_renewal(struct node *node, const Clusterd__Wire__FenceRenewal *
 	return stamp->clock_ms;
 }
 
-static void take_order(struct node *node, const Clusterd__Wire__TaskOrder *packed, msec lease_from, struct arena *arena)
+static void take_order(struct node *node, const Clusterd__Wire__TaskOrder *order, msec lease_from)
 {
-	struct allocation_order order;
-	if (task_order_unpack(packed, arena, &order) != 0) {
+	msec deadline = 0;
+	if (!task_order_is_valid(order)) {
 		node->counts.messages_refused++;
 		return;
 	}
-	if (packed->fence_ms != 0 && lease_from == LEASE_NONE && !order.begun)
-		return;            /* it comes again with the next renewal */
-	if (packed->fence_ms != 0) /* one that has begun is only reported, so its deadline is not used */
-		order.deadline = lease_from != LEASE_NONE ? lease_from + (msec)packed->fence_ms : 1;
-	if (!held_orders_offer(node, &node->tasks->held, packed, order.deadline))
-		node->host->tasks.start(node->context, &order);
+	if (order->fence_ms != 0 && lease_from == LEASE_NONE && !order->begun)
+		return;           /* it comes again with the next renewal */
+	if (order->fence_ms != 0) /* one that has begun is only reported, so its deadline is not used */
+		deadline = lease_from != LEASE_NONE ? lease_from + (msec)order->fence_ms : 1;
+	if (!held_orders_offer(node, &node->tasks->held, order, deadline))
+		node->host->tasks.start(node->context, order, deadline);
 }
 
 void tasks_take(struct node *node, uint64_t member, const Clusterd__Wire__Tasks *message)
 {
-	struct arena arena = {0};
 	if (message->term < node->tasks->term)
 		return; /* of a leader that was */
 	if (message->term > node->tasks->term)
@@ -210,10 +209,8 @@ void tasks_take(struct node *node, uint64_t member, const Clusterd__Wire__Tasks 
 	/* Said before this node was started again, or the list was lost with a connection: what is to end may have the ports. */
 	bool follows = message->list == 0 || message->list == node->tasks->list;
 	msec lease_from = message->renewal != NULL ? take_renewal(node, message->renewal) : LEASE_NONE;
-	for (size_t i = 0; i < message->n_orders && follows; i++) {
-		take_order(node, message->orders[i], lease_from, &arena);
-		arena_reset(&arena);
-	}
+	for (size_t i = 0; i < message->n_orders && follows; i++)
+		take_order(node, message->orders[i], lease_from);
 	if (message->pull != NULL)
 		task_image_pull(node, message->pull);
 	for (size_t i = 0; i < message->n_stop; i++) {
@@ -222,7 +219,6 @@ void tasks_take(struct node *node, uint64_t member, const Clusterd__Wire__Tasks 
 	}
 	for (size_t i = 0; i < message->n_taken; i++)
 		node->host->tasks.taken(node->context, message->taken[i]);
-	arena_finish(&arena);
 }
 
 /* The leader's own connection to this node may have lasted: then it does not ask. */

@@ -339,20 +339,3 @@ void templates_pack(const struct node *node, const struct allocation *allocation
 	if (allocation->definition->job->templates.count > 0)
 		order->templates = render_all(node, allocation, arena);
 }
-
-const struct allocation_templates *templates_unpack(const Clusterd__Wire__TaskTemplates *packed, struct arena *arena)
-{
-	if (packed == NULL)
-		return NULL;
-	struct allocation_templates *templates = arena_alloc(arena, sizeof *templates);
-	templates->failure = to_slice(packed->failure);
-	templates->secrets = to_slice(packed->secrets);
-	templates->signal = packed->signal <= INT8_MAX ? (int)packed->signal : 0;
-	templates->restart = packed->restart != 0;
-	for (; templates->count < packed->n_files && templates->count < TEMPLATES_MAX; templates->count++) {
-		const Clusterd__Wire__TaskTemplate *file = packed->files[templates->count];
-		templates->files[templates->count] = (struct allocation_template){
-			to_slice(file->path), to_slice(file->content), file->secret != 0};
-	}
-	return templates;
-}

@@ -13,7 +13,6 @@ bool templates_fail(const struct node *node, const struct job *job, struct buffe
 void templates_pack(const struct node *node, const struct allocation *allocation, Clusterd__Wire__TaskOrder *order,
                     struct arena *arena);
 /* Returns NULL if the order has none. */
-const struct allocation_templates *templates_unpack(const Clusterd__Wire__TaskTemplates *packed, struct arena *arena);
 
 /* template_watch.c */
 void templates_watch(struct node *node, const struct job *job); /* does nothing for a job without templates */

@@ -166,22 +166,26 @@ static void scribble(void)
 
 static void start_scribbler(uint32_t variables)
 {
-	const struct process_variable env[] = {{SLICE("ONE"), SLICE("1"), NULL}};
+	Clusterd__Wire__TaskVariable variable = CLUSTERD__WIRE__TASK_VARIABLE__INIT;
+	Clusterd__Wire__TaskVariable *env[] = {&variable};
+	variable.name = to_bytes(SLICE("ONE"));
+	variable.value = to_bytes(SLICE("1"));
 	char program[200] = "";
 	assert_true(readlink("/proc/self/exe", program, sizeof program - 1) > 0);
-	const struct slice argv[] = {slice_of(program), SLICE("scribble")};
-	const struct allocation_order order = {
+	ProtobufCBinaryData argv[] = {to_bytes(slice_of(program)), to_bytes(SLICE("scribble"))};
+	const Clusterd__Wire__TaskOrder order = {
+		.base = PROTOBUF_C_MESSAGE_INIT(&clusterd__wire__task_order__descriptor),
 		.id = 1,
 		.job = 1,
-		.job_name = SLICE("Scribble"),
+		.job_name = to_bytes(SLICE("Scribble")),
 		.argv = argv,
-		.argv_count = 2,
+		.n_argv = 2,
 		.env = env,
-		.env_count = variables,
+		.n_env = variables,
 		.stop_signal = SIGTERM,
-		.stop_grace = 10000,
+		.stop_grace_ms = 10000,
 	};
-	allocations_start(fixture.allocations, &order);
+	allocations_start(fixture.allocations, &order, 0);
 	wait_until(task_is_ready);
 }
 

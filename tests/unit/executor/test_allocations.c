@@ -46,21 +46,20 @@ static void environment_is_the_documented_one(void **state)
 	};
 	const struct slice argv[] = {SLICE("env")};
 	const struct slice hosts[] = {SLICE("a:1"), SLICE("b:2")};
-	const struct process_variable env[] = {{SLICE("MINE"), SLICE("x y"), NULL}};
-	const struct job_port ports[] = {{SLICE("http"), 4711}};
-	struct allocation_order order = order_of(1, argv, 1);
+	Clusterd__Wire__TaskOrder order = order_of(1, argv, 1);
 	struct buffer out = BUFFER_EMPTY;
 	char home[120];
 	uint64_t offset;
 	bool ended;
 	(void)state;
-	order.hosts = hosts;
-	order.host_count = 2;
-	order.env = env;
-	order.env_count = 1;
-	order.ports = ports;
-	order.port_count = 1;
-	allocations_start(fixture.allocations, &order);
+	order.hosts = texts_of(hosts, 2);
+	order.n_hosts = 2;
+	order.env = list_of_one(&clusterd__wire__task_variable__descriptor);
+	order.env[0]->name = to_bytes(SLICE("MINE"));
+	order.env[0]->value = to_bytes(SLICE("x y"));
+	order.n_env = 1;
+	set_port(&order, 4711);
+	allocations_start(fixture.allocations, &order, 0);
 	wait_until(has_ended, 1);
 	assert_int_equal(allocations_read_output(fixture.allocations, 1, false, 0, 100000, &out, &offset, &ended, NULL),
 	                 0);
@@ -75,13 +74,16 @@ static void environment_is_the_documented_one(void **state)
 
 #define HASH "0123456789012345678901234567890123456789012345678901234567890123"
 
-static struct allocation_order submitted(uint64_t id)
+static Clusterd__Wire__TaskOrder submitted(uint64_t id)
 {
 	static struct slice argv[2];
 	argv[0] = SLICE("./solve");
 	argv[1] = SLICE("x");
-	struct allocation_order order = order_of(id, argv, 2);
-	order.program = (struct job_program){.path = SLICE("solve"), .hash = SLICE(HASH), .size = 1};
+	Clusterd__Wire__TaskOrder order = order_of(id, argv, 2);
+	order.program = message_of(&clusterd__wire__task_program__descriptor);
+	order.program->path = to_bytes(SLICE("solve"));
+	order.program->hash = to_bytes(SLICE(HASH));
+	order.program->size = 1;
 	return order;
 }
 
@@ -94,7 +96,7 @@ static void task_waits_for_its_program(void **state)
 {
 	char path[100];
 	struct stat status;
-	struct allocation_order order = submitted(1);
+	Clusterd__Wire__TaskOrder order = submitted(1);
 	(void)state;
 	snprintf(path, sizeof path, "%s/program", fixture.top);
 	FILE *file = fopen(path, "w");
@@ -102,11 +104,11 @@ static void task_waits_for_its_program(void **state)
 	fputs("#!/bin/sh\necho solved $1\n", file);
 	fclose(file);
 	assert_int_equal(chmod(path, 0555), 0);
-	allocations_start(fixture.allocations, &order);
+	allocations_start(fixture.allocations, &order, 0);
 	assert_int_equal(fixture.wants, 1);
 	assert_string_equal(fixture.wanted, HASH);
 	wait_until(is_starting, 1);
-	allocations_start(fixture.allocations, &order); /* told again */
+	allocations_start(fixture.allocations, &order, 0); /* told again */
 	allocations_supply(fixture.allocations, SLICE("another"), path, NULL);
 	wait_until(is_starting, 1);
 	allocations_supply(fixture.allocations, SLICE(HASH), path, NULL);
@@ -128,11 +130,11 @@ static void task_that_takes_more_than_it_may_is_ended(void **state)
 	(void)state;
 	for (uint64_t id = 3; id > 0; id--) {
 		const struct slice argv[] = {SLICE("sh"), SLICE("-c"), slice_of(scripts[id - 1])};
-		struct allocation_order order = order_of(id, argv, 3);
+		Clusterd__Wire__TaskOrder order = order_of(id, argv, 3);
 		order.processes = 10;
 		order.disk = 2 << 20;
-		order.stop_grace = 100000;
-		allocations_start(fixture.allocations, &order);
+		order.stop_grace_ms = 100000;
+		allocations_start(fixture.allocations, &order, 0);
 		if (id == 3)
 			wait_until(runs, id);
 	}
@@ -146,9 +148,9 @@ static void task_that_takes_more_than_it_may_is_ended(void **state)
 
 static void program_that_cannot_be_had_is_told(void **state)
 {
-	struct allocation_order order = submitted(1);
+	Clusterd__Wire__TaskOrder order = submitted(1);
 	(void)state;
-	allocations_start(fixture.allocations, &order);
+	allocations_start(fixture.allocations, &order, 0);
 	allocations_supply(fixture.allocations, SLICE(HASH), NULL, "nobody has it");
 	wait_until(has_ended, 1);
 	assert_int_equal(fixture.told[1].code, -1);
@@ -160,37 +162,34 @@ static void program_that_cannot_be_had_is_told(void **state)
 
 static void task_is_stopped_before_its_program_is_here(void **state)
 {
-	struct allocation_order order = submitted(1);
+	Clusterd__Wire__TaskOrder order = submitted(1);
 	(void)state;
-	allocations_start(fixture.allocations, &order);
+	allocations_start(fixture.allocations, &order, 0);
 	allocations_stop(fixture.allocations, 1);
 	wait_until(has_ended, 1);
 	assert_false(fixture.told[1].lost);
 	allocations_supply(fixture.allocations, SLICE(HASH), "/nowhere", NULL); /* too late, and no harm */
 	order = submitted(2);
-	allocations_start(fixture.allocations, &order);
+	allocations_start(fixture.allocations, &order, 0);
 	restart(); /* it was never begun: whoever has ordered it orders it again */
 	order = submitted(2);
-	allocations_start(fixture.allocations, &order);
+	allocations_start(fixture.allocations, &order, 0);
 	assert_int_equal(fixture.wants, 3);
 }
 
 static void files_are_placed_and_missing_ones_are_told(void **state)
 {
 	const struct slice argv[] = {SLICE("./bin/run")};
-	const struct process_file good[] = {{SLICE("bin/run"), SLICE("abc"), 0}};
-	const struct process_file bad[] = {{SLICE("bin/run"), SLICE("none"), 0}};
-	struct allocation_order order = order_of(1, argv, 1);
+	Clusterd__Wire__TaskOrder order = order_of(1, argv, 1);
 	(void)state;
-	order.files = good;
-	order.file_count = 1;
-	allocations_start(fixture.allocations, &order);
+	set_file(&order, "bin/run", "abc");
+	allocations_start(fixture.allocations, &order, 0);
 	wait_until(has_ended, 1);
 	assert_int_equal(fixture.told[1].code, 0);
 	assert_output(1, "from the file\n");
 	order.id = 2;
-	order.files = bad;
-	allocations_start(fixture.allocations, &order);
+	set_file(&order, "bin/run", "none");
+	allocations_start(fixture.allocations, &order, 0);
 	wait_until(has_ended, 2);
 	assert_int_equal(fixture.told[2].code, -1);
 	assert_string_equal(fixture.told[2].text, "nobody has the file none");
@@ -202,9 +201,9 @@ static void files_are_placed_and_missing_ones_are_told(void **state)
 static void command_that_is_not_there_is_told(void **state)
 {
 	const struct slice argv[] = {SLICE("./nothing")};
-	struct allocation_order order = order_of(1, argv, 1);
+	Clusterd__Wire__TaskOrder order = order_of(1, argv, 1);
 	(void)state;
-	allocations_start(fixture.allocations, &order);
+	allocations_start(fixture.allocations, &order, 0);
 	wait_until(has_ended, 1);
 	assert_string_equal(fixture.told[1].text, "could not be executed: ./nothing: No such file or directory");
 	assert_int_equal(fixture.told[1].code, -1);
@@ -234,14 +233,12 @@ static bool is_being_executed(uint64_t id)
 static void task_begins_when_the_machine_has_what_it_takes(void **state)
 {
 	const struct slice argv[] = {SLICE("./run.sh")};
-	const struct process_file file = {SLICE("run.sh"), SLICE("abc"), 0};
 	(void)state;
 	for (uint64_t id = 1; id <= 8; id++) {
-		struct allocation_order order = order_of(id, argv, 1);
-		order.files = &file;
-		order.file_count = 1;
+		Clusterd__Wire__TaskOrder order = order_of(id, argv, 1);
+		set_file(&order, "run.sh", "abc");
 		limit_descriptors((int)id - 1);
-		allocations_start(fixture.allocations, &order);
+		allocations_start(fixture.allocations, &order, 0);
 		run_for(20);
 		unlimit_descriptors();
 		assert_true(!has_ended(id) || fixture.told[id].code == 0);
@@ -260,10 +257,10 @@ static void command_that_somebody_still_writes_is_waited_for(void **state)
 	(void)state;
 	snprintf(path, sizeof path, "%s/program", fixture.top);
 	const struct slice argv[] = {slice_of(path)};
-	struct allocation_order order = order_of(1, argv, 1);
+	Clusterd__Wire__TaskOrder order = order_of(1, argv, 1);
 	int file = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0700);
 	assert_int_equal(write(file, script, sizeof script - 1), sizeof script - 1);
-	allocations_start(fixture.allocations, &order);
+	allocations_start(fixture.allocations, &order, 0);
 	wait_until(is_being_executed, 1);
 	close(file);
 	wait_until(has_ended, 1);
@@ -306,6 +303,68 @@ static void one_that_runs_goes_on_after_a_restart(void **state)
 	assert_true(runs(2));
 }
 
+static void replace_record(uint64_t id, struct slice bytes)
+{
+	char *path = mem_format("%s/%d/order", fixture.directory, (int)id);
+	FILE *file = fopen(path, "w");
+	assert_int_equal(fwrite(bytes.data, 1, bytes.size, file), bytes.size);
+	assert_int_equal(fclose(file), 0);
+	mem_free(path);
+}
+
+static void record_has_no_command_or_environment_and_is_read_only_whole(void **state)
+{
+	char bytes[1000];
+	struct arena arena = {0};
+	char *directory = mem_format("%s/1", fixture.directory);
+	char *path = mem_format("%s/order", directory);
+	(void)state;
+	start_shell(1, "exec sleep 1000 # a signed link");
+	wait_until(runs, 1);
+	FILE *file = fopen(path, "r");
+	size_t size = fread(bytes, 1, sizeof bytes, file);
+	fclose(file);
+	assert_null(memmem(bytes, size, "signed", 6));
+	assert_int_equal(task_record_read(directory, &arena)->order->attempt, 3);
+	for (size_t shorter = 0; shorter < size; shorter++) {
+		replace_record(1, (struct slice){bytes, shorter});
+		assert_null(task_record_read(directory, &arena));
+	}
+	arena_finish(&arena);
+	mem_free(directory);
+	mem_free(path);
+}
+
+static void task_of_release_0_5_keeps_its_volumes_isolation_and_check(void **state)
+{
+	struct isolation_request request;
+	(void)state;
+	start_shell(1, "exec sleep 1000");
+	start_shell(2, "exec sleep 1000");
+	wait_until(runs, 1);
+	wait_until(runs, 2);
+	replace_record(1, SLICE("{\"allocation\":1,\"job\":9,\"name\":\"db\",\"version\":2,\"task\":4,\"attempt\":1,"
+	                        "\"timeout_ms\":0,\"processes\":0,\"disk\":0,\"cpu\":0,\"memory\":0,\"volumes\":1,"
+	                        "\"shared_volumes\":[\"media\"],\"sandbox\":1,\"network\":1,\"allowed_calls\":5,"
+	                        "\"ulimit_7\":{\"soft\":64,\"hard\":-1},\"image_directory\":1,\"start_directory\":\"/srv\","
+	                        "\"image\":\"/images/a\",\"user\":\"www\",\"check\":{\"kind\":0}}\n"));
+	replace_record(2, SLICE("{\"job\":8,\"name\":\"web\",\"task\":0,\"volumes\":1,\"check\":{\"kind\":1,\"port\":0,"
+	                        "\"interval_ms\":50,\"timeout_ms\":5000,\"failures\":1,\"grace_ms\":0,\"path\":\"\","
+	                        "\"exec\":[\"/bin/sh\",\"-c\",\"echo $A >&2; exit 1\"],\"env\":[\"A=old value\"]}}\n"));
+	restart();
+	assert_true(allocations_use_volume(fixture.allocations, SLICE("db"), SLICE("data"), 4));
+	assert_true(allocations_use_volume(fixture.allocations, SLICE("web"), SLICE("data"), 0));
+	assert_true(allocations_use_volume(fixture.allocations, SLICE(SHARED_VOLUME_JOB), SLICE("media"), 0));
+	assert_false(allocations_use_volume(fixture.allocations, SLICE(SHARED_VOLUME_JOB), SLICE("other"), 0));
+	assert_int_equal(allocations_find_isolation(fixture.allocations, 1, &request, NULL), 0);
+	assert_true(request.sandbox && request.network && request.image_directory && slice_is(request.user, "www"));
+	assert_true(slice_is(request.image, "/images/a") && slice_is(request.directory, "/srv"));
+	assert_true(request.ulimits[7].set && request.ulimits[7].soft == 64 && request.ulimits[7].hard == UINT64_MAX);
+	assert_int_equal(request.confinement.allowed_calls, 5);
+	wait_until(has_ended, 2);
+	assert_non_null(strstr(fixture.told[2].text, "old value"));
+}
+
 static bool nothing_is_left(uint64_t id)
 {
 	(void)id;
@@ -340,13 +399,13 @@ static void acknowledged_one_is_not_started_again(void **state)
 static void unknown_ones_are_lost(void **state)
 {
 	const struct slice argv[] = {SLICE("true")};
-	struct allocation_order order = order_of(6, argv, 1);
+	Clusterd__Wire__TaskOrder order = order_of(6, argv, 1);
 	(void)state;
 	allocations_stop(fixture.allocations, 5);
 	wait_until(has_ended, 5);
 	assert_true(fixture.told[5].lost);
 	order.begun = true;
-	allocations_start(fixture.allocations, &order);
+	allocations_start(fixture.allocations, &order, 0);
 	wait_until(has_ended, 6);
 	assert_true(fixture.told[6].lost);
 	assert_int_equal(fixture.told[6].job, 7);
@@ -420,10 +479,10 @@ static void new_one_waits_for_those_that_the_group_does_not_know(void **state)
 static void one_that_takes_too_long_is_ended(void **state)
 {
 	const struct slice argv[] = {SLICE("sleep"), SLICE("1000")};
-	struct allocation_order order = order_of(1, argv, 2);
+	Clusterd__Wire__TaskOrder order = order_of(1, argv, 2);
 	(void)state;
-	order.timeout = 300;
-	allocations_start(fixture.allocations, &order);
+	order.timeout_ms = 300;
+	allocations_start(fixture.allocations, &order, 0);
 	wait_until(has_ended, 1);
 	assert_string_equal(fixture.told[1].text, "timeout: it ran for longer than 300 ms");
 	restart();
@@ -434,10 +493,10 @@ static void one_that_takes_too_long_is_ended(void **state)
 static void clock_that_is_set_ends_no_task_and_removes_no_output(void **state)
 {
 	const struct slice argv[] = {SLICE("sleep"), SLICE("1000")};
-	struct allocation_order order = order_of(1, argv, 2);
+	Clusterd__Wire__TaskOrder order = order_of(1, argv, 2);
 	(void)state;
-	order.timeout = 3600000;
-	allocations_start(fixture.allocations, &order);
+	order.timeout_ms = 3600000;
+	allocations_start(fixture.allocations, &order, 0);
 	start_shell(2, "echo x");
 	wait_until(runs, 1);
 	wait_until(has_ended, 2);
@@ -457,12 +516,12 @@ static void one_that_takes_too_long_has_failed_also_when_it_exits_well(void **st
 {
 	/* It ends by itself once its time is over, which this file says. */
 	const struct slice argv[] = {SLICE("sh"), SLICE("-c"), SLICE("until [ -e ../reason ]; do sleep 0.01; done")};
-	struct allocation_order order = order_of(1, argv, 3);
+	Clusterd__Wire__TaskOrder order = order_of(1, argv, 3);
 	(void)state;
 	order.stop_signal = SIGURG; /* which is ignored */
-	order.timeout = 300;
+	order.timeout_ms = 300;
 	order.output = TASK_OUTPUT_UNIT;
-	allocations_start(fixture.allocations, &order);
+	allocations_start(fixture.allocations, &order, 0);
 	for (int i = 0; i < 2; i++) {
 		wait_until(has_ended, 1);
 		assert_int_equal(fixture.told[1].signal, 0);
@@ -512,10 +571,10 @@ static void output_is_read_by_its_offset_over_all_files(void **state)
 static void start_returning_shell(uint64_t id, const char *script)
 {
 	const struct slice argv[] = {SLICE("sh"), SLICE("-c"), slice_of(script)};
-	struct allocation_order order = order_of(id, argv, 3);
+	Clusterd__Wire__TaskOrder order = order_of(id, argv, 3);
 	order.output = TASK_OUTPUT_TEXT;
 	order.output_max = 100000;
-	allocations_start(fixture.allocations, &order);
+	allocations_start(fixture.allocations, &order, 0);
 }
 
 static void output_is_a_result_only_when_all_of_it_is_there(void **state)
@@ -595,6 +654,8 @@ int main(int argc, char **argv)
 		FACT(command_that_somebody_still_writes_is_waited_for),
 		FACT(that_it_was_told_to_end_is_known_after_a_restart),
 		FACT(one_that_runs_goes_on_after_a_restart),
+		FACT(record_has_no_command_or_environment_and_is_read_only_whole),
+		FACT(task_of_release_0_5_keeps_its_volumes_isolation_and_check),
 		FACT(one_whose_directory_was_removed_is_ended_by_the_next_start),
 		FACT(acknowledged_one_is_not_started_again),
 		FACT(unknown_ones_are_lost),

@@ -31,17 +31,19 @@ static int listen_somewhere(uint16_t *ret_port)
 
 static struct job_port port;
 
-static struct allocation_order checked_order(uint64_t id, enum job_check_kind kind)
+static Clusterd__Wire__TaskOrder checked_order(uint64_t id, enum job_check_kind kind)
 {
 	static struct slice argv[2];
 	argv[0] = SLICE("sleep");
 	argv[1] = SLICE("1000");
-	struct allocation_order order = order_of(id, argv, 2);
-	port.name = SLICE("http");
-	order.ports = &port;
-	order.port_count = 1;
-	order.check = (struct job_check){
-		.kind = kind, .path = SLICE("/up"), .interval = 50, .timeout = 5000, .failures = 2};
+	Clusterd__Wire__TaskOrder order = order_of(id, argv, 2);
+	set_port(&order, port.number);
+	order.check = message_of(&clusterd__wire__task_check__descriptor);
+	order.check->kind = kind;
+	order.check->path = to_bytes(SLICE("/up"));
+	order.check->interval_ms = 50;
+	order.check->timeout_ms = 5000;
+	order.check->failures = 2;
 	return order;
 }
 
@@ -50,8 +52,8 @@ static void port_that_is_open_is_well_and_a_closed_one_ends_it(void **state)
 	char expected[120];
 	(void)state;
 	int listener = listen_somewhere(&port.number);
-	struct allocation_order order = checked_order(1, JOB_CHECK_TCP);
-	allocations_start(fixture.allocations, &order);
+	Clusterd__Wire__TaskOrder order = checked_order(1, JOB_CHECK_TCP);
+	allocations_start(fixture.allocations, &order, 0);
 	wait_until(is_healthy, 1);
 	restart();
 	wait_until(is_healthy, 1);
@@ -77,8 +79,8 @@ static void service_on_the_nodes_address_or_on_ipv6_loopback_is_healthy(void **s
 		assert_int_equal(listen(listener, 1000), 0);
 		assert_int_equal(getsockname(listener, &address.any, &address.size), 0);
 		port.number = address_port(&address);
-		struct allocation_order order = checked_order(id, JOB_CHECK_TCP);
-		allocations_start(fixture.allocations, &order);
+		Clusterd__Wire__TaskOrder order = checked_order(id, JOB_CHECK_TCP);
+		allocations_start(fixture.allocations, &order, 0);
 		wait_until(is_healthy, id);
 		close(listener);
 		wait_until(has_ended, id);
@@ -133,9 +135,9 @@ static void status_of_http_says_how_it_is(void **state)
 	struct loop_watch *watch = loop_watch_create(fixture.loop, answering, on_asking, NULL);
 	loop_watch_set(watch, true, false);
 	answer = "HTTP/1.1 204 No Content\r\n\r\n";
-	struct allocation_order order = checked_order(1, JOB_CHECK_HTTP);
-	order.check.failures = 3;
-	allocations_start(fixture.allocations, &order);
+	Clusterd__Wire__TaskOrder order = checked_order(1, JOB_CHECK_HTTP);
+	order.check->failures = 3;
+	allocations_start(fixture.allocations, &order, 0);
 	wait_until(is_healthy, 1);
 	answer = "HTTP/1.1 503 Service Unavailable\r\n\r\n";
 	wait_until(is_unhealthy, 1);
@@ -169,9 +171,9 @@ static void failing_check_reports_each_new_cause(void **state)
 	answering = listen_somewhere(&port.number);
 	struct loop_watch *watch = loop_watch_create(fixture.loop, answering, on_asking, NULL);
 	loop_watch_set(watch, true, false);
-	struct allocation_order order = checked_order(1, JOB_CHECK_HTTP);
-	order.check.no_restart = true;
-	allocations_start(fixture.allocations, &order);
+	Clusterd__Wire__TaskOrder order = checked_order(1, JOB_CHECK_HTTP);
+	order.check->no_restart = true;
+	allocations_start(fixture.allocations, &order, 0);
 	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
 		answer = cases[i][0];
 		awaited_cause = cases[i][1];
@@ -187,17 +189,15 @@ static void failing_check_reports_each_new_cause(void **state)
 
 static void command_says_how_it_is_with_the_environment_of_the_task(void **state)
 {
-	struct command_word words[] = {
-		{SLICE("sh"), -1, NULL},
-		{SLICE("-c"), -1, NULL},
-		{SLICE("[ $CLUSTERD_PORT_HTTP = 4711 ] && [ ! -e bad ] || { echo broken >&2; exit 1; }"), -1, NULL}};
+	const struct slice words[] = {SLICE("sh"), SLICE("-c"),
+	                              SLICE("[ $CLUSTERD_PORT_HTTP = 4711 ] && [ ! -e bad ] || { echo broken >&2; exit 1; }")};
 	char path[120];
 	(void)state;
 	port.number = 4711;
-	struct allocation_order order = checked_order(1, JOB_CHECK_EXEC);
-	order.check.exec = words;
-	order.check.exec_count = 3;
-	allocations_start(fixture.allocations, &order);
+	Clusterd__Wire__TaskOrder order = checked_order(1, JOB_CHECK_EXEC);
+	order.check->exec = texts_of(words, 3);
+	order.check->n_exec = 3;
+	allocations_start(fixture.allocations, &order, 0);
 	wait_until(is_healthy, 1);
 	restart();
 	wait_until(is_healthy, 1);
@@ -209,19 +209,19 @@ static void command_says_how_it_is_with_the_environment_of_the_task(void **state
 
 static void task_is_as_well_as_before_while_the_node_cannot_look(void **state)
 {
-	struct command_word words[] = {{SLICE("true"), -1, NULL}};
+	const struct slice words[] = {SLICE("true")};
 	(void)state;
 	int listener = listen_somewhere(&port.number);
-	struct allocation_order order = checked_order(1, JOB_CHECK_TCP);
-	allocations_start(fixture.allocations, &order);
+	Clusterd__Wire__TaskOrder order = checked_order(1, JOB_CHECK_TCP);
+	allocations_start(fixture.allocations, &order, 0);
 	order = checked_order(2, JOB_CHECK_EXEC);
-	order.check.exec = words;
-	order.check.exec_count = 1;
-	allocations_start(fixture.allocations, &order);
+	order.check->exec = texts_of(words, 1);
+	order.check->n_exec = 1;
+	allocations_start(fixture.allocations, &order, 0);
 	wait_until(is_healthy, 1);
 	wait_until(is_healthy, 2);
 	limit_descriptors(0);
-	run_for(10 * order.check.interval);
+	run_for(10 * (msec)order.check->interval_ms);
 	unlimit_descriptors();
 	assert_true(is_healthy(1));
 	assert_true(is_healthy(2));

@@ -37,9 +37,9 @@ static _Noreturn void use_memory(bool shared)
 static void start_memory_user(uint64_t id, const char *mode, uint64_t limit)
 {
 	const struct slice argv[] = {slice_of(self), slice_of(mode)};
-	struct allocation_order order = order_of(id, argv, 2);
+	Clusterd__Wire__TaskOrder order = order_of(id, argv, 2);
 	order.memory = limit;
-	allocations_start(fixture.allocations, &order);
+	allocations_start(fixture.allocations, &order, 0);
 }
 
 static void memory_limit_counts_what_all_processes_use_together(void **state)
@@ -60,11 +60,11 @@ static void memory_limit_survives_a_restart_of_the_daemon(void **state)
 	(void)state;
 	const struct slice argv[] = {SLICE("sh"), SLICE("-c"),
 	                             SLICE("trap 'exec \"$0\" own' USR1; echo; sleep 1000 & wait"), slice_of(self)};
-	struct allocation_order order = order_of(1, argv, 4);
+	Clusterd__Wire__TaskOrder order = order_of(1, argv, 4);
 	char path[200];
 	int pid;
 	order.memory = 128 * MIB;
-	allocations_start(fixture.allocations, &order);
+	allocations_start(fixture.allocations, &order, 0);
 	wait_until(has_printed, 1);
 	restart();
 	wait_until(runs, 1);
@@ -77,12 +77,10 @@ static void memory_limit_survives_a_restart_of_the_daemon(void **state)
 static void start_with_port(uint64_t id, uint16_t number, bool assigned)
 {
 	const struct slice argv[] = {SLICE("true")};
-	const struct job_port port = {SLICE("http"), number};
-	struct allocation_order order = order_of(id, argv, 1);
-	order.ports = &port;
-	order.port_count = 1;
+	Clusterd__Wire__TaskOrder order = order_of(id, argv, 1);
+	set_port(&order, number);
 	order.assigned_ports = assigned;
-	allocations_start(fixture.allocations, &order);
+	allocations_start(fixture.allocations, &order, 0);
 	wait_until(has_ended, id);
 }
 
@@ -110,9 +108,8 @@ static void start_fenced(uint64_t id, msec deadline)
 {
 	const struct slice argv[] = {SLICE("sh"), SLICE("-c"),
 	                             SLICE("trap '' TERM; setsid sleep 1000 & echo up; sleep 1000")};
-	struct allocation_order order = order_of(id, argv, 3);
-	order.deadline = deadline;
-	allocations_start(fixture.allocations, &order);
+	Clusterd__Wire__TaskOrder order = order_of(id, argv, 3);
+	allocations_start(fixture.allocations, &order, deadline);
 }
 
 static void assert_fenced(uint64_t id)

@@ -207,20 +207,62 @@ static inline bool has_printed(uint64_t id)
 	return printed;
 }
 
-static inline struct allocation_order order_of(uint64_t id, const struct slice *argv, uint32_t argc)
+/* For the parts of orders. */
+static struct arena order_parts;
+
+static inline ProtobufCBinaryData *texts_of(const struct slice *texts, size_t count)
 {
-	return (struct allocation_order){
+	ProtobufCBinaryData *list = arena_alloc(&order_parts, count * sizeof *list);
+	for (size_t i = 0; i < count; i++)
+		list[i] = to_bytes(texts[i]);
+	return list;
+}
+
+static inline void *message_of(const ProtobufCMessageDescriptor *type)
+{
+	void *message = arena_alloc(&order_parts, type->sizeof_message);
+	protobuf_c_message_init(type, message);
+	return message;
+}
+
+static inline void *list_of_one(const ProtobufCMessageDescriptor *type)
+{
+	void **list = arena_alloc(&order_parts, sizeof *list);
+	*list = message_of(type);
+	return list;
+}
+
+static inline void set_port(Clusterd__Wire__TaskOrder *order, uint16_t number)
+{
+	order->n_ports = 1;
+	order->ports = list_of_one(&clusterd__wire__task_port__descriptor);
+	order->ports[0]->name = to_bytes(SLICE("http"));
+	order->ports[0]->number = number;
+}
+
+static inline void set_file(Clusterd__Wire__TaskOrder *order, const char *path, const char *hash)
+{
+	order->n_files = 1;
+	order->files = list_of_one(&clusterd__wire__task_file__descriptor);
+	order->files[0]->path = to_bytes(slice_of(path));
+	order->files[0]->hash = to_bytes(slice_of(hash));
+}
+
+static inline Clusterd__Wire__TaskOrder order_of(uint64_t id, const struct slice *argv, uint32_t argc)
+{
+	return (Clusterd__Wire__TaskOrder){
+		.base = PROTOBUF_C_MESSAGE_INIT(&clusterd__wire__task_order__descriptor),
 		.id = id,
 		.job = 7,
-		.job_name = SLICE("Print"),
+		.job_name = to_bytes(SLICE("Print")),
 		.version = 2,
 		.task = 1,
 		.count = 4,
 		.attempt = 3,
-		.argv = argv,
-		.argv_count = argc,
+		.argv = texts_of(argv, argc),
+		.n_argv = argc,
 		.stop_signal = SIGTERM,
-		.stop_grace = 10000,
+		.stop_grace_ms = 10000,
 		.workers = 5,
 	};
 }
@@ -228,8 +270,8 @@ static inline struct allocation_order order_of(uint64_t id, const struct slice *
 static inline void start_shell(uint64_t id, const char *script)
 {
 	const struct slice argv[] = {SLICE("sh"), SLICE("-c"), slice_of(script)};
-	struct allocation_order order = order_of(id, argv, 3);
-	allocations_start(fixture.allocations, &order);
+	Clusterd__Wire__TaskOrder order = order_of(id, argv, 3);
+	allocations_start(fixture.allocations, &order, 0);
 }
 
 static inline void assert_output(uint64_t id, const char *expected)

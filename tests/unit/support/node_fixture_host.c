@@ -295,10 +295,11 @@ static struct given_task *task_given(struct node_fixture *fixture, uint64_t allo
 	return NULL;
 }
 
-static void host_task_start(void *context, const struct allocation_order *order)
+static void host_task_start(void *context, const Clusterd__Wire__TaskOrder *order, msec deadline)
 {
 	struct node_fixture *fixture = context;
 	struct given_task *task = task_given(fixture, order->id);
+	(void)deadline;
 	if (fixture->cpu == 0)
 		node_fixture_fail("a task that nobody asked for");
 	if (task == NULL) {
