@@ -2,7 +2,12 @@
 
 #include "base/memory.h"
 #include "catalog/file/guard.h"
+#include "catalog/tables/access.h"
+#include "catalog/tables/jobs/builds.h"
+#include "catalog/tables/jobs/job_rollouts.h"
+#include "catalog/tables/jobs/job_schedules.h"
 #include "catalog/tables/pending.h"
+#include "catalog/tables/secrets.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -151,7 +156,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_SECRET_PUT] = "INSERT INTO secret (name, version, created_ms, updated_ms, envelope) VALUES (?1, 1, ?2, ?2, ?3)"
 				 " ON CONFLICT (name) DO UPDATE SET version = version + 1, updated_ms = ?2, envelope = ?3",
 	[STATEMENT_SECRET_DELETE] = "DELETE FROM secret WHERE name = ?1",
-	[STATEMENT_SECRETS] = "SELECT name, version, created_ms, updated_ms, envelope FROM secret ORDER BY name",
+	[STATEMENT_SECRETS] = "SELECT " ROW_NAMES(SECRET_COLUMNS) " FROM secret ORDER BY name",
 	[STATEMENT_SECRET_ENVELOPE_NEXT] = "SELECT name, envelope FROM secret WHERE name > ?1 AND substr(envelope, 2, 8) <> ?2"
 					  " ORDER BY name LIMIT 1",
 	[STATEMENT_SECRET_ENVELOPE_SET] = "UPDATE secret SET envelope = ?3 WHERE name = ?1 AND substr(envelope, 1, length(?2)) = ?2",
@@ -167,15 +172,13 @@ static const char *const texts[STATEMENT_COUNT] = {
 					 " VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
 	[STATEMENT_IDEMPOTENCY_EXPIRE] = "DELETE FROM idempotency_key WHERE id <= (SELECT min(id) + 1 FROM idempotency_key)"
 					 " AND (created_ms < ?1 OR id <= (SELECT max(id) FROM idempotency_key) - ?2)",
-	[STATEMENT_TOKENS] = "SELECT name, role, created_ms, expires_ms, identity, envelope, workflows, keys FROM token"
-			     " ORDER BY name",
-	[STATEMENT_TOKEN_INSERT] = "INSERT INTO token (name, role, created_ms, expires_ms, identity, envelope, workflows, keys)"
-				   " VALUES (?1, ?2, ?3, ?4, ?5, ?6, nullif(?7, ''), nullif(?8, ''))",
+	[STATEMENT_TOKENS] = "SELECT " ROW_NAMES(TOKEN_COLUMNS) " FROM token ORDER BY name",
+	[STATEMENT_TOKEN_INSERT] = "INSERT INTO token" ROW_INSERT(TOKEN_COLUMNS),
 	[STATEMENT_TOKEN_DELETE] = "DELETE FROM token WHERE name = ?1",
 	[STATEMENT_TOKENS_EXPIRE] = "DELETE FROM token WHERE expires_ms <= ?1",
 	ACCESS_STATEMENTS(CODE_STATEMENT_TEXT)
 	CHUNK_STATEMENTS(CODE_STATEMENT_TEXT)
-	[STATEMENT_AUDIT_INSERT] = "INSERT INTO audit (time_ms, token, action, object) VALUES (?1, ?2, ?3, ?4)",
+	[STATEMENT_AUDIT_INSERT] = "INSERT INTO audit" ROW_INSERT(AUDIT_COLUMNS),
 	[STATEMENT_AUDIT_HAS_EXPIRED] = "SELECT 1 FROM audit WHERE id = (SELECT min(id) FROM audit)"
 					" AND (time_ms < ?1 OR id <= (SELECT max(id) FROM audit) - ?2)",
 	[STATEMENT_AUDIT_EXPIRE] = "DELETE FROM audit WHERE id < (SELECT min(id) + 1000 FROM audit)"
@@ -240,13 +243,13 @@ static const char *const texts[STATEMENT_COUNT] = {
 			       " VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
 	[STATEMENT_TASK_DELETE] = "DELETE FROM job_task WHERE job = ?1 AND task = ?2",
 	[STATEMENT_TASKS_DELETE] = "DELETE FROM job_task WHERE job = ?1 AND task >= ?2",
-	[STATEMENT_ROLLOUT_PUT] = "INSERT OR REPLACE INTO rollout VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)",
+	[STATEMENT_ROLLOUT_PUT] = "INSERT OR REPLACE INTO rollout" ROW_INSERT(ROLLOUT_COLUMNS),
 	JOB_STATEMENTS(JOB_STATEMENT_TEXT)
 	SERVICE_STATEMENTS(JOB_STATEMENT_TEXT)
 	NETWORK_STATEMENTS(JOB_STATEMENT_TEXT)
 	[STATEMENT_ROLLOUT_DELETE] = "DELETE FROM rollout WHERE job = ?1",
-	[STATEMENT_ROLLOUTS] = "SELECT * FROM rollout ORDER BY job",
-	[STATEMENT_JOB_PORT_PUT] = "INSERT OR REPLACE INTO job_port VALUES (?1, ?2, ?3, ?4, ?5)",
+	[STATEMENT_ROLLOUTS] = "SELECT " ROW_NAMES(ROLLOUT_COLUMNS) " FROM rollout ORDER BY job",
+	[STATEMENT_JOB_PORT_PUT] = "INSERT OR REPLACE INTO job_port" ROW_INSERT(JOB_PORT_COLUMNS),
 	[STATEMENT_JOB_PORTS_DELETE] = "DELETE FROM job_port WHERE job = ?1",
 	[STATEMENT_TASKS] = "SELECT job, task, attempts, failures, window_ms, due_ms FROM job_task ORDER BY job, task",
 	[STATEMENT_TOPIC_PUT] = "INSERT INTO topic (id, name, kind, schema, partitions, version, created_ms)"

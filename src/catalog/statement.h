@@ -4,6 +4,7 @@
 
 #include "base/buffer.h"
 #include "catalog/catalog.h"
+#include "catalog/columns.h"
 #include "catalog/tables/access_statements.h"
 #include "catalog/tables/backups.h"
 #include "catalog/tables/chunk_statements.h"
@@ -273,6 +274,16 @@ int statement_run(struct catalog *catalog, sqlite3_stmt *statement);
 /* 1: a row, 0: no more, or an ERR_. */
 int statement_row(struct catalog *catalog, sqlite3_stmt *statement);
 void statement_end(sqlite3_stmt *statement);
+/* These take the values of the statement's parameters, as in `sql_name(job), sql_number(task)`. STATEMENT_BIND is followed by
+ * statement_row and statement_end, unless it fails. STATEMENT_HAS_ROW returns 1, 0 or an ERR_. */
+#define SQL_VALUES(...) (const struct sql_value[]){__VA_ARGS__}, sizeof((const struct sql_value[]){__VA_ARGS__}) / sizeof(struct sql_value)
+#define STATEMENT_BIND(catalog, id, ret_statement, ...) statement_bind(catalog, id, SQL_VALUES(__VA_ARGS__), ret_statement)
+#define STATEMENT_RUN(catalog, id, ...) statement_run_with(catalog, id, SQL_VALUES(__VA_ARGS__))
+#define STATEMENT_HAS_ROW(catalog, id, ...) statement_has_row(catalog, id, SQL_VALUES(__VA_ARGS__))
+int statement_bind(struct catalog *catalog, enum statement_id id, const struct sql_value *values, size_t count,
+                   sqlite3_stmt **ret_statement);
+int statement_run_with(struct catalog *catalog, enum statement_id id, const struct sql_value *values, size_t count);
+int statement_has_row(struct catalog *catalog, enum statement_id id, const struct sql_value *values, size_t count);
 /* The id of the row with this key. ERR_NOT_FOUND; ERR_CONFLICT: it has another name. */
 int statement_by_key(struct catalog *catalog, enum statement_id id, struct slice key, struct slice name, uint64_t *ret_id);
 

@@ -3,16 +3,20 @@
 #define CLUSTERD_CATALOG_ACCESS_H
 
 #include "catalog/catalog.h"
+#include "catalog/columns.h"
 
-struct catalog_token {
-	struct slice name;
-	struct slice role;
-	msec created_ms;
-	msec expires_ms; /* 0: never */
-	struct slice identity;
-	struct slice envelope;
-	struct slice workflows, keys; /* its scope; empty: none */
-};
+/* clang-format off */
+#define TOKEN_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, name, name) \
+	NEXT(struct slice, role, name) \
+	NEXT(msec, created_ms, number) \
+	NEXT(msec, expires_ms, optional) \
+	NEXT(struct slice, identity, bytes) \
+	NEXT(struct slice, envelope, bytes) \
+	NEXT(struct slice, workflows, filled) /* this and `keys` are its scope */ \
+	NEXT(struct slice, keys, filled)
+struct catalog_token { ROW_MEMBERS(TOKEN_COLUMNS) };
+/* clang-format on */
 
 /* Calls `each` in the order of the names. The row is valid during the call. */
 int catalog_tokens(struct catalog *catalog, void (*each)(void *context, const struct catalog_token *row),
@@ -23,12 +27,14 @@ int catalog_tokens_delete_expired(struct catalog *catalog, msec now);
 /* Returns 1 if the lease exists and its owner starts with `prefix`, which is how a token's own leases are marked. */
 int catalog_lease_is_of(struct catalog *catalog, uint64_t lease, struct slice prefix);
 
-struct catalog_audit {
-	msec time_ms;
-	struct slice token;
-	struct slice action;
-	struct slice object;
-};
+/* clang-format off */
+#define AUDIT_COLUMNS(FIRST, NEXT) \
+	FIRST(msec, time_ms, number) \
+	NEXT(struct slice, token, name) \
+	NEXT(struct slice, action, name) \
+	NEXT(struct slice, object, name)
+struct catalog_audit { ROW_MEMBERS(AUDIT_COLUMNS) };
+/* clang-format on */
 
 int catalog_audit_insert(struct catalog *catalog, const struct catalog_audit *row);
 /* A row has expired if it is older than `before`, or not among the newest `kept`. The first returns 1 if there is one.

@@ -6,10 +6,9 @@
 int catalog_backup_volumes(struct catalog *catalog, struct buffer *out)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_BACKUP_VOLUMES, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_BACKUP_VOLUMES, &statement, sql_name(SLICE("")));
 	if (result != 0)
 		return result;
-	bind_name(statement, 1, SLICE(""));
 	while ((result = statement_row(catalog, statement)) == 1)
 		buffer_append_slice(out, column_text(statement, 0));
 	statement_end(statement);

@@ -6,33 +6,20 @@
 
 int catalog_instance_pause(struct catalog *catalog, uint64_t instance, bool paused)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_INSTANCE_PAUSE, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, instance);
-	bind_number(statement, 2, paused);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_INSTANCE_PAUSE, sql_number(instance), sql_number(paused));
 }
 
 int catalog_instance_set_key(struct catalog *catalog, uint64_t id, struct slice key)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_INSTANCE_SET_KEY, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, id);
-	bind_name(statement, 2, key);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_INSTANCE_SET_KEY, sql_number(id), sql_name(key));
 }
 
 int catalog_last_event_detail(struct catalog *catalog, uint64_t id, struct slice kind, struct buffer *out)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_LAST_EVENT, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_LAST_EVENT, &statement, sql_number(id));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, id);
 	result = statement_row(catalog, statement);
 	if (result == 1 && slice_equal(column_text(statement, 0), kind))
 		buffer_append_slice(out, column_text(statement, 1));
@@ -42,33 +29,21 @@ int catalog_last_event_detail(struct catalog *catalog, uint64_t id, struct slice
 
 int catalog_queue_join(struct catalog *catalog, struct slice queue, uint64_t instance, uint64_t position)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_QUEUE_JOIN, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, instance);
-	bind_name(statement, 2, queue);
-	bind_number(statement, 3, position);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_QUEUE_JOIN, sql_number(instance), sql_name(queue),
+	                     sql_number(position));
 }
 
 int catalog_queue_leave(struct catalog *catalog, uint64_t instance)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_QUEUE_LEAVE, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, instance);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_QUEUE_LEAVE, sql_number(instance));
 }
 
 int catalog_queue_first(struct catalog *catalog, struct slice queue, uint64_t *ret_instance)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_QUEUE_FIRST, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_QUEUE_FIRST, &statement, sql_name(queue));
 	if (result != 0)
 		return result;
-	bind_name(statement, 1, queue);
 	result = statement_row(catalog, statement);
 	if (result >= 0)
 		*ret_instance = result == 1 ? column_number(statement, 0) : 0;
@@ -84,10 +59,9 @@ int catalog_job_version(struct catalog *catalog, struct slice key, struct slice 
 int catalog_job_args(struct catalog *catalog, uint64_t job, struct buffer *out)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_JOB_ARGS, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_JOB_ARGS, &statement, sql_number(job));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, job);
 	result = statement_row(catalog, statement);
 	if (result == 1)
 		buffer_append_slice(out, column_text(statement, 0));

@@ -33,10 +33,9 @@ int catalog_file_owner_put(struct catalog *catalog, struct slice hash, struct sl
 int catalog_file_upload_put(struct catalog *catalog, struct slice hash, struct slice owner, msec now, msec expired)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_FILE_UPLOADS_EXPIRE, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_FILE_UPLOADS_EXPIRE, &statement, sql_number(expired));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, (uint64_t)expired);
 	result = statement_run(catalog, statement);
 	return result != 0 ? result : put(catalog, STATEMENT_FILE_UPLOAD_PUT, hash, owner, (uint64_t)now);
 }

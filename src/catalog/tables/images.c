@@ -5,25 +5,13 @@
 
 int catalog_image_put(struct catalog *catalog, const struct catalog_image *row)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_IMAGE_PUT, &statement);
-	if (result != 0)
-		return result;
-	bind_name(statement, 1, row->name);
-	bind_name(statement, 2, row->manifests);
-	bind_name(statement, 3, row->description);
-	bind_number(statement, 4, (uint64_t)row->stored_ms);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_IMAGE_PUT, sql_name(row->name), sql_name(row->manifests),
+	                     sql_name(row->description), sql_number(row->stored_ms));
 }
 
 int catalog_image_delete(struct catalog *catalog, struct slice name)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_IMAGE_DELETE, &statement);
-	if (result != 0)
-		return result;
-	bind_name(statement, 1, name);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_IMAGE_DELETE, sql_name(name));
 }
 
 int catalog_images(struct catalog *catalog, void (*each)(void *context, const struct catalog_image *row), void *context)

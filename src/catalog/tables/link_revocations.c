@@ -6,10 +6,9 @@
 static int ask(struct catalog *catalog, enum statement_id id, struct slice target, int64_t *ret_number)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, id, &statement);
+	int result = STATEMENT_BIND(catalog, id, &statement, sql_name(target));
 	if (result != 0)
 		return result;
-	bind_name(statement, 1, target);
 	result = statement_row(catalog, statement);
 	*ret_number = result == 1 ? (int64_t)column_number(statement, 0) : 0;
 	statement_end(statement);
@@ -18,13 +17,7 @@ static int ask(struct catalog *catalog, enum statement_id id, struct slice targe
 
 static int change(struct catalog *catalog, enum statement_id id, struct slice target, msec time)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, id, &statement);
-	if (result != 0)
-		return result;
-	bind_name(statement, 1, target);
-	bind_number(statement, 2, (uint64_t)time);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, id, sql_name(target), sql_number(time));
 }
 
 int catalog_revocation_read(struct catalog *catalog, struct slice target, msec *ret_time)

@@ -30,12 +30,10 @@ int catalog_problem_change(struct catalog *catalog, const struct problem_row *ro
 int catalog_problem_acknowledge(struct catalog *catalog, struct slice kind, struct slice subject, msec until)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_PROBLEM_ACKNOWLEDGE, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_PROBLEM_ACKNOWLEDGE, &statement, sql_name(kind),
+	                            sql_name(subject), sql_optional(until));
 	if (result != 0)
 		return result;
-	bind_name(statement, 1, kind);
-	bind_name(statement, 2, subject);
-	bind_time(statement, 3, until);
 	result = statement_run(catalog, statement);
 	return result != 0 ? result : sqlite3_changes(catalog->database) > 0;
 }
@@ -143,12 +141,7 @@ int catalog_blocked_projects(struct catalog *catalog, catalog_failures_visitor *
 
 int catalog_failed_service_stop(struct catalog *catalog, uint64_t job)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_FAILED_SERVICE_STOP, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, job);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_FAILED_SERVICE_STOP, sql_number(job));
 }
 
 int catalog_failed_last_in_queue(struct catalog *catalog, struct slice queue, catalog_failures_visitor *each,
@@ -161,11 +154,9 @@ int catalog_crashes(struct catalog *catalog, uint64_t job, msec since, msec ret_
                     struct buffer *last)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_CRASHES, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_CRASHES, &statement, sql_number(job), sql_number(since));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, job);
-	bind_number(statement, 2, (uint64_t)since);
 	for (size_t i = 0; i < CRASHES_COUNTED && (result = statement_row(catalog, statement)) == 1; i++) {
 		ret_times[i] = (msec)column_number(statement, 0);
 		if (i == 0)
@@ -189,11 +180,9 @@ int catalog_backup_stops(struct catalog *catalog, uint64_t job, struct slice dur
                          void (*each)(void *context, uint32_t task), void *context)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_BACKUP_STOPS, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_BACKUP_STOPS, &statement, sql_number(job), sql_name(during));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, job);
-	bind_name(statement, 2, during);
 	while ((result = statement_row(catalog, statement)) == 1)
 		each(context, (uint32_t)column_number(statement, 0));
 	statement_end(statement);
@@ -203,12 +192,10 @@ int catalog_backup_stops(struct catalog *catalog, uint64_t job, struct slice dur
 int catalog_task_stopped_with(struct catalog *catalog, uint64_t job, uint32_t task, uint32_t exit_code)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_TASK_STOPPED_WITH, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_TASK_STOPPED_WITH, &statement, sql_number(job), sql_number(task),
+	                            sql_number(exit_code));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, job);
-	bind_number(statement, 2, task);
-	bind_number(statement, 3, exit_code);
 	if ((result = statement_row(catalog, statement)) == 1)
 		result = column_number(statement, 0) != 0;
 	statement_end(statement);

@@ -76,11 +76,9 @@ int catalog_queue_front(struct catalog *catalog, struct slice queue, uint32_t co
 {
 	sqlite3_stmt *statement;
 	int found = 0;
-	int result = statement_get(catalog, STATEMENT_QUEUE_FRONT, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_QUEUE_FRONT, &statement, sql_name(queue), sql_number(count));
 	if (result != 0)
 		return result;
-	bind_name(statement, 1, queue);
-	bind_number(statement, 2, count);
 	while ((result = statement_row(catalog, statement)) == 1)
 		ret_instances[found++] = column_number(statement, 0);
 	statement_end(statement);
@@ -90,10 +88,9 @@ int catalog_queue_front(struct catalog *catalog, struct slice queue, uint32_t co
 int catalog_queue_from(struct catalog *catalog, struct slice from, struct buffer *out)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_QUEUE_FROM, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_QUEUE_FROM, &statement, sql_name(from));
 	if (result != 0)
 		return result;
-	bind_name(statement, 1, from);
 	result = statement_row(catalog, statement);
 	if (result == 1)
 		buffer_append_slice(out, column_text(statement, 0));

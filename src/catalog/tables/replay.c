@@ -5,17 +5,9 @@
 
 int catalog_saved_state_put(struct catalog *catalog, const struct catalog_saved_state *saved)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_CHECKPOINT_PUT, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, saved->instance);
-	bind_number(statement, 2, saved->step);
-	bind_number(statement, 3, saved->last_ref);
-	bind_text(statement, 4, saved->open_refs);
-	bind_number(statement, 5, saved->seq);
-	bind_bytes(statement, 6, saved->state);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_CHECKPOINT_PUT, sql_number(saved->instance), sql_number(saved->step),
+	                     sql_number(saved->last_ref), sql_text(saved->open_refs), sql_number(saved->seq),
+	                     sql_bytes(saved->state));
 }
 
 /* Prepares a statement whose parameters are all numbers. */
@@ -109,12 +101,10 @@ int catalog_signals_exceed(struct catalog *catalog, uint64_t instance, struct sl
 	sqlite3_stmt *statement;
 	uint64_t rows = 0;
 	uint64_t total = 0;
-	int result = statement_get(catalog, STATEMENT_SIGNAL_SIZES, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_SIGNAL_SIZES, &statement, sql_number(instance), sql_name(name),
+	                            sql_name(key));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, instance);
-	bind_name(statement, 2, name);
-	bind_name(statement, 3, key);
 	while (rows <= count && total <= bytes && (result = statement_row(catalog, statement)) == 1) {
 		rows++;
 		total += column_number(statement, 0);
@@ -127,12 +117,10 @@ int catalog_signal_peek(struct catalog *catalog, uint64_t instance, struct slice
                         uint64_t *ret_seq)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_SIGNAL_FIRST, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_SIGNAL_FIRST, &statement, sql_number(instance), sql_name(name),
+	                            sql_name(key));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, instance);
-	bind_name(statement, 2, name);
-	bind_name(statement, 3, key);
 	result = read_numbers(catalog, statement, ret_seq, 1);
 	return result < 0 ? result : 0;
 }

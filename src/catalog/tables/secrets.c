@@ -16,13 +16,7 @@ static int named_statement(struct catalog *catalog, enum statement_id id, struct
 
 int catalog_secret_put(struct catalog *catalog, struct slice name, struct slice envelope, msec now)
 {
-	sqlite3_stmt *statement;
-	int result = named_statement(catalog, STATEMENT_SECRET_PUT, name, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 2, (uint64_t)now);
-	bind_bytes(statement, 3, envelope);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_SECRET_PUT, sql_name(name), sql_number(now), sql_bytes(envelope));
 }
 
 int catalog_secret_delete(struct catalog *catalog, struct slice name)
@@ -40,13 +34,7 @@ int catalog_secrets(struct catalog *catalog, void (*each)(void *context, const s
 	if (result != 0)
 		return result;
 	while ((result = statement_row(catalog, statement)) == 1) {
-		const struct catalog_secret row = {
-			.name = column_text(statement, 0),
-			.version = column_number(statement, 1),
-			.created_ms = (msec)column_number(statement, 2),
-			.updated_ms = (msec)column_number(statement, 3),
-			.envelope = column_bytes(statement, 4),
-		};
+		ROW_READ(struct catalog_secret, SECRET_COLUMNS);
 		each(context, &row);
 	}
 	statement_end(statement);
@@ -79,11 +67,9 @@ int catalog_envelope_replace(struct catalog *catalog, struct slice kind, struct 
 {
 	sqlite3_stmt *statement;
 	enum statement_id id = slice_is(kind, "token") ? STATEMENT_TOKEN_ENVELOPE_SET : STATEMENT_SECRET_ENVELOPE_SET;
-	int result = named_statement(catalog, id, name, &statement);
+	int result = STATEMENT_BIND(catalog, id, &statement, sql_name(name), sql_bytes(previous), sql_bytes(envelope));
 	if (result != 0)
 		return result;
-	bind_bytes(statement, 2, previous);
-	bind_bytes(statement, 3, envelope);
 	result = statement_run(catalog, statement);
 	return result != 0 ? result : sqlite3_changes(catalog->database);
 }

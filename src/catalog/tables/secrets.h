@@ -3,14 +3,17 @@
 #define CLUSTERD_CATALOG_SECRETS_H
 
 #include "catalog/catalog.h"
+#include "catalog/columns.h"
 
-struct catalog_secret {
-	struct slice name;
-	uint64_t version;
-	msec created_ms;
-	msec updated_ms;
-	struct slice envelope;
-};
+/* clang-format off */
+#define SECRET_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, name, name) \
+	NEXT(uint64_t, version, number) \
+	NEXT(msec, created_ms, number) \
+	NEXT(msec, updated_ms, number) \
+	NEXT(struct slice, envelope, bytes)
+struct catalog_secret { ROW_MEMBERS(SECRET_COLUMNS) };
+/* clang-format on */
 
 /* Creates or replaces a secret. */
 int catalog_secret_put(struct catalog *catalog, struct slice name, struct slice envelope, msec now);

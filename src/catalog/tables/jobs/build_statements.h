@@ -8,9 +8,9 @@
 	" (SELECT 1 FROM released_version AS r WHERE r.name = p.name AND r.version = p.version)"
 #define HASHES_OF_UNITS "SELECT json_extract(a.value, '$.hash') FROM unit AS u, json_each(u.attachments) AS a WHERE u.id IN"
 #define BUILD_STATEMENTS(X) \
-	X(STATEMENT_BUILD_PUT, "INSERT OR REPLACE INTO build" \
-	  " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15)") \
-	X(STATEMENT_BUILDS, "SELECT * FROM build WHERE state <> 'released' ORDER BY promoted, job, build") \
+	X(STATEMENT_BUILD_PUT, "INSERT OR REPLACE INTO build" ROW_INSERT(BUILD_COLUMNS)) \
+	X(STATEMENT_BUILDS, \
+	  "SELECT " ROW_NAMES(BUILD_COLUMNS) " FROM build WHERE state <> 'released' ORDER BY promoted, job, build") \
 	X(STATEMENT_BUILD_IS_USED, "SELECT 1 FROM pi_instance INDEXED BY pi_instance_build WHERE worker_job = ?1" \
 	  " AND build = ?2 AND build IS NOT NULL AND (finished_ms IS NULL OR state = 'failed') LIMIT 1") \
 	X(STATEMENT_BINDING_PUT, \

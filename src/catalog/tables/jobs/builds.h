@@ -4,24 +4,27 @@
 #define CLUSTERD_CATALOG_BUILDS_H
 
 #include "catalog/catalog.h"
+#include "catalog/columns.h"
 
-struct catalog_build {
-	struct slice job;
-	uint32_t build;
-	struct slice state;
-	msec created_ms;
-	msec promoted_ms;
-	uint64_t promoted;
-	uint64_t checked;
-	struct slice check_state; /* this and the slices below have no data if they are NULL */
-	struct slice check_report;
-	struct slice declaration;
-	struct slice commit;
-	struct slice author;
-	struct slice move;
-	struct slice env;
-	bool reverted;
-};
+/* clang-format off */
+#define BUILD_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, job, name) \
+	NEXT(uint32_t, build, number) \
+	NEXT(struct slice, state, name) \
+	NEXT(msec, created_ms, number) \
+	NEXT(msec, promoted_ms, optional) \
+	NEXT(uint64_t, promoted, optional) \
+	NEXT(uint64_t, checked, optional) \
+	NEXT(struct slice, check_state, text) \
+	NEXT(struct slice, check_report, text) \
+	NEXT(struct slice, declaration, text) \
+	NEXT(struct slice, commit_id, text) \
+	NEXT(struct slice, author, text) \
+	NEXT(struct slice, move, text) \
+	NEXT(struct slice, env, text) \
+	NEXT(bool, reverted, number)
+struct catalog_build { ROW_MEMBERS(BUILD_COLUMNS) };
+/* clang-format on */
 
 /* The columns of pi_instance that say where it runs. */
 struct catalog_binding {
@@ -36,7 +39,7 @@ struct catalog_binding {
 
 typedef void catalog_binding_found(void *context, const struct catalog_binding *binding);
 
-int catalog_build_put(struct catalog *catalog, const struct catalog_build *build);
+int catalog_build_put(struct catalog *catalog, const struct catalog_build *row);
 /* Visits those that are not released, in the order of their promotions. */
 int catalog_builds(struct catalog *catalog, int (*each)(void *context, const struct catalog_build *build),
                    void *context);

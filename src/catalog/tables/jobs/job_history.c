@@ -6,11 +6,9 @@
 int catalog_task_last_node(struct catalog *catalog, uint64_t job, uint32_t task, uint64_t *ret_node)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_TASK_LAST_NODE, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_TASK_LAST_NODE, &statement, sql_number(job), sql_number(task));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, job);
-	bind_number(statement, 2, task);
 	result = statement_row(catalog, statement);
 	if (result >= 0)
 		*ret_node = result == 1 ? column_number(statement, 0) : 0;
@@ -21,10 +19,9 @@ int catalog_task_last_node(struct catalog *catalog, uint64_t job, uint32_t task,
 int catalog_job_newest(struct catalog *catalog, struct slice name, struct catalog_job_outcome *ret_outcome)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_JOB_NEWEST, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_JOB_NEWEST, &statement, sql_name(name));
 	if (result != 0)
 		return result;
-	bind_name(statement, 1, name);
 	result = statement_row(catalog, statement);
 	if (result == 0)
 		*ret_outcome = (struct catalog_job_outcome){0};
@@ -71,11 +68,10 @@ int catalog_jobs_remember(struct catalog *catalog, msec before, int count)
 int catalog_node_restarts(struct catalog *catalog, uint64_t node, uint64_t generation)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_RESTART_PUT, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_RESTART_PUT, &statement, sql_number(node),
+	                            sql_number(generation));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, node);
-	bind_number(statement, 2, generation);
 	result = statement_run(catalog, statement);
 	if (result == 0)
 		result = statement_get(catalog, STATEMENT_RESTARTS_PRUNE, &statement);

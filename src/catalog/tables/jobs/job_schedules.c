@@ -34,27 +34,23 @@ static int read_row(struct catalog *catalog, enum statement_id id, uint64_t firs
 	return result;
 }
 
-int catalog_schedule_put(struct catalog *catalog, const struct catalog_schedule *schedule)
+int catalog_schedule_put(struct catalog *catalog, const struct catalog_schedule *row)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_SCHEDULE_PUT, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, schedule->job);
-	bind_number(statement, 2, schedule->paused);
-	bind_id(statement, 3, schedule->backfill_run);
-	bind_time(statement, 4, schedule->suspended_ms);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_SCHEDULE_PUT, ROW_VALUES(SCHEDULE_COLUMNS));
 }
 
 int catalog_schedule_read(struct catalog *catalog, uint64_t job, struct catalog_schedule *ret_schedule)
 {
-	uint64_t row[3] = {0};
-	int result = read_row(catalog, STATEMENT_SCHEDULE_READ, job, 0, row);
-	if (result != 1)
-		return result == 0 ? ERR_NOT_FOUND : result;
-	*ret_schedule = (struct catalog_schedule){job, row[0] != 0, row[1], (msec)row[2]};
-	return 0;
+	sqlite3_stmt *statement;
+	int result = STATEMENT_BIND(catalog, STATEMENT_SCHEDULE_READ, &statement, sql_number(job));
+	if (result != 0)
+		return result;
+	if ((result = statement_row(catalog, statement)) == 1) {
+		ROW_READ(struct catalog_schedule, SCHEDULE_COLUMNS);
+		*ret_schedule = row;
+	}
+	statement_end(statement);
+	return result == 1 ? 0 : result == 0 ? ERR_NOT_FOUND : result;
 }
 
 int catalog_schedule_delete(struct catalog *catalog, uint64_t job)

@@ -3,17 +3,20 @@
 #define CLUSTERD_CATALOG_JOB_SCHEDULES_H
 
 #include "catalog/catalog.h"
+#include "catalog/columns.h"
 
 #define SCHEDULE_SKIPS_KEPT 1000 /* rows for each job */
 
-struct catalog_schedule {
-	uint64_t job;
-	bool paused;
-	uint64_t backfill_run; /* 0: NULL */
-	msec suspended_ms;     /* 0: NULL */
-};
+/* clang-format off */
+#define SCHEDULE_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, job, number) \
+	NEXT(bool, paused, number) \
+	NEXT(uint64_t, backfill_run, optional) \
+	NEXT(msec, suspended_ms, optional)
+struct catalog_schedule { ROW_MEMBERS(SCHEDULE_COLUMNS) };
+/* clang-format on */
 
-int catalog_schedule_put(struct catalog *catalog, const struct catalog_schedule *schedule);
+int catalog_schedule_put(struct catalog *catalog, const struct catalog_schedule *row);
 /* ERR_NOT_FOUND: the job has no row. */
 int catalog_schedule_read(struct catalog *catalog, uint64_t job, struct catalog_schedule *ret_schedule);
 int catalog_schedule_delete(struct catalog *catalog, uint64_t job); /* from all three tables */

@@ -91,11 +91,5 @@ int catalog_volume_delete(struct catalog *catalog, const struct catalog_volume *
 
 int catalog_volumes_rename_node(struct catalog *catalog, struct slice from, struct slice to)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_VOLUMES_RENAME, &statement);
-	if (result != 0)
-		return result;
-	bind_name(statement, 1, from);
-	bind_name(statement, 2, to);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_VOLUMES_RENAME, sql_name(from), sql_name(to));
 }

@@ -65,10 +65,9 @@ int catalog_addresses_clear(struct catalog *catalog)
 int catalog_addresses(struct catalog *catalog, uint32_t first, catalog_address_visitor *each, void *context)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_ADDRESSES_FROM, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_ADDRESSES_FROM, &statement, sql_number(first));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, first);
 	while ((result = statement_row(catalog, statement)) == 1) {
 		struct address_owner owner = {ADDRESS_OF_SERVICE, column_number(statement, 2),
 		                              column_text(statement, 3), column_text(statement, 4)};
@@ -84,12 +83,10 @@ int catalog_addresses(struct catalog *catalog, uint32_t first, catalog_address_v
 int catalog_tunnel_put(struct catalog *catalog, uint64_t node, uint16_t port, struct slice key)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_TUNNEL_PUT, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_TUNNEL_PUT, &statement, sql_number(node), sql_number(port),
+	                            sql_name(key));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, node);
-	bind_number(statement, 2, port);
-	bind_name(statement, 3, key);
 	result = statement_run(catalog, statement);
 	if (result == 0)
 		result = statement_get(catalog, STATEMENT_TUNNELS_PRUNE, &statement);
@@ -99,10 +96,9 @@ int catalog_tunnel_put(struct catalog *catalog, uint64_t node, uint16_t port, st
 int catalog_tunnel_of(struct catalog *catalog, uint64_t node, struct catalog_tunnel *ret_tunnel)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_TUNNEL_OF, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_TUNNEL_OF, &statement, sql_number(node));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, node);
 	result = statement_row(catalog, statement);
 	if (result >= 0)
 		*ret_tunnel = (struct catalog_tunnel){0};

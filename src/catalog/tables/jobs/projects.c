@@ -78,12 +78,11 @@ void project_finish(struct project *project)
 int catalog_project_put(struct catalog *catalog, const struct project *project)
 {
 	sqlite3_stmt *row;
-	int result = begin(catalog, STATEMENT_PROJECT_PUT, project->name, &row);
+	int result = STATEMENT_BIND(catalog, STATEMENT_PROJECT_PUT, &row, sql_name(project->name),
+	                            sql_number(project->revision), sql_number(project->entry),
+	                            sql_text(project->volumes));
 	if (result != 0)
 		return result;
-	bind_number(row, 2, project->revision);
-	bind_number(row, 3, project->entry);
-	bind_text(row, 4, project->volumes);
 	result = statement_run(catalog, row);
 	for (size_t i = 0; i < project->count && result == 0; i++)
 		result = catalog_project_service_put(catalog, project->name, &project->services[i]);
@@ -145,11 +144,10 @@ int catalog_project_next_waiting(struct catalog *catalog, struct arena *arena, s
 int catalog_version_crashes(struct catalog *catalog, struct slice job_name, uint32_t version, msec now)
 {
 	sqlite3_stmt *row;
-	int result = begin(catalog, STATEMENT_VERSION_CRASHES, job_name, &row);
+	int result = STATEMENT_BIND(catalog, STATEMENT_VERSION_CRASHES, &row, sql_name(job_name), sql_number(version),
+	                            sql_number(now));
 	if (result != 0)
 		return result;
-	bind_number(row, 2, version);
-	bind_number(row, 3, (uint64_t)now);
 	if ((result = statement_row(catalog, row)) == 1)
 		result = column_number(row, 0) != 0;
 	statement_end(row);
@@ -160,10 +158,10 @@ int catalog_project_revision_read(struct catalog *catalog, struct project *proje
                                   struct slice *ret_services)
 {
 	sqlite3_stmt *row;
-	int result = begin(catalog, STATEMENT_PROJECT_REVISION_READ, project->name, &row);
+	int result = STATEMENT_BIND(catalog, STATEMENT_PROJECT_REVISION_READ, &row, sql_name(project->name),
+	                            sql_number(revision));
 	if (result != 0)
 		return result;
-	bind_number(row, 2, revision);
 	result = statement_row(catalog, row);
 	*ret_services = result == 1 ? keep(&project->arena, row, 0) : (struct slice){0};
 	return end(row, result);
@@ -171,21 +169,17 @@ int catalog_project_revision_read(struct catalog *catalog, struct project *proje
 
 int catalog_project_mark_rolled_out(struct catalog *catalog, const struct project *project)
 {
-	sqlite3_stmt *row;
-	int result = begin(catalog, STATEMENT_PROJECT_ROLLED_OUT, project->name, &row);
-	if (result != 0)
-		return result;
-	bind_number(row, 2, project->revision);
-	return statement_run(catalog, row);
+	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_ROLLED_OUT, sql_name(project->name),
+	                     sql_number(project->revision));
 }
 
 int catalog_project_last_rolled_out(struct catalog *catalog, const struct project *project, uint64_t *ret_revision)
 {
 	sqlite3_stmt *row;
-	int result = begin(catalog, STATEMENT_PROJECT_LAST_ROLLED_OUT, project->name, &row);
+	int result = STATEMENT_BIND(catalog, STATEMENT_PROJECT_LAST_ROLLED_OUT, &row, sql_name(project->name),
+	                            sql_number(project->revision));
 	if (result != 0)
 		return result;
-	bind_number(row, 2, project->revision);
 	result = statement_row(catalog, row);
 	*ret_revision = result == 1 ? column_number(row, 0) : 0;
 	return end(row, result);
@@ -195,13 +189,11 @@ int catalog_project_revision_put(struct catalog *catalog, const struct project *
                                  struct slice services)
 {
 	sqlite3_stmt *row;
-	int result = begin(catalog, STATEMENT_PROJECT_REVISION_PUT, project->name, &row);
+	int result = STATEMENT_BIND(catalog, STATEMENT_PROJECT_REVISION_PUT, &row, sql_name(project->name),
+	                            sql_number(project->revision), sql_name(slice_of(action)), sql_number(now),
+	                            sql_name(services));
 	if (result != 0)
 		return result;
-	bind_number(row, 2, project->revision);
-	bind_name(row, 3, slice_of(action));
-	bind_number(row, 4, (uint64_t)now);
-	bind_name(row, 5, services);
 	if ((result = statement_run(catalog, row)) != 0 ||
 	    (result = begin(catalog, STATEMENT_PROJECT_REVISIONS_PRUNE, project->name, &row)) != 0)
 		return result;

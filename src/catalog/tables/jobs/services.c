@@ -6,24 +6,16 @@
 int catalog_job_setting_put(struct catalog *catalog, struct slice name, uint32_t version, const char *setting,
                             struct slice value)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_JOB_SETTING_PUT, &statement);
-	if (result != 0)
-		return result;
-	bind_name(statement, 1, name);
-	bind_number(statement, 2, version);
-	bind_name(statement, 3, slice_of(setting));
-	bind_name(statement, 4, value);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_JOB_SETTING_PUT, sql_name(name), sql_number(version),
+	                     sql_name(slice_of(setting)), sql_name(value));
 }
 
 int catalog_last_runs(struct catalog *catalog, uint64_t job, bool *ret_failed, msec *ret_success_ms)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_LAST_RUNS, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_LAST_RUNS, &statement, sql_number(job));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, job);
 	result = statement_row(catalog, statement);
 	if (result == 1) {
 		*ret_failed = column_number(statement, 0) != 0;
@@ -37,11 +29,9 @@ int catalog_endpoints(struct catalog *catalog, struct slice job, struct slice po
                       void (*each)(void *context, const struct catalog_endpoint *endpoint), void *context)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_ENDPOINTS, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_ENDPOINTS, &statement, sql_name(job), sql_name(port));
 	if (result != 0)
 		return result;
-	bind_name(statement, 1, job);
-	bind_name(statement, 2, port);
 	while ((result = statement_row(catalog, statement)) == 1) {
 		const struct catalog_endpoint endpoint = {
 			.address = column_text(statement, 0),

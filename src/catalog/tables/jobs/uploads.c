@@ -5,46 +5,26 @@
 
 int catalog_private_file_insert(struct catalog *catalog, struct slice hash, struct slice content)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_PRIVATE_FILE_INSERT, &statement);
-	if (result != 0)
-		return result;
-	bind_name(statement, 1, hash);
-	bind_bytes(statement, 2, content);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_PRIVATE_FILE_INSERT, sql_name(hash), sql_bytes(content));
 }
 
 int catalog_file_is_private(struct catalog *catalog, struct slice sha256)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_PRIVATE_FILE_FIND, &statement);
-	if (result != 0)
-		return result;
-	bind_name(statement, 1, sha256);
-	result = statement_row(catalog, statement);
-	statement_end(statement);
-	return result;
+	return STATEMENT_HAS_ROW(catalog, STATEMENT_PRIVATE_FILE_FIND, sql_name(sha256));
 }
 
 static int run_with_number(struct catalog *catalog, enum statement_id id, uint64_t number)
 {
-	sqlite3_stmt *statement;
-	int result = statement_get(catalog, id, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, number);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, id, sql_number(number));
 }
 
 int catalog_private_files_release(struct catalog *catalog, struct slice name, uint32_t version, msec now, msec kept)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_PRIVATE_FILES_RELEASE, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_PRIVATE_FILES_RELEASE, &statement, sql_name(name),
+	                            sql_number(version), sql_number(now));
 	if (result != 0)
 		return result;
-	bind_name(statement, 1, name);
-	bind_number(statement, 2, version);
-	bind_number(statement, 3, (uint64_t)now);
 	result = statement_run(catalog, statement);
 	if (result != 0)
 		return result;
@@ -55,10 +35,9 @@ int catalog_released_units(struct catalog *catalog, struct slice name, void (*ea
                            void *context)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_RELEASED_UNITS, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_RELEASED_UNITS, &statement, sql_name(name));
 	if (result != 0)
 		return result;
-	bind_name(statement, 1, name);
 	while ((result = statement_row(catalog, statement)) == 1)
 		each(context, column_number(statement, 0));
 	statement_end(statement);
@@ -69,10 +48,9 @@ int catalog_unit_versions(struct catalog *catalog, uint64_t unit,
                           void (*each)(void *context, struct slice name, uint32_t version), void *context)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_UNIT_VERSIONS, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_UNIT_VERSIONS, &statement, sql_number(unit));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, unit);
 	while ((result = statement_row(catalog, statement)) == 1)
 		each(context, column_text(statement, 0), (uint32_t)column_number(statement, 1));
 	statement_end(statement);
@@ -84,10 +62,9 @@ int catalog_unit_versions(struct catalog *catalog, uint64_t unit,
 int catalog_unit_replace(struct catalog *catalog, uint64_t unit, struct slice files)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_UNIT_TIME, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_UNIT_TIME, &statement, sql_number(unit));
 	if (result != 0)
 		return result;
-	bind_number(statement, 1, unit);
 	result = statement_row(catalog, statement);
 	msec registered = result == 1 ? (msec)column_number(statement, 0) : 0;
 	statement_end(statement);

@@ -187,7 +187,7 @@ int build_save(struct machine *machine, const struct build *build)
 		.check_state = build->check != BUILD_CHECK_NONE ? slice_of(check_names[build->check]) : none,
 		.check_report = column_of(build->check_report),
 		.declaration = declared ? build->declaration->text : none,
-		.commit = column_of(build->commit),
+		.commit_id = column_of(build->commit),
 		.author = column_of(build->author),
 		.move = build->move != JOB_MOVE_UNSTATED ? slice_of(move_names[build->move]) : none,
 		.env = build->state != BUILD_RELEASED ? column_of(build->env) : none,
@@ -220,7 +220,7 @@ static int build_loaded(void *context, const struct catalog_build *row)
 	build->checked = row->checked;
 	build->check = (enum build_check)check;
 	build->check_report = row->check_report.data != NULL ? text_create(row->check_report) : NULL;
-	build->commit = text_of(row->commit);
+	build->commit = text_of(row->commit_id);
 	build->author = text_of(row->author);
 	build->env = text_of(row->env);
 	build->move = (enum job_move)move;

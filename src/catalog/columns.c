@@ -1,0 +1,45 @@
+/* Binds lists of values to statements. See columns.h and statement.h. */
+#include "catalog/statement.h"
+
+#include <assert.h>
+
+int statement_bind(struct catalog *catalog, enum statement_id id, const struct sql_value *values, size_t count,
+                   sqlite3_stmt **ret_statement)
+{
+	int result = statement_get(catalog, id, ret_statement);
+	assert(result != 0 || (size_t)sqlite3_bind_parameter_count(*ret_statement) >= count);
+	for (int i = 0; result == 0 && (size_t)i < count; i++) {
+		const struct sql_value *value = &values[i];
+		if (value->form == SQL_IS_NUMBER)
+			bind_number(*ret_statement, i + 1, value->number);
+		else if (value->form == SQL_IS_OPTIONAL)
+			bind_id(*ret_statement, i + 1, value->number);
+		else if (value->form == SQL_IS_NAME)
+			bind_name(*ret_statement, i + 1, value->slice);
+		else if (value->form == SQL_IS_BYTES)
+			bind_bytes(*ret_statement, i + 1, value->slice);
+		else
+			bind_text(*ret_statement, i + 1,
+			          value->form == SQL_IS_TEXT || value->slice.size != 0 ? value->slice
+			                                                               : (struct slice){0});
+	}
+	return result;
+}
+
+int statement_run_with(struct catalog *catalog, enum statement_id id, const struct sql_value *values, size_t count)
+{
+	sqlite3_stmt *statement;
+	int result = statement_bind(catalog, id, values, count, &statement);
+	return result != 0 ? result : statement_run(catalog, statement);
+}
+
+int statement_has_row(struct catalog *catalog, enum statement_id id, const struct sql_value *values, size_t count)
+{
+	sqlite3_stmt *statement;
+	int result = statement_bind(catalog, id, values, count, &statement);
+	if (result != 0)
+		return result;
+	result = statement_row(catalog, statement);
+	statement_end(statement);
+	return result;
+}
