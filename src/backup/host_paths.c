@@ -1,15 +1,22 @@
 /* Finds the directories of nodes that active jobs mount and may write to. One that has a `backup` method is saved like a
- * shared volume of the jobs on that node, under its path as the name. The catalog has no rows for mounts, so they are read
- * from the jobs' source. */
+ * shared volume of the jobs on that node, under its path as the name. */
 #include "backup/backup.h"
 
 #include "base/json_writer.h"
 #include "lang/parser.h"
+#include "workflow/version.h"
 
-static const char jobs_sql[] =
-	"SELECT json_group_array(json_object('name', name, 'source', source)) FROM process"
-	" WHERE (instr(source, 'host') OR instr(source, 'writable'))"
-	" AND (name, version) IN (SELECT name, max(version) FROM job WHERE finished_ms IS NULL GROUP BY name)";
+#include <stdlib.h>
+
+#define IS_ACTIVE "(name, version) IN (SELECT name, max(version) FROM job WHERE finished_ms IS NULL GROUP BY name)"
+
+static const char mounts_sql[] =
+	"SELECT json_group_array(json_object('job', name, 'path', target)) FROM definition_reference"
+	" WHERE kind = 'host_path' AND target NOT GLOB '/dev/*' AND " IS_ACTIVE;
+
+/* Until all servers are upgraded there are no such rows, so the jobs' source is parsed. */
+static const char old_jobs_sql[] = "SELECT json_group_array(json_object('name', name, 'source', source)) FROM process"
+				   " WHERE (instr(source, 'host') OR instr(source, 'writable')) AND " IS_ACTIVE;
 
 /* ?1 is [{job, path}]. A path belongs to the node on which each task of the job has last been placed. The result has the
  * form of BACKUP_VOLUMES_SQL. */
@@ -87,20 +94,31 @@ static void write_mounts(struct backup *backup, struct json_writer *json, struct
 		        backup_member(backup, job, "name"));
 }
 
-int backup_list_host_paths(struct backup *backup, struct backup_volume **ret_paths, size_t *ret_count)
+static int find_mounts(struct backup *backup, const char **ret_mounts)
 {
 	struct buffer mounts = BUFFER_EMPTY;
 	struct json_writer json = {.out = &mounts};
-	const char *jobs;
-	const char *listing = "";
-	int code = backup_query(backup, jobs_sql, NULL, &jobs);
+	const char *text = "";
+	int code = backup_query(backup, "SELECT value FROM meta WHERE key = 'machine_version'", NULL, &text);
+	if (code != EXIT_SUCCESS || strtol(text, NULL, 10) >= FEATURE_REFERENCES)
+		return code != EXIT_SUCCESS ? code : backup_query(backup, mounts_sql, NULL, ret_mounts);
+	code = backup_query(backup, old_jobs_sql, NULL, &text);
 	json_begin_array(&json, NULL);
-	JSON_EACH (job, slice_of(jobs))
+	JSON_EACH (job, slice_of(text))
 		write_mounts(backup, &json, job);
 	json_end_array(&json);
-	if (code == EXIT_SUCCESS)
-		code = backup_query(backup, paths_sql, buffer_string(&mounts), &listing);
+	*ret_mounts = arena_string(&backup->arena, buffer_slice(&mounts));
 	buffer_finish(&mounts);
+	return code;
+}
+
+int backup_list_host_paths(struct backup *backup, struct backup_volume **ret_paths, size_t *ret_count)
+{
+	const char *mounts = "";
+	const char *listing = "";
+	int code = find_mounts(backup, &mounts);
+	if (code == EXIT_SUCCESS)
+		code = backup_query(backup, paths_sql, mounts, &listing);
 	size_t count = backup_plan_volumes(&backup->arena, slice_of(code == EXIT_SUCCESS ? listing : "[]"), ret_paths);
 	*ret_count = 0;
 	for (struct backup_volume *path = *ret_paths; path < *ret_paths + count; path++) {

@@ -66,6 +66,7 @@ static const char *const tables[] = {
 	"SELECT * FROM schedule_skip ORDER BY job, seq",
 	"SELECT * FROM job_port ORDER BY job, version, position",
 	"SELECT * FROM job_setting ORDER BY name, version, setting",
+	"SELECT * FROM definition_reference ORDER BY name, version, kind, target, target_version",
 	"SELECT * FROM project ORDER BY name",
 	"SELECT * FROM project_revision ORDER BY project, revision",
 	"SELECT * FROM project_service ORDER BY job_name",

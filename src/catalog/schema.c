@@ -457,7 +457,15 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	"CREATE VIEW problem AS SELECT kind, subject, severity, cause, remedy, since_ms, instance, job,"
 	" acknowledged_until_ms FROM problem_record WHERE ended_ms IS NULL"
 	" UNION ALL SELECT 'job_failed', subject, 'warning', cause, remedy, since_ms, instance, job,"
-	" acknowledged_until_ms FROM problem_record WHERE ended_ms IS NULL AND kind = 'service_failed';",
+	" acknowledged_until_ms FROM problem_record WHERE ended_ms IS NULL AND kind = 'service_failed';"
+	"CREATE TABLE definition_reference (" /* Like the definitions, the rows are never deleted. */
+	"  name TEXT NOT NULL,"
+	"  version INTEGER NOT NULL,"
+	"  kind TEXT NOT NULL,"
+	"  target TEXT NOT NULL,"
+	"  target_version INTEGER NOT NULL,"
+	"  PRIMARY KEY (name, version, kind, target, target_version)"
+	") STRICT, WITHOUT ROWID;",
 };
 
 const char *schema_migration(int version)

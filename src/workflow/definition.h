@@ -137,6 +137,8 @@ struct definition {
 	struct slice result_files;
 	struct slice source;        /* the text of the declaration */
 	uint64_t fingerprint;       /* of its tokens, the types and attachments it uses and the versions it is bound to */
+	const struct definition **bound; /* the versions that it calls, runs as a job, or is a variant of; one may repeat */
+	uint32_t bound_count;
 	struct process_settings settings; /* processes */
 	struct job_settings *job;         /* jobs: workflow/job.h */
 	struct program *program;          /* workflows */

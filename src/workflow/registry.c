@@ -287,11 +287,26 @@ static void bind_jobs(const struct checker *checker)
 	}
 }
 
+static void list_bound(const struct checker *checker, const struct declared *declared)
+{
+	struct definition *definition = declared->definition;
+	size_t count = 0;
+	for (const struct link *link = declared->links; link != NULL; link = link->next)
+		count++;
+	definition->bound = count > 0 ? arena_alloc(&checker->unit->arena, count * sizeof(void *)) : NULL;
+	definition->bound_count = 0;
+	for (const struct link *link = declared->links; link != NULL; link = link->next) {
+		const struct target *target = &link->target;
+		definition->bound[definition->bound_count++] = target->declared != NULL ? target->declared->resolved : target->definition;
+	}
+}
+
 static void compile_all(struct checker *checker)
 {
 	for (uint32_t i = 0; i < checker->declared_count; i++) {
 		struct declared *declared = &checker->declared[i];
 		declared->definition->since = checker->unit->since;
+		list_bound(checker, declared);
 		if (declared->definition->kind == DEFINITION_WORKFLOW && is_new(declared))
 			declared->definition->program = compile_workflow(checker, declared);
 	}

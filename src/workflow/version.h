@@ -130,6 +130,7 @@ enum {
 	FEATURE_JOB_CLIENTS = 7,    /* the tasks of a worker job can start its workflows */
 	FEATURE_PASSED_NAMES = 7,   /* another job can take over a name that only old builds declare */
 	FEATURE_PORT_ADDRESSES = 7, /* job_setting has the address on which a port is published */
+	FEATURE_REFERENCES = 7,     /* the table definition_reference has the rows of every definition */
 	FEATURE_REFUSED_BUILDS = 7, /* a build whose names belong to others is not tried again */
 	FEATURE_TASK_BUILDS = 7,    /* plain tasks count for a build, and can move */
 	FEATURE_REPLACED_NODES = 7, /* the cluster remembers which nodes were removed or replaced */

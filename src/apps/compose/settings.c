@@ -2,6 +2,7 @@
  * it cannot add a setting. */
 #include "apps/compose/internal.h"
 
+#include "base/json_reader.h"
 #include "base/name_index.h"
 #include "workflow/job.h"
 
@@ -225,6 +226,27 @@ const char *setting_json(const struct service *service, const char *name)
 	const char *text = keep(service->translator->arena, &out);
 	text = setting != NULL && setting->value != NULL ? setting->value : text;
 	return json_check(slice_of(text), NULL) == 0 ? text : "[]";
+}
+
+bool compose_job_names(const struct compose_job *job, const char *name, const char *text)
+{
+	const struct setting *setting = job->settings;
+	while (setting != NULL && strcmp(setting->name, name) != 0)
+		setting = setting->next;
+	struct slice whole = slice_of(setting != NULL && setting->value != NULL ? setting->value : "");
+	bool names = false;
+	for (size_t i = 0; setting != NULL && setting->value == NULL && i < setting->values.count; i++)
+		names = names || json_is(slice_of(setting->values.all[i]), text);
+	if (json_check(whole, NULL) != 0)
+		return names;
+	JSON_EACH (item, whole)
+		names = names || json_is(item, text);
+	return names || json_is(whole, text);
+}
+
+bool compose_job_has_file(struct arena *arena, const struct compose_job *job, const struct compose_file *file)
+{
+	return compose_job_names(job, "files", compose_format(arena, COMPOSE_GENERATED "/%s", file->name));
 }
 
 const char *settings_print(const struct service *service)

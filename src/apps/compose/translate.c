@@ -131,6 +131,7 @@ static void translate_services(struct translator *translator)
 			translator->arena, "{\"nodes\":%s,\"on\":%s,\"datacenter\":%s}",
 			setting_json(&services[i], "nodes"), setting_json(&services[i], "on"),
 			setting_json(&services[i], "datacenter"));
+		services[i].job->settings = services[i].count > 0 ? services[i].settings : NULL;
 		services[i].job->text = services[i].count > 0 ? settings_print(&services[i]) : "";
 	}
 	find_depths(translator->project);

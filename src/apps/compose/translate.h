@@ -148,6 +148,7 @@ struct compose_job {
 	bool needs_node;                    /* it has such paths, and the file names no node */
 	const char *constraints;            /* a JSON object with its settings `nodes`, `on` and `datacenter` */
 	const char *files;                  /* that setting, as JSON */
+	const struct setting *settings;     /* all of them; NULL if the service has no replica */
 	struct compose_check check;
 	const char *count;            /* of its tasks, if the file fixes that; otherwise NULL */
 	long long max_per_node;       /* from max_replicas_per_node; 0: none */
@@ -183,6 +184,9 @@ struct compose_project {
 /* Returns ERR_INVALID or ERR_LIMIT if the input is not a project at all. In any case, release the arena afterwards. */
 int compose_translate(const struct compose_input *input, struct compose_project *ret_project, struct error *error);
 struct compose_job *compose_job_of(const struct compose_project *project, const char *service); /* or NULL */
+/* Whether this text is the value of the job's setting, or one of the values in its list or object. */
+bool compose_job_names(const struct compose_job *job, const char *name, const char *text);
+bool compose_job_has_file(struct arena *arena, const struct compose_job *job, const struct compose_file *file);
 
 void compose_words_add(struct compose_words *words, struct arena *arena, const char *word);
 bool compose_words_have(const struct compose_words *words, const char *word);

@@ -13,7 +13,8 @@
 /* clang-format off */
 static const char tables_sql[] =
 	"SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND "
-	"name NOT IN ('kv', 'kv_change', 'file', 'private_file', 'unit', 'process', 'pi_history', 'session', 'allocation')";
+	"name NOT IN ('kv', 'kv_change', 'file', 'private_file', 'unit', 'process', 'pi_history', 'session', 'allocation', "
+	"'definition_reference')";
 /* clang-format on */
 
 /* A backup of an earlier release has no builds. */
@@ -26,34 +27,49 @@ static const char private_files_sql[] = "UNION ALL SELECT hash FROM private_file
 static const char programs_sql[] =
 	"SELECT source FROM process WHERE (name, version) IN (SELECT name, version FROM job WHERE finished_ms IS NULL)";
 
-static const char has_archives_sql[] = "SELECT 1 FROM unit WHERE instr(attachments, '-archive:') LIMIT 1";
+/* 7 is FEATURE_REFERENCES. */
+static const char has_references_sql[] =
+	"SELECT 1 FROM meta WHERE key = 'machine_version' AND CAST(value AS INTEGER) >= 7";
 
 /* The archive of an image, with its parts, is kept only for the definitions that can still run: the newest versions, those of active
- * jobs and their revert targets, builds, those of instances that can continue, and whatever these may be bound to. A definition
- * that mentions a name is taken to be bound to the version that was then the newest, and to any that follows an `@`. */
-static const char needed_attachments_sql[] =
-	"WITH RECURSIVE root(name, version) AS ("
-	"  SELECT name, max(version) FROM process GROUP BY name"
-	"  %s"
-	"  UNION SELECT process, version FROM pi_instance WHERE finished_ms IS NULL OR state IN ('failed', 'stuck')"
-	"  UNION SELECT name, version FROM job WHERE finished_ms IS NULL"
-	"  UNION SELECT j.name, r.previous_version FROM job AS j JOIN rollout AS r ON r.job = j.id"
-	"   WHERE j.finished_ms IS NULL"
-	"  UNION SELECT j.name, a.version FROM allocation AS a JOIN job AS j ON j.id = a.job WHERE a.finished_ms IS "
-	"NULL),"
+ * jobs and their revert targets, builds, those of instances that can continue, and whatever these are bound to. */
+/* clang-format off */
+#define NEEDED_ATTACHMENTS(needed, names_archive) \
+	"WITH RECURSIVE root(name, version) AS (" \
+	"  SELECT name, max(version) FROM process GROUP BY name" \
+	"  %s" \
+	"  UNION SELECT process, version FROM pi_instance WHERE finished_ms IS NULL OR state IN ('failed', 'stuck')" \
+	"  UNION SELECT name, version FROM job WHERE finished_ms IS NULL" \
+	"  UNION SELECT j.name, r.previous_version FROM job AS j JOIN rollout AS r ON r.job = j.id" \
+	"   WHERE j.finished_ms IS NULL" \
+	"  UNION SELECT j.name, a.version FROM allocation AS a JOIN job AS j ON j.id = a.job WHERE a.finished_ms IS NULL)," \
+	" attached(unit, path, hash) AS (SELECT u.id, json_extract(a.value, '$.path'), json_extract(a.value, '$.hash')" \
+	"  FROM unit AS u, json_each(u.attachments) AS a)," needed \
+	" SELECT hash FROM attached AS a WHERE hash GLOB '*:*' AND hash IN (SELECT hash FROM file %s) AND" \
+	" (NOT (path GLOB 'oci-archive:*' OR path GLOB 'docker-archive:*') OR " names_archive ")"
+#define ARCHIVE_OF_PART "substr(a.path, 1, instr(a.path || '//', '//') - 1)"
+
+static const char has_archives_sql[] = "SELECT 1 FROM definition_reference WHERE kind = 'file' LIMIT 1";
+static const char needed_attachments_sql[] = NEEDED_ATTACHMENTS(
+	" needed(name, version) AS (SELECT name, version FROM root UNION SELECT target, target_version"
+	"  FROM needed JOIN definition_reference USING (name, version) WHERE kind = 'definition'),"
+	" archive AS MATERIALIZED (SELECT unit, path FROM attached WHERE (unit, hash) IN (SELECT unit, target FROM needed"
+	"  JOIN process USING (name, version) JOIN definition_reference AS r USING (name, version) WHERE r.kind = 'file'))",
+	"(a.unit, " ARCHIVE_OF_PART ") IN archive");
+
+/* For a catalog without references. A definition that mentions a name is taken to be bound to the version that was then the
+ * newest, and to any that follows an `@`. */
+static const char old_has_archives_sql[] = "SELECT 1 FROM unit WHERE instr(attachments, '-archive:') LIMIT 1";
+static const char old_needed_attachments_sql[] = NEEDED_ATTACHMENTS(
 	" name(name) AS MATERIALIZED (SELECT DISTINCT name FROM process),"
 	" needed(name, version, unit, source) AS ("
 	"  SELECT name, version, unit, source FROM root JOIN process USING (name, version)"
 	"  UNION SELECT p.name, p.version, p.unit, p.source FROM needed AS n"
 	"   CROSS JOIN name AS m ON instr(n.source, m.name) CROSS JOIN process AS p ON p.name = m.name"
 	"   WHERE p.unit <= n.unit AND (instr(n.source, '@' || p.version) OR NOT EXISTS"
-	"    (SELECT 1 FROM process AS q WHERE q.name = p.name AND q.version = p.version + 1 AND q.unit <= n.unit))),"
-	" attached(unit, path, hash) AS (SELECT u.id, json_extract(a.value, '$.path'), json_extract(a.value, '$.hash')"
-	"  FROM unit AS u, json_each(u.attachments) AS a)"
-	"SELECT hash FROM attached AS a WHERE hash GLOB '*:*' AND hash IN (SELECT hash FROM file %s) AND"
-	" (NOT (path GLOB 'oci-archive:*' OR path GLOB 'docker-archive:*') OR EXISTS"
-	"  (SELECT 1 FROM needed AS n WHERE n.unit = a.unit AND "
-	"   (instr(n.source, substr(a.path, 1, instr(a.path || '//', '//') - 1)) OR instr(n.source, '\\'))))";
+	"    (SELECT 1 FROM process AS q WHERE q.name = p.name AND q.version = p.version + 1 AND q.unit <= n.unit)))",
+	"EXISTS (SELECT 1 FROM needed AS n WHERE n.unit = a.unit AND (instr(n.source, " ARCHIVE_OF_PART ") OR instr(n.source, '\\')))");
+/* clang-format on */
 
 struct search {
 	sqlite3 *database;
@@ -173,10 +189,13 @@ static int probe(const struct search *search, const char *sql, bool *ret_found)
 
 static int search_attachments(const struct search *search)
 {
-	bool has_archives;
+	bool has_references;
+	bool has_archives = false;
 	bool has_builds = false;
 	bool has_private_files = false;
-	int code = probe(search, has_archives_sql, &has_archives);
+	int code = probe(search, has_references_sql, &has_references);
+	if (code == SQLITE_OK)
+		code = probe(search, has_references ? has_archives_sql : old_has_archives_sql, &has_archives);
 	if (code == SQLITE_OK)
 		code = probe(search, has_builds_sql, &has_builds);
 	if (code == SQLITE_OK)
@@ -184,9 +203,9 @@ static int search_attachments(const struct search *search)
 	if (code != SQLITE_OK)
 		return code;
 	const char *more_files = has_private_files ? private_files_sql : "";
-	char *sql = has_archives
-	                    ? sqlite3_mprintf(needed_attachments_sql, has_builds ? build_roots_sql : "", more_files)
-	                    : sqlite3_mprintf("SELECT hash FROM file WHERE hash GLOB '*:*' %s", more_files);
+	char *sql = has_archives ? sqlite3_mprintf(has_references ? needed_attachments_sql : old_needed_attachments_sql,
+	                                           has_builds ? build_roots_sql : "", more_files)
+	                         : sqlite3_mprintf("SELECT hash FROM file WHERE hash GLOB '*:*' %s", more_files);
 	code = sql != NULL ? each_row(search, sql, take_attachment) : SQLITE_NOMEM;
 	sqlite3_free(sql);
 	return code;

@@ -17,6 +17,7 @@
 #include "coordinator/state/idempotency.h"
 #include "coordinator/state/jobs/networks.h"
 #include "coordinator/state/jobs/images.h"
+#include "coordinator/state/jobs/service_settings.h"
 #include "coordinator/state/cluster/secrets.h"
 #include "coordinator/state/cluster/setting_text.h"
 
@@ -515,6 +516,7 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 	machine->drop_steps = 0;
 	bool gains_endpoints = machine->version < FEATURE_ENDPOINTS && command->machine_version >= FEATURE_ENDPOINTS;
 	bool gains_task_builds = machine->version < FEATURE_TASK_BUILDS && command->machine_version >= FEATURE_TASK_BUILDS;
+	bool gains_references = machine->version < FEATURE_REFERENCES && command->machine_version >= FEATURE_REFERENCES;
 	if (machine->version < FEATURE_NORMAL_TEXT && command->machine_version >= FEATURE_NORMAL_TEXT)
 		machine->last_old_job = machine->next_job - 1;
 	if (machine->version < FEATURE_CONTAINERS && command->machine_version >= FEATURE_CONTAINERS)
@@ -527,6 +529,8 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 		noted = job_ports_record_all(machine);
 	if (noted == 0 && gains_task_builds)
 		noted = builds_record_plain_tasks(machine);
+	if (noted == 0 && gains_references)
+		noted = references_store_all(machine->catalog, machine->registry);
 	if (noted != 0)
 		return error_set(error, noted, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 	if (command->kind == COMMAND_OPEN_SESSION) {

@@ -313,6 +313,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO project VALUES ('p', 1, 1, NULL)",
 		"INSERT INTO project_revision VALUES ('p', 1, 'up', 1, '[]', 0)",
 		"INSERT INTO project_service VALUES ('j', 'p', 's', 1, 1, 1, NULL, 1, 'up', 'done', NULL)",
+		"INSERT INTO definition_reference VALUES ('j', 1, 'secret', 's', 0)",
 		"INSERT INTO job_setting VALUES ('j', 1, 'image', 'i')",
 	};
 	struct fixture *fixture = *state;
@@ -327,7 +328,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	}
 	/* A table that is added needs a line above. */
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'";
-	assert_int_equal(outside_number(fixture, tables), 65);
+	assert_int_equal(outside_number(fixture, tables), 66);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)

@@ -5,6 +5,7 @@
 #include "ask.h"
 #include "workflows/registration.h"
 
+#include "queries/references.h"
 #include "workflow/version.h"
 
 #include <stdlib.h>
@@ -94,13 +95,14 @@ int compose_show(struct compose *compose, struct slice json, bool waits)
 /* A variable has the values that its secrets had at the last `up` with its text. */
 static void warn_of_old_values(struct compose *compose)
 {
-	static const char sql[] =
+	const char *sql = WITH_REFERENCES(
+		cluster_has_feature(compose->context, FEATURE_REFERENCES) == 1,
 		"WITH used AS (SELECT service, v.name, v.updated_ms FROM project_service AS s"
-		" JOIN process AS p ON p.name = job_name AND p.version = target"
-		" JOIN secret AS v ON v.name GLOB ?1 || '.*.env.*' AND instr(source, '\"' || v.name || '\"')"
+		" JOIN definition_reference AS r ON r.name = job_name AND r.version = s.target AND kind = 'secret'"
+		" JOIN secret AS v ON v.name = r.target AND v.name GLOB ?1 || '.*.env.*'"
 		" WHERE project = ?1) SELECT service, used.name, min(s.name) FROM used JOIN secret AS s"
 		" ON s.name GLOB ?1 || '.*' AND s.name NOT GLOB '*.env.*' AND s.name NOT GLOB '*.run.*'"
-		" AND s.version > 1 AND s.updated_ms > used.updated_ms GROUP BY 1, 2";
+		" AND s.version > 1 AND s.updated_ms > used.updated_ms GROUP BY 1, 2");
 	struct compose_words cells = {0};
 	compose_query(compose, sql, NULL, &cells);
 	for (size_t i = 0; i < cells.count; i += 3)

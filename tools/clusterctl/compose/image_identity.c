@@ -89,13 +89,15 @@ int compose_image_fetch(struct context *context, const char *hash, const char *p
 const char *compose_image_find(struct compose *compose, const struct compose_job *job, const char *identity)
 {
 	static const char sql[] =
-		"SELECT substr(a.value ->> 'hash', 1, 64) FROM (SELECT unit, source, name = ?2 AS own, version IN"
-		" (SELECT target FROM project_service WHERE job_name = name) AS runs FROM job_setting JOIN process"
-		" USING (name, version) WHERE setting = 'project.name' AND value = ?1 AND instr(source, "
-		"'docker-archive:')"
+		"SELECT substr(a.value ->> 'hash', 1, 64) FROM (SELECT unit, i.value AS image, name = ?2 AS own, "
+	        "version IN"
+		" (SELECT target FROM project_service WHERE job_name = name) AS runs FROM job_setting AS s"
+		" JOIN job_setting AS i USING (name, version) JOIN process USING (name, version)"
+		" WHERE s.setting = 'project.name' AND s.value = ?1 AND i.setting = 'image' AND i.value GLOB "
+	        "'docker-archive:*.tar'"
 		" ORDER BY own AND runs DESC, runs DESC, unit DESC LIMIT 16) AS p JOIN unit AS u ON u.id = p.unit,"
-		" json_each(u.attachments) AS a WHERE a.value ->> 'path' GLOB 'docker-archive:*.tar'"
-		" AND instr(source, a.value ->> 'path') GROUP BY 1 ORDER BY max(own * 2 + runs) DESC, max(unit) DESC";
+		" json_each(u.attachments) AS a WHERE a.value ->> 'path' = image"
+		" GROUP BY 1 ORDER BY max(own * 2 + runs) DESC, max(unit) DESC";
 	struct arena *arena = &compose->arena;
 	struct compose_words hashes;
 	compose_query(compose, sql, job->name, &hashes);

@@ -163,11 +163,11 @@ static int add_mount_point(struct compose *compose, const char *original, const 
 	return compose_write_file(path, "");
 }
 
-static bool is_needed(const struct compose *compose, const struct compose_file *file)
+static bool is_needed(struct compose *compose, const struct compose_file *file)
 {
 	const struct compose_project *project = &compose->project;
 	for (const struct compose_job *job = project->jobs; job < project->jobs + project->job_count; job++) {
-		if (compose_is_selected(compose, job) && strstr(job->text, file->name) != NULL)
+		if (compose_is_selected(compose, job) && compose_job_has_file(&compose->arena, job, file))
 			return true;
 	}
 	return false;

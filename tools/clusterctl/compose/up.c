@@ -7,6 +7,7 @@
 
 #include "catalog/tables/jobs/projects.h"
 #include "client/client.h"
+#include "workflow/version.h"
 
 #define SEND_AGAIN (-1) /* in place of an exit code */
 
@@ -68,18 +69,11 @@ int compose_register(struct compose *compose, struct slice text, enum registrati
 	return send_text(compose, text, (struct project_files){0}, mode, ret_json);
 }
 
-/* A secret is named in the text of a job, or in a template of it. */
-static bool is_named(struct compose *compose, struct slice text, const char *secret)
+static bool has_secret(const struct compose_job *job, const char *secret)
 {
-	const struct compose_project *project = &compose->project;
-	const char *quoted = compose_format(&compose->arena, "\"%s\"", secret);
-	bool named = memmem(text.data, text.size, quoted, strlen(quoted)) != NULL;
-	for (size_t i = 0; i < project->file_count && !named; i++) {
-		const struct compose_file *file = &project->files[i];
-		named = file->content != NULL && strstr(file->content, quoted) != NULL &&
-		        memmem(text.data, text.size, file->name, strlen(file->name)) != NULL;
-	}
-	return named;
+	return job->text != NULL && job->text[0] != '\0' &&
+	       (compose_words_have(&job->secrets, secret) || compose_job_names(job, "secrets", secret) ||
+	        compose_job_names(job, "image_secret", secret));
 }
 
 /* A new value would restart the services that have the secret, which `compose run` was not asked to do. */
@@ -90,20 +84,25 @@ static int is_in_use(struct compose *compose, const char *secret, bool *ret_in_u
 	const char *running = NULL;
 	int code = compose_query(compose, "SELECT ?1 FROM secret WHERE name = ?2", secret, &stored);
 	for (size_t i = 0; i < project->job_count && stored.count > 0 && running == NULL && code == EXIT_DONE; i++) {
-		if (is_named(compose, slice_of(project->jobs[i].text), secret))
+		if (has_secret(&project->jobs[i], secret))
 			code = compose_find_running(compose, &project->jobs[i], &running);
 	}
 	*ret_in_use = running != NULL;
 	return code;
 }
 
-static int find_secrets(struct compose *compose, struct slice text, bool spares_used, struct project_files *files)
+enum { OF_SELECTED = 1, OF_ONE_OFF = 2 };
+
+static int find_secrets(struct compose *compose, unsigned jobs, bool spares_used, struct project_files *files)
 {
 	const struct compose_project *project = &compose->project;
 	files->secrets = arena_alloc(&compose->arena, (project->secret_count + 1) * sizeof *files->secrets);
 	for (const struct compose_secret *from = project->secrets; from < project->secrets + project->secret_count;
 	     from++) {
-		bool skips = !is_named(compose, text, from->name);
+		bool skips = !(jobs & OF_ONE_OFF) || !has_secret(&project->one_off, from->name);
+		for (const struct compose_job *job = project->jobs; job < project->jobs + project->job_count; job++)
+			skips = skips && !((jobs & OF_SELECTED) && compose_is_selected(compose, job) &&
+			                   has_secret(job, from->name));
 		int code = !skips && spares_used ? is_in_use(compose, from->name, &skips) : EXIT_DONE;
 		if (code != EXIT_DONE)
 			return code;
@@ -123,13 +122,9 @@ int compose_check_secrets(struct compose *compose, bool keeps)
 {
 	struct context *context = compose->context;
 	struct project_files files = {0};
-	struct buffer text = BUFFER_EMPTY;
 	struct reply reply;
 	bool is_run = compose->input.one_off != NULL;
-	compose_print(compose, &text);
-	buffer_append_string(&text, is_run ? compose->project.one_off.text : "");
-	int code = find_secrets(compose, buffer_slice(&text), false, &files);
-	buffer_finish(&text);
+	int code = find_secrets(compose, OF_SELECTED | (is_run ? OF_ONE_OFF : 0), false, &files);
 	if (code != EXIT_DONE || files.secret_count == 0)
 		return code;
 	Clusterd__Wire__ProjectChange change = CLUSTERD__WIRE__PROJECT_CHANGE__INIT;
@@ -162,7 +157,8 @@ int compose_check_secrets(struct compose *compose, bool keeps)
 int compose_put_secrets(struct compose *compose, struct slice text)
 {
 	struct project_files files = {0};
-	int code = find_secrets(compose, text, true, &files);
+	(void)text; /* which is that of the one-off job */
+	int code = find_secrets(compose, OF_ONE_OFF, true, &files);
 	for (size_t i = 0; i < files.secret_count && code == EXIT_DONE; i++) {
 		struct slice value = {(const char *)files.secrets[i]->value.data, files.secrets[i]->value.len};
 		if (client_ask(compose->context->client,
@@ -262,7 +258,7 @@ static int send_project(struct compose *compose, struct buffer *ret_json)
 	if (GIVEN(compose, "--force-recreate"))
 		change.recreate = compose_names(named_or_all(compose), &change.n_recreate);
 	if (code == EXIT_DONE)
-		code = find_secrets(compose, buffer_slice(&text), !is_up, &files);
+		code = find_secrets(compose, OF_SELECTED, !is_up, &files);
 	if (code == EXIT_DONE)
 		code = text.size > 0 ? send_text(compose, buffer_slice(&text), files, REGISTRATION_RUN, ret_json)
 		                     : compose_send(compose, &change, ret_json);
@@ -270,19 +266,24 @@ static int send_project(struct compose *compose, struct buffer *ret_json)
 	return code;
 }
 
-/* Each text of a variable with a secret is a secret of its own. Those that only forgotten versions name are deleted. */
+/* Each text of a variable with a secret is a secret of its own. Those that only forgotten versions name are deleted. A build
+ * that was released before the cluster had references has none, so nothing is deleted while such a version is kept. */
 static void delete_old_variables(struct compose *compose)
 {
 	static const char sql[] =
-		"WITH own AS MATERIALIZED (SELECT job_name, target, s.version, job, p.version AS named, source"
+		"WITH own AS MATERIALIZED (SELECT p.name, p.version, coalesce(p.version IN (target, s.version)"
+		" OR p.version IN (SELECT version FROM allocation WHERE job = s.job AND finished_ms IS NULL)"
+		" OR p.version IN (SELECT value ->> 'version' FROM project_revision, json_each(services)"
+		"  WHERE project = ?1 AND value ->> 'job' = job_name), 1) AS kept"
 		" FROM project_service AS s JOIN process AS p ON p.name = job_name WHERE project = ?1)"
-		" SELECT s.name FROM secret AS s JOIN own ON instr(source, '\"' || s.name || '\"')"
-		" WHERE s.name GLOB ?1 || '.*.env.*.*' GROUP BY s.name HAVING NOT max(named IN (target, own.version)"
-		" OR named IN (SELECT version FROM allocation WHERE job = own.job AND finished_ms IS NULL)"
-		" OR named IN (SELECT value ->> 'version' FROM project_revision, json_each(services)"
-		"  WHERE project = ?1 AND value ->> 'job' = job_name))";
+		" SELECT target FROM own JOIN definition_reference USING (name, version)"
+		" WHERE kind = 'secret' AND target GLOB ?1 || '.*.env.*.*' AND target IN (SELECT name FROM secret)"
+		" AND NOT EXISTS (SELECT 1 FROM own JOIN released_version USING (name, version)"
+		"  LEFT JOIN definition_reference USING (name, version) WHERE kept AND kind IS NULL)"
+		" GROUP BY target HAVING NOT max(kept)";
 	struct compose_words names = {0};
-	if (compose->project.secret_count > 0 && compose->revision > PROJECT_REVISIONS_KEPT)
+	if (compose->project.secret_count > 0 && compose->revision > PROJECT_REVISIONS_KEPT &&
+	    cluster_has_feature(compose->context, FEATURE_REFERENCES) == 1)
 		compose_query(compose, sql, NULL, &names);
 	for (size_t i = 0; i < names.count; i++) /* If it fails, the next `up` tries again. */
 		try_ask(compose->context, REQUEST(delete_secret, DeleteSecret, .name = unconst(names.all[i])), NULL);
@@ -340,9 +341,10 @@ int compose_learn_renewals(struct compose *compose)
 static int apply_option(struct compose *compose)
 {
 	static const char moved[] =
-		"SELECT 1 FROM project_service JOIN process AS p ON p.name = job_name AND p.version = target JOIN unit"
-		" ON unit.id = p.unit WHERE project = ?1 AND instr(attachments, substr(?2, 1, length(?2) - 64))"
-		" AND NOT instr(attachments, ?2)";
+		"SELECT 1 FROM project_service JOIN process AS p ON p.name = job_name AND p.version = target"
+		" JOIN unit AS u ON u.id = p.unit, json_each(u.attachments) AS a WHERE project = ?1"
+		" AND substr(a.value ->> 'path', 1, length(?2) - 64) = substr(?2, 1, length(?2) - 64) AND a.value ->> "
+		"'path' <> ?2";
 	char *key = compose_format(&compose->arena, LIKE_DOCKER_KEY "%s", compose->name);
 	struct compose_words rows = {0};
 	for (size_t i = 0; i < compose->pins.count && rows.count == 0 && !compose->has_pull_policy; i += 2)
@@ -430,19 +432,28 @@ COMPOSE_HANDLER(scale)
 
 /* ---- convert ---- */
 
-static void tell_what_is_missing(struct compose *compose, bool online, bool staged, const char *text)
+static void tell_what_is_missing(struct compose *compose, bool online, bool staged)
 {
 	const struct compose_project *project = &compose->project;
+	bool has_generated = false;
+	for (const struct compose_job *job = project->jobs; job < project->jobs + project->job_count; job++) {
+		bool names = job->archive != NULL || job->secrets.count > 0; /* each secret has a template */
+		for (size_t i = 0; i < project->file_count; i++)
+			names = names || compose_job_has_file(&compose->arena, job, &project->files[i]);
+		has_generated = has_generated || (names && compose_is_selected(compose, job) && job->text[0] != '\0');
+	}
 	if (!online)
 		fprintf(stderr, "warning: no cluster was asked about the images, so the text lacks their own volumes "
 		                "and health checks\n");
-	if (!staged && strstr(text, COMPOSE_GENERATED "/") != NULL)
+	if (!staged && has_generated)
 		fprintf(stderr, "warning: the text names files in " COMPOSE_GENERATED "/, which only --dir creates; "
 		                "over HTTP, send them as the attachments of a bundle\n");
 	for (size_t i = 0; i < project->secret_count; i++) {
 		const char *name = project->secrets[i].name;
-		bool is_variable = strstr(name, ".env.") != NULL && /* the form in which `secrets` names it */
-		                   strstr(text, compose_format(&compose->arena, ": \"%s\"", name)) != NULL;
+		bool is_variable = false;
+		for (const struct compose_job *job = project->jobs; job < project->jobs + project->job_count; job++)
+			is_variable = is_variable ||
+			              (strstr(name, ".env.") != NULL && compose_job_names(job, "secrets", name));
 		fprintf(stderr, "warning: the jobs need the secret %s, which `compose up` or a bundle stores%s\n", name,
 		        is_variable ? "; it is the whole value of a variable that contains another secret, so a bundle "
 		                      "must supply it too whenever that changes"
@@ -475,7 +486,7 @@ static int convert(struct compose *compose)
 	if (compose->keeps_stage && compose_trim_stage(compose, buffer_slice(&text)) != EXIT_DONE)
 		code = EXIT_FAILED;
 	if (code == EXIT_DONE)
-		tell_what_is_missing(compose, online, directory != NULL, buffer_string(&text));
+		tell_what_is_missing(compose, online, directory != NULL);
 	if (code == EXIT_DONE && directory != NULL)
 		code = compose_write_file(compose_format(&compose->arena, "%s/" COMPOSE_FLOW, directory),
 		                          buffer_string(&text));

@@ -7,7 +7,10 @@
 #include "base/memory.h"
 #include "client/client.h"
 #include "jobs/job_query.h"
+#include "queries/references.h"
 #include "wire/content.h"
+#include "workflow/version.h"
+#include "workflows/registration.h"
 
 #include <errno.h>
 #include <string.h>
@@ -97,11 +100,13 @@ int steps_token_provide(struct context *context, const char *job, const char *pa
 
 int steps_token_deliver(struct context *context, const char *job, const char *patterns)
 {
-	static const char sql[] =
-		"SELECT 1 FROM job AS j JOIN allocation AS a ON a.job = j.id"
-		" JOIN process AS p ON p.name = j.name AND p.version = j.version JOIN secret AS s ON s.name = ?2"
-		" WHERE j.name = ?1 AND j.type = 'build' AND a.finished_ms IS NULL AND a.placed_ms < s.updated_ms"
-		" AND instr(p.source, s.name) LIMIT 1";
+	const char *sql = WITH_REFERENCES(
+		cluster_has_feature(context, FEATURE_REFERENCES) == 1,
+		"SELECT 1 FROM job AS j JOIN allocation AS a ON a.job = j.id JOIN secret AS s ON s.name = ?2"
+		" JOIN definition_reference AS r ON r.name = j.name AND r.version = j.version AND kind = 'secret' AND "
+	        "target = ?2"
+		" WHERE j.name = ?1 AND j.type = 'build' AND a.finished_ms IS NULL AND a.placed_ms < s.updated_ms "
+	        "LIMIT 1");
 	char name[TOKEN_NAME_MAX + 1];
 	struct buffer row = BUFFER_EMPTY;
 	struct job_ref ref;

@@ -5,6 +5,7 @@
 
 #include "base/json_writer.h"
 #include "base/memory.h"
+#include "queries/references.h"
 #include "workflow/version.h"
 #include "workflows/registration.h"
 
@@ -26,9 +27,9 @@ static const char files_sql[] =
 	" ORDER BY build DESC LIMIT 200";
 
 /* Only a job with `prepare` has such directories. */
-static const char nodes_sql[] =
-	"SELECT id, name FROM node WHERE state <> 'left' AND EXISTS (SELECT 1 " BUILDS " AND state = 'old' AND EXISTS"
-	" (SELECT 1 FROM process WHERE name = b.job AND version = b.build AND instr(source, 'prepare'))) ORDER BY name";
+#define NODES_SQL \
+	"SELECT id, name FROM node WHERE state <> 'left' AND EXISTS (SELECT 1 " BUILDS " AND state = 'old' AND EXISTS" \
+	" (SELECT 1 FROM definition_reference WHERE name = b.job AND version = b.build AND kind = 'prepared')) ORDER BY name"
 /* clang-format on */
 
 struct space {
@@ -60,7 +61,8 @@ static int ask_nodes(struct context *context, const struct job_ref *job, const c
 {
 	struct buffer node = BUFFER_EMPTY;
 	struct reply reply;
-	int code = ask_query(context, nodes_sql, (const char *[]){job->text}, 1, &reply);
+	const char *sql = WITH_REFERENCES(cluster_has_feature(context, FEATURE_REFERENCES) == 1, NODES_SQL);
+	int code = ask_query(context, sql, (const char *[]){job->text}, 1, &reply);
 	if (code != 0)
 		return code;
 	client_set_timeout(context->client, msec_earlier(context->timeout, NODE_WAIT_MS));

@@ -10,6 +10,11 @@ int catalog_job_setting_put(struct catalog *catalog, struct slice name, uint32_t
 	                     sql_name(slice_of(setting)), sql_name(value));
 }
 
+int catalog_reference_put(struct catalog *catalog, const struct catalog_reference *row)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_REFERENCE_PUT, ROW_VALUES(REFERENCE_COLUMNS));
+}
+
 int catalog_last_runs(struct catalog *catalog, uint64_t job, bool *ret_failed, msec *ret_success_ms)
 {
 	sqlite3_stmt *statement;

@@ -1,9 +1,10 @@
-/* The settings of jobs that are read with SQL, and the endpoints and routes that templates read. */
+/* The settings and references of definitions that are read with SQL, and the endpoints and routes that templates read. */
 #ifndef CLUSTERD_CATALOG_SERVICES_H
 #define CLUSTERD_CATALOG_SERVICES_H
 
 #include "base/buffer.h"
 #include "base/time.h"
+#include "catalog/columns.h"
 #include "catalog/tables/jobs/ingress_table.h"
 
 #include <stdint.h>
@@ -11,6 +12,7 @@
 /* clang-format off */
 #define SERVICE_STATEMENTS(X) \
 	X(STATEMENT_JOB_SETTING_PUT, "INSERT OR REPLACE INTO job_setting VALUES (?1, ?2, ?3, ?4)") \
+	X(STATEMENT_REFERENCE_PUT, "INSERT OR IGNORE INTO definition_reference" ROW_INSERT(REFERENCE_COLUMNS)) \
 	X(STATEMENT_LAST_RUNS, "SELECT (SELECT state = 'failed' FROM job WHERE parent = ?1" \
 	  " AND state IN ('completed', 'failed') ORDER BY id DESC LIMIT 1)," \
 	  " (SELECT finished_ms FROM job WHERE parent = ?1 AND state = 'completed' ORDER BY id DESC LIMIT 1)") \
@@ -19,12 +21,21 @@
 	X(STATEMENT_ROUTES, "SELECT coalesce(host, ''), coalesce(path, ''), job, port_name FROM route" \
 	  " WHERE redirect IS NULL AND host GLOB '[*]*' IS NOT 1 ORDER BY host, length(path) DESC, path, job_id") \
 	X(STATEMENT_INGRESS_TABLE, INGRESS_TABLE_SQL)
+
+#define REFERENCE_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, name, name) \
+	NEXT(uint32_t, version, number) \
+	NEXT(struct slice, kind, name) \
+	NEXT(struct slice, target, name) \
+	NEXT(uint32_t, target_version, number)
+struct catalog_reference { ROW_MEMBERS(REFERENCE_COLUMNS) };
 /* clang-format on */
 
 struct catalog;
 
 int catalog_job_setting_put(struct catalog *catalog, struct slice name, uint32_t version, const char *setting,
                             struct slice value);
+int catalog_reference_put(struct catalog *catalog, const struct catalog_reference *row);
 
 /* Summarizes the retained runs of a periodic job. `ret_success_ms` is 0 if none has completed. */
 int catalog_last_runs(struct catalog *catalog, uint64_t job, bool *ret_failed, msec *ret_success_ms);

@@ -1,4 +1,4 @@
-/* What registering a job stores besides its source. */
+/* What registering a definition stores besides its source. */
 #ifndef CLUSTERD_COORDINATOR_STATE_SERVICE_SETTINGS_H
 #define CLUSTERD_COORDINATOR_STATE_SERVICE_SETTINGS_H
 
@@ -8,6 +8,9 @@ struct catalog;
 
 /* Writes the rows of job_setting. Only jobs with settings of release 0.3 have any. */
 int service_settings_store(struct catalog *catalog, const struct definition *definition, uint64_t machine_version);
+/* references.c: these write the rows of definition_reference. */
+int references_store(struct catalog *catalog, const struct definition *definition);
+int references_store_all(struct catalog *catalog, const struct registry *registry);
 /* Whether an attachment is a template, whose text is needed to compile the unit again. */
 bool registration_has_template(const struct registration *registration, struct slice path);
 

@@ -1,0 +1,107 @@
+/* The table definition_reference, and the archives of images that it keeps. */
+#include "catalog/tables/file_references.h"
+#include "machine_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#define ROWS "SELECT name, version, kind, substr(target, 1, 9), target_version FROM definition_reference"
+#define IMAGE "image = \"oci-archive:i.tar\""
+
+/* The archive's hash starts with `mark`, and that of its one part with the next character. */
+static void registers_with_archive(struct machine_fixture *fixture, const char *source, char mark)
+{
+	char hashes[2][80];
+	for (int i = 0; i < 2; i++)
+		snprintf(hashes[i], sizeof hashes[i], "%c%063d:9000000", mark + i, 0);
+	struct command_attachment attachments[] = {
+		{SLICE("oci-archive:i.tar"), slice_of(hashes[0]), false, SLICE("")},
+		{SLICE("oci-archive:i.tar//0"), slice_of(hashes[1]), false, SLICE("")},
+		{SLICE("t.in"), SLICE("0123456789abcdef0123456789abcdef"), false, SLICE("{{ secret(\"in_file\") }}")},
+	};
+	struct command_file file = {SLICE("test.flow"), slice_of(source)};
+	struct command command = {.kind = COMMAND_REGISTER};
+	command.registering.files = &file;
+	command.registering.file_count = 1;
+	command.registering.attachments = attachments;
+	command.registering.attachment_count = 3;
+	machine_fixture_apply(fixture, &command);
+}
+
+static void register_all_kinds(struct machine_fixture *fixture)
+{
+	registers(fixture, "process P() -> X { exec = [\"a\"] secrets = {S: \"old\"} }");
+	registers(fixture, "process P() -> X { exec = [\"b\", \"old\"] }  workflow W() -> X { P@1() }");
+	registers(fixture, "job k { type = worker exec = [\"k\"] prepare = \"make\" writable = \"/w\" }");
+	registers_with_archive(fixture,
+	                       "job j { " IMAGE " secrets = {S: \"in_env\"} templates = {\"/t\": \"t.in\"}"
+	                       " mounts = {\"/a\": {host: \"/srv/\"}, \"/b\": {host: \"/etc/b\", read_only: true}} }",
+	                       '1');
+}
+
+static const char all_rows[] = "P|1|secret|old|0,W|1|definition|P|1,j|1|file|100000000|0,j|1|host_path|/srv|0,"
+			       "j|1|secret|in_env|0,j|1|secret|in_file|0,k|1|host_path|/w|0,k|1|prepared||0";
+
+static void registration_stores_what_a_definition_names(void **state)
+{
+	register_all_kinds(*state);
+	assert_tells(*state, ROWS, all_rows);
+}
+
+static void the_first_entry_of_version_7_fills_in_older_definitions(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fixture->version = 6;
+	register_all_kinds(fixture);
+	assert_tells(fixture, "SELECT count(*) FROM definition_reference", "0");
+	fixture->version = 7;
+	opens_session(fixture);
+	assert_tells(fixture, ROWS, all_rows);
+}
+
+static void note_mark(void *marks, struct slice hash, uint64_t size)
+{
+	(void)size;
+	((char *)marks)[hash.data[0] - '1'] = hash.data[0];
+}
+
+static void assert_kept(const struct machine_fixture *fixture, const char *expected)
+{
+	char marks[] = "------";
+	struct error error;
+	if (catalog_file_references(fixture->path, false, note_mark, marks, &error) != 0)
+		fail_msg("%s", error.text);
+	assert_string_equal(marks, expected);
+}
+
+static void an_archive_is_kept_while_a_definition_that_can_run_is_bound_to_it(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fixture->version = 6;
+	registers_with_archive(fixture, "job j { " IMAGE " }  process P() -> X { job = j }", '1');
+	registers(fixture, "workflow W() -> X { P() }");
+	registers_with_archive(fixture, "job j { " IMAGE " }  process P() -> X { job = j }", '3');
+	registers(fixture, "process Mentions() -> X { exec = [\"j\"] }");
+	registers_with_archive(fixture, "job j { " IMAGE " }  process P() -> X { job = j }", '5');
+	assert_kept(fixture, "123456");
+	fixture->version = 7;
+	opens_session(fixture);
+	assert_kept(fixture, "12--56");
+	registers(fixture, "workflow W() -> X { P() }");
+	assert_kept(fixture, "----56");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		MACHINE_TEST(registration_stores_what_a_definition_names),
+		MACHINE_TEST(the_first_entry_of_version_7_fills_in_older_definitions),
+		MACHINE_TEST(an_archive_is_kept_while_a_definition_that_can_run_is_bound_to_it),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
