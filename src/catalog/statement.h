@@ -4,7 +4,7 @@
 
 #include "base/buffer.h"
 #include "catalog/catalog.h"
-#include "catalog/columns.h"
+#include "catalog/tables/columns.h"
 #include "catalog/tables/access_statements.h"
 #include "catalog/tables/backups.h"
 #include "catalog/tables/chunk_statements.h"

@@ -3,7 +3,7 @@
 #define CLUSTERD_CATALOG_ACCESS_H
 
 #include "catalog/catalog.h"
-#include "catalog/columns.h"
+#include "catalog/tables/columns.h"
 
 /* clang-format off */
 #define TOKEN_COLUMNS(FIRST, NEXT) \

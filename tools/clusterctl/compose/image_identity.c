@@ -90,11 +90,11 @@ const char *compose_image_find(struct compose *compose, const struct compose_job
 {
 	static const char sql[] =
 		"SELECT substr(a.value ->> 'hash', 1, 64) FROM (SELECT unit, i.value AS image, name = ?2 AS own, "
-	        "version IN"
+		"version IN"
 		" (SELECT target FROM project_service WHERE job_name = name) AS runs FROM job_setting AS s"
 		" JOIN job_setting AS i USING (name, version) JOIN process USING (name, version)"
 		" WHERE s.setting = 'project.name' AND s.value = ?1 AND i.setting = 'image' AND i.value GLOB "
-	        "'docker-archive:*.tar'"
+		"'docker-archive:*.tar'"
 		" ORDER BY own AND runs DESC, runs DESC, unit DESC LIMIT 16) AS p JOIN unit AS u ON u.id = p.unit,"
 		" json_each(u.attachments) AS a WHERE a.value ->> 'path' = image"
 		" GROUP BY 1 ORDER BY max(own * 2 + runs) DESC, max(unit) DESC";

@@ -104,9 +104,9 @@ int steps_token_deliver(struct context *context, const char *job, const char *pa
 		cluster_has_feature(context, FEATURE_REFERENCES) == 1,
 		"SELECT 1 FROM job AS j JOIN allocation AS a ON a.job = j.id JOIN secret AS s ON s.name = ?2"
 		" JOIN definition_reference AS r ON r.name = j.name AND r.version = j.version AND kind = 'secret' AND "
-	        "target = ?2"
+		"target = ?2"
 		" WHERE j.name = ?1 AND j.type = 'build' AND a.finished_ms IS NULL AND a.placed_ms < s.updated_ms "
-	        "LIMIT 1");
+		"LIMIT 1");
 	char name[TOKEN_NAME_MAX + 1];
 	struct buffer row = BUFFER_EMPTY;
 	struct job_ref ref;

@@ -4,7 +4,7 @@
 #define CLUSTERD_CATALOG_BUILDS_H
 
 #include "catalog/catalog.h"
-#include "catalog/columns.h"
+#include "catalog/tables/columns.h"
 
 /* clang-format off */
 #define BUILD_COLUMNS(FIRST, NEXT) \

@@ -3,7 +3,7 @@
 #define CLUSTERD_CATALOG_JOB_ROLLOUTS_H
 
 #include "catalog/catalog.h"
-#include "catalog/columns.h"
+#include "catalog/tables/columns.h"
 
 /* clang-format off */
 #define ROLLOUT_COLUMNS(FIRST, NEXT) \

@@ -3,7 +3,7 @@
 #define CLUSTERD_CATALOG_JOB_SCHEDULES_H
 
 #include "catalog/catalog.h"
-#include "catalog/columns.h"
+#include "catalog/tables/columns.h"
 
 #define SCHEDULE_SKIPS_KEPT 1000 /* rows for each job */
 

@@ -4,7 +4,7 @@
 
 #include "base/buffer.h"
 #include "base/time.h"
-#include "catalog/columns.h"
+#include "catalog/tables/columns.h"
 #include "catalog/tables/jobs/ingress_table.h"
 
 #include <stdint.h>
