@@ -52,6 +52,15 @@
 #define LIVE_NODE_ID "SELECT ?1, max(id) FROM node WHERE name = ?1 AND state = 'alive'"
 #define KEYS_BELOW "SELECT key FROM kv WHERE key > ?1 || '/' AND key < ?1 || '0'"
 
+/* The node with the name or id ?1, or all. ?2 is a JSON object with what gossip knows of each node's id. */
+#define NODE_TABLE \
+	"SELECT id, name, role, state, eligible, coalesce(drain, '') AS drain, drain_until_ms," \
+	" cpu / 1000.0 AS cpu, memory, tasks, coalesce(json_extract(?2, '$.' || id || '.memory_limits'), '') AS memory_limits," \
+	" coalesce(json_extract(?2, '$.' || id || '.network'), '') AS network" \
+	" FROM (" NODE_LISTING ") WHERE ?1 = '' OR name = ?1 OR CAST(id AS TEXT) = ?1 ORDER BY name, id"
+
+#define SERVER_ADDRESSES "SELECT group_concat(address) FROM node WHERE role = 'server' AND state = 'alive'"
+
 /* clang-format on */
 
 #endif

@@ -188,6 +188,114 @@
 #define ACTIVE_JOB_OF_TYPE \
 	"SELECT id FROM job WHERE name = ?1 AND type GLOB ?2 AND parent IS NULL AND finished_ms IS NULL"
 
+/* A job with the name ?1 that is older than the job ?2, and still waits. */
+#define EARLIER_PENDING_RUN \
+	"SELECT id FROM job INDEXED BY job_finished WHERE finished_ms IS NULL AND name = ?1" \
+	" AND state = 'pending' AND type <> 'build' AND id < CAST(?2 AS INTEGER) LIMIT 1"
+
+/* A row until the job ?1 and its runs have finished. */
+#define JOB_HAS_ACTIVE_RUN "SELECT 1 FROM job WHERE id IN " JOB_AND_RUNS " AND finished_ms IS NULL"
+
+/* The exit code of the row of `job`. If that has failed, it is that of the last failure, because others of a group end
+ * after it. While it runs, a task that was told to stop does not count. */
+#define EXIT_OF_JOB \
+	"(SELECT a.exit_code FROM allocation AS a WHERE a.job = job.id AND a.finished_ms IS NOT NULL" \
+	" AND (job.finished_ms IS NOT NULL OR a.state <> 'stopped') AND (job.state <> 'failed' OR a.state = 'failed')" \
+	" ORDER BY a.finished_ms DESC, a.id DESC LIMIT 1)"
+
+/* The parts of `job status` for the job ?1. The allocations of a periodic job are those of its runs. */
+#define JOB_RECORD \
+	"SELECT id, name, version, type, state, " EXIT_OF_JOB \
+	" AS exit_code, priority, count, running, completed, failed," \
+	" lost, submitted_ms, started_ms, next_ms," \
+	" CASE type WHEN 'periodic' THEN (SELECT count(*) FROM job AS r WHERE r.parent = job.id) END AS runs," \
+	" (SELECT max(id) FROM job AS r WHERE r.parent = job.id AND r.type <> 'build') AS last_run, finished_ms, error" \
+	" FROM job WHERE id = CAST(?1 AS INTEGER)"
+
+#define OF_JOB_OR_RUN "a.job IN " JOB_AND_RUNS
+
+/* Of each task, its newest attempt counts. */
+#define TASK_COUNTS \
+	"SELECT sum(state = 'placed') AS placed, sum(state = 'running') AS running," \
+	" sum(CASE state WHEN 'running' THEN healthy = 0 END) AS unhealthy, sum(state = 'completed') AS completed," \
+	" sum(state = 'failed') AS failed, sum(state = 'stopped') AS stopped, sum(state = 'lost') AS lost," \
+	" coalesce((SELECT count(*) FROM job_task AS t WHERE t.job IN " JOB_AND_BUILDS "), 0) AS waiting," \
+	" (SELECT min(due_ms) FROM job_task AS t WHERE t.job IN " JOB_AND_BUILDS " AND due_ms > 0) AS next_attempt_ms" \
+	" FROM (SELECT state, healthy, max(id) FROM allocation AS a WHERE " OF_JOB_OR_RUN \
+	" GROUP BY job, task) HAVING count(*) > 0"
+
+/* Those that have something to say come first. */
+#define NEWEST_ATTEMPTS \
+	"SELECT a.id, a.job, a.task, a.attempt, coalesce(n.name, a.node) AS node, a.state, a.healthy, a.exit_code," \
+	" a.exit_signal, a.ports, a.placed_ms, a.started_ms, a.finished_ms, a.error FROM allocation AS a" \
+	" LEFT JOIN node AS n ON n.id = a.node WHERE a.id IN" \
+	" (SELECT max(a.id) FROM allocation AS a WHERE " OF_JOB_OR_RUN " GROUP BY a.job, a.task)" \
+	" ORDER BY a.state = 'completed', a.job DESC, a.task LIMIT 40"
+
+/* It has no rows unless a task has the check `serves`. */
+#define SERVING_TASKS \
+	"SELECT a.task, a.id AS allocation, coalesce(n.name, a.node) AS node, iif(a.id IN" \
+	" (SELECT allocation FROM endpoint WHERE job_id = a.job), 'yes', 'no') AS serving" \
+	" FROM allocation AS a LEFT JOIN node AS n ON n.id = a.node" \
+	" WHERE a.job = CAST(?1 AS INTEGER) AND a.finished_ms IS NULL" \
+	" AND " ALLOCATION_SERVING " IS NOT NULL ORDER BY 4 DESC, 1 LIMIT 40"
+
+#define NEWEST_EVENTS \
+	"SELECT e.time_ms, e.event, a.task, a.attempt, a.id AS allocation, coalesce(n.name, a.node) AS node, CASE" \
+	" e.event WHEN a.state THEN coalesce(a.error, CASE WHEN a.exit_signal > 0 THEN 'signal ' || a.exit_signal" \
+	" WHEN a.exit_code >= 0 THEN 'exit code ' || a.exit_code END, '') ELSE '' END AS detail FROM" \
+	" (SELECT id, placed_ms AS time_ms, 'placed' AS event, 0 AS rank FROM allocation AS a WHERE " OF_JOB_OR_RUN \
+	" UNION ALL SELECT id, started_ms, 'started', 1 FROM allocation AS a WHERE " OF_JOB_OR_RUN \
+	" AND started_ms IS NOT NULL UNION ALL SELECT id, finished_ms, state, 2 FROM allocation AS a" \
+	" WHERE " OF_JOB_OR_RUN " AND finished_ms IS NOT NULL) AS e JOIN allocation AS a ON a.id = e.id" \
+	" LEFT JOIN node AS n ON n.id = a.node ORDER BY e.time_ms DESC, e.id DESC, e.rank DESC LIMIT 12"
+
+/* Runs that started a workflow have no allocations. */
+#define WORKFLOW_RUNS \
+	"SELECT id AS run, instance AS workflow, state, args, submitted_ms, finished_ms, error FROM job" \
+	" WHERE (id = CAST(?1 AS INTEGER) OR parent = CAST(?1 AS INTEGER)) AND parent IS NOT NULL AND count = 0" \
+	" AND type <> 'build'"
+
+#define JOB_HISTORY \
+	"SELECT a.id, a.job, a.task, a.attempt, a.version, coalesce(n.name, a.node) AS node, a.state, a.exit_code," \
+	" a.exit_signal, a.placed_ms, a.started_ms, a.finished_ms, a.error FROM allocation AS a" \
+	" LEFT JOIN node AS n ON n.id = a.node WHERE " OF_JOB_OR_RUN " ORDER BY a.id"
+
+#define ALLOCATIONS_WHERE \
+	"SELECT a.id, a.job, a.name, a.task, a.attempt, a.version, coalesce(a.node_name, a.node) AS node, a.state, a.healthy," \
+	" a.exit_code, a.exit_signal, a.ports, a.placed_ms, a.started_ms, a.finished_ms, a.error" \
+	" FROM (" ALLOCATION_LISTING ") AS a WHERE "
+
+#define ALLOCATION_RECORD ALLOCATIONS_WHERE "a.id = CAST(?1 AS INTEGER)"
+
+/* Those of the job ?1 and on the node ?2, unless these are empty; with the finished ones if ?3 is '1'. */
+#define ALLOCATION_TABLE \
+	ALLOCATIONS_WHERE "(?1 = '' OR a.job IN " JOB_AND_BUILDS ") AND (?2 = '' OR a.node_name = ?2 OR a.node = ?2)" \
+	" AND (?3 = '1' OR a.finished_ms IS NULL) ORDER BY a.id DESC"
+
+/* The formats of `job list`, in which each %s is about health. ?1 is a part of the name, ?2 the type, ?3 the state or
+ * the health, and ?4 whether the job must be active. */
+#define JOB_FILTERS \
+	" FROM job AS j WHERE type <> 'build' AND instr(lower(name), lower(?1)) AND ?2 IN ('', type)" \
+	" AND (?3 = '' OR ?3 IN (state, %s)) AND (?4 = '' OR finished_ms IS NULL)"
+
+#define JOBS_FOR_PROGRAMS \
+	"SELECT id, name, version, type, state, priority, count, running, completed, failed, submitted_ms, next_ms," \
+	" finished_ms%s" JOB_FILTERS " ORDER BY id DESC"
+
+#define JOBS_FOR_PEOPLE \
+	"SELECT id, name, version, type, %s AS state, iif(type = 'periodic', NULL, running || iif(type = 'system', ''," \
+	" '/' || count)) AS tasks, iif(type = 'periodic', (SELECT count(*) FROM job WHERE parent = j.id), NULL) AS runs," \
+	" iif(type = 'periodic', (SELECT state FROM job WHERE parent = j.id ORDER BY id DESC LIMIT 1), NULL) AS last_run," \
+	" next_ms, submitted_ms" JOB_FILTERS " AND parent IS NULL ORDER BY finished_ms IS NOT NULL, id DESC"
+
+/* A running allocation, and its node, of the task ?2 or of any task of the job ?1. Of a worker job, the current build
+ * comes first; of a periodic job, the newest run. */
+#define RUNNING_TASK \
+	"SELECT id, node FROM allocation WHERE job IN " JOB_AND_RUNS " AND state = 'running'" \
+	" AND finished_ms IS NULL AND (?2 = '' OR task = CAST(?2 AS INTEGER))" \
+	" ORDER BY stopping, job = " RUN_OF("CAST(?1 AS INTEGER)") " DESC, job DESC, task, id DESC LIMIT 1"
+
 /* clang-format on */
 
 #endif

@@ -3,6 +3,7 @@
 #define CLUSTERD_QUERIES_PROBLEMS_H
 
 #include "coordinator/problems/notice.h"
+#include "queries/jobs.h"
 
 /* clang-format off */
 
@@ -27,6 +28,15 @@
 #define NOTICE_TEST_OUTCOME \
 	"SELECT state = 'completed', finished_ms, coalesce(error, (SELECT error FROM pi_call" \
 	" WHERE instance = id AND state = 'backoff')) FROM pi_instance WHERE id = ?1"
+
+#define PROBLEM_ACKNOWLEDGED "iif(acknowledged_until_ms > strftime('%s') * 1000 + 999, acknowledged_until_ms, NULL)"
+
+/* A format for the problems of the job ?1, or for all: the text before and after a time; the same around the end of an
+ * acknowledgement; and a table with its condition. */
+#define PROBLEMS_FORMAT \
+	"SELECT kind, subject, severity, cause, remedy, %ssince_ms%s, instance, job, %s%s%s AS" \
+	" acknowledged_until_ms FROM %s AND (?1 = '' OR job IN " JOB_AND_RUNS ")" \
+	" ORDER BY severity, since_ms, kind, subject"
 
 /* clang-format on */
 

@@ -261,6 +261,8 @@
 	" || ')' AS status FROM project_service AS s LEFT JOIN job AS j ON j.id = s.job WHERE target > 0" \
 	" GROUP BY project HAVING %d OR max(j.id AND j.finished_ms IS NULL) ORDER BY 1)"
 
+#define PS_IS_NOT_REMOVED "j.id NOT IN (SELECT job FROM project_service WHERE step = 'remove' AND job > 0)"
+
 /* clang-format on */
 
 #endif

@@ -30,6 +30,8 @@ def main(clusterctl: str, tree: str) -> int:
             bodies[(str(path) if found[1] else "", found[2])] = (str(path), found[0])
         for name in re.findall(r"^COMPOSE_HANDLER\((\w+)\)", text, re.M):
             bodies[("", f"run_compose_{name}")] = (str(path), f"{name} compose_with")
+        for name, work in re.findall(r"^BACKUP_HANDLER\((\w+), (\w+)\)", text, re.M):
+            bodies[("", f"run_{name}")] = (str(path), f"{work} backup_with")
     callees = {
         name: {(path if (path, word) in bodies else "", word) for word in re.findall(r"\w+", body)} & bodies.keys()
         for name, (path, body) in bodies.items()

@@ -51,6 +51,7 @@ struct upload {
 	uint64_t start; /* of the content in the open file */
 	struct file_id *file;
 	struct buffer piece;
+	bool is_program; /* of `submit`, which the node stores apart from files */
 };
 
 static int read_piece(struct upload *upload, uint64_t offset)
@@ -93,7 +94,7 @@ static int send_file(struct upload *upload)
 	Clusterd__Wire__UploadProgram body = CLUSTERD__WIRE__UPLOAD_PROGRAM__INIT;
 	struct reply reply;
 	int code;
-	body.file = true;
+	body.file = !upload->is_program;
 	body.hash = upload->file->hash;
 	body.size = upload->file->size;
 	buffer_clear(&upload->piece);
@@ -112,14 +113,15 @@ static int send_file(struct upload *upload)
 		if ((code = read_piece(upload, body.offset)) != 0)
 			return code;
 	}
-	error_prefix(&upload->context->error, "cannot upload %s", upload->path);
+	if (!upload->is_program)
+		error_prefix(&upload->context->error, "cannot upload %s", upload->path);
 	return code;
 }
 
 int upload_range(struct context *context, int descriptor, const char *path, uint64_t start, bool only_hash,
                  struct file_id *file)
 {
-	struct upload upload = {context, descriptor, path, start, file, BUFFER_EMPTY};
+	struct upload upload = {context, descriptor, path, start, file, BUFFER_EMPTY, false};
 	file->hash[0] = '\0';
 	/* A file over the limit is refused before it is read. */
 	int code = file->size > PIECE_SIZE ? send_file(&upload) : 0;
@@ -133,6 +135,16 @@ int upload_range(struct context *context, int descriptor, const char *path, uint
 		code = send_file(&upload);
 	if (is_slow)
 		client_set_timeout(context->client, context->timeout);
+	buffer_finish(&upload.piece);
+	return code;
+}
+
+int upload_program(struct context *context, int descriptor, const char *path, struct file_id *file)
+{
+	struct upload upload = {context, descriptor, path, 0, file, BUFFER_EMPTY, true};
+	int code = compute_hash(&upload);
+	for (int i = 0; i == 0 ? code == 0 : code == ERR_NOT_FOUND && i < TRIES; i++)
+		code = send_file(&upload);
 	buffer_finish(&upload.piece);
 	return code;
 }

@@ -16,6 +16,8 @@ int upload_open_file(struct context *context, int descriptor, const char *path, 
 /* The same for the bytes from `start` on. */
 int upload_range(struct context *context, int descriptor, const char *path, uint64_t start, bool only_hash,
                  struct file_id *file);
+/* The same for the program of `submit`. */
+int upload_program(struct context *context, int descriptor, const char *path, struct file_id *file);
 int upload_file(struct context *context, const char *path, bool only_hash, struct file_id *ret_file);
 bool cluster_has_file(struct context *context, const char *hash);
 /* Writes the content to a descriptor and verifies it. `name` is for messages. */

@@ -241,7 +241,9 @@ void refuse_option(const char *const *words, int count, const struct flag *flags
 		}
 	}
 	for (size_t i = 0; i < sizeof habitual_options / sizeof habitual_options[0] && advice == NULL; i++)
-		advice = (nearest == NULL || best > 1) && is_among(typed, habitual_options[i].options) ? habitual_options[i].advice : NULL;
+		advice = (nearest == NULL || best > 1) && is_among(typed, habitual_options[i].options)
+		                 ? habitual_options[i].advice
+		                 : NULL;
 	if (advice == NULL && nearest != NULL)
 		print_error("unknown option %s; did you mean %s?", typed, nearest);
 	else
@@ -272,7 +274,7 @@ const char *hint_for_address(const struct context *context)
 {
 	if (context->client != NULL || context->address == NULL || context->error.code != ERR_CLOSED)
 		return NULL;
-	if (strstr(context->address, "://") == NULL && strstr(context->error.text, "not from a clusterd node") == NULL)
+	if (strstr(context->address, "://") == NULL && context->error.reason != REASON_NOT_A_NODE)
 		return NULL;
 	return "clusterctl does not use the HTTP API. Give it HOST:PORT, without http://, as in the node's --listen "
 	       "(port 9189 "

@@ -113,10 +113,10 @@ int need_client(struct context *context)
 		return FAIL_WITH(context->error.code == ERR_DENIED ? code : EXIT_UNREACHABLE,
 		                "the context %s applies; context set changes its addresses and token", context->context_name);
 	if (context->error.code == ERR_DENIED) {
-		if (strstr(context->error.text, "been revoked") != NULL && strstr(context->error.text, "default token") == NULL)
+		if (context->error.reason == REASON_WRONG_TOKEN)
 			fprintf(stderr, "An administrator can check it with `clusterctl token list`, and replace it with "
 			                "`clusterctl token create`.\n");
-		else if (strstr(context->error.text, "authentication failed") != NULL)
+		else if (context->error.reason == REASON_NO_TOKEN)
 			fprintf(stderr, "TCP connections require the cluster's token, which every node stores in DIR/token. Pass it with "
 			                "--token-file FILE or CLUSTERD_TOKEN.\n");
 		return code;

@@ -281,8 +281,4 @@ static int configure(struct backup *backup)
 	remember_options(context_of(backup), BACKUP_JOB, "");
 	return describe(backup, node);
 }
-
-int run_backup_configure(struct context *context, const struct arguments *arguments)
-{
-	return backup_with(context, arguments, configure);
-}
+BACKUP_HANDLER(backup_configure, configure)

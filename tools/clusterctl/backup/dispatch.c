@@ -135,6 +135,7 @@ static int run(struct backup *backup)
 		return code;
 	return paused ? backup_fail(BACKUP_PAUSED_TEXT) : backup_dispatch(backup, BACKUP_JOB, NULL);
 }
+BACKUP_HANDLER(backup_run, run)
 
 static int verify(struct backup *backup)
 {
@@ -143,6 +144,7 @@ static int verify(struct backup *backup)
 	int code = backup_use_repository(backup);
 	return code != EXIT_DONE ? code : backup_verify(backup);
 }
+BACKUP_HANDLER(backup_verify, verify)
 
 static int resume(struct backup *backup)
 {
@@ -159,31 +161,13 @@ static int resume(struct backup *backup)
 		code = call_command(context_of(backup), "job resume", WORDS(schedule), NULL);
 	return code;
 }
-
-int run_backup_run(struct context *context, const struct arguments *arguments)
-{
-	return backup_with(context, arguments, run);
-}
-
-int run_backup_verify(struct context *context, const struct arguments *arguments)
-{
-	return backup_with(context, arguments, verify);
-}
+BACKUP_HANDLER(backup_resume, resume)
 
 static int forget_store(struct backup *backup)
 {
 	return backup_put(backup, BACKUP_KEY_STORE, NULL);
 }
-
-int run_backup_forget_store(struct context *context, const struct arguments *arguments)
-{
-	return backup_with(context, arguments, forget_store);
-}
-
-int run_backup_resume(struct context *context, const struct arguments *arguments)
-{
-	return backup_with(context, arguments, resume);
-}
+BACKUP_HANDLER(backup_forget_store, forget_store)
 
 /* A daemon of release 0.4 runs this, until it is restarted after an upgrade. */
 int run_backup_task(struct context *context, const struct arguments *arguments)

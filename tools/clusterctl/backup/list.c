@@ -56,8 +56,4 @@ static int list(struct backup *backup)
 	buffer_finish(&rows);
 	return code;
 }
-
-int run_backup_list(struct context *context, const struct arguments *arguments)
-{
-	return backup_with(context, arguments, list);
-}
+BACKUP_HANDLER(backup_list, list)

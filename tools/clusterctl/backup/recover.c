@@ -417,8 +417,4 @@ static int recover(struct backup *backup)
 	buffer_finish(&recovery.list);
 	return code != EXIT_DONE ? code : recovery.missing ? EXIT_FAILED : EXIT_DONE;
 }
-
-int run_recover(struct context *context, const struct arguments *arguments)
-{
-	return backup_with(context, arguments, recover);
-}
+BACKUP_HANDLER(recover, recover)

@@ -140,11 +140,6 @@ int backup_restore_cluster(struct backup *backup, const char *id, struct slice *
 
 /* --- the command --- */
 
-static const char *value_of(const struct arguments *arguments, const char *option)
-{
-	return flag_given(arguments, option) ? flag_value(arguments, option) : "";
-}
-
 /* Returns what is wrong with the options, or NULL. */
 static const char *find_fault(struct backup *backup, bool whole)
 {
@@ -174,8 +169,8 @@ static int restore(struct backup *backup)
 {
 	const struct arguments *arguments = arguments_of(backup);
 	struct backup_selection selection = {arguments->value_count > 0 ? arguments->values[0] : "",
-	                                     value_of(arguments, "--volume"), value_of(arguments, "--task"),
-	                                     value_of(arguments, "--node"),
+	                                     flag_or(arguments, "--volume", ""), flag_or(arguments, "--task", ""),
+	                                     flag_or(arguments, "--node", ""),
 	                                     .replace = flag_given(arguments, "--replace")};
 	bool whole = !flag_given(arguments, "--volume") && !flag_given(arguments, "--volumes");
 	const char *fault = find_fault(backup, whole);
@@ -192,8 +187,4 @@ static int restore(struct backup *backup)
 		print_next_steps(backup, manifest);
 	return code;
 }
-
-int run_backup_restore(struct context *context, const struct arguments *arguments)
-{
-	return backup_with(context, arguments, restore);
-}
+BACKUP_HANDLER(backup_restore, restore)

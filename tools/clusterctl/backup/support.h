@@ -10,6 +10,11 @@
 
 /* Runs a command's `work` on a new struct backup, and releases that. */
 int backup_with(struct context *context, const struct arguments *arguments, int (*work)(struct backup *backup));
+#define BACKUP_HANDLER(name, work)                                                 \
+	int run_##name(struct context *context, const struct arguments *arguments) \
+	{                                                                          \
+		return backup_with(context, arguments, work);                      \
+	}
 /* These three need a struct backup that backup_with has made. */
 struct context *context_of(struct backup *backup);
 const struct arguments *arguments_of(struct backup *backup);

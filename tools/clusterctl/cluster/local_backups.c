@@ -33,12 +33,9 @@ static void write_snapshot(struct json_writer *json, struct slice row)
 
 int local_backups_list(struct context *context, struct json_writer *json)
 {
-	struct reply reply;
-	int code = ask(context, REQUEST(members, Members, .backups = true), &reply);
-	if (code != 0)
-		return code;
-	JSON_EACH (row, reply.payload)
+	struct slice payload;
+	int code = ask_json(context, REQUEST(members, Members, .backups = true), &payload);
+	JSON_EACH (row, payload)
 		write_snapshot(json, row);
-	reply_finish(&reply);
-	return EXIT_DONE;
+	return code;
 }

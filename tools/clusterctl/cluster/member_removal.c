@@ -55,18 +55,17 @@ static int connect_to_member(struct context *context, const char *name)
 	const struct link_base *base = &client_library(context->client)->base;
 	const char *addresses[LINK_ADDRESSES_MAX + 1] = {NULL};
 	size_t last = base->address_count;
-	struct reply reply;
-	int code = ask(context, REQUEST(members, Members, NO_FIELDS), &reply);
+	struct slice payload;
+	int code = ask_json(context, REQUEST(members, Members, NO_FIELDS), &payload);
 	if (code != 0)
 		return code;
 	for (size_t i = 0; i < last; i++)
 		addresses[i] = arena_string(&context->arena, slice_of(base->addresses[i]));
-	JSON_EACH (member, reply.payload) {
+	JSON_EACH (member, payload) {
 		if (json_is(json_get(member, "name"), name) &&
 		    (addresses[last] == NULL || json_is(json_get(member, "state"), "alive")))
 			addresses[last] = json_keep(&context->arena, json_get(member, "address"));
 	}
-	reply_finish(&reply);
 	if (addresses[last] == NULL)
 		return FAIL_WITH(EXIT_FAILED, "there is no member %s; see clusterctl member list", name);
 	for (size_t i = 0; i <= last; i++) {

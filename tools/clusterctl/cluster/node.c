@@ -7,8 +7,8 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "coordinator/state/cluster/setting_text.h"
-#include "queries/listings.h"
 #include "workflow/types/quantity.h"
+#include "queries/cluster.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -22,23 +22,17 @@
 
 #define LATE_ANSWER_MS 1000
 
-static msec now(void)
-{
-	struct timespec time;
-	clock_gettime(CLOCK_MONOTONIC, &time);
-	return (msec)time.tv_sec * 1000 + time.tv_nsec / 1000000;
-}
-
 /* The node may only just be starting: its socket is not there yet. What is left of the time is for its answer. */
 static int await_node(struct context *context)
 {
 	struct client_options options = client_options_of(context);
-	msec deadline = now() + context->timeout;
+	struct waiting waiting = {.context = context, .interval = 20, .limit = context->timeout};
+	waiting_time(&waiting);
 	while (client_open(&options, &context->client, &context->error) != 0) {
-		options.timeout = deadline - now();
-		if (options.timeout <= 0 || context->error.code == ERR_DENIED || context->error.code == ERR_VERSION)
+		if (context->error.code == ERR_DENIED || context->error.code == ERR_VERSION || wait_more(&waiting, NULL) != 0)
 			return report(context);
-		usleep(20000);
+		msec left = context->timeout - waiting_time(&waiting);
+		options.timeout = left > waiting.interval ? left : waiting.interval;
 		if (context->address_is_default) /* the node may have created its socket by now */
 			options.address = context->address = default_address();
 	}
@@ -310,8 +304,7 @@ static int go_to_servers(struct context *context)
 	struct buffer addresses = BUFFER_EMPTY;
 	struct reply reply;
 	struct client *client;
-	Clusterd__Wire__Request *request = QUERY("SELECT group_concat(address) FROM node WHERE role = 'server' AND state = 'alive'",
-	                                         NULL, 0);
+	Clusterd__Wire__Request *request = SQL(SERVER_ADDRESSES);
 	int code = try_ask(context, request, &reply);
 	if (code != 0)
 		return code;
@@ -334,7 +327,7 @@ static int go_to_servers(struct context *context)
 /* Without a limit but one that is given: the first answer comes when the node has copied everything. */
 static int ask_copy(struct context *context, struct reply *ret_reply)
 {
-	client_set_timeout(context->client, context->timeout_given ? context->timeout : MSEC_NEVER);
+	allow_time(context, MSEC_NEVER);
 	return try_ask(context, REQUEST(save_snapshot, SaveSnapshot, NO_FIELDS), ret_reply);
 }
 

@@ -47,6 +47,8 @@ int compose_run_program(struct compose *compose, struct program_call call);
 int compose_cells(struct compose *compose, Clusterd__Wire__Request *query, struct compose_words *ret_cells);
 /* The same for a query whose parameters are the project's name and `parameter`. */
 int compose_query(struct compose *compose, const char *sql, const char *parameter, struct compose_words *ret_cells);
+/* Adds a copy of `key`, which may be from a translation that is replaced later, and then `value`. */
+void compose_add_pair(struct compose *compose, struct compose_words *pairs, const char *key, const char *value);
 const char *compose_join(struct compose *compose, struct compose_words words); /* each between blanks */
 /* As flag_value, but the command need not have the option. */
 const char *compose_option(const struct compose *compose, const char *name);

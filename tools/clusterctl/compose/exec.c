@@ -55,8 +55,7 @@ static int find_tasks(struct compose *compose, const char *service, struct compo
 	for (size_t i = 0; i < cells.count; i += 3) {
 		if (task != NULL ? strcmp(task, cells.all[i + 2]) != 0 : i > 0 && strcmp(cells.all[i + 2], "run") == 0)
 			continue;
-		compose_words_add(ret_tasks, &compose->arena, cells.all[i]);
-		compose_words_add(ret_tasks, &compose->arena, cells.all[i + 1]);
+		compose_add_pair(compose, ret_tasks, cells.all[i], cells.all[i + 1]);
 	}
 	if (code != EXIT_DONE || ret_tasks->count > 0)
 		return code;

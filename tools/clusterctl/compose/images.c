@@ -63,9 +63,8 @@ static void add_pin(struct compose *compose, const char *image, struct slice des
 	if (json_kind(description) != JSON_OBJECT || !json_member(description, SLICE("Digest"), &digest) ||
 	    json_kind(digest) != JSON_STRING)
 		return;
-	compose_words_add(&compose->pins, &compose->arena, arena_string(&compose->arena, slice_of(image)));
-	compose_words_add(&compose->pins, &compose->arena,
-	                  arena_string(&compose->arena, (struct slice){digest.data + 1, digest.size - 2}));
+	compose_add_pair(compose, &compose->pins, image,
+	                 arena_string(&compose->arena, (struct slice){digest.data + 1, digest.size - 2}));
 }
 
 static int describe_pulled(struct compose *compose, const struct compose_job *job, const char **ret_description)
@@ -181,9 +180,7 @@ int compose_learn_images(struct compose *compose, bool asks_cluster, bool builds
 		if (code != EXIT_DONE || !compose_is_selected(compose, job) || job->image == NULL || !asks_cluster)
 			continue;
 		code = describe_pulled(compose, job, &description);
-		compose_words_add(&compose->descriptions, &compose->arena,
-		                  arena_string(&compose->arena, slice_of(job->service)));
-		compose_words_add(&compose->descriptions, &compose->arena, description);
+		compose_add_pair(compose, &compose->descriptions, job->service, description);
 	}
 	if (code == EXIT_DONE && project->like_docker && !compose->has_pull_policy)
 		warn_of_local_images(compose);
@@ -229,16 +226,11 @@ static int pull(struct compose *compose)
 		const struct compose_job *job = compose_job_of(&compose->project, compose->selected.all[i]);
 		const char *description = "{}";
 		code = describe_pulled(compose, job, &description);
-		compose_words_add(&compose->descriptions, &compose->arena, job->service);
-		compose_words_add(&compose->descriptions, &compose->arena, description);
+		compose_add_pair(compose, &compose->descriptions, job->service, description);
 		if (code == EXIT_DONE && !quiet)
 			fprintf(stderr, "%s: %s is %s\n", job->service, job->image,
 			        json_keep(&compose->arena, json_get(slice_of(description), "Digest")));
 	}
 	return code;
 }
-
-int run_compose_pull(struct context *context, const struct arguments *arguments)
-{
-	return compose_with(context, arguments, pull);
-}
+COMPOSE_HANDLER(pull)

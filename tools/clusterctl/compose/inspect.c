@@ -77,8 +77,7 @@ static int ps(struct compose *compose)
 	bool bare = column[0] != '*';
 	/* Without any of the newer options, a task that has exited by itself stays in the list even after `down`. */
 	bool strict = bare || status != NULL || compose->project.like_docker;
-	const char *ended = !all ? "0"
-	                         : "j.id NOT IN (SELECT job FROM project_service WHERE step = 'remove' AND job > 0)";
+	const char *ended = !all ? "0" : PS_IS_NOT_REMOVED;
 	const char *text = compose_format(&compose->arena, PS_FORMAT, all, column, PS_TASKS, ended, !strict,
 	                                  status != NULL ? status : "", !bare,
 	                                  GIVEN(compose, "--all") || !compose->project.like_docker);

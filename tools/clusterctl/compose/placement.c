@@ -137,20 +137,15 @@ static bool is_directed(const struct compose *compose, const struct compose_word
 static void assign(struct compose *compose, const struct compose_words *settled, const struct compose_job *job,
                    const char *node, struct compose_words *homes)
 {
-	struct arena *arena = &compose->arena;
 	bool directed = is_directed(compose, settled, job);
 	for (size_t i = 0; i < job->shared.count; i++) {
 		const char *volume = job->shared.all[i];
 		if (compose_pair_value(homes, volume) == NULL && !compose_words_have(settled, volume) &&
-		    (!directed || needs_upload(compose, settled, volume))) {
-			compose_words_add(homes, arena, arena_string(arena, slice_of(volume)));
-			compose_words_add(homes, arena, node);
-		}
+		    (!directed || needs_upload(compose, settled, volume)))
+			compose_add_pair(compose, homes, volume, node);
 	}
-	if (is_undecided(compose, job)) {
-		compose_words_add(&compose->input.placements, arena, arena_string(arena, slice_of(job->service)));
-		compose_words_add(&compose->input.placements, arena, node);
-	}
+	if (is_undecided(compose, job))
+		compose_add_pair(compose, &compose->input.placements, job->service, node);
 }
 
 static int place(struct compose *compose, const struct compose_words *settled, struct group *group,
@@ -242,11 +237,8 @@ static int check_limit(struct compose *compose, const struct compose_job *job)
 	                       : job->count != NULL && strtoll(job->count, NULL, 10) > room
 	                               ? "there are too few nodes for the replicas"
 	                               : NULL;
-	if (obstacle != NULL) {
-		compose_words_add(&compose->input.unlimited, &compose->arena,
-		                  arena_string(&compose->arena, slice_of(job->service)));
-		compose_words_add(&compose->input.unlimited, &compose->arena, obstacle);
-	}
+	if (obstacle != NULL)
+		compose_add_pair(compose, &compose->input.unlimited, job->service, obstacle);
 	return EXIT_DONE;
 }
 

@@ -38,6 +38,12 @@ int compose_query(struct compose *compose, const char *sql, const char *paramete
 	                     ret_cells);
 }
 
+void compose_add_pair(struct compose *compose, struct compose_words *pairs, const char *key, const char *value)
+{
+	compose_words_add(pairs, &compose->arena, arena_string(&compose->arena, slice_of(key)));
+	compose_words_add(pairs, &compose->arena, value);
+}
+
 const char *compose_join(struct compose *compose, struct compose_words words)
 {
 	const char *text = "";

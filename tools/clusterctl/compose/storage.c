@@ -50,11 +50,9 @@ static int learn_placement(struct compose *compose, const struct compose_job *jo
 {
 	struct compose_words cells;
 	int code = compose_cells(compose, SQL(PLACEMENT_OF_JOB, job->name), &cells);
-	if (cells.count > 0 ? cells.all[0][0] != '\0' : compose->input.imports) {
-		compose_words_add(&compose->input.placements, &compose->arena,
-		                  arena_string(&compose->arena, slice_of(job->service)));
-		compose_words_add(&compose->input.placements, &compose->arena, cells.count > 0 ? cells.all[0] : "");
-	}
+	if (cells.count > 0 ? cells.all[0][0] != '\0' : compose->input.imports)
+		compose_add_pair(compose, &compose->input.placements, job->service,
+		                 cells.count > 0 ? cells.all[0] : "");
 	return code;
 }
 
@@ -386,8 +384,7 @@ static int carry_out(struct compose *compose, const struct compose_words *homes,
 		                   .move_to = unconst(homes->all[i + 1])),
 		           NULL);
 	for (struct plan *plan = plans; plan < plans + count && code == EXIT_DONE; plan++) {
-		compose_words_add(&compose->input.import_names, &compose->arena, plan->files.name);
-		compose_words_add(&compose->input.import_names, &compose->arena, plan->files.import);
+		compose_add_pair(compose, &compose->input.import_names, plan->files.name, plan->files.import);
 		for (size_t i = 0; i < plan->new_keys.count && code == EXIT_DONE; i++)
 			code = ask(compose->context, REQUEST(put, Put, .key = unconst(plan->new_keys.all[i])), NULL);
 		for (size_t i = 0; i < plan->old_keys.count && code == EXIT_DONE; i++)

@@ -22,16 +22,13 @@ static char *secret_of(const struct arguments *arguments)
 /* A node of an earlier release would store the secret, and not use it. */
 static int check_version(struct context *context)
 {
-	struct reply reply;
-	int code = ask(context, REQUEST(status, Status, NO_FIELDS), &reply);
-	if (code != 0)
-		return code;
-	int64_t version = json_check(reply.payload, NULL) == 0 ? json_get_number(reply.payload, "machine_version") : 0;
+	struct slice payload;
+	int code = ask_json(context, REQUEST(status, Status, NO_FIELDS), &payload);
+	int64_t version = json_check(payload, NULL) == 0 ? json_get_number(payload, "machine_version") : 0;
 	if (version > 0 && version < FEATURE_REGISTRY_LOGINS)
 		print_error("warning: only nodes of release 0.5 or later use the login; until all are upgraded, set "
 		            "`image_secret`");
-	reply_finish(&reply);
-	return EXIT_DONE;
+	return code;
 }
 
 /* A leader of release 0.5 says it only in words. */

@@ -149,18 +149,17 @@ static void print_table(struct slice items)
 
 int run_secret_list(struct context *context, const struct arguments *arguments)
 {
-	struct reply reply;
+	struct slice payload;
 	struct slice items = SLICE("[]");
 	(void)arguments;
-	int code = ask(context, REQUEST(list_secrets, ListSecrets, NO_FIELDS), &reply);
+	int code = ask_json(context, REQUEST(list_secrets, ListSecrets, NO_FIELDS), &payload);
 	if (code != 0)
 		return code;
-	if (json_check(reply.payload, NULL) == 0)
-		json_member(reply.payload, SLICE("items"), &items);
+	if (json_check(payload, NULL) == 0)
+		json_member(payload, SLICE("items"), &items);
 	if (context->form == OUTPUT_TABLE)
 		print_table(items);
 	else
 		output_array(context->form, items, stdout);
-	reply_finish(&reply);
 	return EXIT_DONE;
 }

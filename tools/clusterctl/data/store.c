@@ -217,13 +217,12 @@ static int download_backup(struct context *context, const char *node, FILE *file
 	while ((code = call_method_on(context, node, "backup", buffer_slice(&request), &reply)) == 0) {
 		struct slice rest = reply.payload;
 		buffer_clear(&request);
-		if (!take_netstring(&rest, &next) || !take_netstring(&rest, &piece)) {
+		if (!take_netstring(&rest, &next) || !take_netstring(&rest, &piece))
 			code = FAIL_WITH(EXIT_FAILED, "the store sent a malformed reply");
-		} else if (fwrite(piece.data, 1, piece.size, file) != piece.size) {
+		else if (fwrite(piece.data, 1, piece.size, file) != piece.size)
 			code = cannot_write(path);
-		} else {
+		else
 			buffer_append_slice(&request, next);
-		}
 		reply_finish(&reply);
 		if (code != 0 || piece.size == 0)
 			break;

@@ -45,11 +45,6 @@ const char *options_archive(const struct arguments *arguments)
 	return image != NULL ? image_archive_path(slice_of(image)).data : NULL;
 }
 
-static bool refuse_option(const char *message)
-{
-	return FAIL_WITH(false, "%s", message);
-}
-
 /* A .flow file can name only an archive below its own directory. Any other goes by the last part of its path. */
 static bool read_image(const struct arguments *arguments, struct arena *arena, struct deployment *deployment)
 {
@@ -65,8 +60,8 @@ static bool read_image(const struct arguments *arguments, struct arena *arena, s
 	deployment->image = arena_string(arena, slice_of(name));
 	mem_free(name);
 	if (!image_name_is_valid(slice_of(deployment->image)))
-		return refuse_option(
-			"--image must be a name such as postgres:17, or a tar file as in oci-archive:web.tar");
+		return FAIL_WITH(false,
+		                 "--image must be a name such as postgres:17, or a tar file as in oci-archive:web.tar");
 	if (renames && flag_given(arguments, "--print"))
 		print_error("the job expects %s, or a link to it, beside its .flow file", archive);
 	return check_text(deployment->image, "--image");
@@ -79,7 +74,7 @@ static bool read_count(const char *count, struct arena *arena, struct deployment
 	deployment->count = arena_string(arena, (struct slice){count, low});
 	deployment->count_max = high[0] != '\0' && high[strspn(high, DIGITS)] == '\0' ? high : NULL;
 	return (low > 0 && (count[low] == '\0' || deployment->count_max != NULL)) ||
-	       refuse_option("--count must be a number, or a range such as 0..8");
+	       FAIL_WITH(false, "--count must be a number, or a range such as 0..8");
 }
 
 /* Sets the entry of `secrets` for --token-env, if that is given. */
@@ -91,11 +86,12 @@ static bool read_token(const struct arguments *arguments, const char *job, struc
 	if (variable == NULL)
 		return true;
 	if (patterns == NULL || patterns[0] == '\0')
-		return refuse_option("--token-env needs --workflows, which says what the token can start");
+		return FAIL_WITH(false, "--token-env needs --workflows, which says what the token can start");
 	if (!is_name(slice_of(variable)))
-		return refuse_option("--token-env must have only letters, digits and _");
+		return FAIL_WITH(false, "--token-env must have only letters, digits and _");
 	if (strcmp(variable, "CLUSTERD_TOKEN") == 0)
-		return refuse_option(
+		return FAIL_WITH(
+			false,
 			"--token-env cannot be CLUSTERD_TOKEN, which the worker itself needs; choose another variable");
 	steps_token_name(job, patterns, secret);
 	buffer_format(entry, "%s=%s", variable, secret);
@@ -132,7 +128,7 @@ static bool read_settings(const struct arguments *arguments, struct arena *arena
 	deployment->idle = time;
 	deployment->command = (struct deploy_texts){arguments->rest, (size_t)arguments->rest_count};
 	if (move != NULL && strcmp(move, "automatic") != 0 && strcmp(move, "never") != 0)
-		return refuse_option("--move must be automatic or never");
+		return FAIL_WITH(false, "--move must be automatic or never");
 	if (!read_image(arguments, arena, deployment))
 		return false;
 	for (int i = 0; i < arguments->rest_count; i++) {
@@ -143,10 +139,10 @@ static bool read_settings(const struct arguments *arguments, struct arena *arena
 	    (count != NULL && !read_count(count, arena, deployment)))
 		return false;
 	if (idle != NULL && duration_parse(slice_of(idle), time) != 0)
-		return refuse_option("--idle must be a duration, such as 90s or 5m");
+		return FAIL_WITH(false, "--idle must be a duration, such as 90s or 5m");
 	if (patterns != NULL && patterns[0] != '\0' && !name_patterns_valid(slice_of(patterns)))
-		return refuse_option(
-			"--workflows must be names or patterns with commas between them, such as 'Mail,Cart*'");
+		return FAIL_WITH(
+			false, "--workflows must be names or patterns with commas between them, such as 'Mail,Cart*'");
 	return read_pairs(arguments, "--env", "", arena, &deployment->env);
 }
 

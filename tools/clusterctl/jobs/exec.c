@@ -1,13 +1,13 @@
 #include "exec.h"
 #include "help.h"
 #include "job_query.h"
-#include "queries/listings.h"
 
 #include "ask.h"
 #include "exec_terminal.h"
 #include "interrupt.h"
 
 #include "base/json.h"
+#include "queries/jobs.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -265,9 +265,7 @@ bool exec_describe(const struct arguments *arguments, struct arena *arena, struc
 	                               .env = env,
 	                               .input = STDIN_FILENO,
 	                               .output = STDOUT_FILENO};
-	for (const struct given_flag *each = arguments->given; each < arguments->given + arguments->given_count; each++) {
-		if (strcmp(each->flag->name, "--env") != 0)
-			continue;
+	FLAG_EACH (each, arguments, "--env") {
 		if (each->value[0] == '=' || each->value[0] == '\0') {
 			fprintf(stderr, "clusterctl: --env takes NAME=VALUE or NAME\n");
 			return false;
@@ -284,25 +282,18 @@ bool exec_describe(const struct arguments *arguments, struct arena *arena, struc
 	return true;
 }
 
-/* Of a worker job, the current build comes first; of a periodic job, the newest run. */
 static int find_running_task(struct context *context, const char *name, const char *task, struct exec_call *call)
 {
-	static const char sql[] = "SELECT id, node FROM allocation WHERE job IN " JOB_AND_RUNS " AND state = 'running'"
-				  " AND finished_ms IS NULL AND (?2 = '' OR task = CAST(?2 AS INTEGER))"
-				  " ORDER BY stopping, job = " RUN_OF("CAST(?1 AS INTEGER)") " DESC, job DESC, task, id DESC LIMIT 1";
-	struct buffer row = BUFFER_EMPTY;
+	struct slice row = {0};
 	struct job_ref job;
 	int code = find_job(context, name, &job);
 	if (code == 0)
-		code = need_client(context);
-	if (code == 0 && query_row(context, sql, (const char *[]){job.text, task}, 2, &row) != 0)
-		code = report(context);
+		code = ask_row(context, SQL(RUNNING_TASK, job.text, task), &row);
 	if (code == 0 && row.size == 0)
 		code = FAIL_WITH(EXIT_FAILED, "job %s has no running task%s%s\nSee: clusterctl job status %s", name,
 		                 task[0] != '\0' ? " " : "", task, name);
-	call->allocation = (uint64_t)row_number(&row, 0);
-	call->node = (uint64_t)row_number(&row, 1);
-	buffer_finish(&row);
+	call->allocation = (uint64_t)cell_number(row, 0);
+	call->node = (uint64_t)cell_number(row, 1);
 	return code;
 }
 

@@ -7,8 +7,9 @@
 #include "workflows/registration.h"
 
 #include "base/memory.h"
-#include "queries/listings.h"
 #include "workflow/version.h"
+#include "queries/jobs.h"
+#include "queries/cluster.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -92,19 +93,11 @@ static void print_run(struct slice row)
 /* Whoever corrects a failed job and runs its file again would otherwise run the jobs that need it twice, unawares. */
 static void warn_of_earlier_run(struct context *context, struct slice started)
 {
-	static const char sql[] = "SELECT id FROM job INDEXED BY job_finished WHERE finished_ms IS NULL AND name = ?1"
-				  " AND state = 'pending' AND type <> 'build' AND id < CAST(?2 AS INTEGER) LIMIT 1";
-	struct buffer name = BUFFER_EMPTY;
-	struct buffer row = BUFFER_EMPTY;
-	char id[24];
-	snprintf(id, sizeof id, "%" PRIu64, (uint64_t)json_get_number(started, "id"));
-	json_get_text(started, "name", &name);
-	const char *parameters[] = {buffer_string(&name), id};
-	if (query_row(context, sql, parameters, 2, &row) == 0 && row.size != 0)
+	const char *name = json_keep(&context->arena, json_get(started, "name"));
+	struct slice row;
+	if (try_row(context, SQL(EARLIER_PENDING_RUN, name, DECIMAL(json_get_number(started, "id"))), &row) == 0 && row.size != 0)
 		fprintf(stderr, "warning: job %lld, an earlier run of %s, is still waiting and will run too; see `clusterctl job stop`\n",
-		        row_number(&row, 0), parameters[0]);
-	buffer_finish(&row);
-	buffer_finish(&name);
+		        cell_number(row, 0), name);
 }
 
 int run_job_run(struct context *context, const struct arguments *arguments)
@@ -117,7 +110,7 @@ int run_job_run(struct context *context, const struct arguments *arguments)
 	if (register_files(context, arguments->values, arguments->value_count, REGISTRATION_RUN, &json) != 0) {
 		buffer_finish(&json);
 		code = report(context);
-		if (strstr(context->error.text, "declare no job") != NULL)
+		if (context->error.reason == REASON_NO_JOB)
 			fprintf(stderr, "To run a workflow, use `clusterctl run FILE`.\n");
 		return code;
 	}
@@ -149,7 +142,7 @@ int run_job_dispatch(struct context *context, const struct arguments *arguments)
 		return code;
 	if (parse_version(arguments->values[0], &body.name, &body.version, &context->error) != 0)
 		return report(context);
-	body.key = unconst(flag_given(arguments, "--key") ? flag_value(arguments, "--key") : "");
+	body.key = unconst(flag_or(arguments, "--key", ""));
 	body.words = unconst(arguments->values + 1);
 	body.n_words = (size_t)arguments->value_count - 1;
 	struct arena uploaded = {0};
@@ -171,15 +164,12 @@ int run_job_dispatch(struct context *context, const struct arguments *arguments)
 /* The runs of a periodic job are jobs of their own. */
 static int await_tasks(struct context *context, const struct job_ref *job)
 {
-	static const char sql[] = "SELECT 1 FROM job WHERE id IN " JOB_AND_RUNS " AND finished_ms IS NULL";
 	struct waiting waiting = {.context = context, .interval = 50};
-	struct buffer row = BUFFER_EMPTY;
-	const char *id = job->text;
+	struct slice row;
 	int code;
 	do
-		code = query_row(context, sql, &id, 1, &row) != 0 ? report(context) : EXIT_DONE;
-	while (code == 0 && row.size != 0 && (code = wait_more(&waiting, "the job is still stopping")) == 0);
-	buffer_finish(&row);
+		code = ask_row(context, SQL(JOB_HAS_ACTIVE_RUN, job->text), &row);
+	while (row.size != 0 && (code = wait_more(&waiting, "the job is still stopping")) == 0);
 	return code;
 }
 
@@ -240,16 +230,6 @@ int run_job_scale(struct context *context, const struct arguments *arguments)
 
 /* --- looking ------------------------------------------------------------------------------------------------------- */
 
-/* Of a job that has failed, that of what failed last: others of a group end after it. While it runs, what was told to stop does not
- * count. */
-#define EXIT_OF_JOB                                                                                                    \
-	"(SELECT a.exit_code FROM allocation AS a WHERE a.job = job.id AND a.finished_ms IS NOT NULL"                  \
-	" AND (job.finished_ms IS NOT NULL OR a.state <> 'stopped') AND (job.state <> 'failed' OR a.state = 'failed')" \
-	" ORDER BY a.finished_ms DESC, a.id DESC LIMIT 1)"
-
-/* Of a periodic job: those of its runs. */
-#define WITH_RUNS "a.job IN " JOB_AND_RUNS
-
 int print_part(struct context *context, const char *title, const char *sql, const char *const *parameters)
 {
 	struct reply reply;
@@ -262,78 +242,6 @@ int print_part(struct context *context, const char *title, const char *sql, cons
 	}
 	reply_finish(&reply);
 	return EXIT_DONE;
-}
-
-/* How many tasks are in which state: of each task its newest attempt counts. */
-static int print_counts(struct context *context, const char *const *parameters)
-{
-	return print_part(
-		context, "Tasks by their newest attempt",
-		"SELECT sum(state = 'placed') AS placed, sum(state = 'running') AS running,"
-		" sum(CASE state WHEN 'running' THEN healthy = 0 END) AS unhealthy, sum(state = 'completed') AS "
-		"completed,"
-		" sum(state = 'failed') AS failed, sum(state = 'stopped') AS stopped, sum(state = 'lost') AS lost,"
-		" coalesce((SELECT count(*) FROM job_task AS t WHERE t.job IN " JOB_AND_BUILDS "), 0) AS waiting,"
-		" (SELECT min(due_ms) FROM job_task AS t WHERE t.job IN " JOB_AND_BUILDS " AND due_ms > 0) AS "
-		"next_attempt_ms"
-		" FROM (SELECT state, healthy, max(id) FROM allocation AS a WHERE " WITH_RUNS
-		" GROUP BY job, task) HAVING count(*) > 0",
-		parameters);
-}
-
-/* The newest attempt of each task; those that have something to say first. */
-static int print_tasks(struct context *context, const char *const *parameters)
-{
-	return print_part(
-		context, "Newest attempts",
-		"SELECT a.id, a.job, a.task, a.attempt, coalesce(n.name, a.node) AS node, a.state, a.healthy, "
-		"a.exit_code,"
-		" a.exit_signal, a.ports, a.placed_ms, a.started_ms, a.finished_ms, a.error FROM allocation AS a"
-		" LEFT JOIN node AS n ON n.id = a.node WHERE a.id IN"
-		" (SELECT max(a.id) FROM allocation AS a WHERE " WITH_RUNS " GROUP BY a.job, a.task)"
-		" ORDER BY a.state = 'completed', a.job DESC, a.task LIMIT 40",
-		parameters);
-}
-
-/* It prints nothing unless a task has the check `serves`. */
-static int print_serving(struct context *context, const char *const *parameters)
-{
-	return print_part(context, "Serving",
-	                  "SELECT a.task, a.id AS allocation, coalesce(n.name, a.node) AS node, iif(a.id IN"
-	                  " (SELECT allocation FROM endpoint WHERE job_id = a.job), 'yes', 'no') AS serving"
-	                  " FROM allocation AS a LEFT JOIN node AS n ON n.id = a.node"
-	                  " WHERE a.job = CAST(?1 AS INTEGER) AND a.finished_ms IS NULL"
-	                  " AND " ALLOCATION_SERVING " IS NOT NULL ORDER BY 4 DESC, 1 LIMIT 40",
-	                  parameters);
-}
-
-/* What has happened last, the newest first: read from the attempts. */
-static int print_events(struct context *context, const char *const *parameters)
-{
-	return print_part(
-		context, "Newest events",
-		"SELECT e.time_ms, e.event, a.task, a.attempt, a.id AS allocation, coalesce(n.name, a.node) AS node, "
-		"CASE"
-		" e.event WHEN a.state THEN coalesce(a.error, CASE WHEN a.exit_signal > 0 THEN 'signal ' || "
-		"a.exit_signal"
-		" WHEN a.exit_code >= 0 THEN 'exit code ' || a.exit_code END, '') ELSE '' END AS detail FROM"
-		" (SELECT id, placed_ms AS time_ms, 'placed' AS event, 0 AS rank FROM allocation AS a WHERE " WITH_RUNS
-		" UNION ALL SELECT id, started_ms, 'started', 1 FROM allocation AS a WHERE " WITH_RUNS
-		" AND started_ms IS NOT NULL UNION ALL SELECT id, finished_ms, state, 2 FROM allocation AS a "
-		"WHERE " WITH_RUNS " AND finished_ms IS NOT NULL) AS e JOIN allocation AS a ON a.id = e.id"
-		" LEFT JOIN node AS n ON n.id = a.node ORDER BY e.time_ms DESC, e.id DESC, e.rank DESC LIMIT 12",
-		parameters);
-}
-
-/* Runs that started a workflow have no allocations. */
-#define WORKFLOW_RUNS                                                                                    \
-	"SELECT id AS run, instance AS workflow, state, args, submitted_ms, finished_ms, error FROM job" \
-	" WHERE (id = CAST(?1 AS INTEGER) OR parent = CAST(?1 AS INTEGER)) AND parent IS NOT NULL AND count = 0" \
-	" AND type <> 'build'"
-
-static int print_workflow_runs(struct context *context, const char *const *parameters)
-{
-	return print_part(context, "Newest runs", WORKFLOW_RUNS " ORDER BY id DESC LIMIT 12", parameters);
 }
 
 /* Why tasks wait, when the leader says so soon; the rest can be read without. */
@@ -413,14 +321,7 @@ int run_job_status(struct context *context, const struct arguments *arguments)
 	int code = find_job(context, arguments->values[0], &job);
 	if (code != 0)
 		return code;
-	code = print_record(
-		context, "job", parameters[0],
-		"SELECT id, name, version, type, state, " EXIT_OF_JOB
-		" AS exit_code, priority, count, running, completed, failed,"
-		" lost, submitted_ms, started_ms, next_ms,"
-		" CASE type WHEN 'periodic' THEN (SELECT count(*) FROM job AS r WHERE r.parent = job.id) END AS runs,"
-		" (SELECT max(id) FROM job AS r WHERE r.parent = job.id AND r.type <> 'build') AS last_run, finished_ms, error"
-		" FROM job WHERE id = CAST(?1 AS INTEGER)");
+	code = print_record(context, "job", parameters[0], JOB_RECORD);
 	if (code != EXIT_DONE || context->form != OUTPUT_TABLE)
 		return code;
 	print_problems_of_job(context, job.text);
@@ -429,7 +330,7 @@ int run_job_status(struct context *context, const struct arguments *arguments)
 	if (code == EXIT_DONE)
 		code = print_build_space(context, &job);
 	if (code == EXIT_DONE)
-		code = print_counts(context, parameters);
+		code = print_part(context, "Tasks by their newest attempt", TASK_COUNTS, parameters);
 	if (code == EXIT_DONE)
 		explain(context, job.id);
 	if (code == EXIT_DONE)
@@ -437,14 +338,14 @@ int run_job_status(struct context *context, const struct arguments *arguments)
 	if (code == EXIT_DONE)
 		code = print_volumes(context, &job);
 	if (code == EXIT_DONE)
-		code = print_workflow_runs(context, parameters);
+		code = print_part(context, "Newest runs", WORKFLOW_RUNS " ORDER BY id DESC LIMIT 12", parameters);
 	if (code == EXIT_DONE)
 		print_usage(context, &job);
 	if (code == EXIT_DONE)
-		code = print_tasks(context, parameters);
+		code = print_part(context, "Newest attempts", NEWEST_ATTEMPTS, parameters);
 	if (code == EXIT_DONE)
-		code = print_serving(context, parameters);
-	return code != EXIT_DONE ? code : print_events(context, parameters);
+		code = print_part(context, "Serving", SERVING_TASKS, parameters);
+	return code != EXIT_DONE ? code : print_part(context, "Newest events", NEWEST_EVENTS, parameters);
 }
 
 int run_job_history(struct context *context, const struct arguments *arguments)
@@ -457,12 +358,7 @@ int run_job_history(struct context *context, const struct arguments *arguments)
 	code = need_row(context, "job", "job", job.text);
 	if (code != 0)
 		return code;
-	return print_query(context,
-	                   "SELECT a.id, a.job, a.task, a.attempt, a.version, coalesce(n.name, a.node) AS node, "
-	                   "a.state, a.exit_code,"
-	                   " a.exit_signal, a.placed_ms, a.started_ms, a.finished_ms, a.error FROM allocation AS a"
-	                   " LEFT JOIN node AS n ON n.id = a.node WHERE " WITH_RUNS " ORDER BY a.id",
-	                   parameters, 1);
+	return print_query(context, JOB_HISTORY, parameters, 1);
 }
 
 /* --- from inside of a task ----------------------------------------------------------------------------------------- */
@@ -491,27 +387,15 @@ int run_allocation_ready(struct context *context, const struct arguments *argume
 
 /* --- allocations --------------------------------------------------------------------------------------------------- */
 
-#define ALLOCATIONS                                                                                                  \
-	"SELECT a.id, a.job, a.name, a.task, a.attempt, a.version, coalesce(a.node_name, a.node) AS node, a.state, " \
-	"a.healthy,"                                                                                                 \
-	" a.exit_code, a.exit_signal, a.ports, a.placed_ms, a.started_ms, a.finished_ms, a.error"                    \
-	" FROM (" ALLOCATION_LISTING ") AS a WHERE "
-
 int run_allocation_list(struct context *context, const struct arguments *arguments)
 {
 	struct job_ref job = {0};
-	const char *node = flag_given(arguments, "--node") ? flag_value(arguments, "--node") : "";
+	const char *node = flag_or(arguments, "--node", "");
 	const char *parameters[] = {job.text, node, flag_given(arguments, "--all") ? "1" : "0"};
-	int code = flag_given(arguments, "--job") && flag_value(arguments, "--job")[0] != '\0'
-	                   ? find_job(context, flag_value(arguments, "--job"), &job)
-	                   : 0;
+	int code = flag_or(arguments, "--job", "")[0] != '\0' ? find_job(context, flag_value(arguments, "--job"), &job) : 0;
 	if (code != 0)
 		return code;
-	return print_query(context,
-	                   ALLOCATIONS
-	                   "(?1 = '' OR a.job IN " JOB_AND_BUILDS ") AND (?2 = '' OR a.node_name = ?2 OR a.node = ?2)"
-	                   " AND (?3 = '1' OR a.finished_ms IS NULL) ORDER BY a.id DESC",
-	                   parameters, 3);
+	return print_query(context, ALLOCATION_TABLE, parameters, 3);
 }
 
 int run_allocation_status(struct context *context, const struct arguments *arguments)
@@ -519,7 +403,7 @@ int run_allocation_status(struct context *context, const struct arguments *argum
 	uint64_t id;
 	if (!parse_number(arguments->values[0], "the allocation id", &id))
 		return EXIT_USAGE;
-	return print_record(context, "allocation", arguments->values[0], ALLOCATIONS "a.id = CAST(?1 AS INTEGER)");
+	return print_record(context, "allocation", arguments->values[0], ALLOCATION_RECORD);
 }
 
 /* --- nodes --------------------------------------------------------------------------------------------------------- */
@@ -527,7 +411,7 @@ int run_allocation_status(struct context *context, const struct arguments *argum
 int run_node_eligibility(struct context *context, const struct arguments *arguments)
 {
 	bool enable = flag_given(arguments, "--enable");
-	if (enable == (flag_given(arguments, "--disable"))) {
+	if (enable == flag_given(arguments, "--disable")) {
 		fprintf(stderr, "clusterctl: specify either --enable or --disable\n");
 		return EXIT_USAGE;
 	}
@@ -544,14 +428,7 @@ int run_node_status(struct context *context, const struct arguments *arguments)
 	if (code != 0)
 		return code;
 	const char *parameters[] = {arguments->value_count > 0 ? arguments->values[0] : "", buffer_string(&methods)};
-	code = ask_query(context,
-	                 "SELECT id, name, role, state, eligible, coalesce(drain, '') AS drain, drain_until_ms,"
-	                 " cpu / 1000.0 AS cpu, memory, tasks,"
-	                 " coalesce(json_extract(?2, '$.' || id || '.memory_limits'), '') AS memory_limits,"
-	                 " coalesce(json_extract(?2, '$.' || id || '.network'), '') AS network"
-	                 " FROM (" NODE_LISTING
-	                 ") WHERE ?1 = '' OR name = ?1 OR CAST(id AS TEXT) = ?1 ORDER BY name, id",
-	                 parameters, 2, &reply);
+	code = ask_query(context, NODE_TABLE, parameters, 2, &reply);
 	buffer_finish(&methods);
 	if (code != 0)
 		return code;

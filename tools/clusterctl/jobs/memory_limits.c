@@ -10,12 +10,12 @@ int memory_limits_of_nodes(struct context *context, struct buffer *out)
 {
 	struct json_writer json = {.out = out};
 	struct slice id, value;
-	struct reply reply;
-	int code = ask(context, REQUEST(members, Members, NO_FIELDS), &reply);
+	struct slice payload;
+	int code = ask_json(context, REQUEST(members, Members, NO_FIELDS), &payload);
 	if (code != 0)
 		return code;
 	json_begin_object(&json, NULL);
-	JSON_EACH (member, reply.payload) {
+	JSON_EACH (member, payload) {
 		if (json_member(member, SLICE("id"), &id)) {
 			json_write_key(&json, id);
 			json_begin_object(&json, NULL);
@@ -27,6 +27,5 @@ int memory_limits_of_nodes(struct context *context, struct buffer *out)
 		}
 	}
 	json_end_object(&json);
-	reply_finish(&reply);
 	return 0;
 }

@@ -1,11 +1,11 @@
 #include "ask.h"
+#include "files.h"
 #include "interrupt.h"
 #include "pack/pack.h"
 #include "submit_options.h"
 
 #include "apps/submit.h"
 #include "base/memory.h"
-#include "wire/crypto/digest.h"
 #include "workflow/job.h"
 #include "queries/jobs.h"
 
@@ -19,7 +19,6 @@
 
 /* A program of this machine as a job: it is sent to the node that is asked, kept by most voters, and run as a batch job that names it. */
 
-#define PIECE_SIZE (1u << 20)
 #define WAIT_MS 30000  /* until it runs */
 #define STOP_MS 30000  /* until all of one that does not run has ended */
 #define STALL_MS 30000 /* another node that gets nothing more for so long has failed */
@@ -29,8 +28,7 @@ struct submission {
 	struct context *context;
 	const char *path;
 	int file;
-	uint64_t size;
-	char hash[DIGEST_SIZE];
+	struct file_id id;
 	struct submit_options options;
 	char **at;            /* names of nodes that have it */
 	size_t at_capacity;
@@ -42,33 +40,9 @@ struct submission {
 
 /* --- the file ------------------------------------------------------------------------------------------------------ */
 
-/* Bytes from `offset` on; fewer than asked for: the file has become shorter, which `error` says. */
-static int read_file(struct submission *submission, uint64_t offset, size_t size, struct buffer *out, struct error *error)
-{
-	buffer_clear(out);
-	while (out->size < size) {
-		ssize_t got = pread(submission->file, buffer_reserve(out, size - out->size), size - out->size,
-		                    (off_t)(offset + out->size));
-		if (got < 0 && errno == EINTR)
-			continue;
-		if (got <= 0)
-			return error_set(error, ERR_IO, "cannot read %s: %s", submission->path,
-			                 got < 0 ? strerror(errno) : "the file shrank while it was being read");
-		out->size += (size_t)got;
-	}
-	return 0;
-}
-
-static size_t piece_at(const struct submission *submission, uint64_t offset)
-{
-	return submission->size - offset < PIECE_SIZE ? (size_t)(submission->size - offset) : PIECE_SIZE;
-}
-
 static int look_at_file(struct submission *submission)
 {
 	struct stat status;
-	struct error error = {0};
-	struct buffer piece = BUFFER_EMPTY;
 	submission->file = open(submission->path, O_RDONLY | O_CLOEXEC);
 	if (submission->file < 0 || fstat(submission->file, &status) != 0)
 		return says("cannot read %s: %s", submission->path, strerror(errno));
@@ -79,18 +53,9 @@ static int look_at_file(struct submission *submission)
 	if ((uint64_t)status.st_size > JOB_PROGRAM_SIZE_MAX)
 		return says("%s is too large: %lld bytes (the limit is %u)", submission->path, (long long)status.st_size,
 		            JOB_PROGRAM_SIZE_MAX);
-	submission->size = (uint64_t)status.st_size;
+	submission->id.size = (uint64_t)status.st_size;
 	pack_warn_of_file(submission->context, submission->path);
-	struct digest *digest = digest_create();
-	int code = 0;
-	for (uint64_t at = 0; at < submission->size && code == 0; at += piece.size) {
-		code = read_file(submission, at, piece_at(submission, at), &piece, &error);
-		digest_add(digest, buffer_slice(&piece));
-	}
-	digest_end(digest, submission->hash);
-	digest_destroy(digest);
-	buffer_finish(&piece);
-	return code == 0 ? 0 : says("%s", error.text);
+	return 0;
 }
 
 /* --- nodes --------------------------------------------------------------------------------------------------------- */
@@ -203,38 +168,6 @@ static int ask_program(struct submission *submission, Clusterd__Wire__Request *r
 	return code;
 }
 
-static int upload_once(struct submission *submission)
-{
-	Clusterd__Wire__UploadProgram body = CLUSTERD__WIRE__UPLOAD_PROGRAM__INIT;
-	Clusterd__Wire__Program program = CLUSTERD__WIRE__PROGRAM__INIT;
-	struct buffer piece = BUFFER_EMPTY;
-	body.hash = submission->hash;
-	body.size = submission->size;
-	Clusterd__Wire__Request *request = REQUEST_WITH(upload_program, &body);
-	int code = ask_program(submission, request, SLICE(""), &program);
-	while (code == 0 && !program.stored) {
-		body.upload = program.upload;
-		body.offset = program.offset;
-		code = program.offset < submission->size
-		               ? read_file(submission, program.offset, piece_at(submission, program.offset), &piece,
-		                           &submission->context->error)
-		               : error_set(&submission->context->error, ERR_INVALID, "the node did not confirm the upload");
-		if (code == 0)
-			code = ask_program(submission, request, buffer_slice(&piece), &program);
-	}
-	buffer_finish(&piece);
-	return code;
-}
-
-/* To the node that is asked; another one may be asked in the middle of it, which knows nothing of it then. */
-static int upload(struct submission *submission)
-{
-	int code = ERR_NOT_FOUND;
-	for (int i = 0; i < 3 && code == ERR_NOT_FOUND; i++)
-		code = upload_once(submission);
-	return code;
-}
-
 static void note_copy(struct submission *submission, const struct node *node)
 {
 	mem_grow(submission->at, submission->at_capacity, submission->copies + 1);
@@ -249,8 +182,8 @@ static int copy_to(struct submission *submission, const struct node *node, const
 	char *names[] = {unconst(from)};
 	uint64_t seen = 0;
 	msec patience = client_clock(context->client) + STALL_MS;
-	Clusterd__Wire__Request *request = REQUEST(keep_program, KeepProgram, .node = (uint64_t)node->id, .hash = submission->hash,
-	                                           .size = submission->size, .at = names, .n_at = 1);
+	Clusterd__Wire__Request *request = REQUEST(keep_program, KeepProgram, .node = (uint64_t)node->id, .hash = submission->id.hash,
+	                                           .size = submission->id.size, .at = names, .n_at = 1);
 	int code = ask_program(submission, request, SLICE(""), &program);
 	while (code == 0 && !program.stored) {
 		msec now = client_clock(context->client);
@@ -301,7 +234,8 @@ static int send_program(struct submission *submission)
 {
 	struct context *context = submission->context;
 	struct slice status;
-	if (upload(submission) != 0 || try_json(context, REQUEST(status, Status, NO_FIELDS), &status) != 0)
+	if (upload_program(context, submission->file, submission->path, &submission->id) != 0 ||
+	    try_json(context, REQUEST(status, Status, NO_FIELDS), &status) != 0)
 		return report(context);
 	return make_copies(submission, json_keep(&context->arena, json_get(status, "node"))) != 0 ? report(context) : 0;
 }
@@ -312,7 +246,7 @@ static void write_job(struct submission *submission, const struct arguments *arg
 {
 	const struct submit_options *options = &submission->options;
 	const struct submitted_program program = {
-		.name = options->name, .hash = submission->hash, .size = submission->size,
+		.name = options->name, .hash = submission->id.hash, .size = submission->id.size,
 		.holders = (const char *const *)submission->at, .holder_count = submission->copies,
 		.arguments = arguments->rest, .argument_count = (size_t)arguments->rest_count,
 		.tasks = options->tasks, .placement = options->placement, .workers = options->workers, .group = options->group,

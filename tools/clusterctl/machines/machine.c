@@ -95,7 +95,7 @@ static int load_context(struct context *context, bool to_change, struct saved_co
 static int identify_cluster(struct context *context, struct saved_context *saved)
 {
 	struct buffer random = BUFFER_EMPTY;
-	struct reply reply;
+	struct slice payload;
 	if (saved->fields[SAVED_TOKEN][0] == '\0') {
 		int code = secret_file_generate(&random, &context->error) == 0 ? EXIT_DONE : report(context);
 		saved->fields[SAVED_CLUSTER] = text_format(&context->arena, "new-%.32s", buffer_string(&random));
@@ -105,11 +105,10 @@ static int identify_cluster(struct context *context, struct saved_context *saved
 	context->token = NULL;
 	int code = saved_context_apply(context, &context->arena);
 	if (code == 0)
-		code = ask(context, REQUEST(status, Status, .wait_ready = true), &reply);
+		code = ask_json(context, REQUEST(status, Status, .wait_ready = true), &payload);
 	if (code != 0)
 		return code;
-	saved->fields[SAVED_CLUSTER] = json_keep(&context->arena, json_get(reply.payload, "cluster"));
-	reply_finish(&reply);
+	saved->fields[SAVED_CLUSTER] = json_keep(&context->arena, json_get(payload, "cluster"));
 	return EXIT_DONE;
 }
 

@@ -48,15 +48,12 @@ static bool path_matches(const char *pattern, const char *name, bool at_any_dept
 
 bool exclude_matches(const struct context *context, const char *name)
 {
-	const struct arguments *arguments = context->arguments;
 	bool found = false;
-	for (int i = 0; i < arguments->given_count && !found; i++) {
-		const char *given = arguments->given[i].value;
-		if (strcmp(arguments->given[i].flag->name, "--exclude") != 0)
-			continue;
+	FLAG_EACH (option, context->arguments, "--exclude") {
+		const char *given = option->value;
 		char *pattern = mem_format("%.*s", SLICE_ARGS(pack_trim(given + (given[0] == '/'))));
 		bool is_path = given[0] == '/' || strncmp(given, "./", 2) == 0 || strchr(pattern, '/') != NULL;
-		found = pattern[0] != '\0' && path_matches(pattern, name, !is_path);
+		found = found || (pattern[0] != '\0' && path_matches(pattern, name, !is_path));
 		mem_free(pattern);
 	}
 	return found;

@@ -4,31 +4,25 @@
 
 #include "base/memory.h"
 #include "lang/parser.h"
-#include "queries/listings.h"
 #include "workflow/version.h"
+#include "queries/problems.h"
+#include "queries/cluster.h"
 
 enum column { KIND, SUBJECT, SEVERITY, CAUSE, REMEDY, SINCE, INSTANCE, JOB, ACKNOWLEDGED };
 
-#define SQL_ACKNOWLEDGED "iif(acknowledged_until_ms > strftime('%s') * 1000 + 999, acknowledged_until_ms, NULL)"
 #define SUMMARY_MAX 8
 #define ACKNOWLEDGED_DEFAULT_MS (24 * 3600 * 1000)
 
 /* Until then the view is missing or empty, which must not be taken for health. */
 int need_problems(struct context *context, long long *ret_version)
 {
-	struct buffer row = BUFFER_EMPTY;
-	int code = need_client(context);
-	if (code == EXIT_DONE &&
-	    query_row(context, "SELECT value FROM meta WHERE key = 'machine_version'", NULL, 0, &row))
-		code = report(context);
-	if (code == EXIT_DONE && row_number(&row, 0) < FEATURE_PROBLEMS) {
-		fputs("clusterctl: the list of problems needs release 0.4 on every server; upgrade all servers first\n",
-		      stderr);
-		code = EXIT_FAILED;
-	}
+	struct slice row;
+	int code = ask_row(context, SQL(META_VALUE, "machine_version"), &row);
 	if (ret_version != NULL)
-		*ret_version = row_number(&row, 0);
-	buffer_finish(&row);
+		*ret_version = cell_number(row, 0);
+	if (code == EXIT_DONE && cell_number(row, 0) < FEATURE_PROBLEMS)
+		return FAIL_WITH(EXIT_FAILED,
+		                 "the list of problems needs release 0.4 on every server; upgrade all servers first");
 	return code;
 }
 
@@ -59,11 +53,9 @@ static int ask_problems(struct context *context, bool for_people, long long vers
 {
 	const char *before = for_people ? "datetime(" : "";
 	const char *after = for_people ? " / 1000, 'unixepoch')" : "";
-	char *sql = mem_format("SELECT kind, subject, severity, cause, remedy, %ssince_ms%s, instance, job, %s%s%s AS"
-	                       " acknowledged_until_ms FROM %s AND (?1 = '' OR job IN " JOB_AND_RUNS ")"
-	                       " ORDER BY severity, since_ms, kind, subject",
-	                       before, after, before, version >= FEATURE_LASTING_PROBLEMS ? SQL_ACKNOWLEDGED : "NULL",
-	                       after, for_people ? "problem_record WHERE ended_ms IS NULL" : "problem WHERE 1");
+	char *sql = mem_format(PROBLEMS_FORMAT, before, after, before,
+	                       version >= FEATURE_LASTING_PROBLEMS ? PROBLEM_ACKNOWLEDGED : "NULL", after,
+	                       for_people ? "problem_record WHERE ended_ms IS NULL" : "problem WHERE 1");
 	int code = try_ask(context, QUERY(sql, &job, 1), ret_reply);
 	mem_free(sql);
 	return code;
@@ -110,21 +102,20 @@ void print_problem_summary(struct context *context)
 static int need_quorum(struct context *context)
 {
 	struct buffer why = BUFFER_EMPTY;
-	struct reply reply;
-	int code = ask(context, REQUEST(status, Status, NO_FIELDS), &reply);
+	struct slice payload;
+	int code = ask_json(context, REQUEST(status, Status, NO_FIELDS), &payload);
 	if (code != EXIT_DONE)
 		return code;
-	json_get_text(reply.payload, "problem", &why);
-	if (json_kind(json_get(reply.payload, "has_quorum")) != JSON_NULL && !json_get_bool(reply.payload, "has_quorum"))
+	json_get_text(payload, "problem", &why);
+	if (json_kind(json_get(payload, "has_quorum")) != JSON_NULL && !json_get_bool(payload, "has_quorum"))
 		code = FAIL_WITH(
 			EXIT_TIME,
 			"%s\nNothing can change until a majority of the voters is back. `clusterctl member list` "
 			"shows which are missing, and `problems --consistency local` the last known list.",
 			buffer_string(&why));
-	else if (json_is(json_get(reply.payload, "leader"), ""))
+	else if (json_is(json_get(payload, "leader"), ""))
 		print_error("waiting for a leader%s%s", why.size > 0 ? "; " : "", buffer_string(&why));
 	buffer_finish(&why);
-	reply_finish(&reply);
 	return code;
 }
 
@@ -145,7 +136,7 @@ int run_problems(struct context *context, const struct arguments *arguments)
 	else
 		output_rows(context->form, &reply, stdout);
 	JSON_EACH (row, reply.payload) {
-		if (flag_value(arguments, "--check") != NULL && json_kind(json_at(row, ACKNOWLEDGED)) == JSON_NULL)
+		if (flag_given(arguments, "--check") && json_kind(json_at(row, ACKNOWLEDGED)) == JSON_NULL)
 			code = EXIT_FAILED;
 	}
 	reply_finish(&reply);
@@ -156,10 +147,8 @@ int run_problems_acknowledge(struct context *context, const struct arguments *ar
 {
 	const char *given = flag_value(arguments, "--for");
 	msec duration = ACKNOWLEDGED_DEFAULT_MS;
-	if (given != NULL && parser_duration(slice_of(given), &duration) != 0) {
-		fprintf(stderr, "clusterctl: --for must be a duration such as 4h or 3d, not \"%s\"\n", given);
-		return EXIT_USAGE;
-	}
+	if (given != NULL && parser_duration(slice_of(given), &duration) != 0)
+		return FAIL_WITH(EXIT_USAGE, "--for must be a duration such as 4h or 3d, not \"%s\"", given);
 	if (!check_text(arguments->values[0], "the kind") || !check_text(arguments->values[1], "the subject"))
 		return EXIT_USAGE;
 	return ask(context,

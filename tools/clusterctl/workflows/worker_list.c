@@ -39,15 +39,14 @@ static void print_table(struct slice workers)
 
 int run_worker_list(struct context *context, const struct arguments *arguments)
 {
-	struct reply reply;
+	struct slice payload;
 	(void)arguments;
-	int code = ask(context, REQUEST(list_workers, ListWorkers, NO_FIELDS), &reply);
+	int code = ask_json(context, REQUEST(list_workers, ListWorkers, NO_FIELDS), &payload);
 	if (code != 0)
 		return code;
 	if (context->form == OUTPUT_TABLE)
-		print_table(json_get(reply.payload, "items"));
+		print_table(json_get(payload, "items"));
 	else
-		output_array(context->form, json_get(reply.payload, "items"), stdout);
-	reply_finish(&reply);
+		output_array(context->form, json_get(payload, "items"), stdout);
 	return 0;
 }

@@ -6,7 +6,6 @@
 
 #include "base/json_writer.h"
 #include <inttypes.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 #define PAGE_SIZE 100
@@ -38,13 +37,9 @@ static void print_warning_of(const struct run *run, uint64_t id, const struct re
 		buffer_append_string(&text, reply->response->started->warning);
 	else
 		json_get_text(reply->payload, "warning", &text);
-	if (text.size == 0) {
-		buffer_finish(&text);
-		return;
-	}
-	if (run->options.is_bulk || run->action->request == CLUSTERD__WIRE__REQUEST__BODY_RETRY)
+	if (text.size != 0 && (run->options.is_bulk || run->action->request == CLUSTERD__WIRE__REQUEST__BODY_RETRY))
 		print_error("warning: workflow %" PRIu64 ": %s", id, buffer_string(&text));
-	else
+	else if (text.size != 0)
 		print_error("warning: %s", buffer_string(&text));
 	buffer_finish(&text);
 }
@@ -87,19 +82,13 @@ static int act_on_one(struct run *run, const char *word)
 /* Asks the leader, and prints the reason if the answer is no. */
 static int can_retry(struct context *context, uint64_t id, bool *ret_can)
 {
-	struct buffer text = BUFFER_EMPTY;
-	struct slice reason;
-	struct reply reply;
+	struct slice payload, reason;
 	*ret_can = true;
-	if (try_ask(context, REQUEST(explain_instance, ExplainInstance, .instance = id), &reply) != 0)
+	if (try_json(context, REQUEST(explain_instance, ExplainInstance, .instance = id), &payload) != 0)
 		return context->error.code == ERR_UNSUPPORTED ? 0 : report(context);
-	if (json_member(reply.payload, SLICE("no_retry"), &reason)) {
-		*ret_can = false;
-		json_unquote(&text, reason);
-		print_error("%s", buffer_string(&text));
-	}
-	buffer_finish(&text);
-	reply_finish(&reply);
+	*ret_can = !json_member(payload, SLICE("no_retry"), &reason);
+	if (!*ret_can)
+		print_error("%s", json_keep(&context->arena, reason));
 	return 0;
 }
 
@@ -276,11 +265,9 @@ static int act_on_pages(struct run *run)
 /* A signal leaves its receiver in the selection, so only a key makes a repeat harmless. */
 static void add_key(struct run *run)
 {
-	uint64_t random;
-	if (run->options.signal == NULL || run->options.idempotency_key != NULL ||
-	    getrandom(&random, sizeof random, 0) != sizeof random)
+	if (run->options.signal == NULL || run->options.idempotency_key != NULL)
 		return;
-	snprintf(run->key, sizeof run->key, "%016" PRIx64, random);
+	snprintf(run->key, sizeof run->key, "%016" PRIx64, random_id());
 	run->options.idempotency_key = run->key;
 	fprintf(stderr, "if this is interrupted, repeat it with --idempotency-key %s\n", run->key);
 }

@@ -117,8 +117,7 @@ static void print_answers(struct starts *starts, struct slice answers)
 		size_t number = starts->numbers[starts->answered++ % START_MANY_MAX];
 		starts->refused += id == 0;
 		if (json_get_text(item, id != 0 ? "warning" : "error", &text)[0] != '\0')
-			fprintf(stderr, "clusterctl: %sline %zu: %s\n", id != 0 ? "warning: " : "", number,
-			        buffer_string(&text));
+			print_error("%sline %zu: %s", id != 0 ? "warning: " : "", number, buffer_string(&text));
 		printf("%.0lld\n", id);
 	}
 	buffer_finish(&text);
