@@ -181,6 +181,7 @@ void connection_end(struct connection *connection, const struct error *cause, ui
 	Clusterd__Wire__Error reason = CLUSTERD__WIRE__ERROR__INIT;
 	Clusterd__Wire__Goodbye goodbye = CLUSTERD__WIRE__GOODBYE__INIT;
 	reason.code = cause->code;
+	reason.reason = cause->reason;
 	reason.text = borrowed(cause->text);
 	reason.retry_after_ms = retry_after_ms;
 	goodbye.error = &reason;
@@ -328,6 +329,7 @@ static void take_text(struct error *error, const Clusterd__Wire__Error *from, co
 {
 	error_set(error, from != NULL && from->code < 0 ? from->code : ERR_CLOSED, "%s",
 	          from != NULL && from->text[0] != '\0' ? from->text : otherwise);
+	error->reason = from != NULL ? (enum error_reason)from->reason : REASON_NONE;
 	for (char *at = error->text; *at != '\0'; at++) {
 		if ((unsigned char)*at < 0x20 || *at == 0x7F)
 			*at = ' ';

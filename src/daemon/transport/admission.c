@@ -41,7 +41,9 @@ static enum connection_refusal refuse(enum connection_refusal refusal, const cha
 
 static enum connection_refusal refuse_token(bool has_token, struct error *error)
 {
-	return refuse(REFUSAL_TOKEN, has_token ? CONNECTION_WRONG_TOKEN : CONNECTION_NO_TOKEN, error);
+	refuse(REFUSAL_TOKEN, has_token ? CONNECTION_WRONG_TOKEN : CONNECTION_NO_TOKEN, error);
+	error_because(error, ERR_DENIED, has_token ? REASON_WRONG_TOKEN : REASON_NO_TOKEN);
+	return REFUSAL_TOKEN;
 }
 
 void admission_tls_required(struct error *ret_error)

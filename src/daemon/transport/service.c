@@ -347,6 +347,7 @@ static bool client_opened(struct client *client, struct buffer *out)
 	} else if (door == &service->tcp &&
 	           !node_connection_authenticated(service->node, client->id, client->admission.identity)) {
 		error_set(&error, ERR_DENIED, CONNECTION_WRONG_TOKEN); /* it has ended since the TLS handshake */
+		error.reason = REASON_WRONG_TOKEN;
 		connection_end(client->connection, &error, 0, out);
 		client_end(client, &error);
 	}

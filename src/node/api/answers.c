@@ -43,6 +43,12 @@ void node_respond(struct node *node, uint64_t connection, uint32_t stream, const
 
 void respond_error(struct node *node, uint64_t connection, uint32_t stream, int code, struct slice text)
 {
+	respond_error_like(node, connection, stream, &(struct error){.code = code}, text);
+}
+
+void respond_error_like(struct node *node, uint64_t connection, uint32_t stream, const struct error *like, struct slice text)
+{
+	int code = like->code;
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	Clusterd__Wire__Error error = CLUSTERD__WIRE__ERROR__INIT;
 	struct buffer plain = BUFFER_EMPTY;
@@ -50,6 +56,7 @@ void respond_error(struct node *node, uint64_t connection, uint32_t stream, int 
 		return;
 	buffer_append_slice(&plain, text);
 	error.code = code;
+	error.reason = like->reason;
 	error.text = (char *)(uintptr_t)buffer_string(&plain);
 	error.leader = code == ERR_NOT_LEADER ? node_leader(node) : 0;
 	if (code == ERR_BUSY || code == ERR_NOT_LEADER)

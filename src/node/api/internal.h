@@ -50,6 +50,9 @@ struct api {
 
 /* answers.c */
 void respond_error(struct node *node, uint64_t connection, uint32_t stream, int code, struct slice text);
+/* The same with the code and the reason of `like`. */
+void respond_error_like(struct node *node, uint64_t connection, uint32_t stream, const struct error *like,
+                        struct slice text);
 void respond_answer(struct node *node, const struct waiter *waiter, const struct answer *answer);
 void respond_finished(struct node *node, const struct waiter *waiter, uint64_t instance, const char *state,
                       struct slice result, struct slice error);

@@ -73,7 +73,7 @@ static void respond_failure(struct node *node, const struct file_wait *wait, con
 	else if (digest.size != 0)
 		buffer_format(&text, "; to go on with the image that the cluster has, add @%.*s to its name",
 		              SLICE_ARGS(digest));
-	respond_error(node, wait->connection, wait->stream, failure->code, buffer_slice(&text));
+	respond_error_like(node, wait->connection, wait->stream, failure, buffer_slice(&text));
 	buffer_finish(&text);
 }
 
