@@ -6,7 +6,7 @@
 #include "base/node_faults.h"
 #include "daemon/backups/directory.h"
 #include "daemon/backups/space.h"
-#include "net/jobs.h"
+#include "net/jobs_watch.h"
 
 #include <malloc.h>
 #include <string.h>
@@ -108,13 +108,6 @@ static void begin_round(void *context)
 	jobs_give(backups->jobs, &backups->job);
 }
 
-static void collect(void *jobs, bool readable, bool writable)
-{
-	(void)readable;
-	(void)writable;
-	jobs_collect(jobs);
-}
-
 /* The interval continues across a restart. */
 static msec first_wait(const struct local_backups *backups)
 {
@@ -138,8 +131,7 @@ int local_backups_create(struct loop *loop, const struct config *config, struct 
 	                                  .jobs = jobs};
 	backup_directory_prune(config, &backups->list);
 	backups->due = backups->first_due = loop_now(loop) + first_wait(backups);
-	backups->watch = loop_watch_create(loop, jobs_descriptor(jobs), collect, jobs);
-	loop_watch_set(backups->watch, true, false);
+	backups->watch = jobs_watch(loop, jobs);
 	backups->timer = loop_timer_create(loop, begin_round, backups);
 	loop_timer_set(backups->timer, loop_now(loop));
 	*ret_backups = backups;

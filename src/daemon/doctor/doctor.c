@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "daemon/doctor/examination.h"
 #include "daemon/services/node_isolation.h"
-#include "net/jobs.h"
+#include "net/jobs_watch.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -172,13 +172,6 @@ static void end_work(struct job *job)
 	drop_work(job);
 }
 
-static void on_thread(void *context, bool readable, bool writable)
-{
-	(void)readable;
-	(void)writable;
-	jobs_collect(context);
-}
-
 static bool open_thread(struct doctor *doctor)
 {
 	struct error error = {0};
@@ -191,8 +184,7 @@ static bool open_thread(struct doctor *doctor)
 			refuse(doctor, &doctor->waiting.all[--doctor->waiting.count], &error);
 		return false;
 	}
-	doctor->watch = loop_watch_create(doctor->loop, jobs_descriptor(doctor->thread), on_thread, doctor->thread);
-	loop_watch_set(doctor->watch, true, false);
+	doctor->watch = jobs_watch(doctor->loop, doctor->thread);
 	return true;
 }
 

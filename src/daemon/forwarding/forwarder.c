@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "base/node_faults.h"
 #include "daemon/forwarding/sources.h"
-#include "net/jobs.h"
+#include "net/jobs_watch.h"
 #include "os/clock.h"
 
 #include <inttypes.h>
@@ -127,13 +127,6 @@ static void begin_round(void *context)
 	jobs_give(forwarder->jobs, &forwarder->job);
 }
 
-static void collect(void *jobs, bool readable, bool writable)
-{
-	(void)readable;
-	(void)writable;
-	jobs_collect(jobs);
-}
-
 int log_forwarder_create(struct loop *loop, const struct config *config, const struct step_logs *steps,
                          struct log_forwarder **ret_forwarder, struct error *error)
 {
@@ -146,7 +139,7 @@ int log_forwarder_create(struct loop *loop, const struct config *config, const s
 		.loop = loop,
 		.steps = steps,
 		.jobs = jobs,
-		.watch = loop_watch_create(loop, jobs_descriptor(jobs), collect, jobs),
+		.watch = loop_watch_create(loop, jobs_descriptor(jobs), jobs_on_ready, jobs),
 		.timer = loop_timer_create(loop, begin_round, forwarder),
 		.progress_at = loop_now(loop),
 		.sources = log_sources_create(config->data_dir, config->name),

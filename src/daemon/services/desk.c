@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "executor/tasks/task_lines.h"
 #include "executor/tasks/task_usage.h"
-#include "net/jobs.h"
+#include "net/jobs_watch.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -44,16 +44,6 @@ struct errand {
 	Clusterd__Wire__LineProgress progress;
 };
 
-static void jobs_ready(void *context, bool readable, bool writable)
-{
-	struct desk *desk = context;
-	(void)readable;
-	(void)writable;
-	jobs_collect(desk->jobs);
-	if (desk->meter != NULL)
-		jobs_collect(desk->meter);
-}
-
 int desk_create(struct loop *loop, struct allocations *allocations, desk_answer *answer, void *context,
                 struct desk **ret_desk, struct error *error)
 {
@@ -67,8 +57,7 @@ int desk_create(struct loop *loop, struct allocations *allocations, desk_answer 
 		desk_destroy(desk);
 		return error_set(error, code, "cannot start the task log thread");
 	}
-	desk->watch = loop_watch_create(loop, jobs_descriptor(desk->jobs), jobs_ready, desk);
-	loop_watch_set(desk->watch, true, false);
+	desk->watch = jobs_watch(loop, desk->jobs);
 	*ret_desk = desk;
 	return 0;
 }
@@ -229,8 +218,7 @@ static int read_usage(struct desk *desk, uint64_t connection, uint32_t stream, c
 	if (desk->meter == NULL) {
 		if (jobs_create("meter", &desk->meter) != 0)
 			return ERR_BUSY;
-		desk->meter_watch = loop_watch_create(desk->loop, jobs_descriptor(desk->meter), jobs_ready, desk);
-		loop_watch_set(desk->meter_watch, true, false);
+		desk->meter_watch = jobs_watch(desk->loop, desk->meter);
 	}
 	struct errand *errand = errand_create(desk, connection, stream, of_tasks ? usage_run : prepared_run, output_done);
 	if (of_tasks)

@@ -4,7 +4,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "catalog/tables/file_references.h"
-#include "net/jobs.h"
+#include "net/jobs_watch.h"
 
 #define FIRST_MS 1000
 #define PERIOD_MS 30000
@@ -131,13 +131,6 @@ static void on_timer(void *context)
 	start_search(keeper);
 }
 
-static void on_jobs(void *context, bool readable, bool writable)
-{
-	(void)readable;
-	(void)writable;
-	jobs_collect(context);
-}
-
 int file_keeper_create(struct loop *loop, struct node *node, struct programs *programs, const char *catalog_path,
                        msec grace, struct file_keeper **ret_keeper, struct error *error)
 {
@@ -153,7 +146,7 @@ int file_keeper_create(struct loop *loop, struct node *node, struct programs *pr
 	keeper->period = msec_earlier(grace / 4, PERIOD_MS);
 	keeper->idle_period = msec_earlier(grace / 4, IDLE_PERIOD_MS);
 	keeper->jobs = jobs;
-	keeper->watch = loop_watch_create(loop, jobs_descriptor(jobs), on_jobs, jobs);
+	keeper->watch = loop_watch_create(loop, jobs_descriptor(jobs), jobs_on_ready, jobs);
 	keeper->timer = loop_timer_create(loop, on_timer, keeper);
 	loop_watch_set(keeper->watch, true, false);
 	loop_timer_set(keeper->timer, loop_now(loop) + msec_earlier(keeper->period, FIRST_MS));

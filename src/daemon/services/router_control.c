@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "executor/files/file_io.h"
-#include "net/jobs.h"
+#include "net/jobs_watch.h"
 #include "overlay/ipv4.h"
 #include "overlay/protocol.h"
 #include "overlay/router/router.h"
@@ -260,13 +260,6 @@ static void end_work(struct job *job)
 	control->unwritten = control->unwritten || (control->work.write && control->failure.code != 0);
 }
 
-static void on_thread(void *context, bool readable, bool writable)
-{
-	(void)readable;
-	(void)writable;
-	jobs_collect(context);
-}
-
 static bool open_all(struct router_control *control)
 {
 	if (control->directory < 0 && (mkdir(control->path, 0700) == 0 || errno == EEXIST))
@@ -282,9 +275,7 @@ static bool open_all(struct router_control *control)
 		return false;
 	}
 	if (control->watch == NULL) {
-		control->watch = loop_watch_create(control->loop, jobs_descriptor(control->thread), on_thread,
-		                                   control->thread);
-		loop_watch_set(control->watch, true, false);
+		control->watch = jobs_watch(control->loop, control->thread);
 	}
 	return true;
 }

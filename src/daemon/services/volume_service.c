@@ -13,7 +13,7 @@
 #include "daemon/services/volume_pauses.h"
 #include "executor/tasks/volume_files.h"
 #include "executor/tasks/volume_records.h"
-#include "net/jobs.h"
+#include "net/jobs_watch.h"
 #include "process/volume_import.h"
 
 #include <dirent.h>
@@ -336,13 +336,6 @@ static void sweep_due(void *context)
 	jobs_give(service->thread, &errand->job);
 }
 
-static void thread_ready(void *context, bool readable, bool writable)
-{
-	(void)readable;
-	(void)writable;
-	jobs_collect(((struct volume_service *)context)->thread);
-}
-
 static int check_removable(struct errand *errand)
 {
 	const char *path = errand->path;
@@ -555,9 +548,7 @@ int volume_service_request(struct volume_service *service, uint64_t connection, 
                            const Clusterd__Wire__Request *request, struct slice payload)
 {
 	if (service->thread == NULL && jobs_create("volumes", &service->thread) == 0) {
-		service->watch = loop_watch_create(service->loop, jobs_descriptor(service->thread), thread_ready,
-		                                   service);
-		loop_watch_set(service->watch, true, false);
+		service->watch = jobs_watch(service->loop, service->thread);
 		sweep_due(service);
 	}
 	if (service->thread == NULL || service->waiting >= QUEUE_MAX)

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "os/clock.h"
+#include "net/jobs_watch.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -90,13 +91,6 @@ struct witness *disk_witness(struct disk *disk)
 	return &disk->store.witness;
 }
 
-static void jobs_ready(void *context, bool readable, bool writable)
-{
-	(void)readable;
-	(void)writable;
-	jobs_collect(context);
-}
-
 static void run_here(void *context)
 {
 	jobs_run_here(context);
@@ -119,10 +113,9 @@ int disk_run(struct disk *disk, struct loop *loop, const struct disk_handler *ha
 		code = jobs_create("commit", &disk->committer);
 	if (code != 0)
 		return error_set(error, code, "cannot start the disk threads");
-	disk->watch = loop_watch_create(loop, jobs_descriptor(disk->jobs), jobs_ready, disk->jobs);
-	disk->keeper_watch = loop_watch_create(loop, jobs_descriptor(disk->keeper), jobs_ready, disk->keeper);
-	disk->committer_watch = loop_watch_create(loop, jobs_descriptor(disk->committer), jobs_ready, disk->committer);
-	loop_watch_set(disk->committer_watch, true, false);
+	disk->watch = loop_watch_create(loop, jobs_descriptor(disk->jobs), jobs_on_ready, disk->jobs);
+	disk->keeper_watch = loop_watch_create(loop, jobs_descriptor(disk->keeper), jobs_on_ready, disk->keeper);
+	disk->committer_watch = jobs_watch(loop, disk->committer);
 	disk->pause = loop_pause_create(loop, run_here, ran_here, disk->jobs);
 	short_syncs_init(&disk->short_syncs);
 	loop_watch_set(disk->watch, true, false);

@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "catalog/catalog.h"
 #include "daemon/storage/snapshots.h"
-#include "net/jobs.h"
+#include "net/jobs_watch.h"
 
 #include <inttypes.h>
 #include <stdatomic.h>
@@ -64,20 +64,12 @@ static void source_leave(struct source *source)
 	mem_free(source);
 }
 
-static void jobs_ready(void *context, bool readable, bool writable)
-{
-	(void)readable;
-	(void)writable;
-	jobs_collect(context);
-}
-
 static int thread_start(struct thread *thread, const char *name, struct loop *loop)
 {
 	int code = jobs_create(name, &thread->jobs);
 	if (code != 0)
 		return code;
-	thread->watch = loop_watch_create(loop, jobs_descriptor(thread->jobs), jobs_ready, thread->jobs);
-	loop_watch_set(thread->watch, true, false);
+	thread->watch = jobs_watch(loop, thread->jobs);
 	return 0;
 }
 

@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "catalog/file/copy.h"
 #include "coordinator/state/machine.h"
-#include "net/jobs.h"
+#include "net/jobs_watch.h"
 #include "store/room.h"
 
 #include <assert.h>
@@ -86,13 +86,6 @@ static void job_release(struct job *base)
 
 /* --- life ---------------------------------------------------------------------------------------------------------- */
 
-static void jobs_ready(void *context, bool readable, bool writable)
-{
-	(void)readable;
-	(void)writable;
-	jobs_collect(context);
-}
-
 /* The directory, with nothing in it. */
 static int clear_directory(const char *path, struct error *error)
 {
@@ -153,8 +146,7 @@ int snapshots_create(struct loop *loop, const struct snapshots_options *options,
 		snapshots_destroy(snapshots);
 		return code;
 	}
-	snapshots->watch = loop_watch_create(loop, jobs_descriptor(snapshots->jobs), jobs_ready, snapshots->jobs);
-	loop_watch_set(snapshots->watch, true, false);
+	snapshots->watch = jobs_watch(loop, snapshots->jobs);
 	*ret_snapshots = snapshots;
 	return 0;
 }

@@ -1,7 +1,7 @@
 #include "daemon/transport/resolver.h"
 
 #include "base/memory.h"
-#include "net/jobs.h"
+#include "net/jobs_watch.h"
 
 #include <assert.h>
 #include <string.h>
@@ -113,22 +113,13 @@ static void looked_up(struct job *job)
 		resolver->watchers[i].ended(resolver->watchers[i].context);
 }
 
-static void jobs_ready(void *context, bool readable, bool writable)
-{
-	struct resolver *resolver = context;
-	(void)readable;
-	(void)writable;
-	jobs_collect(resolver->jobs);
-}
-
 static int need_thread(struct resolver *resolver, struct error *error)
 {
 	if (resolver->jobs != NULL)
 		return 0;
 	if (jobs_create("names", &resolver->jobs) != 0)
 		return error_set(error, ERR_IO, "cannot start the name resolution thread");
-	resolver->watch = loop_watch_create(resolver->loop, jobs_descriptor(resolver->jobs), jobs_ready, resolver);
-	loop_watch_set(resolver->watch, true, false);
+	resolver->watch = jobs_watch(resolver->loop, resolver->jobs);
 	return 0;
 }
 

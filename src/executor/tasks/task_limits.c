@@ -6,7 +6,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
-#include "net/jobs.h"
+#include "net/jobs_watch.h"
 #include "process/processes.h"
 #include "process/resident.h"
 #include "process/strays.h"
@@ -389,12 +389,6 @@ static void on_time(void *context)
 
 /* ---- The door ---- */
 
-static void jobs_ready(void *context, bool readable, bool writable)
-{
-	(void)readable, (void)writable;
-	jobs_collect(context);
-}
-
 int task_limits_create(struct loop *loop, const char *directory,
                        void (*exceeded)(void *context, uint64_t id, const char *what, const char *why), void *context,
                        struct task_limits **ret_limits, struct error *error)
@@ -406,8 +400,7 @@ int task_limits_create(struct loop *loop, const char *directory,
 	struct task_limits *limits = mem_zero(sizeof *limits);
 	limits->loop = loop;
 	limits->jobs = jobs;
-	limits->watch = loop_watch_create(loop, jobs_descriptor(jobs), jobs_ready, jobs);
-	loop_watch_set(limits->watch, true, false);
+	limits->watch = jobs_watch(loop, jobs);
 	limits->timer = loop_timer_create(loop, on_time, limits);
 	limits->directory = mem_string(directory);
 	limits->threads_file = open("/proc/loadavg", O_RDONLY | O_CLOEXEC);
