@@ -267,12 +267,13 @@ static void get_snapshot(struct exchange *exchange)
 }
 
 /* The other members are counters. */
-#define STATUS_SHAPE                                                                                           \
-	"Status{node:string,state:" NODE_STATE_SHAPE ",ready:boolean,role:" NODE_ROLE_SHAPE ",leader:string,"  \
-	"cluster:string,problem:string,address:string,term:integer,raft_role?:string,version:string,"          \
-	"member_versions:{*:integer},unserved?:string?,require_tls:boolean,plaintext_peers_allowed:boolean,"   \
-	"last_plaintext_client:string?,secret_file_problem?:string?,handshakes_refused:{*:integer},"           \
-	"datagrams_refused:{*:integer},discovery:[{source:string,found:[string],looks:integer,errors:integer," \
+#define STATUS_SHAPE                                                                                              \
+	"Status{node:string,state:" NODE_STATE_SHAPE ",ready:boolean,role:" NODE_ROLE_SHAPE ",leader:string,"     \
+	"cluster:string,problem:string,address:string,term:integer,raft_role?:string,version:string,has_quorum?:" \
+	"boolean,"                                                                                                \
+	"member_versions:{*:integer},unserved?:string?,require_tls:boolean,plaintext_peers_allowed:boolean,"      \
+	"last_plaintext_client:string?,secret_file_problem?:string?,handshakes_refused:{*:integer},"              \
+	"datagrams_refused:{*:integer},discovery:[{source:string,found:[string],looks:integer,errors:integer,"    \
 	"problem:string}],network_tunnel?:string,network_problem?:string,*:integer}"
 #define MEMBER_NAME PATH("name", AS_TEXT, "The name or id of the member", .field = "member")
 
