@@ -34,6 +34,7 @@ bool filter_read(struct exchange *exchange, struct instance_filter *ret_filter)
 		.waiting = text_or_null(exchange, "waiting"),
 		.key = text_or_null(exchange, "key"),
 		.key_prefix = text_or_null(exchange, "key_prefix"),
+		.key_contains = text_or_null(exchange, "key_contains"),
 		.argument = text_or_null(exchange, "argument"),
 		.queue = text_or_null(exchange, "queue"),
 		.build = text_or_null(exchange, "build"),

@@ -14,6 +14,7 @@
 	QUERY("waiting", AS_TEXT, "Only instances that wait for this reason, such as no_worker or signal:NAME"), \
 	QUERY("key", AS_TEXT, "Only the instance with this key"), \
 	QUERY("key_prefix", AS_TEXT, "Only instances whose key starts with this text"), \
+	QUERY("key_contains", AS_TEXT, "Only instances whose key contains this text"), \
 	QUERY("argument", AS_TEXT, "VALUE or NAME=VALUE: only instances with this value, at any depth of their arguments"), \
 	QUERY("parent", AS_NUMBER, "Only the children of this instance"), \
 	QUERY("forked_from", AS_NUMBER, "Only the forks of this instance"), \

@@ -13,12 +13,13 @@
 
 /* The texts of a filter, in the order in which they become parameters. */
 static const size_t texts[] = {
-	offsetof(struct instance_filter, key),         offsetof(struct instance_filter, key_prefix),
-	offsetof(struct instance_filter, argument),    offsetof(struct instance_filter, queue),
-	offsetof(struct instance_filter, phase),       offsetof(struct instance_filter, process),
-	offsetof(struct instance_filter, state),       offsetof(struct instance_filter, labels),
-	offsetof(struct instance_filter, error),       offsetof(struct instance_filter, waiting),
-	offsetof(struct instance_filter, waiting_ids), offsetof(struct instance_filter, build),
+	offsetof(struct instance_filter, key),          offsetof(struct instance_filter, key_prefix),
+	offsetof(struct instance_filter, argument),     offsetof(struct instance_filter, queue),
+	offsetof(struct instance_filter, phase),        offsetof(struct instance_filter, process),
+	offsetof(struct instance_filter, state),        offsetof(struct instance_filter, labels),
+	offsetof(struct instance_filter, error),        offsetof(struct instance_filter, waiting),
+	offsetof(struct instance_filter, waiting_ids),  offsetof(struct instance_filter, build),
+	offsetof(struct instance_filter, key_contains),
 };
 
 #define TEXT_COUNT (sizeof texts / sizeof texts[0])
@@ -292,6 +293,10 @@ static void add_texts(struct instance_query *query, const struct instance_filter
 	if (filter->build != NULL)
 		buffer_format(&query->text, " AND pi_instance.worker_job || '@' || pi_instance.build = ?%zu",
 		              add_parameter(query, filter->build));
+	if (filter->key_contains != NULL)
+		buffer_format(&query->text,
+		              " AND id IN (SELECT id FROM pi_instance WHERE key >= '' AND instr(key, ?%zu))",
+		              add_parameter(query, filter->key_contains));
 }
 
 static void add_action_conditions(struct buffer *sql, unsigned only)

@@ -1,6 +1,7 @@
 /* Builds the SQL statement that lists or counts workflow instances, for a Query request. clusterctl and the HTTP API share
  * it, and so do the bulk actions (instance_actions.h). Every filter but `argument`, `error` and `build` uses an index, so a
- * page costs about the same with a million finished instances as with a few. `key_prefix` reads all the keys that match. */
+ * page costs about the same with a million finished instances as with a few. `key_prefix` reads all the keys that match,
+ * and `key_contains` all keys, but from their index alone. */
 #ifndef CLUSTERD_QUERIES_INSTANCE_QUERY_H
 #define CLUSTERD_QUERIES_INSTANCE_QUERY_H
 
@@ -58,6 +59,7 @@ struct instance_filter {
 	const char *process;
 	const char *key;
 	const char *key_prefix;
+	const char *key_contains;
 	const char *argument; /* VALUE or NAME=VALUE, at any depth of the arguments; text has no quotes */
 	const char *queue;
 	const char *phase;
@@ -79,7 +81,7 @@ struct instance_filter {
 struct instance_query {
 	struct buffer text;
 	const char *sql;
-	const char *parameters[12]; /* borrowed from the filter */
+	const char *parameters[13]; /* borrowed from the filter */
 	size_t parameter_count;
 };
 
