@@ -95,6 +95,7 @@ int host_open_http(struct host *host, uint64_t node_id, struct error *error)
 		.node_id = node_id,
 		.sync_times = &host->sync_times,
 		.apply_times = &host->apply_times,
+		.usage = usage_service_present(host->usage),
 	};
 	struct step_logs *logs = executor_logs(host->executor);
 	if (logs != NULL)

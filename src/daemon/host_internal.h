@@ -29,6 +29,7 @@
 #include "daemon/storage/snapshots.h"
 #include "daemon/tidings.h"
 #include "daemon/storage/upkeep.h"
+#include "daemon/usage/usage_service.h"
 #include "daemon/zones.h"
 #include "discovery/discovery.h"
 #include "extension/extensions.h"
@@ -48,7 +49,9 @@ struct host {
 	struct programs *programs;
 	struct desk *desk;
 	struct volume_service *volumes;
+	struct gatherer *gatherer;
 	struct log_service *logs;
+	struct usage_service *usage;
 	struct log_forwarder *forwarder; /* NULL: logs are not forwarded */
 	struct local_backups *backups;   /* NULL on an agent */
 	struct file_keeper *file_keeper;

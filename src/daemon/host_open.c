@@ -76,12 +76,14 @@ static int open_executor(struct host *host, struct error *error)
 
 static int open_step_services(struct host *host, struct error *error)
 {
-	const struct log_service_options options = {
-		host->node, host->config->name, executor_logs(host->executor), host->allocations, host_answer, host};
+	host->gatherer = gatherer_create(host->loop, host->node, host_answer, host);
+	const struct log_service_options options = {host->gatherer, host->config->name, executor_logs(host->executor), host->allocations};
 	allocations_watch_tokens(host->allocations, host_task_token_changed);
 	host->doctor = doctor_create(
 		host->loop, &(struct doctor_options){host->node, host->config, network_address(host->network), host_answer, host});
 	int code = log_service_create(host->loop, &options, &host->logs, error);
+	if (code == 0)
+		code = usage_service_create(host->loop, host->config, host->allocations, host->gatherer, &host->usage, error);
 	if (code == 0 && !host->config->agent)
 		code = file_keeper_create(host->loop, host->node, host->programs, host->catalog_path, host->config->program_kept,
 		                          &host->file_keeper, error);
@@ -274,6 +276,10 @@ void host_close(struct host *host)
 	file_keeper_destroy(host->file_keeper);
 	log_service_destroy(host->logs);
 	host->logs = NULL;
+	usage_service_destroy(host->usage);
+	host->usage = NULL;
+	gatherer_destroy(host->gatherer);
+	host->gatherer = NULL;
 	other_disks_destroy(host->other_disks);
 	host->other_disks = NULL;
 	doctor_destroy(host->doctor);

@@ -14,7 +14,10 @@ void host_serve_logs(void *context, uint64_t connection, uint32_t stream, const 
 {
 	struct host *host = context;
 	(void)payload;
-	if (log_service_request(host->logs, connection, stream, request->read_logs) != 0)
+	int code = request->body_case == CLUSTERD__WIRE__REQUEST__BODY_READ_USAGE
+	                   ? usage_service_request(host->usage, connection, stream, request->read_usage)
+	                   : log_service_request(host->logs, connection, stream, request->read_logs);
+	if (code != 0)
 		host_refuse_busy(host, connection, stream);
 }
 

@@ -82,8 +82,8 @@ void host_answer(void *context, uint64_t connection, uint32_t stream, const Clus
 		dns_answered(host->dns, stream, response, payload);
 	else if (connection == DOCTOR_CONNECTION)
 		doctor_answered(host->doctor, stream, response, payload);
-	else if (connection == LOG_SERVICE_CONNECTION)
-		log_service_answered(host->logs, stream, response, payload);
+	else if (connection == GATHER_CONNECTION)
+		gatherer_answered(host->gatherer, stream, response, payload);
 	else if ((connection & NODE_PEER_CONNECTION) != 0)
 		peers_send(network_peers(host->network), connection & ~NODE_PEER_CONNECTION, FRAME_FORWARDED, stream,
 		           &response->base, &payload, payload.size != 0 ? 1 : 0);

@@ -157,6 +157,7 @@ static void task_report(void *context, const struct allocation_report *report)
 {
 	if (report->state == ALLOCATION_ENDED && !report->told && (report->exit_code != 0 || report->outcome == TASK_OUTCOME_FAULT))
 		step_logs_task_failed(executor_logs(((struct host *)context)->executor), report->id);
+	usage_service_note(((struct host *)context)->usage, report);
 	node_task_report(((struct host *)context)->node, report);
 }
 

@@ -37,6 +37,7 @@ struct http_options {
 	uint64_t node_id;
 	const struct histogram *sync_times; /* for /metrics */
 	const struct histogram *apply_times;
+	const struct buffer *usage; /* the node's own response to ReadUsage, for the present */
 	struct http_step_logs logs;
 };
 

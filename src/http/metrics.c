@@ -1,5 +1,6 @@
 /* Serves /metrics in the Prometheus text format. Most metrics are fields of the node's status under another name. Every
  * label has a fixed set of values, except the names of jobs, workflows and steps, whose numbers are limited. */
+#include "base/json_reader.h"
 #include "http/internal.h"
 #include "node/metrics.h"
 
@@ -265,6 +266,30 @@ static void write_jobs(struct buffer *out, const struct node *node)
 	mem_free(jobs);
 }
 
+static void write_usage(struct buffer *out, struct slice usage)
+{
+	/* The list and member of the response, the metric, and its help. */
+	static const char *const families[][4] = {
+		{"nodes", "cpu", "clusterd_node_cpu_cores", "CPU cores in use on this machine."},
+		{"nodes", "memory", "clusterd_node_memory_bytes", "Memory in use on this machine, without caches."},
+		{"nodes", "disk", "clusterd_node_disk_bytes", "Used space in the data directory's file system."},
+		{"jobs", "cpu", "clusterd_job_cpu_cores", "CPU cores that a job's tasks use on this node."},
+		{"jobs", "memory", "clusterd_job_memory_bytes", "Memory that a job's tasks use on this node."},
+		{"jobs", "disk", "clusterd_job_disk_bytes", "The size of a job's files and volumes on this node."},
+	};
+	for (size_t i = 0; i < sizeof families / sizeof *families; i++) {
+		describe(out, families[i][2], "gauge", families[i][3]);
+		JSON_EACH (row, json_get(usage, families[i][0])) {
+			struct slice job = json_get(row, "job");
+			struct slice value = json_get(row, families[i][1]);
+			buffer_append_string(out, families[i][2]);
+			if (json_kind(job) == JSON_STRING)
+				buffer_format(out, "{name=%.*s}", SLICE_ARGS(job));
+			buffer_format(out, " %.*s\n", SLICE_ARGS(value));
+		}
+	}
+}
+
 struct problem_series {
 	struct buffer *out;
 	bool of_acknowledgements;
@@ -320,6 +345,7 @@ static void reply_metrics(struct exchange *exchange, const Clusterd__Wire__Respo
 	write_work(out, http->node);
 	write_by_name(out, node_metrics(http->node));
 	write_jobs(out, http->node);
+	write_usage(out, buffer_slice(http->options.usage));
 	write_problems(out, http->node);
 	write_histogram(out, "clusterd_raft_fsync_duration_seconds",
 	                "The time to write and sync a batch of log entries.", http->options.sync_times);

@@ -310,6 +310,7 @@ class Api(NodeTest):
             for note in ("needle", "x" * 3000)
         )
         self.assertEqual(items("/v1/instances?key_prefix=nap/", "id"), [long, short])
+        self.assertEqual(items("/v1/instances?key_contains=ap/", "id"), [long, short])
         self.assertEqual(items("/v1/instances?argument=note%3Dneedle", "id"), [short])
         self.assertEqual(items("/v1/instances?process=Naps&brief=true", "result"), [None, "needle"])
         path = f"/v1/instances/{short}"
@@ -715,6 +716,7 @@ class Api(NodeTest):
         in_test_code |= {"listBuilds", "moveInstance"}  # test_worker_jobs.py
         in_test_code |= {"correctBuild"}  # test_builds.py
         in_test_code |= {"readLogs"}  # test_logs.py
+        in_test_code |= {"readUsage"}  # test_usage.py
         in_test_code |= {"acknowledgeProblem"}  # problems/notices.py
         in_test_services = {"discoverRoutes", "discoverTargets", "listTasks"}
         self.assertEqual(documented - harness.succeeded - in_test_code - in_test_services, {"removeMember"})

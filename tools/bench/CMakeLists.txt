@@ -54,3 +54,7 @@ target_link_libraries(clusterd-bench-scheduler PRIVATE clusterd_coordinator clus
 # Streams against a plain copy and a TLS copy; what others may use of the library, and nothing else.
 add_executable(clusterd-bench-streams streams.c)
 target_link_libraries(clusterd-bench-streams PRIVATE clusterd_flags libclusterd PkgConfig::SSL)
+
+# For usage.sh.
+add_executable(clusterd-bench-usage usage.c)
+target_link_libraries(clusterd-bench-usage PRIVATE clusterd_daemon)

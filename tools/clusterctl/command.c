@@ -36,6 +36,7 @@ const struct command_topic *const command_topics[] = {
 	&commands_cluster,
 	&commands_machines,
 	&commands_problems,
+	&commands_usage,
 	&commands_access,
 	&commands_catalog,
 	&commands_backup,

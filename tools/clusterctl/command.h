@@ -98,6 +98,7 @@ struct command_topic {
 #include "data/commands_topics.h"
 #include "workflows/commands_workflows.h"
 
+extern const struct command_topic commands_usage;
 extern const struct command_topic *const command_topics[]; /* NULL-terminated */
 extern const struct flag global_flags[FLAGS_MAX + 1];
 

@@ -3,23 +3,17 @@
 #ifndef CLUSTERD_DAEMON_SERVICES_LOG_SERVICE_H
 #define CLUSTERD_DAEMON_SERVICES_LOG_SERVICE_H
 
-#include "daemon/services/desk.h"
+#include "daemon/services/gather.h"
 #include "executor/calls/step_logs.h"
-#include "node/node.h"
-
-/* The connection on which the service sends its own requests. */
-#define LOG_SERVICE_CONNECTION (NODE_HOST_CONNECTION + 160)
 
 struct log_service;
 
 /* The pointers must outlive the service. */
 struct log_service_options {
-	struct node *node;
+	struct gatherer *gatherer;
 	const char *node_name;
 	struct step_logs *logs;
 	struct allocations *allocations;
-	desk_answer *answer;
-	void *context;
 };
 
 int log_service_create(struct loop *loop, const struct log_service_options *options, struct log_service **ret_service,
@@ -28,8 +22,5 @@ void log_service_destroy(struct log_service *service); /* NULL is fine */
 /* The request is answered later. ERR_BUSY: too many are in progress, and it is not answered. */
 int log_service_request(struct log_service *service, uint64_t connection, uint32_t stream,
                         const Clusterd__Wire__ReadLogs *request);
-/* A response on LOG_SERVICE_CONNECTION. `service` may be NULL. */
-void log_service_answered(struct log_service *service, uint32_t stream, const Clusterd__Wire__Response *response,
-                          struct slice payload);
 
 #endif

@@ -3,105 +3,141 @@
 #include "executor/tasks/task_usage.h"
 
 #include "base/json_writer.h"
+#include "base/memory.h"
 #include "executor/tasks/allocations_internal.h"
-#include "process/resident.h"
+#include "os/clock.h"
 
 #include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
 
 #define INTERVAL_MS 250
 
-struct measured {
-	pid_t supervisor; /* 0: the task has exited */
-	pid_t pid;
-	uint64_t id;
-	uint64_t ticks[2];
-	struct resident memory;
-};
-
-void task_usage_prepare(const struct allocations *allocations, uint64_t job, struct buffer *tasks)
+struct task_usage *task_usage_list(const struct allocations *allocations, struct arena *arena, size_t *ret_count)
 {
+	struct task_usage *all = arena_alloc(arena, (HASH_COUNT(allocations->tasks) + 1) * sizeof *all);
+	*ret_count = 0;
 	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
-		const struct measured entry = {.pid = task->pid, .id = task->id};
-		if (task_job(task) == job && task->supervised != NULL && task->pid > 0)
-			buffer_append(tasks, &entry, sizeof entry);
+		if (task->order->job_name.len == 0)
+			continue; /* its file `order` is damaged */
+		all[(*ret_count)++] = (struct task_usage){.id = task->id,
+		                                          .job = arena_string(arena, to_slice(task->order->job_name)),
+		                                          .version = task->order->version,
+		                                          .adopted = task->adopted,
+		                                          .pid = task->supervised != NULL ? task->pid : 0};
+	}
+	return all;
+}
+
+void task_usage_directories(const struct allocations *allocations,
+                            void (*each)(void *context, struct slice job, const char *path), void *context)
+{
+	static const char *const parts[] = {"work", TASK_ROOT_CHANGES};
+	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
+		if (task->supervised == NULL || task->order->job_name.len == 0)
+			continue;
+		struct slice job = to_slice(task->order->job_name);
+		for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+			char *path = mem_format("%s/%s", task->directory, parts[i]);
+			each(context, job, path);
+			mem_free(path);
+		}
+		for (uint32_t i = 0; i < task->volume_count; i++)
+			each(context, job, task->volumes[i].path);
 	}
 }
 
 static int by_supervisor(const void *left, const void *right)
 {
-	return ((const struct measured *)left)->supervisor - ((const struct measured *)right)->supervisor;
+	return ((const struct task_usage *)left)->supervisor - ((const struct task_usage *)right)->supervisor;
 }
 
-static void add_up(const struct processes *processes, struct measured *all, size_t count, size_t sample)
+static struct task_usage *owner_of(const struct processes *processes, const struct process *above,
+                                   struct task_usage *all, size_t count)
 {
-	for (size_t i = 0; i < processes->count; i++) {
-		const struct process *above = &processes->all[i];
-		struct measured *owner = NULL;
-		for (size_t steps = 0; owner == NULL && above != NULL && above->parent > 1 && steps < processes->count;
-		     steps++) {
-			owner = bsearch(&(struct measured){.supervisor = above->parent}, all, count, sizeof *all,
-			                by_supervisor);
-			above = processes_find(processes, above->parent);
-		}
-		if (owner != NULL)
-			owner->ticks[sample] += processes->all[i].ticks;
-		if (owner != NULL && sample == 1)
-			resident_add(&owner->memory, &processes->all[i]);
+	struct task_usage *owner = NULL;
+	for (size_t steps = 0; owner == NULL && above != NULL && above->parent > 1 && steps < processes->count;
+	     steps++) {
+		owner = bsearch(&(struct task_usage){.supervisor = above->parent}, all, count, sizeof *all,
+		                by_supervisor);
+		above = processes_find(processes, above->parent);
 	}
+	return owner;
 }
 
-static double seconds(void)
-{
-	struct timespec now;
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
-}
-
-/* Returns the seconds between the two samples. */
-static double sample_twice(struct measured *all, size_t count)
+static void sample(struct task_usage *all, size_t count, bool with_memory)
 {
 	struct processes processes = {0};
-	double start = seconds();
+	uint64_t per_second = (uint64_t)sysconf(_SC_CLK_TCK);
+	if (count == 0)
+		return;
 	processes_list(&processes);
 	for (size_t i = 0; i < count; i++) {
 		const struct process *command = processes_find(&processes, all[i].pid);
 		all[i].supervisor = command != NULL ? command->parent : 0;
+		all[i].cpu_ms = 0;
+		all[i].memory.files = command != NULL && with_memory ? resident_of_root(all[i].pid) : 0;
 	}
 	qsort(all, count, sizeof *all, by_supervisor);
-	add_up(&processes, all, count, 0);
-	usleep(INTERVAL_MS * 1000);
-	double elapsed = seconds() - start;
-	processes_list(&processes);
-	add_up(&processes, all, count, 1);
+	for (size_t i = 0; i < processes.count; i++) {
+		struct task_usage *owner = owner_of(&processes, &processes.all[i], all, count);
+		if (owner != NULL)
+			owner->cpu_ms += processes.all[i].ticks * 1000 / per_second;
+		if (owner != NULL && with_memory)
+			resident_add(&owner->memory, &processes.all[i]);
+	}
 	processes_finish(&processes);
-	return elapsed;
+}
+
+void task_usage_sample(struct task_usage *all, size_t count)
+{
+	sample(all, count, true);
+}
+
+uint64_t task_usage_cpu_since(const struct task_usage *task, const struct task_usage *earlier, size_t count)
+{
+	const struct task_usage *before = count > 0 ? bsearch(task, earlier, count, sizeof *task, by_supervisor) : NULL;
+	if (before == NULL || before->id != task->id)
+		return task->adopted ? 0 : task->cpu_ms;
+	return task->cpu_ms > before->cpu_ms ? task->cpu_ms - before->cpu_ms : 0;
+}
+
+void task_usage_prepare(const struct allocations *allocations, uint64_t job, struct buffer *tasks)
+{
+	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
+		const struct task_usage entry = {.pid = task->pid, .id = task->id};
+		if (task_job(task) == job && task->supervised != NULL && task->pid > 0)
+			buffer_append(tasks, &entry, sizeof entry);
+	}
 }
 
 void task_usage_measure(struct buffer *tasks)
 {
-	struct measured *all = (struct measured *)(void *)tasks->data;
+	struct task_usage *all = (struct task_usage *)(void *)tasks->data;
 	size_t count = tasks->size / sizeof *all;
+	struct buffer earlier = BUFFER_EMPTY;
 	struct buffer out = BUFFER_EMPTY;
 	struct json_writer json = {.out = &out};
-	uint64_t per_second = (uint64_t)sysconf(_SC_CLK_TCK);
-	double elapsed = count > 0 ? sample_twice(all, count) : 1;
+	msec start = monotonic_ms();
+	sample(all, count, false);
+	buffer_append_slice(&earlier, buffer_slice(tasks));
+	usleep(count > 0 ? INTERVAL_MS * 1000 : 0);
+	uint64_t elapsed = (uint64_t)(monotonic_ms() - start);
+	sample(all, count, true);
 	json_begin_array(&json, NULL);
 	for (size_t i = 0; i < count; i++) {
-		uint64_t ticks = all[i].ticks[1] > all[i].ticks[0] ? all[i].ticks[1] - all[i].ticks[0] : 0;
-		uint64_t percent = (uint64_t)(100 * (double)ticks / (double)per_second / elapsed + 0.5);
 		if (all[i].supervisor <= 1)
 			continue;
-		all[i].memory.files = resident_of_root(all[i].pid);
+		uint64_t used = task_usage_cpu_since(&all[i], (struct task_usage *)(void *)earlier.data, count);
+		uint64_t percent = (100 * used + elapsed / 2) / elapsed;
 		json_begin_object(&json, NULL);
 		json_write_uint(&json, "allocation", all[i].id);
 		json_write_double(&json, "cpu", (double)percent / 100);
-		json_write_uint(&json, "cpu_ms", all[i].ticks[1] * 1000 / per_second);
+		json_write_uint(&json, "cpu_ms", all[i].cpu_ms);
 		json_write_uint(&json, "memory", resident_total(&all[i].memory));
 		json_end_object(&json);
 	}
 	json_end_array(&json);
+	buffer_finish(&earlier);
 	buffer_finish(tasks);
 	*tasks = out;
 }

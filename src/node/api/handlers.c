@@ -138,6 +138,7 @@ static const struct request_handler handlers[] = {
 	[BODY(SIGNAL_TASK)] = {.handle = request_local, .service = HOST_OUTPUT, .audit = {"task signal", "allocation"}},
 	[BODY(LIST_PROCESSES)] = {.handle = request_local, .service = HOST_OUTPUT, .audit = {"task top", "allocation"}},
 	[BODY(READ_LOGS)] = {.handle = request_local, .service = HOST_LOGS},
+	[BODY(READ_USAGE)] = {.handle = request_local, .service = HOST_LOGS},
 	[BODY(FIND_FILE)] = {.handle = request_local, .service = HOST_FILES},
 	[BODY(CLAIM_FILE)] = {.handle = request_claim_file},
 	[BODY(OPEN_FILE)] = {.handle = request_open_file},
