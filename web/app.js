@@ -23,6 +23,7 @@ import { queuesPage } from "./pages/queues.js";
 import { schedulesPage } from "./pages/schedules.js";
 import { sqlPage } from "./pages/sql.js";
 import { startPage } from "./pages/start.js";
+import { usagePage } from "./pages/usage.js";
 import { volumesPage } from "./pages/volumes.js";
 import { workersPage } from "./pages/workers.js";
 
@@ -42,6 +43,7 @@ const PAGES = new Map([
   ["definitions/*", definitionPage],
   ["jobs", jobsPage],
   ["jobs/*", jobPage],
+  ["usage", usagePage],
   ["logs", logsPage],
   ["projects", projectsPage],
   ["routes", routesPage],

@@ -17,3 +17,7 @@ set_tests_properties(cluster/web_projects PROPERTIES TIMEOUT 300 SKIP_RETURN_COD
 add_test(NAME cluster/web_builds
   COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> builds)
 set_tests_properties(cluster/web_builds PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 2)
+# Finding a service that leaks memory, the health of jobs, and a signal of the wrong type.
+add_test(NAME cluster/web_operator
+  COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> operator)
+set_tests_properties(cluster/web_operator PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 2)

@@ -93,7 +93,7 @@ it("shows a crashing build and its instances as such", async () => {
 
 it("leads from the overview to the error, and repairs the build", async () => {
   await link("Overview").click();
-  await page.locator("a.problem", { hasText: "build 1 of job shop: its tasks keep failing" }).click();
+  await page.locator(".problem", { hasText: "build 1 of job shop: its tasks keep failing" }).getByRole("link").click();
   await shows("h1", `Order #${stranded}`);
   await shows(".page-header", "Stranded");
   await checkAccessibility();

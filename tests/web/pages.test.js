@@ -180,7 +180,7 @@ describe("the pages of the web UI", () => {
     await link(`Review #${waiting}`).waitFor();
     await rowsAre(1);
     await open("/workflows");
-    await input("Key prefix or number").fill("order/");
+    await input("Part of a key, or number").fill("rder/");
     await rowsAre(4);
     await input("Select all on this page").click();
     await button("Retry 1").click();
@@ -201,7 +201,7 @@ describe("the pages of the web UI", () => {
   it("retries a selection oldest first, and shows the warning of a signal to a clean-up", async () => {
     const failed = [await finish("Fail", "x", "--key", "turn/1"), await finish("Fail", "x", "--key", "turn/2")];
     await open("/workflows");
-    await input("Key prefix or number").fill("turn/");
+    await input("Part of a key, or number").fill("turn/");
     await rowsAre(2);
     await input("Select all on this page").click();
     await button("Retry 2").click();
@@ -332,6 +332,7 @@ describe("the pages of the web UI", () => {
     await run("kv", "put", LONG_TEXT, LONG_TEXT);
     const tour = {
       overview: ["/", ".problem"],
+      usage: [`/usage?node=${NODE}`, ".chart"],
       workflows: [
         "/workflows",
         "td",

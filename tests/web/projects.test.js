@@ -75,6 +75,9 @@ it("restarts, reverts and takes down a project", async () => {
   await until("the revision without services", async () => (await value("SELECT revision FROM project")) === 4);
   await blog.waitFor({ state: "detached" });
   await run("compose", "-p", "blog", "revert", "1");
+  await run("compose", "-p", "blog", "stop");
+  await confirm("Start", "Start project");
+  await blog.getByText("Running").waitFor();
   await confirm("Down", "Take project down");
   await blog.waitFor({ state: "detached" });
 });

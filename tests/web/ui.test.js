@@ -233,7 +233,7 @@ describe("the web UI", () => {
     await page.reload();
     await shows("td", "Blocked");
     assert.notEqual(await background(), light);
-    assert.equal(await input("Key prefix or number").inputValue(), MARKUP);
+    assert.equal(await input("Part of a key, or number").inputValue(), MARKUP);
     await page.keyboard.type("j");
     await page.keyboard.press("Enter");
     await shows("h1", "Blocked");

@@ -3,6 +3,8 @@ import { h, svg } from "../lib/dom.js";
 import { count, sum, timestamp } from "../lib/format.js";
 
 /** @typedef {{label: string, tone: import("./widgets.js").Tone, values: number[]}} Series */
+/** An event at one value, drawn as a line with an optional label. Its text is added to that value's tooltip.
+ * @typedef {{index: number, tone: import("./widgets.js").Tone, text: string, label: string}} Mark */
 
 const DAY_MS = 86_400_000;
 
@@ -25,12 +27,13 @@ export const legend = (series) =>
 /**
  * @param {string} label @param {Series[]} series All have the same number of values.
  * @param {number} start The time of the first value. @param {number} step The milliseconds for each value.
- * @param {(value: number) => string} [format]
+ * @param {(value: number) => string} [format] @param {Mark[]} [marks] Those with a label are in order of time.
  */
-export function barChart(label, series, start, step, format = count) {
+export function barChart(label, series, start, step, format = count, marks = []) {
   const totals = series[0].values.map((_, i) => sum(series, ({ values }) => values[i]));
   const limit = axisLimit(Math.max(...totals));
   const width = 100 / totals.length;
+  const fill = totals.length > 120 ? 1 : 0.7; // Gaps between thinner bars would blur them.
   const clock = (/** @type {number} */ i) =>
     timestamp(start + i * step).slice(step * totals.length > DAY_MS ? 5 : 11, 16);
   const bars = totals.map((_, i) => {
@@ -38,12 +41,20 @@ export function barChart(label, series, start, step, format = count) {
     const parts = series.map(({ tone, values }) => {
       const height = (100 * values[i]) / limit;
       top -= height;
-      const x = `${(i + 0.15) * width}%`;
-      return svg("rect", { class: tone, x, y: `${top}%`, width: `${0.7 * width}%`, height: `${height}%`, rx: 1.5 });
+      const x = `${(i + (1 - fill) / 2) * width}%`;
+      const shape = fill < 1 ? { rx: 1.5 } : { "shape-rendering": "crispEdges", opacity: 0.6 };
+      return svg("rect", { class: tone, x, y: `${top}%`, width: `${fill * width}%`, height: `${height}%`, ...shape });
     });
     const text = `${clock(i)}: ${series.map((one) => `${format(one.values[i])} ${one.label}`).join(", ")}`;
+    const events = marks.filter(({ index }) => index === i).map((mark) => mark.text);
     const target = svg("rect", { class: "target", x: `${i * width}%`, width: `${width}%`, height: "100%" });
-    return svg("g", {}, svg("title", {}, text), target, parts);
+    return svg("g", {}, svg("title", {}, [text, ...events].join("\n")), target, parts);
+  });
+  const rules = marks.map(({ index, tone, label }, i) => {
+    const x = `${(index + (tone === "bad" ? 1 : 0)) * width}%`;
+    const hasRoom = !marks.slice(i + 1).some((next) => next.label && (next.index - index) * width < 4);
+    const text = hasRoom && svg("text", { x, y: -8, "text-anchor": "middle" }, label);
+    return svg("g", { class: `mark ${tone}` }, svg("line", { x1: x, x2: x, y1: -4, y2: "100%" }), text);
   });
   const grid = ["0%", "50%", "100%"].map((y) => svg("line", { x1: 0, x2: "100%", y1: y, y2: y }));
   return h(
@@ -54,7 +65,7 @@ export function barChart(label, series, start, step, format = count) {
       { class: "y-axis" },
       [limit, limit / 2, 0].map((value) => h("span", {}, format(value))),
     ),
-    svg("svg", { role: "img", "aria-label": label }, grid, bars),
+    svg("svg", { role: "img", "aria-label": label }, grid, bars, rules),
     h(
       "div",
       { class: "x-axis" },

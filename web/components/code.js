@@ -71,7 +71,6 @@ export function codeBlock(text, syntax, width) {
   const shown = text.slice(0, SHOWN_CHARACTERS);
   const formatted = syntax === "json" ? formatJson(shown, width) : shown;
   const content = syntax === "text" || shown.length > HIGHLIGHTED_CHARACTERS ? formatted : highlight(formatted);
-  const copy = () => perform(() => navigator.clipboard.writeText(text), "Copied");
   const saveAll = () => saveFile(syntax === "json" ? "value.json" : "value.txt", new Blob([text]));
   const extras = syntax === "json" ? fileButtons(shown) : [];
   if (shown.length < text.length)
@@ -80,10 +79,14 @@ export function codeBlock(text, syntax, width) {
     "div",
     { class: `code ${syntax}` },
     h("pre", { tabindex: 0 }, content, shown.length < text.length && "…"),
-    isSecureContext && iconButton("Copy", "copy", copy),
+    copyButton("Copy", text),
     extras.length > 0 && h("div", { class: "actions" }, extras),
   );
 }
+
+/** Browsers give only a secure page the clipboard. @param {string} label @param {string} text */
+export const copyButton = (label, text) =>
+  isSecureContext && iconButton(label, "copy", () => perform(() => navigator.clipboard.writeText(text), "Copied"));
 
 /** Download buttons for the File values in JSON text. @param {string} text */
 function fileButtons(text) {

@@ -19,6 +19,7 @@ const SECTIONS = [
   { path: "workers", label: "Workers", icon: "worker", key: "r" },
   { path: "jobs", label: "Jobs", icon: "job", key: "j" },
   { path: "projects", label: "Projects", icon: "project", key: "p" },
+  { path: "usage", label: "Usage", icon: "gauge", key: "m" },
   { path: "logs", label: "Logs", icon: "search", key: "l" },
   { path: "routes", label: "Routes", icon: "route", key: "h" },
   { path: "networks", label: "Networks", icon: "network", key: "e" },

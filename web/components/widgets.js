@@ -32,8 +32,12 @@ const TONES = [
       "crashing",
       "stranded",
       "incomplete",
+      "failing",
+      "unplaceable",
+      "rollout failed",
     ],
   ],
+  ["waiting", ["overdue", "awaiting promotion"]],
   ["active", ["running", "start", "call"]],
   ["waiting", ["ready", "backoff", "pending", "placed", "stopping", "paused", "suspect", "draining", "waiting"]],
   [

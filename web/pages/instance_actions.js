@@ -1,13 +1,14 @@
 // The buttons and dialogs that change one instance.
 import { get, hasLeader, newKey, path, post, remove } from "../lib/api.js";
 import { h, replace } from "../lib/dom.js";
-import { parseType } from "../lib/flow.js";
+import { isFunction, parseType } from "../lib/flow.js";
 import { shorten } from "../lib/format.js";
 import { href, navigate } from "../lib/view.js";
 import { confirmAction, field, perform, toast } from "../components/dialog.js";
 import { checkJson, jsonField, valueField } from "../components/fields.js";
 import { loadGraph } from "../components/graph.js";
 import * as ui from "../components/widgets.js";
+import { loadDefinition } from "./definitions.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
 /** @typedef {import("../lib/view.js").View} View */
@@ -46,13 +47,24 @@ function showReply({ state, value, error }) {
   else toast("There is no reply yet. It will appear under Requests.", "waiting");
 }
 
+/** A refusal keeps the dialog open. @param {Row} request */
+function checkReceipt({ state, error }) {
+  if (error && error.type !== "NoReply")
+    throw new Error(`The workflow did not take this signal: ${shorten(error.message, 1000)}`);
+  return {
+    warning: state === "pending" && "the workflow has not taken it yet. Its verdict will appear under Requests.",
+  };
+}
+
 /**
- * The signals of a workflow function have no declared types, and those of a very large workflow cannot be read. Their
- * name is typed in, and their value is JSON.
+ * The node checks a signal that has a declared type. That of a workflow function has none: only its worker knows the
+ * type, and would drop a wrong value. So such a signal is sent as a request, which every wait for a signal also takes,
+ * and which the worker refuses instead. Its name is typed in and its value is JSON, as for a very large workflow.
  * @param {View} view @param {Row} instance @param {Row} [awaited] A call that waits for a signal.
  * @param {boolean} [asRequest]
  */
 export async function signalDialog(view, { id, process, version }, awaited, asRequest = false) {
+  const ofFunction = isFunction(await loadDefinition(process, version)); // The page has loaded it.
   /** @type {import("../lib/dataflow.js").Signal[]} */
   const signals = (await loadGraph(process, version).catch(() => undefined))?.signals ?? [];
   if (view.signal.aborted || document.querySelector("dialog")) return;
@@ -71,7 +83,17 @@ export async function signalDialog(view, { id, process, version }, awaited, asRe
     keyed = signal?.keyed ?? true;
     replace(
       slot,
-      h("div", { class: "field" }, h("span", {}, "Value", h("span", { class: "type" }, signal?.type)), value.element),
+      h(
+        "div",
+        { class: "field" },
+        h(
+          "span",
+          {},
+          "Value",
+          h("span", { class: "type" }, signal?.type ?? (ofFunction && "JSON; the function checks its type")),
+        ),
+        value.element,
+      ),
       keyed && field("Key", key, "JSON. Only for a wait that has a key."),
     );
   };
@@ -80,9 +102,10 @@ export async function signalDialog(view, { id, process, version }, awaited, asRe
   const action = async () => {
     const query = { key: keyed && key.value.trim() ? checkJson(key.value.trim(), "the key") : null };
     const body = value.read() ?? "";
-    if (!asRequest) return post(path`instances/${id}/signals/${name.value}`, body, query);
+    if (!asRequest && !ofFunction) return post(path`instances/${id}/signals/${name.value}`, body, query);
     const route = path`instances/${id}/requests/${name.value}`;
-    return showReply(await post(route, body, { ...query, wait: REPLY_WAIT }, newKey(), ["value"]));
+    const request = await post(route, body, { ...query, wait: REPLY_WAIT }, newKey(), ["value"]);
+    return asRequest ? showReply(request) : checkReceipt(request);
   };
   confirmAction(view, {
     title: asRequest ? "Send a request" : "Send a signal",

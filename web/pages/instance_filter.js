@@ -66,7 +66,7 @@ export function filterOf(view) {
     waiting: view.get("waiting"),
     queue: view.get("queue"),
     build: view.get("build"),
-    key_prefix: view.get("key").trim(),
+    key_contains: view.get("key").trim(),
     argument: view.get("argument").trim(),
     forked_from: view.get("forked_from"),
     since: within ? Math.round(now() - within) : null,

@@ -136,7 +136,7 @@ export function instancesPage(view) {
     h(
       "div",
       { class: "toolbar" },
-      ui.searchBox(view, "key", "Key prefix or number", ["after"]),
+      ui.searchBox(view, "key", "Part of a key, or number", ["after"]),
       ui.searchBox(view, "argument", "Argument: value or name=value", ["after"]),
       ui.searchBox(view, "label", "Label: name=value", ["after"]),
       ui.searchBox(view, "error", "Text of the error", ["after"]),

@@ -1,9 +1,9 @@
 // One job: its rollout, tasks and their logs, or the runs of a schedule, and the actions that change it.
-import { get, getRow, hasLeader, optional, path, post } from "../lib/api.js";
+import { get, getRow, hasLeader, optional, path, post, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { settingsOf } from "../lib/flow.js";
 import { capitalize, count, elapsed, plural, shorten, timestamp } from "../lib/format.js";
-import { href } from "../lib/view.js";
+import { href, navigate } from "../lib/view.js";
 import { codeBlock } from "../components/code.js";
 import { confirmAction, field } from "../components/dialog.js";
 import { addressed, dependent, live, once } from "../components/live.js";
@@ -13,10 +13,13 @@ import { loadDefinition } from "./definitions.js";
 import { buildNotices, buildPanel, builds, loadBuilds } from "./job_builds.js";
 import { taskPanel, tasks } from "./job_tasks.js";
 import { jobsTable, loadJobs, taskProgress } from "./jobs.js";
+import { problemRow } from "./problems.js";
 import { loadSchedule, scheduleButtons, skippedTimes } from "./schedules.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
 /** @typedef {import("../lib/view.js").View} View */
+
+const PROBLEM = "SELECT * FROM problem_record WHERE ended_ms IS NULL AND kind = ? AND subject = ?";
 
 /** The API decides which job a name means. @param {string | number} word An id or a name. @returns {Promise<Row>} */
 async function loadJob(word) {
@@ -29,15 +32,16 @@ async function load(id) {
   const job = await loadJob(id);
   const active = job.finished_ms === null;
   const short = active && job.type !== "periodic" && job.running + job.completed < job.count;
-  const [rollout, schedule, waiting, buildRows] = await Promise.all([
+  const [rollout, schedule, waiting, buildRows, problems] = await Promise.all([
     active && ["service", "system", "worker"].includes(job.type)
       ? optional(getRow("", `jobs/${id}/rollout`))
       : undefined,
     active && job.type === "periodic" ? loadSchedule(job) : undefined,
     short && hasLeader() ? optional(get(`jobs/${id}/explain`)) : undefined,
     loadBuilds(job),
+    job.problem ? sql(PROBLEM, job.problem, job.name) : [],
   ]);
-  return { job, rollout, schedule, waiting, buildRows };
+  return { job, rollout, schedule, waiting, buildRows, problems };
 }
 
 /** @param {View} view @param {Row} job */
@@ -77,10 +81,27 @@ function revertDialog(view, { id, name, version }, buildRows) {
   });
 }
 
+/** @param {View} view @param {Row} job */
+function startDialog(view, { id, name, version }) {
+  confirmAction(view, {
+    title: `Start ${name}?`,
+    body: h("p", {}, `A new job runs version ${version} again, with the same arguments and number of tasks.`),
+    label: "Start job",
+    success: `Starting ${name}`,
+    action: async () => {
+      const started = await post(`jobs/${id}/start`);
+      navigate(href(["jobs", started.id]));
+      return { warning: started.change === "unchanged" ? `${name} was already active` : started.diagnostics };
+    },
+  });
+}
+
 /** @param {View} view @param {Awaited<ReturnType<typeof load>>} data */
 function actions(view, { job, rollout, schedule, buildRows }) {
   const { id, name, type, version, state, finished_ms } = job;
-  if (finished_ms !== null || state === "stopping") return null;
+  const isOwn = job.parent === null && job.instance === null;
+  if (finished_ms !== null) return isOwn && ui.changeButton("Start", "play", () => startDialog(view, job), "primary");
+  if (state === "stopping") return null;
   /** @param {string} verb @param {string} text @param {string} success */
   const ask = (verb, text, success) => () =>
     confirmAction(view, {
@@ -145,17 +166,22 @@ function rolloutCard(
 
 /** @param {View} view @param {Awaited<ReturnType<typeof load>>} data */
 function summary(view, data) {
-  const { job, rollout, schedule, waiting, buildRows } = data;
+  const { job, rollout, schedule, waiting, buildRows, problems } = data;
   const { id, name, version, type, state, error, parent, instance, ref, submitted_ms, started_ms, finished_ms } = job;
   const periodic = type === "periodic";
+  const usage = ui.linkButton("Show usage", "gauge", href(["usage"], { job: name }));
   const settings = settingsOf(job.source ?? "");
   /** @type {[string, string]} */
   const list = periodic ? ["Schedules", href(["schedules"])] : ["Jobs", href(["jobs"])];
   return [
     ui.pageHeader(`${name} #${id}`, {
       parent: list,
-      beside: ui.badge(schedule?.paused ? "paused" : state),
-      actions: [ui.linkButton("Logs", "search", href(["logs"], { job: parent ? id : name })), actions(view, data)],
+      beside: ui.badge(schedule?.paused ? "paused" : (job.health ?? state)),
+      actions: [
+        usage,
+        ui.linkButton("Logs", "search", href(["logs"], { job: parent ? id : name })),
+        actions(view, data),
+      ],
     }),
     ui.facts([
       ["Definition", ui.link(href(["definitions", name], { version }), `${name}@${version}`)],
@@ -178,6 +204,7 @@ function summary(view, data) {
         state === "failed" ? "The job failed" : "The job has a problem",
         h("code", {}, shorten(error, 2000)),
       ),
+    problems.length > 0 && ui.card(null, problems.map(problemRow)),
     buildNotices(view, buildRows),
     waiting?.waiting > 0 &&
       ui.notice("waiting", `${plural(waiting?.waiting, "task")} waiting`, capitalize(waiting?.why ?? "")),

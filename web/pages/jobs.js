@@ -43,7 +43,7 @@ export const jobsTable = (jobs) =>
     jobs,
     [
       ["Job", ({ id, name }) => [ui.clip(name), ui.muted(` #${id}`)]],
-      ["State", ({ state }) => ui.badge(state)],
+      ["State", ({ state, health }) => ui.badge(health ?? state)],
       ["Type", ({ type, version }) => [h("span", { class: "chip" }, type), ui.muted(` v${version}`)], "optional"],
       ["Tasks", taskProgress, "roomy"],
       ["Note", ({ rollout, error }) => rolloutNote(rollout) ?? ui.muted(shorten(error ?? "", 300)), "fill optional"],

@@ -1,14 +1,14 @@
 // The overview: the state of the cluster, its capacity, the rate of work, and what needs attention.
 import { consistency, getAll, getStatus, now, optional, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
-import { bytes, capitalize, count, duration, plural, sum } from "../lib/format.js";
+import { bytes, count, duration, plural, sum } from "../lib/format.js";
 import { href } from "../lib/view.js";
 import { barChart, legend } from "../components/chart.js";
-import { icon } from "../components/icons.js";
 import { live } from "../components/live.js";
 import { table } from "../components/table.js";
 import { badge, card, changeLink, clip, empty, muted, pageHeader } from "../components/widgets.js";
 import { loadActivity, rangeLinks, seriesOf } from "./activity.js";
+import { problemRow } from "./problems.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
 /** @typedef {import("../lib/view.js").View} View */
@@ -60,7 +60,12 @@ function tiles({ status, members, calls, totals }) {
       `${alive.length} of ${present.length}`,
       plural(members.filter(({ seat }) => seat === "voter").length, "voter"),
     ),
-    tile("Capacity", plural(cores, "core"), `${bytes(sum(alive, ({ memory }) => memory ?? 0))} of memory`),
+    tile(
+      "Capacity",
+      plural(cores, "core"),
+      `${bytes(sum(alive, ({ memory }) => memory ?? 0))} of memory`,
+      href(["usage"]),
+    ),
     tile("Workflows", count(totals.instances), "in progress", href(["workflows"], { state: "running" })),
     tile("Steps running", count(running), `${count(waiting)} waiting`),
     tile("Tasks", count(sum(members, ({ tasks }) => tasks ?? 0)), plural(totals.jobs, "active job"), href(["jobs"])),
@@ -99,7 +104,7 @@ const membersTable = (members) =>
       ["Steps", ({ steps }) => count(steps), "number roomy"],
       ["Tasks", ({ tasks }) => count(tasks ?? 0), "number"],
     ],
-    { key: ({ id }) => id },
+    { key: ({ id }) => id, address: ({ name }) => href(["usage"], { node: name }) },
   );
 
 /** @param {View} view @param {import("./activity.js").Activity | undefined} activity */
@@ -122,34 +127,6 @@ function rateCard(view, activity) {
 }
 
 const PROBLEMS = "SELECT * FROM problem_record WHERE ended_ms IS NULL ORDER BY severity, since_ms, kind, subject";
-
-/** @param {Row} problem */
-function addressOf({ kind, subject, instance, job }) {
-  if (kind === "workflow_failing" && instance) return href(["workflows"], { process: subject, state: "failed" });
-  if (instance) return href(["workflows", instance]);
-  return job ? href(["jobs", job]) : undefined;
-}
-
-/** @param {Row} problem */
-function problemRow(problem) {
-  const { kind, subject, severity, cause, remedy, since_ms: since, acknowledged_until_ms: until } = problem;
-  const address = addressOf(problem);
-  const tone = severity === "critical" ? "bad" : "waiting";
-  return h(
-    address ? "a" : "div",
-    { class: `problem ${tone} ${address ? "row-link" : ""}`, href: address },
-    icon(tone === "bad" ? "alert" : "waiting"),
-    h(
-      "div",
-      {},
-      h("strong", {}, `${capitalize(kind.replaceAll("_", " "))}: ${subject}`),
-      muted(capitalize(cause)),
-      muted(remedy),
-      since && muted(`For ${duration(Math.max(now() - since, 0))}`),
-      until > now() && muted(`Acknowledged for another ${duration(until - now())}`),
-    ),
-  );
-}
 
 /**
  * The leader keeps the list. What keeps this node from following a leader can only come from the node itself.

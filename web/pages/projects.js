@@ -52,7 +52,7 @@ const listPage = (title, statement, content, none) => (/** @type {View} */ view)
  * Each request names the revision that was shown, so it cannot act on a later one.
  * @param {View} view @param {Row} project
  */
-function projectActions(view, { name, revision, revisions }) {
+function projectActions(view, { name, revision, revisions, services }) {
   /** @param {string} action @param {object} [body] */
   const send = (action, body = {}) =>
     post(path`projects/${name}/${action}`, JSON.stringify(body), { expected: revision });
@@ -66,6 +66,15 @@ function projectActions(view, { name, revision, revisions }) {
       success: `Restarting ${name}`,
       action: () => send("restart"),
     });
+  const start = () =>
+    confirmAction(view, {
+      title: `Start ${name}`,
+      body: h("p", {}, "The stopped services are started, in the order of their dependencies."),
+      label: "Start project",
+      success: `Starting ${name}`,
+      action: () => send("start"),
+    });
+  const hasStopped = services.some((/** @type {Row} */ { state }) => state === "stopped");
   const revert = () => {
     const options = earlier.map((row) =>
       h("option", { value: row.revision }, `${row.revision}: ${row.action}, ${timestamp(row.time_ms)}`),
@@ -91,11 +100,20 @@ function projectActions(view, { name, revision, revisions }) {
   return h(
     "div",
     { class: "actions" },
+    hasStopped && ui.changeButton("Start", "play", start, "small"),
     ui.changeButton("Restart", "retry", restart, "small"),
     earlier.length > 0 && ui.changeButton("Revert", "revert", revert, "small"),
     ui.changeButton("Down", "stop", down, "small danger"),
   );
 }
+
+/** @param {Row} service */
+const healthOf = ({ health, problem, step }) =>
+  !problem && ["waiting", "blocked"].includes(step) ? step : (health ?? "expired");
+
+/** A project has the badge of each problem that one of its services has. @param {Row[]} services */
+const projectBadges = (services) =>
+  [...new Set(services.filter(({ problem }) => problem).map(healthOf))].flatMap((word) => [" ", ui.badge(word)]);
 
 /** @param {Row[]} services */
 const servicesTable = (services) =>
@@ -103,7 +121,7 @@ const servicesTable = (services) =>
     services,
     [
       ["Service", ({ service }) => ui.clip(service), "narrow"],
-      ["State", ({ state, step }) => ui.badge(["waiting", "blocked"].includes(step) ? step : (state ?? "expired"))],
+      ["State", (service) => ui.badge(healthOf(service))],
       ["Type", ({ type }) => type && h("span", { class: "chip" }, type), "optional"],
       ["Job", ({ name, reason }) => ui.muted(ui.clip(reason ? `${name}: ${reason}` : name)), "fill optional"],
       ["Tasks", ({ running }) => count(running), "number"],
@@ -120,7 +138,11 @@ export const projectsPage = (view) => [
     (projects) =>
       projects.length > 0
         ? projects.map((project) =>
-            ui.card(project.name, servicesTable(project.services), projectActions(view, project)),
+            ui.card(
+              [project.name, projectBadges(project.services)],
+              servicesTable(project.services),
+              projectActions(view, project),
+            ),
           )
         : ui.card(null, ui.empty("project", "No project is running", ui.command("clusterctl compose up"))),
   ),

@@ -88,7 +88,7 @@ const schedulesTable = (view, jobs) =>
   table(
     jobs,
     [
-      ["Name", ({ name }) => ui.clip(name)],
+      ["Name", ({ name, problem, health }) => [ui.clip(name), problem && [" ", ui.badge(health)]]],
       [
         "Schedule",
         ({ settings }) => [h("code", {}, settings.get("schedule")), ui.muted(` ${settings.get("timezone") ?? "UTC"}`)],
