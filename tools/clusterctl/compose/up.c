@@ -33,20 +33,50 @@ static int report_secrets_denied(struct context *context)
 	return code;
 }
 
-/* Only the cluster can tell that a variable with a secret has changed. That is an update of a service which has kept the
- * text of release 0.4, so it no longer does. */
-static bool drops_adopted(struct compose *compose)
+/* Asks which of the secrets differ from the stored ones; see has_changed. */
+static int compare_secrets(struct compose *compose, const struct project_files *files, struct reply *ret_reply)
+{
+	Clusterd__Wire__ProjectChange change = CLUSTERD__WIRE__PROJECT_CHANGE__INIT;
+	change.name = unconst(compose->name);
+	return try_ask(compose->context,
+	               REQUEST(apply_project, Register, .project = &change, .check_only = true,
+	                       .secrets = files->secrets, .n_secrets = files->secret_count),
+	               ret_reply);
+}
+
+static bool has_changed(const struct reply *reply, size_t index)
+{
+	return json_is(json_at(json_get(reply->payload, "secrets"), index), "changed");
+}
+
+/* Whether the secret is the value of a variable that contains another secret. */
+static bool is_variable_of(const struct compose_job *job, const char *secret)
+{
+	return strstr(secret, ".env.") != NULL && compose_job_names(job, "secrets", secret);
+}
+
+/* The cluster refuses to change such a variable of a service that has kept the text of release 0.4. The change is an update
+ * of that service, so it need not keep the text any longer. Returns whether there was such a service. */
+static bool drops_adopted(struct compose *compose, const struct project_files *files)
 {
 	struct compose_words *adopted = &compose->input.adopted;
-	for (size_t i = 0; i < adopted->count; i++) {
-		const char *start = compose_format(&compose->arena, "the service %s" PROJECT_OLD_VARIABLE,
-		                                   adopted->all[i]);
-		if (strstr(compose->context->error.text, start) != NULL) {
-			adopted->all[i] = adopted->all[--adopted->count];
-			return true;
+	const struct error refusal = compose->context->error;
+	size_t before = adopted->count;
+	struct reply reply;
+	if (before > 0 && files->secret_count > 0 && compare_secrets(compose, files, &reply) == 0) {
+		for (size_t i = before; i-- > 0;) {
+			const struct compose_job *job = compose_job_of(&compose->project, adopted->all[i]);
+			bool changes = false;
+			for (size_t k = 0; k < files->secret_count; k++)
+				changes = changes ||
+				          (has_changed(&reply, k) && is_variable_of(job, files->secrets[k]->name));
+			if (changes)
+				adopted->all[i] = adopted->all[--adopted->count];
 		}
+		reply_finish(&reply);
 	}
-	return false;
+	compose->context->error = refusal;
+	return adopted->count < before;
 }
 
 static int send_text(struct compose *compose, struct slice text, struct project_files files,
@@ -59,7 +89,7 @@ static int send_text(struct compose *compose, struct slice text, struct project_
 	int code = register_project(context, compose_format(&compose->arena, "%s/" COMPOSE_FLOW, compose->stage), text,
 	                            files, mode, ret_json);
 	client_set_timeout(context->client, context->timeout);
-	if (code == ERR_CONFLICT && files.change != NULL && drops_adopted(compose))
+	if (code == ERR_CONFLICT && files.change != NULL && drops_adopted(compose, &files))
 		return SEND_AGAIN;
 	return code == 0 ? EXIT_DONE : report(context);
 }
@@ -127,17 +157,12 @@ int compose_check_secrets(struct compose *compose, bool keeps)
 	int code = find_secrets(compose, OF_SELECTED | (is_run ? OF_ONE_OFF : 0), false, &files);
 	if (code != EXIT_DONE || files.secret_count == 0)
 		return code;
-	Clusterd__Wire__ProjectChange change = CLUSTERD__WIRE__PROJECT_CHANGE__INIT;
-	change.name = unconst(compose->name);
-	int result = try_ask(context,
-	                     REQUEST(apply_project, Register, .project = &change, .check_only = true,
-	                             .secrets = files.secrets, .n_secrets = files.secret_count),
-	                     &reply);
+	int result = compare_secrets(compose, &files, &reply);
 	if (result != 0 && result != ERR_DENIED)
 		return report(context);
 	for (size_t i = 0; i < files.secret_count && code == EXIT_DONE; i++) {
 		bool stays = false;
-		if (result == 0 && !json_is(json_at(json_get(reply.payload, "secrets"), i), "changed"))
+		if (result == 0 && !has_changed(&reply, i))
 			continue;
 		code = keeps ? is_in_use(compose, files.secrets[i]->name, &stays) : EXIT_DONE;
 		if (stays)
@@ -452,8 +477,7 @@ static void tell_what_is_missing(struct compose *compose, bool online, bool stag
 		const char *name = project->secrets[i].name;
 		bool is_variable = false;
 		for (const struct compose_job *job = project->jobs; job < project->jobs + project->job_count; job++)
-			is_variable = is_variable ||
-			              (strstr(name, ".env.") != NULL && compose_job_names(job, "secrets", name));
+			is_variable = is_variable || is_variable_of(job, name);
 		fprintf(stderr, "warning: the jobs need the secret %s, which `compose up` or a bundle stores%s\n", name,
 		        is_variable ? "; it is the whole value of a variable that contains another secret, so a bundle "
 		                      "must supply it too whenever that changes"
