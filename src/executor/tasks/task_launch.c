@@ -181,6 +181,7 @@ static void want_program(struct task *task)
 
 void allocations_start(struct allocations *allocations, const Clusterd__Wire__TaskOrder *order, msec deadline)
 {
+	assert(order->fence_ms == 0 || deadline != 0); /* invariant 118c */
 	struct task *task = task_find(allocations, order->id);
 	if (task != NULL) {
 		task_set_forgotten(task, false);

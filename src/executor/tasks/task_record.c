@@ -88,7 +88,7 @@ void task_hold_order(struct task *task, const Clusterd__Wire__TaskOrder *given)
 static Clusterd__Wire__TaskOrder lasting_part(const Clusterd__Wire__TaskOrder *order)
 {
 	Clusterd__Wire__TaskOrder part = *order;
-	assert(order->secrets.len == 0 && order->templates == NULL);
+	assert(order->secrets.len == 0 && order->templates == NULL); /* invariant 267 */
 	part.n_argv = part.n_env = part.n_files = part.n_hosts = part.n_kept_builds = 0;
 	part.program = NULL;
 	return part;

@@ -10,6 +10,7 @@
 #include "process/strays.h"
 #include "process/volume_import.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -261,6 +262,8 @@ int task_volumes_install(const struct task *task, const char *work, struct error
 {
 	const Clusterd__Wire__TaskOrder *order = task->order;
 	int code = 0;
+	assert(order->n_volumes == 0 ||
+	       !has_writer(task->allocations, to_slice(order->job_name), order->task)); /* invariant 118v */
 	for (uint32_t i = 0; i < order->n_volumes && code == 0; i++) {
 		const char *path = task->volumes[i].path;
 		const struct job_volume volume = task_volume(order, i);
