@@ -24,8 +24,8 @@ def main(clusterctl: str, tree: str) -> int:
     commands = []
     for path in sorted(Path(tree, "tools/clusterctl").rglob("*.c")):
         text = path.read_text()
-        commands += COMMAND.findall(text)
-        commands += [(f"compose {verb}", f"run_compose_{work}") for verb, work in COMPOSE_COMMAND.findall(text)]
+        commands += [(words, str(path), handler) for words, handler in COMMAND.findall(text)]
+        commands += [(f"compose {verb}", "", f"run_compose_{work}") for verb, work in COMPOSE_COMMAND.findall(text)]
         for found in FUNCTION.finditer(text):
             bodies[(str(path) if found[1] else "", found[2])] = (str(path), found[0])
         for name in re.findall(r"^COMPOSE_HANDLER\((\w+)\)", text, re.M):
@@ -38,10 +38,10 @@ def main(clusterctl: str, tree: str) -> int:
     }
 
     declared: dict[Name, set[str]] = {}
-    for words, handler in commands:
+    for words, table, handler in commands:
         usage = subprocess.run([clusterctl, *words.split(), "--help"], check=True, text=True, capture_output=True)
         options = re.findall(r"^  (?:-\w, )?(--[\w-]+)", usage.stdout, re.M)
-        reached, pending = set(), {("", handler)} & bodies.keys()
+        reached, pending = set(), {("", handler), (table, handler)} & bodies.keys()
         while pending:
             name = pending.pop()
             reached.add(name)
