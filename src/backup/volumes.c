@@ -6,7 +6,7 @@
 #include "base/json_reader.h"
 #include "base/json_writer.h"
 #include "base/node_faults.h"
-#include "queries/listings.h"
+#include "queries/volumes.h"
 
 #include <errno.h>
 #include <fcntl.h>

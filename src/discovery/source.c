@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "net/jobs_watch.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -54,22 +55,13 @@ const struct source_kind *source_kind_of(const char *spelled, const char **ret_t
 
 /* --- the thread ---------------------------------------------------------------------------------------------------- */
 
-static void jobs_ready(void *context, bool readable, bool writable)
-{
-	struct source *source = context;
-	(void)readable;
-	(void)writable;
-	jobs_collect(source->jobs);
-}
-
 static int need_thread(struct source *source, struct error *error)
 {
 	if (source->kind->drop == NULL)
 		return 0;
 	if (jobs_create("discovery", &source->jobs) != 0)
 		return error_set(error, ERR_IO, "cannot start the discovery thread for \"%s\"", source->spelled);
-	source->watch = loop_watch_create(source->loop, jobs_descriptor(source->jobs), jobs_ready, source);
-	loop_watch_set(source->watch, true, false);
+	source->watch = jobs_watch(source->loop, source->jobs);
 	return 0;
 }
 

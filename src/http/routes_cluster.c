@@ -2,7 +2,7 @@
 #include "coordinator/state/cluster/setting_text.h"
 #include "http/internal.h"
 #include "wire/backup_line.h"
-#include "queries/listings.h"
+#include "queries/cluster.h"
 
 #include <errno.h>
 #include <sys/stat.h>

@@ -2,7 +2,7 @@
  * `metrics` in that of Prometheus's http_sd. Without a quorum both routes fail, and these programs keep what they have. */
 #include "http/internal.h"
 
-#include "queries/listings.h"
+#include "queries/jobs.h"
 
 #define ROWS_MAX 100000
 

@@ -1,6 +1,7 @@
 /* The routes for keys, watches, transactions and leases. A key's version is its ETag. */
 #include "base/utf8.h"
 #include "http/internal.h"
+#include "queries/cluster.h"
 
 #include <openssl/evp.h>
 #include <stdio.h>
@@ -240,7 +241,7 @@ static void send_lease(struct exchange *exchange)
 
 static void list_leases(struct exchange *exchange)
 {
-	struct query query = query_begin("SELECT id, ttl_ms, owner, granted_ms, state FROM lease");
+	struct query query = query_begin(LEASE_COLUMNS " FROM lease");
 	query_filter(exchange, &query, "WHERE id > ?", "after");
 	query_reply_list(exchange, &query, "ORDER BY id");
 }

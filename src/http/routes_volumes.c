@@ -3,7 +3,7 @@
 #include "base/json_reader.h"
 #include "base/volume_stamp.h"
 #include "http/internal.h"
-#include "queries/listings.h"
+#include "queries/volumes.h"
 
 #include <stdio.h>
 #include <stdlib.h>

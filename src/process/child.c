@@ -3,7 +3,7 @@
 #include "process/child.h"
 
 #include "base/memory.h"
-#include "net/jobs.h"
+#include "net/jobs_watch.h"
 #include "process/cgroup.h"
 #include "sandbox/isolation.h"
 #include "process/launch.h"
@@ -373,12 +373,6 @@ static void order(const struct child *child, char what)
 
 /* ---- The interface ---- */
 
-static void starts_ready(void *context, bool readable, bool writable)
-{
-	(void)readable, (void)writable;
-	jobs_collect(context);
-}
-
 int children_create(struct loop *loop, struct children **ret_children, struct error *error)
 {
 	struct jobs *jobs;
@@ -388,8 +382,7 @@ int children_create(struct loop *loop, struct children **ret_children, struct er
 	struct children *children = mem_zero(sizeof *children);
 	children->loop = loop;
 	children->jobs = jobs;
-	children->watch = loop_watch_create(loop, jobs_descriptor(jobs), starts_ready, jobs);
-	loop_watch_set(children->watch, true, false);
+	children->watch = jobs_watch(loop, jobs);
 	children->idle_timer = loop_timer_create(loop, on_idle_time, children);
 	TAILQ_INIT(&children->idle);
 	TAILQ_INIT(&children->others);

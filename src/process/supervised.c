@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 #include "process/cgroup.h"
-#include "net/jobs.h"
+#include "net/jobs_watch.h"
 #include "process/launch.h"
 #include "process/order_file.h"
 #include "process/rights.h"
@@ -542,12 +542,6 @@ static struct supervised *create(struct supervisors *supervisors, const char *di
 
 /* ---- The door ---- */
 
-static void jobs_ready(void *context, bool readable, bool writable)
-{
-	(void)readable, (void)writable;
-	jobs_collect(context);
-}
-
 int supervisors_create(struct loop *loop, struct supervisors **ret_supervisors, struct error *error)
 {
 	struct jobs *jobs;
@@ -557,8 +551,7 @@ int supervisors_create(struct loop *loop, struct supervisors **ret_supervisors, 
 	struct supervisors *supervisors = mem_zero(sizeof *supervisors);
 	supervisors->loop = loop;
 	supervisors->jobs = jobs;
-	supervisors->jobs_watch = loop_watch_create(loop, jobs_descriptor(jobs), jobs_ready, jobs);
-	loop_watch_set(supervisors->jobs_watch, true, false);
+	supervisors->jobs_watch = jobs_watch(loop, jobs);
 	supervisors->starter = -1;
 	supervisors->idle = idle_supervisors_create(loop);
 	TAILQ_INIT(&supervisors->waiting);

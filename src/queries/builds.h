@@ -111,6 +111,34 @@
 	"(SELECT * FROM rollout UNION ALL SELECT id, 'start', 'failed', version, NULL, error, submitted_ms," \
 	" finished_ms, 0, 0, 0, 0 FROM job WHERE type = 'worker' AND state = 'failed' AND started_ms IS NULL)"
 
+/* For the space that the old builds of the job ?1 take. */
+#define FROM_BUILDS "FROM build AS b WHERE b.job = (SELECT name FROM job WHERE id = CAST(?1 AS INTEGER))"
+
+#define SIZE_OF_HASH \
+	"iif(instr(hash, ':'), CAST(substr(hash, 66) AS INTEGER), coalesce((SELECT size FROM private_file" \
+	" WHERE hash = h.hash), (SELECT length(content) FROM file WHERE hash = h.hash)))"
+
+/* A file counts for the newest build that has it, so the sizes add up to what the old builds hold together. */
+#define OLD_BUILD_FILES \
+	"WITH kept AS MATERIALIZED (SELECT job, build, state " FROM_BUILDS " AND state <> 'released')," \
+	" h AS MATERIALIZED (SELECT json_extract(a.value, '$.hash') AS hash, max(iif(k.state = 'old', k.build, 1e18)) AS build" \
+	"  FROM kept AS k JOIN process AS p ON p.name = k.job AND p.version = k.build JOIN unit AS u ON u.id = p.unit," \
+	"  json_each(u.attachments) AS a GROUP BY 1), sizes AS MATERIALIZED (SELECT build, sum(" SIZE_OF_HASH ") AS bytes FROM h" \
+	" WHERE build < 1e18 GROUP BY build)" \
+	" SELECT build, coalesce(bytes, 0), job FROM kept LEFT JOIN sizes USING (build) WHERE state = 'old'" \
+	" ORDER BY build DESC LIMIT 200"
+
+/* Only a job with `prepare` has such directories. */
+#define NODES_WITH_PREPARED_BUILDS \
+	"SELECT id, name FROM node WHERE state <> 'left' AND EXISTS (SELECT 1 " FROM_BUILDS " AND state = 'old' AND EXISTS" \
+	" (SELECT 1 FROM definition_reference WHERE name = b.job AND version = b.build AND kind = 'prepared')) ORDER BY name"
+
+/* A row if a task of the worker job named ?1 is older than the secret ?2 that it has. See references.h. */
+#define TASK_HAS_OLD_SECRET \
+	"SELECT 1 FROM job AS j JOIN allocation AS a ON a.job = j.id JOIN secret AS s ON s.name = ?2" \
+	" JOIN definition_reference AS r ON r.name = j.name AND r.version = j.version AND kind = 'secret' AND target = ?2" \
+	" WHERE j.name = ?1 AND j.type = 'build' AND a.finished_ms IS NULL AND a.placed_ms < s.updated_ms LIMIT 1"
+
 /* clang-format on */
 
 #endif

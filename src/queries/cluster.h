@@ -31,9 +31,8 @@
 	"SELECT id, name, kind, schema, partitions, (SELECT count(*) FROM publication WHERE topic = topic.id) AS publications," \
 	" (SELECT count(*) FROM subscription WHERE topic = topic.id) AS subscriptions" \
 	" FROM topic ORDER BY name"
-#define LEASE_TABLE \
-	"SELECT id, ttl_ms, owner, granted_ms, state, (SELECT count(*) FROM lease_key WHERE lease = lease.id) AS keys FROM lease" \
-	" ORDER BY id"
+#define LEASE_COLUMNS "SELECT id, ttl_ms, owner, granted_ms, state"
+#define LEASE_TABLE LEASE_COLUMNS ", (SELECT count(*) FROM lease_key WHERE lease = lease.id) AS keys FROM lease ORDER BY id"
 
 /* Of each election, the candidate whose key election/NAME/… was created first. */
 #define ELECTION_LEADERS \

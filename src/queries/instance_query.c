@@ -4,7 +4,7 @@
 #include "base/json.h"
 #include "base/labels.h"
 #include "catalog/fork_queries.h"
-#include "queries/listings.h"
+#include "queries/builds.h"
 
 #include <inttypes.h>
 #include <limits.h>

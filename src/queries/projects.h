@@ -263,6 +263,40 @@
 
 #define PS_IS_NOT_REMOVED "j.id NOT IN (SELECT job FROM project_service WHERE step = 'remove' AND job > 0)"
 
+#define PROJECT_KNOWN_JOBS "SELECT DISTINCT name FROM job_setting WHERE value = ?1"
+
+#define PROJECT_REVISION "SELECT revision FROM project WHERE name = ?1"
+
+/* Each service with a variable that is older than a secret of the project, and these two. See references.h. */
+#define PROJECT_OLD_VALUES \
+	"WITH used AS (SELECT service, v.name, v.updated_ms FROM project_service AS s" \
+	" JOIN definition_reference AS r ON r.name = job_name AND r.version = s.target AND kind = 'secret'" \
+	" JOIN secret AS v ON v.name = r.target AND v.name GLOB ?1 || '.*.env.*'" \
+	" WHERE project = ?1) SELECT service, used.name, min(s.name) FROM used JOIN secret AS s" \
+	" ON s.name GLOB ?1 || '.*' AND s.name NOT GLOB '*.env.*' AND s.name NOT GLOB '*.run.*'" \
+	" AND s.version > 1 AND s.updated_ms > used.updated_ms GROUP BY 1, 2"
+
+#define PROJECT_PRESENT_SERVICES "SELECT service FROM project_service WHERE project = ?1 AND target > 0"
+
+#define PROJECT_REVISION_TABLE \
+	"SELECT revision, action, time_ms, (SELECT group_concat((value ->> 'service') || '@' || (value ->> 'version'), ' ')" \
+	"  FROM json_each(services)) AS services FROM project_revision WHERE project = ?1 ORDER BY revision"
+
+#define PROJECT_HAS_CHANGED_IMPORTS \
+	"SELECT 1 FROM job_setting JOIN project_service ON job_name = name" \
+	" WHERE project = ?1 AND setting GLOB 'import.*' GROUP BY setting" \
+	" HAVING min(value) <> max(value)"
+
+/* The hashes of the project's recent images, first those that the job named ?2 runs. */
+#define PROJECT_IMAGE_HASHES \
+	"SELECT substr(a.value ->> 'hash', 1, 64) FROM (SELECT unit, i.value AS image, name = ?2 AS own, version IN" \
+	" (SELECT target FROM project_service WHERE job_name = name) AS runs FROM job_setting AS s" \
+	" JOIN job_setting AS i USING (name, version) JOIN process USING (name, version)" \
+	" WHERE s.setting = 'project.name' AND s.value = ?1 AND i.setting = 'image' AND i.value GLOB 'docker-archive:*.tar'" \
+	" ORDER BY own AND runs DESC, runs DESC, unit DESC LIMIT 16) AS p JOIN unit AS u ON u.id = p.unit," \
+	" json_each(u.attachments) AS a WHERE a.value ->> 'path' = image" \
+	" GROUP BY 1 ORDER BY max(own * 2 + runs) DESC, max(unit) DESC"
+
 /* clang-format on */
 
 #endif

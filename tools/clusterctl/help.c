@@ -13,6 +13,7 @@ static const char *const everyday[][2] = {
 	{"See how things are:"},
 	{"status", "the node, its cluster and the problems"},
 	{"problems", "what is wrong, why, and what to do"},
+	{"top", "the CPU, memory and disk of nodes and jobs"},
 	{"logs JOB…", "the output of jobs; -f follows it"},
 	{"node list", "the machines"},
 	{"ui", "open the web UI"},

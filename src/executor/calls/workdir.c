@@ -2,7 +2,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
-#include "net/jobs.h"
+#include "net/jobs_watch.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -179,22 +179,13 @@ static void on_sweep(void *context)
 	jobs_give(workdirs->jobs, &workdirs->job);
 }
 
-static void jobs_ready(void *context, bool readable, bool writable)
-{
-	(void)readable;
-	(void)writable;
-	jobs_collect(context);
-}
-
 static int start_thread(struct workdirs *workdirs, struct error *error)
 {
 	workdirs->job.run = sweep_run;
 	workdirs->job.done = sweep_done;
 	if (jobs_create("sweep", &workdirs->jobs) != 0)
 		return error_set(error, ERR_IO, "cannot start the thread that empties %s/trash", workdirs->root);
-	workdirs->jobs_watch = loop_watch_create(workdirs->loop, jobs_descriptor(workdirs->jobs), jobs_ready,
-	                                         workdirs->jobs);
-	loop_watch_set(workdirs->jobs_watch, true, false);
+	workdirs->jobs_watch = jobs_watch(workdirs->loop, workdirs->jobs);
 	return 0;
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "net/jobs_watch.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -283,13 +284,6 @@ static void on_sweep(void *context)
 
 /* --- life ---------------------------------------------------------------------------------------------------------- */
 
-static void jobs_ready(void *context, bool readable, bool writable)
-{
-	(void)readable;
-	(void)writable;
-	jobs_collect(context);
-}
-
 /* What was not whole goes; what is there is named by what is in it. */
 static int look_through(struct programs *programs, struct error *error)
 {
@@ -349,10 +343,8 @@ int programs_create(struct loop *loop, const struct programs_options *options, c
 		programs_destroy(programs);
 		return code;
 	}
-	programs->watch = loop_watch_create(loop, jobs_descriptor(programs->jobs), jobs_ready, programs->jobs);
-	loop_watch_set(programs->watch, true, false);
-	programs->movers_watch = loop_watch_create(loop, jobs_descriptor(programs->movers), jobs_ready, programs->movers);
-	loop_watch_set(programs->movers_watch, true, false);
+	programs->watch = jobs_watch(loop, programs->jobs);
+	programs->movers_watch = jobs_watch(loop, programs->movers);
 	loop_timer_set(programs->sweep, loop_now(loop) + msec_earlier(programs->kept, SWEEP_MS));
 	loop_timer_set(programs->scrub.timer, loop_now(loop) + msec_earlier(programs->kept, SWEEP_MS));
 	*ret_programs = programs;

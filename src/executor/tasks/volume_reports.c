@@ -5,7 +5,7 @@
 #include "executor/tasks/allocations_internal.h"
 #include "executor/tasks/volume_files.h"
 #include "executor/tasks/volume_records.h"
-#include "net/jobs.h"
+#include "net/jobs_watch.h"
 
 #define RAISE_MS 120000
 #define BYTES_PER_MS 100 /* The pause after a list grows with its size, so that many starts cost linear time. */
@@ -60,13 +60,6 @@ static void take_list(struct job *job)
 	schedule(reports);
 }
 
-static void thread_ready(void *context, bool readable, bool writable)
-{
-	(void)readable;
-	(void)writable;
-	jobs_collect(context);
-}
-
 static void collect_used(struct volume_reports *reports)
 {
 	for (const struct task *task = reports->allocations->tasks; task != NULL; task = task->hh.next) {
@@ -89,9 +82,7 @@ static void begin_list(void *context)
 	}
 	if (reports->thread == NULL && volume_exists(reports->allocations->options.volume_directory) &&
 	    jobs_create("stamps", &reports->thread) == 0) {
-		reports->watch = loop_watch_create(loop, jobs_descriptor(reports->thread), thread_ready,
-		                                   reports->thread);
-		loop_watch_set(reports->watch, true, false);
+		reports->watch = jobs_watch(loop, reports->thread);
 	}
 	reports->changed = reports->replaced = false;
 	reports->busy = true;

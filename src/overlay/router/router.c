@@ -2,7 +2,7 @@
  * applied in rounds, one at a time, and all that happens during a round is taken up by the next. */
 #include "overlay/router/router.h"
 
-#include "net/jobs.h"
+#include "net/jobs_watch.h"
 #include "process/launch.h"
 #include "overlay/router/internal.h"
 
@@ -145,13 +145,6 @@ static void on_soon(void *context)
 	write_status(NULL);
 }
 
-static void on_thread(void *context, bool readable, bool writable)
-{
-	(void)readable;
-	(void)writable;
-	jobs_collect(context);
-}
-
 /* --- Events --- */
 
 /* A map that cannot be read changes nothing. */
@@ -253,7 +246,7 @@ static int open_events(struct router *router, struct error *error)
 		return error_set(error, ERR_DENIED, "cannot use nftables: %s", strerror(errno));
 	watch(state.files, on_files, router);
 	watch(state.firewall, on_firewall, router);
-	watch(jobs_descriptor(state.thread), on_thread, state.thread);
+	watch(jobs_descriptor(state.thread), jobs_on_ready, state.thread);
 	state.soon = loop_timer_create(router->loop, on_soon, router);
 	state.tick = loop_timer_create(router->loop, on_tick, router);
 	state.verify = loop_timer_create(router->loop, on_verify, router);

@@ -14,14 +14,12 @@
 static int omit_unknown(struct compose *compose)
 {
 	struct compose_words known;
-	int code = compose_query(compose, "SELECT DISTINCT name FROM job_setting WHERE value = ?1", NULL, &known);
+	int code = compose_query(compose, PROJECT_KNOWN_JOBS, NULL, &known);
 	for (size_t i = 0; i < compose->project.job_count; i++) {
 		const struct compose_job *job = &compose->project.jobs[i];
 		if (compose_is_selected(compose, job) || compose_words_have(&known, job->name))
 			continue;
-		compose_words_add(&compose->input.scales, &compose->arena,
-		                  compose_format(&compose->arena, "%s", job->service));
-		compose_words_add(&compose->input.scales, &compose->arena, "0");
+		compose_add_pair(compose, &compose->input.scales, job->service, "0");
 	}
 	return code;
 }
@@ -37,8 +35,7 @@ int compose_read_revision(struct compose *compose)
 		return FAIL_WITH(EXIT_FAILED,
 		                 "this command needs release 0.5 on every server; upgrade the servers, or use "
 		                 "the clusterctl of their release");
-	if (code == EXIT_DONE &&
-	    (code = compose_query(compose, "SELECT revision FROM project WHERE name = ?1", NULL, &cells)) == EXIT_DONE)
+	if (code == EXIT_DONE && (code = compose_query(compose, PROJECT_REVISION, NULL, &cells)) == EXIT_DONE)
 		compose->revision = cells.count > 0 ? strtoull(cells.all[0], NULL, 10) : 0;
 	return code == EXIT_DONE && GIVEN(compose, "--no-deps") ? omit_unknown(compose) : code;
 }
@@ -95,14 +92,8 @@ int compose_show(struct compose *compose, struct slice json, bool waits)
 /* A variable has the values that its secrets had at the last `up` with its text. */
 static void warn_of_old_values(struct compose *compose)
 {
-	const char *sql = WITH_REFERENCES(
-		cluster_has_feature(compose->context, FEATURE_REFERENCES) == 1,
-		"WITH used AS (SELECT service, v.name, v.updated_ms FROM project_service AS s"
-		" JOIN definition_reference AS r ON r.name = job_name AND r.version = s.target AND kind = 'secret'"
-		" JOIN secret AS v ON v.name = r.target AND v.name GLOB ?1 || '.*.env.*'"
-		" WHERE project = ?1) SELECT service, used.name, min(s.name) FROM used JOIN secret AS s"
-		" ON s.name GLOB ?1 || '.*' AND s.name NOT GLOB '*.env.*' AND s.name NOT GLOB '*.run.*'"
-		" AND s.version > 1 AND s.updated_ms > used.updated_ms GROUP BY 1, 2");
+	const char *sql = WITH_REFERENCES(cluster_has_feature(compose->context, FEATURE_REFERENCES) == 1,
+	                                  PROJECT_OLD_VALUES);
 	struct compose_words cells = {0};
 	compose_query(compose, sql, NULL, &cells);
 	for (size_t i = 0; i < cells.count; i += 3)
@@ -146,13 +137,12 @@ int compose_change(struct compose *compose, enum project_action action, struct c
 
 int compose_spare_orphans(struct compose *compose)
 {
-	static const char sql[] = "SELECT service FROM project_service WHERE project = ?1 AND target > 0";
 	struct compose_words present = {0};
 	struct compose_words own = {0};
 	int code = compose_read_revision(compose);
 	if (code == EXIT_DONE && compose->named.count == 0 && compose->project.name != NULL &&
 	    !GIVEN(compose, "--remove-orphans"))
-		code = compose_query(compose, sql, NULL, &present);
+		code = compose_query(compose, PROJECT_PRESENT_SERVICES, NULL, &present);
 	for (size_t i = 0; i < present.count; i++) {
 		if (compose_job_of(&compose->project, present.all[i]) != NULL)
 			compose_words_add(&own, &compose->arena, present.all[i]);
@@ -186,19 +176,12 @@ COMPOSE_HANDLER(control)
 
 static int list_revisions(struct compose *compose)
 {
-	static const char sql[] =
-		"SELECT revision, action, time_ms,"
-		" (SELECT group_concat((value ->> 'service') || '@' || (value ->> 'version'), ' ')"
-		"  FROM json_each(services)) AS services FROM project_revision WHERE project = ?1 ORDER BY revision";
 	int code = compose_read_revision(compose);
-	return code == EXIT_DONE ? compose_print_rows(compose, sql, 1, false) : code;
+	return code == EXIT_DONE ? compose_print_rows(compose, PROJECT_REVISION_TABLE, 1, false) : code;
 }
 
 static int revert(struct compose *compose)
 {
-	static const char imported[] = "SELECT 1 FROM job_setting JOIN project_service ON job_name = name"
-				       " WHERE project = ?1 AND setting GLOB 'import.*' GROUP BY setting"
-				       " HAVING min(value) <> max(value)";
 	const struct arguments *arguments = compose->arguments;
 	struct compose_words cells;
 	bool lists = flag_value(arguments, "--list") != NULL;
@@ -213,7 +196,8 @@ static int revert(struct compose *compose)
 	if (lists)
 		return list_revisions(compose);
 	code = compose_change(compose, PROJECT_REVERT, (struct compose_words){0}, (uint64_t)revision);
-	if (compose->revision > 0 && compose_query(compose, imported, NULL, &cells) == EXIT_DONE && cells.count > 0)
+	if (compose->revision > 0 && compose_query(compose, PROJECT_HAS_CHANGED_IMPORTS, NULL, &cells) == EXIT_DONE &&
+	    cells.count > 0)
 		fprintf(stderr,
 		        "note: a revert leaves the files of a writable ./path as they are; for earlier ones, run "
 		        "`up` with them, or `clusterctl volume put-back` with a copy in `volume list`\n");

@@ -145,8 +145,8 @@ int compose_check_secrets(struct compose *compose, bool keeps);
 /* Gives these services, or all, empty anonymous volumes from their next `up` on. The old ones are kept. */
 int compose_renew(struct compose *compose, struct compose_words services, bool only_notes);
 int compose_learn_renewals(struct compose *compose);
-/* Stores those that the text names. */
-int compose_put_secrets(struct compose *compose, struct slice text);
+/* Stores the secrets that the one-off job names. */
+int compose_put_secrets(struct compose *compose);
 /* The id of the service's job, or NULL if that has ended or is stopping. */
 int compose_find_running(struct compose *compose, const struct compose_job *job, const char **ret_id);
 /* Starts or updates the selected services. For `compose run`, it updates none that is running. */

@@ -88,19 +88,9 @@ int compose_image_fetch(struct context *context, const char *hash, const char *p
 /* Each failure means only that the image is exported. */
 const char *compose_image_find(struct compose *compose, const struct compose_job *job, const char *identity)
 {
-	static const char sql[] =
-		"SELECT substr(a.value ->> 'hash', 1, 64) FROM (SELECT unit, i.value AS image, name = ?2 AS own, "
-		"version IN"
-		" (SELECT target FROM project_service WHERE job_name = name) AS runs FROM job_setting AS s"
-		" JOIN job_setting AS i USING (name, version) JOIN process USING (name, version)"
-		" WHERE s.setting = 'project.name' AND s.value = ?1 AND i.setting = 'image' AND i.value GLOB "
-		"'docker-archive:*.tar'"
-		" ORDER BY own AND runs DESC, runs DESC, unit DESC LIMIT 16) AS p JOIN unit AS u ON u.id = p.unit,"
-		" json_each(u.attachments) AS a WHERE a.value ->> 'path' = image"
-		" GROUP BY 1 ORDER BY max(own * 2 + runs) DESC, max(unit) DESC";
 	struct arena *arena = &compose->arena;
 	struct compose_words hashes;
-	compose_query(compose, sql, job->name, &hashes);
+	compose_query(compose, PROJECT_IMAGE_HASHES, job->name, &hashes);
 	for (size_t i = 0; i < hashes.count; i++) {
 		const char *path = compose_format(arena, "%s/" COMPOSE_GENERATED "/%s", compose->stage, hashes.all[i]);
 		if (compose_image_fetch(compose->context, hashes.all[i], path) == 0 &&

@@ -135,7 +135,7 @@ static int register_run(struct compose *compose, struct compose_one_off *one_off
 	struct slice text = slice_of(code == EXIT_DONE ? compose->project.one_off.text : "");
 	if (code == EXIT_DONE && (code = compose_judge(compose, false)) == EXIT_DONE)
 		code = compose_stage(compose, NULL);
-	if (code == EXIT_DONE && (code = compose_put_secrets(compose, text)) == EXIT_DONE)
+	if (code == EXIT_DONE && (code = compose_put_secrets(compose)) == EXIT_DONE)
 		code = compose_register(compose, text, REGISTRATION_RUN, ret_json);
 	return code;
 }

@@ -179,10 +179,9 @@ int compose_check_secrets(struct compose *compose, bool keeps)
 	return code;
 }
 
-int compose_put_secrets(struct compose *compose, struct slice text)
+int compose_put_secrets(struct compose *compose)
 {
 	struct project_files files = {0};
-	(void)text; /* which is that of the one-off job */
 	int code = find_secrets(compose, OF_ONE_OFF, true, &files);
 	for (size_t i = 0; i < files.secret_count && code == EXIT_DONE; i++) {
 		struct slice value = {(const char *)files.secrets[i]->value.data, files.secrets[i]->value.len};

@@ -10,6 +10,8 @@
 #include "queries/references.h"
 #include "wire/content.h"
 #include "workflow/version.h"
+#include "queries/builds.h"
+#include "queries/cluster.h"
 #include "workflows/registration.h"
 
 #include <errno.h>
@@ -30,21 +32,17 @@ void steps_token_name(const char *job, const char *patterns, char ret_name[TOKEN
 
 static int find_token(struct context *context, const char *name, bool *ret_exists, bool *ret_works)
 {
-	struct buffer row = BUFFER_EMPTY;
-	struct reply reply;
-	int code = query_row(context, "SELECT 1 FROM secret WHERE name = ?1", &name, 1, &row);
-	bool has_secret = row.size != 0;
-	buffer_finish(&row);
-	if (code != 0 || (code = try_ask(context, REQUEST(list_tokens, ListTokens, NO_FIELDS), &reply)) != 0)
+	struct slice secret, tokens;
+	int code = try_row(context, SQL(SECRET_EXISTS, name), &secret);
+	if (code != 0 || (code = try_json(context, REQUEST(list_tokens, ListTokens, NO_FIELDS), &tokens)) != 0)
 		return code;
-	JSON_EACH (token, reply.payload) {
+	JSON_EACH (token, tokens) {
 		if (!json_is(json_get(token, "name"), name))
 			continue;
 		*ret_exists = true;
-		*ret_works = has_secret && json_is(json_get(token, "state"), "active");
+		*ret_works = secret.size != 0 && json_is(json_get(token, "state"), "active");
 		break;
 	}
-	reply_finish(&reply);
 	return 0;
 }
 
@@ -100,21 +98,13 @@ int steps_token_provide(struct context *context, const char *job, const char *pa
 
 int steps_token_deliver(struct context *context, const char *job, const char *patterns)
 {
-	const char *sql = WITH_REFERENCES(
-		cluster_has_feature(context, FEATURE_REFERENCES) == 1,
-		"SELECT 1 FROM job AS j JOIN allocation AS a ON a.job = j.id JOIN secret AS s ON s.name = ?2"
-		" JOIN definition_reference AS r ON r.name = j.name AND r.version = j.version AND kind = 'secret' AND "
-		"target = ?2"
-		" WHERE j.name = ?1 AND j.type = 'build' AND a.finished_ms IS NULL AND a.placed_ms < s.updated_ms "
-		"LIMIT 1");
+	const char *sql = WITH_REFERENCES(cluster_has_feature(context, FEATURE_REFERENCES) == 1, TASK_HAS_OLD_SECRET);
 	char name[TOKEN_NAME_MAX + 1];
-	struct buffer row = BUFFER_EMPTY;
+	struct slice row;
 	struct job_ref ref;
 	steps_token_name(job, patterns, name);
-	int code = query_row(context, sql, (const char *[]){job, name}, 2, &row) != 0 ? report(context) : EXIT_DONE;
-	bool outdated = row.size != 0;
-	buffer_finish(&row);
-	if (code != EXIT_DONE || !outdated || (code = find_job(context, job, &ref)) != EXIT_DONE)
+	int code = ask_row(context, SQL(sql, job, name), &row);
+	if (code != EXIT_DONE || row.size == 0 || (code = find_job(context, job, &ref)) != EXIT_DONE)
 		return code;
 	fprintf(stderr, "%s: restarting its tasks, which have an earlier token %s\n", job, name);
 	return restart_job(context, &ref);

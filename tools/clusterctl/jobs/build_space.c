@@ -7,30 +7,10 @@
 #include "base/memory.h"
 #include "queries/references.h"
 #include "workflow/version.h"
+#include "queries/builds.h"
 #include "workflows/registration.h"
 
 #define NODE_WAIT_MS 5000
-
-/* clang-format off */
-#define BUILDS "FROM build AS b WHERE b.job = (SELECT name FROM job WHERE id = CAST(?1 AS INTEGER))"
-#define SIZE_OF_HASH "iif(instr(hash, ':'), CAST(substr(hash, 66) AS INTEGER), coalesce(" \
-	"(SELECT size FROM private_file WHERE hash = h.hash), (SELECT length(content) FROM file WHERE hash = h.hash)))"
-
-/* A file counts for the newest build that has it, so the sizes add up to what the old builds hold together. */
-static const char files_sql[] =
-	"WITH kept AS MATERIALIZED (SELECT job, build, state " BUILDS " AND state <> 'released'),"
-	" h AS MATERIALIZED (SELECT json_extract(a.value, '$.hash') AS hash, max(iif(k.state = 'old', k.build, 1e18)) AS build"
-	"  FROM kept AS k JOIN process AS p ON p.name = k.job AND p.version = k.build JOIN unit AS u ON u.id = p.unit,"
-	"  json_each(u.attachments) AS a GROUP BY 1),"
-	" sizes AS MATERIALIZED (SELECT build, sum(" SIZE_OF_HASH ") AS bytes FROM h WHERE build < 1e18 GROUP BY build)"
-	" SELECT build, coalesce(bytes, 0), job FROM kept LEFT JOIN sizes USING (build) WHERE state = 'old'"
-	" ORDER BY build DESC LIMIT 200";
-
-/* Only a job with `prepare` has such directories. */
-#define NODES_SQL \
-	"SELECT id, name FROM node WHERE state <> 'left' AND EXISTS (SELECT 1 " BUILDS " AND state = 'old' AND EXISTS" \
-	" (SELECT 1 FROM definition_reference WHERE name = b.job AND version = b.build AND kind = 'prepared')) ORDER BY name"
-/* clang-format on */
 
 struct space {
 	long long build;
@@ -61,7 +41,8 @@ static int ask_nodes(struct context *context, const struct job_ref *job, const c
 {
 	struct buffer node = BUFFER_EMPTY;
 	struct reply reply;
-	const char *sql = WITH_REFERENCES(cluster_has_feature(context, FEATURE_REFERENCES) == 1, NODES_SQL);
+	const char *sql = WITH_REFERENCES(cluster_has_feature(context, FEATURE_REFERENCES) == 1,
+	                                  NODES_WITH_PREPARED_BUILDS);
 	int code = ask_query(context, sql, (const char *[]){job->text}, 1, &reply);
 	if (code != 0)
 		return code;
@@ -115,7 +96,7 @@ int print_build_space(struct context *context, const struct job_ref *job)
 	int code = cluster_has_feature(context, FEATURE_PRIVATE_FILES);
 	if (code != 1)
 		return code < 0 ? report(context) : EXIT_DONE;
-	if ((code = ask_query(context, files_sql, (const char *[]){job->text}, 1, &reply)) != 0)
+	if ((code = ask_query(context, OLD_BUILD_FILES, (const char *[]){job->text}, 1, &reply)) != 0)
 		return code;
 	struct space *all = mem_array(json_count(reply.payload) + 1, sizeof *all);
 	JSON_EACH (value, reply.payload) {

@@ -1,4 +1,4 @@
-/* Resolves job names, and reads single rows for commands that poll the catalog. */
+/* Resolves job names. */
 #include "job_query.h"
 
 #include "ask.h"
@@ -7,31 +7,6 @@
 
 #include <inttypes.h>
 #include <string.h>
-
-int query_row(struct context *context, const char *sql, const char *const *parameters, size_t count,
-              struct buffer *ret_row)
-{
-	struct reply reply;
-	buffer_clear(ret_row);
-	int code = try_ask(context, QUERY(sql, parameters, count), &reply);
-	if (code != 0)
-		return code;
-	struct slice row = json_at(reply.payload, 0);
-	if (json_kind(row) == JSON_ARRAY)
-		buffer_append_slice(ret_row, row);
-	reply_finish(&reply);
-	return 0;
-}
-
-long long row_number(const struct buffer *row, size_t column)
-{
-	return json_number(json_at(buffer_slice(row), column));
-}
-
-const char *row_text(const struct buffer *row, size_t column, struct buffer *ret_text)
-{
-	return json_text(json_at(buffer_slice(row), column), ret_text);
-}
 
 static int find_by_name(struct context *context, const char *name, struct job_ref *job)
 {

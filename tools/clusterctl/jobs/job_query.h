@@ -14,14 +14,6 @@ struct job_ref {
  * looked up. */
 int find_job(struct context *context, const char *word, struct job_ref *ret_job);
 
-/* Runs a query and stores its first row, a JSON array, in `ret_row`, which is empty if there is none. Returns an ERR_
- * code with the message in the context, and prints nothing. */
-int query_row(struct context *context, const char *sql, const char *const *parameters, size_t count,
-              struct buffer *ret_row);
-/* A column of such a row. NULL is 0, or the empty string. */
-long long row_number(const struct buffer *row, size_t column);
-const char *row_text(const struct buffer *row, size_t column, struct buffer *ret_text);
-
 /* job_list.c: the SQL for the health of the job `j`, as far as the servers know it. Returns an exit code. */
 int job_health_sql(struct context *context, const char **ret_sql);
 /* job.c: prints a titled table, unless it is empty. The query has one parameter. Returns an exit code. */

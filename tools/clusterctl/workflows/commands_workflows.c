@@ -26,6 +26,7 @@
 	{"--queue", NULL, "NAME", "only instances of this queue"}, \
 	{"--phase", NULL, "PHASE", "only those that are delayed, queued or cancelling"}, \
 	{"--key-prefix", NULL, "TEXT", "only those whose key starts with TEXT"}, \
+	{"--key-contains", NULL, "TEXT", "only those whose key contains TEXT"}, \
 	{"--argument", NULL, "[NAME=]VALUE", "only those with this value, at any depth of their arguments"}, \
 	{"--forked-from", NULL, "ID", "only the forks of this workflow"}, \
 	{"--build", NULL, "JOB@N", "only those on this build of a worker job"}

@@ -25,7 +25,7 @@ static const struct {
 	{"--until", TIME, MEMBER(until_ms)},    {"--queue", TEXT, MEMBER(queue)},
 	{"--phase", TEXT, MEMBER(phase)},       {"--key-prefix", TEXT, MEMBER(key_prefix)},
 	{"--argument", TEXT, MEMBER(argument)}, {"--forked-from", INSTANCE, MEMBER(forked_from)},
-	{"--build", TEXT, MEMBER(build)},
+	{"--build", TEXT, MEMBER(build)},       {"--key-contains", TEXT, MEMBER(key_contains)},
 };
 
 #define FILTER_COUNT (sizeof filters / sizeof filters[0])
