@@ -27,6 +27,15 @@ int ask(struct context *context, Clusterd__Wire__Request *request, struct reply 
 	return code == 0 && try_ask(context, request, ret_reply) != 0 ? report(context) : code;
 }
 
+int try_send(struct context *context, Clusterd__Wire__Request *request, struct slice payload)
+{
+	struct reply reply = {.payload = SLICE("")};
+	int code = client_ask(context->client, request, payload, &reply, &context->error);
+	reply_finish(&context->last_reply); /* only now, because the request may point into it */
+	context->last_reply = reply;
+	return code;
+}
+
 int try_json(struct context *context, Clusterd__Wire__Request *request, struct slice *ret_json)
 {
 	struct reply reply;

@@ -25,7 +25,9 @@ int ask(struct context *context, Clusterd__Wire__Request *request, struct reply 
 int try_ask(struct context *context, Clusterd__Wire__Request *request, struct reply *ret_reply);
 int try_ask_within(struct context *context, msec timeout, Clusterd__Wire__Request *request, struct reply *ret_reply);
 
-/* The same two for a response whose payload is JSON, and for the first row of a query. The result lasts as long as the
+/* As try_ask with a payload. The response is `last_reply` of the context, until the next call. */
+int try_send(struct context *context, Clusterd__Wire__Request *request, struct slice payload);
+/* As ask and try_ask, for a response whose payload is JSON, and for the first row of a query. The result lasts as long as the
  * command, and is empty after an error or without a row. Polling uses no memory as long as the result stays the same. */
 int ask_json(struct context *context, Clusterd__Wire__Request *request, struct slice *ret_json);
 int try_json(struct context *context, Clusterd__Wire__Request *request, struct slice *ret_json);

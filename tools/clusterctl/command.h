@@ -58,7 +58,7 @@ struct context {
 	enum clusterd_consistency consistency;
 	struct error error;
 	struct slice last_json;       /* of try_json */
-	struct reply ingress_reply;   /* the last one that src/ingress has got */
+	struct reply last_reply;      /* of try_send */
 };
 
 struct command_line {

@@ -446,7 +446,7 @@ static int run(int argc, char **argv)
 	                   global_value(&typed, "--token-file"));
 	if (code == 0)
 		code = run_command(command, &typed, taken, &context);
-	reply_finish(&context.ingress_reply);
+	reply_finish(&context.last_reply);
 	client_close(context.client);
 	arena_finish(&context.arena);
 	return code;

@@ -10,36 +10,32 @@
 #define GRACE_MS 2000 /* lets the node report the deadline before the client gives up */
 
 int ask_service(struct context *context, const char *node, const char *service, const char *method,
-                struct slice request, struct reply *ret_reply, bool *ret_answered)
+                struct slice request, bool *ret_answered)
 {
 	int timeout = timeout_of(context);
 	Clusterd__Wire__Request *message = REQUEST(call_service, CallService, .member = unconst(node),
 	                                           .service = unconst(service), .method = unconst(method),
 	                                           .timeout_ms = timeout < 0 ? INT32_MAX : (uint32_t)timeout);
 	client_set_timeout(context->client, timeout < 0 ? MSEC_NEVER : (msec)timeout + GRACE_MS);
-	*ret_answered = client_ask(context->client, message, request, ret_reply, &context->error) == 0;
+	*ret_answered = try_send(context, message, request) == 0;
 	if (!*ret_answered)
 		return context->error.code;
-	const Clusterd__Wire__Response *response = ret_reply->response;
+	const Clusterd__Wire__Response *response = context->last_reply.response;
 	if (response->body_case != CLUSTERD__WIRE__RESPONSE__BODY_SERVICE_REPLY)
-		error_set(&context->error, ERR_INVALID, "the node sent an unexpected response");
-	else if (response->service_reply->code != 0)
-		error_set(&context->error, response->service_reply->code, "%.*s", SLICE_ARGS(ret_reply->payload));
-	else
-		return 0;
-	reply_finish(ret_reply);
-	return context->error.code;
+		return error_set(&context->error, ERR_INVALID, "the node sent an unexpected response");
+	int code = response->service_reply->code;
+	return code != 0 ? error_set(&context->error, code, "%.*s", SLICE_ARGS(context->last_reply.payload)) : 0;
 }
 
 int call_service(struct context *context, const char *node, const char *service, const char *method,
-                 struct slice request, struct reply *ret_reply)
+                 struct slice request)
 {
 	bool answered;
 	if (!check_text(node != NULL ? node : "", "the node") || !check_text(service, "the service") ||
 	    !check_text(method, "the method"))
 		return EXIT_USAGE;
 	int code = need_client(context);
-	if (code != 0 || ask_service(context, node, service, method, request, ret_reply, &answered) == 0)
+	if (code != 0 || ask_service(context, node, service, method, request, &answered) == 0)
 		return code;
 	if (!answered)
 		return report(context);
@@ -50,27 +46,20 @@ int call_service(struct context *context, const char *node, const char *service,
 static int show(struct context *context, const struct arguments *arguments, const char *method,
                 void (*print)(enum output_form form, struct slice json, FILE *file))
 {
-	struct reply reply;
-	int code = call_service(context, flag_value(arguments, "--node"), NODE_SERVICE, method, SLICE(""), &reply);
-	if (code != 0)
-		return code;
-	print(context->form, reply.payload, stdout);
-	reply_finish(&reply);
-	return EXIT_DONE;
+	int code = call_service(context, flag_value(arguments, "--node"), NODE_SERVICE, method, SLICE(""));
+	if (code == 0)
+		print(context->form, context->last_reply.payload, stdout);
+	return code;
 }
 
 static int change(struct context *context, const struct arguments *arguments, const char *method)
 {
 	struct buffer words = BUFFER_EMPTY;
-	struct reply reply;
 	for (int i = 0; i < arguments->value_count; i++)
 		buffer_append(&words, arguments->values[i], strlen(arguments->values[i]) + 1);
-	int code = call_service(context, flag_value(arguments, "--node"), NODE_SERVICE, method, buffer_slice(&words),
-	                        &reply);
-	if (code == 0) {
-		fprintf(stderr, "%.*s", SLICE_ARGS(reply.payload));
-		reply_finish(&reply);
-	}
+	int code = call_service(context, flag_value(arguments, "--node"), NODE_SERVICE, method, buffer_slice(&words));
+	if (code == 0)
+		fprintf(stderr, "%.*s", SLICE_ARGS(context->last_reply.payload));
 	buffer_finish(&words);
 	return code;
 }
@@ -123,7 +112,6 @@ int run_rpc_call(struct context *context, const struct arguments *arguments)
 {
 	const char *data = arguments->value_count > 2 ? arguments->values[2] : "";
 	struct buffer request = BUFFER_EMPTY;
-	struct reply reply;
 	int code = 0;
 	if (strcmp(data, "-") == 0)
 		code = read_request(context, &request);
@@ -131,13 +119,13 @@ int run_rpc_call(struct context *context, const struct arguments *arguments)
 		buffer_append_string(&request, data);
 	if (code == 0)
 		code = call_service(context, flag_value(arguments, "--node"), arguments->values[0],
-		                    arguments->values[1], buffer_slice(&request), &reply);
+		                    arguments->values[1], buffer_slice(&request));
 	buffer_finish(&request);
 	if (code != 0)
 		return code;
-	fwrite(reply.payload.data, 1, reply.payload.size, stdout);
-	if (isatty(STDOUT_FILENO) && reply.payload.size > 0 && reply.payload.data[reply.payload.size - 1] != '\n')
+	struct slice answer = context->last_reply.payload;
+	fwrite(answer.data, 1, answer.size, stdout);
+	if (isatty(STDOUT_FILENO) && answer.size > 0 && answer.data[answer.size - 1] != '\n')
 		putchar('\n');
-	reply_finish(&reply);
 	return EXIT_DONE;
 }

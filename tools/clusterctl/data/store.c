@@ -51,23 +51,17 @@ static int append_stdin(struct buffer *out)
 	return code;
 }
 
-static int call_method_on(struct context *context, const char *node, const char *method, struct slice request,
-                          struct reply *ret_reply)
+static int call_method(struct context *context, const char *node, const char *method, struct slice request)
 {
-	int code = call_service(context, node, "store", method, request, ret_reply);
+	int code = call_service(context, node, "store", method, request);
 	if (code != 0 && context->error.code == ERR_NOT_FOUND)
 		print_error("load the store on this node with `clusterctl extension load store`");
 	return code;
 }
 
-static int call_method(struct context *context, const char *method, struct slice request, struct reply *ret_reply)
-{
-	return call_method_on(context, NULL, method, request, ret_reply);
-}
-
 /* Sends the first `count` arguments, followed by stdin if `with_stdin` is set. */
 static int call_store(struct context *context, const struct arguments *arguments, const char *method, int count,
-                      bool with_stdin, struct reply *ret_reply)
+                      bool with_stdin)
 {
 	bool has_values = strcmp(method, "put") == 0;
 	for (int i = 0; i < count; i++)
@@ -81,7 +75,7 @@ static int call_store(struct context *context, const struct arguments *arguments
 		append_netstring(&request, slice_of(arguments->values[i]));
 	int code = with_stdin ? append_stdin(&request) : 0;
 	if (code == 0)
-		code = call_method(context, method, buffer_slice(&request), ret_reply);
+		code = call_method(context, NULL, method, buffer_slice(&request));
 	buffer_finish(&request);
 	return code;
 }
@@ -92,20 +86,12 @@ int run_store_put(struct context *context, const struct arguments *arguments)
 	bool with_stdin = count == 2 || (count == 3 && strcmp(arguments->values[2], "-") == 0);
 	if (!with_stdin && count % 2 == 0)
 		return FAIL_WITH(EXIT_USAGE, "the last key has no value");
-	struct reply reply;
-	int code = call_store(context, arguments, "put", with_stdin ? 2 : count, with_stdin, &reply);
-	if (code == 0)
-		reply_finish(&reply);
-	return code;
+	return call_store(context, arguments, "put", with_stdin ? 2 : count, with_stdin);
 }
 
 int run_store_delete(struct context *context, const struct arguments *arguments)
 {
-	struct reply reply;
-	int code = call_store(context, arguments, "delete", arguments->value_count, false, &reply);
-	if (code == 0)
-		reply_finish(&reply);
-	return code;
+	return call_store(context, arguments, "delete", arguments->value_count, false);
 }
 
 static int print_value(const struct context *context, const struct arguments *arguments, struct slice entries)
@@ -151,29 +137,26 @@ static void print_entries(const struct context *context, struct slice entries)
 
 int run_store_get(struct context *context, const struct arguments *arguments)
 {
-	struct reply reply;
-	int code = call_store(context, arguments, "get", arguments->value_count, false, &reply);
+	int code = call_store(context, arguments, "get", arguments->value_count, false);
 	if (code != 0)
 		return code;
 	if (arguments->value_count == 2)
-		code = print_value(context, arguments, reply.payload);
+		code = print_value(context, arguments, context->last_reply.payload);
 	else
-		print_entries(context, reply.payload);
-	reply_finish(&reply);
+		print_entries(context, context->last_reply.payload);
 	return code;
 }
 
 int run_store_replicas(struct context *context, const struct arguments *arguments)
 {
 	static const char *const names[] = {"name", "id", "datacenter", "state"};
-	struct reply reply;
 	(void)arguments;
-	int code = call_method(context, "replicas", SLICE(""), &reply);
+	int code = call_method(context, NULL, "replicas", SLICE(""));
 	if (code != 0)
 		return code;
 	struct buffer array = BUFFER_EMPTY;
 	struct json_writer json = {.out = &array};
-	struct slice rest = reply.payload;
+	struct slice rest = context->last_reply.payload;
 	struct slice text;
 	json_begin_array(&json, NULL);
 	for (size_t i = 0; take_netstring(&rest, &text); i = (i + 1) % 4) {
@@ -186,19 +169,14 @@ int run_store_replicas(struct context *context, const struct arguments *argument
 	json_end_array(&json);
 	output_objects(context->form, buffer_slice(&array), stdout);
 	buffer_finish(&array);
-	reply_finish(&reply);
 	return EXIT_DONE;
 }
 
 int run_store_forget(struct context *context, const struct arguments *arguments)
 {
-	struct reply reply;
 	if (!check_text(arguments->values[0], "the node"))
 		return EXIT_USAGE;
-	int code = call_method(context, "forget", slice_of(arguments->values[0]), &reply);
-	if (code == 0)
-		reply_finish(&reply);
-	return code;
+	return call_method(context, NULL, "forget", slice_of(arguments->values[0]));
 }
 
 static int cannot_write(const char *path)
@@ -212,10 +190,9 @@ static int download_backup(struct context *context, const char *node, FILE *file
 	struct buffer request = BUFFER_EMPTY;
 	struct slice next;
 	struct slice piece = {0};
-	struct reply reply;
 	int code;
-	while ((code = call_method_on(context, node, "backup", buffer_slice(&request), &reply)) == 0) {
-		struct slice rest = reply.payload;
+	while ((code = call_method(context, node, "backup", buffer_slice(&request))) == 0) {
+		struct slice rest = context->last_reply.payload;
 		buffer_clear(&request);
 		if (!take_netstring(&rest, &next) || !take_netstring(&rest, &piece))
 			code = FAIL_WITH(EXIT_FAILED, "the store sent a malformed reply");
@@ -223,7 +200,6 @@ static int download_backup(struct context *context, const char *node, FILE *file
 			code = cannot_write(path);
 		else
 			buffer_append_slice(&request, next);
-		reply_finish(&reply);
 		if (code != 0 || piece.size == 0)
 			break;
 	}
@@ -254,23 +230,20 @@ int run_store_backup(struct context *context, const struct arguments *arguments)
 
 int store_hand_over(struct context *context, bool *ret_frozen)
 {
-	struct reply reply;
 	bool answered;
 	int code = need_client(context);
 	if (code != 0)
 		return code;
-	code = ask_service(context, NULL, "store", "handover", SLICE(""), &reply, &answered);
+	code = ask_service(context, NULL, "store", "handover", SLICE(""), &answered);
 	*ret_frozen = code == 0;
-	if (code == 0) {
-		reply_finish(&reply);
-	} else if (!answered) {
+	if (!answered) {
 		/* A node that does not know the request has no extensions. */
 		if (code != ERR_UNSUPPORTED && code != ERR_INVALID && code != ERR_VERSION)
 			return report(context);
 	} else if (code == ERR_INVALID) {
 		print_error("warning: this node's store is too old to hand over its latest writes; keep "
 		            "extensions/store/store.db from its data directory");
-	} else if (code != ERR_NOT_FOUND) {
+	} else if (code != 0 && code != ERR_NOT_FOUND) {
 		print_error("the node stays, because it may have the only copy of writes to the store: %s\nTo leave "
 		            "anyway, run `clusterctl store backup FILE` and `clusterctl extension unload store`.",
 		            context->error.text);
@@ -281,8 +254,6 @@ int store_hand_over(struct context *context, bool *ret_frozen)
 
 void store_resume(struct context *context)
 {
-	struct reply reply;
 	bool answered;
-	if (ask_service(context, NULL, "store", "resume", SLICE(""), &reply, &answered) == 0)
-		reply_finish(&reply);
+	ask_service(context, NULL, "store", "resume", SLICE(""), &answered);
 }

@@ -11,12 +11,9 @@ struct connection {
 static int send_request(struct ingress_node *node, Clusterd__Wire__Request *request, struct slice payload)
 {
 	struct context *context = ((struct connection *)node)->context;
-	struct reply reply = {.payload = SLICE("")};
 	client_set_timeout(context->client, node->timeout);
-	int code = client_ask(context->client, request, payload, &reply, node->error);
-	reply_finish(&context->ingress_reply);
-	context->ingress_reply = reply;
-	node->response = reply.payload;
+	int code = try_send(context, request, payload);
+	node->response = context->last_reply.payload;
 	return code;
 }
 
