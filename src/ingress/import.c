@@ -3,6 +3,7 @@
 #include "ingress/ingress.h"
 
 #include "base/memory.h"
+#include "os/file.h"
 #include "queries/ingress.h"
 
 #include <dirent.h>
@@ -97,7 +98,7 @@ int import_volume(struct ingress_node *node, struct slice settings, const char *
 	                   : error_set(node->error, ERR_IO, "cannot create %s: %s", copy, strerror(errno));
 	if (code == 1)
 		code = store_all(node, settings, copy);
-	ingress_remove_tree(copy); /* now, because the user may interrupt the rollout that follows */
+	file_remove_tree(copy); /* now, because the user may interrupt the rollout that follows */
 	mem_free(copy);
 	return code;
 }

@@ -143,10 +143,8 @@ int task_start_caddy(struct ingress_task *task, const char *program, struct slic
 void task_pause(struct ingress_task *task, msec duration); /* or until a signal */
 void task_wake(struct ingress_task *task);
 void task_end_caddy(struct ingress_task *task, int signal);
-msec wall_time(void);
 bool ingress_read_file(const char *path, const char *suffix, struct buffer *out);
 int ingress_write_file(const char *path, const char *suffix, struct slice content, struct error *error);
-void ingress_remove_tree(const char *path);
 
 /* Serves with these options, or issues if they are NULL, until SIGTERM. The other two are its halves. */
 int task_run(struct ingress_node *node, const char *options);

@@ -6,6 +6,8 @@
 
 #include "base/json_writer.h"
 #include "base/memory.h"
+#include "os/clock.h"
+#include "os/file.h"
 #include "queries/ingress.h"
 
 #include <signal.h>
@@ -51,7 +53,7 @@ static int store_attempt(struct ingress_task *task, const char *host, struct sli
 	struct json_writer json = {.out = &text};
 	json_begin_object(&json, NULL);
 	json_write_int(&json, "count", json_get_number(attempt_of(&task->table, host), "count") + 1);
-	json_write_int(&json, "time_ms", wall_time());
+	json_write_int(&json, "time_ms", wall_ms());
 	json_write_int(&json, "settings", table_secret(&task->table, SETTINGS, "")->stamp);
 	json_write_slice(&json, "error",
 	                 (struct slice){reason.data, reason.size < REASON_SIZE_MAX ? reason.size : REASON_SIZE_MAX});
@@ -165,7 +167,7 @@ static int order(struct ingress_task *task, const char *host)
 		fprintf(stderr, "cannot obtain a certificate for %s: %s\n", host, buffer_string(&reason));
 		code = store_attempt(task, host, buffer_slice(&reason));
 	}
-	ingress_remove_tree(CADDY_STORAGE);
+	file_remove_tree(CADDY_STORAGE);
 	buffer_finish(&reason);
 	return code;
 }
@@ -249,7 +251,7 @@ int task_issue(struct ingress_task *task)
 		if (code == 0 && table_account(&task->table).size == 0)
 			code = error_set(task->node->error, ERR_NOT_FOUND,
 			                 "there is no ACME account; run `clusterctl ingress enable`");
-		msec now = wall_time();
+		msec now = wall_ms();
 		msec wake = now + json_get_number(table_value(&task->table, SETTINGS, ""), "renew_check_ms");
 		const struct ingress_secret *obsolete = code == 0 ? find_obsolete(&task->table, now) : NULL;
 		const char *host = code == 0 && obsolete == NULL ? choose_host(&task->table, now, &wake) : NULL;

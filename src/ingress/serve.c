@@ -5,6 +5,7 @@
 #include "base/hex.h"
 #include "base/memory.h"
 #include "net/turn.h"
+#include "os/clock.h"
 #include "workflow/route.h"
 
 #include <arpa/inet.h>
@@ -220,10 +221,10 @@ static struct slice sign_locally(struct server *server, const char *names)
 		local->names = mem_string(names);
 		HASH_ADD_KEYPTR(hh, server->local, local->names, strlen(names), local);
 	}
-	if (local->text.size == 0 || llabs(wall_time() - local->signed_at) > DAY_MS) {
+	if (local->text.size == 0 || llabs(wall_ms() - local->signed_at) > DAY_MS) {
 		buffer_clear(&local->text);
 		keys_sign(table_value(&server->task->table, AUTHORITY, ""), names, &local->text);
-		local->signed_at = wall_time();
+		local->signed_at = wall_ms();
 	}
 	return buffer_slice(&local->text);
 }

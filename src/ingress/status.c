@@ -5,6 +5,7 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "coordinator/problems/rules.h"
+#include "os/clock.h"
 
 #include <time.h>
 
@@ -28,7 +29,7 @@ static const char *find_reason(const struct ingress_table *table, const char *ho
 	json_get_text(source == FROM_ACME ? table_value(table, ATTEMPT, host) : SLICE(""), "error", ret_reason);
 	if (source == FROM_NOWHERE && host_is_valid(host))
 		buffer_append_string(ret_reason, "a wildcard needs a certificate from `clusterctl ingress upload`");
-	if (source == FROM_UPLOAD && keys_time_left(table_upload(table, host), WARNING_PART) < wall_time())
+	if (source == FROM_UPLOAD && keys_time_left(table_upload(table, host), WARNING_PART) < wall_ms())
 		buffer_append_string(ret_reason, "the uploaded certificate is near or past its end; upload a new one");
 	return buffer_string(ret_reason);
 }
@@ -40,7 +41,7 @@ static const char *list_hosts(const struct ingress_table *table, struct buffer *
 	size_t more = 0;
 	for (const struct ingress_route *route = table->hosts; route != NULL; route = route->hh.next) {
 		struct slice certificate = certificate_of(table, route->host);
-		if (!host_is_valid(route->host) || keys_time_left(certificate, WARNING_PART) > wall_time())
+		if (!host_is_valid(route->host) || keys_time_left(certificate, WARNING_PART) > wall_ms())
 			continue;
 		if ((ret_reason->size == 0 && *find_reason(table, route->host, ret_reason) != '\0') || chosen == NULL)
 			chosen = route->host;
@@ -111,7 +112,7 @@ static void write_certificate(struct json_writer *json, struct slice text, const
 	}
 	X509_NAME_get_text_by_NID(X509_get_issuer_name(certificate), NID_commonName, issuer, sizeof issuer);
 	msec end = keys_time_left(text, 0);
-	json_write_string(json, "certificate", end >= wall_time() ? "valid" : "expired");
+	json_write_string(json, "certificate", end >= wall_ms() ? "valid" : "expired");
 	json_write_string(json, "issuer", issuer);
 	json_write_int(json, "expires_ms", end);
 	X509_free(certificate);

@@ -3,11 +3,11 @@
 
 #include "base/memory.h"
 #include "executor/files/file_io.h"
+#include "os/file.h"
 #include "overlay/protocol.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <grp.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -19,13 +19,6 @@
 
 #define PRIVATE "private"
 #define CONFIGURATION "caddy.json"
-
-msec wall_time(void)
-{
-	struct timespec now;
-	clock_gettime(CLOCK_REALTIME, &now);
-	return (msec)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
 
 bool ingress_read_file(const char *path, const char *suffix, struct buffer *out)
 {
@@ -57,17 +50,6 @@ int ingress_write_file(const char *path, const char *suffix, struct slice conten
 		close(file);
 	mem_free(name);
 	return code;
-}
-
-static int remove_entry(const char *path, const struct stat *status, int type, struct FTW *position)
-{
-	(void)status, (void)type, (void)position;
-	return remove(path);
-}
-
-void ingress_remove_tree(const char *path)
-{
-	nftw(path, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
 }
 
 /* The routers know the front Caddy by its group. A change of group clears the signal for the parent's death. */
@@ -158,7 +140,7 @@ int task_run(struct ingress_node *node, const char *options)
 	for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
 		loop_signal_destroy(signals[i]);
 	if (chdir("..") == 0) /* the directory of a task outlasts it */
-		ingress_remove_tree(PRIVATE);
+		file_remove_tree(PRIVATE);
 	ingress_table_finish(&task->table);
 	return code;
 }

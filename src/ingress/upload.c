@@ -1,5 +1,6 @@
 /* Checks and stores a certificate that the user has obtained elsewhere. */
 #include "ingress/ingress.h"
+#include "os/clock.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -49,8 +50,8 @@ int upload_read(const char *const *paths, int count, struct buffer *out, struct 
 		code = error_set(error, ERR_INVALID,
 		                 "Caddy cannot serve this key; use RSA (not RSA-PSS) of at least 1024 bits, Ed25519, "
 		                 "or ECDSA with the named curve P-256, P-384 or P-521");
-	else if (code == 0 && (keys_time_left(buffer_slice(&text), 0) < wall_time() ||
-	                       keys_time_left(buffer_slice(&text), 1) > wall_time()))
+	else if (code == 0 && (keys_time_left(buffer_slice(&text), 0) < wall_ms() ||
+	                       keys_time_left(buffer_slice(&text), 1) > wall_ms()))
 		code = error_set(error, ERR_INVALID, "the certificate has expired, or is not valid yet");
 	if (code == 0 && keys_copy_certificates(buffer_slice(&text), out) > 0)
 		keys_append_key(key, out);

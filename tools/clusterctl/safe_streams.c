@@ -4,6 +4,7 @@
 #include "base/buffer.h"
 #include "base/terminal.h"
 #include "base/utf8.h"
+#include "os/file.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -17,18 +18,6 @@ struct filter {
 	bool colours;
 	struct buffer pending; /* the start of a character or colour that the next write completes */
 };
-
-static bool write_all(int descriptor, struct slice bytes)
-{
-	while (bytes.size > 0) {
-		ssize_t written = write(descriptor, bytes.data, bytes.size);
-		if (written < 0 && errno != EINTR)
-			return false;
-		if (written > 0)
-			bytes = (struct slice){bytes.data + written, bytes.size - (size_t)written};
-	}
-	return true;
-}
 
 /* The size of the sequence "ESC [ digits ; digits m" that `text` starts with. 0: there is none; SIZE_MAX: it is incomplete. */
 static size_t colour_size(struct slice text)
@@ -73,7 +62,7 @@ static ssize_t write_filtered(void *context, const char *bytes, size_t size)
 		text = (struct slice){text.data + kept, text.size - kept};
 	}
 	buffer_consume(&filter->pending, filter->pending.size - text.size);
-	bool written = write_all(filter->descriptor, buffer_slice(&shown));
+	bool written = file_write_all(filter->descriptor, buffer_slice(&shown)) == 0;
 	buffer_finish(&shown);
 	return written ? (ssize_t)size : 0;
 }
@@ -98,5 +87,5 @@ void safe_streams_install(void)
 
 void safe_streams_control(const char *sequence)
 {
-	write_all(STDERR_FILENO, slice_of(sequence));
+	file_write_all(STDERR_FILENO, slice_of(sequence));
 }

@@ -2,6 +2,7 @@
 #include "executor/calls/variables.h"
 
 #include "base/log.h"
+#include "os/file.h"
 #include "process/launch.h"
 
 #include <errno.h>
@@ -25,17 +26,10 @@ int task_make_directories(const char *directory, const char *work, struct error 
 int task_write_file(const char *directory, const char *name, struct slice text, struct error *error)
 {
 	char path[4096];
-	char fresh[4110];
 	snprintf(path, sizeof path, "%s/%s", directory, name);
-	snprintf(fresh, sizeof fresh, "%s.new", path);
-	int file = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	ssize_t written = file >= 0 ? write(file, text.data, text.size) : -1;
-	int failure = written >= 0 && (size_t)written < text.size ? ENOSPC : errno;
-	if (file >= 0)
-		close(file);
-	if (written == (ssize_t)text.size && rename(fresh, path) == 0)
+	if (file_replace(AT_FDCWD, path, text, 0600, FILE_ATOMIC) == 0)
 		return 0;
-	return error_set(error, launch_error(failure), "cannot write %s: %s", path, strerror(failure));
+	return error_set(error, launch_error(errno), "cannot write %s: %s", path, strerror(errno));
 }
 
 /* ---- Why it was stopped ---- */

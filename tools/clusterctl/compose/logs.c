@@ -3,6 +3,7 @@
 
 #include "interrupt.h"
 #include "jobs/logs.h"
+#include "os/clock.h"
 
 #include <stdlib.h>
 #include <time.h>
@@ -74,7 +75,6 @@ static FILE *take(void *context, struct log_line *line)
 int compose_attach(struct compose *compose)
 {
 	struct view view = {.compose = compose};
-	struct timespec now;
 	const struct compose_words wanted = compose->named.count > 0 && !GIVEN(compose, "--attach-dependencies")
 	                                            ? compose->named
 	                                            : compose->selected;
@@ -90,14 +90,13 @@ int compose_attach(struct compose *compose)
 		view.awaited = compose->named;
 	compose->named = shown;
 	watch_exits(&view);
-	clock_gettime(CLOCK_REALTIME, &now);
 	int code = compose_apply(compose, true);
 	if (code != EXIT_DONE || shown.count == 0)
 		return code;
 	const struct log_query query = {.names = shown.all,
 	                                .name_count = shown.count,
 	                                .project = compose->name,
-	                                .since = now.tv_sec * 1000 + now.tv_nsec / 1000000,
+	                                .since = wall_ms(),
 	                                .follow = true};
 	view.attached = true;
 	view.signals = interrupt_open();

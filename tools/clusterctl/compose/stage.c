@@ -5,12 +5,12 @@
 #include "storage.h"
 
 #include "executor/files/file_io.h"
+#include "os/file.h"
 #include "workflow/registry.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -216,15 +216,6 @@ int compose_stage(struct compose *compose, const char *directory)
 	return code;
 }
 
-static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *walk)
-{
-	(void)status;
-	(void)kind;
-	(void)walk;
-	remove(path);
-	return 0;
-}
-
 /* The paths in the stage that the text names, except for the generated ones. */
 static int find_named(struct compose *compose, struct slice text, struct compose_words *ret_paths)
 {
@@ -268,7 +259,7 @@ static int trim(struct compose *compose, const char *directory, const struct com
 		if (strcmp(name, COMPOSE_GENERATED) == 0 || compose_words_have(named, path))
 			continue;
 		if (!contains_any(path, named)) {
-			code = nftw(path, remove_entry, 8, FTW_DEPTH | FTW_PHYS) == 0 ? EXIT_DONE : fail(path);
+			code = file_remove_tree(path) == 0 ? EXIT_DONE : fail(path);
 			continue;
 		}
 		if (lstat(path, &status) != 0)
@@ -296,6 +287,6 @@ int compose_trim_stage(struct compose *compose, struct slice text)
 void compose_unstage(struct compose *compose)
 {
 	if (compose->stage != NULL && !compose->keeps_stage)
-		nftw(compose->stage, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+		file_remove_tree(compose->stage);
 	compose->stage = NULL;
 }

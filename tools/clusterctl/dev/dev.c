@@ -6,6 +6,7 @@
 #include "sources.h"
 
 #include "base/memory.h"
+#include "os/clock.h"
 #include "process/launch.h"
 #include "store/lock.h"
 
@@ -50,7 +51,7 @@ static void give_up(struct dev *dev)
 static void start_node(struct dev *dev)
 {
 	dev->node_state = NODE_STARTING;
-	dev->node_late = monotonic_now() + dev->context->timeout;
+	dev->node_late = monotonic_ms() + dev->context->timeout;
 	if (lock_is_held(dev->data_dir))
 		fputs("dev: using the node that is already running; it will be left running\n", stderr);
 	else if (!local_node_start(&dev->node, dev->data_dir))
@@ -80,7 +81,7 @@ static void await_node(struct dev *dev)
 	} else if (code == ERR_DENIED || code == ERR_VERSION || code == ERR_INVALID) {
 		report(dev->context);
 		give_up(dev);
-	} else if (monotonic_now() >= dev->node_late) {
+	} else if (monotonic_ms() >= dev->node_late) {
 		fprintf(stderr, "dev: still waiting for the node (%s); see `clusterctl status`\n",
 		        dev->context->error.text);
 		dev->node_late = MSEC_NEVER;
@@ -121,7 +122,7 @@ static void start_worker(struct dev *dev)
 {
 	sources_note_start(dev->sources);
 	dev->worker_due = MSEC_NEVER;
-	dev->worker_started = monotonic_now();
+	dev->worker_started = monotonic_ms();
 	fputs("dev: starting", stderr);
 	for (char *const *word = dev->command; *word != NULL; word++)
 		fprintf(stderr, " %s", *word);
@@ -144,17 +145,17 @@ static void worker_ended(struct dev *dev)
 	if (dev->worker.stopping || dev->stopping)
 		return;
 	bool killed = WIFSIGNALED(result->status) && WTERMSIG(result->status) == SIGKILL && result->failure == 0;
-	bool again = killed || (result->status != 0 && monotonic_now() - dev->worker_started >= STARTUP_MS);
+	bool again = killed || (result->status != 0 && monotonic_ms() - dev->worker_started >= STARTUP_MS);
 	char *how = monitor_describe(&dev->worker, dev->command[0]);
 	fprintf(stderr, "dev: the worker %s; %s\n", how, again ? "restarting it" : "waiting for a file to change");
 	mem_free(how);
 	if (again)
-		dev->worker_due = monotonic_now() + CRASH_PAUSE_MS;
+		dev->worker_due = monotonic_ms() + CRASH_PAUSE_MS;
 }
 
 static void tend_worker(struct dev *dev)
 {
-	if (dev->worker.pid == 0 && monotonic_now() >= dev->worker_due) {
+	if (dev->worker.pid == 0 && monotonic_ms() >= dev->worker_due) {
 		start_worker(dev);
 		return;
 	}
@@ -189,9 +190,9 @@ static void take_signal(struct dev *dev, int number)
 {
 	if (dev->signalled == 0) {
 		fputs("dev: stopping; press Ctrl-C again to stop at once\n", stderr);
-		dev->signalled = monotonic_now();
+		dev->signalled = monotonic_ms();
 		dev->stopping = true;
-	} else if (monotonic_now() - dev->signalled >= SAME_SIGNAL_MS) {
+	} else if (monotonic_ms() - dev->signalled >= SAME_SIGNAL_MS) {
 		dev->exit_code = EXIT_SIGNAL + number;
 		monitor_kill(&dev->worker);
 		monitor_stop(&dev->node);

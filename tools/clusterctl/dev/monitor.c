@@ -4,6 +4,7 @@
 #include "monitor.h"
 
 #include "base/memory.h"
+#include "os/clock.h"
 #include "process/descendants.h"
 #include "process/launch.h"
 
@@ -23,13 +24,6 @@ struct command_state {
 	bool ended;
 	struct monitor_result *result;
 };
-
-msec monotonic_now(void)
-{
-	struct timespec now;
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
 
 static void note_end(void *context, pid_t pid, int status)
 {
@@ -55,11 +49,11 @@ static void terminate_group(struct command_state *command, msec grace)
 {
 	const struct timespec moment = {.tv_nsec = GROUP_CHECK_NS};
 	sigset_t signals = monitor_signals();
-	msec deadline = monotonic_now() + grace;
+	msec deadline = monotonic_ms() + grace;
 	kill(-command->pid, SIGTERM);
 	kill(-command->pid, SIGCONT);
 	while (!descendants_reap(note_end, command) && kill(-command->pid, 0) == 0) {
-		command->result->forced = monotonic_now() >= deadline;
+		command->result->forced = monotonic_ms() >= deadline;
 		if (command->result->forced || sigtimedwait(&signals, NULL, &moment) == SIGNAL_KILL_NOW)
 			return;
 	}

@@ -21,8 +21,6 @@ struct monitor {
 	struct monitor_result *result; /* memory shared with the monitor; valid once `pid` is 0 again */
 };
 
-msec monotonic_now(void);
-
 /* Starts `argv` in a session of its own, with the caller's environment and standard streams. The caller must have one
  * thread, and block SIGCHLD and SIGTERM. Returns false with errno if there is no process for the monitor. */
 bool monitor_start(struct monitor *monitor, char *const *argv, msec grace);

@@ -10,6 +10,7 @@
 #include "monitor.h"
 
 #include "base/memory.h"
+#include "os/clock.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -297,7 +298,7 @@ static void scan(struct sources *sources, bool recording)
 	const struct arguments *arguments = sources->arguments;
 	struct stat status;
 	sources->scan++;
-	sources->now = monotonic_now();
+	sources->now = monotonic_ms();
 	sources->recording = recording;
 	sources->scan_found_change = false;
 	for (int i = 0; i < arguments->rest_count; i++) {
@@ -336,7 +337,7 @@ static void scan(struct sources *sources, bool recording)
 	if (ends_startup && !holding)
 		sources->hold = STARTUP_MS;
 	sources->startup_over |= ends_startup;
-	msec pause = (monotonic_now() - sources->now) * SCAN_COST_FACTOR;
+	msec pause = (monotonic_ms() - sources->now) * SCAN_COST_FACTOR;
 	sources->next_scan = sources->now + (pause > SCAN_INTERVAL_MS ? pause : SCAN_INTERVAL_MS);
 }
 
@@ -383,7 +384,7 @@ void sources_note_start(struct sources *sources)
 		file->fresh = false;
 		file->due = 0;
 	}
-	sources->started = monotonic_now();
+	sources->started = monotonic_ms();
 	sources->startup_over = false;
 	mem_free(sources->pending);
 	sources->pending = NULL;
@@ -399,7 +400,7 @@ void sources_note_start(struct sources *sources)
 
 char *sources_poll(struct sources *sources)
 {
-	if (monotonic_now() < sources->next_scan)
+	if (monotonic_ms() < sources->next_scan)
 		return NULL;
 	scan(sources, true);
 	if (sources->pending == NULL ||

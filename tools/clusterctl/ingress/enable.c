@@ -12,6 +12,7 @@
 #include "workflow/secret_use.h"
 #include "queries/ingress.h"
 #include "lang/parser.h"
+#include "os/file.h"
 #include "queries/jobs.h"
 #include "queries/workflows.h"
 
@@ -379,7 +380,7 @@ int run_ingress_enable(struct context *context, const struct arguments *argument
 		code = report(context);
 	} else if (code == EXIT_DONE) {
 		code = enable(&enabling);
-		ingress_remove_tree(enabling.temporary);
+		file_remove_tree(enabling.temporary);
 	}
 	mem_free(enabling.temporary);
 	ingress_table_finish(&enabling.table);

@@ -1,6 +1,7 @@
 /* `logs`, `compose logs` and `job logs --all`, which print what queries/log_merge.c gives them. */
 #include "logs.h"
 #include "ask.h"
+#include "os/clock.h"
 
 #include "parse_time.h"
 
@@ -98,9 +99,7 @@ int print_logs(struct context *context, const struct log_query *query, struct lo
 static bool take_time(const struct arguments *arguments, const char *option, msec *ret_time)
 {
 	const char *text = flag_value(arguments, option);
-	struct timespec now;
-	clock_gettime(CLOCK_REALTIME, &now);
-	if (text == NULL || parse_time(text, (msec)now.tv_sec * 1000 + now.tv_nsec / 1000000, ret_time))
+	if (text == NULL || parse_time(text, wall_ms(), ret_time))
 		return true;
 	return FAIL_WITH(false, "%s takes a duration such as 2h, or a time such as \"2026-03-01 14:30\" (UTC)", option);
 }

@@ -7,6 +7,7 @@
 #include "base/json_writer.h"
 #include "base/labels.h"
 #include "base/utf8.h"
+#include "os/clock.h"
 #include "queries/instance_statements.h"
 
 #include <stddef.h>
@@ -63,9 +64,7 @@ const char *given_filter(const struct arguments *arguments)
 
 static bool read_time(const char *option, const char *text, msec *ret_time)
 {
-	struct timespec now;
-	clock_gettime(CLOCK_REALTIME, &now);
-	if (parse_time(text, (msec)now.tv_sec * 1000 + now.tv_nsec / 1000000, ret_time)) {
+	if (parse_time(text, wall_ms(), ret_time)) {
 		*ret_time = *ret_time > 0 ? *ret_time : 1; /* 0 would mean no bound at all. */
 		return true;
 	}

@@ -6,8 +6,8 @@
 #include "catalog/query.h"
 #include "coordinator/simulation.h"
 #include "lang/parser.h"
+#include "os/file.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -126,17 +126,6 @@ static int simulate_in(struct context *context, const char *directory, const str
 	return exit_code;
 }
 
-static void remove_directory(const char *path)
-{
-	DIR *directory = opendir(path);
-	if (directory == NULL)
-		return;
-	for (const struct dirent *entry = readdir(directory); entry != NULL; entry = readdir(directory))
-		unlinkat(dirfd(directory), entry->d_name, 0);
-	closedir(directory);
-	rmdir(path);
-}
-
 static int simulate(struct context *context, const struct simulation_options *options, enum timeline_format format)
 {
 	const char *parent = getenv("TMPDIR");
@@ -145,7 +134,7 @@ static int simulate(struct context *context, const struct simulation_options *op
 	int code = EXIT_FAILED;
 	if (mkdtemp(directory) != NULL) {
 		code = simulate_in(context, directory, options, format);
-		remove_directory(directory);
+		file_remove_tree(directory);
 	} else {
 		print_error("cannot create %s: %s; set TMPDIR to a writable directory", directory, strerror(errno));
 	}
