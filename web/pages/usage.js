@@ -59,7 +59,7 @@ function peaksCard(view, usage, kind) {
     [kind === "job" ? "Node" : ui.unseen("Node"), ({ job, node }) => job && ui.clip(node), "optional narrow"],
     ["Killed for memory", (row) => killText(usage, row), "fill wrap"],
     ["Memory", ({ memory }) => bytes(memory), "number"],
-    [ui.unseen("Share"), ({ memory }) => ui.meter([["active", memory]], most, bytes(memory)), "optional"],
+    [ui.unseen("Share"), ({ job, memory }) => job && ui.meter([["active", memory]], most, bytes(memory)), "optional"],
     ["CPU", ({ cpu }) => cores(cpu), "number roomy"],
     ["Disk", ({ disk }) => bytes(disk), "number optional"],
   ];
