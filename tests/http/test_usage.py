@@ -13,9 +13,13 @@ MIB = 1 << 20
 JOBS = """
 job holder {
   type = service  on = "b"  count = 2
-  exec = ["PYTHON", "-c", "import os, time; open('f', 'wb').write(os.urandom(2 << 20)); m = b'x' * (40 << 20); time.sleep(200)"]
+  exec = ["PYTHON", "-c",
+    "import os, time; open('f', 'wb').write(os.urandom(2 << 20)); m = b'x' * (40 << 20); time.sleep(200)"]
 }
-job spinner { type = service  on = "b"  exec = ["sh", "-c", "while :; do timeout 0.2 sh -c 'while :; do :; done'; sleep 1; done"] }
+job spinner {
+  type = service  on = "b"
+  exec = ["sh", "-c", "while :; do timeout 0.2 sh -c 'while :; do :; done'; sleep 1; done"]
+}
 job eater {
   type = batch  on = "b"  retries = 0  memory = "32MiB"
   exec = ["PYTHON", "-c", "import time; m = b'x' * (64 << 20); time.sleep(200)"]
@@ -47,9 +51,11 @@ class Usage(NodeTest):
         self.assertEqual(list(present), ["holder", "spinner"])
         self.assertTrue(80 * MIB < present["holder"]["memory"] < 120 * MIB, present)
         self.assertGreater(present["spinner"]["cpu"], 0)
-        self.assertRegex(b.request("GET", "/metrics").body.decode(), r'\nclusterd_job_memory_bytes{name="holder"} \d{8,9}\n')
+        metrics = b.request("GET", "/metrics").body.decode()
+        self.assertRegex(metrics, r'\nclusterd_job_memory_bytes{name="holder"} \d{8,9}\n')
         self.assertNotIn("holder", a.request("GET", "/metrics").body.decode().partition("clusterd_job_cpu_cores")[2])
-        self.assertRegex(b.ctl("top").stdout, r"(?i)job +node +cpu +memory +disk +version\nholder +b +[\d.]+ +[\d.]+ MiB +4\.\d MiB")
+        table = b.ctl("top").stdout
+        self.assertRegex(table, r"job +node +cpu +memory +disk +version\nholder +b +[\d.]+ +[\d.]+ MiB +4\.\d MiB")
         self.assertEqual([row["job"] for row in json.loads(a.ctl("top", "-o", "json").stdout)["jobs"]], list(present))
 
         b.kill()
