@@ -275,11 +275,15 @@ int statement_run(struct catalog *catalog, sqlite3_stmt *statement);
 int statement_row(struct catalog *catalog, sqlite3_stmt *statement);
 void statement_end(sqlite3_stmt *statement);
 /* These take the values of the statement's parameters, as in `sql_name(job), sql_number(task)`. STATEMENT_BIND is followed by
- * statement_row and statement_end, unless it fails. STATEMENT_HAS_ROW returns 1, 0 or an ERR_. */
+ * statement_row and statement_end, unless it fails. STATEMENT_HAS_ROW returns 1, 0 or an ERR_. STATEMENT_NUMBER reads
+ * the first column of the first row, or 0 if there is none. */
 #define SQL_VALUES(...) (const struct sql_value[]){__VA_ARGS__}, sizeof((const struct sql_value[]){__VA_ARGS__}) / sizeof(struct sql_value)
 #define STATEMENT_BIND(catalog, id, ret_statement, ...) statement_bind(catalog, id, SQL_VALUES(__VA_ARGS__), ret_statement)
 #define STATEMENT_RUN(catalog, id, ...) statement_run_with(catalog, id, SQL_VALUES(__VA_ARGS__))
 #define STATEMENT_HAS_ROW(catalog, id, ...) statement_has_row(catalog, id, SQL_VALUES(__VA_ARGS__))
+#define STATEMENT_NUMBER(catalog, id, ret_number, ...) statement_number(catalog, id, SQL_VALUES(__VA_ARGS__), ret_number)
+int statement_number(struct catalog *catalog, enum statement_id id, const struct sql_value *values, size_t count,
+                     uint64_t *ret_number);
 int statement_bind(struct catalog *catalog, enum statement_id id, const struct sql_value *values, size_t count,
                    sqlite3_stmt **ret_statement);
 int statement_run_with(struct catalog *catalog, enum statement_id id, const struct sql_value *values, size_t count);

@@ -43,3 +43,16 @@ int statement_has_row(struct catalog *catalog, enum statement_id id, const struc
 	statement_end(statement);
 	return result;
 }
+
+int statement_number(struct catalog *catalog, enum statement_id id, const struct sql_value *values, size_t count,
+                     uint64_t *ret_number)
+{
+	sqlite3_stmt *statement;
+	int result = statement_bind(catalog, id, values, count, &statement);
+	if (result != 0)
+		return result;
+	if ((result = statement_row(catalog, statement)) >= 0)
+		*ret_number = result == 1 ? column_number(statement, 0) : 0;
+	statement_end(statement);
+	return result < 0 ? result : 0;
+}

@@ -40,15 +40,7 @@ int catalog_queue_leave(struct catalog *catalog, uint64_t instance)
 
 int catalog_queue_first(struct catalog *catalog, struct slice queue, uint64_t *ret_instance)
 {
-	sqlite3_stmt *statement;
-	int result = STATEMENT_BIND(catalog, STATEMENT_QUEUE_FIRST, &statement, sql_name(queue));
-	if (result != 0)
-		return result;
-	result = statement_row(catalog, statement);
-	if (result >= 0)
-		*ret_instance = result == 1 ? column_number(statement, 0) : 0;
-	statement_end(statement);
-	return result < 0 ? result : 0;
+	return STATEMENT_NUMBER(catalog, STATEMENT_QUEUE_FIRST, ret_instance, sql_name(queue));
 }
 
 int catalog_job_version(struct catalog *catalog, struct slice key, struct slice name, uint64_t *ret_version)

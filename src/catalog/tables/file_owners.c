@@ -4,40 +4,17 @@
 #include "base/name_patterns.h"
 #include "catalog/statement.h"
 
-static int prepare(struct catalog *catalog, enum statement_id id, struct slice hash, struct slice name,
-                   sqlite3_stmt **ret_statement)
-{
-	int result = statement_get(catalog, id, ret_statement);
-	if (result == 0) {
-		bind_name(*ret_statement, 1, hash);
-		bind_name(*ret_statement, 2, name);
-	}
-	return result;
-}
-
-static int put(struct catalog *catalog, enum statement_id id, struct slice hash, struct slice name, uint64_t number)
-{
-	sqlite3_stmt *statement;
-	int result = prepare(catalog, id, hash, name, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 3, number);
-	return statement_run(catalog, statement);
-}
-
 int catalog_file_owner_put(struct catalog *catalog, struct slice hash, struct slice name, uint64_t instance)
 {
-	return put(catalog, STATEMENT_FILE_OWNER_PUT, hash, name, instance);
+	return STATEMENT_RUN(catalog, STATEMENT_FILE_OWNER_PUT, sql_name(hash), sql_name(name), sql_number(instance));
 }
 
 int catalog_file_upload_put(struct catalog *catalog, struct slice hash, struct slice owner, msec now, msec expired)
 {
-	sqlite3_stmt *statement;
-	int result = STATEMENT_BIND(catalog, STATEMENT_FILE_UPLOADS_EXPIRE, &statement, sql_number(expired));
-	if (result != 0)
-		return result;
-	result = statement_run(catalog, statement);
-	return result != 0 ? result : put(catalog, STATEMENT_FILE_UPLOAD_PUT, hash, owner, (uint64_t)now);
+	int result = STATEMENT_RUN(catalog, STATEMENT_FILE_UPLOADS_EXPIRE, sql_number(expired));
+	return result != 0 ? result
+	                   : STATEMENT_RUN(catalog, STATEMENT_FILE_UPLOAD_PUT, sql_name(hash), sql_name(owner),
+	                                   sql_number(now));
 }
 
 /* It looks at one row for each name, however many instances have the file. */
@@ -48,7 +25,9 @@ int catalog_file_has_owner(struct catalog *catalog, struct slice hash, struct sl
 	do {
 		sqlite3_stmt *statement;
 		struct buffer next = BUFFER_EMPTY;
-		if ((result = prepare(catalog, STATEMENT_FILE_OWNER_NEXT, hash, buffer_slice(&name), &statement)) != 0)
+		result = STATEMENT_BIND(catalog, STATEMENT_FILE_OWNER_NEXT, &statement, sql_name(hash),
+		                        sql_name(buffer_slice(&name)));
+		if (result != 0)
 			break;
 		if ((result = statement_row(catalog, statement)) == 1)
 			buffer_append_slice(&next, column_text(statement, 0));
@@ -62,11 +41,5 @@ int catalog_file_has_owner(struct catalog *catalog, struct slice hash, struct sl
 
 int catalog_file_has_upload(struct catalog *catalog, struct slice hash, struct slice owner)
 {
-	sqlite3_stmt *statement;
-	int result = prepare(catalog, STATEMENT_FILE_UPLOAD_HAS, hash, owner, &statement);
-	if (result != 0)
-		return result;
-	result = statement_row(catalog, statement);
-	statement_end(statement);
-	return result;
+	return STATEMENT_HAS_ROW(catalog, STATEMENT_FILE_UPLOAD_HAS, sql_name(hash), sql_name(owner));
 }

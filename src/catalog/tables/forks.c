@@ -3,56 +3,32 @@
 
 #include "catalog/statement.h"
 
-static int prepare(struct catalog *catalog, enum statement_id id, const uint64_t *numbers, int count,
-                   sqlite3_stmt **ret_statement)
-{
-	int result = statement_get(catalog, id, ret_statement);
-	for (int i = 0; result == 0 && i < count; i++)
-		bind_number(*ret_statement, i + 1, numbers[i]);
-	return result;
-}
-
-/* Reads the number in the first row, or 0. */
-static int read_number(struct catalog *catalog, enum statement_id id, uint64_t instance, uint64_t *ret_number)
-{
-	sqlite3_stmt *statement;
-	int result = prepare(catalog, id, &instance, 1, &statement);
-	if (result != 0)
-		return result;
-	result = statement_row(catalog, statement);
-	*ret_number = result == 1 ? column_number(statement, 0) : 0;
-	statement_end(statement);
-	return result < 0 ? result : 0;
-}
-
 int catalog_fork_put(struct catalog *catalog, uint64_t instance, uint64_t origin)
 {
-	sqlite3_stmt *statement;
-	int result = prepare(catalog, STATEMENT_FORK_PUT, (const uint64_t[]){instance, origin}, 2, &statement);
-	return result != 0 ? result : statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_FORK_PUT, sql_number(instance), sql_number(origin));
 }
 
 int catalog_fork_of_line(struct catalog *catalog, uint64_t instance, uint64_t *ret_fork)
 {
-	return read_number(catalog, STATEMENT_FORK_OF_LINE, instance, ret_fork);
+	return STATEMENT_NUMBER(catalog, STATEMENT_FORK_OF_LINE, ret_fork, sql_number(instance));
 }
 
 int catalog_fork_in_force(struct catalog *catalog, uint64_t instance, uint64_t *ret_fork)
 {
-	return read_number(catalog, STATEMENT_FORK_IN_FORCE, instance, ret_fork);
+	return STATEMENT_NUMBER(catalog, STATEMENT_FORK_IN_FORCE, ret_fork, sql_number(instance));
 }
 
 int catalog_has_cleaned_up(struct catalog *catalog, uint64_t instance)
 {
 	uint64_t found = 0;
-	int result = read_number(catalog, STATEMENT_HAS_CLEANED_UP, instance, &found);
+	int result = STATEMENT_NUMBER(catalog, STATEMENT_HAS_CLEANED_UP, &found, sql_number(instance));
 	return result != 0 ? result : found != 0;
 }
 
 int catalog_failed_descendants(struct catalog *catalog, uint64_t instance, struct buffer *out)
 {
 	sqlite3_stmt *statement;
-	int result = prepare(catalog, STATEMENT_FAILED_DESCENDANTS, &instance, 1, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_FAILED_DESCENDANTS, &statement, sql_number(instance));
 	if (result != 0)
 		return result;
 	while ((result = statement_row(catalog, statement)) == 1)
@@ -65,8 +41,8 @@ int catalog_fork_events(struct catalog *catalog, uint64_t instance, uint64_t seq
                         void (*each)(void *context, const struct catalog_fork_event *event), void *context)
 {
 	sqlite3_stmt *statement;
-	int result = prepare(catalog, STATEMENT_FORK_EVENTS, (const uint64_t[]){instance, seq, first_ref, last_ref}, 4,
-	                     &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_FORK_EVENTS, &statement, sql_number(instance), sql_number(seq),
+	                            sql_number(first_ref), sql_number(last_ref));
 	if (result != 0)
 		return result;
 	while ((result = statement_row(catalog, statement)) == 1) {

@@ -3,39 +3,22 @@
 
 #include "catalog/statement.h"
 
-static int ask(struct catalog *catalog, enum statement_id id, struct slice target, int64_t *ret_number)
-{
-	sqlite3_stmt *statement;
-	int result = STATEMENT_BIND(catalog, id, &statement, sql_name(target));
-	if (result != 0)
-		return result;
-	result = statement_row(catalog, statement);
-	*ret_number = result == 1 ? (int64_t)column_number(statement, 0) : 0;
-	statement_end(statement);
-	return result < 0 ? result : 0;
-}
-
-static int change(struct catalog *catalog, enum statement_id id, struct slice target, msec time)
-{
-	return STATEMENT_RUN(catalog, id, sql_name(target), sql_number(time));
-}
-
 int catalog_revocation_read(struct catalog *catalog, struct slice target, msec *ret_time)
 {
-	return ask(catalog, STATEMENT_REVOCATION_READ, target, ret_time);
+	return STATEMENT_NUMBER(catalog, STATEMENT_REVOCATION_READ, (uint64_t *)ret_time, sql_name(target));
 }
 
 int catalog_revocation_put(struct catalog *catalog, struct slice target, msec time)
 {
-	return change(catalog, STATEMENT_REVOCATION_PUT, target, time);
+	return STATEMENT_RUN(catalog, STATEMENT_REVOCATION_PUT, sql_name(target), sql_number(time));
 }
 
 int catalog_revocations_count(struct catalog *catalog, struct slice except, int64_t *ret_count)
 {
-	return ask(catalog, STATEMENT_REVOCATION_COUNT, except, ret_count);
+	return STATEMENT_NUMBER(catalog, STATEMENT_REVOCATION_COUNT, (uint64_t *)ret_count, sql_name(except));
 }
 
 int catalog_revocations_delete(struct catalog *catalog, struct slice except, msec until)
 {
-	return change(catalog, STATEMENT_REVOCATIONS_DELETE, except, until);
+	return STATEMENT_RUN(catalog, STATEMENT_REVOCATIONS_DELETE, sql_name(except), sql_number(until));
 }

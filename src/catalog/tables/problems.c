@@ -29,12 +29,8 @@ int catalog_problem_change(struct catalog *catalog, const struct problem_row *ro
 
 int catalog_problem_acknowledge(struct catalog *catalog, struct slice kind, struct slice subject, msec until)
 {
-	sqlite3_stmt *statement;
-	int result = STATEMENT_BIND(catalog, STATEMENT_PROBLEM_ACKNOWLEDGE, &statement, sql_name(kind),
-	                            sql_name(subject), sql_optional(until));
-	if (result != 0)
-		return result;
-	result = statement_run(catalog, statement);
+	int result = STATEMENT_RUN(catalog, STATEMENT_PROBLEM_ACKNOWLEDGE, sql_name(kind), sql_name(subject),
+	                           sql_optional(until));
 	return result != 0 ? result : sqlite3_changes(catalog->database) > 0;
 }
 
@@ -191,13 +187,8 @@ int catalog_backup_stops(struct catalog *catalog, uint64_t job, struct slice dur
 
 int catalog_task_stopped_with(struct catalog *catalog, uint64_t job, uint32_t task, uint32_t exit_code)
 {
-	sqlite3_stmt *statement;
-	int result = STATEMENT_BIND(catalog, STATEMENT_TASK_STOPPED_WITH, &statement, sql_number(job), sql_number(task),
-	                            sql_number(exit_code));
-	if (result != 0)
-		return result;
-	if ((result = statement_row(catalog, statement)) == 1)
-		result = column_number(statement, 0) != 0;
-	statement_end(statement);
-	return result;
+	uint64_t stopped = 0;
+	int result = STATEMENT_NUMBER(catalog, STATEMENT_TASK_STOPPED_WITH, &stopped, sql_number(job), sql_number(task),
+	                              sql_number(exit_code));
+	return result != 0 ? result : stopped != 0;
 }

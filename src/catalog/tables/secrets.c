@@ -5,15 +5,6 @@
 
 #include <endian.h>
 
-static int named_statement(struct catalog *catalog, enum statement_id id, struct slice name,
-                           sqlite3_stmt **ret_statement)
-{
-	int result = statement_get(catalog, id, ret_statement);
-	if (result == 0)
-		bind_name(*ret_statement, 1, name);
-	return result;
-}
-
 int catalog_secret_put(struct catalog *catalog, struct slice name, struct slice envelope, msec now)
 {
 	return STATEMENT_RUN(catalog, STATEMENT_SECRET_PUT, sql_name(name), sql_number(now), sql_bytes(envelope));
@@ -21,9 +12,7 @@ int catalog_secret_put(struct catalog *catalog, struct slice name, struct slice 
 
 int catalog_secret_delete(struct catalog *catalog, struct slice name)
 {
-	sqlite3_stmt *statement;
-	int result = named_statement(catalog, STATEMENT_SECRET_DELETE, name, &statement);
-	return result != 0 ? result : statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_SECRET_DELETE, sql_name(name));
 }
 
 int catalog_secrets(struct catalog *catalog, void (*each)(void *context, const struct catalog_secret *row),
@@ -47,10 +36,10 @@ int catalog_envelope_next(struct catalog *catalog, struct slice kind, uint64_t k
 	sqlite3_stmt *statement;
 	uint64_t stored_id = htole64(key_id);
 	enum statement_id id = slice_is(kind, "token") ? STATEMENT_TOKEN_ENVELOPE_NEXT : STATEMENT_SECRET_ENVELOPE_NEXT;
-	int result = named_statement(catalog, id, buffer_slice(name), &statement);
+	const struct slice key = {(const char *)&stored_id, sizeof stored_id};
+	int result = STATEMENT_BIND(catalog, id, &statement, sql_name(buffer_slice(name)), sql_bytes(key));
 	if (result != 0)
 		return result;
-	bind_bytes(statement, 2, (struct slice){(const char *)&stored_id, sizeof stored_id});
 	result = statement_row(catalog, statement);
 	if (result == 1) {
 		buffer_clear(name);
@@ -65,11 +54,7 @@ int catalog_envelope_next(struct catalog *catalog, struct slice kind, uint64_t k
 int catalog_envelope_replace(struct catalog *catalog, struct slice kind, struct slice name, struct slice previous,
                              struct slice envelope)
 {
-	sqlite3_stmt *statement;
 	enum statement_id id = slice_is(kind, "token") ? STATEMENT_TOKEN_ENVELOPE_SET : STATEMENT_SECRET_ENVELOPE_SET;
-	int result = STATEMENT_BIND(catalog, id, &statement, sql_name(name), sql_bytes(previous), sql_bytes(envelope));
-	if (result != 0)
-		return result;
-	result = statement_run(catalog, statement);
+	int result = STATEMENT_RUN(catalog, id, sql_name(name), sql_bytes(previous), sql_bytes(envelope));
 	return result != 0 ? result : sqlite3_changes(catalog->database);
 }

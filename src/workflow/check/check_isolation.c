@@ -41,38 +41,13 @@ static struct slice *copy_paths(const struct slice *paths, uint32_t count, struc
 	return copies;
 }
 
-static struct container_settings copy_container(const struct container_settings *settings, struct arena *arena)
-{
-	struct container_settings copy = *settings;
-	struct slice *const texts[] = {&copy.directory, &copy.host_name, &copy.hosts};
-	for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
-		*texts[i] = texts[i]->size != 0 ? slice_of(arena_string(arena, *texts[i])) : SLICE("");
-	if (container_elements(settings) == 0)
-		return copy;
-	copy.mounts = arena_alloc(arena, CONTAINER_MOUNTS_MAX * sizeof *copy.mounts);
-	copy.ulimits = arena_alloc(arena, CONTAINER_ULIMITS * sizeof *copy.ulimits);
-	copy.sysctls = arena_alloc(arena, CONTAINER_SYSCTLS_MAX * sizeof *copy.sysctls);
-	for (uint32_t i = 0; i < settings->mount_count; i++) {
-		copy.mounts[i] = settings->mounts[i];
-		copy.mounts[i].source = slice_of(arena_string(arena, settings->mounts[i].source));
-		copy.mounts[i].target = slice_of(arena_string(arena, settings->mounts[i].target));
-	}
-	for (uint32_t i = 0; i < settings->ulimit_count; i++)
-		copy.ulimits[i] = settings->ulimits[i];
-	for (uint32_t i = 0; i < settings->sysctl_count; i++) {
-		copy.sysctls[i].name = slice_of(arena_string(arena, settings->sysctls[i].name));
-		copy.sysctls[i].value = slice_of(arena_string(arena, settings->sysctls[i].value));
-	}
-	return copy;
-}
-
+/* Only for the settings of a process, whose `container` is empty. */
 struct isolation_settings isolation_settings_copy(const struct isolation_settings *settings, struct arena *arena)
 {
 	struct isolation_settings copy = *settings;
 	copy.user = settings->user.size != 0 ? slice_of(arena_string(arena, settings->user)) : SLICE("");
 	copy.read_only = copy_paths(settings->read_only, settings->read_only_count, arena);
 	copy.writable = copy_paths(settings->writable, settings->writable_count, arena);
-	copy.container = copy_container(&settings->container, arena);
 	copy.image.name = slice_of(arena_string(arena, settings->image.name));
 	copy.image.pin = slice_of(arena_string(arena, settings->image.pin));
 	copy.image.secret = slice_of(arena_string(arena, settings->image.secret));

@@ -3,20 +3,6 @@
 
 #include "catalog/statement.h"
 
-/* Returns 1 if the statement has a row, and 0 if not. */
-static int run_for_version(struct catalog *catalog, enum statement_id id, struct slice name, uint32_t version)
-{
-	sqlite3_stmt *statement;
-	int result = STATEMENT_BIND(catalog, id, &statement, sql_name(name), sql_number(version));
-	if (result != 0)
-		return result;
-	if (!sqlite3_stmt_readonly(statement))
-		return statement_run(catalog, statement);
-	result = statement_row(catalog, statement);
-	statement_end(statement);
-	return result;
-}
-
 int catalog_build_put(struct catalog *catalog, const struct catalog_build *row)
 {
 	return STATEMENT_RUN(catalog, STATEMENT_BUILD_PUT, ROW_VALUES(BUILD_COLUMNS));
@@ -41,7 +27,7 @@ int catalog_builds(struct catalog *catalog, int (*each)(void *context, const str
 
 int catalog_build_is_used(struct catalog *catalog, struct slice job, uint32_t build)
 {
-	return run_for_version(catalog, STATEMENT_BUILD_IS_USED, job, build);
+	return STATEMENT_HAS_ROW(catalog, STATEMENT_BUILD_IS_USED, sql_name(job), sql_number(build));
 }
 
 int catalog_binding_put(struct catalog *catalog, const struct catalog_binding *binding)
@@ -111,16 +97,18 @@ int catalog_unbound_workflows(struct catalog *catalog, void (*each)(void *contex
 
 int catalog_version_release(struct catalog *catalog, struct slice name, uint32_t version)
 {
-	int result = run_for_version(catalog, STATEMENT_VERSION_RELEASE, name, version);
-	return result != 0 ? result : run_for_version(catalog, STATEMENT_VERSION_FILES_DELETE, name, version);
+	int result = STATEMENT_RUN(catalog, STATEMENT_VERSION_RELEASE, sql_name(name), sql_number(version));
+	return result != 0
+	               ? result
+	               : STATEMENT_RUN(catalog, STATEMENT_VERSION_FILES_DELETE, sql_name(name), sql_number(version));
 }
 
 int catalog_version_is_released(struct catalog *catalog, struct slice name, uint32_t version)
 {
-	return run_for_version(catalog, STATEMENT_VERSION_IS_RELEASED, name, version);
+	return STATEMENT_HAS_ROW(catalog, STATEMENT_VERSION_IS_RELEASED, sql_name(name), sql_number(version));
 }
 
 int catalog_version_restore(struct catalog *catalog, struct slice name, uint32_t version)
 {
-	return run_for_version(catalog, STATEMENT_VERSION_RESTORE, name, version);
+	return STATEMENT_RUN(catalog, STATEMENT_VERSION_RESTORE, sql_name(name), sql_number(version));
 }

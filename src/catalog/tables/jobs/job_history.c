@@ -5,15 +5,7 @@
 
 int catalog_task_last_node(struct catalog *catalog, uint64_t job, uint32_t task, uint64_t *ret_node)
 {
-	sqlite3_stmt *statement;
-	int result = STATEMENT_BIND(catalog, STATEMENT_TASK_LAST_NODE, &statement, sql_number(job), sql_number(task));
-	if (result != 0)
-		return result;
-	result = statement_row(catalog, statement);
-	if (result >= 0)
-		*ret_node = result == 1 ? column_number(statement, 0) : 0;
-	statement_end(statement);
-	return result < 0 ? result : 0;
+	return STATEMENT_NUMBER(catalog, STATEMENT_TASK_LAST_NODE, ret_node, sql_number(job), sql_number(task));
 }
 
 int catalog_job_newest(struct catalog *catalog, struct slice name, struct catalog_job_outcome *ret_outcome)
@@ -54,25 +46,13 @@ int catalog_job_run_read(struct catalog *catalog, uint64_t id, struct catalog_jo
 
 int catalog_jobs_remember(struct catalog *catalog, msec before, int count)
 {
-	sqlite3_stmt *statement;
-	if (before <= 0)
-		return 0;
-	int result = statement_get(catalog, STATEMENT_JOBS_REMEMBER, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 1, (uint64_t)before);
-	bind_number(statement, 2, (uint64_t)count);
-	return statement_run(catalog, statement);
+	return before <= 0 ? 0 : STATEMENT_RUN(catalog, STATEMENT_JOBS_REMEMBER, sql_number(before), sql_number(count));
 }
 
 int catalog_node_restarts(struct catalog *catalog, uint64_t node, uint64_t generation)
 {
 	sqlite3_stmt *statement;
-	int result = STATEMENT_BIND(catalog, STATEMENT_RESTART_PUT, &statement, sql_number(node),
-	                            sql_number(generation));
-	if (result != 0)
-		return result;
-	result = statement_run(catalog, statement);
+	int result = STATEMENT_RUN(catalog, STATEMENT_RESTART_PUT, sql_number(node), sql_number(generation));
 	if (result == 0)
 		result = statement_get(catalog, STATEMENT_RESTARTS_PRUNE, &statement);
 	return result == 0 ? statement_run(catalog, statement) : result;

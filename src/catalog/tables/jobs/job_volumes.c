@@ -6,6 +6,8 @@
 
 #include <stdio.h>
 
+#define KEY_OF(volume) sql_name((volume)->job), sql_name((volume)->name), sql_number((volume)->task)
+
 struct catalog_volume catalog_volume_of_entry(struct arena *arena, struct slice entry)
 {
 	return (struct catalog_volume){slice_of(json_keep(arena, json_get(entry, "job"))),
@@ -13,24 +15,12 @@ struct catalog_volume catalog_volume_of_entry(struct arena *arena, struct slice 
 	                               (uint32_t)json_get_number(entry, "task")};
 }
 
-static int prepare(struct catalog *catalog, enum statement_id id, const struct catalog_volume *volume,
-                   sqlite3_stmt **ret_statement)
-{
-	int result = statement_get(catalog, id, ret_statement);
-	if (result != 0)
-		return result;
-	bind_name(*ret_statement, 1, volume->job);
-	bind_name(*ret_statement, 2, volume->name);
-	bind_number(*ret_statement, 3, volume->task);
-	return 0;
-}
-
 int catalog_volume_read(struct catalog *catalog, const struct catalog_volume *volume,
                         struct catalog_volume_row *ret_row)
 {
 	sqlite3_stmt *statement;
 	*ret_row = (struct catalog_volume_row){0};
-	int result = prepare(catalog, STATEMENT_VOLUME_READ, volume, &statement);
+	int result = STATEMENT_BIND(catalog, STATEMENT_VOLUME_READ, &statement, KEY_OF(volume));
 	if (result != 0)
 		return result;
 	result = statement_row(catalog, statement);
@@ -46,13 +36,9 @@ int catalog_volume_read(struct catalog *catalog, const struct catalog_volume *vo
 int catalog_volume_set_stamp(struct catalog *catalog, const struct catalog_volume *volume,
                              const struct volume_stamp *stamp)
 {
-	sqlite3_stmt *statement;
 	char text[VOLUME_STAMP_SIZE];
-	int result = prepare(catalog, STATEMENT_VOLUME_STAMP, volume, &statement);
-	if (result != 0)
-		return result;
-	bind_name(statement, 4, slice_of(volume_stamp_print(stamp, text)));
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_VOLUME_STAMP, KEY_OF(volume),
+	                     sql_name(slice_of(volume_stamp_print(stamp, text))));
 }
 
 int catalog_volumes_each(struct catalog *catalog, catalog_volume_visitor *visit, void *context)
@@ -73,20 +59,12 @@ int catalog_volumes_each(struct catalog *catalog, catalog_volume_visitor *visit,
 
 int catalog_volume_put(struct catalog *catalog, const struct catalog_volume *volume, struct slice node, bool created)
 {
-	sqlite3_stmt *statement;
-	int result = prepare(catalog, STATEMENT_VOLUME_PUT, volume, &statement);
-	if (result != 0)
-		return result;
-	bind_name(statement, 4, node);
-	bind_number(statement, 5, created);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_VOLUME_PUT, KEY_OF(volume), sql_name(node), sql_number(created));
 }
 
 int catalog_volume_delete(struct catalog *catalog, const struct catalog_volume *volume)
 {
-	sqlite3_stmt *statement;
-	int result = prepare(catalog, STATEMENT_VOLUME_DELETE, volume, &statement);
-	return result == 0 ? statement_run(catalog, statement) : result;
+	return STATEMENT_RUN(catalog, STATEMENT_VOLUME_DELETE, KEY_OF(volume));
 }
 
 int catalog_volumes_rename_node(struct catalog *catalog, struct slice from, struct slice to)

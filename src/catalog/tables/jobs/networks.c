@@ -12,47 +12,27 @@ static const char *const kind_names[] = {
 	[ADDRESS_OF_ROUTER] = "router",
 };
 
-static int get_for_owner(struct catalog *catalog, enum statement_id id, const struct address_owner *owner,
-                         sqlite3_stmt **ret_statement)
-{
-	int result = statement_get(catalog, id, ret_statement);
-	if (result != 0)
-		return result;
-	bind_name(*ret_statement, 1, slice_of(kind_names[owner->kind]));
-	bind_number(*ret_statement, 2, owner->id);
-	bind_name(*ret_statement, 3, owner->network);
-	bind_name(*ret_statement, 4, owner->job);
-	return 0;
-}
+#define KEY_OF(owner)                                                                                       \
+	sql_name(slice_of(kind_names[(owner)->kind])), sql_number((owner)->id), sql_name((owner)->network), \
+		sql_name((owner)->job)
 
 int catalog_address_of(struct catalog *catalog, const struct address_owner *owner, uint32_t *ret_address)
 {
-	sqlite3_stmt *statement;
-	int result = get_for_owner(catalog, STATEMENT_ADDRESS_OF, owner, &statement);
-	if (result != 0)
-		return result;
-	result = statement_row(catalog, statement);
-	if (result >= 0)
-		*ret_address = result == 1 ? (uint32_t)column_number(statement, 0) : 0;
-	statement_end(statement);
-	return result < 0 ? result : 0;
+	uint64_t address = 0;
+	int result = STATEMENT_NUMBER(catalog, STATEMENT_ADDRESS_OF, &address, KEY_OF(owner));
+	if (result == 0)
+		*ret_address = (uint32_t)address;
+	return result;
 }
 
 int catalog_address_put(struct catalog *catalog, const struct address_owner *owner, uint32_t address)
 {
-	sqlite3_stmt *statement;
-	int result = get_for_owner(catalog, STATEMENT_ADDRESS_PUT, owner, &statement);
-	if (result != 0)
-		return result;
-	bind_number(statement, 5, address);
-	return statement_run(catalog, statement);
+	return STATEMENT_RUN(catalog, STATEMENT_ADDRESS_PUT, KEY_OF(owner), sql_number(address));
 }
 
 int catalog_address_delete(struct catalog *catalog, const struct address_owner *owner)
 {
-	sqlite3_stmt *statement;
-	int result = get_for_owner(catalog, STATEMENT_ADDRESS_DELETE, owner, &statement);
-	return result == 0 ? statement_run(catalog, statement) : result;
+	return STATEMENT_RUN(catalog, STATEMENT_ADDRESS_DELETE, KEY_OF(owner));
 }
 
 int catalog_addresses_clear(struct catalog *catalog)
@@ -83,11 +63,7 @@ int catalog_addresses(struct catalog *catalog, uint32_t first, catalog_address_v
 int catalog_tunnel_put(struct catalog *catalog, uint64_t node, uint16_t port, struct slice key)
 {
 	sqlite3_stmt *statement;
-	int result = STATEMENT_BIND(catalog, STATEMENT_TUNNEL_PUT, &statement, sql_number(node), sql_number(port),
-	                            sql_name(key));
-	if (result != 0)
-		return result;
-	result = statement_run(catalog, statement);
+	int result = STATEMENT_RUN(catalog, STATEMENT_TUNNEL_PUT, sql_number(node), sql_number(port), sql_name(key));
 	if (result == 0)
 		result = statement_get(catalog, STATEMENT_TUNNELS_PRUNE, &statement);
 	return result == 0 ? statement_run(catalog, statement) : result;

@@ -21,15 +21,6 @@ static struct slice keep(struct arena *arena, sqlite3_stmt *statement, int colum
 	return text.data != NULL ? (struct slice){arena_string(arena, text), text.size} : text;
 }
 
-/* The first parameter of every statement here is a name. */
-static int begin(struct catalog *catalog, enum statement_id id, struct slice name, sqlite3_stmt **ret_statement)
-{
-	int result = statement_get(catalog, id, ret_statement);
-	if (result == 0)
-		bind_name(*ret_statement, 1, name);
-	return result;
-}
-
 static int end(sqlite3_stmt *statement, int result)
 {
 	statement_end(statement);
@@ -41,7 +32,7 @@ int catalog_project_read(struct catalog *catalog, struct slice name, struct proj
 	struct project *project = ret_project;
 	sqlite3_stmt *row;
 	*project = (struct project){.name = name};
-	int result = begin(catalog, STATEMENT_PROJECT_READ, name, &row);
+	int result = STATEMENT_BIND(catalog, STATEMENT_PROJECT_READ, &row, sql_name(name));
 	if (result != 0)
 		return result;
 	if ((result = statement_row(catalog, row)) == 1) {
@@ -49,7 +40,8 @@ int catalog_project_read(struct catalog *catalog, struct slice name, struct proj
 		project->entry = column_number(row, 1);
 		project->volumes = keep(&project->arena, row, 2);
 	}
-	if ((result = end(row, result)) != 0 || (result = begin(catalog, STATEMENT_PROJECT_SERVICES, name, &row)) != 0)
+	if ((result = end(row, result)) != 0 ||
+	    (result = STATEMENT_BIND(catalog, STATEMENT_PROJECT_SERVICES, &row, sql_name(name))) != 0)
 		return result;
 	while ((result = statement_row(catalog, row)) == 1) {
 		mem_grow(project->services, project->capacity, project->count + 1);
@@ -77,13 +69,9 @@ void project_finish(struct project *project)
 
 int catalog_project_put(struct catalog *catalog, const struct project *project)
 {
-	sqlite3_stmt *row;
-	int result = STATEMENT_BIND(catalog, STATEMENT_PROJECT_PUT, &row, sql_name(project->name),
-	                            sql_number(project->revision), sql_number(project->entry),
-	                            sql_text(project->volumes));
-	if (result != 0)
-		return result;
-	result = statement_run(catalog, row);
+	int result = STATEMENT_RUN(catalog, STATEMENT_PROJECT_PUT, sql_name(project->name),
+	                           sql_number(project->revision), sql_number(project->entry),
+	                           sql_text(project->volumes));
 	for (size_t i = 0; i < project->count && result == 0; i++)
 		result = catalog_project_service_put(catalog, project->name, &project->services[i]);
 	return result;
@@ -91,28 +79,18 @@ int catalog_project_put(struct catalog *catalog, const struct project *project)
 
 int catalog_project_service_put(struct catalog *catalog, struct slice project, const struct project_service *service)
 {
-	sqlite3_stmt *row;
-	int result = begin(catalog, STATEMENT_PROJECT_SERVICE_PUT, service->job_name, &row);
-	if (result != 0)
-		return result;
-	bind_name(row, 2, project);
-	bind_name(row, 3, service->name);
-	bind_number(row, 4, service->target);
-	bind_number(row, 5, service->version);
-	bind_number(row, 6, service->count);
-	bind_id(row, 7, service->job);
-	bind_number(row, 8, service->entry);
-	bind_name(row, 9, slice_of(steps[service->step]));
-	bind_name(row, 10, slice_of(states[service->state]));
-	bind_text(row, 11, service->reason.size != 0 ? service->reason : (struct slice){0});
-	return statement_run(catalog, row);
+	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_SERVICE_PUT, sql_name(service->job_name), sql_name(project),
+	                     sql_name(service->name), sql_number(service->target), sql_number(service->version),
+	                     sql_number(service->count), sql_optional(service->job), sql_number(service->entry),
+	                     sql_name(slice_of(steps[service->step])), sql_name(slice_of(states[service->state])),
+	                     sql_filled(service->reason));
 }
 
 int catalog_project_service_read(struct catalog *catalog, struct slice job_name, struct project_service *ret_service)
 {
 	sqlite3_stmt *row;
 	*ret_service = (struct project_service){0};
-	int result = begin(catalog, STATEMENT_PROJECT_SERVICE_READ, job_name, &row);
+	int result = STATEMENT_BIND(catalog, STATEMENT_PROJECT_SERVICE_READ, &row, sql_name(job_name));
 	if (result != 0)
 		return result;
 	if ((result = statement_row(catalog, row)) == 1) {
@@ -125,15 +103,13 @@ int catalog_project_service_read(struct catalog *catalog, struct slice job_name,
 
 int catalog_project_service_cancel(struct catalog *catalog, struct slice job_name)
 {
-	sqlite3_stmt *row;
-	int result = begin(catalog, STATEMENT_PROJECT_SERVICE_CANCEL, job_name, &row);
-	return result != 0 ? result : statement_run(catalog, row);
+	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_SERVICE_CANCEL, sql_name(job_name));
 }
 
 int catalog_project_next_waiting(struct catalog *catalog, struct arena *arena, struct slice *name)
 {
 	sqlite3_stmt *row;
-	int result = begin(catalog, STATEMENT_PROJECT_NEXT_WAITING, *name, &row);
+	int result = STATEMENT_BIND(catalog, STATEMENT_PROJECT_NEXT_WAITING, &row, sql_name(*name));
 	if (result != 0)
 		return result;
 	result = statement_row(catalog, row);
@@ -143,15 +119,10 @@ int catalog_project_next_waiting(struct catalog *catalog, struct arena *arena, s
 
 int catalog_version_crashes(struct catalog *catalog, struct slice job_name, uint32_t version, msec now)
 {
-	sqlite3_stmt *row;
-	int result = STATEMENT_BIND(catalog, STATEMENT_VERSION_CRASHES, &row, sql_name(job_name), sql_number(version),
-	                            sql_number(now));
-	if (result != 0)
-		return result;
-	if ((result = statement_row(catalog, row)) == 1)
-		result = column_number(row, 0) != 0;
-	statement_end(row);
-	return result;
+	uint64_t crashes = 0;
+	int result = STATEMENT_NUMBER(catalog, STATEMENT_VERSION_CRASHES, &crashes, sql_name(job_name),
+	                              sql_number(version), sql_number(now));
+	return result != 0 ? result : crashes != 0;
 }
 
 int catalog_project_revision_read(struct catalog *catalog, struct project *project, uint64_t revision,
@@ -175,29 +146,18 @@ int catalog_project_mark_rolled_out(struct catalog *catalog, const struct projec
 
 int catalog_project_last_rolled_out(struct catalog *catalog, const struct project *project, uint64_t *ret_revision)
 {
-	sqlite3_stmt *row;
-	int result = STATEMENT_BIND(catalog, STATEMENT_PROJECT_LAST_ROLLED_OUT, &row, sql_name(project->name),
-	                            sql_number(project->revision));
-	if (result != 0)
-		return result;
-	result = statement_row(catalog, row);
-	*ret_revision = result == 1 ? column_number(row, 0) : 0;
-	return end(row, result);
+	return STATEMENT_NUMBER(catalog, STATEMENT_PROJECT_LAST_ROLLED_OUT, ret_revision, sql_name(project->name),
+	                        sql_number(project->revision));
 }
 
 int catalog_project_revision_put(struct catalog *catalog, const struct project *project, const char *action, msec now,
                                  struct slice services)
 {
-	sqlite3_stmt *row;
-	int result = STATEMENT_BIND(catalog, STATEMENT_PROJECT_REVISION_PUT, &row, sql_name(project->name),
-	                            sql_number(project->revision), sql_name(slice_of(action)), sql_number(now),
-	                            sql_name(services));
+	int result = STATEMENT_RUN(catalog, STATEMENT_PROJECT_REVISION_PUT, sql_name(project->name),
+	                           sql_number(project->revision), sql_name(slice_of(action)), sql_number(now),
+	                           sql_name(services));
 	if (result != 0)
 		return result;
-	if ((result = statement_run(catalog, row)) != 0 ||
-	    (result = begin(catalog, STATEMENT_PROJECT_REVISIONS_PRUNE, project->name, &row)) != 0)
-		return result;
-	bind_number(row, 2, project->revision);
-	bind_number(row, 3, PROJECT_REVISIONS_KEPT);
-	return statement_run(catalog, row);
+	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_REVISIONS_PRUNE, sql_name(project->name),
+	                     sql_number(project->revision), sql_number(PROJECT_REVISIONS_KEPT));
 }

@@ -13,22 +13,14 @@ int catalog_file_is_private(struct catalog *catalog, struct slice sha256)
 	return STATEMENT_HAS_ROW(catalog, STATEMENT_PRIVATE_FILE_FIND, sql_name(sha256));
 }
 
-static int run_with_number(struct catalog *catalog, enum statement_id id, uint64_t number)
-{
-	return STATEMENT_RUN(catalog, id, sql_number(number));
-}
-
 int catalog_private_files_release(struct catalog *catalog, struct slice name, uint32_t version, msec now, msec kept)
 {
-	sqlite3_stmt *statement;
-	int result = STATEMENT_BIND(catalog, STATEMENT_PRIVATE_FILES_RELEASE, &statement, sql_name(name),
-	                            sql_number(version), sql_number(now));
+	int result = STATEMENT_RUN(catalog, STATEMENT_PRIVATE_FILES_RELEASE, sql_name(name), sql_number(version),
+	                           sql_number(now));
 	if (result != 0)
 		return result;
-	result = statement_run(catalog, statement);
-	if (result != 0)
-		return result;
-	return run_with_number(catalog, STATEMENT_PRIVATE_FILES_EXPIRE, now > kept ? (uint64_t)(now - kept) : 0);
+	return STATEMENT_RUN(catalog, STATEMENT_PRIVATE_FILES_EXPIRE,
+	                     sql_number(now > kept ? (uint64_t)(now - kept) : 0));
 }
 
 int catalog_released_units(struct catalog *catalog, struct slice name, void (*each)(void *context, uint64_t unit),
@@ -61,16 +53,11 @@ int catalog_unit_versions(struct catalog *catalog, uint64_t unit,
  * row on a page of its own. */
 int catalog_unit_replace(struct catalog *catalog, uint64_t unit, struct slice files)
 {
-	sqlite3_stmt *statement;
-	int result = STATEMENT_BIND(catalog, STATEMENT_UNIT_TIME, &statement, sql_number(unit));
-	if (result != 0)
-		return result;
-	result = statement_row(catalog, statement);
-	msec registered = result == 1 ? (msec)column_number(statement, 0) : 0;
-	statement_end(statement);
-	if (result >= 0)
-		result = run_with_number(catalog, STATEMENT_UNIT_DELETE, unit);
+	uint64_t registered = 0;
+	int result = STATEMENT_NUMBER(catalog, STATEMENT_UNIT_TIME, &registered, sql_number(unit));
 	if (result == 0)
-		result = catalog_unit_insert(catalog, unit, files, SLICE("[]"), registered);
-	return result != 0 ? result : run_with_number(catalog, STATEMENT_UNIT_SOURCES_DELETE, unit);
+		result = STATEMENT_RUN(catalog, STATEMENT_UNIT_DELETE, sql_number(unit));
+	if (result == 0)
+		result = catalog_unit_insert(catalog, unit, files, SLICE("[]"), (msec)registered);
+	return result != 0 ? result : STATEMENT_RUN(catalog, STATEMENT_UNIT_SOURCES_DELETE, sql_number(unit));
 }
