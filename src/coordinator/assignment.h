@@ -70,8 +70,9 @@ struct allocation_report {
 	bool declined;             /* and `lost`: the node gave it back without starting it */
 	int exit_code;             /* ENDED; −1: by a signal, or not started */
 	int exit_signal;
-	bool told;        /* ENDED: it was told to before it did */
-	bool backup_stop; /* and `told`: so that a backup could copy its volumes */
+	bool told;          /* ENDED: it was told to before it did */
+	bool backup_stop;   /* and `told`: so that a backup could copy its volumes */
+	bool out_of_memory; /* ENDED: it was killed for that; known only on its node */
 	/* ENDED: the reason, for people, such as "out of memory". It may be empty. */
 	struct slice text;
 	msec started_ms; /* since 1970; 0: it has not */

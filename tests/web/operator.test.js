@@ -87,6 +87,7 @@ it("finds an instance by a part of its key, and refuses a signal that its functi
   await page.getByText("order/other").waitFor({ state: "detached" });
   await page.getByText("order/acme/4711").click();
   await button("Send it").click();
+  await shows("dialog .type", /^int, as JSON/);
   await page.getByLabel("Value").fill('"ten"');
   await button("Send signal").click();
   await shows("dialog [role=alert]", /did not take this signal.*int/);

@@ -1,5 +1,5 @@
 // The buttons and dialogs that change one instance.
-import { get, hasLeader, newKey, path, post, remove } from "../lib/api.js";
+import { get, getPage, hasLeader, newKey, path, post, remove } from "../lib/api.js";
 import { h, replace } from "../lib/dom.js";
 import { isFunction, parseType } from "../lib/flow.js";
 import { shorten } from "../lib/format.js";
@@ -57,8 +57,8 @@ function checkReceipt({ state, error }) {
 }
 
 /**
- * The node checks a signal that has a declared type. That of a workflow function has none: only its worker knows the
- * type, and would drop a wrong value. So such a signal is sent as a request, which every wait for a signal also takes,
+ * The node checks a signal that has a declared type. That of a workflow function has none: only its worker can check
+ * the value, and would drop a wrong one. So such a signal is sent as a request, which every wait for a signal also takes,
  * and which the worker refuses instead. Its name is typed in and its value is JSON, as for a very large workflow.
  * @param {View} view @param {Row} instance @param {Row} [awaited] A call that waits for a signal.
  * @param {boolean} [asRequest]
@@ -67,6 +67,8 @@ export async function signalDialog(view, { id, process, version }, awaited, asRe
   const ofFunction = isFunction(await loadDefinition(process, version)); // The page has loaded it.
   /** @type {import("../lib/dataflow.js").Signal[]} */
   const signals = (await loadGraph(process, version).catch(() => undefined))?.signals ?? [];
+  const events = ofFunction && awaited && (await getPage(`instances/${id}/history`, { ref: awaited.ref }));
+  const awaitedType = events ? events.items[0]?.detail?.value_type : undefined;
   if (view.signal.aborted || document.querySelector("dialog")) return;
   const options = signals.map(({ name }) => h("option", { value: name, selected: name === awaited?.process }, name));
   const name =
@@ -90,7 +92,7 @@ export async function signalDialog(view, { id, process, version }, awaited, asRe
           "span",
           {},
           "Value",
-          h("span", { class: "type" }, signal?.type ?? (ofFunction && "JSON; the function checks its type")),
+          h("span", { class: "type" }, signal?.type ?? (name.value === awaited?.process && awaitedType ? `${awaitedType}, as JSON` : "JSON")),
         ),
         value.element,
       ),

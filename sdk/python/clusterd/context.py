@@ -25,7 +25,7 @@ from .roundtrip import to_checked_json
 from .streams import Stream, Written
 from .targets import Instance, Key, Start, checked_labels, key_for_start, link_members
 from .transport import Seconds, milliseconds, timestamp
-from .values import MILLISECOND, from_tagged, to_json
+from .values import MILLISECOND, describe_hint, from_tagged, to_json
 
 if TYPE_CHECKING:
     from typing_extensions import ParamSpec
@@ -424,7 +424,8 @@ class Context:
         Returns:
             An operation that gives the value. It raises TimeoutError after `timeout`.
         """
-        return self._issue("signal", name, type, key=to_json(key), timeout_ms=optional_ms(timeout))
+        shown = None if type is Any else describe_hint(type)[:256]
+        return self._issue("signal", name, type, key=to_json(key), timeout_ms=optional_ms(timeout), value_type=shown)
 
     @overload
     def request(

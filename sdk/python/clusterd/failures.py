@@ -13,7 +13,7 @@ from .transport import encode, encode_value, parse_json
 from .values import from_json, from_tagged
 
 MEMBERS = ("details", "caused_by")  # Only a cluster with protocol 2 takes them.
-RETRY_TIMES = ("retry_after_ms", "jitter")  # Only a cluster that says `retry_times` takes them.
+RETRY_TIMES = ("retry_after_ms", "jitter", "value_type")  # Only a cluster that says `retry_times` takes them.
 NO_RETRY_TIMES = Public("`jitter` and the `after` of a RetryableError have no effect until all servers run release 0.6")
 MEMBER_BYTES = 16 << 10
 CAUSES = 8
@@ -76,7 +76,7 @@ def without_retry_times(result: bytes | dict[str, Any]) -> bytes | dict[str, Any
     data = parse_json(result) if isinstance(result, bytes) else result
     for record in data.get("commands", [data]):
         for name in RETRY_TIMES:
-            if record.pop(name, None) is not None:
+            if record.pop(name, None) is not None and name != "value_type":
                 warn_once(NO_RETRY_TIMES)
     return encode(data) if isinstance(result, bytes) else data
 

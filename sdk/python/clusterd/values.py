@@ -333,9 +333,19 @@ def _find_class(name: str, scope: Mapping[str, Any]) -> Any:
     raise TypeError(f"the class {path} is no longer in {module}; import it under that name in the workflow's module")
 
 
+def hint_name(hint: Any) -> str:
+    return hint.__name__ if isinstance(hint, type) and not typing.get_args(hint) else str(hint)
+
+
+def describe_hint(hint: Any) -> str:
+    """The name of a type for people, with the fields of a dataclass."""
+    if not (isinstance(hint, type) and dataclasses.is_dataclass(hint)):
+        return hint_name(hint).replace("typing.", "")
+    return f"{hint.__name__}({', '.join(f'{each.name}: {hint_name(each.type)}' for each in dataclasses.fields(hint))})"
+
+
 def _wrong(data: Any, hint: Any, where: str) -> TypeError:
-    name = hint.__name__ if isinstance(hint, type) and not typing.get_args(hint) else str(hint)
-    return TypeError(f"{where} must be {name}, but is {json.dumps(data, default=str)[:80]}")
+    return TypeError(f"{where} must be {hint_name(hint)}, but is {json.dumps(data, default=str)[:80]}")
 
 
 def from_json(data: Any, hint: Any = Any, where: str = "the value") -> Any:

@@ -18,7 +18,6 @@
 #define READINGS_MAX 32
 #define REST_FACTOR 500 /* the pause after measuring directories is this many times its CPU time */
 #define KILLS_REMEMBERED 1024
-#define OUT_OF_MEMORY "out of memory" /* starts the text of such a task's report */
 
 struct usage_service {
 	struct loop *loop;
@@ -221,9 +220,7 @@ static void on_timer(void *context)
 
 void usage_service_note(struct usage_service *service, const struct allocation_report *report)
 {
-	size_t size = strlen(OUT_OF_MEMORY);
-	if (service == NULL || report->state != ALLOCATION_ENDED || report->text.size < size ||
-	    memcmp(report->text.data, OUT_OF_MEMORY, size) != 0)
+	if (service == NULL || report->state != ALLOCATION_ENDED || !report->out_of_memory)
 		return;
 	for (size_t i = 0; i < KILLS_REMEMBERED; i++) {
 		if (service->killed[i] == report->id)

@@ -80,7 +80,7 @@ struct task_limit {
 struct task_limits;
 /* `directory`: on the file system of all of them. `exceeded` is told again until it is removed; `why` is for a person. ERR_IO. */
 int task_limits_create(struct loop *loop, const char *directory,
-                       void (*exceeded)(void *context, uint64_t id, const char *what, const char *why), void *context,
+                       void (*exceeded)(void *context, uint64_t id, bool of_memory, const char *what, const char *why), void *context,
                        struct task_limits **ret_limits, struct error *error);
 void task_limits_destroy(struct task_limits *limits);                             /* NULL is fine */
 void task_limits_add(struct task_limits *limits, const struct task_limit *limit); /* copied */
@@ -220,7 +220,7 @@ bool task_retry_start(struct task *task);
 void task_set_forgotten(struct task *task, bool forgotten);
 void task_stop(struct task *task);
 void task_stop_because(struct task *task, const char *what, const char *why);
-void task_exceeded(void *allocations, uint64_t id, const char *what, const char *why); /* for task_limits_create */
+void task_exceeded(void *allocations, uint64_t id, bool of_memory, const char *what, const char *why); /* for task_limits_create */
 void task_take_exit(struct task *task, const struct supervised_exit *how);
 void task_end_unstarted(struct task *task, const char *text);
 /* Hands the directory of a task whose end nobody waits for to the retention, and destroys the task. */
@@ -279,6 +279,7 @@ struct task {
 	bool forgotten;           /* the group does not want to hear of it */
 	bool put_by;              /* its directory is in the retention's hands already */
 	bool lost;
+	bool out_of_memory;
 	bool declined; /* it was given back without being started */
 	bool checked;
 	bool healthy;

@@ -58,7 +58,7 @@ struct task_limits {
 	uint64_t resident;          /* bytes of the machine */
 	msec looked_at;
 	msec rest_until;
-	void (*exceeded)(void *context, uint64_t id, const char *what, const char *why);
+	void (*exceeded)(void *context, uint64_t id, bool of_memory, const char *what, const char *why);
 	void *context;
 };
 
@@ -184,19 +184,19 @@ static void judge(const struct task_limits *limits, const struct subject *seen)
 	if (seen->limit.processes > 0 && seen->count > seen->limit.processes + seen->limit.uncounted) {
 		snprintf(text, sizeof text, "it had %" PRIu64 " processes and threads; the limit is %" PRIu64,
 		         seen->count - seen->limit.uncounted, seen->limit.processes);
-		limits->exceeded(limits->context, seen->limit.id, "too many processes", text);
+		limits->exceeded(limits->context, seen->limit.id, false, "too many processes", text);
 	} else if (resident_total(&seen->resident) > seen->limit.memory) {
 		snprintf(text, sizeof text, "it used %" PRIu64 " bytes; the limit is %" PRIu64, resident_total(&seen->resident),
 		         seen->limit.memory);
-		limits->exceeded(limits->context, seen->limit.id, "out of memory", text);
+		limits->exceeded(limits->context, seen->limit.id, true, "out of memory", text);
 	} else if (seen->limit.disk > 0 && seen->bytes > seen->limit.disk) {
 		snprintf(text, sizeof text, "its working directory used %" PRIu64 " bytes; the limit is %" PRIu64, seen->bytes,
 		         seen->limit.disk);
-		limits->exceeded(limits->context, seen->limit.id, "disk usage too high", text);
+		limits->exceeded(limits->context, seen->limit.id, false, "disk usage too high", text);
 	} else if (seen->root_bytes > seen->limit.root_disk) {
 		snprintf(text, sizeof text, "its changes to the image used %" PRIu64 " bytes; the limit is %" PRIu64,
 		         seen->root_bytes, seen->limit.root_disk);
-		limits->exceeded(limits->context, seen->limit.id, "disk usage too high", text);
+		limits->exceeded(limits->context, seen->limit.id, false, "disk usage too high", text);
 	}
 }
 
@@ -390,7 +390,7 @@ static void on_time(void *context)
 /* ---- The door ---- */
 
 int task_limits_create(struct loop *loop, const char *directory,
-                       void (*exceeded)(void *context, uint64_t id, const char *what, const char *why), void *context,
+                       void (*exceeded)(void *context, uint64_t id, bool of_memory, const char *what, const char *why), void *context,
                        struct task_limits **ret_limits, struct error *error)
 {
 	struct jobs *jobs;

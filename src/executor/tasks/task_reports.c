@@ -63,6 +63,7 @@ static void report(struct task *task)
 		.serving = task->serving,
 		.outdated = task_templates_outdated(task),
 		.lost = task->lost,
+		.out_of_memory = task->out_of_memory,
 		.declined = task->declined,
 		.exit_code = task->exit_code,
 		.exit_signal = task->exit_signal,

@@ -128,6 +128,7 @@ void task_take_exit(struct task *task, const struct supervised_exit *how)
 	if (how->started_ms != 0)
 		task->started_ms = how->started_ms;
 	task->ended_ms = how->ended_ms;
+	task->out_of_memory |= how->out_of_memory;
 	if (task->text[0] == '\0' && how->out_of_memory)
 		snprintf(task->text, sizeof task->text, "out of memory%s%s", how->text[0] != '\0' ? ": " : "",
 		         how->text);
@@ -197,11 +198,12 @@ static void on_unwell(void *context, const char *why)
 }
 
 /* There is no grace period, in which the task would use even more. */
-void task_exceeded(void *context, uint64_t id, const char *what, const char *why)
+void task_exceeded(void *context, uint64_t id, bool of_memory, const char *what, const char *why)
 {
 	struct task *task = task_find(context, id);
 	if (task == NULL || task->supervised == NULL)
 		return;
+	task->out_of_memory |= of_memory && !task->stopping;
 	task_stop_because(task, what, why);
 	supervised_kill(task->supervised);
 }

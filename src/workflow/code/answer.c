@@ -22,7 +22,8 @@ enum {
 	OP, REF, NAME, OUTPUT, VALUE, ARGS, KEY, MS, UNTIL, TIMEOUT, DELAY, QUEUE, PRIORITY, DETACHED, CHILD, INSTANCE,
 	RETRIES, BACKOFF, BACKOFF_MAX, STARTED, ERROR, TYPE, TRACEBACK, RETRY, TIMED_OUT, SETTLED, COMPENSATED,
 	DETAILS, CAUSED_BY, CLEANUP, INSTANCE_KEY, WORKFLOW, REDELIVER, TRACEPARENT, REQUEST,
-	INTERRUPTIBLE, CONCURRENCY, RATE, LIMIT_BY, LABELS, DEADLINE, DRAWS, NAMES, JITTER, RETRY_AFTER, MEMBERS
+	INTERRUPTIBLE, CONCURRENCY, RATE, LIMIT_BY, LABELS, DEADLINE, DRAWS, NAMES, JITTER, RETRY_AFTER,
+	VALUE_TYPE, MEMBERS
 };
 
 static const char *const member_names[MEMBERS + 1] = {
@@ -31,7 +32,7 @@ static const char *const member_names[MEMBERS + 1] = {
 	"type", "traceback", "retry", "timed_out", "settled", "compensated", "details", "caused_by", "cleanup",
 	"instance_key", "workflow", "redeliver", "traceparent", "request",
 	"interruptible", "concurrency", "rate", "limit_by", "labels", "deadline_ms", "draws", "names",
-	"jitter", "retry_after_ms", NULL,
+	"jitter", "retry_after_ms", "value_type", NULL,
 };
 
 #define HAS(member) (UINT64_C(1) << (member))
@@ -48,7 +49,7 @@ static const struct {
 	              HAS(INTERRUPTIBLE) | HAS(CONCURRENCY) | HAS(RATE) | HAS(LIMIT_BY) | HAS(JITTER) | HAS(RETRY_AFTER)},
 	[CODE_CALL] = {HAS(REF) | HAS(NAME), 0, HAS(ARGS) | HAS(CLEANUP)},
 	[CODE_SLEEP] = {HAS(REF), HAS(MS) | HAS(UNTIL), HAS(NAME)},
-	[CODE_SIGNAL] = {HAS(REF) | HAS(NAME), 0, HAS(KEY) | HAS(TIMEOUT)},
+	[CODE_SIGNAL] = {HAS(REF) | HAS(NAME), 0, HAS(KEY) | HAS(TIMEOUT) | HAS(VALUE_TYPE)},
 	[CODE_START] = {HAS(REF) | HAS(NAME), 0,
 	                HAS(ARGS) | HAS(KEY) | HAS(QUEUE) | HAS(DELAY) | HAS(PRIORITY) | HAS(DETACHED) | HAS(TRACEPARENT) |
 	                HAS(LABELS) | HAS(DEADLINE)},
@@ -240,6 +241,10 @@ static int read_texts(struct arena *arena, const struct slice *values, struct co
 		*texts[i] = SLICE("");
 		code = member_text(arena, member_names[members[i]], values[members[i]], texts[i], error);
 	}
+	command->value_type = SLICE("");
+	if (code == 0 && member_given(values[VALUE_TYPE]))
+		code = member_text(arena, "value_type", values[VALUE_TYPE], &command->value_type, error);
+	command->value_type = utf8_cut(command->value_type, NAME_SIZE_MAX);
 	command->error.details = values[DETAILS];
 	command->error.caused_by = values[CAUSED_BY];
 	command->error.retry_after = values[RETRY_AFTER];

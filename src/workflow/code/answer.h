@@ -72,6 +72,7 @@ struct code_command {
 	uint32_t child;
 	int64_t draws; /* the number of the last random value since the previous operation; 0: none */
 	uint64_t instance;
+	struct slice value_type;   /* of a signal, as text for people; empty: unknown */
 	struct slice instance_key; /* plain text; empty: none */
 	struct slice workflow;     /* that a `send` or an `ask` starts if no instance has that key; empty: none */
 	struct slice args;         /* JSON, for that start */

@@ -285,6 +285,8 @@ int operation_open(struct machine *machine, struct running *running, const struc
 	buffer_clear(detail.out);
 	json_begin_object(&detail, NULL);
 	json_write_slice(&detail, "process", command->name);
+	if (command->value_type.size != 0)
+		json_write_slice(&detail, "value_type", command->value_type);
 	if (command->draws != 0)
 		json_write_int(&detail, "draws", command->draws);
 	json_end_object(&detail);
