@@ -95,7 +95,7 @@ CONTAINERS = {
     "init": Difference("With `init`, process 1 is called `clusterd-init`.", "It is another program."),
 }
 
-RELEASED = "Scripts for release 0.5 rely on it."
+RELEASED = "Existing scripts rely on it."
 DEFAULTS = {
     "input": Difference("`run` passes its input on only with `-i`.", RELEASED, "the command gets no input"),
     "attach": Difference("`up` prints no logs.", RELEASED, "acts as with --wait, and prints no logs"),

@@ -90,13 +90,14 @@ int compose_attach(struct compose *compose)
 		view.awaited = compose->named;
 	compose->named = shown;
 	watch_exits(&view);
+	msec since = wall_ms(); /* The tasks write while they are awaited. */
 	int code = compose_apply(compose, true);
 	if (code != EXIT_DONE || shown.count == 0)
 		return code;
 	const struct log_query query = {.names = shown.all,
 	                                .name_count = shown.count,
 	                                .project = compose->name,
-	                                .since = wall_ms(),
+	                                .since = since,
 	                                .follow = true};
 	view.attached = true;
 	view.signals = interrupt_open();
@@ -114,7 +115,7 @@ static int logs(struct compose *compose)
 		code = compose_query(compose, PROJECT_REPLACED_TASKS, compose_join(compose, compose->named),
 		                     &view.over);
 	if (code == EXIT_DONE && compose->project.name != NULL && compose->context->form == OUTPUT_TABLE)
-		compose_note(compose, "replicas count from 0, and PROJECT_REPLACED_TASKS tasks are included");
+		compose_note(compose, "replicas count from 0, and replaced tasks are included");
 	const struct log_view style = {GIVEN(compose, "--timestamps"), take, &view, compose->project.like_docker, NULL};
 	return code != EXIT_DONE ? code : print_chosen_logs(compose->context, compose->arguments, compose->name, style);
 }
