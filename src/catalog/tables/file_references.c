@@ -32,13 +32,14 @@ static const char has_references_sql[] =
 	"SELECT 1 FROM meta WHERE key = 'machine_version' AND CAST(value AS INTEGER) >= 7";
 
 /* The archive of an image, with its parts, is kept only for the definitions that can still run: the newest versions, those of active
- * jobs and their revert targets, builds, those of instances that can continue, and whatever these are bound to. */
+ * jobs and their revert targets, builds, those of open calls and of instances that can continue, and whatever these are bound to. */
 /* clang-format off */
 #define NEEDED_ATTACHMENTS(needed, names_archive) \
 	"WITH RECURSIVE root(name, version) AS (" \
 	"  SELECT name, max(version) FROM process GROUP BY name" \
 	"  %s" \
 	"  UNION SELECT process, version FROM pi_instance WHERE finished_ms IS NULL OR state IN ('failed', 'stuck')" \
+	"  UNION SELECT process, version FROM pi_call WHERE returned_ms IS NULL AND kind = 'process'" \
 	"  UNION SELECT name, version FROM job WHERE finished_ms IS NULL" \
 	"  UNION SELECT j.name, r.previous_version FROM job AS j JOIN rollout AS r ON r.job = j.id" \
 	"   WHERE j.finished_ms IS NULL" \

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include <cmocka.h>
+#include <sqlite3.h>
 
 #define ROWS "SELECT name, version, kind, substr(target, 1, 9), target_version FROM definition_reference"
 #define IMAGE "image = \"oci-archive:i.tar\""
@@ -94,6 +95,17 @@ static void an_archive_is_kept_while_a_definition_that_can_run_is_bound_to_it(vo
 	assert_kept(fixture, "12--56");
 	registers(fixture, "workflow W() -> X { P() }");
 	assert_kept(fixture, "----56");
+
+	sqlite3 *database; /* A workflow function is bound to nothing, and calls the version that is then the newest. */
+	assert_int_equal(sqlite3_open(fixture->path, &database), SQLITE_OK);
+	assert_int_equal(
+		sqlite3_exec(database,
+	                     "INSERT INTO pi_call (instance, ref, process, version, state, kind, attempts, called_ms,"
+	                     " attempt, step) VALUES (1, 1, 'P', 2, 'ready', 'process', 0, 1, 0, 0)",
+	                     NULL, NULL, NULL),
+		SQLITE_OK);
+	sqlite3_close(database);
+	assert_kept(fixture, "--3456");
 }
 
 int main(void)
