@@ -297,6 +297,51 @@
 	" json_each(u.attachments) AS a WHERE a.value ->> 'path' = image" \
 	" GROUP BY 1 ORDER BY max(own * 2 + runs) DESC, max(unit) DESC"
 
+#define RENEWAL_KEY "clusterd/anonymous/" /* and a job; its anonymous volumes are named after the key's version */
+
+/* The job name of each service, the service, and whether it runs or is about to. */
+#define PROJECT_RUNNING_SERVICES \
+	"SELECT job_name, service, max(runs) FROM (SELECT j.name AS job_name, s.value AS service, 1 AS runs" \
+	" FROM " PROJECT_JOBS " WHERE j.finished_ms IS NULL AND j.state <> 'stopping' AND j.parent IS NULL" \
+	" AND s.value NOT LIKE '% (run)' UNION ALL SELECT job_name, service, state = 'waiting'" \
+	" FROM project_service WHERE project = ?1 AND target > 0) GROUP BY job_name"
+
+/* The id of its active job named ?2. */
+#define PROJECT_ACTIVE_JOB \
+	"SELECT j.id FROM " PROJECT_JOBS " WHERE j.name = ?2 AND j.finished_ms IS NULL" \
+	" AND j.state <> 'stopping' AND j.parent IS NULL ORDER BY j.id DESC LIMIT 1"
+
+/* The secrets of variables that only forgotten versions name. */
+#define PROJECT_FORGOTTEN_VARIABLES \
+	"WITH own AS MATERIALIZED (SELECT p.name, p.version, coalesce(p.version IN (target, s.version)" \
+	" OR p.version IN (SELECT version FROM allocation WHERE job = s.job AND finished_ms IS NULL)" \
+	" OR p.version IN (SELECT value ->> 'version' FROM project_revision, json_each(services)" \
+	"  WHERE project = ?1 AND value ->> 'job' = job_name), 1) AS kept" \
+	" FROM project_service AS s JOIN process AS p ON p.name = job_name WHERE project = ?1)" \
+	" SELECT target FROM own JOIN definition_reference USING (name, version)" \
+	" WHERE kind = 'secret' AND target GLOB ?1 || '.*.env.*.*' AND target IN (SELECT name FROM secret)" \
+	" AND NOT EXISTS (SELECT 1 FROM own JOIN released_version USING (name, version)" \
+	"  LEFT JOIN definition_reference USING (name, version) WHERE kept AND kind IS NULL)" \
+	" GROUP BY target HAVING NOT max(kept)"
+
+/* For each named service with anonymous volumes, its key and its name. */
+#define PROJECT_RENEWAL_KEYS \
+	"SELECT DISTINCT '" RENEWAL_KEY "' || j.name, s.value FROM " PROJECT_JOBS \
+	" JOIN volume AS v ON v.job = j.name" \
+	" WHERE " IS_NAMED \
+	" AND v.name NOT IN (SELECT value FROM project, json_each(volumes) WHERE name = ?1)"
+
+/* The job and the version of each key with the prefix ?2. */
+#define PROJECT_RENEWALS \
+	"SELECT substr(key, length(?2) + 1), version FROM kv WHERE key > ?2 AND key < ?2 || '~' AND ?1 <> ''"
+
+/* A row if a service has another digest for the pinned image ?2. */
+#define PROJECT_TAG_HAS_MOVED \
+	"SELECT 1 FROM project_service JOIN process AS p ON p.name = job_name AND p.version = target" \
+	" JOIN unit AS u ON u.id = p.unit, json_each(u.attachments) AS a WHERE project = ?1" \
+	" AND substr(a.value ->> 'path', 1, length(?2) - 64) = substr(?2, 1, length(?2) - 64) AND a.value ->> " \
+	"'path' <> ?2"
+
 /* clang-format on */
 
 #endif

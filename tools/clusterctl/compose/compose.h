@@ -14,7 +14,6 @@
 #define COMPOSE_FLOW "compose.flow"
 
 #define LIKE_DOCKER_KEY "clusterd/like_docker/" /* and a project that has the option; for commands that read no file */
-#define RENEWAL_KEY "clusterd/anonymous/"       /* and a job; its anonymous volumes are named after the key's version */
 
 struct compose {
 	struct context *context;

@@ -112,7 +112,7 @@ static int is_in_use(struct compose *compose, const char *secret, bool *ret_in_u
 	const struct compose_project *project = &compose->project;
 	struct compose_words stored;
 	const char *running = NULL;
-	int code = compose_query(compose, "SELECT ?1 FROM secret WHERE name = ?2", secret, &stored);
+	int code = compose_cells(compose, SQL(SECRET_EXISTS, secret), &stored);
 	for (size_t i = 0; i < project->job_count && stored.count > 0 && running == NULL && code == EXIT_DONE; i++) {
 		if (has_secret(&project->jobs[i], secret))
 			code = compose_find_running(compose, &project->jobs[i], &running);
@@ -205,14 +205,9 @@ static const struct compose_job *job_named(const struct compose_project *project
 /* The selected services without a replica, and with --remove-orphans those that the file no longer has. */
 static int find_removals(struct compose *compose, struct compose_words *ret_services)
 {
-	static const char sql[] =
-		"SELECT job_name, service, max(runs) FROM (SELECT j.name AS job_name, s.value AS service, 1 AS runs"
-		" FROM " PROJECT_JOBS " WHERE j.finished_ms IS NULL AND j.state <> 'stopping' AND j.parent IS NULL"
-		" AND s.value NOT LIKE '% (run)' UNION ALL SELECT job_name, service, state = 'waiting'"
-		" FROM project_service WHERE project = ?1 AND target > 0) GROUP BY job_name";
 	bool removes_orphans = GIVEN(compose, "--remove-orphans");
 	struct compose_words cells;
-	int code = compose_query(compose, sql, NULL, &cells);
+	int code = compose_query(compose, PROJECT_RUNNING_SERVICES, NULL, &cells);
 	for (size_t i = 0; i < cells.count; i += 3) {
 		const struct compose_job *job = job_named(&compose->project, cells.all[i]);
 		const char *service = cells.all[i + 1];
@@ -245,10 +240,8 @@ static int leave_running(struct compose *compose, struct compose_words *running)
 
 int compose_find_running(struct compose *compose, const struct compose_job *job, const char **ret_id)
 {
-	static const char sql[] = "SELECT j.id FROM " PROJECT_JOBS " WHERE j.name = ?2 AND j.finished_ms IS NULL"
-				  " AND j.state <> 'stopping' AND j.parent IS NULL ORDER BY j.id DESC LIMIT 1";
 	struct compose_words cells = {0};
-	int code = compose_query(compose, sql, job->name, &cells);
+	int code = compose_query(compose, PROJECT_ACTIVE_JOB, job->name, &cells);
 	*ret_id = cells.count > 0 ? cells.all[0] : NULL;
 	return code;
 }
@@ -294,21 +287,10 @@ static int send_project(struct compose *compose, struct buffer *ret_json)
  * that was released before the cluster had references has none, so nothing is deleted while such a version is kept. */
 static void delete_old_variables(struct compose *compose)
 {
-	static const char sql[] =
-		"WITH own AS MATERIALIZED (SELECT p.name, p.version, coalesce(p.version IN (target, s.version)"
-		" OR p.version IN (SELECT version FROM allocation WHERE job = s.job AND finished_ms IS NULL)"
-		" OR p.version IN (SELECT value ->> 'version' FROM project_revision, json_each(services)"
-		"  WHERE project = ?1 AND value ->> 'job' = job_name), 1) AS kept"
-		" FROM project_service AS s JOIN process AS p ON p.name = job_name WHERE project = ?1)"
-		" SELECT target FROM own JOIN definition_reference USING (name, version)"
-		" WHERE kind = 'secret' AND target GLOB ?1 || '.*.env.*.*' AND target IN (SELECT name FROM secret)"
-		" AND NOT EXISTS (SELECT 1 FROM own JOIN released_version USING (name, version)"
-		"  LEFT JOIN definition_reference USING (name, version) WHERE kept AND kind IS NULL)"
-		" GROUP BY target HAVING NOT max(kept)";
 	struct compose_words names = {0};
 	if (compose->project.secret_count > 0 && compose->revision > PROJECT_REVISIONS_KEPT &&
 	    cluster_has_feature(compose->context, FEATURE_REFERENCES) == 1)
-		compose_query(compose, sql, NULL, &names);
+		compose_query(compose, PROJECT_FORGOTTEN_VARIABLES, NULL, &names);
 	for (size_t i = 0; i < names.count; i++) /* If it fails, the next `up` tries again. */
 		try_ask(compose->context, REQUEST(delete_secret, DeleteSecret, .name = unconst(names.all[i])), NULL);
 }
@@ -338,12 +320,8 @@ int compose_apply(struct compose *compose, bool waits)
 
 int compose_renew(struct compose *compose, struct compose_words services, bool only_notes)
 {
-	static const char sql[] = "SELECT DISTINCT '" RENEWAL_KEY "' || j.name, s.value FROM " PROJECT_JOBS
-				  " JOIN volume AS v ON v.job = j.name"
-				  " WHERE " IS_NAMED
-				  " AND v.name NOT IN (SELECT value FROM project, json_each(volumes) WHERE name = ?1)";
 	struct compose_words cells;
-	int code = compose_query(compose, sql, compose_join(compose, services), &cells);
+	int code = compose_query(compose, PROJECT_RENEWAL_KEYS, compose_join(compose, services), &cells);
 	if (only_notes && cells.count > 0)
 		compose_note(compose, "the next `up` uses the same anonymous volumes");
 	for (size_t i = 0; i < cells.count && !only_notes && code == EXIT_DONE; i += 2) {
@@ -356,29 +334,22 @@ int compose_renew(struct compose *compose, struct compose_words services, bool o
 
 int compose_learn_renewals(struct compose *compose)
 {
-	static const char sql[] =
-		"SELECT substr(key, length(?2) + 1), version FROM kv WHERE key > ?2 AND key < ?2 || '~' AND ?1 <> ''";
-	return compose_query(compose, sql, RENEWAL_KEY, &compose->input.renewals);
+	return compose_query(compose, PROJECT_RENEWALS, RENEWAL_KEY, &compose->input.renewals);
 }
 
 /* Stores the project's option, or without it tells of the tags that have moved. */
 static int apply_option(struct compose *compose)
 {
-	static const char moved[] =
-		"SELECT 1 FROM project_service JOIN process AS p ON p.name = job_name AND p.version = target"
-		" JOIN unit AS u ON u.id = p.unit, json_each(u.attachments) AS a WHERE project = ?1"
-		" AND substr(a.value ->> 'path', 1, length(?2) - 64) = substr(?2, 1, length(?2) - 64) AND a.value ->> "
-		"'path' <> ?2";
 	char *key = compose_format(&compose->arena, LIKE_DOCKER_KEY "%s", compose->name);
 	struct compose_words rows = {0};
 	for (size_t i = 0; i < compose->pins.count && rows.count == 0 && !compose->has_pull_policy; i += 2)
-		compose_query(compose, moved,
+		compose_query(compose, PROJECT_TAG_HAS_MOVED,
 		              compose_format(&compose->arena, IMAGE_PIN_PREFIX "%s %s", compose->pins.all[i],
 		                             compose->pins.all[i + 1]),
 		              &rows);
 	if (rows.count > 0)
 		compose_note(compose, "an image's tag has moved, which `up` follows by default");
-	int code = compose_query(compose, "SELECT ?1 FROM kv WHERE key = ?2", key, &rows);
+	int code = compose_cells(compose, SQL(KEY_EXISTS, key), &rows);
 	if (code != EXIT_DONE || compose->project.like_docker == (rows.count > 0))
 		return code;
 	return ask(compose->context,
