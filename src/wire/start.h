@@ -10,6 +10,7 @@
 
 /* The limits of one `start_many`, which the servers apply without a pause. */
 #define START_MANY_MAX 1000
+#define START_AT_INDEX "the start at index " /* begins the refusal of such a request */
 #define START_MANY_BYTES_MAX (12u << 20)
 
 bool start_has_options(const Clusterd__Wire__Start *start);

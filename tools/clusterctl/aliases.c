@@ -31,7 +31,7 @@ static const struct alias {
 	{"kv show", "kv get"},
 	{"store show", "store get"},
 	{"store list", "store replicas"},
-	{"topic show,collection show,service show", "topic lookup"},
+	{"topic show,collection show", "topic lookup"},
 	{"collection list", "topic list"},
 	{"snapshot list", "backup list"},
 	{"machine list,machine show", "member list"},
@@ -205,6 +205,35 @@ const struct command_line *find_command(const char *const *words, int count, int
 	const char *noun = noun_named(words[0]);
 	bool is_plural = noun != NULL && strcmp(noun, words[0]) != 0 && words[0][strlen(words[0]) - 1] == 's';
 	return command == NULL && count == 1 && is_plural ? with_verb(noun, "list") : command;
+}
+
+bool option_is_needless(const char *const *words, int count, const char *option)
+{
+	static const struct alias needless[] = {
+		{"-t,--timestamps,--previous,--all-containers", "logs"},
+		{"-verbose,--verbose,-A,--all-namespaces,--no-trunc",
+	         "job list,job status,node status,allocation list,allocation status"},
+		{"-d,-detach,--detach", "job run,job stop,job dispatch"},
+	};
+	int taken;
+	const struct command_line *command = find_command(words, count, &taken);
+	for (size_t i = 0; i < sizeof needless / sizeof needless[0] && command != NULL; i++) {
+		if (is_among(option, needless[i].names) && is_among(command->words, needless[i].meaning))
+			return true;
+	}
+	return false;
+}
+
+const char *without_kind(const struct command_line *command, const char *argument)
+{
+	char kind[16];
+	size_t length = strcspn(argument, "/");
+	snprintf(kind, sizeof kind, "%.*s", (int)length, argument);
+	bool takes_job = is_among(command->words, "logs,exec") ||
+	                 (verb_of(command, "job") != NULL && strncmp(command->usage, "NAME", 4) == 0);
+	return takes_job && argument[length] == '/' && is_among(kind, "deployment,deploy,service,svc,job,cronjob,pod")
+	               ? argument + length + 1
+	               : argument;
 }
 
 void aliases_describe(struct buffer *out)

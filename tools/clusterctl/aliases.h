@@ -14,6 +14,10 @@ const char *noun_named(const char *word);
 const char *verb_of(const struct command_line *command, const char *noun);
 /* Whether the word is in the list, whose items are separated by commas. */
 bool is_among(const char *word, const char *list);
+/* Whether this is another tool's option for something that the command in `words` does anyway. */
+bool option_is_needless(const char *const *words, int count, const char *option);
+/* The name of a job without a prefix such as "deployment/", if that is what the command's first argument is. */
+const char *without_kind(const struct command_line *command, const char *argument);
 /* Appends a paragraph that explains the aliases. */
 void aliases_describe(struct buffer *out);
 

@@ -11,7 +11,7 @@
 /* The short help: a title, or a command and what it is for. */
 static const char *const everyday[][2] = {
 	{"See how things are:"},
-	{"status", "the node, its cluster and the problems"},
+	{"status", "the node and its cluster, in short"},
 	{"problems", "what is wrong, why, and what to do"},
 	{"top", "the CPU, memory and disk of nodes and jobs"},
 	{"logs JOB…", "the output of jobs; -f follows it"},

@@ -33,7 +33,7 @@ static const struct {
 	{"service scale,scale", "use \"job scale JOB COUNT\", or \"compose scale SERVICE=N\""},
 	{"service rm,service remove,job delete,job rm,job remove,job purge,rm,delete",
          "use \"job stop JOB\" or \"compose down\"; a stopped job expires by itself"},
-	{"apply,create,service create,service update,job apply,job create,job update,job deploy,update,set,edit,stack "
+	{"apply,create,service create,service update,job apply,job update,job deploy,update,set,edit,stack "
          "deploy,up",
          "use \"job run FILE\" for a .flow file, \"compose up\" for a Compose file, or \"deploy\" for a worker"},
 	{"run -d,run --detach,run --name,run --rm,run -p,run -e,run -it,run --image", IMAGE},
@@ -63,10 +63,15 @@ static const struct {
 	{"config use-context,context use,context create", "use \"context set NAME\", or the option --context"},
 	{"var put", "use \"kv put\" or \"secret put\""},
 	{"secret get", "\"secret show NAME\" describes it; only steps and tasks can read its value"},
-	{"schedule,schedules,cron,cronjob,cronjobs,job periodic",
+	{"schedule,schedules,cron,cronjob,cronjobs",
          "a schedule is a periodic job; use \"job list --type periodic\" or \"job status JOB\""},
 	{"schedule create,schedule update", "use \"job run FILE\" for a job with a `schedule`"},
-	{"schedule trigger,job trigger", "use \"job dispatch NAME\""},
+	{"schedule trigger,job trigger,job periodic", "use \"job dispatch NAME\" to start a run now"},
+	{"job create", "use \"job run FILE\" for a new job, or \"job dispatch NAME\" for a run of an existing one"},
+	{"stop,kill", "did you mean \"job stop\", \"compose stop\" or \"workflow cancel\"?"},
+	{"stats --no-stream,stats -a,stats --all,stats --format", "for the CPU and memory of jobs, use \"top\""},
+	{"allocation logs -job,allocation status -job", "for a job, use \"logs JOB\" or \"job status JOB\""},
+	{"workflow list --query,workflow list -q,workflow count --query", "use filters such as --state and --process"},
 	{"schedule pause,schedule unpause,schedule toggle", "use \"job pause JOB\" or \"job resume JOB\""},
 	{"workflow execute,workflow run", "use \"workflow start NAME --wait\", or \"run FILE\""},
 	{"workflow result", "use \"workflow wait ID\""},
@@ -82,10 +87,9 @@ static const struct {
 static const struct {
 	const char *options, *advice;
 } habitual_options[] = {
-	{"--json,-json,--format", "use -o json"},
-	{"--workflow-id,-w,--run-id", "give the id as an argument; \"workflow list --key KEY\" finds it for a key"},
+	{"--format", "use -o json"},
+	{"--workflow-id,-w,--run-id", "give the id or the key as an argument"},
 	{"--namespace,-namespace,-n,--all-namespaces,-A", "there are no namespaces, so leave it out"},
-	{"--detach,-detach,-d", "leave it out"},
 };
 
 /* Verbs with about the same meaning. The first one that the noun has is suggested. */
@@ -223,11 +227,12 @@ void refuse_option(const char *const *words, int count, const struct flag *flags
 	const struct flag *tables[] = {flags, global_flags};
 	int taken;
 	const struct command_line *command = find_command(words, count, &taken);
+	bool has_program = command != NULL && strstr(command->usage, "--") != NULL; /* whose option it may be */
 	const char *nearest = NULL;
 	char typed[64];
 	size_t best = reach(option);
 	snprintf(typed, sizeof typed, "%.*s", SLICE_ARGS(option));
-	const char *advice = count > 0 ? habit(words[0], typed) : NULL;
+	const char *advice = count > 0 ? habit(command != NULL ? command->words : words[0], typed) : NULL;
 	if (advice == NULL && command == NULL && count > (count > 0 && noun_named(words[0]) != NULL) &&
 	    strcmp(words[0], "help") != 0) {
 		refuse_command(words, count);
@@ -240,7 +245,8 @@ void refuse_option(const char *const *words, int count, const struct flag *flags
 			best = far < best ? far : best;
 		}
 	}
-	for (size_t i = 0; i < sizeof habitual_options / sizeof habitual_options[0] && advice == NULL; i++)
+	for (size_t i = 0; i < sizeof habitual_options / sizeof habitual_options[0] && advice == NULL && !has_program;
+	     i++)
 		advice = (nearest == NULL || best > 1) && is_among(typed, habitual_options[i].options)
 		                 ? habitual_options[i].advice
 		                 : NULL;

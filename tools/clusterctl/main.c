@@ -52,6 +52,8 @@ int report(struct context *context)
 		fprintf(stderr, "clusterctl: %s%s", text, ends ? "" : "\n");
 	if (hint != NULL)
 		fprintf(stderr, "%s\n", hint);
+	if (context->client != NULL && (context->error.code == ERR_TIMEOUT || context->error.code == ERR_NOT_LEADER))
+		tell_of_lost_quorum(context);
 	return exit_code_of(context->error.code);
 }
 
@@ -193,6 +195,17 @@ static int take_flag(struct typed *typed, char **argv, int *at)
 		if (flag == NULL && (is_grace || flag_find(global_flags, word, length) == NULL) &&
 		    (compose_refuse("", slice_of(verb)) || compose_refuse(verb, (struct slice){word, word[1] == '-' ? length : 2})))
 			return EXIT_USAGE;
+	}
+	if (flag == NULL && typed->word_count > 0 && flag_find(global_flags, word, length) == NULL) {
+		char longer[64]; /* Nomad's long options have one dash. */
+		snprintf(longer, sizeof longer, "-%.*s", (int)length, word);
+		flag = flag_find(table, longer, length + 1);
+		if (flag == NULL && option_is_needless(typed->words, typed->word_count, word))
+			return 0;
+		if (flag == NULL && is_among(word, "--json,-json") && strcmp(typed->words[0], "compose") != 0) {
+			typed->globals[flag_index(global_flags, "--output")] = "json";
+			return 0;
+		}
 	}
 	const char **place = flag != NULL ? &typed->flags[flag - table] : NULL;
 	if (flag == NULL) {
@@ -361,6 +374,8 @@ static void take_rest_as_words(const struct command_line *command, struct typed 
 static int run_command(const struct command_line *command, struct typed *typed, int taken, struct context *context)
 {
 	take_rest_as_words(command, typed);
+	if (typed->word_count > taken)
+		typed->words[taken] = without_kind(command, typed->words[taken]);
 	struct arguments arguments = {
 		.command = command,
 		.flags = typed->flags,

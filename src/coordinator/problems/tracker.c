@@ -53,11 +53,25 @@ static bool says_the_same(const struct problem_row *left, const struct problem_r
 	       left->instance == right->instance && left->job == right->job;
 }
 
+/* These report what the catalog has recorded of one job, which cannot flap. */
+static bool is_recorded_failure(const struct problem_row *row)
+{
+	return slice_is(row->kind, problem_kind_name(PROBLEM_SERVICE_FAILED)) ||
+	       slice_is(row->kind, problem_kind_name(PROBLEM_ROLLOUT_FAILED));
+}
+
 static void take_found(struct problem_tracker *tracker, struct tracker_moment moment, struct problem_row row,
                        bool certain, struct problem_rows *changes)
 {
 	struct sighting *sighting = sighting_of(tracker, &row, moment.now);
 	const struct problem_row *stored = sighting->stored;
+	if (stored != NULL && stored->job != row.job &&
+	    is_recorded_failure(&row)) { /* It is news, and not acknowledged. */
+		problem_rows_add(changes, stored);
+		changes->all[changes->count - 1].deleted = true;
+		stored = NULL;
+		sighting->first_seen = MSEC_NEVER;
+	}
 	if (sighting->first_seen == MSEC_NEVER)
 		sighting->first_seen = moment.now;
 	sighting->seen = true;
@@ -79,7 +93,8 @@ static void take_found(struct problem_tracker *tracker, struct tracker_moment mo
 static void take_absent(struct problem_tracker *tracker, struct tracker_moment moment, struct sighting *sighting,
                         size_t *ended, struct problem_rows *changes)
 {
-	if (moment.now - sighting->last_seen < moment.after / 3)
+	bool may_flap = sighting->stored == NULL || !is_recorded_failure(sighting->stored);
+	if (may_flap && moment.now - sighting->last_seen < moment.after / 3)
 		return;
 	if (sighting->stored == NULL) {
 		HASH_DELETE(hh, tracker->sightings, sighting);

@@ -185,7 +185,7 @@ static int accept_items(const struct request *request, const struct definition *
 	json_begin_array(&json, NULL);
 	JSON_EACH (item, json_trim(request->payload)) {
 		if (accept_item(request, workflow, scope, item, &json, error) != 0)
-			return error_prefix(error, "the start at index %zu", index);
+			return error_prefix(error, START_AT_INDEX "%zu", index);
 		if (++index > START_MANY_MAX || out->size > START_MANY_BYTES_MAX)
 			return error_set(error, ERR_LIMIT,
 			                 "one request can have at most %d starts and %u MiB; send several",

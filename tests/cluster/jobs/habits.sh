@@ -59,12 +59,26 @@ has "the list has the verdict of the problems" "$(on_terminal ps | grep ' crash 
 same "which is a filter" "$(ctl job list --state unhealthy -o jsonl | grep -c '"name":"crash".*"health":"unhealthy"')" 1
 has "job status has the problem" "$(ctl job status crash)" "service_unhealthy crash"
 has "and so has status" "$(on_terminal status)" "service_unhealthy crash"
+same "other tools' spellings of options work" "$(ctl job list -verbose -json -name crash | grep -c crash)" 1
+ctl logs deployment/crash -t --previous >/dev/null || fail "logs refuses the habits of kubectl"
+
+ctl setting set problem_after 1h
+echo 'job dead { type = service exec = ["false"] retries = 0 }' >dead.flow
+failed() { is "$1" "SELECT count(*) FROM problem WHERE kind = 'service_failed' AND acknowledged_until_ms IS NULL"; }
+ctl job run dead.flow >/dev/null
+until_true "a service fails" failed 1
+ctl problems acknowledge job_failed dead && ctl job start dead >/dev/null || fail "cannot start it again"
+until_true "its next failure is not acknowledged" failed 1
+ctl job stop dead
+until_true "and ends as soon as it is stopped" is 0 "SELECT count(*) FROM problem WHERE subject = 'dead'"
 ctl job stop tick && ctl job stop crash && ctl job stop web --wait
 
 echo 'workflow Main(n: Number) -> Number { n }' >main.flow
 ctl process register main.flow >/dev/null
 same "blank lines are skipped" "$(printf '\xef\xbb\xbf{"n": 1}\r\n \r\n{"n": 2}\n\n' | ctl workflow start Main --each - --key k | wc -l)" 2
 same "and keys have the numbers of lines" "$(sql "SELECT group_concat(key) FROM (SELECT key FROM pi_instance ORDER BY id)")" k-1,k-3
+has "a refusal names the line" "$(printf '{"n": 1}\n\n{"m": 1}\n' | ctl workflow start Main --each - 2>&1)" "line 3: "
+has "and the encoding" "$(echo '{"n": 1}' | iconv -t UTF-16 | ctl workflow start Main --each - 2>&1)" "save the file as UTF-8"
 truncate -s 300M large
 has "a large file is refused" "$(ctl workflow start Main --each large 2>&1)" "larger than the limit"
 has "a long line is refused" "$(ctl workflow start Main --each - < <(cat large) 2>&1)" "line 1 is longer"

@@ -44,7 +44,7 @@ int run_job_list(struct context *context, const struct arguments *arguments)
 	if (code != EXIT_DONE)
 		return code;
 	bool folds = on_terminal && !flag_given(arguments, "--all");
-	bool adds_health = on_terminal || !is_table;
+	bool adds_health = on_terminal || !is_table || flag_given(arguments, "--state"); /* scripts count columns */
 	char *column = mem_format(", %s AS health", health);
 	char *sql = folds ? mem_format(JOBS_FOR_PEOPLE, health, health)
 	                  : mem_format(JOBS_FOR_PROGRAMS, adds_health ? column : "", health);

@@ -10,6 +10,7 @@
 
 enum column { KIND, SUBJECT, SEVERITY, CAUSE, REMEDY, SINCE, INSTANCE, JOB, ACKNOWLEDGED };
 
+#define QUORUM_CHECK_MS 1000
 #define SUMMARY_MAX 8
 #define ACKNOWLEDGED_DEFAULT_MS (24 * 3600 * 1000)
 
@@ -98,24 +99,38 @@ void print_problem_summary(struct context *context)
 	reply_finish(&reply);
 }
 
-/* The list needs a leader. During an election that is worth waiting for, but not without a quorum. */
-static int need_quorum(struct context *context)
+bool tell_of_lost_quorum(struct context *context)
 {
-	struct buffer why = BUFFER_EMPTY;
-	struct slice payload;
-	int code = ask_json(context, REQUEST(status, Status, NO_FIELDS), &payload);
-	if (code != EXIT_DONE)
-		return code;
-	json_get_text(payload, "problem", &why);
-	if (json_kind(json_get(payload, "has_quorum")) != JSON_NULL && !json_get_bool(payload, "has_quorum"))
-		code = FAIL_WITH(
-			EXIT_TIME,
-			"%s\nNothing can change until a majority of the voters is back. `clusterctl member list` "
-			"shows which are missing, and `problems --consistency local` the last known list.",
-			buffer_string(&why));
-	else if (json_is(json_get(payload, "leader"), ""))
-		print_error("waiting for a leader%s%s", why.size > 0 ? "; " : "", buffer_string(&why));
-	buffer_finish(&why);
+	struct error ignored;
+	struct reply reply;
+	client_set_timeout(context->client, QUORUM_CHECK_MS);
+	int code = client_ask(context->client, REQUEST(status, Status, NO_FIELDS), SLICE(""), &reply, &ignored);
+	client_set_timeout(context->client, context->timeout);
+	if (code != 0)
+		return false;
+	bool is_lost = slice_is(json_get(reply.payload, "has_quorum"), "false");
+	if (is_lost)
+		print_error(
+			"%s\nNothing can change until a majority of the voters is back. `clusterctl member list` shows "
+			"which are missing, and `problems --consistency local` the last known problems.",
+			json_keep(&context->arena, json_get(reply.payload, "problem")));
+	reply_finish(&reply);
+	return is_lost;
+}
+
+/* The list needs a leader. During an election that is worth waiting for, but not without a quorum. */
+static int need_leader(struct context *context)
+{
+	int code = need_client(context);
+	msec left = context->consistency != CLUSTERD_LOCAL ? context->timeout / 2 : 0;
+	for (; code == EXIT_DONE && left > 0; left -= QUORUM_CHECK_MS) {
+		if (tell_of_lost_quorum(context))
+			return EXIT_TIME;
+		int asked = try_ask_within(context, msec_earlier(left, QUORUM_CHECK_MS), QUERY("SELECT 1", NULL, 0),
+		                           NULL);
+		if (asked != ERR_TIMEOUT && asked != ERR_NOT_LEADER)
+			break; /* The real query reports any other error. */
+	}
 	return code;
 }
 
@@ -124,7 +139,7 @@ int run_problems(struct context *context, const struct arguments *arguments)
 	bool for_people = context->form == OUTPUT_TABLE;
 	long long version;
 	struct reply reply;
-	int code = context->consistency != CLUSTERD_LOCAL ? need_quorum(context) : EXIT_DONE;
+	int code = need_leader(context);
 	if (code == EXIT_DONE)
 		code = need_problems(context, &version);
 	if (code != EXIT_DONE)

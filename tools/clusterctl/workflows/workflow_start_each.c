@@ -3,9 +3,11 @@
 #include "files.h"
 
 #include "base/json_writer.h"
+#include "base/utf8.h"
 #include "wire/start.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -74,8 +76,11 @@ static int check_lines(struct starts *starts)
 	while ((code = take_line(starts, copy, &line)) == 0 && line.size > 0) {
 		if (json_check(line, NULL) == 0 && json_kind(line) == JSON_OBJECT)
 			continue;
-		code = error_set(error, ERR_INVALID, "line %zu is not a JSON object; nothing was started",
-		                 starts->number);
+		code = error_set(
+			error, ERR_INVALID, "line %zu is not %s; nothing was started", starts->number,
+			utf8_is_text(line)
+				? "a JSON object; write one object on each line, as `jq -c '.[]'` does for an array"
+				: "UTF-8 text; save the file as UTF-8");
 		break;
 	}
 	if (copy != NULL) {
@@ -123,6 +128,21 @@ static void print_answers(struct starts *starts, struct slice answers)
 	buffer_finish(&text);
 }
 
+/* The node counts the starts of a request, but the user knows lines. */
+static int refuse_batch(struct starts *starts, size_t first_line)
+{
+	struct error *error = &starts->context->error;
+	const struct error said = *error;
+	char *rest = NULL;
+	size_t index = strncmp(said.text, START_AT_INDEX, strlen(START_AT_INDEX)) == 0
+	                       ? strtoul(said.text + strlen(START_AT_INDEX), &rest, 10)
+	                       : 0;
+	if (rest != NULL)
+		error_set(error, said.code, "line %zu%s", starts->numbers[(starts->answered + index) % START_MANY_MAX],
+		          rest);
+	return error_prefix(error, "from line %zu on", first_line);
+}
+
 static int send_batch(struct starts *starts)
 {
 	struct context *context = starts->context;
@@ -142,7 +162,7 @@ static int send_batch(struct starts *starts)
 		                  &context->error);
 	buffer_finish(&items);
 	if (code != 0)
-		return error_prefix(&context->error, "from line %zu on", first);
+		return refuse_batch(starts, first);
 	if (starts->taken == starts->answered)
 		return 0;
 	print_answers(starts, reply.payload);
