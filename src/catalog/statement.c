@@ -153,8 +153,8 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_IMAGE_PUT] = "INSERT OR REPLACE INTO image (name, manifests, description, stored_ms) VALUES (?1, ?2, ?3, ?4)",
 	[STATEMENT_IMAGE_DELETE] = "DELETE FROM image WHERE name = ?1",
 	[STATEMENT_IMAGES] = "SELECT name, manifests, description, stored_ms FROM image ORDER BY name",
-	[STATEMENT_SECRET_PUT] = "INSERT INTO secret (name, version, created_ms, updated_ms, envelope) VALUES (?1, 1, ?2, ?2, ?3)"
-				 " ON CONFLICT (name) DO UPDATE SET version = version + 1, updated_ms = ?2, envelope = ?3",
+	[STATEMENT_SECRET_PUT] = "INSERT OR REPLACE INTO secret" ROW_INSERT(SECRET_COLUMNS),
+	[STATEMENT_SECRET_ORIGIN] = "SELECT version, created_ms FROM secret WHERE name = ?1",
 	[STATEMENT_SECRET_DELETE] = "DELETE FROM secret WHERE name = ?1",
 	[STATEMENT_SECRETS] = "SELECT " ROW_NAMES(SECRET_COLUMNS) " FROM secret ORDER BY name",
 	[STATEMENT_SECRET_ENVELOPE_NEXT] = "SELECT name, envelope FROM secret WHERE name > ?1 AND substr(envelope, 2, 8) <> ?2"

@@ -136,6 +136,7 @@ enum {
 	FEATURE_REPLACED_NODES = 7, /* the cluster remembers which nodes were removed or replaced */
 	FEATURE_RETRY_TIMES = 7,    /* `retry_after_ms` of a failure, and the setting `jitter` */
 	FEATURE_RENAMED_FILES = 7,  /* a version that only renames a file replaces the tasks */
+	FEATURE_SCHEMA_8 = 7,       /* for a column of that migration which needs no feature of its own */
 	FEATURE_VOLUME_STAMPS = 7,
 	FEATURE_JOB_START = 7,
 	FEATURE_PROBLEM_ALIAS = 7,   /* acknowledging job_failed also finds service_failed */

@@ -5,9 +5,17 @@
 
 #include <endian.h>
 
-int catalog_secret_put(struct catalog *catalog, struct slice name, struct slice envelope, msec now)
+int catalog_secret_put(struct catalog *catalog, struct catalog_secret *row)
 {
-	return STATEMENT_RUN(catalog, STATEMENT_SECRET_PUT, sql_name(name), sql_number(now), sql_bytes(envelope));
+	sqlite3_stmt *statement;
+	int found = STATEMENT_BIND(catalog, STATEMENT_SECRET_ORIGIN, &statement, sql_name(row->name));
+	if (found != 0)
+		return found;
+	found = statement_row(catalog, statement);
+	row->version = found == 1 ? column_number(statement, 0) + 1 : 1;
+	row->created_ms = found == 1 ? (msec)column_number(statement, 1) : row->updated_ms;
+	statement_end(statement);
+	return found < 0 ? found : STATEMENT_RUN(catalog, STATEMENT_SECRET_PUT, ROW_VALUES(SECRET_COLUMNS));
 }
 
 int catalog_secret_delete(struct catalog *catalog, struct slice name)

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #define DEFAULT_PATH "/usr/local/bin:/usr/bin:/bin"
-#define OWN_VARIABLES 20
+#define OWN_VARIABLES 64 /* more than task_environment sets by name */
 
 int task_make_directories(const char *directory, const char *work, struct error *error)
 {

@@ -21,7 +21,7 @@ int run_heartbeat_disable(struct context *context, const struct arguments *argum
 /* Connects, and fails unless the cluster keeps a list of problems. Returns an exit code. `ret_version` may be NULL. */
 int need_problems(struct context *context, long long *ret_version);
 /* Asks the node whether most voters are missing, and if so, says it on stderr. It needs a connection. */
-bool tell_of_lost_quorum(struct context *context);
+void tell_of_lost_quorum(struct context *context);
 /* For `status` and `job status`, whose other parts matter even if the problems cannot be read. */
 void print_problem_summary(struct context *context);
 void print_problems_of_job(struct context *context, const char *job);

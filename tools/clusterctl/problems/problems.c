@@ -99,7 +99,8 @@ void print_problem_summary(struct context *context)
 	reply_finish(&reply);
 }
 
-bool tell_of_lost_quorum(struct context *context)
+/* Returns EXIT_TIME if the quorum is lost. `has_leader` stays as it is if the node does not answer. */
+static int check_quorum(struct context *context, bool *has_leader)
 {
 	struct error ignored;
 	struct reply reply;
@@ -107,7 +108,8 @@ bool tell_of_lost_quorum(struct context *context)
 	int code = client_ask(context->client, REQUEST(status, Status, NO_FIELDS), SLICE(""), &reply, &ignored);
 	client_set_timeout(context->client, context->timeout);
 	if (code != 0)
-		return false;
+		return EXIT_DONE;
+	*has_leader = !json_is(json_get(reply.payload, "leader"), "");
 	bool is_lost = slice_is(json_get(reply.payload, "has_quorum"), "false");
 	if (is_lost)
 		print_error(
@@ -115,19 +117,31 @@ bool tell_of_lost_quorum(struct context *context)
 			"which are missing, and `problems --consistency local` the last known problems.",
 			json_keep(&context->arena, json_get(reply.payload, "problem")));
 	reply_finish(&reply);
-	return is_lost;
+	return is_lost ? EXIT_TIME : EXIT_DONE;
+}
+
+void tell_of_lost_quorum(struct context *context)
+{
+	check_quorum(context, &(bool){false});
 }
 
 /* The list needs a leader. During an election that is worth waiting for, but not without a quorum. */
 static int need_leader(struct context *context)
 {
 	int code = need_client(context);
-	msec left = context->consistency != CLUSTERD_LOCAL ? context->timeout / 2 : 0;
-	for (; code == EXIT_DONE && left > 0; left -= QUORUM_CHECK_MS) {
-		if (tell_of_lost_quorum(context))
-			return EXIT_TIME;
-		int asked = try_ask_within(context, msec_earlier(left, QUORUM_CHECK_MS), QUERY("SELECT 1", NULL, 0),
-		                           NULL);
+	bool has_leader = true;
+	bool told = false;
+	for (msec spent = 0; code == EXIT_DONE && context->consistency != CLUSTERD_LOCAL; spent += QUORUM_CHECK_MS) {
+		if (spent >= context->timeout && spent > 0)
+			return report(context);
+		if ((code = check_quorum(context, &has_leader)) != EXIT_DONE ||
+		    (has_leader && spent >= context->timeout / 2))
+			break; /* A slow leader gets the whole time for the real query. */
+		if (!has_leader && !told)
+			print_error("there is no leader, so nothing can change; waiting for an election");
+		told = told || !has_leader;
+		int asked = try_ask_within(context, msec_earlier(context->timeout, QUORUM_CHECK_MS),
+		                           QUERY("SELECT 1", NULL, 0), NULL);
 		if (asked != ERR_TIMEOUT && asked != ERR_NOT_LEADER)
 			break; /* The real query reports any other error. */
 	}

@@ -85,7 +85,8 @@ static int put(struct machine *machine, struct slice name, struct slice envelope
 		return 0;
 	}
 	remember(machine, name, envelope);
-	return catalog_secret_put(machine->catalog, name, envelope, machine->now);
+	struct catalog_secret row = {.name = name, .updated_ms = machine->now, .envelope = envelope};
+	return catalog_secret_put(machine->catalog, &row);
 }
 
 static int delete_secret(struct machine *machine, struct slice name, struct answer *ret_answer)
