@@ -295,7 +295,8 @@ static void add_texts(struct instance_query *query, const struct instance_filter
 		              add_parameter(query, filter->build));
 	if (filter->key_contains != NULL)
 		buffer_format(&query->text,
-		              " AND id IN (SELECT id FROM pi_instance WHERE key >= '' AND instr(key, ?%zu))",
+		              " AND id IN (SELECT id FROM pi_instance WHERE key >= ''"
+		              " AND instr(lower(key), lower(?%zu)))",
 		              add_parameter(query, filter->key_contains));
 }
 

@@ -60,6 +60,7 @@ static void no_filter_scans_the_finished_instances(void **state)
 		{{.key_prefix = "f%"}, ""},
 		{{.key_contains = "iv"}, "5"},
 		{{.key_contains = "ve", .process = "Common", .state = "completed"}, "5"},
+		{{.key_contains = "IV"}, "5"},
 		{{.key_contains = "%"}, ""},
 		{{.process = "Rare"}, "6 2"},
 		{{.process = "Rare", .state = "completed"}, "6"},
