@@ -58,18 +58,25 @@ class Usage(NodeTest):
         self.assertRegex(table, r"job +node +cpu +memory +disk +version\nholder +b +[\d.]+ +[\d.]+ MiB +4\.\d MiB")
         self.assertEqual([row["job"] for row in json.loads(a.ctl("top", "-o", "json").stdout)["jobs"]], list(present))
 
+        for word, rows in (("nodes", "a b"), ("node", "a b"), ("pods", "holder spinner")):
+            listed = a.ctl("top", word)
+            self.assertEqual(listed.returncode, 0, listed.stderr)
+            self.assertEqual([line.split()[0] for line in listed.stdout.splitlines()[3:]], rows.split())
+        kill = self.jobs("span=1h")["eater"]["first_kill"]
+
         b.kill()
         self.assertEqual(a.get("/v1/usage")["unavailable"], ["b"])
         self.assertIn("node b is not included", a.ctl("top").stderr)
         b = self.start_agent()
         for span in ("1h", "1d", "7d"):
             peaks = self.jobs(f"span={span}")
+            self.assertEqual(peaks["eater"]["first_kill"], kill)
             self.assertGreaterEqual(peaks["holder"]["memory"], present["holder"]["memory"])
             self.assertEqual({job: row["kills"] for job, row in peaks.items()}, {"holder": 0, "spinner": 0, "eater": 1})
         self.assertRegex(a.ctl("top", "eater", "--since", "12h").stdout, r"\neater +b .* 1 +20\d\d-\S+ +1\n")
         self.assertGreaterEqual(len(self.jobs("span=1h&job=holder")["holder"]["points"]), 2)
         [node] = a.get("/v1/usage?span=1h&node=b")["nodes"]
-        self.assertEqual(sum(point["kills"] for point in node["points"]), 1)
+        self.assertEqual(node["killed"], [kill])
         self.assertEqual(self.jobs("span=1h&until=1000"), {})
         until(lambda: "holder" in self.jobs(), pause=0.25)  # The new daemon has adopted its tasks.
 

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { after, before, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import axe from "axe-core";
+import { timestamp } from "../../web/lib/format.js";
 import { Cluster, TIMEOUT_MS, launchBrowser, until } from "./support.js";
 
 const cluster = new Cluster(["a"]);
@@ -83,11 +84,14 @@ it("finds an instance by a part of its key, and refuses a signal that its functi
   await run("workflow", "start", "Order", "--key", "order/other/4712");
   await link("Workflows").click();
   await shows("td", "order/other");
-  await page.getByLabel("Part of a key").fill("acme");
+  await page.getByLabel("Part of a key").fill("ACME");
   await page.getByText("order/other").waitFor({ state: "detached" });
   await page.getByText("order/acme/4711").click();
   await button("Send it").click();
   await shows("dialog .type", /^int, as JSON/);
+  await page.getByLabel("Value").fill("ten");
+  await button("Send signal").click();
+  await shows("dialog [role=alert]", /^Value is not valid JSON/);
   await page.getByLabel("Value").fill('"ten"');
   await button("Send signal").click();
   await shows("dialog [role=alert]", /did not take this signal.*int/);
@@ -105,19 +109,40 @@ it("shows which service was killed for memory, and since which deployment", asyn
   await until("a kill", async () => (await cluster.json("a", "top", "media", "--since", "1h")).jobs[0].kills > 0);
 
   await link("Overview").click();
-  await link("Usage").click();
+  await shows(".notice", /kills? for memory in the last day: media/);
+  await link("Show usage").click();
   await shows("tbody tr:first-child", /media.*\d+ kills? since version 2, deployed \d\d-\d\d \d\d:\d\d.*MiB/);
   assert.equal(await page.locator("tbody tr", { hasText: "since version" }).count(), 1);
   await look("usage");
   await link("media").click();
+  await shows("[aria-current]", "Hour");
+  await look("usage-job");
+  const versions = await cluster.json("a", "sql", "SELECT registered_ms FROM process WHERE name = 'media'");
+  const times = versions.map(({ registered_ms }) => timestamp(registered_ms).slice(5, 19));
   for (const span of ["Week", "Day", "Hour"]) {
     await link(span).click();
     await shows("footer", { Week: "peak of 30m", Day: "peak of 5m", Hour: "peak of 10s" }[span]);
     const tips = await page.getByRole("img", { name: "Memory over time" }).locator("title").allTextContents();
     assert.match(tips.join(), /[4-9]\d(\.\d)? MiB peak/);
-    assert.match(tips.join(), /media version 2 deployed.*kills? for memory/s);
+    times.forEach((time, i) => assert.ok(tips.join().includes(`${time}: media version ${i + 1} deployed`), span));
+    assert.match(tips.join(), /media version 2 deployed.*kills? of version 2 for memory/s);
+    assert.match((await page.locator(".chart").first().locator(".mark text").allTextContents()).join(), /v1.*v2/);
+    if (span === "Day") await look("usage-day");
   }
-  await look("usage-job");
+
+  // A second node with the same samples doubles the kills, but no peak.
+  let kills;
+  await page.route("**/v1/usage?*", async (route) => {
+    const json = await (await route.fetch()).json();
+    kills = 2 * json.jobs[0].kills;
+    await route.fulfill({ json: { ...json, jobs: [json.jobs[0], { ...json.jobs[0], node: "b" }] } });
+  });
+  await link("Week").click();
+  await shows("footer", "peak of 30m");
+  assert.match((await page.locator("tbody tr").allTextContents()).join("|"), RegExp(`^mediaa, b${kills} kills[^|]*$`));
+  const peak = await page.locator("td.number").first().textContent();
+  assert.ok((await page.locator(".chart title").allTextContents()).join().includes(`${peak} peak`));
+  await page.unrouteAll({ behavior: "wait" });
   await link("Overview").click();
   await page.locator("a.row-link", { hasText: "leader" }).click();
   await shows("h1", "Node a");
@@ -128,12 +153,24 @@ it("shows a whole remedy, and copies it", async () => {
   const problem = async () => (await cluster.json("a", "problems")).find(({ kind }) => kind === "service_crashing");
   const { remedy } = await until("the problem", problem);
   await link("Overview").click();
-  const shown = page.locator(".remedy", { hasText: remedy });
+  const shown = page.locator(".remedy", { hasText: remedy.replaceAll("`", "") });
   assert.ok(await shown.locator("span").evaluate((text) => text.scrollWidth <= text.clientWidth));
   await shown.getByRole("button", { name: "Copy the remedy" }).click();
   await shows(".toast", "Copied");
   assert.equal(await page.evaluate(() => navigator.clipboard.readText()), remedy);
+});
+
+it("lists a failed service among the current jobs, and an acknowledged problem last", async () => {
+  await deploy(`job dead { type = service  exec = ["false"]  cpu = 0.01  retries = 0 }`);
+  await shows(".problem.bad", "Service failed: dead");
+  await shows(".remedy code", /^clusterctl logs \d+$/);
+  await run("problems", "acknowledge", "service_failed", "dead");
+  await shows(".problem.neutral:last-child", "Service failed: dead");
+  await shows("header", /Needs attention\s*\d+ problems?, and 1 acknowledged/);
   await look("overview");
+  await link("Jobs").click();
+  await shows("tr", /dead #\d+\s*Failed/);
+  await look("jobs");
 });
 
 it("shows a service's problem as its badge, and starts a stopped job again", async () => {

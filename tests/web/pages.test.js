@@ -202,6 +202,7 @@ describe("the pages of the web UI", () => {
     const failed = [await finish("Fail", "x", "--key", "turn/1"), await finish("Fail", "x", "--key", "turn/2")];
     await open("/workflows");
     await input("Part of a key, or number").fill("turn/");
+    await shows("td", "turn/1"); // The previous list may also have two rows.
     await rowsAre(2);
     await input("Select all on this page").click();
     await button("Retry 2").click();

@@ -29,13 +29,26 @@ static void print_table(struct slice rows, bool peaks)
 	buffer_finish(&text);
 }
 
-static void print_response(const struct context *context, struct slice response, bool peaks)
+/* Returns the table that a word of kubectl stands for, or NULL. */
+static const char *table_named(const char *word)
+{
+	static const char *const words[] = {"node", "nodes", "pod", "pods", "job", "jobs"};
+	for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+		if (strcmp(word, words[i]) == 0)
+			return i < 2 ? "nodes" : "jobs";
+	}
+	return NULL;
+}
+
+/* `only` names one table; NULL: both. */
+static void print_response(const struct context *context, struct slice response, bool peaks, const char *only)
 {
 	struct buffer text = BUFFER_EMPTY;
 	if (context->form == OUTPUT_TABLE) {
 		printf("%s; CPU is in cores.\n", peaks ? "Peaks of the period" : "Present use");
-		print_table(json_get(response, "nodes"), peaks);
-		print_table(json_get(response, "jobs"), peaks);
+		print_table(json_get(response, only != NULL ? only : "nodes"), peaks);
+		if (only == NULL)
+			print_table(json_get(response, "jobs"), peaks);
 	} else {
 		output_json(response, stdout);
 	}
@@ -78,10 +91,17 @@ static int run_top(struct context *context, const struct arguments *arguments)
 	int code = read_period(arguments, &body);
 	if (code == EXIT_DONE)
 		code = ask(context, REQUEST_WITH(read_usage, &body), &reply);
+	bool missing = code == EXIT_DONE && job[0] != '\0' && json_count(json_get(reply.payload, "jobs")) == 0;
+	const char *only = missing ? table_named(job) : NULL;
+	if (only != NULL) {
+		reply_finish(&reply);
+		body.job = unconst("");
+		code = ask(context, REQUEST_WITH(read_usage, &body), &reply);
+	}
 	if (code != EXIT_DONE)
 		return code;
-	print_response(context, reply.payload, body.span_ms > 0);
-	if (job[0] != '\0' && json_count(json_get(reply.payload, "jobs")) == 0)
+	print_response(context, reply.payload, body.span_ms > 0, only);
+	if (missing && only == NULL)
 		code = FAIL_WITH(EXIT_FAILED, "no task of a job named %s was running in %s", job,
 		                 body.span_ms > 0 ? "this period" : "the last sample; one is taken every 10 s");
 	reply_finish(&reply);

@@ -3,8 +3,8 @@ import { h, svg } from "../lib/dom.js";
 import { count, sum, timestamp } from "../lib/format.js";
 
 /** @typedef {{label: string, tone: import("./widgets.js").Tone, values: number[]}} Series */
-/** An event at one value, drawn as a line with an optional label. Its text is added to that value's tooltip.
- * @typedef {{index: number, tone: import("./widgets.js").Tone, text: string, label: string}} Mark */
+/** An event, drawn as a line with an optional label. Its text is added to the tooltip of the bar at its time.
+ * @typedef {{time: number, tone: import("./widgets.js").Tone, text: string, label: string}} Mark */
 
 const DAY_MS = 86_400_000;
 
@@ -27,7 +27,7 @@ export const legend = (series) =>
 /**
  * @param {string} label @param {Series[]} series All have the same number of values.
  * @param {number} start The time of the first value. @param {number} step The milliseconds for each value.
- * @param {(value: number) => string} [format] @param {Mark[]} [marks] Those with a label are in order of time.
+ * @param {(value: number) => string} [format] @param {Mark[]} [marks] In order of time.
  */
 export function barChart(label, series, start, step, format = count, marks = []) {
   const totals = series[0].values.map((_, i) => sum(series, ({ values }) => values[i]));
@@ -46,14 +46,22 @@ export function barChart(label, series, start, step, format = count, marks = [])
       return svg("rect", { class: tone, x, y: `${top}%`, width: `${fill * width}%`, height: `${height}%`, ...shape });
     });
     const text = `${clock(i)}: ${series.map((one) => `${format(one.values[i])} ${one.label}`).join(", ")}`;
-    const events = marks.filter(({ index }) => index === i).map((mark) => mark.text);
+    const events = marks
+      .filter(({ time }) => Math.floor((time - start) / step) === i)
+      .map((mark) => `${timestamp(mark.time).slice(5, 19)}: ${mark.text}`);
     const target = svg("rect", { class: "target", x: `${i * width}%`, width: `${width}%`, height: "100%" });
     return svg("g", {}, svg("title", {}, [text, ...events].join("\n")), target, parts);
   });
-  const rules = marks.map(({ index, tone, label }, i) => {
-    const x = `${(index + (tone === "bad" ? 1 : 0)) * width}%`;
-    const hasRoom = !marks.slice(i + 1).some((next) => next.label && (next.index - index) * width < 4);
-    const text = hasRoom && svg("text", { x, y: -8, "text-anchor": "middle" }, label);
+  const percent = (/** @type {number} */ time) => ((time - start) / step) * width;
+  /** @type {string[]} Labels without room of their own are written with the next one. */
+  const labels = [];
+  const rules = marks.map(({ time, tone, label }, i) => {
+    const x = `${percent(time)}%`;
+    if (label) labels.push(label);
+    const hasRoom = label && !marks.slice(i + 1).some((next) => next.label && percent(next.time) - percent(time) < 10);
+    const words =
+      hasRoom && (labels.length > 2 ? [labels[0], labels.splice(0).at(-1)].join("–") : labels.splice(0).join(", "));
+    const text = words && svg("text", { x, y: -8, "text-anchor": "end" }, words);
     return svg("g", { class: `mark ${tone}` }, svg("line", { x1: x, x2: x, y1: -4, y2: "100%" }), text);
   });
   const grid = ["0%", "50%", "100%"].map((y) => svg("line", { x1: 0, x2: "100%", y1: y, y2: y }));

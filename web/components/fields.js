@@ -30,7 +30,7 @@ export function checkJson(text, label) {
     return text;
   } catch (error) {
     const reason = error instanceof Error ? error.message : "";
-    throw new Error(`The value of ${label} is not valid JSON; text needs double quotes. ${reason}`, { cause: error });
+    throw new Error(`${label} is not valid JSON; text needs double quotes. ${reason}`, { cause: error });
   }
 }
 

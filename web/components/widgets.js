@@ -146,9 +146,10 @@ export const command = (text) => h("code", { class: "command" }, text);
  * Links that set one query parameter, drawn as tabs or as a segmented control. The first choice is the default.
  * @param {View} view @param {"tabs" | "segments"} style @param {string} name
  * @param {[value: string, label: string, total?: number][]} choices @param {string[]} [reset] Parameters to remove.
+ * @param {string} [chosen] The current value, if it is not that of the parameter.
  */
-export function choiceLinks(view, style, name, choices, reset = []) {
-  const current = choices.find(([value]) => value === view.get(name)) ?? choices[0];
+export function choiceLinks(view, style, name, choices, reset = [], chosen = view.get(name)) {
+  const current = choices.find(([value]) => value === chosen) ?? choices[0];
   const cleared = Object.fromEntries(reset.map((parameter) => [parameter, null]));
   const links = choices.map(([value, label, total]) =>
     h(

@@ -1,5 +1,5 @@
 // The list of jobs.
-import { getPage } from "../lib/api.js";
+import { consistency, get, getPage, optional, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { capitalize, count, elapsed, shorten } from "../lib/format.js";
 import { href } from "../lib/view.js";
@@ -17,6 +17,10 @@ const FILTERS = new Map([
   ["failed", { state: "failed" }],
   ["all", {}],
 ]);
+
+const FAILED_NOW = `SELECT DISTINCT j.id FROM problem_record AS p CROSS JOIN job AS j ON j.id = p.job
+  WHERE p.ended_ms IS NULL AND p.kind IN ('service_failed', 'job_failed') AND j.state = 'failed'
+  AND instr(lower(j.name), lower(?)) ORDER BY j.id DESC LIMIT ${PAGE_SIZE}`;
 
 /** A bar of a job's tasks. @param {Row} job */
 export function taskProgress({ type, state, count: wanted, running, completed, next_ms, finished_ms }) {
@@ -80,10 +84,16 @@ function noJobs(view) {
 /** @param {View} view */
 export function jobsPage(view) {
   const states = [...FILTERS.keys()].map(
-    (state) => /** @type {[string, string]} */ ([state, capitalize(state || "active")]),
+    (state) => /** @type {[string, string]} */ ([state, capitalize(state || "current")]),
   );
-  const load = () =>
-    loadJobs(view, { ...(FILTERS.get(view.get("state")) ?? FILTERS.get("")), search: view.get("name").trim() });
+  // The current jobs are the active ones, after those whose failure is still a problem.
+  const load = async () => {
+    const [filter, search] = [FILTERS.get(view.get("state")) ?? FILTERS.get(""), view.get("name").trim()];
+    const { items, next } = await loadJobs(view, { ...filter, search });
+    const ids = (filter?.active && !view.get("after") && (await optional(sql(FAILED_NOW, search)))) || [];
+    const failed = await Promise.all(ids.map(({ id }) => get(`jobs/${id}`, consistency())));
+    return { items: [...failed, ...items.filter((job) => !ids.some(({ id }) => id === job.id))], next };
+  };
   return [
     ui.pageHeader("Jobs"),
     h(

@@ -9,6 +9,7 @@ import { table } from "../components/table.js";
 import { badge, card, changeLink, clip, empty, muted, pageHeader } from "../components/widgets.js";
 import { loadActivity, rangeLinks, seriesOf } from "./activity.js";
 import { problemRow } from "./problems.js";
+import { recentKills } from "./usage.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
 /** @typedef {import("../lib/view.js").View} View */
@@ -126,7 +127,8 @@ function rateCard(view, activity) {
   );
 }
 
-const PROBLEMS = "SELECT * FROM problem_record WHERE ended_ms IS NULL ORDER BY severity, since_ms, kind, subject";
+const PROBLEMS = `SELECT * FROM problem_record WHERE ended_ms IS NULL
+  ORDER BY severity, since_ms DESC, kind, subject`;
 
 /**
  * The leader keeps the list. What keeps this node from following a leader can only come from the node itself.
@@ -135,11 +137,18 @@ const PROBLEMS = "SELECT * FROM problem_record WHERE ended_ms IS NULL ORDER BY s
 function problemsCard({ node, ready, problem, machine_version: version }, problems) {
   const hasList = problems && version >= 5;
   const own = { kind: "node_problem", subject: node, severity: "critical", cause: problem, remedy: "" };
-  const rows = [...(problem && !(ready && hasList) ? [own] : []), ...(problems ?? [])].map(problemRow);
+  const all = /** @type {Row[]} */ ([...(problem && !(ready && hasList) ? [own] : []), ...(problems ?? [])]);
+  const known = all.filter((one) => one.acknowledged_until_ms > now());
+  const rows = [...all.filter((one) => !known.includes(one)), ...known].map(problemRow);
+  const total = [
+    plural(all.length - known.length, "problem"),
+    known.length > 0 && `, and ${known.length} acknowledged`,
+  ];
   const none = hasList
     ? empty("good", "No problems", "All nodes respond, and no work is held up or keeps failing.")
     : empty("waiting", "The list of problems begins when all servers are upgraded");
-  return card("Needs attention", rows.length > 0 ? h("div", { class: "problems", tabindex: 0 }, rows) : none);
+  if (rows.length === 0) return card("Needs attention", none);
+  return card("Needs attention", h("div", { class: "problems", tabindex: 0 }, rows), muted(total));
 }
 
 /** @param {View} view */
@@ -147,9 +156,12 @@ export function overviewPage(view) {
   const load = () => Promise.all([loadCluster(), optional(loadActivity(view)), optional(sql(PROBLEMS))]);
   return [
     pageHeader("Overview", { actions: changeLink("Start workflow", href(["start"]), "primary") }),
+    recentKills(view),
     live(view, load, ([cluster, rate, problems]) => [
       tiles(cluster),
-      h("div", { class: "columns wide-first" }, rateCard(view, rate), problemsCard(cluster.status, problems)),
+      problems?.length
+        ? [problemsCard(cluster.status, problems), rateCard(view, rate)]
+        : h("div", { class: "columns wide-first" }, rateCard(view, rate), problemsCard(cluster.status, problems)),
       card("Nodes", membersTable(cluster.members)),
     ]),
   ];

@@ -20,20 +20,24 @@ function addressOf({ kind, subject, instance, job }) {
 export function problemRow(problem) {
   const { kind, subject, severity, cause, remedy, since_ms: since, acknowledged_until_ms: until } = problem;
   const address = addressOf(problem);
-  const tone = severity === "critical" ? "bad" : "waiting";
+  const acknowledged = until > now();
+  const tone = acknowledged ? "neutral" : severity === "critical" ? "bad" : "waiting";
   const title = h("strong", {}, `${capitalize(kind.replaceAll("_", " "))}: ${subject}`);
+  const parts = String(remedy)
+    .split(/`([^`]*)`/)
+    .map((part, i) => (i % 2 ? h("code", {}, part) : part));
+  const age = since && muted(`For ${duration(Math.max(now() - since, 0))}`);
+  const rest = acknowledged && muted(`Acknowledged for another ${duration(until - now())}`);
   return h(
     "div",
     { class: `problem ${tone}` },
-    icon(tone === "bad" ? "alert" : "waiting"),
+    icon(tone === "bad" ? "alert" : tone),
     h(
       "div",
       {},
-      address ? h("a", { class: "row-link", href: address }, title) : title,
+      h("div", { class: "heading" }, address ? h("a", { class: "row-link", href: address }, title) : title, age, rest),
       muted(capitalize(cause)),
-      remedy && h("p", { class: "remedy" }, h("span", {}, remedy), copyButton("Copy the remedy", remedy)),
-      since && muted(`For ${duration(Math.max(now() - since, 0))}`),
-      until > now() && muted(`Acknowledged for another ${duration(until - now())}`),
+      remedy && h("p", { class: "remedy" }, h("span", {}, parts), copyButton("Copy the remedy", remedy)),
     ),
   );
 }

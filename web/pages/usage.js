@@ -1,7 +1,7 @@
 // The CPU, memory and disk of nodes and jobs: their peaks in a period, and charts for one of them.
-import { get, now } from "../lib/api.js";
+import { get, now, optional, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
-import { bytes, capitalize, count, duration, plural, timestamp } from "../lib/format.js";
+import { bytes, capitalize, count, duration, plural, shorten, sum, timestamp } from "../lib/format.js";
 import { href } from "../lib/view.js";
 import { barChart } from "../components/chart.js";
 import { addressed, live } from "../components/live.js";
@@ -14,10 +14,13 @@ import * as ui from "../components/widgets.js";
 
 const HOUR_MS = 3_600_000;
 const REFRESH_MS = 10_000;
+const BARS_MIN = 12;
+const VERSIONS = `SELECT name, version, registered_ms FROM process WHERE name IN (SELECT value FROM json_each(?))
+  ORDER BY registered_ms DESC`;
 /** @type {[string, string][]} */
 const SPANS = [
   ["hour", "Hour"],
-  ["", "Day"],
+  ["day", "Day"],
   ["week", "Week"],
 ];
 
@@ -26,86 +29,116 @@ const cores = (value) => plural(Number(value.toFixed(3)), "core");
 /** @param {number} time */
 const minute = (time) => timestamp(time).slice(5, 16);
 
-/** @param {View} view @returns {Promise<Row>} */
-async function load(view) {
-  const hours = view.get("span") === "hour" ? 1 : view.get("span") === "week" ? 168 : 24;
-  const query = { job: view.get("job"), node: view.get("node"), span: `${hours}h` };
-  return { ...(await get("usage", query)), from: now() - hours * HOUR_MS };
+/**
+ * The default is a day, or an hour for charts that have nothing older.
+ * @param {View} view @param {string} [span] @returns {Promise<Row>}
+ */
+async function load(view, span = view.get("span")) {
+  const hours = span === "hour" ? 1 : span === "week" ? 168 : 24;
+  const usage = await get("usage", { job: view.get("job"), node: view.get("node"), span: `${hours}h` });
+  /** @type {Row[]} */
+  const drawn = [...usage.nodes, ...usage.jobs].filter(({ points }) => points);
+  const first = Math.min(
+    ...drawn.flatMap(({ points, killed }) => [points[0], killed[0]]).map((one) => one?.time_ms ?? now()),
+  );
+  if (!span && drawn.length > 0 && first > now() - HOUR_MS) return load(view, "hour");
+  const names = JSON.stringify(/** @type {Row[]} */ (usage.jobs).map(({ job }) => job));
+  const versions = (await optional(sql(VERSIONS, names))) ?? [];
+  return { ...usage, drawn, first, versions, span: hours === 24 ? "day" : span, from: now() - hours * HOUR_MS };
 }
 
-/** When each version of a job began to run on any node, in order of time. @param {Row[]} jobs @param {string} name */
-const versionsOf = (jobs, name) =>
-  jobs
-    .flatMap(({ job, versions }) => (job === name ? /** @type {Row[]} */ (versions) : []))
-    .sort((a, b) => a.time_ms - b.time_ms)
-    .filter(({ version }, i, all) => version !== all[i - 1]?.version);
+/** Joins the rows of each job. Peaks on different nodes may be of different times, so they are not added. @param {Row[]} rows */
+const byJob = (rows) =>
+  [...new Set(rows.map(({ job }) => job))].map((job) => {
+    const own = rows.filter((row) => row.job === job);
+    const peaks = ["cpu", "memory", "disk"].map((name) => [name, Math.max(...own.map((row) => row[name]))]);
+    const [first_kill] = own.flatMap((row) => row.first_kill ?? []).sort((a, b) => a.time_ms - b.time_ms);
+    const node = own.map((row) => row.node).join(", ");
+    return { ...Object.fromEntries(peaks), job, node, first_kill, kills: sum(own, ({ kills }) => kills) };
+  });
 
 /** @param {Row} usage @param {Row} row */
-function killText({ jobs, from }, { job, kills, first_kill: first }) {
+function killText({ versions }, { job, kills, first_kill: first }) {
   const chip = h("span", { class: "chip bad" }, plural(kills, "kill"));
   if (!first) return kills > 0 ? chip : "–";
-  const began = versionsOf(jobs, job).findLast((one) => one.version === first.version && one.time_ms <= first.time_ms);
-  const deployed = began && began.time_ms > from ? `, deployed ${minute(began.time_ms)}` : "";
+  const began = /** @type {Row[]} */ (versions).find(({ name, version }) => name === job && version === first.version);
+  const deployed = began ? `, deployed ${minute(began.registered_ms)}` : "";
   return [chip, ` since version ${first.version}${deployed}; first at ${minute(first.time_ms)}`];
+}
+
+/** A line for the overview. The rest of that page reports a node that does not respond. @param {View} view */
+export function recentKills(view) {
+  const line = (/** @type {Row | null} */ usage) => {
+    const killed = byJob(usage?.jobs ?? []).filter(({ kills }) => kills > 0);
+    const total = plural(
+      sum(killed, ({ kills }) => kills),
+      "kill",
+    );
+    const names = shorten(killed.map(({ job }) => job).join(", "), 80);
+    const link = ui.link(href(["usage"]), "Show usage");
+    return killed.length > 0 && ui.notice("waiting", [`${total} for memory in the last day: ${names}. `, link]);
+  };
+  const element = live(view, () => get("usage", { span: "24h" }).catch(() => null), line, 3 * REFRESH_MS);
+  element.classList.add("if-any");
+  return element;
 }
 
 /** Jobs with kills come first. @param {View} view @param {Row} usage @param {"job" | "node"} kind */
 function peaksCard(view, usage, kind) {
-  const rows = /** @type {Row[]} */ (usage[`${kind}s`]).toSorted((a, b) => Math.sign(b.kills) - Math.sign(a.kills));
+  /** @type {Row[]} */
+  const rows = (kind === "job" ? byJob(usage.jobs) : [...usage.nodes]).sort(
+    (a, b) => Math.sign(b.kills) - Math.sign(a.kills),
+  );
   const most = Math.max(...rows.map(({ memory }) => memory));
   /** @type {import("../components/table.js").Column[]} */
   const columns = [
     [capitalize(kind), (row) => ui.clip(row[kind]), "narrow"],
-    [kind === "job" ? "Node" : ui.unseen("Node"), ({ job, node }) => job && ui.clip(node), "optional narrow"],
+    [kind === "job" ? "Nodes" : ui.unseen("Node"), ({ job, node }) => job && ui.clip(node), "optional narrow"],
     ["Killed for memory", (row) => killText(usage, row), "fill wrap"],
     ["Memory", ({ memory }) => bytes(memory), "number"],
-    [ui.unseen("Share"), ({ job, memory }) => job && ui.meter([["active", memory]], most, bytes(memory)), "optional"],
+    ["Relative", ({ memory }) => ui.meter([["active", memory]], most, bytes(memory)), "optional"],
     ["CPU", ({ cpu }) => cores(cpu), "number roomy"],
     ["Disk", ({ disk }) => bytes(disk), "number optional"],
   ];
   const address = (/** @type {Row} */ row) => href(["usage"], { [kind]: row[kind], span: view.get("span") });
   const none = ui.empty("job", `No ${kind} has a sample in this period`, "Each node takes one every 10 seconds.");
-  const key = (/** @type {Row} */ { job, node }) => `${job} ${node}`;
-  return ui.card(`Peaks of ${kind}s`, rows.length > 0 ? table(rows, columns, { key, address }) : none);
+  const body = rows.length > 0 ? table(rows, columns, { key: (row) => row[kind], address }) : none;
+  return ui.card(`Peaks of ${kind}s`, body, kind === "job" && ui.muted("Peaks on one node, kills on all"));
 }
 
-/** Adds up the rows that have points: one node, or a job on each of its nodes. @param {Row} usage @param {boolean} ofJob */
-function charts({ nodes, jobs, from }, ofJob) {
-  const rows = /** @type {Row[]} */ (ofJob ? jobs : nodes);
+/** Draws one node, or the highest of a job's nodes in each step. @param {Row} usage @param {boolean} ofJob */
+function charts({ drawn, first, versions, from }, ofJob) {
+  const rows = /** @type {Row[]} */ (drawn);
   if (rows.length === 0) return null;
   const step = rows[0].step_ms;
-  const start = Math.floor(from / step) * step;
-  const length = Math.ceil((now() - start) / step);
-  const indexOf = (/** @type {number} */ time) => Math.max(0, Math.min(length - 1, Math.floor((time - start) / step)));
-  const totals = (/** @type {string} */ name) => {
+  /** @type {Mark[]} */
+  const marks = /** @type {Row[]} */ (versions)
+    .filter(({ registered_ms }) => registered_ms >= from)
+    .map(({ name, version, registered_ms: time }) => {
+      return { time, tone: "neutral", text: `${name} version ${version} deployed`, label: ofJob ? `v${version}` : "" };
+    });
+  for (const { time_ms: time, version, kills } of rows.flatMap(({ killed }) => killed)) {
+    const text = `${plural(kills, "kill")}${ofJob ? ` of version ${version}` : ""} for memory`;
+    marks.push({ time, tone: "bad", text, label: "" });
+  }
+  marks.sort((a, b) => a.time - b.time);
+  const start = Math.floor(Math.min(first, marks[0]?.time ?? first, now() - BARS_MIN * step) / step) * step;
+  const length = Math.floor((Math.max(now(), marks.at(-1)?.time ?? 0) - start) / step) + 1;
+  const highest = (/** @type {string} */ name) => {
     const values = Array(length).fill(0);
     for (const point of rows.flatMap(({ points }) => points)) {
       const i = Math.floor((point.time_ms - start) / step);
-      if (i in values) values[i] += point[name];
+      if (i in values) values[i] = Math.max(values[i], point[name]);
     }
     return values;
   };
-  /** @type {Mark[]} */
-  const marks = [...new Set(/** @type {Row[]} */ (jobs).map(({ job }) => job))].flatMap((job) =>
-    versionsOf(jobs, job)
-      .filter(({ time_ms }) => indexOf(time_ms) > 1)
-      .map(({ time_ms, version }) => ({
-        index: indexOf(time_ms),
-        tone: "neutral",
-        text: `${job} version ${version} deployed`,
-        label: ofJob ? `v${version}` : "",
-      })),
-  );
-  totals("kills").forEach((kills, index) => {
-    if (kills > 0) marks.push({ index, tone: "bad", text: `${plural(kills, "kill")} for memory`, label: "" });
-  });
   /** @param {string} title @param {string} name @param {string} label */
   const chart = (title, name, label) => {
-    const values = totals(name);
+    const values = highest(name);
     const unit = name === "cpu" ? 0.01 : 1024 ** Math.floor(Math.log2(Math.max(1, ...values)) / 10);
     const format = (/** @type {number} */ value) => (name === "cpu" ? cores : bytes)(value * unit);
     const series = { label, tone: /** @type {const} */ ("active"), values: values.map((value) => value / unit) };
-    return ui.card(title, [
+    return ui.card(ofJob ? `${title} on the highest node` : title, [
       barChart(`${title} over time`, [series], start, step, format, marks),
       h(
         "footer",
@@ -132,6 +165,7 @@ export function usagePage(view) {
     });
   };
   const content = (/** @type {Row} */ usage) => [
+    h("div", { class: "toolbar" }, ui.choiceLinks(view, "segments", "span", SPANS, [], usage.span)),
     usage.unavailable.length > 0 &&
       ui.notice("waiting", `Not included: ${usage.unavailable.join(", ")}`, "Down, busy, or on an older release."),
     usage.omitted > 0 && ui.notice("waiting", `The ${count(usage.omitted)} rows with the least memory are left out`),
@@ -139,8 +173,5 @@ export function usagePage(view) {
     (view.get("job") || view.get("node")) && charts(usage, view.get("job") !== ""),
     !view.get("job") && [peaksCard(view, usage, "job"), peaksCard(view, usage, "node")],
   ];
-  return [
-    addressed(view, () => [header(), h("div", { class: "toolbar" }, ui.choiceLinks(view, "segments", "span", SPANS))]),
-    live(view, () => load(view), content, REFRESH_MS),
-  ];
+  return [addressed(view, header), live(view, () => load(view), content, REFRESH_MS)];
 }

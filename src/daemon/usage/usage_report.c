@@ -11,37 +11,30 @@ static void write_values(struct json_writer *json, const struct usage_point *poi
 	json_write_double(json, "cpu", (double)cpu / 1000);
 	json_write_uint(json, "memory", point->memory);
 	json_write_uint(json, "disk", point->disk);
-	json_write_uint(json, "kills", point->kills);
 }
 
-static void write_version(struct json_writer *json, const char *key, const struct usage_point *point)
+static void write_kill(struct json_writer *json, const char *key, const struct usage_point *point)
 {
 	json_begin_object(json, key);
 	json_write_int(json, "time_ms", point->time);
 	json_write_uint(json, "version", point->version);
+	json_write_uint(json, "kills", point->kills);
 	json_end_object(json);
-}
-
-static void write_events(struct json_writer *json, const struct usage_series *series)
-{
-	const struct usage_point *killed = NULL;
-	json_begin_array(json, "versions");
-	for (const struct usage_point *point = series->points; point < series->points + series->count; point++) {
-		if (point == series->points || point->version != point[-1].version)
-			write_version(json, NULL, point);
-		if (killed == NULL && point->kills > 0)
-			killed = point;
-	}
-	json_end_array(json);
-	if (killed != NULL)
-		write_version(json, "first_kill", killed);
 }
 
 static void write_points(struct json_writer *json, const struct usage_series *series, msec step)
 {
+	json_begin_array(json, "killed");
+	for (size_t i = 0; i < series->count; i++) {
+		if (series->points[i].kills > 0)
+			write_kill(json, NULL, &series->points[i]);
+	}
+	json_end_array(json);
 	json_write_int(json, "step_ms", step);
 	json_begin_array(json, "points");
 	for (const struct usage_point *point = series->points; point < series->points + series->count; point++) {
+		if (point->kills > 0)
+			continue;
 		json_begin_object(json, NULL);
 		json_write_int(json, "time_ms", point->time);
 		write_values(json, point, point->count > 0 ? point->cpu_sum / point->count : 0);
@@ -54,17 +47,25 @@ static void write_row(struct json_writer *json, const struct usage_report *repor
 {
 	bool is_job = strcmp(series->name, USAGE_MACHINE) != 0;
 	struct usage_point peak = {0};
-	for (size_t i = 0; i < series->count; i++)
-		usage_point_merge(&peak, &series->points[i]);
+	const struct usage_point *killed = NULL;
+	const struct usage_point *sampled = NULL;
+	for (const struct usage_point *point = series->points; point < series->points + series->count; point++) {
+		usage_point_merge(&peak, point);
+		if (point->kills == 0)
+			sampled = point;
+		else if (killed == NULL)
+			killed = point;
+	}
 	json_begin_object(json, NULL);
 	if (is_job)
 		json_write_string(json, "job", series->name);
 	json_write_string(json, "node", report->node);
 	write_values(json, &peak, peak.cpu);
+	json_write_uint(json, "kills", peak.kills);
 	if (is_job)
-		json_write_uint(json, "version", series->points[series->count - 1].version);
-	if (is_job && report->step > 0)
-		write_events(json, series);
+		json_write_uint(json, "version", sampled != NULL ? sampled->version : peak.version);
+	if (is_job && killed != NULL)
+		write_kill(json, "first_kill", killed);
 	if (report->detailed != NULL && strcmp(series->name, report->detailed) == 0)
 		write_points(json, series, report->step);
 	json_end_object(json);

@@ -232,9 +232,9 @@ void usage_service_note(struct usage_service *service, const struct allocation_r
 	for (const struct task_usage *task = kill->tasks; task < kill->tasks + kill->task_count; task++) {
 		if (task->id != report->id)
 			continue;
-		*usage_table_at(&kill->table, task->job, kill->wall) = (struct usage_point){
-			.time = kill->wall, .kills = 1, .version = task->version};
-		usage_table_at(&kill->table, USAGE_MACHINE, kill->wall)->kills = 1;
+		const struct usage_point point = {.time = kill->wall, .kills = 1, .version = task->version};
+		*usage_table_at(&kill->table, task->job, kill->wall) = point;
+		*usage_table_at(&kill->table, USAGE_MACHINE, kill->wall) = point;
 	}
 	jobs_give(service->jobs, &kill->job);
 }

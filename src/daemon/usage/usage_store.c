@@ -34,7 +34,9 @@ static const struct {
 	{"week", 30 * MINUTE_MS, USAGE_SPAN_MAX_MS},
 };
 
-struct usage_point *usage_table_at(struct usage_series **table, const char *name, msec time)
+/* Returns the point of the same step that `point` is merged into. */
+static struct usage_point *find_point(struct usage_series **table, const char *name, const struct usage_point *point,
+                                      msec step)
 {
 	struct usage_series *series;
 	size_t size = strlen(name);
@@ -44,15 +46,25 @@ struct usage_point *usage_table_at(struct usage_series **table, const char *name
 		memcpy(series->name, name, size);
 		HASH_ADD(hh, *table, name[0], size, series);
 	}
+	msec start = point->time - point->time % step;
+	msec time = point->kills > 0 ? point->time : start;
 	size_t at = series->count;
-	while (at > 0 && series->points[at - 1].time >= time)
-		at--;
-	if (at == series->count || series->points[at].time != time) {
-		mem_grow(series->points, series->capacity, series->count + 1);
-		memmove(series->points + at + 1, series->points + at, (series->count++ - at) * sizeof *series->points);
-		series->points[at] = (struct usage_point){.time = time};
+	for (size_t i = at; i > 0 && series->points[i - 1].time >= start; i--) {
+		struct usage_point *other = &series->points[i - 1];
+		if (other->time < start + step &&
+		    (point->kills > 0 ? other->kills > 0 && other->version == point->version : other->kills == 0))
+			return other;
+		at -= other->time > time;
 	}
+	mem_grow(series->points, series->capacity, series->count + 1);
+	memmove(series->points + at + 1, series->points + at, (series->count++ - at) * sizeof *series->points);
+	series->points[at] = (struct usage_point){.time = time};
 	return &series->points[at];
+}
+
+struct usage_point *usage_table_at(struct usage_series **table, const char *name, msec time)
+{
+	return find_point(table, name, &(struct usage_point){.time = time}, 1);
 }
 
 void usage_table_finish(struct usage_series **table)
@@ -106,7 +118,7 @@ static void scan_line(struct scan *scan, char *line, size_t size)
 	}
 	const char *name = line + 1;
 	if (scan->job == NULL || strcmp(name, USAGE_MACHINE) == 0 || strcmp(name, scan->job) == 0)
-		usage_point_merge(usage_table_at(scan->table, name, point.time - point.time % scan->step), &point);
+		usage_point_merge(find_point(scan->table, name, &point, scan->step), &point);
 }
 
 static void scan_file(const struct usage_store *store, int tier, const char *suffix, struct scan *scan)
@@ -136,7 +148,8 @@ static void load(struct usage_store *store)
 		store->first[tier] = scan.first;
 		if (scan.first == 0)
 			scan_file(store, tier, ".old", &scan);
-		store->complete[tier] = scan.last != 0 ? scan.last + tiers[tier].step : 0;
+		store->complete[tier] = scan.last != 0 ? scan.last - scan.last % tiers[tier].step + tiers[tier].step
+		                                       : 0;
 	}
 	store->loaded = true;
 }

@@ -14,16 +14,17 @@
 #define USAGE_FILE_SIZE_MAX 8000000 /* a tier has two files */
 #define USAGE_MACHINE ""            /* in place of the name of a job */
 
-/* What was measured in one step of time. Every member but the first three holds the largest value of that step. */
+/* What was measured in one step of time. Every member but the first three holds the largest value of that step.
+ * Kills are never merged with samples: a step has another point for each version that was killed in it. */
 struct usage_point {
-	uint64_t count;   /* of the samples that it stands for; 0: it has only kills */
+	uint64_t count;   /* of the samples that it stands for; 0: none */
 	uint64_t kills;   /* of tasks, for lack of memory */
 	uint64_t cpu_sum; /* of those samples */
 	uint64_t cpu;     /* thousandths of a core */
 	uint64_t memory;  /* bytes */
 	uint64_t disk;
 	uint64_t version; /* of the job */
-	msec time;        /* the start of the step, since 1970 */
+	msec time;        /* the start of the step, or the time of the first kill; since 1970 */
 };
 
 /* A table of series is a pointer to the first one, or NULL. hh.next leads to the others. */

@@ -93,9 +93,33 @@ static void a_peak_and_a_kill_last_for_a_week(void **state)
 	assert_int_equal(read_span(world, HOUR, START + 7 * DAY, USAGE_STEP_MS).memory, 10);
 	assert_int_equal(read_span(world, DAY, START + 7 * DAY, 5 * MINUTE).count, 144);
 	assert_int_equal(read_span(world, 7 * DAY, START + 7 * DAY, 30 * MINUTE).count, 1 + 7 * 144);
-	const struct usage_point expected = {4, 1, 600, 600, 900, 0, 2, START};
+	const struct usage_point expected = {4, 0, 600, 600, 900, 0, 1, START};
 	assert_memory_equal(&world->table->points[0], &expected, sizeof expected);
-	assert_int_equal(world->table->count, 7 * 48);
+	assert_int_equal(world->table->points[1].kills, 1);
+	assert_int_equal(world->table->count, 7 * 48 + 1);
+}
+
+static void kills_keep_their_time_and_version_in_every_tier(void **state)
+{
+	static const msec spans[][2] = {{HOUR, USAGE_STEP_MS}, {DAY, 5 * MINUTE}, {7 * DAY, 30 * MINUTE}};
+	struct world *world = *state;
+	add(world, "web", START, (struct usage_point){.kills = 1, .version = 1});
+	add(world, "web", START + 100, (struct usage_point){.count = 1, .version = 3});
+	add(world, "web", START + 1234, (struct usage_point){.kills = 1, .version = 2});
+	add(world, "web", START + 2345, (struct usage_point){.kills = 1, .version = 2});
+	add(world, "other", START + 40 * MINUTE, (struct usage_point){.count = 1});
+	for (size_t i = 0; i < USAGE_TIERS; i++) {
+		restart(world);
+		read_span(world, spans[i][0], START + 41 * MINUTE, spans[i][1]);
+		buffer_clear(&world->text);
+		usage_report_write(&(struct usage_report){.node = "a", .detailed = "web", .step = 1}, world->table,
+		                   &world->text);
+		assert_non_null(strstr(buffer_string(&world->text),
+		                       "\"kills\":3,\"version\":3,"
+		                       "\"first_kill\":{\"time_ms\":1728000000000,\"version\":1,\"kills\":1},"
+		                       "\"killed\":[{\"time_ms\":1728000000000,\"version\":1,\"kills\":1},"
+		                       "{\"time_ms\":1728000001234,\"version\":2,\"kills\":2}]"));
+	}
 }
 
 static void restarts_lose_nothing_and_count_nothing_twice(void **state)
@@ -152,24 +176,22 @@ static void sampling_continues_after_the_clock_is_set_back(void **state)
 	assert_int_equal(read_span(world, 7 * DAY, START + 5 * HOUR, 30 * MINUTE).count, 300);
 }
 
-static void a_report_has_peaks_versions_and_the_first_kill(void **state)
+static void a_report_has_peaks_points_and_the_first_kill(void **state)
 {
 	struct world *world = *state;
 	*usage_table_at(&world->table, "web", 30) = (struct usage_point){.kills = 2, .version = 3, .time = 30};
 	*usage_table_at(&world->table, "web", 10) = (struct usage_point){2, 0, 1000, 750, 5, 1, 1, 10};
-	*usage_table_at(&world->table, "web", 20) = (struct usage_point){1, 1, 0, 0, 9, 0, 2, 20};
+	*usage_table_at(&world->table, "web", 20) = (struct usage_point){1, 0, 0, 0, 9, 0, 4, 20};
 	usage_table_at(&world->table, "other", 10);
 	usage_report_write(&(struct usage_report){.node = "a", .job = "web", .detailed = "web", .step = 10},
 	                   world->table, &world->text);
 	assert_string_equal(buffer_string(&world->text),
 	                    "{\"nodes\":[],\"jobs\":[{\"job\":\"web\",\"node\":\"a\",\"cpu\":0.75,\"memory\":9,"
-	                    "\"disk\":1,\"kills\":3,"
-	                    "\"version\":3,\"versions\":[{\"time_ms\":10,\"version\":1},{\"time_ms\":20,\"version\":2},"
-	                    "{\"time_ms\":30,\"version\":3}],\"first_kill\":{\"time_ms\":20,\"version\":2},\"step_ms\":"
-	                    "10,\"points\":["
-	                    "{\"time_ms\":10,\"cpu\":0.5,\"memory\":5,\"disk\":1,\"kills\":0},"
-	                    "{\"time_ms\":20,\"cpu\":0,\"memory\":9,\"disk\":0,\"kills\":1},"
-	                    "{\"time_ms\":30,\"cpu\":0,\"memory\":0,\"disk\":0,\"kills\":2}]}],\"omitted\":0}");
+	                    "\"disk\":1,\"kills\":2,\"version\":4,"
+	                    "\"first_kill\":{\"time_ms\":30,\"version\":3,\"kills\":2},"
+	                    "\"killed\":[{\"time_ms\":30,\"version\":3,\"kills\":2}],\"step_ms\":10,\"points\":["
+	                    "{\"time_ms\":10,\"cpu\":0.5,\"memory\":5,\"disk\":1},"
+	                    "{\"time_ms\":20,\"cpu\":0,\"memory\":9,\"disk\":0}]}],\"omitted\":0}");
 }
 
 static void merging_keeps_the_largest_jobs_and_counts_the_others(void **state)
@@ -206,11 +228,12 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(a_peak_and_a_kill_last_for_a_week),
+		TEST(kills_keep_their_time_and_version_in_every_tier),
 		TEST(restarts_lose_nothing_and_count_nothing_twice),
 		TEST(space_is_bounded_by_time_and_by_size),
 		TEST(a_line_that_was_cut_off_is_skipped),
 		TEST(sampling_continues_after_the_clock_is_set_back),
-		TEST(a_report_has_peaks_versions_and_the_first_kill),
+		TEST(a_report_has_peaks_points_and_the_first_kill),
 		TEST(merging_keeps_the_largest_jobs_and_counts_the_others),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
