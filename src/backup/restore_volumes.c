@@ -435,6 +435,9 @@ int backup_restore_volumes(struct backup *backup, const struct backup_selection 
 		return restore_one(backup, &history, volumes, count, selection);
 	if (count == 0)
 		fprintf(stderr, "the cluster has no volumes; name one of the backup with --volume\n");
+	else if (history.outcome == NULL)
+		fprintf(stderr,
+		        "a volume that was deleted or forgotten is restored only if you name it with --volume\n");
 	for (size_t i = 0; i < count; i++)
 		failed += restore_if_missing(backup, &history, &volumes[i], selection) != EXIT_SUCCESS;
 	return failed == 0 ? EXIT_SUCCESS : backup_fail("%zu of %zu volumes were not restored", failed, count);

@@ -296,6 +296,11 @@
 	" AND finished_ms IS NULL AND (?2 = '' OR task = CAST(?2 AS INTEGER))" \
 	" ORDER BY stopping, job = " RUN_OF("CAST(?1 AS INTEGER)") " DESC, job DESC, task, id DESC LIMIT 1"
 
+/* The version of the active job named ?1 that does its work: after a failed update, the one before. */
+#define SERVING_VERSION \
+	"SELECT coalesce((SELECT previous_version FROM rollout WHERE job = j.id AND state = 'failed'), version) FROM job AS j" \
+	" INDEXED BY job_finished WHERE finished_ms IS NULL AND name = ?1 AND parent IS NULL ORDER BY id DESC LIMIT 1"
+
 /* clang-format on */
 
 #endif

@@ -4,9 +4,13 @@
 #include "aliases.h"
 #include "ask.h"
 
+#include "base/memory.h"
+#include "queries/jobs.h"
+
+#include <stdlib.h>
 #include <string.h>
 
-/* The names with a comma after each. One that sets a variable counts as "--env NAME". */
+/* The names with a comma after each. One that may be repeated has its value, up to any "=", as in "--env NAME". */
 static const char *list_given(struct context *context, const char *passing)
 {
 	const struct arguments *arguments = context->arguments;
@@ -17,7 +21,9 @@ static const char *list_given(struct context *context, const char *passing)
 		if (is_among(flag->name, passing) || flag < arguments->command->flags ||
 		    flag > arguments->command->flags + FLAGS_MAX)
 			continue;
-		int variable = is_among(flag->name, "--env,--secret") ? (int)strcspn(given->value, "=,") : 0;
+		int variable = is_among(flag->name, "--env,--secret,--exclude,--include,--trusted-proxy,--node")
+		                       ? (int)strcspn(given->value, "=,")
+		                       : 0;
 		buffer_format(&list, "%s%s%.*s,", flag->name, variable > 0 ? " " : "", variable, given->value);
 	}
 	const char *text = arena_string(&context->arena, slice_of(buffer_string(&list)));
@@ -25,40 +31,52 @@ static const char *list_given(struct context *context, const char *passing)
 	return text;
 }
 
-static char *read_last(struct context *context, const char *subject, char key[300])
+#define KEY_SIZE 300
+
+/* The key's value is the version of the job that the options made, a comma, and the list. */
+static char *read_last(struct context *context, const char *subject, char key[KEY_SIZE], long long *ret_version)
 {
-	struct reply reply;
-	snprintf(key, 300, "clusterd/options/%s", subject);
-	if (try_ask(context, REQUEST(get, Get, .key = key), &reply) != 0)
-		return arena_string(&context->arena, SLICE(""));
-	char *last = arena_string(&context->arena, reply.payload);
-	reply_finish(&reply);
-	return last;
+	struct slice row;
+	struct slice value;
+	snprintf(key, KEY_SIZE, "clusterd/options/%s", subject);
+	try_row(context, SQL(SERVING_VERSION, subject), &row);
+	*ret_version = cell_number(row, 0);
+	try_json(context, REQUEST(get, Get, .key = key), &value);
+	return arena_string(&context->arena, value.size > 0 ? value : SLICE(""));
 }
 
 void warn_of_dropped_options(struct context *context, const char *subject)
 {
 	struct buffer dropped = BUFFER_EMPTY;
-	char key[300];
+	char key[KEY_SIZE];
+	long long version;
 	const char *given = list_given(context, "");
-	char *rest = read_last(context, subject, key);
+	const char *command = context->arguments->command->words;
+	char *rest = read_last(context, subject, key, &version);
+	if (strtoll(strsep(&rest, ","), NULL, 10) != version && version != 0) {
+		print_error("warning: this replaces all options of the last `%s`, which are not on record for version "
+		            "%lld; "
+		            "`clusterctl process show %s@%lld` prints its settings",
+		            command, version, subject, version);
+		return;
+	}
 	for (const char *name; (name = strsep(&rest, ",")) != NULL;) {
 		if (!is_among(name, given))
 			buffer_format(&dropped, "%s%s", dropped.size > 0 ? ", " : "", name);
 	}
 	if (dropped.size > 0)
 		print_error("warning: the last `%s` had options that this one lacks, so they no longer apply: %s",
-		            context->arguments->command->words, buffer_string(&dropped));
+		            command, buffer_string(&dropped));
 	buffer_finish(&dropped);
 }
 
 void remember_options(struct context *context, const char *subject, const char *passing)
 {
-	struct error ignored;
-	struct reply reply;
-	char key[300];
-	const char *given = list_given(context, passing);
-	if (strcmp(read_last(context, subject, key), given) != 0 &&
-	    client_ask(context->client, REQUEST(put, Put, .key = key), slice_of(given), &reply, &ignored) == 0)
-		reply_finish(&reply);
+	char key[KEY_SIZE];
+	long long version;
+	const char *last = read_last(context, subject, key, &version);
+	char *value = mem_format("%lld,%s", version, list_given(context, passing));
+	if (strcmp(last, value) != 0)
+		try_send(context, REQUEST(put, Put, .key = key), slice_of(value));
+	mem_free(value);
 }

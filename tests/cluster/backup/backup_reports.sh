@@ -38,6 +38,9 @@ succeeds "backups are configured" "on b" of b backup configure --repository "$wo
 	--env NOTE=1 --keep-daily 3
 succeeds "a repeat names the options that it drops" "no longer apply: --env NOTE, --keep-daily" \
 	of b backup configure --repository "$work/repository" --password-secret pw
+of a kv delete clusterd/options/cluster_backup >/dev/null
+succeeds "and warns if it cannot know them" "not on record" \
+	of b backup configure --repository "$work/repository" --password-secret pw
 job_file dump "job dump { type = service nodes = [\"a\"] volumes = {data: \"data\"} exec = [\"sleep\", \"1000\"]
 	backup = {data: {exec: [\"cat\", \"$work/dump.txt\"], file: \"dump.txt\"}} update = {min_healthy: 100ms} }"
 run_job a dump >/dev/null

@@ -64,7 +64,7 @@ static const struct command_line commands[] = {
 		.flags = {
 			REPOSITORY_FLAGS,
 			{"--paused", NULL, NULL, "start no job, schedule or step until `setting set paused false`"},
-			{"--volumes", NULL, NULL, "restore every volume that is missing"},
+			{"--volumes", NULL, NULL, "restore every volume of `volume list` whose data is missing"},
 			{"--volume", NULL, "JOB/NAME", "restore this volume, which must not exist"},
 			{"--replace", NULL, NULL, "it may exist, unused: restore beside it, swap the two, and keep the old one"},
 			{"--task", NULL, "N", "the task whose volume it is (default 0; with any_replica, all)"},

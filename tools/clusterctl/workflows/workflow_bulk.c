@@ -153,10 +153,10 @@ static int warn_of_children(const struct run *run)
 		reply_finish(&reply);
 	}
 	if (children > 0)
-		print_error("warning: queued children (%lld) are taken after their parents, and may begin meanwhile; "
-		            "to prevent "
-		            "that, first %s their queue with --queue",
-		            children, run->action->name);
+		print_error("warning: queued children (%lld) are taken after their parents, which would otherwise go "
+		            "on without them; "
+		            "such a child may begin meanwhile",
+		            children);
 	return 0;
 }
 
