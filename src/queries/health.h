@@ -12,7 +12,7 @@
 	" (7, 'schedule_failing', 'failing'), (8, 'rollout_failed', 'rollout failed'), (9, 'schedule_overdue', 'overdue')," \
 	" (10, 'rollout_paused', 'awaiting promotion'))"
 
-#define JOB_HEALTH_WORDS "crashing,unplaceable,unhealthy,failing,rollout failed,overdue,awaiting promotion"
+#define JOB_HEALTH_WORDS "crashing,unplaceable,unhealthy,failing,rollout failed,overdue,awaiting promotion,paused"
 
 /* A column of that list for the worst problem of the row `j` of the table job, or of one of its runs or builds. */
 #define WORST_PROBLEM(column, j) \
@@ -22,9 +22,11 @@
 
 /* The kind of that problem, or NULL. */
 #define JOB_PROBLEM(j) "iif(" j ".state IN ('pending', 'running', 'failed'), " WORST_PROBLEM("column2", j) ", NULL)"
-/* Its word, or else the job's state. A problem outlasts a job that has ended by a few seconds, and then does not count. */
+/* Its word, "paused" for such a schedule, or else the job's state.
+ * A problem outlasts a job that has ended by a few seconds, and then does not count. */
 #define JOB_HEALTH(j) \
-	"coalesce(iif(" j ".state IN ('pending', 'running'), " WORST_PROBLEM("column3", j) ", NULL), " j ".state)"
+	"coalesce(iif(" j ".state IN ('pending', 'running'), " WORST_PROBLEM("column3", j) ", NULL)," \
+	" (SELECT 'paused' FROM schedule WHERE schedule.job = " j ".id AND schedule.paused), " j ".state)"
 
 /* clang-format on */
 

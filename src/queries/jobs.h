@@ -287,7 +287,9 @@
 	"SELECT id, name, version, type, %s AS state, iif(type = 'periodic', NULL, running || iif(type = 'system', ''," \
 	" '/' || count)) AS tasks, iif(type = 'periodic', (SELECT count(*) FROM job WHERE parent = j.id), NULL) AS runs," \
 	" iif(type = 'periodic', (SELECT state FROM job WHERE parent = j.id ORDER BY id DESC LIMIT 1), NULL) AS last_run," \
-	" next_ms, submitted_ms" JOB_FILTERS " AND parent IS NULL ORDER BY finished_ms IS NOT NULL, id DESC"
+	" next_ms, submitted_ms" JOB_FILTERS " AND parent IS NULL AND (finished_ms IS NULL OR type = 'batch'" \
+	" OR NOT EXISTS (SELECT 1 FROM job WHERE name = j.name AND parent IS NULL AND id > j.id))" \
+	" ORDER BY finished_ms IS NOT NULL, id DESC"
 
 /* A running allocation, and its node, of the task ?2 or of any task of the job ?1. Of a worker job, the current build
  * comes first; of a periodic job, the newest run. */

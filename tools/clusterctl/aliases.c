@@ -210,10 +210,11 @@ const struct command_line *find_command(const char *const *words, int count, int
 bool option_is_needless(const char *const *words, int count, const char *option)
 {
 	static const struct alias needless[] = {
-		{"-t,--timestamps,--previous,--all-containers", "logs"},
+		{"-t,--timestamps,--all-containers", "logs"},
 		{"-verbose,--verbose,-A,--all-namespaces,--no-trunc",
 	         "job list,job status,node status,allocation list,allocation status"},
-		{"-d,-detach,--detach", "job run,job stop,job dispatch"},
+		{"-enable,-yes,--yes,--ignore-daemonsets,--delete-emptydir-data", "node drain"},
+		{"-d,-detach,--detach,-yes", "job run,job stop,job dispatch"},
 	};
 	int taken;
 	const struct command_line *command = find_command(words, count, &taken);

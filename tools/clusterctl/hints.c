@@ -14,7 +14,7 @@
 #define READING                                                                                                       \
 	"list,ls,ps,get,show,status,describe,inspect,info,read,cat,view,logs,log,tail,output,history,top,stat,stats," \
 	"events,watch,wait,diff,plan,check,count,lookup,observe,metrics,graph,endpoints,rollout,skipped,config,port," \
-	"query,result,problems,doctor,audit,sql,clock"
+	"query,print,state,result,problems,doctor,audit,sql,clock"
 
 #define JOBS "\"job list\", \"job status JOB\" or \"logs JOB\""
 #define IMAGE "an image runs with \"compose up\", or as a job with the setting `image` and \"job run FILE\""
@@ -67,6 +67,13 @@ static const struct {
          "a schedule is a periodic job; use \"job list --type periodic\" or \"job status JOB\""},
 	{"schedule create,schedule update", "use \"job run FILE\" for a job with a `schedule`"},
 	{"schedule trigger,job trigger,job periodic", "use \"job dispatch NAME\" to start a run now"},
+	{"logs --previous,logs -previous",
+         "`logs` has the output of every attempt; for one, use \"job history JOB\" and \"allocation logs ID\""},
+	{"job history -p,job history -full",
+         "\"process show NAME@VERSION\" prints a version, and \"job plan FILE\" a difference"},
+	{"job stop -purge,job stop --purge", "leave it out, because a stopped job expires by itself"},
+	{"workflow signal --name,workflow signal --input,workflow start --type,workflow start --input",
+         "give the name and the value as arguments"},
 	{"job create", "use \"job run FILE\" for a new job, or \"job dispatch NAME\" for a run of an existing one"},
 	{"stop,kill", "did you mean \"job stop\", \"compose stop\" or \"workflow cancel\"?"},
 	{"stats --no-stream,stats -a,stats --all,stats --format", "for the CPU and memory of jobs, use \"top\""},
@@ -88,7 +95,7 @@ static const struct {
 	const char *options, *advice;
 } habitual_options[] = {
 	{"--format", "use -o json"},
-	{"--workflow-id,-w,--run-id", "give the id or the key as an argument"},
+	{"--run-id,--reason,--task-queue", "there is nothing like it, so leave it out"},
 	{"--namespace,-namespace,-n,--all-namespaces,-A", "there are no namespaces, so leave it out"},
 };
 
@@ -160,6 +167,15 @@ static size_t reach(struct slice typed)
 	return far < 3 ? far : 3;
 }
 
+/* One letter is wrong or missing, the letters are in another order, or the end is missing. Anything else is another word. */
+static bool is_slip(const char *typed, const char *words)
+{
+	bool same_letters = strlen(typed) == strlen(words) && typed[strspn(typed, words)] == '\0' &&
+	                    words[strspn(words, typed)] == '\0';
+	return same_letters || edit_distance(slice_of(typed), slice_of(words)) <= 1 ||
+	       strncmp(typed, words, strlen(typed)) == 0;
+}
+
 /* Names the command, or the noun, that is nearly what was typed. */
 static bool hint_spelling(const char *typed, bool only_reading)
 {
@@ -168,7 +184,8 @@ static bool hint_spelling(const char *typed, bool only_reading)
 	for (size_t i = 0; i < 2 * command_count(); i++) {
 		const char *words = command_at(i / 2)->words;
 		struct slice candidate = {words, i % 2 == 0 ? strlen(words) : strcspn(words, " ")};
-		if (only_reading && words[candidate.size] == '\0' && !is_among(last_word(words), READING))
+		bool changes = words[candidate.size] == '\0' && !is_among(last_word(words), READING);
+		if (changes && (only_reading || !is_slip(typed, words)))
 			continue;
 		bool begun = strlen(typed) > 2 && strlen(typed) <= candidate.size &&
 		             strncmp(words, typed, strlen(typed)) == 0;
@@ -227,7 +244,8 @@ void refuse_option(const char *const *words, int count, const struct flag *flags
 	const struct flag *tables[] = {flags, global_flags};
 	int taken;
 	const struct command_line *command = find_command(words, count, &taken);
-	bool has_program = command != NULL && strstr(command->usage, "--") != NULL; /* whose option it may be */
+	bool has_program = command != NULL && (command->command_follows ||
+	                                       strstr(command->usage, "-- ") != NULL); /* whose option it may be */
 	const char *nearest = NULL;
 	char typed[64];
 	size_t best = reach(option);
@@ -254,7 +272,10 @@ void refuse_option(const char *const *words, int count, const struct flag *flags
 		print_error("unknown option %s; did you mean %s?", typed, nearest);
 	else
 		print_error("unknown option %s; %s", typed,
-		            advice != NULL ? advice : "see --help, or put -- before arguments that start with a dash");
+		            advice != NULL    ? advice
+		            : command != NULL ? "use one of those below, leave it out, or put -- before an argument "
+		                                "that starts with a dash"
+		                              : "see --help");
 	if (command == NULL || (advice == NULL && nearest != NULL))
 		return;
 	for (const struct flag *flag = flags; flag->name != NULL; flag++)

@@ -298,6 +298,10 @@ static int read_words(int argc, char **argv, struct typed *typed)
 			print_command_usage(command);
 			return EXIT_USAGE;
 		}
+		if (command != NULL && typed->word_count == taken && verb_of(command, "workflow") != NULL &&
+		    strncmp(command->usage, "ID", 2) == 0 && is_among(word, "--workflow-id,-w") &&
+		    flag_find(command->flags, word, strlen(word)) == NULL)
+			continue; /* Temporal's name for what is the first argument here */
 		if (is_among(word, "--all,-a") && (typed->word_count == 0 ? global_value(typed, "--help") != NULL
 		                                                          : strcmp(typed->words[0], "help") == 0)) {
 			typed->all_help = true;

@@ -51,9 +51,9 @@ static const struct kind {
 	[PROBLEM_SERVICE_CRASHING] = {"service_crashing", false, true,
 		"Correct the cause; see `clusterctl logs $J`. Then run: clusterctl job restart $J"},
 	[PROBLEM_SERVICE_FAILED] = {"service_failed", true, true,
-		"Correct the cause, which `clusterctl logs $J` may show, and run the job again. `clusterctl job start $J` "
+		"Correct the cause, which `clusterctl logs $J` may show, and run the job again. `clusterctl job start $W` "
 		"does that with the same definition. If it is no longer needed, run: "
-		"clusterctl job stop $J"},
+		"clusterctl job stop $W"},
 	[PROBLEM_ROLLOUT_FAILED] = {"rollout_failed", false, true,
 		"Run a corrected version of the job. See: clusterctl job status $J"},
 	[PROBLEM_ROLLOUT_PAUSED] = {"rollout_paused", false, false,

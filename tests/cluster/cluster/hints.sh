@@ -43,9 +43,9 @@ advises 2 'did you mean "job stop"?' ctl stop job
 advises 2 'use "job run FILE"' ctl apply -f web.yaml
 advises 2 'use -o json' ctl job list --format json
 advises 0 'clusterctl 0.' ctl version
-for words in "job top" "job stats" "job stat" "node top" "kv gut" "config view" "backup top" "top job"; do
+for words in "job print" "compose state" "job prime" "job top" "job stats" "job stat" "node top" "kv gut" "config view" "backup top" "top job"; do
 	# shellcheck disable=SC2086
-	! ctl $words 2>&1 | grep -E '"[a-z]+ (stop|start|put|set|save)[" ]' || fail "the hint for $words changes something"
+	! ctl $words 2>&1 | grep -E '"[a-z]+ (stop|start|prune|put|set|save)[" ]' || fail "the hint for $words changes something"
 done
 ok "no hint leads from reading to changing"
 advises 2 '"workflow wait", "job wait" or "compose wait"?' ctl wait 1

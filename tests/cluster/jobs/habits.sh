@@ -19,9 +19,11 @@ done
 ctl job revert web >/dev/null 2>&1 && ctl job scale web 2 && ctl job rollout web --wait >/dev/null 2>&1 || fail "cannot revert"
 until_true "two tasks run" web_runs 2
 same "starting an active job changes nothing" "$(ctl job start web)" "1  web@1  unchanged"
+echo 'job web { type = service exec = ["false"] }' >web.flow
+ctl job run web.flow >/dev/null && ! ctl job rollout web --wait >/dev/null 2>&1 || fail "a bad update does not fail"
 ctl job stop web --wait
 rm web.flow
-same "a stopped job starts with the version that it had" "$(ctl job start web)" "2  web@1  started"
+same "a stopped job starts with the last version that worked" "$(ctl job start web)" "2  web@1  started"
 until_true "and with its number of tasks" web_runs 2
 has "another version is refused while it runs" "$(ctl job start web@2 2>&1)" "job revert"
 has "an unknown job is refused" "$(ctl job start wbe 2>&1)" "there is no job"
@@ -57,10 +59,13 @@ same "a terminal gets one row for a schedule" "$(on_terminal job list | grep -c 
 same "a program gets every run" "$(($(ctl job list --name TIC --type batch | wc -l) > 2))" 1
 has "the list has the verdict of the problems" "$(on_terminal ps | grep ' crash ')" unhealthy
 same "which is a filter" "$(ctl job list --state unhealthy -o jsonl | grep -c '"name":"crash".*"health":"unhealthy"')" 1
+ctl job pause tick >/dev/null 2>&1
+has "a paused schedule is listed so" "$(on_terminal job list | grep ' tick ')" paused
+same "a job that was started again has one row" "$(on_terminal job list | grep -c ' web ')" 1
 has "job status has the problem" "$(ctl job status crash)" "service_unhealthy crash"
 has "and so has status" "$(on_terminal status)" "service_unhealthy crash"
 same "other tools' spellings of options work" "$(ctl job list -verbose -json -name crash | grep -c crash)" 1
-ctl logs deployment/crash -t --previous >/dev/null || fail "logs refuses the habits of kubectl"
+ctl logs deployment/crash -t >/dev/null || fail "logs refuses the habits of kubectl"
 
 ctl setting set problem_after 1h
 echo 'job dead { type = service exec = ["false"] retries = 0 }' >dead.flow
@@ -79,6 +84,7 @@ same "blank lines are skipped" "$(printf '\xef\xbb\xbf{"n": 1}\r\n \r\n{"n": 2}\
 same "and keys have the numbers of lines" "$(sql "SELECT group_concat(key) FROM (SELECT key FROM pi_instance ORDER BY id)")" k-1,k-3
 has "a refusal names the line" "$(printf '{"n": 1}\n\n{"m": 1}\n' | ctl workflow start Main --each - 2>&1)" "line 3: "
 has "and the encoding" "$(echo '{"n": 1}' | iconv -t UTF-16 | ctl workflow start Main --each - 2>&1)" "save the file as UTF-8"
+same "Temporal's option names an instance" "$(ctl workflow wait --workflow-id k-3)" 2
 truncate -s 300M large
 has "a large file is refused" "$(ctl workflow start Main --each large 2>&1)" "larger than the limit"
 has "a long line is refused" "$(ctl workflow start Main --each - < <(cat large) 2>&1)" "line 1 is longer"

@@ -402,7 +402,7 @@ int run_allocation_status(struct context *context, const struct arguments *argum
 {
 	uint64_t id;
 	if (!parse_number(arguments->values[0], "the allocation id", &id))
-		return EXIT_USAGE;
+		return FAIL_WITH(EXIT_USAGE, "for a job, use `clusterctl job status JOB`");
 	return print_record(context, "allocation", arguments->values[0], ALLOCATION_RECORD);
 }
 

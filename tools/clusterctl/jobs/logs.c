@@ -185,7 +185,7 @@ int run_allocation_logs(struct context *context, const struct arguments *argumen
 	uint64_t number;
 	struct source source = {.context = context, .standard_error = flag_given(arguments, "--stderr")};
 	if (!parse_number(arguments->values[0], "the allocation id", &number))
-		return EXIT_USAGE;
+		return FAIL_WITH(EXIT_USAGE, "for a job, use `clusterctl logs JOB`");
 	source.allocation = number;
 	int code = need_client(context);
 	if (code == 0 && !is_own_allocation(&source, arguments->values[0]))

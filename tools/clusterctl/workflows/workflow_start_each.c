@@ -140,7 +140,8 @@ static int refuse_batch(struct starts *starts, size_t first_line)
 	if (rest != NULL)
 		error_set(error, said.code, "line %zu%s", starts->numbers[(starts->answered + index) % START_MANY_MAX],
 		          rest);
-	return error_prefix(error, "from line %zu on", first_line);
+	return error_prefix(error, "from line %zu on, after %zu starts", first_line,
+	                    starts->answered - starts->refused);
 }
 
 static int send_batch(struct starts *starts)

@@ -30,7 +30,6 @@ int project_advance(struct machine *machine, struct project *project, const stru
 int project_check_version(const struct machine *machine, const struct definition *definition, struct error *refusal);
 /* Stops the project's jobs of this name. With an empty name, it stops its one-off tasks. */
 int project_stop_jobs(struct machine *machine, const struct project *project, struct slice job_name);
-bool job_update_has_failed(const struct job *job);
 /* ERR_CONFLICT if this version would give a service other data, because its anonymous volumes have been renewed since. */
 int project_check_own_volumes(const struct machine *machine, const struct project *project,
                               const struct definition *earlier, struct error *error);

@@ -26,6 +26,7 @@ const struct definition *project_step_definition(const struct machine *machine, 
 bool project_is_one_off(const struct definition *definition);
 /* The version that the job's tasks may restart with, whatever the state of the jobs that it needs. NULL: none. */
 const struct definition *job_serving_definition(const struct job *job);
+bool job_update_has_failed(const struct job *job);
 
 /* The last revision that was rolled out, does not keep crashing, and differs from the present one; 0: there is none. */
 int project_way_back(const struct machine *machine, struct project *project, uint64_t *ret_revision);
