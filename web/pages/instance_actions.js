@@ -92,7 +92,11 @@ export async function signalDialog(view, { id, process, version }, awaited, asRe
           "span",
           {},
           "Value",
-          h("span", { class: "type" }, signal?.type ?? (name.value === awaited?.process && awaitedType ? `${awaitedType}, as JSON` : "JSON")),
+          h(
+            "span",
+            { class: "type" },
+            signal?.type ?? (name.value === awaited?.process && awaitedType ? `${awaitedType}, as JSON` : "JSON"),
+          ),
         ),
         value.element,
       ),

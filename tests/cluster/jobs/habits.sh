@@ -14,13 +14,13 @@ until_true "the cluster has its version" is 1 "SELECT value >= 7 FROM meta WHERE
 
 for version in 1 2; do
 	echo "job web { type = service exec = [\"sleep\", \"600\"] env = {V: \"$version\"} update = {min_healthy: 0s} }" >web.flow
-	ctl job run web.flow >/dev/null && ctl job rollout web --wait >/dev/null 2>&1 || fail "version $version does not run"
+	{ ctl job run web.flow >/dev/null && ctl job rollout web --wait >/dev/null 2>&1; } || fail "version $version does not run"
 done
-ctl job revert web >/dev/null 2>&1 && ctl job scale web 2 && ctl job rollout web --wait >/dev/null 2>&1 || fail "cannot revert"
+{ ctl job revert web >/dev/null 2>&1 && ctl job scale web 2 && ctl job rollout web --wait >/dev/null 2>&1; } || fail "cannot revert"
 until_true "two tasks run" web_runs 2
 same "starting an active job changes nothing" "$(ctl job start web)" "1  web@1  unchanged"
 echo 'job web { type = service exec = ["false"] }' >web.flow
-ctl job run web.flow >/dev/null && ! ctl job rollout web --wait >/dev/null 2>&1 || fail "a bad update does not fail"
+{ ctl job run web.flow >/dev/null && ! ctl job rollout web --wait >/dev/null 2>&1; } || fail "a bad update does not fail"
 ctl job stop web --wait
 rm web.flow
 same "a stopped job starts with the last version that worked" "$(ctl job start web)" "2  web@1  started"
@@ -28,6 +28,7 @@ until_true "and with its number of tasks" web_runs 2
 has "another version is refused while it runs" "$(ctl job start web@2 2>&1)" "job revert"
 has "an unknown job is refused" "$(ctl job start wbe 2>&1)" "there is no job"
 
+# shellcheck disable=SC2016
 same "exec takes a name, and passes options on" "$(ctl exec web sh -c 'echo $V $0' --version </dev/null)" "1 --version"
 same "and a task" "$(ctl job exec web --task 1 -i -- printenv CLUSTERD_TASK </dev/null)" 1
 same "allocation exec passes them on" "$(ctl allocation exec web echo a --help </dev/null)" "a --help"
@@ -48,7 +49,7 @@ job crash { type = service exec = ["false"] }
 job report { parameters = {day: "never"} exec = ["echo", day] }
 END
 ctl setting set problem_after 3s
-ctl job run jobs.flow >/dev/null && id=$(ctl job dispatch report monday --wait) || fail "cannot run the jobs"
+{ ctl job run jobs.flow >/dev/null && id=$(ctl job dispatch report monday --wait); } || fail "cannot run the jobs"
 again=$(ctl job start "$id" | cut -d' ' -f1)
 ctl job wait "$again"
 same "a batch job starts with its arguments" "$(ctl job logs "$again")" monday
@@ -72,7 +73,7 @@ echo 'job dead { type = service exec = ["false"] retries = 0 }' >dead.flow
 failed() { is "$1" "SELECT count(*) FROM problem WHERE kind = 'service_failed' AND acknowledged_until_ms IS NULL"; }
 ctl job run dead.flow >/dev/null
 until_true "a service fails" failed 1
-ctl problems acknowledge job_failed dead && ctl job start dead >/dev/null || fail "cannot start it again"
+{ ctl problems acknowledge job_failed dead && ctl job start dead >/dev/null; } || fail "cannot start it again"
 until_true "its next failure is not acknowledged" failed 1
 ctl job stop dead
 until_true "and ends as soon as it is stopped" is 0 "SELECT count(*) FROM problem WHERE subject = 'dead'"

@@ -300,7 +300,7 @@ static const struct command_line commands[] = {
 		.words = "job start",
 		.usage = "NAME[@V]|ID",
 		.summary = "start a job that has ended again, with the definition, arguments and number of tasks that "
-                           "it had",
+			   "it had",
 		.example = "clusterctl job start web",
 		.values_min = 1,
 		.values_max = 1,
