@@ -40,6 +40,7 @@ ours=(clusterd clusterctl libclusterd) helpers=()
 for target in $needed; do
 	case $target in tests/* | examples/* | tools/bench/clusterd-bench)
 		if [ -f "${CLUSTERD_BUILD_0_5:-/nonexistent}/$target" ]; then cp "$CLUSTERD_BUILD_0_5/$target" "$old/$target"; else helpers+=("$target"); fi ;;
+	src/network/all | src/router/all) ours+=(src/overlay/all) ;;
 	*) ours+=("$target") ;;
 	esac
 done
