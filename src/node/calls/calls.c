@@ -314,9 +314,9 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 		secrets_bundle(node, process->settings.secrets, &secrets);
 		order.secrets = buffer_slice(&secrets);
 	}
-	if (spot->site->own)
+	if (!node->failed && spot->site->own) /* Choosing the call, or reading its input, may have failed. */
 		runner_order(node, &order);
-	else
+	else if (!node->failed)
 		frames_send_order(node, spot->site->member, &order);
 	text_release(order.args);
 	buffer_finish(&secrets);
@@ -325,7 +325,7 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 static bool may_dispatch(const struct node *node)
 {
 	return node->ready && node->calls->sites.settled && node->calls->assigned_count < ASSIGNED_AT_ONCE &&
-	       !machine_settings(node->machine)->paused;
+	       !node->failed && !machine_settings(node->machine)->paused;
 }
 
 void node_calls_pump(struct node *node)
