@@ -314,9 +314,9 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 		secrets_bundle(node, process->settings.secrets, &secrets);
 		order.secrets = buffer_slice(&secrets);
 	}
-	if (!node->failed && spot->site->own) /* Choosing the call, or reading its input, may have failed. */
+	if (spot->site->own)
 		runner_order(node, &order);
-	else if (!node->failed)
+	else
 		frames_send_order(node, spot->site->member, &order);
 	text_release(order.args);
 	buffer_finish(&secrets);

@@ -169,6 +169,8 @@ void worker_send_order(struct node *node, const struct worker *worker, const str
 	message.attempts_left = order->attempts_left;
 	message.crashes = order->crashes;
 	message.lineage = (char *)(uintptr_t)node_lineage(node);
+	if (node->failed)
+		return;
 	uint64_t receipts[RECEIPTS_MAX] = {0};
 	if (worker->origin.id != 0)
 		receipts_of(node, worker->origin.id, worker->workflows != NULL, order->call, receipts);
