@@ -21,11 +21,12 @@ pack() { tar -c --sort=name --owner=0 --group=0 --numeric-owner "${@:2}" | xz -9
 
 # --- interfaces
 
+all_help() { "$CLUSTERCTL" help --all 2>/dev/null || "$CLUSTERCTL" --help; } # the second is for releases before 0.6
 # Prints the options of a help text, with "=" after those that take a value.
 options() { sed -nE 's/^  (-[a-z], )?(--[a-z-]+)( [^ ])?.*/\1\2\3/p' | sed -E 's/^(-.), (--[a-z-]+)(.*)/\1\3\n\2\3/' | sed 's/ .$/=/'; }
 {
-	"$CLUSTERCTL" help --all | options | sed 's/^/status /'
-	"$CLUSTERCTL" help --all | sed -nE '/^Options:/,$d; s/^  ([a-z][a-z-]*( [a-z-]+)?)( .*)?$/\1/p' | while read -ra words; do
+	all_help | options | sed 's/^/status /'
+	all_help | sed -nE '/^Options:/,$d; s/^  ([a-z][a-z-]*( [a-z-]+)?)( .*)?$/\1/p' | while read -ra words; do
 		echo "${words[*]}"
 		"$CLUSTERCTL" "${words[@]}" --help | options | sed "s/^/${words[*]} /"
 	done
