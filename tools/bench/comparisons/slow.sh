@@ -1,6 +1,7 @@
 # shellcheck shell=bash disable=SC2034,SC2154,SC2317 # variables shared with tools/bench/compare; functions called by name
-# The latency of Python functions on three nodes with slow disks, against its physical limit: one sync and one round
-# trip between nodes for the start and for each step. The worker and the client are on the leader's host.
+# The latency of Python functions on three nodes with slow disks, against the floor on the same cluster. A function of
+# three steps needs five commits in a row, for its start, each step and its return, so its floor is five writes of a key.
+# The worker and the client are on the leader's host.
 
 has_device() { ip link show "$1" &>/dev/null; }
 
@@ -31,26 +32,29 @@ start_slow_cluster() { # ROUND_TRIP_MS: sets leader
 	wait_for "all three vote" voters_are 3 x
 }
 
-slow_p50() { # WORKFLOW SECONDS
-	local url
-	url="$(head -n 1 "$leader/http-endpoint")/v1/workflows/$1/start?wait=30s"
-	wait_for "$1 returns the right result" gives_result "$url"
-	http_load "$url" 1 "$2" | cut -d ' ' -f 2 | grep .
-}
-
-# The time that a step adds is the difference between six steps and one, so it includes neither the start nor the end.
-measure_slow() { # three|step ROUND_TRIP_MS
-	local leader one six
-	start_slow_cluster "$2"
+slow_medians() { # ROUND_TRIP_MS WORKFLOW...: writes the milliseconds of five writes and of each workflow to `medians`
+	local leader url
+	start_slow_cluster "$1"
 	client_host=(nsenter --net="$networks/$leader")
 	CLUSTERD_DATA_DIR=$work/$leader start_python_worker
 	TOKEN=$(cat "$leader/token") && export TOKEN
-	if [ "$1" = three ]; then
-		slow_p50 Three $(((seconds + 1) / 2))
-	else
-		one=$(slow_p50 OneSlowStep 1) && six=$(slow_p50 SixSlowSteps $(((seconds + 3) / 2))) &&
-			awk "BEGIN { print ($six - $one) / 5 - 50 }"
-	fi | awk '{ print 1000 / $1, $1 }'
+	url=$(head -n 1 "$leader/http-endpoint")
+	wait_for "$2 returns the right result" gives_result "$url/v1/workflows/$2/start?wait=30s"
+	"${client_host[@]}" python3 "$root/tools/bench/comparisons/slow_load.py" "$url" "$seconds" writes "${@:2}" >medians
+}
+
+print_latency() { awk "{ ms = $1; print 1000 / ms, ms }" "$2"; } # AWK_EXPRESSION FILE
+
+# The floor is measured in turns with the functions, and the next series only reports it. The time that a step adds is
+# the difference between six steps of 50 ms and one, so it includes neither the start nor the end.
+# shellcheck disable=SC2016 # awk's fields
+measure_slow() { # three|five-writes|step|one-write ROUND_TRIP_MS
+	case $1 in
+	three) slow_medians "$2" Three && print_latency '$2' medians && mv medians "$results/floor" ;;
+	step) slow_medians "$2" OneSlowStep SixSlowSteps && print_latency '($3 - $2) / 5 - 50' medians && mv medians "$results/floor" ;;
+	five-writes) print_latency '$1' "$results/floor" && rm "$results/floor" ;;
+	one-write) print_latency '$1 / 5' "$results/floor" && rm "$results/floor" ;;
+	esac
 }
 
 plan_slow() {
@@ -60,8 +64,8 @@ plan_slow() {
 	[ -f "$slow_sync" ] || { echo "Skipping slow: build the target slow_sync" && return 1; }
 	[ -n "${networks:-}" ] || { namespaces_begin && hosts x y z; }
 	for trip in 0 "$round_trip"; do
-		title="Limit, sync $sync ms, round trip $trip ms:"
-		ratio "$title three steps, p50 ms" latency "slow three $trip" $((4 * (sync + trip)))
-		ratio "$title ms added to a step" latency "slow step $trip" $((sync + trip))
+		title="Sync $sync ms, trip $trip ms:"
+		ratio "$title three steps against five writes" latency "slow three $trip" "slow five-writes $trip"
+		ratio "$title a long step against one write" latency "slow step $trip" "slow one-write $trip"
 	done
 }
