@@ -25,8 +25,19 @@ start_postgres() {
 	wait_for "PostgreSQL accepts connections" "$postgres_bin/pg_isready" -h 127.0.0.1 -U bench -d postgres
 }
 
-start_python_worker() {
-	PYTHONPATH=$root/sdk/python "${client_host[@]}" python3 "$programs/clusterd_function.py" >>node.log 2>&1 &
+start_python_worker() { # [sdk-0.5]
+	PYTHONPATH=$(python_sdk "$@") "${client_host[@]}" python3 "$programs/clusterd_function.py" >>node.log 2>&1 &
+}
+
+start_granian() { env -C "$programs" python3 -m granian --host 127.0.0.1 "$@" >>node.log 2>&1 & }
+
+start_dbos() { # mjs|py [async|THREADS]
+	start_postgres
+	case $1-${2:-} in
+	mjs-) node "$programs/dbos-service.mjs" >>node.log 2>&1 & ;;
+	py-async) start_granian --interface asginl --port 8080 dbos_service:asgi ;;
+	py-*) start_granian --interface wsgi --blocking-threads "$2" --port 8080 dbos_service:wsgi ;;
+	esac
 }
 
 start_restate() { # mjs|py default|tuned
@@ -35,30 +46,24 @@ start_restate() { # mjs|py default|tuned
 	RESTATE_BIND_IP=127.0.0.1 RESTATE_DISABLE_TELEMETRY=true DO_NOT_TRACK=1 "$restate_server" >>node.log 2>&1 &
 	case $1 in
 	mjs) RESTATE_LOGGING=WARN node "$programs/restate-service.mjs" >>node.log 2>&1 & ;;
-	py)
-		env -C "$programs" python3 -m granian --interface asgi --http 2 --host 127.0.0.1 --port 9080 \
-			restate_service:app >>node.log 2>&1 &
-		;;
+	py) start_granian --interface asgi --http 2 --port 9080 restate_service:app ;;
 	esac
 	wait_for "Restate accepts the service" restate_accepts
 }
 
-start_http() { # clusterd|restate|dbos mjs|py [default|tuned]: sets url. The worker is the last process that it starts.
+start_http() { # clusterd|sdk-0.5|restate|dbos mjs|py [SETTINGS]: sets url. The worker is the last process that it starts.
 	export TOKEN=none
 	url=http://127.0.0.1:8080/Three/run
 	case $1 in
 	restate) start_restate "${@:2}" ;;
-	dbos)
-		start_postgres
-		node "$programs/dbos-service.mjs" >>node.log 2>&1 &
-		;;
-	clusterd)
+	dbos) start_dbos "${@:2}" ;;
+	clusterd | sdk-0.5)
 		use_build build
 		start_node
 		export CLUSTERD_DATA_DIR=$data
 		case $2 in
 		mjs) node "$programs/clusterd-function.mjs" >>node.log 2>&1 & ;;
-		py) start_python_worker ;;
+		py) start_python_worker "$1" ;;
 		esac
 		TOKEN=$(cat "$data/token") url="$(head -n 1 "$data/http-endpoint")/v1/workflows/Three/start?wait=30s"
 		;;
@@ -107,7 +112,7 @@ http_ratios() { # TITLE SERIES OTHER_SERIES
 }
 
 restate_ratios() { # LANGUAGE mjs|py
-	http_ratios "Restate, $1:" "http clusterd $2" "http restate $2 default,http restate $2 tuned"
+	http_ratios "Restate, $1:" "http clusterd $2" "$(with_settings "http restate $2" tuned default)"
 }
 
 has_restate() {
@@ -118,6 +123,10 @@ has_restate() {
 
 has_dbos() {
 	[ -d "$modules/@dbos-inc/dbos-sdk" ] || { echo "Skipping DBOS: its SDK is missing; set RESTATE_MODULES" && return 1; }
+	has_postgres
+}
+
+has_postgres() {
 	postgres_bin=$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -n 1)
 	needs DBOS "install postgresql" "$postgres_bin/postgres"
 }
@@ -129,4 +138,10 @@ plan_python() {
 	python3 -c 'import restate, granian' 2>/dev/null ||
 		{ echo "Skipping Restate in Python: pip install restate-sdk granian" && return 1; }
 	prepare_node python && has_restate && restate_ratios Python py
+}
+
+plan_dbos-python() {
+	python3 -c 'import dbos, granian' 2>/dev/null || { echo "Skipping DBOS in Python: pip install dbos granian" && return 1; }
+	prepare_programs dbos-python && has_postgres &&
+		http_ratios "DBOS, Python:" "http clusterd py" "$(with_settings "http dbos py" 4 2 16 async)"
 }

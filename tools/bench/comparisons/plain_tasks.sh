@@ -1,12 +1,15 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # variables shared with tools/bench/compare
 # Plain tasks, against Celery and BullMQ on Redis. Both sides of a ratio start their tasks in the same way. A durable
-# Redis syncs each write, as clusterd always does. Celery stores only one result in 500, and the others store all.
+# Redis syncs each write, as clusterd always does. Celery stores only the last result of a batch, and the others store all.
 
-measure_plain_tasks() { # py|mjs clusterd|celery|bullmq single|bulk [durable|volatile default|tuned|wide]
-	local program=(node "${programs:-}/queues.mjs" "$2") sync=()
-	[ "$1" = mjs ] || program=(/usr/bin/python3 -B "$root/tools/bench/plain_tasks/queues.py" "$2")
-	export PYTHONPATH=$root/sdk/python C_FORCE_ROOT=1 STARTS=$3 STORAGE=${4:-} SETTINGS=${5:-}
-	if [ "$2" = clusterd ]; then
+# The third argument is the number of clients that start tasks singly. The latencies are those of a start.
+measure_plain_tasks() { # py|mjs clusterd|sdk-0.5|celery|bullmq CLIENTS|bulk [durable|volatile default|tuned|wide]
+	local system=${2/sdk-0.5/clusterd} sync=() all worker loaded
+	local program=(node "${programs:-}/queues.mjs" "$system")
+	[ "$1" = mjs ] || program=(/usr/bin/python3 -B "$root/tools/bench/plain_tasks/queues.py" "$system")
+	PYTHONPATH=$(python_sdk "$2")
+	export PYTHONPATH C_FORCE_ROOT=1 STARTS=$3 STORAGE=${4:-} SETTINGS=${5:-}
+	if [ "$system" = clusterd ]; then
 		use_build build
 		start_node
 		export CLUSTERD_DATA_DIR=$data
@@ -16,33 +19,57 @@ measure_plain_tasks() { # py|mjs clusterd|celery|bullmq single|bulk [durable|vol
 		wait_for "Redis responds" redis-cli ping 2>/dev/null
 	fi
 	"${program[@]}" worker >>node.log 2>&1 &
-	timeout $((seconds + 2 * patience)) "${program[@]}" "$seconds"
+	local worker_pid=$!
+	timeout "$patience" "${program[@]}" 0 >/dev/null || fail "the warm-up fails"
+	all=$(servers_cpu_us) worker=$(cpu_us "$worker_pid")
+	loaded=$(timeout $((seconds + 2 * patience)) "${program[@]}" "$seconds") || fail "the load fails"
+	all=$(($(servers_cpu_us) - all)) worker=$(($(cpu_us "$worker_pid") - worker))
+	echo "$loaded" | awk -v all=$all -v worker=$worker '{ print $1, $2, (all - worker) / $4, worker / $4, $3 }'
 }
 
-plain_task_ratios() { # TITLE py|mjs PEER single|bulk [MORE_SETTINGS]
-	local storage peer
-	for storage in durable volatile; do
-		peer="plain_tasks $2 $3 $4 $storage"
-		ratio "$1, $storage, $4 starts: tasks/s" rate "plain_tasks $2 clusterd $4" \
-			"$peer default,$peer tuned${5:+,$peer $5}"
-	done
+peer_series() { # py|mjs CLIENTS|bulk durable|volatile
+	case $1 in
+	py) with_settings "plain_tasks py celery $2 $3" tuned default wide ;;
+	mjs) with_settings "plain_tasks mjs bullmq $2 $3" tuned default ;;
+	esac
 }
 
-plan_celery() {
+single_start_ratios() { # PEER py|mjs CLIENTS durable|volatile
+	local title ours="plain_tasks $2 clusterd $3" theirs
+	title="$1, $4, $3 client$([ "$3" = 1 ] || echo s):" theirs=$(peer_series "${@:2}")
+	ratio "$title tasks/s" rate "$ours" "$theirs"
+	ratio "$title p50 ms of a start" latency "$ours" "$theirs"
+	ratio "$title p99 ms of a start" p99 "$ours" "$theirs"
+}
+
+has_celery() {
 	needs Celery "install redis-server" redis-server || return
 	/usr/bin/python3 -c 'import celery, redis' 2>/dev/null ||
 		{ echo "Skipping Celery: install python3-celery and python3-redis" && return 1; }
-	plain_task_ratios Celery py celery single wide
-	# Celery sends a message for each task, even for a group.
-	ratio "Python, our bulk starts / our single starts: tasks/s" rate "plain_tasks py clusterd "{bulk,single}
 }
 
-plan_bullmq() {
+has_bullmq() {
 	needs BullMQ "install redis-server" redis-server || return
 	[ -d "${BULLMQ_MODULES:-}/bullmq" ] || { echo "Skipping BullMQ: it is missing; set BULLMQ_MODULES" && return 1; }
 	prepare_node bullmq || return
 	cp "$root/tools/bench/plain_tasks/queues.mjs" "$programs/"
 	ln -sfn "$(realpath "$BULLMQ_MODULES/bullmq")" "$programs/node_modules/bullmq"
-	plain_task_ratios BullMQ mjs bullmq single
-	plain_task_ratios BullMQ mjs bullmq bulk
+}
+
+plan_celery() { has_celery && for clients in 1 16; do single_start_ratios Celery py "$clients" durable; done; }
+plan_bullmq() { has_bullmq && for clients in 1 16; do single_start_ratios BullMQ mjs "$clients" durable; done; }
+
+plan_volatile() {
+	has_celery && single_start_ratios Celery py 1 volatile
+	has_bullmq && single_start_ratios BullMQ mjs 1 volatile
+}
+
+plan_bulk() {
+	local storage
+	# Celery sends a message for each task, even for a group.
+	ratio "Python, our bulk starts / our single starts: tasks/s" rate "plain_tasks py clusterd "{bulk,1}
+	has_bullmq || return
+	for storage in durable volatile; do
+		ratio "BullMQ, $storage, bulk starts: tasks/s" rate "plain_tasks mjs clusterd bulk" "$(peer_series mjs bulk $storage)"
+	done
 }

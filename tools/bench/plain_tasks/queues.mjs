@@ -1,16 +1,27 @@
-// The counterpart of queues.py for clusterd's TypeScript SDK and BullMQ, with the same arguments and output.
+// The counterpart of queues.py for clusterd's TypeScript SDK and BullMQ, with the same arguments and output. Its
+// clients share one process, and each has its own connection.
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 
 const [system, mode] = process.argv.slice(2);
-const BATCH = 500;
+const isBulk = process.env.STARTS === "bulk";
+const CLIENTS = isBulk ? 1 : Number(process.env.STARTS);
+const BATCH = Math.floor(500 / CLIENTS);
 const all = Array.from({ length: BATCH }, (_, n) => ({ n }));
+const latencies = [];
+
+async function timed(start, data) {
+  const begun = performance.now();
+  const started = await start(data);
+  latencies.push(performance.now() - begun);
+  return started;
+}
 
 // Starts all tasks with one request, or each with a request of its own.
 async function startAll(bulk, single) {
-  if (process.env.STARTS === "bulk") return bulk();
+  if (isBulk) return timed(bulk);
   const started = [];
-  for (const data of all) started.push(await single(data));
+  for (const data of all) started.push(await timed(single, data));
   return started;
 }
 
@@ -44,24 +55,33 @@ const systems = {
       const last = jobs.at(-1);
       return async () => {
         // Polling one job costs less than receiving the events of all.
-        while (!(await last.isCompleted())) await sleep(5);
+        while (!(await last.isCompleted())) await sleep(20);
         return (await queue.getJob(last.id)).returnvalue;
       };
     };
   },
 };
 
-const start = await systems[system]();
-if (mode === "worker") process.exit();
-assert.equal(await (await start())(), BATCH);
-const begun = performance.now();
-let [batches, wait] = [1, await start()];
-for (; performance.now() - begun < mode * 1000; batches++) {
-  const previous = wait;
-  wait = await start();
-  assert.equal(await previous(), BATCH);
+async function runClient(start, until) {
+  let [batches, wait] = [1, await start()];
+  for (; performance.now() < until; batches++) {
+    const previous = wait;
+    wait = await start();
+    assert.equal(await previous(), BATCH);
+  }
+  assert.equal(await wait(), BATCH);
+  return batches * BATCH;
 }
-assert.equal(await wait(), BATCH);
-const ms = performance.now() - begun;
-console.log((batches * BATCH * 1000) / ms, ms / batches);
+
+if (mode === "worker") await systems[system]().then(() => process.exit());
+const clients = await Promise.all(Array.from({ length: CLIENTS }, systems[system]));
+await Promise.all(clients.map((start) => runClient(start, 0)));
+latencies.length = 0;
+const begun = performance.now();
+const counts = await Promise.all(clients.map((start) => runClient(start, begun + mode * 1000)));
+const tasks = counts.reduce((sum, count) => sum + count);
+const rate = (tasks * 1000) / (performance.now() - begun);
+latencies.sort((a, b) => a - b);
+const percentile = (share) => latencies[Math.floor(latencies.length * share)];
+console.log(`${rate} ${percentile(0.5)} ${percentile(0.99)} ${tasks + CLIENTS * BATCH}`);
 process.exit();

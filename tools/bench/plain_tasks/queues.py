@@ -1,18 +1,32 @@
 """A task that adds one, for clusterd and Celery: `queues.py SYSTEM worker`, or `queues.py SYSTEM SECONDS` for the load.
 
-The load keeps two batches in flight, checks the last result of each, and prints the tasks per second and the
-milliseconds that a batch takes. With STARTS=single, each task is a request, sent after the previous one was answered.
+STARTS is `bulk`, or the number of clients that start tasks singly. Each is a process, and sends a request after
+the previous one was answered. Each client keeps two batches in flight, and checks the last result of each. The load
+prints the tasks per second, the median and the 99th percentile of a start in milliseconds, and the number of tasks.
 """
 
 from __future__ import annotations
 
+import concurrent.futures
+import multiprocessing
 import os
 import sys
 import time
 from typing import Any, Callable
 
-BATCH = 500
+IS_BULK = os.environ["STARTS"] == "bulk"
+CLIENTS = 1 if IS_BULK else int(os.environ["STARTS"])
+BATCH = 500 // CLIENTS
 Start = Callable[[], Callable[[], Any]]  # Starts a batch, and returns a function that waits for its last result.
+latencies: list[float] = []
+all_ready = multiprocessing.get_context("fork").Barrier(CLIENTS)
+
+
+def timed(start: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
+    begun = time.monotonic()
+    started = start(*arguments, **options)
+    latencies.append(time.monotonic() - begun)
+    return started
 
 
 def add(n: int) -> int:
@@ -30,10 +44,10 @@ def with_clusterd(is_worker: bool) -> Start:
     worker.register()
 
     def start() -> Callable[[], Any]:
-        if os.environ["STARTS"] == "bulk":
-            ids = client.start_many(task, [{"n": n} for n in range(BATCH)])
+        if IS_BULK:
+            ids = timed(client.start_many, task, [{"n": n} for n in range(BATCH)])
         else:
-            ids = [client.start(task, n) for n in range(BATCH)]
+            ids = [timed(client.start, task, n) for n in range(BATCH)]
         return lambda: client.wait(ids[-1])
 
     return start
@@ -58,22 +72,35 @@ def with_celery(is_worker: bool) -> Start:
         # A client subscribes to each result that it does not ignore, which would cost more than the task.
         with app.producer_or_acquire() as producer:
             for n in range(BATCH):
-                last = task.apply_async([n], producer=producer, ignore_result=n < BATCH - 1)
+                last = timed(task.apply_async, [n], producer=producer, ignore_result=n < BATCH - 1)
         return lambda: last.get(interval=0.001)
 
     return start
 
 
-def main(system: str, mode: str) -> None:
-    start = {"clusterd": with_clusterd, "celery": with_celery}[system](mode == "worker")
-    assert start()() == BATCH  # The worker is ready and warm.
+def run_client(system: Callable[[bool], Start], seconds: float) -> tuple[float, float, int, list[float]]:
+    """Returns when it began and ended, and the number and the latencies of its starts."""
+    start = system(False)
+    assert start()() == BATCH  # The client is connected.
+    latencies.clear()
+    all_ready.wait()
     begun, batches, wait = time.monotonic(), 1, start()
-    while time.monotonic() - begun < float(mode):
+    while time.monotonic() - begun < seconds:
         previous, wait, batches = wait, start(), batches + 1
         assert previous() == BATCH
     assert wait() == BATCH
-    seconds = time.monotonic() - begun
-    print(batches * BATCH / seconds, seconds / batches * 1000)
+    return begun, time.monotonic(), batches * BATCH, latencies
+
+
+def main(name: str, mode: str) -> None:
+    system = {"clusterd": with_clusterd, "celery": with_celery}[name]
+    if mode == "worker":
+        system(True)
+    with concurrent.futures.ProcessPoolExecutor(CLIENTS, multiprocessing.get_context("fork")) as pool:
+        begun, ended, counts, lists = zip(*pool.map(run_client, [system] * CLIENTS, [float(mode)] * CLIENTS))
+    ms = sorted(seconds * 1000 for one in lists for seconds in one)
+    rate = sum(counts) / (max(ended) - min(begun))
+    print(rate, ms[len(ms) // 2], ms[len(ms) * 99 // 100], sum(counts) + CLIENTS * BATCH)
 
 
 main(*sys.argv[1:])
