@@ -71,7 +71,7 @@ def collect_votes(members: set[str], needed: int, version: int) -> dict[str, Vot
 
 
 def winners(votes: dict[str, Vote], needed: int, candidate: str | None, former: str | None) -> set[str]:
-    """Of those that have every acknowledged commit, the best. A switchover names a candidate or the former leader."""
+    """The best replicas that have every acknowledged commit. A switchover names a candidate or the former leader."""
     ranks = {
         name: (vote.can_lead, name == candidate, name != former, vote.position) for name, vote in votes.items()
         if sum(other.position <= vote.position for other in votes.values()) >= needed

@@ -106,7 +106,7 @@ struct clusterd_request *clusterd_workflow_signal_checked_begin(struct clusterd_
                                                                 const char *name, const char *key, const char *value,
                                                                 const char *idempotency_key, const char *fingerprint,
                                                                 int timeout_ms, clusterd_done *done, void *context);
-/* Of a start: an instance with its key was started with other arguments, so these were ignored. */
+/* True if a start's arguments were ignored, because an instance with its key was started with other ones. */
 bool clusterd_reply_other_arguments(const struct clusterd_reply *reply);
 /* Reads up to `limit` history events of all workflows whose seq is above `after`, in order. The reply is that of a
  * query, with the columns seq, instance, time_ms, kind, ref, process, args, result, error and detail. */

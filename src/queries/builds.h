@@ -24,7 +24,7 @@
 	" WHEN state = 'old' AND tasks = 0 THEN coalesce(activity, 'sleeping')" \
 	" WHEN activity = 'crashing' THEN state || ', crashing' ELSE state END"
 
-/* Of the released builds, only those that are newer than all others are of interest: they have failed or been checked. */
+/* A released build is listed only if it is newer than all unreleased ones, which means that it failed or was checked. */
 #define BUILD_TABLE \
 	WITH_BUILDS " SELECT build, " BUILD_SHOWN_STATE " AS state, tasks, healthy, instances, failed, created_ms, promoted_ms," \
 	" iif(length(commit_id) IN (40, 64), substr(commit_id, 1, 12), commit_id) AS \"commit\", author, move" \

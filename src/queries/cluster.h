@@ -34,7 +34,7 @@
 #define LEASE_COLUMNS "SELECT id, ttl_ms, owner, granted_ms, state"
 #define LEASE_TABLE LEASE_COLUMNS ", (SELECT count(*) FROM lease_key WHERE lease = lease.id) AS keys FROM lease ORDER BY id"
 
-/* Of each election, the candidate whose key election/NAME/… was created first. */
+/* The leader of each election is the candidate whose key election/NAME/… was created first. */
 #define ELECTION_LEADERS \
 	"SELECT substr(directory, 10, length(directory) - 10) AS election, min(created) AS token, value" \
 	" FROM (SELECT rtrim(key, replace(key, '/', '')) AS directory, created, value FROM kv WHERE key GLOB 'election/*/*')" \

@@ -133,8 +133,8 @@
 #define ALLOCATION_NODE "SELECT id, node FROM allocation WHERE id = CAST(?1 AS INTEGER)"
 
 /* For the node with the name or id ?1: the state of its drain, its id, its oldest allocation, and the numbers of its
- * service, batch and system tasks. Of several nodes with that name, it is the one that is alive, or else was drained
- * last. */
+ * service, batch and system tasks. If several nodes have that name, it takes the one that is alive, or else the one
+ * that was drained last. */
 #define DRAIN_PROGRESS \
 	"SELECT coalesce(n.drain, ''), CAST(n.id AS TEXT), min(a.id), sum(j.type = 'service'), sum(j.type = 'batch')," \
 	" sum(j.type = 'system') FROM (SELECT * FROM node WHERE name = ?1 OR CAST(id AS TEXT) = ?1" \
@@ -214,7 +214,7 @@
 
 #define OF_JOB_OR_RUN "a.job IN " JOB_AND_RUNS
 
-/* Of each task, its newest attempt counts. */
+/* Only the newest attempt of each task counts. */
 #define TASK_COUNTS \
 	"SELECT sum(state = 'placed') AS placed, sum(state = 'running') AS running," \
 	" sum(CASE state WHEN 'running' THEN healthy = 0 END) AS unhealthy, sum(state = 'completed') AS completed," \
@@ -291,8 +291,8 @@
 	" OR NOT EXISTS (SELECT 1 FROM job WHERE name = j.name AND parent IS NULL AND id > j.id))" \
 	" ORDER BY finished_ms IS NOT NULL, id DESC"
 
-/* A running allocation, and its node, of the task ?2 or of any task of the job ?1. Of a worker job, the current build
- * comes first; of a periodic job, the newest run. */
+/* A running allocation, and its node, of the task ?2 or of any task of the job ?1. The current build of a worker job
+ * comes first, and so does the newest run of a periodic job. */
 #define RUNNING_TASK \
 	"SELECT id, node FROM allocation WHERE job IN " JOB_AND_RUNS " AND state = 'running'" \
 	" AND finished_ms IS NULL AND (?2 = '' OR task = CAST(?2 AS INTEGER))" \

@@ -14,7 +14,7 @@ import threading
 import time
 from typing import Any, Iterator
 
-ARGUMENTS = {"ask": '{"input": "search"}', "delegate": '{"input": "pay"}'}  # Of the tools that are agents.
+ARGUMENTS = {"ask": '{"input": "search"}', "delegate": '{"input": "pay"}'}  # For the tools that are agents.
 
 
 class MockModel(http.server.ThreadingHTTPServer):

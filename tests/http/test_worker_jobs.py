@@ -162,7 +162,7 @@ class WorkerJobs(NodeTest):
         self.assertEqual(thief.deploy("one", prefix="Other")["state"], "failed")
         until(lambda: self.node.get("/v1/jobs/thief")["state"] == "failed")
         self.assertIn("belongs to the worker job other", self.node.get("/v1/jobs/thief/rollout")["reason"])
-        # Of all attempts, because the job may be stopped while the last one prints its error.
+        # Read the logs of all attempts, because the job may be stopped while the last one prints its error.
         self.assertIn("belongs to the worker job other", thief.ctl("logs", "thief"))
         shop.ctl("job", "stop", "tokens")
         until(lambda: self.node.request("POST", "/v1/declarations", {}, headers).status == 401)

@@ -54,7 +54,7 @@ struct errand {
 	struct usage_series *table;
 	struct usage_series *directories; /* a set of "JOB PATH", so that a shared volume counts once */
 	struct buffer json;
-	/* Of a reading. */
+	/* These members are used by a request that reads samples. */
 	uint64_t connection;
 	uint32_t stream;
 	msec span, until;
