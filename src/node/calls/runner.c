@@ -321,6 +321,9 @@ static void begin_here(struct node *node, const struct call_order *order, const 
 		refuse(node, order->call);
 		return;
 	}
+	node_lineage(node); /* The host needs it for the call, and reading it may fail the node. */
+	if (node->failed)
+		return;
 	run_create(&node->calls->runner, order->call, NULL);
 	struct text *args = links_unseal_text(node->secret, order->args);
 	node->host->calls.start(node->context, order->call, definition, args, order->words, order->secrets,

@@ -5,6 +5,7 @@
 #include <cmocka.h>
 
 #include "call_messages.h"
+#include "catalog/statement.h"
 #include "node/node_internal.h"
 #include "node/calls/internal.h"
 
@@ -768,6 +769,29 @@ static void nothing_is_stopped_by_a_node_that_cannot_read_its_catalog(void **sta
 	faulty_vfs_fail(world->fixture.vfs, FAULTY_READ, 0, 0, false);
 }
 
+static int deny_reading_meta(void *context, int action, const char *table, const char *column, const char *database,
+                             const char *trigger)
+{
+	(void)context, (void)database, (void)trigger;
+	return action == SQLITE_READ && strcmp(table, "meta") == 0 && strcmp(column, "value") == 0 ? SQLITE_DENY : SQLITE_OK;
+}
+
+/* The call would run without its idempotency key. */
+static void no_call_starts_on_a_leader_that_cannot_read_its_lineage(void **state)
+{
+	struct world *world = *state;
+	struct node_fixture *fixture = &world->fixture;
+	start(world, "One");
+	assert_int_equal(fixture->call_count, 1);
+	node_fixture_return(fixture, 0, true, false, SLICE("try again"), SLICE(""));
+	buffer_clear(&fixture->node->calls->lineage); /* as before the first call */
+	fixture->may_fail = true;
+	sqlite3_set_authorizer(fixture->catalog->database, deny_reading_meta, NULL);
+	node_fixture_pass(fixture, 100);
+	assert_int_equal(fixture->call_count, 0);
+	assert_true(fixture->failed);
+}
+
 /* A node that was declared dead had them, and its workers are connected to this one now. */
 static void any_number_of_calls_can_be_found_elsewhere_at_once(void **state)
 {
@@ -839,6 +863,7 @@ int main(void)
 		TEST(result_for_a_call_that_is_not_in_memory_is_taken),
 		TEST(call_of_no_use_is_stopped_where_it_is_found),
 		TEST(nothing_is_stopped_by_a_node_that_cannot_read_its_catalog),
+		TEST(no_call_starts_on_a_leader_that_cannot_read_its_lineage),
 		TEST(any_number_of_calls_can_be_found_elsewhere_at_once),
 		TEST(calls_of_this_node_go_on_when_it_leads_again),
 		TEST(result_that_came_while_nobody_led_counts),
