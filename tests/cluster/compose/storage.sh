@@ -172,7 +172,8 @@ echo 3 >blog/code && mkdir -p blog/lib/.git && touch blog/lib/.git/config
 has "run says that its files are old" "$(compose run web true)" "blog has changed"
 up
 same "once outlasts its mount, and .git stays out" "$(in_service web 'echo $(cat /blog/code /blog/up/photo; ls -A /blog/lib)')" "3 1"
-up --sync "$(sed -n 's/.* --sync //p' "$work/up")"
+up --sync "$(sed -n 's/.* --sync //p' "$work/up")" --sync blog/typo
+same "only a --sync that matches nothing gets a warning" "$(grep -o -e '--sync .* has no effect' "$work/up")" "--sync blog/typo has no effect"
 same "until it is synced on purpose" "$(in_service web 'cat /blog/up/photo')" 2
 down
 of a volume delete all-jobs "$(value_of a "SELECT name FROM volume WHERE name GLOB 'mixed_*'")"

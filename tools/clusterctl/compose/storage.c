@@ -25,6 +25,7 @@ struct state {
 struct plan {
 	struct compose_import *import;
 	struct compose_words new_keys, old_keys; /* of ONCE_KEY, to put and to delete */
+	struct compose_words released;           /* the values of --sync that end the protection of a path */
 	const char *node;
 	Clusterd__Wire__VolumeFiles files; /* its `node` is 0 if the volume has no live one */
 	struct pack pack;
@@ -203,9 +204,12 @@ static int recall_kept(struct compose *compose, struct plan *plan, bool is_fresh
 		if (compose_words_have(&import->kept, path))
 			continue;
 		bool is_released = false;
-		FLAG_EACH (given, compose->arguments, "--sync")
-			is_released |= strcmp(compose_path_clean(arena, compose->input.directory, given->value),
-			                      path) == 0;
+		FLAG_EACH (given, compose->arguments, "--sync") {
+			if (strcmp(compose_path_clean(arena, compose->input.directory, given->value), path) != 0)
+				continue;
+			compose_words_add(&plan->released, arena, given->value);
+			is_released = true;
+		}
 		if (is_fresh || is_released) {
 			compose_words_add(&plan->old_keys, arena, keys.all[i]);
 		} else if (strcmp(import->seed, "sync") == 0) {
@@ -404,6 +408,21 @@ static int carry_out(struct compose *compose, const struct compose_words *homes,
 	return code;
 }
 
+/* This is no error, because a script may repeat the option after it has had its effect. */
+static void warn_of_unused_syncs(struct compose *compose, const struct plan *plans, size_t count)
+{
+	FLAG_EACH (given, compose->arguments, "--sync") {
+		size_t i = 0;
+		while (i < count && !compose_words_have(&plans[i].released, given->value))
+			i++;
+		if (i == count)
+			fprintf(stderr,
+			        "warning: --sync %s has no effect; it needs a path that had `seed: once` in an earlier "
+			        "file, and no longer has it\n",
+			        given->value);
+	}
+}
+
 static int import_all(struct compose *compose, const struct compose_words *homes)
 {
 	struct context *context = compose->context;
@@ -423,8 +442,10 @@ static int import_all(struct compose *compose, const struct compose_words *homes
 		if (code == EXIT_DONE)
 			code = plan_import(compose, plan);
 	}
-	if (code == EXIT_DONE)
+	if (code == EXIT_DONE) {
+		warn_of_unused_syncs(compose, plans, count);
 		code = carry_out(compose, homes, plans, count);
+	}
 	client_set_timeout(context->client, context->timeout);
 	while (count > 0)
 		pack_finish(&plans[--count].pack);
