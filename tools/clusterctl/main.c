@@ -200,8 +200,11 @@ static int take_flag(struct typed *typed, char **argv, int *at)
 		char longer[64]; /* Nomad's long options have one dash. */
 		snprintf(longer, sizeof longer, "-%.*s", (int)length, word);
 		flag = flag_find(table, longer, length + 1);
-		if (flag == NULL && option_is_needless(typed->words, typed->word_count, word))
+		if (flag == NULL && option_is_needless(typed->words, typed->word_count, word)) {
+			if (is_among(word, "--no-trunc,-verbose,--verbose"))
+				output_keep_cells_whole();
 			return 0;
+		}
 		if (flag == NULL && is_among(word, "--json,-json") && strcmp(typed->words[0], "compose") != 0) {
 			typed->globals[flag_index(global_flags, "--output")] = "json";
 			return 0;
@@ -342,6 +345,8 @@ static int read_globals(const struct typed *typed, struct context *context)
 	context->data_dir = global_value(typed, "--data-dir");
 	if (form != NULL) {
 		context->form_given = true;
+		if (strcmp(form, "wide") == 0)
+			output_keep_cells_whole();
 		if (is_among(form, "table,wide"))
 			context->form = OUTPUT_TABLE;
 		else if (strcmp(form, "json") == 0)

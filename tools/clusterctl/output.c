@@ -15,6 +15,13 @@
 #define CELL_WIDTH_MAX 60
 #define LAST_CELL_WIDTH_MAX 200 /* of lists for people */
 
+static bool cells_stay_whole;
+
+void output_keep_cells_whole(void)
+{
+	cells_stay_whole = true;
+}
+
 /* The filtered standard streams have no descriptor of their own. */
 static bool is_terminal(FILE *file)
 {
@@ -173,6 +180,8 @@ static void table_init(struct table *table, const Clusterd__Wire__Rows *rows, st
 	struct slice row;
 	size_t at = 0;
 	size_t columns = rows->n_columns;
+	if (cells_stay_whole)
+		width_max = last_width_max = SIZE_MAX;
 	*table = (struct table){
 		.columns = columns,
 		.rows = json_count(json),

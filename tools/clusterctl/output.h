@@ -10,6 +10,8 @@
 
 enum output_form { OUTPUT_TABLE, OUTPUT_JSON, OUTPUT_JSONL };
 
+/* From now on, no table shortens a long cell. */
+void output_keep_cells_whole(void);
 /* The rows of a Rows answer. JSON: an array of objects keyed by column; a value that is JSON itself (the columns args,
  * result, detail, tags) stands as such. */
 void output_rows(enum output_form form, const struct reply *reply, FILE *file);

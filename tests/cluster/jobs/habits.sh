@@ -66,6 +66,13 @@ same "a job that was started again has one row" "$(on_terminal job list | grep -
 has "job status has the problem" "$(ctl job status crash)" "service_unhealthy crash"
 has "and so has status" "$(on_terminal status)" "service_unhealthy crash"
 same "other tools' spellings of options work" "$(ctl job list -verbose -json -name crash | grep -c crash)" 1
+long=$(printf 'n%.0s' $(seq 62))
+echo "job $long { exec = [\"true\"] }" >long.flow
+ctl job run long.flow >/dev/null
+same "a list shortens a long cell" "$(on_terminal job list | grep -c "$long")" 0
+for option in --no-trunc -verbose "-o wide"; do
+	same "but not with $option" "$(on_terminal job list "$option" | grep -c "$long")" 1
+done
 ctl logs deployment/crash -t >/dev/null || fail "logs refuses the habits of kubectl"
 
 ctl setting set problem_after 1h
