@@ -295,12 +295,14 @@ static int read_words(int argc, char **argv, struct typed *typed)
 			return 0;
 		}
 		/* What follows may be a program's options, which must not be taken for ours. */
-		if (command != NULL && runs_program(command) &&
-		    ((is_full && word[0] != '-') || (typed->word_count > taken && strcmp(word, "--version") == 0))) {
+		if (command != NULL && runs_program(command) && is_full && word[0] != '-') {
 			fprintf(stderr, "clusterctl: unexpected argument \"%s\"; put -- before what is meant for the program\n", word);
 			print_command_usage(command);
 			return EXIT_USAGE;
 		}
+		if (command != NULL && runs_program(command) && typed->word_count > taken && strcmp(word, "--version") == 0)
+			print_error("warning: --version is clusterctl's own option, so nothing runs; put -- before what is "
+			            "meant for the program");
 		if (command != NULL && typed->word_count == taken && verb_of(command, "workflow") != NULL &&
 		    strncmp(command->usage, "ID", 2) == 0 && is_among(word, "--workflow-id,-w") &&
 		    flag_find(command->flags, word, strlen(word)) == NULL)

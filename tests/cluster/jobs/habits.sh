@@ -33,7 +33,8 @@ same "exec takes a name, and passes options on" "$(ctl exec web sh -c 'echo $V $
 same "and a task" "$(ctl job exec web --task 1 -i -- printenv CLUSTERD_TASK </dev/null)" 1
 same "allocation exec passes them on" "$(ctl allocation exec web echo a --help </dev/null)" "a --help"
 has "other commands refuse the line" "$(ctl lock x python --version 2>&1)" "put -- before"
-has "also after the program" "$(ctl submit ./program --version 2>&1)" "put -- before"
+same "--version is ours after a program too" "$(ctl submit ./program --version 2>warning; echo $?)" "$(ctl --version; echo 0)"
+has "with a warning" "$(cat warning)" "put -- before"
 
 for words in "node list" "nodes" "get nodes" "node describe"; do
 	# shellcheck disable=SC2086
