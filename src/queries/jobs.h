@@ -193,6 +193,12 @@
 	"SELECT id FROM job INDEXED BY job_finished WHERE finished_ms IS NULL AND name = ?1" \
 	" AND state = 'pending' AND type <> 'build' AND id < CAST(?2 AS INTEGER) LIMIT 1"
 
+/* The active job that has taken the place of the job ?1, and their name. Batch jobs do not replace each other. */
+#define SUCCESSOR_OF_JOB \
+	"SELECT j.id, j.name FROM job AS old CROSS JOIN job AS j INDEXED BY job_finished" \
+	" WHERE old.id = CAST(?1 AS INTEGER) AND old.parent IS NULL AND j.finished_ms IS NULL AND j.name = old.name" \
+	" AND j.id > old.id AND j.parent IS NULL AND j.type <> 'batch' AND j.state <> 'stopping'"
+
 /* A row until the job ?1 and its runs have finished. */
 #define JOB_HAS_ACTIVE_RUN "SELECT 1 FROM job WHERE id IN " JOB_AND_RUNS " AND finished_ms IS NULL"
 

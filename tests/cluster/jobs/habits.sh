@@ -25,6 +25,8 @@ ctl job stop web --wait
 rm web.flow
 same "a stopped job starts with the last version that worked" "$(ctl job start web)" "2  web@1  started"
 until_true "and with its number of tasks" web_runs 2
+has "stopping the old job names the new one" "$(ctl job stop 1 2>&1; echo "exit $?")" "still runs as job 2; to stop that, run: clusterctl job stop web
+exit 0"
 has "another version is refused while it runs" "$(ctl job start web@2 2>&1)" "job revert"
 has "an unknown job is refused" "$(ctl job start wbe 2>&1)" "there is no job"
 

@@ -173,6 +173,16 @@ static int await_tasks(struct context *context, const struct job_ref *job)
 	return code;
 }
 
+static void warn_of_successor(struct context *context, const struct job_ref *job)
+{
+	struct slice row;
+	if (try_row(context, SQL(SUCCESSOR_OF_JOB, job->text), &row) != 0 || row.size == 0)
+		return;
+	const char *name = cell_text(context, row, 1);
+	print_error("warning: job %s has ended, but %s still runs as job %lld; to stop that, run: clusterctl job stop %s",
+	            job->text, name, cell_number(row, 0), name);
+}
+
 int run_job_stop(struct context *context, const struct arguments *arguments)
 {
 	struct job_ref job;
@@ -186,6 +196,8 @@ int run_job_stop(struct context *context, const struct arguments *arguments)
 		return EXIT_FAILED;
 	}
 	code = ask(context, REQUEST(stop_job, StopJob, .job = job.id), NULL);
+	if (code == 0)
+		warn_of_successor(context, &job);
 	return code != 0 || !flag_given(arguments, "--wait") ? code : await_tasks(context, &job);
 }
 
