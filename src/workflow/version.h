@@ -139,6 +139,8 @@ enum {
 	FEATURE_SCHEMA_8 = 7,       /* for a column of that migration which needs no feature of its own */
 	FEATURE_VOLUME_STAMPS = 7,
 	FEATURE_JOB_START = 7,
+	FEATURE_LARGE_PROJECTS = 7,  /* `job run` warns of them */
+	FEATURE_OPTION_KEYS = 7,     /* stopping a job deletes its JOB_OPTIONS_KEY */
 	FEATURE_PROBLEM_ALIAS = 7,   /* acknowledging job_failed also finds service_failed */
 	FEATURE_CANCEL_WARNINGS = 7, /* also for an instance that the cancellation ends at once */
 	FEATURE_DROPPED_SIGNALS = 7, /* a cancellation drops a signal at which its function is blocked */

@@ -87,29 +87,6 @@ static int check_jobs(const struct node *node, const struct registration *regist
 	return code;
 }
 
-static int compare_names(const void *left, const void *right)
-{
-	return slice_compare(*(const struct slice *)left, *(const struct slice *)right);
-}
-
-/* Later checks, and the commands of a project, compare each of its services with the others. */
-static int check_project_sizes(const struct registration *registration, bool is_up, struct error *error)
-{
-	struct slice *projects = mem_array(registration->count + 1, sizeof *projects);
-	size_t count = 0;
-	bool too_many = is_up && registration->count > PROJECT_SERVICES_MAX;
-	for (uint32_t i = 0; i < registration->count; i++) {
-		const struct definition *definition = registration->entries[i].definition;
-		if (definition->kind == DEFINITION_JOB && definition->job->project.size != 0)
-			projects[count++] = definition->job->project;
-	}
-	qsort(projects, count, sizeof *projects, compare_names);
-	for (size_t i = PROJECT_SERVICES_MAX; i < count && !too_many; i++)
-		too_many = slice_equal(projects[i], projects[i - PROJECT_SERVICES_MAX]);
-	mem_free(projects);
-	return too_many ? error_set(error, ERR_LIMIT, "a project can have at most %u services", PROJECT_SERVICES_MAX) : 0;
-}
-
 static int check_notice_names(const struct request *request, const struct registration *registration,
                               struct error *error)
 {
@@ -142,7 +119,9 @@ static bool check_registration(const struct request *request, const struct comma
 		                                     command->registering.attachments[i].content};
 	int code = registry_register_at(machine_registry(node->machine), versions_current(node), files, file_count,
 	                                attachments, attachment_count, true, &registration, &diagnostics, &error);
-	if (code == 0 && (code = check_project_sizes(&registration, command->kind == COMMAND_PROJECT, &error)) != 0) {
+	/* Apply refuses this too, but the checks below compare each service with all others. */
+	if (code == 0 && command->kind == COMMAND_PROJECT && registration.count > PROJECT_SERVICES_MAX) {
+		code = error_set(&error, ERR_LIMIT, "a project can have at most %u services", PROJECT_SERVICES_MAX);
 		registration_finish(&registration);
 		buffer_clear(&diagnostics);
 	}

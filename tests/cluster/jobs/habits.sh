@@ -101,6 +101,7 @@ has "a large file is refused" "$(ctl workflow start Main --each large 2>&1)" "la
 has "a long line is refused" "$(ctl workflow start Main --each - < <(cat large) 2>&1)" "line 1 is longer"
 
 for i in $(seq 201); do echo "job p_$i { exec = [\"true\"] project = {name: \"p\", service: \"s$i\"} }"; done >project.flow
-has "a project with too many services is refused" "$(ctl job run project.flow 2>&1)" "at most 200 services"
+same "job run takes more services than compose up" "$(ctl job run project.flow 2>warning | wc -l)" 201
+has "with a warning" "$(cat warning)" "project p has more than 200 services"
 stop_node
 finish

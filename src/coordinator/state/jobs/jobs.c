@@ -285,6 +285,8 @@ static int run_registered(struct machine *machine, const struct registration *re
 			ret_answer->number = job->id;
 	}
 	jobs_warn_of_conflicts(machine, intents, intent_count, diagnostics);
+	if (machine->version >= FEATURE_LARGE_PROJECTS)
+		projects_warn_of_size(registration, diagnostics);
 	mem_free(intents);
 	buffer_append_string(&text, "],\"diagnostics\":");
 	json_quote(&text, buffer_slice(diagnostics));

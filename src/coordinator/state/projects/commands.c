@@ -3,6 +3,7 @@
 #include "coordinator/state/projects/internal.h"
 
 #include "base/json_writer.h"
+#include "base/memory.h"
 #include "catalog/tables/jobs/job_history.h"
 #include "coordinator/state/cluster/secrets.h"
 #include "coordinator/state/jobs/conflicts.h"
@@ -11,6 +12,7 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 struct plan {
 	struct machine *machine;
@@ -613,4 +615,31 @@ int apply_project(struct machine *machine, const struct command *command, struct
 	buffer_finish(&diagnostics);
 	project_finish(&project);
 	return code;
+}
+
+static int compare_names(const void *left, const void *right)
+{
+	return slice_compare(*(const struct slice *)left, *(const struct slice *)right);
+}
+
+void projects_warn_of_size(const struct registration *registration, struct buffer *warnings)
+{
+	struct slice *projects = mem_array(registration->count + 1, sizeof *projects);
+	size_t count = 0;
+	for (uint32_t i = 0; i < registration->count; i++) {
+		const struct definition *definition = registration->entries[i].definition;
+		if (definition->kind == DEFINITION_JOB && definition->job->project.size != 0)
+			projects[count++] = definition->job->project;
+	}
+	qsort(projects, count, sizeof *projects, compare_names);
+	for (size_t i = 0, first = 0; i < count; i++) {
+		if (!slice_equal(projects[i], projects[first]))
+			first = i;
+		if (i - first == PROJECT_SERVICES_MAX)
+			buffer_format(warnings,
+			              "warning: project %.*s has more than %u services, which `compose up` refuses; "
+			              "split it\n",
+			              SLICE_ARGS(projects[i]), PROJECT_SERVICES_MAX);
+	}
+	mem_free(projects);
 }

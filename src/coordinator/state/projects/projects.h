@@ -18,6 +18,8 @@
 int apply_project(struct machine *machine, const struct command *command, struct answer *ret_answer);
 /* The job has been run or stopped by another command, which a step that still waits must not undo. */
 int project_cancel_step(struct machine *machine, const struct definition *definition);
+/* For `job run`, which does not enforce PROJECT_SERVICES_MAX, because release 0.5 did not. */
+void projects_warn_of_size(const struct registration *registration, struct buffer *warnings);
 
 struct project_service *project_service_of(const struct project *project, struct slice job_name); /* or NULL */
 /* The version that the service's step is about. NULL: there is none. */
