@@ -84,6 +84,7 @@ struct job_update {
 #define JOB_FENCE_MIN_MS 1000
 #define JOB_CPU_LIMIT_MIN 10u /* the kernel's least quota, in thousandths of a processor */
 #define JOB_ATTACHED_KEY "clusterd/compose/" /* followed by its name: an `attached` job is stopped when this key is deleted */
+#define JOB_OPTIONS_KEY "clusterd/options/" /* followed by its name: the options of the command that has made the job */
 #define JOB_KEYS_PREFIX "clusterd/jobs/" /* followed by its name and a slash: the keys of a job with `keys` */
 
 /* The node turns a JOB_CHECK_IMAGE into a JOB_CHECK_EXEC. Until then, 0 in one of its numbers stands for the image's. */

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "queries/jobs.h"
+#include "workflow/job.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -38,7 +39,7 @@ static char *read_last(struct context *context, const char *subject, char key[KE
 {
 	struct slice row;
 	struct slice value;
-	snprintf(key, KEY_SIZE, "clusterd/options/%s", subject);
+	snprintf(key, KEY_SIZE, JOB_OPTIONS_KEY "%s", subject);
 	try_row(context, SQL(SERVING_VERSION, subject), &row);
 	*ret_version = cell_number(row, 0);
 	try_json(context, REQUEST(get, Get, .key = key), &value);

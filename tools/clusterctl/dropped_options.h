@@ -1,6 +1,7 @@
 /* `deploy`, `ingress enable` and `backup configure` replace all options each time, so that their result depends only on
  * the command. To notice one that was forgotten, the cluster keeps the names of the last options in a key, without the
- * values of variables. Both functions need a connection, and ignore errors, because only a warning depends on them. */
+ * values of variables. The state machine deletes that key when the job is stopped. Both functions need a connection, and
+ * ignore errors, because only a warning depends on them. */
 #ifndef CLUSTERCTL_DROPPED_OPTIONS_H
 #define CLUSTERCTL_DROPPED_OPTIONS_H
 

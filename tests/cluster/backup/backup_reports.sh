@@ -101,4 +101,10 @@ fails "backups are paused" "paused since the restore" backup run
 succeeds "and resumed" "" backup resume
 await_search
 same "neither is a failed backup" "$(of a problems | grep -c 'paused since')" 0
+
+option_keys() { of a kv list clusterd/options/ -o jsonl | wc -l; }
+of a job stop "$(value_of a "SELECT max(id) AS id FROM job WHERE name = 'cluster_backup' AND parent IS NOT NULL")"
+same "the key with the options outlasts a run" "$(option_keys)" 1
+of a job stop cluster_backup
+same "and is deleted when the schedule is stopped" "$(option_keys)" 0
 finish

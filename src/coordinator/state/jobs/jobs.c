@@ -11,6 +11,8 @@
 #include "coordinator/state/projects/projects.h"
 #include "coordinator/state/jobs/images.h"
 #include "workflow/types/file_value.h"
+#include "coordinator/state/keys/internal.h"
+#include "catalog/tables/jobs/job_history.h"
 #include "catalog/tables/jobs/job_rollouts.h"
 #include "catalog/tables/jobs/job_schedules.h"
 
@@ -518,7 +520,25 @@ int job_stop_failed(struct machine *machine, uint64_t id)
 	return code != 0 ? code : catalog_failed_service_stop(machine->catalog, id);
 }
 
-int apply_stop_job(struct machine *machine, const struct command *command, struct answer *ret_answer)
+/* The key stays if another job has taken the name. */
+static int delete_options_key(struct machine *machine, uint64_t id)
+{
+	struct catalog_job_run run = {0};
+	struct buffer key = BUFFER_EMPTY;
+	struct catalog_key before = {0};
+	int code = catalog_job_run_read(machine->catalog, id, &run);
+	buffer_format(&key, JOB_OPTIONS_KEY "%s", buffer_string(&run.name));
+	if (code == 0 && !run.is_part && job_named(machine, buffer_slice(&run.name)) == NULL)
+		code = key_stat(machine, buffer_slice(&key), &before);
+	if (before.version != 0 && (code = key_remove(machine, buffer_slice(&key), &before)) == 0)
+		code = changes_drop(machine);
+	buffer_finish(&key);
+	buffer_finish(&run.name);
+	buffer_finish(&run.args);
+	return code;
+}
+
+static int stop_as_asked(struct machine *machine, const struct command *command, struct answer *ret_answer)
 {
 	struct slice reason = command->stop_job.reason;
 	struct job *job = job_asked(machine, command->stop_job.job, true, ret_answer);
@@ -529,6 +549,15 @@ int apply_stop_job(struct machine *machine, const struct command *command, struc
 	ret_answer->number = job->id;
 	int code = job->parent == 0 ? project_cancel_step(machine, job->definition) : 0;
 	return code != 0 ? code : job_stop(machine, job, reason.size != 0 ? text_create(reason) : NULL);
+}
+
+/* A stop with a reason is a failure. The job keeps its options then, because it will probably be deployed again. */
+int apply_stop_job(struct machine *machine, const struct command *command, struct answer *ret_answer)
+{
+	int code = stop_as_asked(machine, command, ret_answer);
+	if (code != 0 || ret_answer->code != 0 || command->stop_job.reason.size != 0 || machine->version < FEATURE_OPTION_KEYS)
+		return code;
+	return delete_options_key(machine, command->stop_job.job);
 }
 
 /* The tasks with the highest numbers are stopped, whatever their roles. */
