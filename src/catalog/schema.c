@@ -453,6 +453,8 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	"ALTER TABLE volume ADD COLUMN stamp TEXT;" /* base/volume_stamp.h */
 	SCHEMA_8_BUILDS
 	"ALTER TABLE pi_call ADD COLUMN crashes INTEGER NOT NULL DEFAULT 0;"
+	"ALTER TABLE job ADD COLUMN start_version INTEGER;" /* see catalog_job_set_start */
+	"ALTER TABLE job ADD COLUMN start_paused INTEGER;"
 	"DROP VIEW problem;" /* for the second row, see problem_row_alias */
 	"CREATE VIEW problem AS SELECT kind, subject, severity, cause, remedy, since_ms, instance, job,"
 	" acknowledged_until_ms FROM problem_record WHERE ended_ms IS NULL"

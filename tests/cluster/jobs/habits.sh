@@ -22,6 +22,7 @@ same "starting an active job changes nothing" "$(ctl job start web)" "1  web@1  
 echo 'job web { type = service exec = ["false"] }' >web.flow
 { ctl job run web.flow >/dev/null && ! ctl job rollout web --wait >/dev/null 2>&1; } || fail "a bad update does not fail"
 ctl job stop web --wait
+same "a stopped job shows its last version" "$(sql "SELECT version FROM job WHERE id = 1")" 3
 rm web.flow
 same "a stopped job starts with the last version that worked" "$(ctl job start web)" "2  web@1  started"
 until_true "and with its number of tasks" web_runs 2
@@ -65,6 +66,11 @@ has "the list has the verdict of the problems" "$(on_terminal ps | grep ' crash 
 same "which is a filter" "$(ctl job list --state unhealthy -o jsonl | grep -c '"name":"crash".*"health":"unhealthy"')" 1
 ctl job pause tick >/dev/null 2>&1
 has "a paused schedule is listed so" "$(on_terminal job list | grep ' tick ')" paused
+ctl job stop tick --wait
+has "starting it again warns of the pause" "$(ctl job start tick 2>&1)" "job resume tick"
+has "which lasts" "$(on_terminal job list | grep ' tick ')" paused
+{ ctl job resume tick && ctl job stop tick --wait && ctl job start tick; } >/dev/null 2>&1 || fail "cannot resume"
+same "until it is resumed" "$(sql "SELECT count(*) FROM schedule WHERE paused")" 0
 same "a job that was started again has one row" "$(on_terminal job list | grep -c ' web ')" 1
 has "job status has the problem" "$(ctl job status crash)" "service_unhealthy crash"
 has "and so has status" "$(on_terminal status)" "service_unhealthy crash"

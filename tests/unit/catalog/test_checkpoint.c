@@ -265,6 +265,8 @@ static void every_table_and_column_changes_the_hash(void **state)
 	         "submitted_ms, next_task)"
 	         " VALUES (1, 'j', 1, 'batch', 'pending', 1, 0, 0, 0, 0, 1, 0)"),
 		"UPDATE job SET parent = 7",
+		"UPDATE job SET start_version = 1",
+		"UPDATE job SET start_paused = 1",
 		"INSERT INTO allocation VALUES (1, 1, 0, 1, 1, 'placed', 1, NULL, NULL, NULL, NULL, NULL, 1, NULL, "
 	        "NULL, 0, 0, 0, NULL, 0, NULL)",
 		"UPDATE allocation SET window_ms = 1",

@@ -39,9 +39,15 @@ int catalog_job_run_read(struct catalog *catalog, uint64_t id, struct catalog_jo
 		run->version = (uint32_t)column_number(statement, 2);
 		run->count = (uint32_t)column_number(statement, 3);
 		run->is_part = column_number(statement, 4) != 0;
+		run->paused = column_number(statement, 5) != 0;
 	}
 	statement_end(statement);
 	return result < 0 ? result : 0;
+}
+
+int catalog_job_set_start(struct catalog *catalog, uint64_t id, uint32_t version, bool paused)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_JOB_SET_START, sql_number(id), sql_number(version), sql_number(paused));
 }
 
 int catalog_jobs_remember(struct catalog *catalog, msec before, int count)

@@ -22,10 +22,13 @@ struct catalog_job_run {
 	struct buffer name, args;
 	uint32_t version, count;
 	bool is_part; /* of another job, or of a workflow */
+	bool paused;
 };
 
 /* Changes nothing if there is no such job. */
 int catalog_job_run_read(struct catalog *catalog, uint64_t id, struct catalog_job_run *run);
+/* Makes catalog_job_run_read give this version instead of the job's last one, unless it is 0, and this value of `paused`. */
+int catalog_job_set_start(struct catalog *catalog, uint64_t id, uint32_t version, bool paused);
 /* Keeps the outcomes of the jobs that catalog_jobs_expire may delete with the same arguments: one row for each name. */
 int catalog_jobs_remember(struct catalog *catalog, msec before, int count);
 

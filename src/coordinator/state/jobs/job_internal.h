@@ -50,6 +50,7 @@ bool rollout_abandoned(const struct allocation *allocation);
 int apply_rollout(struct machine *machine, const struct command *command, struct answer *ret_answer);
 
 /* job_start.c */
+int job_save_for_start(struct machine *machine, const struct job *job); /* when it begins to stop */
 int job_start(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
 
 /* job_volumes.c */

@@ -1,5 +1,6 @@
 /* `job start`: runs a job that has ended again, from its stored definition. The new job has the version, the arguments
- * and the number of tasks of the old one. The newest version would be wrong after a revert. */
+ * and the number of tasks of the old one, and a paused schedule stays paused. The newest version would be wrong after a
+ * revert. */
 #include "coordinator/state/jobs/internal.h"
 
 #include "base/json_writer.h"
@@ -8,8 +9,26 @@
 #include "coordinator/state/jobs/conflicts.h"
 #include "coordinator/state/jobs/job_builds_internal.h"
 #include "coordinator/state/jobs/task_ends.h"
+#include "coordinator/state/projects/projects.h"
 
 #include <inttypes.h>
+
+/* The rows of the rollout and the schedule are deleted when the job ends. An update that has failed is not repeated,
+ * unless the job itself has failed. */
+int job_save_for_start(struct machine *machine, const struct job *job)
+{
+	uint32_t version = job->error == NULL && job_update_has_failed(job) ? job->rollout.previous->version : 0;
+	if (machine->version < FEATURE_JOB_START || (version == 0 && !job->schedule.paused))
+		return 0;
+	return catalog_job_set_start(machine->catalog, job->id, version, job->schedule.paused);
+}
+
+static void warn_if_paused(const struct job *job, struct buffer *warnings)
+{
+	if (job->schedule.paused)
+		buffer_format(warnings, "warning: the schedule is still paused; run: clusterctl job resume %.*s\n",
+		              SLICE_ARGS(job->definition->name));
+}
 
 /* Leaves `last` empty if the job has never run, or has expired. */
 static int read_last(struct machine *machine, const struct job_control *control, struct catalog_job_run *last,
@@ -63,6 +82,10 @@ static int start(struct machine *machine, const struct definition *definition, c
 	/* A service that was scaled to 0 would start with nothing. */
 	if (code == 0 && same && job_kind(*ret_job) == JOB_SERVICE && last->count > 0)
 		code = job_resize(machine, *ret_job, last->count);
+	if (code == 0 && last->paused && job_kind(*ret_job) == JOB_PERIODIC)
+		code = schedule_control(machine,
+		                        &(struct job_control){.action = JOB_ACTION_PAUSE, .job = (*ret_job)->id},
+		                        &(struct answer){0});
 	if (code == 0)
 		code = build_deployed(machine, definition, &(struct command){0}, warnings);
 	jobs_warn_of_conflicts(machine, &(struct job_intent){definition, false}, 1, warnings);
@@ -100,7 +123,9 @@ static int start_version(struct machine *machine, const struct job_control *cont
 		error_set(refusal, ERR_CONFLICT, "job %.*s is active with version %u; `job revert` changes that",
 		          SLICE_ARGS(name), job->definition->version);
 	} else if (job != NULL && job->state != JOB_STOPPING) {
-		respond(job, job_has_ended_tasks(machine, job) ? "started" : "unchanged", SLICE(""), ret_answer);
+		warn_if_paused(job, &warnings);
+		respond(job, job_has_ended_tasks(machine, job) ? "started" : "unchanged", buffer_slice(&warnings),
+		        ret_answer);
 		code = rollout_revive_tasks(machine, job);
 	} else if (version == 0 && last->id != 0 && definition->version > 1) {
 		error_set(refusal, ERR_CONFLICT,
@@ -109,6 +134,7 @@ static int start_version(struct machine *machine, const struct job_control *cont
 		          SLICE_ARGS(name), SLICE_ARGS(name), definition->version);
 	} else if ((code = check(machine, definition, last, refusal)) == 0 && refusal->code == 0 &&
 	           (code = start(machine, definition, last, &job, &warnings)) == 0) {
+		warn_if_paused(job, &warnings);
 		respond(job, "started", buffer_slice(&warnings), ret_answer);
 	}
 	buffer_finish(&warnings);

@@ -436,10 +436,6 @@ int job_finish(struct machine *machine, struct job *job, enum job_state state)
 	int code = has_details ? catalog_job_details_delete(machine->catalog, job->id) : 0;
 	if (code == 0 && job_kind(job) == JOB_PERIODIC)
 		code = catalog_schedule_delete(machine->catalog, job->id);
-	/* `job start` takes the version from the job's row, and should not repeat an update that has failed. */
-	if (state == JOB_STOPPED && machine->version >= FEATURE_JOB_START && job_update_has_failed(job) &&
-	    job->definition->job->project.size == 0)
-		job->definition = job->rollout.previous;
 	return code == 0 ? job_run_ended(machine, job) : code;
 }
 
@@ -468,6 +464,8 @@ int job_stop(struct machine *machine, struct job *job, struct text *take_reason)
 		job->error = take_reason;
 	else
 		text_release(take_reason);
+	if (code == 0 && job->state != JOB_STOPPING)
+		code = job_save_for_start(machine, job);
 	if (job->state != JOB_STOPPING && job_has_name(job))
 		HASH_DELETE(by_name, machine->jobs_by_name, job);
 	machine->builds.revision += job_kind(job) == JOB_WORKER;
