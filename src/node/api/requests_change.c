@@ -8,6 +8,7 @@
 #include "coordinator/network_aliases.h"
 #include "coordinator/problems/notice.h"
 #include "coordinator/state/jobs/job_builds.h"
+#include "node/calls/calls.h"
 #include "wire/content.h"
 #include "workflow/arguments.h"
 
@@ -49,8 +50,13 @@ void request_propose(const struct request *request, struct command *command)
 	command->answered_below = request->message->answered_below;
 	command->idempotency_key = slice_of(request->message->idempotency_key);
 	command->fingerprint = slice_of(request->message->fingerprint);
-	request_wait(request, WAIT_ANSWER, command->session, command->sequence, form_of(request->message));
+	enum answer_form form = form_of(request->message);
+	request_wait(request, WAIT_ANSWER, command->session, command->sequence, form);
 	node_propose(request->node, command, true);
+	/* The leader would not notice a client that goes on to wait on another server. */
+	bool is_forwarded = (request->connection & NODE_PEER_CONNECTION) != 0;
+	if (command->kind == COMMAND_START && !command->start.many && form == ANSWER_PLAIN && !is_forwarded)
+		calls_start_proposed(request->node);
 	buffer_finish(&object);
 }
 

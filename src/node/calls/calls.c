@@ -81,6 +81,8 @@ void node_calls_unlead(struct node *node)
 {
 	sites_unlead(node);
 	sequencer_clear(node->calls->sequencer);
+	node->calls->task_results = 0;
+	node->calls->request_expected_until = 0;
 	node_calls_finish(node);
 	node->calls->scanning = false;
 }

@@ -72,6 +72,9 @@ void calls_results_applied(struct node *node, uint64_t instance);
 /* The next timer must be looked up again. `may_propose`: no COMMAND_TIMERS is pending any more. */
 void calls_timers_changed(struct node *node, bool may_propose);
 void calls_timers_turn(struct node *node);
+/* Between these two, the results of plain tasks briefly wait for a write to share a sync with. */
+void calls_start_proposed(struct node *node);
+void calls_request_received(struct node *node);
 /* Proposes waiting assignments and results, and writes the batch if it is due. */
 void calls_propose(struct node *node);
 bool calls_all_proposed(const struct node *node);

@@ -9,6 +9,11 @@
 /* Entries that tell where calls run wait this long for others to share their sync with: nobody waits for them, and after a
  * crash before it the calls are simply handed out again. */
 #define ASSIGNED_DELAY_MS 5
+/* A client that starts tasks one at a time sends its next start just when the result of an earlier one arrives. If that
+ * result had a sync of its own, the start would wait for two. So after a start, the results of plain tasks wait for the
+ * next request of any client, until this long after the start's response. A client that wants a result ends the wait by
+ * asking for it. */
+#define NEXT_REQUEST_MS 2
 
 static const struct definition *limits_of(void *node, const struct definition *process)
 {
@@ -131,17 +136,41 @@ void calls_timers_turn(struct node *node)
 	fire_timers(node);
 }
 
+void calls_start_proposed(struct node *node)
+{
+	node->calls->last_start = raft_last_index(node->raft);
+	node->calls->request_expected_until = MSEC_NEVER;
+}
+
+void calls_request_received(struct node *node)
+{
+	node->calls->request_expected_until = 0;
+}
+
+/* Any other result has a next step to begin. A call that is not dispatched may need the slot that a result frees. */
+static bool results_await_request(const struct node *node, msec now)
+{
+	const struct calls *calls = node->calls;
+	return calls->task_results > 0 && calls->task_results == sequencer_waiting(calls->sequencer) &&
+	       now < calls->request_expected_until && dispatch_waiting(calls->dispatch) == 0;
+}
+
 void calls_propose(struct node *node)
 {
 	struct calls *calls = node->calls;
+	msec now = node->host->clock.now(node->context);
+	if (calls->request_expected_until == MSEC_NEVER && machine_applied_index(node->machine) >= calls->last_start)
+		calls->request_expected_until = now + NEXT_REQUEST_MS;
 	if (replica_disk_busy(node))
 		return;
+	bool overdue = calls->assigned_count > 0 && now >= calls->assigned_since + ASSIGNED_DELAY_MS;
+	if (!replica_urgent(node) && !overdue && results_await_request(node, now))
+		return;
 	/* Assignments before results: what has returned must have been assigned before, in the log's order too. */
-	bool overdue = calls->assigned_count > 0 &&
-	               node->host->clock.now(node->context) >= calls->assigned_since + ASSIGNED_DELAY_MS;
 	if (replica_urgent(node) || overdue || sequencer_waiting(calls->sequencer) > 0)
 		node_calls_propose_assigned(node);
 	node_calls_propose_results(node);
+	calls->task_results = 0;
 	if (replica_urgent(node) || overdue)
 		replica_flush(node);
 }
@@ -164,6 +193,8 @@ msec calls_deadline(const struct node *node, msec now)
 	deadline = msec_earlier(deadline, msec_earlier(node_calls_next_start(node), stops_deadline(node)));
 	if (calls->assigned_count > 0 && !replica_disk_busy(node))
 		deadline = msec_earlier(deadline, calls->assigned_since + ASSIGNED_DELAY_MS);
+	if (calls->task_results > 0 && !replica_disk_busy(node))
+		deadline = msec_earlier(deadline, calls->request_expected_until);
 	if (may_fire_timers(node) && calls->next_timer != MSEC_NEVER) {
 		msec wait = calls->next_timer - node_time(node);
 		deadline = msec_earlier(deadline, now + (wait > 0 ? wait : 0));

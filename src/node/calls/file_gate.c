@@ -140,6 +140,7 @@ void files_add_result(struct node *node, const struct call *call, struct returne
 		files_hold(node, &files, &wait);
 	} else {
 		sequencer_add(node->calls->sequencer, id.instance, take_returned);
+		node->calls->task_results += call->owner->workflow->step != NULL;
 	}
 	file_ids_finish(&files);
 }

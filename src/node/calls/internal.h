@@ -52,7 +52,10 @@ struct calls {
 	struct held *held; /* what waits for files */
 	size_t held_bytes;
 	uint64_t last_token;
-	bool files_replicated; /* of what is being resumed */
+	bool files_replicated;       /* of what is being resumed */
+	uint32_t task_results;       /* of plain tasks, given to the sequencer since results were last proposed */
+	uint64_t last_start;         /* the index of its entry; see NEXT_REQUEST_MS */
+	msec request_expected_until; /* MSEC_NEVER until that entry is applied */
 };
 
 /* call_frames.c */
