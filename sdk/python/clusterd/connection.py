@@ -6,6 +6,7 @@ times as long on the headers of a request as a node spends on the whole request.
 
 from __future__ import annotations
 
+import functools
 import http.client
 import re
 import select
@@ -19,27 +20,37 @@ HEAD_BYTES = 1 << 18  # The limit for the headers of a response, and for a line 
 CUT_SHORT = "the response is cut short"
 
 _BAD_TARGET = re.compile(r"[\x00-\x20\x7f]")
-_HEADER = re.compile(r"[^:\s][^:\r\n]*: [^\r\n]*")
+_NAME = re.compile(r"[^:\s][^:\r\n]*")
 _END_OF_HEAD = re.compile(rb"\n\r?\n")
 _END_OF_LINE = re.compile(rb"\n")
 _STATUS = re.compile(r"HTTP/1\.(\d) +([1-9]\d\d)\b")
 
 
+def _bad_header(name: str) -> ValueError:
+    return ValueError(f"the header {name!r} has an invalid name, or a line break in its value")
+
+
+@functools.lru_cache(maxsize=256)
+def _added_headers(host: str, *names: str) -> str:
+    """Checks the names of a request's headers, and returns the lines that the request still needs."""
+    for name in names:
+        if not _NAME.fullmatch(name):
+            raise _bad_header(name)
+    usual = {"Host": host if host.isascii() else host.encode("idna").decode(), "Accept-Encoding": "identity"}
+    return "".join(f"{name}: {value}\r\n" for name, value in usual.items() if name.lower() not in map(str.lower, names))
+
+
 def request_head(method: str, host: str, target: str, body: bytes | None, headers: Mapping[str, str]) -> bytes:
     if _BAD_TARGET.search(target):
         raise http.client.InvalidURL(f"a URL cannot contain spaces or control characters: {target!r}")
-    lines = [f"{name}: {value}" for name, value in headers.items()]
-    for name, line in zip(headers, lines):
-        if ":" in name or not _HEADER.fullmatch(line):
-            raise ValueError(f"the header {name!r} has an invalid name, or a line break in its value")
-    given = set(map(str.lower, headers))
-    if "host" not in given:
-        lines.append("Host: " + (host if host.isascii() else host.encode("idna").decode()))
-    if "accept-encoding" not in given:
-        lines.append("Accept-Encoding: identity")
+    lines = _added_headers(host, *headers)
+    for name, value in headers.items():
+        if "\n" in (line := f"{name}: {value}") or "\r" in line:
+            raise _bad_header(name)
+        lines += line + "\r\n"
     if body is not None or method in ("POST", "PUT", "PATCH"):
-        lines.append(f"Content-Length: {len(body or b'')}")
-    return f"{method} {target} HTTP/1.1\r\n".encode("ascii") + "\r\n".join([*lines, "\r\n"]).encode("latin-1")
+        lines += f"Content-Length: {len(body or b'')}\r\n"
+    return f"{method} {target} HTTP/1.1\r\n".encode("ascii") + lines.encode("latin-1") + b"\r\n"
 
 
 class Connection:
@@ -80,7 +91,10 @@ class Connection:
                 self._limited().sendall(head + (body or b""))
         except (BrokenPipeError, ConnectionResetError):
             pass  # A node that refuses a large body closes the connection, and its response gives the reason.
-        return Response(lambda size: self._limited().recv(size), method)
+        return Response(self._receive, method)
+
+    def _receive(self, size: int) -> bytes:
+        return self._limited().recv(size)
 
     def _limited(self) -> socket.socket:
         if (timeout := min(self._timeout, self._end - time.monotonic())) <= 0:
@@ -103,19 +117,23 @@ class Response:
             if not found:
                 raise http.client.BadStatusLine(repr(first[:100]))
             minor_version, self.status = found[1], int(found[2])
-        self._headers = {name.lower(): value.strip() for name, _, value in [line.partition(":") for line in lines]}
-        self._keeps_open = minor_version != "0" and "close" not in self.getheader("connection").lower()
-        self._has_chunks = self.getheader("transfer-encoding").lower() == "chunked"  # More of them follow.
+        headers: dict[str, str] = {}
+        for line in lines:
+            name, _, value = line.partition(":")
+            headers[name.lower()] = value
+        self._headers = headers
+        self._keeps_open = minor_version != "0" and "close" not in headers.get("connection", "").lower()
+        self._has_chunks = headers.get("transfer-encoding", "").strip().lower() == "chunked"  # More of them follow.
         self._left: int | None = None  # The bytes that remain of the body or of its chunk, if that is known.
         if method == "HEAD" or self.status in (204, 304):
             self._has_chunks, self._left = False, 0
         elif self._has_chunks:
             self._left = 0
-        elif self.getheader("content-length").isdecimal():
-            self._left = int(self.getheader("content-length"))
+        elif (length := headers.get("content-length", "").strip()).isdecimal():
+            self._left = int(length)
 
     def getheader(self, name: str, default: str = "") -> str:
-        return self._headers.get(name.lower(), default)
+        return self._headers[name.lower()].strip() if name.lower() in self._headers else default
 
     @property
     def frees_connection(self) -> bool:
@@ -124,6 +142,9 @@ class Response:
 
     def read(self) -> bytes:
         """Returns the rest of the body."""
+        if self._left == len(self._buffer) and not self._has_chunks:
+            body, self._buffer, self._left = self._buffer, b"", 0
+            return body
         parts = []
         while data := self.read1(READ_BYTES):
             parts.append(data)

@@ -80,6 +80,7 @@ class Definition:
         self.name = name
         self.function = function
         self.scope: Mapping[str, Any] = getattr(inspect.unwrap(function), "__globals__", {})
+        self.from_tagged = functools.partial(values.from_tagged, scope=self.scope)
         self.settings = {key: value for key, value in (settings or {}).items() if value is not None}
         try:
             found = list(inspect.signature(function).parameters.values())
@@ -97,6 +98,8 @@ class Definition:
         self.signature = inspect.Signature(found)
         self.is_open = any(each.kind is Parameter.VAR_KEYWORD for each in found)
         self.parameters = [each for each in found if each.kind not in (Parameter.VAR_KEYWORD, Parameter.VAR_POSITIONAL)]
+        # The number of arguments that fit without a check, which takes long.
+        self._positional = len(found) if all(each.kind is Parameter.POSITIONAL_OR_KEYWORD for each in found) else None
 
     def __reduce__(self) -> tuple[Any, ...]:
         named = self.scope.get(getattr(self.function, "__qualname__", ""))  # Pickle finds a function by its name.
@@ -120,7 +123,8 @@ class Definition:
     def bind(self, positional: Sequence[Any], named: Arguments, refuses: Callable[[], bool] = always) -> dict[str, Any]:
         """Returns the JSON arguments of a call. `refuses` is as for to_checked_json."""
         try:
-            self.signature.bind(*positional, **named)
+            if named or len(positional) != self._positional:
+                self.signature.bind(*positional, **named)
         except TypeError as error:
             raise TypeError(f"cannot call {self.name}: {error}") from None
         given = {**{each.name: value for each, value in zip(self.parameters, positional)}, **named}

@@ -138,9 +138,15 @@ def _enter(middleware: Sequence[Middleware], method: str, call: object) -> conte
     return entered
 
 
+def around_client(middleware: Sequence[Middleware], operation: str, name: str) -> ContextManager[dict[str, str]]:
+    """Gives the headers."""
+    if not middleware:
+        return contextlib.nullcontext({})
+    return _around_client(middleware, operation, name)
+
+
 @contextlib.contextmanager
-def around_client(middleware: Sequence[Middleware], operation: str, name: str) -> Iterator[dict[str, str]]:
-    """Yields the headers."""
+def _around_client(middleware: Sequence[Middleware], operation: str, name: str) -> Iterator[dict[str, str]]:
     call = ClientCall(operation, name)
     with _enter(middleware, "client", call):
         yield call.headers

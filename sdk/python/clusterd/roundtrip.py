@@ -24,6 +24,7 @@ from .values import EXACT, TAG, TAGGED, from_json, from_tagged, to_json
 MASK = "*" * 10  # What pydantic writes for a secret.
 SAME: Any = object()  # In place of an annotation: the value is recorded with its classes.
 UNCHANGING = (str, int, float, bool, Any)  # Plain JSON with such an annotation arrives as it is, or is refused.
+EXACT_ATOMS = ATOMS - {float}  # Each of their values has a JSON form.
 CONTAINERS = (list, tuple, set, frozenset, collections.abc.Mapping)
 
 
@@ -58,6 +59,8 @@ def to_checked_json(value: Any, hint: Any, where: str, refuses: Callable[[], boo
 
     Raises TypeError if the receiver would get other data, unless `refuses` then returns False.
     """
+    if (type(value) is hint or hint is Any) and type(value) in EXACT_ATOMS:
+        return value
     data = to_json(value)
     if not is_plain(value):
         data = unset.mark(value, data)

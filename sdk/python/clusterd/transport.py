@@ -17,7 +17,6 @@ import ssl
 import threading
 import time
 import urllib.parse
-import uuid
 import weakref
 from pathlib import Path
 from typing import Any, Callable, ContextManager, Iterator, Mapping, Sequence, TypeVar, Union
@@ -96,7 +95,8 @@ def parse_json(text: bytes | str) -> Any:
 
 
 def quote(segment: str | int) -> str:
-    return urllib.parse.quote(str(segment), safe="")
+    text = str(segment)
+    return text if not text or (text.isascii() and text.isalnum()) else urllib.parse.quote(text, safe="")
 
 
 def protect_path(target: str) -> str:
@@ -121,8 +121,11 @@ def protect_path(target: str) -> str:
 
 
 def with_query(path: str, **parameters: Any) -> str:
-    given = {name: value for name, value in parameters.items() if value is not None}
-    return f"{path}?{urllib.parse.urlencode(given, quote_via=urllib.parse.quote)}" if given else path
+    given = [
+        f"{name}={urllib.parse.quote(value, safe='') if isinstance(value, bytes) else quote(value)}"
+        for name, value in parameters.items() if value is not None
+    ]
+    return f"{path}?{'&'.join(given)}" if given else path
 
 
 def milliseconds(length: Seconds) -> int:
@@ -247,6 +250,27 @@ class Node:
                 socket.socket.shutdown(busy, socket.SHUT_RDWR)  # Leaves the TLS state to the thread that reads.
 
 
+class Exchange:
+    """One use of a connection. Its `with` block gets the response, and then frees or closes the connection."""
+
+    response: Response
+
+    def __init__(self, node: Node, timeout: float) -> None:
+        self._node = node
+        self.connection = node.connect(timeout)
+        node.busy.add(self.connection.sock)
+
+    def __enter__(self) -> Response:
+        return self.response
+
+    def __exit__(self, error: object, *_: object) -> None:
+        self._node.busy.discard(self.connection.sock)
+        if error is None and self.response.frees_connection:
+            self._node.release(self.connection)
+        else:
+            self.connection.close()
+
+
 class Transport:
     """Requests go to one node until it fails or another is found to lead.
 
@@ -310,9 +334,11 @@ class Transport:
         if in_workflow():
             warn("the function uses a client, so every replay repeats the request; do this inside ctx.run")
         self.notice_fork()
+        if not self._follows:
+            return
         with self._lock:
             self._used = True
-            if self._follows and not (self._follower and self._follower.is_alive()):
+            if not (self._follower and self._follower.is_alive()):
                 self._follower = threading.Thread(target=self._follow, name="clusterd-leader", daemon=True)
                 self._follower.start()
 
@@ -375,38 +401,32 @@ class Transport:
         self._note_use()
         return self._attempt(node, method, path, body, headers, timeout, end)
 
-    @contextlib.contextmanager
     def _attempt(
         self, node: Node, method: str, path: str, body: bytes | None, headers: Mapping[str, str] | None,
         timeout: float, end: float = math.inf, any_status: bool = False,
-    ) -> Iterator[Response]:
+    ) -> Exchange:
         share = (end - time.monotonic()) / min(len(self._nodes), 2)  # Leaves time for another node.
-        connection = node.connect(min(timeout, CONNECT_SECONDS, max(share, 0.001)))
-        node.busy.add(busy := connection.sock)
+        exchange = Exchange(node, min(timeout, CONNECT_SECONDS, max(share, 0.001)))
         try:
             all_headers = {**self.common_headers(), **(headers or {})}
-            response = connection.request(method, node.prefix + protect_path(path), body, all_headers, timeout, end)
+            target = node.prefix + protect_path(path)
+            response = exchange.response = exchange.connection.request(method, target, body, all_headers, timeout, end)
             if response.status != 200 and not any_status:
                 raise refusal(response.status, response.read())
-            yield response
-        except BaseException:
-            connection.close()
+        except BaseException as error:
+            exchange.__exit__(type(error))
             raise
-        finally:
-            node.busy.discard(busy)
-        if response.frees_connection:
-            node.release(connection)
-        else:
-            connection.close()
+        return exchange
 
     def retry(self, attempt: Callable[[Node], T]) -> T:
         """Calls `attempt` until it succeeds or fails permanently, for up to `retry_for` seconds of failures."""
-        outage = Outage(self)
+        outage = None
         while True:
             node = self.node
             try:
                 return attempt(node)
             except FAILURES as error:
+                outage = outage or Outage(self)
                 time.sleep(outage.note(node, error))
 
     def request(
@@ -417,13 +437,16 @@ class Transport:
         end = _deadline.get() + GRACE_SECONDS
 
         def attempt(node: Node) -> Any:
-            with contextlib.ExitStack() as stack:
+            check = None
+            try:
                 if self._follows and end - time.monotonic() < 5 * CHECK_SECONDS:  # The regular check comes too late.
                     check = threading.Timer(CHECK_SECONDS / 4, self._check, (node, CHECK_SECONDS / 4))
-                    stack.callback(check.cancel)
                     check.start()
-                opened = self.open(node, method, path, body, headers, wait + RESPONSE_SECONDS, end)
-                return read(stack.enter_context(opened))
+                with self.open(node, method, path, body, headers, wait + RESPONSE_SECONDS, end) as response:
+                    return read(response)
+            finally:
+                if check:
+                    check.cancel()
 
         return self.retry(attempt)
 
@@ -432,7 +455,7 @@ class Transport:
         wait: float = 0.0,
     ) -> Any:
         """Sends a request that changes something. Its idempotency key makes it take effect once."""
-        return self.request(method, path, body, {"Idempotency-Key": uuid.uuid4().hex, **(headers or {})}, wait=wait)
+        return self.request(method, path, body, {"Idempotency-Key": os.urandom(16).hex(), **(headers or {})}, wait=wait)
 
 
 class Outage:

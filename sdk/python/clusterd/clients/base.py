@@ -8,7 +8,7 @@ import functools
 import os
 import warnings
 from pathlib import Path
-from typing import Any, Callable, Iterator, Mapping, Sequence, TypeVar, Union, cast
+from typing import Any, Callable, ContextManager, Iterator, Mapping, Sequence, TypeVar, Union, cast
 
 from .. import surroundings
 from ..coding import Codec, Coder
@@ -93,13 +93,16 @@ class Base:
         """A row keeps the values that are in files, or that this client cannot decrypt, in their encoded form."""
         return dict(without_marks(Coder(self._codec).open(row, strict=False)))
 
+    def _needing_new_release(self, needed: object = True) -> ContextManager[None]:
+        return self._explaining_old_release() if needed else contextlib.nullcontext()
+
     @contextlib.contextmanager
-    def _needing_new_release(self, needed: object = True) -> Iterator[None]:
+    def _explaining_old_release(self) -> Iterator[None]:
         """An older node says only that it does not know a route or a parameter. This adds what to do about it."""
         try:
             yield
         except APIError as error:
-            if needed and error.status in (400, 404) and self._is_old():
+            if error.status in (400, 404) and self._is_old():
                 error.args = (f"this needs release 0.4 or later on all servers; upgrade them ({error})",)
             raise
 
