@@ -2,9 +2,11 @@
 
 import asyncio
 import threading
+import time
 
 import pytest
 from clusterd.threads import ParallelThreads, SerialThread
+from clusterd.timeouts import Timeouts
 from clusterd.worker_loop import WorkerLoop
 
 
@@ -37,5 +39,30 @@ def test_timers_end_in_order_unless_they_are_cancelled():
         timers[0.1].cancel()
         await asyncio.sleep(0.3)
         assert ended == [0, 0.05, 0.2]
+
+    on_a_worker_loop(main())
+
+
+def test_timeouts_share_a_timer_and_none_ends_early_or_after_its_removal():
+    async def main():
+        ended, last = [], asyncio.get_running_loop().create_future()
+
+        def expire(name):
+            ended.append((name, time.monotonic() >= times[name]))
+            timeouts.remove("removed by another", None)
+            if name == "postponed":
+                last.set_result(None)
+
+        timeouts, now = Timeouts(expire), time.monotonic()
+        delays = {"distant": 3600, "first": 0.1, "removed by another": 0.1, "removed": 0.05, "postponed": 0.3}
+        times = {name: now + delay for name, delay in delays.items()}
+        timeouts.add("distant", times["distant"])
+        timeouts.add("first", times["first"])
+        timeouts.add("postponed", now)
+        for name, until in times.items():
+            timeouts.add(name, until)
+        timeouts.remove("removed", None)
+        await asyncio.wait([last], timeout=30)
+        assert ended == [("first", True), ("postponed", True)]
 
     on_a_worker_loop(main())

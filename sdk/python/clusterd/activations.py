@@ -12,6 +12,7 @@ import collections
 import functools
 import itertools
 import logging
+import time
 import uuid
 from typing import Any, Callable, Mapping
 
@@ -20,6 +21,7 @@ from .calls import Attempt, Call, Job, Result, Runner, failure, origin_of, resum
 from .cancellation import is_delayed
 from .client import Client
 from .closures import Copies
+from .coding import has_encoded
 from .comparison import Comparison
 from .definitions import Definition
 from .errors import MESSAGE_CHARACTERS, Error, UnreadableValueError, storable
@@ -30,6 +32,7 @@ from .operations import Operation
 from .roundtrip import to_checked_result, to_checked_tags
 from .streams import Output, Written
 from .threads import SerialThread, in_thread
+from .timeouts import Timeouts
 from .transport import encode, encode_value, with_query
 
 INLINE_SECONDS = 0.02
@@ -38,6 +41,7 @@ ANSWER_COMMANDS = 2000
 ANSWER_BYTES = 3 << 20
 OUTCOMES_PER_TURN = 100
 STALL_CHECK_SECONDS = 1.0
+NUMBERS = (type(None), int, bool)
 JournalReader = Callable[[Mapping[str, Any], int], Any]
 
 
@@ -45,28 +49,35 @@ class _Turns(Job):
     """Serves one call of a workflow function, whose code takes turns with that of others in the functions' thread."""
 
     execution: Execution
+    outcomes: list[Entry]  # Those of the present turn.
+    last: Callable[[], None] | None  # Is called after them.
     started: tuple[Attempt, ...] = ()  # The runs that it has started.
     awaited = 0  # The number of them for which its answer waits.
 
-    def work(self, outcomes: list[Entry], last: Callable[[], None] | None) -> None:
-        self.execution.deliver(*outcomes)
-        if last:
-            last()
+    def work(self) -> None:
+        self.execution.deliver(*self.outcomes)
+        if self.last:
+            self.last()
 
-    def report(self, run: Attempt | None) -> None:
-        """A run has ended, or has written chunks, which cannot be sent before the answer. None ends the wait."""
-        if run:
-            run.on_end = run.call._chunks.on_write = None
+    def report(self, run: Attempt) -> None:
+        """A run has ended, or has written chunks, which cannot be sent before the answer."""
+        run.on_end = run.call._chunks.on_write = None
         if self.awaited:
-            self.awaited = self.awaited - 1 if run else 0
+            self.awaited -= 1
             if not self.awaited:
                 self.resume()
+
+    def stop_waiting(self) -> None:
+        self.awaited = 0
+        self.resume()
 
 
 def function_of(execution: Execution, operation: Operation[Any], call: Call) -> Callable[[], Any]:
     """The function for one attempt of a run, with a copy of the arguments that no earlier attempt has changed."""
+    if not operation.capture.has_containers:
+        return operation.capture.call
     copies = Copies(operation.capture, execution.is_new_warning)
-    return around_step([copies] if copies.watched else [], call, copies.function)
+    return around_step([copies], call, copies.function) if copies.watched else copies.function
 
 
 def prepare_run(execution: Execution, operation: Operation[Any], call: Call) -> Callable[[Any], bytes]:
@@ -77,6 +88,9 @@ def prepare_run(execution: Execution, operation: Operation[Any], call: Call) -> 
 
 
 def _encode_result(execution: Execution, operation: Operation[Any], value: Any) -> bytes:
+    if operation.hint is Any and type(value) in NUMBERS:
+        return encode(value)
+
     def warn_once(text: str) -> None:
         if execution.is_new_warning(f"{operation.name} {text}"):
             warn(text)
@@ -102,8 +116,9 @@ class Workflows:
         self._loop = asyncio.get_running_loop()
         self._turns: set[_Turns] = set()  # Those that have work in the functions' thread.
         self._stall_check: asyncio.TimerHandle | None = None
-        self._expiries: dict[tuple[int, int], asyncio.TimerHandle] = {}
-        self._tokens = (f"{prefix}-{n}" for prefix in [uuid.uuid4().hex[:16]] for n in itertools.count())
+        self._waits = Timeouts(_Turns.stop_waiting)  # Those of the answers for their runs.
+        self._expiries = Timeouts(self._give_up)  # Those of the unclaimed runs.
+        self._tokens = map(f"{uuid.uuid4().hex[:16]}-{{}}".format, itertools.count())
 
     def close(self) -> None:
         for key in list(self.unclaimed):
@@ -121,9 +136,9 @@ class Workflows:
                 log.exception("cannot report the end of a workflow")
 
     def serve(self, definition: Definition, assignment: Mapping[str, Any], call: Call) -> Job:
-        job, given = _Turns(loop=self._loop), assignment["input"]
+        job, given = _Turns(call), assignment["input"]
         serve = self._serve_run if "run" in given else self._try if given["activation"].get("check") else self._activate
-        return job.start(call, serve(job, definition, assignment, call))
+        return job.start(serve(job, definition, assignment, call))
 
     async def _lock(self, instance: int) -> None:
         while instance in self._busy:
@@ -138,7 +153,7 @@ class Workflows:
     def _keep(self, execution: Execution) -> None:
         self._cache[execution.instance] = execution
         # A replay would begin an unfinished answer again, so even a worker without a cache keeps that function.
-        while len(self._cache) > max(self._capacity, bool(execution.token and execution.commands)):
+        while len(self._cache) > (self._capacity or bool(execution.token and execution.commands)):
             self._cache.popitem(last=False)[1].drop()
 
     async def _deliver(
@@ -156,14 +171,15 @@ class Workflows:
             self._stall_check = self._stall_check or self._loop.call_later(STALL_CHECK_SECONDS, self._check_stalls, [])
             execution.users.append(job)
             end = first + OUTCOMES_PER_TURN
-            work = functools.partial(job.work, outcomes[first:end], last if end >= len(outcomes) else None)
-            self._thread.call(work, functools.partial(self._end_turn, job))
+            job.outcomes, job.last = outcomes[first:end], last if end >= len(outcomes) else None
+            self._thread.call(job.work, functools.partial(self._end_turn, job))
             if error := await resumption():
                 raise error if isinstance(error, Exception) else Blocked("error", f"the function raised {error!r}")
 
     def _end_turn(self, job: _Turns, error: BaseException | None) -> None:
         self._turns.remove(job)
-        self._stuck.pop(job.execution.instance, None)
+        if self._stuck:
+            self._stuck.pop(job.execution.instance, None)
         job.execution.release(job)
         job.resume(error)
 
@@ -181,10 +197,13 @@ class Workflows:
     async def _activate(self, job: _Turns, definition: Definition, assignment: Entry, call: Call) -> bytes:
         instance, activation = call.instance, assignment["input"]["activation"]
         token, after, outcomes = activation.get("token"), activation["after"], activation.get("entries")
-        await self._lock(instance)
+        if instance in self._busy:
+            await self._lock(instance)
+        self._busy[instance] = None
         execution = self._cache.pop(instance, None)
         try:
-            await self._runner.decode(activation)
+            if has_encoded(activation):
+                await self._runner.decode(activation)
             if execution is not None and token and execution.token == token and outcomes is None:
                 outcomes = [each for each in (await self._journal(assignment, after))[0] if each["type"] != "operation"]
             delayed = is_delayed(outcomes or [], execution.seq if execution and execution.token == token else 0)
@@ -195,14 +214,17 @@ class Workflows:
                 execution = Execution(definition, instance)
             elif execution is None:
                 execution, outcomes = replay(definition, instance, (await self._journal(assignment, 0))[0], after)
-            execution.origin = {**origin_of(assignment), **execution.origin}
+            if "lineage" not in execution.origin:  # It is the newest member, so a server that sends it sends all.
+                execution.origin = {**origin_of(assignment), **execution.origin}
             execution.log, execution.origin["retried"] = call.log, activation.get("retried")
-            due = [each for each in outcomes or [] if each["seq"] <= activation["until"]]
-            await self._deliver(job, execution, due, execution.conclude)
+            while outcomes and outcomes[-1]["seq"] > activation["until"]:
+                outcomes.pop()
+            await self._deliver(job, execution, outcomes or [], execution.conclude)
             if execution.chunks:
                 await self._send_chunks(execution.chunks, assignment["call"])
             commands = execution.commands[:ANSWER_COMMANDS]
-            await self._start_runs(job, execution, commands, call.attempt)
+            if execution.open or self.unclaimed:
+                await self._start_runs(job, execution, commands, call.attempt)
             answer = self._answer(execution, commands, assignment["call"])
             if execution.on_recorded_end and execution.ending and not execution.commands:
                 self.endings[assignment["call"]] = execution.ending, execution.on_recorded_end
@@ -217,7 +239,7 @@ class Workflows:
                 execution.drop()
             for run in job.started:
                 if self.unclaimed.get(key := (instance, run.call.ref)) is run:
-                    self._expiries[key] = self._loop.call_later(UNCLAIMED_SECONDS, self._give_up, key)
+                    self._expiries.add(key, time.monotonic() + UNCLAIMED_SECONDS)
             self._unlock(instance)
 
     async def _try(self, job: _Turns, definition: Definition, assignment: Mapping[str, Any], call: Call) -> bytes:
@@ -268,11 +290,12 @@ class Workflows:
                     if may_start:
                         self._start(job, execution, operation)
         if job.started:
-            limit, job.awaited = self._loop.call_later(INLINE_SECONDS, job.report, None), len(job.started)
+            job.awaited = len(job.started)
+            self._waits.add(job, time.monotonic() + INLINE_SECONDS)
             try:
                 await resumption()
             finally:
-                limit.cancel()
+                self._waits.remove(job, None)
 
     def _answer(self, execution: Execution, commands: list[Command], call_id: str) -> bytes:
         texts: list[bytes] = []
@@ -280,7 +303,7 @@ class Workflows:
         for command in commands:
             key = execution.instance, command.ref
             attempt = self.unclaimed.get(key) if command.op == "run" else None
-            result = attempt.result() if attempt and attempt.done() and not attempt.call._chunks.count else None
+            result = attempt.result if attempt and not attempt.call._chunks.count else None
             text = self._render(command, attempt, result) if attempt else command.text
             size += len(text)
             if texts and size > ANSWER_BYTES:
@@ -304,8 +327,11 @@ class Workflows:
     # Runs
 
     def _start(self, job: _Turns, execution: Execution, operation: Operation[Any]) -> None:
-        described = {"process": operation.name, "instance": execution.instance, "ref": operation.ref, "attempt": 1}
-        call = Call({**described, **execution.origin}, self._client, Log(self._runner.outbox))
+        described = {
+            **execution.origin, "process": operation.name, "instance": execution.instance, "ref": operation.ref,
+            "attempt": 1,
+        }
+        call = Call(described, self._client, Log(self._runner.outbox))
         attempt = self.unclaimed[call.instance, call.ref] = self._attempt(execution, operation, call, has_slot=True)
         attempt.on_end, call._chunks.on_write = job.report, functools.partial(job.report, attempt)
         job.started += (attempt,)
@@ -315,8 +341,7 @@ class Workflows:
         return self._runner.attempt(call, function, prepare_run(execution, operation, call), has_slot)
 
     def _claim(self, key: tuple[int, int]) -> Attempt:
-        if key in self._expiries:
-            self._expiries.pop(key).cancel()
+        self._expiries.remove(key, None)
         return self.unclaimed.pop(key)
 
     def _give_up(self, key: tuple[int, int]) -> None:

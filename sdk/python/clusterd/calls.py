@@ -39,6 +39,7 @@ from .signals import may_be_ctrl_c
 from .step_loop import StepLoop
 from .streams import Output, Sender, Stream
 from .threads import ParallelThreads, in_thread
+from .timeouts import Timeouts
 from .transport import INLINE_BYTES, VALUE_BYTES, encode
 
 if TYPE_CHECKING:
@@ -68,6 +69,7 @@ class Call:
     """
 
     _worker = ""
+    _directory: str | None = None
     _scratch: tempfile.TemporaryDirectory[str] | None = None
     _is_cancelled = False
     _has_timed_out = False  # The cluster has cancelled it for that reason.
@@ -86,7 +88,6 @@ class Call:
         self.traceparent: str | None = assignment.get("traceparent")
         self._assignment = assignment
         self._client = client
-        self._directory: str | None = assignment.get("directory")
 
     @property
     def idempotency_key(self) -> str:
@@ -116,6 +117,7 @@ class Call:
     @property
     def directory(self) -> Path:
         """A directory for this call's files, which is deleted afterwards."""
+        self._directory = self._directory or self._assignment.get("directory")
         if self._directory is None:
             self._scratch = tempfile.TemporaryDirectory()
             self._directory = self._scratch.name
@@ -221,19 +223,22 @@ def resumption() -> Generator[None, Any, Any]:
     return (yield)
 
 
-class Job(asyncio.Future[Result]):
+class Job:
     """Serves a call by driving a coroutine directly. Unlike a task, it needs no turn of the loop to continue.
 
-    The coroutine may await futures and `resumption()`, and must not await anything after it has been cancelled. An
-    exception and a cancellation become failures. `on_end` gets the job as soon as it has a result.
+    The coroutine may await futures, jobs and `resumption()`, and must not await anything after it has been cancelled.
+    An exception and a cancellation become failures. `on_end` gets the job as soon as it has a result.
     """
 
-    call: Call
-    on_end: Callable[[Any], None] | None = None
-    _awaited: asyncio.Future[Any] | None = None
+    _future: asyncio.Future[Result] | None = None
 
-    def start(self, call: Call, coroutine: Coroutine[Any, Any, Result]) -> Job:
-        self.call, self._coroutine = call, coroutine
+    def __init__(self, call: Call) -> None:
+        self.call = call
+        self.result: Result | None = None
+        self.on_end: Callable[[Any], None] | None = None
+
+    def start(self, coroutine: Coroutine[Any, Any, Result]) -> Job:
+        self._coroutine = coroutine
         self.resume()
         return self
 
@@ -245,41 +250,58 @@ class Job(asyncio.Future[Result]):
         except StopIteration as end:
             self.finish(end.value)
         except Exception as error:
-            if not self.done():  # Otherwise the coroutine has ended already.
+            if self.result is None:  # Otherwise the coroutine has ended already.
                 log.exception("cannot serve %s in workflow %d", self.call.process, self.call.instance)
                 self.finish(failure_of(error))
 
     def finish(self, result: Result) -> None:
-        if not self.done():
-            self.set_result(result)
+        if self.result is None:
+            self.result = result
+            if self._future is not None and not self._future.done():
+                self._future.set_result(result)
             if self.on_end:
                 self.on_end(self)
 
-    def cancel(self, msg: Any = None) -> bool:
-        if self.done():
-            return False
-        if self._awaited is not None:
-            self._awaited.cancel()
-        with contextlib.suppress(asyncio.CancelledError):
-            self._coroutine.throw(asyncio.CancelledError())
-        self.finish(failure(CANCELLED))
-        return True
+    def cancel(self) -> None:
+        if self.result is None:
+            if self._awaited is not None:
+                self._awaited.cancel()
+            with contextlib.suppress(asyncio.CancelledError):
+                self._coroutine.throw(asyncio.CancelledError())
+            self.finish(failure(CANCELLED))
+
+    def future(self) -> asyncio.Future[Result]:
+        if self._future is None:
+            self._future = asyncio.get_running_loop().create_future()
+            if self.result is not None:
+                self._future.set_result(self.result)
+        return self._future
+
+    def __await__(self) -> Generator[Any, None, Result]:
+        """Cancelling the wait cancels this job."""
+        try:
+            return (yield from self.future())
+        except asyncio.CancelledError:
+            self.cancel()
+            raise
 
 
 class Attempt(Job):
     """Runs a step. Cancelling it gives a failure at once, and the code keeps its slot until it returns."""
 
     function: Callable[[], Any]
+    awaitable: Awaitable[Any] | None = None  # What the function has returned in a thread.
+    context: contextvars.Context
     convert: Callable[[Any], bytes]
     keeps_error = False  # For the middleware. It would keep the variables of the step alive.
     abandon: Callable[[Attempt, Result], None] | None = None  # Is set while the code runs.
 
-    def cancel(self, msg: Any = None) -> bool:
-        if self.done() or not self.abandon:
-            self.call._is_cancelled |= not self.done()
-            return super().cancel()
-        self.abandon(self, failure(CANCELLED))
-        return True
+    def cancel(self) -> None:
+        if self.result is None and self.abandon:
+            self.abandon(self, failure(CANCELLED))
+        elif self.result is None:
+            self.call._is_cancelled = True
+            super().cancel()
 
     def work(self) -> Any:
         """Returns the result, or what the function has returned if that must be awaited."""
@@ -291,10 +313,10 @@ class Attempt(Job):
         except BaseException as error:
             return self._failed(error)
 
-    async def work_async(self, awaitable: Awaitable[Any] | None) -> Result:
+    async def work_async(self) -> Result:
         self.call.enter()
         try:
-            return convert_output(self.convert, await (self.function() if awaitable is None else awaitable))
+            return convert_output(self.convert, await (self.function() if self.awaitable is None else self.awaitable))
         except (asyncio.CancelledError, GeneratorExit):
             raise
         except BaseException as error:
@@ -312,7 +334,7 @@ class Attempt(Job):
     async def outcome(self) -> Result:
         """Returns the result when the cluster has the chunks."""
         result = await self
-        refusal = await self.call._chunks.flush()
+        refusal = await self.call._chunks.flush() if self.call._chunks.count else None
         if refusal is None or (isinstance(result, dict) and refusal.reason != "limit"):
             return result
         return failure(refusal.message, retry=refusal.reason != "limit")
@@ -337,8 +359,10 @@ class Runner:
         self.retire: Callable[[str], None] = lambda reason: None
         self.reporter = Reporter(next((each.middleware for each in definitions.values()), ()))
         self._limits = limits
+        self._is_limited = bool(limits.max_calls or limits.max_memory)
         self._ended = 0  # Attempts whose code has run.
         self.deadlines: dict[Call, float] = {}
+        self._timeouts = Timeouts(self._expire)
         self.abandoned: set[Call] = set()
         self.on_change: Callable[[], None] = lambda: None
         self.loop = asyncio.get_running_loop()
@@ -366,20 +390,22 @@ class Runner:
         if definition is not None and definition.kind == "workflow":
             job = self.serve_workflow(definition, assignment, call)
         else:
-            job = Job(loop=self.loop).start(call, self._serve_step(definition, call))
-            self._report_failure(job)
-        self.reporter.attempt_begins(call)
+            job = Job(call).start(self._serve_step(definition, call))
+            if self.reporter.hooks:
+                self._report_failure(job)
+        if self.reporter.hooks:
+            self.reporter.attempt_begins(call)
         self.running[call_id], job.on_end = job, self._report
-        if job.done():
+        if job.result is not None:
             self._report(job)
 
     def _report_failure(self, job: Job) -> None:
-        if self.reporter.hooks:
-            job.add_done_callback(lambda _: self.reporter.attempt_ended(job.call, job.result()))
+        job.future().add_done_callback(lambda _: self.reporter.attempt_ended(job.call, job.result or b""))
 
     def _report(self, job: Job) -> None:
         call_id = job.call._assignment["call"]
-        self._finished(call_id, job.result())
+        assert job.result is not None
+        self._finished(call_id, job.result)
         del self.running[call_id]
 
     def cancel(self, call_id: Any, timed_out: bool = False) -> None:
@@ -392,8 +418,8 @@ class Runner:
         if definition is None:
             return failure(f"this program has no function for {call.process}", retry=False)
         try:
-            if definition.kind != "process":
-                await self.decode({"args": call._assignment["input"]})
+            if definition.kind != "process" and has_encoded(message := {"args": call._assignment["input"]}):
+                await self.decode(message)
             function = functools.partial(definition.function, **definition.decode(call._assignment["input"]))
         except UnreadableValueError as error:  # The cluster counts no retry for this type.
             return {**failure(str(error)), "type": type(error).__name__}
@@ -410,7 +436,7 @@ class Runner:
         return result
 
     async def decode(self, message: dict[str, Any]) -> None:
-        if self._client and has_encoded(message):
+        if self._client:
             await in_thread(functools.partial(self._client._coder.open, message))
 
     def take_slot(self) -> bool:
@@ -461,38 +487,46 @@ class Runner:
         self, call: Call, function: Callable[[], Any], convert: Callable[[Any], bytes], has_slot: bool = False
     ) -> Attempt:
         call._worker, call._chunks = self._worker, Output(self.sender, call._assignment.get("call"))
-        attempt = Attempt(loop=self.loop)
-        attempt.function, attempt.convert, attempt.keeps_error = function, convert, bool(self.reporter.hooks)
-        attempt.start(call, self._run(attempt, call, has_slot))
-        self._report_failure(attempt)
+        attempt = Attempt(call)
+        attempt.function, attempt.convert, attempt.context = function, convert, self._context
+        if self.reporter.hooks:
+            attempt.keeps_error = True
+            self._report_failure(attempt)
+        attempt.start(self._run(attempt, call, has_slot))
         return attempt
 
     async def _run(self, attempt: Attempt, call: Call, has_slot: bool) -> Result:
-        timer, output = None, None
+        output = None
         try:
             has_slot = has_slot or self.take_slot() or await self.wait_for_slot(briefly=False)
             seconds = call._run.timeout if call._run else call._assignment.get("timeout_ms", 0) / 1000 or math.inf
-            timer = call._run and self.loop.call_later(seconds, self._expire, attempt, seconds)
-            self.deadlines[call], attempt.abandon = time.monotonic() + seconds, self._abandon
+            self.deadlines[call] = until = time.monotonic() + seconds
+            attempt.abandon = self._abandon
+            if call._run:  # The cluster times the other steps.
+                self._timeouts.add(attempt, until)
             if not _is_async(attempt.function):
                 self.threads.call(functools.partial(self._context.copy().run, attempt.work), attempt.resume)
                 output = await resumption()
-            if not isinstance(output, (bytes, dict, BaseException)) and not attempt.done():
-                work = functools.partial(attempt.work_async, output)
-                self._steps.start(call, self._context.copy(), work, attempt.resume)
+            if type(output) is bytes:
+                return output
+            if not isinstance(output, (dict, BaseException)) and attempt.result is None:
+                attempt.awaitable = output
+                self._steps.start(attempt)
                 output = await resumption()
+            if isinstance(output, (bytes, dict)):
+                return output
             if isinstance(output, BaseException):
                 raise RuntimeError(f"cannot run the step: {output!r}")
-            return output if isinstance(output, (bytes, dict)) else failure(CANCELLED)
+            return failure(CANCELLED)
         finally:
-            if timer:
-                timer.cancel()
+            self._timeouts.remove(attempt, None)
             self._free(call, has_slot)
 
-    def _expire(self, attempt: Attempt, seconds: float) -> None:
+    def _expire(self, attempt: Attempt) -> None:
         why = f", while the event loop was blocked by {self._steps.blocked_by}" if self._steps.blocked_by else ""
-        if not attempt.done():
-            self._abandon(attempt, {**failure(f"the attempt took longer than {seconds:g} s{why}"), "timed_out": True})
+        if (run := attempt.call._run) and attempt.result is None:
+            result = failure(f"the attempt took longer than {run.timeout:g} s{why}")
+            self._abandon(attempt, {**result, "timed_out": True})
 
     def _abandon(self, attempt: Attempt, result: Result) -> None:
         attempt.call._cancel()
@@ -502,14 +536,16 @@ class Runner:
         attempt.finish(result)
 
     def _free(self, call: Call, has_slot: bool) -> None:
-        if call in self._stuck and self._spare:
+        if self._spare and call in self._stuck:
             self._spare -= 1
         elif has_slot:
             self._releases += 1
-            self._add_slots(1)
+            self._vacant += 1
+            if self._queue:
+                self._add_slots(0)
         if self.deadlines.pop(call, None) is not None:
             self._ended += 1
-            if reason := self._limits.reached(self._ended):
+            if self._is_limited and (reason := self._limits.reached(self._ended)):
                 self.retire(reason)
         if call in self.abandoned:
             self._stuck.discard(call)
@@ -543,6 +579,7 @@ class Runner:
 
 def _is_async(function: Any) -> bool:
     """The first test only saves time."""
-    if isinstance(function, types.FunctionType) and not function.__dict__:
-        return bool(function.__code__.co_flags & inspect.CO_COROUTINE)
+    inner = function.func if type(function) is functools.partial else function
+    if isinstance(inner, types.FunctionType) and (inner.__code__.co_flags & inspect.CO_COROUTINE or not inner.__dict__):
+        return bool(inner.__code__.co_flags & inspect.CO_COROUTINE)
     return inspect.iscoroutinefunction(function)

@@ -21,6 +21,7 @@ from .middleware import Middleware
 from .records import ATOMS
 
 CONTAINERS = (list, dict, set, bytearray)
+FUNCTIONS = (types.FunctionType, types.MethodType)
 
 
 @functools.lru_cache(maxsize=4096)
@@ -39,10 +40,12 @@ def is_local(value: Any) -> bool:
         return False
     if "<locals>" in value.__qualname__:
         return True
+    if not value.__closure__:
+        return False
     named: Any = sys.modules.get(value.__module__)
-    for name in value.__qualname__.split(".") if value.__closure__ else ():
+    for name in value.__qualname__.split("."):
         named = getattr(named, name, None)
-    return bool(value.__closure__) and named is not value
+    return named is not value
 
 
 def _copy_containers(value: Any, copies: dict[int, Any], other: Callable[[Any], Any] = lambda same: same) -> Any:
@@ -94,21 +97,21 @@ class Copies(Middleware):
     """
 
     def __init__(self, capture: Capture, is_new_warning: Callable[[str], bool]) -> None:
-        self.function: Callable[[], Any] = capture.call
-        self.watched: list[tuple[int | str, Any, list[Any]]] = []  # The argument, a copy within it, and its contents.
+        """Takes a capture that has containers."""
+        call: Any = capture.call
+        copies: dict[int, Any] = {}
+        made: list[int | str] = []
+        for label, value in [*enumerate(call.args), *call.keywords.items()]:
+            _copy_containers(value, copies)
+            made += [label] * (len(copies) - len(made))
+        call = _copy_containers(call, copies)
+        self.function: Callable[[], Any] = call
+        plain = _plain_ids(call.args[len(call.args) - capture.arguments:], set())
+        self.watched = [  # The argument, a copy within it, and its contents.
+            (label, copy, _contents(copy)) for label, (original, copy) in zip(made, copies.items())
+            if id(copy) != original and id(copy) not in plain
+        ]
         self._is_new_warning = is_new_warning
-        if type(call := capture.call) is functools.partial:
-            copies: dict[int, Any] = {}
-            made: list[int | str] = []
-            for label, value in [*enumerate(call.args), *call.keywords.items()]:
-                _copy_containers(value, copies)
-                made += [label] * (len(copies) - len(made))
-            self.function = call = _copy_containers(call, copies)
-            plain = _plain_ids(call.args[len(call.args) - capture.arguments:], set()) if copies else ()
-            self.watched = [
-                (label, copy, _contents(copy)) for label, (original, copy) in zip(made, copies.items())
-                if id(copy) != original and id(copy) not in plain
-            ]
 
     @contextlib.contextmanager
     def step(self, call: Any) -> Iterator[None]:
@@ -133,10 +136,15 @@ class Copies(Middleware):
 class Capture:
     """`assigned` has the variables that the function must share with the workflow, because it assigns them."""
 
+    has_containers = False  # Its arguments have some, which each attempt copies again.
+
     def __init__(self, function: Callable[..., Any], arguments: tuple[Any, ...]) -> None:
         self.assigned: dict[int, tuple[str, Any]] = {}  # The name and the cell, by the id of the cell.
         self.arguments = len(arguments)
         call: Any = functools.partial(function, *arguments) if arguments else function
+        self.call: Callable[[], Any] = call
+        if type(function) in FUNCTIONS and ATOMS.issuperset(map(type, arguments)) and not is_local(function):
+            return  # There is nothing to copy.
         self._copy_all(call)
         if self.assigned:  # Another function may have copied such a variable before that was known.
             self._copy_all(call)
@@ -145,7 +153,11 @@ class Capture:
         """A list of pending cells instead of recursion allows a chain of functions of any length."""
         self._copies = {key: cell for key, (_, cell) in self.assigned.items()} if self.assigned else {}
         self._pending: list[Any] = []
-        self.call = _copy_containers(call, {}, self._copy) if type(call) is functools.partial else self._copy(call)
+        if type(call) is functools.partial:
+            containers: dict[int, Any] = {}
+            self.call, self.has_containers = _copy_containers(call, containers, self._copy), bool(containers)
+        else:
+            self.call = self._copy(call)
         for cell in self._pending:
             cell.cell_contents = self._copy(cell.cell_contents)
         del self._copies, self._pending

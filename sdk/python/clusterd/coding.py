@@ -24,6 +24,7 @@ USUAL_BYTES = 1 << 20  # The default of value_max. Only for a larger value is th
 DETAILS_BYTES = 16 << 10
 REFERENCE_BYTES = 256
 PADDING = 16  # Otherwise the length would tell true from false.
+PARTS = ("activation", "commands", "entries", "given", "error", "failure")  # The members that hold further records.
 
 _ROUTE = re.compile(r"/v1/(?:(workflows)/[^/?]+/start|(instances)/[^/?]+/(?:signals|requests)/[^/?]+|[^?]*)(?:\?|$)")
 _BASE64 = re.compile("[A-Za-z0-9+/=]*")
@@ -55,7 +56,7 @@ def _is_encoded(value: Any) -> bool:
 def _records(message: Record) -> Iterator[Record]:
     """Yields a message, and those of its parts that may have values as members."""
     yield message
-    for name in "activation", "commands", "entries", "given", "error", "failure":
+    for name in PARTS:
         part = message.get(name)
         for each in part if type(part) is list else [part] if type(part) is dict else ():
             yield from _records(each)
@@ -83,12 +84,19 @@ def _listed_files(value: Any, text: bytes) -> Record:
     return {"files": [{"name": "file", "size": size, "sha256": sha256} for sha256, size in found]} if found else {}
 
 
-def has_encoded(message: Record) -> bool:
-    return any(
-        _is_encoded(record.get("details")) or any(_is_encoded(holder[name]) for holder, names in _groups(record)
-                                                  for name in names)
-        for record in _records(message)
-    )
+def has_encoded(record: Record) -> bool:
+    """Whether `Coder.open` may have work. It is asked about every call, so it looks only at the members that exist."""
+    for name, part in record.items():
+        if type(part) is list and name in PARTS:
+            for each in part:
+                if has_encoded(each):
+                    return True
+        elif type(part) is dict and (
+            has_encoded(part) if name in PARTS else any(map(_is_encoded, part.values())) if name == "args"
+            else MARK in part and _is_encoded(part)
+        ):
+            return True
+    return False
 
 
 class Coder:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import datetime
-import functools
 import inspect
 import os
 import threading
@@ -25,7 +24,7 @@ from .roundtrip import to_checked_json
 from .streams import Stream, Written
 from .targets import Instance, Key, Start, checked_labels, key_for_start, link_members
 from .transport import Seconds, milliseconds, timestamp
-from .values import MILLISECOND, describe_hint, from_tagged, to_json
+from .values import MILLISECOND, describe_hint, to_json
 
 if TYPE_CHECKING:
     from typing_extensions import ParamSpec
@@ -254,7 +253,7 @@ class Context:
         """
         if not callable(function):
             raise TypeError(f"ctx.run({name!r}, ...) needs a function, not its result; put `lambda:` before the call")
-        seconds = milliseconds(timeout) / 1000
+        seconds = timeout if isinstance(timeout, int) and timeout > 0 else milliseconds(timeout) / 1000
         is_limited = rate is not None or concurrency is not None
         if limit_by is not None and not is_limited:
             raise TypeError("limit_by needs `rate` or `concurrency`")
@@ -277,7 +276,7 @@ class Context:
             execution.warn(f"the step {name} assigns the variable {variable}, so it shares it with the function, and a "
                            "replay, which skips the step, loses the assignment; return the value instead")
         if type is Any:
-            operation.convert = functools.partial(from_tagged, scope=execution.definition.scope)
+            operation.convert = execution.definition.from_tagged
         return operation
 
     @overload

@@ -30,6 +30,7 @@ from .logs import Log, current_log
 from .loop import HANDLED, Loop, Task, handling, is_unnoticed, nondeterminism, note_handling
 from .middleware import around_workflow
 from .operations import Operation, Wait, encode_command
+from .records import ATOMS
 from .requests import Request
 from .roundtrip import is_plain, to_checked_json, to_checked_message
 from .settings import InitialDecimals
@@ -227,20 +228,24 @@ class Execution:
 
     def conclude(self) -> None:
         """To be called after the last outcome. Raises Blocked."""
-        for recorded in self._recorded.values():
-            if not _is_optional(recorded):
-                raise self._mismatch(recorded, self._ending() if self.ended else f"waits at {self._waiting_line()}")
-            self.next_ref = max(self.next_ref, recorded["ref"] + 1)
-        replayed, self._recorded, self._has_journal = self._has_journal, {}, False
-        for operation in self.open.values() if replayed and not self.ended else ():
-            if operation.recorded.get("cancelled"):
-                where = f"still waits for it at {self._waiting_line()}, although it was cancelled"
-                raise self._mismatch(operation.recorded, where)
+        if self._has_journal:
+            self._end_replay()
         if not self.ended and not self.open:
             self._fail(NondeterminismError(
                 f"the function waits at {self._waiting_line()} for something that is not durable, and nothing can wake "
                 "it; await the operations of ctx, and do other work inside ctx.run"
             ))
+
+    def _end_replay(self) -> None:
+        for recorded in self._recorded.values():
+            if not _is_optional(recorded):
+                raise self._mismatch(recorded, self._ending() if self.ended else f"waits at {self._waiting_line()}")
+            self.next_ref = max(self.next_ref, recorded["ref"] + 1)
+        self._recorded, self._has_journal = {}, False
+        for operation in () if self.ended else self.open.values():
+            if operation.recorded.get("cancelled"):
+                where = f"still waits for it at {self._waiting_line()}, although it was cancelled"
+                raise self._mismatch(operation.recorded, where)
 
     def sent(self, count: int) -> None:
         """Forgets the first commands, which have been put in an answer."""
@@ -380,10 +385,10 @@ class Execution:
             try:
                 ctx = Context(self)
                 function = functools.partial(self.definition.function, ctx, **arguments)
-                value = self._encode_result(await around_workflow(self.definition.middleware, ctx, function))
+                value, text = self._encode_result(await around_workflow(self.definition.middleware, ctx, function))
             finally:
                 await self._close_generators()
-            self.end("return", {"value": value})
+            self.end("return", {"value": value}, b'{"op":"return","value":%b}' % text)
         except (Interrupted, GeneratorExit):
             pass
         except BaseException as error:
@@ -392,15 +397,14 @@ class Execution:
             else:
                 self._fail(error)
 
-    def _encode_result(self, result: Any) -> Any:
+    def _encode_result(self, result: Any) -> tuple[Any, bytes]:
         """Without an annotation it is for people or other programs, so a masked secret may be intended."""
         name, hint = self.definition.name, self.definition.hints.get("return", Any)
         try:
             value = to_checked_json(result, hint, "the result", lambda: hint not in (Any, type(None)))
-            encode_value(value)
+            return value, encode_value(value)
         except (TypeError, ValueError, RecursionError) as error:
             raise TypeError(f"the result of {name} cannot be stored: {error}") from None
-        return value
 
     async def _close_generators(self) -> None:
         for generator in () if self.ended else self.loop.abandoned_generators():
@@ -431,12 +435,14 @@ class Execution:
         related = [error.__cause__ or error.__context__, *leaves(error)]
         return hasattr(error, HANDLED) or any(self._has_compensated(each, seen) for each in related)
 
-    def end(self, op: str, members: Mapping[str, Any]) -> None:
+    def end(self, op: str, members: Mapping[str, Any], text: bytes = b"") -> None:
+        """`text` is the command, if the caller has encoded it."""
         if not self.ended:
-            text = encode_value({"op": op, **members})
+            text = text or encode_value({"op": op, **members})
             self._finished = True
-            mistakes.report_operations(self, op == "return")
-            if op in ("return", "cancelled") and self.takes_details:
+            if self.open or self.failed:
+                mistakes.report_operations(self, op == "return")
+            if (self.open or self.taken) and op in ("return", "cancelled") and self.takes_details:
                 self._release_signals()
             self.commands.append(Command(op, 0, self.seq, text))
             self.ending = {"op": op, **members}
@@ -457,8 +463,10 @@ class Execution:
                 for listener in self.on_traced_message:
                     listener(name, outcome["traceparent"])
             try:
-                data, hints = outcome.get("value"), [operation.hint] if operation.op == "signal" else []
-                value = self._convert(data, operation.convert, None if operation.hint is Any else hints)
+                value = data = outcome.get("value")
+                if operation.hint is not Any or type(data) not in ATOMS:
+                    hints = [operation.hint] if operation.op == "signal" else []
+                    value = self._convert(data, operation.convert, None if operation.hint is Any else hints)
                 if isinstance(operation, Wait):
                     if operation.hint is not Any and (lost := dropped_member(data, value)):
                         self.warn(f"the signal {name}{lost} is not a field of its type, and was dropped")

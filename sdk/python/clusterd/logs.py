@@ -83,44 +83,44 @@ class Log:
     """
 
     raised: BaseException | None = None  # The exception that has ended the step or the function.
+    _lines: collections.deque[str] | None = None  # Most logs stay empty.
+    _characters = _skipped = 0
 
     def __init__(self, outbox: Outbox | None, address: dict[str, Any] | None = None) -> None:
         self.address = address
         self._outbox = outbox
-        self._lines: collections.deque[str] = collections.deque()
-        self._characters = 0
-        self._skipped = 0
-        self._warned: set[str] = set()
 
     def warn(self, text: str) -> None:
         if self._outbox is None:
             log.warning("%s", text)
-        elif text not in self._warned:
-            self._warned.add(text)
+        elif text not in (warned := vars(self).setdefault("_warned", set())):
+            warned.add(text)
             self.write(f"warning: {text}")
 
     def write(self, line: str) -> None:
         if self._outbox is None or self._outbox.process != os.getpid():
             return
-        self._lines.append(storable(line, LINE_CHARACTERS) + "\n")
+        lines = self._lines or vars(self).setdefault("_lines", collections.deque())
+        lines.append(storable(line, LINE_CHARACTERS) + "\n")
         self._characters += min(len(line), LINE_CHARACTERS)
         with contextlib.suppress(IndexError):  # The poller has just taken the lines.
-            while self._characters > PENDING_CHARACTERS or len(self._lines) > PENDING_LINES:
-                self._characters -= len(self._lines.popleft())
+            while self._characters > PENDING_CHARACTERS or len(lines) > PENDING_LINES:
+                self._characters -= len(lines.popleft())
                 self._skipped += 1
         self.send_to(self.address)
 
     def send_to(self, address: dict[str, Any] | None) -> None:
         self.address = address or self.address
-        if self._outbox is not None and self.address is not None and self._lines:
+        if self._lines and self._outbox is not None and self.address is not None:
             self._outbox.waiting[self] = None
 
     def take(self) -> str:
         skipped, self._skipped, self._characters = self._skipped, 0, 0
         lines = [f"[{skipped} lines were logged too quickly and are missing]\n"] if skipped else []
-        with contextlib.suppress(IndexError):
-            for _ in range(len(self._lines)):
-                lines.append(self._lines.popleft())
+        if waiting := self._lines:
+            with contextlib.suppress(IndexError):
+                for _ in range(len(waiting)):
+                    lines.append(waiting.popleft())
         return "".join(lines)
 
 

@@ -134,6 +134,10 @@ def _not_durable(what: str) -> Callable[..., NoReturn]:
     return refuse
 
 
+def _ignore(_: object) -> None:
+    pass
+
+
 async def _await(future: asyncio.Future[T]) -> T:
     return await future
 
@@ -170,7 +174,7 @@ class Loop(BareLoop):
     def run_until_idle(self) -> None:
         """May be called while another loop is running in this thread."""
         hooks = sys.get_asyncgen_hooks()  # They belong to this thread.
-        sys.set_asyncgen_hooks(self._add_generator, lambda _: None)
+        sys.set_asyncgen_hooks(self._add_generator, _ignore)
         try:
             asyncio_private.run_as(self, self._run_ready)
         finally:
@@ -184,6 +188,8 @@ class Loop(BareLoop):
 
     def abandoned_generators(self) -> list[Any]:
         """Returns the unfinished async generators of this task and of those that have ended, oldest first."""
+        if not self._generators:
+            return []
         return [
             each for each, task in self._generators.items()
             if each.ag_frame and each.ag_await is None and (not task or task.done() or task is asyncio.current_task())
@@ -268,6 +274,8 @@ class Loop(BareLoop):
 
     def unnoticed_errors(self) -> list[BaseException]:
         """Returns the exceptions of the tasks that have failed since the last call, and that nobody has awaited."""
+        if not self._failed and not self.halted:
+            return []
         failed, self._failed = self._failed, []
         if self.halted:  # The callbacks of the last tasks have not run.
             failed += filter(is_unnoticed, self._tasks)

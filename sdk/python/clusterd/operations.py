@@ -27,10 +27,15 @@ RANGES = {
     **dict.fromkeys(["ms", "until_ms", "timeout_ms", "delay_ms", "backoff_ms", "backoff_max_ms"], (0, 2 ** 53)),
     "concurrency": (1, 1_000_000), "deadline_ms": (1, 2 ** 53),
 }
+NOT_RECORDED: Mapping[str, Any] = types.MappingProxyType({})
 
 
 def encode_command(op: str, name: str, members: Mapping[str, Any]) -> bytes:
     """Raises TypeError or ValueError if the cluster would refuse it."""
+    return _command(op, name, **members) if members or type(name) is not str else _plain_command(op, name)
+
+
+def _command(op: str, name: str, /, **members: Any) -> bytes:
     for each in members.get("names", [name]):
         if not isinstance(each, str) or not 1 <= len(each.encode()) <= 256:
             raise ValueError(f"the name of a {op} must be text of 1 to 256 bytes, but is {each!r:.300}")
@@ -38,10 +43,6 @@ def encode_command(op: str, name: str, members: Mapping[str, Any]) -> bytes:
         if member in RANGES and not (type(value) is int and RANGES[member][0] <= value <= RANGES[member][1]):
             low, high = RANGES[member]
             raise ValueError(f"{member} must be a whole number from {low} to {high}, but is {value!r:.100}")
-    return _command(op, name, **members) if members else _plain_command(op, name)
-
-
-def _command(op: str, name: str, /, **members: Any) -> bytes:
     is_nameless = op in ("sleep", "stop", "identify", "await") or "names" in members
     return encode_value({"op": op, **({} if is_nameless else {"name": name}), **members})
 
@@ -55,12 +56,16 @@ class Operation(Future[T]):
     Await it, cancel it, or pass it to asyncio.gather, wait, wait_for or create_task.
     """
 
-    recorded: Mapping[str, Any] = types.MappingProxyType({})
-    ref = 0
-    issued_seq = 0
-    issued_ms = 0
-    cleans_up = False  # It was issued while its task handled a cancellation.
-    works = False  # It is a step, or a child that is not detached.
+    # Without slots, each operation would grow a dictionary several times.
+    __slots__ = (
+        "op", "name", "convert", "recorded", "ref", "issued_seq", "issued_ms", "cleans_up", "works", "capture",
+        "variables", "timeout", "interruptions", "awaits_call", "_execution", "_age",
+    )
+
+    issued_seq: int
+    issued_ms: int
+    cleans_up: bool  # It was issued while its task handled a cancellation.
+    works: bool  # It is a step, or a child that is not detached.
     hint: Any = Any  # The type of its result.
     # Only a run has these:
     capture: Capture
@@ -72,10 +77,13 @@ class Operation(Future[T]):
     members: Mapping[str, Any]
 
     def __init__(self, execution: Execution, op: str, name: str) -> None:
-        super().__init__(loop=execution.loop)
+        self._age = next(execution.loop.ages)
+        asyncio.Future.__init__(self, loop=execution.loop)
         self.op: str = op
         self.name: str = name
         self.convert: Callable[[Any], Any] = from_json
+        self.recorded: Mapping[str, Any] = NOT_RECORDED
+        self.ref: int = 0
         self._execution = execution
 
     def _expect(self, hint: Any, where: str) -> None:

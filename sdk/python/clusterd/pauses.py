@@ -23,7 +23,7 @@ class Pauses:
     def count(self) -> int:
         """Returns the number of pauses so far."""
         steady, wall = time.monotonic(), time.time()  # Only the second counts the time of a suspended machine.
-        if max(steady - self._steady, wall - self._wall) > PAUSE_SECONDS:
+        if steady - self._steady > PAUSE_SECONDS or wall - self._wall > PAUSE_SECONDS:
             self._count += 1
             self.confirmed.clear()
         self._steady, self._wall = steady, wall

@@ -14,6 +14,8 @@ runs, so that the cluster holds back their clean-up.
 from __future__ import annotations
 
 import asyncio
+import collections
+import contextvars
 import dataclasses
 import functools
 import json
@@ -23,7 +25,7 @@ import re
 import socket
 import time
 import uuid
-from typing import Any, Mapping, NamedTuple
+from typing import Any, Callable, Mapping
 
 from . import failures
 from .activations import Workflows, read_journal
@@ -35,7 +37,8 @@ from .logs import Log, Public, log, print_logs
 from .pauses import Pauses
 from .retirement import Limits
 from .step_loop import StepLoop
-from .threads import in_thread
+from .threads import Mailbox, in_thread
+from .timeouts import Timeouts
 from .transport import CHECK_SECONDS, FAILURES, Node, Pinned, backoff, duration, encode, is_temporary, parse_json
 
 WAIT_SECONDS = 4.0
@@ -49,18 +52,22 @@ UNTAKEN_SECONDS = 20.0
 SLOWEST_BYTES_PER_SECOND = 1 << 16
 HOST = re.compile(r'(?<![^\s"])host(?![^\s"])')  # The first of the details, which an old node names as unknown.
 
+_encode_members = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode  # They have no values.
 
-@dataclasses.dataclass
+
 class _Held:
-    step: tuple[int, int]  # Its instance and ref.
-    kind: str  # "activation", or the kind of its definition.
-    result: Result | None = None
     answer: tuple[Call, bytes] | None = None  # That of an activation, before any codec, for the middleware.
-    alone: bool = False  # A batch with this result was refused, so it is now sent by itself.
-    replaced: bool = False  # The result itself was refused, and was replaced by an error.
+    alone = False  # A batch with this result was refused, so it is now sent by itself.
+    replaced = False  # The result itself was refused, and was replaced by an error.
+
+    def __init__(self, step: tuple[int, int], kind: str) -> None:
+        self.step = step  # Its instance and ref.
+        self.kind = kind  # "activation", or the kind of its definition.
+        self.result: Result | None = None
 
 
-class _Poll(NamedTuple):
+@dataclasses.dataclass(eq=False)
+class _Poll:
     node: Node
     batch: list[str]
     may_be_last: bool
@@ -75,7 +82,7 @@ class Poller:
         limits: Limits = Limits(),
     ) -> None:
         self.is_retiring = False  # It stops of its own accord, so that a new process can take over.
-        self._client = client
+        self._client, self._steps = client, steps
         self._pauses = Pauses()
         self._worker = uuid.uuid4().hex
         self._runner = Runner(definitions, concurrency, client, self._finished, steps, self._worker, limits)
@@ -101,9 +108,16 @@ class Poller:
         self._unsent: dict[str, Result] = {}  # The results of held calls that are in no open poll.
         self._heartbeats: dict[str, float] = {}  # The seconds between heartbeats, for the calls that need them.
         self._heartbeat_at = math.inf
-        self._polls: dict[asyncio.Future[Any], _Poll] = {}
-        self._wake = asyncio.Event()
-        self._runner.on_change = self._wake.set
+        self._has_large = False  # There may be a large one among them.
+        self._polls: set[_Poll] = set()
+        self._mailbox = Mailbox(self._runner.loop)
+        self._responses: collections.deque[tuple[_Poll, Any]] = collections.deque()  # Each may be an exception.
+        self._ended: asyncio.Future[None] = self._runner.loop.create_future()
+        self._is_woken = True  # Until it serves.
+        self._context = contextvars.copy_context()
+        self._timer: Timeouts[None] = Timeouts(self._wake)
+        self._backoff_until = 0.0
+        self._runner.on_change = self._wake
         self._protocol: int | None = None  # That of its node, once the node has responded.
         self._takes_retry_times = False  # Likewise.
         self._stopping: dict[str, tuple[int, int]] = {}  # The steps of ended calls, whose code may still run.
@@ -113,6 +127,7 @@ class Poller:
         self._offer_changed = False
         self._stops = 0
         self._drained = False  # It is stopping, and no call can be on its way.
+        self._wait = duration(WAIT_SECONDS)
         self._failures = 0
         self._logs_at = 0.0
         self._linger_until = 0.0
@@ -123,7 +138,7 @@ class Poller:
         self.is_retiring = False
         self._busy_at = time.monotonic()
         self._offer_changed = True
-        self._wake.set()
+        self._wake()
 
     def _retire(self, reason: str) -> None:
         if not self._stops:
@@ -137,17 +152,17 @@ class Poller:
         held = self._held[call_id]
         if self._runner.reporter.hooks and held.kind == "activation" and isinstance(result, bytes):
             held.answer = self._runner.running[call_id].call, result
-
-        def report(sealed: Result) -> None:
-            if self._held.get(call_id) is held:
-                held.result = self._unsent[call_id] = sealed
-                self._wake.set()
-
         if held.kind != "process" and self._coder.changes(result if isinstance(result, bytes) else encode(result)):
             sealing = in_thread(functools.partial(self._seal, call_id, held, result))
-            sealing.add_done_callback(lambda _: report(sealing.result()))
+            sealing.add_done_callback(lambda _: self._report(call_id, held, sealing.result()))
         else:
-            report(result)
+            self._report(call_id, held, result)
+
+    def _report(self, call_id: str, held: _Held, result: Result) -> None:
+        if self._held.get(call_id) is held:
+            held.result = self._unsent[call_id] = result
+            self._has_large = self._has_large or not isinstance(result, bytes) or len(result) > BATCH_BYTES
+            self._wake()
 
     def _seal(self, call_id: str, held: _Held, result: Result) -> Result:
         """Runs in a thread, because it may store files. It outlasts an outage, so that no step has to run again."""
@@ -173,7 +188,7 @@ class Poller:
         is_stopping = not self._running_steps(now).isdisjoint(self._stopping.values())
         if any(until > now for call, until in self._runner.deadlines.items() if call not in self._runner.abandoned):
             self._busy_at = now
-        elif any(poll.large for poll in self._polls.values()) and not self._failures:
+        elif any(poll.large for poll in self._polls) and not self._failures:
             self._busy_at = now
         elif now - self._busy_at > (UNREACHABLE_SECONDS if self._failures else UNTAKEN_SECONDS) and not is_stopping:
             log.warning("stopping, although no node has taken the results of %d calls; they run again", len(self._held))
@@ -193,25 +208,42 @@ class Poller:
 
     async def serve(self) -> None:
         try:
-            while self._stops == 0 or (self._stops == 1 and self._has_work()):
-                self._wake.clear()
-                delay = self._send_if_needed()
-                timer = asyncio.get_running_loop().call_later(min(delay, CHECK_SECONDS), self._wake.set)
-                await self._wake.wait()
-                timer.cancel()
-                for poll in [poll for poll in self._polls if poll.done()]:
-                    await self._handle(poll)
+            self._advance()
+            await self._ended
         finally:
+            self._ended.cancel()
             for call_id in list(self._runner.running):
                 self._runner.cancel(call_id)
             self._workflows.close()
-            self._forget_polls()
+            self._polls.clear()
             await asyncio.wait([self._leave(self._pinned.node)])
             await self._runner.reporter.finish()
 
+    def _wake(self, _: object = None) -> None:
+        if not self._is_woken:
+            self._is_woken = True
+            self._runner.loop.call_soon(self._advance, context=self._context)
+
+    def _advance(self) -> None:
+        """Handles the responses that have come, and sends what is due."""
+        try:
+            if self._ended.done():
+                return
+            while self._responses:
+                self._handle(*self._responses.popleft())
+            if self._stops > 1 or (self._stops == 1 and not self._has_work()):
+                return self._ended.set_result(None)
+            now = time.monotonic()
+            delay = self._backoff_until - now if now < self._backoff_until else self._send_if_needed(now)
+            self._timer.add(None, now + min(delay, CHECK_SECONDS))
+        except Exception as error:
+            self._ended.set_exception(error)
+        finally:
+            self._is_woken = False
+
     def _leave(self, node: Node) -> asyncio.Future[Any]:
         body = encode({"worker": self._worker, "processes": self._leaving, "concurrency": 0, "leave": True})
-        leave = self._post(node, body, 2.0)
+        leave = in_thread(self._post(node, body, 2.0))
         leave.add_done_callback(lambda _: leave.cancelled() or leave.exception())  # The node also notices silence.
         return leave
 
@@ -224,14 +256,14 @@ class Poller:
                 self._transport.fail_over(leader)
             else:
                 self._target, self._offer_changed = leader, True
-                self._wake.set()
+                self._wake()
 
         self._preparation = self._leave(leader)
         self._preparation.add_done_callback(prepared)
 
-    def _post(self, node: Node, body: bytes, timeout: float) -> asyncio.Future[Any]:
+    def _post(self, node: Node, body: bytes, timeout: float) -> Callable[[], Any]:
         pinned = self._pinned if node is self._pinned.node else Pinned(self._transport, node)
-        return in_thread(functools.partial(pinned.post, "/v1/workers/poll", body, timeout))
+        return functools.partial(pinned.post, "/v1/workers/poll", body, timeout)
 
     def _next_batch(self, large: bool) -> list[str]:
         """Returns either one large result, or some small ones."""
@@ -241,8 +273,9 @@ class Poller:
             length = len(result) if isinstance(result, bytes) else len(result["error"] + result.get("traceback", ""))
             if (length > BATCH_BYTES) != large:
                 continue
-            has_details = isinstance(result, dict) and result.keys() & failures.MEMBERS
-            if self._protocol is None and (has_details or failures.may_have_retry_times(result)):
+            if self._protocol is None and (
+                isinstance(result, dict) and result.keys() & failures.MEMBERS or failures.may_have_retry_times(result)
+            ):
                 continue  # The first response will tell whether this node takes them.
             size, alone = size + length, self._held[call_id].alone
             if batch and (alone or size > BATCH_BYTES):
@@ -252,21 +285,22 @@ class Poller:
                 break
         return batch
 
-    def _send_if_needed(self) -> float:
+    def _send_if_needed(self, now: float) -> float:
         """Returns the seconds until a heartbeat is due."""
-        now = time.monotonic()
         self._pauses.count()
         slots, stopping = self._capacity()
         if slots != self._reported[0] or (self._protocol == 2 and stopping != self._reported[1]):
             self._offer_changed = True
-        if not any(poll.large for poll in self._polls.values()) and (batch := self._next_batch(large=True)):
-            self._send(batch, now, large=True)
-        if sum(not poll.large for poll in self._polls.values()) >= 2:
+        if self._has_large and not any(poll.large for poll in self._polls):
+            if batch := self._next_batch(large=True):
+                self._send(batch, now, large=True)
+            self._has_large = bool(self._unsent) and (bool(batch) or self._protocol is None)
+        if len(self._polls) >= 2 and sum(not poll.large for poll in self._polls) >= 2:
             return WAIT_SECONDS
         leader = self._transport.leader
         if leader and leader is not self._pinned.node and not self._target and not self._preparation:
             self._prepare_move(leader)
-        if self._runner.threads.jobs and now < self._linger_until + GATHER_SECONDS:
+        if (self._runner.threads.jobs or self._steps.starting) and now < self._linger_until + GATHER_SECONDS:
             return LINGER_SECONDS
         batch = self._next_batch(large=False)
         has_logs = self._runner.outbox is not None and self._runner.outbox.waiting and now >= self._logs_at
@@ -283,16 +317,16 @@ class Poller:
             del self._unsent[call_id]
         draining = bool(self._target) or (self._stops > 0 and not self._drained)
         # The node responds to a large poll at once, which frees its place for the next large result.
-        at_once = large or draining or self._protocol is None or self._next_batch(large=False)
-        wait = 0 if at_once else WAIT_SECONDS
-        members: dict[str, Any] = {"worker": self._worker, "wait": duration(wait), "held": list(self._held)}
-        members["heartbeats"] = list(self._heartbeats)
+        at_once = large or draining or self._protocol is None or self._unsent and self._next_batch(large=False)
+        wait = "0ms" if at_once else self._wait
+        members: dict[str, Any] = {"worker": self._worker, "wait": wait, "held": list(self._held)}
+        members["heartbeats"] = list(self._heartbeats.keys() - (() if large else batch))
         members["concurrency"], stopping = self._capacity()
         self._reported = members["concurrency"], stopping if self._protocol == 2 else []
         if self._protocol == 2:
             members.update(self._task, stopping=stopping)
         detailed = self._pinned.node is not self._old_node
-        logs = self._runner.outbox.take() if self._runner.outbox else []
+        logs = self._runner.outbox.take() if self._runner.outbox and self._runner.outbox.waiting else []
         if self._coder.codec:  # Logs may contain values.
             print_logs(logs)
         elif detailed and logs:
@@ -300,12 +334,13 @@ class Poller:
         if self._target:
             members["concurrency"] = 0
         results = b",".join([render(call_id, self._result(call_id), detailed) for call_id in batch])
-        head = json.dumps(members, separators=(",", ":"), ensure_ascii=False).encode()[:-1]  # It has no values.
+        head = _encode_members(members).encode()[:-1]
         body = b'%b,%b,"results":[%b]}' % (head, self._details if detailed else self._names, results)
-        poll = self._post(self._pinned.node, body, TIMEOUT_SECONDS + len(body) // SLOWEST_BYTES_PER_SECOND)
-        poll.add_done_callback(lambda _: self._wake.set())
-        may_be_last = draining and not self._polls
-        self._polls[poll] = _Poll(self._pinned.node, batch, may_be_last, large, detailed, self._pauses.count())
+        poll = _Poll(self._pinned.node, batch, draining and not self._polls, large, detailed, self._pauses.count())
+        self._polls.add(poll)
+        post = self._post(poll.node, body, TIMEOUT_SECONDS + len(body) // SLOWEST_BYTES_PER_SECOND)
+        expects_activation = bool(batch) and self._held[batch[0]].kind == "activation"
+        self._mailbox.call(post, functools.partial(self._receive, poll), serial=expects_activation)
         self._offer_changed = self._offer_changed and large
         self._logs_at = now + CHECK_SECONDS / 2
 
@@ -318,32 +353,33 @@ class Poller:
                 held.result = failures.without_retry_times(held.result)
         return held.result or b""
 
-    def _forget_polls(self) -> None:
-        for poll in self._polls:
-            if not poll.cancel():
-                poll.exception()  # Marks it as retrieved.
-        self._polls.clear()
-
     def _send_results_again(self) -> None:
         self._unsent = {call_id: held.result for call_id, held in self._held.items() if held.result is not None}
+        self._has_large = True
 
-    async def _handle(self, poll: asyncio.Future[Any]) -> None:
+    def _receive(self, poll: _Poll, response: Any) -> None:
+        self._responses.append((poll, response))
+        self._wake()
+
+    def _handle_error(self, poll: _Poll, error: BaseException) -> None:
+        if isinstance(error, FAILURES) and is_temporary(error):
+            self._recover(poll.node, error)
+        elif not isinstance(error, APIError):
+            raise error
+        elif poll.detailed and error.status == 400 and HOST.search(str(error)):
+            self._old_node = poll.node
+            self._send_results_again()
+        elif not self._isolate(poll.batch, error):
+            raise error
+
+    def _handle(self, poll: _Poll, response: Any) -> None:
         if poll not in self._polls:
             return
-        node, batch, may_be_last, _, detailed, pauses = self._polls.pop(poll)
-        try:
-            response = poll.result()
-        except FAILURES as error:
-            if is_temporary(error):
-                await self._recover(node, error)
-            elif detailed and isinstance(error, APIError) and error.status == 400 and HOST.search(str(error)):
-                self._old_node = node
-                self._send_results_again()
-            elif not (isinstance(error, APIError) and self._isolate(batch, error)):
-                raise
-            return
+        self._polls.remove(poll)
+        if isinstance(response, BaseException):
+            return self._handle_error(poll, response)
         self._failures = 0
-        if node is self._pinned.node:
+        if poll.node is self._pinned.node:
             self._protocol = min(response.get("protocol", 1), 2)
             self._takes_retry_times = response.get("retry_times", False)
             self._workflows.takes_details = self._protocol == 2
@@ -363,7 +399,7 @@ class Poller:
                 self._runner.reporter.answer_taken(*held.answer)
             if call_id in self._workflows.endings:
                 self._workflows.settle(call_id, call_id in response["taken"])
-        if pauses != self._pauses.count():
+        if poll.pauses != self._pauses.count():
             return  # The response may be old. The node sends its calls again if they are still this worker's.
         if not response["reset"]:
             self._pauses.confirmed.set()
@@ -375,10 +411,11 @@ class Poller:
                 self._held[call_id] = _Held((assignment["instance"], assignment["ref"]), kind)
                 if assignment["heartbeat_ms"]:
                     self._heartbeats[call_id] = every = assignment["heartbeat_ms"] / 3000
-                    self._heartbeat_at = min(self._heartbeat_at, now + every)
+                    if now + every < self._heartbeat_at:
+                        self._heartbeat_at = now + every
                 self._runner.start(assignment)
                 self._linger_until = now + LINGER_SECONDS
-        if may_be_last and not self._polls and not response["calls"]:
+        if poll.may_be_last and not self._polls and not response["calls"]:
             self._drained = self._stops > 0
             self._finish_move()
 
@@ -389,17 +426,17 @@ class Poller:
             self._pinned, self._protocol = Pinned(self._transport, target), None
             self._send_results_again()
 
-    async def _recover(self, node: Node, error: Exception) -> None:
+    def _recover(self, node: Node, error: Exception) -> None:
         if self._failures == 0:
             log.warning("polling %s failed, retrying: %s", Public(node.url), error)
         if not (isinstance(error, APIError) and error.status == 429):
             self._transport.fail_over(node)
-            self._forget_polls()
+            self._polls.clear()
             self._pinned, self._target, self._preparation = Pinned(self._transport, self._transport.node), None, None
             self._old_node = self._protocol = None  # It may come back upgraded.
         self._drained = self._stops > 0  # A node that fails or refuses must not keep it from stopping.
         self._send_results_again()
-        await asyncio.sleep(backoff(self._failures))
+        self._backoff_until = time.monotonic() + backoff(self._failures)
         self._failures += 1
 
     def _isolate(self, batch: list[str], error: APIError) -> bool:
@@ -412,4 +449,5 @@ class Poller:
             if len(batch) == 1:
                 held.result, held.replaced = failure(f"the node refused the result: {error}", retry=False), True
             self._unsent[call_id] = self._result(call_id)
+        self._has_large = True
         return True

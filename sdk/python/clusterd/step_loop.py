@@ -22,7 +22,7 @@ from .threads import Mailbox, in_thread, notify
 from .worker_loop import WorkerLoop
 
 if TYPE_CHECKING:
-    from .calls import Call
+    from .calls import Attempt, Call
 
 T = TypeVar("T")
 
@@ -44,6 +44,8 @@ async def _without_exit(coroutine: Coroutine[Any, Any, T]) -> T:
 
 
 class _TaskFactory:
+    """Keeps sys.exit in a task that a step starts from stopping the event loop, as asyncio would."""
+
     def __init__(self, previous: Any) -> None:
         self.previous = previous
         self.users = 0
@@ -56,22 +58,30 @@ class _TaskFactory:
         task.add_done_callback(lambda _: coroutine.close())  # It may have been cancelled before it began.
         return task
 
+    @classmethod
+    def use(cls, loop: asyncio.AbstractEventLoop) -> _TaskFactory:
+        installed: Any = loop.get_task_factory()
+        factory = installed if isinstance(installed, cls) else cls(installed)
+        loop.set_task_factory(factory)
+        factory.users += 1
+        return factory
+
+    def release(self, loop: asyncio.AbstractEventLoop) -> None:
+        self.users -= 1
+        if not self.users and loop.get_task_factory() is self:
+            loop.set_task_factory(self.previous)
+
 
 @contextlib.contextmanager
 def containing_exits() -> Iterator[None]:
-    """Keeps sys.exit in a task that the current step starts from stopping the event loop, as asyncio would."""
+    """For a step that does not run on a StepLoop."""
     loop = asyncio.get_running_loop()
-    installed: Any = loop.get_task_factory()
-    factory = installed if isinstance(installed, _TaskFactory) else _TaskFactory(installed)
-    loop.set_task_factory(factory)
-    factory.users += 1
+    factory = _TaskFactory.use(loop)
     _in_step.set(True)
     try:
         yield
     finally:
-        factory.users -= 1
-        if not factory.users and loop.get_task_factory() is factory:
-            loop.set_task_factory(factory.previous)
+        factory.release(loop)
 
 
 class StepLoop:
@@ -83,29 +93,47 @@ class StepLoop:
         self._to_program, self._to_worker = Mailbox(self._loop), Mailbox(worker_loop)
         self._thread = threading.get_ident()
         self._tasks: dict[Call, asyncio.Task[Any] | None] = {}
+        self._factory: _TaskFactory | None = None  # It is installed while there are tasks.
         self._ticks = 0
+        self.starting: set[Call] = set()  # The steps that have not begun yet.
 
-    def start(
-        self, call: Call, context: contextvars.Context, work: Callable[[], Coroutine[Any, Any, T]],
-        ended: Callable[[T | None], None],
-    ) -> None:
-        """`ended` is called on the worker's loop when the step's code has ended, with None if that was cancelled."""
+    def start(self, attempt: Attempt) -> None:
+        """Resumes the attempt on the worker's loop when its code has ended, with None if that was cancelled."""
+        self._tasks[attempt.call] = None
+        self.starting.add(attempt.call)
+        self._to_program.send(self._create_task, attempt)
 
-        async def run() -> None:
-            result = None
-            try:
-                self._tasks[call] = asyncio.current_task()
-                with containing_exits():
-                    result = None if call._is_cancelled else await work()
-            finally:
-                del self._tasks[call]
-                self._to_worker.send(ended, result)
+    def _create_task(self, attempt: Attempt) -> None:
+        create: Callable[[Any], object] = self._loop.create_task
+        attempt.context.copy().run(create, self._run(attempt))
 
-        self._tasks[call] = None
-        self._to_program.send(context.run, lambda: self._loop.create_task(run()))
+    async def _run(self, attempt: Attempt) -> None:
+        call, loop, result = attempt.call, self._loop, None
+        try:
+            self._tasks[call] = asyncio.current_task(loop)
+            self.starting.remove(call)
+            if self._factory is None or loop.get_task_factory() is not self._factory:
+                self._release_factory()
+                self._factory = _TaskFactory.use(loop)
+            _in_step.set(True)
+            if not call._is_cancelled:
+                result = await attempt.work_async()
+        finally:
+            del self._tasks[call]
+            if self._tasks:
+                self._to_worker.send(attempt.resume, result)
+            else:
+                self._release_factory()
+                self._to_worker.post((attempt.resume, result))
+                self._to_worker.flush()
+
+    def _release_factory(self) -> None:
+        if self._factory is not None:
+            self._factory.release(self._loop)
+            self._factory = None
 
     def cancel(self, call: Call) -> None:
-        self._to_program.send(lambda: (task := self._tasks.get(call)) and task.cancel())
+        self._to_program.send(lambda _: (task := self._tasks.get(call)) and task.cancel(), None)
 
     async def watch(self) -> None:
         while True:

@@ -84,22 +84,31 @@ class Refusal(NamedTuple):
 class Output:
     """The unsent chunks of one attempt or activation. `call` is None until the cluster knows of the attempt."""
 
+    refusal: Refusal | None = None
+    _bytes = 0
+    _announced = False  # The sender knows that it has chunks.
+    _emptied: asyncio.Future[None] | None = None
+    _is_open = False  # It has the next two, which most attempts never need.
+    _chunks: collections.deque[Written]
+    _lock: threading.Lock
+
     def __init__(self, sender: Sender | None, call: str | None = None) -> None:
         self.call = call
         self.count = 0
-        self.refusal: Refusal | None = None
         self.on_write: Callable[[], None] | None = None
         self._sender = sender
-        self._chunks: collections.deque[Written] = collections.deque()
-        self._bytes = 0
-        self._lock = threading.Lock()
         self._late: str | None = None  # What happens to a write after the end: "dropped" or "refused".
-        self._announced = False  # The sender knows that it has chunks.
-        self._emptied: asyncio.Future[None] | None = None
+
+    def _open(self) -> None:
+        if not self._is_open:
+            vars(self).setdefault("_chunks", collections.deque())  # Any thread may be the first.
+            vars(self).setdefault("_lock", threading.Lock())
+            self._is_open = True
 
     def write(self, stream: str, text: bytes) -> None:
         if self._sender is None:
             raise NonRetryableError("a pool program cannot write to a stream; start it as a worker of its own")
+        self._open()
         with self._lock:
             if self._bytes > UNSENT_BYTES:
                 self._refuse(Refusal("limit", f"more than {UNSENT_BYTES} bytes of chunks wait for the cluster"))
@@ -111,6 +120,7 @@ class Output:
                 self.add(Written(stream, text, self.count))
 
     def add(self, chunk: Written) -> None:
+        self._open()
         if self._sender and self._sender.coder.changes(chunk.text):
             chunk = chunk._replace(text=self._sender.coder.wrap_text(chunk.text))
         self._chunks.append(chunk)
@@ -118,7 +128,7 @@ class Output:
         self.count += 1
         if self._sender and not self._announced:
             self._announced = True
-            self._sender.mailbox.send(self._offer)
+            self._sender.mailbox.send(Output._offer, self)
 
     def _offer(self) -> None:
         if self.on_write:
@@ -128,12 +138,15 @@ class Output:
 
     def send_to(self, call: str | None) -> None:
         self.call = call
-        self._offer()
+        if self._is_open:
+            self._offer()
 
     def close(self, abandoned: bool = False) -> None:
         """The code of an abandoned attempt may go on, and is not disturbed."""
-        with self._lock:
-            self._late = self._late or ("dropped" if abandoned else "refused")
+        self._late = self._late or ("dropped" if abandoned else "refused")
+        if self._is_open:
+            with self._lock:  # A write that has missed the end adds its chunk before this returns.
+                pass
 
     async def flush(self) -> Refusal | None:
         if self._announced:

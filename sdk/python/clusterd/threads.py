@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import collections
-import contextlib
 import contextvars
 import functools
 import os
@@ -21,7 +20,7 @@ from .worker_loop import WorkerLoop
 
 T = TypeVar("T")
 Work = Tuple[Callable[[], None], "Mailbox"]
-Ended = Callable[[Any], None]  # Is called on the event loop, with a function's result or exception.
+Ended = Callable[[Any], object]  # Is called on the event loop, with a function's result or exception.
 
 IDLE_SECONDS = 10.0
 PATIENCE_SECONDS = 0.25
@@ -61,24 +60,33 @@ def _start(work: Callable[[], None], mailbox: Mailbox, idle: list[queue.SimpleQu
 
 def notify(loop: asyncio.AbstractEventLoop, callback: Callable[..., object], *args: Any) -> None:
     """Calls back on the event loop of another thread, unless that loop is closed."""
-    with contextlib.suppress(RuntimeError):
+    try:
         loop.call_soon_threadsafe(callback, *args)
+    except RuntimeError:
+        pass
 
 
 class Mailbox:
     """Takes callbacks from other threads to an event loop in batches."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
-        self._posted: collections.deque[tuple[Any, ...]] = collections.deque()
-        self.post = self._posted.append  # Takes a callback and its arguments, which then wait for `flush`.
+        self._posted: collections.deque[tuple[Ended, Any]] = collections.deque()
+        self.post = self._posted.append  # Takes a callback and its argument, which then wait for `flush`.
         self._loop = loop
         self._woken = False
 
-    def send(self, *callback_and_args: Any) -> None:
-        self.post(callback_and_args)
+    def send(self, callback: Ended, argument: Any) -> None:
+        self.post((callback, argument))
         if not self._woken:
             self._woken = True
             notify(self._loop, self._receive)
+
+    def call(self, function: Callable[[], Any], ended: Ended, serial: bool = False) -> None:
+        """Calls `function` in another thread, and then `ended` on the loop.
+
+        That thread may go on with a step that `ended` starts, or with `serial` with the work of a SerialThread.
+        """
+        _start(lambda: self.post((ended, _outcome_of(function))), self, _idle_serial if serial else _idle)
 
     def flush(self) -> None:
         """For a thread that holds no lock, and can run the callbacks of a worker's loop instead of waking it."""
@@ -90,8 +98,8 @@ class Mailbox:
     def _receive(self) -> None:
         self._woken = False
         while self._posted:
-            callback, *args = self._posted.popleft()
-            callback(*args)
+            callback, argument = self._posted.popleft()
+            callback(argument)
 
 
 def _outcome_of(function: Callable[[], Any]) -> Any:
@@ -109,7 +117,7 @@ def in_thread(function: Callable[[], T]) -> asyncio.Future[T]:
         )
     loop = asyncio.get_running_loop()
     future: asyncio.Future[T] = loop.create_future()
-    context, mailbox = contextvars.copy_context(), Mailbox(loop)
+    context = contextvars.copy_context()
     context.run(_awaited.set, future)
 
     def settle(outcome: Any) -> None:
@@ -123,7 +131,7 @@ def in_thread(function: Callable[[], T]) -> asyncio.Future[T]:
             future.set_exception(error := RuntimeError(repr(outcome)))
             error.__cause__ = outcome
 
-    _start(lambda: mailbox.post((settle, _outcome_of(lambda: [context.run(function)]))), mailbox, _idle)
+    Mailbox(loop).call(lambda: [context.run(function)], settle)
     return future
 
 
@@ -212,15 +220,14 @@ class SerialThread(ParallelThreads):
             self._mailbox.flush()
 
     def _work_as(self, owner: object) -> None:
-        while True:
-            with self._lock:
-                if self._owner is owner and not self.jobs:
-                    self._owner = None
-                if self._owner is not owner:
-                    return
-                function, ended = self.jobs.popleft()
-            self._mailbox.post((ended, _outcome_of(function)))
-            self._finished += 1
+        while self._owner is owner:
+            if job := self._take():
+                self._mailbox.post((job[1], _outcome_of(job[0])))
+                self._finished += 1
+            else:
+                with self._lock:
+                    if self._owner is owner and not self.jobs:
+                        self._owner = None
 
     def _check(self, finished: int) -> None:
         self._mailbox.flush()

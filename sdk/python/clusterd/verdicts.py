@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import typing
-from typing import Any, Iterable, Mapping
+from typing import Any, Iterable, Mapping, Sequence
 
 from . import records, values
 from .defaults import RECORD_BYTES
@@ -38,9 +38,11 @@ def _parts(hints: Iterable[Any]) -> list[Any]:
     return list(found.values())
 
 
-def has_validators(hints: Iterable[Any]) -> bool:
-    others = [hint for hint in hints if not (type(hint) is type and hint in records.ATOMS)]
-    return any(records.validates(each if isinstance(each, type) else type(each)) for each in others and _parts(others))
+def has_validators(hints: Sequence[Any]) -> bool:
+    for hint in hints:
+        if type(hint) is not type or hint not in records.ATOMS:
+            return any(records.validates(each if isinstance(each, type) else type(each)) for each in _parts(hints))
+    return False
 
 
 def _shape(hints: Iterable[Any]) -> str:

@@ -24,13 +24,14 @@ class Interrupted(BaseException):
 class Watch:
     """One stretch of a function's execution. `stack` is set when it has been interrupted."""
 
+    ticks = 0
+
     def __init__(self, halt: Callable[[], None]) -> None:
         self.stack: traceback.StackSummary | None = None
-        self.ticks = 0
         self.halt = halt
-        # The function's thread takes it at the end, and keeps it. An interruption can skip the release of any lock, so
-        # that thread must take none that other functions need.
-        self.lock = threading.RLock()
+        # The watchdog creates it before it interrupts. The function's thread takes it at the end, and keeps it. An
+        # interruption can skip the release of any lock, so that thread must take none that other functions need.
+        self.lock: threading.RLock | None = None
 
     def describe(self) -> str:
         lines = "".join(self.stack.format()[-3:]).rstrip() if self.stack else ""
@@ -53,10 +54,11 @@ class Watch:
             self._end(thread)
 
     def _end(self, thread: int) -> None:
-        self.lock.acquire()
-        _watched.pop(thread, None)
-        if self.stack is not None:
-            _raise_in(thread, None)
+        _watched.pop(thread, None)  # If there is no lock after this, the watchdog will see that the stretch has ended.
+        if self.lock is not None:
+            self.lock.acquire()
+            if self.stack is not None:
+                _raise_in(thread, None)
 
 
 _watched: dict[int, Watch] = {}
@@ -78,11 +80,15 @@ def _watch() -> None:
         time.sleep(TICK_SECONDS)
         for thread, watch in _watched.copy().items():
             watch.ticks += 1
-            if watch.ticks > TICKS and watch.lock.acquire(blocking=False):
+            if watch.ticks <= TICKS:
+                continue
+            lock = watch.lock = watch.lock or threading.RLock()
+            if lock.acquire(blocking=False):
                 try:
-                    _interrupt(thread, watch)
+                    if _watched.get(thread) is watch:
+                        _interrupt(thread, watch)
                 finally:
-                    watch.lock.release()
+                    lock.release()
 
 
 def _interrupt(thread: int, watch: Watch) -> None:

@@ -56,6 +56,8 @@ class Handle:
 class BareLoop(_Base):  # type: ignore[misc]
     """A queue of callbacks, which is all that asyncio's futures and tasks need."""
 
+    get_debug = bool  # It returns False. Every new future calls it, so it is not written in Python.
+
     def __init__(self) -> None:
         self.halted = False
         self._ready: collections.deque[Handle] = collections.deque()
@@ -75,9 +77,6 @@ class BareLoop(_Base):  # type: ignore[misc]
                 raise
             except BaseException as error:
                 self.call_exception_handler({"message": "a callback failed", "exception": error, "handle": handle})
-
-    def get_debug(self) -> bool:
-        return False
 
     def is_running(self) -> bool:
         return True
