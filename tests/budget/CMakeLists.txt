@@ -15,4 +15,11 @@ set(check ${CMAKE_CURRENT_SOURCE_DIR}/check.py $<TARGET_FILE:clusterd-counts> ${
 add_test(NAME budget/counts COMMAND ${check})
 add_test(NAME budget/detects COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_check.sh $<TARGET_FILE:clusterd-counts>)
 set_tests_properties(budget/counts PROPERTIES TIMEOUT 600)
-add_custom_target(budget COMMAND ${check} --rewrite DEPENDS clusterd-counts VERBATIM USES_TERMINAL)
+
+# What a function and a task cost the workers of both SDKs, against the budget in workers.txt.
+set(workers bash ${CMAKE_CURRENT_SOURCE_DIR}/workers.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl>)
+add_test(NAME budget/workers COMMAND ${workers})
+set_tests_properties(budget/workers PROPERTIES TIMEOUT 600 SKIP_RETURN_CODE 77)
+
+add_custom_target(budget COMMAND ${check} --rewrite COMMAND ${workers} --rewrite DEPENDS clusterd-counts
+  VERBATIM USES_TERMINAL)

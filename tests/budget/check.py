@@ -32,7 +32,24 @@ def format_table(counts: Counts) -> str:
     rows = [["work", *names]]
     for work, row in counts.items():
         rows.append([work, *(f"{value:.0f}" if value >= 1000 else f"{value:.4g}" for value in row.values())])
-    return "".join(row[0].ljust(8) + "".join(cell.rjust(14) for cell in row[1:]) + "\n" for row in rows)
+    width = max(len(row[0]) for row in rows)
+    return "".join(row[0].ljust(width) + "".join(cell.rjust(14) for cell in row[1:]) + "\n" for row in rows)
+
+
+def read_budget(path: Path) -> tuple[str, Counts]:
+    """Returns the line that names the toolchain, and the counts."""
+    named, *lines = (line for line in path.read_text().splitlines() if line and not line.startswith("#"))
+    return named, parse_table(lines)
+
+
+def compare(counts: Counts, budget: Counts) -> int:
+    print(format_table(counts), end="")
+    excesses = [f"{work}: {name} rose from {budget[work][name]:g} to {count:g}"
+                for work, row in counts.items() for name, count in row.items()
+                if count > budget[work][name] * TOLERANCE]
+    if excesses:
+        print(*excesses, "If that is intended, run: cmake --build build/dev --target budget", sep="\n")
+    return 1 if excesses else 0
 
 
 def count_instructions(program: str, directory: Path, works: list[str]) -> dict[str, float]:
@@ -79,18 +96,10 @@ def main() -> int:
         print(table, end="")
         return 0
 
-    named, *lines = (line for line in options.budget.read_text().splitlines() if line and not line.startswith("#"))
-    budget = parse_table(lines)
+    named, budget = read_budget(options.budget)
     if named != toolchain:
         print(f"Instructions are not compared, because the budget is for another toolchain.\n  {named}\n  {toolchain}")
-    counts = measure(options.program, named == toolchain, None)
-    print(format_table(counts), end="")
-    excesses = [f"{work}: {name} rose from {budget[work][name]:g} to {count:g}"
-                for work, row in counts.items() for name, count in row.items()
-                if count > budget[work][name] * TOLERANCE]
-    if excesses:
-        print(*excesses, "If that is intended, run: cmake --build build/dev --target budget", sep="\n")
-    return 1 if excesses else 0
+    return compare(measure(options.program, named == toolchain, None), budget)
 
 
 if __name__ == "__main__":
