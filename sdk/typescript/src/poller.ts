@@ -45,11 +45,9 @@ export interface Offered {
   parameters?: { name: string; optional: boolean }[];
 }
 
-interface Held {
+/** A class instead of a literal, like the records in host.ts. */
+class Held {
   release?: Release;
-  /** The longest time between heartbeats, or 0 for none. */
-  beatMs: number;
-  isActivation: boolean;
   /** Set if a middleware has to be told of its failure, and has not been. */
   unreported?: Assignment;
   result?: Result;
@@ -57,6 +55,12 @@ interface Held {
   alone?: boolean;
   /** The result itself was refused, and was replaced by an error. */
   replaced?: boolean;
+
+  constructor(
+    /** The longest time between heartbeats, or 0 for none. */
+    public beatMs: number,
+    readonly isActivation: boolean,
+  ) {}
 }
 
 interface PollResponse {
@@ -466,7 +470,7 @@ export class Poller {
       if (this.#held.has(call)) continue;
       const beatMs = Math.min(every / 3, 60000);
       const isActivation = this.#workflows.has(assignment.process) && "activation" in (assignment.input as object);
-      const held: Held = { release: undefined, beatMs, isActivation, result: undefined };
+      const held = new Held(beatMs, isActivation);
       if (this.reporter) held.unreported = this.#watch(assignment);
       if (beatMs) this.#beatBy(now + beatMs);
       this.#held.set(call, held);

@@ -41,34 +41,48 @@ interface Activation {
   retried?: number;
 }
 
+// The records of a call are classes. V8 may decide to create all objects of a literal in the old generation, from where
+// they would keep every finished function alive until a full collection.
+
 /** An activation that this worker is serving. */
-interface Serving {
-  assignment: Assignment;
-  until: number;
-  protocol: number;
-  finish: Finish;
-  released: boolean;
+class Serving {
+  released = false;
   /** The chunks of the function. */
   outbox?: Outbox;
   /** The function, if the answer ends its instance. */
   ended?: Execution;
   /** The runs that have begun for it, by ref. */
-  begun: Map<number, Early>;
+  readonly begun = new Map<number, Early>();
+
+  constructor(
+    readonly assignment: Assignment,
+    readonly until: number,
+    readonly protocol: number,
+    readonly finish: Finish,
+  ) {}
 }
 
-interface Cached {
-  /** Unset when it leaves the cache, whose outgrown tables would carry the function into the old generation. */
-  execution?: Execution;
-  token?: string;
-  until: number;
+class Cached {
+  constructor(
+    /** Unset when it leaves the cache, whose outgrown tables would carry the function into the old generation. */
+    public execution: Execution | undefined,
+    public token: string | undefined,
+    readonly until: number,
+  ) {}
 }
 
 /** A first attempt that began before its command was recorded, and whose call has not arrived. */
-interface Early {
-  attempt: Attempt;
-  result: Result | Promise<Result>;
+class Early {
+  readonly result: Result | Promise<Result>;
   ended?: Result;
   expiry?: NodeJS.Timeout;
+
+  constructor(
+    readonly attempt: Attempt,
+    result: Result | Promise<Result>,
+  ) {
+    this.result = result instanceof Promise ? result.then((ended) => (this.ended = ended)) : (this.ended = result);
+  }
 }
 
 function unreadable(error: unknown): string {
@@ -161,14 +175,7 @@ export class Host {
     }
     const { activation } = input as { activation?: Activation };
     if (!activation) return this.#startRun(assignment, finish);
-    const serving: Serving = {
-      assignment,
-      until: activation.until,
-      protocol: this.session.protocol,
-      finish,
-      released: false,
-      begun: new Map(),
-    };
+    const serving = new Serving(assignment, activation.until, this.session.protocol, finish);
     const stalled = this.#stalled.get(instance);
     if (stalled) finish(blocked("stalled", stalled));
     else if (activation.check) void this.#try(assignment, activation).catch(unreadable).then(finish);
@@ -218,7 +225,7 @@ export class Host {
     this.#drop(execution.instance);
     const unsent = execution.commands.length > 0;
     if (execution.over && !unsent) return;
-    this.#cache.set(execution.instance, { execution, token, until });
+    this.#cache.set(execution.instance, new Cached(execution, token, until));
     const size = Math.max(this.cacheSize, unsent ? 1 : 0); // A function with unsent commands is needed again at once.
     while (this.#cache.size > size) this.#drop(this.#cache.keys().next().value!);
   }
@@ -331,9 +338,7 @@ export class Host {
     if (!this.slots.hasFree || this.session.stopping) return undefined;
     const place = { process: run.name, instance, ref: run.ref, attempt: 1, traceparent, started_ms, lineage };
     const attempt = new Attempt(place, this.client);
-    const early: Early = { attempt, result: this.slots.run(attempt, run), ended: undefined };
-    if (early.result instanceof Promise) early.result = early.result.then((ended) => (early.ended = ended));
-    else early.ended = early.result;
+    const early = new Early(attempt, this.slots.run(attempt, run));
     if (!isComplete(early)) this.#early.set(`${instance}/${run.ref}`, early);
     return early;
   }
