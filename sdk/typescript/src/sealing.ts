@@ -2,7 +2,7 @@
 import { failed, resultMembers, type Assignment, type Finish, type Release, type Result } from "./calls.js";
 import { findEncoded, type Coder } from "./coding.js";
 import { describe, UnavailableError } from "./errors.js";
-import { decode, encodePlain, sendableText } from "./values.js";
+import { decode, encodePlain, mayBeEncoded, sendableText } from "./values.js";
 
 export function blocked(reason: string, message: string): string {
   return encodePlain({ blocked: { reason, message: sendableText(message, 4000) } });
@@ -45,7 +45,7 @@ export function serveCoded(
     });
   };
   const message = isFunction ? (input as object) : { args: input };
-  if (findEncoded(message).length === 0) release = start(finishSealed);
+  if (!mayBeEncoded() || findEncoded(message).length === 0) release = start(finishSealed);
   else
     coder.open(message).then(
       () => isReleased || (release = start(finishSealed)),

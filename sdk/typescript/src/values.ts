@@ -43,6 +43,7 @@ export type Warn = (message: string) => void;
 let changes: Set<string> | undefined; // The warnings about the value that is being written.
 let converts = true;
 let hasSeenClass = false; // Until then, no received value needs to be searched for one.
+let hasSeenEncoded = false; // Likewise for a value that a Coder has encoded.
 
 function noteChange(change: string): void {
   (changes ??= new Set()).add(change);
@@ -332,6 +333,7 @@ function endOfString(text: string, start: number): number {
 /** Like JSON.parse, but an integer that a number cannot hold exactly becomes a bigint. */
 export function decode(text: string): unknown {
   hasSeenClass ||= text.includes("$class");
+  hasSeenEncoded ||= text.includes("$encoded");
   if (!MAYBE_LARGE_INTEGER.test(text)) return JSON.parse(text);
   const marker = randomUUID();
   const token = /"|-?\d[\d.eE+-]*/g;
@@ -349,6 +351,11 @@ export function decode(text: string): unknown {
   return JSON.parse(marked + text.slice(copied), (_, value: unknown) =>
     typeof value === "string" && value.startsWith(marker) ? BigInt(value.slice(marker.length)) : value,
   );
+}
+
+/** False until `decode` has read a text that may have an encoded value. */
+export function mayBeEncoded(): boolean {
+  return hasSeenEncoded;
 }
 
 const RESTORERS = new Map<string, (content: never) => unknown>([
