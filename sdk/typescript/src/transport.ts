@@ -2,6 +2,7 @@
 import { randomUUID } from "node:crypto";
 import http from "node:http";
 import https from "node:https";
+import { urlToHttpOptions } from "node:url";
 import { runningFunction } from "./code/turns.js";
 import type { Coder } from "./coding.js";
 import { ApiError, ClusterdError, TimeoutError, UnavailableError } from "./errors.js";
@@ -18,6 +19,7 @@ const CHECK_MS = 1000; // How often an active client checks who leads, and how l
 const TEMPORARY_STATUSES = [408, 421, 429, 502, 503, 504]; // A proxy responds with 502 or 504 when its node is down.
 const NODE_HEADER = "clusterd-node";
 const MISDIRECTED_MAX = 64; // Responses from other nodes in a row, after which a node is taken to have left its load balancer.
+const ABORTED = "the request was aborted";
 const CERTIFICATE_PROBLEM = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY/;
 export const UNSUPPORTED_IN_TEST =
   "a client in a TestCluster can start, signal, ask, cancel, read and await instances, and nothing else; " +
@@ -51,6 +53,7 @@ export interface Cluster {
 export interface Node {
   url: URL;
   agent: http.Agent;
+  target: http.RequestOptions; // The parts of `url`, which Node.js would otherwise convert for each request.
 }
 
 /** A template tag that percent-encodes the values of a path. */
@@ -67,6 +70,7 @@ export function withQuery(path: string, parameters: Query): string {
 
 /** Moves the values that a proxy could change from the path to `segment` parameters. */
 function protectPath(target: string): string {
+  if (!/%2F|\/\./.test(target)) return target;
   const [path = "", query] = target.split("?");
   const segments = path.split("/");
   const allowsSlashes = /^\/v1\/(kv|locks)\//.test(path);
@@ -138,7 +142,9 @@ function createNode(address: string, tls: https.AgentOptions | undefined): Node 
   if (url.protocol !== "http:" && url.protocol !== "https:")
     throw new TypeError(`${address} is not an http or https URL`);
   const options = { keepAlive: true, noDelay: true, timeout: 30000 }; // A node closes idle connections after 60 s.
-  return { url, agent: url.protocol === "https:" ? new https.Agent({ ...options, ...tls }) : new http.Agent(options) };
+  const agent = url.protocol === "https:" ? new https.Agent({ ...options, ...tls }) : new http.Agent(options);
+  const { protocol, hostname, port } = urlToHttpOptions(url);
+  return { url, agent, target: { protocol, hostname, port, path: url.pathname.replace(/\/$/, "") } };
 }
 
 function hasIdleConnection(node: Node): boolean {
@@ -308,22 +314,27 @@ export class Transport {
   }
 
   async #send(node: Node, request: Request, signal?: AbortSignal): Promise<http.IncomingMessage> {
-    if (this.#directory && !hasIdleConnection(node)) await this.#locate(node, this.#directory);
+    const isConnected = hasIdleConnection(node);
+    if (this.#directory && !isConnected) await this.#locate(node, this.#directory);
+    if (signal?.aborted) throw new NetworkError(ABORTED, { cause: signal.reason });
     const timeoutMs = request.timeoutMs ?? (request.waitMs ?? 0) + RESPONSE_MS;
     return new Promise((resolve, reject) => {
-      const outgoing = (node.url.protocol === "https:" ? https : http).request(node.url, {
+      const { protocol, hostname, port, path } = node.target;
+      const outgoing = (protocol === "https:" ? https : http).request({
+        protocol,
+        hostname,
+        port,
         agent: node.agent,
         method: request.method,
-        path: node.url.pathname.replace(/\/$/, "") + protectPath(request.path),
+        path: path + protectPath(request.path),
         headers: { ...this.#headers, ...request.headers },
-        timeout: Math.min(timeoutMs, CONNECT_MS),
-        signal,
+        timeout: isConnected ? timeoutMs : Math.min(timeoutMs, CONNECT_MS),
       });
-      outgoing.setTimeout(timeoutMs); // Takes effect when the connection is open.
+      if (!isConnected) outgoing.setTimeout(timeoutMs); // Takes effect when the connection is open.
       // Bun reports no error for a request that is destroyed, so the promise and the body get theirs from here.
       let response: http.IncomingMessage | undefined;
-      const giveUp = () => {
-        const error = new NetworkError("the node did not respond");
+      const giveUp = (message = "the node did not respond") => {
+        const error = new NetworkError(message);
         reject(error);
         if (!response?.complete) response?.destroy(error);
         outgoing.destroy(error);
@@ -338,9 +349,12 @@ export class Transport {
         });
       });
       const leftMs = (request.deadline ?? Infinity) + GRACE_MS - steadyNow();
-      if (leftMs < 2 ** 31) {
-        const timer = setTimeout(() => setImmediate(giveUp), Math.max(leftMs, 0)).unref();
-        const clear = () => clearTimeout(timer); // Bun closes the request before the body has come.
+      const timer = leftMs < 2 ** 31 ? setTimeout(() => setImmediate(giveUp), Math.max(leftMs, 0)).unref() : undefined;
+      const abort = () => giveUp(ABORTED);
+      signal?.addEventListener("abort", abort); // Cheaper than the option `signal`.
+      if (timer || signal) {
+        const clear = () => (clearTimeout(timer), signal?.removeEventListener("abort", abort));
+        // Bun closes the request before the body has come.
         outgoing.on("close", () => (response?.complete === false ? response.on("close", clear) : clear()));
       }
       outgoing.on("response", (incoming) => resolve((response = incoming)));
