@@ -143,5 +143,5 @@ plan_python() {
 plan_dbos-python() {
 	python3 -c 'import dbos, granian' 2>/dev/null || { echo "Skipping DBOS in Python: pip install dbos granian" && return 1; }
 	prepare_programs dbos-python && has_postgres &&
-		http_ratios "DBOS, Python:" "http clusterd py" "$(with_settings "http dbos py" 4 2 16 async)"
+		http_ratios "DBOS, Python:" "http clusterd py" "$(with_settings "http dbos py" 16 4 32 async)"
 }
