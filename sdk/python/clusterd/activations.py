@@ -332,13 +332,14 @@ class Workflows:
             "attempt": 1,
         }
         call = Call(described, self._client, Log(self._runner.outbox))
-        attempt = self.unclaimed[call.instance, call.ref] = self._attempt(execution, operation, call, has_slot=True)
+        attempt = self.unclaimed[call.instance, call.ref] = self._attempt(execution, operation, call)
         attempt.on_end, call._chunks.on_write = job.report, functools.partial(job.report, attempt)
         job.started += (attempt,)
+        self._runner.begin(attempt)
 
-    def _attempt(self, execution: Execution, operation: Operation[Any], call: Call, has_slot: bool) -> Attempt:
+    def _attempt(self, execution: Execution, operation: Operation[Any], call: Call) -> Attempt:
         function = around_step(execution.definition.middleware, call, function_of(execution, operation, call))
-        return self._runner.attempt(call, function, prepare_run(execution, operation, call), has_slot)
+        return Attempt(self._runner, call, function, prepare_run(execution, operation, call))
 
     def _claim(self, key: tuple[int, int]) -> Attempt:
         self._expiries.remove(key, None)
@@ -376,7 +377,7 @@ class Workflows:
 
         cached = self._cache.get(call.instance)
         if cached and not cached.unconfirmed and (operation := find(cached)):
-            return self._attempt(cached, operation, call, has_slot=False)
+            return self._attempt(cached, operation, call)
         journal, answered = await self._journal(assignment, 0)
         execution, outcomes = replay(definition, call.instance, journal, answered)
         execution.origin, execution.is_trial = origin_of(assignment), True
@@ -388,7 +389,7 @@ class Workflows:
         except BaseException:
             execution.drop()
             raise
-        attempt = self._attempt(execution, operation, call, has_slot=False)
+        attempt = self._attempt(execution, operation, call)
         if call.instance in self._cache:
             self._cache.pop(call.instance).drop()
         self._keep(execution)  # Without a token it serves only the instance's other runs.

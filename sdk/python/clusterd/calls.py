@@ -223,12 +223,8 @@ def resumption() -> Generator[None, Any, Any]:
     return (yield)
 
 
-class Job:
-    """Serves a call by driving a coroutine directly. Unlike a task, it needs no turn of the loop to continue.
-
-    The coroutine may await futures, jobs and `resumption()`, and must not await anything after it has been cancelled.
-    An exception and a cancellation become failures. `on_end` gets the job as soon as it has a result.
-    """
+class Work:
+    """Something that is done for a call, and ends with a result. `on_end` gets this object as soon as it has one."""
 
     _future: asyncio.Future[Result] | None = None
 
@@ -236,6 +232,32 @@ class Job:
         self.call = call
         self.result: Result | None = None
         self.on_end: Callable[[Any], None] | None = None
+
+    def finish(self, result: Result) -> None:
+        if self.result is None:
+            self.result = result
+            if self._future is not None and not self._future.done():
+                self._future.set_result(result)
+            if self.on_end:
+                self.on_end(self)
+
+    def future(self) -> asyncio.Future[Result]:
+        if self._future is None:
+            self._future = asyncio.get_running_loop().create_future()
+            if self.result is not None:
+                self._future.set_result(self.result)
+        return self._future
+
+    def __await__(self) -> Generator[Any, None, Result]:
+        return self.future().__await__()
+
+
+class Job(Work):
+    """Serves a call by driving a coroutine directly. Unlike a task, it needs no turn of the loop to continue.
+
+    The coroutine may await futures and `resumption()`, and must not await anything after it has been cancelled. An
+    exception and a cancellation become failures.
+    """
 
     def start(self, coroutine: Coroutine[Any, Any, Result]) -> Job:
         self._coroutine = coroutine
@@ -254,14 +276,6 @@ class Job:
                 log.exception("cannot serve %s in workflow %d", self.call.process, self.call.instance)
                 self.finish(failure_of(error))
 
-    def finish(self, result: Result) -> None:
-        if self.result is None:
-            self.result = result
-            if self._future is not None and not self._future.done():
-                self._future.set_result(result)
-            if self.on_end:
-                self.on_end(self)
-
     def cancel(self) -> None:
         if self.result is None:
             if self._awaited is not None:
@@ -270,38 +284,32 @@ class Job:
                 self._coroutine.throw(asyncio.CancelledError())
             self.finish(failure(CANCELLED))
 
-    def future(self) -> asyncio.Future[Result]:
-        if self._future is None:
-            self._future = asyncio.get_running_loop().create_future()
-            if self.result is not None:
-                self._future.set_result(self.result)
-        return self._future
 
-    def __await__(self) -> Generator[Any, None, Result]:
-        """Cancelling the wait cancels this job."""
-        try:
-            return (yield from self.future())
-        except asyncio.CancelledError:
-            self.cancel()
-            raise
+class Attempt(Work):
+    """Runs a step. It begins with `Runner.begin`, or else with `outcome`, which waits for a slot.
 
+    Cancelling it gives a failure at once, and the code keeps its slot until it returns.
+    """
 
-class Attempt(Job):
-    """Runs a step. Cancelling it gives a failure at once, and the code keeps its slot until it returns."""
-
-    function: Callable[[], Any]
     awaitable: Awaitable[Any] | None = None  # What the function has returned in a thread.
-    context: contextvars.Context
-    convert: Callable[[Any], bytes]
-    keeps_error = False  # For the middleware. It would keep the variables of the step alive.
-    abandon: Callable[[Attempt, Result], None] | None = None  # Is set while the code runs.
+
+    def __init__(self, runner: Runner, call: Call, function: Callable[[], Any], convert: Callable[[Any], bytes]):
+        Work.__init__(self, call)
+        self.runner, self.function, self.convert = runner, function, convert
+        self.has_slot = False
+        call._worker, call._chunks = runner.worker, Output(runner.sender, call._assignment.get("call"))
+        if runner.reporter.hooks:
+            runner.report_failure(self)
 
     def cancel(self) -> None:
-        if self.result is None and self.abandon:
-            self.abandon(self, failure(CANCELLED))
+        if self.result is None and self.has_slot:
+            self.runner.abandon(self, failure(CANCELLED))
         elif self.result is None:
             self.call._is_cancelled = True
-            super().cancel()
+            self.runner.end(self, None)
+
+    def resume(self, output: Any) -> None:
+        self.runner.end(self, output)
 
     def work(self) -> Any:
         """Returns the result, or what the function has returned if that must be awaited."""
@@ -327,13 +335,21 @@ class Attempt(Job):
     def _failed(self, error: BaseException) -> Result:
         if not isinstance(error, (NonRetryableError, RetryableError)):
             log.error("%s failed in workflow %d", Public(self.call.process), self.call.instance, exc_info=error)
-        if self.keeps_error:
+        if self.runner.reporter.hooks:  # Otherwise the error would only keep the variables of the step alive.
             self.call.log.raised = error
         return failure_of(error, self.call)
 
     async def outcome(self) -> Result:
         """Returns the result when the cluster has the chunks."""
-        result = await self
+        try:
+            if not self.has_slot:
+                if not self.runner.take_slot():
+                    await self.runner.wait_for_slot(briefly=False)
+                self.runner.begin(self)
+            result = await self
+        except asyncio.CancelledError:
+            self.cancel()
+            raise
         refusal = await self.call._chunks.flush() if self.call._chunks.count else None
         if refusal is None or (isinstance(result, dict) and refusal.reason != "limit"):
             return result
@@ -366,14 +382,14 @@ class Runner:
         self.abandoned: set[Call] = set()
         self.on_change: Callable[[], None] = lambda: None
         self.loop = asyncio.get_running_loop()
-        self._context = contextvars.copy_context()
+        self.context = contextvars.copy_context()
         self.pauses: Pauses | None = None
         self._steps = steps
         self.threads = ParallelThreads()
         self.running: dict[Any, Job] = {}
         self.outbox = Outbox() if client else None
         self.sender = Sender(client.transport, worker, client._coder) if client else None
-        self._worker = worker
+        self.worker = worker
         self._definitions = definitions
         self._vacant = self._concurrency = concurrency
         self._queue: collections.OrderedDict[asyncio.Future[None], None] = collections.OrderedDict()  # For a slot.
@@ -392,14 +408,14 @@ class Runner:
         else:
             job = Job(call).start(self._serve_step(definition, call))
             if self.reporter.hooks:
-                self._report_failure(job)
+                self.report_failure(job)
         if self.reporter.hooks:
             self.reporter.attempt_begins(call)
         self.running[call_id], job.on_end = job, self._report
         if job.result is not None:
             self._report(job)
 
-    def _report_failure(self, job: Job) -> None:
+    def report_failure(self, job: Work) -> None:
         job.future().add_done_callback(lambda _: self.reporter.attempt_ended(job.call, job.result or b""))
 
     def _report(self, job: Job) -> None:
@@ -428,7 +444,7 @@ class Runner:
             return {**failure_of(error), "retry": False}
         convert: Callable[[Any], bytes] = functools.partial(encode_step_result, definition)
         wrapped = around_step(definition.middleware, call, function)
-        result = await self.attempt(call, wrapped, encode if definition.kind == "process" else convert).outcome()
+        result = await Attempt(self, call, wrapped, encode if definition.kind == "process" else convert).outcome()
         if definition.kind == "process" and isinstance(result, dict) and result.get("type") == "NonRetryableError":
             del result["type"]  # A .flow workflow sees the message as it was given.
         if definition.kind == "process" and isinstance(result, bytes) and len(result) > INLINE_BYTES:
@@ -483,52 +499,42 @@ class Runner:
         slots = self._concurrency + self._spare - len(self.abandoned)
         return max(min(slots, self._limits.max_calls - self._ended) if self._limits.max_calls else slots, 0)
 
-    def attempt(
-        self, call: Call, function: Callable[[], Any], convert: Callable[[Any], bytes], has_slot: bool = False
-    ) -> Attempt:
-        call._worker, call._chunks = self._worker, Output(self.sender, call._assignment.get("call"))
-        attempt = Attempt(call)
-        attempt.function, attempt.convert, attempt.context = function, convert, self._context
-        if self.reporter.hooks:
-            attempt.keeps_error = True
-            self._report_failure(attempt)
-        attempt.start(self._run(attempt, call, has_slot))
-        return attempt
+    def begin(self, attempt: Attempt) -> None:
+        """The caller has taken a slot for it."""
+        call, attempt.has_slot = attempt.call, True
+        seconds = call._run.timeout if call._run else call._assignment.get("timeout_ms", 0) / 1000 or math.inf
+        self.deadlines[call] = until = time.monotonic() + seconds
+        if call._run:  # The cluster times the other steps.
+            self._timeouts.add(attempt, until)
+        if _is_async(attempt.function):
+            self._steps.start(attempt)
+        else:
+            self.threads.call(functools.partial(self.context.copy().run, attempt.work), attempt.resume)
 
-    async def _run(self, attempt: Attempt, call: Call, has_slot: bool) -> Result:
-        output = None
-        try:
-            has_slot = has_slot or self.take_slot() or await self.wait_for_slot(briefly=False)
-            seconds = call._run.timeout if call._run else call._assignment.get("timeout_ms", 0) / 1000 or math.inf
-            self.deadlines[call] = until = time.monotonic() + seconds
-            attempt.abandon = self._abandon
-            if call._run:  # The cluster times the other steps.
-                self._timeouts.add(attempt, until)
-            if not _is_async(attempt.function):
-                self.threads.call(functools.partial(self._context.copy().run, attempt.work), attempt.resume)
-                output = await resumption()
-            if type(output) is bytes:
-                return output
-            if not isinstance(output, (dict, BaseException)) and attempt.result is None:
-                attempt.awaitable = output
-                self._steps.start(attempt)
-                output = await resumption()
-            if isinstance(output, (bytes, dict)):
-                return output
+    def end(self, attempt: Attempt, output: Any) -> None:
+        """Takes what the code of an attempt has given: a result, an awaitable, or None if it was cancelled."""
+        if not isinstance(output, (bytes, dict)):
             if isinstance(output, BaseException):
-                raise RuntimeError(f"cannot run the step: {output!r}")
-            return failure(CANCELLED)
-        finally:
+                log.error("cannot run %s", attempt.call._describe(), exc_info=output)
+                output = failure_of(RuntimeError(f"cannot run the step: {output!r}"))
+            elif output is None or attempt.result is not None:
+                output = failure(CANCELLED)
+            else:
+                attempt.awaitable = output
+                return self._steps.start(attempt)
+        try:
             self._timeouts.remove(attempt, None)
-            self._free(call, has_slot)
+            self._free(attempt.call, attempt.has_slot)
+        finally:
+            attempt.finish(output)
 
     def _expire(self, attempt: Attempt) -> None:
         why = f", while the event loop was blocked by {self._steps.blocked_by}" if self._steps.blocked_by else ""
         if (run := attempt.call._run) and attempt.result is None:
             result = failure(f"the attempt took longer than {run.timeout:g} s{why}")
-            self._abandon(attempt, {**result, "timed_out": True})
+            self.abandon(attempt, {**result, "timed_out": True})
 
-    def _abandon(self, attempt: Attempt, result: Result) -> None:
+    def abandon(self, attempt: Attempt, result: Result) -> None:
         attempt.call._cancel()
         self._steps.cancel(attempt.call)
         self.abandoned.add(attempt.call)

@@ -105,7 +105,7 @@ class StepLoop:
 
     def _create_task(self, attempt: Attempt) -> None:
         create: Callable[[Any], object] = self._loop.create_task
-        attempt.context.copy().run(create, self._run(attempt))
+        attempt.runner.context.copy().run(create, self._run(attempt))
 
     async def _run(self, attempt: Attempt) -> None:
         call, loop, result = attempt.call, self._loop, None
