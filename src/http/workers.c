@@ -548,6 +548,7 @@ static void handle_poll(struct exchange *exchange)
 	exchange->state = worker;
 	exchange->cleanup = poll_abandoned;
 	if (parameter_number(exchange, "leave")) {
+		node_worker_leaves(http->node, worker->connection);
 		return_undelivered(worker);
 		respond(worker);
 		worker_destroy(worker);

@@ -369,6 +369,8 @@ int node_worker_offer(struct node *node, uint64_t connection, const Clusterd__Wi
 int node_worker_result(struct node *node, uint64_t connection, const Clusterd__Wire__Result *result,
                        struct slice payload, struct error *error);
 void node_worker_heartbeat(struct node *node, uint64_t connection, const Clusterd__Wire__Heartbeat *heartbeat);
+/* The worker ends its connection on purpose, so the calls that it still has do not count as crashed. */
+void node_worker_leaves(struct node *node, uint64_t connection);
 /* The worker never received this call, so the attempt does not count. */
 void node_worker_missed(struct node *node, uint64_t connection, struct call_id call);
 /* The worker is stopping a call, of which this node may not know. */

@@ -84,6 +84,33 @@ def test_only_the_guilty_call_of_a_crashed_worker_fails(cluster):
     until(lambda: ["work", "crash", 1, True] in [event[:4] for event in cluster.events("failed")])
 
 
+def test_calls_that_a_worker_abandons_when_it_stops_are_retried_together(cluster):
+    client, worker = cluster.client, cluster.start()
+    instances = [client.start("Work", {"name": "long", "gate": "later"}) for _ in range(3)]
+    until(lambda: len(cluster.began()) == 3)
+    worker.terminate()
+    until(lambda: client.workers()[0]["concurrency"] == 0)
+    worker.terminate()
+    worker.wait()
+    cluster.start()
+    until(lambda: len(cluster.began()) == 6)
+    cluster.open("later")
+    assert all(client.wait(each) for each in instances)
+    assert not cluster.events("failed")
+
+
+def test_a_call_says_that_it_waits_because_of_a_crash(cluster):
+    client, worker = cluster.client, cluster.start()
+    instances = [client.start("Work", {"name": "long", "gate": "later"}) for _ in range(2)]
+    until(lambda: len(client.sql("SELECT 1 FROM pi_call WHERE state = 'running'")) == len(cluster.began()) == 2)
+    worker.kill()
+    cluster.start()
+    until(lambda: "last worker crashed" in str([
+        client.transport.request("GET", f"/v1/instances/{each}/waiting") for each in instances
+    ]))
+    cluster.open("later")
+
+
 def test_a_worker_exits_at_its_limit_of_calls(cluster):
     worker = cluster.start(max_calls=3)
     instances = cluster.client.start_many("Once", [{"name": str(n)} for n in range(5)])

@@ -102,6 +102,7 @@ void frames_send_result(struct node *node, uint64_t member, const struct call_re
 	message.final = result->final;
 	message.timed_out = result->timed_out;
 	message.lost = result->lost;
+	message.left = result->left;
 	message.refused = result->refused;
 	message.pool_calls = result->pool_calls;
 	if (result->metadata != NULL) {
@@ -263,6 +264,7 @@ static void take_result(struct node *node, uint64_t member, const Clusterd__Wire
 		.final = message->final != 0,
 		.timed_out = message->timed_out != 0,
 		.lost = message->lost != 0,
+		.left = message->left != 0,
 		.refused = message->refused != 0,
 		.pool_calls = message->pool_calls,
 		.value = value,

@@ -34,6 +34,7 @@ struct call_result {
 	bool final;              /* failed: another attempt is of no use */
 	bool timed_out;          /* failed: the node has enforced its timeout or heartbeat setting */
 	bool lost;               /* failed: its worker has gone */
+	bool left;               /* lost: the worker said that it was leaving, so it has not crashed */
 	bool refused;            /* it was not begun: it is to go elsewhere */
 	uint32_t pool_calls;     /* the new credit of its pool; 0: unchanged. With `refused`: dispatch the same attempt again */
 	struct text *value;      /* failed: the message, in whatever bytes. NULL: refused */

@@ -551,7 +551,8 @@ void node_calls_result(struct node *node, uint64_t member, const struct call_res
 		.retryable = !result->final,
 		.cause = result->timed_out ? CAUSE_TIMEOUT : CAUSE_ERROR,
 		.value = message_text(text_slice(result->value)),
-		.metadata = result->lost ? crashes_metadata(node, call) : exception_metadata(call, result->metadata),
+		.metadata = result->lost && !result->left ? crashes_metadata(node, call)
+		                                          : exception_metadata(call, result->metadata),
 	};
 	sequencer_add(calls->sequencer, id.instance, &returned);
 }

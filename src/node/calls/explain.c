@@ -125,6 +125,9 @@ static const char *explain_dispatch(const struct node *node, const struct call *
 		return "rate";
 	case OBSTACLE_CAPACITY:
 		buffer_append_string(message, "no free slot on the nodes or workers that can run it");
+		if (call->crashes > 0)
+			buffer_format(message, "; its last worker crashed, so it needs one that runs %s",
+			              call_runs_alone(call) ? "nothing else" : "no other call from a crash");
 		return "capacity";
 	default:
 		buffer_append_string(message, "about to be dispatched");

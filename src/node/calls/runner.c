@@ -109,6 +109,7 @@ static void tell_run(struct node *node, struct run *run)
 		.final = run->final,
 		.timed_out = run->timed_out,
 		.lost = run->lost,
+		.left = run->left,
 		.pool_calls = run->pool_calls,
 		.value = value,
 		.metadata = metadata,

@@ -37,6 +37,7 @@ struct run {
 	bool final;
 	bool timed_out;
 	bool lost;
+	bool left;
 	bool told;             /* DONE: to the leader of now */
 	bool news;             /* it came with a worker, and the leader does not know */
 	bool held;             /* while an offer is looked through: the worker has it */
@@ -74,6 +75,7 @@ struct worker {
 	uint32_t credit;
 	uint32_t running;      /* calls that it has, and that are not done */
 	bool changed;          /* the leader does not know */
+	bool has_left;         /* it has announced the end of its last connection */
 	bool reports_stops;    /* it says when an abandoned call has ended */
 	uint32_t stop_count;   /* of those that have not */
 	struct run_list runs;

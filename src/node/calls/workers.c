@@ -76,6 +76,7 @@ static void worker_changed(struct runner *runner, struct worker *worker)
 static void worker_connect(struct runner *runner, struct worker *worker, uint64_t connection)
 {
 	worker->connection = connection;
+	worker->has_left = false;
 	HASH_ADD(by_connection, runner->connected, connection, sizeof worker->connection, worker);
 }
 
@@ -408,6 +409,7 @@ static void worker_end(struct node *node, struct worker *worker)
 		TAILQ_REMOVE(&worker->runs, run, link);
 		run->worker = NULL;
 		run->lost = run->state != RUN_DONE;
+		run->left = worker->has_left;
 		if (run->state != RUN_DONE)
 			run_done(node, run, true, false, SLICE("the connection to its worker was lost"), SLICE(""));
 	}
@@ -419,6 +421,13 @@ static void worker_end(struct node *node, struct worker *worker)
 	offers_release(worker);
 	mem_free(worker->workflows);
 	mem_free(worker);
+}
+
+void node_worker_leaves(struct node *node, uint64_t connection)
+{
+	struct worker *worker = worker_of(&node->calls->runner, connection);
+	if (worker != NULL)
+		worker->has_left = true;
 }
 
 void worker_gone(struct node *node, uint64_t connection)
