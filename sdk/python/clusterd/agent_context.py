@@ -50,7 +50,7 @@ class AgentContext:
             return None
 
     def _field(self, value: Any) -> Field:
-        """Of an object that cannot be serialized, only its items or public attributes are compared."""
+        """If an object cannot be serialized, only its items or public attributes are compared."""
         content = text = self._text(value)
         if content is None:
             public = {name: part for name, part in getattr(value, "__dict__", {}).items() if name[:1] != "_"}

@@ -34,7 +34,7 @@ HOSTED_TOOLS = (
     agents.WebSearchTool,
 )
 USAGE = ("input_tokens", "input_tokens_details", "output_tokens", "output_tokens_details", "total_tokens")
-EXTRAS = ("request_id", "raw_usage", "checkpoint_reason", "end_turn")  # Of a response, in the versions that have them.
+EXTRAS = ("request_id", "raw_usage", "checkpoint_reason", "end_turn")  # Members of a response in some versions.
 ORIGINAL = "_clusterd_original"
 RETRY_AFTER_SECONDS = 120  # OpenAI's client ignores a longer delay too.
 

@@ -26,7 +26,7 @@ function textOf(value: unknown): string | undefined {
   }
 }
 
-/** Of an object that cannot be serialized, only its items or public members are compared. */
+/** If an object cannot be serialized, only its items or public members are compared. */
 function memberOf(value: unknown): Member {
   const text = textOf(value);
   const parts = () =>
