@@ -11,7 +11,7 @@
 	"count:integer,running:integer,completed:integer,failed:integer,lost:integer,submitted_ms:integer,"          \
 	"started_ms:integer?,finished_ms:integer?,parent:integer?,priority:integer?,next_ms:integer?,"               \
 	"next_task:integer,instance:integer?,ref:integer?,attempt:integer?,output:any,rollout?:" ROLLOUT_STATE_SHAPE \
-	"?,health?:string,problem?:string?}"
+	"?,health?:string,problem?:string?,start_version?:integer?,start_paused?:integer?}"
 #define ALLOCATION_SHAPE                                                                                              \
 	"Allocation{id:integer,job:integer,name:string?,task:integer,version:integer,node:integer,node_name:string?," \
 	"state:" ALLOCATION_STATE_SHAPE                                                                               \
