@@ -2,9 +2,6 @@
 
 import concurrent.futures
 import contextlib
-import http.client
-import http.server
-import itertools
 import multiprocessing
 import os
 import pickle
@@ -18,6 +15,7 @@ import time
 
 import clusterd
 import pytest
+from proxy import Proxy
 from support import until
 
 FLOW = """
@@ -130,39 +128,8 @@ def test_exception_groups_and_exits_fail_only_their_call():
             assert [call["attempts"] for call in shared.calls(error.value.instance)] == [attempts]
 
 
-class Proxy(http.server.ThreadingHTTPServer):
-    """Forwards to the cluster. `interfere` gets each path and body, and may return a status to respond with."""
-
-    def __init__(self, interfere, node_count=1):
-        nodes = itertools.cycle(os.environ["CLUSTERD_URL"].replace("http://", "").split(",")[:node_count])
-
-        class Handler(http.server.BaseHTTPRequestHandler):
-            def forward(self):
-                body = self.rfile.read(int(self.headers["Content-Length"] or 0))
-                status, headers, content = interfere(self.path, body), [], b"<html>Bad Gateway</html>"
-                if not status:
-                    with contextlib.closing(http.client.HTTPConnection(next(nodes))) as connection:
-                        connection.request(self.command, self.path, body, dict(self.headers))
-                        response = connection.getresponse()
-                        status, headers, content = response.status, response.getheaders(), response.read()
-                with contextlib.suppress(OSError):
-                    self.send_response_only(status)
-                    for name, value in headers:
-                        if name != "Connection":
-                            self.send_header(name, value)
-                    self.send_header("Connection", "close")
-                    self.end_headers()
-                    self.wfile.write(content)
-
-            do_GET = do_POST = do_DELETE = forward
-
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.client = clusterd.Client(f"127.0.0.1:{self.server_port}")
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-
-    def __exit__(self, *_):
-        self.shutdown()
-        self.server_close()
+def addresses(count):
+    return os.environ["CLUSTERD_URL"].replace("http://", "").split(",")[:count]
 
 
 def test_a_proxys_errors_end_no_worker_and_lose_no_lock():
@@ -172,7 +139,7 @@ def test_a_proxys_errors_end_no_worker_and_lose_no_lock():
         seen[path] = seen.get(path, 0) + 1
         return {1: 502, 2: 504}.get(seen[path])
 
-    with Proxy(interfere) as proxy:
+    with Proxy(interfere, addresses(1)) as proxy:
         worker = clusterd.Worker(proxy.client)
         worker.process("Beat")(lambda: "served")
         with serving(worker), proxy.client.lock("proxied", ttl=6) as lock:
@@ -183,7 +150,7 @@ def test_a_proxys_errors_end_no_worker_and_lose_no_lock():
 
 def test_a_load_balancer_that_sends_each_request_to_the_next_node(tmp_path, caplog):
     (tmp_path / "large").write_bytes(bytes(clusterd.client.PART_BYTES + 1))
-    with Proxy(lambda *_: None, node_count=3) as proxy:
+    with Proxy(lambda *_: None, addresses(3)) as proxy:
         assert proxy.client.upload(tmp_path / "large")["size"] == clusterd.client.PART_BYTES + 1
         worker = clusterd.Worker(proxy.client)
         worker.process("Beat")(lambda: "served")
@@ -223,7 +190,7 @@ def test_heartbeats_and_results_pass_a_large_result_that_is_slow_to_send():
         time.sleep(3)  # Longer than the process's heartbeat setting.
         return "alive"
 
-    with Proxy(interfere) as proxy:
+    with Proxy(interfere, addresses(1)) as proxy:
         worker = clusterd.Worker(proxy.client)
         worker.process("Beat")(beat)
         worker.process("Large")(lambda: "x" * 900_000)

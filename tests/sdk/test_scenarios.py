@@ -10,11 +10,13 @@ import os
 import random
 import shutil
 import signal
+import threading
 import time
 import warnings
 from collections import Counter
 
 import pytest
+from proxy import Proxy
 from scenario_support import WorkerProcess, log_of, result_of
 from support import until
 
@@ -245,6 +247,36 @@ def assert_repeated(worker, instance):
     worker.release()
     assert result_of(worker.connect().client, instance) == "unharmed"
     assert worker.labels(instance) == ["hold-began", "hold-began", "hold-ended"]
+
+
+def test_a_moving_worker_is_always_known_to_the_cluster(cluster, worker):
+    """Otherwise a run that it has begun, and that is dispatched during the move, goes to another worker as well."""
+    begun, left, stayed = threading.Event(), threading.Event(), []
+
+    def to_follower(path, body):
+        if b'"leave"' in body:
+            left.set()
+
+    def to_leader(path, body):
+        if not begun.is_set():
+            return 503
+        if path == "/v1/workers/poll" and b'"leave"' not in body and not stayed:
+            stayed.append(not left.wait(0.5))
+
+    worker.stop()
+    leader = until(lambda: worker.client.transport.request("GET", "/v1/status")["leader"])
+    follower = next(name for name in cluster.addresses if name != leader)
+    with Proxy(to_follower, cluster.addresses[follower][1:]) as first:
+        with Proxy(to_leader, cluster.addresses[leader][1:]) as second:
+            urls = {"CLUSTERD_URL": f"127.0.0.1:{first.server_port},127.0.0.1:{second.server_port}"}
+            with WorkerProcess(worker.client, {**cluster.environment(), **urls}, worker.effects).connect() as moving:
+                instance = hold_without_retries(moving)
+                begun.set()
+                until(lambda: stayed and left.is_set())
+                moving.release()
+                assert result_of(worker.client, instance) == "unharmed"
+                moving.stop()
+    assert (stayed, worker.labels(instance)) == ([True], ["hold-began", "hold-ended"])
 
 
 def test_a_run_without_retries_is_repeated_after_the_loss_of_its_node(cluster, worker):

@@ -6,6 +6,7 @@ poll, so that heartbeats and small results do not wait behind them.
 
 To move to the leader, the worker first ends any registration that it still has there from before a failure. Then it
 polls its old node with a concurrency of 0 until no call can be on its way. It does the same before it stops.
+It leaves the old node only when the leader has responded, or a run that it has begun could go to another worker.
 
 The worker offers only the slots that abandoned attempts do not occupy, and lists the cancelled calls whose code still
 runs, so that the cluster holds back their clean-up.
@@ -25,7 +26,7 @@ import re
 import socket
 import time
 import uuid
-from typing import Any, Callable, Mapping
+from typing import Any, Mapping
 
 from . import failures
 from .activations import Workflows, read_journal
@@ -41,6 +42,7 @@ from .threads import Mailbox, in_thread
 from .timeouts import Timeouts
 from .transport import CHECK_SECONDS, FAILURES, Node, Pinned, backoff, duration, encode, is_temporary, parse_json
 
+POLL_PATH = "/v1/workers/poll"
 WAIT_SECONDS = 4.0
 TIMEOUT_SECONDS = 7.0
 LINGER_SECONDS = 0.003  # After new calls, the next poll waits this long for a result, which saves a request.
@@ -94,6 +96,7 @@ class Poller:
         self._kinds = {name: definition.kind for name, definition in definitions.items()}
         self._pinned = Pinned(self._transport, self._transport.node)
         self._target: Node | None = None  # Where it is moving.
+        self._former: Pinned | None = None  # Where it has moved from, and is still registered.
         self._preparation: asyncio.Future[Any] | None = None
         self._names = encode({"processes": list(definitions)})[1:-1]  # For a node that refuses the details.
         processes = [definition.offer() for definition in definitions.values()]
@@ -216,7 +219,7 @@ class Poller:
                 self._runner.cancel(call_id)
             self._workflows.close()
             self._polls.clear()
-            await asyncio.wait([self._leave(self._pinned.node)])
+            await asyncio.wait([self._leave(each) for each in (self._pinned, self._former) if each])
             await self._runner.reporter.finish()
 
     def _wake(self, _: object = None) -> None:
@@ -241,9 +244,9 @@ class Poller:
         finally:
             self._is_woken = False
 
-    def _leave(self, node: Node) -> asyncio.Future[Any]:
+    def _leave(self, pinned: Pinned) -> asyncio.Future[Any]:
         body = encode({"worker": self._worker, "processes": self._leaving, "concurrency": 0, "leave": True})
-        leave = in_thread(self._post(node, body, 2.0))
+        leave = in_thread(functools.partial(pinned.post, POLL_PATH, body, 2.0))
         leave.add_done_callback(lambda _: leave.cancelled() or leave.exception())  # The node also notices silence.
         return leave
 
@@ -258,12 +261,8 @@ class Poller:
                 self._target, self._offer_changed = leader, True
                 self._wake()
 
-        self._preparation = self._leave(leader)
+        self._preparation = self._leave(Pinned(self._transport, leader))
         self._preparation.add_done_callback(prepared)
-
-    def _post(self, node: Node, body: bytes, timeout: float) -> Callable[[], Any]:
-        pinned = self._pinned if node is self._pinned.node else Pinned(self._transport, node)
-        return functools.partial(pinned.post, "/v1/workers/poll", body, timeout)
 
     def _next_batch(self, large: bool) -> list[str]:
         """Returns either one large result, or some small ones."""
@@ -338,7 +337,8 @@ class Poller:
         body = b'%b,%b,"results":[%b]}' % (head, self._details if detailed else self._names, results)
         poll = _Poll(self._pinned.node, batch, draining and not self._polls, large, detailed, self._pauses.count())
         self._polls.add(poll)
-        post = self._post(poll.node, body, TIMEOUT_SECONDS + len(body) // SLOWEST_BYTES_PER_SECOND)
+        timeout = TIMEOUT_SECONDS + len(body) // SLOWEST_BYTES_PER_SECOND
+        post = functools.partial(self._pinned.post, POLL_PATH, body, timeout)
         expects_activation = bool(batch) and self._held[batch[0]].kind == "activation"
         self._mailbox.call(post, functools.partial(self._receive, poll), serial=expects_activation)
         self._offer_changed = self._offer_changed and large
@@ -379,6 +379,9 @@ class Poller:
         if isinstance(response, BaseException):
             return self._handle_error(poll, response)
         self._failures = 0
+        if self._former:
+            self._leave(self._former)
+            self._former = None
         if poll.node is self._pinned.node:
             self._protocol = min(response.get("protocol", 1), 2)
             self._takes_retry_times = response.get("retry_times", False)
@@ -422,8 +425,7 @@ class Poller:
     def _finish_move(self) -> None:
         target, self._target = self._target, None
         if target and target is self._transport.leader:
-            self._leave(self._pinned.node)
-            self._pinned, self._protocol = Pinned(self._transport, target), None
+            self._former, self._pinned, self._protocol = self._pinned, Pinned(self._transport, target), None
             self._send_results_again()
 
     def _recover(self, node: Node, error: Exception) -> None:
@@ -433,6 +435,7 @@ class Poller:
             self._transport.fail_over(node)
             self._polls.clear()
             self._pinned, self._target, self._preparation = Pinned(self._transport, self._transport.node), None, None
+            self._former = None  # It may be the next node. Otherwise it notices the silence.
             self._old_node = self._protocol = None  # It may come back upgraded.
         self._drained = self._stops > 0  # A node that fails or refuses must not keep it from stopping.
         self._send_results_again()

@@ -6,6 +6,7 @@
 //
 // To move to the leader, the worker first ends any registration that it still has there from before a failure. Then it
 // polls its old node with a concurrency of 0 until no call can be on its way. It does the same before it stops.
+// It leaves the old node only when the leader has responded, or a run that it has begun could go to another worker.
 import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
@@ -112,6 +113,7 @@ export class Poller {
   #polls = newController(); // Aborts the open polls.
   #pinned: Pinned;
   #target?: Node; // Where it is moving.
+  #former?: Pinned; // Where it has moved from, and is still registered.
   #preparing = false;
   #open = 0;
   #scheduled = false;
@@ -189,25 +191,31 @@ export class Poller {
       clearTimeout(this.#backoff);
       clearTimeout(this.#beat?.timer);
       for (const call of this.#held.keys()) this.#forget(call);
-      await this.#leave(this.#node);
+      await Promise.all([this.#leave(this.#pinned), this.#leaveFormer()]);
       this.#polls.abort();
     }
   }
 
   /** Returns false if the node did not confirm. It then notices the silence. */
-  async #leave(node: Node): Promise<boolean> {
+  async #leave(pinned: Pinned): Promise<boolean> {
     const leave = (processes: unknown[]) =>
-      this.#post(node, JSON.stringify({ worker: this.worker, processes, concurrency: 0, leave: true }), 2000);
+      this.#post(pinned, JSON.stringify({ worker: this.worker, processes, concurrency: 0, leave: true }), 2000);
     // A node refuses the bare name of a workflow, and one from before release 0.3 refuses anything else.
     return leave(this.#processes.map(({ name, workflow }) => (workflow ? { name, workflow } : name)))
       .catch((error) => (error instanceof ApiError ? leave(this.#processes.map(({ name }) => name)) : undefined))
       .then(Boolean, () => false);
   }
 
+  async #leaveFormer(): Promise<void> {
+    const former = this.#former;
+    this.#former = undefined;
+    if (former) await this.#leave(former);
+  }
+
   async #prepareMove(leader: Node): Promise<void> {
     const { signal } = this.#polls;
     this.#preparing = true;
-    const left = await this.#leave(leader);
+    const left = await this.#leave(new Pinned(this.#transport, leader));
     this.#preparing = false;
     if (signal.aborted) return;
     if (!left) return this.#transport.failOver(leader);
@@ -314,8 +322,7 @@ export class Poller {
     });
   }
 
-  #post(node: Node, body: string, timeoutMs: number): Promise<PollResponse> {
-    const pinned = node === this.#node ? this.#pinned : new Pinned(this.#transport, node);
+  #post(pinned: Pinned, body: string, timeoutMs: number): Promise<PollResponse> {
     return pinned.post("/v1/workers/poll", body, timeoutMs, this.#polls.signal);
   }
 
@@ -408,8 +415,9 @@ export class Poller {
     if (large) this.#uploading = true;
     else this.#open++;
     try {
-      const response = await this.#post(node, body, TIMEOUT_MS);
+      const response = await this.#post(this.#pinned, body, TIMEOUT_MS);
       if (!this.#finish) return;
+      if (this.#former) void this.#leaveFormer();
       // After a pause, another worker may have done these calls. The node sends them again if they are still this one's.
       this.#receive(countPauses() === pauses ? response : { ...response, calls: [] });
       if (mayBeLast && this.#open === 1 && !this.#uploading && response.calls.length === 0) {
@@ -433,7 +441,7 @@ export class Poller {
     const target = this.#target;
     this.#target = undefined;
     if (!target || target !== this.#transport.leader) return;
-    void this.#leave(this.#node);
+    this.#former = this.#pinned;
     this.#startOver(1, target);
   }
 
@@ -508,6 +516,7 @@ export class Poller {
       this.#polls.abort();
       this.#polls = newController();
       this.#target = undefined;
+      this.#former = undefined; // It may be the next node. Otherwise it notices the silence.
       this.#startOver(1, this.#transport.node);
     }
     this.#drained = this.#stops > 0; // A node that fails or refuses must not keep it from stopping.
