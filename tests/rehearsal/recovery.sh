@@ -10,7 +10,9 @@ find_defects() {
 	timeout=5s values "WITH wanted (name, tasks) AS (VALUES ('shop_db', $replicas), ('shop_web', 2), ('shop_worker', 2),
 			('shop_pages', 1), ('quotes', 2), ('clusterd_ingress', $replicas))
 		SELECT name || ' lacks healthy tasks' AS value FROM wanted WHERE tasks > (SELECT count(*) FROM allocation a JOIN job j ON j.id = a.job
-			JOIN node n ON n.id = a.node WHERE j.name = wanted.name AND a.state = 'running' AND a.healthy AND n.state = 'alive')
+			JOIN node n ON n.id = a.node WHERE j.name = wanted.name AND a.state = 'running' AND a.healthy AND NOT a.stopping AND n.state = 'alive')
+		UNION ALL SELECT b.job || ' lacks healthy tasks of build ' || b.build FROM worker_build b JOIN job j ON j.type = 'build'
+			AND j.name = b.job AND j.version = b.build WHERE j.finished_ms ISNULL AND b.healthy < j.count
 		UNION ALL SELECT name || ' is rolling out' FROM rollout r JOIN job j ON j.id = r.job WHERE r.state IN ('running', 'reverting')
 		UNION ALL SELECT name || ' has not finished' FROM job WHERE type = 'batch' AND finished_ms ISNULL
 		UNION ALL SELECT 'a node is missing' WHERE (SELECT count(*) FROM node WHERE state = 'alive') <> 3" 2>&1 | grep . && return
