@@ -3,11 +3,11 @@
 
 # These tables are meant to outlast what they describe.
 lasting_tables=(
-	process unit file private_file build released_version job_setting # definitions, for a revert
+	process unit file private_file build released_version job_setting definition_reference # definitions, for a revert
 	project project_revision project_service expired_job image
 	audit workflow_activity kv_change idempotency_key session # each has a retention of its own
 	network_tunnel node_restart meta setting
-	node secret network_address # only a part of these; see count_rows
+	node secret kv network_address # count_rows names their rows, or a part of them
 )
 # The node's own state, whose size has bounds of its own.
 lasting_files='^(log/|catalog\.db|backups/|tls-only-|task-.*-port$|servers$|step-logs/removed$|usage/|allocations/(token-key|network/(key|key-seed|resolv.conf|.*-lock))$)'
@@ -17,6 +17,7 @@ memory_allowance=$((48 << 10)) # KiB; SQLite alone may cache 32 MiB
 : >"$work/needed"              # the stored files that the catalog refers to
 
 # `ingress disable` keeps the certificates, and the address of a service is freed when the range is full.
+# The inputs of a service's last image outlast `compose down`, as a builder's cache does.
 count_rows() {
 	local tables
 	tables=$(values "SELECT group_concat('SELECT ''rows of ' || name || ': '' || count(*) AS value FROM ' || name || ' HAVING count(*)',
@@ -24,6 +25,7 @@ count_rows() {
 		AND instr(' ${lasting_tables[*]} ', ' ' || name || ' ') = 0")
 	values "$tables UNION ALL SELECT 'node ' || name FROM node WHERE state <> 'left'
 		UNION ALL SELECT 'secret ' || name FROM secret WHERE name NOT GLOB 'ingress:*'
+		UNION ALL SELECT 'key ' || key FROM kv WHERE key NOT GLOB 'clusterd/builds/*'
 		UNION ALL SELECT 'address of allocation ' || owner FROM network_address WHERE kind = 'task'"
 }
 describe_machine() { # NAME
