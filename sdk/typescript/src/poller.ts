@@ -6,7 +6,7 @@
 //
 // To move to the leader, the worker first ends any registration that it still has there from before a failure. Then it
 // polls its old node with a concurrency of 0 until no call can be on its way. It does the same before it stops.
-// It leaves the old node only when the leader has responded, or a run that it has begun could go to another worker.
+// It leaves the old node only when the leader has responded, so that the runs it has begun go to no other worker.
 import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
