@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import signal
+import sys
 import unittest
 
 from harness import CLUSTERCTL, Node, NodeTest, until
@@ -140,6 +142,19 @@ class WorkerJobs(NodeTest):
         shop.deploy("fixed", fixed=True)
         self.assertEqual(shop.result(instance), "fixed")
 
+    def test_a_refused_job_fails_when_its_worker_has_exited_or_is_late(self) -> None:
+        self.shop("owner").deploy("one")
+        scripts = {"slow": "{}; sleep 1; echo last words", "stubborn": "while true; do {}; sleep 1; done"}
+        for name, script in scripts.items():
+            shop = self.shop(name)
+            flow = shop.write("one", ", deadline: 10s", prefix="Owner")
+            command = json.dumps(["sh", "-c", script.format(f"{sys.executable} -B shop_worker.py")])
+            flow.write_text(re.sub(r"exec = \[.*?\]", f"exec = {command}", flow.read_text()))
+            shop.ctl("job", "run", str(flow))
+            self.assertIn("belongs to the worker job owner", shop.await_rollout()["reason"])
+            until(lambda: self.node.get(f"/v1/jobs/{name}")["state"] == "failed")
+        self.assertEqual(shop.ctl("logs", "slow").count("last words"), 1)
+
     def test_a_token_serves_only_its_own_job_and_ends_with_its_task(self) -> None:
         other = self.shop("other")
         other.deploy("one", fixed=True)
@@ -160,10 +175,7 @@ class WorkerJobs(NodeTest):
         self.assertIn("permission denied", shop.outcome(shop.start("Call", step="OtherFlaky"))["error"])
         thief = self.shop("thief")
         self.assertEqual(thief.deploy("one", prefix="Other")["state"], "failed")
-        until(lambda: self.node.get("/v1/jobs/thief")["state"] == "failed")
-        self.assertIn("belongs to the worker job other", self.node.get("/v1/jobs/thief/rollout")["reason"])
-        # Read the logs of all attempts, because the job may be stopped while the last one prints its error.
-        self.assertIn("belongs to the worker job other", thief.ctl("logs", "thief"))
+        self.assertIn("belongs to the worker job other", thief.ctl("job", "logs", "thief", "--stderr"))
         shop.ctl("job", "stop", "tokens")
         until(lambda: self.node.request("POST", "/v1/declarations", {}, headers).status == 401)
 

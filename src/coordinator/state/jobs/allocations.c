@@ -361,8 +361,10 @@ static int task_ended(struct machine *machine, struct allocation *ended, const c
 	if (succeeded && ended->replaces != NULL) /* it would otherwise be started again and again */
 		allocation_stop(machine, ended->replaces);
 	int code = ended->phase == ALLOCATION_FAILED && !succeeded ? rollout_allocation_failed(machine, ended, node) : 0;
-	if (code != 0 || ended->replaces != NULL || ended->replacement != NULL)
-		return code; /* the task still has its other allocation */
+	if (code != 0 || job->state == JOB_STOPPING || job_is_over(job->state)) /* a refused build stops its job */
+		return code;
+	if (ended->replaces != NULL || ended->replacement != NULL)
+		return 0; /* the task still has its other allocation */
 	switch (ended->phase == ALLOCATION_FAILED && rollout_abandoned(ended) ? ALLOCATION_STOPPED : ended->phase) {
 	case ALLOCATION_COMPLETED:
 		job_call_output(job, change);

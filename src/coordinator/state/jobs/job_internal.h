@@ -41,7 +41,8 @@ int rollouts_load(struct machine *machine);
 int rollout_start(struct machine *machine, struct job *job);
 int rollout_restart_tasks(struct machine *machine, struct job *child); /* the child job of a build */
 int rollout_update(struct machine *machine, struct job *job, const struct definition *definition);
-/* Fails the rollout of a worker job whose build may not have its names. A job that is not running yet fails, too. */
+/* Notes that the build of a worker job may not have its names. The rollout fails for this reason when a task exits, or at
+ * its deadline. A job that is not running yet then fails, too. */
 int rollout_refuse_build(struct machine *machine, struct job *job, struct slice reason);
 /* Fails the rollout if it started this allocation. */
 int rollout_allocation_failed(struct machine *machine, const struct allocation *ended, const char *node);

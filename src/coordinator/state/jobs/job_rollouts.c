@@ -197,13 +197,35 @@ static int fail(struct machine *machine, struct job *job, struct slice reason)
 }
 
 /* Such a job would keep trying, and would take over the names and instances of the other job when that is stopped. */
-int rollout_refuse_build(struct machine *machine, struct job *job, struct slice reason)
+static int fail_as_refused(struct machine *machine, struct job *job, struct slice reason)
 {
 	if (machine->version < FEATURE_REFUSED_BUILDS || job->state != JOB_PENDING)
 		return fail(machine, job, reason);
 	set_reason(&job->rollout, reason);
 	int code = set_state(machine, job, ROLLOUT_FAILED);
 	return code != 0 ? code : job_stop(machine, job, text_create(reason));
+}
+
+/* Failing now would stop the worker while it prints the error. */
+int rollout_refuse_build(struct machine *machine, struct job *job, struct slice reason)
+{
+	if (job->rollout.state != ROLLOUT_RUNNING)
+		return fail_as_refused(machine, job, reason);
+	if (job->rollout.reason != NULL) /* Each change of the rollout would postpone its deadline. */
+		return 0;
+	set_reason(&job->rollout, reason);
+	return save(machine, job);
+}
+
+/* A running rollout has a reason only if its build was refused. That is then the cause of its failure. */
+static int fail_worker(struct machine *machine, struct job *job, struct slice reason)
+{
+	if (job->rollout.state != ROLLOUT_RUNNING || job->rollout.reason == NULL)
+		return fail(machine, job, reason);
+	struct text *refusal = text_hold(job->rollout.reason);
+	int code = fail_as_refused(machine, job, text_slice(refusal));
+	text_release(refusal);
+	return code;
 }
 
 static bool has_started(const struct job *job, const struct allocation *allocation)
@@ -225,7 +247,7 @@ int rollout_allocation_failed(struct machine *machine, const struct allocation *
 	if (code == 0 && job_is_build(job))
 		code = build_task_failed(machine, ended, buffer_slice(&reason));
 	if (code == 0 && job_is_build(job) && has_started(job->periodic, ended))
-		code = fail(machine, job->periodic, buffer_slice(&reason));
+		code = fail_worker(machine, job->periodic, buffer_slice(&reason));
 	buffer_finish(&reason);
 	return code;
 }
@@ -340,12 +362,14 @@ static int apply_decision(struct machine *machine, const struct command *command
 		return set_state(machine, job, ROLLOUT_PAUSED);
 	if (command->rollout.action == ROLLOUT_RESUME)
 		return set_state(machine, job, ROLLOUT_RUNNING);
+	if (command->rollout.action == ROLLOUT_FAIL && job_kind(job) == JOB_WORKER)
+		return fail_worker(machine, job, command->rollout.reason);
 	if (command->rollout.action == ROLLOUT_FAIL)
 		return fail(machine, job, command->rollout.reason);
 	struct error refusal = {0};
 	int code = job_kind(job) == JOB_WORKER ? build_promote(machine, job, &refusal) : 0;
 	if (code == 0 && refusal.code == ERR_DENIED)
-		return rollout_refuse_build(machine, job, slice_of(refusal.text));
+		return fail_as_refused(machine, job, slice_of(refusal.text));
 	if (code != 0 || refusal.code != 0)
 		return code != 0 ? code : fail(machine, job, slice_of(refusal.text));
 	if (job->rollout.version != job->definition->version)
