@@ -175,6 +175,8 @@ class Damages(NodeTest):
         self.a = self.nodes["a"]
         self.a.await_ready()
         self.await_alive("w")
+        # With the default, the first start of `web` and its first update would count as one outage.
+        self.ctl("setting set problem_after 8s")
         self.receiver = Receiver()
         self.addCleanup(self.receiver.server_close)
         for name in ("hook", "beat"):
@@ -434,7 +436,6 @@ class Damages(NodeTest):
 
     def keep_busy(self, seconds: float) -> None:
         """Deploys, scales, and drains and reboots a node, which stays down for longer than problem_after."""
-        self.ctl("setting set problem_after 8s")
         heard, end = len(self.receiver.bodies("hook")), time.time() + seconds
         self.job("everywhere", 'type = system  exec = ["sleep", "9000"]  ' + QUICK % "")
         for version in range(9000, sys.maxsize):
