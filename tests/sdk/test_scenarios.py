@@ -5,6 +5,7 @@ kills, with and without the workers' cache, and must give the same results witho
 The other scenarios run once. operations.txt says which scenario uses which operation.
 """
 
+import contextlib
 import json
 import os
 import random
@@ -249,6 +250,27 @@ def assert_repeated(worker, instance):
     assert worker.labels(instance) == ["hold-began", "hold-began", "hold-ended"]
 
 
+@contextlib.contextmanager
+def behind_proxies(cluster, worker, *routes):
+    """Replaces the worker. Each route is the name of a node, and the function that interferes with requests to it."""
+    worker.stop()
+    with contextlib.ExitStack() as stack:
+        proxies = [stack.enter_context(Proxy(interfere, cluster.addresses[name][1:])) for name, interfere in routes]
+        urls = {"CLUSTERD_URL": ",".join(f"127.0.0.1:{proxy.server_port}" for proxy in proxies)}
+        with WorkerProcess(worker.client, {**cluster.environment(), **urls}, worker.effects).connect() as replacement:
+            yield replacement
+            replacement.stop()
+
+
+def leader_and_followers(cluster):
+    leader = until(lambda: cluster.client.transport.request("GET", "/v1/status")["leader"])
+    return [leader, *(name for name in cluster.addresses if name != leader)]
+
+
+def is_poll(path, body):
+    return path == "/v1/workers/poll" and b'"leave"' not in body
+
+
 def test_a_moving_worker_is_always_known_to_the_cluster(cluster, worker):
     """Otherwise a run that it has begun, and that is dispatched during the move, goes to another worker as well."""
     begun, left, stayed = threading.Event(), threading.Event(), []
@@ -260,23 +282,47 @@ def test_a_moving_worker_is_always_known_to_the_cluster(cluster, worker):
     def to_leader(path, body):
         if not begun.is_set():
             return 503
-        if path == "/v1/workers/poll" and b'"leave"' not in body and not stayed:
+        if is_poll(path, body) and not stayed:
             stayed.append(not left.wait(0.5))
 
-    worker.stop()
-    leader = until(lambda: worker.client.transport.request("GET", "/v1/status")["leader"])
-    follower = next(name for name in cluster.addresses if name != leader)
-    with Proxy(to_follower, cluster.addresses[follower][1:]) as first:
-        with Proxy(to_leader, cluster.addresses[leader][1:]) as second:
-            urls = {"CLUSTERD_URL": f"127.0.0.1:{first.server_port},127.0.0.1:{second.server_port}"}
-            with WorkerProcess(worker.client, {**cluster.environment(), **urls}, worker.effects).connect() as moving:
-                instance = hold_without_retries(moving)
-                begun.set()
-                until(lambda: stayed and left.is_set())
-                moving.release()
-                assert result_of(worker.client, instance) == "unharmed"
-                moving.stop()
+    leader, follower, _ = leader_and_followers(cluster)
+    with behind_proxies(cluster, worker, (follower, to_follower), (leader, to_leader)):
+        instance = hold_without_retries(worker)
+        begun.set()
+        until(lambda: stayed and left.is_set())
+        worker.release()
+        assert result_of(worker.client, instance) == "unharmed"
     assert (stayed, worker.labels(instance)) == ([True], ["hold-began", "hold-ended"])
+
+
+@pytest.mark.parametrize("next_node", ["another", "the same"])
+def test_a_worker_whose_move_fails_stays_on_exactly_one_node(cluster, worker, next_node):
+    begun, refused, polls, leaves = threading.Event(), threading.Event(), [], []
+
+    def to_old(path, body):
+        if b'"leave"' in body:
+            leaves.append(body)
+
+    def to_leader(path, body):
+        if begun.is_set() and is_poll(path, body):
+            refused.set()
+        return 503 if refused.is_set() or not begun.is_set() else None
+
+    def to_next(path, body):
+        if is_poll(path, body):
+            polls.append(body)
+
+    leader, old, other = leader_and_followers(cluster)
+    routes = (old, to_old), (leader, to_leader), (other if next_node == "another" else old, to_next)
+    with behind_proxies(cluster, worker, *routes):
+        instance = hold_without_retries(worker)
+        begun.set()
+        until(lambda: polls)
+        worker.release()
+        assert result_of(worker.client, instance) == "unharmed"
+        until(lambda: leaves or next_node == "the same")
+        assert len(leaves) == (next_node == "another")
+    assert worker.labels(instance) == ["hold-began", "hold-ended"]
 
 
 def test_a_run_without_retries_is_repeated_after_the_loss_of_its_node(cluster, worker):

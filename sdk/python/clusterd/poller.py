@@ -6,7 +6,7 @@ poll, so that heartbeats and small results do not wait behind them.
 
 To move to the leader, the worker first ends any registration that it still has there from before a failure. Then it
 polls its old node with a concurrency of 0 until no call can be on its way. It does the same before it stops.
-It leaves the old node only when the leader has responded, so that the runs it has begun go to no other worker.
+It leaves the old node only when another has responded, so that the runs it has begun go to no other worker.
 
 The worker offers only the slots that abandoned attempts do not occupy, and lists the cancelled calls whose code still
 runs, so that the cluster holds back their clean-up.
@@ -380,7 +380,8 @@ class Poller:
             return self._handle_error(poll, response)
         self._failures = 0
         if self._former:
-            self._leave(self._former)
+            if not self._former.is_same(self._pinned):  # After a failure, it may be back on that node.
+                self._leave(self._former)
             self._former = None
         if poll.node is self._pinned.node:
             self._protocol = min(response.get("protocol", 1), 2)
@@ -435,7 +436,6 @@ class Poller:
             self._transport.fail_over(node)
             self._polls.clear()
             self._pinned, self._target, self._preparation = Pinned(self._transport, self._transport.node), None, None
-            self._former = None  # It may be the next node. Otherwise it notices the silence.
             self._old_node = self._protocol = None  # It may come back upgraded.
         self._drained = self._stops > 0  # A node that fails or refuses must not keep it from stopping.
         self._send_results_again()

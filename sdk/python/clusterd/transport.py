@@ -493,6 +493,10 @@ class Pinned:
         self._identity: str | None = None if needed else ""
         self._lock = threading.Lock()
 
+    def is_same(self, other: Pinned) -> bool:
+        """Whether both have reached one node. A release that does not tell its id is known by its address."""
+        return self._identity == other._identity and (bool(self._identity) or self.node is other.node)
+
     def post(self, path: str, body: bytes, timeout: float) -> Any:
         if self._identity is None:
             identity = self._transport.identify(self.node, min(timeout, RESPONSE_SECONDS))

@@ -6,7 +6,7 @@
 //
 // To move to the leader, the worker first ends any registration that it still has there from before a failure. Then it
 // polls its old node with a concurrency of 0 until no call can be on its way. It does the same before it stops.
-// It leaves the old node only when the leader has responded, so that the runs it has begun go to no other worker.
+// It leaves the old node only when another has responded, so that the runs it has begun go to no other worker.
 import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
@@ -209,7 +209,7 @@ export class Poller {
   async #leaveFormer(): Promise<void> {
     const former = this.#former;
     this.#former = undefined;
-    if (former) await this.#leave(former);
+    if (former && !former.isSame(this.#pinned)) await this.#leave(former); // After a failure, it may be back there.
   }
 
   async #prepareMove(leader: Node): Promise<void> {
@@ -516,7 +516,6 @@ export class Poller {
       this.#polls.abort();
       this.#polls = newController();
       this.#target = undefined;
-      this.#former = undefined; // It may be the next node. Otherwise it notices the silence.
       this.#startOver(1, this.#transport.node);
     }
     this.#drained = this.#stops > 0; // A node that fails or refuses must not keep it from stopping.

@@ -450,6 +450,11 @@ export class Pinned {
     return this.#identity ? { [NODE_HEADER]: this.#identity } : undefined;
   }
 
+  /** Whether both have reached one node. A release that does not tell its id is known by its address. */
+  isSame(other: Pinned): boolean {
+    return this.#identity === other.#identity && (Boolean(this.#identity) || this.node === other.node);
+  }
+
   async post<T>(path: string, body: Request["body"], timeoutMs: number, signal?: AbortSignal): Promise<T> {
     if (this.#identity === undefined) {
       const identity = await this.transport.identify(this.node, Math.min(timeoutMs, RESPONSE_MS), signal);
