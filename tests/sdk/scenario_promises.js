@@ -96,6 +96,15 @@ worker.workflow("Innocent", async (ctx) => {
   return "unharmed";
 });
 
+worker.workflow("Talks", (ctx) =>
+  ctx.run("talk", async (call) => {
+    await effect("talk");
+    call.log("first line");
+    await hold("hold");
+    call.log("second line");
+  }),
+);
+
 worker.workflow("Crashes", (ctx) =>
   ctx.run("crash", () => (effect("crash"), process.kill(process.pid, "SIGKILL")), { retries: 0 }),
 );

@@ -133,6 +133,17 @@ async def innocent(ctx: clusterd.Context) -> Any:
 
 
 @worker.workflow
+async def talks(ctx: clusterd.Context) -> None:
+    def talk() -> None:
+        effect("talk")
+        clusterd.current_call().logger.info("first line")
+        hold("hold")
+        clusterd.current_call().logger.info("second line")
+
+    await ctx.run("talk", talk)
+
+
+@worker.workflow
 async def crashes(ctx: clusterd.Context) -> None:
     def crash() -> None:
         call = clusterd.current_call()

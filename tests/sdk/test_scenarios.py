@@ -9,6 +9,7 @@ import contextlib
 import json
 import os
 import random
+import re
 import shutil
 import signal
 import threading
@@ -323,6 +324,21 @@ def test_a_worker_whose_move_fails_stays_on_exactly_one_node(cluster, worker, ne
         until(lambda: leaves or next_node == "the same")
         assert len(leaves) == (next_node == "another")
     assert worker.labels(instance) == ["hold-began", "hold-ended"]
+
+
+def test_log_lines_keep_their_order_when_a_poll_is_overtaken(cluster, worker):
+    def interfere(path, body):
+        if b"first line" in body:
+            worker.release()
+            until(lambda: "hold-ended" in worker.labels())
+            worker.client.start("Cart")  # This ends the other open poll, so the worker may send one more.
+            time.sleep(1)
+
+    with behind_proxies(cluster, worker, (leader_and_followers(cluster)[0], interfere)):
+        instance = worker.client.start("Talks")
+        assert result_of(worker.client, instance) is None
+        until(lambda: log_of(worker.client, instance).count(" line\n") == 2)
+    assert re.findall(r"(\w+) line\n", log_of(worker.client, instance)) == ["first", "second"]
 
 
 def test_a_run_without_retries_is_repeated_after_the_loss_of_its_node(cluster, worker):

@@ -9,7 +9,7 @@ import functools
 import logging
 import os
 import sys
-from typing import Any, Iterable, Iterator
+from typing import Any, Callable, Iterable, Iterator
 
 from .errors import storable
 
@@ -129,15 +129,17 @@ class Outbox:
         self.waiting: dict[Log, None] = {}
         self.process = os.getpid()
 
-    def take(self) -> list[dict[str, Any]]:
-        """Returns the `logs` of a poll."""
+    def take(self, is_wanted: Callable[[str], bool]) -> list[dict[str, Any]]:
+        """Returns the `logs` of a poll, for the calls that are wanted."""
         taken, size = [], 0
         for each in list(self.waiting):
             if size > POLL_CHARACTERS:
                 break
+            if not (each.address and is_wanted(each.address["call"])):
+                continue
             del self.waiting[each]
             if text := each.take():
-                taken.append({**(each.address or {}), "text": text})
+                taken.append({**each.address, "text": text})
                 size += len(text)
         return taken
 

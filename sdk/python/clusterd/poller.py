@@ -26,7 +26,7 @@ import re
 import socket
 import time
 import uuid
-from typing import Any, Mapping
+from typing import Any, Collection, Mapping
 
 from . import failures
 from .activations import Workflows, read_journal
@@ -34,7 +34,7 @@ from .calls import Call, Result, Runner, failure, render
 from .client import Client
 from .definitions import Definition
 from .errors import APIError, UnavailableError
-from .logs import Log, Public, log, print_logs
+from .logs import Log, Outbox, Public, log, print_logs
 from .pauses import Pauses
 from .retirement import Limits
 from .step_loop import StepLoop
@@ -76,6 +76,7 @@ class _Poll:
     large: bool
     detailed: bool
     pauses: int
+    logging: Collection[str]  # The calls whose logs it has, but not their results.
 
 
 class Poller:
@@ -113,6 +114,7 @@ class Poller:
         self._heartbeat_at = math.inf
         self._has_large = False  # There may be a large one among them.
         self._polls: set[_Poll] = set()
+        self._logging: set[str] = set()  # Calls whose next logs and results wait, or they could overtake an open poll.
         self._mailbox = Mailbox(self._runner.loop)
         self._responses: collections.deque[tuple[_Poll, Any]] = collections.deque()  # Each may be an exception.
         self._ended: asyncio.Future[None] = self._runner.loop.create_future()
@@ -270,7 +272,7 @@ class Poller:
         size = 0
         for call_id, result in self._unsent.items():
             length = len(result) if isinstance(result, bytes) else len(result["error"] + result.get("traceback", ""))
-            if (length > BATCH_BYTES) != large:
+            if (length > BATCH_BYTES) != large or call_id in self._logging:
                 continue
             if self._protocol is None and (
                 isinstance(result, dict) and result.keys() & failures.MEMBERS or failures.may_have_retry_times(result)
@@ -293,7 +295,7 @@ class Poller:
         if self._has_large and not any(poll.large for poll in self._polls):
             if batch := self._next_batch(large=True):
                 self._send(batch, now, large=True)
-            self._has_large = bool(self._unsent) and (bool(batch) or self._protocol is None)
+            self._has_large = bool(self._unsent) and bool(batch or self._logging or self._protocol is None)
         if len(self._polls) >= 2 and sum(not poll.large for poll in self._polls) >= 2:
             return WAIT_SECONDS
         leader = self._transport.leader
@@ -315,27 +317,27 @@ class Poller:
         for call_id in batch:
             del self._unsent[call_id]
         draining = bool(self._target) or (self._stops > 0 and not self._drained)
+        detailed = self._pinned.node is not self._old_node
+        outbox = self._runner.outbox
+        logs, logging = self._take_logs(outbox, batch, large, detailed) if outbox and outbox.waiting else ([], ())
         # The node responds to a large poll at once, which frees its place for the next large result.
         at_once = large or draining or self._protocol is None or self._unsent and self._next_batch(large=False)
-        wait = "0ms" if at_once else self._wait
+        wait = "0ms" if at_once or logging else self._wait
         members: dict[str, Any] = {"worker": self._worker, "wait": wait, "held": list(self._held)}
         members["heartbeats"] = list(self._heartbeats.keys() - (() if large else batch))
         members["concurrency"], stopping = self._capacity()
         self._reported = members["concurrency"], stopping if self._protocol == 2 else []
         if self._protocol == 2:
             members.update(self._task, stopping=stopping)
-        detailed = self._pinned.node is not self._old_node
-        logs = self._runner.outbox.take() if self._runner.outbox and self._runner.outbox.waiting else []
-        if self._coder.codec:  # Logs may contain values.
-            print_logs(logs)
-        elif detailed and logs:
+        if logs:
             members["logs"] = logs
         if self._target:
             members["concurrency"] = 0
         results = b",".join([render(call_id, self._result(call_id), detailed) for call_id in batch])
         head = _encode_members(members).encode()[:-1]
         body = b'%b,%b,"results":[%b]}' % (head, self._details if detailed else self._names, results)
-        poll = _Poll(self._pinned.node, batch, draining and not self._polls, large, detailed, self._pauses.count())
+        may_be_last = draining and not self._polls
+        poll = _Poll(self._pinned.node, batch, may_be_last, large, detailed, self._pauses.count(), logging)
         self._polls.add(poll)
         timeout = TIMEOUT_SECONDS + len(body) // SLOWEST_BYTES_PER_SECOND
         post = functools.partial(self._pinned.post, POLL_PATH, body, timeout)
@@ -343,6 +345,19 @@ class Poller:
         self._mailbox.call(post, functools.partial(self._receive, poll), serial=expects_activation)
         self._offer_changed = self._offer_changed and large
         self._logs_at = now + CHECK_SECONDS / 2
+
+    def _take_logs(
+        self, outbox: Outbox, batch: list[str], large: bool, detailed: bool
+    ) -> tuple[list[dict[str, Any]], Collection[str]]:
+        """Returns the logs for a poll, and those of their calls whose results come later."""
+        logs = outbox.take(lambda call_id: call_id in batch if large else call_id not in self._logging)
+        if self._coder.codec:  # Logs may contain values.
+            print_logs(logs)
+        if self._coder.codec or not detailed:
+            return [], ()
+        logging = {each["call"] for each in logs}.difference(batch)
+        self._logging |= logging
+        return logs, logging
 
     def _result(self, call_id: str) -> Result:
         held = self._held[call_id]
@@ -376,6 +391,8 @@ class Poller:
         if poll not in self._polls:
             return
         self._polls.remove(poll)
+        if poll.logging:
+            self._logging.difference_update(poll.logging)
         if isinstance(response, BaseException):
             return self._handle_error(poll, response)
         self._failures = 0
@@ -435,6 +452,7 @@ class Poller:
         if not (isinstance(error, APIError) and error.status == 429):
             self._transport.fail_over(node)
             self._polls.clear()
+            self._logging.clear()
             self._pinned, self._target, self._preparation = Pinned(self._transport, self._transport.node), None, None
             self._old_node = self._protocol = None  # It may come back upgraded.
         self._drained = self._stops > 0  # A node that fails or refuses must not keep it from stopping.

@@ -64,6 +64,12 @@ class Held {
   ) {}
 }
 
+interface LogText {
+  call: CallId;
+  ref?: number;
+  text: string;
+}
+
 interface PollResponse {
   calls: (Assignment & { heartbeat_ms: number })[];
   cancel: CallId[];
@@ -99,7 +105,8 @@ export class Poller {
   readonly #held = new Map<CallId, Held>();
   readonly #unsent = new Set<CallId>();
   #heartbeats: CallId[] = [];
-  #logs: { call: CallId; ref?: number; text: string }[] = [];
+  #logs: LogText[] = [];
+  readonly #logging = new Set<CallId>(); // Their next logs and results wait, or they could overtake an open poll.
   #logCharacters = 0;
   readonly #dropped = new Set<CallId>();
   #warnings = new Set<string>();
@@ -317,8 +324,9 @@ export class Poller {
       if (large) void this.#poll(large, true);
       if (this.#open >= 2) return;
       const batch = this.#takeBatch();
-      const reports = batch.size + this.#heartbeats.length + this.#logs.length;
-      if (this.#open === 0 || reports > 0 || this.#offerChanged) void this.#poll(batch, false);
+      const hasLogs = this.#logs.some(({ call }) => !this.#logging.has(call));
+      const reports = batch.size > 0 || this.#heartbeats.length > 0 || hasLogs;
+      if (this.#open === 0 || reports || this.#offerChanged) void this.#poll(batch, false);
     });
   }
 
@@ -329,6 +337,7 @@ export class Poller {
   #takeLarge(): Map<CallId, Held> | undefined {
     for (const call of this.#unsent) {
       const held = this.#held.get(call)!;
+      if (this.#logging.has(call)) continue;
       if (sizeOf(held) > BATCH_CHARACTERS && this.#unsent.delete(call)) return new Map([[call, held]]);
     }
     return undefined;
@@ -339,7 +348,7 @@ export class Poller {
     let size = 0;
     for (const call of this.#unsent) {
       const held = this.#held.get(call)!;
-      if (sizeOf(held) > BATCH_CHARACTERS) continue;
+      if (sizeOf(held) > BATCH_CHARACTERS || this.#logging.has(call)) continue;
       // Only a response tells whether this node takes the details of an error, and retry times.
       const hasDetails = typeof held.result === "object" && held.result.extras;
       if (this.#responded !== this.#pinned && (hasDetails || mayHaveRetryTimes(held.result!))) continue;
@@ -350,6 +359,16 @@ export class Poller {
       if (held.alone) break;
     }
     return batch;
+  }
+
+  #takeLogs(isWanted: (call: CallId) => boolean): LogText[] {
+    const taken: LogText[] = [];
+    for (const log of this.#logs.splice(0)) (isWanted(log.call) ? taken : this.#logs).push(log);
+    for (const { call, text } of taken) {
+      this.#logCharacters -= text.length;
+      this.#dropped.delete(call);
+    }
+    return taken;
   }
 
   #introduction(): object {
@@ -380,7 +399,7 @@ export class Poller {
     });
   }
 
-  #takeBody(batch: Map<CallId, Held>, waitMs: number, large: boolean): string {
+  #takeBody(batch: Map<CallId, Held>, logs: LogText[], waitMs: number, large: boolean): string {
     const plain = this.#plain;
     const head = JSON.stringify({
       ...this.#introduction(),
@@ -389,11 +408,9 @@ export class Poller {
       held: [...this.#held.keys()].filter((call) => !batch.has(call)), // A result says so too.
       stopping: this.protocol >= 2 ? [...new Set([...this.#stoppingCalls, ...this.#lateCalls])] : undefined,
       heartbeats: large ? undefined : this.#heartbeats.splice(0).filter((call) => this.#held.has(call)),
-      logs: plain || this.#logs.length === 0 ? undefined : this.#logs,
+      logs: plain || logs.length === 0 ? undefined : logs,
     });
     this.#offerChanged &&= large;
-    [this.#logs, this.#logCharacters] = [[], 0];
-    this.#dropped.clear();
     for (const held of this.#takesRetryTimes ? [] : batch.values())
       if ((held.isActivation || typeof held.result === "object") && mayHaveRetryTimes(held.result!))
         held.result = withoutRetryTimes(held.result!);
@@ -410,7 +427,10 @@ export class Poller {
     const mayBeLast = draining && this.#open === 0 && !large && !this.#uploading;
     const more =
       large || (this.#responded !== this.#pinned && this.#unsent.size > 0) || (batch.size > 0 && this.#unsent.size > 0);
-    const body = this.#takeBody(batch, draining || more ? 0 : WAIT_MS, large);
+    const logs = this.#takeLogs((call) => (large ? batch.has(call) : !this.#logging.has(call)));
+    const logging = logs.filter(({ call }) => !batch.has(call));
+    for (const { call } of logging) this.#logging.add(call);
+    const body = this.#takeBody(batch, logs, draining || more || logging.length > 0 ? 0 : WAIT_MS, large);
     const pauses = countPauses();
     if (large) this.#uploading = true;
     else this.#open++;
@@ -433,6 +453,7 @@ export class Poller {
     } finally {
       if (large) this.#uploading = false;
       else this.#open--;
+      for (const { call } of logging) this.#logging.delete(call);
       this.#schedule();
     }
   }
