@@ -8,6 +8,7 @@ import re
 import signal
 import sys
 import unittest
+from typing import Callable
 
 from harness import CLUSTERCTL, Node, NodeTest, until
 from shop import PATIENCE, Shop
@@ -154,6 +155,37 @@ class WorkerJobs(NodeTest):
             self.assertIn("belongs to the worker job owner", shop.await_rollout()["reason"])
             until(lambda: self.node.get(f"/v1/jobs/{name}")["state"] == "failed")
         self.assertEqual(shop.ctl("logs", "slow").count("last words"), 1)
+
+    def run_puppet(self, shop: Shop) -> Callable[[str], int]:
+        """Runs a job whose task exits when the test says so. Returns a function that declares a step as that task."""
+        token = shop.directory / "token"
+        script = f"echo $CLUSTERD_TOKEN >{token}; until rm {shop.directory}/exit; do sleep 0.1; done 2>&-; exit 3"
+        flow = shop.write("one")
+        flow.write_text(re.sub(r"exec = \[.*?\]", f"exec = {json.dumps(['sh', '-c', script])}", flow.read_text()))
+        shop.ctl("job", "run", str(flow))
+        until(token.exists, PATIENCE)
+
+        def declare(step: str) -> int:
+            headers = {"Authorization": f"Bearer {token.read_text().strip()}"}
+            return self.node.request("POST", "/v1/declarations", {"steps": [{"name": step}]}, headers).status
+
+        until(lambda: declare(f"{shop.prefix}Own") == 200)
+        return declare
+
+    def test_only_the_last_declaration_decides_whether_a_job_was_refused(self) -> None:
+        self.shop("holder").deploy("one")
+        shop = self.shop("wavers")
+        declare = self.run_puppet(shop)
+        self.assertEqual([declare("HolderPack"), declare("WaversOwn")], [403, 200])
+        (shop.directory / "exit").touch()
+        self.assertIn("exit code 3", shop.await_rollout()["reason"])
+
+        until(lambda: declare("HolderPack") == 403, PATIENCE)
+        self.assertEqual(declare("HolderPack"), 403, "its next task may still print the error")
+        self.assertEqual(self.node.get("/v1/jobs/wavers")["state"], "pending")
+        (shop.directory / "exit").touch()
+        until(lambda: self.node.get("/v1/jobs/wavers")["state"] == "failed")
+        self.assertIn("belongs to the worker job holder", shop.await_rollout()["reason"])
 
     def test_a_token_serves_only_its_own_job_and_ends_with_its_task(self) -> None:
         other = self.shop("other")

@@ -21,7 +21,7 @@ void request_declare_build(const struct request *request)
 	} else if (build_check_declaration(machine, build, text, &response, &is_new, &error) != 0 &&
 	           (body->check_only || !build_refusal_is_final(machine, build, &error))) {
 		request_refuse(request, error.code, "%s", error.text);
-	} else if (error.code == 0 && (!is_new || body->check_only)) {
+	} else if (error.code == 0 && (body->check_only || !(is_new || build_is_refused(machine, build)))) {
 		respond_text(request, buffer_slice(&response));
 	} else {
 		struct command command = {.kind = COMMAND_JOB_CONTROL, .audit.object = build->definition->name};

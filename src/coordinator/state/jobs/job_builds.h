@@ -109,6 +109,8 @@ int build_check_declaration(const struct machine *machine, const struct build *b
                             struct buffer *out, bool *ret_is_new, struct error *error);
 /* Whether that refusal ends the build's rollout, so that the declaration has to be applied anyway. */
 bool build_refusal_is_final(const struct machine *machine, const struct build *build, const struct error *refusal);
+/* Whether its last declaration was refused in that way, and its rollout has yet to fail. */
+bool build_is_refused(const struct machine *machine, const struct build *build);
 /* ERR_CONFLICT if a worker that was started elsewhere would change a name that a worker job owns. */
 int builds_check_registration(const struct machine *machine, const struct registration *registration,
                               struct error *error);

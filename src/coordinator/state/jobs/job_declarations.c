@@ -413,6 +413,11 @@ bool build_refusal_is_final(const struct machine *machine, const struct build *b
 	       build_is_rolling_out(machine, build);
 }
 
+bool build_is_refused(const struct machine *machine, const struct build *build)
+{
+	return build_is_rolling_out(machine, build) && rollout_is_refused(build_worker_job(machine, build));
+}
+
 int build_declare(struct machine *machine, struct build *build, struct slice text, struct answer *ret_answer)
 {
 	struct buffer response = BUFFER_EMPTY;
@@ -423,13 +428,14 @@ int build_declare(struct machine *machine, struct build *build, struct slice tex
 	else
 		ret_answer->text = text_create(buffer_slice(&response));
 	buffer_finish(&response);
+	struct job *job = job_named(machine, build->definition->name);
 	if (build_refusal_is_final(machine, build, &refusal))
-		return rollout_refuse_build(machine, job_named(machine, build->definition->name),
-		                            slice_of(refusal.text));
-	if (!is_new)
-		return 0;
+		return rollout_refuse_build(machine, job, slice_of(refusal.text));
+	int code = refusal.code == 0 && build_is_refused(machine, build) ? rollout_forget_refusal(machine, job) : 0;
+	if (code != 0 || !is_new)
+		return code;
 	build_declaration_destroy(build->declaration);
-	int code = build_declaration_read(build, machine->version, text, &build->declaration, &refusal);
+	code = build_declaration_read(build, machine->version, text, &build->declaration, &refusal);
 	assert(code == 0);
 	return build_save(machine, build);
 }

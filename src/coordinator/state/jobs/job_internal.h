@@ -44,6 +44,8 @@ int rollout_update(struct machine *machine, struct job *job, const struct defini
 /* Notes that the build of a worker job may not have its names. The rollout fails for this reason when a task exits, or at
  * its deadline. A job that is not running yet then fails, too. */
 int rollout_refuse_build(struct machine *machine, struct job *job, struct slice reason);
+bool rollout_is_refused(const struct job *job); /* Only then does a running rollout have a reason. */
+int rollout_forget_refusal(struct machine *machine, struct job *job);
 /* Fails the rollout if it started this allocation. */
 int rollout_allocation_failed(struct machine *machine, const struct allocation *ended, const char *node);
 /* Whether the allocation belongs to a version that was given up, so that its failure does not count against the job. */

@@ -206,21 +206,33 @@ static int fail_as_refused(struct machine *machine, struct job *job, struct slic
 	return code != 0 ? code : job_stop(machine, job, text_create(reason));
 }
 
-/* Failing now would stop the worker while it prints the error. */
+bool rollout_is_refused(const struct job *job)
+{
+	return job->rollout.state == ROLLOUT_RUNNING && job->rollout.reason != NULL;
+}
+
+/* Failing now would stop the worker while it prints the error. So a new job's failed rollout runs again until then. */
 int rollout_refuse_build(struct machine *machine, struct job *job, struct slice reason)
 {
-	if (job->rollout.state != ROLLOUT_RUNNING)
-		return fail_as_refused(machine, job, reason);
-	if (job->rollout.reason != NULL) /* Each change of the rollout would postpone its deadline. */
+	if (rollout_is_refused(job)) /* Each change of the rollout would postpone its deadline. */
 		return 0;
+	bool runs_again = job->rollout.state == ROLLOUT_FAILED && job->state == JOB_PENDING;
+	if (job->rollout.state != ROLLOUT_RUNNING && !runs_again)
+		return fail_as_refused(machine, job, reason);
 	set_reason(&job->rollout, reason);
+	return set_state(machine, job, ROLLOUT_RUNNING);
+}
+
+int rollout_forget_refusal(struct machine *machine, struct job *job)
+{
+	set_reason(&job->rollout, SLICE(""));
 	return save(machine, job);
 }
 
-/* A running rollout has a reason only if its build was refused. That is then the cause of its failure. */
+/* A refusal of its build is the real cause of a rollout's failure. */
 static int fail_worker(struct machine *machine, struct job *job, struct slice reason)
 {
-	if (job->rollout.state != ROLLOUT_RUNNING || job->rollout.reason == NULL)
+	if (!rollout_is_refused(job))
 		return fail(machine, job, reason);
 	struct text *refusal = text_hold(job->rollout.reason);
 	int code = fail_as_refused(machine, job, text_slice(refusal));
