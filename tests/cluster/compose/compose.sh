@@ -176,7 +176,7 @@ gated_project() {
 	cat <<END
 {"name": "small", "services": {"first": {"image": "box", $route}, "second": {"image": "box", $route},
  "gated": {"image": "box", "restart": "always", "environment": {"V": "$version"}, "command": ["sh", "-c", "[ -e /gate/\$V ] && sleep 1000"],
-  "deploy": {"update_config": {"monitor": "300ms"}}, "volumes": [{"type": "bind", "source": "$work/jobs/gate", "target": "/gate"}]}}}
+  "deploy": {"update_config": {"monitor": "2s"}}, "volumes": [{"type": "bind", "source": "$work/jobs/gate", "target": "/gate"}]}}}
 END
 }
 kind=gated

@@ -70,6 +70,8 @@ job_file web "job web { type = service count = 2 stop_grace = 2s
   exec = [\"sh\", \"-c\", \"echo \$\$ > $work/pids/web.\$CLUSTERD_ALLOCATION; exec sleep 1000\"] }"
 web=$(run_job one web)
 until_true "a service runs" running_are one "$web" 2
+both_have_begun() { [ "$(pids_of web | wc -l)" = 2 ]; }
+until_true "its tasks note their process ids" both_have_begun
 first=$(pids_of web)
 kill_member one
 for pid in $first; do lives "$pid" || fail "a task died with the daemon"; done

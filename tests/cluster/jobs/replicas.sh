@@ -111,6 +111,7 @@ of a volume delete db d --task 0
 of a node eligibility "$first" --disable >/dev/null
 run_db 3
 until_true "the others start" running_are a "$db" 2
+until_true "both note their start" eval '[ "$(cat "$work/starts.3" 2>/dev/null | wc -l)" -ge 2 ]'
 same "with their own volumes" "$(sort "$work/starts.3" | xargs)" "1 2"
 of a node eligibility "$first" --enable >/dev/null
 until_true "the new one gets the free node" running_are a "$db" 3
