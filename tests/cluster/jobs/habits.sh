@@ -49,7 +49,7 @@ ctl secret inspect three 2>/dev/null && fail "a row that is missing is no error"
 
 cat >jobs.flow <<'END'
 job tick { type = periodic schedule = "@every 1s" exec = ["true"] }
-job crash { type = service exec = ["false"] }
+job crash { type = service exec = ["false"] health = {exec: ["false"]} }
 job report { parameters = {day: "never"} exec = ["echo", day] }
 END
 ctl setting set problem_after 3s

@@ -47,7 +47,9 @@ workflow Loop(n: Number) -> Text {
   } else f -> f.message
 }
 END
-start_node
+# Each race can have two steps that hang, and its winner needs a slot too.
+slots=(--exec-slots $((2 * kills + 4)))
+start_node "${slots[@]}"
 ctl process register scopes.flow >/dev/null 2>&1 || fail "the definitions are refused"
 for n in $(seq "$kills"); do
 	for workflow in Loop Race Saga; do
@@ -55,7 +57,7 @@ for n in $(seq "$kills"); do
 	done
 	sleep "0.$(printf %02d $((RANDOM % 20)))"
 	kill_node
-	start_node
+	start_node "${slots[@]}"
 done
 for id in $(sql "SELECT id FROM pi_instance"); do
 	ctl workflow wait "$id" >/dev/null || fail "workflow $id does not complete"
