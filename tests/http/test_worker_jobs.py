@@ -180,9 +180,9 @@ class WorkerJobs(NodeTest):
         (shop.directory / "exit").touch()
         self.assertIn("exit code 3", shop.await_rollout()["reason"])
 
-        until(lambda: declare("HolderPack") == 403, PATIENCE)
-        self.assertEqual(declare("HolderPack"), 403, "its next task may still print the error")
-        self.assertEqual(self.node.get("/v1/jobs/wavers")["state"], "pending")
+        until(lambda: declare("WaversOwn") == 200, PATIENCE)  # Its next task has started.
+        self.assertEqual(declare("HolderPack"), 403)
+        self.assertEqual(self.node.get("/v1/jobs/wavers")["state"], "pending", "the task may still print the error")
         (shop.directory / "exit").touch()
         until(lambda: self.node.get("/v1/jobs/wavers")["state"] == "failed")
         self.assertIn("belongs to the worker job holder", shop.await_rollout()["reason"])
