@@ -5,7 +5,7 @@
 #define CLUSTERD_WORKFLOW_VERSION_H
 
 /* The newest version that this build supports. It supports all earlier ones, too. */
-#define MACHINE_VERSION 7
+#define MACHINE_VERSION 8
 
 /* The table of features. The value of each is the first version that has it, so a test reads
  * `machine->version >= FEATURE_ROLLOUTS`. The value of a released feature never changes. */
@@ -144,6 +144,9 @@ enum {
 	FEATURE_PROBLEM_ALIAS = 7,   /* acknowledging job_failed also finds service_failed */
 	FEATURE_CANCEL_WARNINGS = 7, /* also for an instance that the cancellation ends at once */
 	FEATURE_DROPPED_SIGNALS = 7, /* a cancellation drops a signal at which its function is blocked */
+
+	/* Release 0.7 */
+	FEATURE_START_KEYS = 8, /* the event `start` records the key of its instance */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */
