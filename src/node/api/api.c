@@ -28,6 +28,7 @@ void api_create(struct node *node, const struct node_config *config)
 	api->consistency = consistency_create(config->seed);
 	api->leases = lease_clock_create();
 	api->next_nonce = api->told.seen = first_nonce(config);
+	api->availability.stalled_since = MSEC_NEVER;
 	api->told.state = STATUS_INACTIVE;
 }
 
@@ -137,6 +138,8 @@ static void tell_ready(struct node *node)
 
 void api_end_turn(struct node *node)
 {
+	if (!node->failed)
+		availability_turn(node);
 	if (!node->failed)
 		followers_turn(node);
 	if (!node->failed && waiters_count(node->waiters) > 0 && node_ready(node) && !cluster_awaits_vote(node))

@@ -20,7 +20,14 @@ struct session_seen {
 	UT_hash_handle hh;
 };
 
+struct availability {
+	msec leaderless_since; /* MSEC_NEVER: the node has a leader */
+	msec stalled_since;    /* MSEC_NEVER: nothing waits for the disk */
+	uint64_t applied;      /* the index at which it has stalled */
+};
+
 struct api {
+	struct availability availability;
 	struct forwarding *forwarding;
 	struct consistency *consistency;
 	struct credentials *credentials;
@@ -57,6 +64,10 @@ void respond_answer(struct node *node, const struct waiter *waiter, const struct
 void respond_finished(struct node *node, const struct waiter *waiter, uint64_t instance, const char *state,
                       struct slice result, struct slice error);
 void respond_grown(struct node *node, const struct waiter *waiter, uint64_t instance, uint64_t seq, bool finished);
+
+/* availability.c */
+void availability_turn(struct node *node);
+void availability_answer(struct node *node, uint64_t connection, uint32_t stream); /* answers a probe */
 
 /* followers.c */
 void followers_turn(struct node *node);

@@ -3,6 +3,7 @@
 #include "node/api/forward.h"
 #include "node/api/handlers.h"
 #include "node/calls/calls.h"
+#include "wire/probe.h"
 #include "wire/request.h"
 
 /* The door: what clients ask. */
@@ -83,7 +84,11 @@ static void receive(struct request request, const unsigned char *identity)
 {
 	struct identified storage;
 	request.node->counts.requests++;
-	if (access_identify(&request, identity, &storage))
+	if (!access_identify(&request, identity, &storage))
+		return;
+	if (request.message->body_case == CLUSTERD__WIRE__REQUEST__BODY_STATUS && request.message->status->seen == PROBE_SEEN)
+		availability_answer(request.node, request.connection, request.stream);
+	else
 		request_resume(&request);
 }
 
