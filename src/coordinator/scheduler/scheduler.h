@@ -149,6 +149,15 @@ struct scheduler_home {
 };
 typedef struct scheduler_home scheduler_home_finder(void *context, uint64_t job, uint32_t task);
 void scheduler_set_homes(struct scheduler *scheduler, scheduler_home_finder *find, void *context);
+/* The nodes on which a task has recently failed, the latest first. It goes to one of them only if no other node has
+ * room, and then to the one whose failure is the oldest. The tasks of a group must all get the same answer. */
+#define SCHEDULER_FAILURES_MAX 8U
+struct scheduler_failures {
+	uint64_t nodes[SCHEDULER_FAILURES_MAX];
+	uint32_t count;
+};
+typedef struct scheduler_failures scheduler_failure_finder(void *context, uint64_t job, uint32_t task);
+void scheduler_set_failures(struct scheduler *scheduler, scheduler_failure_finder *find, void *context);
 /* Tries to place the job's tasks again, because their homes have changed. */
 void scheduler_job_wake(struct scheduler *scheduler, uint64_t job);
 /* Whether a node with room for a task of the job has at least two fewer of its tasks than another node. */

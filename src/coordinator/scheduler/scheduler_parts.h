@@ -198,6 +198,8 @@ struct scheduler {
 	msec now; /* of the last scheduler_next */
 	scheduler_home_finder *find_home;
 	void *home_context;
+	scheduler_failure_finder *find_failures;
+	void *failure_context;
 	const struct job *planned_for; /* during a plan: its allocations count towards `max_per_node`; may be NULL */
 
 	struct node **nodes; /* by slot; NULL: free */

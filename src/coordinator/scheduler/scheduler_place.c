@@ -18,14 +18,42 @@ uint32_t bits_next(const uint64_t *bits, uint32_t from, uint32_t end)
 	return end;
 }
 
+/* --- nodes on which a task has failed ------------------------------------------------------------------------------- */
+
+static const struct scheduler_failures no_failures;
+
+void scheduler_set_failures(struct scheduler *scheduler, scheduler_failure_finder *find, void *context)
+{
+	scheduler->find_failures = find;
+	scheduler->failure_context = context;
+}
+
+static struct scheduler_failures failures_of(const struct scheduler *scheduler, const struct job *job, uint32_t task)
+{
+	if (scheduler->find_failures == NULL)
+		return no_failures;
+	return scheduler->find_failures(scheduler->failure_context, job->id, task);
+}
+
+/* 0 if the task has not failed on the node. The more recent its failure, the higher. */
+static uint32_t penalty(const struct scheduler_failures *failures, const struct node *node)
+{
+	uint32_t at = 0;
+	while (at < failures->count && failures->nodes[at] != node->id)
+		at++;
+	return failures->count - at;
+}
+
 /* --- the best of some ----------------------------------------------------------------------------------------------- */
 
 /* What is remembered of the nodes that were looked at for one task. */
 struct look {
 	const struct job *job;
+	const struct scheduler_failures *failures;
 	bool spread; /* else the fullest one */
 	uint32_t seen;
 	uint32_t slot; /* the best; NO_SLOT */
+	uint32_t penalty;
 	uint32_t tally;
 	uint64_t used;
 	uint32_t neighbours;
@@ -48,6 +76,8 @@ static bool is_better(const struct look *look, const struct look *than)
 {
 	if (than->slot == NO_SLOT)
 		return true;
+	if (look->penalty != than->penalty)
+		return look->penalty < than->penalty;
 	if (look->spread && look->tally != than->tally)
 		return look->tally < than->tally;
 	if (look->used != than->used)
@@ -62,6 +92,7 @@ static void consider(const struct scheduler *scheduler, struct look *look, uint3
 	struct look other = *look;
 	bool asks = request->cpu > 0 || request->memory > 0;
 	other.slot = slot;
+	other.penalty = penalty(look->failures, node);
 	other.tally = look->spread ? tally(scheduler, look->job, slot) : 0;
 	/* One that asks for nothing fills nothing: it goes where the fewest are. */
 	other.used = asks || look->spread ? used_after(node, request) : 0;
@@ -124,9 +155,9 @@ static void level_lower(const struct scheduler *scheduler, struct job *job)
 
 /* The best of the nodes that have room, among a sample that begins where the last one was found; all are looked at before it is said
  * that there is none, and SPREAD does not take one with more of the job than it needs to. NO_SLOT. */
-static uint32_t find(struct scheduler *scheduler, struct job *job)
+static uint32_t find(struct scheduler *scheduler, struct job *job, const struct scheduler_failures *failures)
 {
-	struct look look = {.job = job, .slot = NO_SLOT, .spread = job->settings->placement == JOB_SPREAD};
+	struct look look = {job, failures, .slot = NO_SLOT, .spread = job->settings->placement == JOB_SPREAD};
 	uint32_t end = scheduler->slot_count, from = job->cursor < end ? job->cursor : 0;
 	if (look.spread)
 		level_lower(scheduler, job);
@@ -134,7 +165,7 @@ static uint32_t find(struct scheduler *scheduler, struct job *job)
 	look_at(scheduler, &look, 0, from);
 	if (look.slot == NO_SLOT)
 		return NO_SLOT;
-	if (look.spread && look.tally > job->level)
+	if (look.spread && look.tally > job->level && failures->count == 0) /* an avoided node may have fewer */
 		job->level = look.tally;
 	job->cursor = look.spread ? look.slot + 1 : look.slot;
 	return look.slot;
@@ -151,9 +182,9 @@ static uint32_t place(struct scheduler *scheduler, struct job *job, uint32_t tas
 	return placement_make(scheduler, job, task, slot);
 }
 
-static bool place_one(struct scheduler *scheduler, struct job *job)
+static bool place_one(struct scheduler *scheduler, struct job *job, const struct scheduler_failures *failures)
 {
-	uint32_t slot = find(scheduler, job);
+	uint32_t slot = find(scheduler, job, failures);
 	if (slot == NO_SLOT)
 		return false;
 	outbox_add(scheduler, place(scheduler, job, tasks_first(job), slot));
@@ -245,7 +276,8 @@ static bool place_at_home(struct scheduler *scheduler, struct job *job)
 				continue;
 			if (!required) {
 				homes_reserve(scheduler, job, 1);
-				slot = slot != NO_SLOT && job_fits(scheduler, job, slot) ? slot : find(scheduler, job);
+				if (slot == NO_SLOT || !job_fits(scheduler, job, slot))
+					slot = find(scheduler, job, &no_failures);
 				homes_reserve(scheduler, job, -1);
 			}
 			if (slot != NO_SLOT) {
@@ -279,7 +311,8 @@ bool scheduler_place_replacement(struct scheduler *scheduler, uint64_t allocatio
 	if (job == NULL || job->settings == NULL)
 		return false;
 	const uint64_t *bits = job->shape->class->bits;
-	struct look look = {.job = job, .slot = NO_SLOT, .spread = job->settings->placement != JOB_PACK};
+	const struct scheduler_failures failures = failures_of(scheduler, job, old->task);
+	struct look look = {job, &failures, .slot = NO_SLOT, .spread = job->settings->placement != JOB_PACK};
 	uint32_t end = scheduler->slot_count;
 	for (uint32_t slot = bits_next(bits, 0, end); slot < end; slot = bits_next(bits, slot + 1, end)) {
 		if (!may_hold_replacement(scheduler, job, old->task, slot))
@@ -316,6 +349,21 @@ bool scheduler_is_uneven(const struct scheduler *scheduler, uint64_t id)
 
 /* --- whole or not at all -------------------------------------------------------------------------------------------- */
 
+/* The index of one of the slots with the lowest penalty. */
+static uint32_t draw(struct scheduler *scheduler, const uint32_t *slots, uint32_t count,
+                     const struct scheduler_failures *failures)
+{
+	uint32_t first = (uint32_t)random_below(&scheduler->random, count), best = first, lowest = UINT32_MAX;
+	for (uint32_t i = 0; i < count && lowest > 0; i++) {
+		uint32_t at = (first + i) % count, there = penalty(failures, scheduler->nodes[slots[at]]);
+		if (there < lowest) {
+			lowest = there;
+			best = at;
+		}
+	}
+	return best;
+}
+
 /* Each task on a node that has none of the job. */
 static bool place_random(struct scheduler *scheduler, struct job *job, uint64_t *ret_missing)
 {
@@ -328,8 +376,11 @@ static bool place_random(struct scheduler *scheduler, struct job *job, uint64_t 
 	}
 	if (count < least)
 		*ret_missing = least - count;
+	struct scheduler_failures failures = no_failures;
 	for (uint32_t i = 0; count >= least && i < count && i < wanted; i++) {
-		uint32_t drawn = i + (uint32_t)random_below(&scheduler->random, count - i);
+		if (i == 0 || !job->settings->group)
+			failures = failures_of(scheduler, job, tasks_first(job));
+		uint32_t drawn = i + draw(scheduler, slots + i, count - i, &failures);
 		uint32_t slot = slots[drawn];
 		slots[drawn] = slots[i];
 		outbox_add(scheduler, place(scheduler, job, tasks_first(job), slot));
@@ -352,9 +403,10 @@ static bool place_group(struct scheduler *scheduler, struct job *job, uint64_t *
 		*ret_missing = wanted - room;
 		return false;
 	}
+	const struct scheduler_failures failures = failures_of(scheduler, job, tasks_first(job));
 	/* How many tasks fit does not depend on where the first of them go. */
 	for (uint32_t i = 0; i < wanted; i++) {
-		bool placed = place_one(scheduler, job);
+		bool placed = place_one(scheduler, job, &failures);
 		assert(placed);
 		(void)placed;
 	}
@@ -391,7 +443,8 @@ static bool place_where_room_is(struct scheduler *scheduler, struct job *job, ui
 		return job->settings->group ? place_pinned_group(scheduler, job) : place_pinned(scheduler, job);
 	if (job->settings->group)
 		return place_group(scheduler, job, ret_missing);
-	return place_one(scheduler, job);
+	const struct scheduler_failures failures = failures_of(scheduler, job, tasks_first(job));
+	return place_one(scheduler, job, &failures);
 }
 
 bool place_job(struct scheduler *scheduler, struct job *job, uint32_t *ret_notice, uint64_t *ret_missing)

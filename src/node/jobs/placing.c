@@ -239,6 +239,7 @@ void placing_lead(struct node *node)
 	placing->leading_since = node->host->clock.now(node->context);
 	placing->scheduler = scheduler_create(placing->seed ^ raft_term(node->raft));
 	scheduler_set_homes(placing->scheduler, homes_find, node);
+	scheduler_set_failures(placing->scheduler, failed_nodes_find, node);
 	tenant_of(placing, node->id)->up = true;
 	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
 		const struct allocation *allocation;

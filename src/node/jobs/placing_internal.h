@@ -355,4 +355,7 @@ bool task_order_is_valid(const Clusterd__Wire__TaskOrder *order);
 /* Restores the links among the arguments in its command and environment. */
 void task_order_unseal(Clusterd__Wire__TaskOrder *order, const struct secret *secret, struct arena *arena);
 
+/* failed_nodes.c */
+scheduler_failure_finder failed_nodes_find; /* its context is the node */
+
 #endif

@@ -8,6 +8,33 @@ int catalog_task_last_node(struct catalog *catalog, uint64_t job, uint32_t task,
 	return STATEMENT_NUMBER(catalog, STATEMENT_TASK_LAST_NODE, ret_node, sql_number(job), sql_number(task));
 }
 
+static int read_nodes(struct catalog *catalog, sqlite3_stmt *statement, uint64_t *ret_nodes)
+{
+	int count = 0;
+	int result;
+	while ((result = statement_row(catalog, statement)) == 1)
+		ret_nodes[count++] = column_number(statement, 0);
+	statement_end(statement);
+	return result < 0 ? result : count;
+}
+
+int catalog_task_failed_nodes(struct catalog *catalog, uint64_t job, uint32_t task, uint64_t after, uint32_t limit,
+                              uint64_t *ret_nodes)
+{
+	sqlite3_stmt *statement;
+	int result = STATEMENT_BIND(catalog, STATEMENT_TASK_FAILED_NODES, &statement, sql_number(job), sql_number(task),
+	                            sql_number(after), sql_number(limit));
+	return result != 0 ? result : read_nodes(catalog, statement, ret_nodes);
+}
+
+int catalog_job_failed_nodes(struct catalog *catalog, uint64_t job, uint32_t limit, uint64_t *ret_nodes)
+{
+	sqlite3_stmt *statement;
+	int result = STATEMENT_BIND(catalog, STATEMENT_JOB_FAILED_NODES, &statement, sql_number(job),
+	                            sql_number(limit));
+	return result != 0 ? result : read_nodes(catalog, statement, ret_nodes);
+}
+
 int catalog_job_newest(struct catalog *catalog, struct slice name, struct catalog_job_outcome *ret_outcome)
 {
 	sqlite3_stmt *statement;

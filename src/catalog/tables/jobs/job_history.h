@@ -6,6 +6,11 @@
 
 /* The node of the task's newest allocation; 0 if there is none. */
 int catalog_task_last_node(struct catalog *catalog, uint64_t job, uint32_t task, uint64_t *ret_node);
+/* These write the nodes of up to `limit` failed allocations, the latest first, and return their number or an error.
+ * The first considers only allocations with an id above `after`. */
+int catalog_task_failed_nodes(struct catalog *catalog, uint64_t job, uint32_t task, uint64_t after, uint32_t limit,
+                              uint64_t *ret_nodes);
+int catalog_job_failed_nodes(struct catalog *catalog, uint64_t job, uint32_t limit, uint64_t *ret_nodes);
 
 struct catalog_job_outcome {
 	uint64_t id; /* 0: there is no such job */

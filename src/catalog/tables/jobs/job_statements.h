@@ -34,6 +34,10 @@
 	X(STATEMENT_RUN_OF_INSTANCE, "SELECT id, parent, state = 'failed' FROM job INDEXED BY job_run_instance" \
 	  " WHERE instance = ?1 AND parent IS NOT NULL ORDER BY id DESC LIMIT 1") \
 	X(STATEMENT_TASK_LAST_NODE, "SELECT node FROM allocation WHERE job = ?1 AND task = ?2 ORDER BY id DESC LIMIT 1") \
+	X(STATEMENT_TASK_FAILED_NODES, "SELECT node FROM allocation INDEXED BY allocation_job" \
+	  " WHERE job = ?1 AND task = ?2 AND id > ?3 AND state = 'failed' ORDER BY id DESC LIMIT ?4") \
+	X(STATEMENT_JOB_FAILED_NODES, "SELECT node FROM allocation INDEXED BY allocation_ended" \
+	  " WHERE job = ?1 AND finished_ms IS NOT NULL AND state = 'failed' ORDER BY finished_ms DESC, id DESC LIMIT ?2") \
 	X(STATEMENT_JOB_NEWEST, "SELECT * FROM (SELECT id, state = 'completed', finished_ms IS NULL FROM job INDEXED BY job_name" \
 	  " WHERE name = ?1 AND parent IS NULL ORDER BY id DESC LIMIT 1)" \
 	  " UNION ALL SELECT id, completed, 0 FROM expired_job WHERE name = ?1 ORDER BY 1 DESC LIMIT 1") \

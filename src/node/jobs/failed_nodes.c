@@ -1,0 +1,59 @@
+/* Tells the scheduler on which nodes a task has failed, because the cause may be the machine. The answer comes from the
+ * catalog's allocations, so a new leader gives the same one. */
+#include "node/jobs/placing_internal.h"
+
+#include "catalog/tables/jobs/job_history.h"
+
+/* On another node, such a task could start without the files that it has been using. */
+static bool may_use_local_data(const struct job_settings *settings)
+{
+	const struct isolation_settings *isolation = &settings->isolation;
+	for (uint32_t i = 0; i < isolation->container.mount_count; i++) {
+		if (isolation->container.mounts[i].from == MOUNT_FROM_HOST)
+			return true;
+	}
+	return settings->volume_count > 0 || isolation->read_only_count > 0 || isolation->writable_count > 0 ||
+	       settings->fence || job_stops_first(settings);
+}
+
+static uint32_t capped(uint64_t failures)
+{
+	return failures < SCHEDULER_FAILURES_MAX ? (uint32_t)failures : SCHEDULER_FAILURES_MAX;
+}
+
+/* One failure restarts the whole group, so no other task should take that node either. */
+static int find_for_group(struct catalog *catalog, const struct job *job, uint64_t *ret_nodes)
+{
+	uint64_t failures = 0;
+	for (const struct job_task *waiting = job->waiting; waiting != NULL; waiting = waiting->hh.next)
+		failures += waiting->failures;
+	return failures > 0 ? catalog_job_failed_nodes(catalog, job->id, capped(failures), ret_nodes) : 0;
+}
+
+static int find_for_task(struct catalog *catalog, const struct job *job, uint32_t task, uint64_t *ret_nodes)
+{
+	const struct allocation *replaced;
+	const struct job_task *waiting;
+	HASH_FIND(by_task, job->allocations, &task, sizeof task, replaced);
+	if (replaced != NULL) /* Only the earlier attempts to replace it count. */
+		return catalog_task_failed_nodes(catalog, job->id, task, replaced->id, SCHEDULER_FAILURES_MAX,
+		                                 ret_nodes);
+	HASH_FIND(hh, job->waiting, &task, sizeof task, waiting);
+	if (waiting == NULL || waiting->failures == 0)
+		return 0;
+	return catalog_task_failed_nodes(catalog, job->id, task, 0, capped(waiting->failures), ret_nodes);
+}
+
+struct scheduler_failures failed_nodes_find(void *context, uint64_t id, uint32_t task)
+{
+	const struct node *node = context;
+	const struct job *job = machine_job(node->machine, id);
+	struct scheduler_failures failures = {0};
+	if (job == NULL || may_use_local_data(job_placed_definition(job)->job))
+		return failures;
+	int count = job_placed_definition(job)->job->group ? find_for_group(node->catalog, job, failures.nodes)
+	                                                   : find_for_task(node->catalog, job, task, failures.nodes);
+	/* This is only a preference, so a failed read must not keep the task from running. */
+	failures.count = count > 0 ? (uint32_t)count : 0;
+	return failures;
+}
