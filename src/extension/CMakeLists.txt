@@ -1,4 +1,4 @@
-clusterd_library(extension USES clusterd_node clusterd_net clusterd_client ${CMAKE_DL_LIBS})
+clusterd_library(extension USES clusterd_node clusterd_net clusterd_client PkgConfig::XXHASH ${CMAKE_DL_LIBS})
 target_compile_definitions(clusterd_extension PRIVATE EXTENSION_RELATIVE_DIR="${CLUSTERD_EXTENSION_RELATIVE_DIR}")
 
 file(RELATIVE_PATH to_prefix ${CMAKE_INSTALL_FULL_LIBDIR}/pkgconfig ${CMAKE_INSTALL_PREFIX})

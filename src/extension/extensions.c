@@ -61,6 +61,7 @@ void extensions_destroy(struct extensions *extensions)
 	if (extensions == NULL)
 		return;
 	loader_stop_all(extensions);
+	residents_finish(extensions);
 	services_remove_all(&extensions->builtin);
 	rpc_end_calls(&extensions->builtin);
 	rpc_finish(extensions);

@@ -50,6 +50,8 @@ struct clusterd_extension {
 	struct clusterd_error failure; /* FAILED */
 	bool saved;                    /* it is loaded again after a restart */
 	uint64_t unload_call;          /* STOPPING: the call to answer when it has stopped */
+	char *path;                    /* of its library */
+	uint64_t file_hash;
 	void *library;
 	const struct clusterd_extension_info *info;
 	void *user_state;
@@ -93,6 +95,7 @@ struct extensions {
 	char *state_dir;
 	char *socket_path;
 	TAILQ_HEAD(, clusterd_extension) loaded;
+	SLIST_HEAD(, resident) residents;
 	struct clusterd_extension builtin;
 	struct arena strings; /* reset at the end of each loop iteration */
 
@@ -164,5 +167,14 @@ void services_remove_all(struct clusterd_extension *extension);
 
 /* admin.c: the handler of the node's own service. */
 void admin_serve(void *context, const struct clusterd_rpc_message *request);
+
+/* resident.c */
+
+int resident_hash(int file, uint64_t *ret_hash); /* -1, with errno: it cannot be read */
+/* To be called after dlclose. */
+void resident_note(const struct clusterd_extension *extension);
+/* CLUSTERD_ERR_CONFLICT: dlopen would not return the code that is in the extension's file. */
+int resident_check(const struct clusterd_extension *extension, struct clusterd_error *error);
+void residents_finish(struct extensions *runtime);
 
 #endif

@@ -164,8 +164,9 @@ static bool is_truncated(int file, uint64_t size)
 	return false;
 }
 
-static int check_library(const char *path, struct clusterd_error *error)
+static int check_library(struct clusterd_extension *extension, struct clusterd_error *error)
 {
+	const char *path = extension->path;
 	struct stat status;
 	struct statvfs mount;
 	int file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
@@ -181,8 +182,10 @@ static int check_library(const char *path, struct clusterd_error *error)
 	else if (fstatvfs(file, &mount) == 0 && (mount.f_flag & ST_NOEXEC) != 0)
 		code = clusterd_error_set(error, CLUSTERD_ERR_INVALID,
 		                          "%s is on a file system that is mounted with noexec", path);
+	else if (resident_hash(file, &extension->file_hash) != 0)
+		code = system_error(error, "read", path);
 	close(file);
-	return code;
+	return code != 0 ? code : resident_check(extension, error);
 }
 
 static int open_library(struct clusterd_extension *extension, const char *path, struct clusterd_error *error)
@@ -241,8 +244,8 @@ static int find_linked(struct clusterd_extension *extension, struct clusterd_err
 static int start(struct clusterd_extension *extension, struct clusterd_error *error)
 {
 	struct extensions *runtime = extension->runtime;
-	char *path = library_path(runtime, extension->name);
-	int code = self_contained() ? find_linked(extension, error) : check_library(path, error);
+	extension->path = library_path(runtime, extension->name);
+	int code = self_contained() ? find_linked(extension, error) : check_library(extension, error);
 	if (code == 0)
 		code = make_directory(runtime->state_dir, error);
 	if (code == 0)
@@ -251,12 +254,11 @@ static int start(struct clusterd_extension *extension, struct clusterd_error *er
 		code = write_state(runtime, extension->name, STARTING, SLICE(""), error);
 	if (code == 0) {
 		if (extension->info == NULL)
-			code = open_library(extension, path, error);
+			code = open_library(extension, extension->path, error);
 		if (code == 0)
 			code = call_start(extension, error);
 		remove_state(runtime, extension->name, STARTING, NULL);
 	}
-	mem_free(path);
 	return code;
 }
 
@@ -296,12 +298,15 @@ static void destroy(struct clusterd_extension *extension)
 		log_write(LOG_INFO, "extension", "stopped %s", extension->name);
 	}
 	resources_release(extension);
-	if (extension->library != NULL)
+	if (extension->library != NULL) {
 		dlclose(extension->library);
+		resident_note(extension);
+	}
 	clusterd_rpc_reply(&extension->runtime->builtin, extension->unload_call, NULL, 0);
 	TAILQ_REMOVE(&extension->runtime->loaded, extension, entry);
 	buffer_finish(&extension->options);
 	mem_free(extension->directory);
+	mem_free(extension->path);
 	mem_free(extension);
 }
 
