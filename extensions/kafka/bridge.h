@@ -32,6 +32,7 @@ struct options {
 	struct clusterd_offer *offers; /* point into process_names */
 	size_t offer_count;
 	uint64_t concurrency;
+	uint64_t process_concurrency; /* 0: the processes share all slots */
 	uint64_t takeover_ms;
 	uint64_t stall_ms;
 	size_t value_max; /* of a produced message */
@@ -45,6 +46,8 @@ struct options {
 /* The caller calls options_finish, also after a failure. */
 int options_read(struct options *options, const struct clusterd_extension *extension, struct clusterd_error *error);
 void options_finish(struct options *options);
+/* The index of a process in `offers`, or offer_count. */
+size_t options_find_process(const struct options *options, const char *name);
 
 /* properties.c */
 
@@ -105,6 +108,8 @@ bool problem_is_known(const struct bridge *bridge, enum topic topic, enum stage 
 /* An error that names no topic, such as a refused login. It is added to the causes until a lookup succeeds. */
 void problems_note_client_error(struct bridge *bridge, const char *text);
 void problems_note_loss(struct bridge *bridge, enum topic topic, const struct loss *loss);
+void problem_begin_slots(struct bridge *bridge, const char *holder, size_t held, const char *waiting);
+void problem_end_slots(struct bridge *bridge);
 
 /* connection.c */
 
@@ -209,6 +214,21 @@ void calls_run(struct calls *calls);
 /* Whether results are waiting for the cluster's confirmation, which no callback announces. */
 bool calls_unconfirmed(const struct calls *calls);
 void calls_handle(struct input *input);
+/* For a message that was rejected because it is not valid JSON. */
+void calls_handle_invalid(struct input *input);
+
+/* slots.c */
+
+struct slots {
+	struct bridge *bridge;
+	size_t *held; /* the open calls of each process, in the order of `offers` */
+	struct clusterd_request *request;
+	int64_t due_ms;
+};
+
+void slots_init(struct slots *slots, struct bridge *bridge);
+void slots_finish(struct slots *slots);
+void slots_run(struct slots *slots);
 
 /* results.c */
 

@@ -2,9 +2,13 @@
  * on the Assignment topic, and answers it with the matching message of the SequenceRequest topic.
  *
  * An output is accepted from any attempt of a call, so work that was done during a takeover is kept. An error or a
- * heartbeat counts only for its own attempt, so that a duplicate cannot use up the retries. */
+ * heartbeat counts only for its own attempt, so that a duplicate cannot use up the retries. So does a malformed
+ * result, which fails its attempt.
+ *
+ * The cluster limits the calls of a worker as a whole. With process_concurrency, each process therefore has its own. */
 #include "bridge.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,6 +29,7 @@ struct call_key {
 struct assignment {
 	struct calls *calls;
 	struct call_key key;
+	size_t process;             /* its index in `offers` */
 	struct clusterd_call *call; /* NULL: it has ended */
 	enum { UNSENT, SENDING, SENT } state;
 	int64_t due_ms;
@@ -33,9 +38,17 @@ struct assignment {
 	UT_hash_handle hh;
 };
 
+struct worker {
+	struct calls *calls;
+	struct clusterd_worker *handle;
+	bool is_failing;
+};
+
 struct calls {
 	struct bridge *bridge;
-	struct clusterd_worker *worker;
+	struct worker *workers;
+	size_t worker_count;
+	struct slots slots;
 	TAILQ_HEAD(, assignment) assignments;
 	struct assignment *open; /* by key */
 };
@@ -51,6 +64,7 @@ static struct clusterd_call *assignment_end(struct assignment *assignment)
 {
 	struct clusterd_call *call = assignment->call;
 	HASH_DELETE(hh, assignment->calls->open, assignment);
+	assignment->calls->slots.held[assignment->process]--;
 	assignment->call = NULL;
 	if (assignment->state != SENDING)
 		assignment_free(assignment);
@@ -107,12 +121,15 @@ static bool assignment_send(struct assignment *assignment)
 
 static void called(void *context, struct clusterd_call *call)
 {
-	struct calls *calls = context;
+	struct calls *calls = ((struct worker *)context)->calls;
 	struct assignment *assignment = allocated(calloc(1, sizeof *assignment));
 	struct input *input;
 	assignment->calls = calls;
 	assignment->key = (struct call_key){clusterd_call_instance(call), clusterd_call_reference(call)};
 	assignment->call = call;
+	assignment->process = options_find_process(&calls->bridge->options, clusterd_call_process(call));
+	assert(assignment->process < calls->bridge->options.offer_count);
+	calls->slots.held[assignment->process]++;
 	assignment->delivery = (struct delivery){.done = assignment_delivered, .context = assignment};
 	clusterd_call_set_data(call, assignment);
 	TAILQ_INSERT_TAIL(&calls->assignments, assignment, entry);
@@ -133,10 +150,15 @@ static void abandoned(void *context, struct clusterd_call *call)
 
 static void connection_changed(void *context, const struct clusterd_error *error)
 {
-	struct calls *calls = context;
+	struct worker *worker = context;
+	struct calls *calls = worker->calls;
+	bool any_fails = false;
+	worker->is_failing = error != NULL;
+	for (size_t i = 0; i < calls->worker_count; i++)
+		any_fails |= calls->workers[i].is_failing;
 	if (error != NULL)
 		problem_begin(calls->bridge, TOPIC_ASSIGNMENT, STAGE_CLUSTER, "cannot serve calls: %s", error->text);
-	else
+	else if (!any_fails)
 		problem_end(calls->bridge, TOPIC_ASSIGNMENT, STAGE_CLUSTER);
 }
 
@@ -222,6 +244,48 @@ static const char *check(const struct span *members)
 	return NULL;
 }
 
+/* The consumer believes that it has answered, so the call would otherwise wait for its timeout. */
+static void fail_rejected(const struct input *input, const struct span *members)
+{
+	char reason[sizeof input->reason + 64];
+	struct assignment *assignment;
+	struct call_key key = {0};
+	uint64_t attempt = 0;
+	if (!parse_call(members[CALL], &key, &attempt))
+		return;
+	HASH_FIND(hh, input->bridge->calls->open, &key, sizeof key, assignment);
+	if (assignment == NULL || clusterd_call_attempt(assignment->call) != attempt)
+		return;
+	snprintf(reason, sizeof reason, "the result from Kafka is malformed: %s", input->reason);
+	clusterd_call_fail(assignment_end(assignment), reason,
+	                   members[ERROR].size != 0 && span_is(members[RETRY], "false"));
+}
+
+static bool is_heartbeat(const struct span *members)
+{
+	return members[ERROR].size == 0 && span_is(members[HEARTBEAT], "true") &&
+	       (members[OUTPUT].size == 0 || span_is(members[OUTPUT], "null"));
+}
+
+static bool is_result(const struct span *members)
+{
+	return (members[OUTPUT].size != 0 || members[ERROR].size != 0) && !is_heartbeat(members);
+}
+
+void calls_handle_invalid(struct input *input)
+{
+	static const struct span unreadable = {"?", 1};
+	struct span members[MEMBERS] = {{0}};
+	struct span value;
+	for (size_t i = 0; i < MEMBERS; i++) {
+		if (scan_invalid_object(input->value.data, names[i], &value) &&
+		    (i == OUTPUT || !span_is(value, "null")))
+			members[i] = value.size != 0 ? value : unreadable;
+	}
+	if (is_result(members))
+		fail_rejected(input, members);
+}
+
 void calls_handle(struct input *input)
 {
 	struct span members[MEMBERS] = {{0}};
@@ -233,12 +297,13 @@ void calls_handle(struct input *input)
 	                                                                : "\"call\" must be copied from an assignment";
 	if (problem != NULL) {
 		input_reject(input, "%s", problem);
+		if (is_result(members))
+			fail_rejected(input, members);
 		return;
 	}
 	HASH_FIND(hh, input->bridge->calls->open, &key, sizeof key, assignment);
 	bool failure = members[ERROR].size != 0;
-	bool heartbeat = !failure && span_is(members[HEARTBEAT], "true") &&
-	                 (members[OUTPUT].size == 0 || span_is(members[OUTPUT], "null"));
+	bool heartbeat = is_heartbeat(members);
 	if ((failure || heartbeat) && (assignment == NULL || clusterd_call_attempt(assignment->call) != attempt)) {
 		ignore(input);
 	} else if (assignment == NULL) {
@@ -253,7 +318,11 @@ void calls_handle(struct input *input)
 
 bool calls_unconfirmed(const struct calls *calls)
 {
-	return clusterd_worker_results(calls->worker) != 0;
+	for (size_t i = 0; i < calls->worker_count; i++) {
+		if (clusterd_worker_results(calls->workers[i].handle) != 0)
+			return true;
+	}
+	return false;
 }
 
 void calls_run(struct calls *calls)
@@ -266,6 +335,7 @@ void calls_run(struct calls *calls)
 		if (assignment->state == UNSENT && assignment->due_ms <= bridge->now_ms && !assignment_send(assignment))
 			break;
 	}
+	slots_run(&calls->slots);
 	/* Under constant load this still ends, because the reader's window fills up. */
 	if (calls_unconfirmed(calls))
 		return;
@@ -277,25 +347,45 @@ void calls_run(struct calls *calls)
 	}
 }
 
-struct calls *calls_create(struct bridge *bridge)
+static bool add_worker(struct calls *calls, const struct clusterd_offer *offers, size_t count, uint64_t slots)
 {
+	struct worker *worker = &calls->workers[calls->worker_count];
 	struct clusterd_worker_options options = CLUSTERD_WORKER_OPTIONS;
 	struct clusterd_error error;
-	struct calls *calls = allocated(calloc(1, sizeof *calls));
-	calls->bridge = bridge;
-	TAILQ_INIT(&calls->assignments);
-	options.offers = bridge->options.offers;
-	options.offer_count = bridge->options.offer_count;
-	options.credit = (uint32_t)bridge->options.concurrency;
+	worker->calls = calls;
+	options.offers = offers;
+	options.offer_count = count;
+	options.credit = (uint32_t)slots;
 	options.called = called;
 	options.abandoned = abandoned;
 	options.told = connection_changed;
-	options.context = calls;
-	if (clusterd_worker_create(bridge->client, &options, &calls->worker, &error) == 0)
-		return calls;
-	connection_changed(calls, &error);
-	free(calls);
-	return NULL;
+	options.context = worker;
+	if (clusterd_worker_create(calls->bridge->client, &options, &worker->handle, &error) != 0) {
+		connection_changed(worker, &error);
+		return false;
+	}
+	calls->worker_count++;
+	return true;
+}
+
+struct calls *calls_create(struct bridge *bridge)
+{
+	const struct options *options = &bridge->options;
+	struct calls *calls = allocated(calloc(1, sizeof *calls));
+	bool shared = options->process_concurrency == 0;
+	size_t per_worker = shared ? options->offer_count : 1;
+	uint64_t slots = shared ? options->concurrency : options->process_concurrency;
+	calls->bridge = bridge;
+	calls->workers = allocated(calloc(options->offer_count / per_worker, sizeof *calls->workers));
+	TAILQ_INIT(&calls->assignments);
+	slots_init(&calls->slots, bridge);
+	for (size_t i = 0; i < options->offer_count; i += per_worker) {
+		if (!add_worker(calls, &options->offers[i], per_worker, slots)) {
+			calls_destroy(calls);
+			return NULL;
+		}
+	}
+	return calls;
 }
 
 void calls_destroy(struct calls *calls)
@@ -303,7 +393,10 @@ void calls_destroy(struct calls *calls)
 	struct assignment *next;
 	if (calls == NULL)
 		return;
-	clusterd_worker_destroy(calls->worker);
+	for (size_t i = 0; i < calls->worker_count; i++)
+		clusterd_worker_destroy(calls->workers[i].handle);
+	free(calls->workers);
+	slots_finish(&calls->slots);
 	HASH_CLEAR(hh, calls->open);
 	for (struct assignment *assignment = TAILQ_FIRST(&calls->assignments); assignment != NULL; assignment = next) {
 		next = TAILQ_NEXT(assignment, entry);

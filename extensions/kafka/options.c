@@ -29,6 +29,14 @@ static int read_switch(const struct clusterd_extension *extension, const char *k
 	return clusterd_error_set(error, CLUSTERD_ERR_INVALID, "the option %s must be true or false", key);
 }
 
+size_t options_find_process(const struct options *options, const char *name)
+{
+	size_t index = 0;
+	while (index < options->offer_count && strcmp(options->offers[index].process, name) != 0)
+		index++;
+	return index;
+}
+
 static void read_processes(struct options *options, const char *list)
 {
 	char *rest = NULL;
@@ -37,8 +45,10 @@ static void read_processes(struct options *options, const char *list)
 	options->process_names = allocated(strdup(list));
 	options->offers = allocated(calloc(strlen(list) / 2 + 1, sizeof *options->offers));
 	for (char *name = strtok_r(options->process_names, ", ", &rest); name != NULL;
-	     name = strtok_r(NULL, ", ", &rest))
-		options->offers[options->offer_count++].process = name;
+	     name = strtok_r(NULL, ", ", &rest)) {
+		if (options_find_process(options, name) == options->offer_count)
+			options->offers[options->offer_count++].process = name;
+	}
 	options->consumes[TOPIC_SEQUENCE_REQUEST] = options->offer_count != 0;
 }
 
@@ -58,8 +68,9 @@ static int name_topics(struct options *options, const char *prefix, struct clust
 
 static int check_keys(const struct clusterd_extension *extension, struct clusterd_error *error)
 {
-	static const char *const known[] = {"brokers",     "prefix",      "processes", "results",   "commands",
-	                                    "concurrency", "takeover_ms", "stall_ms",  "properties"};
+	static const char *const known[] = {
+		"brokers",     "prefix",      "processes", "results",    "commands",
+		"concurrency", "takeover_ms", "stall_ms",  "properties", "process_concurrency"};
 	const char *key;
 	for (size_t i = 0; (key = clusterd_extension_option_key(extension, i)) != NULL; i++) {
 		size_t k = 0;
@@ -82,9 +93,15 @@ int options_read(struct options *options, const struct clusterd_extension *exten
 	    read_switch(extension, "results", &options->results, error) != 0 ||
 	    read_switch(extension, "commands", &options->consumes[TOPIC_COMMAND], error) != 0 ||
 	    read_number(extension, "concurrency", 1, 5000, &options->concurrency, error) != 0 ||
+	    read_number(extension, "process_concurrency", 1, 5000, &options->process_concurrency, error) != 0 ||
 	    read_number(extension, "takeover_ms", 1000, 600000, &options->takeover_ms, error) != 0 ||
 	    read_number(extension, "stall_ms", 2000, 3600000, &options->stall_ms, error) != 0)
 		return CLUSTERD_ERR_INVALID;
+	if (options->process_concurrency * options->offer_count > options->concurrency)
+		return clusterd_error_set(error, CLUSTERD_ERR_INVALID,
+		                          "the processes need %" PRIu64 " slots, but there are %" PRIu64
+		                          "; lower process_concurrency or raise concurrency",
+		                          options->process_concurrency * options->offer_count, options->concurrency);
 	/* librdkafka would take a missing host name for localhost. */
 	const char *first = brokers != NULL ? brokers + strspn(brokers, ", ") : "";
 	if (first[0] == '\0' || first[0] == ':')

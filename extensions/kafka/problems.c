@@ -15,6 +15,7 @@
 
 #define STUCK_REMEDY "Correct the brokers, the topic or the bridge's properties. The bridge then continues by itself."
 #define LOSS_REMEDY "Send those messages again, and keep the topic's retention above the longest outage of the bridge."
+#define SLOTS_REMEDY "Check the consumers of that process, and load the bridge with the option process_concurrency."
 
 struct report {
 	struct bridge *bridge;
@@ -29,7 +30,8 @@ struct problems {
 	char causes[TOPICS][STAGES][CAUSE_SIZE];
 	char client_error[CAUSE_SIZE];
 	uint64_t lost[INPUT_TOPICS];
-	struct report stuck[TOPICS], losses[INPUT_TOPICS];
+	struct report stuck[TOPICS], losses[INPUT_TOPICS], slots;
+	bool lacks_slots;
 };
 
 struct problems *problems_create(struct bridge *bridge)
@@ -42,12 +44,18 @@ struct problems *problems_create(struct bridge *bridge)
 		snprintf(report->key, sizeof report->key, "clusterd/problems/kafka/%s%s",
 		         bridge->options.topics[i % TOPICS], i < TOPICS ? "" : "/lost");
 	}
+	problems->slots = (struct report){.bridge = bridge, .is_stored = true};
+	snprintf(problems->slots.key, sizeof problems->slots.key, "clusterd/problems/kafka/%s/slots",
+	         bridge->options.topics[TOPIC_ASSIGNMENT]);
 	return problems;
 }
 
 void problems_destroy(struct problems *problems)
 {
-	for (size_t i = 0; i < TOPICS + INPUT_TOPICS && problems != NULL; i++)
+	if (problems == NULL)
+		return;
+	clusterd_request_cancel(problems->slots.request);
+	for (size_t i = 0; i < TOPICS + INPUT_TOPICS; i++)
 		clusterd_request_cancel((i < TOPICS ? &problems->stuck[i] : &problems->losses[i - TOPICS])->request);
 	free(problems);
 }
@@ -95,6 +103,20 @@ void problems_note_loss(struct bridge *bridge, enum topic topic, const struct lo
 	report->due_ms = bridge->now_ms;
 }
 
+void problem_begin_slots(struct bridge *bridge, const char *holder, size_t held, const char *waiting)
+{
+	struct report *report = &bridge->problems->slots;
+	bridge->problems->lacks_slots = true;
+	snprintf(report->value, sizeof report->value,
+	         "calls of %s hold %zu of the bridge's %" PRIu64 " slots, and none is free for %s\n" SLOTS_REMEDY,
+	         holder, held, bridge->options.concurrency, waiting);
+}
+
+void problem_end_slots(struct bridge *bridge)
+{
+	bridge->problems->lacks_slots = false;
+}
+
 static void written(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
 {
 	struct report *report = context;
@@ -125,6 +147,21 @@ static void store_if_due(struct report *report, uint64_t ttl_ms, int64_t next_ms
 	                                             granted, report);
 }
 
+static void update_key(struct report *report, bool is_problem)
+{
+	struct bridge *bridge = report->bridge;
+	if (is_problem) {
+		report->due_ms = report->due_ms != 0 ? report->due_ms : bridge->now_ms + SETTLE_MS;
+		store_if_due(report, STUCK_TTL_MS, bridge->now_ms + RENEWAL_MS);
+	} else if (report->request == NULL) {
+		if (report->is_stored)
+			report->request = clusterd_key_delete_begin(bridge->client, report->key, CLUSTERD_ALWAYS,
+			                                            REQUEST_TIMEOUT_MS, written, report);
+		report->is_stored = false;
+		report->due_ms = 0;
+	}
+}
+
 static void review_topic(struct bridge *bridge, enum topic topic)
 {
 	struct problems *problems = bridge->problems;
@@ -137,21 +174,16 @@ static void review_topic(struct bridge *bridge, enum topic topic)
 	if (size != 0) {
 		sprintf(report->value + size, "%s%s\n" STUCK_REMEDY,
 		        problems->client_error[0] != '\0' ? "; the client's last error: " : "", problems->client_error);
-		report->due_ms = report->due_ms != 0 ? report->due_ms : bridge->now_ms + SETTLE_MS;
-		store_if_due(report, STUCK_TTL_MS, bridge->now_ms + RENEWAL_MS);
-	} else if (report->request == NULL) {
-		if (report->is_stored)
-			report->request = clusterd_key_delete_begin(bridge->client, report->key, CLUSTERD_ALWAYS,
-			                                            REQUEST_TIMEOUT_MS, written, report);
-		report->is_stored = false;
-		report->due_ms = 0;
 	}
+	update_key(report, size != 0);
 }
 
 void problems_run(struct bridge *bridge, bool holds_election)
 {
 	for (enum topic topic = 0; topic < TOPICS && holds_election; topic++)
 		review_topic(bridge, topic);
+	if (holds_election)
+		update_key(&bridge->problems->slots, bridge->problems->lacks_slots);
 	for (size_t i = 0; i < INPUT_TOPICS; i++)
 		store_if_due(&bridge->problems->losses[i], LOSS_TTL_MS, 0);
 }

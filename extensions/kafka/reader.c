@@ -161,6 +161,8 @@ static void admit(struct reader *reader, rd_kafka_message_t *message)
 	if (!scan_document(value, message->len, &input->object) || !span_is_object(input->object))
 		input_reject(input, "the message is not a valid JSON object in UTF-8%s",
 		             strstr(value, "\\u") != NULL ? ", or has the escape of NUL or of a lone surrogate" : "");
+	if (input->state == INPUT_REJECTED && input->topic == TOPIC_SEQUENCE_REQUEST && input->value.size != 0)
+		calls_handle_invalid(input);
 	TAILQ_INSERT_TAIL(&reader->inputs, input, entry);
 	reader->count++;
 	reader->bytes += input_size(input);

@@ -18,9 +18,9 @@
 #define RESTORE_STEP (UINT64_C(1) << 20)
 #define RESTORE_JUMP (UINT64_C(1) << 32)
 
-enum { SEQ, INSTANCE, TIME_MS, KIND, REF, PROCESS, ARGS, RESULT, ERROR, DETAIL, COLUMNS };
-static const char *const names[COLUMNS] = {"seq",     "instance", "time_ms", "kind",  "ref",
-                                           "process", "args",     "result",  "error", "detail"};
+enum { SEQ, INSTANCE, TIME_MS, KIND, REF, PROCESS, ARGS, RESULT, ERROR, DETAIL, INSTANCE_KEY, COLUMNS };
+static const char *const names[COLUMNS] = {"seq",  "instance", "time_ms", "kind",   "ref",         "process",
+                                           "args", "result",   "error",   "detail", "instance_key"};
 
 /* An event, or the gap before one. */
 struct message {
@@ -204,7 +204,7 @@ static char *format_event(const struct span *columns, bool truncated, size_t *re
 	FILE *out = allocated(open_memstream(&text, ret_size));
 	for (size_t i = 0; i < COLUMNS; i++) {
 		fprintf(out, "%c\"%s\":", i == 0 ? '{' : ',', names[i]);
-		if (truncated && i >= ARGS)
+		if (truncated && i >= ARGS && i <= DETAIL)
 			fputs("null", out);
 		else if (i == ARGS || i == RESULT || i == DETAIL)
 			write_embedded(out, columns[i]);
@@ -325,8 +325,8 @@ void results_run(struct results *results)
 		results->request = clusterd_key_get_begin(bridge->client, results->key, REQUEST_TIMEOUT_MS,
 		                                          position_loaded, results);
 	else if (results->step == READING)
-		results->request = clusterd_history_read_begin(bridge->client, results->position, PAGE_EVENTS,
-		                                               REQUEST_TIMEOUT_MS, page_read, results);
+		results->request = clusterd_history_read_keyed_begin(bridge->client, results->position, PAGE_EVENTS,
+		                                                     REQUEST_TIMEOUT_MS, page_read, results);
 	else if (results->step == SAVING)
 		results->request = save_position(results);
 }

@@ -182,6 +182,29 @@ struct span scan_members(struct span object, const char *const *names, const cha
 	return unexpected;
 }
 
+bool scan_invalid_object(const char *text, const char *name, struct span *ret_value)
+{
+	int depth = 0;
+	for (const char *at = text; *at != '\0'; at++) {
+		depth += (*at == '{' || *at == '[') - (*at == '}' || *at == ']');
+		if (*at != '"')
+			continue;
+		const char *start = ++at;
+		while (*at != '"' && *at != '\0')
+			at += *at == '\\' && at[1] != '\0' ? 2 : 1;
+		if (*at == '\0')
+			break;
+		const char *colon = skip_space(at + 1);
+		if (depth == 1 && *colon == ':' && span_is((struct span){start, (size_t)(at - start)}, name)) {
+			const char *value = skip_space(colon + 1);
+			const char *end = skip_value(value, 0);
+			*ret_value = (struct span){value, end != NULL ? (size_t)(end - value) : 0};
+			return true;
+		}
+	}
+	return false;
+}
+
 bool span_is(struct span value, const char *text)
 {
 	return value.size != 0 && value.size == strlen(text) && memcmp(value.data, text, value.size) == 0;

@@ -22,6 +22,9 @@ bool scan_next(struct span *rest, struct span *ret_name, struct span *ret_value)
 /* Stores the members of `object` that are listed in `names`, which ends with NULL. Null counts as absent, except for
  * the member named `nullable`. Returns the name of a member that is unlisted or repeated, or an absent span. */
 struct span scan_members(struct span object, const char *const *names, const char *nullable, struct span *ret_values);
+/* Looks for a member of an object that has failed scan_document, by following only its quotes and brackets. The value is
+ * absent if it is not valid. */
+bool scan_invalid_object(const char *text, const char *name, struct span *ret_value);
 
 bool span_is(struct span value, const char *text);
 bool span_is_string(struct span value);

@@ -25,7 +25,7 @@
 #define MID_IS_EARLIER \
 	"(SELECT (SELECT min(seq) FROM pi_history WHERE instance = i.id) FROM pi_instance AS i" \
 	" WHERE id >= " MID_ID " AND state <> 'expired' ORDER BY id LIMIT 1) <= CAST(?1 AS INTEGER)"
-#define EVENTS_OF_ALL \
+#define EVENTS_OF_ALL_WITH(columns) \
 	"WITH RECURSIVE search(low, high) AS (SELECT 0, coalesce(max(id), 0) + 1 FROM pi_instance UNION ALL" \
 	"  SELECT iif(" MID_IS_EARLIER ", " MID_ID " + 1, low), iif(" MID_IS_EARLIER ", high, " MID_ID ")" \
 	"  FROM search WHERE low < high)," \
@@ -41,7 +41,14 @@
 	"   AND id <= coalesce((SELECT last FROM bounds), id))," \
 	" page(id, position) AS MATERIALIZED (SELECT id, seq FROM candidate CROSS JOIN pi_history" \
 	"  WHERE instance = id AND seq > CAST(?1 AS INTEGER) ORDER BY seq LIMIT ?2)" \
-	" SELECT " EVENT_COLUMNS " FROM page CROSS JOIN pi_event WHERE instance = id AND seq = position ORDER BY seq"
+	" SELECT " columns " FROM page CROSS JOIN pi_event WHERE instance = id AND seq = position ORDER BY seq"
+#define EVENTS_OF_ALL EVENTS_OF_ALL_WITH(EVENT_COLUMNS)
+
+/* The key with which an event's instance started. Releases before 0.7 did not record that, so its present key is used. */
+#define EVENT_INSTANCE_KEY \
+	"coalesce((SELECT iif(s.kind = 'start', json_extract(s.detail, '$.key'), NULL) FROM pi_history AS s" \
+	"  WHERE s.instance = pi_event.instance ORDER BY s.seq LIMIT 1)," \
+	" (SELECT key FROM pi_instance AS i WHERE i.id = pi_event.instance)) AS instance_key"
 /* clang-format on */
 
 #endif

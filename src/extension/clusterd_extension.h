@@ -112,6 +112,10 @@ bool clusterd_reply_other_arguments(const struct clusterd_reply *reply);
  * query, with the columns seq, instance, time_ms, kind, ref, process, args, result, error and detail. */
 struct clusterd_request *clusterd_history_read_begin(struct clusterd_client *client, uint64_t after, uint32_t limit,
                                                      int timeout_ms, clusterd_done *done, void *context);
+/* The same with one more column, instance_key: the key with which the instance started, or null. */
+struct clusterd_request *clusterd_history_read_keyed_begin(struct clusterd_client *client, uint64_t after,
+                                                           uint32_t limit, int timeout_ms, clusterd_done *done,
+                                                           void *context);
 
 /* Membership and node selection */
 

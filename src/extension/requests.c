@@ -44,13 +44,27 @@ bool clusterd_reply_other_arguments(const struct clusterd_reply *reply)
 	return clusterd_reply_existed(reply) && reply->response->started->other_arguments;
 }
 
-struct clusterd_request *clusterd_history_read_begin(struct clusterd_client *client, uint64_t after, uint32_t limit,
-                                                     int timeout_ms, clusterd_done *done, void *context)
+static struct clusterd_request *read_history(struct clusterd_client *client, const char *sql, uint64_t after,
+                                             uint32_t limit, int timeout_ms, clusterd_done *done, void *context)
 {
 	char after_text[24];
 	char limit_text[24];
 	const char *parameters[] = {after_text, limit_text};
 	snprintf(after_text, sizeof after_text, "%" PRIu64, after);
 	snprintf(limit_text, sizeof limit_text, "%" PRIu32, limit);
-	return clusterd_query_begin(client, EVENTS_OF_ALL, parameters, 2, timeout_ms, done, context);
+	return clusterd_query_begin(client, sql, parameters, 2, timeout_ms, done, context);
+}
+
+struct clusterd_request *clusterd_history_read_begin(struct clusterd_client *client, uint64_t after, uint32_t limit,
+                                                     int timeout_ms, clusterd_done *done, void *context)
+{
+	return read_history(client, EVENTS_OF_ALL, after, limit, timeout_ms, done, context);
+}
+
+struct clusterd_request *clusterd_history_read_keyed_begin(struct clusterd_client *client, uint64_t after,
+                                                           uint32_t limit, int timeout_ms, clusterd_done *done,
+                                                           void *context)
+{
+	return read_history(client, EVENTS_OF_ALL_WITH(EVENT_COLUMNS ", " EVENT_INSTANCE_KEY), after, limit, timeout_ms,
+	                    done, context);
 }

@@ -221,7 +221,7 @@ for line in open(sys.argv[2], encoding="utf-8"):
         continue
     assert event["seq"] > newest.get(key, 0), "events are out of order"
     seen[event["seq"]], newest[key] = event, event["seq"]
-for row in catalog.execute("SELECT * FROM pi_event"):
+for row in catalog.execute("SELECT e.*, key AS instance_key FROM pi_event e JOIN pi_instance ON id = instance"):
     expected = dict(row)
     for name in "args", "result", "detail":
         expected[name] = expected[name] and json.loads(expected[name])

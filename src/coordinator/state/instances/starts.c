@@ -212,6 +212,13 @@ int instance_insert(struct machine *machine, const struct instance_origin *origi
 	if (code != 0)
 		return code;
 	process_detail(machine, workflow->name, workflow->version);
+	/* The row loses its key when a later instance takes it. */
+	if (origin->key.size != 0 && machine->version >= FEATURE_START_KEYS) {
+		struct json_writer json = {.out = &machine->detail, .comma = true};
+		machine->detail.size--; /* the closing brace */
+		json_write_slice(&json, "key", origin->key);
+		json_end_object(&json);
+	}
 	return history(machine, running->id, "start", 0,
 	               requests_begin(machine, running, origin->traceparent, &machine->detail));
 }
