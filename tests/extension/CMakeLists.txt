@@ -3,6 +3,7 @@ clusterd_extension(probe TEST SOURCES probe.c probe_traffic.c USES PkgConfig::XX
 clusterd_extension(future TEST SOURCES unusable.c)
 target_compile_definitions(extension_future PRIVATE FUTURE_API)
 clusterd_extension(plain TEST SOURCES unusable.c)
+clusterd_extension(space TEST SOURCES ${CMAKE_SOURCE_DIR}/examples/free-space/space.c)
 foreach(release 1 2)
   foreach(name removable_${release} resident_${release})
     clusterd_extension(${name} TEST SOURCES numbered.c)
@@ -14,8 +15,8 @@ endforeach()
 add_library(wall_shift MODULE wall_shift.c)
 set_target_properties(wall_shift PROPERTIES PREFIX "")
 
-foreach(name loading reloading rpc membership)
+foreach(name loading reloading rpc membership free_space)
   add_test(NAME extension/${name} COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh $<TARGET_FILE:clusterd>
     $<TARGET_FILE:clusterctl> ${CMAKE_CURRENT_BINARY_DIR} $<TARGET_FILE:mischief>)
-  set_tests_properties(extension/${name} PROPERTIES TIMEOUT 200)
+  set_tests_properties(extension/${name} PROPERTIES TIMEOUT 200 SKIP_RETURN_CODE 77)
 endforeach()

@@ -24,7 +24,7 @@ def free_ports(count):
 
 
 class Brokers:
-    def __init__(self, directory, jars, count):
+    def __init__(self, directory, jars, count, host="127.0.0.1"):
         self.directory, self.count, self.processes = directory, count, {}
         self.java = ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{jars}/*"]
         self.certificate, key = directory / "certificate.pem", directory / "key.pem"
@@ -34,7 +34,7 @@ class Brokers:
         ], check=True, capture_output=True)
         key.write_text(key.read_text() + self.certificate.read_text())
         ports = free_ports(3 * count)
-        plain, secure, controllers = ([f"127.0.0.1:{port}" for port in ports[i::3]] for i in range(3))
+        plain, secure, controllers = ([f"{host}:{port}" for port in ports[i::3]] for i in range(3))
         self.address, self.secure_address = ",".join(plain), ",".join(secure)
         scram = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
         passwords = f'org.apache.kafka.common.security.plain.PlainLoginModule required user_bridge="{PASSWORD}";'

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The Kafka bridge with three brokers of Apache Kafka 4 and one of 3.9. Needs Java 17 and Maven.
+# The Kafka bridge with three brokers of Apache Kafka 4 and one of 3.9. Needs Java 17, Maven and namespaces.
 # Run directly, it takes pytest's options.
 . "$(dirname "$0")/../build_lib.sh"
 

@@ -12,6 +12,8 @@
 #	partition "A B" "C D"       neither side hears the other
 #	lossy PERCENT [NAME…]       so much of what gets to them is lost, at random; 0 ends it; without names: of all
 #	heal                        no cuts and no losses any more
+#	power_off NAME              ends its processes, and lets no packet tell the others
+#	power_on NAME               connects it again; the caller starts its programs
 #	dropped NAME                how many packets to it were thrown away until now
 #
 # All of it is in the namespaces of the script, down to the bridge: two scripts at once never meet, and when the script is gone, however
@@ -131,4 +133,13 @@ heal() {
 		inside "$name" nft "flush set inet faults senders; flush chain inet faults losses"
 	done
 }
+power_off() {
+	local process
+	inside "$1" ip link set out down || fail "cannot disconnect $1"
+	for process in /proc/[0-9]*; do
+		[ ! "$process/ns/net" -ef "$networks/$1" ] || kill -9 "${process#/proc/}" 2>/dev/null
+	done
+	kill_member "$1" 2>/dev/null
+}
+power_on() { inside "$1" ip link set out up; }
 dropped() { inside "$1" nft list counter inet faults dropped | sed -n 's/.*packets \([0-9]*\).*/\1/p'; }
