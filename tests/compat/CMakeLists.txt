@@ -5,23 +5,27 @@ clusterd_extension(older TEST SOURCES extension_0.2.c) # only for its warnings: 
 
 add_executable(compat_statements statements.c)
 target_link_libraries(compat_statements PRIVATE clusterd_flags clusterd_queries)
-add_test(NAME compat/statements_0.5 COMMAND compat_statements ${CMAKE_CURRENT_SOURCE_DIR}/released/0.5/statements.txt)
+foreach(release 0.5 0.6)
+  add_test(NAME compat/statements_${release}
+    COMMAND compat_statements ${CMAKE_CURRENT_SOURCE_DIR}/released/${release}/statements.txt)
+endforeach()
 
 set(programs $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl>)
-foreach(release 0.1 0.2 0.3 0.4 0.5)
+foreach(release 0.1 0.2 0.3 0.4 0.5 0.6)
   add_test(NAME compat/interfaces_${release} COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/interfaces.sh ${release} ${programs}
     $<TARGET_FILE:libclusterd> ${CMAKE_C_COMPILER})
   add_test(NAME compat/stored_data_${release}
     COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/stored_data.sh ${release} ${programs})
 endforeach()
-foreach(release 0.2 0.3 0.4 0.5)
+foreach(release 0.2 0.3 0.4 0.5 0.6)
   add_test(NAME compat/typescript_names_${release} COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/typescript_names.sh ${release})
   set_tests_properties(compat/typescript_names_${release} PROPERTIES SKIP_RETURN_CODE 77)
 endforeach()
-foreach(release 0.3 0.4 0.5)
+foreach(release 0.3 0.4 0.5 0.6)
   add_test(NAME compat/released_sdks_${release}
     COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/workers.sh ${release} ${programs} released released)
   set_tests_properties(compat/stored_data_${release} compat/released_sdks_${release} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 400)
 endforeach()
 # The longest tests start first, so that none of them runs alone at the end.
-set_tests_properties(compat/stored_data_0.3 compat/stored_data_0.4 compat/stored_data_0.5 PROPERTIES COST 100)
+set_tests_properties(compat/stored_data_0.3 compat/stored_data_0.4 compat/stored_data_0.5 compat/stored_data_0.6
+  PROPERTIES COST 100)

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Shared by the compatibility tests. Source it after cluster/lib/node.sh, with `release` set to one of 0.1 to 0.5.
+# Shared by the compatibility tests. Source it after cluster/lib/node.sh, with `release` set to one of 0.1 to 0.6.
 : "${work:?}" "${here:?}" "${release:?}"
 compat=$here/../../compat
 released=$compat/released/$release

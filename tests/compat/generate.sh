@@ -11,6 +11,7 @@ CLUSTERD=$build/src/daemon/clusterd CLUSTERCTL=$build/tools/clusterctl/clusterct
 ! since 0.3 || . "$(dirname "$0")/stored_0.3_lib.sh"
 ! since 0.4 || . "$(dirname "$0")/stored_0.4_lib.sh"
 ! since 0.5 || . "$(dirname "$0")/stored_0.5_lib.sh"
+! since 0.6 || . "$(dirname "$0")/stored_0.6_lib.sh"
 set -eo pipefail
 trap 'set +e; cleanup' EXIT
 cd "$compat"
@@ -59,7 +60,9 @@ if since 0.3; then
 fi
 ! since 0.4 || list_compose_jobs >"$released/compose.flow"
 if since 0.5; then
-	cc -D_GNU_SOURCE -I"$source_dir/src" list_statements.c "$build"/src/{wire/libclusterd_wire,base/libclusterd_base}.a -lm -o "$work/statements"
+	library=wire
+	! since 0.6 || library=queries
+	cc -D_GNU_SOURCE -I"$source_dir/src" list_statements.c "$build"/src/{"$library/libclusterd_$library",base/libclusterd_base}.a -lm -o "$work/statements"
 	"$work/statements" | sed 's/%llu/7/g' >"$released/statements.txt"
 fi
 stop_node
@@ -104,6 +107,7 @@ until_true "the calls are in progress" sql_is 'Held 4,Held 3,Held 4,Step 2,Tripl
 	"SELECT group_concat(process || ' ' || (args ->> 'n')) FROM pi_call WHERE kind = 'process' AND state = 'running'"
 cc -I"$source_dir/src/client" refusals.c -o "$work/refusals" -L"$build/src/client" -lclusterd
 LD_LIBRARY_PATH=$build/src/client "$work/refusals" "$data/clusterd.sock"
+! since 0.6 || create_state_of_0_6 "$out" # first, because it waits for samples
 ! since 0.2 || create_state_of_0_2 "$out"
 ! since 0.3 || create_state_of_0_3
 ! since 0.4 || create_state_of_0_4 "$out"

@@ -28,6 +28,7 @@ declare -A value_of=([--config]=/dev/null [--listen]=127.0.0.1:1 [--advertise]=1
 	[--election-timeout]=1s [--image-kept]=1s [--image-timeout]=1s [--sandbox-image-root]=false
 	[--http-origins]=https://example.com [--http-link-url]=https://example.com [--log-kept]=1s [--log-kept-size]=1GiB
 	[--log-syslog]=/dev/log [--image-runtime]=off [--backup-every]=1h [--backup-max]=1GiB [--network-mtu]=1280
+	[--cluster]=0123456789abcdef0123456789abcdef
 	[-o]=json [--output]=json [--timeout]=1s [--consistency]=local [--token-file]=$work/token)
 echo token >"$work/token"
 
@@ -39,6 +40,7 @@ earlier=/dev/null # the test of the previous release covers its own commands
 while read -r line; do
 	option=${line##* }
 	read -ra words <<<"${line/%=/ ${value_of[${option%=}]:-1}}"
+	[[ $line != 'compose config '* ]] || words=(compose "${words[@]:2}" config) # it passes on what follows it
 	"$CLUSTERCTL" "${words[@]}" --help >/dev/null </dev/null || fail "clusterctl does not accept: $line"
 done < <(grep -vxFf "$earlier" "$released/clusterctl.txt")
 ok "clusterctl accepts all commands and options"

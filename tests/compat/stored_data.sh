@@ -9,6 +9,7 @@ release=$1 CLUSTERD=$2 CLUSTERCTL=$3
 ! since 0.3 || . "$(dirname "$0")/stored_0.3_lib.sh"
 ! since 0.4 || . "$(dirname "$0")/stored_0.4_lib.sh"
 ! since 0.5 || . "$(dirname "$0")/stored_0.5_lib.sh"
+! since 0.6 || . "$(dirname "$0")/stored_0.6_lib.sh"
 tar -C "$work" -x --no-same-owner -f "$released/stored.tar.xz" || fail "cannot unpack the fixtures"
 open_gate
 touch "$work/repaired"
@@ -90,10 +91,12 @@ check_work_finishes() { # ROWS_BEFORE IS_BACKUP
 	! since 0.3 || check_state_of_0_3
 	! since 0.4 || check_state_of_0_4
 	! since 0.5 || check_state_of_0_5
+	! since 0.6 || check_state_of_0_6 "$2"
 	stop_node
 }
 
 echo "# the data directory"
+! since 0.6 || renew_samples
 check_work_finishes "$work/data.rows" false
 
 echo "# the backup"
