@@ -8,7 +8,7 @@
 
 can_run_images() {
 	hash skopeo umoci 2>/dev/null && [ -x /usr/bin/busybox ] && ! ldd /usr/bin/busybox >/dev/null 2>&1 &&
-		bwrap --unshare-pid --ro-bind / / --proc /proc --overlay-src /usr --tmp-overlay /usr true 2>/dev/null
+		can_sandbox --overlay
 }
 
 starts_are() { [ "$(ctl volume export "$1" data --live 2>/dev/null | tar -xO ./starts 2>/dev/null | xargs)" = "$2" ]; } # JOB WORDS

@@ -16,6 +16,7 @@
 #
 # A document with the line "<!-- starts in an empty directory -->" does not see the source tree.
 # One with a line "<!-- needs: COMMAND -->" is skipped, with the exit code 77, on a machine where that command fails.
+# The command can be one in tests/, such as can_sandbox.
 # One with a line "<!-- run by: SCRIPT -->" needs what that script sets up. Its commands run only if RUN_DOCS_BY is SCRIPT.
 #
 # If RUN_DOCS_DEPLOY is set, a command "python3 NAME.py &" deploys that worker instead, with the variables that are named there.
@@ -30,7 +31,7 @@ limit=${RUN_DOCS_SECONDS:-100}
 
 . "$(dirname "$0")/../unpacked_servers.sh"
 needs=$(sed -n 's/^<!-- needs: \(.*\) -->$/\1/p' "$document")
-if ! sh -ec "$needs" >/dev/null 2>&1; then
+if ! PATH=$PATH:$(dirname "$0")/.. sh -ec "$needs" >/dev/null 2>&1; then
 	echo "skipped: this fails here: $needs"
 	exit 77
 fi

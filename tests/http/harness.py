@@ -26,6 +26,12 @@ starting = threading.Lock()
 succeeded: set[str] = set()  # the operations that have returned 200 or a redirect
 
 
+def can_sandbox() -> bool:
+    """Reports a skip if not."""
+    print(flush=True)  # The report must begin a line.
+    return subprocess.run([Path(__file__).parents[1] / "can_sandbox"], check=False).returncode == 0
+
+
 def until(condition: Callable[[], Any], seconds: float = 30, pause: float = 0.02) -> Any:
     """Returns the first true result of the condition."""
     deadline = time.monotonic() + seconds

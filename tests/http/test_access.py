@@ -11,7 +11,7 @@ import subprocess
 import unittest
 from typing import Any
 
-from harness import CLUSTERCTL, Node, NodeTest, leader_of, receive, until
+from harness import CLUSTERCTL, Node, NodeTest, can_sandbox, leader_of, receive, until
 
 FLOWS = """
 import File
@@ -111,6 +111,8 @@ class Access(NodeTest):
                     self.assertEqual(response.status, 400 if role in intended_roles(route) else 403, (route, role))
 
     def test_every_route_with_the_credential_of_a_task(self) -> None:
+        if not can_sandbox():
+            self.skipTest("no sandbox")
         script = "echo $CLUSTERD_TOKEN | sed 's/./& /g'; exec sleep 600"  # The spaces keep it from being masked.
         self.leader.post("/v1/jobs", f'job boxed {{ type = service  sandbox = true  exec = ["sh", "-c", "{script}"] }}')
         self.addCleanup(self.leader.post, "/v1/jobs/boxed/stop")
@@ -119,9 +121,7 @@ class Access(NodeTest):
             " JOIN job j ON j.id = a.job WHERE j.name = 'boxed' AND a.state IN ('running', 'failed')"
         )
         allocation, state, name, error = until(lambda: self.leader.sql(query))[0]
-        if state == "failed":
-            print(f"\nskipped: this machine has no sandbox: {error}", flush=True)
-            self.skipTest("no sandbox")
+        self.assertEqual(state, "running", error)
         token = "".join(until(lambda: self.leader.ctl("allocation", "logs", str(allocation)).stdout).split())
         home = next(node for node in self.nodes if node.name == name)
         self.assertEqual([status(node, token) for node in self.nodes], [403 if n is home else 401 for n in self.nodes])

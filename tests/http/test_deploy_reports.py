@@ -8,7 +8,7 @@ import subprocess
 import sys
 import unittest
 
-from harness import Node, NodeTest, until
+from harness import Node, NodeTest, can_sandbox, until
 from test_deploy import SDK, deploy, write
 
 START = "import os, time, clusterd\nworker = clusterd.Worker()\n"
@@ -148,6 +148,8 @@ class Deployments(NodeTest):
     def test_the_whole_process_group_has_the_stop_grace(self) -> None:
         inner = "trap 'sleep 0.5; echo finished; exit' TERM; echo ready; while :; do sleep 0.1; done"
         for job, setting in (("plain", ""), ("boxed", "sandbox = true")):
+            if setting and not can_sandbox():
+                continue
             text = f'job {job} {{ type = service  {setting}  exec = ["sh", "-c", "sh -c \\"$0\\"; :", "{inner}"] }}'
             self.node.post("/v1/jobs", text)
             until(lambda: self.node.ctl("job", "logs", job).stdout == "ready\n")

@@ -4,7 +4,7 @@
 CLUSTERD=$1 CLUSTERCTL=$2
 # shellcheck source=tests/cluster/backup/backup_lib.sh
 . "$(dirname "$0")/backup_lib.sh"
-installed restic && installed busybox || exit 77
+installed restic && installed busybox && can_sandbox || exit 77
 [ "$(id -u)" = 0 ] || { echo "skipped: only a root daemon can run this image" && exit 77; }
 mkdir -p base/bin
 cp "$(command -v busybox)" base/bin/

@@ -29,10 +29,8 @@ if [ "${mode:-root}" = root ]; then
 elif [ "$(id -u)" = 0 ]; then
 	as_daemon=(setpriv --reuid daemon --regid daemon --clear-groups)
 fi
-need_bwrap_overlay() {
-	"${as_daemon[@]}" bwrap --unshare-pid --ro-bind / / --proc /proc --overlay-src /usr --tmp-overlay /usr true ||
-		skip "bwrap cannot mount an overlay, which needs version 0.11, as in Debian 12's security updates"
-}
+can_sandbox "${as_daemon[@]}" || exit 77
+need_bwrap_overlay() { can_sandbox --overlay "${as_daemon[@]}" || exit 77; }
 [ $back_end = runc ] || need_bwrap_overlay
 
 umask 022

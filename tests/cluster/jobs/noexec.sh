@@ -27,7 +27,7 @@ step() {
 explains "a step" "$(step 'exec = ["./report"]')"
 explains "a step that is found on its PATH" "$(step 'exec = ["report"] env = {PATH: ".:/bin"}')"
 explains "a pool" "$(step 'pool = ["./report"]')"
-explains "a sandbox" "$(step 'exec = ["./report"] sandbox = true')"
+! can_sandbox || explains "a sandbox" "$(step 'exec = ["./report"] sandbox = true')"
 explains "another user" "$(step 'exec = ["./report"] user = "nobody"')"
 has "an interpreter can still read the file" "$(step 'exec = ["sh", "report"] stdout = text')" '"ran'
 

@@ -23,10 +23,8 @@ check() { # NAME SETTINGS EXPECTED
 }
 check plain '' group
 check main 'stop_children = false' alone
-if bwrap --unshare-pid --ro-bind / / --proc /proc true; then
+if can_sandbox; then
 	check boxed 'stop_children = false sandbox = true' alone
-else
-	echo "skipped: a sandbox, because bubblewrap does not work here"
 fi
 echo 'job bad { exec = ["true"] stop_children = 1 }' >job.flow
 has "it takes true or false" "$(ctl job run job.flow 2>&1)" "true or false"

@@ -5,7 +5,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 # shellcheck source=tests/cluster/lib/node.sh
 . "$(dirname "$0")/../lib/node.sh"
 
-bwrap --unshare-pid --ro-bind / / --proc /proc true || { echo "skipped: bubblewrap does not work here" && exit 77; }
+can_sandbox || exit 77
 start_node
 prints() { ctl job logs app 2>/dev/null | grep -qxF -- "$1"; }
 inside() { ctl allocation exec "$(sql "SELECT max(id) FROM allocation")" -- "$@" </dev/null; }

@@ -105,13 +105,11 @@ same "no two tasks had the volume at once" "$(cat "$work/overlaps" 2>/dev/null)"
 of a volume delete db data || fail "the volume cannot be deleted"
 same "a deleted volume is gone" "$(of a volume list -o json; ls -A "$work/c-volumes/db")" "[]"
 
-if bwrap --unshare-user --ro-bind / / true 2>/dev/null; then
+if can_sandbox; then
 	job_file boxed 'job boxed { nodes = ["a"] retries = 0 volumes = {far: "/srv/far", near: "near"}
 		exec = ["sh", "-c", "echo x >>/srv/far/f && echo y >>near/f"] }'
 	for _ in 1 2; do of a job run "$work/jobs/boxed.flow" --wait >/dev/null || fail "a sandbox cannot write its volumes"; done
 	same "a sandbox mounts its volumes" "$(cat "$work"/a-volumes/boxed/{far,near}.0/f | xargs)" "x x y y"
-else
-	echo "skipped: volumes in a sandbox, because bubblewrap does not work here"
 fi
 if [ "$(id -u)" = 0 ]; then
 	chmod 711 "$work"

@@ -87,4 +87,5 @@ until_true() {
 }
 # Whether an optional program is installed. If not, reports the checks that need it as skipped.
 installed() { command -v "$1" >/dev/null || { echo "skipped: $1 is not installed" && false; }; }
+can_sandbox() { "$here/../../can_sandbox" "$@"; }
 finish() { echo "$passed passed, 0 failed"; }

@@ -8,13 +8,14 @@ networks_here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 . "$networks_here/../lib/namespaces_lib.sh"
 # shellcheck source=/dev/null
 . "$networks_here/../../unpacked_servers.sh"
-for program in bwrap conntrack iptables /usr/bin/python3; do
+for program in conntrack iptables /usr/bin/python3; do
 	command -v $program >/dev/null || skip "$program is not installed"
 done
 for file in node.sh nodes.sh job_words.sh; do
 	# shellcheck source=/dev/null
 	. "$networks_here/../lib/$file"
 done
+can_sandbox || exit 77
 namespaces_begin
 unset HTTP_PROXY HTTPS_PROXY http_proxy https_proxy
 PATH=$(dirname "$CLUSTERCTL"):$PATH # for the tasks

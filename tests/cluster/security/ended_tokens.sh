@@ -21,7 +21,7 @@ until_true "a token expires" is_refused
 has "the message names expiry" "$(cat said)" "expired"
 same "and does not recommend the cluster's token" "$(grep -c DIR/token said)" 0
 
-if bwrap --unshare-all --ro-bind / / true 2>/dev/null; then
+if can_sandbox; then
 	cat >own <<'END'
 echo hello
 until clusterctl allocation logs $CLUSTERD_ALLOCATION | grep hello >&2; do sleep 0.1; done
@@ -33,8 +33,6 @@ END
 	ctl job run own.flow >/dev/null || fail "the job is refused"
 	ctl job wait own >/dev/null || fail "the sandboxed task fails"
 	same "a sandboxed task reads its own output" "$(ctl job logs own --stderr)" hello
-else
-	echo "skipped: the token of a sandboxed task, because bubblewrap does not work here"
 fi
 
 cat >long.flow <<'END'

@@ -12,13 +12,12 @@ skip() {
 as_daemon=()
 if [ "$mode" = root ]; then
 	[ "$(id -u)" = 0 ] || skip "only root can start a root daemon"
-	unshare --pid --fork --mount-proc true || skip "root cannot create namespaces here"
 	inside=nobody
 else
 	[ "$(id -u)" != 0 ] || as_daemon=(setpriv --reuid daemon --regid daemon --clear-groups)
-	"${as_daemon[@]}" unshare --map-root-user --pid --fork --mount-proc true || skip "there are no user namespaces"
 	inside=$("${as_daemon[@]}" id -un)
 fi
+can_sandbox "${as_daemon[@]}" || exit 77
 
 # The secret is behind a link, and beside a file that tasks may read. The daemon's user can reach the programs.
 umask 022

@@ -9,10 +9,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 # shellcheck source=tests/cluster/lib/job_words.sh
 . "$(dirname "$0")/../lib/job_words.sh"
 
-if ! bwrap --unshare-pid --ro-bind / / --proc /proc true 2>/dev/null; then
-	echo "skipped: bubblewrap does not work here"
-	exit 77
-fi
+can_sandbox || exit 77
 chmod 755 "$work"
 mkdir "$work/few"
 ln -s "$(command -v true)" "$work/few/"

@@ -51,7 +51,7 @@ hides mirror 500
 (client reader service call mirror 1 >/dev/null 2>"$work/refused") && fail "a read token called a service"
 has "a read token cannot call it" "$(cat "$work/refused")" "write"
 
-if bwrap --unshare-user --unshare-pid --ro-bind / / --proc /proc true 2>/dev/null; then
+if can_sandbox; then
 	cat >"$work/boxed.flow" <<'END'
 job boxed {
 	type = service
@@ -62,8 +62,6 @@ END
 	ctl job run "$work/boxed.flow" >/dev/null || fail "cannot run the job"
 	same "a sandboxed task serves callers with its own credential" "$(client one service call boxed 3 --wait)" 3
 	ctl job stop boxed >/dev/null || fail "cannot stop the job"
-else
-	echo "skipped: bubblewrap is not available"
 fi
 
 if [ -n "$released" ]; then
