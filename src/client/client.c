@@ -1,6 +1,7 @@
 #include "client/client.h"
 
 #include "base/memory.h"
+#include "client/routing.h"
 
 #include <sys/epoll.h>
 
@@ -66,31 +67,6 @@ int client_left(msec deadline)
 	return deadline == MSEC_NEVER ? CLUSTERD_NO_TIMEOUT : left > 0 ? (int)left : 0;
 }
 
-/* --- what the link tells ------------------------------------------------------------------------------------------- */
-
-static void link_opened(void *context)
-{
-	struct clusterd_client *client = context;
-	client->welcomed = true;
-	requests_connected(client);
-}
-
-static void link_has_frame(void *context, const struct frame *frame)
-{
-	requests_take_frame(context, frame);
-}
-
-static void link_was_lost(void *context, const struct error *error, bool all)
-{
-	struct clusterd_client *client = context;
-	client->welcomed = client->welcomed || all;
-	if (!client->welcomed)
-		link_want(client->link);
-	requests_lost(client, error, all);
-}
-
-static const struct link_handler link_handler = {link_opened, link_has_frame, link_was_lost};
-
 /* --- life ---------------------------------------------------------------------------------------------------------- */
 
 /* What a program that was built with an older header does not know of is as if it were not set. */
@@ -125,7 +101,7 @@ int clusterd_client_create(const struct clusterd_client_options *options, struct
 	client->consistency = (Clusterd__Wire__Consistency)known.consistency;
 	client->base.now = timers_now();
 	requests_init(client);
-	client->link = link_create(&client->base, CLUSTERD__WIRE__ROLE__ROLE_CLIENT, &link_handler, client);
+	routing_init(client);
 	*ret_client = client;
 	return 0;
 }
@@ -138,7 +114,7 @@ void clusterd_client_destroy(struct clusterd_client *client)
 	client->base.now = timers_now();
 	requests_finish(client);
 	request_session_leave(&client->requests.own);
-	link_destroy(client->link);
+	routing_finish(client);
 	link_base_finish(&client->base);
 	mem_free(client);
 }
@@ -187,6 +163,7 @@ void clusterd_client_dispatch(struct clusterd_client *client)
 	while ((timer = timers_take_due(&client->base.timers, client->base.now)) != NULL)
 		timer->call(timer->context);
 	requests_tell(client);
+	routing_close_unused(client);
 	link_base_end_turn(&client->base);
 	client->turns = false;
 }

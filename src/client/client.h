@@ -2,11 +2,13 @@
 #ifndef CLUSTERD_CLIENT_CLIENT_H
 #define CLUSTERD_CLIENT_CLIENT_H
 
+#include "client/failover.h"
 #include "client/request.h"
 
 struct clusterd_client {
 	struct link_base base;
 	struct link *link;
+	struct failover failover;
 	struct requests requests;
 	Clusterd__Wire__Consistency consistency;
 	bool turns;     /* inside of a turn: in a callback, that is */

@@ -128,6 +128,9 @@ void clusterd_client_use_plaintext(struct clusterd_client *client);
 int clusterd_client_connect(struct clusterd_client *client, int timeout_ms, struct clusterd_error *error);
 /* The address that is used, or was last. Valid until the next call that may connect. */
 const char *clusterd_client_address(const struct clusterd_client *client);
+/* Whether the client's watches are live. Returns 0, or why they may be out of date: the node is lost, is cut off from the
+ * leader, or waits for its disk. They go on without a gap when that ends. It never blocks; call it after each dispatch. */
+int clusterd_client_check(const struct clusterd_client *client, struct clusterd_error *error);
 
 /* On a loop of one's own: when the descriptor is readable, or timeout_ms has gone by, call dispatch. Ask for the timeout after each call of
  * the library: requests that were begun go out with the next dispatch (it is 0 then). */
@@ -611,7 +614,7 @@ int clusterd_members_pick(const struct clusterd_member_watch *watch, const char 
 
 struct clusterd_lead {
 	const char *node;   /* that says so */
-	const char *state;  /* its own: "primary" when it leads, "secondary", or "inactive": it knows of no leader, or has no quorum */
+	const char *state;  /* its own: "primary" when it leads, "secondary", or "inactive": it knows of no leader, has no quorum, or does not answer */
 	const char *leader; /* "": none */
 	uint64_t term;
 };

@@ -4,6 +4,7 @@
 #include "base/arena.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "client/search.h"
 #include "net/address.h"
 #include "wire/message.h"
 
@@ -15,20 +16,14 @@
 #define RETRY_MIN_MS 1000
 #define RETRY_MAX_MS 64000
 
-struct candidate {
-	struct leader *leader;
-	struct link *link; /* NULL: not connected */
-};
-
 struct leader {
 	struct link_base *base;
-	Clusterd__Wire__Role role;
 	const struct leader_handler *handler;
 	void *context;
 	struct link *main_link;
 	char name[CONNECTION_NAME_MAX + 1]; /* of the leader; "": unknown, or the node of the main link */
-	struct candidate candidates[LINK_ADDRESSES_MAX];
-	struct candidate *chosen; /* NULL: none */
+	struct search search;
+	struct link *chosen; /* NULL: none */
 	struct timer timer;       /* for the next search */
 	msec retry;
 };
@@ -77,78 +72,60 @@ static struct status read_status(const struct frame *frame)
 	return status;
 }
 
-static void close_candidate(struct candidate *candidate)
-{
-	link_destroy(candidate->link);
-	candidate->link = NULL;
-}
-
-static void stop_search(struct leader *leader)
-{
-	timers_set(&leader->base->timers, &leader->timer, MSEC_NEVER);
-	for (size_t i = 0; i < leader->base->address_count; i++) {
-		if (&leader->candidates[i] != leader->chosen)
-			close_candidate(&leader->candidates[i]);
-	}
-}
-
 static void search_later(struct leader *leader)
 {
 	timers_set(&leader->base->timers, &leader->timer, leader->base->now + leader->retry);
 	leader->retry = msec_earlier(2 * leader->retry, RETRY_MAX_MS);
 }
 
-static void candidate_opened(void *context)
+static void stop_search(struct leader *leader)
 {
-	leader_ask_status(((struct candidate *)context)->link, LEADER_STREAM, 0);
+	timers_set(&leader->base->timers, &leader->timer, MSEC_NEVER);
+	search_stop(&leader->search);
 }
 
-static void candidate_has_frame(void *context, const struct frame *frame)
+static void ask_candidate(struct link *link)
 {
-	struct candidate *candidate = context;
-	struct leader *leader = candidate->leader;
-	if (candidate == leader->chosen) {
-		if (leader->handler->frame != NULL)
-			leader->handler->frame(leader->context, frame);
-		return;
-	}
-	struct status status = read_status(frame);
-	if (strcmp(status.node, leader->name) != 0 || strcmp(status.leader, leader->name) != 0) {
-		close_candidate(candidate);
-		return;
-	}
-	leader->chosen = candidate;
+	leader_ask_status(link, LEADER_STREAM, 0);
+}
+
+static bool is_leader(void *context, const struct frame *response)
+{
+	const struct leader *leader = context;
+	struct status status = read_status(response);
+	return strcmp(status.node, leader->name) == 0 && strcmp(status.leader, leader->name) == 0;
+}
+
+static void chosen_has_frame(void *context, const struct frame *frame)
+{
+	struct leader *leader = context;
+	if (leader->handler->frame != NULL)
+		leader->handler->frame(leader->context, frame);
+}
+
+static void chosen_was_lost(void *context, const struct error *error, bool all)
+{
+	(void)error;
+	(void)all;
+	leader_drop(context);
+}
+
+static void found(void *context, struct link *take_link)
+{
+	static const struct link_handler handler = {NULL, chosen_has_frame, chosen_was_lost};
+	struct leader *leader = context;
+	leader->chosen = take_link;
+	link_set_handler(take_link, &handler, leader);
 	stop_search(leader);
 	leader->handler->found(leader->context);
 }
 
-static void candidate_lost(void *context, const struct error *error, bool all)
-{
-	struct candidate *candidate = context;
-	(void)error;
-	(void)all;
-	if (candidate == candidate->leader->chosen)
-		leader_drop(candidate->leader);
-	else
-		close_candidate(candidate);
-}
-
-static const struct link_handler candidate_handler = {candidate_opened, candidate_has_frame, candidate_lost};
+static const struct search_handler search_handler = {ask_candidate, is_leader, found};
 
 static void search(void *context)
 {
 	struct leader *leader = context;
-	struct link_base *base = leader->base;
-	for (size_t i = 0; i < base->address_count; i++) {
-		struct candidate *candidate = &leader->candidates[i];
-		const char *address = base->addresses[i];
-		if (candidate->link != NULL || address_is_file(address) || address == link_address(leader->main_link))
-			continue;
-		candidate->leader = leader;
-		candidate->link = link_create(base, leader->role, &candidate_handler, candidate);
-		link_start_at(candidate->link, i);
-		link_want(candidate->link);
-	}
+	search_start(&leader->search, leader->main_link, false);
 	search_later(leader);
 }
 
@@ -171,7 +148,7 @@ struct leader *leader_create(struct link_base *base, Clusterd__Wire__Role role, 
 		return NULL;
 	struct leader *leader = mem_zero(sizeof *leader);
 	leader->base = base;
-	leader->role = role;
+	leader->search = (struct search){.base = base, .role = role, .handler = &search_handler, .context = leader};
 	leader->handler = handler;
 	leader->context = context;
 	leader->timer = (struct timer){.call = search, .context = leader};
@@ -182,7 +159,7 @@ void leader_destroy(struct leader *leader)
 {
 	if (leader == NULL)
 		return;
-	leader->chosen = NULL;
+	link_destroy(leader->chosen);
 	stop_search(leader);
 	mem_free(leader);
 }
@@ -213,14 +190,14 @@ bool leader_take_frame(struct leader *leader, const struct frame *frame)
 
 struct link *leader_link(const struct leader *leader)
 {
-	return leader != NULL && leader->chosen != NULL ? leader->chosen->link : NULL;
+	return leader != NULL ? leader->chosen : NULL;
 }
 
 void leader_drop(struct leader *leader)
 {
 	if (leader_link(leader) == NULL)
 		return;
-	close_candidate(leader->chosen);
+	link_destroy(leader->chosen);
 	leader->chosen = NULL;
 	search_later(leader);
 	leader->handler->lost(leader->context);
@@ -228,8 +205,7 @@ void leader_drop(struct leader *leader)
 
 struct link *leader_release(struct leader *leader)
 {
-	struct link *link = leader->chosen->link;
-	leader->chosen->link = NULL;
+	struct link *link = leader->chosen;
 	leader->chosen = NULL;
 	leader->name[0] = '\0';
 	return link;

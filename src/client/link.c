@@ -7,6 +7,7 @@
 #include "net/address.h"
 #include "net/outbox.h"
 #include "wire/message.h"
+#include "wire/probe.h"
 
 #include <linux/tcp.h>
 #include <netinet/in.h>
@@ -25,7 +26,8 @@
 #define CLUSTER_KEPT_MS 10000 /* longer than nodes take to start again */
 #define READ_SIZE (64u << 10)
 #define TURN_SIZE (1u << 20) /* read in one turn at most */
-#define PROBE_STREAM UINT32_MAX
+#define SLOW_MS 2000      /* see link_when_slow */
+#define SLOW_AGAIN_MS 500 /* the same after a failure, which has taken time already */
 
 enum link_state {
 	LINK_IDLE,   /* nothing is to be done, or a pause */
@@ -56,6 +58,7 @@ struct link {
 	int descriptor;
 	uint32_t events;    /* that epoll watches for */
 	struct timer timer; /* the end of a pause; or of the time to connect; or of silence */
+	struct timer slow;  /* see link_when_slow */
 	msec heard;
 	uint64_t taken; /* bytes that the other side's system had acknowledged when it was last looked at */
 	bool probed;
@@ -98,6 +101,7 @@ static void disconnect(struct link *link)
 {
 	if (link->state == LINK_OPEN)
 		link->base->met = link->base->now;
+	timers_set(&link->base->timers, &link->slow, MSEC_NEVER);
 	hang_up(link);
 	if (link->directory >= 0)
 		close(link->directory);
@@ -284,6 +288,9 @@ static void dial(struct link *link)
 		code = address_resolve(address, false, link->choices, &link->choice_count, &error);
 	}
 	link->base->now = timers_now(); /* a name may take long to look up */
+	if (link->slow.call != NULL)
+		timers_set(&link->base->timers, &link->slow,
+		           link->base->now + (link->failure.code != 0 ? SLOW_AGAIN_MS : SLOW_MS));
 	if (code == 0)
 		try_choices(link, 0);
 	else
@@ -303,15 +310,15 @@ static void dial_is_silent(struct link *link)
 /* --- silence ------------------------------------------------------------------------------------------------------- */
 
 /* A node that has nothing to say and one that is gone look the same: so it is asked something. */
-static void probe(struct link *link)
+void link_probe(struct link *link)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__Status body = CLUSTERD__WIRE__STATUS__INIT;
 	request.consistency = CLUSTERD__WIRE__CONSISTENCY__CONSISTENCY_LOCAL;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_STATUS;
 	request.status = &body;
-	link->probed = true;
-	link_send(link, FRAME_REQUEST, PROBE_STREAM, &request.base, SLICE(""));
+	body.seen = PROBE_SEEN;
+	link_send(link, FRAME_REQUEST, LINK_PROBE_STREAM, &request.base, SLICE(""));
 }
 
 /* It says nothing before it has the whole of what it is sent, which may take long. What was taken before it fell silent does not count. */
@@ -352,7 +359,8 @@ static void time_is_out(void *context)
 			link->probed = false;
 			listen_for(link);
 		} else if (!link->probed) {
-			probe(link);
+			link_probe(link);
+			link->probed = true;
 			link->heard = now; /* from here on its answer is waited for */
 			listen_for(link);
 		} else {
@@ -391,6 +399,7 @@ static void opened(struct link *link)
 		return;
 	}
 	link->state = LINK_OPEN;
+	timers_set(&link->base->timers, &link->slow, MSEC_NEVER);
 	link->failure = (struct error){0};
 	meet_cluster(link->base, cluster);
 	listen_for(link);
@@ -402,8 +411,7 @@ static void take_frame(struct link *link, const struct frame *frame)
 {
 	link->failed = 0;
 	link->pause = 0;
-	if (frame->stream != PROBE_STREAM)
-		link->handler->frame(link->context, frame);
+	link->handler->frame(link->context, frame);
 }
 
 /* What is whole of the input. A call may end the connection; the next one is never made before the next turn. */
@@ -586,6 +594,18 @@ struct link *link_create(struct link_base *base, Clusterd__Wire__Role role, cons
 void link_start_at(struct link *link, size_t index)
 {
 	link->at = index;
+	link->since = link->base->now;
+}
+
+size_t link_index(const struct link *link)
+{
+	return link->at;
+}
+
+void link_when_slow(struct link *link, timer_call *call, void *context)
+{
+	link->slow.call = call;
+	link->slow.context = context;
 }
 
 void link_set_handler(struct link *link, const struct link_handler *handler, void *context)

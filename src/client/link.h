@@ -24,6 +24,7 @@ struct pollee {
 };
 
 #define LINK_ADDRESSES_MAX 32
+#define LINK_PROBE_STREAM UINT32_MAX
 
 /* What links of one client have in common; must outlive them. */
 struct link_base {
@@ -72,6 +73,10 @@ bool link_base_is_idle(const struct link_base *base); /* nothing waits to be sen
 struct link *link_create(struct link_base *base, Clusterd__Wire__Role role, const struct link_handler *handler,
                          void *context);
 void link_start_at(struct link *link, size_t index); /* of the addresses; before it connects */
+size_t link_index(const struct link *link);
+/* `call` is made when connecting takes so long that other addresses are worth trying meanwhile. */
+void link_when_slow(struct link *link, timer_call *call, void *context);
+void link_probe(struct link *link); /* see wire/probe.h; the response comes on LINK_PROBE_STREAM */
 void link_set_handler(struct link *link, const struct link_handler *handler, void *context);
 void link_destroy(struct link *link); /* NULL is fine */
 /* Connects if it is not; else, when the connection is lost, it stays so until this is called. */

@@ -262,6 +262,8 @@ int clusterd_members_pick(const struct clusterd_member_watch *watch, const char 
 
 /* --- who leads ----------------------------------------------------------------------------------------------------- */
 
+#define INACTIVE "inactive"
+
 struct clusterd_lead_watch {
 	struct watcher watcher;
 	uint64_t seen;
@@ -297,11 +299,25 @@ static bool is_same(const struct clusterd_lead *left, const struct clusterd_lead
 	       strcmp(left->state, right->state) == 0 && strcmp(left->leader, right->leader) == 0;
 }
 
+static bool is_active(const struct clusterd_lead_watch *watch)
+{
+	return watch->lead.node != NULL && strcmp(watch->lead.state, INACTIVE) != 0;
+}
+
 static void take_lead(void *context, struct clusterd_reply *reply, const struct error *error)
 {
 	struct clusterd_lead_watch *watch = context;
 	struct slice told;
 	struct arena arena = {0};
+	if (error != NULL && is_active(watch)) {
+		watch->watcher.request = NULL;
+		watch->seen = 0;
+		watch->lead.state = INACTIVE;
+		watch->lead.leader = "";
+		if (tell_lead(watch, &watch->lead, NULL))
+			watch->watcher.kind->ask(&watch->watcher);
+		return;
+	}
 	if (!has_told(&watch->watcher, reply, error, JSON_OBJECT, &watch->seen, &told))
 		return;
 	struct clusterd_lead lead = {
@@ -327,6 +343,7 @@ static void ask_lead(struct watcher *watcher)
 	message.body_case = CLUSTERD__WIRE__REQUEST__BODY_STATUS;
 	message.status = &body;
 	watcher->request = request_begin(watcher->client, &message, SLICE(""), CLUSTERD_NO_TIMEOUT, take_lead, watch);
+	watcher->request->once = is_active(watch); /* so that it fails when the node is lost */
 }
 
 struct clusterd_lead_watch *clusterd_lead_watch_create(struct clusterd_client *client, clusterd_lead_told *told, void *context)

@@ -1,6 +1,7 @@
 #include "client/client.h"
 
 #include "base/memory.h"
+#include "client/routing.h"
 #include "wire/message.h"
 #include "wire/request.h"
 
@@ -20,13 +21,18 @@ static void request_free(struct clusterd_request *request);
 static void expect_answers(struct clusterd_client *client)
 {
 	const struct requests *requests = &client->requests;
-	link_expect(client->link, HASH_COUNT(requests->by_stream) > requests->direct_count);
+	bool awaits = HASH_COUNT(requests->by_stream) > requests->direct_count;
+	bool may_move = requests->cluster_count > 0 && client->base.address_count > 1;
+	link_expect(client->link, awaits || may_move);
+	failover_set_need(&client->failover, may_move ? NEED_CLUSTER : awaits ? NEED_NODE : NEED_NOTHING);
 	if (leader_link(requests->leader) != NULL)
 		link_expect(leader_link(requests->leader), requests->direct_count > 0);
 }
 
 static struct link *link_of(const struct clusterd_request *request)
 {
+	if (request->old != NULL)
+		return request->old->link;
 	return request->direct ? leader_link(request->client->requests.leader) : request->client->link;
 }
 
@@ -45,6 +51,9 @@ static void leave_stream(struct clusterd_request *request)
 	HASH_DELETE(hh, request->client->requests.by_stream, request);
 	request->client->requests.direct_count -= request->direct;
 	request->direct = false;
+	if (request->old != NULL)
+		request->old->requests--;
+	request->old = NULL;
 	request->stream = 0;
 }
 
@@ -56,11 +65,19 @@ static void leave_session(struct clusterd_request *request)
 	request->sends = 0;
 }
 
+static void set_needs_cluster(struct clusterd_request *request, bool needs)
+{
+	request->client->requests.cluster_count -= request->needs_cluster;
+	request->client->requests.cluster_count += needs;
+	request->needs_cluster = needs;
+}
+
 static void detach(struct clusterd_request *request)
 {
 	struct requests *requests = &request->client->requests;
 	leave_stream(request);
 	leave_session(request);
+	set_needs_cluster(request, false);
 	TAILQ_REMOVE(request->doomed ? &requests->doomed : &requests->open, request, entry);
 	timers_set(&request->client->base.timers, &request->timer, MSEC_NEVER);
 	expect_answers(request->client);
@@ -310,6 +327,10 @@ static void send_now(struct clusterd_request *request)
 	HASH_ADD(hh, requests->by_stream, stream, sizeof request->stream, request);
 	request->direct = goes_direct(request);
 	requests->direct_count += request->direct;
+	request->old = routing_old_link(request);
+	if (request->old != NULL)
+		request->old->requests++;
+	set_needs_cluster(request, request->mobility == MOBILITY_FREE);
 	if (request->sends++ == 0)
 		request->first_sent = client->base.now;
 	/* The fields of two messages of a type, one behind the other, are those of one message. */
@@ -328,8 +349,11 @@ static void send_or_wait(struct clusterd_request *request)
 	struct clusterd_client *client = request->client;
 	if (request->stream != 0 || request->paused || request->doomed)
 		return;
-	if (!link_is_open(client->link) && !goes_direct(request))
+	set_needs_cluster(request, request->mobility == MOBILITY_FREE || request->mobility == MOBILITY_UNTIL_SENT);
+	if (!link_is_open(client->link) && !goes_direct(request) && routing_old_link(request) == NULL)
 		link_want(client->link);
+	else if (request->mobility == MOBILITY_UNTIL_SENT && !client->failover.settled)
+		expect_answers(client);
 	else if (!request->changes || join_session(request))
 		send_now(request);
 }
@@ -337,7 +361,7 @@ static void send_or_wait(struct clusterd_request *request)
 /* --- what the link tells ------------------------------------------------------------------------------------------- */
 
 /* Sends what waits, and moves the writes that are on the wrong connection. They all move together, to keep their order. */
-static void send_all(void *context)
+void requests_send_all(void *context)
 {
 	struct clusterd_client *client = context;
 	struct clusterd_request *request;
@@ -345,7 +369,7 @@ static void send_all(void *context)
 		if (request->stream == 0 || request->direct == goes_direct(request))
 			continue;
 		if (!request->direct)
-			link_send(client->link, FRAME_CANCEL, request->stream, NULL, SLICE(""));
+			link_send(link_of(request), FRAME_CANCEL, request->stream, NULL, SLICE(""));
 		leave_stream(request);
 	}
 	TAILQ_FOREACH(request, &client->requests.open, entry)
@@ -360,7 +384,7 @@ static void take_direct_frame(void *context, const struct frame *frame)
 
 static void count_write(struct clusterd_client *client)
 {
-	static const struct leader_handler handler = {send_all, take_direct_frame, send_all};
+	static const struct leader_handler handler = {requests_send_all, take_direct_frame, requests_send_all};
 	struct requests *requests = &client->requests;
 	if (requests->writes == WRITES_BEFORE_SEARCH || ++requests->writes < WRITES_BEFORE_SEARCH)
 		return;
@@ -368,10 +392,14 @@ static void count_write(struct clusterd_client *client)
 	leader_watch(requests->leader, client->link);
 }
 
-void requests_connected(struct clusterd_client *client)
+void request_recall(struct clusterd_request *request, const struct error *reason)
 {
-	leader_watch(client->requests.leader, client->link);
-	send_all(client);
+	bool was_sent = request->stream != 0;
+	leave_stream(request);
+	if (!was_sent || !(request->once || request->begun))
+		return;
+	request->why = *reason;
+	doom(request);
 }
 
 void requests_lost(struct clusterd_client *client, const struct error *error, bool all)
@@ -383,42 +411,27 @@ void requests_lost(struct clusterd_client *client, const struct error *error, bo
 	requests->denial = hopeless && error->code == ERR_DENIED ? *error : (struct error){0};
 	for (request = TAILQ_FIRST(&requests->open); request != NULL; request = next) {
 		next = TAILQ_NEXT(request, entry);
-		if (request->direct)
+		if (request->direct || request->old != NULL)
 			continue;
-		bool was_sent = request->stream != 0;
-		leave_stream(request);
-		if (!hopeless && !(was_sent && (request->once || request->begun)))
-			continue;
-		request->why = *error;
-		doom(request);
+		if (hopeless) {
+			request->why = *error;
+			doom(request);
+		} else {
+			request_recall(request, error);
+		}
 	}
 	expect_answers(client);
 	if (!TAILQ_EMPTY(&requests->open) || leader_link(requests->leader) != NULL)
 		link_want(client->link);
 }
 
-void requests_move(struct clusterd_client *client, const struct error *reason)
-{
-	link_move(client->link, reason);
-	requests_lost(client, reason, false);
-}
-
-void requests_move_late(struct clusterd_client *client, msec asked, const struct error *reason)
-{
-	if (link_since(client->link) <= asked)
-		requests_move(client, reason);
-}
-
 /* This node does not serve: it is asked again elsewhere, with all that was sent to it. */
 static void leave_node(struct clusterd_request *request, uint32_t retry_after_ms)
 {
 	struct error why = request->why;
-	bool direct = request->direct;
+	const struct link *link = link_of(request);
 	pause_for(request, retry_after_ms != 0 ? retry_after_ms : RETRY_MS);
-	if (direct)
-		leader_drop(request->client->requests.leader);
-	else
-		requests_move(request->client, &why);
+	routing_leave(request->client, link, &why);
 }
 
 /* true: it is not over. */
@@ -484,11 +497,10 @@ void requests_take_frame(struct clusterd_client *client, const struct frame *fra
 		return;
 	struct clusterd_reply *reply = reply_unpack(frame, &error);
 	if (reply == NULL) {
-		error_prefix(&error, "malformed response from %s", link_address(link_of(request)));
-		if (request->direct)
-			leader_drop(client->requests.leader);
-		else
-			requests_move(client, &error);
+		const struct link *link = link_of(request);
+		error_prefix(&error, "malformed response from %s", link_address(link));
+		request_recall(request, &error);
+		routing_leave(client, link, &error);
 		return;
 	}
 	take_reply(request, reply);
@@ -517,6 +529,8 @@ static struct clusterd_request *begin(struct request_session *session, Clusterd_
 	TAILQ_INSERT_TAIL(&client->requests.open, request, entry);
 	if (!request->changes && message->consistency == CLUSTERD__WIRE__CONSISTENCY__CONSISTENCY_LINEARIZABLE)
 		message->consistency = client->consistency;
+	request->mobility = routing_mobility(message);
+	request->blocks = request_type_of(message)->blocks(message);
 	if (!message_fits(FRAME_REQUEST, &message->base, payload)) {
 		error_set(&request->why, ERR_LIMIT,
 		          "the request is too large (limit %u bytes, or %u bytes excluding the value)", FRAME_SIZE_MAX,

@@ -37,6 +37,14 @@ struct request_session {
 	unsigned char secret[SESSION_SECRET_SIZE];
 };
 
+/* What a request does when its node answers, but cannot serve. */
+enum request_mobility {
+	MOBILITY_FREE,       /* makes the client move, and is sent again */
+	MOBILITY_UNTIL_SENT, /* must not be repeated, so it waits until the client has settled on a node */
+	MOBILITY_NONE,       /* stays on the connection on which it was sent */
+	MOBILITY_LOCAL,      /* is about that node, so those that follow it stay there too */
+};
+
 struct clusterd_request {
 	struct clusterd_client *client;
 	struct request_session *in;
@@ -46,6 +54,10 @@ struct clusterd_request {
 	uint32_t stream;                         /* on which an answer is awaited; 0: on none */
 	bool paused;                             /* to be sent again when its timer says so */
 	bool changes;
+	bool blocks; /* it waits for an event */
+	enum request_mobility mobility;
+	bool needs_cluster;   /* it counts in `cluster_count` */
+	struct old_link *old; /* on which it awaits its response; NULL: another connection */
 	bool direct;    /* it was sent on the connection to the leader */
 	bool once;      /* not to be sent again when its connection was lost */
 	bool begun;     /* some answers have come */
@@ -73,6 +85,8 @@ struct requests {
 	struct clusterd_request *by_stream;
 	uint32_t next_stream;
 	uint32_t direct_count; /* of those in `by_stream` */
+	uint32_t cluster_count; /* of requests for which the client would move */
+	TAILQ_HEAD(, old_link) old_links;
 	uint32_t writes;       /* counted until the search for the leader starts */
 	struct leader *leader; /* NULL: no search */
 	struct request_session own;
@@ -82,13 +96,11 @@ struct requests {
 
 void requests_init(struct clusterd_client *client);
 void requests_finish(struct clusterd_client *client); /* nobody is told */
+void requests_send_all(void *context); /* sends what waits; `context` is the client */
 /* What the client's link tells. */
-void requests_connected(struct clusterd_client *client);
 void requests_lost(struct clusterd_client *client, const struct error *error, bool all);
 void requests_take_frame(struct clusterd_client *client, const struct frame *frame);
-/* The node is of no use: all is asked of the next one. */
-void requests_move(struct clusterd_client *client, const struct error *reason);
-/* The same for something that was asked at `asked` and had no answer in time. Nothing moves when all has moved since: others who waited
+/* Moves to the next node, because something was asked at `asked` and had no answer in time. Nothing moves when all has moved since: others who waited
  * as long have seen to it, and the next one may be the node that was left. */
 void requests_move_late(struct clusterd_client *client, msec asked, const struct error *reason);
 /* Tells those that have failed. At the end of a turn. */

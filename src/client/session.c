@@ -68,7 +68,7 @@ static void take_opened(void *context, struct clusterd_reply *reply, const struc
 	} else {
 		session->in.id = reply->response->opened->session;
 		timers_set(&base->timers, &session->timer, base->now + session->ttl / 3);
-		requests_connected(session->client);
+		requests_send_all(session->client);
 		if (session->told != NULL)
 			session->told(session->context, session->in.id, NULL);
 	}

@@ -42,6 +42,7 @@ struct clusterd_worker {
 	uint32_t holds; /* its owner, and what is under way: it may be destroyed in a callback meanwhile */
 	struct clusterd_client *client;
 	struct link *link;
+	struct failover failover;
 	struct leader *leader; /* while it has a link, the worker is moving there */
 	uint32_t barrier;      /* the stream of the response that it waits for before it moves */
 	uint64_t id;
@@ -274,7 +275,7 @@ static void take_frame(void *context, const struct frame *frame)
 	struct arena arena = {0};
 	ProtobufCMessage *message = NULL;
 	struct error error;
-	if (leader_take_frame(worker->leader, frame))
+	if (failover_take_frame(&worker->failover, frame) || leader_take_frame(worker->leader, frame))
 		return;
 	if (frame->type == FRAME_RESPONSE && frame->stream == worker->barrier && leader_link(worker->leader) != NULL)
 		finish_move(worker);
@@ -339,6 +340,7 @@ static void introduce(struct clusterd_worker *worker)
 		if (call->done)
 			send_result(call);
 	}
+	failover_watch(&worker->failover, worker->link);
 	leader_watch(worker->leader, worker->link);
 }
 
@@ -364,6 +366,22 @@ static void lost(void *context, const struct error *error, bool all)
 
 static const struct link_handler handler = {connected, take_frame, lost};
 
+static void replace_link(struct clusterd_worker *worker, struct link *take_link)
+{
+	link_destroy(worker->link);
+	worker->link = take_link;
+	link_set_handler(take_link, &handler, worker);
+	link_expect(take_link, true);
+}
+
+static void fail_over(void *context, struct link *take_link)
+{
+	replace_link(context, take_link);
+	connected(context);
+}
+
+static const struct failover_handler failover_handler = {fail_over, NULL};
+
 /* --- moving to the leader ------------------------------------------------------------------------------------------ */
 
 /* A call that is on its way when the connection closes would fail. The worker therefore withdraws its credit first, and waits for the
@@ -377,10 +395,7 @@ static void start_move(void *context)
 
 static void finish_move(struct clusterd_worker *worker)
 {
-	link_destroy(worker->link);
-	worker->link = leader_release(worker->leader);
-	link_set_handler(worker->link, &handler, worker);
-	link_expect(worker->link, true);
+	replace_link(worker, leader_release(worker->leader));
 	introduce(worker);
 }
 
@@ -437,6 +452,9 @@ int clusterd_worker_create(struct clusterd_client *client, const struct clusterd
 	client->users++;
 	worker->link = link_create(&client->base, CLUSTERD__WIRE__ROLE__ROLE_WORKER, &handler, worker);
 	worker->leader = leader_create(&client->base, CLUSTERD__WIRE__ROLE__ROLE_WORKER, &leader_handler, worker);
+	failover_init(&worker->failover, &client->base, CLUSTERD__WIRE__ROLE__ROLE_WORKER, &failover_handler, worker);
+	failover_watch(&worker->failover, worker->link);
+	failover_set_need(&worker->failover, client->base.address_count > 1 ? NEED_CLUSTER : NEED_NODE);
 	link_expect(worker->link, true);
 	link_want(worker->link);
 	*ret_worker = worker;
@@ -491,6 +509,7 @@ void clusterd_worker_destroy(struct clusterd_worker *worker)
 			clusterd_call_fail(call, "its worker was stopped", false);
 		call_forget(call);
 	}
+	failover_finish(&worker->failover);
 	leader_destroy(worker->leader);
 	worker->leader = NULL;
 	link_destroy(worker->link);

@@ -2,6 +2,7 @@
 
 #include "base/arena.h"
 #include "wire/message.h"
+#include "wire/probe.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -113,7 +114,13 @@ static void fake_take(struct fake *fake, const struct frame *frame)
 	const Clusterd__Wire__Request *request = (const Clusterd__Wire__Request *)message;
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	Clusterd__Wire__Opened opened = CLUSTERD__WIRE__OPENED__INIT;
-	if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_OPEN_SESSION) {
+	if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_STATUS && request->status->seen == PROBE_SEEN) {
+		const char *payload = fake->payload;
+		fake->probes++;
+		fake->payload = fake->unavailable ? "{\"" PROBE_UNAVAILABLE "\":\"it is cut off\"}" : "{}";
+		fake_respond(fake, frame->stream, &response, 0);
+		fake->payload = payload;
+	} else if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_OPEN_SESSION) {
 		opened.session = (uint64_t)++fake->sessions;
 		opened.time_to_live_ms = 60000;
 		response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_OPENED;

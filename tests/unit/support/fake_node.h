@@ -32,6 +32,8 @@ struct fake {
 	void (*take)(struct fake *fake, uint32_t stream, const Clusterd__Wire__Request *request);
 	const char *payload; /* of what it answers; NULL: none */
 	size_t takes; /* bytes in a turn at most; 0: what is there */
+	bool unavailable; /* what it answers to probes */
+	int probes;
 	int listener;
 	int descriptor;
 	enum manner manner;
