@@ -92,6 +92,19 @@ void consistency_read(const struct request *request)
 		parked_again(&consistency->parking, parked, now + AGAIN_MS);
 }
 
+/* A leader with a slow disk applies entries seconds after the others have committed them, and a read waits for that. Once
+ * it is ready, those entries are its own, and none of them concerns this renewal. Its read lease shows that no other leader
+ * can have written any. */
+void consistency_renew(const struct request *request)
+{
+	const struct node *node = request->node;
+	bool lags = machine_applied_index(node->machine) < raft_last_index(node->raft);
+	if (lags && node->ready && node->host->clock.now(node->context) < raft_lease_end(node->raft))
+		request_read(request);
+	else
+		consistency_read(request);
+}
+
 static struct parked *take_out(struct node *node, struct parked *parked)
 {
 	struct waiter waiter;

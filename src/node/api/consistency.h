@@ -12,6 +12,8 @@ void consistency_destroy(struct consistency *consistency); /* NULL is fine */
 
 /* Answers it, now or when it may be. */
 void consistency_read(const struct request *request);
+/* The same for the renewal of a lease or session whose end this leader has not proposed. It need not wait for the disk. */
+void consistency_renew(const struct request *request);
 /* Nobody wants the answer any more. */
 void consistency_forget(struct node *node, uint64_t id);
 

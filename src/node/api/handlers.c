@@ -68,7 +68,7 @@ static const struct request_handler handlers[] = {
 	[BODY(WATCH_KEYS)] = {.handle = request_watch_keys},
 	[BODY(TRANSACT)] = {.handle = request_transact, .form = ANSWER_WRITTEN},
 	[BODY(GRANT_LEASE)] = {.handle = request_grant_lease, .form = ANSWER_LEASE},
-	[BODY(KEEP_LEASE)] = {.handle = request_keep_lease, .via = consistency_read},
+	[BODY(KEEP_LEASE)] = {.handle = request_keep_lease, .via = request_keep_lease_arrived},
 	[BODY(REVOKE_LEASE)] = {.handle = request_revoke_lease, .form = ANSWER_WRITTEN, .frees_space = true},
 
 	/* The cluster */

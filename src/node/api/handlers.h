@@ -50,6 +50,7 @@ void request_open_file(const struct request *request);
 /* leases.c */
 void request_grant_lease(const struct request *request);
 void request_revoke_lease(const struct request *request);
+void request_keep_lease_arrived(const struct request *request);
 void request_keep_lease(const struct request *request);
 
 /* requests_catalog.c */

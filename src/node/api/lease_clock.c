@@ -12,6 +12,7 @@ struct entry {
 	uint64_t lease;
 	msec ttl;
 	msec until;
+	bool revoked;
 	msec placed; /* its time in the heap; never later than `until` */
 	size_t at;   /* in the heap; HEAP_OUT: it has run out */
 	UT_hash_handle hh;
@@ -134,4 +135,16 @@ msec lease_clock_remaining(const struct lease_clock *clock, uint64_t lease, msec
 size_t lease_clock_count(const struct lease_clock *clock)
 {
 	return HASH_COUNT(clock->entries);
+}
+
+void lease_clock_note_revocation(struct lease_clock *clock, uint64_t lease)
+{
+	struct entry *entry = find(clock, lease);
+	if (entry != NULL)
+		entry->revoked = true;
+}
+
+bool lease_clock_may_end(const struct lease_clock *clock, uint64_t lease, msec now)
+{
+	return lease_clock_remaining(clock, lease, now) == 0 || find(clock, lease)->revoked;
 }

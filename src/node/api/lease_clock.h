@@ -26,5 +26,8 @@ msec lease_clock_deadline(const struct lease_clock *clock);
 /* ms; 0: it has run out, or there is none. */
 msec lease_clock_remaining(const struct lease_clock *clock, uint64_t lease, msec now);
 size_t lease_clock_count(const struct lease_clock *clock);
+void lease_clock_note_revocation(struct lease_clock *clock, uint64_t lease);
+/* Whether the log may hold its end: it is unknown, has run out, or a revocation was noted. */
+bool lease_clock_may_end(const struct lease_clock *clock, uint64_t lease, msec now);
 
 #endif

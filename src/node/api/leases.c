@@ -1,6 +1,7 @@
 #include "node/api/handlers.h"
 
 #include "base/memory.h"
+#include "node/api/consistency.h"
 
 #include <inttypes.h>
 
@@ -88,7 +89,17 @@ void request_revoke_lease(const struct request *request)
 	struct command command = {.kind = COMMAND_END_LEASES};
 	command.end_leases.leases = &request->message->revoke_lease->lease;
 	command.end_leases.count = 1;
+	lease_clock_note_revocation(request->node->api->leases, request->message->revoke_lease->lease);
 	request_propose(request, &command);
+}
+
+void request_keep_lease_arrived(const struct request *request)
+{
+	const struct node *node = request->node;
+	if (lease_clock_may_end(node->api->leases, request->message->keep_lease->lease, node->host->clock.now(node->context)))
+		consistency_read(request);
+	else
+		consistency_renew(request);
 }
 
 void request_keep_lease(const struct request *request)

@@ -106,9 +106,13 @@ void request_keep_session_arrived(const struct request *request)
 	if (!request_shows_secret(request))
 		return;
 	/* It is heard of now, however long the answer takes. */
-	if (machine_session_proof(request->node->machine, request->message->session) != NULL)
+	bool known = machine_session_proof(request->node->machine, request->message->session) != NULL;
+	if (known)
 		session_touch(request->node, request->message->session, request->connection);
-	consistency_read(request);
+	if (known && !session_is_ending(request->node, request->message->session))
+		consistency_renew(request);
+	else
+		consistency_read(request);
 }
 
 /* It was heard of when the request came; all that is left is to say so. */

@@ -134,6 +134,49 @@ static void waiting_request_goes_to_the_next_leader(void **state)
 	assert_started(world, 4711);
 }
 
+static void ask_in_session(struct world *world, Clusterd__Wire__Request *request)
+{
+	request->session = world->session;
+	request->sequence = world->sequence++;
+	node_fixture_ask(&world->fixture, CLIENT, request, SLICE(""));
+}
+
+static void lagging_leader_renews_a_lease_unless_it_is_being_revoked(void **state)
+{
+	struct world *world = *state;
+	struct node_fixture *fixture = &world->fixture;
+	Clusterd__Wire__Request write = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__Request renewal = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__GrantLease grant = CLUSTERD__WIRE__GRANT_LEASE__INIT;
+	Clusterd__Wire__KeepLease keep = CLUSTERD__WIRE__KEEP_LEASE__INIT;
+	Clusterd__Wire__RevokeLease revoke = CLUSTERD__WIRE__REVOKE_LEASE__INIT;
+	grant.ttl_ms = 10000;
+	write.body_case = CLUSTERD__WIRE__REQUEST__BODY_GRANT_LEASE;
+	write.grant_lease = &grant;
+	ask_in_session(world, &write);
+	node_fixture_settle(fixture);
+	keep.lease = revoke.lease = fixture->answered.number;
+	renewal.body_case = CLUSTERD__WIRE__REQUEST__BODY_KEEP_LEASE;
+	renewal.keep_lease = &keep;
+
+	start_without_the_leader(world);
+	uint32_t before = fixture->answered.count;
+	node_fixture_ask(fixture, CLIENT, &renewal, SLICE(""));
+	assert_int_equal(fixture->answered.count, before + 1);
+	assert_int_equal(fixture->answered.code, 0);
+	node_fixture_settle(fixture);
+
+	write.body_case = CLUSTERD__WIRE__REQUEST__BODY_REVOKE_LEASE;
+	write.revoke_lease = &revoke;
+	ask_in_session(world, &write);
+	commit_without_the_leader(world);
+	before = fixture->answered.count;
+	node_fixture_ask(fixture, CLIENT, &renewal, SLICE(""));
+	assert_unanswered(world, before);
+	node_fixture_settle(fixture);
+	assert_int_equal(fixture->answered.code, ERR_NOT_FOUND);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -142,6 +185,7 @@ int main(void)
 		TEST(refusal_waits_only_for_entries_that_were_committed_before),
 		TEST(lagging_leader_starts_the_committed_version),
 		TEST(lagging_leader_proposes_valid_writes_at_once),
+		TEST(lagging_leader_renews_a_lease_unless_it_is_being_revoked),
 		TEST(waiting_request_goes_to_the_next_leader),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
