@@ -614,7 +614,7 @@ int clusterd_members_pick(const struct clusterd_member_watch *watch, const char 
 
 struct clusterd_lead {
 	const char *node;   /* that says so */
-	const char *state;  /* its own: "primary" when it leads, "secondary", or "inactive": it knows of no leader, has no quorum, or does not answer */
+	const char *state;  /* its own: "primary" when it leads, "secondary", or "inactive": no leader, no quorum or no answer */
 	const char *leader; /* "": none */
 	uint64_t term;
 };

@@ -4,14 +4,14 @@
 #include "base/json.h"
 #include "wire/probe.h"
 
-#define PROBE_MS 500
+#define PROBE_MS 900 /* a little less than the silence after which link.c would send one too */
+#define FAULT_PROBE_MS 400
 #define SETTLE_MS 2000
 
 static bool says_unavailable(const struct frame *frame, struct slice *ret_reason)
 {
-	struct slice json = json_trim(frame->payload);
-	return json_check(json, NULL) == 0 && json_kind(json) == JSON_OBJECT &&
-	       json_member(json, SLICE(PROBE_UNAVAILABLE), ret_reason) && json_kind(*ret_reason) == JSON_STRING;
+	*ret_reason = probe_member(frame->payload, PROBE_UNAVAILABLE);
+	return json_kind(*ret_reason) == JSON_STRING;
 }
 
 /* Any node that answers is better than no connection. */
@@ -19,7 +19,8 @@ static bool is_better(void *context, const struct frame *response)
 {
 	const struct failover *failover = context;
 	struct slice reason;
-	return !link_is_open(failover->link) || (failover->need == NEED_CLUSTER && !says_unavailable(response, &reason));
+	return !link_is_open(failover->link) ||
+	       (failover->need == NEED_CLUSTER && !says_unavailable(response, &reason));
 }
 
 static void found(void *context, struct link *take_link)
@@ -72,7 +73,7 @@ bool failover_take_frame(struct failover *failover, const struct frame *frame)
 		failover->fault.code = 0;
 		search_stop(&failover->search);
 	}
-	failover->next_probe = now + PROBE_MS;
+	failover->next_probe = now + (failover->fault.code != 0 ? FAULT_PROBE_MS : PROBE_MS);
 	schedule_probe(failover);
 	if (!failover->settled && (failover->fault.code == 0 || now >= failover->opened_at + SETTLE_MS)) {
 		failover->settled = true;

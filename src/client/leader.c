@@ -24,7 +24,7 @@ struct leader {
 	char name[CONNECTION_NAME_MAX + 1]; /* of the leader; "": unknown, or the node of the main link */
 	struct search search;
 	struct link *chosen; /* NULL: none */
-	struct timer timer;       /* for the next search */
+	struct timer timer;  /* for the next search */
 	msec retry;
 };
 

@@ -312,13 +312,8 @@ static void dial_is_silent(struct link *link)
 /* A node that has nothing to say and one that is gone look the same: so it is asked something. */
 void link_probe(struct link *link)
 {
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	Clusterd__Wire__Status body = CLUSTERD__WIRE__STATUS__INIT;
-	request.consistency = CLUSTERD__WIRE__CONSISTENCY__CONSISTENCY_LOCAL;
-	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_STATUS;
-	request.status = &body;
-	body.seen = PROBE_SEEN;
-	link_send(link, FRAME_REQUEST, LINK_PROBE_STREAM, &request.base, SLICE(""));
+	struct probe probe;
+	link_send(link, FRAME_REQUEST, LINK_PROBE_STREAM, &probe_request(&probe)->base, SLICE(""));
 }
 
 /* It says nothing before it has the whole of what it is sent, which may take long. What was taken before it fell silent does not count. */
@@ -327,7 +322,8 @@ static bool is_taking(struct link *link)
 	struct tcp_info info = {0};
 	socklen_t size = sizeof info;
 	getsockopt(link->descriptor, IPPROTO_TCP, TCP_INFO, &info, &size); /* of a file's socket it tells nothing */
-	bool more = info.tcpi_bytes_acked != link->taken && info.tcpi_last_ack_recv < link->base->silence;
+	msec recent = link->probed ? link->base->silence : link->base->silence / 2; /* not the one that came with the last answer */
+	bool more = info.tcpi_bytes_acked != link->taken && info.tcpi_last_ack_recv < recent;
 	link->taken = info.tcpi_bytes_acked;
 	return more && (info.tcpi_unacked != 0 || info.tcpi_notsent_bytes != 0);
 }

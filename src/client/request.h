@@ -100,7 +100,7 @@ void requests_send_all(void *context); /* sends what waits; `context` is the cli
 /* What the client's link tells. */
 void requests_lost(struct clusterd_client *client, const struct error *error, bool all);
 void requests_take_frame(struct clusterd_client *client, const struct frame *frame);
-/* Moves to the next node, because something was asked at `asked` and had no answer in time. Nothing moves when all has moved since: others who waited
+/* Moves to the next node: what was asked at `asked` had no answer in time. Nothing moves when all has moved since: others who waited
  * as long have seen to it, and the next one may be the node that was left. */
 void requests_move_late(struct clusterd_client *client, msec asked, const struct error *reason);
 /* Tells those that have failed. At the end of a turn. */

@@ -4,9 +4,21 @@
 #ifndef CLUSTERD_WIRE_PROBE_H
 #define CLUSTERD_WIRE_PROBE_H
 
-#include <stdint.h>
+#include "base/slice.h"
+#include "proto/wire.pb-c.h"
 
 #define PROBE_SEEN UINT64_MAX /* Status.seen; no status has this number */
 #define PROBE_UNAVAILABLE "unavailable"
+/* For publishers: the node's address, and whether some member has another host. */
+#define PROBE_ADDRESS "address"
+#define PROBE_SEVERAL_MACHINES "several_machines"
+
+struct probe {
+	Clusterd__Wire__Request request;
+	Clusterd__Wire__Status body;
+};
+
+Clusterd__Wire__Request *probe_request(struct probe *probe);       /* the result points into `probe` */
+struct slice probe_member(struct slice payload, const char *name); /* as JSON; null if there is none */
 
 #endif

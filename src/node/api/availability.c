@@ -45,6 +45,22 @@ const char *node_unavailable(const struct node *node)
 	return NULL;
 }
 
+static struct slice host_of(const char *address)
+{
+	const char *colon = strrchr(address, ':');
+	return colon != NULL ? (struct slice){address, (size_t)(colon - address)} : slice_of(address);
+}
+
+static bool has_several_machines(const struct node *node)
+{
+	struct gossip_member member = {0};
+	while (gossip_next(node->gossip, member.id, &member)) {
+		if (member.state != GOSSIP_LEFT && !slice_equal(host_of(member.address), host_of(node->address)))
+			return true;
+	}
+	return false;
+}
+
 void availability_answer(struct node *node, uint64_t connection, uint32_t stream)
 {
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
@@ -57,6 +73,8 @@ void availability_answer(struct node *node, uint64_t connection, uint32_t stream
 	json_begin_object(&json, NULL);
 	if (reason != NULL)
 		json_write_slice(&json, PROBE_UNAVAILABLE, slice_of(reason));
+	json_write_string(&json, PROBE_ADDRESS, node->address);
+	json_write_bool(&json, PROBE_SEVERAL_MACHINES, has_several_machines(node));
 	json_end_object(&json);
 	node_respond(node, connection, stream, &response, buffer_slice(&node->scratch));
 }

@@ -1,6 +1,6 @@
 clusterd_unit_test(timers clusterd_client)
 clusterd_unit_test(selector clusterd_client)
-foreach(test client contender finder membership stream_auth watch worker)
+foreach(test client contender finder membership routing stream_auth watch worker)
   clusterd_unit_test(${test} fake_node)
 endforeach()
 clusterd_unit_test(channel clusterd_client)
