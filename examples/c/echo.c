@@ -35,11 +35,16 @@ static void serve(struct clusterd_client *client, const char *name)
 	struct clusterd_service_options options = CLUSTERD_SERVICE_OPTIONS;
 	struct clusterd_service *service;
 	struct clusterd_error error;
+	char *address;
+	if (clusterd_reachable_address(client, &address, 30000, &error) != 0)
+		errx(1, "%s", error.text);
+	options.listen = address;
 	options.topic = name;
 	options.called = called;
 	options.told = told;
 	if (clusterd_service_announce(client, &options, &service, &error) != 0)
 		errx(1, "%s", error.text);
+	clusterd_free(address);
 	while (!stopped) /* a signal between this look and the wait is seen within a second */
 		clusterd_client_poll(client, 1000);
 	clusterd_service_destroy(service);

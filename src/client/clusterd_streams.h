@@ -63,6 +63,10 @@ struct clusterd_publisher_options {
 
 struct clusterd_publisher;
 
+/* A value for the option `listen` of a publisher or service that other machines can reach: the address of the client's node, with
+ * a free port. It is for clusterd_free. Blocks. CLUSTERD_ERR_IO: that address belongs to another machine or network. */
+int clusterd_reachable_address(struct clusterd_client *client, char **ret_listen, int timeout_ms, struct clusterd_error *error);
+
 /* Listens, and publishes. CLUSTERD_ERR_INVALID, CLUSTERD_ERR_LIMIT; CLUSTERD_ERR_IO: it cannot listen there; CLUSTERD_ERR_DENIED: it
  * would listen to other machines, is unlisted, and the client has no token. */
 int clusterd_publisher_create(struct clusterd_client *client, const struct clusterd_publisher_options *options,
@@ -72,6 +76,8 @@ int clusterd_publisher_create(struct clusterd_client *client, const struct clust
 void clusterd_publisher_destroy(struct clusterd_publisher *publisher);
 /* Where it is reached. */
 const char *clusterd_publisher_address(const struct clusterd_publisher *publisher);
+/* Once it is listed: NULL, or a warning for the user that it listens on loopback by default in a cluster of several machines. */
+const char *clusterd_publisher_warning(const struct clusterd_publisher *publisher);
 /* One more message of an epoch that is not complete. It goes out with the next dispatch, or when many have come together.
  * CLUSTERD_ERR_BUSY: not now, see clusterd_publisher_wait; CLUSTERD_ERR_LIMIT: it is too large; CLUSTERD_ERR_INVALID: the epoch is
  * complete. */
@@ -83,7 +89,7 @@ int clusterd_publisher_advance(struct clusterd_publisher *publisher, uint64_t fr
 int clusterd_publisher_wait(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error);
 /* Blocks until the system has taken all for each subscriber that is there. CLUSTERD_ERR_TIMEOUT. */
 int clusterd_publisher_flush(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error);
-/* Gives its name back, for good, and blocks until another one can publish it; the subscribers that it has stay. After an error
+/* Gives its name back, for good, and blocks until another one can publish it; its subscribers stay until one does. After an error
  * (CLUSTERD_ERR_TIMEOUT) the name may be taken for ten more seconds in which the cluster has a leader. */
 int clusterd_publisher_withdraw(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error);
 
@@ -116,7 +122,7 @@ enum clusterd_subscriber_event {
 	CLUSTERD_SUBSCRIBER_FRONTIER,  /* all that is before `from` is complete, in all parts; CLUSTERD_TIME_END: it was all */
 	CLUSTERD_SUBSCRIBER_MISSED,    /* the epochs `from` ≤ time < `to` of this part were not shown, and will not be */
 	CLUSTERD_SUBSCRIBER_RESTARTED, /* of this part another publisher has begun anew: its times are others */
-	CLUSTERD_SUBSCRIBER_RESET,     /* of a collection: forget all of it; the state comes again, whole with the next frontier */
+	CLUSTERD_SUBSCRIBER_RESET,     /* of a collection: forget this part; the state comes again, whole with the next frontier */
 	CLUSTERD_SUBSCRIBER_FAILED     /* for good, as `error` says: destroy it, there or later */
 };
 struct clusterd_subscriber_news {
@@ -162,6 +168,9 @@ void clusterd_subscriber_destroy(struct clusterd_subscriber *subscriber);
 /* Nothing is read until it goes on; the publisher deals with it as with one that is slow. */
 void clusterd_subscriber_pause(struct clusterd_subscriber *subscriber, bool pause);
 uint64_t clusterd_subscriber_frontier(const struct clusterd_subscriber *subscriber);
+/* 0 if each part has ended, or is connected to the publisher that the cluster lists. Otherwise CLUSTERD_ERR_CLOSED: what the
+ * subscriber has may be out of date. It never blocks; call it after each dispatch. */
+int clusterd_subscriber_check(const struct clusterd_subscriber *subscriber, struct clusterd_error *error);
 
 /* --- collections, keepers ------------------------------------------------------------------------------------------ */
 
@@ -219,6 +228,7 @@ int clusterd_service_withdraw(struct clusterd_service *service, int timeout_ms, 
 /* What was not answered is answered by the end of the connection. */
 void clusterd_service_destroy(struct clusterd_service *service);
 const char *clusterd_service_address(const struct clusterd_service *service);
+const char *clusterd_service_warning(const struct clusterd_service *service); /* as clusterd_publisher_warning */
 size_t clusterd_service_callers(const struct clusterd_service *service); /* connected now */
 
 /* A NUL that does not count stands behind it. */

@@ -18,9 +18,12 @@ struct finder {
 	bool is_part;
 	int kind;
 	bool wait;
+	bool wants_session;
 	bool found;
 	uint64_t subscribed; /* the topic's id */
 	uint32_t partitions;
+	bool *listed; /* for each part; NULL until it is found */
+	char *worker; /* of a keeper: the address in use */
 	struct clusterd_session *session;
 	struct clusterd_request *request;
 	struct clusterd_topic_watch *watch; /* NULL: it is not subscribed to */
@@ -51,23 +54,42 @@ static bool waits(const struct finder *finder)
 
 /* --- where its parts are ------------------------------------------------------------------------------------------- */
 
+static void forget_places(struct finder *finder)
+{
+	if (finder->listed != NULL)
+		memset(finder->listed, 0, ((size_t)finder->partitions + 1) * sizeof *finder->listed);
+}
+
+bool finder_lists(const struct finder *finder, uint32_t part)
+{
+	return finder->listed != NULL && part <= finder->partitions && finder->listed[part];
+}
+
 /* false: the finder may be gone. */
 static bool place(struct finder *finder, const struct clusterd_reply *reply, const struct clusterd_topic *topic)
 {
 	if (!finder->found) {
 		finder->found = true;
 		finder->partitions = topic->partitions;
+		finder->listed = mem_zero(((size_t)finder->partitions + 1) * sizeof *finder->listed);
 		if (!finder->handler->found(finder->context, topic, finder->part))
 			return false;
 	} else if (topic->partitions != finder->partitions) {
 		fail(finder, ERR_CONFLICT, "the topic's number of partitions has changed");
 		return false;
 	}
+	forget_places(finder);
 	for (size_t i = 0; i < topic->publication_count; i++) {
 		struct clusterd_publication publication;
 		clusterd_reply_publication(reply, i, &publication);
 		if (finder->is_part && publication.part != finder->part)
 			continue;
+		if (publication.part <= finder->partitions)
+			finder->listed[publication.part] = true;
+		if (finder->kind == CLUSTERD_TOPIC_KEEPER) {
+			mem_free(finder->worker);
+			finder->worker = mem_string(publication.address);
+		}
 		if (!finder->handler->placed(finder->context, publication.part, publication.address, publication.allocation))
 			return false;
 		if (finder->kind == CLUSTERD_TOPIC_KEEPER)
@@ -80,7 +102,19 @@ static void begin_anew(struct finder *finder)
 {
 	clusterd_topic_watch_destroy(finder->watch);
 	finder->watch = NULL;
+	forget_places(finder);
 	try_later(finder);
+}
+
+static bool lists_worker(const struct finder *finder, const struct clusterd_reply *reply, const struct clusterd_topic *topic)
+{
+	for (size_t i = 0; i < topic->publication_count; i++) {
+		struct clusterd_publication publication;
+		clusterd_reply_publication(reply, i, &publication);
+		if (finder->worker != NULL && strcmp(publication.address, finder->worker) == 0)
+			return true;
+	}
+	return false;
 }
 
 static void topic_changed(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
@@ -93,10 +127,12 @@ static void topic_changed(void *context, struct clusterd_reply *reply, const str
 	}
 	if (!clusterd_reply_topic(reply, &topic))
 		return;
-	if (topic.id == finder->subscribed)
+	if (finder->kind == CLUSTERD_TOPIC_KEEPER && lists_worker(finder, reply, &topic))
+		return;
+	if (finder->kind != CLUSTERD_TOPIC_KEEPER && topic.id == finder->subscribed)
 		place(finder, reply, &topic);
 	else
-		begin_anew(finder); /* the subscription went with the topic */
+		begin_anew(finder); /* the subscription went with the topic, or the keeper has lost this worker */
 }
 
 /* --- subscribing --------------------------------------------------------------------------------------------------- */
@@ -123,6 +159,8 @@ static void subscribed(void *context, struct clusterd_reply *reply, const struct
 static void session_changed(void *context, uint64_t id, const struct clusterd_error *error)
 {
 	struct finder *finder = context;
+	if (id != 0 && finder->kind == CLUSTERD_TOPIC_KEEPER)
+		timers_set(&finder->client->base.timers, &finder->timer, finder->client->base.now);
 	if (id != 0)
 		return;
 	clusterd_request_cancel(finder->request);
@@ -153,8 +191,8 @@ static void use_worker(struct finder *finder, const struct clusterd_reply *reply
 		fail(finder, ERR_CONFLICT, "the topic is not a keeper");
 	else if (finder->schema != NULL && strcmp(finder->schema, topic.schema) != 0)
 		fail(finder, ERR_TYPE, "the keeper has a different schema");
-	else
-		place(finder, reply, &topic);
+	else if (place(finder, reply, &topic) && finder->watch == NULL)
+		finder->watch = clusterd_topic_watch_create(finder->client, finder->whole, topic_changed, finder);
 }
 
 static void looked_up(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
@@ -177,11 +215,18 @@ static void time_has_come(void *context)
 	struct finder *finder = context;
 	if (finder->request != NULL)
 		return;
-	if (finder->kind == CLUSTERD_TOPIC_KEEPER || waits(finder))
+	if (finder->wants_session && finder->session == NULL)
+		finder->session = clusterd_session_create(finder->client, 0, session_changed, finder);
+	else if (finder->kind == CLUSTERD_TOPIC_KEEPER || waits(finder))
 		finder->request = clusterd_topic_lookup_begin(finder->client, finder->topic, waits(finder),
 		                                              CLUSTERD_NO_TIMEOUT, looked_up, finder);
 	else
 		subscribe(finder);
+}
+
+uint64_t finder_session(const struct finder *finder)
+{
+	return finder->session != NULL ? clusterd_session_id(finder->session) : 0;
 }
 
 void finder_turn(struct finder *finder)
@@ -215,6 +260,7 @@ struct finder *finder_create(struct clusterd_client *client, const struct finder
 	finder->schema = mem_string(options->schema);
 	finder->kind = options->kind;
 	finder->wait = options->wait;
+	finder->wants_session = options->kind == CLUSTERD_TOPIC_KEEPER && options->lasting;
 	finder->handler = handler;
 	finder->context = context;
 	finder->timer = (struct timer){.call = time_has_come, .context = finder};
@@ -231,6 +277,8 @@ void finder_destroy(struct finder *finder)
 	clusterd_request_cancel(finder->request);
 	clusterd_topic_watch_destroy(finder->watch);
 	clusterd_session_destroy(finder->session);
+	mem_free(finder->listed);
+	mem_free(finder->worker);
 	mem_free(finder->topic);
 	mem_free(finder->whole);
 	mem_free(finder->schema);

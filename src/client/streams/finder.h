@@ -20,6 +20,7 @@ struct finder_options {
 	int kind;           /* enum clusterd_topic_kind */
 	const char *schema; /* NULL: any */
 	bool wait;          /* for it to be there */
+	bool lasting;       /* of a keeper: open a session, by which its worker can tell that this program is gone */
 };
 
 /* Never calls from inside. The finder may be destroyed from inside of calls, which return false then. */
@@ -28,5 +29,8 @@ struct finder *finder_create(struct clusterd_client *client, const struct finder
 void finder_destroy(struct finder *finder); /* NULL is fine */
 /* Of a keeper: another worker is wanted, soon. */
 void finder_turn(struct finder *finder);
+uint64_t finder_session(const struct finder *finder); /* its id; 0: there is none at present */
+/* Whether the cluster listed a publisher of this part when it last answered. */
+bool finder_lists(const struct finder *finder, uint32_t part);
 
 #endif

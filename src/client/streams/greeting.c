@@ -103,6 +103,7 @@ static int take_hello(struct greeting *greeting, const Clusterd__Stream__Hello *
 	if (code != 0)
 		return code;
 	greeting->from = hello->life == 0 || hello->life == config->life ? hello->from : STREAM_FROM_NOW;
+	greeting->session = hello->session;
 	greeting->no_state = hello->no_state != 0;
 	greeting->no_changes = hello->no_changes != 0;
 	welcome.version = STREAM_VERSION;
@@ -240,6 +241,7 @@ void greeting_begin(struct greeting *greeting, const struct greeting_config *con
 	hello.nonce = (ProtobufCBinaryData){GREETING_NONCE_SIZE, greeting->nonce};
 	hello.name = (char *)(uintptr_t)config->name;
 	hello.from = config->from;
+	hello.session = config->session;
 	hello.life = config->life;
 	hello.no_state = config->no_state;
 	hello.no_changes = config->no_changes;

@@ -25,6 +25,7 @@ struct greeting_config {
 	const struct secret *secret; /* NULL: none, and none is asked for */
 	uint64_t life;               /* of who listens; of who connects: whose `from` is one of, 0: of any */
 	const char *name;            /* of the program that connects, for people */
+	uint64_t session;            /* that owns the subscription; 0: none */
 	uint64_t from;
 	bool no_state;
 	bool no_changes;
@@ -38,6 +39,7 @@ struct greeting {
 	bool greeted; /* hello or welcome has come */
 	bool open;    /* of the other side: */
 	uint64_t life;
+	uint64_t session;
 	uint64_t from;
 	bool no_state;
 	bool no_changes;

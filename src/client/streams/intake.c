@@ -4,12 +4,15 @@
 
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/ioctl.h>
 
 #define READ_SIZE (256u << 10)
 #define READ_MORE_SIZE (32u << 10) /* after a read of this size, more is probably waiting */
 #define TURN_SIZE (2u << 20)
 #define PAUSE_MIN_MS 50
 #define PAUSE_MAX_MS 1000
+#define DRAIN_MS 200
+#define DRAIN_SIZE (32u << 20) /* more than the socket buffers of both sides hold */
 
 static void intake_ready(void *context, uint32_t events);
 static void connect_soon(struct intake *intake);
@@ -25,9 +28,11 @@ static void hang_up(struct intake *intake)
 	buffer_finish(&intake->input);
 	epochs_start(&intake->epochs, intake->epochs.from); /* the rest of what is held comes no more */
 	timers_set(&intake->subscriber->client->base.timers, &intake->timer, MSEC_NEVER);
+	timers_set(&intake->subscriber->client->base.timers, &intake->move, MSEC_NEVER);
+	intake->current = intake->superseded = false;
 }
 
-static void lost(struct intake *intake, const struct error *error)
+static void reconnect(struct intake *intake, const struct error *error)
 {
 	struct clusterd_subscriber *subscriber = intake->subscriber;
 	struct clusterd_error public;
@@ -40,9 +45,15 @@ static void lost(struct intake *intake, const struct error *error)
 	}
 	client_say(&public, error);
 	connect_soon(intake);
-	subscriber_look_around(subscriber);
 	subscriber_tell(subscriber, (struct clusterd_subscriber_news){
 					    .event = CLUSTERD_SUBSCRIBER_LOST, .part = intake->part, .error = &public});
+}
+
+static void lost(struct intake *intake, const struct error *error)
+{
+	if (!intake->ended && !visit_is_final(error->code))
+		subscriber_look_around(intake->subscriber);
+	reconnect(intake, error);
 }
 
 /* --- what was said ------------------------------------------------------------------------------------------------- */
@@ -75,10 +86,11 @@ static void end(struct intake *intake)
 static void take_start(struct intake *intake, uint64_t from)
 {
 	const struct clusterd_subscriber_options *options = &intake->subscriber->options;
-	uint64_t due = intake->started ? intake->epochs.from : options->from;
-	bool gap = options->wanted != CLUSTERD_STATE && (intake->started || options->from != CLUSTERD_FROM_NOW) &&
+	bool resumes = intake->started || intake->follows_restart;
+	uint64_t due = resumes ? intake->epochs.from : options->from;
+	bool gap = options->wanted != CLUSTERD_STATE && (resumes || options->from != CLUSTERD_FROM_NOW) &&
 	           due < from;
-	intake->started = true;
+	intake->started = intake->current = true;
 	intake->pause = 0;
 	epochs_start(&intake->epochs, from);
 	if (gap && !(options->collection && options->wanted != CLUSTERD_CHANGES))
@@ -116,6 +128,7 @@ static int take_state(struct intake *intake, const struct stream_frame *frame, s
 	int code = stream_parts_check(STREAM_STATE, frame->body, error);
 	if (code != 0)
 		return code;
+	intake->current = false;
 	if (frame->time == 0)
 		subscriber_tell(intake->subscriber, (struct clusterd_subscriber_news){
 							    .event = CLUSTERD_SUBSCRIBER_RESET, .part = intake->part});
@@ -189,6 +202,7 @@ static void intake_ready(void *context, uint32_t events)
 		if (subscriber->destroyed || subscriber->paused || intake->channel == NULL)
 			break;
 		got = channel_read(intake->channel, &intake->input, READ_SIZE, &error);
+		intake->drained += got > 0 ? (size_t)got : 0;
 		if (got < 0)
 			lost(intake, &error);
 		else if (got > 0)
@@ -203,6 +217,7 @@ static void restarted(struct intake *intake)
 {
 	struct clusterd_subscriber *subscriber = intake->subscriber;
 	intake->started = false;
+	intake->follows_restart = subscriber->finder != NULL && !subscriber->options.keeper;
 	epochs_start(&intake->epochs, 0);
 	subscriber_look_at_frontier(subscriber, true);
 	subscriber_tell(subscriber, (struct clusterd_subscriber_news){.event = CLUSTERD_SUBSCRIBER_RESTARTED,
@@ -246,6 +261,7 @@ static void time_has_come(void *context)
 		return;
 	}
 	intake->config.from = intake->started ? intake->epochs.from : subscriber->options.from;
+	intake->config.session = subscriber->finder != NULL ? finder_session(subscriber->finder) : 0;
 	intake->visit = visit_begin(&intake->visitor, intake->address, &intake->config, visited, intake);
 }
 
@@ -258,10 +274,33 @@ static void connect_soon(struct intake *intake)
 	intake->pause = intake->pause == 0 ? PAUSE_MIN_MS : msec_earlier(2 * intake->pause, PAUSE_MAX_MS);
 }
 
+/* A publisher that has finished gives its name back while its last messages are still on their way, so those are read first. */
+static void move_when_drained(void *context)
+{
+	struct intake *intake = context;
+	struct clusterd_subscriber *subscriber = intake->subscriber;
+	struct link_base *base = &subscriber->client->base;
+	struct error why;
+	int unread = 0;
+	ioctl(intake->channel->descriptor, FIONREAD, &unread);
+	if (subscriber->paused || intake->timer.place != 0 || (unread > 0 && intake->drained < DRAIN_SIZE)) {
+		timers_set(&base->timers, &intake->move, base->now + DRAIN_MS);
+		return;
+	}
+	error_set(&why, ERR_CLOSED, "%s has a new publisher at %s", intake->topic, intake->address);
+	subscriber_hold(subscriber);
+	reconnect(intake, &why);
+	subscriber_release(subscriber);
+}
+
 void intake_place(struct intake *intake, const char *address, uint64_t allocation)
 {
-	intake->visitor.allocation = allocation;
-	if (intake->address == NULL || strcmp(intake->address, address) != 0) {
+	struct link_base *base = &intake->subscriber->client->base;
+	if (intake->address == NULL || strcmp(intake->address, address) != 0 || intake->visitor.allocation != allocation) {
+		intake->visitor.allocation = allocation;
+		intake->superseded = intake->channel != NULL;
+		intake->drained = 0;
+		timers_set(&base->timers, &intake->move, intake->superseded ? base->now + DRAIN_MS : MSEC_NEVER);
 		mem_free(intake->address);
 		intake->address = mem_string(address);
 		intake->pause = 0;
@@ -288,6 +327,7 @@ void intake_init(struct intake *intake, struct clusterd_subscriber *subscriber, 
 	const struct clusterd_subscriber_options *options = &subscriber->options;
 	*intake = (struct intake){.subscriber = subscriber, .part = part, .topic = mem_string(topic)};
 	intake->timer = (struct timer){.call = time_has_come, .context = intake};
+	intake->move = (struct timer){.call = move_when_drained, .context = intake};
 	intake->visitor = (struct visitor){.client = subscriber->client, .listed = subscriber->finder != NULL};
 	epochs_init(&intake->epochs, options->held_max);
 	intake->config = (struct greeting_config){

@@ -2,6 +2,9 @@
 
 #include "base/memory.h"
 #include "client/session.h"
+#include "wire/probe.h"
+
+#include <stdlib.h>
 
 #define RETRY_MS 500
 
@@ -10,6 +13,8 @@ struct listing {
 	struct clusterd_publish_options options; /* texts are its own */
 	struct clusterd_session *session;
 	struct clusterd_request *request;
+	struct clusterd_request *probe;
+	bool unreachable; /* from some machines of the cluster, by default */
 	struct timer timer; /* to try again */
 	listing_told *told;
 	void *context;
@@ -21,7 +26,9 @@ static void try_later(struct listing *listing, const struct clusterd_error *erro
 {
 	struct link_base *base = &listing->client->base;
 	struct error why = {0};
-	error_set(&why, error->code, "%s", error->text);
+	bool taken_from_task = error->code == CLUSTERD_ERR_EXISTS && getenv("CLUSTERD_ALLOCATION") != NULL;
+	error_set(&why, error->code, "%s%s", error->text,
+	          taken_from_task ? "; if that is the task which this one replaces, set update = {stop_first: true} in the job" : "");
 	timers_set(&base->timers, &listing->timer, base->now + RETRY_MS);
 	listing->told(listing->context, &why);
 }
@@ -63,9 +70,25 @@ static void time_has_come(void *context)
 	publish(context);
 }
 
-struct listing *listing_create(struct clusterd_client *client, const struct clusterd_publish_options *options,
-                               listing_told *told, void *context)
+static void probed(void *context, struct clusterd_reply *reply, const struct error *error)
 {
+	struct listing *listing = context;
+	listing->probe = NULL;
+	listing->unreachable = error == NULL &&
+	                       slice_is(probe_member(buffer_slice(&reply->payload), PROBE_SEVERAL_MACHINES), "true");
+}
+
+const char *listing_warning(const struct listing *listing)
+{
+	if (listing == NULL || !listing->unreachable)
+		return NULL;
+	return "listening on loopback, which the other machines of the cluster cannot reach";
+}
+
+struct listing *listing_create(struct clusterd_client *client, const struct clusterd_publish_options *options,
+                               bool default_address, listing_told *told, void *context)
+{
+	struct probe probe;
 	struct listing *listing = mem_zero(sizeof *listing);
 	listing->client = client;
 	listing->options = *options;
@@ -75,6 +98,8 @@ struct listing *listing_create(struct clusterd_client *client, const struct clus
 	listing->timer = (struct timer){.call = time_has_come, .context = listing};
 	listing->told = told;
 	listing->context = context;
+	if (default_address) /* The node answers this at once, and so before the publication. */
+		listing->probe = request_begin(client, probe_request(&probe), SLICE(""), CLUSTERD_NO_TIMEOUT, probed, listing);
 	publish(listing);
 	return listing;
 }
@@ -100,6 +125,7 @@ void listing_destroy(struct listing *listing)
 		return;
 	timers_set(&listing->client->base.timers, &listing->timer, MSEC_NEVER);
 	clusterd_request_cancel(listing->request);
+	clusterd_request_cancel(listing->probe);
 	clusterd_session_destroy(listing->session);
 	mem_free((char *)(uintptr_t)listing->options.topic);
 	mem_free((char *)(uintptr_t)listing->options.schema);

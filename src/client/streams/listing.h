@@ -10,8 +10,9 @@ struct listing;
 typedef void listing_told(void *context, const struct error *error);
 
 /* `options` is copied. */
-struct listing *listing_create(struct clusterd_client *client, const struct clusterd_publish_options *options, listing_told *told,
-                               void *context);
+struct listing *listing_create(struct clusterd_client *client, const struct clusterd_publish_options *options, bool default_address,
+                               listing_told *told, void *context);
+const char *listing_warning(const struct listing *listing); /* see clusterd_publisher_warning; NULL is fine */
 /* Destroys it, and blocks until the cluster has taken back what it may know; nobody is told meanwhile. NULL is fine. */
 int listing_withdraw(struct listing *listing, int timeout_ms, struct clusterd_error *error);
 void listing_destroy(struct listing *listing); /* NULL is fine */

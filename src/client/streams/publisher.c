@@ -1,6 +1,7 @@
 #include "client/streams/publisher.h"
 
 #include "base/memory.h"
+#include "client/streams/liveness.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -17,6 +18,7 @@ struct feed {
 	struct clusterd_publisher *publisher;
 	TAILQ_ENTRY(feed) entry;
 	struct channel *channel;
+	struct liveness *liveness; /* NULL: the cluster does not know the subscriber */
 	struct backlog_cursor cursor;
 	bool waits;      /* its socket takes no more now */
 	bool no_changes; /* it ends when it has the state */
@@ -71,6 +73,7 @@ static void feed_end(struct feed *feed)
 	struct clusterd_publisher *publisher = feed->publisher;
 	send_soon(publisher); /* and tell how many there are */
 	backlog_leave(&publisher->backlog, &feed->cursor);
+	liveness_destroy(feed->liveness);
 	channel_destroy(feed->channel);
 	TAILQ_REMOVE(&publisher->feeds, feed, entry);
 	publisher->feed_count--;
@@ -188,6 +191,8 @@ static int take_guest(void *context, const struct greeting *greeting, struct cha
 	struct feed *feed = mem_zero(sizeof *feed);
 	feed->publisher = publisher;
 	feed->channel = take_channel;
+	if (!publisher->options.unlisted && greeting->session != 0)
+		feed->liveness = liveness_create(publisher->client, take_channel->descriptor, greeting->session);
 	channel_pass(take_channel, feed_ready, feed);
 	TAILQ_INSERT_TAIL(&publisher->feeds, feed, entry);
 	publisher->feed_count++;
@@ -366,7 +371,7 @@ static void list(struct clusterd_publisher *publisher, const struct clusterd_pub
 	listing.part = options->partition;
 	listing.address = door_address(publisher->door);
 	listing.allocation = options->allocation;
-	publisher->listing = listing_create(publisher->client, &listing, listed, publisher);
+	publisher->listing = listing_create(publisher->client, &listing, options->listen == NULL, listed, publisher);
 }
 
 int publisher_create(struct clusterd_client *client, const struct clusterd_publisher_options *options, int kind,
@@ -435,6 +440,11 @@ void clusterd_publisher_destroy(struct clusterd_publisher *publisher)
 const char *clusterd_publisher_address(const struct clusterd_publisher *publisher)
 {
 	return door_address(publisher->door);
+}
+
+const char *clusterd_publisher_warning(const struct clusterd_publisher *publisher)
+{
+	return listing_warning(publisher->listing);
 }
 
 int clusterd_publisher_send(struct clusterd_publisher *publisher, uint64_t time, const void *data, size_t size,

@@ -258,7 +258,7 @@ int clusterd_service_announce(struct clusterd_client *client, const struct clust
 	listing.address = door_address(service->door);
 	listing.allocation = known.allocation;
 	if (!known.unlisted)
-		service->listing = listing_create(client, &listing, listed, service);
+		service->listing = listing_create(client, &listing, known.listen == NULL, listed, service);
 	*ret_service = service;
 	return 0;
 }
@@ -266,6 +266,11 @@ int clusterd_service_announce(struct clusterd_client *client, const struct clust
 const char *clusterd_service_address(const struct clusterd_service *service)
 {
 	return door_address(service->door);
+}
+
+const char *clusterd_service_warning(const struct clusterd_service *service)
+{
+	return listing_warning(service->listing);
 }
 
 size_t clusterd_service_callers(const struct clusterd_service *service)

@@ -107,6 +107,7 @@ static void find(struct clusterd_subscriber *subscriber)
 	                                      : CLUSTERD_TOPIC_STREAM,
 		.schema = options->schema,
 		.wait = options->wait,
+		.lasting = options->wanted != CLUSTERD_STATE,
 	};
 	subscriber->finder = finder_create(subscriber->client, &wanted, &finder_handler, subscriber);
 }
@@ -187,4 +188,21 @@ void clusterd_subscriber_pause(struct clusterd_subscriber *subscriber, bool paus
 uint64_t clusterd_subscriber_frontier(const struct clusterd_subscriber *subscriber)
 {
 	return subscriber->frontier;
+}
+
+int clusterd_subscriber_check(const struct clusterd_subscriber *subscriber, struct clusterd_error *error)
+{
+	struct error why = {0};
+	if (subscriber->intake_count == 0)
+		error_set(&why, ERR_CLOSED, "%s has not been found yet", subscriber->options.topic);
+	for (size_t i = 0; i < subscriber->intake_count && why.code == 0; i++) {
+		const struct intake *intake = &subscriber->intakes[i];
+		if (intake->ended)
+			continue;
+		if (subscriber->finder != NULL && !finder_lists(subscriber->finder, intake->part))
+			error_set(&why, ERR_CLOSED, "the cluster lists no publisher of %s", intake->topic);
+		else if (!intake->current || intake->superseded)
+			error_set(&why, ERR_CLOSED, "not connected to the publisher of %s", intake->topic);
+	}
+	return why.code != 0 ? client_say(error, &why) : 0;
 }

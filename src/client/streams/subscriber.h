@@ -23,6 +23,11 @@ struct intake {
 	struct epochs epochs;
 	bool started;  /* where its epochs begin is known */
 	bool ended;    /* nothing more comes */
+	bool current;  /* this connection has brought the whole state, if any, and where the epochs begin */
+	bool follows_restart; /* its publisher is the listed successor of another, so all epochs from 0 were due */
+	bool superseded;      /* the cluster lists another publisher than the connected one */
+	size_t drained;       /* bytes that were read since then */
+	struct timer move;    /* to leave the superseded publisher */
 	msec pause;
 	struct timer timer; /* to connect again, or to go on with what was read */
 };
@@ -58,7 +63,7 @@ void subscriber_look_around(struct clusterd_subscriber *subscriber);
 
 void intake_init(struct intake *intake, struct clusterd_subscriber *subscriber, const char *topic, uint32_t part);
 void intake_finish(struct intake *intake);
-/* Who publishes it is there. What is connected stays so. */
+/* Who publishes it is there. A connection to another one is read empty, and closed. */
 void intake_place(struct intake *intake, const char *address, uint64_t allocation);
 void intake_pause(struct intake *intake, bool pause);
 
