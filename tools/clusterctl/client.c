@@ -125,11 +125,12 @@ void client_idle(struct client *client, msec deadline)
 static void tell_when_apart(struct client *client)
 {
 	msec now = client->library->base.now;
-	if (!link_is_open(client->library->link)) {
+	struct clusterd_error fault;
+	if (clusterd_client_check(client->library, &fault) != 0) {
 		client->apart_ms = client->apart_ms != 0 ? client->apart_ms : now;
 		if (!client->apart_told && now - client->apart_ms >= APART_MS) {
-			fprintf(stderr, "clusterctl: not connected to any node (%s); retrying\n",
-			        link_failure(client->library->link)->text);
+			fprintf(stderr, "clusterctl: not connected to %s (%s); retrying\n",
+			        link_is_open(client->library->link) ? "the cluster" : "any node", fault.text);
 			client->apart_told = true;
 		}
 	} else {

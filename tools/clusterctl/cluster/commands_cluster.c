@@ -1,5 +1,6 @@
 /* The commands listed under "Cluster". Help, completion, the manual page and the reference are generated from this table. */
 #include "command.h"
+#include "markers.h"
 
 static const struct command_line commands[] = {
 	{
@@ -39,6 +40,7 @@ static const struct command_line commands[] = {
 				{"--pick", NULL, "LEVEL",
                                  "pick other live members at random: one, two, three, quorum, local_quorum, "
                                  "each_quorum or all"},
+				{"--markers", NULL, NULL, MARKERS_HELP},
 			},
 		.run = run_member_list,
 	},

@@ -2,6 +2,7 @@
 #include "backup.h"
 #include "default_node.h"
 #include "files.h"
+#include "markers.h"
 
 #include "base/duration.h"
 #include "base/json_writer.h"
@@ -44,6 +45,7 @@ static int await_node(struct context *context)
 struct told {
 	bool some; /* something was */
 	bool over;
+	struct markers markers;
 	struct clusterd_error error;
 };
 
@@ -74,6 +76,8 @@ static void print_member(void *context, const struct clusterd_member *member, co
 		note_end(context, error);
 	else if (!member->gone)
 		puts(member->json);
+	else
+		markers_print(&((struct told *)context)->markers, "removed", &(struct marker_field){"id", member->id}, 1);
 }
 
 /* Until nobody reads it any more. */
@@ -93,12 +97,14 @@ static int follow_lead(struct context *context)
 	return code;
 }
 
-static int follow_members(struct context *context)
+static int follow_members(struct context *context, const struct arguments *arguments)
 {
 	struct told told = {0};
+	markers_init(&told.markers, context, arguments);
 	struct clusterd_member_watch *watch = clusterd_member_watch_create(client_library(context->client), print_member, &told);
 	int code = follow(context, &told);
 	clusterd_member_watch_destroy(watch);
+	markers_finish(&told.markers);
 	return code;
 }
 
@@ -205,7 +211,9 @@ int run_member_list(struct context *context, const struct arguments *arguments)
 	if (code != 0)
 		return code;
 	if (flag_given(arguments, "--follow"))
-		return follow_members(context);
+		return follow_members(context, arguments);
+	if (flag_given(arguments, "--markers"))
+		return FAIL_WITH(EXIT_USAGE, "--markers needs --follow");
 	if (flag_given(arguments, "--pick"))
 		return pick_members(context, flag_value(arguments, "--pick"));
 	if (try_ask(context, REQUEST(members, Members, NO_FIELDS), &reply) != 0)

@@ -1,5 +1,6 @@
 /* The commands listed under "Catalog and backups". Help, completion, the manual page and the reference are generated from this table. */
 #include "command.h"
+#include "markers.h"
 
 static const struct command_line commands[] = {
 	{
@@ -34,6 +35,7 @@ static const struct command_line commands[] = {
 			{
 				{"--from", NULL, "INDEX", "print only changes, starting at this log index"},
 				{"--count", NULL, "N", "exit after N lines"},
+				{"--markers", NULL, NULL, MARKERS_HELP},
 			},
 		.run = run_catalog_watch,
 	},

@@ -1,5 +1,6 @@
 /* The commands listed under "Keys and locks". Help, completion, the manual page and the reference are generated from this table. */
 #include "command.h"
+#include "markers.h"
 
 static const struct command_line commands[] = {
 	{
@@ -65,6 +66,7 @@ static const struct command_line commands[] = {
 				{"--from", NULL, "VERSION", "include past changes, starting at this version"},
 				{"--state", NULL, NULL, "print the current values first"},
 				{"--count", NULL, "N", "exit after N lines"},
+				{"--markers", NULL, NULL, MARKERS_HELP},
 			},
 		.run = run_kv_watch,
 	},
@@ -153,6 +155,7 @@ static const struct command_line commands[] = {
 		.flags =
 			{
 				{"--once", NULL, NULL, "print only the current leader; exits 1 if there is none"},
+				{"--markers", NULL, NULL, MARKERS_HELP},
 			},
 		.run = run_observe,
 	},

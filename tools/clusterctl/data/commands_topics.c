@@ -1,5 +1,6 @@
 /* The commands listed under "Topics and services". Help, completion, the manual page and the reference are generated from this table. */
 #include "command.h"
+#include "markers.h"
 
 static const struct command_line commands[] = {
 	{
@@ -39,6 +40,8 @@ static const struct command_line commands[] = {
 				{"--advertise", NULL, "HOST[:PORT]", "address that subscribers connect to"},
 				{"--subscribers", NULL, "N", "wait for N subscribers before publishing"},
 				{"--partition", NULL, "N/M", "publish partition N of M, counting from 0"},
+				{"--reachable", NULL, NULL,
+                                 "listen at the node's address, so that other machines can connect"},
 			},
 		.run = run_topic_publish,
 	},
@@ -55,6 +58,7 @@ static const struct command_line commands[] = {
 				{"--wait", NULL, NULL, "wait for the topic to be published"},
 				{"--from", NULL, "EPOCH",
                                  "start at this epoch, if the publisher still has it (default: new messages only)"},
+				{"--markers", NULL, NULL, MARKERS_HELP},
 			},
 		.run = run_topic_subscribe,
 	},
@@ -75,6 +79,9 @@ static const struct command_line commands[] = {
 				{"--advertise", NULL, "HOST[:PORT]", "address that subscribers connect to"},
 				{"--subscribers", NULL, "N", "wait for N subscribers before publishing"},
 				{"--keeper", NULL, NULL, "publish as one of the workers of a keeper"},
+				{"--reachable", NULL, NULL,
+                                 "listen at the node's address, so that other machines can connect"},
+				{"--partition", NULL, "N/M", "publish partition N of M, counting from 0"},
 			},
 		.run = run_collection_publish,
 	},
@@ -93,6 +100,7 @@ static const struct command_line commands[] = {
                                  "both (default), state (print the contents and exit) or changes"},
 				{"--keeper", NULL, NULL,
                                  "subscribe to one of a keeper's workers, a different one each time"},
+				{"--markers", NULL, NULL, MARKERS_HELP},
 			},
 		.run = run_collection_subscribe,
 	},
@@ -101,7 +109,7 @@ static const struct command_line commands[] = {
 		.usage = "NAME -- COMMAND…",
 		.summary = "serve requests with COMMAND, which reads one line per request and prints one line per "
 			   "response",
-		.example = "clusterctl service announce echo -- cat",
+		.example = "clusterctl service announce echo --reachable --reply-timeout 10s -- cat",
 		.values_min = 1,
 		.values_max = 1,
 		.flags =
@@ -110,6 +118,10 @@ static const struct command_line commands[] = {
 				{"--listen", NULL, "HOST:PORT",
                                  "address to listen on (default 127.0.0.1:0, a free local port)"},
 				{"--advertise", NULL, "HOST[:PORT]", "address that callers connect to"},
+				{"--reachable", NULL, NULL,
+                                 "listen at the node's address, so that other machines can connect"},
+				{"--reply-timeout", NULL, "DURATION",
+                                 "send one request at a time, and restart COMMAND if it does not reply in this time"},
 			},
 		.run = run_service_announce,
 	},

@@ -1,4 +1,5 @@
 #include "command.h"
+#include "markers.h"
 
 #include "base/json.h"
 #include "base/memory.h"
@@ -25,6 +26,12 @@ static void print_leader(enum output_form form, uint64_t token, struct slice val
 	buffer_finish(&quoted);
 }
 
+struct shown {
+	uint64_t token; /* of the last leader; 0: none yet */
+	bool vacant;    /* nobody leads now */
+	struct markers markers;
+};
+
 struct observed {
 	bool changed;
 	bool over;
@@ -50,24 +57,29 @@ static void follow(struct context *context, struct observed *observed)
 }
 
 /* 0: nobody leads, or it is the one that was shown. */
-static int show_leader(struct context *context, const char *name, uint64_t *shown, struct clusterd_error *error)
+static int show_leader(struct context *context, const char *name, struct shown *shown, struct clusterd_error *error)
 {
 	uint64_t token;
 	char *value;
 	size_t size;
 	int code = clusterd_election_leader(client_library(context->client), name, &token, &value, &size, timeout_of(context), error);
+	if (code == CLUSTERD_ERR_NOT_FOUND && !shown->vacant) {
+		markers_print(&shown->markers, "vacant", NULL, 0);
+		shown->vacant = true;
+	}
 	if (code != 0)
 		return code == CLUSTERD_ERR_NOT_FOUND ? 0 : code;
-	if (token != *shown)
+	if (token != shown->token || shown->vacant)
 		print_leader(context->form, token, (struct slice){value, size});
-	*shown = token;
+	shown->token = token;
+	shown->vacant = false;
 	clusterd_free(value);
 	return 0;
 }
 
 /* Each leader, until the watch ends. It looks when the watch knows where it begins, so that no change is missed. */
 static int show_leaders(struct context *context, const char *name, const struct clusterd_watch *watch,
-                        struct observed *observed, uint64_t *shown, struct clusterd_error *error)
+                        struct observed *observed, struct shown *shown, struct clusterd_error *error)
 {
 	int code = 0;
 	while (!observed->over && clusterd_watch_version(watch) == 0)
@@ -85,7 +97,7 @@ static int show_leaders(struct context *context, const char *name, const struct 
 	return code;
 }
 
-static int observe(struct context *context, const char *name, uint64_t *shown, struct clusterd_error *error)
+static int observe(struct context *context, const char *name, struct shown *shown, struct clusterd_error *error)
 {
 	struct clusterd_watch_options options = CLUSTERD_WATCH_OPTIONS;
 	struct observed observed;
@@ -117,19 +129,23 @@ static int print_leaders(struct context *context)
 int run_observe(struct context *context, const struct arguments *arguments)
 {
 	struct clusterd_error error;
-	uint64_t shown = 0;
+	struct shown shown = {0};
+	if (arguments->value_count == 0 && flag_given(arguments, "--markers"))
+		return FAIL_WITH(EXIT_USAGE, "--markers needs the name of an election");
 	if (arguments->value_count == 0)
 		return print_leaders(context);
 	int code = need_client(context);
 	if (code != 0)
 		return code;
+	markers_init(&shown.markers, context, arguments);
 	if (!flag_given(arguments, "--once"))
 		code = observe(context, arguments->values[0], &shown, &error);
 	else
 		code = show_leader(context, arguments->values[0], &shown, &error);
+	markers_finish(&shown.markers);
 	if (code != 0)
 		return report_failure(context, &error);
-	return shown != 0 ? EXIT_DONE : EXIT_FAILED;
+	return shown.token != 0 ? EXIT_DONE : EXIT_FAILED;
 }
 
 int run_resign(struct context *context, const struct arguments *arguments)

@@ -1,5 +1,6 @@
 #include "ask.h"
 #include "values.h"
+#include "markers.h"
 
 #include "base/json_writer.h"
 #include "base/memory.h"
@@ -399,7 +400,7 @@ static void print_event(void *context, const struct clusterd_key *key, const str
 
 int run_kv_watch(struct context *context, const struct arguments *arguments)
 {
-	struct watching watching = {.form = context->form, .left = UINT64_MAX};
+	struct watching watching = {.left = UINT64_MAX};
 	struct clusterd_watch_options options = CLUSTERD_WATCH_OPTIONS;
 	const char *prefix = flag_value(arguments, "--prefix");
 	if (!flag_number(arguments, "--from", &options.from))
@@ -418,6 +419,9 @@ int run_kv_watch(struct context *context, const struct arguments *arguments)
 	int code = need_client(context);
 	if (code != 0)
 		return code;
+	struct markers markers;
+	markers_init(&markers, context, arguments);
+	watching.form = context->form;
 	options.state = flag_given(arguments, "--state");
 	options.changed = print_event;
 	options.context = &watching;
@@ -426,6 +430,7 @@ int run_kv_watch(struct context *context, const struct arguments *arguments)
 	while (!watching.over && client_follow(context->client))
 		continue;
 	clusterd_watch_destroy(watch);
+	markers_finish(&markers);
 	fflush(stdout);
 	if (watching.error.code == 0)
 		return EXIT_DONE;

@@ -1,5 +1,6 @@
 #include "command.h"
 #include "interrupt.h"
+#include "listen_options.h"
 
 #include "base/memory.h"
 #include "client/clusterd_streams.h"
@@ -39,6 +40,8 @@ static void told(void *context, const struct clusterd_publisher_news *news)
 	if (news->listed && !feeder->listed) {
 		feeder->listed = true;
 		fprintf(stderr, "published at %s\n", clusterd_publisher_address(feeder->publisher));
+		if (clusterd_publisher_warning(feeder->publisher) != NULL)
+			print_error("warning: %s; use --reachable", clusterd_publisher_warning(feeder->publisher));
 	}
 	if (news->ready)
 		feeder->blocked = false;
@@ -212,15 +215,15 @@ static int publish(struct context *context, const struct arguments *arguments,
 	struct feeder feeder = {.context = context};
 	options->topic = arguments->values[0];
 	options->schema = flag_value(arguments, "--schema");
-	options->listen = flag_value(arguments, "--listen");
 	options->advertise = flag_value(arguments, "--advertise");
 	options->allocation = own_allocation();
 	options->told = told;
 	options->context = &feeder;
 	if (!read_slow(flag_value(arguments, "--slow"), &options->slow) ||
+	    !read_partition(flag_value(arguments, "--partition"), options) ||
 	    !flag_number(arguments, "--subscribers", &feeder.awaited))
 		return EXIT_USAGE;
-	int code = need_client(context);
+	int code = listen_options_read(context, arguments, &options->listen);
 	if (code != 0)
 		return code;
 	feeder.client = client_library(context->client);
@@ -240,8 +243,6 @@ static int publish(struct context *context, const struct arguments *arguments,
 int run_topic_publish(struct context *context, const struct arguments *arguments)
 {
 	struct clusterd_publisher_options options = CLUSTERD_PUBLISHER_OPTIONS;
-	if (!read_partition(flag_value(arguments, "--partition"), &options))
-		return EXIT_USAGE;
 	return publish(context, arguments, &options, false, false);
 }
 

@@ -1,8 +1,11 @@
 #include "command.h"
 #include "interrupt.h"
+#include "listen_options.h"
 
+#include "base/duration.h"
 #include "base/memory.h"
 #include "client/clusterd_streams.h"
+#include "client/timers.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,10 +18,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* A service that a command answers: each request is a line on its stdin, and each line of its stdout answers the oldest one. */
+/* A service that a command answers: each request is a line on its stdin, and each line of its stdout answers the oldest one. With
+ * --reply-timeout the command has one request at a time, so a line that it skips cannot shift the replies to other callers. */
 
 #define READ_SIZE (64u << 10)
 #define ANSWER_MAX (16u << 20)
+#define REPLY_TIMEOUT_MAX 86400000
 
 struct asked {
 	STAILQ_ENTRY(asked) entry;
@@ -29,7 +34,10 @@ struct server {
 	struct context *context;
 	struct clusterd_client *client;
 	struct clusterd_service *service;
-	STAILQ_HEAD(asked_list, asked) asked;
+	STAILQ_HEAD(asked_list, asked) asked; /* that the command has */
+	struct asked_list waiting;
+	msec reply_timeout; /* 0: none, and no request waits */
+	msec reply_by;
 	struct buffer to_child;
 	struct buffer from_child;
 	int child_in;
@@ -54,9 +62,38 @@ static void called(void *context, struct clusterd_service_request *request)
 	}
 	struct asked *asked = mem_zero(sizeof *asked);
 	asked->request = request;
-	STAILQ_INSERT_TAIL(&server->asked, asked, entry);
-	buffer_append(&server->to_child, data, size);
-	buffer_append_char(&server->to_child, '\n');
+	STAILQ_INSERT_TAIL(&server->waiting, asked, entry);
+}
+
+static bool awaits_reply(const struct server *server)
+{
+	return server->reply_timeout != 0 && !STAILQ_EMPTY(&server->asked);
+}
+
+static void refuse_first(struct asked_list *list, const char *reason)
+{
+	struct asked *asked = STAILQ_FIRST(list);
+	STAILQ_REMOVE_HEAD(list, entry);
+	clusterd_service_refuse(asked->request, reason);
+	mem_free(asked);
+}
+
+static void pass_requests(struct server *server)
+{
+	struct asked *asked;
+	size_t size;
+	while (!awaits_reply(server) && (asked = STAILQ_FIRST(&server->waiting)) != NULL) {
+		if (server->reply_timeout != 0 && !clusterd_service_request_is_wanted(asked->request)) {
+			refuse_first(&server->waiting, "the caller has left");
+			continue;
+		}
+		const char *data = clusterd_service_request_data(asked->request, &size);
+		STAILQ_REMOVE_HEAD(&server->waiting, entry);
+		STAILQ_INSERT_TAIL(&server->asked, asked, entry);
+		buffer_append(&server->to_child, data, size);
+		buffer_append_char(&server->to_child, '\n');
+		server->reply_by = timers_now() + server->reply_timeout;
+	}
 }
 
 static void told(void *context, const struct clusterd_error *error)
@@ -65,6 +102,8 @@ static void told(void *context, const struct clusterd_error *error)
 	if (error == NULL && !server->listed) {
 		server->listed = true;
 		fprintf(stderr, "announced at %s\n", clusterd_service_address(server->service));
+		if (clusterd_service_warning(server->service) != NULL)
+			print_error("warning: %s; use --reachable", clusterd_service_warning(server->service));
 	} else if (error != NULL && !server->listed) {
 		server->error = *error;
 		server->over = true;
@@ -94,6 +133,8 @@ static bool start_child(struct server *server, const char *const *argv)
 	if (pipe2(in, O_CLOEXEC) != 0 || pipe2(out, O_CLOEXEC) != 0)
 		return false;
 	server->child = fork();
+	if (server->child >= 0 && server->reply_timeout != 0)
+		setpgid(server->child, 0); /* in both processes; a restart also ends what the command has started */
 	if (server->child == 0) {
 		dup2(in[0], STDIN_FILENO);
 		dup2(out[1], STDOUT_FILENO);
@@ -140,28 +181,57 @@ static void read_from_child(struct server *server)
 	}
 }
 
-static int end_child(struct server *server)
+static int end_child(struct server *server, int signal_number)
 {
 	int status = 0;
+	if (server->child <= 0)
+		return EXIT_FAILED;
 	close(server->child_in);
 	close(server->child_out);
-	kill(server->child, SIGTERM);
+	kill(server->reply_timeout != 0 ? -server->child : server->child, signal_number);
 	while (waitpid(server->child, &status, 0) < 0 && errno == EINTR)
 		;
+	server->child = 0;
 	return WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_FAILED;
 }
 
-static void serve(struct server *server)
+/* A late reply would go to the next caller, so the command cannot be used again. */
+static void restart_child(struct server *server, const char *const *argv)
+{
+	print_error("%s did not reply within --reply-timeout; restarting it", argv[0]);
+	refuse_first(&server->asked, "the service's program did not reply in time, and was restarted");
+	end_child(server, SIGKILL);
+	buffer_clear(&server->to_child);
+	buffer_clear(&server->from_child);
+	if (start_child(server, argv))
+		return;
+	print_error("cannot start a process: %s", strerror(errno));
+	server->over = true;
+}
+
+static int poll_timeout(const struct server *server)
+{
+	int timeout = clusterd_client_timeout_ms(server->client);
+	msec left = server->reply_by - timers_now();
+	if (!awaits_reply(server) || (timeout >= 0 && timeout < left))
+		return timeout;
+	return left > 0 ? (int)left : 0;
+}
+
+static void serve(struct server *server, const char *const *argv)
 {
 	while (!server->over) {
 		struct pollfd waits[4] = {{clusterd_client_descriptor(server->client), POLLIN, 0},
 		                          {server->child_out, POLLIN, 0},
 		                          {server->interrupt, POLLIN, 0},
 		                          {server->to_child.size != 0 ? server->child_in : -1, POLLOUT, 0}};
-		poll(waits, 4, clusterd_client_timeout_ms(server->client));
+		poll(waits, 4, poll_timeout(server));
 		clusterd_client_dispatch(server->client);
 		if (waits[1].revents != 0)
 			read_from_child(server);
+		if (!server->over && awaits_reply(server) && timers_now() >= server->reply_by)
+			restart_child(server, argv);
+		pass_requests(server);
 		if (server->to_child.size != 0)
 			write_to_child(server);
 		server->over = server->over || waits[2].revents != 0 ||
@@ -174,18 +244,22 @@ int run_service_announce(struct context *context, const struct arguments *argume
 	struct clusterd_service_options options = CLUSTERD_SERVICE_OPTIONS;
 	struct server server = {.context = context};
 	STAILQ_INIT(&server.asked);
+	STAILQ_INIT(&server.waiting);
 	if (arguments->rest_count == 0) {
 		fprintf(stderr, "clusterctl: expected a command after \"--\"\n");
 		return EXIT_USAGE;
 	}
-	int code = need_client(context);
+	const char *timeout = flag_value(arguments, "--reply-timeout");
+	if (timeout != NULL && (duration_parse(slice_of(timeout), &server.reply_timeout) != 0 || server.reply_timeout <= 0 ||
+	                        server.reply_timeout > REPLY_TIMEOUT_MAX))
+		return FAIL_WITH(EXIT_USAGE, "--reply-timeout must be a duration from 1ms to 1d, not \"%s\"", timeout);
+	int code = listen_options_read(context, arguments, &options.listen);
 	if (code != 0)
 		return code;
 	signal(SIGPIPE, SIG_IGN);
 	server.client = client_library(context->client);
 	options.topic = arguments->values[0];
 	options.schema = flag_value(arguments, "--schema");
-	options.listen = flag_value(arguments, "--listen");
 	options.advertise = flag_value(arguments, "--advertise");
 	/* An isolated task, which has no socket, may announce only for its own allocation. */
 	options.allocation = getenv("CLUSTERD_SOCKET") == NULL ? own_allocation() : 0;
@@ -199,12 +273,13 @@ int run_service_announce(struct context *context, const struct arguments *argume
 		fprintf(stderr, "clusterctl: cannot start a process: %s\n", strerror(errno));
 		return EXIT_FAILED;
 	}
-	serve(&server);
+	serve(&server, arguments->rest);
 	struct clusterd_error failure;
 	if (clusterd_service_withdraw(server.service, withdrawal_timeout_of(context), &failure) != 0)
 		warn_not_withdrawn(options.topic, &failure);
 	clusterd_service_destroy(server.service);
-	code = end_child(&server);
+	code = end_child(&server, SIGTERM);
+	STAILQ_CONCAT(&server.asked, &server.waiting);
 	int interrupted = interrupt_close(server.interrupt);
 	while (!STAILQ_EMPTY(&server.asked)) {
 		struct asked *asked = STAILQ_FIRST(&server.asked);

@@ -1,4 +1,5 @@
 #include "command.h"
+#include "markers.h"
 
 #include "base/json.h"
 #include "client/clusterd_streams.h"
@@ -14,6 +15,7 @@ struct printer {
 	bool over;
 	struct clusterd_error error; /* code 0: it has ended by itself */
 	struct buffer out;
+	struct markers markers;
 };
 
 static void print_plainly(struct printer *printer, const struct clusterd_message *message)
@@ -50,8 +52,14 @@ static void came(void *context, const struct clusterd_message *message)
 		print_plainly(printer, message);
 	else
 		print_as_json(printer, message);
-	if (printer->out.size > (64u << 10))
+	if (printer->out.size > (64u << 10) || printer->markers.client != NULL) /* A marker must not overtake it. */
 		flush(printer);
+}
+
+static void mark(struct printer *printer, const char *name, const struct clusterd_subscriber_news *news)
+{
+	const struct marker_field fields[] = {{"part", news->part}, {"from", news->from}, {"to", news->to}};
+	markers_print(&printer->markers, name, fields, news->event == CLUSTERD_SUBSCRIBER_MISSED ? 3 : 1);
 }
 
 static void told(void *context, const struct clusterd_subscriber_news *news)
@@ -68,12 +76,15 @@ static void told(void *context, const struct clusterd_subscriber_news *news)
 		printer->over = news->from == CLUSTERD_TIME_END;
 		break;
 	case CLUSTERD_SUBSCRIBER_MISSED:
+		mark(printer, "missed", news);
 		fprintf(stderr, "missed epochs %" PRIu64 " to %" PRIu64 " of partition %u\n", news->from, news->to - 1, news->part);
 		break;
 	case CLUSTERD_SUBSCRIBER_RESTARTED:
+		mark(printer, "restarted", news);
 		fprintf(stderr, "partition %u restarted\n", news->part);
 		break;
 	case CLUSTERD_SUBSCRIBER_RESET:
+		mark(printer, "reset", news);
 		fprintf(stderr, "receiving the full state\n");
 		break;
 	case CLUSTERD_SUBSCRIBER_FAILED:
@@ -113,9 +124,12 @@ static int subscribe(struct context *context, const struct arguments *arguments,
 	options->context = &printer;
 	if (clusterd_subscriber_create(client, options, &subscriber, &printer.error) != 0)
 		return report_failure(context, &printer.error);
+	markers_init(&printer.markers, context, arguments);
+	printer.markers.subscriber = subscriber;
 	while (!printer.over && client_follow(context->client))
 		flush(&printer);
 	flush(&printer);
+	markers_finish(&printer.markers);
 	clusterd_subscriber_destroy(subscriber);
 	buffer_finish(&printer.out);
 	return printer.error.code != 0 ? report_failure(context, &printer.error) : EXIT_DONE;

@@ -1,0 +1,10 @@
+/* Where a publisher or a service listens: the options --listen and --reachable. */
+#ifndef CLUSTERCTL_LISTEN_OPTIONS_H
+#define CLUSTERCTL_LISTEN_OPTIONS_H
+
+#include "command.h"
+
+/* Connects to the node, and returns an exit code. The address is NULL for the default, and lives as long as `context`. */
+int listen_options_read(struct context *context, const struct arguments *arguments, const char **ret_address);
+
+#endif
