@@ -352,6 +352,30 @@ def test_quick_runs_wait_for_a_slot_instead_of_becoming_calls(client, monkeypatc
     assert [call["node"] for instance in instances for call in client.calls(instance)] == [None] * 20
 
 
+def test_a_traceback_follows_the_logs_that_did_not_fit_into_a_poll(client, monkeypatch):
+    monkeypatch.setattr(clusterd.logs, "POLL_CHARACTERS", 1)
+    worker, together = clusterd.Worker(client, concurrency=8), threading.Barrier(8)
+
+    @worker.step(retries=0)
+    def complain():
+        together.wait(60)
+        clusterd.current_call().logger.info("last words")
+        raise ValueError("the end")
+
+    @worker.workflow
+    async def chorus(ctx):
+        await asyncio.gather(*(ctx.call(complain) for _ in range(8)), return_exceptions=True)
+
+    def texts():
+        records = list(client.logs(instance))
+        return ["".join(each["text"] for each in records if each["ref"] == ref) for ref in range(1, 9)]
+
+    with serving(worker):
+        client.wait(instance := client.start(chorus), 60)
+        until(lambda: all("last words" in text and "Traceback" in text for text in texts()))
+    assert [text for text in texts() if text.index("last words") > text.index("Traceback")] == []
+
+
 def test_logs_and_tracebacks_reach_the_cluster(client):
     worker = clusterd.Worker(client, cache=0)
 

@@ -129,19 +129,20 @@ class Outbox:
         self.waiting: dict[Log, None] = {}
         self.process = os.getpid()
 
-    def take(self, is_wanted: Callable[[str], bool]) -> list[dict[str, Any]]:
-        """Returns the `logs` of a poll, for the calls that are wanted."""
-        taken, size = [], 0
+    def take(self, is_wanted: Callable[[str], bool]) -> tuple[list[dict[str, Any]], set[str]]:
+        """Returns the `logs` of a poll for the calls that are wanted, and those calls whose logs did not all fit."""
+        taken, left, size = [], set(), 0
         for each in list(self.waiting):
-            if size > POLL_CHARACTERS:
-                break
             if not (each.address and is_wanted(each.address["call"])):
+                continue
+            if size > POLL_CHARACTERS:
+                left.add(each.address["call"])
                 continue
             del self.waiting[each]
             if text := each.take():
                 taken.append({**each.address, "text": text})
                 size += len(text)
-        return taken
+        return taken, left
 
 
 class _Handler(logging.Handler):

@@ -314,12 +314,14 @@ class Poller:
     def _send(self, batch: list[str], now: float, large: bool) -> None:
         if not large:
             self._heartbeat_at = now + min(self._heartbeats.values(), default=math.inf)
-        for call_id in batch:
-            del self._unsent[call_id]
         draining = bool(self._target) or (self._stops > 0 and not self._drained)
         detailed = self._pinned.node is not self._old_node
         outbox = self._runner.outbox
-        logs, logging = self._take_logs(outbox, batch, large, detailed) if outbox and outbox.waiting else ([], ())
+        batch, logs, logging = (
+            self._take_logs(outbox, batch, large, detailed) if outbox and outbox.waiting else (batch, [], ())
+        )
+        for call_id in batch:
+            del self._unsent[call_id]
         # The node responds to a large poll at once, which frees its place for the next large result.
         at_once = large or draining or self._protocol is None or self._unsent and self._next_batch(large=False)
         wait = "0ms" if at_once or logging else self._wait
@@ -348,16 +350,17 @@ class Poller:
 
     def _take_logs(
         self, outbox: Outbox, batch: list[str], large: bool, detailed: bool
-    ) -> tuple[list[dict[str, Any]], Collection[str]]:
-        """Returns the logs for a poll, and those of their calls whose results come later."""
-        logs = outbox.take(lambda call_id: call_id in batch if large else call_id not in self._logging)
+    ) -> tuple[list[str], list[dict[str, Any]], Collection[str]]:
+        """Returns the results whose logs all fit into a poll, its logs, and their calls whose results come later."""
+        logs, left = outbox.take(lambda call_id: call_id in batch if large else call_id not in self._logging)
         if self._coder.codec:  # Logs may contain values.
             print_logs(logs)
         if self._coder.codec or not detailed:
-            return [], ()
+            return batch, [], ()
+        batch = [call_id for call_id in batch if call_id not in left]
         logging = {each["call"] for each in logs}.difference(batch)
         self._logging |= logging
-        return logs, logging
+        return batch, logs, logging
 
     def _result(self, call_id: str) -> Result:
         held = self._held[call_id]
