@@ -275,6 +275,14 @@ static void proceed(struct exchange *exchange)
 		loop_timer_set(stream->timer, stream->unread ? stream->next_query : now + COMMENT_MS);
 }
 
+/* After a quiet time, the leader has to confirm a read. Otherwise a node that is cut off would tell its followers for
+ * ever that nothing happens. A source reads for its subscribers, who read for themselves if that fails. */
+static void keep_alive(struct event_stream *stream)
+{
+	stream->unread = stream->source == NULL || stream->source == stream;
+	write_text(stream->exchange, SLICE(": keep-alive\n\n"));
+}
+
 static void on_timer(void *context)
 {
 	struct exchange *exchange = context;
@@ -286,7 +294,7 @@ static void on_timer(void *context)
 	else if (stream->unread)
 		proceed(exchange);
 	else if (stream->unsent == 0)
-		write_text(exchange, SLICE(": keep-alive\n\n"));
+		keep_alive(stream);
 }
 
 static void on_growth(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
