@@ -210,6 +210,13 @@ void reply_problem(struct exchange *exchange, int status, const char *code, cons
 	problem_send(exchange, status);
 }
 
+void reply_not_found(struct exchange *exchange, const char *reason, const char *detail)
+{
+	problem_begin(&exchange->json, 404, "not_found", detail);
+	json_write_string(&exchange->json, "reason", reason);
+	problem_send(exchange, 404);
+}
+
 void reply_invalid(struct exchange *exchange, const char *format, ...)
 {
 	struct error detail;

@@ -151,6 +151,8 @@ void reply_payload(struct exchange *exchange, const Clusterd__Wire__Response *re
 void reply_problem(struct exchange *exchange, int status, const char *code, const char *format, ...)
 	__attribute__((format(printf, 4, 5)));
 void reply_invalid(struct exchange *exchange, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* 404, with a `reason` by which a client tells it from the 404 of an unknown route. */
+void reply_not_found(struct exchange *exchange, const char *reason, const char *detail);
 void reply_error(struct exchange *exchange, int code, const char *text); /* for an ERR_ code */
 /* Writes a problem object, but leaves it open for more members. */
 void problem_begin(struct json_writer *json, int status, const char *code, const char *detail);

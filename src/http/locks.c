@@ -1,7 +1,9 @@
 /* Locks over HTTP. They share their queue with the client library (client/contender.c): each contender has the key
  * lock/NAME/LEASE, the oldest key holds the lock, and each waiter watches the key before its own. The server keeps
- * nothing between requests, so a waiter can continue on another node. */
+ * nothing between requests, so a waiter can continue on another node. An election is the same below election/. */
 #include "http/internal.h"
+
+#define PLACE_LOST "place_lost" /* the client can join the queue again, with a new lease */
 
 struct contender {
 	char *directory;
@@ -14,10 +16,10 @@ struct contender {
 	bool seen;
 };
 
-static struct contender *contender_create(struct exchange *exchange)
+static struct contender *contender_create(struct exchange *exchange, const char *kind)
 {
 	struct contender *contender = arena_alloc(&exchange->arena, sizeof *contender);
-	char *key = mem_format("lock/%s/%020" PRId64, parameter_text(exchange, "name"),
+	char *key = mem_format("%s/%s/%020" PRId64, kind, parameter_text(exchange, "name"),
 	                       parameter_number(exchange, "lease"));
 	contender->key = arena_string(&exchange->arena, slice_of(key));
 	contender->directory = arena_string(&exchange->arena, (struct slice){key, strlen(key) - 20});
@@ -101,8 +103,8 @@ static void take_page(struct exchange *exchange, const Clusterd__Wire__Response 
 	if (keys->truncated)
 		read_queue(exchange, keys->keys[keys->n_keys - 1]->key);
 	else if (!contender->seen)
-		reply_error(exchange, ERR_NOT_FOUND,
-		            "the place in the queue was lost: its lease ended, or it was released");
+		reply_not_found(exchange, PLACE_LOST,
+		                "the place in the queue was lost: its lease ended, or it was released");
 	else if (contender->nearest == 0 || exchange->wait_until <= loop_now(exchange->http->loop))
 		reply_standing(exchange, contender->nearest == 0);
 	else
@@ -132,34 +134,52 @@ static void joined(struct exchange *exchange, const Clusterd__Wire__Response *re
 	read_queue(exchange, "");
 }
 
+static bool place_lost(struct exchange *exchange, const Clusterd__Wire__Error *error)
+{
+	if (error->code == ERR_NOT_FOUND)
+		reply_not_found(exchange, PLACE_LOST, error->text);
+	return error->code == ERR_NOT_FOUND;
+}
+
 static bool already_queued(struct exchange *exchange, const Clusterd__Wire__Error *error)
 {
 	if (error->code != ERR_CONFLICT)
-		return false;
+		return place_lost(exchange, error);
 	Clusterd__Wire__Get *body = native_prepare(exchange, &exchange->native, BODY(GET));
 	body->key = ((struct contender *)exchange->state)->key;
+	exchange->native.failed = place_lost;
 	native_send(&exchange->native, SLICE(""), joined);
 	return true;
 }
 
-static void acquire(struct exchange *exchange)
+static void contend(struct exchange *exchange, const char *kind)
 {
 	Clusterd__Wire__Put *body = native_bind(exchange);
 	if (body->lease == 0) {
 		reply_invalid(exchange, "lease must be the id of a lease; create one with POST /v1/leases");
 		return;
 	}
-	body->key = contender_create(exchange)->key;
+	body->key = contender_create(exchange, kind)->key;
 	body->conditional = true;
 	exchange->cleanup = contender_finish;
 	exchange->native.failed = already_queued;
 	native_send(&exchange->native, slice_of(parameter_text(exchange, "value")), joined);
 }
 
+static void acquire(struct exchange *exchange)
+{
+	contend(exchange, "lock");
+}
+
+static void campaign(struct exchange *exchange)
+{
+	contend(exchange, "election");
+}
+
 static void release(struct exchange *exchange)
 {
 	Clusterd__Wire__DeleteKey *body = native_prepare(exchange, &exchange->native, BODY(DELETE_KEY));
-	body->key = contender_create(exchange)->key;
+	body->key = contender_create(exchange, "lock")->key;
 	native_send(&exchange->native, SLICE(""), reply_payload);
 }
 
@@ -173,6 +193,10 @@ const struct route lock_routes[] = {
 	 .parameters = PARAMETERS(NAME, WAIT, LEASE, MEMBER("value", AS_TEXT, "The value of the contender's key"))},
 	{"POST", "/v1/locks/{name*}/release", "releaseLock", "Release a lock, or leave its queue", release,
 	 .request = BODY(DELETE_KEY), .parameters = PARAMETERS(NAME, LEASE)},
+	{"POST", "/v1/elections/{name}/campaign", "campaign", "Join an election and wait to lead; repeat it to keep waiting",
+	 campaign, .request = BODY(PUT), .response = "{held:boolean,key:string,token:integer?}",
+	 .parameters = PARAMETERS(PATH("name", AS_TEXT, "The name of the election"), WAIT, LEASE,
+		MEMBER("value", AS_TEXT, "What observers see while this candidate leads"))},
 	{.method = NULL},
 };
 /* clang-format on */

@@ -8,7 +8,7 @@
 	"Problem{type:string,title:string,status:integer,code:ProblemCode(invalid|type_mismatch|unauthorized|" \
 	"forbidden|not_found|method_not_allowed|request_timeout|conflict|already_exists|idempotency_conflict|" \
 	"compacted|precondition_failed|too_large|misdirected|busy|internal|unsupported|unavailable|timeout),"  \
-	"detail:string,diagnostics?:[" DIAGNOSTIC_SHAPE "]}"
+	"detail:string,reason?:string,diagnostics?:[" DIAGNOSTIC_SHAPE "]}"
 
 static const char *shape_of(const struct parameter *parameter)
 {
@@ -154,7 +154,7 @@ static void write_responses(struct shape_writer *shapes, const struct route *rou
 	json_begin_object(json, redirects ? "302" : "200");
 	json_write_string(json, "description", redirects ? "Redirect" : "Success");
 	if (route->response_header != NULL)
-		write_headers(shapes, (const char *const[]){route->response_header, NULL});
+		write_headers(shapes, (const char *const[]){route->response_header, route->second_header, NULL});
 	write_content(shapes, "application/json", route->response != NULL ? route->response : "{}",
 	              route->other_response);
 	json_end_object(json);

@@ -55,6 +55,7 @@ struct route {
 	const char *other_body; /* optional: a second form of each */
 	const char *other_response;
 	const char *response_header;        /* optional; with "Location", the response is a redirect */
+	const char *second_header;          /* optional; a response may lack it */
 	enum request_permission permission; /* if it has no request, or needs more than that does */
 	bool is_public;                     /* it needs no token */
 	bool takes_instance_key;            /* its handler gets key:KEY as the text of `id`, unresolved */
@@ -73,8 +74,9 @@ extern const struct route selection_routes[], queue_routes[], project_routes[];
 extern const struct route backup_routes[];
 extern const struct route chunk_routes[], link_routes[], volume_routes[], log_routes[], usage_routes[];
 extern const struct route cluster_routes[], definition_routes[], workflow_routes[], event_routes[], worker_routes[],
-	discovery_routes[], job_routes[], file_routes[], key_routes[], lock_routes[], login_routes[], metrics_routes[],
-	openapi_routes[], secret_routes[], ui_routes[], access_routes[], code_routes[], worker_query_routes[];
+	discovery_routes[], job_routes[], file_routes[], key_routes[], lock_routes[], topic_routes[], login_routes[],
+	metrics_routes[], openapi_routes[], secret_routes[], ui_routes[], access_routes[], code_routes[],
+	worker_query_routes[];
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define PARAMETERS(...) ((const struct parameter[]){__VA_ARGS__, {.name = NULL}})

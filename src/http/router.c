@@ -32,7 +32,7 @@ const struct route_group route_groups[] = {
 	{"Secrets", secret_routes},
 	{"Backups", backup_routes},
 	{"Cluster", cluster_routes}, {"Cluster", metrics_routes}, {"Cluster", usage_routes},
-	{"Cluster", openapi_routes},
+	{"Cluster", openapi_routes}, {"Cluster", topic_routes},
 	{"Tokens and audit", access_routes},
 	{"Web UI", login_routes}, {"Web UI", ui_routes},
 	{NULL, NULL},

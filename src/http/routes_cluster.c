@@ -1,21 +1,28 @@
 /* The routes for the cluster itself: health, members, settings, SQL and backups. */
 #include "coordinator/state/cluster/setting_text.h"
 #include "http/internal.h"
+#include "node/availability.h"
 #include "wire/backup_line.h"
 #include "queries/cluster.h"
 
 #include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define DRAIN_DEADLINE_MS (3600 * 1000)
 #define DIAGNOSIS_MS 40000 /* longer than the node waits for the other nodes */
 #define SNAPSHOT_CHUNK (256u << 10)
+#define UNAVAILABLE_HEADER "Clusterd-Unavailable"
 
 static void get_health(struct exchange *exchange)
 {
 	exchange_set_header(exchange, NODE_HEADER, exchange->http->id);
-	if (node_ready(exchange->http->node))
+	bool ready = node_ready(exchange->http->node);
+	if (ready && node_unavailable(exchange->http->node) != NULL) /* The reason is only for those with a token. */
+		exchange_set_header(exchange, UNAVAILABLE_HEADER, "true");
+	if (ready)
 		reply_bytes(exchange, 200, "application/json", SLICE("{\"ready\":true}\n"));
 	else
 		reply_problem(exchange, 503, "unavailable", "the node is not ready; /v1/status says why");
@@ -113,6 +120,43 @@ static void list_members(struct exchange *exchange)
 {
 	native_bind(exchange);
 	native_send(&exchange->native, SLICE(""), reply_members);
+}
+
+/* A node that is cut off takes all others for dead, so its list must not pass for the state of the cluster. */
+static void reply_member_list(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	const char *reason = node_unavailable(exchange->http->node);
+	char next[24];
+	if (reason != NULL) {
+		reply_error(exchange, ERR_NOT_LEADER, reason);
+		return;
+	}
+	snprintf(next, sizeof next, "%" PRIu64, response->text->seen);
+	json_begin_object(&exchange->json, NULL);
+	json_write_raw(&exchange->json, "items", payload);
+	json_write_string(&exchange->json, "next", next);
+	json_end_object(&exchange->json);
+	reply_json(exchange);
+}
+
+static void read_member_list(struct exchange *exchange)
+{
+	Clusterd__Wire__Members *body = native_bind(exchange);
+	body->follow = true;
+	native_send(&exchange->native, SLICE(""), reply_member_list);
+}
+
+/* Each node numbers its lists differently, so it responds at once to the `after` of another. */
+static void watch_members(struct exchange *exchange)
+{
+	const char *after = parameter_text(exchange, "after");
+	Clusterd__Wire__Members *body = native_bind(exchange);
+	body->follow = true;
+	body->seen = strtoull(after, NULL, 10);
+	if (after[strspn(after, "0123456789")] != '\0')
+		reply_invalid(exchange, "after must be the `next` of an earlier response");
+	else
+		native_wait(&exchange->native, SLICE(""), reply_member_list, exchange->wait_until, read_member_list);
 }
 
 static void list_nodes(struct exchange *exchange)
@@ -275,12 +319,18 @@ static void get_snapshot(struct exchange *exchange)
 	"last_plaintext_client:string?,secret_file_problem?:string?,handshakes_refused:{*:integer},"              \
 	"datagrams_refused:{*:integer},discovery:[{source:string,found:[string],looks:integer,errors:integer,"    \
 	"problem:string}],network_tunnel?:string,network_problem?:string,*:integer}"
+#define MEMBER_SHAPE                                                                     \
+	"Member{id:integer,name:string,role:" NODE_ROLE_SHAPE ",address:string,"         \
+	"datacenter:string,state:string,seat:string,"                                    \
+	"leader:boolean,generation:integer,tags:{*:string},drain:string,version:string," \
+	"memory_limits:string,network:string}"
 #define MEMBER_NAME PATH("name", AS_TEXT, "The name or id of the member", .field = "member")
 
 /* clang-format off */
 const struct route cluster_routes[] = {
 	{"GET", "/v1/health", "getHealth", "200 if the node is ready, otherwise 503", get_health,
-	 .response = "{ready:boolean}", .response_header = NODE_HEADER, .is_public = true, .any_host = true},
+	 .response = "{ready:boolean}", .response_header = NODE_HEADER, .second_header = UNAVAILABLE_HEADER,
+	 .is_public = true, .any_host = true},
 	{"GET", "/v1/cluster/info", "getClusterInfo", "Show this node's role, the leader and the other live members", get_info,
 	 .request = BODY(STATUS), .permission = PERMISSION_READ,
 	 .response = "{id:integer,name:string,cluster_id:string,state:" NODE_STATE_SHAPE ","
@@ -288,11 +338,11 @@ const struct route cluster_routes[] = {
 	{"GET", "/v1/status", "getStatus", "Show this node's state and counters", handle_native, .request = BODY(STATUS),
 	 .response = STATUS_SHAPE},
 	{"GET", "/v1/members", "listMembers", "List the members as this node sees them", list_members, .request = BODY(MEMBERS),
-	 .response = LIST_OF("Member{id:integer,name:string,role:" NODE_ROLE_SHAPE ",address:string,"
-	                     "datacenter:string,state:string,seat:string,"
-	                     "leader:boolean,generation:integer,tags:{*:string},drain:string,version:string,"
-	                     "memory_limits:string,network:string}"),
+	 .response = LIST_OF(MEMBER_SHAPE),
 	 .parameters = PARAMETERS(PAGE(AS_NUMBER))},
+	{"GET", "/v1/member-changes", "watchMembers", "Wait for a change of the members, and list them all", watch_members,
+	 .request = BODY(MEMBERS), .response = "{items:[" MEMBER_SHAPE "],next:string}",
+	 .parameters = PARAMETERS(QUERY("after", AS_TEXT, "The `next` of the previous response"), WAIT)},
 	{"GET", "/v1/nodes", "listNodes", "List the nodes with their capacity and number of tasks", list_nodes,
 	 .request = BODY(QUERY),
 	 .response = LIST_OF("Node{id:integer,name:string,role:" NODE_ROLE_SHAPE ",state:string,address:string,"

@@ -11,6 +11,7 @@ foreach(script ${scripts})
 endforeach()
 # It requires that its floods cause no election, which only holds while the nodes have the processors to themselves.
 set_tests_properties(http/limits PROPERTIES LABELS long RUN_SERIAL ON)
+set_tests_properties(http/cut_off_followers PROPERTIES LABELS long) # It waits for two keep-alive comments.
 add_test(NAME http/requests_failover_1000
   COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
           CLUSTERD_TEST_REQUESTS=1000 ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_requests_failover.py)

@@ -436,6 +436,20 @@ class Api(NodeTest):
         self.refused(404, "not_found", "POST", "/v1/locks/backup/acquire", second)
         self.assertEqual(self.node.ctl("lock", "backup", "--wait", "10s", "--", "true").returncode, 0)
 
+    def test_elections_members_and_topics(self) -> None:
+        candidate = {"lease": self.node.post("/v1/leases", {"ttl": "1m"})["id"], "value": "me"}
+        token = self.node.post("/v1/elections/chair/campaign", candidate)["token"]
+        self.assertEqual(self.node.ctl("election", "observe", "chair", "--once").stdout, f"{token} me\n")
+        self.node.ok("DELETE", f"/v1/leases/{candidate['lease']}")
+        refusal = self.node.request("POST", "/v1/elections/chair/campaign", candidate)
+        self.assertEqual(refusal.json["reason"], "place_lost")
+        after = self.node.get("/v1/member-changes?wait=10m")["next"]
+        members = self.node.get(f"/v1/member-changes?after={after}&wait=50ms")["items"]
+        self.assertEqual(members, self.node.get("/v1/members")["items"])
+        self.refused(400, "invalid", "GET", "/v1/member-changes?after=x")
+        self.assertEqual(self.node.get("/v1/topics/$catalog")["kind"], "service")
+        self.assertEqual(self.node.request("GET", "/v1/topics/none?wait=50ms").json["reason"], "not_published")
+
     def test_secrets(self) -> None:
         for value in b"first value", b"second value":
             self.node.ok("PUT", "/v1/secrets/db", value, {"Idempotency-Key": "put a secret"})
