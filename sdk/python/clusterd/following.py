@@ -12,8 +12,8 @@ from typing import Any, AsyncIterator, Awaitable, Callable, Iterator, TypeVar
 
 from .connection import READ_BYTES, Response, request_head
 from .loop import in_workflow, nondeterminism
-from .threads import in_thread
-from .transport import CONNECT_SECONDS, FAILURES, Node, Outage, Transport, parse_json, protect_path, refusal, with_query
+from .threads import in_thread, notify
+from .transport import FAILURES, Node, Outage, Transport, parse_json, protect_path, refusal, with_query
 
 T = TypeVar("T")
 
@@ -94,7 +94,9 @@ async def follow_async(transport: Transport, prepare: Callable[[], Feed], blocks
     while True:
         node, connection = transport.node, _Connection()
         try:
-            feed.connected(await connection.get(node, feed.restart(), transport.common_headers()))
+            transport.monitor(node)
+            node.readers.add(connection.interrupt)
+            feed.connected(await connection.get(transport, node, feed.restart()))
             outage = Outage(transport)
             while data := await connection.read():
                 for message in feed.read(data):
@@ -105,6 +107,7 @@ async def follow_async(transport: Transport, prepare: Callable[[], Feed], blocks
         except FAILURES as error:
             delay = outage.note(node, error)
         finally:
+            node.readers.discard(connection.interrupt)
             connection.close()
         await asyncio.sleep(delay)
 
@@ -123,13 +126,19 @@ class _Connection:
     _writer: asyncio.StreamWriter | None = None
     _arrived: bytes | None = None
 
-    async def get(self, node: Node, target: str, common: dict[str, str]) -> Response:
+    def __init__(self) -> None:
+        self._loop = asyncio.get_running_loop()
+
+    def interrupt(self) -> None:
+        notify(self._loop, self.close)
+
+    async def get(self, transport: Transport, node: Node, target: str) -> Response:
         host, context = node.locate()
-        headers = {**common, "Connection": "close"}
+        headers = {**transport.common_headers(), "Connection": "close"}
         head = request_head("GET", host, node.prefix + protect_path(target), None, headers)
         parts = urllib.parse.urlsplit(f"//{host}")
         opening = asyncio.open_connection(parts.hostname, parts.port or (443 if context else 80), ssl=context)
-        self._reader, writer = await _within(CONNECT_SECONDS, opening)
+        self._reader, writer = await _within(transport.connect_seconds, opening)
         self._writer = writer
         writer.write(head)
         self._arrived = await _within(SILENCE_SECONDS, self._reader.readuntil(b"\r\n\r\n"))

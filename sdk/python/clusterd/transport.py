@@ -28,6 +28,7 @@ from .errors import APIError, UnavailableError, UnavailableInTime
 from .local import current_url
 from .logs import warn
 from .loop import in_workflow
+from .monitor import INTERVAL_SECONDS, Monitor
 from .values import to_json
 
 T = TypeVar("T")
@@ -35,6 +36,7 @@ Seconds = Union[float, datetime.timedelta]
 
 POLL_SECONDS = 20.0
 CONNECT_SECONDS = 3.0
+CONNECT_ANY_SECONDS = 2.0  # The same for a client that has other addresses to try.
 RESPONSE_SECONDS = 15.0  # A node waits up to 10 s for a leader before it responds.
 GRACE_SECONDS = 1.0  # For the response to a wait that ends with the timeout of its call.
 IDLE_SECONDS = 30.0  # A node closes idle connections after 60 s.
@@ -44,6 +46,7 @@ VALUE_BYTES = (64 << 20) + 1024  # The same for a value that goes into a stored 
 VALUE_DEPTH = 100
 CHECK_SECONDS = 1.0  # How often an active client checks who leads, and how long a node may take to say it.
 NODE_HEADER = "Clusterd-Node"
+UNAVAILABLE_HEADER = "Clusterd-Unavailable"
 MISDIRECTED_MAX = 64  # Responses from other nodes in a row, after which a node is taken to have left its load balancer.
 FAILURES = (OSError, http.client.HTTPException, APIError)
 
@@ -197,7 +200,33 @@ class Node:
         self._set_url(url)
         self._idle: list[tuple[Connection, float]] = []
         self.busy: set[socket.socket] = set()
+        self.readers: set[Callable[[], None]] = set()  # Each interrupts a request on an event loop.
         self._lock = threading.Lock()
+        self.keep_until = 0.0  # Until then, failures are those of the connections that its monitor has replaced.
+        self._probes: Node | None = None
+        self._used = self._monitored = False
+
+    def copy(self) -> Node:
+        """Returns the same address, with connections of its own."""
+        return Node(self.url, self._context)
+
+    @property
+    def probes(self) -> Node:
+        """Has the monitor's connection."""
+        self._probes = self._probes or self.copy()
+        return self._probes
+
+    def monitor(self, transport: Transport) -> None:
+        with self._lock:
+            self._used = True
+            if not self._monitored:
+                threading.Thread(target=Monitor(transport, self).run, name="clusterd-monitor", daemon=True).start()
+                self._monitored = True
+
+    def needs_monitor(self) -> bool:
+        with self._lock:
+            self._monitored, self._used = bool(self._used or self.busy or self.readers), False
+            return self._monitored
 
     def _set_url(self, url: str) -> None:
         self.url = url if "://" in url else f"http://{url}"
@@ -242,12 +271,17 @@ class Node:
             with contextlib.suppress(OSError):
                 os.close(inherited.detach())
         self._idle, self.busy, self._lock = [], set(), threading.Lock()
+        self.readers, self._monitored = set(), False
+        if self._probes:
+            self._probes.disown()
 
     def interrupt(self) -> None:
         """Makes the requests in progress fail, so that they are repeated elsewhere."""
         for busy in self.busy.copy():
             with contextlib.suppress(OSError):
                 socket.socket.shutdown(busy, socket.SHUT_RDWR)  # Leaves the TLS state to the thread that reads.
+        for interrupt in self.readers.copy():
+            interrupt()
 
 
 class Exchange:
@@ -272,7 +306,7 @@ class Exchange:
 
 
 class Transport:
-    """Requests go to one node until it fails or another is found to lead.
+    """Requests go to one node until it fails, its monitor finds that it cannot serve, or another is found to lead.
 
     Threads may share a transport. A copy that is forked or pickled opens its own connections.
     """
@@ -322,12 +356,55 @@ class Transport:
         self._used = False
         for node in self._nodes:
             node.close()
+            node.probes.close()
+
+    @property
+    def nodes(self) -> Sequence[Node]:
+        return self._nodes
+
+    @property
+    def connect_seconds(self) -> float:
+        return CONNECT_ANY_SECONDS if len(self._nodes) > 1 else CONNECT_SECONDS
+
+    def monitor(self, node: Node) -> None:
+        """Precedes each request to this node."""
+        if len(self._nodes) > 1:
+            self.notice_fork()
+            node.monitor(self)
+
+    def serves(self, node: Node) -> bool:
+        """Whether the node says that it can serve requests that need the cluster."""
+        try:
+            with self._attempt(node, "GET", "/v1/health", None, None, CONNECT_SECONDS, any_status=True) as response:
+                read_json(response)
+                return response.status == 200 and not response.getheader(UNAVAILABLE_HEADER)
+        except FAILURES:
+            return False
+
+    def is_candidate(self, node: Node) -> bool:
+        """The same as `serves`, on a new connection."""
+        with contextlib.closing(node.copy()) as copy:
+            return self.serves(copy)
+
+    def move(self, failed: Node, target: Node) -> None:
+        """Repeats the requests of a node at the target, which may be itself. Idle connections may be silent too."""
+        for node in self._nodes:
+            node.close()
+            if not (node.busy or node.readers):
+                node.probes.close()
+        if self.leader is failed:
+            self.leader = None
+        if self.node is failed:
+            self.node = target
+        if target is failed:
+            failed.keep_until = time.monotonic() + INTERVAL_SECONDS
+        failed.interrupt()
 
     def fail_over(self, failed: Node) -> None:
         failed.close()
         if self.leader is failed:
             self.leader = None
-        if self.node is failed:
+        if self.node is failed and time.monotonic() >= failed.keep_until:
             self.node = self._nodes[(self._nodes.index(failed) + 1) % len(self._nodes)]
 
     def _note_use(self) -> None:
@@ -376,13 +453,18 @@ class Transport:
 
     def _find_leader(self, nodes: Sequence[Node]) -> Node | None:
         answers: queue.SimpleQueue[Node | None] = queue.SimpleQueue()
+
+        def ask(node: Node) -> None:
+            answers.put(node if self._leads(node) and self.serves(node) else None)
+
         for node in nodes:
-            threading.Thread(target=lambda at=node: answers.put(at if self._leads(at) else None), daemon=True).start()
+            threading.Thread(target=ask, args=[node], daemon=True).start()
         return next(filter(None, (answers.get() for _ in nodes)), None)
 
     def identify(self, node: Node, timeout: float) -> str:
         """Returns the id of a node at this address, or "" for a release that does not tell it."""
         self._note_use()
+        self.monitor(node)
         with self._attempt(node, "GET", "/v1/health", None, None, timeout, any_status=True) as response:
             identity = response.getheader(NODE_HEADER, "")
             if not identity and response.status in (502, 504):
@@ -399,6 +481,7 @@ class Transport:
     ) -> ContextManager[Response]:
         """Makes one attempt, and yields a successful response. `timeout` and `end` are as for Connection.request."""
         self._note_use()
+        self.monitor(node)
         return self._attempt(node, method, path, body, headers, timeout, end)
 
     def _attempt(
@@ -406,7 +489,7 @@ class Transport:
         timeout: float, end: float = math.inf, any_status: bool = False,
     ) -> Exchange:
         share = (end - time.monotonic()) / min(len(self._nodes), 2)  # Leaves time for another node.
-        exchange = Exchange(node, min(timeout, CONNECT_SECONDS, max(share, 0.001)))
+        exchange = Exchange(node, min(timeout, self.connect_seconds, max(share, 0.001)))
         try:
             all_headers = {**self.common_headers(), **(headers or {})}
             target = node.prefix + protect_path(path)

@@ -7,6 +7,7 @@ import { runningFunction } from "./code/turns.js";
 import type { Coder } from "./coding.js";
 import { ApiError, ClusterdError, TimeoutError, UnavailableError } from "./errors.js";
 import { currentUrl } from "./local.js";
+import { Monitor } from "./monitor.js";
 import { surroundings, type Surroundings } from "./surroundings.js";
 import { clearTimeout, setImmediate, setTimeout, sleep, steadyNow } from "./timers.js";
 import { decode } from "./values.js";
@@ -18,6 +19,7 @@ const GRACE_MS = 1000; // For the response to a wait that ends with the timeout 
 const CHECK_MS = 1000; // How often an active client checks who leads, and how long a node may take to say it.
 const TEMPORARY_STATUSES = [408, 421, 429, 502, 503, 504]; // A proxy responds with 502 or 504 when its node is down.
 const NODE_HEADER = "clusterd-node";
+const UNAVAILABLE_HEADER = "clusterd-unavailable";
 const MISDIRECTED_MAX = 64; // Responses from other nodes in a row, after which a node is taken to have left its load balancer.
 const ABORTED = "the request was aborted";
 const CERTIFICATE_PROBLEM = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY/;
@@ -36,6 +38,8 @@ export interface Request {
   waitMs?: number; // How long the request asks the node to block.
   timeoutMs?: number; // The longest silence to accept, instead of the default.
   deadline?: number; // When the timeout of the whole call ends, as a time of `steadyNow()`.
+  signal?: AbortSignal; // Aborting it ends `request` with its reason.
+  isProbe?: boolean; // Set if it must not keep the program alive.
   isWrapped?: boolean; // Set if its values have been through an Outbox.
   isNew?: boolean; // Set if a node from before release 0.4 does not know its route or one of its parameters.
 }
@@ -53,6 +57,7 @@ export interface Cluster {
 export interface Node {
   url: URL;
   agent: http.Agent;
+  monitor?: Monitor; // Only if the client has other addresses.
   target: http.RequestOptions; // The parts of `url`, which Node.js would otherwise convert for each request.
 }
 
@@ -151,7 +156,7 @@ function hasIdleConnection(node: Node): boolean {
   return Object.values(node.agent.freeSockets).some((sockets) => sockets?.some((socket) => !socket.destroyed));
 }
 
-/** Requests go to one node until it fails or another is found to lead. */
+/** Requests go to one node until it fails, its monitor finds that it cannot serve, or another is found to lead. */
 export class Transport {
   leader?: Node; // The node that led at the last check, unless it has failed since.
   coder!: Coder; // The client sets it.
@@ -204,6 +209,7 @@ export class Transport {
     if (ca) this.#tls = { ...this.#tls, ca: this.#tls.ca ?? ca };
     this.#nodes = urls.map((url) => createNode(url, this.#tls));
     if (!this.#nodes[0]) throw new TypeError("at least one URL is required");
+    if (urls.length > 1) for (const node of this.#nodes) node.monitor = new Monitor(this, node, this.#copy(node));
     this.#headers = { authorization: `Bearer ${token}`, ...(id && { "clusterd-cluster": id }) };
     this.#directory = directory;
     return (this.#node = this.#nodes[0]);
@@ -219,10 +225,56 @@ export class Transport {
   close(): void {
     clearTimeout(this.#check);
     this.#check = undefined;
-    for (const node of this.#nodes) node.agent.destroy();
+    for (const node of this.#nodes) {
+      node.agent.destroy();
+      node.monitor?.close();
+    }
+  }
+
+  get nodes(): readonly Node[] {
+    return this.#nodes;
+  }
+
+  /** Returns the same address, with connections of its own. */
+  #copy(node: Node): Node {
+    return createNode(node.url.href, this.#tls);
+  }
+
+  /** Whether the node says that it can serve requests that need the cluster. */
+  async serves(node: Node): Promise<boolean> {
+    try {
+      const response = await this.#send(node, {
+        method: "GET",
+        path: "/v1/health",
+        timeoutMs: CONNECT_MS,
+        isProbe: true,
+      });
+      await readJson(response);
+      return response.statusCode === 200 && !response.headers[UNAVAILABLE_HEADER];
+    } catch {
+      return false;
+    }
+  }
+
+  /** The same as `serves`, on a new connection. */
+  isCandidate(node: Node): Promise<boolean> {
+    const copy = this.#copy(node);
+    return this.serves(copy).finally(() => copy.agent.destroy());
+  }
+
+  /** Repeats the requests of a node at the target, which may be itself. Idle connections may be silent too. */
+  move(failed: Node, target: Node): void {
+    for (const { agent, monitor } of this.#nodes) {
+      for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy();
+      if (monitor?.requests.size === 0) monitor.close();
+    }
+    if (this.leader === failed) this.leader = undefined;
+    if (this.#node === failed) this.#node = target;
+    for (const interrupt of [...failed.monitor!.requests]) interrupt();
   }
 
   failOver(failed: Node): void {
+    if (failed.monitor?.hasReconnected) return;
     if (this.leader === failed) this.leader = undefined;
     if (this.node === failed) this.#node = this.#nodes[(this.#nodes.indexOf(failed) + 1) % this.#nodes.length]!;
   }
@@ -246,7 +298,8 @@ export class Transport {
     const current = this.node;
     const leads = await this.#leads(current);
     if (!isOpen()) return;
-    const ask = async (node: Node) => ((await this.#leads(node)) ? node : Promise.reject());
+    const ask = async (node: Node) =>
+      (await this.#leads(node)) && (await this.serves(node)) ? node : Promise.reject();
     const others = this.#nodes.filter((node) => node !== current);
     const leader = leads ? current : await Promise.any(others.map(ask)).catch(() => undefined);
     if (!leader) return;
@@ -268,6 +321,7 @@ export class Transport {
 
   /** Returns the id of a node at this address, or "" for a release that does not tell it. */
   async identify(node: Node, timeoutMs: number, signal?: AbortSignal): Promise<string> {
+    node.monitor?.noteUse();
     const response = await this.#send(node, { method: "GET", path: "/v1/health", timeoutMs }, signal);
     await (response.statusCode === 200 ? readJson : readBytes)(response); // A proxy's own page lacks the header too.
     const identity = String(response.headers[NODE_HEADER] ?? "");
@@ -279,6 +333,7 @@ export class Transport {
   async open(node: Node, request: Request, signal?: AbortSignal): Promise<http.IncomingMessage> {
     runningFunction()?.warn("the function uses a Client outside ctx.run(), so every replay repeats the request");
     this.#used = true;
+    node.monitor?.noteUse();
     if (this.#nodes.length > 1 && !this.#denied && !this.#check) this.#scheduleCheck();
     const response = await this.#send(node, request, signal);
     if (response.statusCode === 200) return response;
@@ -352,8 +407,14 @@ export class Transport {
       const timer = leftMs < 2 ** 31 ? setTimeout(() => setImmediate(giveUp), Math.max(leftMs, 0)).unref() : undefined;
       const abort = () => giveUp(ABORTED);
       signal?.addEventListener("abort", abort); // Cheaper than the option `signal`.
-      if (timer || signal) {
-        const clear = () => (clearTimeout(timer), signal?.removeEventListener("abort", abort));
+      node.monitor?.requests.add(giveUp);
+      if (request.isProbe) outgoing.on("socket", (socket) => socket.unref());
+      if (timer || signal || node.monitor) {
+        const clear = () => {
+          clearTimeout(timer);
+          signal?.removeEventListener("abort", abort);
+          node.monitor?.requests.delete(giveUp);
+        };
         // Bun closes the request before the body has come.
         outgoing.on("close", () => (response?.complete === false ? response.on("close", clear) : clear()));
       }
@@ -366,13 +427,14 @@ export class Transport {
   }
 
   /** Calls `attempt` until it succeeds or fails permanently, for `retryForMs` after its first failure, or to `deadline`. */
-  async retry<T>(attempt: (node: Node) => Promise<T>, deadline = Infinity): Promise<T> {
+  async retry<T>(attempt: (node: Node) => Promise<T>, deadline = Infinity, signal?: AbortSignal): Promise<T> {
     let patience: number | undefined;
     for (let failures = 1; ; failures++) {
       const node = this.node;
       try {
         return await attempt(node);
       } catch (error) {
+        signal?.throwIfAborted();
         if (!isTemporary(error)) throw error;
         this.failOver(node);
         const [now, triedAll] = [steadyNow(), failures >= this.#nodes.length];
@@ -392,21 +454,25 @@ export class Transport {
   request<T>(request: Request): Promise<T> {
     const serve = this.#test?.serve;
     if (serve) return serve(request) as Promise<T>;
-    return this.retry((node) => this.#attempt<T>(node, request), request.deadline);
+    return this.retry((node) => this.#attempt<T>(node, request), request.deadline, request.signal);
   }
 
   /** After a quarter of the time left, the node has another quarter to show that it is alive, or yields to one that is. */
   #attempt<T>(node: Node, request: Request): Promise<T> {
     const send = async (signal?: AbortSignal) => readJson<T>(await this.open(node, request, signal));
     const shareMs = Math.max(((request.deadline ?? Infinity) - steadyNow()) / 4, GRACE_MS / 10);
-    if (this.#nodes.length === 1 || shareMs > POLL_MS) return send();
+    if (this.#nodes.length === 1 || shareMs > POLL_MS || request.signal?.aborted) return send(request.signal);
     const [stop, others] = [new AbortController(), this.#nodes.filter((one) => one !== node)];
     const ask = (one: Node) => this.identify(one, shareMs);
     return new Promise<T>((resolve, reject) => {
       const giveUp = () => (reject(new NetworkError("the node did not respond")), stop.abort());
       const askOthers = () => Promise.any(others.map(ask)).then(giveUp, () => {});
       const timer = setTimeout(() => ask(node).catch(askOthers), shareMs);
-      const sent = send(stop.signal).finally(() => clearTimeout(timer));
+      request.signal?.addEventListener("abort", giveUp);
+      const sent = send(stop.signal).finally(() => {
+        clearTimeout(timer);
+        request.signal?.removeEventListener("abort", giveUp);
+      });
       sent.then(resolve, reject);
     });
   }
