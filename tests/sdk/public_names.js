@@ -3,7 +3,7 @@
 import { fileURLToPath } from "node:url";
 import ts from "typescript";
 
-const HANDLES = ["Call", "Child", "Lock", "Operation", "Request", "Stream", "TestInstance", "TestNode"];
+const HANDLES = ["Call", "Child", "Lease", "Lock", "Operation", "Request", "Stream", "TestInstance", "TestNode"];
 
 const source = fileURLToPath(new URL("../../sdk/typescript/src/", import.meta.url));
 const files = [`${source}index.ts`, `${source}testing/index.ts`, `${source}tracing.ts`];
@@ -19,7 +19,8 @@ for (const file of files) {
     const symbol = alias.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(alias) : alias;
     if (!(symbol.flags & ts.SymbolFlags.Value) && !HANDLES.includes(alias.name)) continue;
     console.log(alias.name);
-    for (const member of symbol.members?.values() ?? []) {
+    const inherited = alias.name === "Client" && checker.getDeclaredTypeOfSymbol(symbol).getProperties();
+    for (const member of inherited || (symbol.members?.values() ?? [])) {
       const declaration = member.valueDeclaration;
       if (declaration && isPublic(declaration)) console.log(`${alias.name}.${member.name}`);
     }

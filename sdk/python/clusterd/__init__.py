@@ -12,12 +12,14 @@ from .errors import (
     APIError, DefinitionWarning, Error, NondeterminismError, NonRetryableError, RequestError, RetryableError,
     StepError, UnavailableError, UnreadableValueError, WorkflowError,
 )
+from .lease import Lease
 from .lock import Lock
 from .middleware import ClientCall, Failure, Middleware
 from .operations import Child, Pending
 from .requests import Request
 from .streams import Chunk, Stream
 from .targets import Key, Signal, Start
+from .watches import Changes, Leader
 from .worker import Mismatch, Worker
 
 __all__ = [
@@ -25,6 +27,7 @@ __all__ = [
     "AsyncClient",
     "BulkResult",
     "Call",
+    "Changes",
     "Child",
     "Chunk",
     "Client",
@@ -37,6 +40,8 @@ __all__ = [
     "Failure",
     "File",
     "Key",
+    "Leader",
+    "Lease",
     "Lock",
     "Middleware",
     "Mismatch",

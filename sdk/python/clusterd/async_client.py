@@ -16,6 +16,7 @@ from .clients.starts import A, B, C, Starting, T
 from .coding import Codec
 from .definitions import Arguments
 from .following import follow_async
+from .lease import Lease
 from .lock import Lock
 from .middleware import Middleware
 from .streams import Chunk
@@ -43,12 +44,12 @@ def _awaited(
 
 
 def _iterated(
-    method: Callable[Concatenate[Client, P], Iterator[T]]
+    method: Callable[Concatenate[Client, P], Iterator[T]], at_once: int = 1000
 ) -> Callable[Concatenate[AsyncClient, P], AsyncIterator[T]]:
     @functools.wraps(method)
     async def iterate(self: AsyncClient, /, *args: P.args, **options: P.kwargs) -> AsyncIterator[T]:
         items = method(self.blocking, *args, **options)
-        while batch := await in_thread(lambda: list(itertools.islice(items, 1000))):
+        while batch := await in_thread(lambda: list(itertools.islice(items, at_once))):
             for item in batch:
                 yield item
 
@@ -120,6 +121,8 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
     get = _awaited(Client.get)
     put = _awaited(Client.put)
     delete = _awaited(Client.delete)
+    leader = _awaited(Client.leader)
+    topic = _awaited(Client.topic)
     instances = _iterated(Client.instances)
     history = _iterated(Client.history)
     calls = _iterated(Client.calls)
@@ -127,6 +130,9 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
     jobs = _iterated(Client.jobs)
     allocations = _iterated(Client.allocations)
     entries = _iterated(Client.entries)
+    watch = _iterated(Client.watch, at_once=1)
+    observe = _iterated(Client.observe, at_once=1)
+    watch_members = _iterated(Client.watch_members, at_once=1)
     if not TYPE_CHECKING:
         start = _awaited(Client.start)
 
@@ -211,6 +217,14 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
         """See Client.events. A reader needs a connection, but no thread."""
         prepare = functools.partial(self.blocking._event_feed, instance, after, types)
         return follow_async(self.blocking.transport, prepare, blocks=True)
+
+    def lease(self, *, ttl: float = 10.0, timeout: float | None = None) -> Lease:
+        """See Client.lease. Use it with `async with`."""
+        return self.blocking.lease(ttl=ttl, timeout=timeout)
+
+    def campaign(self, name: str, value: str, *, ttl: float = 10.0, timeout: float | None = None) -> Lock:
+        """See Client.campaign. Use it with `async with`."""
+        return self.blocking.campaign(name, value, ttl=ttl, timeout=timeout)
 
     def lock(self, name: str, *, ttl: float = 10.0, timeout: float | None = None) -> Lock:
         """See Client.lock. Use it with `async with`."""

@@ -10,6 +10,7 @@ from typing import Sequence
 
 from .clients.applications import Applications
 from .clients.base import StrPath
+from .clients.coordination import Coordination
 from .clients.groups import Groups
 from .clients.instances import Instances
 from .clients.jobs import Jobs
@@ -56,7 +57,7 @@ def _find_cluster(
     return Transport(addresses, token.strip(), retry_for, ssl_context, local, cluster)
 
 
-class Client(Starts, Instances, Applications, Groups, Jobs):
+class Client(Starts, Instances, Applications, Groups, Jobs, Coordination):
     """A client of one cluster. Threads may share it, and it can be used after a fork and be pickled.
 
     Every method that sends a request raises APIError if the cluster refuses it, for example with the code "not_found",

@@ -1,132 +1,75 @@
-"""Cluster-wide locks. Each acquisition has its own lease, which a thread renews."""
+"""Cluster-wide locks and elections. Each acquisition has its own lease, and the holder watches its key."""
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
-import os
 import threading
 import time
 from typing import Any
 
-from .errors import Error
-from .threads import in_thread
-from .transport import (
-    FAILURES, Transport, backoff, duration, encode, is_temporary, poll_seconds, quote, read_json, time_limit,
-    with_query,
-)
+from .errors import APIError, UnavailableError
+from .lease import Acquisition, Grant, Lease
+from .transport import FAILURES, Transport, backoff, duration, encode, poll_seconds, quote, with_query
+from .watches import KeyWatch
 
 
-class Lock:
-    """Waits in the same queue as `clusterctl lock`.
+class Lock(Lease):
+    """Waits in the same queue as `clusterctl lock`, or for an election as `clusterctl election campaign`.
 
-    A holder that is paused or partitioned for `ttl` seconds loses the lock. Check `held`, and pass the fencing `token`
-    to the resource that the lock protects. A forked child does not hold its parent's lock, and cannot release it.
-    Give each thread a Lock object of its own.
+    The holder loses it if it is paused or partitioned for `ttl` seconds, or if its key or lease is removed. Use `held`
+    or `wait_lost`, and pass the fencing `token` to the resource that the lock protects. A forked child does not hold
+    its parent's lock, and cannot release it. Give each thread a Lock object of its own.
     """
 
-    def __init__(self, transport: Transport, name: str, ttl: float, timeout: float | None) -> None:
+    def __init__(
+        self, transport: Transport, name: str, ttl: float, timeout: float | None, value: str | None = None
+    ) -> None:
+        super().__init__(transport, ttl, timeout)
         self.name = name
         self.token: int | None = None
-        self._transport = transport
-        self._ttl = ttl
-        self._timeout = timeout
-        self._lease: _Lease | None = None
+        self._value = value  # Only a candidate in an election has one.
+        self._description = f"lock {name}" if value is None else f"election {name}"
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return Lock, (self._transport, self.name, self._ttl, self._timeout)
+        return Lock, (self._transport, self.name, self._ttl, self._timeout, self._value)
 
-    @property
-    def held(self) -> bool:
-        """Whether this process is sure that it still holds the lock."""
-        lease = self._lease
-        return lease is not None and lease.process == os.getpid() and _now() < lease.valid_until
+    def _hold(self, grant: Grant | None) -> None:
+        self._grant, self.token = grant, grant.token if grant else None
 
-    def acquire(self) -> None:
-        """Blocks until the lock is held.
+    def _obtain(self, acquisition: Acquisition, deadline: float) -> Grant:
+        grant = acquisition.new_grant(self._transport, self._ttl)
+        while True:
+            place = self._wait(grant, poll_seconds(deadline))
+            if place and place["held"] and not grant.is_lost:
+                grant.token = place["token"]
+                threading.Thread(target=self._watch, args=(grant, place["key"]), name="clusterd", daemon=True).start()
+                return grant
+            if time.monotonic() >= deadline:
+                raise TimeoutError(f"{self._description} is held by another client")
+            if not place or grant.is_lost:  # A waiter has lost only its place, and takes a new one.
+                grant = acquisition.new_grant(self._transport, self._ttl)
 
-        Raises:
-            TimeoutError: Another client still holds it after the lock's `timeout`, or no node has responded.
-            Error: This object has acquired it already.
-        """
-        if self._lease is not None and self._lease.process == os.getpid():
-            raise Error(f"lock {self.name} is already acquired")
-        with time_limit(self._timeout) as deadline, contextlib.ExitStack() as on_failure:
-            lease = _Lease(self._transport, self._ttl)
-            on_failure.callback(lease.revoke)
-            while True:
-                wait = poll_seconds(deadline)
-                path = with_query(f"/v1/locks/{quote(self.name)}/acquire", wait=duration(wait))
-                response = self._transport.request("POST", path, encode({"lease": lease.id}), wait=wait)
-                if response["held"]:
-                    self._lease, self.token = lease, response["token"]
-                    on_failure.pop_all()
-                    return
-                if time.monotonic() >= deadline:
-                    raise TimeoutError(f"lock {self.name} is held by another client")
-
-    def release(self) -> None:
-        """Releases the lock, if it is held. If no node is available, the lock is free after its `ttl`."""
-        lease, self._lease, self.token = self._lease, None, None
-        if lease is not None:
-            lease.revoke()
-
-    def __enter__(self) -> Lock:
-        self.acquire()
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.release()
-
-    async def __aenter__(self) -> Lock:
-        acquiring = in_thread(self.acquire)
+    def _wait(self, grant: Grant, wait: float) -> Any:
+        """Returns None if the lease or the key is gone."""
+        path, body = f"/v1/locks/{quote(self.name)}/acquire", encode({"lease": grant.id})
+        if self._value is not None:
+            path, body = f"/v1/elections/{quote(self.name)}/campaign", encode({"lease": grant.id, "value": self._value})
         try:
-            await asyncio.shield(acquiring)
-        except asyncio.CancelledError:  # The thread cannot be interrupted, so give up the lock when it arrives.
-            acquiring.add_done_callback(lambda _: acquiring.exception() or in_thread(self.release))
-            raise
-        return self
+            return self._transport.request("POST", with_query(path, wait=duration(wait)), body, wait=wait)
+        except APIError as error:
+            if error.problem.get("reason") != "place_lost":
+                raise
+            return None
 
-    async def __aexit__(self, *_: object) -> None:
-        await in_thread(self.release)
-
-
-def _now() -> float:
-    """A lease also expires while this machine is suspended, so prefer the clock that counts that time."""
-    return time.clock_gettime(time.CLOCK_BOOTTIME) if hasattr(time, "CLOCK_BOOTTIME") else time.monotonic()
-
-
-class _Lease:
-    def __init__(self, transport: Transport, ttl: float) -> None:
-        self._transport = transport
-        self._ttl = ttl
-        self._revoked = threading.Event()
-        self.process = os.getpid()
-        # The cluster counts from the arrival of a request, so counting from its sending is safe.
-        self.valid_until = _now() + ttl
-        self.id: int = transport.write("POST", "/v1/leases", encode({"ttl": duration(ttl)}))["id"]
-        threading.Thread(target=self._renew, name=f"clusterd lease {self.id}", daemon=True).start()
-
-    def _renew(self) -> None:
-        failures = 0
-        while not self._revoked.wait(backoff(failures) if failures else self.valid_until - _now() - self._ttl * 2 / 3):
-            node, sent = self._transport.node, _now()
-            try:
-                with self._transport.open(
-                    node, "POST", f"/v1/leases/{self.id}/renew", timeout=self._ttl / 4
-                ) as response:
-                    read_json(response)
-                self.valid_until, failures = sent + self._ttl, 0
-            except FAILURES as error:
-                if not is_temporary(error):
-                    self.valid_until = 0.0
-                    return
-                self._transport.fail_over(node)
-                failures += 1
-
-    def revoke(self) -> None:
-        if self.process != os.getpid():
-            return
-        self._revoked.set()
-        with contextlib.suppress(Error):  # Then the lease has expired, or soon will.
-            self._transport.write("DELETE", f"/v1/leases/{self.id}")
+    def _watch(self, grant: Grant, key: str) -> None:
+        """A holder that may no longer watch its key cannot know that it holds the lock."""
+        watch = KeyWatch(self._transport, key, False, grant.token)
+        with contextlib.suppress(*FAILURES):
+            while not grant.ended.is_set():
+                try:
+                    for _, _, items in watch.read():
+                        if not items or items[0].get("deleted") or items[0]["created"] != grant.token:
+                            grant.ended.set()
+                except UnavailableError:  # During an outage, the lease decides.
+                    grant.ended.wait(backoff(6))
+        grant.ended.set()

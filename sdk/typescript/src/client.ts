@@ -4,6 +4,7 @@ import { basename, resolve } from "node:path";
 import { bulk, startMany, type BulkAction, type BulkOptions, type BulkResult } from "./bulk.js";
 import { sendBundle, type RegisterOptions } from "./bundle.js";
 import { Coder, type Codec } from "./coding.js";
+import { Coordination } from "./coordination.js";
 import { checkOptions, integerIn, nameOf, type Arguments, type NoInference, type Workflow } from "./definitions.js";
 import { findCluster } from "./discovery.js";
 import { ApiError, ClusterdError, TimeoutError, WorkflowError } from "./errors.js";
@@ -101,7 +102,7 @@ function withArguments(args: unknown, value: string): string {
  * await client.signal({ key: order.id }, "approve", true);
  * console.log(await client.wait(id));
  */
-export class Client {
+export class Client extends Coordination {
   /** For the worker. Not part of the stable interface. */
   readonly transport: Transport;
   /** Runs and inspects jobs. */
@@ -111,6 +112,7 @@ export class Client {
 
   /** Needs no cluster. If neither the options, the environment nor a data directory name one, requests throw. */
   constructor(options: ClientOptions = {}) {
+    super();
     this.#middleware = checkMiddleware(options.middleware ?? []);
     const fixed = { ...options, dataDir: options.dataDir && resolve(options.dataDir) };
     const find = (dataDir?: string) => findCluster(dataDir ? { dataDir } : fixed, warnOnce);
@@ -627,12 +629,16 @@ export class Client {
 
   /**
    * Sets a key and returns its new version. With `ifVersion` (0: the key does not exist), any other version throws
-   * ApiError "precondition_failed".
+   * ApiError "precondition_failed". With the id of a `lease`, the key is deleted when that ends.
    */
-  async put(key: string, value: string | Uint8Array, options: { ifVersion?: number } = {}): Promise<number> {
+  async put(
+    key: string,
+    value: string | Uint8Array,
+    options: { ifVersion?: number; lease?: number } = {},
+  ): Promise<number> {
     const request = {
       method: "PUT",
-      path: route`/v1/kv/${key}`,
+      path: withQuery(route`/v1/kv/${key}`, { lease: options.lease }),
       body: value,
       headers: precondition(options.ifVersion),
     };

@@ -30,6 +30,7 @@ export {
 export type { Cause } from "./errors.js";
 export type { FileValue } from "./files.js";
 export type { JobChange, JobId, Jobs } from "./jobs.js";
+export type { Lease, LeaseOptions } from "./lease.js";
 export type { Lock, LockOptions } from "./lock.js";
 export type { ClientCall, Failure, Middleware, Proceed } from "./middleware.js";
 export type {
@@ -48,5 +49,6 @@ export type {
 export type { Stream } from "./outbox.js";
 export * from "./records.js";
 export type { Json } from "./values.js";
+export type { WatchOptions } from "./watches.js";
 export { Worker } from "./worker.js";
 export type { ProcessOptions, WorkerOptions } from "./worker.js";

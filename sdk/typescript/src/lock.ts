@@ -1,15 +1,12 @@
-// Cluster-wide locks. Each acquisition has its own lease, which is renewed in the background.
-import { ClusterdError, TimeoutError } from "./errors.js";
-import { clearTimeout, setTimeout, sleep, steadyNow } from "./timers.js";
-import { backoff, duration, isTemporary, readJson, route, waiting, type Transport } from "./transport.js";
+// Cluster-wide locks and elections. Each acquisition has its own lease, and the holder watches its key.
+import { ApiError, TimeoutError, UnavailableError } from "./errors.js";
+import { Grant, type LeaseOptions } from "./lease.js";
+import { sleep, steadyNow } from "./timers.js";
+import { backoff, route, waiting, type Transport } from "./transport.js";
 import { encode } from "./values.js";
+import { writes } from "./watches.js";
 
-export interface LockOptions {
-  /** A holder that is paused or partitioned for this long loses the lock. The default is 10 s. */
-  ttlMs?: number;
-  /** How long to wait for the lock. The default is no limit. */
-  timeoutMs?: number;
-}
+export type LockOptions = LeaseOptions;
 
 export interface Lock {
   /** The fencing token. Pass it to the resource that the lock protects. */
@@ -20,73 +17,63 @@ export interface Lock {
   readonly held: boolean;
 }
 
-/** Renews a lease until `done` is aborted. Aborts `lost` when the lease may have expired. */
-async function renew(
-  transport: Transport,
-  id: number,
-  ttlMs: number,
-  since: number,
-  lost: AbortController,
-  done: AbortSignal,
-) {
-  const expire = () => lost.abort(new ClusterdError("the lock's lease could not be renewed"));
-  // The cluster counts from the arrival of a request, so counting from its sending is safe.
-  let timer = setTimeout(expire, since + ttlMs - steadyNow());
-  for (let failures = 0; !done.aborted;) {
-    const node = transport.node;
+type Place = { held: boolean; key: string; token: number };
+
+async function watchKey(transport: Transport, grant: Grant, { key, token }: Place): Promise<void> {
+  const { signal } = grant.released;
+  while (grant.held) {
     try {
-      const delay = failures ? backoff(failures) : since + ttlMs / 3 - steadyNow();
-      await sleep(Math.max(delay, 0), undefined, { signal: done });
-      const sent = steadyNow();
-      const request = { method: "POST", path: route`/v1/leases/${id}/renew`, timeoutMs: ttlMs / 4 };
-      await readJson(await transport.open(node, request));
-      [since, failures] = [sent, 0];
-      clearTimeout(timer);
-      timer = setTimeout(expire, since + ttlMs - steadyNow());
+      for await (const { items } of writes(transport, key, { after: token, signal }))
+        if (items[0]?.created !== token || items[0].deleted) return grant.lose(`the key ${key} was deleted`);
     } catch (error) {
-      if (!isTemporary(error)) break;
-      transport.failOver(node);
-      failures++;
+      if (!(error instanceof UnavailableError)) return grant.lose(`cannot watch the key ${key}`, error);
+      await sleep(backoff(6), undefined, { ref: false }); // During an outage, the lease decides.
     }
   }
-  clearTimeout(timer);
-  if (!done.aborted) expire();
 }
 
+function ignoreLostPlace(error: unknown): undefined {
+  if (error instanceof ApiError && error.problem.reason === "place_lost") return undefined;
+  throw error;
+}
+
+/** With a `value`, it is a candidate in an election. */
 export async function withLock<T>(
   transport: Transport,
   name: string,
   work: (lock: Lock) => T | Promise<T>,
-  { ttlMs = 10000, timeoutMs = Infinity }: LockOptions,
+  options: LockOptions,
+  value?: string,
 ): Promise<T> {
-  const since = steadyNow();
-  let deadline = since + timeoutMs;
-  const body = encode({ ttl: duration(ttlMs) });
-  const { id } = await transport.write<{ id: number }>({ method: "POST", path: "/v1/leases", body, deadline });
-  const lost = new AbortController();
-  const done = new AbortController();
-  void renew(transport, id, ttlMs, since, lost, done.signal);
-  try {
-    for (;;) {
-      const poll = waiting(route`/v1/locks/${name}/acquire`, deadline);
-      const request = { method: "POST", ...poll, body: encode({ lease: id }) };
-      const { held, token } = await transport.request<{ held: boolean; token: number }>(request);
-      lost.signal.throwIfAborted();
-      if (held) {
-        deadline = Infinity; // The timeout does not apply to the release.
-        return await work({
-          token,
-          signal: lost.signal,
-          get held() {
-            return !lost.signal.aborted && !done.signal.aborted;
-          },
-        });
-      }
-      if (steadyNow() >= deadline) throw new TimeoutError(`lock ${name} is held by another client`);
+  const { signal, timeoutMs = Infinity } = options;
+  const [kind, path] =
+    value === undefined
+      ? ["lock", route`/v1/locks/${name}/acquire`]
+      : ["election", route`/v1/elections/${name}/campaign`];
+  const deadline = steadyNow() + timeoutMs;
+  // A waiter whose lease or key is gone has lost only its place, and takes a new one.
+  for (;;) {
+    const grant = await Grant.create(transport, options, deadline);
+    const request = { method: "POST", body: encode({ lease: grant.id, value }), signal };
+    let place: Place | undefined;
+    try {
+      do {
+        place = await transport.request<Place>({ ...request, ...waiting(path, deadline) }).catch(ignoreLostPlace);
+        if (place?.held && grant.held) {
+          void watchKey(transport, grant, place);
+          return await work({
+            token: place.token,
+            signal: grant.lost.signal,
+            get held() {
+              return grant.held;
+            },
+          });
+        }
+        if (steadyNow() >= deadline) throw new TimeoutError(`${kind} ${name} is held by another client`);
+      } while (place && grant.held);
+    } finally {
+      // The timeout and the signal do not apply to the release of a lock that was held.
+      await grant.revoke(place?.held ? Infinity : signal?.aborted ? steadyNow() : deadline);
     }
-  } finally {
-    done.abort();
-    // If this fails, the lease has expired or soon will.
-    await transport.write({ method: "DELETE", path: route`/v1/leases/${id}`, deadline }).catch(() => {});
   }
 }

@@ -146,6 +146,52 @@ export interface Entry {
   version: number;
 }
 
+/** The keys that one write has changed, or with `reset` all that exist, which replace what the reader has. */
+export interface Changes {
+  version: number;
+  reset: boolean;
+  values: Map<string, Buffer>;
+  deleted: string[];
+}
+
+/** The winner of an election, with its fencing token. */
+export interface Leader {
+  token: number;
+  value: string;
+}
+
+/** A node of the cluster. `leader` is true for the Raft leader. */
+export interface Member {
+  id: number;
+  name: string;
+  role: string;
+  address: string;
+  datacenter: string;
+  state: string;
+  seat: string;
+  leader: boolean;
+  tags: Record<string, string>;
+  version: string;
+}
+
+/** A stream, collection or service, and where it is published. `partitions` is 0 if it is not divided. */
+export interface Topic {
+  id: number;
+  topic: string;
+  kind: string;
+  schema: string;
+  partitions: number;
+  version: number;
+  publications: {
+    part: number;
+    address: string;
+    publication: number;
+    session: number;
+    job?: number;
+    allocation?: number;
+  }[];
+}
+
 /** A worker that is connected to a node. */
 export interface WorkerRecord {
   [member: string]: unknown;

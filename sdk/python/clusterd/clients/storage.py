@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import functools
 import hashlib
 import re
@@ -14,7 +13,8 @@ from ..connection import Response
 from ..errors import APIError, Error
 from ..files import CHUNK_BYTES, File, store
 from ..lock import Lock
-from ..transport import Node, encode, quote
+from ..transport import Node, encode, quote, with_query
+from ..watches import value_of
 from .base import Base, StrPath
 
 
@@ -42,8 +42,7 @@ def _read_entry(key: str, response: Response) -> Entry | None:
 
 
 def _listed_entry(item: dict[str, Any]) -> Entry:
-    value = base64.b64decode(item["base64"]) if "base64" in item else item["value"].encode()
-    return Entry(item["key"], value, item["version"])
+    return Entry(item["key"], value_of(item), item["version"])
 
 
 class Storage(Base):
@@ -139,12 +138,13 @@ class Storage(Base):
             return next((_listed_entry(item) for item in first if item["key"] == key), None)
         return entry
 
-    def put(self, key: str, value: bytes | str, *, if_version: int | None = None) -> int:
+    def put(self, key: str, value: bytes | str, *, if_version: int | None = None, lease: int | None = None) -> int:
         """Sets a key.
 
         Args:
             value: Text is stored as UTF-8.
             if_version: The version that the key must have. 0: it must not exist.
+            lease: The id of a lease, at whose end the key is deleted.
 
         Returns:
             The new version.
@@ -153,7 +153,8 @@ class Storage(Base):
             APIError: With the code "precondition_failed", the key has another version than `if_version`.
         """
         body = value.encode() if isinstance(value, str) else value
-        return int(self.transport.write("PUT", f"/v1/kv/{quote(key)}", body, _precondition(if_version))["version"])
+        path = with_query(f"/v1/kv/{quote(key)}", lease=lease)
+        return int(self.transport.write("PUT", path, body, _precondition(if_version))["version"])
 
     def delete(self, key: str, *, if_version: int | None = None) -> None:
         """Deletes a key. `if_version` is as for `put`."""
