@@ -14,9 +14,11 @@ start_cluster
 node --test values.test.js sdk.test.js || fail "node --test"
 
 extract_guide
+guide=$root/docs/reference/sdk-coordination.md extract_guide
 cp greeter.ts greeter_commonjs.cts
 sed -i 's/^await /void /' greeter_commonjs.cts
-compile greeter.ts greeter_commonjs.cts main.ts
+compile greeter.ts greeter_commonjs.cts main.ts coordinate.ts
+same "the reference's program prints what its comments say" "$(node coordinate.js)" "$(sed -n 's|.*; // ||p' coordinate.ts)"
 quietly of a process register greet.flow
 for program in greeter.js greeter_commonjs.cjs; do
 	node $program &
