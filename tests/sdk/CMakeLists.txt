@@ -34,3 +34,12 @@ set_tests_properties(sdk/chat_page sdk/generated_python sdk/generated_typescript
 # The longest tests start first, so that none of them runs alone at the end.
 set_tests_properties(sdk/python_scenarios sdk/python_code sdk/typescript_code PROPERTIES COST 100)
 set_tests_properties(sdk/python PROPERTIES RESOURCE_LOCK readme_ports)
+
+set(coordination ${CMAKE_CURRENT_SOURCE_DIR}/coordination)
+add_executable(lock_holder coordination/holder.c)
+target_link_libraries(lock_holder PRIVATE clusterd_example_flags libclusterd)
+sdk_test(locks ${coordination}/run.sh test_locks.py $<TARGET_FILE:lock_holder>)
+sdk_test(watches ${coordination}/run.sh test_watches.py)
+sdk_test(contact ${coordination}/contact.sh $<TARGET_FILE:slow_sync> forgotten_connections hung_disk)
+sdk_test(contact_long ${coordination}/contact.sh $<TARGET_FILE:slow_sync> cut_off frozen slow_leader)
+set_tests_properties(sdk/contact_long PROPERTIES LABELS long)
