@@ -51,9 +51,7 @@ heal
 until_true "the copy that was cut off campaigns again" all_campaign
 until_true "its node is back" agree a b c
 
-isolate "$active" # A machine without power does not close its connections.
-kill -9 "${copy[$active]}"
-kill_member "$active"
+power_off "$active"
 unset "copy[$active]"
 take_ticket "$active"
 finish
