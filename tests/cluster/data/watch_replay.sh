@@ -36,6 +36,8 @@ for name in a b c; do follow $name "$work/$name/clusterd.sock" 2>>followers.log;
 follow any "$(nodes_from a)" 2>>followers.log
 folds() { python3 "$here/../data/watch_replay.py" "$CLUSTERCTL" "$@" 2>fold.log; }
 
+mkfifo input
+exec 3<>input # stays open, so that a publisher does not finish
 publisher='' candidate=''
 change() { # NODE
 	local n addresses items=()
@@ -47,8 +49,8 @@ change() { # NODE
 	of "$1" kv delete k/$((RANDOM % 6)) >/dev/null 2>&1
 	[ -z "$publisher" ] || { kill "$publisher" && wait "$publisher"; }
 	until_true "the collection has no publisher" is "$1" 0 "SELECT count(*) AS n FROM topic"
-	printf '%s\n' "${items[@]}" >items
-	spawn "$addresses" collection publish items --listen 127.0.0.1:0 < <(cat items && exec sleep 900) 2>>publisher.log
+	printf '%s\n' "${items[@]}" | tee items >&3
+	spawn "$addresses" collection publish items --listen 127.0.0.1:0 <input 2>>publisher.log
 	publisher=$!
 	if [ -n "$candidate" ]; then
 		kill "$candidate" && wait "$candidate"
