@@ -1,5 +1,6 @@
 clusterd_unit_test(gossip gossip_fixture)
 clusterd_unit_test(own gossip_fixture)
+clusterd_unit_test(member_path clusterd_membership)
 clusterd_unit_test(newcomer gossip_fixture)
 clusterd_unit_test(exchange gossip_fixture)
 clusterd_unit_test(members clusterd_membership)

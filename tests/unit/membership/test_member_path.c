@@ -1,0 +1,96 @@
+/* When a connection counts as silent, and what is tried then. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "membership/path.h"
+
+static struct paths paths;
+static struct path target, servers[2], agent;
+
+static void add(struct path *path, uint64_t id, bool server)
+{
+	path_add(&paths, path, id);
+	path->member = (struct path_member){.live = true, .server = server};
+	path_opened(path, 0, true);
+	path_acknowledged(path, PATH_ACK_PROGRESS);
+}
+
+static int set_up(void **state)
+{
+	(void)state;
+	paths_init(&paths, 250);
+	add(&target, 1, true);
+	add(&agent, 2, false);
+	add(&servers[0], 3, true);
+	add(&servers[1], 4, true);
+	return 0;
+}
+
+static struct path_actions pass(int ticks)
+{
+	while (--ticks > 0)
+		path_tick(&paths, &target);
+	return path_tick(&paths, &target);
+}
+
+static void only_progress_ends_a_silence(void **state)
+{
+	(void)state;
+	path_sent(&target);
+	assert_false(pass(4).try_direct);
+	assert_true(pass(1).try_direct);
+	path_closed(&target);
+	path_opened(&target, 0, true);
+	path_acknowledged(&target, 0);
+	pass(1);
+	assert_true(target.state.silent);
+	path_acknowledged(&target, PATH_ACK_PROGRESS);
+	assert_false(target.state.silent);
+	assert_false(path_prefers(&target, 0)); /* the spare connection has come too late */
+}
+
+static void an_idle_connection_is_probed(void **state)
+{
+	(void)state;
+	assert_true(pass(2).probe);
+	pass(4);
+	assert_true(target.state.silent);
+}
+
+static void an_older_member_is_never_probed_or_silent_while_connected(void **state)
+{
+	(void)state;
+	path_opened(&target, 0, false);
+	for (int i = 0; i < 100; i++) {
+		path_sent(&target);
+		assert_false(pass(1).probe);
+		assert_false(target.state.silent);
+	}
+}
+
+static void only_servers_with_a_direct_path_relay(void **state)
+{
+	(void)state;
+	path_sent(&target);
+	assert_int_equal(pass(5).try_relay, 3);
+	assert_int_equal(pass(1).try_relay, 4);
+	path_opened(&servers[0], 4, true);
+	assert_int_equal(pass(1).try_relay, 4);
+	path_opened(&servers[1], 0, false);
+	assert_int_equal(pass(1).try_relay, 0);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup(only_progress_ends_a_silence, set_up),
+		cmocka_unit_test_setup(an_idle_connection_is_probed, set_up),
+		cmocka_unit_test_setup(an_older_member_is_never_probed_or_silent_while_connected, set_up),
+		cmocka_unit_test_setup(only_servers_with_a_direct_path_relay, set_up),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
