@@ -54,6 +54,7 @@ struct stream {
 	bool tell_again;     /* input was left when reading was switched off */
 	bool told_closed;
 	bool destroyed;
+	size_t high_mark;
 	msec patience; /* 0: the system's */
 };
 
@@ -134,7 +135,7 @@ static void drain(struct stream *stream)
 	}
 	stream->write_blocked = tls_has_output(stream->tls, &stream->outbox);
 	watch_update(stream);
-	if (stream->above_mark && stream_queued(stream) < STREAM_LOW_MARK) {
+	if (stream->above_mark && stream_queued(stream) < stream->high_mark / (STREAM_HIGH_MARK / STREAM_LOW_MARK)) {
 		stream->above_mark = false;
 		stream->tell_drained = true;
 		loop_task_queue(stream->loop, LOOP_READY, &stream->notify);
@@ -163,7 +164,7 @@ void stream_write_slices(struct stream *stream, const struct slice *slices, size
 		}
 		outbox_append(&stream->outbox, slices[i].data, slices[i].size);
 	}
-	if (stream_queued(stream) > STREAM_HIGH_MARK)
+	if (stream_queued(stream) > stream->high_mark)
 		stream->above_mark = true;
 	if (stream->outbox.size >= WRITE_EARLY)
 		flush(stream);
@@ -303,6 +304,11 @@ int stream_tls_failure(const struct stream *stream)
 	return stream->tls_failure;
 }
 
+void stream_set_high_mark(struct stream *stream, size_t size)
+{
+	stream->high_mark = size;
+}
+
 void stream_set_bulk(struct stream *stream, bool bulk)
 {
 	stream->bulk = bulk;
@@ -402,6 +408,7 @@ struct stream *stream_create_unconnected(struct loop *loop, const char *peer, co
 	stream->context = context;
 	stream->descriptor = -1;
 	stream->peer_uid = -1;
+	stream->high_mark = STREAM_HIGH_MARK;
 	stream->reading = true;
 	stream->is_socket = stream->can_read = stream->can_write = true;
 	stream->peer = mem_string(peer);

@@ -45,6 +45,8 @@ size_t stream_queued(const struct stream *stream); /* bytes not yet taken by the
 /* false: bytes are left in the system until it is true again; that is how a fast peer is slowed down. What the handler
  * had not consumed is then shown to it again. While it is false, nobody notices that the peer closes. */
 void stream_set_reading(struct stream *stream, bool reading);
+/* Replaces STREAM_HIGH_MARK for `drained`. The low mark keeps its proportion. */
+void stream_set_high_mark(struct stream *stream, size_t size);
 /* For data that is cheap to process, larger reads save loop iterations. */
 void stream_set_bulk(struct stream *stream, bool bulk);
 /* Somebody else takes it over; what the former handler has not consumed is shown to the new one, not from inside this call. */
