@@ -147,7 +147,8 @@ static void print_unknown(const struct node *node, uint64_t leader, struct json_
 /* Gossip remembers a failed member for an hour, even if an operator has removed it. */
 static bool was_removed(const struct node *node, const struct gossip_member *member)
 {
-	return !node->agent && node->ready && member->state == GOSSIP_FAILED && !cluster_is_seated(node, member->id) &&
+	bool knows = !node->agent && (node->leader ? node->ready : replica_caught_up(node));
+	return knows && member->state == GOSSIP_FAILED && !cluster_is_seated(node, member->id) &&
 	       (machine_node(node->machine, member->id) == NULL || roster_is_removed(node, member->id));
 }
 
