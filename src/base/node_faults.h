@@ -26,4 +26,10 @@ enum node_fault {
 #define KEY_FAULT_NETWORK "net-fault"
 #define FAULT_DETAIL_MAX 130 /* bytes, since all that a node says of itself must fit in a datagram */
 
+/* A node with a hung disk cannot gossip. It sends this datagram instead, with its id in hex after the prefix. No protobuf
+ * message begins with "w", whose wire type is 7. */
+#define DISK_ALARM_PREFIX "waiting for a disk "
+#define DISK_ALARM_SIZE (sizeof DISK_ALARM_PREFIX - 1 + 16)
+#define DISK_ALARM_SECONDS 4 /* between two of them, and the shortest wait that causes one */
+
 #endif

@@ -39,6 +39,7 @@ void host_review_faults(struct host *host)
 		faults |= FAULT_CERTIFICATE_EXPIRES;
 	if (extensions_have_failed(host->extensions))
 		faults |= FAULT_EXTENSION_FAILED;
+	network_update_disk_alarm(host->network);
 	node_set_faults(host->node, faults);
 	node_set_fault_detail(host->node, KEY_FAULT_DISK, host->disks.detail);
 }

@@ -175,6 +175,11 @@ static void host_peer_address(void *context, uint64_t member, const char *addres
 	peers_address(network_peers(((struct host *)context)->network), member, address);
 }
 
+static void host_peer_describe(void *context, uint64_t member, struct path_member facts)
+{
+	peers_describe(network_peers(((struct host *)context)->network), member, facts);
+}
+
 static void host_peer_renew(void *context, uint64_t member)
 {
 	peers_renew(network_peers(((struct host *)context)->network), member);
@@ -423,6 +428,7 @@ const struct node_host host_wishes = {
 	.snapshots.install = host_snapshot_install,
 	.snapshots.hash_tables = host_hash_tables,
 	.peers.address = host_peer_address,
+	.peers.describe = host_peer_describe,
 	.peers.renew = host_peer_renew,
 	.peers.send = host_peer_send,
 	.peers.send_datagram = host_datagram_send,

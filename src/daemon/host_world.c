@@ -253,6 +253,11 @@ static void peer_down(void *context, uint64_t member)
 	extensions_peer_down(((struct host *)context)->extensions, member);
 }
 
+static void peer_path(void *context, uint64_t member, struct path_state state)
+{
+	node_peer_path(((struct host *)context)->node, member, state);
+}
+
 static void peer_message(void *context, uint64_t member, int frame_type, uint32_t stream, const ProtobufCMessage *message,
                          struct slice payload)
 {
@@ -288,7 +293,7 @@ static void datagram_came(void *context, const char *from, struct slice bytes)
 }
 
 const struct network_handler host_network_handler = {
-	.peers = {peer_up, peer_down, peer_message, peer_exchange, peer_exchange_failed, peer_copy_found, peer_refused},
+	.peers = {peer_up, peer_down, peer_message, peer_exchange, peer_exchange_failed, peer_copy_found, peer_refused, peer_path},
 	.datagram = datagram_came,
 };
 

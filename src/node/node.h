@@ -12,6 +12,7 @@
 #include "catalog/catalog.h"
 #include "coordinator/dispatch.h"
 #include "election/raft.h"
+#include "membership/path.h"
 #include "proto/wire.pb-c.h"
 #include "store/wal.h"
 #include "wire/crypto/credential.h"
@@ -122,6 +123,7 @@ struct node_host {
 	struct {
 		/* From now on the member is reached at this HOST:PORT; "": it is gone, and so is its connection. */
 		void (*address)(void *context, uint64_t member, const char *address);
+		void (*describe)(void *context, uint64_t member, struct path_member facts); /* may be NULL */
 		/* The member has failed: a connection with it that seems to be there is of no use, and is to be made again. */
 		void (*renew)(void *context, uint64_t member);
 		/* A frame to a member, over a connection that is made when there is none. The payload is in parts. `message` may be
@@ -315,6 +317,7 @@ void node_snapshot_installed(struct node *node);
 void node_peer_up(struct node *node, uint64_t member);   /* a connection to it is open: what is sent now goes there */
 /* It is not any more, or could not be made: what was sent may be lost. Also without node_peer_up before. */
 void node_peer_down(struct node *node, uint64_t member);
+void node_peer_path(struct node *node, uint64_t member, struct path_state state); /* it has changed */
 void node_peer_message(struct node *node, uint64_t member, int frame_type, uint32_t stream,
                        const ProtobufCMessage *message, struct slice payload);
 /* Declared dead, or it has left: what it ran is handed out anew. Alive (again): it may run calls. */

@@ -8,16 +8,41 @@
 
 /* What other nodes say, and to whom it goes. Who they are has been proved; what they say is believed only as far as it can be. */
 
+static void contact_gained(struct node *node, uint64_t member)
+{
+	sites_peer_up(node, member);
+	placing_peer_up(node, member);
+}
+
+static void contact_lost(struct node *node, uint64_t member, bool closed)
+{
+	sites_peer_down(node, member, closed);
+	placing_peer_down(node, member);
+}
+
+void node_peer_path(struct node *node, uint64_t member, struct path_state state)
+{
+	if (node->failed)
+		return;
+	bool had = contact_has(node, member);
+	contact_set_path(node, member, state);
+	if (had && !contact_has(node, member))
+		contact_lost(node, member, false);
+	else if (!had && contact_has(node, member))
+		contact_gained(node, member);
+}
+
 void node_peer_up(struct node *node, uint64_t member)
 {
 	if (node->failed)
 		return;
+	contact_set_connected(node, member, true);
 	tls_policy_send(node, member);
 	forward_peer_up(node, member);
 	tokens_peer_changed(node, member);
 	runner_peer_up(node, member);
-	sites_peer_up(node, member);
-	placing_peer_up(node, member);
+	if (contact_has(node, member))
+		contact_gained(node, member);
 	tasks_peer_up(node, member);
 }
 
@@ -26,12 +51,14 @@ void node_peer_down(struct node *node, uint64_t member)
 	if (node->failed)
 		return;
 	/* A connection that breaks says little. One that cannot be opened again suggests that the process is gone. */
-	if (!node->agent && !forward_reaches(node, member))
+	if (!node->agent && !contact_is_connected(node, member))
 		replica_step(node, &(struct raft_event){.kind = RAFT_UNREACHABLE, .peer = member});
+	/* Only the end of a direct connection that was answering suggests that the member has closed it. */
+	bool closed = contact_has(node, member) && contact_path(node, member).relay == 0;
+	contact_set_connected(node, member, false);
 	forward_peer_down(node, member);
 	tokens_peer_changed(node, member);
-	sites_peer_down(node, member);
-	placing_peer_down(node, member);
+	contact_lost(node, member, closed);
 	cluster_doubt(node, member);
 }
 

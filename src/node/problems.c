@@ -123,7 +123,7 @@ static int find_all(struct look *look)
 	struct node *node = look->node;
 	msec quiet = machine_settings(node->machine)->problem_quiet;
 	msec since = node_time(node) > quiet ? node_time(node) - quiet : 0;
-	cluster_find_problems(node, placing_is_connected, &look->found);
+	cluster_find_problems(node, &look->found);
 	calls_find_problems(node, &look->found);
 	int code = jobs_find_problems(node, since, &look->found);
 	if (code == 0)

@@ -37,6 +37,7 @@ struct connection {
 	/* Peers. */
 	uint64_t aimed_at;
 	bool exchanges;
+	struct connection_purpose purpose;
 	uint64_t peer_id;
 	uint64_t peer_generation;
 	uint64_t peer_process;
@@ -111,6 +112,16 @@ void connection_aim(struct connection *connection, uint64_t node, bool exchanges
 	connection->exchanges = exchanges;
 }
 
+void connection_set_purpose(struct connection *connection, struct connection_purpose purpose)
+{
+	connection->purpose = purpose;
+}
+
+struct connection_purpose connection_purpose(const struct connection *connection)
+{
+	return connection->purpose;
+}
+
 /* What this node says of itself; the nonce is in `ret_nonce`. */
 static void introduce(struct connection *connection, Clusterd__Wire__Introduction *introduction,
                       unsigned char ret_nonce[CONNECTION_NONCE_SIZE])
@@ -146,6 +157,8 @@ void connection_begin(struct connection *connection, struct buffer *out)
 	hello.token = borrowed(connection->encrypted ? "" : config->token);
 	if (config->role == CLUSTERD__WIRE__ROLE__ROLE_PEER) {
 		introduce(connection, &introduction, nonce);
+		introduction.spare = connection->purpose.spare;
+		introduction.relay_to = connection->purpose.relay_to;
 		hello.peer = &introduction;
 		introduction_add_hello(&connection->transcript, &hello);
 	}
@@ -315,6 +328,9 @@ static int accept_hello(struct connection *connection, const Clusterd__Wire__Hel
 	if (code != 0)
 		return code;
 	connection->exchanges = is_peer && hello->peer->exchanges;
+	/* The proofs of a plain handshake do not cover these fields. */
+	if (is_peer && connection->encrypted && !connection->exchanges && (hello->features & CONNECTION_FEATURE_PATHS) != 0)
+		connection->purpose = (struct connection_purpose){hello->peer->spare, hello->peer->relay_to};
 	if (is_peer)
 		introduction_add_hello(&connection->transcript, hello);
 	connection->version = hello->version_high < config->version_high ? hello->version_high : config->version_high;
@@ -409,13 +425,13 @@ static const uint64_t server_takes[] = {
 	[CLUSTERD__WIRE__ROLE__ROLE_CLIENT] = MAY(FRAME_REQUEST) | MAY(FRAME_CANCEL),
 	[CLUSTERD__WIRE__ROLE__ROLE_WORKER] = MAY(FRAME_REQUEST) | MAY(FRAME_CANCEL) | MAY(FRAME_OFFER) |
 	                                      MAY(FRAME_RESULT) | MAY(FRAME_HEARTBEAT),
-	[CLUSTERD__WIRE__ROLE__ROLE_PEER] = PEER_FRAMES,
+	[CLUSTERD__WIRE__ROLE__ROLE_PEER] = PEER_FRAMES & ~MAY(FRAME_PROBE_ACK),
 };
 static const uint64_t client_takes[] = {
 	[CLUSTERD__WIRE__ROLE__ROLE_CLIENT] = MAY(FRAME_RESPONSE),
 	[CLUSTERD__WIRE__ROLE__ROLE_WORKER] = MAY(FRAME_RESPONSE) | MAY(FRAME_ASSIGNMENT) | MAY(FRAME_ABANDON) |
 	                                      MAY(FRAME_RESULT_TAKEN),
-	[CLUSTERD__WIRE__ROLE__ROLE_PEER] = 0,
+	[CLUSTERD__WIRE__ROLE__ROLE_PEER] = MAY(FRAME_PROBE_ACK),
 };
 
 static const char *role_name(Clusterd__Wire__Role role)

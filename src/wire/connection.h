@@ -29,6 +29,8 @@
 /* A feature of nodes. Two nodes that have it refuse to talk in plain text. The proofs cover the features, so a relay
  * cannot hide it. */
 #define CONNECTION_FEATURE_TLS (UINT64_C(1) << 32)
+/* The node acknowledges what it receives, and knows spare and relayed connections (membership/path.h). */
+#define CONNECTION_FEATURE_PATHS (UINT64_C(1) << 33)
 
 #define CONNECTION_NO_TOKEN "authentication failed: a token is required"
 #define CONNECTION_WRONG_TOKEN "authentication failed: wrong token, or one that has expired or been revoked"
@@ -99,6 +101,13 @@ struct connection *connection_create(const struct connection_config *config);
 void connection_destroy(struct connection *connection); /* NULL is fine */
 /* Client, role peer, before connection_begin: which node is meant (0: whoever is there), and whether it is for exchanges only. */
 void connection_aim(struct connection *connection, uint64_t node, bool exchanges);
+/* See Introduction in wire.proto. The client sets it before connection_begin, and the server learns it from the hello. */
+struct connection_purpose {
+	bool spare;
+	uint64_t relay_to;
+};
+void connection_set_purpose(struct connection *connection, struct connection_purpose purpose);
+struct connection_purpose connection_purpose(const struct connection *connection);
 /* Before the hello: the connection runs inside TLS, which authenticates both sides. No token or proof is sent. */
 void connection_set_encrypted(struct connection *connection);
 /* Server: decides on a well-formed hello, and sets `error` if it refuses. Without a guard, every client is accepted. */

@@ -532,6 +532,8 @@ const ProtobufCMessageDescriptor *message_of_frame(enum frame_type type)
 	case FRAME_FORWARD_CANCEL:
 	case FRAME_SET_BACK:
 	case FRAME_RPC:
+	case FRAME_PROBE:
+	case FRAME_PROBE_ACK:
 	case FRAME_TYPE_END:
 		break;
 	}

@@ -262,6 +262,14 @@ void rule_node(struct problem_list *list, const struct node_facts *node)
 	if (node->faults & FAULT_DAMAGED)
 		problem_add(list, PROBLEM_NODE_DAMAGED, node->name,
 		            "the node has stopped, because it found its catalog or its log damaged or changed");
+	else if (node->disk_hangs)
+		problem_add(list, PROBLEM_DISK_HUNG, node->name,
+		            "the daemon is waiting for a disk that does not respond");
+	else if (node->responds && node->one_way && !node->excused)
+		problem_add(
+			list, PROBLEM_NODE_UNREACHABLE, node->name,
+			"the leader reaches the node at %.*s, but the node's connections to the leader get no response",
+			SLICE_ARGS(node->address));
 	else if ((!node->responds || !node->reached) && !node->excused)
 		problem_add(list, PROBLEM_NODE_UNREACHABLE, node->name, "%s at %.*s",
 		            node->responds ? "the node gossips, but the leader cannot connect to it"

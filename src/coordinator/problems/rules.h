@@ -61,9 +61,11 @@ void rule_backup(struct problem_list *list, uint64_t job, bool paused, msec seco
 struct node_facts {
 	struct slice name, address;
 	bool responds; /* to gossip */
-	bool reached;  /* by the leader's connection */
+	bool reached;  /* the leader is in contact with it */
+	bool one_way;  /* only its own connection to the leader is silent */
 	bool refuses;  /* new work */
 	bool excused;  /* it was drained, and has not been away for long */
+	bool disk_hangs;
 	unsigned faults;
 	struct slice disk_fault, network_fault;
 	msec sync_ms;     /* 0: its disk is not slow */

@@ -7,9 +7,9 @@
 #include "wire/message.h"
 
 #include <assert.h>
+#include <unistd.h>
 
 #define ENDING_MS 2000
-#define PATIENCE 2 /* times a stall: the system closes a connection with a host that is gone, when peers_link_due cannot see it */
 #define FAILED_QUIET_MS 10000 /* between two lines of the log about peers that break the rules */
 
 #define IN(phase) (1u << (phase))
@@ -29,6 +29,8 @@ static void move(struct link *link, enum link_phase to)
 
 static void link_free(struct link *link)
 {
+	if (link->inner >= 0)
+		close(link->inner);
 	loop_timer_destroy(link->timer);
 	stream_destroy(link->stream);
 	connection_destroy(link->connection);
@@ -124,6 +126,7 @@ static void opened(struct link *link)
 	move(link, LINK_OPEN);
 	link->opened_at = loop_now(link->peers->loop);
 	loop_timer_set(link->timer, MSEC_NEVER);
+	probes_begin(link);
 	if (link->pending.size != 0) {
 		link->written += link->pending.size;
 		stream_write(link->stream, link->pending.data, link->pending.size);
@@ -140,6 +143,10 @@ static void take_frame(struct link *link, const struct frame *frame, struct buff
 	struct peers *peers = link->peers;
 	ProtobufCMessage *message = NULL;
 	struct error error = {0};
+	if (frame->type == FRAME_PROBE || frame->type == FRAME_PROBE_ACK) {
+		probes_link_frame(link, frame);
+		return;
+	}
 	peers->counts.frames_received++;
 	stream_set_bulk(link->stream, frame->type == FRAME_RPC && frame->payload.size >= STREAM_READ_SIZE);
 	if (message_of_frame(frame->type) == NULL && frame->message.size != 0) {
@@ -187,6 +194,8 @@ static void link_readable(void *context, struct stream *stream, struct buffer *i
 	size_t taken = 0;
 	(void)stream;
 	link->busy = true;
+	if (goes_on(link))
+		probes_bytes_came(link);
 	while (goes_on(link) && event != CONNECTION_MORE) {
 		struct slice rest = {input->data + taken, input->size - taken};
 		struct frame frame = {0};
@@ -269,12 +278,12 @@ static bool may_connect(const struct peers *peers, const struct address *address
 	return true;
 }
 
-static void greet(struct link *link, const struct address *addresses, size_t count)
+static void greet(struct link *link, struct stream *take_stream)
 {
 	struct peers *peers = link->peers;
 	buffer_clear(&peers->out);
 	move(link, LINK_GREETING);
-	link->stream = stream_connect_to(peers->loop, addresses, count, link->address, &stream_handler, link);
+	link->stream = take_stream;
 	stream_set_patience(link->stream, peers->stall_ms * PATIENCE);
 	link->connection = connection_create(&peers->config);
 	link->revision = secret_revision(peers->self.secret);
@@ -283,9 +292,23 @@ static void greet(struct link *link, const struct address *addresses, size_t cou
 		stream_start_tls(link->stream, peers_tls_client(peers));
 		connection_set_encrypted(link->connection);
 	}
-	connection_aim(link->connection, link->peer != NULL ? link->peer->id : 0, link->exchanges);
+	connection_aim(link->connection, link->member, link->exchanges);
+	connection_set_purpose(link->connection, link->purpose);
 	connection_begin(link->connection, &peers->out);
 	stream_write(link->stream, peers->out.data, peers->out.size);
+}
+
+int link_resolve(struct peers *peers, const char *address, struct address *ret_addresses, size_t *ret_count,
+                 struct error *error)
+{
+	int code = resolver_find(peers->resolver, address, ret_addresses, ret_count, error);
+	if (code > 0 && !may_connect(peers, ret_addresses, *ret_count)) {
+		code = error_set(error, ERR_DENIED,
+		                 "%s is on another host; connecting to remote nodes requires a cluster secret (--secret-file)",
+		                 address);
+		peers_refused(peers, REFUSAL_NO_SECRET, address, error->text);
+	}
+	return code;
 }
 
 static void dial(struct link *link)
@@ -294,21 +317,19 @@ static void dial(struct link *link)
 	struct address addresses[ADDRESS_CHOICES];
 	struct error error = {0};
 	size_t count = 0;
+	int descriptor = -1;
 	link->look = false;
-	if (link->deadline == MSEC_NEVER)
-		link->deadline = loop_now(peers->loop) + peers->connect_ms;
-	int code = resolver_find(peers->resolver, link->address, addresses, &count, &error);
-	if (code > 0 && !may_connect(peers, addresses, count)) {
-		code = error_set(&error, ERR_DENIED,
-		                 "%s is on another host; connecting to remote nodes requires a cluster secret (--secret-file)",
-		                 link->address);
-		peers_refused(peers, REFUSAL_NO_SECRET, link->address, error.text);
-	}
+	if (link->deadline == MSEC_NEVER) /* Through a relay there are two handshakes, and the second has two hops. */
+		link->deadline = loop_now(peers->loop) + peers->connect_ms * (link->relay != 0 ? 3 : 1);
+	int code = link->relay != 0 ? relay_dial(link, &descriptor, &error)
+	                            : link_resolve(peers, link->address, addresses, &count, &error);
 	loop_timer_set(link->timer, link->deadline);
 	if (code < 0)
 		link_fail(link, error.text);
+	else if (link->relay != 0)
+		greet(link, stream_create(peers->loop, descriptor, &stream_handler, link));
 	else if (code > 0)
-		greet(link, addresses, count);
+		greet(link, stream_connect_to(peers->loop, addresses, count, link->address, &stream_handler, link));
 }
 
 void link_wake(struct link *link)
@@ -373,6 +394,8 @@ struct link *peer_connection_create(struct peers *peers, const char *address, st
 	struct link *link = mem_zero(sizeof *link);
 	link->peers = peers;
 	link->peer = peer;
+	link->member = peer != NULL ? peer->id : 0;
+	link->inner = -1;
 	link->address = mem_string(address);
 	link->outgoing = true;
 	link->exchanges = peer == NULL;
@@ -392,6 +415,9 @@ struct link *link_take(struct peers *peers, struct stream *take_stream, struct c
 	link->stream = take_stream;
 	link->connection = take_connection;
 	link->exchanges = connection_exchanges(take_connection);
+	link->member = connection_peer_id(take_connection);
+	link->purpose = connection_purpose(take_connection);
+	link->inner = -1;
 	link->phase = LINK_OPEN;
 	link->opened_at = loop_now(peers->loop);
 	link->timer = loop_timer_create(peers->loop, link_due, link);

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "daemon/transport/disk_alarm.h"
 #include "daemon/transport/secret_source.h"
 #include "net/address.h"
 #include "net/datagram.h"
@@ -31,6 +32,7 @@ struct network {
 	struct peers *peers;
 	struct datagram_socket *socket;
 	struct datagrams *datagrams;
+	struct disk_alarm *disk_alarm;
 	struct secret_source *secret_source;
 	const struct secret *secret;
 	char token[SECRET_TOKEN_SIZE];
@@ -268,6 +270,7 @@ static void open_peers(struct network *network, struct loop *loop, const struct 
 		.secret_file = secret_source_path(network->secret_source),
 		.local = network->config->secret_file == NULL,
 		.seed = options->seed,
+		.election_timeout = network->config->election_timeout,
 	};
 	network->resolver = resolver_create(loop);
 	network->peers = peers_create(loop, &peers, network->resolver, &network->handler->peers, network->context);
@@ -301,6 +304,7 @@ int network_open(struct loop *loop, const struct network_options *options, const
 	}
 	warn_when_out_of_reach(network);
 	network->datagrams = datagrams_create(network->secret, options->seed, network->address);
+	network->disk_alarm = disk_alarm_create(network->socket, options->id, options->seed + 1);
 	open_peers(network, loop, options);
 	*ret_network = network;
 	return 0;
@@ -312,6 +316,7 @@ void network_close(struct network *network)
 		return;
 	service_destroy(network->service); /* the first: what its clients still wait for is cancelled at other nodes */
 	peers_destroy(network->peers);
+	disk_alarm_destroy(network->disk_alarm);
 	datagram_close(network->socket);
 	datagrams_destroy(network->datagrams);
 	resolver_destroy(network->resolver);
@@ -321,6 +326,11 @@ void network_close(struct network *network)
 	mem_free(network->listening);
 	mem_free(network->address);
 	mem_free(network);
+}
+
+void network_update_disk_alarm(struct network *network)
+{
+	disk_alarm_update(network->disk_alarm, network->peers);
 }
 
 const struct secret *network_secret(const struct network *network)

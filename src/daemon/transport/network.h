@@ -40,6 +40,7 @@ const struct secret *network_secret(const struct network *network);
 int network_write_file(const struct network *network, const char *name, const char *line, mode_t mode, struct error *error);
 /* Reads the secret file now; otherwise a change is noticed within a second. */
 void network_check_secret(struct network *network);
+void network_update_disk_alarm(struct network *network); /* every few seconds */
 /* The node belongs to this cluster now. */
 void network_set_cluster(struct network *network, const char *cluster_id);
 /* Sends a message of up to SEALER_MESSAGE_MAX bytes, or loses it, as when the name is not known yet. */

@@ -15,7 +15,7 @@
 
 /* --- members ------------------------------------------------------------------------------------------------------- */
 
-static struct peer *peer_find(const struct peers *peers, uint64_t id)
+struct peer *peer_find(const struct peers *peers, uint64_t id)
 {
 	struct peer *peer;
 	HASH_FIND(hh, peers->members, &id, sizeof id, peer);
@@ -30,6 +30,9 @@ static struct peer *peer_need(struct peers *peers, uint64_t id)
 	peer = mem_zero(sizeof *peer);
 	peer->id = id;
 	peer->address = mem_string("");
+	path_add(&peers->paths, &peer->path, id);
+	if (peers->members == NULL)
+		loop_timer_set(peers->tick, loop_now(peers->loop) + PATH_TICK_MS);
 	HASH_ADD(hh, peers->members, id, sizeof peer->id, peer);
 	return peer;
 }
@@ -37,6 +40,7 @@ static struct peer *peer_need(struct peers *peers, uint64_t id)
 static void peer_destroy(struct peers *peers, struct peer *peer)
 {
 	HASH_DELETE(hh, peers->members, peer);
+	path_remove(&peers->paths, &peer->path);
 	mem_free(peer->address);
 	mem_free(peer);
 }
@@ -52,6 +56,7 @@ static void not_up(struct peers *peers, struct peer *peer)
 {
 	peers->counts.connected -= peer->is_up;
 	peer->is_up = false;
+	path_closed(&peer->path);
 }
 
 /* The owner does not want the link any more; its stream is lost with what is queued. */
@@ -102,6 +107,7 @@ void peers_address(struct peers *peers, uint64_t member, const char *address)
 	mem_free(peer->address);
 	peer->address = mem_string(address);
 	drop_out(peers, peer);
+	probes_close_spares(peers, member, true);
 	peer->backoff = 0;
 	if (address[0] == '\0') {
 		drop_in(peers, peer);
@@ -125,9 +131,35 @@ void peers_renew(struct peers *peers, uint64_t member)
 static struct link *need_out(struct peers *peers, struct peer *peer)
 {
 	peer->wanted = true;
+	if (!peer->is_up)
+		path_sent(&peer->path);
 	if (peer->out == NULL)
 		peer->out = peer_connection_create(peers, peer->address, peer, loop_now(peers->loop));
 	return peer->out;
+}
+
+void peers_describe(struct peers *peers, uint64_t member, struct path_member facts)
+{
+	struct peer *peer = peer_find(peers, member);
+	if (peer == NULL)
+		return;
+	peer->path.member = facts;
+	if (facts.connect)
+		peers_connect(peers, member);
+}
+
+void peers_replace_out(struct peer *peer, struct link *spare)
+{
+	struct peers *peers = spare->peers;
+	spare->purpose.spare = false;
+	probes_close_spares(peers, peer->id, true);
+	drop_out(peers, peer);
+	peer->out = spare;
+	spare->peer = peer;
+	loop_timer_set(spare->timer, MSEC_NEVER);
+	peers->handler->down(peers->context, peer->id);
+	if (!spare->doomed)
+		peers_link_open(spare);
 }
 
 uint64_t peers_connect(struct peers *peers, uint64_t member)
@@ -153,6 +185,7 @@ void peers_send(struct peers *peers, uint64_t member, int frame_type, uint32_t s
 		peers->counts.frames_dropped++;
 		return;
 	}
+	path_sent(&peer->path);
 	if (link->phase == LINK_OPEN && !link->stall_watched) {
 		link->stall_watched = true;
 		link->taken = link->written - stream_queued(link->stream);
@@ -184,10 +217,20 @@ void peers_link_open(struct link *link)
 		exchanges_link_open(link);
 		return;
 	}
+	if (link->purpose.relay_to != 0) {
+		relay_tunnel_open(link);
+		return;
+	}
+	bool spare = link->purpose.spare;
+	probes_link_open(link);
+	if (spare)
+		return;
+	const struct peer *relay = peer_find(peers, link->relay);
 	link->peer->process = connection_peer_process(link->connection);
 	link->peer->is_up = true;
 	peers->counts.connected++;
-	log_write(LOG_INFO, "peers", "connected to %s at %s%s", connection_peer(link->connection), link->address,
+	log_write(LOG_INFO, "peers", "connected to %s at %s%s%s%s", connection_peer(link->connection), link->address,
+	          relay != NULL ? " through the server at " : "", relay != NULL ? relay->address : "",
 	          link->plain ? " without encryption, because that node has not been upgraded" : "");
 	peers->handler->up(peers->context, link->peer->id);
 }
@@ -195,9 +238,14 @@ void peers_link_open(struct link *link)
 void peers_link_frame(struct link *link, const struct frame *frame, const ProtobufCMessage *message)
 {
 	struct peers *peers = link->peers;
+	if (link->purpose.spare) {
+		link->purpose.spare = false;
+		loop_timer_set(link->timer, MSEC_NEVER);
+		peers_admit(link);
+	}
 	if (link->exchanges)
 		exchanges_link_frame(link, frame);
-	else
+	else if (link->peer != NULL)
 		peers->handler->message(peers->context, link->peer->id, (int)frame->type, frame->stream, message, frame->payload);
 }
 
@@ -246,6 +294,10 @@ void peers_link_due(struct link *link)
 		exchanges_link_due(link);
 		return;
 	}
+	if (link->purpose.spare) {
+		peer_connection_destroy(link);
+		return;
+	}
 	uint64_t taken = link->written - stream_queued(link->stream);
 	msec now = loop_now(peers->loop);
 	link->stall_watched = false;
@@ -292,6 +344,7 @@ static void take_member(struct peers *peers, struct link *link)
 		return;
 	}
 	peer = peer_need(peers, id);
+	probes_close_spares(peers, id, false);
 	if (peer->in != NULL) {
 		peers->counts.replaced++;
 		drop_in(peers, peer);
@@ -317,7 +370,9 @@ void peers_take(struct peers *peers, struct stream *take_stream, struct connecti
 {
 	struct link *link = link_take(peers, take_stream, take_connection);
 	const struct peer *peer = peer_find(peers, connection_peer_id(link->connection));
-	if (peer != NULL && peer->address[0] != '\0' && peer->process != connection_peer_process(link->connection))
+	if (link->purpose.relay_to != 0)
+		relay_serve(link);
+	else if (peer != NULL && peer->address[0] != '\0' && peer->process != connection_peer_process(link->connection))
 		copies_check(link, peer);
 	else
 		peers_admit(link);
@@ -329,7 +384,9 @@ void peers_admit(struct link *link)
 	struct peer *peer = peer_find(peers, connection_peer_id(link->connection));
 	if (peer != NULL)
 		peer->process = connection_peer_process(link->connection);
-	if (!link->exchanges) {
+	if (link->purpose.spare) {
+		probes_link_open(link);
+	} else if (!link->exchanges) {
 		take_member(peers, link);
 	} else if (peers->exchanges_in >= PEERS_EXCHANGES_MAX) {
 		link->exchanges = false; /* nobody's */
@@ -439,11 +496,13 @@ struct peers *peers_create(struct loop *loop, const struct peers_options *option
 		.cluster_id = peers->cluster_id,
 		.name = peers->name,
 		.token = "",
-		.features = CONNECTION_FEATURE_TLS,
+		.features = CONNECTION_FEATURE_TLS | CONNECTION_FEATURE_PATHS,
 		.role = CLUSTERD__WIRE__ROLE__ROLE_PEER,
 		.node = &peers->self,
 	};
 	TAILQ_INIT(&peers->links);
+	paths_init(&peers->paths, options->election_timeout);
+	peers->tick = loop_timer_create(loop, probes_tick, peers);
 	peers_tls_init(peers);
 	resolver_watch(resolver, names_changed, peers);
 	return peers;
@@ -461,6 +520,8 @@ void peers_destroy(struct peers *peers)
 		peer_connection_destroy(link);
 	HASH_ITER(hh, peers->members, peer, next)
 		peer_destroy(peers, peer);
+	bridges_close(&peers->bridges);
+	loop_timer_destroy(peers->tick);
 	peers_tls_finish(peers);
 	buffer_finish(&peers->out);
 	arena_finish(&peers->arena);

@@ -11,6 +11,7 @@
 #include "base/buffer.h"
 #include "base/error.h"
 #include "daemon/transport/resolver.h"
+#include "membership/path.h"
 #include "net/loop.h"
 #include "wire/connection.h"
 
@@ -33,6 +34,8 @@ struct peers_handler {
 	void (*copy_found)(void *context, uint64_t member, const char *address);
 	/* A member has refused this node as a copy. */
 	void (*refused)(void *context, const struct error *error);
+	/* The state of the path to a member has changed. It may send frames, but must not change an address. */
+	void (*path)(void *context, uint64_t member, struct path_state state);
 };
 
 struct peers_options {
@@ -46,6 +49,7 @@ struct peers_options {
 	bool local;                  /* no peers but on loopback: nobody else has the secret */
 	uint64_t seed;               /* differs for each start */
 	uint32_t connections_max;    /* incoming, of members; 0: PEERS_CONNECTIONS_MAX */
+	msec election_timeout;
 	/* Milliseconds; 0: the constants below. */
 	msec connect_ms;
 	msec answer_ms;
@@ -56,6 +60,7 @@ struct peers_options {
 #define PEERS_CONNECTIONS_MAX 1024
 #define PEERS_EXCHANGES_MAX 64       /* incoming connections for exchanges */
 #define PEERS_EXCHANGES_OUT_MAX 16   /* outgoing ones; more have failed at once */
+#define PEERS_RELAYED_MAX 256        /* connections that a server relays */
 #define PEERS_CONNECT_MS 5000        /* to connect and to be greeted */
 #define PEERS_ANSWER_MS 5000         /* a piece of an exchange is answered within */
 #define PEERS_EXCHANGE_IDLE_MS 10000 /* then its connection is closed by who made it; the other side waits three times as long */
@@ -94,6 +99,7 @@ void peers_set_reading(struct peers *peers, bool reading);
 
 /* From now on the member is reached at this address, and has been heard there; "": its connections are closed, nothing is sent to it. */
 void peers_address(struct peers *peers, uint64_t member, const char *address);
+void peers_describe(struct peers *peers, uint64_t member, struct path_member facts); /* after peers_address */
 /* The member does not answer: what was sent may be lost. The system sends it again ever more seldom, and would find out late that the
  * network is back: an open connection is given up, and made again. */
 void peers_renew(struct peers *peers, uint64_t member);

@@ -5,10 +5,13 @@
 #include "daemon/transport/peers.h"
 
 #include "base/random.h"
+#include "net/bridge.h"
 #include "net/stream.h"
 
 #include <sys/queue.h>
 #include <uthash.h>
+
+#define PATIENCE 2 /* times a stall: the system closes a connection with a host that is gone, when peers_link_due cannot see it */
 
 enum link_phase {
 	LINK_WAITING,  /* outgoing: until it is time to connect, or the name is known */
@@ -49,6 +52,13 @@ struct link {
 	uint64_t written;    /* bytes given to the stream */
 	uint64_t taken;      /* of them, taken by the system when last looked at */
 	uint32_t unanswered; /* exchanges: pieces */
+	uint64_t member;     /* at the other end; 0: not known */
+	struct connection_purpose purpose;
+	uint64_t relay;      /* outgoing: the server that carries it; 0: none */
+	int inner;           /* a tunnel: the socket of the connection that it will carry; else -1 */
+	bool probed;         /* incoming: the first probe has arrived whole */
+	bool unacknowledged; /* incoming: bytes have arrived since `acknowledged_at` */
+	msec acknowledged_at;
 };
 
 /* A member. */
@@ -62,6 +72,7 @@ struct peer {
 	uint64_t generation; /* the highest that has connected */
 	uint64_t process;    /* the one that is known not to be a copy */
 	msec backoff;
+	struct path path;
 	UT_hash_handle hh;
 };
 
@@ -87,6 +98,9 @@ struct peers {
 	msec stall_ms;
 	struct peer *members;
 	struct link_list links;
+	struct paths paths;
+	struct loop_timer *tick;  /* of the paths, while there are members */
+	struct bridges bridges;   /* both ends of tunnels */
 	uint32_t incoming_count;  /* of members */
 	uint32_t exchanges_in;
 	uint32_t exchanges_out;
@@ -106,6 +120,21 @@ struct peers {
 
 void peers_note_apart(struct peers *peers, const char *who, const char *reason);
 void peers_admit(struct link *link); /* an incoming one that is not from a copy */
+struct peer *peer_find(const struct peers *peers, uint64_t id);
+void peers_replace_out(struct peer *peer, struct link *spare);
+
+/* probes.c */
+void probes_tick(void *context);
+void probes_begin(struct link *link); /* an outgoing one, before any other frame */
+void probes_link_open(struct link *link);
+void probes_link_frame(struct link *link, const struct frame *frame); /* FRAME_PROBE or FRAME_PROBE_ACK */
+void probes_bytes_came(struct link *link);
+void probes_close_spares(struct peers *peers, uint64_t member, bool outgoing);
+
+/* relay.c */
+int relay_dial(struct link *link, int *ret_descriptor, struct error *error); /* opens a tunnel for it */
+void relay_tunnel_open(struct link *tunnel);
+void relay_serve(struct link *tunnel); /* an incoming one */
 
 /* copies.c */
 void copies_check(struct link *link, const struct peer *peer); /* later admits or ends the incoming link */
@@ -126,6 +155,9 @@ void peer_connection_destroy(struct link *link); /* at once, without a word; NUL
 void link_end(struct link *link, const struct error *cause);
 /* It is of no use any more: the owner is told, nothing is said to the other side. */
 void link_fail(struct link *link, const char *reason);
+/* As resolver_find, for an address that this node may connect to. */
+int link_resolve(struct peers *peers, const char *address, struct address *ret_addresses, size_t *ret_count,
+                 struct error *error);
 void link_wake(struct link *link); /* WAITING: dials soon, from the loop */
 /* Queues a frame. false: it is too large or there is no room. */
 bool peer_connection_send(struct link *link, enum frame_type type, uint32_t stream, const ProtobufCMessage *message,

@@ -636,7 +636,7 @@ int service_create(struct loop *loop, const struct service_options *options, str
 	TAILQ_INIT(&service->handshakes);
 	set_limits(service, options->connections_max);
 	int code = door_open(service, &service->tcp, options->listen, error);
-	service->tcp.config.features = CONNECTION_FEATURE_TLS;
+	service->tcp.config.features = CONNECTION_FEATURE_TLS | CONNECTION_FEATURE_PATHS;
 	if (code == 0)
 		code = door_open(service, &service->local, options->socket_path, error);
 	if (code != 0) {

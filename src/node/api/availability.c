@@ -10,7 +10,7 @@
 
 static bool has_leader(const struct node *node)
 {
-	return node->leader ? node_leads(node) : forward_reaches(node, node_leader(node));
+	return node->leader ? node_leads(node) : contact_has(node, node_leader(node));
 }
 
 /* The leader's disk delays the clients of all nodes alike, so it is no reason to move. */

@@ -13,11 +13,6 @@
 #define KNOCK_MS 500       /* between attempts to reach it */
 #define ANSWER_MARGIN_MS 100 /* so long before this node gives up, whoever has the request is to answer */
 
-struct reached {
-	uint64_t member;
-	UT_hash_handle hh;
-};
-
 /* A write whose handler is running while committed entries are not applied yet. */
 struct tentative {
 	const struct request *request;
@@ -26,7 +21,6 @@ struct tentative {
 
 struct forwarding {
 	struct parking parking;
-	struct reached *reached; /* members with an open connection */
 	uint32_t next_stream;
 	/* As they were when all was looked at last. */
 	uint64_t leader;
@@ -50,14 +44,8 @@ struct forwarding *forwarding_create(void)
 
 void forwarding_destroy(struct forwarding *forwarding)
 {
-	struct reached *reached;
-	struct reached *next;
 	if (forwarding == NULL)
 		return;
-	HASH_ITER (hh, forwarding->reached, reached, next) {
-		HASH_DELETE(hh, forwarding->reached, reached);
-		mem_free(reached);
-	}
 	parked_clear(&forwarding->parking);
 	arena_finish(&forwarding->arena);
 	mem_free(forwarding);
@@ -78,9 +66,7 @@ bool forward_serves(const struct node *node)
 
 bool forward_reaches(const struct node *node, uint64_t member)
 {
-	struct reached *reached;
-	HASH_FIND(hh, node->api->forwarding->reached, &member, sizeof member, reached);
-	return reached != NULL;
+	return contact_is_connected(node, member);
 }
 
 static bool is_peer(uint64_t connection)
@@ -494,12 +480,6 @@ msec forward_deadline(const struct node *node)
 void forward_peer_down(struct node *node, uint64_t member)
 {
 	struct forwarding *forwarding = node->api->forwarding;
-	struct reached *reached;
-	HASH_FIND(hh, forwarding->reached, &member, sizeof member, reached);
-	if (reached != NULL) {
-		HASH_DELETE(hh, forwarding->reached, reached);
-		mem_free(reached);
-	}
 	for (struct parked *parked = forwarding->parking.items; parked != NULL; parked = parked->hh.next) {
 		if (parked->member != member)
 			continue;
@@ -537,9 +517,6 @@ void forward_peer_up(struct node *node, uint64_t member)
 {
 	Clusterd__Wire__Response lost = CLUSTERD__WIRE__RESPONSE__INIT;
 	forward_peer_down(node, member);
-	struct reached *reached = mem_zero(sizeof *reached);
-	reached->member = member;
-	HASH_ADD(hh, node->api->forwarding->reached, member, sizeof reached->member, reached);
 	node->host->peers.send(node->context, member, FRAME_FORWARD_CANCEL, 0, NULL, NULL, 0);
 	node->host->peers.send(node->context, member, FRAME_FORWARDED, 0, &lost.base, NULL, 0);
 	if (member == other_leader(node)) {

@@ -207,7 +207,7 @@ static bool can_take_over(const struct request *request, const struct gossip_mem
 	struct raft_progress progress;
 	if (!cluster_has_vote(node, member->id) || !raft_progress(node->raft, member->id, &progress))
 		return true; /* Raft chooses the target, or refuses this one */
-	bool connected = forward_reaches(node, member->id);
+	bool connected = contact_has(node, member->id);
 	msec silence = node->host->clock.now(node->context) - progress.heard_at;
 	if (silence >= SILENCE_MIN_MS && (!connected || silence >= replica_election_timeout(node)))
 		request_refuse(request, ERR_CONFLICT,

@@ -144,7 +144,7 @@ bool secrets_turn(struct node *node); /* true: a secret, or the keys of a node, 
 /* sites.c */
 void sites_stepped_down(struct node *node); /* all nodes hear that this one leads no more */
 void sites_peer_up(struct node *node, uint64_t member);
-void sites_peer_down(struct node *node, uint64_t member);
+void sites_peer_down(struct node *node, uint64_t member, bool closed); /* `closed`: by the member, not by silence */
 /* What nodes have said to run is looked up, some of it in each turn; orphans whose time has come are offered; nodes that do not answer
  * are asked again. */
 void sites_turn(struct node *node);

@@ -20,7 +20,7 @@ static bool all_nodes_have(const struct node *node, uint64_t key)
 {
 	const struct site *site;
 	TAILQ_FOREACH (site, &node->calls->sites.all, link) {
-		if (site->up && site->keys.count > 0 && !key_ids_contain(&site->keys, key))
+		if (!site->own && !site->dead && site->keys.count > 0 && !key_ids_contain(&site->keys, key))
 			return false;
 	}
 	return node->calls->sites.settled;

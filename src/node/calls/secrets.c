@@ -120,7 +120,7 @@ void secrets_deleted(struct node *node, struct slice name)
 	TAILQ_FOREACH (site, &node->calls->sites.all, link) {
 		if (site->own && node->host->calls.drop_secret != NULL)
 			node->host->calls.drop_secret(node->context, name);
-		else if (!site->own && site->up)
+		else if (contact_is_connected(node, site->member))
 			frames_send_deleted_secret(node, site->member, name);
 	}
 }

@@ -97,6 +97,12 @@ static void told_run_remove(struct node *node, struct site *site, struct told_ru
 	mem_free(run);
 }
 
+static msec site_contact_deadline(const struct node *node, const struct site *site)
+{
+	return contact_deadline(node, site->member, node->calls->sites.leading_since,
+	                        machine_settings(node->machine)->lost_after);
+}
+
 /* It cannot be heard, or is asked anew: nothing is handed out to it, and what it runs waits. */
 static void site_lose(struct node *node, struct site *site)
 {
@@ -116,7 +122,9 @@ static void site_lose(struct node *node, struct site *site)
 	site->reported = site->answering = site->answered = false;
 	while (site->runs != NULL)
 		told_run_remove(node, site, site->runs);
-	site->wait_until = site->worker_wait_until = node->host->clock.now(node->context) + SITE_WAIT_MS;
+	bool is_away = node->calls->sites.leading && !contact_has(node, site->member);
+	site->wait_until = site->worker_wait_until = is_away ? site_contact_deadline(node, site)
+	                                                     : node->host->clock.now(node->context) + SITE_WAIT_MS;
 }
 
 static void site_ask(struct node *node, struct site *site)
@@ -138,7 +146,7 @@ static void site_ask_again(struct node *node, struct site *site, msec now)
 	msec worker_wait_until = site->worker_wait_until;
 	bool answering = site->answering;
 	site_ask(node, site);
-	if (!answering) {
+	if (!answering && contact_has(node, site->member)) {
 		site->wait_until = msec_earlier(wait_until, now + SITE_WAIT_MS);
 		site->worker_wait_until = msec_earlier(worker_wait_until, now + SITE_WAIT_MS);
 	}
@@ -405,6 +413,9 @@ void sites_report(struct node *node, uint64_t member, const struct node_report *
 	if (!node->calls->sites.leading || site == NULL || report->term != raft_term(node->raft) ||
 	    report->survey != site->survey)
 		return;
+	struct path_state path = contact_path(node, member);
+	if (path.silent || path.silent_back)
+		return; /* it is asked again when the contact is back */
 	if (report->lost || (report->answer && (site->reported || site->answered))) {
 		site_ask(node, site);
 		return;
@@ -430,19 +441,17 @@ void sites_report(struct node *node, uint64_t member, const struct node_report *
 void sites_peer_up(struct node *node, uint64_t member)
 {
 	struct site *site = need_site(node, member);
-	site->up = true;
 	site->dead = site->hung_up = false;
 	if (node->calls->sites.leading)
 		site_ask(node, site);
 }
 
-void sites_peer_down(struct node *node, uint64_t member)
+void sites_peer_down(struct node *node, uint64_t member, bool closed)
 {
 	struct site *site = site_of(node, member);
 	if (site == NULL)
 		return;
-	site->hung_up = site->hung_up || (site->up && !site->dead);
-	site->up = false;
+	site->hung_up = site->hung_up || (closed && !site->dead);
 	if (node->calls->sites.leading && (site->reported || site->answering))
 		site_lose(node, site);
 }
@@ -472,11 +481,11 @@ void node_member_dead(struct node *node, uint64_t member, const char *name)
 		site = site_create(node, member, slice_of(name));
 	if (site->own)
 		return;
-	site->up = false;
 	site->dead = true;
 	site->lost_at = site_may_return(node, site) ? now + machine_settings(node->machine)->lost_after : now;
 	if (!node->calls->sites.leading)
 		return;
+	site->lost_at = msec_earlier(site->lost_at, site_contact_deadline(node, site));
 	site_lose(node, site);
 	site_await_return(site, now);
 	if (site->lost_at <= now)
@@ -491,6 +500,18 @@ void node_member_alive(struct node *node, uint64_t member, const char *name)
 	site_take_name(node, site, slice_of(name));
 	if (node->calls->sites.leading && !site->own && !site->reported && fresh)
 		site_ask(node, site);
+}
+
+/* A worker's failures say nothing about the node that it is connected to. */
+void sites_note_result(struct node *node, uint64_t member, const struct definition *process, const struct call_result *result)
+{
+	if (process == NULL || (process->settings.exec_count == 0 && process->settings.pool_count == 0))
+		return;
+	struct work_id id = {.instance = result->call.instance, .number = result->call.ref};
+	if (result->failed)
+		failing_nodes_note_failure(node, member, id, process->name, text_slice(result->value));
+	else
+		failing_nodes_note_success(node, member, id);
 }
 
 void sites_recorded(struct node *node, const struct call *call)
@@ -561,6 +582,7 @@ void sites_lead(struct node *node)
 	msec now = node->host->clock.now(node->context);
 	sites_unlead(node);
 	calls->sites.leading = true;
+	calls->sites.leading_since = now;
 	calls->sites.settled = false;
 	calls->sites.settle_until = now + SITE_SETTLE_MS;
 	TAILQ_FOREACH(site, &calls->sites.all, link) {
@@ -580,7 +602,7 @@ static bool all_have_answered(const struct node *node)
 {
 	const struct site *site;
 	TAILQ_FOREACH(site, &node->calls->sites.all, link) {
-		if ((site->up || site->own) && !site->reported)
+		if (contact_has(node, site->member) && !site->dead && !site->reported)
 			return false;
 	}
 	return true;

@@ -3,7 +3,8 @@
  *
  * A node is asked (survey) when this one begins to lead and whenever a connection to it is new, and gets nothing before it has answered.
  * A call that is written down as running, or was handed out, at a node that cannot be heard is an orphan: it is handed out anew when
- * that node answers without naming it, is declared dead, or says nothing for SITE_WAIT_MS. A node that is declared dead
+ * that node answers without naming it, is declared dead, has been out of contact for `lost_after`, or is in contact and
+ * says nothing for SITE_WAIT_MS. A node that is declared dead
  * without having closed its connection may only be stalled, and is given the cluster setting `lost_after` to return.
  * One that only a worker can have is waited for
  * WORKER_BACK_MS longer: workers live on without their node, and come back through another. */
@@ -75,7 +76,6 @@ struct site {
 	uint64_t member;          /* 0: not known */
 	char *name;               /* NULL: not known */
 	bool own;
-	bool up;                  /* there is a connection */
 	bool dead;                /* declared so */
 	bool hung_up;             /* its connection was closed while it was considered alive */
 	msec lost_at;             /* dead: when its calls are given up */
@@ -121,6 +121,7 @@ struct sites {
 	uint64_t last_survey;
 	bool leading;
 	bool settled;
+	msec leading_since;
 	msec settle_until;
 };
 
@@ -133,6 +134,7 @@ void sites_report(struct node *node, uint64_t member, const struct node_report *
 /* The node is about to say what became of the call: that it has it, which it said before, is taken first. */
 void sites_take_run(struct node *node, uint64_t member, struct call_id call);
 struct site *site_of(const struct node *node, uint64_t member); /* NULL: not known */
+void sites_note_result(struct node *node, uint64_t member, const struct definition *process, const struct call_result *result);
 msec sites_deadline(const struct node *node);
 /* Pools of the process are there from now on. */
 void sites_need_pool(struct node *node, const struct definition *process);

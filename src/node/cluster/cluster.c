@@ -101,6 +101,7 @@ static void take_change(struct node *node, const struct gossip_change *change)
 		break;
 	case GOSSIP_FORGOTTEN:
 		node->host->peers.address(node->context, member->id, "");
+		contact_forget(node, member->id);
 		/* It may have been cut off, and has forgotten this one as well: somebody has to go on asking. */
 		if (member->state == GOSSIP_FAILED) {
 			remember(node, member->address);
@@ -189,6 +190,7 @@ static int gossip(struct node *node, struct gossip_event *event, struct buffer *
 	for (size_t i = 0; i < effects.change_count && !node->failed; i++)
 		take_change(node, &effects.changes[i]);
 	if (effects.change_count > 0) {
+		contacts_members_changed(node);
 		isolation_levels_review(node);
 		node_on_members_changed(node);
 		roster_changed(node);
@@ -226,7 +228,7 @@ static bool decode(struct node *node, struct slice bytes, struct gossip_message 
 void node_datagram(struct node *node, const char *from, struct slice bytes)
 {
 	struct gossip_message message;
-	if (!node->failed && decode(node, bytes, &message)) {
+	if (!node->failed && !contact_take_disk_alarm(node, bytes) && decode(node, bytes, &message)) {
 		struct gossip_event event = event_of(node, GOSSIP_DATAGRAM);
 		event.message = &message;
 		event.source = from;
@@ -384,6 +386,7 @@ void cluster_turn(struct node *node, msec now)
 {
 	secret_keys_turn(node);
 	refusals_turn(node, now);
+	contacts_turn(node, now);
 	if (gossip_deadline(node->gossip) <= now) {
 		struct gossip_event event = event_of(node, GOSSIP_TICK);
 		gossip(node, &event, NULL);
@@ -595,6 +598,8 @@ void cluster_destroy(struct node *node)
 {
 	struct cluster *cluster = node->cluster;
 	roster_destroy(node);
+	contacts_destroy(node);
+	failing_nodes_destroy(node);
 	gossip_destroy(node->gossip);
 	for (size_t i = 0; i < cluster->known_count; i++)
 		mem_free(cluster->known[i]);

@@ -3,6 +3,7 @@
 #ifndef CLUSTERD_NODE_CLUSTER_CLUSTER_H
 #define CLUSTERD_NODE_CLUSTER_CLUSTER_H
 
+#include "node/cluster/contact.h"
 #include "node/node_internal.h"
 
 #define KEY_EXPECT "expect"   /* gossip: how many servers this one waits for to begin a cluster with */
@@ -55,8 +56,7 @@ void cluster_status_comparison(const struct node *node, struct buffer *out);
 void cluster_status_members(const struct node *node, struct buffer *out);
 
 /* member_problems.c, on the leader */
-typedef bool member_test(const struct node *node, uint64_t member);
-void cluster_find_problems(const struct node *node, member_test *is_connected, struct problem_list *list);
+void cluster_find_problems(const struct node *node, struct problem_list *list);
 
 /* slow_disks.c */
 msec slow_disks_sync_time(const struct gossip_member *member); /* 0: its disk is not slow */
@@ -68,6 +68,14 @@ void slow_disks_problem(const struct node *node, struct error *problem); /* unto
 void comparing_ask(struct node *node);
 /* Has the tables hashed as of entry `index`, with which the transaction has just been committed. */
 void comparing_begin(struct node *node, uint64_t index);
+
+/* failing_nodes.c, on the leader: a step or a task has ended on the member. */
+struct work_id {
+	uint64_t instance, job; /* one of them is 0 */
+	uint32_t number;        /* of the call or the task */
+};
+void failing_nodes_note_success(struct node *node, uint64_t member, struct work_id id);
+void failing_nodes_note_failure(struct node *node, uint64_t member, struct work_id id, struct slice program, struct slice error);
 
 /* forming.c */
 void forming_message(struct node *node, uint64_t member, const Clusterd__Wire__Form *message);

@@ -81,6 +81,9 @@ struct cluster {
 		char text[64];   /* what this node has said last; "": nothing */
 		size_t place;    /* bytes of it that say of which entry */
 	} compared;
+	struct contact *contacts;
+	msec links_at; /* when to gossip its broken links next */
+	struct failing_node *failing;
 	struct bootstrap bootstrap;
 	struct autopilot autopilot;
 	struct leave leave;
@@ -109,6 +112,19 @@ bool cluster_spares_one(const struct node *node);
 
 /* comparing.c */
 void comparing_look(struct node *node); /* others may have said something new */
+
+/* contact.c */
+void contact_forget(struct node *node, uint64_t member);
+bool contact_take_disk_alarm(struct node *node, struct slice datagram); /* false: it is something else */
+bool contact_waits_for_disk(const struct node *node, uint64_t member);
+void contacts_members_changed(struct node *node);
+void contacts_turn(struct node *node, msec now);
+void contacts_find_problems(const struct node *node, const struct gossip_member *from, struct problem_list *list);
+void contacts_destroy(struct node *node);
+
+/* failing_nodes.c */
+void failing_nodes_find_problem(const struct node *node, const struct gossip_member *member, struct problem_list *list);
+void failing_nodes_destroy(struct node *node);
 
 /* forming.c */
 void forming_turn(struct node *node, msec now);

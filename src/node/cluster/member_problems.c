@@ -50,13 +50,16 @@ bool cluster_has_successor(const struct node *node, const struct node_use *use)
 	return gossip_find_name(node->gossip, use->name, &other) && other.id != use->id && gossip_is_live(&other);
 }
 
-static void look_at_node(const struct node *node, const struct node_use *use, bool reached, struct problem_list *list)
+static void look_at_node(const struct node *node, const struct node_use *use, struct problem_list *list)
 {
 	struct gossip_member member;
+	struct path_state path = contact_path(node, use->id);
 	struct node_facts facts = {.name = slice_of(use->name),
 	                           .address = slice_of(use->host),
 	                           .responds = use->alive,
-	                           .reached = reached};
+	                           .reached = contact_has(node, use->id),
+	                           .disk_hangs = contact_waits_for_disk(node, use->id),
+	                           .one_way = path.silent_back && !path.silent};
 	if (gossip_find(node->gossip, use->id, &member)) {
 		facts.address = slice_of(member.address);
 		facts.refuses = !cluster_has_room(&member);
@@ -69,6 +72,8 @@ static void look_at_node(const struct node *node, const struct node_use *use, bo
 		facts.sync_ms = slow_disks_sync_time(&member);
 		facts.clock_ahead = cluster_is_seated(node, use->id) ? clocks_ahead_of_most(node, use->id) : 0;
 		if (use->alive) {
+			contacts_find_problems(node, &member, list);
+			failing_nodes_find_problem(node, &member, list);
 			refusals_find_problem(node, &member, list);
 			secret_keys_find_problem(node, &member, list);
 		}
@@ -96,13 +101,13 @@ static void look_at_awaited_nodes(const struct node *node, struct problem_list *
 	buffer_finish(&names);
 }
 
-void cluster_find_problems(const struct node *node, member_test *is_connected, struct problem_list *list)
+void cluster_find_problems(const struct node *node, struct problem_list *list)
 {
 	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
 		if (use->alive || (!use->left && strcmp(use->name, NODE_OF_BACKUP) != 0 &&
 		                   !cluster_has_successor(node, use) && !roster_is_removed(node, use->id) &&
 		                   machine_node_successor(node->machine, use->id, use->name) == 0))
-			look_at_node(node, use, is_connected(node, use->id), list);
+			look_at_node(node, use, list);
 	}
 	look_at_awaited_nodes(node, list);
 	rule_cluster(list, machine_settings(node->machine)->paused, node_time(node) - node_wall(node));

@@ -13,18 +13,18 @@ static bool gets_tasks(const struct node_use *use)
 }
 
 /* A group is moved as a whole, when all of it is healthy and there is capacity: its tasks on other nodes fit there again. */
-static bool may_move(struct placing *placing, const struct job *job)
+static bool may_move(const struct node *node, const struct job *job)
 {
 	const struct allocation *allocation;
 	uint32_t homeless = 0;
 	if (job->waiting != NULL || job->next_task < job->count)
 		return false;
 	for (allocation = job->allocations; allocation != NULL; allocation = allocation->by_task.next) {
-		if (!updates_is_healthy(placing, allocation))
+		if (!updates_is_healthy(node, allocation))
 			return false;
 		homeless += !gets_tasks(allocation->use);
 	}
-	return scheduler_can_move(placing->scheduler, job->id, job->definition->job, homeless);
+	return scheduler_can_move(node->placing->scheduler, job->id, job->definition->job, homeless);
 }
 
 static void stop_group(struct ids *stopping, const struct job *job)
@@ -65,7 +65,7 @@ static bool waits_for_standby(const struct allocation *allocation)
 	return other != NULL;
 }
 
-static bool is_moved(struct placing *placing, const struct allocation *allocation, bool late, bool last)
+static bool is_moved(const struct node *node, const struct allocation *allocation, bool late, bool last)
 {
 	const struct job *job = allocation->job;
 	if (late)
@@ -76,8 +76,8 @@ static bool is_moved(struct placing *placing, const struct allocation *allocatio
 	case JOB_SERVICE:
 		if (allocation->definition->job->volume_count > 0)
 			return others_have_moved(allocation->use) && !waits_for_standby(allocation);
-		updates_wake(placing, job->id); /* which moves the tasks of other services */
-		return job->definition->job->group && may_move(placing, job);
+		updates_wake(node->placing, job->id); /* which moves the tasks of other services */
+		return job->definition->job->group && may_move(node, job);
 	default:
 		return false;
 	}
@@ -91,7 +91,7 @@ static void drain(struct node *node, const struct node_use *use)
 	bool late = node_time(node) >= use->drain_until;
 	bool last = only_system(use);
 	TAILQ_FOREACH (allocation, &use->allocations, of_node) {
-		if (allocation->stopping || !is_moved(placing, allocation, late, last) ||
+		if (allocation->stopping || !is_moved(node, allocation, late, last) ||
 		    !placing_note_stop(placing, allocation->id))
 			continue;
 		if (allocation->definition->job->group)

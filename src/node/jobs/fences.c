@@ -37,10 +37,11 @@ void fences_request(struct node *node, uint64_t member, const Clusterd__Wire__Fe
 	node->placing->fences_asked = true;
 }
 
-static void grant_confirmed(struct placing *placing, msec now)
+static void grant_confirmed(struct node *node, msec now)
 {
+	struct placing *placing = node->placing;
 	for (struct tenant *tenant = placing->tenants; tenant != NULL; tenant = tenant->hh.next) {
-		if (tenant->confirmed.present && tenant->up) {
+		if (tenant->confirmed.present && contact_has(node, tenant->member)) {
 			tenant->granted = tenant->confirmed;
 			tenant->fences_from = now;
 		}
@@ -55,7 +56,7 @@ void fences_turn(struct node *node)
 	struct command command = {.kind = COMMAND_NOOP};
 	msec now = node->host->clock.now(node->context);
 	if (placing->fence_entry != 0 && machine_last_stamp(node->machine) >= placing->fence_entry)
-		grant_confirmed(placing, now);
+		grant_confirmed(node, now);
 	if (now < fences_deadline(placing))
 		return;
 	for (struct tenant *tenant = placing->tenants; tenant != NULL; tenant = tenant->hh.next) {

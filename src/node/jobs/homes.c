@@ -15,7 +15,7 @@
 const struct node_use *homes_live_node(const struct node *node, const char *name)
 {
 	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
-		if (use->alive && strcmp(use->name, name) == 0 && tenant_of(node->placing, use->id)->up)
+		if (use->alive && strcmp(use->name, name) == 0 && contact_has(node, use->id))
 			return use;
 	}
 	return NULL;

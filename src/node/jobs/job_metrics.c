@@ -7,8 +7,7 @@
 
 static bool serves(const struct node *node, const struct allocation *allocation)
 {
-	return allocation != NULL && !allocation_is_unwanted(allocation) &&
-	       updates_is_healthy(node->placing, allocation);
+	return allocation != NULL && !allocation_is_unwanted(allocation) && updates_is_healthy(node, allocation);
 }
 
 void job_count_tasks(const struct node *node, const struct job *job, struct job_metrics *metrics)

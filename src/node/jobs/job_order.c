@@ -15,7 +15,7 @@ static const char has_failed[] = "has failed or was stopped; run it again";
 bool job_has_healthy_task(const struct node *node, const struct job *job)
 {
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
-		if (!allocation_is_unwanted(one) && updates_is_healthy(node->placing, one) &&
+		if (!allocation_is_unwanted(one) && updates_is_healthy(node, one) &&
 		    (one->serving || one->definition->job->serves.kind == JOB_CHECK_NONE))
 			return true;
 	}

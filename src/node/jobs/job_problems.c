@@ -151,7 +151,7 @@ static void excuse_task(void *context, uint32_t task)
 	struct placing *placing = stops->node->placing;
 	const struct allocation *one;
 	HASH_FIND(by_task, stops->job->allocations, &task, sizeof task, one);
-	if (task >= stops->job->count || (one != NULL && updates_is_healthy(placing, one)))
+	if (task >= stops->job->count || (one != NULL && updates_is_healthy(stops->node, one)))
 		return;
 	bool placed = one != NULL && one->phase == ALLOCATION_PLACED;
 	stops->facts->desired--;
@@ -207,7 +207,7 @@ static void look_at_replicas(const struct node *node, const struct job *job, str
 	for (uint32_t task = 0; task < job->count && job->definition->job->volume_count > 0; task++) {
 		const struct allocation *one;
 		HASH_FIND(by_task, job->allocations, &task, sizeof task, one);
-		if ((one != NULL && updates_is_healthy(node->placing, one)) ||
+		if ((one != NULL && updates_is_healthy(node, one)) ||
 		    machine_volume_home(node->machine, job->definition, task, &home) != 0 ||
 		    !is_drained(node, home.node))
 			continue;
@@ -249,7 +249,7 @@ static void explain_checks(const struct node *node, const struct job *job, bool 
 	     one = allocation_next(one)) {
 		const char *cause = placing_check_cause(node->placing, one->id);
 		if (cause != NULL && one->use->alive && placing_stays(node->placing, one) &&
-		    (all_are_healthy || !updates_is_healthy(node->placing, one)))
+		    (all_are_healthy || !updates_is_healthy(node, one)))
 			buffer_format(out, "; task %u on %s: %s", one->task, one->use->name, cause);
 	}
 }
@@ -356,11 +356,4 @@ int jobs_find_problems(struct node *node, msec since, struct problem_list *list)
 		               "No task starts while the cluster is paused. To resume it, run: "
 		               "clusterctl setting set paused false");
 	return code != 0 ? code : catalog_failed_jobs(node->catalog, since, take_failed_job, list);
-}
-
-bool placing_is_connected(const struct node *node, uint64_t member)
-{
-	const struct tenant *tenant;
-	HASH_FIND(hh, node->placing->tenants, &member, sizeof member, tenant);
-	return tenant != NULL && tenant->up;
 }

@@ -8,7 +8,6 @@
 
 /* job_problems.c, on the leader. Failures count from `since` on. Returns the code of the catalog. */
 int jobs_find_problems(struct node *node, msec since, struct problem_list *list);
-bool placing_is_connected(const struct node *node, uint64_t member);
 
 /* job_secrets.c */
 void placing_secrets_changed(struct node *node);

@@ -1,6 +1,6 @@
 /* The leader decides when an allocation is lost. Gossip marks a node as failed within a second, which only stops new
- * placements. Its allocations are lost when it has stayed away for `lost_after`. The same applies to a node that gossips
- * while the leader has no connection to it. A fenced allocation is lost when its deadline has certainly passed
+ * placements. Its allocations are lost when it has stayed away for `lost_after`. They are also lost when the leader
+ * has had no contact with it for that long. A fenced allocation is lost when its deadline has certainly passed
  * (fences.c), whatever gossip says. All times count from no earlier than the start of this leader's term, so a change of
  * leader can only delay the decision.
  *
@@ -10,10 +10,9 @@
 
 #include "coordinator/network_maps.h"
 
-#define RECHECK_MS 1000   /* the setting may change */
-#define CONTINUE_MS 100   /* after a full command, or while entries are being applied */
-#define RECONNECT_MS 5000 /* one broken connection must not cost a live node its tasks, even with lost_after = 0s */
-#define ROUTER_MS 8000    /* for word that a router answers; the daemon that gives it may restart */
+#define RECHECK_MS 1000 /* the setting may change */
+#define CONTINUE_MS 100 /* after a full command, or while entries are being applied */
+#define ROUTER_MS 8000  /* for word that a router answers; the daemon that gives it may restart */
 
 static void note_absence(struct tenant *tenant, const struct node_use *use, msec now)
 {
@@ -39,12 +38,8 @@ static msec lost_at(const struct node *node, const struct tenant *tenant, const 
 	if (settings->fence)
 		return fences_expiry(node->placing, tenant, allocation);
 	msec wait = patience(node, allocation);
-	if (!tenant->absent && tenant->up)
-		return MSEC_NEVER;
+	msec at = contact_deadline(node, allocation->node, node->placing->leading_since, wait);
 	if (!tenant->absent) {
-		msec elected = node->placing->leading_since;
-		msec since = tenant->down_since > elected ? tenant->down_since : elected;
-		msec at = since + (wait > RECONNECT_MS ? wait : RECONNECT_MS);
 		/* A daemon that returns is alive a moment before it is connected. */
 		bool returns = network_maps_task_stays(allocation) && tenant->router_seen != 0 &&
 		               tenant->router_seen + ROUTER_MS > at;
@@ -52,12 +47,13 @@ static msec lost_at(const struct node *node, const struct tenant *tenant, const 
 	}
 	if (slice_is(slice_of(allocation->use->name), NODE_OF_BACKUP))
 		return 0; /* it cannot join this cluster */
+	at = msec_earlier(at, tenant->absent_since + wait);
 	if (network_maps_task_stays(allocation)) {
 		msec seen = tenant->router_seen > tenant->absent_since ? tenant->router_seen : tenant->absent_since;
-		if (seen + ROUTER_MS > tenant->absent_since + wait)
+		if (seen + ROUTER_MS > at)
 			return seen + ROUTER_MS;
 	}
-	return allocation_is_unwanted(allocation) && wait == 0 ? 0 : tenant->absent_since + wait;
+	return allocation_is_unwanted(allocation) && wait == 0 ? 0 : at;
 }
 
 bool losses_is_overdue(const struct node *node, const struct allocation *allocation)
@@ -93,7 +89,7 @@ static void check_node(struct node *node, const struct node_use *use, msec now)
 	struct tenant *tenant = tenant_of(placing, use->id);
 	const struct allocation *allocation;
 	note_absence(tenant, use, now);
-	if (use->alive && tenant->up && use->fenced == 0)
+	if (use->alive && contact_has(node, tenant->member) && use->fenced == 0)
 		return;
 	bool abandoned = !use->alive && !TAILQ_EMPTY(&use->allocations);
 	const char *ended = abandoned ? restarts_ended_tasks(node, tenant, use) : NULL;

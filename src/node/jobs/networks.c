@@ -133,7 +133,7 @@ static void send_maps(struct node *node)
 			code = network_maps_print(maps, use, &text);
 		const struct slice map = {buffer_string(&text), text.size};
 		bytes += map.size;
-		if (code == 0 && tenant->up && tenant->network_hash != hash_of(map)) {
+		if (code == 0 && contact_has(node, tenant->member) && tenant->network_hash != hash_of(map)) {
 			tenant->network_hash = hash_of(map);
 			code = send_map(node, tenant, map);
 		}
@@ -158,7 +158,7 @@ void networks_turn(struct node *node)
 		return;
 	}
 	for (struct tenant *tenant = node->placing->tenants; tenant != NULL; tenant = tenant->hh.next) {
-		if (tenant->up && tenant->whole) {
+		if (contact_has(node, tenant->member) && tenant->whole) {
 			tenant->network_hash = 0;
 			news->changed = true;
 		}

@@ -113,7 +113,7 @@ static void tell_node(struct node *node, const struct node_use *use)
 		.port_low = use->port_low,
 		.port_high = use->port_high,
 		.eligible = use->eligible && use->drain == DRAIN_NONE && !full,
-		.up = use->alive && tenant_of(placing, use->id)->up,
+		.up = use->alive && contact_has(node, use->id),
 	};
 	scheduler_node_set(placing->scheduler, &known);
 	mem_free(words);
@@ -240,7 +240,7 @@ void placing_lead(struct node *node)
 	placing->scheduler = scheduler_create(placing->seed ^ raft_term(node->raft));
 	scheduler_set_homes(placing->scheduler, homes_find, node);
 	scheduler_set_failures(placing->scheduler, failed_nodes_find, node);
-	tenant_of(placing, node->id)->up = true;
+	tenant_of(placing, node->id);
 	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
 		const struct allocation *allocation;
 		tell_node(node, use);
@@ -256,7 +256,7 @@ void placing_lead(struct node *node)
 			regroup(placing, job);
 	}
 	for (struct tenant *tenant = placing->tenants; tenant != NULL; tenant = tenant->hh.next)
-		tenant->whole = tenant->up;
+		tenant->whole = contact_has(node, tenant->member);
 }
 
 void placing_unlead(struct node *node)
@@ -279,7 +279,7 @@ void placing_peer_up(struct node *node, uint64_t member)
 {
 	struct tenant *tenant = tenant_of(node->placing, member);
 	tenant_clear(tenant);
-	tenant->up = tenant->whole = true;
+	tenant->whole = true;
 	tenant->tasks_end = false;
 	placing_member_changed(node, member);
 }
@@ -288,9 +288,7 @@ void placing_peer_down(struct node *node, uint64_t member)
 {
 	struct tenant *tenant = tenant_of(node->placing, member);
 	tenant_clear(tenant);
-	if (tenant->up)
-		tenant->down_since = node->host->clock.now(node->context);
-	tenant->up = tenant->whole = tenant->copies.current = false;
+	tenant->whole = tenant->copies.current = false;
 	node->placing->losses_at = 0;
 	placing_member_changed(node, member);
 }
@@ -410,11 +408,11 @@ int placing_check(const struct node *node, const struct job_settings *settings, 
 }
 
 /* The node may run it all the same, when it was lost; what comes there in its place waits for its end. */
-static void allocation_effect(struct placing *placing, const struct effect *effect)
+static void allocation_effect(struct node *node, const struct effect *effect)
 {
-	struct tenant *tenant = tenant_of(placing, effect->node);
+	struct tenant *tenant = tenant_of(node->placing, effect->node);
 	if (slice_is(slice_of(effect->state), allocation_phase_names[ALLOCATION_LOST]))
-		tenant->whole = tenant->up;
+		tenant->whole = contact_has(node, tenant->member);
 	else
 		ids_add(&tenant->taken, effect->allocation);
 }
@@ -440,7 +438,7 @@ void placing_effect(struct node *node, const struct effect *effect)
 		tell_allocation(node, allocation);
 		groups_note(placing, allocation->job);
 		fences_placed(node, allocation);
-		if (!tenant_of(placing, allocation->node)->up)
+		if (!contact_has(node, allocation->node))
 			placing->losses_at = 0;
 		order(placing, allocation);
 		break;
@@ -461,7 +459,7 @@ void placing_effect(struct node *node, const struct effect *effect)
 		table_remove(&placing->serving, effect->allocation);
 		placing_set_check_cause(placing, effect->allocation, SLICE(""));
 		placing->order_at = 0; /* a job may have waited for this */
-		allocation_effect(placing, effect);
+		allocation_effect(node, effect);
 		task_effect(node, effect);
 		break;
 	case EFFECT_PLACEMENT_REFUSED:

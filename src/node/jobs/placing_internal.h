@@ -60,7 +60,6 @@ struct listed_copies {
 /* A node, as far as it runs tasks. */
 struct tenant {
 	uint64_t member;
-	bool up;
 	bool whole;    /* it is to be told all */
 	uint64_t list; /* so often it was, in this term */
 	struct ids orders;
@@ -74,7 +73,6 @@ struct tenant {
 	bool absent;                    /* the catalog does not list it as alive */
 	msec absent_since;              /* when this leader first saw that */
 	msec router_seen;               /* when another node last said that its router answers */
-	msec down_since;                /* when the last connection to it was closed */
 	uint64_t failures;              /* node_use.failures at that time */
 	msec fences_from;               /* no deadline of its fenced tasks counts from later than this */
 	bool volumes_listed;            /* it has just listed its directories */
@@ -199,7 +197,7 @@ void drains_turn(struct node *node);
 void updates_turn(struct node *node);
 void updates_wake(struct placing *placing, uint64_t job); /* examines the job in the next turn */
 /* It runs on a reachable node, is not about to stop, and passes its health check if it has one. */
-bool updates_is_healthy(struct placing *placing, const struct allocation *allocation);
+bool updates_is_healthy(const struct node *node, const struct allocation *allocation);
 #define STOPPED_BY_DRAIN "its node is drained"
 
 /* homes.c */

@@ -112,9 +112,8 @@ static void ask(struct node *node, const struct tenant *tenant, const struct job
 static bool takes_images(const struct node *node, const struct node_use *use)
 {
 	struct gossip_member member;
-	return use != NULL && use->alive && use->eligible && use->drain == DRAIN_NONE &&
-	       tenant_of(node->placing, use->id)->up && gossip_find(node->gossip, use->id, &member) &&
-	       versions_of_member(&member) >= FEATURE_IMAGES;
+	return use != NULL && use->alive && use->eligible && use->drain == DRAIN_NONE && contact_has(node, use->id) &&
+	       gossip_find(node->gossip, use->id, &member) && versions_of_member(&member) >= FEATURE_IMAGES;
 }
 
 static enum image_state prepare_node(struct node *node, const struct job *job, const struct node_use *use,

@@ -225,6 +225,11 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		what.exit_signal = report->exit_signal <= INT8_MAX ? (int)report->exit_signal : 0;
 		what.text = report_text(placing, report);
 		what.backup_stop = report->backup_stop != 0;
+		const struct work_id id = {.job = allocation->job->id, .number = allocation->task};
+		if (what.exit_code == 0)
+			failing_nodes_note_success(node, member, id);
+		else if (!report->told)
+			failing_nodes_note_failure(node, member, id, allocation->definition->name, what.text);
 		take_output(node, allocation, report->output, output, &what);
 		change(placing, &what);
 		break;

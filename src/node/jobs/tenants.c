@@ -155,7 +155,7 @@ static void send_whole(struct node *node, struct tenant *tenant)
 
 void tenant_serve(struct node *node, struct tenant *tenant)
 {
-	if (!tenant->up) {
+	if (!contact_has(node, tenant->member)) {
 		tenant_clear(tenant);
 		return;
 	}

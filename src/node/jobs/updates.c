@@ -44,16 +44,16 @@ struct review {
 	const struct allocation *candidate[TURNS]; /* the first of each after known->passed */
 };
 
-bool updates_is_healthy(struct placing *placing, const struct allocation *allocation)
+bool updates_is_healthy(const struct node *node, const struct allocation *allocation)
 {
 	const struct job_settings *settings = allocation->definition->job;
 	bool passes = (settings->check.kind == JOB_CHECK_NONE && !settings->worker.enabled) ||
 	              (allocation->checked && allocation->healthy);
-	return passes && placing_stays(placing, allocation) && allocation->use->alive &&
-	       tenant_of(placing, allocation->node)->up;
+	return passes && placing_stays(node->placing, allocation) && allocation->use->alive &&
+	       contact_has(node, allocation->node);
 }
 
-static bool is_proven(const struct review *review, const struct allocation *allocation)
+static bool is_proven(const struct node *node, const struct review *review, const struct allocation *allocation)
 {
 	msec since = allocation->checked ? allocation->checked_ms : allocation->started_ms;
 	bool joined = !allocation->definition->job->group || allocation->registered;
@@ -64,7 +64,7 @@ static bool is_proven(const struct review *review, const struct allocation *allo
 	msec least = review->policy->min_healthy;
 	if (least == 0 && is_monitored && review->policy->deadline > JOB_MONITOR_MS)
 		least = JOB_MONITOR_MS;
-	return joined && updates_is_healthy(review->placing, allocation) && (least == 0 || review->time - since >= least);
+	return joined && updates_is_healthy(node, allocation) && (least == 0 || review->time - since >= least);
 }
 
 static bool is_draining(const struct allocation *allocation)
@@ -119,7 +119,7 @@ static bool is_needed(const struct review *review, const struct allocation *old,
 static void review_pair(struct review *review, const struct allocation *old, const struct allocation *new)
 {
 	bool fresh = !allocation_is_outdated(new) && !new->stopping;
-	bool proven = is_proven(review, new);
+	bool proven = is_proven(review->node, review, new);
 	review->in_flux = true;
 	review->fresh += fresh;
 	review->proven += fresh && proven;
@@ -146,8 +146,8 @@ static void review_single(struct review *review, const struct allocation *alloca
 {
 	const struct node_use *use = allocation->use;
 	bool outdated = allocation_is_outdated(allocation);
-	bool healthy = updates_is_healthy(review->placing, allocation);
-	bool proven = !outdated && is_proven(review, allocation);
+	bool healthy = updates_is_healthy(review->node, allocation);
+	bool proven = !outdated && is_proven(review->node, review, allocation);
 	review->fresh += !outdated;
 	review->proven += proven;
 	review->leaving += outdated && allocation->stopping;
@@ -304,7 +304,7 @@ bool job_awaits_absent_nodes(const struct node *node, const struct job *job, str
 		const struct allocation *one;
 		struct volume_home home;
 		HASH_FIND(by_task, job->allocations, &task, sizeof task, one);
-		if (one != NULL && is_proven(&review, one)) {
+		if (one != NULL && is_proven(node, &review, one)) {
 			outdated += allocation_is_outdated(one);
 		} else if ((others_are_well = homes_is_absent(node, job, task, one, &home))) {
 			buffer_format(&absent, "%stask %u waits for %s", absent.size > 0 ? ", " : "", task, home.node);

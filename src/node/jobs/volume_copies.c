@@ -79,7 +79,7 @@ void volume_copies_retire(struct node *node, uint64_t member, struct slice lines
 	Clusterd__Wire__Tasks message = CLUSTERD__WIRE__TASKS__INIT;
 	const struct tenant *tenant = tenant_of(node->placing, member);
 	message.outdated_volumes = to_bytes(lines);
-	if (tenant->up && lines.size != 0)
+	if (contact_has(node, tenant->member) && lines.size != 0)
 		tenant_send(node, tenant, &message);
 }
 

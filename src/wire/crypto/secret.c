@@ -123,6 +123,17 @@ int secret_create(struct slice text, struct secret **ret_secret, struct error *e
 	return code;
 }
 
+struct secret *secret_copy(const struct secret *secret)
+{
+	struct secret *copy = mem_alloc(sizeof *copy);
+	*copy = *secret;
+	for (struct key *key = copy->keys; key < copy->keys + copy->count; key++) {
+		must((key->hmac = EVP_MAC_CTX_dup(key->hmac)) != NULL);
+		must(key->other == NULL || (key->other = EVP_MAC_CTX_dup(key->other)) != NULL);
+	}
+	return copy;
+}
+
 void secret_destroy(struct secret *secret)
 {
 	if (secret == NULL)

@@ -1,28 +1,33 @@
 #!/bin/bash
-# A disk of the volumes that takes no writes is a problem, although it still answers stat.
+# A node whose event loop is blocked by a frozen file system is reported as a disk, and its steps run elsewhere.
 #   hung_disk.sh CLUSTERD CLUSTERCTL
-# shellcheck disable=SC2016,SC2034,SC2154 # texts for eval, and variables of the sourced files
+# shellcheck disable=SC2034,SC2154,SC2317 # variables of the sourced files; functions that are called by name
+. "$(dirname "$0")/../lib/namespaces_lib.sh"
 CLUSTERD=$1 CLUSTERCTL=$2
-if [ -z "${OWN_MOUNTS:-}" ]; then
-	unshare --mount losetup --find >/dev/null 2>&1 || { echo "skipped: it needs a loop device" && exit 77; }
-	OWN_MOUNTS=1 exec unshare --mount bash "$0" "$@"
-fi
-# shellcheck source=/dev/null
 . "$(dirname "$0")/../lib/node.sh"
-# shellcheck source=/dev/null
-. "$here/nodes.sh"
-patience=120
-disk=$work/volumes
-truncate -s 64M "$work/image"
-mkfs.ext4 -q "$work/image" || fail "cannot format the disk"
-mount --mkdir -o loop "$work/image" "$disk" || fail "cannot mount the disk"
-trap 'fsfreeze --unfreeze "$disk" 2>/dev/null; umount -l "$disk"; cleanup_nodes' EXIT
-start a --volume-dir "$disk"
-of a status --wait >/dev/null
-has_problem() { sleep 1 && of a problems -o jsonl | grep '"kind":"disk_full".*does not respond' >/dev/null; }
+. "$(dirname "$0")/../lib/nodes.sh"
+. "$(dirname "$0")/../lib/firewall_lib.sh"
+. "$(dirname "$0")/../../stack/disks_lib.sh"
+losetup --find >/dev/null 2>&1 || skip "this user has no loop devices"
+namespaces_begin
+patience=60 timeout=60s machines=(b)
+hosts a b
+provide_disks
+need_own_disk b
+trap 'fsfreeze --unfreeze "$work/b" 2>/dev/null; release_disks; cleanup_namespaces' EXIT
 
-fsfreeze --freeze "$disk" || fail "cannot freeze the disk"
-until_true "a frozen disk is a problem" has_problem
-fsfreeze --unfreeze "$disk"
-until_true "until it answers again" eval '! has_problem'
+start a
+start b --role agent --join "$(address_of a)"
+until_true "the agent joins" agree a b
+is_watched() { grep -qx disk-alarm /proc/"${pid_of[b]}"/task/*/comm; }
+until_true "it knows the server" is_watched
+for setting in problem_after lost_after; do of a setting set $setting 1s >/dev/null; done
+echo 'process Step() -> () { exec = ["true"] } workflow One() -> () { Step() }' >"$work/one.flow"
+
+fsfreeze --freeze "$work/b" || fail "cannot freeze the disk"
+of a run "$work/one.flow" >/dev/null || fail "the step does not move"
+until_true "the agent has stopped gossiping" all_see 1 failed a
+until_true "the disk is the only problem" network_problems_are a "disk_hung b"
+fsfreeze --unfreeze "$work/b"
+until_true "the problem ends" network_problems_are a ""
 finish

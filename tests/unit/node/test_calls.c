@@ -458,14 +458,14 @@ static void rate_holds_across_a_leader_change(void **state)
 	node_fixture_compare(&world->fixture);
 }
 
-static void call_of_a_node_that_is_not_heard_waits_ten_seconds(void **state)
+static void call_of_a_node_that_is_not_heard_waits_for_lost_after(void **state)
 {
 	struct world *world = *state;
 	comes(world, LEFT, (struct told){.name = "left", .slots = 3});
 	start(world, "One");
 	expect_order(world, LEFT);
 	node_peer_down(world->fixture.node, LEFT);
-	node_fixture_pass(&world->fixture, 9900);
+	node_fixture_pass(&world->fixture, 19900);
 	assert_int_equal(world->fixture.call_count, 0);
 	node_fixture_pass(&world->fixture, 200);
 	assert_int_equal(world->fixture.call_count, 1);
@@ -843,7 +843,7 @@ int main(void)
 		TEST(call_of_a_failing_workflow_that_is_lost_is_not_begun_again),
 		TEST(lost_call_that_waits_for_a_place_ends_with_its_workflow),
 		TEST(call_of_a_node_that_is_declared_dead_is_handed_out_again_at_once),
-		TEST(call_of_a_node_that_is_not_heard_waits_ten_seconds),
+		TEST(call_of_a_node_that_is_not_heard_waits_for_lost_after),
 		TEST(call_survives_a_stall_of_its_node),
 		TEST(call_of_a_stalled_node_is_lost_after_the_setting_across_a_leader_change),
 		TEST(call_on_an_unreachable_node_counts_against_concurrency_for_a_new_leader),

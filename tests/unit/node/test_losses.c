@@ -104,6 +104,27 @@ static void new_connection_keeps_the_tasks(void **state)
 	assert_lost_after(world, 5000);
 }
 
+static void connections_that_carry_nothing_do_not_keep_the_tasks(void **state)
+{
+	struct placing_world *world = *state;
+	runs_on_alice(world, "job j { exec = [\"x\"] cpu = 1 }");
+	node_peer_path(world->fixture.node, ALICE, (struct path_state){.silent_back = true});
+	node_fixture_pass(&world->fixture, 12000);
+	node_peer_down(world->fixture.node, ALICE);
+	node_peer_up(world->fixture.node, ALICE);
+	assert_lost_after(world, 8000);
+}
+
+static void failure_does_not_restart_the_time_without_contact(void **state)
+{
+	struct placing_world *world = *state;
+	runs_on_alice(world, "job j { exec = [\"x\"] cpu = 1 }");
+	node_peer_path(world->fixture.node, ALICE, (struct path_state){.silent = true});
+	node_fixture_pass(&world->fixture, 12000);
+	node_dies(world, ALICE, "alice");
+	assert_lost_after(world, 8000);
+}
+
 static void new_leader_counts_unreachability_from_its_election(void **state)
 {
 	struct placing_world *world = *state;
@@ -234,6 +255,8 @@ int main(void)
 		TEST(stopped_job_does_not_wait_for_its_failed_node),
 		TEST(task_of_an_unreachable_node_is_replaced_elsewhere),
 		TEST(new_connection_keeps_the_tasks),
+		TEST(connections_that_carry_nothing_do_not_keep_the_tasks),
+		TEST(failure_does_not_restart_the_time_without_contact),
 		TEST(new_leader_counts_unreachability_from_its_election),
 		TEST(volume_of_an_unreachable_node_gets_no_second_writer),
 		TEST(fenced_task_is_ordered_only_with_a_committed_lease),

@@ -182,9 +182,9 @@ static void an_attempt_on_a_node_that_stays_away_is_lost(void **state)
 	struct world *world = *state;
 	cancel_on_far_node(world);
 	node_peer_down(world->fixture.node, FAR);
-	node_fixture_pass(&world->fixture, SITE_WAIT_MS / 2);
+	node_fixture_pass(&world->fixture, 19000);
 	assert_false(next_has_started(world));
-	node_fixture_pass(&world->fixture, SITE_WAIT_MS);
+	node_fixture_pass(&world->fixture, 2000); /* lost_after is 20 s */
 	assert_true(next_has_started(world));
 }
 

@@ -137,7 +137,12 @@ static void refused(void *context, const struct error *error)
 	((struct instance *)context)->refusal = *error;
 }
 
-static const struct peers_handler handler = {up, down, message, exchange, exchange_failed, copy_found, refused};
+static void path(void *context, uint64_t member, struct path_state state)
+{
+	((struct instance *)context)->paths[member % PATHS_MAX] = state;
+}
+
+static const struct peers_handler handler = {up, down, message, exchange, exchange_failed, copy_found, refused, path};
 
 /* --- instances */
 
@@ -145,7 +150,8 @@ void instance_init(struct instance *instance, uint64_t id)
 {
 	memset(instance, 0, sizeof *instance);
 	instance->options = (struct peers_options){
-		.id = id, .generation = 1, .cluster_id = "c1", .name = "node", .address = "", .secret = fixture_secret, .seed = id};
+		.id = id, .generation = 1, .cluster_id = "c1", .name = "node", .address = "", .secret = fixture_secret, .seed = id,
+		.election_timeout = 250};
 }
 
 void instance_start(struct instance *instance, uint16_t port)

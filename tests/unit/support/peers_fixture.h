@@ -6,6 +6,7 @@
 #include "daemon/transport/service.h"
 
 #define HEARD_MAX 4096
+#define PATHS_MAX 8
 
 struct heard {
 	uint64_t member;
@@ -27,6 +28,7 @@ struct instance {
 	/* What its handler heard. */
 	int ups;
 	int downs;
+	struct path_state paths[PATHS_MAX]; /* by member */
 	struct heard heard[HEARD_MAX];
 	size_t heard_count;
 	char exchanged[256];   /* the pieces, one after another, each with a ";" */

@@ -1,0 +1,150 @@
+/* Carries out what membership/path.h decides: probes, acknowledgements and spare connections.
+ *
+ * A spare connection has no `peer` on either side, and disturbs nothing. Its sender adopts it when the probe is acknowledged,
+ * and its receiver when any other frame arrives. Each then closes the member's other spare connections, so that frames of an
+ * older connection cannot follow those of a newer one. */
+#include "daemon/transport/peers_internal.h"
+
+#define ANY_RELAY UINT64_MAX
+
+static bool acknowledges(const struct link *link)
+{
+	return (connection_features(link->connection) & CONNECTION_FEATURE_PATHS) != 0;
+}
+
+/* These frames are not the handler's, so they are not counted. */
+static void send_own(struct link *link, enum frame_type type, uint32_t stream, size_t size)
+{
+	static const char padding[PATH_FIRST_PROBE_SIZE];
+	struct buffer *out = &link->peers->out;
+	buffer_clear(out);
+	frame_append(out, type, stream, SLICE(""), (struct slice){padding, size});
+	link->written += out->size;
+	stream_write(link->stream, out->data, out->size);
+}
+
+/* --- receiving --- */
+
+static void acknowledge(struct link *link)
+{
+	const struct peer *peer = peer_find(link->peers, link->member);
+	if (!link->probed)
+		return;
+	/* A node that has stopped reading on purpose is not silent. */
+	bool progress = link->unacknowledged || !link->peers->reading;
+	link->unacknowledged = false;
+	link->acknowledged_at = loop_now(link->peers->loop);
+	send_own(link, FRAME_PROBE_ACK, path_acknowledgement(peer != NULL ? &peer->path : NULL, progress), 0);
+}
+
+/* After a pause of this node the acknowledgement goes out at once, before any spare connection can get one. */
+void probes_bytes_came(struct link *link)
+{
+	link->unacknowledged = true;
+	if (loop_now(link->peers->loop) - link->acknowledged_at > PATH_TICK_MS + PATH_TICK_MS / 2)
+		acknowledge(link);
+}
+
+static void report(struct peers *peers, struct peer *peer)
+{
+	if (!path_take_change(&peer->path))
+		return;
+	if (peer->in != NULL)
+		acknowledge(peer->in);
+	peers->handler->path(peers->context, peer->id, peer->path.state);
+}
+
+/* --- sending --- */
+
+static struct link *find_spare(const struct peers *peers, uint64_t member, bool outgoing, uint64_t relay)
+{
+	struct link *link;
+	TAILQ_FOREACH (link, &peers->links, entry) {
+		if (link->purpose.spare && link->member == member && link->outgoing == outgoing && !link->over &&
+		    (relay == ANY_RELAY || link->relay == relay))
+			return link;
+	}
+	return NULL;
+}
+
+void probes_close_spares(struct peers *peers, uint64_t member, bool outgoing)
+{
+	for (struct link *link; (link = find_spare(peers, member, outgoing, ANY_RELAY)) != NULL;)
+		peer_connection_destroy(link);
+}
+
+static void try_spare(struct peers *peers, const struct peer *peer, uint64_t relay)
+{
+	if (peer->address[0] == '\0' || find_spare(peers, peer->id, true, relay) != NULL)
+		return;
+	struct link *link = peer_connection_create(peers, peer->address, NULL, loop_now(peers->loop));
+	link->exchanges = false;
+	link->member = peer->id;
+	link->purpose.spare = true;
+	link->relay = relay;
+}
+
+/* A member before 0.7 has already dropped the old connection for the spare one. */
+static void take_acknowledgement(struct link *link, uint32_t bits)
+{
+	struct peers *peers = link->peers;
+	struct peer *peer = peer_find(peers, link->member);
+	if (link->purpose.spare && acknowledges(link) && !path_prefers(&peer->path, link->relay)) {
+		peer_connection_destroy(link);
+		return;
+	}
+	if (link->purpose.spare)
+		peers_replace_out(peer, link);
+	if (link->doomed) /* the handler has given up the member */
+		return;
+	path_acknowledged(&peer->path, bits);
+	report(peers, peer);
+}
+
+void probes_begin(struct link *link)
+{
+	if (!link->exchanges && link->purpose.relay_to == 0 && acknowledges(link))
+		send_own(link, FRAME_PROBE, 0, PATH_FIRST_PROBE_SIZE);
+}
+
+void probes_link_open(struct link *link)
+{
+	if (!link->purpose.spare) {
+		path_opened(&link->peer->path, link->relay, acknowledges(link));
+		report(link->peers, link->peer);
+	} else if (acknowledges(link)) {
+		loop_timer_set(link->timer, loop_now(link->peers->loop) + link->peers->connect_ms);
+	} else {
+		take_acknowledgement(link, PATH_ACK_PROGRESS);
+	}
+}
+
+void probes_link_frame(struct link *link, const struct frame *frame)
+{
+	if (frame->type == FRAME_PROBE_ACK) {
+		take_acknowledgement(link, frame->stream);
+		return;
+	}
+	link->probed = true;
+	if (link->unacknowledged)
+		acknowledge(link);
+}
+
+void probes_tick(void *context)
+{
+	struct peers *peers = context;
+	for (struct peer *peer = peers->members; peer != NULL; peer = peer->hh.next) {
+		if (peer->in != NULL && (peer->in->unacknowledged || !peers->reading))
+			acknowledge(peer->in);
+		struct path_actions actions = path_tick(&peers->paths, &peer->path);
+		if (actions.probe != 0)
+			send_own(peer->out, FRAME_PROBE, 0, actions.probe);
+		if (actions.try_direct)
+			try_spare(peers, peer, 0);
+		if (actions.try_relay != 0)
+			try_spare(peers, peer, actions.try_relay);
+		report(peers, peer);
+	}
+	if (peers->members != NULL)
+		loop_timer_set(peers->tick, loop_now(peers->loop) + PATH_TICK_MS);
+}

@@ -1,0 +1,1 @@
+clusterd_cluster_test(broken_links 400)
