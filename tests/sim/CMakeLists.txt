@@ -34,12 +34,14 @@ add_executable(clusterd-sim
   sim_jobs.c
   sim_keepers.c
   sim_keys.c
+  sim_liveness.c
   sim_log.c
   sim_main.c
   sim_machines.c
   sim_net.c
   sim_nodes.c
   sim_operator.c
+  sim_paths.c
   sim_placing.c
   sim_projects.c
   sim_queues.c
@@ -82,7 +84,7 @@ foreach(function raft_step configuration_quorum cluster_number replica_applicabl
     apply_project catalog_project_put catalog_project_read projects_turn job_run
     machine_time_before machine_jumped_since apply_correct_clock catalog_writer_put
     stop_if_unwanted placing_lead placing_effect scheduler_allocated node_use_has_room groups_turn drains_turn periodic_turn
-    updates_turn losses_turn fences_expiry apply_stop_allocations node_use_set
+    updates_turn losses_turn placing_lose fences_expiry apply_stop_allocations node_use_set
     place_job scheduler_next placing_turn job_update_share node_gained scheduler_task_waits
     apply_job_due apply_allocations machine_apply sessions_granted request_shows_secret owned_sweep node_request catalog_recent_find
     machine_topic_turn request_catalog_list request_settled leases_granted lease_clock_grant lease_clock_keep apply_put sqlite3_exec)
@@ -112,7 +114,12 @@ foreach(first RANGE 1 197 4)
 endforeach()
 add_test(NAME sim/cluster_short COMMAND clusterd-sim --nodes 3 --seed 2 --seeds 3 --seconds 120)
 add_test(NAME sim/operated COMMAND clusterd-sim --nodes 3 --operated --seed 1)
-set_tests_properties(sim/cluster_short sim/operated PROPERTIES TIMEOUT ${limit})
+add_test(NAME sim/liveness_short COMMAND clusterd-sim --liveness --seeds 10)
+add_test(NAME sim/liveness COMMAND clusterd-sim --liveness --seed 11 --seeds 150)
+add_test(NAME sim/liveness_five COMMAND clusterd-sim --liveness --nodes 5 --seeds 50)
+add_test(NAME sim/liveness_bites COMMAND clusterd-sim --liveness --bite 40)
+set_tests_properties(sim/liveness sim/liveness_five sim/liveness_bites PROPERTIES TIMEOUT ${long_limit} LABELS long)
+set_tests_properties(sim/cluster_short sim/operated sim/liveness_short PROPERTIES TIMEOUT ${limit})
 add_test(NAME sim/seeds_short COMMAND clusterd-sim --nodes 1 --seed 61 --seeds 4)
 set_tests_properties(sim/cluster_short sim/seeds_short PROPERTIES COST 100) # the longest of tools/test start first
 add_test(NAME sim/says_how_to_replay COMMAND clusterd-sim --seeds 3 --restless --plant quorum-small --tail 0)

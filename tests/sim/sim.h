@@ -6,6 +6,7 @@
  *   sim_snapshot.c copies of its catalog
  *   sim_log.c      logs as the simulation knows them
  *   sim_net.c      connections between servers
+ *   sim_liveness.c faults that do not heal
  *   sim_checks.c   what must hold of all servers together
  *   sim_bugs.c, sim_job_bugs.c  mistakes planted into the program
  *   sim_faults.c   what goes wrong, and when
@@ -134,6 +135,7 @@ struct server {
 	msec drain_until;
 	msec due;              /* of the node's deadline, in the world's time */
 	msec paused_until;
+	msec election_timeout;
 	uint64_t host_calls;
 	uint64_t cut_at;       /* host call in which the power goes or the process dies; 0: none */
 	enum sim_down cut_how;
@@ -182,6 +184,7 @@ struct server {
 	size_t call_capacity;
 
 	struct sim_task *tasks;  /* of jobs, on the machine */
+	bool programs_fail;      /* every step and task that starts here */
 	bool reports_due;
 	bool ineligible;         /* it was asked to have no tasks, or may have been */
 	bool emptied;            /* likewise, to be drained */

@@ -3,6 +3,7 @@
 #include "sim/sim_client.h"
 #include "sim/sim_code.h"
 #include "sim/sim_jobs.h"
+#include "sim/sim_liveness.h"
 #include "sim/sim_operator.h"
 #include "sim/sim_requests.h"
 #include "sim/sim_retries.h"
@@ -281,7 +282,7 @@ void clients_response(struct server *server, uint64_t connection, uint32_t strea
 	struct sim *sim = server->sim;
 	if (keys_response(server, connection, stream, response, payload) || topics_response(server, connection, stream, response))
 		return;
-	if (workers_response(server, connection, stream, response, payload) ||
+	if (liveness_response(sim, connection, response) || workers_response(server, connection, stream, response, payload) ||
 	    build_tasks_response(sim, connection, stream, response, payload))
 		return;
 	struct sim_client *client = client_of(sim, connection);

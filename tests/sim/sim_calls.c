@@ -129,7 +129,7 @@ static void plan(struct server *server, size_t which)
 		takes = (msec)sim_below(sim, 60);
 		dice = 100;
 	}
-	if (dice < 8) {
+	if (dice < 8 || server->programs_fail) {
 		call->ending = END_FAILURE;
 	} else if (dice < 10) {
 		call->ending = END_WRONG_TYPE;

@@ -648,7 +648,7 @@ void clients_init(struct sim *sim)
 	sim->sessions_short = !sim->options.operated && sim->founder_count > 1 && sim_chance(sim, 25);
 	sim->restless = sim_chance(sim, 10) || sim->options.restless;
 	sim->rate = (uint32_t[]){5, 10, 20, 60}[sim_below(sim, 4)];
-	sim->client_count = sim->founder_count > 1 ? 5 : 3;
+	sim->client_count = sim->options.liveness ? 0 : sim->founder_count > 1 ? 5 : 3;
 	sim->clients = mem_array(sim->client_count, sizeof *sim->clients);
 	for (uint64_t i = 0; i < sim->client_count; i++) {
 		struct sim_client *client = &sim->clients[i];

@@ -382,7 +382,7 @@ void machines_init(struct sim *sim)
 	sim_after(sim, OPERATOR_MS, operate, 0, 0);
 	uint64_t agents = sim_chance(sim, 33) ? 1 + sim_below(sim, AGENTS_MAX) : 0;
 	for (; agents > 0; agents--) {
-		if (sim_chance(sim, 50))
+		if (sim->options.liveness || sim_chance(sim, 50))
 			add_agent(sim); /* it starts with the servers */
 		else /* while there are many calls, or later */
 			sim_after(sim, (msec)sim_below(sim, (uint64_t[]){4000, 200000}[sim_below(sim, 2)]), agent_joins, 0, 0);

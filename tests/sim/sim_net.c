@@ -1,13 +1,11 @@
-#include "sim/sim.h"
+#include "sim/sim_net.h"
 
-#include "base/arena.h"
 #include "base/memory.h"
 #include "wire/frame.h"
 #include "wire/message.h"
 
 #include <assert.h>
 #include <inttypes.h>
-#include <sys/queue.h>
 
 /* What is between the servers: from each to each other a connection, on which what arrives does so in order, exchanges, and datagrams.
  * All of it is packed into frames and unpacked again, as on a wire. A direction from one server to another may be blocked: nothing
@@ -21,54 +19,8 @@
 #define AGAIN_MS 40          /* a blocked direction is tried again */
 #define BEHIND_MS 5          /* a server that does not read now is tried again */
 #define BACKOFF_MAX_MS 1000
-
-struct packet {
-	struct buffer bytes;
-	uint32_t from, to;       /* numbers of servers */
-	bool exchange, answer;
-	uint32_t life;           /* of `from` */
-	msec due;
-	uint64_t number;         /* of datagrams: in the order in which they were sent */
-	TAILQ_ENTRY(packet) link;
-};
-
-TAILQ_HEAD(packets, packet);
-
-enum link_state { CLOSED, OPENING, OPEN };
-
-/* From one server to another. */
-struct link {
-	enum link_state state;
-	uint32_t epoch;          /* another one for each connection */
-	uint32_t from_life, to_life;
-	uint64_t member;         /* that was meant */
-	bool wanted;             /* something was sent: it is made again when it breaks */
-	msec begun;
-	msec patience;           /* what is not acknowledged for so long breaks it */
-	msec retry_at;
-	msec backoff;
-	struct packets packets;
-	size_t count;
-	bool scheduled;
-	msec last_due;
-	bool untold; /* that it broke */
-	msec stalled_since;      /* 0: not stalled */
-};
-
-struct sim_net {
-	struct link links[SIM_SERVERS_MAX][SIM_SERVERS_MAX]; /* from, to */
-	bool blocked[SIM_SERVERS_MAX][SIM_SERVERS_MAX];
-	bool refuses;            /* see net_refuse_blocked */
-	uint64_t known[SIM_SERVERS_MAX][SIM_SERVERS_MAX];    /* which member a server believes to be at the address of the other; 0: none */
-	struct packets flying;   /* datagrams and exchanges */
-	uint64_t datagrams;      /* sent so far */
-	uint64_t newest[SIM_SERVERS_MAX][SIM_SERVERS_MAX]; /* that has arrived */
-	msec exchange_due[SIM_SERVERS_MAX][SIM_SERVERS_MAX];
-	uint32_t latency;        /* milliseconds, at most, as a rule */
-	uint32_t loss, lateness; /* per thousand */
-	struct arena arena;
-	struct buffer payload;
-};
+#define LARGE_SIZE 300       /* small, because the frames of this load are */
+#define STALL_MS 20000       /* the daemon's limit for unacknowledged data */
 
 static void deliver(void *subject, uint64_t pair, uint64_t epoch);
 static void try_to_open(void *subject, uint64_t pair, uint64_t epoch);
@@ -92,6 +44,30 @@ static struct server *server_by_address(const struct sim *sim, const char *addre
 	return NULL;
 }
 
+static bool passes_size(const struct server *from, const struct server *to, size_t size)
+{
+	const struct sim_net *net = from->sim->net;
+	return !net->blocked[from->number][to->number] &&
+	       (net->faults[from->number][to->number] != NET_DROPS_LARGE || size < LARGE_SIZE);
+}
+
+static bool passes_stream(const struct server *from, const struct server *to, size_t size)
+{
+	return passes_size(from, to, size) && from->sim->net->faults[from->number][to->number] != NET_DROPS_CONNECTIONS;
+}
+
+bool net_carries(const struct server *from, const struct server *to, size_t size)
+{
+	return passes_stream(from, to, size) && passes_size(to, from, 0);
+}
+
+bool net_route_carries(const struct server *from, const struct server *relay, const struct server *to, size_t size)
+{
+	if (relay == NULL)
+		return net_carries(from, to, size);
+	return server_answers(relay) && net_carries(from, relay, size) && net_carries(relay, to, size);
+}
+
 static bool per_thousand(struct sim *sim, uint32_t share)
 {
 	return share > 0 && sim_below(sim, 1000) < share;
@@ -105,6 +81,11 @@ static msec latency(struct sim *sim)
 		sim->counts[COUNT_LATE]++;
 	}
 	return time;
+}
+
+msec net_delay(struct sim *sim)
+{
+	return latency(sim);
 }
 
 /* --- packets ------------------------------------------------------------------------------------------------------- */
@@ -130,7 +111,8 @@ static void link_clear(struct link *link)
 		packet_destroy(&link->packets, TAILQ_FIRST(&link->packets));
 	link->count = 0;
 	link->stalled_since = 0;
-	link->scheduled = false;
+	link->scheduled = link->forgotten = link->probed = link->unacknowledged = false;
+	link->relay = NULL;
 }
 
 /* --- opening and breaking ------------------------------------------------------------------------------------------ */
@@ -154,7 +136,7 @@ static void begin_to_open(struct sim *sim, struct server *from, struct server *t
 	link->from_life = from->life;
 	link->member = sim->net->known[from->number][to->number];
 	link->begun = sim->now > link->retry_at ? sim->now : link->retry_at;
-	link->patience = 300 + (msec)sim_below(sim, 5000);
+	link->patience = sim->options.liveness ? STALL_MS : 300 + (msec)sim_below(sim, 5000);
 	msec time = link->begun - sim->now + latency(sim) + latency(sim) + latency(sim);
 	sim_after(sim, time, try_to_open, pair_of(from, to), link->epoch);
 }
@@ -179,6 +161,7 @@ static void break_link(struct sim *sim, struct server *from, struct server *to)
 	if (link->retry_at <= from->paused_until)
 		link->retry_at = from->paused_until + 1;
 	link_clear(link);
+	path_closed(&link->path);
 	if (!there)
 		return;
 	link->untold = true;
@@ -209,6 +192,13 @@ void net_server_down(struct server *server, bool silently)
 		break_link(sim, server, other);
 		link_of(sim, server, other)->wanted = false;
 		sim->net->known[server->number][i] = 0;
+		paths_set_member(server, other, 0);
+		for (uint32_t k = 0; k < sim->server_count; k++) {
+			struct link *relayed = &sim->net->links[i][k];
+			relayed->forgotten |= relayed->relay == server;
+			if (relayed->relay == server && !silently)
+				break_link(sim, other, sim->servers[k]);
+		}
 	}
 }
 
@@ -242,9 +232,22 @@ static void opened(struct sim *sim, struct server *from, struct server *to)
 	from->touched = to->touched = true;
 	accept_link(sim, to, from);
 	tell_down(from, link->member, to->number); /* it may have stood still since the break */
+	if (link->state != OPEN)
+		return;
+	struct packet *probe = packet_create(from->number, to->number);
+	probe->probe_size = paths_first_probe_size();
+	TAILQ_INSERT_HEAD(&link->packets, probe, link);
+	link->count++;
+	schedule_link(sim, from, to, sim->now);
+	paths_opened(from, to);
 	node_peer_up(from->node, link->member);
-	if (link->count > 0)
-		schedule_link(sim, from, to, sim->now);
+}
+
+void net_replace(struct server *from, struct server *relay, struct server *to)
+{
+	break_link(from->sim, from, to);
+	link_of(from->sim, from, to)->relay = relay;
+	opened(from->sim, from, to);
 }
 
 static void try_to_open(void *subject, uint64_t pair, uint64_t epoch)
@@ -259,7 +262,7 @@ static void try_to_open(void *subject, uint64_t pair, uint64_t epoch)
 		sim_after(sim, from->paused_until - sim->now, try_to_open, pair, epoch);
 		return;
 	}
-	bool passes = !sim->net->blocked[from->number][to->number] && !sim->net->blocked[to->number][from->number];
+	bool passes = net_carries(from, to, 0);
 	bool refused = passes ? !server_is_up(to) || to->vote.node_id != link->member : sim->net->refuses;
 	if (!server_is_up(from) || refused || sim->now - link->begun > OPENING_MS)
 		break_link(sim, from, to);
@@ -287,6 +290,8 @@ void net_address(struct server *server, uint64_t member, const char *address)
 			*known = 0;
 		if (*known != before && link_of(sim, server, sim->servers[i])->state != CLOSED)
 			break_link(sim, server, sim->servers[i]);
+		if (*known != before)
+			paths_set_member(server, sim->servers[i], *known);
 	}
 }
 
@@ -300,7 +305,7 @@ static struct slice join(struct sim_net *net, const struct slice *parts, size_t 
 	return buffer_slice(&net->payload);
 }
 
-static struct server *reached(const struct server *server, uint64_t member)
+struct server *net_member(const struct server *server, uint64_t member)
 {
 	const struct sim *sim = server->sim;
 	for (uint32_t i = 0; i < sim->server_count; i++) {
@@ -313,24 +318,63 @@ static struct server *reached(const struct server *server, uint64_t member)
 void net_renew(struct server *server, uint64_t member)
 {
 	struct sim *sim = server->sim;
-	struct server *to = reached(server, member);
+	struct server *to = net_member(server, member);
 	if (to != NULL && link_of(sim, server, to)->state == OPEN)
 		break_link(sim, server, to);
+}
+
+static void want_link(struct server *server, struct server *to)
+{
+	struct link *link = link_of(server->sim, server, to);
+	link->wanted = true;
+	if (link->state != OPEN)
+		path_sent(&link->path);
+	if (link->state == CLOSED)
+		begin_to_open(server->sim, server, to);
+}
+
+void net_describe(struct server *server, uint64_t member, struct path_member facts)
+{
+	struct server *to = net_member(server, member);
+	if (to != NULL)
+		link_of(server->sim, server, to)->path.member = facts;
+	if (to != NULL && facts.connect)
+		want_link(server, to);
+}
+
+static void enqueue(struct server *server, struct server *to, struct packet *packet)
+{
+	struct sim *sim = server->sim;
+	struct link *link = link_of(sim, server, to);
+	packet->due = sim->now + latency(sim) + (link->relay != NULL ? latency(sim) : 0);
+	if (packet->due < link->last_due)
+		packet->due = link->last_due;
+	link->last_due = packet->due;
+	TAILQ_INSERT_TAIL(&link->packets, packet, link);
+	link->count++;
+	if (link->state == OPEN)
+		schedule_link(sim, server, to, packet->due);
+}
+
+void net_probe(struct server *from, struct server *to, size_t size)
+{
+	struct packet *probe = packet_create(from->number, to->number);
+	probe->probe_size = size;
+	enqueue(from, to, probe);
 }
 
 void net_send(struct server *server, uint64_t member, int frame_type, uint32_t stream, const ProtobufCMessage *message,
               const struct slice *payload, size_t payload_count)
 {
 	struct sim *sim = server->sim;
-	struct server *to = reached(server, member);
+	struct server *to = net_member(server, member);
 	if (to == NULL) {
 		sim->counts[COUNT_LOST]++;
 		return;
 	}
 	struct link *link = link_of(sim, server, to);
-	link->wanted = true;
-	if (link->state == CLOSED)
-		begin_to_open(sim, server, to);
+	want_link(server, to);
+	path_sent(&link->path);
 	if (link->count >= QUEUE_MAX) {
 		sim->counts[COUNT_LOST]++;
 		return;
@@ -340,14 +384,7 @@ void net_send(struct server *server, uint64_t member, int frame_type, uint32_t s
 	                         join(sim->net, payload, payload_count));
 	if (code != 0)
 		server_fail(server, "sends a frame that is too large");
-	packet->due = sim->now + latency(sim);
-	if (packet->due < link->last_due)
-		packet->due = link->last_due;
-	link->last_due = packet->due;
-	TAILQ_INSERT_TAIL(&link->packets, packet, link);
-	link->count++;
-	if (link->state == OPEN)
-		schedule_link(sim, server, to, packet->due);
+	enqueue(server, to, packet);
 }
 
 /* --- arriving ------------------------------------------------------------------------------------------------------ */
@@ -381,11 +418,19 @@ static void hand_over(struct sim *sim, const struct packet *packet)
 	arena_reset(&sim->net->arena);
 }
 
+static bool passes_next(const struct server *from, const struct server *to)
+{
+	const struct link *link = link_of(from->sim, from, to);
+	const struct packet *next = TAILQ_FIRST(&link->packets);
+	size_t size = next != NULL ? next->bytes.size + next->probe_size : 0;
+	return !link->forgotten && (link->relay != NULL ? net_route_carries(from, link->relay, to, size) : passes_stream(from, to, size));
+}
+
 /* Nothing of it passes now. */
 static bool stalls(struct sim *sim, struct server *from, struct server *to)
 {
 	struct link *link = link_of(sim, from, to);
-	if (!sim->net->blocked[from->number][to->number]) {
+	if (passes_next(from, to)) {
 		link->stalled_since = 0;
 		return false;
 	}
@@ -419,9 +464,11 @@ static void deliver(void *subject, uint64_t pair, uint64_t epoch)
 	}
 	for (int i = 0; i < FRAMES_AT_ONCE && link->epoch == epoch; i++) {
 		struct packet *packet = TAILQ_FIRST(&link->packets);
-		if (packet == NULL || packet->due > sim->now)
+		if (packet == NULL || packet->due > sim->now || !passes_next(from, to))
 			break;
 		if (server_is_up(to))
+			paths_delivered(from, to, packet->probe_size != 0);
+		if (server_is_up(to) && packet->probe_size == 0)
 			hand_over(sim, packet);
 		packet_destroy(&link->packets, packet);
 		link->count--;
@@ -508,7 +555,8 @@ static void arrive(void *subject, uint64_t pointer, uint64_t unused)
 	struct packet *packet = (struct packet *)(uintptr_t)pointer;
 	struct server *from = sim->servers[packet->from];
 	struct server *to = sim->servers[packet->to];
-	bool passes = !sim->net->blocked[packet->from][packet->to] && server_is_up(to);
+	bool dials = packet->exchange && !packet->answer;
+	bool passes = (dials ? passes_stream : passes_size)(from, to, packet->bytes.size) && server_is_up(to);
 	(void)unused;
 	if (passes && to->paused_until > sim->now) {
 		sim_after(sim, to->paused_until - sim->now, arrive, pointer, 0);
@@ -539,6 +587,22 @@ void net_block(struct sim *sim, uint32_t from, uint32_t to, bool blocked)
 	sim->net->blocked[from][to] = blocked;
 }
 
+void net_set_fault(const struct server *from, const struct server *to, enum net_fault fault)
+{
+	static const char *const dropped[NET_FAULT_COUNT] = {"no packets", "all packets", "connections", "large packets"};
+	sim_trace(from->sim, "%s from %s to %s are dropped", dropped[fault], from->name, to->name);
+	from->sim->net->faults[from->number][to->number] = fault;
+	net_block(from->sim, from->number, to->number, fault == NET_DROPS_ALL);
+}
+
+void net_forget_connections(struct sim *sim)
+{
+	for (uint32_t from = 0; from < sim->server_count; from++) {
+		for (uint32_t to = 0; to < sim->server_count; to++)
+			sim->net->links[from][to].forgotten = sim->net->links[from][to].state == OPEN;
+	}
+}
+
 uint32_t net_latency(const struct sim *sim)
 {
 	return sim->net->latency;
@@ -547,6 +611,7 @@ uint32_t net_latency(const struct sim *sim)
 void net_heal(struct sim *sim)
 {
 	memset(sim->net->blocked, 0, sizeof sim->net->blocked);
+	memset(sim->net->faults, 0, sizeof sim->net->faults);
 	sim->net->refuses = false;
 }
 
@@ -559,7 +624,7 @@ bool net_is_sound(const struct server *from, const struct server *to)
 {
 	const struct sim *sim = from->sim;
 	const struct link *link = link_of(sim, from, to);
-	return link->state == OPEN && !sim->net->blocked[from->number][to->number] && sim->net->lateness == 0 &&
+	return link->state == OPEN && link->relay == NULL && !sim->net->blocked[from->number][to->number] && sim->net->lateness == 0 &&
 	       link->last_due <= sim->now + sim->net->latency;
 }
 

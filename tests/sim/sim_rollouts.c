@@ -2,6 +2,7 @@
  * fenced task never runs twice is checked against the simulated processes, in sim_job_checks.c. */
 #include "sim/sim_bugs.h"
 #include "sim/sim_jobs.h"
+#include "sim/sim_net.h"
 
 #include "coordinator/state/jobs/internal.h"
 #include "node/jobs/placing_internal.h"
@@ -84,6 +85,27 @@ void __wrap_node_use_set(struct machine *machine, const struct catalog_node *row
 	__real_node_use_set(machine, row);
 }
 
+/* By allocation: for how long its node had not answered the leader that gave it up. */
+static struct table unanswered;
+
+void __real_placing_lose(struct placing *placing, uint64_t id, struct slice reason);
+void __wrap_placing_lose(struct placing *placing, uint64_t id, struct slice reason);
+
+void __wrap_placing_lose(struct placing *placing, uint64_t id, struct slice reason)
+{
+	const struct sim *sim = sim_running;
+	for (uint32_t i = 0; i < sim->server_count; i++) {
+		const struct node *node = sim->servers[i]->node;
+		if (node == NULL || node->placing != placing)
+			continue;
+		const struct server *away = net_member(sim->servers[i], machine_allocation(node->machine, id)->node);
+		msec time = sim->now - (away != NULL ? sim->net->links[i][away->number].answered_at : 0);
+		table_put(&unanswered, id,
+		          (uint32_t)msec_earlier(time, server_now(sim->servers[i]) - placing->leading_since));
+	}
+	__real_placing_lose(placing, id, reason);
+}
+
 void rollouts_check_loss(const struct machine *machine, const struct command_allocation *change)
 {
 	const struct allocation *allocation = allocation_find(machine, change->id);
@@ -94,6 +116,8 @@ void rollouts_check_loss(const struct machine *machine, const struct command_all
 	const struct absence *absence = absence_of(allocation->node);
 	msec wanted = allocation->definition->job->lost_after;
 	wanted = wanted != JOB_LOST_AFTER_UNSET ? wanted : machine->settings.lost_after;
+	if (table_get(&unanswered, change->id, 0) >= wanted - wanted / 50)
+		return;
 	/* The latest failure may have been in the log, but not applied, when the leader decided. */
 	msec since = absence->previous_since != 0 && absence->index + 8 > machine->applied_index
 	                     ? absence->previous_since

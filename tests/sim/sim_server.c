@@ -1,5 +1,6 @@
 #include "sim/sim_builds.h"
 #include "sim/sim_jobs.h"
+#include "sim/sim_net.h"
 #include "sim/sim_topics.h"
 
 #include "base/memory.h"
@@ -234,6 +235,12 @@ static void host_peer_address(void *context, uint64_t member, const char *addres
 		net_address(context, member, address);
 }
 
+static void host_peer_describe(void *context, uint64_t member, struct path_member facts)
+{
+	if (host_enter(context))
+		net_describe(context, member, facts);
+}
+
 static void host_peer_renew(void *context, uint64_t member)
 {
 	if (host_enter(context))
@@ -355,6 +362,7 @@ static const struct node_host node_host = {
 	.snapshots.install = host_snapshot_install,
 	.snapshots.hash_tables = host_hash_tables,
 	.peers.address = host_peer_address,
+	.peers.describe = host_peer_describe,
 	.peers.renew = host_peer_renew,
 	.peers.send = host_peer_send,
 	.peers.send_datagram = host_datagram_send,
@@ -458,6 +466,9 @@ static int open_node(struct server *server, struct log_facts *facts, struct erro
 		code = note_facts(server, &recovery, facts, error);
 	if (code != 0)
 		return code;
+	/* In every fourth run the timeouts differ between servers, and between their lives. */
+	bool varies = sim->options.seed % 4 == 0 && !sim->options.liveness;
+	server->election_timeout = (msec[]){NODE_ELECTION_MIN_MS, 1000, 2000}[varies ? sim_below(sim, 3) : 0];
 	struct node_config config = {
 		.name = server->name,
 		.address = server->address,
@@ -481,8 +492,7 @@ static int open_node(struct server *server, struct log_facts *facts, struct erro
 		.machine_version = server->machine_version,
 		.generation = server->vote.starts,
 		.dead_grace = DEAD_GRACE_MS,
-		/* In every fourth run the timeouts differ between servers, and between their lives. */
-		.election_timeout = sim->options.seed % 4 == 0 ? (msec[]){250, 1000, 2000}[sim_below(sim, 3)] : 0,
+		.election_timeout = server->election_timeout,
 		.seeds = seeds,
 		.seed_count = addresses_of_others(server, seeds),
 		.expect = sim->forms && server->number < sim->founder_count ? sim->founder_count : 0,
@@ -577,6 +587,7 @@ void server_start(struct server *server)
 	server->restarts_broken = 0;
 	server->touched = true;
 	tasks_up(server);
+	paths_start(server);
 	node_start(server->node);
 }
 

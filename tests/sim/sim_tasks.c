@@ -297,7 +297,7 @@ static void begins(void *subject, uint64_t event, uint64_t number)
 	struct sim_task *task = task_of_event(sim, event, &server);
 	if (task == NULL || task->number != number || task->never || task->exited)
 		return;
-	if (sim_faulty(sim, SIM_CALLS) && strcmp(task->kind, "fails") != 0 && sim_chance(sim, 3)) {
+	if (server->programs_fail || (sim_faulty(sim, SIM_CALLS) && strcmp(task->kind, "fails") != 0 && sim_chance(sim, 3))) {
 		task->text = "it cannot be executed";
 		task->exited = true;
 		task->code = -1;

@@ -4,6 +4,7 @@
 #include "sim/pages.h"
 #include "sim/sim_bugs.h"
 #include "sim/sim_clock.h"
+#include "sim/sim_liveness.h"
 #include "sim/sim_operator.h"
 #include "sim/sim_topics.h"
 
@@ -54,6 +55,7 @@ const char *const sim_plant_names[PLANT_COUNT] = {
 	"equals-put-out", "room-twice", "share-ignored", "room-unnoticed", "wait-forgotten",
 	"session-cut-short", "owned-kept", "secret-not-asked", "lookup-old", "watch-gap", "keeper-stays", "list-unsettled",
 	"version-early", "jump-ages-history", "time-stays-ahead", "tables-changed",
+	"socket-believed", "probe-small", "one-way-ignored", "no-redial", "no-relay", "relay-kept",
 };
 
 /* --- what is to happen --------------------------------------------------------------------------------------------- */
@@ -398,7 +400,9 @@ static bool is_operated(const struct sim_options *options)
 static void prepare(struct sim *sim, const struct sim_options *options)
 {
 	sim->options = *options;
-	sim->options.operated = is_operated(options);
+	sim->options.operated = !options->liveness && is_operated(options);
+	if (options->liveness)
+		sim->options.faults = 0;
 	sim->random.state = options->seed * 0x9E3779B97F4A7C15u + 1;
 	sim->epoch = sim->options.operated && sim_chance(sim, 75) ? EPOCH_2026 : EPOCH_2023;
 	sim->founder_count = options->nodes != 0 ? options->nodes : (uint32_t[]){1, 3, 3, 5}[sim_below(sim, 4)];
@@ -415,7 +419,7 @@ static void prepare(struct sim *sim, const struct sim_options *options)
 	/* Small pages, but for some seeds, and for one node, whose catalog is the matter. */
 	pages_set_size(sim->founder_count > 1 && options->seed % 8 != 0 ? SMALL_PAGE : 0);
 	sim->forms = sim->founder_count > 1 && sim_chance(sim, 50);
-	sim->upgraded = sim_chance(sim, 30);
+	sim->upgraded = sim_chance(sim, 30) && !options->liveness;
 	sim->remote = options->seed % 8 == 5;
 	if (!sim->forms)
 		memcpy(sim->cluster_id, SIM_CLUSTER_ID, sizeof SIM_CLUSTER_ID);
@@ -503,7 +507,10 @@ void simulation_run(const struct sim_options *options)
 	struct sim *sim = mem_zero(sizeof *sim);
 	prepare(sim, options);
 	begin_cluster(sim, false);
-	if (sim->options.operated) {
+	if (sim->options.liveness) {
+		liveness_init(sim);
+		run_steps(sim, liveness_done, MSEC_NEVER, "the run");
+	} else if (sim->options.operated) {
 		run_operated(sim);
 		sim = run_restored(sim);
 	} else {

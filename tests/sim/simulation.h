@@ -124,6 +124,14 @@ enum sim_plant {
 	PLANT_JUMP_AGES_HISTORY,  /* retention counts a jump of the clocks */
 	PLANT_TIME_STAYS_AHEAD,   /* the cluster's time does not follow corrected clocks */
 	PLANT_TABLES_CHANGED,     /* a server's tables are not what the log says */
+	/* Found by --liveness. */
+	PLANT_FIRST_OF_LIVENESS,
+	PLANT_SOCKET_BELIEVED = PLANT_FIRST_OF_LIVENESS, /* an open connection counts as an answer */
+	PLANT_PROBE_SMALL,        /* a new connection is accepted without a packet of full size */
+	PLANT_ONE_WAY_IGNORED,    /* a member that cannot send counts as in contact */
+	PLANT_NO_REDIAL,          /* a silent connection is not dialed again */
+	PLANT_NO_RELAY,           /* no relay is tried */
+	PLANT_RELAY_KEPT,         /* a relayed connection never returns to the direct path */
 	PLANT_COUNT
 };
 
@@ -138,6 +146,7 @@ struct sim_options {
 	unsigned int faults;   /* of enum sim_fault */
 	bool restless;         /* most jobs are services that change again and again */
 	bool operated;         /* the run of sim_operator.h, in place of the usual load */
+	bool liveness;         /* the run of sim_liveness.c, in place of the usual load and faults */
 	enum sim_plant plant;
 	bool trace;            /* tell on stderr what happens */
 	uint32_t tail;         /* when it fails, tell the last things that happened, so many */

@@ -1,0 +1,12 @@
+/* The run of --liveness, in which a fault stays and the cluster must work around it. See sim_liveness.c. */
+#ifndef CLUSTERD_SIM_SIM_LIVENESS_H
+#define CLUSTERD_SIM_SIM_LIVENESS_H
+
+#include "sim/sim.h"
+
+void liveness_init(struct sim *sim);
+/* false: the connection belongs to another client. */
+bool liveness_response(struct sim *sim, uint64_t connection, const Clusterd__Wire__Response *response);
+bool liveness_done(const struct sim *sim);
+
+#endif
