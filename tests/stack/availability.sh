@@ -123,7 +123,6 @@ single_fault() { # KIND NODE
 	what="$1 $2 (primary $(primary_node), leader $(status_field a leader))"
 	echo "$(date -u +%T) $what"
 	survivors_of "$2"
-	[ "$1" != link ] || { survivors=("${survivors[1]}") && use "${survivors[0]}"; } # Either end may lose the leader.
 	"break_$1" "$2"
 	sleep 30
 	patience=90 commits_succeed "${survivors[@]}"
@@ -132,8 +131,7 @@ single_fault() { # KIND NODE
 	"mend_$1" "$2"
 	recover
 	acknowledged=commits pause_is_within 35 "$what" "$since" "${survivors[@]}"
-	# Both workers may be at the ends of a broken link. The leader then waits for a TCP timeout before `lost_after` begins.
-	pause_is_within "$(if [ "$1" = link ]; then echo 60; else echo 35; fi)" "$what" "$since" "${survivors[@]}"
+	pause_is_within 35 "$what" "$since" "${survivors[@]}"
 }
 # The second one hits another machine, either during the first or as that ends. Writes need to resume only afterwards.
 pair_of_faults() { # KIND NODE KIND 0|1 SECONDS during|after

@@ -1,0 +1,7 @@
+#!/bin/bash
+# Measures the pauses that broken links, firewalls and bad networks cause, in namespaces. Needs root and an idle machine.
+# Run directly, it takes the names of the parts of tests/network/network.sh.
+. "$(dirname "$0")/../build_lib.sh"
+
+build dev clusterd clusterctl
+bash "$PWD/tests/network/network.sh" "$PWD/build/dev/src/daemon/clusterd" "$PWD/build/dev/tools/clusterctl/clusterctl" "$@"
