@@ -34,13 +34,14 @@ install_sdks() { # released|current
 
 start_workers() { # released|current first|second
 	CLUSTERD_DATA_DIR=$data "$python" -B "$work/workers/$1/functions.py" "$2" 2>>"$work/python.log" &
-	workers=($!)
+	workers+=($!)
 	CLUSTERD_DATA_DIR=$data node "$work/workers/$1/functions.js" "$2" 2>>"$work/javascript.log" &
 	workers+=($!)
 }
 kill_workers() {
 	kill -9 "${workers[@]}" || fail "a worker has exited"
 	wait "${workers[@]}" 2>/dev/null || true
+	workers=()
 }
 
 declare -A result_of=(

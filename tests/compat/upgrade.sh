@@ -156,8 +156,9 @@ for name in a b; do
 	lead_under_load c
 	if since 0.3 && [ $name = b ]; then
 		kill_workers
-		# Since 0.6, a call that was in two crashes gets a worker to itself, so it must not block again.
-		if since 0.6; then start_workers current second; else start_workers current first; fi
+		start_workers current first
+		# Since 0.6, a call that was in two crashes gets a worker to itself. Each language has two that block.
+		! since 0.6 || for _ in 1 2; do start_workers current first; done
 	fi
 	lead_under_load $name
 	stop_load
