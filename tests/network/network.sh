@@ -56,7 +56,7 @@ stop_clients() { # WHAT LIMIT_MS
 }
 nothing_was_lost() {
 	[ "$(value "SELECT count(*) FROM allocation")" = 10 ] || fail "$1: a task was restarted: $(value "SELECT * FROM allocation WHERE state <> 'running'")"
-	[ "$(value "SELECT count(*) FROM pi_history WHERE kind = 'attempt_lost'")" = 0 ] || fail "$1: a step was given up"
+	[ -s ran ] && [ -z "$(sort ran | uniq -d)" ] || fail "$1: a step has run twice: $(sort ran | uniq -d)"
 	for holder in "${holders[@]}"; do kill -0 "$holder" || fail "$1: a lock was lost"; done
 }
 recover() {
@@ -83,10 +83,12 @@ set_up() {
 	start d --role agent --join "$(address_in a):9189"
 	until_true "the cluster forms" agree a b c d
 	of a setting set problem_after 1s >/dev/null
-	cat >load.flow <<-'FLOW'
+	sed "s|LEDGER|$work/ran|" >load.flow <<-'FLOW'
 		import File
-		process Grow(data: File) -> File { exec = ["sh", "-c", "(cat \"$0\"; head -c 9000 /dev/urandom) >more; echo more", data] stdout = text }
+		process Grow(data: File) -> File { exec = ["sh", "-c", "md5sum <\"$0\" >>LEDGER; (cat \"$0\"; head -c 9000 /dev/urandom) >more; echo more", data] stdout = text }
 		workflow Chain(data: File) -> File { Grow(Grow(data)) }
+		process Long(n: Number) -> () { exec = ["sh", "-c", "echo $0 >>LEDGER; exec sleep 9999", n] timeout = 3h }
+		workflow Lasting() -> [()] { each n in [1, 2, 3] { Long(n) } }
 		job web { type = service count = 4 placement = spread exec = ["sleep", "9999"] }
 		job single { type = service count = 4 placement = spread fence = true exec = ["sleep", "9999"] }
 	FLOW
@@ -102,6 +104,7 @@ set_up() {
 	of a job run load.flow >/dev/null || fail "the jobs are refused"
 	(cd app && of a deploy --name shop --count 2 -- /usr/bin/python3 shop.py) >deploy.log 2>&1 || fail "the worker does not start"
 	until_true "all tasks run" all_run
+	of a workflow start Lasting >/dev/null || fail "the long steps do not start"
 	holders=()
 	for name in a b c d; do
 		of $name lock "local-$name" -- sleep 9999 2>>clients.log &
