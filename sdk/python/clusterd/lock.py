@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import contextlib
 import threading
 import time
 from typing import Any
 
 from .errors import APIError, UnavailableError
 from .lease import Acquisition, Grant, Lease
+from .logs import log
 from .transport import FAILURES, Transport, backoff, duration, encode, poll_seconds, quote, with_query
 from .watches import KeyWatch
 
@@ -62,14 +62,15 @@ class Lock(Lease):
             return None
 
     def _watch(self, grant: Grant, key: str) -> None:
-        """A holder that may no longer watch its key cannot know that it holds the lock."""
+        """If the key cannot be watched, during an outage or because a proxy refuses it, the lease decides."""
         watch = KeyWatch(self._transport, key, False, grant.token)
-        with contextlib.suppress(*FAILURES):
-            while not grant.ended.is_set():
-                try:
-                    for _, _, items in watch.read():
-                        if not items or items[0].get("deleted") or items[0]["created"] != grant.token:
-                            grant.ended.set()
-                except UnavailableError:  # During an outage, the lease decides.
-                    grant.ended.wait(backoff(6))
-        grant.ended.set()
+        while not grant.ended.is_set():
+            try:
+                for _, _, items in watch.read():
+                    if not items or items[0].get("deleted") or items[0]["created"] != grant.token:
+                        grant.ended.set()
+            except UnavailableError:
+                grant.ended.wait(backoff(6))
+            except FAILURES as error:
+                log.warning("cannot watch the key %s, so its deletion will not be noticed: %s", key, error)
+                return

@@ -1,6 +1,7 @@
 // Cluster-wide locks and elections. Each acquisition has its own lease, and the holder watches its key.
 import { ApiError, TimeoutError, UnavailableError } from "./errors.js";
 import { Grant, type LeaseOptions } from "./lease.js";
+import { warnOnce } from "./options.js";
 import { sleep, steadyNow } from "./timers.js";
 import { backoff, route, waiting, type Transport } from "./transport.js";
 import { encode } from "./values.js";
@@ -26,8 +27,11 @@ async function watchKey(transport: Transport, grant: Grant, { key, token }: Plac
       for await (const { items } of writes(transport, key, { after: token, signal }))
         if (items[0]?.created !== token || items[0].deleted) return grant.lose(`the key ${key} was deleted`);
     } catch (error) {
-      if (!(error instanceof UnavailableError)) return grant.lose(`cannot watch the key ${key}`, error);
-      await sleep(backoff(6), undefined, { ref: false }); // During an outage, the lease decides.
+      if (signal.aborted) return;
+      // If the key cannot be watched, during an outage or because a proxy refuses it, the lease decides.
+      if (!(error instanceof UnavailableError))
+        return warnOnce(`cannot watch the key of a lock, so its deletion will not be noticed: ${String(error)}`);
+      await sleep(backoff(6), undefined, { ref: false });
     }
   }
 }

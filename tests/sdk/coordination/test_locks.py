@@ -10,6 +10,7 @@ import uuid
 import pytest
 from clusterd.testing import Node
 from programs import SDKS, Program
+from proxy import Proxy
 from support import until
 
 LONG, SHORT = 3600, 3  # TTLs in seconds. With the long one, neither a renewal nor the expiry can explain an outcome.
@@ -160,3 +161,16 @@ def test_scenario(node, scenario):
             outcomes = {contest.language: pool.submit(getattr(contest, step)) for contest in contests}
             failures = {language: outcome.exception() for language, outcome in outcomes.items() if outcome.exception()}
             assert not failures, f"{step}: {failures}"
+
+
+@pytest.mark.parametrize("language", ["python", "typescript"])
+def test_a_proxy_that_refuses_watches_does_not_end_the_lock(node, language):
+    address = (node.directory / "http-endpoint").read_text().split()[0].removeprefix("http://")
+    token = (node.directory / "token").read_text().strip()
+    with Proxy(lambda path, _: 403 if path.startswith("/v1/watch") else None, [address]) as proxy:
+        environment = {"CLUSTERD_URL": f"http://127.0.0.1:{proxy.server_port}", "CLUSTERD_TOKEN": token}
+        with Program([*SDKS[language], "lock", f"proxied-{language}", LONG, LONG], environment) as program:
+            program.says("will not be noticed", "lost")
+            program.send_signal(signal.SIGINT)
+            program.finish()
+            assert "lost" not in "".join(program.lines)
