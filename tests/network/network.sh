@@ -79,7 +79,7 @@ set_up() {
 	ip link set bridge address 02:00:00:00:00:01 # Otherwise it changes with the bridge's ports.
 	hosts a b c d e
 	track_connections
-	for name in a b c; do start $name --expect 3 --join "$(address_in a):9189"; done
+	for name in a b c; do start $name --log-tail 10 --expect 3 --join "$(address_in a):9189"; done
 	start d --role agent --join "$(address_in a):9189"
 	until_true "the cluster forms" agree a b c d
 	of a setting set problem_after 1s >/dev/null
@@ -155,10 +155,10 @@ join_slowly() {
 	timeout=300s of e status --wait >/dev/null || fail "the new server does not catch up"
 }
 part_snapshot() {
-	for i in $(seq 400); do head -c 600000 /dev/urandom | base64 | of a kv put "large-$((i % 40))" - >/dev/null || fail "cannot write"; done
+	for i in $(seq 45); do head -c 600000 /dev/urandom | base64 | of a kv put "large-$i" - >/dev/null || fail "cannot write"; done
 	sleep 10
 	survives "a snapshot at 10 Mbit/s" 1 20000 join_slowly
-	grep -qi snapshot e.log || fail "the new server has received no snapshot"
+	[ "$(status_field e snapshots_installed)" -gt 0 ] || fail "the new server has received no snapshot"
 	shape delete
 	of e member leave >/dev/null || fail "the new server cannot leave"
 }

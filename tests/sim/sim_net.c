@@ -51,9 +51,12 @@ static bool passes_size(const struct server *from, const struct server *to, size
 	       (net->faults[from->number][to->number] != NET_DROPS_LARGE || size < LARGE_SIZE);
 }
 
+/* Without acknowledgements TCP soon stops sending. A short partition is modelled as the time before that. */
 static bool passes_stream(const struct server *from, const struct server *to, size_t size)
 {
-	return passes_size(from, to, size) && from->sim->net->faults[from->number][to->number] != NET_DROPS_CONNECTIONS;
+	const struct sim_net *net = from->sim->net;
+	return passes_size(from, to, size) && net->faults[from->number][to->number] != NET_DROPS_CONNECTIONS &&
+	       net->faults[to->number][from->number] != NET_DROPS_ALL;
 }
 
 bool net_carries(const struct server *from, const struct server *to, size_t size)
