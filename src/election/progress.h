@@ -23,6 +23,7 @@ struct progress {
 	uint64_t offset;       /* snapshot: bytes that are there */
 	bool chunk_sent;       /* snapshot: wait for the answer … */
 	uint32_t chunk_waited; /* … or for so many heartbeats without one */
+	uint64_t chunk_round;  /* in which the chunk was sent */
 	uint64_t inflight[RAFT_INFLIGHT_MAX]; /* replicate: the last index of each batch under way, a ring */
 	uint32_t inflight_first;
 	uint32_t inflight_count;

@@ -315,6 +315,7 @@ uint64_t raft_last_index(const struct raft *raft);
 uint64_t raft_last_term(const struct raft *raft);
 uint64_t raft_synced_index(const struct raft *raft);
 /* Grows only; all entries up to it are committed. It may be above what is durable here, never above what is in the log. */
+bool raft_receives_snapshot(const struct raft *raft);
 uint64_t raft_commit_index(const struct raft *raft);
 /* Whether the term of the entry is known: it is in the log, or it is the last one that the snapshot covers. */
 bool raft_term_at(const struct raft *raft, uint64_t index, uint64_t *ret_term);

@@ -35,6 +35,7 @@ static void send_chunk(struct raft *raft, struct progress *peer)
 		.snapshot = &raft->sent_snapshot,
 	};
 	peer->chunk_sent = true;
+	peer->chunk_round = raft->round;
 	peer->chunk_waited = 0;
 }
 
@@ -42,6 +43,10 @@ static void chunk_again(struct raft *raft, struct progress *peer)
 {
 	bool complete = peer->offset == raft->snapshot.size;
 	if (++peer->chunk_waited < (complete ? INSTALL_WAITS : CHUNK_WAITS))
+		return;
+	/* Messages arrive in order. Until a later one is answered, the chunk may be on its way over a slow link, and copies of it
+	 * would delay the next one even more. */
+	if (peer->acked_round <= peer->chunk_round)
 		return;
 	if (complete)
 		peer->offset = 0; /* its answer says where it stands */
@@ -209,4 +214,9 @@ void snapshot_installed(struct raft *raft)
 	raft->counts.snapshots++;
 	raft->ack_waits = true;
 	*reception = (struct reception){0};
+}
+
+bool raft_receives_snapshot(const struct raft *raft)
+{
+	return raft->reception.snapshot.id != 0 && raft->reception.snapshot.index > raft->commit_index;
 }

@@ -539,7 +539,6 @@ void node_calls_result(struct node *node, uint64_t member, const struct call_res
 	}
 	if (member != node->id && !report_add(node, member, id))
 		return;
-	dispatch_reported(calls->dispatch, id, result->failed);
 	sites_note_result(node, member, call->process, result);
 	if (!result->failed) {
 		take_output(node, call, id, result->value, result->metadata);

@@ -154,7 +154,7 @@ static void refuse(struct node *node, struct call_id call)
 static void tell_report(struct node *node, struct node_report *report)
 {
 	const struct runner *runner = &node->calls->runner;
-	bool begins = !runner->draining && node->refusal == NULL;
+	bool begins = !runner->catching_up && !runner->draining && node->refusal == NULL;
 	struct buffer tags = BUFFER_EMPTY;
 	isolation_level_print_own_tags(node, &tags);
 	report->term = runner->term;
@@ -555,6 +555,10 @@ void runner_turn(struct node *node)
 			look_at_waiting(node, now);
 	}
 	runner->definitions = false;
+	if (runner->catching_up != raft_receives_snapshot(node->raft)) {
+		runner->catching_up = !runner->catching_up;
+		runner->changed = true;
+	}
 	if (node->secret != NULL && secret_revision(node->secret) != runner->secret_revision) {
 		runner->secret_revision = secret_revision(node->secret);
 		runner->changed = true;

@@ -104,6 +104,7 @@ struct runner {
 	uint64_t term;
 	uint64_t survey;
 	bool answer_due;
+	bool catching_up;      /* from a snapshot, so it may lack the definitions of calls for a long time */
 	bool changed;          /* something is to be told */
 	bool lost;             /* something that was told may be lost */
 	bool definitions;      /* there are new ones */

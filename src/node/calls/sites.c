@@ -502,9 +502,10 @@ void node_member_alive(struct node *node, uint64_t member, const char *name)
 		site_ask(node, site);
 }
 
-/* A worker's failures say nothing about the node that it is connected to. */
 void sites_note_result(struct node *node, uint64_t member, const struct definition *process, const struct call_result *result)
 {
+	dispatch_reported(node->calls->dispatch, result->call, result->failed);
+	/* A worker's failures say nothing about the node that it is connected to. */
 	if (process == NULL || (process->settings.exec_count == 0 && process->settings.pool_count == 0))
 		return;
 	struct work_id id = {.instance = result->call.instance, .number = result->call.ref};
