@@ -11,6 +11,7 @@
 #define LARGE_PROBE_TICKS 20
 #define LARGE_PROBE_SIZE 1500
 #define RETRY_TICKS 4
+#define FAILED_RETRY_TICKS 20
 #define DIRECT_RETRY_TICKS 12
 
 void paths_init(struct paths *paths, msec election_timeout)
@@ -75,9 +76,14 @@ uint32_t path_acknowledgement(const struct path *path, bool progress)
 	return (progress ? PATH_ACK_PROGRESS : 0u) | (path != NULL && path->state.silent ? PATH_ACK_SILENT_BACK : 0u);
 }
 
+bool path_is_relayed(const struct path *path)
+{
+	return path->connected && !path->state.silent && path->state.relay != 0;
+}
+
 bool path_accepts_relayed(const struct path *path)
 {
-	return path->member.live && !path->state.silent && path->state.relay == 0;
+	return (path->member.live || path->connected) && !path->state.silent && path->state.relay == 0;
 }
 
 /* The servers that this node reaches directly take turns, in the order of their ids. */
@@ -113,8 +119,10 @@ struct path_actions path_tick(const struct paths *paths, struct path *path)
 		uint32_t ticks = path->ticks - paths->silence_ticks;
 		bool tries = ticks <= EAGER_TICKS || ticks % RETRY_TICKS == 0;
 		actions.try_direct = tries && path->connected; /* otherwise it is being dialed anyway */
-		actions.try_relay = tries && path->member.live ? next_relay(paths, path) : 0;
-	} else if (path->connected && path->state.relay != 0) {
+		/* Gossip may take the member for failed only because of this path, if UDP is blocked too. */
+		bool rests = !path->member.live && ticks > EAGER_TICKS && ticks % FAILED_RETRY_TICKS != 0;
+		actions.try_relay = tries && !rests ? next_relay(paths, path) : 0;
+	} else if (path_is_relayed(path)) {
 		actions.try_direct = path->age % DIRECT_RETRY_TICKS == 0;
 	}
 	return actions;

@@ -75,6 +75,7 @@ struct path_actions path_tick(const struct paths *paths, struct path *path);
 
 /* Whether a spare connection that has just been acknowledged should replace the present one. */
 bool path_prefers(const struct path *path, uint64_t relay);
+bool path_is_relayed(const struct path *path); /* and works */
 /* Whether this node should relay other members' connections to this one. */
 bool path_accepts_relayed(const struct path *path);
 /* Whether the state has changed since the last call. The node and the member must then be told. */

@@ -10,7 +10,7 @@ CLUSTERD=$1 CLUSTERCTL=$2 CLUSTERD_ELECTION_TIMEOUT=250ms
 . "$root/tests/cluster/lib/nodes.sh"
 . "$root/tests/cluster/lib/firewall_lib.sh"
 parts=("${@:3}")
-[ ${#parts[@]} -gt 0 ] || parts=(links firewall loss delay busy snapshot unusable)
+[ ${#parts[@]} -gt 0 ] || parts=(links udp firewall loss delay busy snapshot unusable)
 namespaces_begin
 cd "$work" || exit 1
 patience=90 timeout=90s missed=0
@@ -129,6 +129,11 @@ part_links() {
 		done
 	done
 }
+cut_without_udp() {
+	for name in a b c; do filter d $name meta l4proto udp drop && filter $name d meta l4proto udp drop; done
+	cut_link d "$leader"
+}
+part_udp() { survives "a cut link of an agent whose UDP is blocked" 35 20000 cut_without_udp; }
 part_firewall() { for seconds in 5 5 25; do survives "a lost firewall table" $seconds 3000 forget_connections; done; }
 
 # A bad network may be slow, but nothing may be given up.

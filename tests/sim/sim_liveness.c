@@ -19,10 +19,10 @@
 #define SETTLED_MS 10000 /* the cluster has formed */
 #define BROKEN_MS 60000
 #define REPAIRED_MS 60000
-#define PAUSE_MS 3000     /* the cost of a fault that can be bypassed */
-#define LOSS_MS 25000     /* that of an unusable node: lost_after and 5 s */
-#define WORKFLOW_TRIPS 40 /* messages in a row, for new connections, an election and a workflow */
-#define NOTICED_MS 7000   /* a fault that only large probes meet */
+#define PAUSE_MS 3000       /* the cost of a fault that can be bypassed */
+#define LOSS_MS 25000       /* that of an unusable node: lost_after and 5 s */
+#define WORKFLOW_TRIPS 40   /* messages in a row, for new connections, an election and a workflow */
+#define LARGE_PROBE_MS 5000 /* a node may work until its first large packet */
 #define WORKFLOWS_MAX 1024
 #define CONNECTION (UINT64_C(1) << 40)
 
@@ -41,9 +41,8 @@ static const char late_source[] =
 static struct {
 	enum scenario scenario;
 	enum run_phase phase;
-	msec phase_ends, broken_at;
-	msec elected_at; /* lost_after counts from an election that the fault has caused */
-	uint64_t leaders;
+	msec phase_ends;
+	msec broken_at; /* from when the fault must have an effect */
 	struct server *client, *victim;
 	msec started[WORKFLOWS_MAX]; /* by the argument x */
 	uint32_t start_count, completed_count;
@@ -128,6 +127,8 @@ static void break_pair(struct sim *sim, const struct server *one, const struct s
 {
 	enum net_fault fault = (enum net_fault)(1 + sim_below(sim, NET_FAULT_COUNT - 1));
 	uint64_t directions = 1 + sim_below(sim, 3);
+	if (fault == NET_DROPS_LARGE)
+		run.broken_at = sim->now + LARGE_PROBE_MS;
 	if (directions & 1)
 		net_set_fault(one, other, fault);
 	if (directions & 2)
@@ -146,7 +147,7 @@ static void begin_fault(struct sim *sim)
 	const struct server *partner = other_than(sim, run.victim, sim->founder_count);
 	run.client = other_than(sim, run.scenario == ALL_LINKS ? run.victim : NULL, sim->server_count);
 	run.victim->programs_fail = run.scenario == PROGRAMS_FAIL;
-	run.broken_at = run.elected_at = sim->now;
+	run.broken_at = sim->now;
 	sim_trace(sim, "--- scenario %d at %s; the client uses %s", run.scenario, run.victim->name, run.client->name);
 	if (run.scenario == FORGOTTEN)
 		net_forget_connections(sim);
@@ -257,13 +258,10 @@ static void look(void *subject, uint64_t count, uint64_t unused)
 	sim_after(sim, LOOK_MS, look, count + 1, 0);
 	if (sim->now >= run.phase_ends)
 		end_phase(sim);
-	if (run.leaders != sim->counts[COUNT_LEADERS] && sim->now - run.broken_at < NOTICED_MS)
-		run.elected_at = sim->now;
-	run.leaders = sim->counts[COUNT_LEADERS];
 	check_workflows(sim);
 	if (run.phase == BROKEN && ask_catalog(sim, mem_string("SELECT count(*) FROM job WHERE name = 'late'")) == 0)
 		run_source(late_source);
-	if (run.phase == BROKEN && sim->now - run.elected_at > LOSS_MS + WORKFLOW_TRIPS * (msec)net_latency(sim))
+	if (run.phase == BROKEN && sim->now - run.broken_at > LOSS_MS + WORKFLOW_TRIPS * (msec)net_latency(sim))
 		check_jobs(sim);
 	if (count % (run.phase == REPAIRED ? 8 : 2) == 1) {
 		run.started[run.start_count] = sim->now;

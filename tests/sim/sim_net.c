@@ -322,7 +322,7 @@ void net_renew(struct server *server, uint64_t member)
 {
 	struct sim *sim = server->sim;
 	struct server *to = net_member(server, member);
-	if (to != NULL && link_of(sim, server, to)->state == OPEN)
+	if (to != NULL && link_of(sim, server, to)->state == OPEN && !path_is_relayed(&link_of(sim, server, to)->path))
 		break_link(sim, server, to);
 }
 

@@ -6,11 +6,11 @@
 
 #define REPLIES_QUEUED_MAX STREAM_HIGH_MARK /* the other side takes its answers before it may send more */
 
-static struct link *find(const struct peers *peers, const char *address)
+static struct link *find(const struct peers *peers, const char *address, uint64_t relay)
 {
 	struct link *link;
 	TAILQ_FOREACH(link, &peers->links, entry) {
-		if (link->exchanges && link->outgoing && !link->over && !link->checking &&
+		if (link->exchanges && link->outgoing && !link->over && !link->checking && link->relay == relay &&
 		    strcmp(link->address, address) == 0)
 			return link;
 	}
@@ -25,12 +25,24 @@ static void wait_for_answer(struct link *link)
 		loop_timer_set(link->timer, loop_now(link->peers->loop) + link->peers->answer_ms);
 }
 
+static const struct peer *find_relayed(const struct peers *peers, const char *address)
+{
+	const struct peer *peer = peers->members;
+	while (peer != NULL && !(path_is_relayed(&peer->path) && strcmp(peer->address, address) == 0))
+		peer = peer->hh.next;
+	return peer;
+}
+
 void peers_exchange(struct peers *peers, const char *address, struct slice bytes)
 {
-	struct link *link = find(peers, address);
+	const struct peer *relayed = find_relayed(peers, address);
+	uint64_t relay = relayed != NULL ? relayed->path.state.relay : 0;
+	struct link *link = find(peers, address, relay);
 	if (link == NULL) {
 		bool too_many = peers->exchanges_out >= PEERS_EXCHANGES_OUT_MAX;
 		link = peer_connection_create(peers, address, NULL, loop_now(peers->loop));
+		link->relay = relay;
+		link->member = relayed != NULL ? relayed->id : 0;
 		peers->exchanges_out++;
 		link->hopeless = too_many;
 	}

@@ -121,7 +121,7 @@ void peers_address(struct peers *peers, uint64_t member, const char *address)
 void peers_renew(struct peers *peers, uint64_t member)
 {
 	struct peer *peer = peer_find(peers, member);
-	if (peer == NULL || !peer->is_up)
+	if (peer == NULL || !peer->is_up || path_is_relayed(&peer->path))
 		return;
 	drop_out(peers, peer);
 	peer->out = peer_connection_create(peers, peer->address, peer, loop_now(peers->loop));
