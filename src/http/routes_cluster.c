@@ -15,10 +15,17 @@
 #define DIAGNOSIS_MS 40000 /* longer than the node waits for the other nodes */
 #define SNAPSHOT_CHUNK (256u << 10)
 #define UNAVAILABLE_HEADER "Clusterd-Unavailable"
+#define PADDING_HEADER "Clusterd-Padding"
+#define PADDING_SIZE 1500
 
 static void get_health(struct exchange *exchange)
 {
 	exchange_set_header(exchange, NODE_HEADER, exchange->http->id);
+	if (exchange_header(exchange, PADDING_HEADER) != NULL) {
+		char padding[PADDING_SIZE + 1] = "";
+		memset(padding, 'x', PADDING_SIZE);
+		exchange_set_header(exchange, PADDING_HEADER, padding);
+	}
 	bool ready = node_ready(exchange->http->node);
 	if (ready && node_unavailable(exchange->http->node) != NULL) /* The reason is only for those with a token. */
 		exchange_set_header(exchange, UNAVAILABLE_HEADER, "true");
@@ -313,7 +320,8 @@ static void get_snapshot(struct exchange *exchange)
 /* The other members are counters. */
 #define STATUS_SHAPE                                                                                              \
 	"Status{node:string,state:" NODE_STATE_SHAPE ",ready:boolean,role:" NODE_ROLE_SHAPE ",leader:string,"     \
-	"cluster:string,problem:string,address:string,term:integer,raft_role?:string,version:string,has_quorum?:" \
+	"cluster:string,problem:string,address:string,term:integer,raft_role?:string,version:string,hung_disks?:" \
+	"string,has_quorum?:"                                                                                     \
 	"boolean,"                                                                                                \
 	"member_versions:{*:integer},unserved?:string?,require_tls:boolean,plaintext_peers_allowed:boolean,"      \
 	"last_plaintext_client:string?,secret_file_problem?:string?,handshakes_refused:{*:integer},"              \

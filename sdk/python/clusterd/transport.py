@@ -46,6 +46,7 @@ VALUE_BYTES = (64 << 20) + 1024  # The same for a value that goes into a stored 
 VALUE_DEPTH = 100
 CHECK_SECONDS = 1.0  # How often an active client checks who leads, and how long a node may take to say it.
 NODE_HEADER = "Clusterd-Node"
+PADDING = {"Clusterd-Padding": "x" * 1500}  # A probe and its response then need packets of full size.
 UNAVAILABLE_HEADER = "Clusterd-Unavailable"
 MISDIRECTED_MAX = 64  # Responses from other nodes in a row, after which a node is taken to have left its load balancer.
 FAILURES = (OSError, http.client.HTTPException, APIError)
@@ -375,7 +376,7 @@ class Transport:
     def serves(self, node: Node) -> bool:
         """Whether the node says that it can serve requests that need the cluster."""
         try:
-            with self._attempt(node, "GET", "/v1/health", None, None, CONNECT_SECONDS, any_status=True) as response:
+            with self._attempt(node, "GET", "/v1/health", None, PADDING, CONNECT_SECONDS, any_status=True) as response:
                 read_json(response)
                 return response.status == 200 and not response.getheader(UNAVAILABLE_HEADER)
         except FAILURES:

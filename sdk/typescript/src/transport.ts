@@ -247,6 +247,7 @@ export class Transport {
         method: "GET",
         path: "/v1/health",
         timeoutMs: CONNECT_MS,
+        headers: { "clusterd-padding": "x".repeat(1500) }, // It and its response then need packets of full size.
         isProbe: true,
       });
       await readJson(response);

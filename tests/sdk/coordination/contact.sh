@@ -55,6 +55,10 @@ are_polling() { [ "$(status_field "$victim" watches)" -ge 4 ]; }
 cut_off() { isolate "$1"; }
 frozen() { kill -STOP "${pid_of[$1]}"; }
 hung_disk() { echo 600000 >"$work/$1.delay"; } # It does not recover, so this fault comes last.
+large_replies() { # The value that the polls wait for is large.
+	nft "add table inet client; add chain inet client input { type filter hook input priority 0; }
+		add rule inet client input ip saddr $(address_in "$1") meta length > 1400 drop"
+}
 forgotten_connections() {
 	local ports
 	ports=$(ss -Htn state established "dst $(address_in "$1"):9180" | awk '{ sub(/.*:/, "", $3); print $3 }' | paste -sd ,)
@@ -82,7 +86,7 @@ check() { # FAULT
 	until_true "$1: the polls wait at $victim" are_polling
 	"$1" "$victim"
 	began=${EPOCHREALTIME/./}
-	quietly of "$leader" kv put "my/$1" changed
+	quietly of "$leader" kv put "my/$1" "changed$(printf %02000d 0)"
 	id=$(of "$leader" workflow start Both)
 	until_true "$1: the polls get the change" all_say changed {python,node}-poll
 	until_true "$1: the events continue" all_say "\"instance\": *$id," {python,node}-events
