@@ -76,6 +76,7 @@ void status_print(struct node *node, struct buffer *out)
 	if (!node->agent && voters.count > 0)
 		buffer_format(out, ",\"has_quorum\":%s",
 		              voters.live > voters.count / 2 || leader[0] != '\0' ? "true" : "false");
+	cluster_status_disks(node, out);
 	status_text(out, "address", node->address);
 	status_number(out, "term", node_leader_term(node));
 	replica_status_indexes(node, out);

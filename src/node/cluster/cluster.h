@@ -53,6 +53,7 @@ bool cluster_entered(const struct node *node); /* this node takes part in its cl
 
 /* cluster_status.c */
 void cluster_status_comparison(const struct node *node, struct buffer *out);
+void cluster_status_disks(const struct node *node, struct buffer *out);
 void cluster_status_members(const struct node *node, struct buffer *out);
 
 /* member_problems.c, on the leader */

@@ -149,6 +149,36 @@ static void tell_apart(const struct node *node, struct error *problem)
 	tell_connection(node, problem);
 }
 
+/* The list of problems cannot say this, because it is written to the log. */
+static void tell_hung_disks(const struct node *node, struct error *problem)
+{
+	const struct raft_configuration *configuration = raft_configuration(node->raft);
+	struct buffer names = BUFFER_EMPTY;
+	struct gossip_member member;
+	uint32_t working = 0;
+	for (const struct raft_member *seat = configuration->members;
+	     seat < configuration->members + configuration->count; seat++) {
+		if (!seat->voter || !gossip_find(node->gossip, seat->id, &member))
+			continue;
+		if (contact_waits_for_disk(node, seat->id))
+			buffer_format(&names, "%s%s", names.size != 0 ? ", " : "", member.name);
+		else
+			working += gossip_is_live(&member);
+	}
+	if (names.size != 0 && working < raft_quorum(node->raft))
+		error_set(problem, ERR_IO, "a disk hangs on %s, and the other voters are no majority",
+		          buffer_string(&names));
+	buffer_finish(&names);
+}
+
+void cluster_status_disks(const struct node *node, struct buffer *out)
+{
+	struct error problem = {0};
+	tell_hung_disks(node, &problem);
+	if (problem.code != 0)
+		status_text(out, "hung_disks", problem.text);
+}
+
 /* What a person has to set right. */
 static void tell_mistake(const struct node *node, struct error *problem)
 {
@@ -198,7 +228,8 @@ static void tell_paused(const struct node *node, struct error *problem)
 const char *node_problem(const struct node *node, struct error *ret_problem)
 {
 	static void (*const tell[])(const struct node *node, struct error *problem) = {
-		tell_mistake, tell_apart, tell_held_up, correction_tell, tell_paused, slow_disks_problem};
+		tell_mistake,    tell_hung_disks, tell_apart,        tell_held_up,
+		correction_tell, tell_paused,     slow_disks_problem};
 	*ret_problem = node->cluster->problem;
 	if (ret_problem->code == 0 && node->identity.cluster_id[0] == '\0')
 		tell_outside(node, ret_problem);

@@ -99,8 +99,14 @@ void print_problem_summary(struct context *context)
 	reply_finish(&reply);
 }
 
-/* Returns EXIT_TIME if the quorum is lost. `has_leader` stays as it is if the node does not answer. */
-static int check_quorum(struct context *context, bool *has_leader)
+struct quorum {
+	bool lacks_leader;
+	bool disks_hang;     /* new problems may then be missing from the list */
+	const char *problem; /* of the node that was asked */
+};
+
+/* Returns EXIT_TIME if the quorum is lost. `quorum` stays as it is if the node does not answer. */
+static int check_quorum(struct context *context, struct quorum *quorum)
 {
 	struct error ignored;
 	struct reply reply;
@@ -109,37 +115,42 @@ static int check_quorum(struct context *context, bool *has_leader)
 	client_set_timeout(context->client, context->timeout);
 	if (code != 0)
 		return EXIT_DONE;
-	*has_leader = !json_is(json_get(reply.payload, "leader"), "");
+	const char *disks = json_keep(&context->arena, json_get(reply.payload, "hung_disks"));
+	if (disks[0] != '\0' && !quorum->disks_hang)
+		print_error("%s, so the list of problems may be out of date", disks);
+	quorum->disks_hang = disks[0] != '\0';
+	quorum->lacks_leader = json_is(json_get(reply.payload, "leader"), "");
+	quorum->problem = json_keep(&context->arena, json_get(reply.payload, "problem"));
 	bool is_lost = slice_is(json_get(reply.payload, "has_quorum"), "false");
 	if (is_lost)
 		print_error(
 			"%s\nNothing can change until a majority of the voters is back. `clusterctl member list` shows "
 			"which are missing, and `problems --consistency local` the last known problems.",
-			json_keep(&context->arena, json_get(reply.payload, "problem")));
+			quorum->problem);
 	reply_finish(&reply);
 	return is_lost ? EXIT_TIME : EXIT_DONE;
 }
 
 void tell_of_lost_quorum(struct context *context)
 {
-	check_quorum(context, &(bool){false});
+	check_quorum(context, &(struct quorum){0});
 }
 
 /* The list needs a leader. During an election that is worth waiting for, but not without a quorum. */
-static int need_leader(struct context *context)
+static int need_leader(struct context *context, struct quorum *quorum)
 {
 	int code = need_client(context);
-	bool has_leader = true;
 	bool told = false;
 	for (msec spent = 0; code == EXIT_DONE && context->consistency != CLUSTERD_LOCAL; spent += QUORUM_CHECK_MS) {
 		if (spent >= context->timeout && spent > 0)
 			return report(context);
-		if ((code = check_quorum(context, &has_leader)) != EXIT_DONE ||
-		    (has_leader && spent >= context->timeout / 2))
+		if ((code = check_quorum(context, quorum)) != EXIT_DONE ||
+		    (!quorum->lacks_leader && spent >= context->timeout / 2))
 			break; /* A slow leader gets the whole time for the real query. */
-		if (!has_leader && !told)
-			print_error("there is no leader, so nothing can change; waiting for an election");
-		told = told || !has_leader;
+		if (quorum->lacks_leader && !told)
+			print_error("there is no leader, so nothing can change; waiting for an election%s%s",
+			            quorum->problem[0] != '\0' ? "\nThe node reports: " : "", quorum->problem);
+		told = told || quorum->lacks_leader;
 		int asked = try_ask_within(context, msec_earlier(context->timeout, QUORUM_CHECK_MS),
 		                           QUERY("SELECT 1", NULL, 0), NULL);
 		if (asked != ERR_TIMEOUT && asked != ERR_NOT_LEADER)
@@ -153,17 +164,20 @@ int run_problems(struct context *context, const struct arguments *arguments)
 	bool for_people = context->form == OUTPUT_TABLE;
 	long long version;
 	struct reply reply;
-	int code = need_leader(context);
+	struct quorum quorum = {0};
+	int code = need_leader(context, &quorum);
 	if (code == EXIT_DONE)
 		code = need_problems(context, &version);
 	if (code != EXIT_DONE)
 		return code;
 	if (ask_problems(context, for_people, version, "", &reply) != 0)
 		return report(context);
-	if (for_people)
-		print_paragraphs(reply.payload);
-	else
+	if (!for_people)
 		output_rows(context->form, &reply, stdout);
+	else if (json_count(reply.payload) > 0 || !quorum.disks_hang)
+		print_paragraphs(reply.payload);
+	if (quorum.disks_hang && flag_given(arguments, "--check"))
+		code = EXIT_FAILED;
 	JSON_EACH (row, reply.payload) {
 		if (flag_given(arguments, "--check") && json_kind(json_at(row, ACKNOWLEDGED)) == JSON_NULL)
 			code = EXIT_FAILED;
