@@ -19,7 +19,7 @@ value() { of "${2:-a}" sql "$1" | tail -n +2 | xargs; }
 now_ms() { echo $((${EPOCHREALTIME/./} / 1000)); }
 all_run() { [ "$(value "SELECT count(*) FROM allocation WHERE state = 'running'" "${1:-a}")" = 10 ]; }
 
-# Each line of the file `times` has the node, the kind of request, its duration in ms and its exit code.
+# Each line of the file `durations` has the node, the kind of request, its duration in ms and its exit code.
 client() { # NAME KIND
 	local began code
 	while [ ! -e stop ]; do
@@ -30,17 +30,17 @@ client() { # NAME KIND
 		files) echo "$1 $began" >"in-$1" && of "$1" workflow start Chain "in-$1" --wait ;;
 		esac >/dev/null 2>>clients.log
 		code=$?
-		echo "$1 $2 $(($(now_ms) - began)) $code" >>times
+		echo "$1 $2 $(($(now_ms) - began)) $code" >>durations
 		sleep 0.3
 	done
 }
 start_clients() {
 	local name kind
-	rm -f stop times
+	rm -f stop durations
 	clients=()
 	for name in "$@"; do
 		for kind in write function files; do
-			client "$name" $kind &
+			client "$name" "$kind" &
 			clients+=($!)
 		done
 	done
@@ -49,14 +49,14 @@ start_clients() {
 stop_clients() { # WHAT LIMIT_MS
 	local name kind longest verdict=ok
 	touch stop && wait "${clients[@]}"
-	! grep -v ' 0$' times || fail "$1: requests have failed"
-	read -r name kind longest _ < <(sort -rnk3 times)
+	! grep -v ' 0$' durations || fail "$1: requests have failed"
+	read -r name kind longest _ < <(sort -rnk3 durations)
 	[ "$longest" -le "$2" ] || { verdict="TOO SLOW" && missed=1; }
-	echo "$verdict - $1: the longest of $(wc -l <times) requests took $longest ms ($kind on $name)"
+	echo "$verdict - $1: the longest of $(wc -l <durations) requests took $longest ms ($kind on $name)"
 }
 nothing_was_lost() {
 	[ "$(value "SELECT count(*) FROM allocation")" = 10 ] || fail "$1: a task was restarted: $(value "SELECT * FROM allocation WHERE state <> 'running'")"
-	[ -s ran ] && [ -z "$(sort ran | uniq -d)" ] || fail "$1: a step has run twice: $(sort ran | uniq -d)"
+	[[ -s ran && -z $(sort ran | uniq -d) ]] || fail "$1: a step has run twice: $(sort ran | uniq -d)"
 	for holder in "${holders[@]}"; do kill -0 "$holder" || fail "$1: a lock was lost"; done
 }
 recover() {
@@ -121,7 +121,7 @@ part_links() {
 	for fault in cut_link sever drop_connections refuse_connections drop_large_packets; do
 		for pair in "leader follower" "follower leader" "follower third" "leader agent" "agent leader" "agent follower"; do
 			read -r from to <<<"$pair"
-			survives "$fault from $from to $to" $seconds 3000 $fault "${!from}" "${!to}"
+			survives "$fault from $from to $to" "$seconds" 3000 "$fault" "${!from}" "${!to}"
 			until_true "a problem names the link" names_link "${!from}" "${!to}" >/dev/null
 			survives "its repair" 3 3000 heal
 			recover
@@ -130,27 +130,27 @@ part_links() {
 	done
 }
 cut_without_udp() {
-	for name in a b c; do filter d $name meta l4proto udp drop && filter $name d meta l4proto udp drop; done
+	for name in a b c; do filter d "$name" meta l4proto udp drop && filter "$name" d meta l4proto udp drop; done
 	cut_link d "$leader"
 }
 part_udp() { survives "a cut link of an agent whose UDP is blocked" 35 20000 cut_without_udp; }
-part_firewall() { for seconds in 5 5 25; do survives "a lost firewall table" $seconds 3000 forget_connections; done; }
+part_firewall() { for seconds in 5 5 25; do survives "a lost firewall table" "$seconds" 3000 forget_connections; done; }
 
 # A bad network may be slow, but nothing may be given up.
-shape() { for name in a b c d e; do inside $name tc qdisc "$1" dev out root "${@:2}" || fail "tc refuses $*"; done; }
+shape() { for name in a b c d e; do inside "$name" tc qdisc "$1" dev out root "${@:2}" || fail "tc refuses $*"; done; }
 part_loss() { survives "5 % loss" 60 20000 lossy 5; }
 add_delay() {
 	for i in 1 2 3 4; do
-		ip link add slow-$i type veth peer name late-$i && ip link set slow-$i up && ip link set late-$i up
-		read -r _ < <(exec python3 "$root/tests/network/delay.py" 50 to-$i slow-$i) || fail "cannot delay packets"
+		ip link add slow-"$i" type veth peer name late-"$i" && ip link set slow-"$i" up && ip link set late-"$i" up
+		read -r _ < <(exec python3 "$root/tests/network/delay.py" 50 to-"$i" slow-"$i") || fail "cannot delay packets"
 		delays+=($!)
-		ip link set to-$i nomaster && ip link set late-$i master bridge
+		ip link set to-"$i" nomaster && ip link set late-"$i" master bridge
 	done
 }
 part_delay() {
 	survives "round trips of 200 ms" 40 20000 add_delay
 	kill "${delays[@]}"
-	for i in 1 2 3 4; do ip link set late-$i nomaster && ip link set to-$i master bridge; done
+	for i in 1 2 3 4; do ip link set late-"$i" nomaster && ip link set to-"$i" master bridge; done
 }
 spin() { for _ in $(seq $((4 * $(nproc)))); do timeout 40 sh -c 'while :; do :; done' & done; }
 part_busy() { survives "four busy loops for each core" 40 20000 spin; }
@@ -181,7 +181,7 @@ part_unusable() {
 		for other in "${others[@]}"; do $fault "$victim" "$other"; done
 		began=$(now_ms)
 		until_true "the tasks move" has_moved "$victim" "${others[0]}" >/dev/null
-		echo "$victim move $(($(now_ms) - began)) 0" >>times
+		echo "$victim move $(($(now_ms) - began)) 0" >>durations
 		stop_clients "$fault from $role to all" 25000
 		until_true "a problem names the node" network_problems_are "${others[0]}" "node_unreachable $victim" >/dev/null
 		recover
