@@ -32,6 +32,15 @@ static int act(struct clusterd_client *client, const char *name, uint64_t token,
 	return clusterd_key_put(client, key, value, (size_t)size, 0, version, NULL, 30000, error);
 }
 
+/* The library also calls this while `act` blocks, so the program stops before another one can lead. */
+static void changed(void *context, enum clusterd_standing standing, uint64_t token, const struct clusterd_error *error)
+{
+	(void)context;
+	(void)token;
+	if (standing == CLUSTERD_LOST)
+		errx(1, "%s", error->text);
+}
+
 int main(int argc, char **argv)
 {
 	struct clusterd_client_options options = CLUSTERD_CLIENT_OPTIONS;
@@ -48,6 +57,7 @@ int main(int argc, char **argv)
 	campaign.name = argv[2];
 	campaign.value = "an example";
 	campaign.value_size = 10;
+	campaign.changed = changed;
 	struct clusterd_contender *contender = clusterd_campaign_create(client, &campaign);
 	if (clusterd_contender_wait(contender, &token, CLUSTERD_NO_TIMEOUT, &error) != 0)
 		errx(1, "%s", error.text);

@@ -31,6 +31,7 @@ struct clusterd_contender {
 	struct error why;
 	struct clusterd_request *request;
 	struct clusterd_watch *watch; /* of the key before it; or of its own, when it holds */
+	struct clusterd_watch *place; /* of its own key, while it waits */
 	/* While it looks at the queue. */
 	bool seen_own;
 	uint64_t nearest;
@@ -47,9 +48,10 @@ static void let_go(struct clusterd_contender *contender)
 {
 	clusterd_request_cancel(contender->request);
 	clusterd_watch_destroy(contender->watch);
+	clusterd_watch_destroy(contender->place);
 	clusterd_lease_destroy(contender->lease);
 	contender->request = NULL;
-	contender->watch = NULL;
+	contender->watch = contender->place = NULL;
 	contender->lease = NULL;
 }
 
@@ -130,14 +132,15 @@ static void hold(struct clusterd_contender *contender)
 
 /* --- waiting ------------------------------------------------------------------------------------------------------- */
 
-static void before_changed(void *context, const struct clusterd_key *key, const struct clusterd_error *error)
+static void queue_changed(void *context, const struct clusterd_key *key, const struct clusterd_error *error)
 {
 	struct clusterd_contender *contender = context;
 	if (error != NULL && error->code != ERR_COMPACTED) {
 		lose(contender, error->code, error->text);
 	} else if (error != NULL || key->deleted) {
 		clusterd_watch_destroy(contender->watch);
-		contender->watch = NULL;
+		clusterd_watch_destroy(contender->place);
+		contender->watch = contender->place = NULL;
 		look(contender, NULL);
 	}
 }
@@ -147,9 +150,11 @@ static void wait_for_before(struct clusterd_contender *contender)
 	struct clusterd_watch_options options = CLUSTERD_WATCH_OPTIONS;
 	options.key = contender->before;
 	options.from = contender->from;
-	options.changed = before_changed;
+	options.changed = queue_changed;
 	options.context = contender;
 	contender->watch = clusterd_watch_create(contender->client, &options);
+	options.key = contender->key;
+	contender->place = clusterd_watch_create(contender->client, &options);
 }
 
 static void note(struct clusterd_contender *contender, const Clusterd__Wire__Key *key)

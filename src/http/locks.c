@@ -1,5 +1,5 @@
 /* Locks over HTTP. They share their queue with the client library (client/contender.c): each contender has the key
- * lock/NAME/LEASE, the oldest key holds the lock, and each waiter watches the key before its own. The server keeps
+ * lock/NAME/LEASE, the oldest key holds the lock, and each waiter watches its key and the one before. The server keeps
  * nothing between requests, so a waiter can continue on another node. An election is the same below election/. */
 #include "http/internal.h"
 
@@ -8,6 +8,7 @@
 struct contender {
 	char *directory;
 	char *key;
+	struct native own_watch;
 	/* The current pass over the queue. */
 	uint64_t token; /* the version that created its own key; 0: not known yet */
 	uint64_t nearest;
@@ -30,7 +31,9 @@ static struct contender *contender_create(struct exchange *exchange, const char 
 
 static void contender_finish(struct exchange *exchange)
 {
-	buffer_finish(&((struct contender *)exchange->state)->before);
+	struct contender *contender = exchange->state;
+	native_finish(&contender->own_watch);
+	buffer_finish(&contender->before);
 }
 
 static void reply_standing(struct exchange *exchange, bool held)
@@ -54,7 +57,7 @@ static void reply_queued(struct exchange *exchange)
 
 static void read_queue(struct exchange *exchange, const char *after);
 
-static void before_changed(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+static void key_changed(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
 {
 	(void)response;
 	(void)payload;
@@ -68,14 +71,21 @@ static bool watch_failed(struct exchange *exchange, const Clusterd__Wire__Error 
 	return error->code == ERR_COMPACTED;
 }
 
-static void watch_before(struct exchange *exchange)
+static void watch_key(struct exchange *exchange, struct native *native, struct slice key)
 {
 	struct contender *contender = exchange->state;
-	Clusterd__Wire__WatchKeys *body = native_prepare(exchange, &exchange->native, BODY(WATCH_KEYS));
-	body->key = arena_string(&exchange->arena, buffer_slice(&contender->before));
+	Clusterd__Wire__WatchKeys *body = native_prepare(exchange, native, BODY(WATCH_KEYS));
+	body->key = arena_string(&exchange->arena, key);
 	body->from = contender->from;
-	exchange->native.failed = watch_failed;
-	native_wait(&exchange->native, SLICE(""), before_changed, exchange->wait_until, reply_queued);
+	native->failed = watch_failed;
+	native_wait(native, SLICE(""), key_changed, exchange->wait_until, reply_queued);
+}
+
+static void wait_in_queue(struct exchange *exchange)
+{
+	struct contender *contender = exchange->state;
+	watch_key(exchange, &exchange->native, buffer_slice(&contender->before));
+	watch_key(exchange, &contender->own_watch, slice_of(contender->key));
 }
 
 static void note_key(struct contender *contender, const Clusterd__Wire__Key *key)
@@ -108,13 +118,14 @@ static void take_page(struct exchange *exchange, const Clusterd__Wire__Response 
 	else if (contender->nearest == 0 || exchange->wait_until <= loop_now(exchange->http->loop))
 		reply_standing(exchange, contender->nearest == 0);
 	else
-		watch_before(exchange);
+		wait_in_queue(exchange);
 }
 
 static void read_queue(struct exchange *exchange, const char *after)
 {
 	struct contender *contender = exchange->state;
 	Clusterd__Wire__ListKeys *body = native_prepare(exchange, &exchange->native, BODY(LIST_KEYS));
+	native_finish(&contender->own_watch);
 	if (after[0] == '\0') {
 		contender->nearest = contender->from = 0;
 		contender->seen = false;

@@ -436,6 +436,17 @@ class Api(NodeTest):
         self.refused(404, "not_found", "POST", "/v1/locks/backup/acquire", second)
         self.assertEqual(self.node.ctl("lock", "backup", "--wait", "10s", "--", "true").returncode, 0)
 
+    def test_waiter_learns_that_its_place_is_lost(self) -> None:
+        for path in ("/v1/locks/queue/acquire", "/v1/elections/queue/campaign"):
+            holder, waiter = ({"lease": self.node.post("/v1/leases", {"ttl": "1h"})["id"]} for _ in range(2))
+            self.node.post(path, holder)
+            key = self.node.post(path, waiter)["key"]
+            pending = self.node.send("POST", f"{path}?wait=30s", waiter)
+            self.assertEqual(self.node.post(f"{path}?wait=200ms", waiter)["key"], key)
+            self.node.ok("DELETE", f"/v1/leases/{waiter['lease']}")
+            self.assertEqual(receive(pending).json.get("reason"), "place_lost")
+            self.node.ok("DELETE", f"/v1/leases/{holder['lease']}")
+
     def test_elections_members_and_topics(self) -> None:
         candidate = {"lease": self.node.post("/v1/leases", {"ttl": "1m"})["id"], "value": "me"}
         token = self.node.post("/v1/elections/chair/campaign", candidate)["token"]
