@@ -23,6 +23,7 @@ int main(int argc, char **argv)
 	struct clusterd_publisher *publisher;
 	struct clusterd_error error;
 	char line[4096];
+	char *address = NULL;
 	size_t subscribers = 0;
 	uint64_t time = 0;
 	int count = 0;
@@ -34,9 +35,14 @@ int main(int argc, char **argv)
 	topic.slow = CLUSTERD_SLOW_DROP;
 	topic.told = told;
 	topic.context = &subscribers;
-	if (clusterd_client_create(&options, &client, &error) != 0 ||
-	    clusterd_publisher_create(client, &topic, &publisher, &error) != 0)
+	if (clusterd_client_create(&options, &client, &error) != 0)
 		errx(1, "%s", error.text);
+	if (clusterd_reachable_address(client, &address, 30000, &error) != 0)
+		warnx("listening on loopback, which other machines cannot reach: %s", error.text);
+	topic.listen = address;
+	if (clusterd_publisher_create(client, &topic, &publisher, &error) != 0)
+		errx(1, "%s", error.text);
+	clusterd_free(address);
 	while (subscribers < strtoul(argv[3], NULL, 10))
 		clusterd_client_poll(client, 1000);
 	while (fgets(line, sizeof line, stdin) != NULL) {
@@ -46,9 +52,8 @@ int main(int argc, char **argv)
 			clusterd_publisher_advance(publisher, ++time, NULL);
 		clusterd_client_poll(client, 0);
 	}
-	clusterd_publisher_advance(publisher, CLUSTERD_TIME_END, NULL);
-	if (clusterd_publisher_flush(publisher, 60000, &error) != 0)
-		warnx("%s", error.text);
+	if (clusterd_publisher_finish(publisher, 60000, &error) != 0)
+		errx(1, "%s", error.text);
 	clusterd_publisher_destroy(publisher);
 	clusterd_client_destroy(client);
 	return 0;

@@ -71,7 +71,7 @@ int clusterd_reachable_address(struct clusterd_client *client, char **ret_listen
  * would listen to other machines, is unlisted, and the client has no token. */
 int clusterd_publisher_create(struct clusterd_client *client, const struct clusterd_publisher_options *options,
                               struct clusterd_publisher **ret_publisher, struct clusterd_error *error);
-/* Who was to get something and has not got it never gets it: see clusterd_publisher_flush. Its name is given back, and nobody waits
+/* Who was to get something and has not got it never gets it: see clusterd_publisher_finish. Its name is given back, and nobody waits
  * for that: see clusterd_publisher_withdraw. */
 void clusterd_publisher_destroy(struct clusterd_publisher *publisher);
 /* Where it is reached. */
@@ -89,6 +89,11 @@ int clusterd_publisher_advance(struct clusterd_publisher *publisher, uint64_t fr
 int clusterd_publisher_wait(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error);
 /* Blocks until the system has taken all for each subscriber that is there. CLUSTERD_ERR_TIMEOUT. */
 int clusterd_publisher_flush(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error);
+/* Ends the stream, and flushes. With CLUSTERD_SLOW_BLOCK it then blocks until each subscriber has left, or its machine has acknowledged
+ * everything. CLUSTERD_ERR_IO: a subscriber was dropped meanwhile, because its machine stopped answering; CLUSTERD_ERR_TIMEOUT. */
+int clusterd_publisher_finish(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error);
+/* How many subscribers were dropped so far because their machines stopped answering. */
+uint64_t clusterd_publisher_unreachable(const struct clusterd_publisher *publisher);
 /* Gives its name back, for good, and blocks until another one can publish it; its subscribers stay until one does. After an error
  * (CLUSTERD_ERR_TIMEOUT) the name may be taken for ten more seconds in which the cluster has a leader. */
 int clusterd_publisher_withdraw(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error);
@@ -168,8 +173,10 @@ void clusterd_subscriber_destroy(struct clusterd_subscriber *subscriber);
 /* Nothing is read until it goes on; the publisher deals with it as with one that is slow. */
 void clusterd_subscriber_pause(struct clusterd_subscriber *subscriber, bool pause);
 uint64_t clusterd_subscriber_frontier(const struct clusterd_subscriber *subscriber);
-/* 0 if each part has ended, or is connected to the publisher that the cluster lists. Otherwise CLUSTERD_ERR_CLOSED: what the
- * subscriber has may be out of date. It never blocks; call it after each dispatch. */
+/* 0 if each part has ended, or is connected to the publisher that the cluster lists and whose machine answers. Otherwise what the
+ * subscriber has may be out of date. CLUSTERD_ERR_EXPIRED: a publisher is gone without ending its part, so messages may be missing;
+ * CLUSTERD_ERR_NOT_FOUND: a part has had no publisher since the subscription began; CLUSTERD_ERR_CLOSED: any other reason.
+ * It never blocks; call it after each dispatch. */
 int clusterd_subscriber_check(const struct clusterd_subscriber *subscriber, struct clusterd_error *error);
 
 /* --- collections, keepers ------------------------------------------------------------------------------------------ */

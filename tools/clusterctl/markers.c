@@ -34,11 +34,14 @@ static void check(void *context)
 	struct markers *markers = context;
 	struct link_base *base = &markers->client->base;
 	struct clusterd_error error;
-	bool stale = (markers->subscriber != NULL ? clusterd_subscriber_check(markers->subscriber, &error)
-	                                          : clusterd_client_check(markers->client, &error)) != 0;
-	if (stale != markers->stale)
+	int code = markers->subscriber != NULL ? clusterd_subscriber_check(markers->subscriber, &error)
+	                                       : clusterd_client_check(markers->client, &error);
+	bool stale = code != 0;
+	bool abandoned = markers->subscriber != NULL && code == CLUSTERD_ERR_EXPIRED;
+	if (stale != markers->stale || (abandoned && !markers->abandoned))
 		print_line(stale ? "stale" : "live", stale ? error.text : NULL, NULL, 0);
 	markers->stale = stale;
+	markers->abandoned = abandoned;
 	timers_set(&base->timers, &markers->timer, base->now + CHECK_MS);
 }
 

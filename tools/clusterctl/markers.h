@@ -14,6 +14,7 @@ struct markers {
 	struct clusterd_client *client;               /* NULL: the option was not given */
 	const struct clusterd_subscriber *subscriber; /* if set, its publishers decide what is stale, not the node */
 	struct timer timer;
+	bool abandoned; /* a publisher is gone without ending its stream */
 	bool stale;
 };
 

@@ -13,6 +13,7 @@
 
 #define CALLS_DEFAULT 1000
 #define RETRY_MS 100
+#define CHECK_MS 1000
 #define CALLS_SIZE (16u << 20) /* bytes of requests that wait to be sent */
 
 struct clusterd_service_call {
@@ -42,6 +43,7 @@ struct clusterd_binding {
 	struct visitor visitor;
 	struct visit *visit;
 	struct timer timer; /* to visit again */
+	struct timer check; /* whether the connected service is gone */
 	struct dialogue dialogue;
 	struct clusterd_service_call *calls; /* by number */
 	size_t waiting;                      /* bytes of those that were not sent */
@@ -148,6 +150,23 @@ static void lost(struct clusterd_binding *binding, const struct error *error)
 		visit(binding); /* for those that were not sent */
 }
 
+/* As in liveness.h, neither fact is enough alone: a service that has withdrawn its name still answers its callers, and a listed one
+ * may be behind a short outage. */
+static void check_service(void *context)
+{
+	struct clusterd_binding *binding = context;
+	struct link_base *base = &binding->client->base;
+	struct error why;
+	if (binding->dialogue.channel == NULL)
+		return;
+	if (binding->finder == NULL || finder_lists(binding->finder, 0) || !channel_is_silent(binding->dialogue.channel)) {
+		timers_set(&base->timers, &binding->check, base->now + CHECK_MS);
+		return;
+	}
+	error_set(&why, ERR_CLOSED, "its machine does not answer, and the cluster no longer lists it");
+	lost(binding, &why);
+}
+
 static void take_answer(struct clusterd_binding *binding, const struct stream_frame *frame)
 {
 	struct clusterd_service_call *call = call_find(binding, frame->time);
@@ -219,6 +238,10 @@ static void visited(void *context, const struct greeting *greeting, struct chann
 		return;
 	}
 	dialogue_begin(&binding->dialogue, take_channel, take_rest, binding_ready, binding);
+	if (!binding->fixed) {
+		channel_probe_often(take_channel);
+		timers_set(&base->timers, &binding->check, base->now + CHECK_MS);
+	}
 	HASH_ITER (hh, binding->calls, call, next) {
 		if (!call->sent && call->why.code == 0)
 			call_send(call);
@@ -325,6 +348,7 @@ int clusterd_service_bind(struct clusterd_client *client, const struct clusterd_
 		.name = client->base.name,
 	};
 	binding->timer = (struct timer){.call = time_has_come, .context = binding};
+	binding->check = (struct timer){.call = check_service, .context = binding};
 	client->users++;
 	*ret_binding = binding;
 	return 0;
@@ -433,6 +457,7 @@ void clusterd_binding_destroy(struct clusterd_binding *binding)
 	finder_destroy(binding->finder);
 	visit_cancel(binding->visit);
 	timers_set(&binding->client->base.timers, &binding->timer, MSEC_NEVER);
+	timers_set(&binding->client->base.timers, &binding->check, MSEC_NEVER);
 	dialogue_end(&binding->dialogue);
 	binding->finder = NULL;
 	binding->visit = NULL;

@@ -3,16 +3,19 @@
 #include "base/memory.h"
 
 #include <errno.h>
+#include <linux/sockios.h>
 #include <linux/tcp.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/ioctl.h>
 #include <sys/random.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #define LOOK_MS 30000
+#define SILENCE_MS 3000
 #define TLS_WRITE_SIZE (128u << 10) /* bounds the copy that a slow reader costs */
 
 static void is_ready(struct pollee *pollee, uint32_t events)
@@ -193,6 +196,33 @@ bool channel_has_ended(const struct channel *channel)
 {
 	struct pollfd end = {channel->descriptor, POLLRDHUP, 0};
 	return poll(&end, 1, 0) > 0;
+}
+
+/* The kernel repeats data, or probes if the window is closed or the connection idle. One may just be on its way. */
+bool channel_is_silent(const struct channel *channel)
+{
+	struct tcp_info info = {0};
+	socklen_t size = sizeof info;
+	getsockopt(channel->descriptor, IPPROTO_TCP, TCP_INFO, &info, &size);
+	return (info.tcpi_retransmits > 1 || info.tcpi_probes > 1) && info.tcpi_last_ack_recv >= SILENCE_MS &&
+	       info.tcpi_last_data_recv >= SILENCE_MS;
+}
+
+void channel_probe_often(struct channel *channel)
+{
+	int idle_s = 3;
+	int between_s = 2;
+	int count = 26; /* 55 s in all, as with channel_tune */
+	setsockopt(channel->descriptor, IPPROTO_TCP, TCP_KEEPCNT, &count, sizeof count);
+	setsockopt(channel->descriptor, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof idle_s);
+	setsockopt(channel->descriptor, IPPROTO_TCP, TCP_KEEPINTVL, &between_s, sizeof between_s);
+}
+
+bool channel_is_acknowledged(const struct channel *channel)
+{
+	int pending = 0;
+	ioctl(channel->descriptor, SIOCOUTQ, &pending);
+	return pending == 0 && !channel_has_output(channel);
 }
 
 int channel_flush(struct channel *channel, struct buffer *out, struct error *error)

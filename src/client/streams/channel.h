@@ -48,6 +48,12 @@ bool channel_has_output(const struct channel *channel);
 int channel_drain(struct channel *channel, struct outbox *out, struct error *error);
 /* The other side has closed it, or it was lost, whatever is still to be read. */
 bool channel_has_ended(const struct channel *channel);
+/* The other machine has not answered several packets in a row. The kernel answers for a program that is only slow. */
+bool channel_is_silent(const struct channel *channel);
+/* Lets channel_is_silent notice within about 5 s on an idle connection. The connection survives an outage as long as before. */
+void channel_probe_often(struct channel *channel);
+/* The other machine has acknowledged every byte that was written. */
+bool channel_is_acknowledged(const struct channel *channel);
 /* Writes and consumes what it takes. 0 or ERR_CLOSED. */
 int channel_flush(struct channel *channel, struct buffer *out, struct error *error);
 /* Small frames are not held back, and who only reads notices within a minute that the other's host is gone. Who writes does so, too. */

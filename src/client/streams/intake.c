@@ -239,6 +239,8 @@ static void visited(void *context, const struct greeting *greeting, struct chann
 	intake->channel = take_channel;
 	intake->input = *take_rest;
 	channel_pass(take_channel, intake_ready, intake);
+	if (subscriber->finder != NULL)
+		channel_probe_often(take_channel);
 	if (!subscriber->paused)
 		channel_watch(take_channel, EPOLLIN);
 	if (intake->config.life != 0 && intake->config.life != greeting->life)

@@ -14,6 +14,7 @@ struct listing {
 	struct clusterd_session *session;
 	struct clusterd_request *request;
 	struct clusterd_request *probe;
+	uint64_t publication; /* the id that it last had */
 	bool unreachable; /* from some machines of the cluster, by default */
 	struct timer timer; /* to try again */
 	listing_told *told;
@@ -36,7 +37,8 @@ static void try_later(struct listing *listing, const struct clusterd_error *erro
 static void published(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
 {
 	struct listing *listing = context;
-	(void)reply;
+	if (error == NULL)
+		listing->publication = clusterd_reply_id(reply);
 	listing->request = NULL;
 	if (error == NULL)
 		listing->told(listing->context, NULL);
@@ -102,6 +104,25 @@ struct listing *listing_create(struct clusterd_client *client, const struct clus
 		listing->probe = request_begin(client, probe_request(&probe), SLICE(""), CLUSTERD_NO_TIMEOUT, probed, listing);
 	publish(listing);
 	return listing;
+}
+
+bool listing_is_replaced(struct listing *listing, int timeout_ms)
+{
+	struct clusterd_reply *reply;
+	struct clusterd_topic topic = {0};
+	bool replaced = false;
+	if (listing->options.kind == CLUSTERD_TOPIC_KEEPER ||
+	    clusterd_topic_lookup(listing->client, listing->options.topic, false, &reply, timeout_ms, NULL) != 0)
+		return false;
+	uint64_t session = listing->session != NULL ? clusterd_session_id(listing->session) : 0;
+	clusterd_reply_topic(reply, &topic);
+	for (size_t i = 0; i < topic.publication_count && !replaced; i++) {
+		struct clusterd_publication other;
+		clusterd_reply_publication(reply, i, &other);
+		replaced = other.part == listing->options.part && other.id > listing->publication && other.session != session;
+	}
+	clusterd_reply_destroy(reply);
+	return replaced;
 }
 
 int listing_withdraw(struct listing *listing, int timeout_ms, struct clusterd_error *error)

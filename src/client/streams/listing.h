@@ -13,6 +13,8 @@ typedef void listing_told(void *context, const struct error *error);
 struct listing *listing_create(struct clusterd_client *client, const struct clusterd_publish_options *options, bool default_address,
                                listing_told *told, void *context);
 const char *listing_warning(const struct listing *listing); /* see clusterd_publisher_warning; NULL is fine */
+/* Blocks to ask whether the cluster lists a later publisher in its place. false also if no node answers in time. */
+bool listing_is_replaced(struct listing *listing, int timeout_ms);
 /* Destroys it, and blocks until the cluster has taken back what it may know; nobody is told meanwhile. NULL is fine. */
 int listing_withdraw(struct listing *listing, int timeout_ms, struct clusterd_error *error);
 void listing_destroy(struct listing *listing); /* NULL is fine */

@@ -3,28 +3,16 @@
 
 #include "base/memory.h"
 
-#include <linux/tcp.h>
-#include <netinet/in.h>
 #include <sys/socket.h>
 
 #define CHECK_MS 1000
-#define SILENCE_MS 3000
 
 struct liveness {
-	int descriptor;
+	const struct channel *channel;
 	struct request_session session; /* the subscriber's id, without its secret */
 	struct clusterd_request *request;
 	struct timer timer;
 };
-
-/* The kernel repeats data, or probes if the window is closed or the connection idle. One may just be on its way. */
-static bool is_unacknowledged(int descriptor)
-{
-	struct tcp_info info = {0};
-	socklen_t size = sizeof info;
-	getsockopt(descriptor, IPPROTO_TCP, TCP_INFO, &info, &size);
-	return (info.tcpi_retransmits > 1 || info.tcpi_probes > 1) && info.tcpi_last_ack_recv >= SILENCE_MS;
-}
 
 static void check_later(struct liveness *liveness)
 {
@@ -37,8 +25,8 @@ static void answered(void *context, struct clusterd_reply *reply, const struct e
 	struct liveness *liveness = context;
 	(void)reply;
 	liveness->request = NULL;
-	if (error != NULL && error->code == ERR_EXPIRED && is_unacknowledged(liveness->descriptor))
-		shutdown(liveness->descriptor, SHUT_RDWR);
+	if (error != NULL && error->code == ERR_EXPIRED && channel_is_silent(liveness->channel))
+		shutdown(liveness->channel->descriptor, SHUT_RDWR);
 	else
 		check_later(liveness);
 }
@@ -50,7 +38,7 @@ static void check(void *context)
 	struct liveness *liveness = context;
 	Clusterd__Wire__Request message = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__KeepSession body = CLUSTERD__WIRE__KEEP_SESSION__INIT;
-	if (!is_unacknowledged(liveness->descriptor)) {
+	if (!channel_is_silent(liveness->channel)) {
 		check_later(liveness);
 		return;
 	}
@@ -59,10 +47,10 @@ static void check(void *context)
 	liveness->request = request_begin_in(&liveness->session, &message, CLUSTERD_NO_TIMEOUT, answered, liveness);
 }
 
-struct liveness *liveness_create(struct clusterd_client *client, int descriptor, uint64_t session)
+struct liveness *liveness_create(struct clusterd_client *client, const struct channel *channel, uint64_t session)
 {
 	struct liveness *liveness = mem_zero(sizeof *liveness);
-	liveness->descriptor = descriptor;
+	liveness->channel = channel;
 	liveness->session = (struct request_session){.client = client, .id = session};
 	liveness->timer = (struct timer){.call = check, .context = liveness};
 	check_later(liveness);

@@ -5,11 +5,12 @@
 #define CLUSTERD_CLIENT_STREAMS_LIVENESS_H
 
 #include "client/client.h"
+#include "client/streams/channel.h"
 
 struct liveness;
 
 /* Shuts the socket down in that case, so that its owner reads the end. */
-struct liveness *liveness_create(struct clusterd_client *client, int descriptor, uint64_t session);
+struct liveness *liveness_create(struct clusterd_client *client, const struct channel *channel, uint64_t session);
 void liveness_destroy(struct liveness *liveness); /* NULL is fine */
 
 #endif

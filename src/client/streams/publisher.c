@@ -13,6 +13,7 @@
 #define BATCH_SIZE (64u << 10) /* so much goes out without waiting for more */
 #define PARTS_MAX 32           /* of one write */
 #define TURN_SIZE (4u << 20)   /* to one feed without looking at others */
+#define ACKNOWLEDGED_MS 20     /* no event reports an acknowledgement, so it is polled */
 
 struct feed {
 	struct clusterd_publisher *publisher;
@@ -72,6 +73,8 @@ static void feed_end(struct feed *feed)
 {
 	struct clusterd_publisher *publisher = feed->publisher;
 	send_soon(publisher); /* and tell how many there are */
+	if (channel_is_silent(feed->channel))
+		publisher->unreachable++;
 	backlog_leave(&publisher->backlog, &feed->cursor);
 	liveness_destroy(feed->liveness);
 	channel_destroy(feed->channel);
@@ -192,7 +195,7 @@ static int take_guest(void *context, const struct greeting *greeting, struct cha
 	feed->publisher = publisher;
 	feed->channel = take_channel;
 	if (!publisher->options.unlisted && greeting->session != 0)
-		feed->liveness = liveness_create(publisher->client, take_channel->descriptor, greeting->session);
+		feed->liveness = liveness_create(publisher->client, take_channel, greeting->session);
 	channel_pass(take_channel, feed_ready, feed);
 	TAILQ_INSERT_TAIL(&publisher->feeds, feed, entry);
 	publisher->feed_count++;
@@ -485,6 +488,52 @@ int clusterd_publisher_flush(struct clusterd_publisher *publisher, int timeout_m
 	if (code == ERR_TIMEOUT)
 		error_set(&failure, code, "timed out waiting for subscribers to receive all messages");
 	return code == 0 ? 0 : client_say(error, &failure);
+}
+
+static bool is_acknowledged(const struct clusterd_publisher *publisher)
+{
+	const struct feed *feed;
+	TAILQ_FOREACH (feed, &publisher->feeds, entry) {
+		if (feed_has_more(feed) || !channel_is_acknowledged(feed->channel))
+			return false;
+	}
+	return true;
+}
+
+static int wait_until_acknowledged(struct clusterd_publisher *publisher, msec deadline, struct error *error)
+{
+	const bool never = false;
+	int code = 0;
+	while (code == 0 && !is_acknowledged(publisher)) {
+		msec now = timers_now();
+		if (now >= deadline)
+			return error_set(error, ERR_TIMEOUT, "timed out waiting for subscribers to receive all messages");
+		code = client_turn_for(publisher->client, &never, msec_earlier(deadline, now + ACKNOWLEDGED_MS), error);
+	}
+	return code;
+}
+
+int clusterd_publisher_finish(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error)
+{
+	struct error failure;
+	uint64_t unreachable = publisher->unreachable;
+	client_look_at_clock(publisher->client);
+	msec deadline = client_deadline(publisher->client, timeout_ms);
+	publisher_advance(publisher, STREAM_TIME_END, &failure);
+	int code = clusterd_publisher_flush(publisher, timeout_ms, error);
+	if (code != 0 || publisher->options.slow != CLUSTERD_SLOW_BLOCK)
+		return code;
+	code = wait_until_acknowledged(publisher, deadline, &failure);
+	if (code == 0 && publisher->unreachable != unreachable)
+		code = error_set(&failure, ERR_IO,
+		                 "the last messages may not have reached %" PRIu64 " of the subscribers, whose machines stopped answering",
+		                 publisher->unreachable - unreachable);
+	return code == 0 ? 0 : client_say(error, &failure);
+}
+
+uint64_t clusterd_publisher_unreachable(const struct clusterd_publisher *publisher)
+{
+	return publisher->unreachable;
 }
 
 int clusterd_publisher_withdraw(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error)

@@ -36,6 +36,7 @@ struct clusterd_publisher {
 	bool destroyed;
 	uint64_t dropped;
 	uint64_t disconnected;
+	uint64_t unreachable; /* feeds that ended while their machines were silent */
 	publisher_state *state; /* NULL: it is a stream */
 	void *state_context;
 };

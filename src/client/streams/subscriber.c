@@ -190,19 +190,44 @@ uint64_t clusterd_subscriber_frontier(const struct clusterd_subscriber *subscrib
 	return subscriber->frontier;
 }
 
+/* In rising order of importance. */
+enum part_state { PART_CURRENT, PART_DISCONNECTED, PART_UNLISTED, PART_AWAITED, PART_ABANDONED };
+
+static enum part_state part_state(const struct intake *intake)
+{
+	const struct finder *finder = intake->subscriber->finder;
+	if (intake->ended)
+		return PART_CURRENT;
+	bool connected = intake->channel != NULL && !channel_is_silent(intake->channel);
+	if (finder == NULL || finder_lists(finder, intake->part))
+		return connected && intake->current && !intake->superseded ? PART_CURRENT : PART_DISCONNECTED;
+	if (connected) /* The end of the stream may still be unread. */
+		return PART_UNLISTED;
+	return intake->address != NULL ? PART_ABANDONED : PART_AWAITED;
+}
+
 int clusterd_subscriber_check(const struct clusterd_subscriber *subscriber, struct clusterd_error *error)
 {
 	struct error why = {0};
-	if (subscriber->intake_count == 0)
-		error_set(&why, ERR_CLOSED, "%s has not been found yet", subscriber->options.topic);
-	for (size_t i = 0; i < subscriber->intake_count && why.code == 0; i++) {
-		const struct intake *intake = &subscriber->intakes[i];
-		if (intake->ended)
-			continue;
-		if (subscriber->finder != NULL && !finder_lists(subscriber->finder, intake->part))
-			error_set(&why, ERR_CLOSED, "the cluster lists no publisher of %s", intake->topic);
-		else if (!intake->current || intake->superseded)
-			error_set(&why, ERR_CLOSED, "not connected to the publisher of %s", intake->topic);
+	enum part_state worst = PART_CURRENT;
+	const char *topic = subscriber->options.topic;
+	for (size_t i = 0; i < subscriber->intake_count; i++) {
+		enum part_state state = part_state(&subscriber->intakes[i]);
+		if (state > worst) {
+			worst = state;
+			topic = subscriber->intakes[i].topic;
+		}
 	}
+	if (subscriber->intake_count == 0)
+		error_set(&why, ERR_CLOSED, "%s has not been found yet", topic);
+	else if (worst == PART_DISCONNECTED)
+		error_set(&why, ERR_CLOSED, "not connected to the publisher of %s", topic);
+	else if (worst == PART_UNLISTED)
+		error_set(&why, ERR_CLOSED, "the cluster lists no publisher of %s", topic);
+	else if (worst == PART_AWAITED)
+		error_set(&why, ERR_NOT_FOUND, "the cluster lists no publisher of %s, which has finished or not yet started", topic);
+	else if (worst == PART_ABANDONED)
+		error_set(&why, ERR_EXPIRED,
+		          "the cluster lists no publisher of %s, and the stream's end has not arrived, so messages may be missing", topic);
 	return why.code != 0 ? client_say(error, &why) : 0;
 }

@@ -1,9 +1,11 @@
 #include "command.h"
 #include "interrupt.h"
+#include "listed_name.h"
 #include "listen_options.h"
 
 #include "base/memory.h"
 #include "client/clusterd_streams.h"
+#include "client/streams/publisher.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -23,7 +25,8 @@ struct feeder {
 	struct clusterd_collection *collection; /* NULL: a stream */
 	struct buffer input;
 	uint64_t time;
-	bool listed;
+	struct listed_name name;
+	uint64_t unreachable; /* dropped subscribers that were reported */
 	bool ended;       /* nothing more comes from stdin */
 	bool open;        /* something of an epoch was sent */
 	bool blocked;     /* a subscriber is slow */
@@ -37,8 +40,7 @@ struct feeder {
 static void told(void *context, const struct clusterd_publisher_news *news)
 {
 	struct feeder *feeder = context;
-	if (news->listed && !feeder->listed) {
-		feeder->listed = true;
+	if (news->listed && !feeder->name.was_listed) {
 		fprintf(stderr, "published at %s\n", clusterd_publisher_address(feeder->publisher));
 		if (clusterd_publisher_warning(feeder->publisher) != NULL)
 			print_error("warning: %s; use --reachable", clusterd_publisher_warning(feeder->publisher));
@@ -47,10 +49,10 @@ static void told(void *context, const struct clusterd_publisher_news *news)
 		feeder->blocked = false;
 	if (news->subscribers >= feeder->awaited)
 		feeder->awaited = 0;
-	if (news->error != NULL && !feeder->listed) {
-		feeder->error = *news->error;
+	if ((news->listed || news->error != NULL) && !listed_name_update(&feeder->name, news->error, &feeder->error))
 		feeder->failed = true;
-	}
+	for (; feeder->unreachable < clusterd_publisher_unreachable(feeder->publisher); feeder->unreachable++)
+		print_error("warning: dropped a subscriber whose machine stopped answering");
 }
 
 /* --- lines --------------------------------------------------------------------------------------------------------- */
@@ -131,7 +133,7 @@ static void read_input(struct feeder *feeder)
 
 static bool may_take(const struct feeder *feeder)
 {
-	return feeder->listed && !feeder->blocked && feeder->awaited == 0 && !feeder->failed;
+	return feeder->name.was_listed && !feeder->blocked && feeder->awaited == 0 && !feeder->failed;
 }
 
 /* Lines that were read and could not be sent are sent in the turn that tells of room: nothing else may come that wakes it. */
@@ -194,12 +196,16 @@ static int finish(struct feeder *feeder, const char *topic)
 	struct context *context = feeder->context;
 	int timeout = context->timeout_given ? timeout_of(context) : CLUSTERD_NO_TIMEOUT;
 	int code = interrupt_close(feeder->interrupt);
-	if (!feeder->failed && !feeder->interrupted)
-		clusterd_publisher_advance(feeder->publisher, CLUSTERD_TIME_END, NULL);
-	if (feeder->failed ||
-	    (!feeder->interrupted && clusterd_publisher_flush(feeder->publisher, timeout, &feeder->error) != 0))
+	if (!feeder->failed && !feeder->interrupted && clusterd_publisher_finish(feeder->publisher, timeout, &feeder->error) != 0)
+		feeder->failed = true;
+	client_look_at_clock(feeder->client);
+	msec deadline = client_deadline(feeder->client, withdrawal_timeout_of(context));
+	/* The input may have ended before the news of a successor arrived. */
+	if (feeder->failed)
 		code = report_failure(context, &feeder->error);
-	if (clusterd_publisher_withdraw(feeder->publisher, withdrawal_timeout_of(context), &feeder->error) != 0)
+	else if (!feeder->interrupted && listing_is_replaced(feeder->publisher->listing, client_left(deadline)))
+		code = FAIL_WITH(EXIT_FAILED, "another program has taken over the name \"%s\"", topic);
+	if (clusterd_publisher_withdraw(feeder->publisher, client_left(deadline), &feeder->error) != 0)
 		warn_not_withdrawn(topic, &feeder->error);
 	if (feeder->collection != NULL)
 		clusterd_collection_destroy(feeder->collection);
@@ -212,7 +218,7 @@ static int finish(struct feeder *feeder, const char *topic)
 static int publish(struct context *context, const struct arguments *arguments,
                    struct clusterd_publisher_options *options, bool collection, bool keeper)
 {
-	struct feeder feeder = {.context = context};
+	struct feeder feeder = {.context = context, .name.text = arguments->values[0]};
 	options->topic = arguments->values[0];
 	options->schema = flag_value(arguments, "--schema");
 	options->advertise = flag_value(arguments, "--advertise");

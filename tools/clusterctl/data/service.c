@@ -1,5 +1,6 @@
 #include "command.h"
 #include "interrupt.h"
+#include "listed_name.h"
 #include "listen_options.h"
 
 #include "base/duration.h"
@@ -13,6 +14,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/queue.h>
 #include <sys/wait.h>
@@ -24,6 +26,7 @@
 #define READ_SIZE (64u << 10)
 #define ANSWER_MAX (16u << 20)
 #define REPLY_TIMEOUT_MAX 86400000
+#define STARTING_MS 50 /* no event reports that the command has read its input, so that is polled */
 
 struct asked {
 	STAILQ_ENTRY(asked) entry;
@@ -38,13 +41,15 @@ struct server {
 	struct asked_list waiting;
 	msec reply_timeout; /* 0: none, and no request waits */
 	msec reply_by;
+	bool starting;  /* the command has not read any input yet */
+	size_t written; /* bytes, since it was started */
 	struct buffer to_child;
 	struct buffer from_child;
 	int child_in;
 	int child_out;
 	int interrupt;
 	pid_t child;
-	bool listed;
+	struct listed_name name;
 	bool over;
 	struct clusterd_error error;
 };
@@ -99,15 +104,13 @@ static void pass_requests(struct server *server)
 static void told(void *context, const struct clusterd_error *error)
 {
 	struct server *server = context;
-	if (error == NULL && !server->listed) {
-		server->listed = true;
+	if (error == NULL && !server->name.was_listed) {
 		fprintf(stderr, "announced at %s\n", clusterd_service_address(server->service));
 		if (clusterd_service_warning(server->service) != NULL)
 			print_error("warning: %s; use --reachable", clusterd_service_warning(server->service));
-	} else if (error != NULL && !server->listed) {
-		server->error = *error;
-		server->over = true;
 	}
+	if (!listed_name_update(&server->name, error, &server->error))
+		server->over = true;
 }
 
 static void answer(struct server *server, struct slice line)
@@ -149,6 +152,8 @@ static bool start_child(struct server *server, const char *const *argv)
 	}
 	close(in[0]);
 	close(out[1]);
+	server->starting = true;
+	server->written = 0;
 	server->child_in = in[1];
 	server->child_out = out[0];
 	fcntl(server->child_in, F_SETFL, O_NONBLOCK);
@@ -158,8 +163,10 @@ static bool start_child(struct server *server, const char *const *argv)
 static void write_to_child(struct server *server)
 {
 	ssize_t written = write(server->child_in, server->to_child.data, server->to_child.size);
-	if (written > 0)
-		buffer_consume(&server->to_child, (size_t)written);
+	if (written <= 0)
+		return;
+	buffer_consume(&server->to_child, (size_t)written);
+	server->written += (size_t)written;
 }
 
 static void read_from_child(struct server *server)
@@ -209,10 +216,28 @@ static void restart_child(struct server *server, const char *const *argv)
 	server->over = true;
 }
 
+/* The time that the command needs to start does not count, because each restart would need it again. */
+static void check_reply_time(struct server *server, const char *const *argv)
+{
+	int unread = 0;
+	if (server->starting && ioctl(server->child_in, FIONREAD, &unread) == 0 && (size_t)unread < server->written) {
+		server->starting = false;
+		server->reply_by = timers_now() + server->reply_timeout;
+	}
+	if (timers_now() < server->reply_by)
+		return;
+	if (server->starting) {
+		print_error("%s has not read its first request yet; waiting for it to start", argv[0]);
+		server->reply_by = MSEC_NEVER;
+	} else {
+		restart_child(server, argv);
+	}
+}
+
 static int poll_timeout(const struct server *server)
 {
 	int timeout = clusterd_client_timeout_ms(server->client);
-	msec left = server->reply_by - timers_now();
+	msec left = server->starting ? STARTING_MS : server->reply_by - timers_now();
 	if (!awaits_reply(server) || (timeout >= 0 && timeout < left))
 		return timeout;
 	return left > 0 ? (int)left : 0;
@@ -229,8 +254,8 @@ static void serve(struct server *server, const char *const *argv)
 		clusterd_client_dispatch(server->client);
 		if (waits[1].revents != 0)
 			read_from_child(server);
-		if (!server->over && awaits_reply(server) && timers_now() >= server->reply_by)
-			restart_child(server, argv);
+		if (!server->over && awaits_reply(server))
+			check_reply_time(server, argv);
 		pass_requests(server);
 		if (server->to_child.size != 0)
 			write_to_child(server);
@@ -242,7 +267,7 @@ static void serve(struct server *server, const char *const *argv)
 int run_service_announce(struct context *context, const struct arguments *arguments)
 {
 	struct clusterd_service_options options = CLUSTERD_SERVICE_OPTIONS;
-	struct server server = {.context = context};
+	struct server server = {.context = context, .name.text = arguments->values[0]};
 	STAILQ_INIT(&server.asked);
 	STAILQ_INIT(&server.waiting);
 	if (arguments->rest_count == 0) {

@@ -2,12 +2,15 @@
 #include "markers.h"
 
 #include "base/json.h"
+#include "client/client.h"
 #include "client/clusterd_streams.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 /* What comes of a topic, line by line. */
+
+#define CHECK_MS 1000
 
 struct printer {
 	struct context *context;
@@ -16,6 +19,8 @@ struct printer {
 	struct clusterd_error error; /* code 0: it has ended by itself */
 	struct buffer out;
 	struct markers markers;
+	struct timer timer;
+	struct clusterd_error waiting; /* what the last check found */
 };
 
 static void print_plainly(struct printer *printer, const struct clusterd_message *message)
@@ -94,6 +99,19 @@ static void told(void *context, const struct clusterd_subscriber_news *news)
 	}
 }
 
+/* A partition without a publisher may never get one, so the user is told what the command waits for. */
+static void report_waiting(void *context)
+{
+	struct printer *printer = context;
+	struct link_base *base = &client_library(printer->context->client)->base;
+	struct clusterd_error why = {0};
+	int code = clusterd_subscriber_check(printer->markers.subscriber, &why);
+	if ((code == CLUSTERD_ERR_NOT_FOUND || code == CLUSTERD_ERR_EXPIRED) && strcmp(why.text, printer->waiting.text) != 0)
+		print_error("%s; waiting for a publisher", why.text);
+	printer->waiting = why;
+	timers_set(&base->timers, &printer->timer, base->now + CHECK_MS);
+}
+
 static bool read_wanted(const char *word, int *ret_wanted)
 {
 	static const char *const words[] = {"both", "state", "changes"};
@@ -126,9 +144,12 @@ static int subscribe(struct context *context, const struct arguments *arguments,
 		return report_failure(context, &printer.error);
 	markers_init(&printer.markers, context, arguments);
 	printer.markers.subscriber = subscriber;
+	printer.timer = (struct timer){.call = report_waiting, .context = &printer};
+	report_waiting(&printer);
 	while (!printer.over && client_follow(context->client))
 		flush(&printer);
 	flush(&printer);
+	timers_set(&client->base.timers, &printer.timer, MSEC_NEVER);
 	markers_finish(&printer.markers);
 	clusterd_subscriber_destroy(subscriber);
 	buffer_finish(&printer.out);

@@ -1,0 +1,104 @@
+#!/bin/bash
+# Publishers, subscribers, callers and contenders say when they have lost something, and what they wait for.
+#   stream_endings.sh CLUSTERD CLUSTERCTL EXAMPLES
+# shellcheck source=tests/cluster/lib/namespaces_lib.sh
+. "$(dirname "$0")/../lib/namespaces_lib.sh"
+CLUSTERD=$1 CLUSTERCTL=$2 examples=$3
+# shellcheck source=tests/cluster/lib/node.sh
+. "$(dirname "$0")/../lib/node.sh"
+# shellcheck source=tests/cluster/lib/nodes.sh
+. "$here/nodes.sh"
+namespaces_begin
+patience=90
+cd "$work" || exit 1
+hosts a b cut
+start a
+until_true "the node leads" agree a
+CLUSTERD_TOKEN=$(cat a/token) node=$(address_of a)
+export CLUSTERD_TOKEN
+mkfifo quiet # an input that never ends
+declare -A process
+# spawn HOST NAME ARGUMENT…: runs clusterctl there, with its output in NAME.out and NAME.log.
+spawn() {
+	launch "$1" "$CLUSTERCTL" --address "$node" "${@:3}" <&0 >"$2.out" 2>"$2.log" &
+	process[$2]=$!
+}
+says() { until_true "$1" grep -qs "$3" "$2"; } # WHAT FILE PATTERN
+fails() { # WHAT NAME PATTERN
+	says "$1" "$2.log" "$3"
+	! wait "${process[$2]}" || fail "$1: the exit code is 0"
+}
+line_after() { until [ -e "$1" ]; do sleep 0.2; done && echo line; }
+unlisted() { of a topic lookup "$1" 2>&1 | grep -q "there is no topic"; }
+
+# These faults need a session to expire, so they run together.
+spawn a tail topic publish tail --reachable --subscribers 1 < <(line_after isolated)
+spawn cut tail_reader topic subscribe tail --wait
+spawn cut lost topic publish lost --listen "$(address_in cut):0" <>quiet
+spawn b lost_reader topic subscribe lost --wait --markers
+spawn a idle topic publish idle --reachable <>quiet
+spawn cut idle_reader topic subscribe idle --wait --markers
+spawn cut mute service announce mute --listen "$(address_in cut):0" -- sed -un "w called"
+spawn b caller service call mute 1 --wait --timeout 1h
+spawn a stream topic publish stream <>quiet
+spawn a ending collection publish ending < <(line_after isolated >/dev/null)
+spawn a service service announce service -- cat
+spawn a kept service announce kept -- cat
+launch cut "$examples/leader" "$node" chair 100000 >leader.out 2>leader.log &
+process[leader]=$!
+for name in tail lost idle; do says "$name has a subscriber" ${name}_reader.log ^connected; done
+for name in stream ending service kept; do says "$name is listed" $name.log "ed at "; done
+says "a call is under way" called 1
+says "the example leads" leader.out ^round
+frozen=("${process[stream]}" "${process[ending]}" "${process[service]}" "${process[kept]}")
+kill -STOP "${frozen[@]}"
+is_live() { ! tail -n 1 idle_reader.out | grep -q '"stale"'; }
+until_true "a subscriber is live" is_live
+isolate cut
+touch isolated
+
+is_stale() { ! is_live; }
+until_true "an isolated subscriber is stale" is_stale
+same "before TCP gives the connection up" "$(grep -c '^lost: .*timed out' idle_reader.log)" 0
+spawn a part topic publish parts --partition 1/2 --reachable <>quiet
+spawn b parts topic subscribe parts --wait
+says "a subscriber names the partition that it waits for" parts.log "no publisher of parts.0.*waiting"
+
+spawn a slow service announce slow --reachable --reply-timeout 3s -- sh -c 'until [ -e started ]; do sleep 0.2; done; exec cat'
+spawn b slow_call service call slow hello --wait --timeout 1h
+says "a program may start more slowly than it must reply" slow.log "waiting for it to start"
+touch started
+says "and answers the first call" slow_call.out hello
+
+echo example | launch a "$examples/publisher" "$node" example 1 &
+spawn b example topic subscribe example --wait
+says "another machine reaches the example publisher" example.out example
+
+queue() { of a kv list lock/queue/ | grep -o 'lock/queue/[0-9]*'; }
+queued() { [ "$(queue | wc -l)" = "$1" ]; }
+spawn a holder lock queue --ttl 1h -- sleep 300
+until_true "a lock is held" queued 1
+spawn a waiter lock queue --ttl 1h -- true
+until_true "and has a waiter" queued 2
+of a kv delete "$(queue | tail -n 1)" >/dev/null || fail "cannot delete the waiter's key"
+until_true "a waiter whose key is deleted joins the queue again" queued 2
+
+fails "a publisher fails if its last line is not acknowledged" tail "may not have reached 1 of"
+says "and reports the drop" tail.log "warning: dropped a subscriber"
+says "a subscriber learns that its stream did not end" lost_reader.log "messages may be missing"
+says "also by a marker" lost_reader.out '"stale".*messages may be missing'
+fails "the directory ends a call to a silent machine" caller "no longer lists it"
+fails "the example leader reports its loss, not a timeout" leader "lost election/chair"
+
+for name in stream ending service kept; do until_true "$name has lost its name" unlisted $name; done
+spawn a new_stream topic publish stream <>quiet
+spawn a new_ending collection publish ending <>quiet
+spawn a new_service service announce service -- cat
+for name in stream ending service; do says "$name has a successor" new_$name.log "ed at "; done
+kill -CONT "${frozen[@]}"
+for name in stream ending service; do fails "the replaced $name fails" $name "taken over the name"; done
+says "a name that stayed free is taken again" kept.log 'lists "kept" again'
+
+heal
+until_true "the isolated subscriber is live again" is_live
+finish
