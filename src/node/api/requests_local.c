@@ -54,6 +54,9 @@ void request_local(const struct request *request)
 
 static size_t add_other(const struct node *node, const struct gossip_member *member, uint64_t *ids, size_t count, size_t most)
 {
+	/* It would cost each file a timeout. A silence of a moment may still end with a relay. */
+	if (contact_is_silent(node, member->id) && contact_deadline(node, member->id, 0, 0) <= node->host->clock.now(node->context))
+		return count;
 	if (count == most || member->id == node->id || member->state == GOSSIP_FAILED || member->state == GOSSIP_LEFT)
 		return count;
 	for (size_t i = 0; i < count; i++) {

@@ -413,8 +413,7 @@ void sites_report(struct node *node, uint64_t member, const struct node_report *
 	if (!node->calls->sites.leading || site == NULL || report->term != raft_term(node->raft) ||
 	    report->survey != site->survey)
 		return;
-	struct path_state path = contact_path(node, member);
-	if (path.silent || path.silent_back)
+	if (contact_is_silent(node, member))
 		return; /* it is asked again when the contact is back */
 	if (report->lost || (report->answer && (site->reported || site->answered))) {
 		site_ask(node, site);

@@ -84,6 +84,12 @@ struct path_state contact_path(const struct node *node, uint64_t member)
 	return contact != NULL ? contact->path : (struct path_state){0};
 }
 
+bool contact_is_silent(const struct node *node, uint64_t member)
+{
+	struct path_state path = contact_path(node, member);
+	return path.silent || path.silent_back;
+}
+
 msec contact_deadline(const struct node *node, uint64_t member, msec leading_since, msec lost_after)
 {
 	const struct contact *contact = find(node, member);
