@@ -71,7 +71,7 @@ int clusterd_reachable_address(struct clusterd_client *client, char **ret_listen
  * would listen to other machines, is unlisted, and the client has no token. */
 int clusterd_publisher_create(struct clusterd_client *client, const struct clusterd_publisher_options *options,
                               struct clusterd_publisher **ret_publisher, struct clusterd_error *error);
-/* Who was to get something and has not got it never gets it: see clusterd_publisher_finish. Its name is given back, and nobody waits
+/* Messages that have not been delivered are lost: see clusterd_publisher_finish. Its name is given back, and nobody waits
  * for that: see clusterd_publisher_withdraw. */
 void clusterd_publisher_destroy(struct clusterd_publisher *publisher);
 /* Where it is reached. */
@@ -94,7 +94,7 @@ int clusterd_publisher_flush(struct clusterd_publisher *publisher, int timeout_m
 int clusterd_publisher_finish(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error);
 /* How many subscribers were dropped so far because their machines stopped answering. */
 uint64_t clusterd_publisher_unreachable(const struct clusterd_publisher *publisher);
-/* Gives its name back, for good, and blocks until another one can publish it; its subscribers stay until one does. After an error
+/* Gives its name back permanently, and blocks until another one can publish it; its subscribers stay until one does. After an error
  * (CLUSTERD_ERR_TIMEOUT) the name may be taken for ten more seconds in which the cluster has a leader. */
 int clusterd_publisher_withdraw(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error);
 

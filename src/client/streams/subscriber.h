@@ -63,7 +63,7 @@ void subscriber_look_around(struct clusterd_subscriber *subscriber);
 
 void intake_init(struct intake *intake, struct clusterd_subscriber *subscriber, const char *topic, uint32_t part);
 void intake_finish(struct intake *intake);
-/* Who publishes it is there. A connection to another one is read empty, and closed. */
+/* The publisher is at this address. A connection to another one is read empty, and closed. */
 void intake_place(struct intake *intake, const char *address, uint64_t allocation);
 void intake_pause(struct intake *intake, bool pause);
 
