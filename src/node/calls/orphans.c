@@ -124,6 +124,28 @@ void orphans_offer(struct node *node, struct orphan_list *list)
 	}
 }
 
+void orphan_add_of_worker(struct node *node, struct site *site, const struct site_worker *worker, struct call_id id)
+{
+	struct orphan *orphan = orphan_add(node, &site->worker_orphans, id);
+	if (orphan->attempt == id.attempt && orphan->list == &site->worker_orphans) {
+		orphan->place = worker->spot.place;
+		orphan->worker_id = worker->origin.id;
+	}
+}
+
+void orphans_offer_undelivered(struct node *node, struct site *site)
+{
+	struct orphan *orphan = TAILQ_FIRST(&site->worker_orphans.head);
+	for (struct orphan *next; orphan != NULL && !node->failed; orphan = next) {
+		const struct site_worker *worker;
+		next = TAILQ_NEXT(orphan, link);
+		HASH_FIND(hh, site->workers, &orphan->place, sizeof orphan->place, worker);
+		if (worker != NULL && worker->credit > 0 && orphan->worker_id != 0 &&
+		    worker->origin.id == orphan->worker_id)
+			orphan_offer(node, orphan);
+	}
+}
+
 void sites_forget(struct node *node, struct call_id call)
 {
 	struct orphan *orphan = orphan_find(node, call.instance, call.ref);

@@ -85,8 +85,10 @@ static void place_lose(struct node *node, struct place *place, struct orphan_lis
 
 static void worker_lose(struct node *node, struct site *site, struct site_worker *worker)
 {
+	struct call_id call;
 	HASH_DELETE(hh, site->workers, worker);
-	place_lose(node, worker->place, &site->worker_orphans);
+	while (dispatch_place_remove(node->calls->dispatch, worker->place, &call))
+		orphan_add_of_worker(node, site, worker, call);
 	mem_free(worker);
 }
 
@@ -354,6 +356,7 @@ static void answer_end(struct node *node, struct site *site)
 	for (struct site_worker *worker = site->workers; worker != NULL; worker = worker->hh.next)
 		dispatch_place_credit(node->calls->dispatch, worker->place, builds_worker_credit(site, worker));
 	orphans_offer(node, &site->orphans);
+	orphans_offer_undelivered(node, site);
 	site->worker_wait_until = now + WORKER_BACK_MS;
 }
 

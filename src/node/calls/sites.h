@@ -39,6 +39,7 @@ struct orphan {
 		uint64_t ref;
 	} key;
 	uint64_t attempt;
+	uint64_t place, worker_id; /* of the worker that it was sent to; 0: not known */
 	msec until;               /* of those that were refused */
 	struct dispatch_share *share; /* of a concurrency limit; NULL: none */
 	struct orphan_list *list;
@@ -146,6 +147,9 @@ const struct place_site *sites_before(const struct node *node, const struct call
 /* orphans.c */
 struct orphan *orphan_find(const struct node *node, uint64_t instance, uint32_t ref);
 struct orphan *orphan_add(struct node *node, struct orphan_list *list, struct call_id id);
+void orphan_add_of_worker(struct node *node, struct site *site, const struct site_worker *worker, struct call_id id);
+/* After a whole answer of the node: dispatches the calls again whose worker is still there, and does not have them. */
+void orphans_offer_undelivered(struct node *node, struct site *site);
 struct site *orphan_site(const struct node *node, struct call_id id); /* where it may still run, or NULL */
 void orphan_remove(struct node *node, struct orphan *orphan);
 /* Gives up the attempt, and dispatches its call again. */

@@ -123,6 +123,7 @@ struct told {
 	uint64_t worker;            /* the number of its place; 0: none */
 	const struct call_id *call; /* that it runs; NULL: none */
 	uint64_t call_place;
+	uint64_t worker_id;
 };
 
 static void hear_answer(struct world *world, uint64_t member, uint64_t survey, bool answer, struct told told)
@@ -148,6 +149,7 @@ static void hear_answer(struct world *world, uint64_t member, uint64_t survey, b
 		places.n_places = places.n_offers = 1;
 		place.id = offer.place = told.worker;
 		place.credit = 1;
+		place.worker = told.worker_id;
 		offer.name = (char *)(uintptr_t) "Work";
 	}
 	if (told.call != NULL) {
@@ -496,6 +498,21 @@ static void call_that_got_lost_on_its_way_is_handed_out_again(void **state)
 	struct call_id call = expect_order(world, LEFT);
 	comes(world, LEFT, (struct told){.name = "left", .slots = 3});
 	assert_true(expect_order(world, LEFT).attempt > call.attempt);
+}
+
+static void call_that_never_reached_its_worker_is_sent_again_at_once(void **state)
+{
+	struct world *world = *state;
+	comes(world, LEFT, (struct told){.name = "left", .worker = 5, .worker_id = 77});
+	start(world, "Away");
+	expect_order(world, LEFT);
+	node_peer_down(world->fixture.node, LEFT);
+	comes(world, LEFT, (struct told){.name = "left", .worker = 5, .worker_id = 77});
+	expect_order(world, LEFT);
+	/* After a restart of the node another worker has that place, and the first may still run the call. */
+	node_peer_down(world->fixture.node, LEFT);
+	comes(world, LEFT, (struct told){.name = "left", .worker = 5, .worker_id = 78});
+	expect_no_frame(&world->fixture, FRAME_ASSIGNMENT);
 }
 
 static void worker_takes_its_call_along_to_another_node(void **state)
@@ -851,6 +868,7 @@ int main(void)
 		TEST(call_goes_on_after_its_node_was_not_heard_for_a_while),
 		TEST(call_that_got_lost_on_its_way_is_handed_out_again),
 		TEST(worker_takes_its_call_along_to_another_node),
+		TEST(call_that_never_reached_its_worker_is_sent_again_at_once),
 		TEST(failure_from_where_the_call_is_not_any_more_does_not_count),
 		TEST(number_of_an_attempt_that_is_not_written_down_yet_is_not_given_again),
 		TEST(lost_attempt_is_not_forgotten_when_an_earlier_lost_one_fails),
