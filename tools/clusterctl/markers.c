@@ -57,6 +57,8 @@ void markers_init(struct markers *markers, struct context *context, const struct
 
 void markers_finish(struct markers *markers)
 {
+	if (markers->stale && markers->subscriber != NULL)
+		check(markers); /* The stream may have arrived and ended since the last check. */
 	if (markers->client != NULL)
 		timers_set(&markers->client->base.timers, &markers->timer, MSEC_NEVER);
 }

@@ -11,11 +11,13 @@
 #define TURN_SIZE (2u << 20)
 #define PAUSE_MIN_MS 50
 #define PAUSE_MAX_MS 1000
+#define OUTAGE_CHECK_MS 500
 #define DRAIN_MS 200
 #define DRAIN_SIZE (32u << 20) /* more than the socket buffers of both sides hold */
 
 static void intake_ready(void *context, uint32_t events);
 static void connect_soon(struct intake *intake);
+static void take_input(struct intake *intake);
 
 /* --- connections --------------------------------------------------------------------------------------------------- */
 
@@ -29,7 +31,96 @@ static void hang_up(struct intake *intake)
 	epochs_start(&intake->epochs, intake->epochs.from); /* the rest of what is held comes no more */
 	timers_set(&intake->subscriber->client->base.timers, &intake->timer, MSEC_NEVER);
 	timers_set(&intake->subscriber->client->base.timers, &intake->move, MSEC_NEVER);
-	intake->current = intake->superseded = false;
+	timers_set(&intake->subscriber->client->base.timers, &intake->outage, MSEC_NEVER);
+	standby_close(&intake->standby);
+	intake->current = intake->superseded = intake->interrupted = false;
+}
+
+static void check_outage_later(struct intake *intake)
+{
+	struct link_base *base = &intake->subscriber->client->base;
+	timers_set(&base->timers, &intake->outage, base->now + OUTAGE_CHECK_MS);
+}
+
+static void use_channel(struct intake *intake, struct channel *take_channel, struct buffer *take_rest)
+{
+	intake->channel = take_channel;
+	intake->input = *take_rest;
+	channel_pass(take_channel, intake_ready, intake);
+	if (intake->subscriber->finder != NULL) {
+		channel_probe_often(take_channel);
+		check_outage_later(intake);
+	}
+	if (!intake->subscriber->paused)
+		channel_watch(take_channel, EPOLLIN);
+}
+
+static void update_greeting(struct intake *intake)
+{
+	const struct clusterd_subscriber *subscriber = intake->subscriber;
+	intake->config.from = intake->started ? intake->epochs.from : subscriber->options.from;
+	intake->config.session = subscriber->finder != NULL ? finder_session(subscriber->finder) : 0;
+}
+
+static void open_standby(struct intake *intake, uint64_t from, bool with_state)
+{
+	update_greeting(intake);
+	struct greeting_config config = intake->config;
+	config.from = from;
+	config.no_state = !with_state;
+	standby_open(&intake->standby, &intake->visitor, intake->address, config);
+}
+
+static bool standby_lacks_state(const struct intake *intake)
+{
+	return intake->subscriber->options.collection && !intake->config.no_state && !intake->standby.with_state;
+}
+
+static void check_outage(void *context)
+{
+	struct intake *intake = context;
+	check_outage_later(intake);
+	if (channel_is_silent(intake->channel)) {
+		intake->interrupted = true;
+	} else if (!intake->interrupted) {
+		standby_close(&intake->standby); /* Nobody reads it, so it would block the publisher. */
+	} else if (intake->current && !intake->superseded && !intake->subscriber->paused) {
+		open_standby(intake, intake->epochs.from, false);
+	}
+}
+
+static void use_standby(struct intake *intake)
+{
+	struct buffer input;
+	struct channel *channel = standby_take(&intake->standby, &input);
+	hang_up(intake);
+	use_channel(intake, channel, &input);
+	take_input(intake);
+}
+
+/* If the standby would leave a gap, the missing epochs may still arrive on the first connection. */
+static void standby_ready(void *context)
+{
+	struct intake *intake = context;
+	struct clusterd_subscriber *subscriber = intake->subscriber;
+	uint64_t from = intake->standby.from;
+	if (!intake->interrupted || intake->superseded || subscriber->paused) {
+		standby_close(&intake->standby);
+	} else if (from == intake->epochs.from) {
+		subscriber_hold(subscriber);
+		use_standby(intake);
+		subscriber_release(subscriber);
+	} else if (standby_lacks_state(intake)) {
+		standby_close(&intake->standby);
+		open_standby(intake, from, true);
+	}
+}
+
+/* For when the first connection has ended. After a gap, a collection needs a new state. */
+static bool standby_can_continue(const struct intake *intake)
+{
+	return intake->standby.ready && intake->standby.from >= intake->epochs.from && !intake->superseded &&
+	       !standby_lacks_state(intake);
 }
 
 static void reconnect(struct intake *intake, const struct error *error)
@@ -203,7 +294,13 @@ static void intake_ready(void *context, uint32_t events)
 			break;
 		got = channel_read(intake->channel, &intake->input, READ_SIZE, &error);
 		intake->drained += got > 0 ? (size_t)got : 0;
-		if (got < 0)
+		if (got > 0 && intake->interrupted) {
+			intake->interrupted = false;
+			check_outage_later(intake); /* The standby is still of use if this connection is about to end. */
+		}
+		if (got < 0 && standby_can_continue(intake))
+			use_standby(intake);
+		else if (got < 0)
 			lost(intake, &error);
 		else if (got > 0)
 			take_input(intake);
@@ -236,13 +333,7 @@ static void visited(void *context, const struct greeting *greeting, struct chann
 		subscriber_release(subscriber);
 		return;
 	}
-	intake->channel = take_channel;
-	intake->input = *take_rest;
-	channel_pass(take_channel, intake_ready, intake);
-	if (subscriber->finder != NULL)
-		channel_probe_often(take_channel);
-	if (!subscriber->paused)
-		channel_watch(take_channel, EPOLLIN);
+	use_channel(intake, take_channel, take_rest);
 	if (intake->config.life != 0 && intake->config.life != greeting->life)
 		restarted(intake);
 	intake->config.life = greeting->life;
@@ -262,8 +353,7 @@ static void time_has_come(void *context)
 		subscriber_release(subscriber);
 		return;
 	}
-	intake->config.from = intake->started ? intake->epochs.from : subscriber->options.from;
-	intake->config.session = subscriber->finder != NULL ? finder_session(subscriber->finder) : 0;
+	update_greeting(intake);
 	intake->visit = visit_begin(&intake->visitor, intake->address, &intake->config, visited, intake);
 }
 
@@ -330,6 +420,8 @@ void intake_init(struct intake *intake, struct clusterd_subscriber *subscriber, 
 	*intake = (struct intake){.subscriber = subscriber, .part = part, .topic = mem_string(topic)};
 	intake->timer = (struct timer){.call = time_has_come, .context = intake};
 	intake->move = (struct timer){.call = move_when_drained, .context = intake};
+	intake->outage = (struct timer){.call = check_outage, .context = intake};
+	intake->standby = (struct standby){.on_ready = standby_ready, .context = intake};
 	intake->visitor = (struct visitor){.client = subscriber->client, .listed = subscriber->finder != NULL};
 	epochs_init(&intake->epochs, options->held_max);
 	intake->config = (struct greeting_config){

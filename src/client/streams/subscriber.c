@@ -200,7 +200,7 @@ static enum part_state part_state(const struct intake *intake)
 		return PART_CURRENT;
 	bool connected = intake->channel != NULL && !channel_is_silent(intake->channel);
 	if (finder == NULL || finder_lists(finder, intake->part))
-		return connected && intake->current && !intake->superseded ? PART_CURRENT : PART_DISCONNECTED;
+		return connected && intake->current && !intake->superseded && !intake->interrupted ? PART_CURRENT : PART_DISCONNECTED;
 	if (connected) /* The end of the stream may still be unread. */
 		return PART_UNLISTED;
 	return intake->address != NULL ? PART_ABANDONED : PART_AWAITED;

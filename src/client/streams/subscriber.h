@@ -6,6 +6,7 @@
 #include "client/clusterd_streams.h"
 #include "client/streams/epochs.h"
 #include "client/streams/finder.h"
+#include "client/streams/standby.h"
 #include "client/streams/visit.h"
 
 #define SUBSCRIBER_HELD_DEFAULT (64u << 20)
@@ -28,6 +29,9 @@ struct intake {
 	bool superseded;      /* the cluster lists another publisher than the connected one */
 	size_t drained;       /* bytes that were read since then */
 	struct timer move;    /* to leave the superseded publisher */
+	bool interrupted;     /* the publisher's machine was silent, and its program has sent nothing since */
+	struct timer outage;  /* to check for that */
+	struct standby standby;
 	msec pause;
 	struct timer timer; /* to connect again, or to go on with what was read */
 };

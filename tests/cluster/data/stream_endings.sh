@@ -38,6 +38,10 @@ spawn cut lost topic publish lost --listen "$(address_in cut):0" <>quiet
 spawn b lost_reader topic subscribe lost --wait --markers
 spawn a idle topic publish idle --reachable <>quiet
 spawn cut idle_reader topic subscribe idle --wait --markers
+spawn a resumed topic publish resumed --reachable --subscribers 1 < <(line_after isolated && line_after healed)
+spawn cut resumed_reader topic subscribe resumed --wait --markers
+spawn a killed topic publish killed --reachable <>quiet
+spawn b killed_reader topic subscribe killed --wait
 spawn cut mute service announce mute --listen "$(address_in cut):0" -- sed -un "w called"
 spawn b caller service call mute 1 --wait --timeout 1h
 spawn a stream topic publish stream <>quiet
@@ -46,7 +50,7 @@ spawn a service service announce service -- cat
 spawn a kept service announce kept -- cat
 launch cut "$examples/leader" "$node" chair 100000 >leader.out 2>leader.log &
 process[leader]=$!
-for name in tail lost idle; do says "$name has a subscriber" ${name}_reader.log ^connected; done
+for name in tail lost idle resumed killed; do says "$name has a subscriber" ${name}_reader.log ^connected; done
 for name in stream ending service kept; do says "$name is listed" $name.log "ed at "; done
 says "a call is under way" called 1
 says "the example leads" leader.out ^round
@@ -56,6 +60,7 @@ is_live() { ! tail -n 1 idle_reader.out | grep -q '"stale"'; }
 until_true "a subscriber is live" is_live
 isolate cut
 touch isolated
+kill -KILL "${process[killed]}"
 
 is_stale() { ! is_live; }
 until_true "an isolated subscriber is stale" is_stale
@@ -71,8 +76,10 @@ touch started
 says "and answers the first call" slow_call.out hello
 
 echo example | launch a "$examples/publisher" "$node" example 1 &
-spawn b example topic subscribe example --wait
-says "another machine reaches the example publisher" example.out example
+spawn b example topic subscribe example --wait --markers
+says "another machine reaches the example publisher" example.out '"data":"example'
+wait "${process[example]}" || fail "the example's subscriber failed"
+same "a complete stream does not end as stale" "$(grep '"marker"' example.out | tail -n 1 | grep -c stale)" 0
 
 queue() { of a kv list lock/queue/ | grep -o 'lock/queue/[0-9]*'; }
 queued() { [ "$(queue | wc -l)" = "$1" ]; }
@@ -99,6 +106,17 @@ kill -CONT "${frozen[@]}"
 for name in stream ending service; do fails "the replaced $name fails" $name "taken over the name"; done
 says "a name that stayed free is taken again" kept.log 'lists "kept" again'
 
+same "a repeated failure is reported once" "$(grep -c refused killed_reader.log)" 1
+
+says "a subscriber is dropped with a line on its way" resumed.log "dropped a subscriber"
+# The old connection stays quiet, as when TCP backs off: only packets without data get through.
+port=$(inside cut ss -Htn dst "$(sed -n 's/^published at //p' resumed.log)" | awk '{ sub(/.*:/, "", $4); print $4 }')
+[ -z "$port" ] || inside cut nft add rule inet faults input tcp dport "$port" ip length gt 64 drop || fail "cannot add a rule"
 heal
+has_resumed() { grep '"marker"' resumed_reader.out | tail -n 1 | grep -q '"live"'; }
+until_true "the dropped subscriber is live again" has_resumed
+touch healed
+has_both_lines() { [ "$(grep -c '"data"' resumed_reader.out)" = 2 ]; }
+until_true "and receives the whole stream" has_both_lines
 until_true "the isolated subscriber is live again" is_live
 finish

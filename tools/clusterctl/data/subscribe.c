@@ -21,6 +21,7 @@ struct printer {
 	struct markers markers;
 	struct timer timer;
 	struct clusterd_error waiting; /* what the last check found */
+	struct clusterd_error lost;    /* the last loss that was printed since a connection was made */
 };
 
 static void print_plainly(struct printer *printer, const struct clusterd_message *message)
@@ -72,10 +73,13 @@ static void told(void *context, const struct clusterd_subscriber_news *news)
 	struct printer *printer = context;
 	switch ((enum clusterd_subscriber_event)news->event) {
 	case CLUSTERD_SUBSCRIBER_CONNECTED:
+		printer->lost = (struct clusterd_error){0};
 		fprintf(stderr, "connected to partition %u\n", news->part);
 		break;
 	case CLUSTERD_SUBSCRIBER_LOST:
-		fprintf(stderr, "lost: %s\n", news->error->text);
+		if (strcmp(printer->lost.text, news->error->text) != 0)
+			fprintf(stderr, "lost: %s\n", news->error->text);
+		printer->lost = *news->error;
 		break;
 	case CLUSTERD_SUBSCRIBER_FRONTIER:
 		printer->over = news->from == CLUSTERD_TIME_END;
