@@ -20,6 +20,8 @@ static void told(void *context, const struct clusterd_subscriber_news *news)
 		errx(1, "%s", news->error->text);
 	if (news->event == CLUSTERD_SUBSCRIBER_MISSED)
 		printf("missed %" PRIu64 " to %" PRIu64 "\n", news->from, news->to - 1);
+	else if (news->event == CLUSTERD_SUBSCRIBER_RESTARTED)
+		fprintf(stderr, "there is a new publisher; the last messages of the old one may be missing\n");
 	if (news->event == CLUSTERD_SUBSCRIBER_FRONTIER)
 		*over = news->from == CLUSTERD_TIME_END;
 	if (news->event == CLUSTERD_SUBSCRIBER_LOST)

@@ -65,6 +65,12 @@ bool finder_lists(const struct finder *finder, uint32_t part)
 	return finder->listed != NULL && part <= finder->partitions && finder->listed[part];
 }
 
+/* The expiry of this client's session says nothing about the publishers, so they count as listed until the cluster denies it. */
+static bool lists_any(const struct finder *finder)
+{
+	return finder->listed != NULL && memchr(finder->listed, true, (size_t)finder->partitions + 1) != NULL;
+}
+
 /* false: the finder may be gone. */
 static bool place(struct finder *finder, const struct clusterd_reply *reply, const struct clusterd_topic *topic)
 {
@@ -102,7 +108,6 @@ static void begin_anew(struct finder *finder)
 {
 	clusterd_topic_watch_destroy(finder->watch);
 	finder->watch = NULL;
-	forget_places(finder);
 	try_later(finder);
 }
 
@@ -129,10 +134,12 @@ static void topic_changed(void *context, struct clusterd_reply *reply, const str
 		return;
 	if (finder->kind == CLUSTERD_TOPIC_KEEPER && lists_worker(finder, reply, &topic))
 		return;
-	if (finder->kind != CLUSTERD_TOPIC_KEEPER && topic.id == finder->subscribed)
+	if (finder->kind != CLUSTERD_TOPIC_KEEPER && topic.id == finder->subscribed) {
 		place(finder, reply, &topic);
-	else
-		begin_anew(finder); /* the subscription went with the topic, or the keeper has lost this worker */
+		return;
+	}
+	forget_places(finder);
+	begin_anew(finder); /* the subscription went with the topic, or the keeper has lost this worker */
 }
 
 /* --- subscribing --------------------------------------------------------------------------------------------------- */
@@ -199,6 +206,8 @@ static void looked_up(void *context, struct clusterd_reply *reply, const struct 
 {
 	struct finder *finder = context;
 	finder->request = NULL;
+	if (error != NULL && error->code == CLUSTERD_ERR_NOT_FOUND)
+		forget_places(finder);
 	if (error != NULL && error->code != CLUSTERD_ERR_TIMEOUT &&
 	    (error->code != CLUSTERD_ERR_NOT_FOUND || !waits(finder)))
 		fail(finder, error->code, error->text);
@@ -218,7 +227,7 @@ static void time_has_come(void *context)
 	if (finder->wants_session && finder->session == NULL)
 		finder->session = clusterd_session_create(finder->client, 0, session_changed, finder);
 	else if (finder->kind == CLUSTERD_TOPIC_KEEPER || waits(finder))
-		finder->request = clusterd_topic_lookup_begin(finder->client, finder->topic, waits(finder),
+		finder->request = clusterd_topic_lookup_begin(finder->client, finder->topic, waits(finder) && !lists_any(finder),
 		                                              CLUSTERD_NO_TIMEOUT, looked_up, finder);
 	else
 		subscribe(finder);

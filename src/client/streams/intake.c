@@ -313,12 +313,13 @@ static void intake_ready(void *context, uint32_t events)
 static void restarted(struct intake *intake)
 {
 	struct clusterd_subscriber *subscriber = intake->subscriber;
+	uint64_t incomplete = intake->epochs.from;
 	intake->started = false;
 	intake->follows_restart = subscriber->finder != NULL && !subscriber->options.keeper;
 	epochs_start(&intake->epochs, 0);
 	subscriber_look_at_frontier(subscriber, true);
 	subscriber_tell(subscriber, (struct clusterd_subscriber_news){.event = CLUSTERD_SUBSCRIBER_RESTARTED,
-	                                                              .part = intake->part});
+	                                                              .part = intake->part, .from = incomplete});
 }
 
 static void visited(void *context, const struct greeting *greeting, struct channel *take_channel,

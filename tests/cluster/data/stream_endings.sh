@@ -119,4 +119,5 @@ touch healed
 has_both_lines() { [ "$(grep -c '"data"' resumed_reader.out)" = 2 ]; }
 until_true "and receives the whole stream" has_both_lines
 until_true "the isolated subscriber is live again" is_live
+same "its own expired session did not unlist the publisher" "$(grep -c "lists no publisher" idle_reader.out)" 0
 finish

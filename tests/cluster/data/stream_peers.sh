@@ -78,6 +78,7 @@ until_true "with that, an update hands the name over" replies two
 until_true "a subscriber learns that its publisher is gone" grep -q '"stale".*lists no publisher' prices.out
 spawn a new topic publish prices --reachable < <(repeat new)
 until_true "it moves to the successor" grep -q '"data":"new"' prices.out
+has "and says that the old stream is incomplete" "$(cat prices.log)" "messages from epoch"
 epoch=$(grep -m 1 '"data":"new"' prices.out | sed 's/{"time":\([0-9]*\).*/\1/')
 [ "$epoch" = 0 ] || has "and learns what it has missed" "$(cat prices.out)" "\"missed\",\"part\":0,\"from\":0,\"to\":$epoch}"
 until_true "the subscriber of a keeper moves to another worker" grep -q '"data":"second"' stock.out

@@ -65,7 +65,8 @@ static void came(void *context, const struct clusterd_message *message)
 static void mark(struct printer *printer, const char *name, const struct clusterd_subscriber_news *news)
 {
 	const struct marker_field fields[] = {{"part", news->part}, {"from", news->from}, {"to", news->to}};
-	markers_print(&printer->markers, name, fields, news->event == CLUSTERD_SUBSCRIBER_MISSED ? 3 : 1);
+	size_t count = news->event == CLUSTERD_SUBSCRIBER_MISSED ? 3 : news->event == CLUSTERD_SUBSCRIBER_RESTARTED ? 2 : 1;
+	markers_print(&printer->markers, name, fields, count);
 }
 
 static void told(void *context, const struct clusterd_subscriber_news *news)
@@ -91,6 +92,9 @@ static void told(void *context, const struct clusterd_subscriber_news *news)
 	case CLUSTERD_SUBSCRIBER_RESTARTED:
 		mark(printer, "restarted", news);
 		fprintf(stderr, "partition %u restarted\n", news->part);
+		if (!printer->collection) /* A collection's state comes again. */
+			print_error("warning: the end of the previous publisher's stream has not arrived, so its messages from epoch %" PRIu64
+			            " on may be missing", news->from);
 		break;
 	case CLUSTERD_SUBSCRIBER_RESET:
 		mark(printer, "reset", news);
