@@ -46,6 +46,7 @@ static struct {
 	struct server *client, *victim;
 	msec started[WORKFLOWS_MAX]; /* by the argument x */
 	uint32_t start_count, completed_count;
+	size_t earlier_calls; /* of the victim, before the fault */
 	uint64_t session;
 	uint32_t streams;
 } run;
@@ -147,6 +148,7 @@ static void begin_fault(struct sim *sim)
 	const struct server *partner = other_than(sim, run.victim, sim->founder_count);
 	run.client = other_than(sim, run.scenario == ALL_LINKS ? run.victim : NULL, sim->server_count);
 	run.victim->programs_fail = run.scenario == PROGRAMS_FAIL;
+	run.earlier_calls = run.victim->call_count;
 	run.broken_at = sim->now;
 	sim_trace(sim, "--- scenario %d at %s; the client uses %s", run.scenario, run.victim->name, run.client->name);
 	if (run.scenario == FORGOTTEN)
@@ -221,9 +223,9 @@ static void check_problems(struct sim *sim)
 		bool may_be_unreachable = server == run.victim && run.scenario == ALL_LINKS && run.phase == BROKEN;
 		if (!may_be_unreachable && has_problem(sim, "node_unreachable", server->name))
 			sim_fail(sim, "%s is listed as unreachable", server->name);
-		/* A leader runs steps only when the others are busy. */
-		if (has_problem(sim, "node_failing", server->name) ? !server->programs_fail
-		                                                   : server->programs_fail && !server->node->leader)
+		/* With many nodes, or as the leader, it may get too few steps to tell. */
+		bool has_failed = server->programs_fail && server->call_count >= run.earlier_calls + 3;
+		if (has_problem(sim, "node_failing", server->name) ? !server->programs_fail : has_failed)
 			sim_fail(sim, "the problems are wrong about whether programs fail on %s", server->name);
 		for (uint32_t k = 0; k < sim->server_count; k++)
 			check_link_problem(sim, server, sim->servers[k]);
