@@ -123,6 +123,7 @@ single_fault() { # KIND NODE
 	what="$1 $2 (primary $(primary_node), leader $(status_field a leader))"
 	echo "$(date -u +%T) $what"
 	survivors_of "$2"
+	[ "$1" != link ] || survivors=("${survivors[1]}") # The tasks at its ends cannot reach each other: their traffic is not relayed.
 	"break_$1" "$2"
 	sleep 30
 	patience=90 commits_succeed "${survivors[@]}"
