@@ -93,8 +93,8 @@ static void told(void *context, const struct clusterd_subscriber_news *news)
 		mark(printer, "restarted", news);
 		fprintf(stderr, "partition %u restarted\n", news->part);
 		if (!printer->collection) /* A collection's state comes again. */
-			print_error("warning: the end of the previous publisher's stream has not arrived, so its messages from epoch %" PRIu64
-			            " on may be missing", news->from);
+			print_error("warning: the end of the previous publisher's stream has not arrived, so its messages "
+			            "from epoch %" PRIu64 " on may be missing", news->from);
 		break;
 	case CLUSTERD_SUBSCRIBER_RESET:
 		mark(printer, "reset", news);
