@@ -259,12 +259,13 @@ void rule_node(struct problem_list *list, const struct node_facts *node)
 	if (node->faults & FAULT_ADDRESS_LOST)
 		problem_add(list, PROBLEM_ADDRESS_CHANGED, node->name,
 		            "the node advertises %.*s, which its machine no longer has", SLICE_ARGS(node->address));
+	/* This names a cause. It replaces neither node_unreachable nor disk_full, because alerts depend on those. */
+	if (node->disk_hangs)
+		problem_add(list, PROBLEM_DISK_HUNG, node->name,
+		            "the daemon is waiting for a disk that does not respond");
 	if (node->faults & FAULT_DAMAGED)
 		problem_add(list, PROBLEM_NODE_DAMAGED, node->name,
 		            "the node has stopped, because it found its catalog or its log damaged or changed");
-	else if (node->disk_hangs)
-		problem_add(list, PROBLEM_DISK_HUNG, node->name,
-		            "the daemon is waiting for a disk that does not respond");
 	else if (node->responds && node->one_way && !node->excused)
 		problem_add(
 			list, PROBLEM_NODE_UNREACHABLE, node->name,

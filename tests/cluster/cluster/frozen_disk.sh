@@ -27,7 +27,7 @@ echo 'process Step() -> () { exec = ["true"] } workflow One() -> () { Step() }' 
 fsfreeze --freeze "$work/b" || fail "cannot freeze the disk"
 of a run "$work/one.flow" >/dev/null || fail "the step does not move"
 until_true "the agent has stopped gossiping" all_see 1 failed a
-until_true "the disk is the only problem" network_problems_are a "disk_hung b"
+until_true "the node is unreachable, and its disk is named" network_problems_are a "disk_hung b node_unreachable b"
 fsfreeze --unfreeze "$work/b"
 until_true "the problem ends" network_problems_are a ""
 
