@@ -43,6 +43,7 @@ struct event_stream {
 	struct loop_timer *timer;
 	uint64_t instance; /* 0: all */
 	uint64_t types;
+	bool reports_gaps;
 	bool scoped;                 /* its token sees only some instances */
 	struct event_stream *source; /* itself if it is a source; NULL if it is in no group */
 	LIST_HEAD(, event_stream) subscribers;
@@ -144,6 +145,20 @@ static void append_event(struct buffer *out, int64_t seq, struct slice json)
 	buffer_append_string(out, "\n\n");
 }
 
+/* The events of all instances are numbered consecutively, so a missing number was deleted, or skipped by a restore. */
+static void append_gap(struct buffer *out, int64_t first_seq, int64_t last_seq)
+{
+	struct buffer gap = BUFFER_EMPTY;
+	struct json_writer json = {.out = &gap};
+	json_begin_object(&json, NULL);
+	json_write_int(&json, "seq", last_seq);
+	json_write_string(&json, "kind", "gap");
+	json_write_int(&json, "first_seq", first_seq);
+	json_end_object(&json);
+	append_event(out, last_seq, buffer_slice(&gap));
+	buffer_finish(&gap);
+}
+
 static uint64_t type_bit(struct slice name)
 {
 	size_t index = 0;
@@ -185,6 +200,8 @@ static void send_page(struct event_stream *stream, const struct page *page)
 	struct buffer text = BUFFER_EMPTY;
 	size_t start = 0;
 	for (const struct page_event *event = page->events; event < page->events + page->count; event++) {
+		if (stream->reports_gaps && event->seq - 1 > stream->last_seq)
+			append_gap(&text, stream->last_seq + 1, event->seq - 1);
 		if (event->seq > stream->last_seq && (event->type & stream->types) != 0)
 			buffer_append(&text, page->text.data + start, event->end - start);
 		if (event->seq > stream->last_seq)
@@ -348,9 +365,16 @@ static uint64_t read_types(struct exchange *exchange)
 static void stream_create(struct exchange *exchange)
 {
 	const struct credential *credential = node_credential(exchange->http->node, exchange->identity);
+	bool scoped = credential == NULL || token_role_is_scoped(credential->role);
+	bool reports_gaps = parameter_number(exchange, "gaps") != 0;
 	uint64_t types = read_types(exchange);
 	if (types == 0)
 		return;
+	if (reports_gaps && (scoped || parameter_find(exchange, "instance") != NULL)) {
+		reply_invalid(exchange,
+		              "gaps needs the events of all instances; omit instance, and use a token without a scope");
+		return;
+	}
 	if (exchange->http->event_streams >= STREAMS_MAX) {
 		reply_problem(exchange, 429, "busy", "this node already serves %d event streams", STREAMS_MAX);
 		return;
@@ -369,7 +393,8 @@ static void stream_create(struct exchange *exchange)
 	stream->last_seq = (int64_t)exchange->id;
 	stream->exchange = exchange;
 	stream->types = types;
-	stream->scoped = credential == NULL || token_role_is_scoped(credential->role);
+	stream->scoped = scoped;
+	stream->reports_gaps = reports_gaps;
 	memset(exchange->values, 0, sizeof exchange->values);
 	write_text(exchange, SLICE(": connected\n\n"));
 	watch(exchange);
@@ -415,6 +440,7 @@ const struct route event_routes[] = {
 		QUERY("instance", AS_NUMBER, "Only this instance, from its first event; default: all, from now on"),
 		QUERY("after", AS_NUMBER, "Start after this event; the Last-Event-ID header overrides it"),
 		QUERY("type", AS_TEXT, "Only events whose `kind` is in this comma-separated list"),
+		QUERY("gaps", AS_BOOL, "Report each range of deleted events as an event of the kind `gap`"),
 		HEADER("Last-Event-ID", "The id of the last event received"))},
 	{.method = NULL},
 };

@@ -8,7 +8,7 @@ import unittest
 from http.client import IncompleteRead
 from typing import Any
 
-from harness import Node, NodeTest, receive
+from harness import Node, NodeTest, receive, until
 
 WRITE_SECONDS = 10  # The node disconnects a client that reads nothing for this long.
 
@@ -102,6 +102,31 @@ class Followers(NodeTest):
         self.run_some(4)
         for follower in (first, prompt, last):
             self.check(follower)
+
+    def test_deleted_history_is_a_gap_for_those_who_ask(self) -> None:
+        self.run_some(3)
+        last = self.node.sql("SELECT max(seq) FROM pi_history")[0][0]
+        self.node.ok("PUT", "/v1/settings/retention", {"value": "1s"})
+        until(lambda: not self.node.sql("SELECT 1 FROM pi_history LIMIT 1"))
+        self.node.ok("PUT", "/v1/settings/retention", {"value": "7d"})
+        plain, told = self.follow(f"after={self.since}"), self.follow(f"after={self.since}&gaps=true&type=result")
+        resumed = self.follow(f"after={last}&gaps=true")
+        self.run_some(3)
+        self.assertEqual(told.read_to(last), [last])
+        gap = json.loads(told.stream.readline().removeprefix(b"data: "))
+        self.assertEqual(gap, {"seq": last, "kind": "gap", "first_seq": self.since + 1})
+        told.seen.clear()
+        self.check(told, "kind = 'result'")
+        self.check(plain)
+        self.check(resumed)
+
+    def test_gaps_need_the_whole_history(self) -> None:
+        instance = self.node.post("/v1/workflows/A/start?wait=30s", {"v": 1})["id"]
+        created = self.node.ctl("token", "create", "part", "--role", "app", "--workflows", "B", "-o", "json")
+        for follower in (self.follow(f"gaps=true&instance={instance}"),
+                         self.follow("gaps=true", json.loads(created.stdout)["token"])):
+            self.assertEqual(follower.stream.status, 400)
+            self.assertIn(b"all instances", follower.stream.read())
 
 
 if __name__ == "__main__":
