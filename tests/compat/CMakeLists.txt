@@ -17,15 +17,18 @@ foreach(release 0.1 0.2 0.3 0.4 0.5 0.6)
   add_test(NAME compat/stored_data_${release}
     COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/stored_data.sh ${release} ${programs})
 endforeach()
-foreach(release 0.2 0.3 0.4 0.5 0.6)
-  add_test(NAME compat/typescript_names_${release} COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/typescript_names.sh ${release})
-  set_tests_properties(compat/typescript_names_${release} PROPERTIES SKIP_RETURN_CODE 77)
-endforeach()
+add_test(NAME compat/typescript_names COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/typescript_names.sh 0.2 0.3 0.4 0.5 0.6)
+set_tests_properties(compat/typescript_names PROPERTIES SKIP_RETURN_CODE 77)
 foreach(release 0.3 0.4 0.5 0.6)
   add_test(NAME compat/released_sdks_${release}
     COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/workers.sh ${release} ${programs} released released)
   set_tests_properties(compat/stored_data_${release} compat/released_sdks_${release} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 400)
 endforeach()
+# The tests of the last release make all the checks of these, with its own data and SDKs.
+foreach(release 0.3 0.4 0.5)
+  add_test(NAME compat/stored_rows_${release} COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/stored_data.sh ${release} ${programs} rows)
+  set_tests_properties(compat/stored_data_${release} PROPERTIES LABELS long)
+endforeach()
+set_tests_properties(compat/released_sdks_0.5 PROPERTIES LABELS long)
 # The longest tests start first, so that none of them runs alone at the end.
-set_tests_properties(compat/stored_data_0.3 compat/stored_data_0.4 compat/stored_data_0.5 compat/stored_data_0.6
-  PROPERTIES COST 100)
+set_tests_properties(compat/stored_data_0.6 PROPERTIES COST 100)

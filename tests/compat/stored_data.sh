@@ -1,8 +1,8 @@
 #!/bin/bash
 # A data directory and a backup that a release wrote (see generate.sh) open with all their rows, and the work that was
 # in progress in them finishes correctly.
-#   stored_data.sh RELEASE CLUSTERD CLUSTERCTL
-release=$1 CLUSTERD=$2 CLUSTERCTL=$3
+#   stored_data.sh RELEASE CLUSTERD CLUSTERCTL [rows]    with "rows", it only compares the rows, and starts no node
+release=$1 CLUSTERD=$2 CLUSTERCTL=$3 extent=${4:-all}
 . "$(dirname "$0")/../cluster/lib/node.sh"
 . "$(dirname "$0")/compat_lib.sh"
 ! since 0.2 || . "$(dirname "$0")/stored_0.2_lib.sh"
@@ -14,8 +14,6 @@ tar -C "$work" -x --no-same-owner -f "$released/stored.tar.xz" || fail "cannot u
 open_gate
 touch "$work/repaired"
 patience=60
-! since 0.3 || install_sdks current
-! since 0.4 || install_sdks released
 
 # --salvage applies the log to a copy of the catalog and adds no entry, so its result is exactly comparable.
 check_salvage() { # WHAT
@@ -30,6 +28,12 @@ cp -a "$data" "$work/copy"
 rm "$work"/copy/catalog.db*
 cp "$work/empty_catalog.db" "$work/copy/catalog.db"
 check_salvage "replaying the whole log writes the rows that the release wrote"
+if [ "$extent" = rows ]; then
+	finish
+	exit
+fi
+! since 0.3 || install_sdks current
+! since 0.4 || install_sdks released
 
 # The rows that nothing changes any more: definitions, history, finished calls and jobs, and keys without a short lease.
 final_rows() {

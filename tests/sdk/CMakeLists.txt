@@ -30,9 +30,9 @@ set_tests_properties(sdk/generated_closures_seeds PROPERTIES LABELS long ENVIRON
 sdk_test(encoded_values_long ${CMAKE_CURRENT_SOURCE_DIR}/encoded_values.sh)
 set_tests_properties(sdk/encoded_values_long PROPERTIES LABELS long ENVIRONMENT LONG=1)
 set_tests_properties(sdk/chat_page sdk/generated_python sdk/generated_typescript sdk/generated_closures.test.js
-  sdk/typescript_scenarios PROPERTIES LABELS long)
+  sdk/typescript_scenarios sdk/python_scenarios sdk/disposable_typescript sdk/test_generated_closures.py PROPERTIES LABELS long)
 # The longest tests start first, so that none of them runs alone at the end.
-set_tests_properties(sdk/python_scenarios sdk/python_code sdk/typescript_code PROPERTIES COST 100)
+set_tests_properties(sdk/python_code sdk/typescript_code sdk/test_disposable.py PROPERTIES COST 100)
 set_tests_properties(sdk/python PROPERTIES RESOURCE_LOCK readme_ports)
 
 set(coordination ${CMAKE_CURRENT_SOURCE_DIR}/coordination)
@@ -42,4 +42,5 @@ sdk_test(locks ${coordination}/run.sh test_locks.py $<TARGET_FILE:lock_holder>)
 sdk_test(watches ${coordination}/run.sh test_watches.py)
 sdk_test(contact ${coordination}/contact.sh $<TARGET_FILE:slow_sync> forgotten_connections hung_disk)
 sdk_test(contact_long ${coordination}/contact.sh $<TARGET_FILE:slow_sync> cut_off frozen large_replies slow_leader)
+set_tests_properties(sdk/locks sdk/watches PROPERTIES COST 50)
 set_tests_properties(sdk/contact_long PROPERTIES LABELS long)

@@ -1,6 +1,6 @@
 # The web UI in headless Chromium, against three real nodes.
 add_test(NAME cluster/web COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl>)
-set_tests_properties(cluster/web PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 3)
+set_tests_properties(cluster/web PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 3 COST 200)
 # Its other pages, and accessibility, against one node.
 add_test(NAME cluster/web_pages
   COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> pages)
@@ -12,12 +12,12 @@ set_tests_properties(cluster/web_many PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77
 # Projects, routes and networks.
 add_test(NAME cluster/web_projects
   COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> projects)
-set_tests_properties(cluster/web_projects PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 2)
+set_tests_properties(cluster/web_projects PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 2 LABELS long)
 # Finding and repairing a crashing build of a worker job.
 add_test(NAME cluster/web_builds
   COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> builds)
-set_tests_properties(cluster/web_builds PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 2)
+set_tests_properties(cluster/web_builds PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 2 LABELS long)
 # Finding a service that leaks memory, the health of jobs, and a signal of the wrong type.
 add_test(NAME cluster/web_operator
   COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> operator)
-set_tests_properties(cluster/web_operator PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 2)
+set_tests_properties(cluster/web_operator PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 2 LABELS long)
