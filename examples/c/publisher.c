@@ -33,6 +33,7 @@ int main(int argc, char **argv)
 	options.token = getenv("CLUSTERD_TOKEN");
 	topic.topic = argv[2];
 	topic.slow = CLUSTERD_SLOW_DROP;
+	topic.drop_unreachable = true;
 	topic.told = told;
 	topic.context = &subscribers;
 	if (clusterd_client_create(&options, &client, &error) != 0)
@@ -54,6 +55,8 @@ int main(int argc, char **argv)
 	}
 	if (clusterd_publisher_finish(publisher, 60000, &error) != 0)
 		errx(1, "%s", error.text);
+	if (clusterd_publisher_unreachable(publisher) != 0)
+		warnx("subscribers whose machines stopped answering may have missed messages");
 	clusterd_publisher_destroy(publisher);
 	clusterd_client_destroy(client);
 	return 0;

@@ -11,4 +11,4 @@ words() {
 	sleep infinity
 }
 
-exec clusterctl collection publish words --partition "$CLUSTERD_TASK/$CLUSTERD_TASKS" --reachable < <(words)
+exec clusterctl collection publish words --partition "$CLUSTERD_TASK/$CLUSTERD_TASKS" --reachable --drop-unreachable < <(words)

@@ -57,9 +57,11 @@ struct clusterd_publisher_options {
 	                          says the same one, and subscribers go on behind the last epoch that they have seen */
 	clusterd_publisher_told *told; /* may be NULL */
 	void *context;
+	bool drop_unreachable; /* drop a subscriber once its session has expired and its machine does not answer, without waiting for TCP
+	                          to give up. It misses messages if it returns. Not with `unlisted` */
 };
 #define CLUSTERD_PUBLISHER_OPTIONS \
-	{sizeof(struct clusterd_publisher_options), NULL, NULL, 0, 0, false, 0, NULL, NULL, 0, 0, 0, 0, 0, NULL, NULL}
+	{sizeof(struct clusterd_publisher_options), NULL, NULL, 0, 0, false, 0, NULL, NULL, 0, 0, 0, 0, 0, NULL, NULL, false}
 
 struct clusterd_publisher;
 
@@ -92,7 +94,7 @@ int clusterd_publisher_flush(struct clusterd_publisher *publisher, int timeout_m
 /* Ends the stream, and flushes. With CLUSTERD_SLOW_BLOCK it then blocks until each subscriber has left, or its machine has acknowledged
  * everything. CLUSTERD_ERR_IO: a subscriber was dropped meanwhile, because its machine stopped answering; CLUSTERD_ERR_TIMEOUT. */
 int clusterd_publisher_finish(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error);
-/* How many subscribers were dropped so far because their machines stopped answering. */
+/* How many subscribers were dropped so far because their machines stopped answering. `told` is called when it grows. */
 uint64_t clusterd_publisher_unreachable(const struct clusterd_publisher *publisher);
 /* Gives its name back permanently, and blocks until another one can publish it; its subscribers stay until one does. After an error
  * (CLUSTERD_ERR_TIMEOUT) the name may be taken for ten more seconds in which the cluster has a leader. */

@@ -104,11 +104,13 @@ static int take_hello(struct greeting *greeting, const Clusterd__Stream__Hello *
 		return code;
 	greeting->from = hello->life == 0 || hello->life == config->life ? hello->from : STREAM_FROM_NOW;
 	greeting->session = hello->session;
+	greeting->subscriber = hello->subscriber;
 	greeting->no_state = hello->no_state != 0;
 	greeting->no_changes = hello->no_changes != 0;
 	welcome.version = STREAM_VERSION;
 	welcome.schema = (char *)(uintptr_t)config->schema;
 	welcome.life = config->life;
+	welcome.counts_once = true;
 	welcome.nonce = (ProtobufCBinaryData){GREETING_NONCE_SIZE, greeting->nonce};
 	if (config->secret != NULL) {
 		prove(greeting, true, hello->nonce.data, config->topic, proof);
@@ -148,6 +150,7 @@ static int take_welcome(struct greeting *greeting, const Clusterd__Stream__Welco
 		message.proof = (ProtobufCBinaryData){sizeof proof, proof};
 	}
 	greeting->life = welcome->life;
+	greeting->counts_once = welcome->counts_once != 0;
 	memcpy(greeting->schema, welcome->schema, strlen(welcome->schema) + 1);
 	append_frame(out, STREAM_PROOF, &message.base);
 	greeting->open = true;
@@ -242,6 +245,7 @@ void greeting_begin(struct greeting *greeting, const struct greeting_config *con
 	hello.name = (char *)(uintptr_t)config->name;
 	hello.from = config->from;
 	hello.session = config->session;
+	hello.subscriber = config->subscriber;
 	hello.life = config->life;
 	hello.no_state = config->no_state;
 	hello.no_changes = config->no_changes;

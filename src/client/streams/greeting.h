@@ -26,6 +26,7 @@ struct greeting_config {
 	uint64_t life;               /* of who listens; of who connects: whose `from` is one of, 0: of any */
 	const char *name;            /* of the program that connects, for people */
 	uint64_t session;            /* that owns the subscription; 0: none */
+	uint64_t subscriber;         /* the same on all connections of one subscriber; 0: unknown */
 	uint64_t from;
 	bool no_state;
 	bool no_changes;
@@ -40,6 +41,8 @@ struct greeting {
 	bool open;    /* of the other side: */
 	uint64_t life;
 	uint64_t session;
+	uint64_t subscriber;
+	bool counts_once; /* connections with the same `subscriber` count as one */
 	uint64_t from;
 	bool no_state;
 	bool no_changes;

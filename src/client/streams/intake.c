@@ -84,7 +84,7 @@ static void check_outage(void *context)
 		intake->interrupted = true;
 	} else if (!intake->interrupted) {
 		standby_close(&intake->standby); /* Nobody reads it, so it would block the publisher. */
-	} else if (intake->current && !intake->superseded && !intake->subscriber->paused) {
+	} else if (intake->allows_standby && intake->current && !intake->superseded && !intake->subscriber->paused) {
 		open_standby(intake, intake->epochs.from, false);
 	}
 }
@@ -338,6 +338,7 @@ static void visited(void *context, const struct greeting *greeting, struct chann
 	if (intake->config.life != 0 && intake->config.life != greeting->life)
 		restarted(intake);
 	intake->config.life = greeting->life;
+	intake->allows_standby = greeting->counts_once && intake->config.subscriber != 0;
 	subscriber_tell(subscriber, (struct clusterd_subscriber_news){.event = CLUSTERD_SUBSCRIBER_CONNECTED,
 	                                                              .part = intake->part});
 	take_input(intake);
@@ -436,6 +437,8 @@ void intake_init(struct intake *intake, struct clusterd_subscriber *subscriber, 
 		.no_state = options->wanted == CLUSTERD_CHANGES,
 		.no_changes = options->wanted == CLUSTERD_STATE,
 	};
+	if (channel_draw(&intake->config.subscriber, sizeof intake->config.subscriber, NULL) != 0)
+		intake->config.subscriber = 0;
 }
 
 void intake_finish(struct intake *intake)

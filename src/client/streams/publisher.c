@@ -19,7 +19,8 @@ struct feed {
 	struct clusterd_publisher *publisher;
 	TAILQ_ENTRY(feed) entry;
 	struct channel *channel;
-	struct liveness *liveness; /* NULL: the cluster does not know the subscriber */
+	struct liveness *liveness; /* NULL: only TCP gives the connection up */
+	uint64_t subscriber;       /* 0: unknown */
 	struct backlog_cursor cursor;
 	bool waits;      /* its socket takes no more now */
 	bool no_changes; /* it ends when it has the state */
@@ -36,7 +37,7 @@ static void publisher_free(struct clusterd_publisher *publisher)
 static bool tell_of(struct clusterd_publisher *publisher, bool ready, bool listed, const struct error *error)
 {
 	struct clusterd_error public = {0};
-	struct clusterd_publisher_news news = {publisher->feed_count, ready, listed, error != NULL ? &public : NULL};
+	struct clusterd_publisher_news news = {publisher->subscriber_count, ready, listed, error != NULL ? &public : NULL};
 	if (publisher->options.told == NULL || publisher->tells)
 		return true;
 	client_say(&public, error);
@@ -69,6 +70,16 @@ static void send_soon(struct clusterd_publisher *publisher)
 		timers_set(&base->timers, &publisher->timer, base->now);
 }
 
+static bool shares_subscriber(const struct feed *feed)
+{
+	const struct feed *other;
+	TAILQ_FOREACH (other, &feed->publisher->feeds, entry) {
+		if (other != feed && feed->subscriber != 0 && other->subscriber == feed->subscriber)
+			return true;
+	}
+	return false;
+}
+
 static void feed_end(struct feed *feed)
 {
 	struct clusterd_publisher *publisher = feed->publisher;
@@ -80,6 +91,8 @@ static void feed_end(struct feed *feed)
 	channel_destroy(feed->channel);
 	TAILQ_REMOVE(&publisher->feeds, feed, entry);
 	publisher->feed_count--;
+	if (!shares_subscriber(feed))
+		publisher->subscriber_count--;
 	publisher->room = 0;
 	mem_free(feed);
 }
@@ -138,8 +151,9 @@ static void catch_up(struct clusterd_publisher *publisher)
 static void look(struct clusterd_publisher *publisher)
 {
 	const struct feed *feed;
-	if (publisher->feed_count != publisher->told_count) {
-		publisher->told_count = publisher->feed_count;
+	if (publisher->subscriber_count != publisher->told_count || publisher->unreachable != publisher->told_unreachable) {
+		publisher->told_count = publisher->subscriber_count;
+		publisher->told_unreachable = publisher->unreachable;
 		if (!tell(publisher, false))
 			return;
 	}
@@ -194,11 +208,14 @@ static int take_guest(void *context, const struct greeting *greeting, struct cha
 	struct feed *feed = mem_zero(sizeof *feed);
 	feed->publisher = publisher;
 	feed->channel = take_channel;
-	if (!publisher->options.unlisted && greeting->session != 0)
+	feed->subscriber = greeting->subscriber;
+	if (publisher->options.drop_unreachable && greeting->session != 0)
 		feed->liveness = liveness_create(publisher->client, take_channel, greeting->session);
 	channel_pass(take_channel, feed_ready, feed);
 	TAILQ_INSERT_TAIL(&publisher->feeds, feed, entry);
 	publisher->feed_count++;
+	if (!shares_subscriber(feed))
+		publisher->subscriber_count++;
 	backlog_join(&publisher->backlog, &feed->cursor, publisher->state != NULL ? STREAM_FROM_NOW : greeting->from);
 	if (state != NULL) {
 		backlog_restart(&publisher->backlog, &feed->cursor, state);
@@ -338,6 +355,8 @@ static int check(const struct clusterd_publisher_options *options, struct error 
 		return error_set(error, ERR_INVALID, "a topic name is required");
 	if (options->slow < CLUSTERD_SLOW_BLOCK || options->slow > CLUSTERD_SLOW_DISCONNECT)
 		return error_set(error, ERR_INVALID, "invalid slow-subscriber policy %d", options->slow);
+	if (options->drop_unreachable && options->unlisted)
+		return error_set(error, ERR_INVALID, "drop_unreachable cannot be used with unlisted, whose subscribers have no sessions");
 	return 0;
 }
 
@@ -548,7 +567,7 @@ void clusterd_publisher_figures(const struct clusterd_publisher *publisher, stru
 	const struct feed *feed;
 	struct clusterd_publisher_figures found = {
 		.size = figures->size,
-		.subscribers = publisher->feed_count,
+		.subscribers = publisher->subscriber_count,
 		.memory = publisher->backlog.memory,
 		.dropped = publisher->dropped,
 		.disconnected = publisher->disconnected,

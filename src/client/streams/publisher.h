@@ -25,7 +25,9 @@ struct clusterd_publisher {
 	enum stream_frame_type type; /* STREAM_DATA or STREAM_CHANGES */
 	TAILQ_HEAD(feed_list, feed) feeds;
 	size_t feed_count;
+	size_t subscriber_count; /* after an outage, a subscriber may have several feeds */
 	size_t told_count;
+	uint64_t told_unreachable;
 	uint64_t frontier;  /* that was said; the backlog's follows when there is room */
 	size_t room;        /* so many bytes may be added before it is looked at how the feeds are */
 	struct timer timer; /* to send what was added */

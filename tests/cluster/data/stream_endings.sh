@@ -8,10 +8,12 @@ CLUSTERD=$1 CLUSTERCTL=$2 examples=$3
 . "$(dirname "$0")/../lib/node.sh"
 # shellcheck source=tests/cluster/lib/nodes.sh
 . "$here/nodes.sh"
+# shellcheck source=tests/cluster/lib/job_words.sh
+. "$here/job_words.sh"
 namespaces_begin
 patience=90
 cd "$work" || exit 1
-hosts a b cut
+hosts a b cut away
 start a
 until_true "the node leads" agree a
 CLUSTERD_TOKEN=$(cat a/token) node=$(address_of a)
@@ -32,14 +34,19 @@ line_after() { until [ -e "$1" ]; do sleep 0.2; done && echo line; }
 unlisted() { of a topic lookup "$1" 2>&1 | grep -q "there is no topic"; }
 
 # These faults need a session to expire, so they run together.
-spawn a tail topic publish tail --reachable --subscribers 1 < <(line_after isolated)
+spawn a tail topic publish tail --reachable --drop-unreachable --subscribers 1 < <(line_after isolated)
 spawn cut tail_reader topic subscribe tail --wait
 spawn cut lost topic publish lost --listen "$(address_in cut):0" <>quiet
 spawn b lost_reader topic subscribe lost --wait --markers
 spawn a idle topic publish idle --reachable <>quiet
 spawn cut idle_reader topic subscribe idle --wait --markers
-spawn a resumed topic publish resumed --reachable --subscribers 1 < <(line_after isolated && line_after healed)
+spawn a resumed topic publish resumed --reachable --drop-unreachable --subscribers 1 < <(line_after isolated && line_after healed)
 spawn cut resumed_reader topic subscribe resumed --wait --markers
+spawn a bulk topic publish bulk --reachable --subscribers 1 < <(line_after isolated && seq -f %01000g 11999)
+spawn a brief topic publish brief --reachable --subscribers 1 < <(line_after isolated)
+for name in bulk brief; do spawn away ${name}_reader topic subscribe $name --wait; done
+spawn a pair topic publish pair --reachable --subscribers 2 <<<line
+spawn away pair_reader topic subscribe pair --wait
 spawn a killed topic publish killed --reachable <>quiet
 spawn b killed_reader topic subscribe killed --wait
 spawn cut mute service announce mute --listen "$(address_in cut):0" -- sed -un "w called"
@@ -50,7 +57,7 @@ spawn a service service announce service -- cat
 spawn a kept service announce kept -- cat
 launch cut "$examples/leader" "$node" chair 100000 >leader.out 2>leader.log &
 process[leader]=$!
-for name in tail lost idle resumed killed; do says "$name has a subscriber" ${name}_reader.log ^connected; done
+for name in tail lost idle resumed bulk brief pair killed; do says "$name has a subscriber" ${name}_reader.log ^connected; done
 for name in stream ending service kept; do says "$name is listed" $name.log "ed at "; done
 says "a call is under way" called 1
 says "the example leads" leader.out ^round
@@ -59,6 +66,7 @@ kill -STOP "${frozen[@]}"
 is_live() { ! tail -n 1 idle_reader.out | grep -q '"stale"'; }
 until_true "a subscriber is live" is_live
 isolate cut
+isolate away
 touch isolated
 kill -KILL "${process[killed]}"
 
@@ -92,6 +100,14 @@ until_true "a waiter whose key is deleted joins the queue again" queued 2
 
 fails "a publisher fails if its last line is not acknowledged" tail "may not have reached 1 of"
 says "and reports the drop" tail.log "warning: dropped a subscriber"
+until_true "the sessions of isolated subscribers expire" is a 0 \
+	"SELECT count(*) AS n FROM subscription JOIN topic ON topic.id = subscription.topic WHERE name IN ('bulk', 'brief')"
+wait "${process[brief]}" || fail "by default, an unacknowledged line must not fail the publisher"
+has "by default, an unacknowledged line is a warning" "$(cat brief.log)" "has not acknowledged"
+pair_connection() { inside away ss -Htn state established dst "$(sed -n 's/^published at //p' pair.log)" | awk '{ print $3 }'; }
+first_connection=$(pair_connection)
+mend a away
+mend away a
 says "a subscriber learns that its stream did not end" lost_reader.log "messages may be missing"
 says "also by a marker" lost_reader.out '"stale".*messages may be missing'
 fails "the directory ends a call to a silent machine" caller "no longer lists it"
@@ -120,4 +136,14 @@ has_both_lines() { [ "$(grep -c '"data"' resumed_reader.out)" = 2 ]; }
 until_true "and receives the whole stream" has_both_lines
 until_true "the isolated subscriber is live again" is_live
 same "its own expired session did not unlist the publisher" "$(grep -c "lists no publisher" idle_reader.out)" 0
+
+has_moved() { ! pair_connection | grep -qxF "$first_connection"; }
+until_true "a subscriber moves to its second connection" has_moved
+same "which does not count as another subscriber" "$(cat pair_reader.out)" ""
+spawn b second_reader topic subscribe pair
+for name in pair second; do says "the $name reader gets the line once there are two" ${name}_reader.out line; done
+says "the last line arrives after its publisher has exited" brief_reader.out line
+has_bulk() { [ "$(wc -l <bulk_reader.out)" = 12000 ]; }
+until_true "by default, a subscriber that returns misses nothing" has_bulk
+wait "${process[bulk]}" || fail "its publisher failed"
 finish

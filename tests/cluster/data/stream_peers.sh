@@ -27,8 +27,8 @@ spawn a old topic publish prices --reachable < <(repeat old)
 frozen=($!)
 spawn a first collection publish stock --keeper --reachable < <(repeat +first)
 frozen+=($!)
-spawn a bulk topic publish bulk --reachable --subscribers 2 < <(until [ -e go ]; do sleep 0.2; done && seq -f %01000g 20000)
-spawn a ticks topic publish ticks --reachable < <(repeat tick)
+spawn a bulk topic publish bulk --reachable --drop-unreachable --subscribers 2 < <(until [ -e go ]; do sleep 0.2; done && seq -f %01000g 20000)
+spawn a ticks topic publish ticks --reachable --drop-unreachable < <(repeat tick)
 spawn b prices topic subscribe prices --wait --markers
 spawn b stock collection subscribe stock --keeper --wait --markers
 spawn b reader topic subscribe bulk --wait

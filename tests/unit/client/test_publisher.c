@@ -498,6 +498,16 @@ static void strangers_harm_nobody(void **state)
 		close(strangers[i]);
 }
 
+static void an_unlisted_publisher_refuses_drop_unreachable(void **state)
+{
+	(void)state;
+	client = new_client(token);
+	options.drop_unreachable = true;
+	assert_int_equal(clusterd_publisher_create(client, &options, &publisher, &error), CLUSTERD_ERR_INVALID);
+	options.size = offsetof(struct clusterd_publisher_options, drop_unreachable); /* as compiled against 0.6 */
+	assert_int_equal(clusterd_publisher_create(client, &options, &publisher, &error), 0);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -516,6 +526,7 @@ int main(void)
 		TEST(without_the_right_token_one_is_refused),
 		TEST(without_a_token_nothing_is_published_to_other_machines),
 		TEST(strangers_harm_nobody),
+		TEST(an_unlisted_publisher_refuses_drop_unreachable),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

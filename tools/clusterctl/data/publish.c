@@ -17,6 +17,7 @@
 
 #define READ_SIZE (64u << 10)
 #define LINE_MAX_SIZE (16u << 20)
+#define ACKNOWLEDGE_MS 1000 /* before the warning that the last lines are still on their way */
 
 struct feeder {
 	struct context *context;
@@ -52,7 +53,7 @@ static void told(void *context, const struct clusterd_publisher_news *news)
 	if ((news->listed || news->error != NULL) && !listed_name_update(&feeder->name, news->error, &feeder->error))
 		feeder->failed = true;
 	for (; feeder->unreachable < clusterd_publisher_unreachable(feeder->publisher); feeder->unreachable++)
-		print_error("warning: dropped a subscriber whose machine stopped answering");
+		print_error("warning: dropped a subscriber whose machine stopped answering; it may miss messages");
 }
 
 /* --- lines --------------------------------------------------------------------------------------------------------- */
@@ -189,6 +190,20 @@ uint64_t own_allocation(void)
 	return word != NULL ? strtoull(word, NULL, 10) : 0;
 }
 
+/* Only --drop-unreachable ends the wait for a dead machine's acknowledgement soon. Without it, the command succeeds once the kernel has
+ * taken everything, because the kernel goes on sending after the exit. */
+static int end_stream(struct feeder *feeder, int timeout)
+{
+	struct clusterd_publisher *publisher = feeder->publisher;
+	if (publisher->options.drop_unreachable)
+		return clusterd_publisher_finish(publisher, timeout, &feeder->error);
+	clusterd_publisher_advance(publisher, CLUSTERD_TIME_END, NULL);
+	int code = clusterd_publisher_flush(publisher, timeout, &feeder->error);
+	if (code == 0 && clusterd_publisher_finish(publisher, ACKNOWLEDGE_MS, NULL) == CLUSTERD_ERR_TIMEOUT)
+		print_error("warning: a subscriber has not acknowledged the end of the stream yet, and may miss the last lines");
+	return code;
+}
+
 /* Whoever interrupts it has not ended the stream: another publisher may go on with it at once. Subscribers take the end of it in their own
  * time, as they do all before it. */
 static int finish(struct feeder *feeder, const char *topic)
@@ -196,7 +211,7 @@ static int finish(struct feeder *feeder, const char *topic)
 	struct context *context = feeder->context;
 	int timeout = context->timeout_given ? timeout_of(context) : CLUSTERD_NO_TIMEOUT;
 	int code = interrupt_close(feeder->interrupt);
-	if (!feeder->failed && !feeder->interrupted && clusterd_publisher_finish(feeder->publisher, timeout, &feeder->error) != 0)
+	if (!feeder->failed && !feeder->interrupted && end_stream(feeder, timeout) != 0)
 		feeder->failed = true;
 	client_look_at_clock(feeder->client);
 	msec deadline = client_deadline(feeder->client, withdrawal_timeout_of(context));
@@ -223,6 +238,7 @@ static int publish(struct context *context, const struct arguments *arguments,
 	options->schema = flag_value(arguments, "--schema");
 	options->advertise = flag_value(arguments, "--advertise");
 	options->allocation = own_allocation();
+	options->drop_unreachable = flag_given(arguments, "--drop-unreachable");
 	options->told = told;
 	options->context = &feeder;
 	if (!read_slow(flag_value(arguments, "--slow"), &options->slow) ||
