@@ -52,6 +52,7 @@ struct http_connection {
 	size_t overhead; /* an estimate of what evhttp has allocated for its headers */
 	size_t unsent;
 	bool watches_close;
+	bool waits;
 	uint64_t worker; /* the last one that has polled here; 0: none */
 	TAILQ_ENTRY(http_connection) link;
 	UT_hash_handle hh;
@@ -69,7 +70,8 @@ struct http_listener {
 	TAILQ_HEAD(, http_connection) connections; /* the least recently used first */
 	struct http_connection *by_evhttp;
 	uint32_t count;
-	uint32_t count_max;
+	uint32_t waiting;   /* how many of them wait for something to happen */
+	uint32_t count_max; /* of those that wait, and separately of the others */
 	size_t received;
 	size_t unsent;
 };
@@ -276,6 +278,33 @@ static bool is_busy(const struct http_connection *connection)
 	return connection->state == STATE_HANDLING || connection->state == STATE_WRITING;
 }
 
+static bool has_too_many(const struct http_listener *listener)
+{
+	return listener->count - listener->waiting > listener->count_max;
+}
+
+bool connection_try_wait(struct http_connection *connection)
+{
+	struct http_listener *listener = connection->listener;
+	if (!connection->waits && listener->waiting < listener->count_max) {
+		connection->waits = true;
+		listener->waiting++;
+	}
+	return connection->waits;
+}
+
+bool connection_admit_wait(struct exchange *exchange)
+{
+	if (connection_try_wait(exchange->connection))
+		return true;
+	/* If refused clients kept their connections, they would displace the idle ones of workers. */
+	exchange_set_header(exchange, "Connection", "close");
+	reply_problem(exchange, 429, "busy",
+	              "this node already has %u requests that wait; try again later, or without waiting",
+	              exchange->http->listener->waiting);
+	return false;
+}
+
 /* Closes the least recently used connection that has no request in progress, or else refuses the new one. */
 static void make_room(struct http_connection *added)
 {
@@ -305,7 +334,7 @@ static void adopt(struct http_connection *connection)
 	connection->evhttp = argument;
 	HASH_ADD_PTR(listener->by_evhttp, evhttp, connection);
 	evhttp_connection_set_closecb(connection->evhttp, on_close, connection);
-	if (listener->count > listener->count_max)
+	if (has_too_many(listener))
 		make_room(connection);
 }
 
@@ -432,6 +461,8 @@ static void on_request(struct evhttp_request *request, void *context)
 
 void connection_release(struct http_connection *connection)
 {
+	connection->listener->waiting -= connection->waits;
+	connection->waits = false;
 	connection->exchange = NULL;
 	connection->state = STATE_WRITING;
 }
@@ -454,7 +485,7 @@ static struct bufferevent *accept_on(struct http_listener *listener, struct evco
 	if (listener->count++ == 0)
 		loop_timer_set(listener->sweep, connection->since + SWEEP_MS);
 	/* libevent would accept the whole backlog. `adopt` resumes accepting. */
-	if (share_the_loop(listener) || listener->count > listener->count_max)
+	if (share_the_loop(listener) || has_too_many(listener))
 		evconnlistener_disable(socket);
 	event_active(connection->event, 0, 0);
 	return connection->bufferevent;
@@ -532,7 +563,8 @@ static struct evhttp *create_evhttp(struct http_listener *listener,
 	return evhttp;
 }
 
-/* HTTP gets at most an eighth of the descriptors, so that it cannot starve the log and the other nodes. */
+/* Waits get at most an eighth of the descriptors, and so does the rest of HTTP. Neither can then starve the other,
+ * the log or the connections between nodes. */
 static uint32_t connections_allowed(void)
 {
 	struct rlimit limit = {.rlim_cur = RLIM_INFINITY};
@@ -616,11 +648,6 @@ bool listener_is_loopback(const struct http *http)
 bool listener_is_wildcard(const struct http *http)
 {
 	return address_is_any(&http->listener->address);
-}
-
-uint32_t listener_capacity(const struct http *http)
-{
-	return http->listener->count_max;
 }
 
 uint32_t listener_connections(const struct http *http)

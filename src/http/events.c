@@ -379,6 +379,8 @@ static void stream_create(struct exchange *exchange)
 		reply_problem(exchange, 429, "busy", "this node already serves %d event streams", STREAMS_MAX);
 		return;
 	}
+	if (!connection_admit_wait(exchange))
+		return;
 	char after[24];
 	snprintf(after, sizeof after, "%" PRIu64, exchange->id);
 	exchange_set_header(exchange, AFTER_HEADER, after);

@@ -111,7 +111,6 @@ struct http {
 	uint32_t event_streams;
 	LIST_HEAD(, event_stream) event_sources; /* see events.c */
 	uint32_t open_logs;                      /* of workers */
-	uint32_t chunk_readers;
 	uint32_t log_readers;
 	bool credential_ended;
 	uint64_t responses[6]; /* by the first digit of the status */
@@ -129,13 +128,16 @@ uint16_t listener_bound_port(const struct http *http);
 bool listener_is_loopback(const struct http *http);
 bool listener_is_wildcard(const struct http *http);
 uint32_t listener_connections(const struct http *http);
-uint32_t listener_capacity(const struct http *http);                 /* the largest number of connections */
 bool listener_output_is_full(const struct http *http);               /* too much is waiting for clients to read it */
 bool listener_certifies(const struct http *http, struct slice host); /* the TLS certificate is valid for this name */
 void listener_check_tokens(struct http *http);               /* calls auth_check_still_valid for each exchange */
 void connection_release(struct http_connection *connection); /* its exchange has finished */
 void connection_set_worker(struct http_connection *connection, uint64_t id); /* for workers_connection_closed */
 void connection_abort(struct http_connection *connection);
+/* These count the request among those that wait, until it ends. They return false if there are too many, and the second
+ * has then responded. */
+bool connection_try_wait(struct http_connection *connection);
+bool connection_admit_wait(struct exchange *exchange);
 
 /* exchange.c */
 struct exchange *exchange_create(struct http *http, struct http_connection *connection, struct evhttp_request *request);

@@ -20,7 +20,7 @@
 /* clang-format off */
 const struct route_group route_groups[] = {
 	{"Workflows", workflow_routes}, {"Workflows", event_routes}, {"Workflows", file_routes},
-	{"Workflows", request_routes},
+	{"Workflows", request_routes}, {"Workflows", finished_routes},
 	{"Workflows", selection_routes}, {"Workflows", queue_routes},
 	{"Workflows", code_routes},
 	{"Streams", chunk_routes}, {"Links", link_routes},
@@ -345,6 +345,22 @@ static bool check_common(struct exchange *exchange)
 	return exchange->request != NULL;
 }
 
+/* The `wait` of a worker's poll is in its body, and does not count: workers are what ends the other waits. */
+static bool admit_wait(struct exchange *exchange)
+{
+	const struct parameter_value *wait = parameter_find(exchange, "wait");
+	if (wait == NULL || wait->number == 0 || !has_query_parameter(exchange->route->parameters, SLICE("wait")))
+		return true;
+	const char *mode = exchange_header(exchange, "Clusterd-Wait");
+	if (mode == NULL || strcmp(mode, "optional") != 0)
+		return connection_admit_wait(exchange);
+	if (!connection_try_wait(exchange->connection)) {
+		exchange->wait_until -= wait->number;
+		exchange->values[wait - exchange->values].number = 0;
+	}
+	return true;
+}
+
 /* --- routes ------------------------------------------------------------------------------------------------------- */
 
 /* On a match, `segments` has the encoded text of each {name}. A route lists those parameters first, in order. */
@@ -430,7 +446,7 @@ static void run_route(struct exchange *exchange, const struct slice *segments, c
 	}
 	/* Browsers and load balancers add query parameters of their own to the public routes. */
 	if ((exchange->route->is_public || read_query(exchange, query, moved)) && read_body(exchange) &&
-	    check_common(exchange))
+	    check_common(exchange) && admit_wait(exchange))
 		handle(exchange);
 }
 

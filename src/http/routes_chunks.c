@@ -195,7 +195,6 @@ static void take_page(struct exchange *exchange, const Clusterd__Wire__Response 
 
 static void follower_finish(struct exchange *exchange)
 {
-	exchange->http->chunk_readers--;
 	loop_timer_destroy(((struct follower *)exchange->state)->timer);
 }
 
@@ -207,14 +206,10 @@ void follow_chunks(struct exchange *exchange)
 		reply_invalid(exchange, "Last-Event-ID must be the position of a chunk");
 		return;
 	}
-	uint32_t readers_max = listener_capacity(exchange->http) / 4 * 3; /* Everybody else needs connections, too. */
-	if (exchange->http->chunk_readers >= readers_max) {
-		reply_problem(exchange, 429, "busy", "this node already has %u readers of streams", readers_max);
+	if (!connection_admit_wait(exchange))
 		return;
-	}
 	struct follower *follower = exchange->state = arena_alloc(&exchange->arena, sizeof *follower);
 	follower->timer = loop_timer_create(exchange->http->loop, on_timer, exchange);
-	exchange->http->chunk_readers++;
 	exchange->cleanup = follower_finish;
 	prepare_read(exchange, (uint64_t)after);
 	native_send(&exchange->native, SLICE(""), take_page);
