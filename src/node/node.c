@@ -323,6 +323,11 @@ void node_refuse(struct node *node, const char *reason)
 	cluster_set(node, KEY_FULL, refused ? "0" : "1");
 }
 
+void node_set_room(struct node *node, enum node_room room)
+{
+	node->room = room;
+}
+
 void node_drain(struct node *node)
 {
 	node->draining = true;

@@ -445,6 +445,12 @@ msec node_locked_ms(const struct node *node);
 
 /* Requests that begin something are answered with `busy` and this reason; "": they are taken again. Those that make room go on. */
 void node_refuse(struct node *node, const char *reason);
+enum node_room {
+	NODE_ROOM_AMPLE,
+	NODE_ROOM_TIGHT,     /* transactions are kept small, because a large one might not fit on the disk */
+	NODE_ROOM_EXHAUSTED, /* and no step starts, so that the rest of the disk remains for deleting data */
+};
+void node_set_room(struct node *node, enum node_room room);
 /* Some of the catalog's pages that hold nothing go back to the disk, with the next checkpoint; false: there are none, or not now. */
 bool node_return_pages(struct node *node);
 

@@ -68,6 +68,7 @@ struct node {
 	bool draining;
 	bool failed;
 	bool refused; /* see node_on_refused */
+	enum node_room room;
 	char *refusal; /* why nothing new is begun; NULL: it is */
 	msec next_housekeeping;
 

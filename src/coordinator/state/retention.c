@@ -15,6 +15,11 @@ static msec retained_from(const struct machine *machine, msec now)
 	return machine_time_before(machine, now, machine->settings.retention);
 }
 
+uint64_t machine_finished_count(const struct machine *machine)
+{
+	return machine->finished_count;
+}
+
 static uint64_t count_beyond(const struct machine *machine)
 {
 	uint64_t kept = machine->settings.retention_count;

@@ -16,6 +16,12 @@
 #define SHRINK_FROM_BYTES (8u << 20) /* of free pages, which must also be a quarter of the file */
 #define SHRINK_SHARE 4
 #define SHRINK_TO_BYTES (1u << 20)
+/* A checkpoint needs as much space again as the WAL has. With less than this free, the usual sizes could take the whole reserve
+ * at once, so the WAL may grow only by a share of what is free. */
+#define TIGHT_BYTES (512u << 20)
+#define TIGHT_WAL_SHARE 16
+#define EXHAUSTED_BYTES (ROOM_RESERVE_BYTES / 2)
+#define MEASURE_BYTES (1u << 20)
 #define LOCK_PATIENCE_MS 1000
 
 static bool has_grown(uint64_t size, uint64_t *from, uint64_t by)
@@ -71,19 +77,21 @@ static void hold(struct upkeep *upkeep, bool holding)
  * meanwhile, is made while none begins. */
 void upkeep_turn(struct upkeep *upkeep)
 {
-	if (is_locked(upkeep) != upkeep->locked)
+	if (has_grown(catalog_wal_size(upkeep->catalog), &upkeep->wal_measured, MEASURE_BYTES) || upkeep->room_due ||
+	    is_locked(upkeep) != upkeep->locked)
 		upkeep_room(upkeep);
 	start_second_checkpoint(upkeep);
 	shrink(upkeep);
 	uint64_t wal = catalog_wal_size(upkeep->catalog);
 	uint64_t log = disk_log_size(upkeep->disk);
-	bool wal_has_grown = has_grown(wal, &upkeep->wal_from, CHECKPOINT_WAL_BYTES);
+	bool is_tight = upkeep->wal_allowed != 0;
+	bool wal_has_grown = has_grown(wal, &upkeep->wal_from, is_tight ? upkeep->wal_allowed : CHECKPOINT_WAL_BYTES);
 	bool log_has_grown = has_grown(log, &upkeep->log_from, CHECKPOINT_LOG_BYTES);
 	if (upkeep->holding || disk_checkpointing(upkeep->disk) || !(wal_has_grown || log_has_grown))
 		return;
 	upkeep->wal_from = wal;
 	upkeep->log_from = log;
-	if (wal > WAL_HOLD_BYTES)
+	if (wal > WAL_HOLD_BYTES || is_tight)
 		hold(upkeep, true);
 	else
 		disk_checkpoint(upkeep->disk);
@@ -96,6 +104,7 @@ void upkeep_checkpointed(struct upkeep *upkeep, bool complete)
 		return;
 	}
 	upkeep->held_back = !complete;
+	upkeep->room_due = complete && upkeep->wal_allowed != 0;
 	if (complete && !disk_installing(upkeep->disk))
 		catalog_wal_emptied(upkeep->catalog);
 	hold(upkeep, false);
@@ -111,7 +120,9 @@ static void find_refusal(const struct upkeep *upkeep, int64_t room, uint64_t wal
 	else if (room == 0)
 		snprintf(ret_refusal, size, "the disk is nearly full: no space or inodes are left for new files");
 	else if (room > 0 && room < ROOM_RESERVE_BYTES)
-		snprintf(ret_refusal, size, "the disk is nearly full: %lld MiB free, below the reserve of %u MiB",
+		snprintf(ret_refusal, size,
+		         "the disk is nearly full: %lld MiB free, below the reserve of %u MiB; add space, or lower the setting "
+		         "retention_count to delete finished workflows",
 		         (long long)room >> 20, ROOM_RESERVE_BYTES >> 20);
 	else if (wal > WAL_BUSY_BYTES)
 		snprintf(ret_refusal, size,
@@ -131,6 +142,15 @@ static void return_room(struct upkeep *upkeep, int64_t room)
 	if (room >= DISK_RETURN_BYTES && room < ROOM_RESERVE_BYTES && !disk_checkpointing(upkeep->disk) &&
 	    node_return_pages(upkeep->node))
 		disk_checkpoint(upkeep->disk);
+}
+
+static void adapt_to_room(struct upkeep *upkeep, int64_t room, uint64_t wal)
+{
+	bool is_tight = room >= 0 && room < TIGHT_BYTES;
+	upkeep->room_due = false;
+	upkeep->wal_measured = wal;
+	upkeep->wal_allowed = is_tight ? MEASURE_BYTES + (uint64_t)room / TIGHT_WAL_SHARE : 0;
+	node_set_room(upkeep->node, !is_tight ? NODE_ROOM_AMPLE : room < EXHAUSTED_BYTES ? NODE_ROOM_EXHAUSTED : NODE_ROOM_TIGHT);
 }
 
 void upkeep_room(struct upkeep *upkeep)
@@ -157,6 +177,7 @@ void upkeep_room(struct upkeep *upkeep)
 	upkeep->wal_warned = wal > WAL_WARNING_BYTES;
 	if (wal > WAL_BUSY_BYTES && !upkeep->holding) /* nothing grows meanwhile that would ask for one; the reader may have ended */
 		disk_checkpoint(upkeep->disk);
+	adapt_to_room(upkeep, room, wal);
 	return_room(upkeep, room);
 	node_refuse(upkeep->node, upkeep->refusal);
 }

@@ -11,6 +11,9 @@ struct upkeep {
 	struct node *node;
 	struct patrol *patrol;
 	uint64_t wal_from, log_from; /* size of the catalog's WAL and of the log when the last checkpoint began, or less since */
+	uint64_t wal_measured;       /* size of the WAL when the free space was last measured */
+	uint64_t wal_allowed;        /* its growth between checkpoints on a disk with little room; 0: there is enough */
+	bool room_due;               /* a checkpoint has changed the free space of such a disk */
 	bool holding;                /* no transaction begins until the checkpoint is over */
 	bool second_due;             /* that checkpoint starts when the open transaction is committed */
 	bool wal_warned;

@@ -11,6 +11,7 @@
 #include "node/calls/calls.h"
 #include "wire/content.h"
 #include "workflow/arguments.h"
+#include "workflow/code/declaration.h"
 
 #include <inttypes.h>
 
@@ -349,11 +350,27 @@ static bool only_deletes(const Clusterd__Wire__Transact *transact)
 	return transact->n_otherwise == 0;
 }
 
+#define FINISHED_WORTH_DELETING 100
+
+/* Ending an instance adds to its history. With the last of the disk, finished instances must be deleted first. */
+static bool has_room_to_cancel(const struct node *node)
+{
+	return node->room != NODE_ROOM_EXHAUSTED || machine_finished_count(node->machine) <= FINISHED_WORTH_DELETING;
+}
+
 /* Whether the request frees space or reduces work. For some types, that depends on what it asks for. */
 static bool frees_space(const struct node *node, const Clusterd__Wire__Request *message)
 {
 	const struct job *job;
 	switch (message->body_case) {
+	case CLUSTERD__WIRE__REQUEST__BODY_REGISTER: /* A worker declares its functions before it takes any work. */
+		return message->register_->n_files == 1 && strcmp(message->register_->files[0]->path, DECLARATION_PATH) == 0 &&
+		       message->register_->n_attachments == 0 && node->room != NODE_ROOM_EXHAUSTED;
+	case CLUSTERD__WIRE__REQUEST__BODY_CANCEL:
+		return has_room_to_cancel(node);
+	case CLUSTERD__WIRE__REQUEST__BODY_CONTROL:
+		return message->control->action != CLUSTERD__WIRE__CONTROL_ACTION__CONTROL_ACTION_TERMINATE ||
+		       has_room_to_cancel(node);
 	case CLUSTERD__WIRE__REQUEST__BODY_TRANSACT:
 		return only_deletes(message->transact);
 	case CLUSTERD__WIRE__REQUEST__BODY_CONTROL_SCHEDULE:

@@ -327,7 +327,7 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 static bool may_dispatch(const struct node *node)
 {
 	return node->ready && node->calls->sites.settled && node->calls->assigned_count < ASSIGNED_AT_ONCE &&
-	       !node->failed && !machine_settings(node->machine)->paused;
+	       !node->failed && !machine_settings(node->machine)->paused && node->room != NODE_ROOM_EXHAUSTED;
 }
 
 void node_calls_pump(struct node *node)

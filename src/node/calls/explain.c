@@ -103,6 +103,10 @@ static const char *explain_dispatch(const struct node *node, const struct call *
 	}
 	if (stops_hold(node, call))
 		return explain_hold(call, message);
+	if (node->room == NODE_ROOM_EXHAUSTED) {
+		buffer_append_string(message, "steps are paused until the leader's disk has more space");
+		return "paused";
+	}
 	if (machine_settings(node->machine)->paused) {
 		buffer_append_string(message, "the cluster is paused (setting paused)");
 		return "paused";

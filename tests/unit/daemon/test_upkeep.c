@@ -21,6 +21,7 @@ static struct {
 	uint64_t returned;   /* of them, since the last checkpoint */
 	msec locked_ms;
 	bool install_locked;
+	enum node_room room;
 	char refusal[200];
 } world;
 
@@ -108,6 +109,12 @@ void node_refuse(struct node *node, const char *reason)
 {
 	(void)node;
 	snprintf(world.refusal, sizeof world.refusal, "%s", reason);
+}
+
+void node_set_room(struct node *node, enum node_room room)
+{
+	(void)node;
+	world.room = room;
 }
 
 bool node_return_pages(struct node *node)
@@ -247,6 +254,23 @@ static void shrinking_continues_after_a_reader_has_interrupted_it(void **state)
 	assert_int_equal(world.free_pages, MIB);
 }
 
+static void wal_stays_within_a_share_of_little_room(void **state)
+{
+	struct upkeep upkeep = {0};
+	(void)state;
+	world.wal = 8 * MIB;
+	turn(&upkeep, true);
+	assert_true(world.wal == 8 * MIB && world.room == NODE_ROOM_AMPLE);
+	world.used = 20 * MIB;
+	world.wal += MIB;
+	turn(&upkeep, true);
+	assert_true(world.wal == 0 && world.room == NODE_ROOM_TIGHT && !upkeep_refuses(&upkeep));
+	world.used = 70 * MIB; /* by that checkpoint */
+	turn(&upkeep, true);
+	assert_true(world.room == NODE_ROOM_EXHAUSTED && upkeep_refuses(&upkeep));
+	world.used = 0;
+}
+
 static void lasting_write_lock_is_reported_until_it_ends(void **state)
 {
 	struct upkeep upkeep = {0};
@@ -277,6 +301,7 @@ int main(void)
 		cmocka_unit_test(free_pages_are_returned_once_they_are_a_large_share),
 		cmocka_unit_test(shrinking_continues_after_a_reader_has_interrupted_it),
 		cmocka_unit_test(lasting_write_lock_is_reported_until_it_ends),
+		cmocka_unit_test(wal_stays_within_a_share_of_little_room),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
