@@ -27,6 +27,10 @@ endforeach()
 
 sdk_test(generated_closures_seeds ${CMAKE_CURRENT_SOURCE_DIR}/one_file.sh test_generated_closures.py)
 set_tests_properties(sdk/generated_closures_seeds PROPERTIES LABELS long ENVIRONMENT SEEDS=1-15)
+sdk_test(waits_10000_python ${CMAKE_CURRENT_SOURCE_DIR}/one_file.sh test_waits.py)
+sdk_test(waits_10000_typescript ${CMAKE_CURRENT_SOURCE_DIR}/one_file.sh waits.test.js)
+set_tests_properties(sdk/waits_10000_python sdk/waits_10000_typescript PROPERTIES LABELS long ENVIRONMENT WAITS=10000)
+set_tests_properties(sdk/test_full_disk.py PROPERTIES LABELS long)
 sdk_test(encoded_values_long ${CMAKE_CURRENT_SOURCE_DIR}/encoded_values.sh)
 set_tests_properties(sdk/encoded_values_long PROPERTIES LABELS long ENVIRONMENT LONG=1)
 set_tests_properties(sdk/chat_page sdk/generated_python sdk/generated_typescript sdk/generated_closures.test.js

@@ -20,6 +20,7 @@ from .lease import Lease
 from .lock import Lock
 from .middleware import Middleware
 from .streams import Chunk
+from .suspending import Suspending, complete_async
 from .targets import Instance, Key, Signal
 from .threads import in_thread
 from .transport import Seconds
@@ -43,6 +44,16 @@ def _awaited(
     return call
 
 
+def _suspended(
+    method: Callable[Concatenate[Client, P], T], steps: Callable[..., Suspending[T]]
+) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]]:
+    @functools.wraps(method)
+    async def call(self: AsyncClient, /, *args: P.args, **options: P.kwargs) -> T:
+        return await complete_async(steps(self.blocking, *args, **options))
+
+    return call
+
+
 def _iterated(
     method: Callable[Concatenate[Client, P], Iterator[T]], at_once: int = 1000
 ) -> Callable[Concatenate[AsyncClient, P], AsyncIterator[T]]:
@@ -61,7 +72,7 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
 
     It belongs to no event loop, so it can be created when a module is imported. Each request in progress uses a thread,
     except those of `stream` and `events`. Cancelling a call ends the wait, but undoes no write and stops no workflow.
-    `blocking` is the Client that it uses.
+    Any number of waits for results share a bounded number of threads. `blocking` is the Client that it uses.
     """
 
     def __init__(
@@ -82,8 +93,8 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
 
     close = _awaited(Client.close)
     register = _awaited(Client.register)
-    wait = _awaited(Client.wait)
-    request = _awaited(Client.request)
+    wait = _suspended(Client.wait, Client._wait)
+    request = _suspended(Client.request, Client._request)
     instance = _awaited(Client.instance)
     waiting = _awaited(Client.waiting)
     published = _awaited(Client.published)
@@ -111,7 +122,7 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
     run_jobs = _awaited(Client.run_jobs)
     dispatch_job = _awaited(Client.dispatch_job)
     job = _awaited(Client.job)
-    wait_job = _awaited(Client.wait_job)
+    wait_job = _suspended(Client.wait_job, Client._wait_job)
     scale_job = _awaited(Client.scale_job)
     stop_job = _awaited(Client.stop_job)
     task_logs = _awaited(Client.task_logs)
@@ -202,7 +213,7 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
         self, workflow: Any, args: Any = ..., *more: Any, timeout: float | None = None, **options: Any
     ) -> Any:
         """See Client.run. Cancelling this ends the wait, but not the workflow."""
-        return await in_thread(lambda: self.blocking.run(workflow, args, *more, timeout=timeout, **options))
+        return await complete_async(self.blocking._run(workflow, (args, *more), timeout, options))
 
     def stream(
         self, instance: Instance, name: str, *, after: int = 0, type: Any = Any, successful: bool = False

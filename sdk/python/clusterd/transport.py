@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import contextvars
 import datetime
@@ -40,7 +41,7 @@ CONNECT_ANY_SECONDS = 2.0  # The same for a client that has other addresses to t
 RESPONSE_SECONDS = 15.0  # A node waits up to 10 s for a leader before it responds.
 GRACE_SECONDS = 1.0  # For the response to a wait that ends with the timeout of its call.
 IDLE_SECONDS = 30.0  # A node closes idle connections after 60 s.
-IDLE_CONNECTIONS = 64
+IDLE_CONNECTIONS = 128
 INLINE_BYTES = (8 << 20) + 1024  # The largest value_max, and the command around the value.
 VALUE_BYTES = (64 << 20) + 1024  # The same for a value that goes into a stored file.
 VALUE_DEPTH = 100
@@ -285,6 +286,34 @@ class Node:
             interrupt()
 
 
+class Interruption:
+    """Ends the requests of an async call that was cancelled."""
+
+    def __init__(self) -> None:
+        self.requested = False
+        self._socket: socket.socket | None = None
+        self._lock = threading.RLock()
+
+    def request(self) -> None:
+        with self._lock, contextlib.suppress(OSError):
+            self.requested = True
+            if self._socket:
+                socket.socket.shutdown(self._socket, socket.SHUT_RD)  # What is being sent still arrives whole.
+
+    def apply_to(self, current: socket.socket | None) -> None:
+        with self._lock:
+            self._socket = current
+            if self.requested:
+                self.request()
+
+
+interruption: contextvars.ContextVar[Interruption | None] = contextvars.ContextVar("clusterd_stop", default=None)
+
+
+def _is_interrupted() -> bool:
+    return (current := interruption.get()) is not None and current.requested
+
+
 class Exchange:
     """One use of a connection. Its `with` block gets the response, and then frees or closes the connection."""
 
@@ -294,13 +323,17 @@ class Exchange:
         self._node = node
         self.connection = node.connect(timeout)
         node.busy.add(self.connection.sock)
+        if current := interruption.get():
+            current.apply_to(self.connection.sock)
 
     def __enter__(self) -> Response:
         return self.response
 
     def __exit__(self, error: object, *_: object) -> None:
         self._node.busy.discard(self.connection.sock)
-        if error is None and self.response.frees_connection:
+        if current := interruption.get():
+            current.apply_to(None)
+        if error is None and self.response.frees_connection and not _is_interrupted():
             self._node.release(self.connection)
         else:
             self.connection.close()
@@ -510,6 +543,8 @@ class Transport:
             try:
                 return attempt(node)
             except FAILURES as error:
+                if _is_interrupted():
+                    raise asyncio.CancelledError from None
                 outage = outage or Outage(self)
                 time.sleep(outage.note(node, error))
 

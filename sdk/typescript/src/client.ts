@@ -54,8 +54,9 @@ import type {
 } from "./records.js";
 import { sendRequest } from "./requests.js";
 import { steadyNow } from "./timers.js";
-import { route, Transport, waiting, withQuery, type Request } from "./transport.js";
+import { route, Transport, withQuery, type Request } from "./transport.js";
 import { encode, pack, unpack, type Json } from "./values.js";
+import { limitsOf, Waits, type Limits } from "./waits.js";
 
 export interface ClientOptions {
   /** The nodes. The default is the context that CLUSTERD_CONTEXT names, CLUSTERD_URL (comma-separated), or else the node in `dataDir`. */
@@ -77,6 +78,8 @@ export interface ClientOptions {
 type Headers = Record<string, string>;
 type Progress = Pick<Instance, "id" | "state" | "result" | "error" | "failure">;
 type LogPage = { items: LogRecord[]; next: string; more: boolean; unavailable: string[] };
+
+const isActive = ({ state }: Progress) => state === "running" || state === "paused";
 
 /** Prints what a node says about a request that it has accepted. */
 function showWarning<T>(response: T): T {
@@ -119,6 +122,7 @@ export class Client extends Coordination {
     const hasAddress = Boolean(options.urls || options.dataDir);
     this.transport = new Transport(find, options.retryForMs ?? 30000, options.tls, hasAddress);
     this.#coder = this.transport.coder = new Coder(options.codec, this.transport);
+    this.transport.waits = new Waits(this.transport);
     this.jobs = new Jobs(this.transport);
   }
 
@@ -148,15 +152,16 @@ export class Client extends Coordination {
     return through(this.#middleware, "client", call, () => send(call.headers)) as Promise<T>;
   }
 
-  /** With a deadline, the request also waits for the end of the instance. */
-  #start(workflow: string | Workflow<never>, args: unknown, options: StartOptions, end?: number): Promise<Progress> {
-    warnOfUnknown(options, end === undefined ? ["reuseKey"] : ["reuseKey", "timeoutMs"]);
+  /** With limits, the request may also wait for the end of the instance. */
+  #start(workflow: string | Workflow<never>, args: unknown, options: StartOptions, limits?: Limits): Promise<Progress> {
+    warnOfUnknown(options, limits ? ["reuseKey", "timeoutMs", "signal"] : ["reuseKey"]);
     const query = { ...startQuery(options), reuse_key: options.reuseKey ? "true" : undefined };
     const path = route`/v1/workflows/${nameOf(workflow)}/start`;
-    const target = end === undefined ? { path: withQuery(path, query) } : waiting(path, end, query);
-    const body = pack(args, "the arguments", warnOnce);
+    const request = { method: "POST", body: pack(args, "the arguments", warnOnce), isNew: hasNewParameter(query) };
     return this.#wrap("start", nameOf(workflow), (headers) =>
-      this.#write({ method: "POST", ...target, body, headers, isNew: hasNewParameter(query) }),
+      limits
+        ? this.transport.waits.write<Progress>({ ...request, path, headers }, query, limits).then(showWarning)
+        : this.#write({ ...request, path: withQuery(path, query), headers }),
     );
   }
 
@@ -199,8 +204,12 @@ export class Client extends Coordination {
     args: unknown = {},
     options: StartOptions & WaitOptions = {},
   ): Promise<unknown> {
-    const deadline = steadyNow() + (options.timeoutMs ?? Infinity);
-    return this.#result(await this.#start(workflow, args, options, deadline), deadline);
+    const limits = limitsOf(options);
+    let progress = await this.#start(workflow, args, options, limits);
+    // If its key was known and the start did not wait, the response has only the state.
+    if (!isActive(progress) && progress.result === undefined && progress.error === undefined)
+      progress = await this.transport.waits.read("instances", progress.id, limits);
+    return this.#result(progress, limits);
   }
 
   /**
@@ -245,33 +254,30 @@ export class Client extends Coordination {
    * @throws WorkflowError if it fails or is cancelled, and TimeoutError if it is still running after `timeoutMs`.
    */
   async wait<T = unknown>(instance: InstanceId, options: WaitOptions = {}): Promise<T> {
-    const deadline = steadyNow() + (options.timeoutMs ?? Infinity);
-    const id = typeof instance === "object" ? (await this.#poll(instance, 0, deadline)).id : instance;
-    return this.#result(await this.#poll(id, deadline), deadline);
+    const [{ waits }, limits] = [this.transport, limitsOf(options)];
+    const { id } =
+      typeof instance === "object" ? await waits.read<Progress>("instances", idOf(instance), limits) : { id: instance };
+    return this.#result(await waits.next("instances", { id, state: "running" } as Progress, isActive, limits), limits);
   }
 
-  #poll(instance: InstanceId, until: number, deadline = until): Promise<Instance> {
-    const poll = waiting(route`/v1/instances/${idOf(instance)}`, until);
-    return this.transport.request({ method: "GET", ...poll, deadline });
-  }
-
-  async #result<T>(progress: Progress, deadline: number): Promise<T> {
-    while (progress.state === "running" || progress.state === "paused") {
-      if (steadyNow() >= deadline) throw new TimeoutError(`workflow ${progress.id} is still ${progress.state}`);
-      progress = await this.#poll(progress.id, deadline);
+  async #result<T>(progress: Progress, limits: Limits): Promise<T> {
+    while (isActive(progress)) {
+      if (steadyNow() >= limits.deadline) throw new TimeoutError(`workflow ${progress.id} is still ${progress.state}`);
+      progress = await this.transport.waits.next("instances", progress, isActive, limits);
     }
     const { id, state } = progress;
     if (state === "completed") return unpack(await this.#coder.unwrap(progress.result)) as T;
     // The response to a start does not describe the error. If the instance cannot be read, its failure matters more.
     if (state === "failed" && !("failure" in progress))
-      progress = await this.#poll(id, 0, deadline).catch(() => progress);
+      progress = await this.transport.waits.read<Progress>("instances", id, limits).catch(() => progress);
     const { error, failure } = await this.#coder.open({ error: progress.error, failure: progress.failure }, false);
     throw new WorkflowError(id, state, error, failure);
   }
 
   /** Returns the state, arguments, result and times of an instance. */
   async instance(instance: InstanceId): Promise<Instance> {
-    return this.#coder.show(await this.#poll(instance, 0, Infinity));
+    const path = route`/v1/instances/${idOf(instance)}`;
+    return this.#coder.show(await this.transport.request<Instance>({ method: "GET", path }));
   }
 
   /** Yields the instances that match every given filter, newest first. */
@@ -377,8 +383,8 @@ export class Client extends Coordination {
     value: unknown = null,
     options: RequestOptions = {},
   ): Promise<T> {
-    checkOptions("request()", options, ["key", "idempotencyKey", "timeoutMs", "start"]);
-    const { start, key, idempotencyKey, timeoutMs } = options;
+    checkOptions("request()", options, ["key", "idempotencyKey", "timeoutMs", "signal", "start"]);
+    const { start, key, idempotencyKey } = options;
     const path = start
       ? route`/v1/workflows/${nameOf(start.workflow)}/requests/${name}`
       : route`/v1/instances/${idOf(instance)}/requests/${name}`;
@@ -391,7 +397,7 @@ export class Client extends Coordination {
       sendRequest<T>(
         this.transport,
         { path, query, body, headers: { ...headers, ...idempotency(idempotencyKey) } },
-        timeoutMs,
+        options,
       ),
     );
   }

@@ -3,8 +3,9 @@ import { sendBundle, type RegisterOptions } from "./bundle.js";
 import { TimeoutError } from "./errors.js";
 import type { Allocation, Job } from "./records.js";
 import { steadyNow } from "./timers.js";
-import { route, waiting, withQuery, type Transport } from "./transport.js";
+import { route, withQuery, type Transport } from "./transport.js";
 import { encodePlain } from "./values.js";
+import { limitsOf } from "./waits.js";
 
 /** The id of a job, or a name, which means the newest job of that name. */
 export type JobId = number | string;
@@ -58,16 +59,16 @@ export class Jobs {
    * @returns The job. Its `state` tells whether it has completed, failed or been stopped.
    * @throws TimeoutError if it is still active after `timeoutMs`.
    */
-  async wait(job: JobId, options: { timeoutMs?: number } = {}): Promise<Job> {
-    const deadline = steadyNow() + (options.timeoutMs ?? Infinity);
-    for (;;) {
-      // A name may mean a newer job when a broken request is repeated, so only an id is used to wait.
-      const poll = waiting(route`/v1/jobs/${job}`, typeof job === "string" ? 0 : deadline);
-      const found = await this.#transport.request<Job>({ method: "GET", ...poll, deadline });
-      if (found.finished_ms !== null) return found;
-      if (steadyNow() >= deadline) throw new TimeoutError(`job ${found.id} is still ${found.state}`);
-      job = found.id;
+  async wait(job: JobId, options: { timeoutMs?: number; signal?: AbortSignal } = {}): Promise<Job> {
+    const [{ waits }, limits] = [this.#transport, limitsOf(options)];
+    const isActive = (row: Job) => row.finished_ms === null;
+    // A name may mean a newer job when a broken request is repeated, so only an id is used to wait.
+    let found = await waits.read<Job>("jobs", job, limits);
+    while (isActive(found)) {
+      if (steadyNow() >= limits.deadline) throw new TimeoutError(`job ${found.id} is still ${found.state}`);
+      found = await waits.next("jobs", found, isActive, limits);
     }
+    return found;
   }
 
   /** Yields the jobs that match every given filter, newest first. */

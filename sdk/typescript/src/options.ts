@@ -66,6 +66,8 @@ export interface Start {
 export interface RequestOptions extends SignalOptions {
   /** Throw TimeoutError if there is no reply after this time. The request stays, and is still handled. */
   timeoutMs?: number;
+  /** Aborting it ends the wait with its reason. A request that was sent stays. */
+  signal?: AbortSignal;
   /** Needs a key as the instance. If that instance ends before it has received the request, a new one gets it, once. */
   start?: Start & Omit<StartOptions, "key" | "reuseKey">;
 }
@@ -137,6 +139,8 @@ export interface ListOptions {
 export interface WaitOptions {
   /** Throw TimeoutError if the workflow is still running after this time. */
   timeoutMs?: number;
+  /** Aborting it ends the wait with its reason. A workflow that has started goes on running. */
+  signal?: AbortSignal;
 }
 
 export function idOf(instance: InstanceId): string | number {

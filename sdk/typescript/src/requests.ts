@@ -1,9 +1,11 @@
 // Sends a request to an instance, and waits for its reply across node failures.
 import { wholeNumber } from "./definitions.js";
 import { RequestError, TimeoutError } from "./errors.js";
+import type { WaitOptions } from "./options.js";
 import { steadyNow } from "./timers.js";
-import { route, waiting, type Query, type Transport } from "./transport.js";
+import type { Query, Transport } from "./transport.js";
 import { unpack } from "./values.js";
+import { limitsOf } from "./waits.js";
 
 interface Progress {
   id: number;
@@ -16,16 +18,16 @@ interface Progress {
 export async function sendRequest<T>(
   transport: Transport,
   { path, query, ...rest }: { path: string; query: Query; body: string; headers: Record<string, string> },
-  timeoutMs: number | undefined,
+  options: WaitOptions,
 ): Promise<T> {
-  const deadline =
-    steadyNow() + (timeoutMs === Infinity ? Infinity : (wholeNumber("timeoutMs", timeoutMs) ?? Infinity));
-  const first = { method: "POST", ...waiting(path, deadline, query), ...rest, isNew: true };
-  let progress = await transport.write<Progress>(first);
+  const timeoutMs = options.timeoutMs === Infinity ? Infinity : wholeNumber("timeoutMs", options.timeoutMs);
+  const limits = limitsOf({ ...options, timeoutMs });
+  const isPending = ({ state }: Progress) => state === "pending";
+  let progress = await transport.waits.write<Progress>({ method: "POST", path, ...rest, isNew: true }, query, limits);
   while (progress.state === "pending") {
-    if (steadyNow() >= deadline)
+    if (steadyNow() >= limits.deadline)
       throw new TimeoutError(`workflow ${progress.instance} has not yet replied to request ${progress.id}`);
-    progress = await transport.request({ method: "GET", ...waiting(route`/v1/requests/${progress.id}`, deadline) });
+    progress = await transport.waits.next("requests", progress, isPending, limits);
   }
   await transport.coder.open(progress, progress.state === "replied");
   if (progress.state !== "replied") throw new RequestError(progress.state, progress.error!, progress.instance);

@@ -11,11 +11,12 @@ import { Monitor } from "./monitor.js";
 import { surroundings, type Surroundings } from "./surroundings.js";
 import { clearTimeout, setImmediate, setTimeout, sleep, steadyNow } from "./timers.js";
 import { decode } from "./values.js";
+import type { Waits } from "./waits.js";
 
 const POLL_MS = 20000;
 const CONNECT_MS = 3000;
 const RESPONSE_MS = 15000; // A node waits up to 10 s for a leader before it responds.
-const GRACE_MS = 1000; // For the response to a wait that ends with the timeout of its call.
+export const GRACE_MS = 1000; // For the response to a wait that ends with the timeout of its call.
 const CHECK_MS = 1000; // How often an active client checks who leads, and how long a node may take to say it.
 const TEMPORARY_STATUSES = [408, 421, 429, 502, 503, 504]; // A proxy responds with 502 or 504 when its node is down.
 const NODE_HEADER = "clusterd-node";
@@ -160,6 +161,7 @@ function hasIdleConnection(node: Node): boolean {
 export class Transport {
   leader?: Node; // The node that led at the last check, unless it has failed since.
   coder!: Coder; // The client sets it.
+  waits!: Waits; // Likewise.
   #used = false;
   #denied = false; // This token may not read the status.
   #check?: NodeJS.Timeout;
@@ -194,6 +196,10 @@ export class Transport {
   /** Whether it has this token. */
   uses(token: string | undefined): boolean {
     return this.node && this.#headers.authorization === `Bearer ${token}`;
+  }
+
+  get isSimulated(): boolean {
+    return Boolean(this.#test?.serve);
   }
 
   get #test(): Surroundings | undefined {

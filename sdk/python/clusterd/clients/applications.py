@@ -11,9 +11,11 @@ from ..following import Feed, follow
 from ..middleware import around_client
 from ..roundtrip import to_checked_message
 from ..streams import Chunk
+from ..suspending import Suspending, complete
 from ..targets import Instance, Start, key_for_start, link_members
-from ..transport import Seconds, duration, encode, poll_seconds, quote, time_limit, with_query
+from ..transport import Seconds, duration, encode, quote, time_limit, with_query
 from ..values import from_json, to_json
+from ..waits import OPTIONAL, Wait
 from .base import Base, needs_new_release, once, pass_on_warning
 from .starts import prepare_start
 
@@ -42,6 +44,14 @@ class Applications(Base):
             TimeoutError: There is no reply after `timeout`. The request stays, and may still take effect.
             APIError: There is no such instance, or it has finished.
         """
+        return complete(self._request(
+            instance, name, value, timeout=timeout, key=key, idempotency_key=idempotency_key, start=start, type=type
+        ))
+
+    def _request(
+        self, instance: Instance, name: str, value: Any = None, *, timeout: float | None = None, key: Any = None,
+        idempotency_key: str | None = None, start: Start | None = None, type: Any = Any,
+    ) -> Suspending[Any]:
         body = to_checked_message(value, f"the request {name}")
         signal_key = None if key is None else encode(to_json(key))
         if start is None:
@@ -51,16 +61,20 @@ class Applications(Base):
             path, query["signal_key"] = f"/v1/workflows/{quote(target.name)}/requests/{quote(name)}", signal_key
             body = {"args": target.arguments, "value": body}
         with time_limit(timeout) as deadline, around_client(self._middleware, "request", name) as headers:
-            wait, headers = poll_seconds(deadline), {**headers, **once(idempotency_key)}
-            path = with_query(path, **query, wait=duration(wait))
-            sealed = self._coder.seal_request(path, encode(body))
-            with self._needing_new_release():
-                row = pass_on_warning(self.transport.write("POST", path, sealed, headers, wait))
+            wait, headers = Wait(self.transport, deadline), {**headers, **once(idempotency_key), **OPTIONAL}
+
+            def send(seconds: float) -> Any:
+                target = with_query(path, **query, wait=duration(seconds))
+                sealed = self._coder.seal_request(target, encode(body))
+                with self._needing_new_release():
+                    return pass_on_warning(self.transport.write("POST", target, sealed, headers, seconds))
+
+            row = yield from wait.write(send)
             while row["state"] == "pending":
                 if time.monotonic() >= deadline:
                     late = f"workflow {row['instance']} has not replied to request {row['id']} yet, and still may"
                     raise TimeoutError(late)
-                row = self._await(f"/v1/requests/{row['id']}", deadline)
+                row = yield from wait.next("requests", row, lambda later: bool(later["state"] == "pending"))
             self._coder.open(row, strict=row["state"] == "replied")
             if row["state"] != "replied":
                 raise request_error(row["state"], row["error"], row["instance"])

@@ -1,4 +1,4 @@
-"""What the parts of the client share: the connection, the names of instances, paging and waiting."""
+"""What the parts of the client share: the connection, the names of instances, and paging."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from ..errors import APIError, DefinitionWarning, Error
 from ..logs import log
 from ..middleware import Middleware, around_client
 from ..targets import Instance, Key
-from ..threads import stop_if_cancelled
-from ..transport import Transport, duration, encode, poll_seconds, quote, with_query
+from ..transport import Transport, encode, quote, with_query
 from ..unset import without_marks
+from ..waits import OPTIONAL
 
 Method = TypeVar("Method", bound=Callable[..., Any])
 StrPath = Union[str, "os.PathLike[str]"]
@@ -118,7 +118,8 @@ class Base:
         """Sends a start or a signal through the middleware."""
         with around_client(self._middleware, operation, name) as headers:
             body = self._coder.seal_request(path, body)
-            return pass_on_warning(self.transport.write("POST", path, body, {**headers, **once(idempotency_key)}, wait))
+            headers = {**headers, **once(idempotency_key), **(OPTIONAL if wait else {})}
+            return pass_on_warning(self.transport.write("POST", path, body, headers, wait))
 
     def _submit(self, route: str, source: str, path: str, files: Mapping[str, StrPath] | None) -> Any:
         """Sends the text of a .flow file with its attachments."""
@@ -150,12 +151,7 @@ class Base:
 
     def _id(self, instance: Instance) -> int:
         """A reader must stay with one instance, although a later one may take over its key."""
-        return int(self._poll(instance, 0)["id"]) if isinstance(instance, Key) else instance
+        return int(self._row(instance)["id"]) if isinstance(instance, Key) else instance
 
-    def _poll(self, instance: Instance, deadline: float) -> dict[str, Any]:
-        return self._await(self._path(instance), deadline)
-
-    def _await(self, path: str, deadline: float) -> dict[str, Any]:
-        stop_if_cancelled()
-        wait = poll_seconds(deadline)
-        return dict(self.transport.request("GET", with_query(path, wait=duration(wait)), wait=wait))
+    def _row(self, instance: Instance) -> dict[str, Any]:
+        return dict(self.transport.request("GET", self._path(instance)))

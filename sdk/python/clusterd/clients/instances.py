@@ -22,7 +22,7 @@ def fork_members(from_ref: int | None, force: bool) -> dict[str, Any]:
 class Instances(Storage):
     def instance(self, instance: Instance) -> dict[str, Any]:
         """Returns an instance's `id`, `key`, `process`, `state`, `args`, `result`, `error`, `failure` and times."""
-        return self._shown(self._poll(instance, 0))
+        return self._shown(self._row(instance))
 
     def history(self, instance: Instance) -> Iterator[dict[str, Any]]:
         """Yields an instance's events so far. Unlike `events`, it does not wait for more."""

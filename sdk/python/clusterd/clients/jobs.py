@@ -6,7 +6,9 @@ import time
 from typing import Any, Iterator, Mapping
 
 from ..definitions import Arguments, target_of
+from ..suspending import Suspending, complete
 from ..transport import encode, quote, time_limit, with_query
+from ..waits import Wait
 from .base import Base, StrPath, as_text, warn_about
 
 
@@ -35,7 +37,7 @@ class Jobs(Base):
 
     def job(self, job: int | str) -> dict[str, Any]:
         """Returns a job's `id`, `name`, `type`, `state`, `error`, times and numbers of tasks."""
-        return self._await(f"/v1/jobs/{quote(job)}", 0)
+        return dict(self.transport.request("GET", f"/v1/jobs/{quote(job)}"))
 
     def wait_job(self, job: int | str, timeout: float | None = None) -> dict[str, Any]:
         """Waits for a job to finish.
@@ -46,12 +48,17 @@ class Jobs(Base):
         Raises:
             TimeoutError: It has not finished after `timeout` seconds.
         """
+        return complete(self._wait_job(job, timeout))
+
+    def _wait_job(self, job: int | str, timeout: float | None = None) -> Suspending[dict[str, Any]]:
         with time_limit(timeout) as deadline:
-            row = self.job(job)  # A name may mean a newer job when a request is repeated, so it waits for the id.
+            wait = Wait(self.transport, deadline)
+            # A name may mean a newer job when a request is repeated, so it waits for the id.
+            row = yield from wait.read(f"/v1/jobs/{quote(job)}")
             while row["finished_ms"] is None:
                 if time.monotonic() >= deadline:
                     raise TimeoutError(f"job {job} is still {row['state']}")
-                row = self._await(f"/v1/jobs/{row['id']}", deadline)
+                row = yield from wait.next("jobs", row, lambda later: later["finished_ms"] is None)
         return row
 
     def jobs(

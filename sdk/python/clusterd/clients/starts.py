@@ -16,9 +16,11 @@ from ..definitions import Arguments, Target, definition_of, target_of
 from ..errors import APIError, Error
 from ..failures import workflow_error
 from ..roundtrip import to_checked_message
-from ..targets import Instance, Signal, checked_labels
-from ..transport import Seconds, duration, encode, poll_seconds, quote, time_limit, timestamp, with_query
+from ..suspending import Suspending, complete
+from ..targets import Instance, Key, Signal, checked_labels
+from ..transport import Seconds, duration, encode, quote, time_limit, timestamp, with_query
 from ..values import from_json, to_json
+from ..waits import Wait
 from .base import Base, StrPath, as_text, pass_on_warning, warn_about
 
 if TYPE_CHECKING:
@@ -40,6 +42,10 @@ class Started(NamedTuple):
 
     id: int
     started: bool
+
+
+def _is_active(row: Mapping[str, Any]) -> bool:
+    return row["state"] in ("running", "paused")
 
 
 def _introduce(workflow: Any) -> None:
@@ -194,11 +200,7 @@ class Starts(Base, Starting[int]):
             query.update(wait=duration(wait) if wait > 0 else None, reuse_key="true" if reuse_key else None)
             path = with_query(f"/v1/workflows/{quote(name)}/start", **query)
             with self._needing_new_release(is_new):
-                row = self._post("start", name, path, encode(arguments), idempotency_key, wait)
-            if wait > 0 and row["state"] == "failed":
-                with contextlib.suppress(Error):  # Only an instance's row has its exception. The failure matters more.
-                    row["failure"] = self._poll(row["id"], 0).get("failure")
-            return row, hint
+                return self._post("start", name, path, encode(arguments), idempotency_key, wait), hint
         if not query["key"]:
             raise ValueError("a start with a signal needs a key")
         query["signal_key"] = None if signal.key is None else encode(to_json(signal.key)).decode()
@@ -335,9 +337,17 @@ class Starts(Base, Starting[int]):
             WorkflowError: It failed or was cancelled.
             TimeoutError: There is no result after `timeout` seconds. If it has started, it goes on running.
         """
+        return complete(self._run(workflow, (args, *more), timeout, {"key": key, **options}))
+
+    def _run(
+        self, workflow: Any, values: Sequence[Any], timeout: float | None, options: Mapping[str, Any]
+    ) -> Suspending[Any]:
         with time_limit(timeout) as deadline:
-            row, hint = self._start(workflow, (args, *more), poll_seconds(deadline), key=key, **options)
-            return self._result(row, deadline, hint)
+            wait = Wait(self.transport, deadline)
+            row, hint = yield from wait.write(lambda seconds: self._start(workflow, values, seconds, **options))
+            if row["state"] == "completed" and "result" not in row:  # Its key was known, and the start did not wait.
+                row = yield from wait.read(self._path(row["id"]))
+            return (yield from self._result(row, wait, hint))
 
     def wait(self, instance: Instance, timeout: float | None = None, *, type: Any = Any) -> Any:
         """Waits for an instance to finish.
@@ -354,15 +364,24 @@ class Starts(Base, Starting[int]):
             WorkflowError: It failed or was cancelled.
             TimeoutError: It is still running after `timeout`, and goes on running.
         """
-        with time_limit(timeout) as deadline:
-            return self._result(self._poll(self._id(instance), deadline), deadline, type)
+        return complete(self._wait(instance, timeout, type=type))
 
-    def _result(self, row: dict[str, Any], deadline: float, hint: Any) -> Any:
-        while row["state"] in ("running", "paused"):
-            if time.monotonic() >= deadline:
+    def _wait(self, instance: Instance, timeout: float | None = None, *, type: Any = Any) -> Suspending[Any]:
+        with time_limit(timeout) as deadline:
+            wait, path = Wait(self.transport, deadline), self._path(instance)
+            row = (yield from wait.read(path)) if isinstance(instance, Key) else {"id": instance, "state": "running"}
+            row = yield from wait.next("instances", row, _is_active)
+            return (yield from self._result(row, wait, type))
+
+    def _result(self, row: dict[str, Any], wait: Wait, hint: Any) -> Suspending[Any]:
+        while _is_active(row):
+            if time.monotonic() >= wait.deadline:
                 raise TimeoutError(f"workflow {row['id']} is still {row['state']}")
-            row = self._poll(row["id"], deadline)
+            row = yield from wait.next("instances", row, _is_active)
         if row["state"] != "completed":
+            if "failure" not in row:
+                with contextlib.suppress(Error):  # Only an instance's row has its exception. The failure matters more.
+                    row = {**(yield from wait.read(self._path(row["id"]))), **row}
             ending = self._coder.open({"error": row.get("error"), "failure": row.get("failure")}, strict=False)
             raise workflow_error(row["id"], row["state"], ending["error"], ending["failure"])
         return from_json(self._coder.unwrap(row["result"]), hint, "the result")

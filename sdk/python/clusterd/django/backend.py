@@ -114,7 +114,7 @@ class Backend(BaseTaskBackend):
         if result_id[:PREFIX] not in _known:
             raise TaskResultDoesNotExist(result_id)
         try:
-            row = client._coder.open(client._poll(_known[result_id[:PREFIX]][1].AsyncResult(result_id).key, 0))
+            row = client._coder.open(client._row(_known[result_id[:PREFIX]][1].AsyncResult(result_id).key))
         except APIError as error:
             raise TaskResultDoesNotExist(result_id) if error.status == 404 else error from None
         call: Any = {} if client.transport.is_simulated else next(client.calls(row["id"]), {})
