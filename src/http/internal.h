@@ -73,6 +73,7 @@ struct exchange {
 	struct slice body; /* valid as long as `request` */
 	struct arena arena;
 	struct native native;
+	struct native *answered; /* during its `done` or `failed`, for a handler that has several */
 	struct buffer out;       /* the body of a JSON response */
 	struct json_writer json; /* writes to `out` */
 	msec wait_until;         /* the end of the `wait` parameter */

@@ -368,6 +368,7 @@ static void fail(struct native *native, const Clusterd__Wire__Error *error)
 	settle(native);
 	if (by_key_failed(native->exchange, error))
 		return;
+	native->exchange->answered = native;
 	if (native->failed == NULL || !native->failed(native->exchange, error))
 		reply_error(native->exchange, error->code, error->text);
 }
@@ -408,6 +409,7 @@ static void deliver(struct http_client *client, struct delivery *delivery, const
 	links_reveal(native->exchange, response, delivery->bytes.data + delivery->message_size, payload.size);
 	native->descriptor = delivery->descriptor;
 	delivery->descriptor = -1;
+	native->exchange->answered = native;
 	native->done(native->exchange, response, payload);
 }
 

@@ -1,12 +1,13 @@
 /* The routes that count the instances which match a filter, and that apply an action to them.
  *
- * A bulk request handles one page, with one native request after another, and the client asks for the next page. The
+ * A bulk request handles one page, with a native request for each instance, and the client asks for the next page. The
  * node therefore keeps nothing between pages, and any node can continue. The cursor has the last id that was handled and
  * the last id that matched at the beginning, so that a run ends even though new instances match. */
 #include "http/instance_filter.h"
 #include "queries/instance_actions.h"
 
 #define PAGE_SIZE_MAX 1000
+#define TOGETHER_MAX 128 /* native requests in progress */
 #define PAGE_MS 2000 /* after which a page ends early, so that the client can show progress */
 
 /* Returns NULL if it has responded with an error. */
@@ -97,7 +98,9 @@ struct bulk {
 	struct action_options options;
 	msec until;
 	struct outcome *page;
-	size_t count, handled;
+	size_t count, sent, answered, handled;
+	struct native natives[TOGETHER_MAX]; /* for the instances from `handled` to `sent` */
+	bool together;                       /* see action_count_unawaited */
 	bool more; /* after this page */
 	enum action_pass pass;
 };
@@ -143,10 +146,17 @@ static void reply_page(struct exchange *exchange)
 static void act_on_next(struct exchange *exchange);
 static void read_page(struct exchange *exchange);
 
-static void acted(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+static struct outcome *note_answer(struct exchange *exchange)
 {
 	struct bulk *bulk = exchange->state;
-	struct outcome *outcome = &bulk->page[bulk->handled++];
+	if (++bulk->answered == bulk->sent)
+		exchange_defer(exchange, act_on_next);
+	return &bulk->page[bulk->handled + (size_t)(exchange->answered - bulk->natives)];
+}
+
+static void acted(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	struct outcome *outcome = note_answer(exchange);
 	struct slice warning;
 	struct buffer quoted = BUFFER_EMPTY;
 	if (response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED) {
@@ -159,7 +169,6 @@ static void acted(struct exchange *exchange, const Clusterd__Wire__Response *res
 	if (quoted.size != 0)
 		outcome->warning = slice_of(arena_string(&exchange->arena, buffer_slice(&quoted)));
 	buffer_finish(&quoted);
-	exchange_defer(exchange, act_on_next);
 }
 
 static void checked_again(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
@@ -185,17 +194,21 @@ static void check_again(struct exchange *exchange)
 
 static bool refused(struct exchange *exchange, const Clusterd__Wire__Error *error)
 {
-	struct bulk *bulk = exchange->state;
 	if (!action_error_is_local(error->code))
 		return false;
-	bulk->page[bulk->handled].error = arena_string(&exchange->arena, slice_of(error->text));
-	exchange_defer(exchange, check_again);
+	note_answer(exchange)->error = arena_string(&exchange->arena, slice_of(error->text));
 	return true;
 }
 
 static void act_on_next(struct exchange *exchange)
 {
 	struct bulk *bulk = exchange->state;
+	for (; bulk->handled < bulk->sent; bulk->handled++) {
+		if (bulk->page[bulk->handled].error != NULL) {
+			check_again(exchange);
+			return;
+		}
+	}
 	if (bulk->pass != PASS_REST && bulk->handled == bulk->count && !bulk->more) {
 		bulk->pass++;
 		bulk->filter.after_id = 0;
@@ -206,11 +219,23 @@ static void act_on_next(struct exchange *exchange)
 		reply_page(exchange);
 		return;
 	}
-	native_prepare(exchange, &exchange->native, bulk->action->request);
-	action_prepare(bulk->action, &bulk->options, bulk->page[bulk->handled].id, &exchange->arena,
-	               &exchange->native.message);
-	exchange->native.failed = refused;
-	native_send(&exchange->native, bulk->options.value, acted);
+	for (size_t i = 0; i < (bulk->together ? TOGETHER_MAX : 1) && bulk->sent < bulk->count; i++) {
+		struct native *native = &bulk->natives[i];
+		native_prepare(exchange, native, bulk->action->request);
+		action_prepare(bulk->action, &bulk->options, bulk->page[bulk->sent++].id, &exchange->arena,
+		               &native->message);
+		native->failed = refused;
+		native_send(native, bulk->options.value, acted);
+	}
+}
+
+static void unawaited_counted(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)response;
+	struct bulk *bulk = exchange->state;
+	struct slice row;
+	bulk->together = row_first(payload, &row) && (size_t)row_number(row, 0) == bulk->count - bulk->handled;
+	act_on_next(exchange);
 }
 
 static void page_read(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
@@ -226,7 +251,14 @@ static void page_read(struct exchange *exchange, const Clusterd__Wire__Response 
 	bulk->more = (response->rows->truncated && bulk->count > 0) ||
 	             (bulk->pass != PASS_REST && bulk->count == page_limit(exchange));
 	bulk->until = loop_now(exchange->http->loop) + PAGE_MS;
-	act_on_next(exchange);
+	if (!bulk->action->ends || bulk->count - bulk->handled < 2) {
+		act_on_next(exchange);
+		return;
+	}
+	struct instance_filter filter = action_filter_of_pass(&bulk->filter, bulk->pass);
+	filter = action_count_unawaited(&filter, bulk->page[bulk->count - 1].id);
+	struct query query = filter_query(exchange, &filter, "");
+	query_send(exchange, &query, 1, unawaited_counted);
 }
 
 static void read_page(struct exchange *exchange)
@@ -338,9 +370,17 @@ static bool read_options(struct exchange *exchange, struct bulk *bulk)
 	return true;
 }
 
+static void finish_natives(struct exchange *exchange)
+{
+	struct bulk *bulk = exchange->state;
+	for (size_t i = 0; i < TOGETHER_MAX; i++)
+		native_finish(&bulk->natives[i]);
+}
+
 static void bulk_action(struct exchange *exchange)
 {
 	struct bulk *bulk = exchange->state = arena_alloc(&exchange->arena, sizeof *bulk);
+	exchange->cleanup = finish_natives;
 	if (parameter_number(exchange, "limit") > PAGE_SIZE_MAX)
 		reply_invalid(exchange, "limit must be from 1 to %d", PAGE_SIZE_MAX);
 	else if (filter_read(exchange, &bulk->filter) && check_no_empty_filter(exchange, &bulk->filter) &&

@@ -112,6 +112,15 @@ struct instance_filter action_filter_of_pass(const struct instance_filter *filte
 	return narrowed;
 }
 
+struct instance_filter action_count_unawaited(const struct instance_filter *page, uint64_t last_id)
+{
+	struct instance_filter narrowed = *page;
+	narrowed.form = COUNT_ALL;
+	narrowed.only |= ONLY_UNAWAITED;
+	narrowed.before_id = last_id + 1;
+	return narrowed;
+}
+
 /* The cluster's keys are global, so the one of a request names its action and its instance. */
 static void add_key(const struct instance_action *action, const struct action_options *options, uint64_t id,
                     struct arena *arena, Clusterd__Wire__Request *request)

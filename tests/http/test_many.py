@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import json
+import re
 import unittest
 from typing import Any
 from urllib.parse import urlencode
@@ -123,6 +124,21 @@ class Many(NodeTest):
         self.assertEqual(len(self.bulk("terminate", limit=1)["done"]), 1)
         self.assertEqual(len(self.ctl("workflow", "cancel", "--all", self.label).split()), 2)
         self.assertEqual((self.ids(state="cancelled"), self.ids(state="failed")), (running, [finished]))
+
+    def test_cancellations_share_the_syncs_of_the_log(self) -> None:
+        def syncs() -> int:
+            metrics = self.node.request("GET", "/metrics").body.decode()
+            return int(re.findall(r"^clusterd_raft_fsync\w*_count (\d+)", metrics, re.M)[0])
+
+        for by_http in (True, False):
+            started = self.node.post(f"/v1/workflows/Stalls/starts?{query(labels=self.own)}", [{}] * 300)["items"]
+            before = syncs()
+            if by_http:
+                done = [one["id"] for one in self.bulk("cancel")["done"]]
+            else:
+                done = list(map(int, self.ctl("workflow", "cancel", "--all", self.label).split()))
+            self.assertEqual((done, self.ids(state="running")), ([one["id"] for one in started], []))
+            self.assertLess(syncs() - before, 300)
 
     def test_cancelling_a_queue_begins_nothing(self) -> None:
         for number, (named, limit) in enumerate(itertools.product((True, False), (0, 1, 3, 100))):

@@ -251,19 +251,75 @@ void client_leave(struct client *client)
 	client->reply_count = 0;
 }
 
-int client_ask(struct client *client, Clusterd__Wire__Request *request, struct slice payload, struct reply *ret_reply,
-               struct error *error)
+static struct clusterd_request *begin(struct client *client, Clusterd__Wire__Request *request, struct slice payload,
+                                      void (*take)(void *, struct clusterd_reply *, const struct error *), void *context)
 {
 	char *traceparent = getenv("TRACEPARENT");
 	if (traceparent != NULL && traceparent_accept(slice_of(traceparent)).size == strlen(traceparent))
 		request->traceparent = traceparent;
+	return request_begin(client->library, request, payload,
+	                     client->timeout == MSEC_NEVER ? CLUSTERD_NO_TIMEOUT : client->timeout, take, context);
+}
+
+static void expect_answer(struct client *client)
+{
 	client_leave(client);
 	client->answered = false;
 	client->served_ms = loop_now(client->loop);
-	client->request = request_begin(client->library, request, payload,
-	                                client->timeout == MSEC_NEVER ? CLUSTERD_NO_TIMEOUT : client->timeout, take_answer,
-	                                client);
+}
+
+int client_ask(struct client *client, Clusterd__Wire__Request *request, struct slice payload, struct reply *ret_reply,
+               struct error *error)
+{
+	expect_answer(client);
+	client->request = begin(client, request, payload, take_answer, client);
 	return await_reply(client, ret_reply, error);
+}
+
+struct sent_request {
+	struct clusterd_request *request; /* NULL once it has ended */
+	struct client *collector;         /* set while it is that client's current request */
+	struct clusterd_reply *reply;
+	struct error failure;
+};
+
+static void keep_answer(void *context, struct clusterd_reply *reply, const struct error *error)
+{
+	struct sent_request *sent = context;
+	sent->request = NULL;
+	if (sent->collector != NULL)
+		take_answer(sent->collector, reply, error);
+	else if (error != NULL)
+		sent->failure = *error;
+	else
+		sent->reply = clusterd_reply_hold(reply);
+}
+
+struct sent_request *client_send(struct client *client, Clusterd__Wire__Request *request, struct slice payload)
+{
+	struct sent_request *sent = mem_zero(sizeof *sent);
+	sent->request = begin(client, request, payload, keep_answer, sent);
+	return sent;
+}
+
+int client_collect(struct client *client, struct sent_request *take_sent, struct reply *ret_reply, struct error *error)
+{
+	expect_answer(client);
+	client->request = take_sent->request;
+	take_sent->request = NULL;
+	take_sent->collector = client;
+	if (client->request == NULL)
+		take_answer(client, take_sent->reply, take_sent->reply == NULL ? &take_sent->failure : NULL);
+	int code = await_reply(client, ret_reply, error);
+	client_abandon(take_sent);
+	return code;
+}
+
+void client_abandon(struct sent_request *take_sent)
+{
+	clusterd_request_cancel(take_sent->request);
+	clusterd_reply_destroy(take_sent->reply);
+	mem_free(take_sent);
 }
 
 int client_next(struct client *client, struct reply *ret_reply, struct error *error)

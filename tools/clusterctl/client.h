@@ -43,6 +43,11 @@ void client_close(struct client *client); /* closes its session; NULL is fine */
  * 0: release ret_reply, which may be NULL. */
 int client_ask(struct client *client, Clusterd__Wire__Request *request, struct slice payload, struct reply *ret_reply,
                struct error *error);
+/* client_ask in two halves, so that several requests with one answer each can be in progress. client_collect and client_abandon
+ * release what client_send has returned. */
+struct sent_request *client_send(struct client *client, Clusterd__Wire__Request *request, struct slice payload);
+int client_collect(struct client *client, struct sent_request *take_sent, struct reply *ret_reply, struct error *error);
+void client_abandon(struct sent_request *take_sent);
 /* The text of an error that client_ask gave, all of it: what is wrong with files may be long. `client` may be NULL. */
 const char *client_whole_text(const struct client *client, const struct error *error);
 /* The next answer of the last request, whose answers are `more`. */

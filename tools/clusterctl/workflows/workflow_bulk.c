@@ -8,7 +8,7 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#define PAGE_SIZE 100
+#define PAGE_SIZE 250
 #define PROGRESS_MS 2000 /* between lines of progress, unless they go to a terminal */
 
 struct run {
@@ -44,15 +44,21 @@ static void print_warning_of(const struct run *run, uint64_t id, const struct re
 	buffer_finish(&text);
 }
 
-/* Returns the library's code, and leaves the error to the caller. `ret_started` is the instance that it started, or 0. */
-static int ask_action(struct run *run, uint64_t id, uint64_t *ret_started)
+static struct sent_request *send_action(struct run *run, uint64_t id)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	struct arena arena = {0};
-	struct reply reply;
 	action_prepare(run->action, &run->options, id, &arena, &request);
-	int code = client_ask(run->context->client, &request, run->options.value, &reply, &run->context->error);
+	struct sent_request *sent = client_send(run->context->client, &request, run->options.value);
 	arena_finish(&arena);
+	return sent;
+}
+
+/* Returns the library's code, and leaves the error to the caller. `ret_started` is the instance that it started, or 0. */
+static int await_action(struct run *run, uint64_t id, struct sent_request *take_sent, uint64_t *ret_started)
+{
+	struct reply reply;
+	int code = client_collect(run->context->client, take_sent, &reply, &run->context->error);
 	clear_progress(run);
 	if (code != 0)
 		return code;
@@ -70,7 +76,7 @@ static int act_on_one(struct run *run, const char *word)
 	int code = find_instance(run->context, word, &id);
 	if (code == 0)
 		code = need_client(run->context);
-	if (code == 0 && ask_action(run, id, &started) != 0)
+	if (code == 0 && await_action(run, id, send_action(run, id), &started) != 0)
 		code = report(run->context);
 	if (started != 0)
 		printf("%" PRIu64 "\n", started);
@@ -208,11 +214,11 @@ static void show_progress(struct run *run)
 	run->reported = now;
 }
 
-static int act_on_match(struct run *run, uint64_t id)
+static int await_match(struct run *run, uint64_t id, struct sent_request *take_sent)
 {
 	uint64_t started = 0;
 	bool still_matches = false;
-	bool done = ask_action(run, id, &started) == 0;
+	bool done = await_action(run, id, take_sent, &started) == 0;
 	int code = done ? 0 : check_refusal(run, id, &still_matches);
 	if (code != 0)
 		return code;
@@ -226,6 +232,35 @@ static int act_on_match(struct run *run, uint64_t id)
 	return 0;
 }
 
+static int act_on_page(struct run *run, struct instance_filter *page, struct slice rows)
+{
+	uint64_t ids[PAGE_SIZE];
+	struct sent_request *sent[PAGE_SIZE];
+	size_t size = 0;
+	bool together = false;
+	int code = 0;
+	for (struct slice row = {0}; size < PAGE_SIZE && json_step(rows, &row);)
+		ids[size++] = (uint64_t)cell_number(row, 0);
+	if (run->action->ends && size > 1) {
+		struct instance_filter unawaited = action_count_unawaited(page, ids[size - 1]);
+		struct reply reply;
+		if ((code = ask_instances(run->context, &unawaited, "", &reply)) != 0)
+			return code;
+		together = (size_t)json_number(json_at(json_at(reply.payload, 0), 0)) == size;
+		reply_finish(&reply);
+	}
+	for (size_t i = 0; i < size && together; i++)
+		sent[i] = send_action(run, ids[i]);
+	for (size_t i = 0; i < size; i++) {
+		page->after_id = ids[i];
+		if (code == 0)
+			code = await_match(run, ids[i], together ? sent[i] : send_action(run, ids[i]));
+		else if (together)
+			client_abandon(sent[i]);
+	}
+	return code;
+}
+
 static int act_in_order(struct run *run, enum action_pass pass)
 {
 	struct instance_filter page = action_filter_of_pass(&run->filter, pass);
@@ -237,10 +272,7 @@ static int act_in_order(struct run *run, enum action_pass pass)
 		if ((code = ask_instances(run->context, &page, "id", &reply)) != 0)
 			break;
 		more = json_count(reply.payload) != 0;
-		for (struct slice row = {0}; code == 0 && json_step(reply.payload, &row);) {
-			page.after_id = (uint64_t)cell_number(row, 0);
-			code = act_on_match(run, page.after_id);
-		}
+		code = more ? act_on_page(run, &page, reply.payload) : 0;
 		reply_finish(&reply);
 	}
 	return code;
