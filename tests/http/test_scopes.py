@@ -26,7 +26,7 @@ FILES = "(POST /v1/files|GET /v1/files/{sha256}|GET /v1/limits|GET /openapi.json
 OPEN_ROUTES = {
     "app": FILES
     + r"|\w+ /v1/(workflows(?!/{name}/links)|requests|instances(?!/{id}/move)|instance-counts|bulk|events)\b.*"
-    + r"|\w+ /v1/(kv|watch|transactions|locks)\b.*|(POST|DELETE) /v1/leases.*",
+    + r"|\w+ /v1/(kv|watch|transactions|locks|finished)\b.*|(POST|DELETE) /v1/leases.*",
     "scoped-work": FILES + "|POST /v1/declarations|POST /v1/workers/(poll|chunks|links)|GET /v1/workers/journal",
 }
 UNUSED_ID = 987654
