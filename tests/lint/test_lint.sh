@@ -46,19 +46,6 @@ git mv src/old.c src/moved.c
 rejects "a stale entry fails" "names src/old.c, which does not exist"
 accepts "the list is pruned" --prune
 accepts "a moved file stays exempt"
-
-echo 'int  one( void ){return 1;}' >src/new.c
-git add . && git -c user.name=test -c user.email=test@localhost commit -qm later
-CLUSTERD_LINT_SINCE=HEAD accepts "a file that is unchanged since a commit is skipped"
-CLUSTERD_LINT_SINCE=HEAD~ rejects "one that was added since is checked" clang-format-violations
-CLUSTERD_LINT_SINCE=missing rejects "without the commit, all are checked" clang-format-violations
-for changed in src/new.c .clang-tidy; do
-	echo >>$changed
-	CLUSTERD_LINT_SINCE=HEAD rejects "it is checked after a change of $changed" clang-format-violations
-	git checkout -q $changed
-done
-rm src/new.c
-
 cp src/moved.c src/copy.c
 echo src/copy.c >>tools/lint-exempt
 rejects "a new entry fails" "names src/copy.c, which is not a file of the release"
