@@ -7,7 +7,7 @@
 #include <endian.h>
 #include <xxhash.h>
 
-/* Every table, with the order of its primary key. */
+/* Every table but those of tables/call_queues.h, with the order of its primary key. */
 static const char *const tables[] = {
 	"SELECT * FROM meta ORDER BY key",
 	"SELECT * FROM setting ORDER BY name",

@@ -23,6 +23,7 @@
 #include "catalog/schema7/routes.h"
 #include "catalog/schema7/streams.h"
 #include "catalog/schema8/builds.h"
+#include "catalog/schema9/calls.h"
 
 #include <assert.h>
 
@@ -468,6 +469,9 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	"  target_version INTEGER NOT NULL,"
 	"  PRIMARY KEY (name, version, kind, target, target_version)"
 	") STRICT, WITHOUT ROWID;",
+
+	/* 9. Nothing new that servers compare is written until the cluster uses state machine version 8. */
+	SCHEMA_9_CALLS,
 };
 
 const char *schema_migration(int version)

@@ -7,6 +7,7 @@
 #include "catalog/tables/columns.h"
 #include "catalog/tables/access_statements.h"
 #include "catalog/tables/backups.h"
+#include "catalog/tables/call_queues.h"
 #include "catalog/tables/chunk_statements.h"
 #include "catalog/tables/code_statements.h"
 #include "catalog/tables/jobs/job_statements.h"
@@ -54,6 +55,7 @@ enum statement_id {
 	STATEMENT_QUEUE_LEAVE,
 	STATEMENT_QUEUE_FIRST,
 	OPERATING_STATEMENTS(CODE_STATEMENT_ID)
+	CALL_QUEUE_STATEMENTS(CODE_STATEMENT_ID)
 	BACKUP_STATEMENTS(CODE_STATEMENT_ID)
 	PROBLEM_STATEMENTS(CODE_STATEMENT_ID)
 	STATEMENT_RANGE_COUNT,

@@ -38,6 +38,7 @@ struct dispatch *dispatch_create(void)
 	dispatch->deadlines = (struct heap){.before = deadline_before, .moved = deadline_moved};
 	dispatch->runnable = (struct heap){.before = queue_before, .moved = queue_moved};
 	dispatch->paced_until = MSEC_NEVER;
+	dispatch->lowest_priority = INT64_MIN;
 	limits_init(dispatch);
 	TAILQ_INIT(&dispatch->blocked);
 	TAILQ_INIT(&dispatch->places);
@@ -277,6 +278,7 @@ static void work_release(struct dispatch *dispatch, struct work *work)
 	work_clear_deadline(dispatch, work);
 	HASH_DELETE(hh, dispatch->works, work);
 	work_leave(dispatch, work);
+	work_return_ticket(dispatch, work, false);
 	mem_free(work);
 }
 
@@ -317,7 +319,7 @@ uint32_t dispatch_place_running(const struct place *place)
 
 /* --- calls --------------------------------------------------------------------------------------------------------- */
 
-static struct work *work_find(const struct dispatch *dispatch, uint64_t instance, uint32_t ref)
+struct work *work_find(const struct dispatch *dispatch, uint64_t instance, uint32_t ref)
 {
 	struct {
 		uint64_t instance;
@@ -432,6 +434,8 @@ static struct work *work_next(struct dispatch *dispatch, msec now, struct place 
 	struct waiting *queue;
 	while (work == NULL && (queue = heap_top(&dispatch->runnable)) != NULL) {
 		struct lane *lane = heap_top(&queue->lanes);
+		if (queue->priority < dispatch->lowest_priority && queue->process->duty != DUTY_STARTED)
+			break;
 		if (!lane_admits(dispatch, lane, now))
 			continue;
 		work = lane_next(dispatch, lane, now, ret_place);
@@ -464,6 +468,7 @@ bool dispatch_next(struct dispatch *dispatch, msec now, struct assignment *ret_a
 	work->since = now;
 	watch_over(dispatch, work, now, 0);
 	*ret_assignment = (struct assignment){work_id(work), queue->process, place, work->options.refused};
+	work_return_ticket(dispatch, work, true);
 	return true;
 }
 

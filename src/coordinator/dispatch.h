@@ -63,10 +63,12 @@ struct dispatch_source {
 	struct slice (*arguments)(void *context, uint64_t instance, uint32_t ref); /* "{}" if the call is gone */
 	void *context;
 	bool (*run_limits)(void *context, uint64_t instance, uint32_t ref, struct run_limits *ret_limits); /* optional */
+	void (*left)(void *context, void *ticket, bool served); /* a call with a ticket no longer waits */
+	void (*released)(void *context, uint64_t value);        /* optional: an attempt no longer counts against a limit */
 };
 void dispatch_set_source(struct dispatch *dispatch, struct dispatch_source source);
 /* Asks the source again, after a registration. Changed limits apply to all waiting and running calls. */
-void dispatch_review_limits(struct dispatch *dispatch);
+bool dispatch_review_limits(struct dispatch *dispatch); /* false: none has changed */
 
 /* `context` is the caller's; `only` for PLACE_POOL. `site`: of the node whose tags count; NULL for workers, which serve what they
  * offer wherever they are. */
@@ -110,6 +112,7 @@ struct ready_options {
 	bool is_new;                     /* it has just become ready, so no earlier leader has handed it out since */
 	bool urgent;                     /* it may use one slot for `exec` more than a node has */
 	enum company company;
+	void *ticket;                    /* the caller's, or NULL; see dispatch_source */
 };
 /* A call is ready. `attempt` is the number its next attempt will have. Known ones are ignored. */
 void dispatch_ready(struct dispatch *dispatch, msec now, struct call_id call, const struct definition *process,
@@ -192,6 +195,22 @@ void dispatch_backlogs(const struct dispatch *dispatch, void (*each)(void *conte
 /* `each` must not add or remove calls. */
 void dispatch_each_waiting(const struct dispatch *dispatch, void (*each)(void *context, uint64_t instance, uint32_t ref),
                            void *context);
+
+/* For a caller that defers some of the ready calls. `run` is NULL unless the call is a run with limits. */
+void *dispatch_ticket(const struct dispatch *dispatch, uint64_t instance, uint32_t ref);
+void dispatch_drop_ticket(struct dispatch *dispatch, uint64_t instance, uint32_t ref); /* the call goes on waiting */
+void dispatch_set_lowest_priority(struct dispatch *dispatch, int64_t priority);        /* that may be dispatched */
+/* When the limits of a waiting call allow a start. MSEC_NEVER: when an attempt has ended. */
+msec dispatch_limited_until(const struct dispatch *dispatch, msec now, struct call_id call);
+/* Deferred calls count in dispatch_backlogs and dispatch_each_unserved, with a waiting call that is like them. */
+void dispatch_forget_deferred(struct dispatch *dispatch);
+void dispatch_add_deferred(struct dispatch *dispatch, struct call_id like, size_t calls);
+/* The two parts of dispatch_obstacle: that of the places, and that of the limits, which may be OBSTACLE_NONE. */
+enum dispatch_obstacle dispatch_queue_obstacle(const struct dispatch *dispatch, const struct definition *process, const void *group);
+enum dispatch_obstacle dispatch_limit_obstacle(const struct dispatch *dispatch, msec now, const struct definition *process,
+                                               const struct run_limits *run, uint64_t value);
+void dispatch_each_limited(const struct dispatch *dispatch, msec now, const struct definition *process, const struct run_limits *run,
+                           void (*each)(void *context, uint64_t value, enum dispatch_obstacle limit), void *context);
 
 /* Forgets all calls, and their definitions; places stay. */
 void dispatch_clear(struct dispatch *dispatch);

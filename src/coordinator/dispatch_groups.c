@@ -22,7 +22,8 @@ static size_t startable(const struct dispatch *dispatch, const struct waiting *q
 	if (dispatch->source.limits != NULL)
 		process = dispatch->source.limits(dispatch->source.context, process);
 	uint32_t limit = process->settings.limit_by.size == 0 ? process->settings.concurrency : 0;
-	return limit != 0 && limit < queue->count ? limit : queue->count;
+	size_t count = queue->count + queue->deferred;
+	return limit != 0 && limit < count ? limit : count;
 }
 
 void dispatch_backlogs(const struct dispatch *dispatch, void (*each)(void *context, const void *group, size_t calls),

@@ -66,6 +66,7 @@ struct waiting {
 	const void *group;
 	struct heap lanes; /* those that are not throttled */
 	size_t count;      /* calls in all its lanes */
+	size_t deferred;   /* more that the caller holds back */
 	struct limits *limits;
 	struct place **places;
 	size_t place_count;
@@ -111,6 +112,7 @@ struct dispatch {
 	struct heap deadlines;
 	uint64_t turns;
 	msec paced_until; /* when instances that dispatch_pacing.c holds back may begin, or MSEC_NEVER */
+	int64_t lowest_priority;
 	bool recovering;
 	dispatch_secrets_check *secrets_check;
 	void *secrets_context;
@@ -123,7 +125,11 @@ static inline uint32_t place_demand(const struct place *place)
 	return place->running + (place->activations + place->suspects > 0);
 }
 
+/* dispatch_deferred.c */
+void work_return_ticket(const struct dispatch *dispatch, struct work *work, bool served);
+
 /* dispatch.c */
+struct work *work_find(const struct dispatch *dispatch, uint64_t instance, uint32_t ref);
 struct waiting *dispatch_queue_of(struct dispatch *dispatch, const struct definition *process, const void *group);
 struct waiting *dispatch_queue_find(const struct dispatch *dispatch, const struct definition *process,
                                     const void *group);

@@ -256,12 +256,60 @@ void lanes_wake(struct dispatch *dispatch, msec now)
 		lane_offer(dispatch, lane);
 }
 
+/* --- questions --- */
+
+static msec bucket_next_start(const struct bucket *bucket, msec now)
+{
+	const struct process_settings *settings = bucket_settings(bucket);
+	return throttle_is_full(&bucket->throttle, settings) ? MSEC_NEVER
+	                                                     : throttle_next_start(&bucket->throttle, settings, now);
+}
+
+static enum dispatch_obstacle bucket_obstacle(const struct bucket *bucket, msec now)
+{
+	msec start = bucket != NULL ? bucket_next_start(bucket, now) : now;
+	return start == MSEC_NEVER ? OBSTACLE_CONCURRENCY : start > now ? OBSTACLE_RATE : OBSTACLE_NONE;
+}
+
 enum dispatch_obstacle lane_obstacle(const struct lane *lane, msec now)
 {
-	const struct process_settings *settings = bucket_settings(lane->bucket);
-	if (throttle_is_full(&lane->bucket->throttle, settings))
-		return OBSTACLE_CONCURRENCY;
-	return throttle_next_start(&lane->bucket->throttle, settings, now) > now ? OBSTACLE_RATE : OBSTACLE_NONE;
+	return bucket_obstacle(lane->bucket, now);
+}
+
+msec dispatch_limited_until(const struct dispatch *dispatch, msec now, struct call_id call)
+{
+	const struct lane *lane = work_find(dispatch, call.instance, call.ref)->lane;
+	return lane != NULL ? bucket_next_start(lane->bucket, now) : now;
+}
+
+static const struct bucket *find_buckets(const struct dispatch *dispatch, const struct definition *process,
+                                         const struct run_limits *run)
+{
+	struct slice name = run != NULL ? slice_of(run->group) : process->name;
+	const struct limits *limits;
+	HASH_FIND(hh, dispatch->limits, name.data, name.size, limits);
+	return limits != NULL ? limits->buckets : NULL;
+}
+
+enum dispatch_obstacle dispatch_limit_obstacle(const struct dispatch *dispatch, msec now,
+                                               const struct definition *process, const struct run_limits *run,
+                                               uint64_t value)
+{
+	const struct bucket *buckets = find_buckets(dispatch, process, run);
+	const struct bucket *bucket;
+	WORD_HASH_FIND(buckets, &value, bucket);
+	return bucket_obstacle(bucket, now);
+}
+
+void dispatch_each_limited(const struct dispatch *dispatch, msec now, const struct definition *process,
+                           const struct run_limits *run,
+                           void (*each)(void *context, uint64_t value, enum dispatch_obstacle limit), void *context)
+{
+	for (const struct bucket *bucket = find_buckets(dispatch, process, run); bucket != NULL;
+	     bucket = bucket->hh.next) {
+		if (bucket_obstacle(bucket, now) != OBSTACLE_NONE)
+			each(context, bucket->value, bucket_obstacle(bucket, now));
+	}
 }
 
 /* --- running attempts --- */
@@ -291,6 +339,8 @@ void share_release(struct dispatch *dispatch, struct dispatch_share *share)
 {
 	struct bucket *bucket = share->bucket;
 	assert(bucket->throttle.running > 0);
+	if (dispatch->source.released != NULL && throttle_applies(bucket_settings(bucket)))
+		dispatch->source.released(dispatch->source.context, bucket->value);
 	bucket->throttle.running--;
 	LIST_REMOVE(share, link);
 	bucket_wake(dispatch, bucket);
@@ -389,7 +439,7 @@ static void regroup(struct dispatch *dispatch, struct limits *limits)
 	}
 }
 
-void dispatch_review_limits(struct dispatch *dispatch)
+bool dispatch_review_limits(struct dispatch *dispatch)
 {
 	bool changed = false;
 	for (struct limits *limits = dispatch->limits; limits != NULL; limits = limits->hh.next) {
@@ -401,6 +451,7 @@ void dispatch_review_limits(struct dispatch *dispatch)
 	}
 	if (changed)
 		lanes_wake(dispatch, MSEC_NEVER);
+	return changed;
 }
 
 void limits_clear(struct dispatch *dispatch)

@@ -9,6 +9,6 @@ void dispatch_each_unserved(const struct dispatch *dispatch, msec patience_from,
 		const struct work *first = lane != NULL ? (const struct work *)fair_queue_first(&lane->works) : NULL;
 		if (first != NULL &&
 		    (queue->place_count == 0 || (queue->state == QUEUE_BLOCKED && first->since < patience_from)))
-			each(context, first->key.instance, (uint32_t)first->key.ref, queue->count);
+			each(context, first->key.instance, (uint32_t)first->key.ref, queue->count + queue->deferred);
 	}
 }

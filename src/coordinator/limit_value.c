@@ -17,6 +17,11 @@ static uint64_t hash_more(uint64_t hash, struct slice text)
 	return hash != 0 ? hash : 1;
 }
 
+uint64_t limit_hash(uint64_t seed, struct slice text)
+{
+	return hash_more((HASH_START ^ seed) * 0x9E3779B97F4A7C15U, text);
+}
+
 uint64_t limit_value(const struct process_settings *settings, struct slice args)
 {
 	struct buffer canonical = BUFFER_EMPTY;

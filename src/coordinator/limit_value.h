@@ -7,6 +7,7 @@
 /* A hash of the parameter's value in the arguments of a call, which is the same for equal values and is stored in the
  * catalog. 0 without `limit_by`, and for the call of an older version that lacks the parameter. */
 uint64_t limit_value(const struct process_settings *settings, struct slice args);
+uint64_t limit_hash(uint64_t seed, struct slice text); /* of any text; the same on all nodes */
 
 /* The limits of a run, which come with the call and not with a definition. The runs of a workflow share them if they have
  * the same name and the same value of `limit_by`. */

@@ -266,7 +266,8 @@ int simulation_run(struct catalog *catalog, const struct simulation_options *opt
 		.catalog = catalog, .events = {.before = event_before}, .now = START_MS, .error = error};
 	const char *stopped = NULL;
 	simulation.dispatch = dispatch_create();
-	dispatch_set_source(simulation.dispatch, (struct dispatch_source){NULL, arguments_of, &simulation, NULL});
+	dispatch_set_source(simulation.dispatch,
+	                    (struct dispatch_source){.arguments = arguments_of, .context = &simulation});
 	dispatch_place_add(simulation.dispatch, PLACE_ANY, UINT32_MAX, NULL, NULL, NULL);
 	int code = machine_create(catalog, &simulation.machine, error);
 	if (code == 0)

@@ -69,6 +69,7 @@ void filter_resolve(struct exchange *exchange, exchange_step *next)
 	}
 	Clusterd__Wire__FindWaiting *body = native_prepare(exchange, &exchange->native, BODY(FIND_WAITING));
 	body->reason = (char *)(uintptr_t)filter->waiting;
+	body->takes_queues = true;
 	exchange->then = next;
 	native_send(&exchange->native, SLICE(""), found_waiting);
 }

@@ -6,6 +6,7 @@
 #include "node/apply.h"
 
 #include "base/memory.h"
+#include "coordinator/state/instances/call_queues.h"
 #include "node/api/api.h"
 #include "node/calls/calls.h"
 #include "node/cluster/cluster.h"
@@ -108,7 +109,7 @@ static bool transaction_full(const struct node *node)
 	unsigned divisor = node->room == NODE_ROOM_AMPLE ? 1 : TIGHT_DIVISOR;
 	return machine_is_open(node->machine) &&
 	       (apply->open_entries * divisor >= COMMIT_ENTRIES || apply->open_bytes * divisor >= COMMIT_BYTES ||
-	        catalog_keys_full(node->catalog));
+	        catalog_keys_full(node->catalog) || machine_cache_overflows(node->machine));
 }
 
 static int open_transaction(struct node *node, struct error *error)
@@ -397,9 +398,31 @@ static bool applies(const struct node *node)
 	return apply->again && !waits && may_apply(node) && !node->installing && !node->failed;
 }
 
+static bool indexes_calls(const struct node *node)
+{
+	bool waits = node->apply->locked && node->host->clock.now(node->context) < node->apply->retry_at;
+	return !node->failed && !node->installing && !waits && !sqlite_unavailable(node) && may_apply(node) &&
+	       call_index_needs_work(node->machine);
+}
+
+static void index_calls(struct node *node)
+{
+	struct error error = {0};
+	long long begun = node->host->clock.now_us(node->context);
+	int code = open_transaction(node, &error);
+	if (code == ERR_BUSY)
+		return;
+	do
+		code = code != 0 ? code : call_index_work(node->machine, &error);
+	while (code == 0 && call_index_needs_work(node->machine) && !stops_here(node, begun));
+	node->apply->open_changed = node->host->clock.now(node->context);
+	if (code != 0)
+		node_fail(node, &error);
+}
+
 bool node_applies(const struct node *node)
 {
-	return applies(node) || commit_due(node);
+	return applies(node) || indexes_calls(node) || commit_due(node);
 }
 
 void node_apply(struct node *node)
@@ -408,6 +431,8 @@ void node_apply(struct node *node)
 		start_commit(node);
 	if (applies(node))
 		apply_committed(node);
+	if (indexes_calls(node))
+		index_calls(node);
 }
 
 void node_hold(struct node *node, bool hold)

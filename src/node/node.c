@@ -297,7 +297,7 @@ msec node_deadline(const struct node *node)
 	msec now = node->host->clock.now(node->context);
 	if (node->failed)
 		return MSEC_NEVER;
-	if (calls_scanning(node) && !catalog_committing(node->catalog))
+	if (calls_scan_is_due(node))
 		return now;
 	msec deadline = msec_earlier(raft_deadline(node->raft), reads_deadline(node));
 	deadline = msec_earlier(deadline, msec_earlier(calls_deadline(node, now), placing_deadline(node)));

@@ -262,6 +262,7 @@ struct node_config {
 	const struct log_facts *facts;
 	uint32_t exec_slots;
 	uint32_t pool_calls;      /* calls one pool takes at once */
+	uint32_t call_window;     /* for tests: instances of a queue that the leader loads; 0: the default */
 	uint64_t generation;      /* grows with each start */
 	uint64_t seed;            /* of all that is random: another one on every node and at every start */
 	bool agent;               /* only runs work: has no log and no catalog that counts */

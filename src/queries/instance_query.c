@@ -242,11 +242,27 @@ static void add_labels(struct instance_query *query, const char *labels)
 		              n);
 }
 
+#define IN_ANSWER(list) " IN (SELECT atom FROM json_each(?%zu, '$." list "'))"
+
+/* For the form of the leader's answer that names queues; see FindWaiting. */
+static void add_waiting_queues(struct instance_query *query, size_t reason, size_t answer)
+{
+	/* clang-format off */
+	buffer_format(&query->text,
+	              " AND ?%zu IS NOT NULL AND (+id" IN_ANSWER("ids") " OR +id NOT" IN_ANSWER("other_ids")
+	              " AND EXISTS (SELECT 1 FROM call_entry AS own WHERE own.instance = pi_instance.id"
+	              " AND (own.queue" IN_ANSWER("queues") ") <> (own.queue || ' ' || own.lane" IN_ANSWER("lanes") ")))",
+	              reason, answer, answer, answer, answer);
+	/* clang-format on */
+}
+
 static void add_waiting(struct instance_query *query, const struct instance_filter *filter)
 {
 	size_t n = add_parameter(query, filter->waiting);
 	buffer_append_string(&query->text, " AND finished_ms IS NULL");
-	if (instance_filter_asks_leader(filter))
+	if (instance_filter_asks_leader(filter) && filter->waiting_ids != NULL && filter->waiting_ids[0] == '{')
+		add_waiting_queues(query, n, add_parameter(query, filter->waiting_ids));
+	else if (instance_filter_asks_leader(filter))
 		buffer_format(&query->text, " AND ?%zu IS NOT NULL AND id IN (SELECT atom FROM json_each(?%zu))", n,
 		              add_parameter(query, filter->waiting_ids != NULL ? filter->waiting_ids : "[]"));
 	else

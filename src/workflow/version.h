@@ -146,6 +146,7 @@ enum {
 	FEATURE_DROPPED_SIGNALS = 7, /* a cancellation drops a signal at which its function is blocked */
 
 	/* Release 0.7 */
+	FEATURE_CALL_INDEX = 8, /* every server has the table call_entry */
 	FEATURE_START_KEYS = 8, /* the event `start` records the key of its instance */
 };
 

@@ -29,6 +29,8 @@ int history_format(struct machine *machine, uint64_t instance, const char *kind,
 
 struct effect *effect_add(struct machine *machine, enum effect_kind kind, uint64_t instance)
 {
+	if (kind == EFFECT_PAUSE_CHANGED || kind == EFFECT_FAILING)
+		running_calls_changed(machine, machine_find(machine, instance));
 	mem_grow(machine->effects, machine->effect_capacity, machine->effect_count + 1);
 	struct effect *effect = &machine->effects[machine->effect_count++];
 	*effect = (struct effect){.kind = kind, .instance = instance};

@@ -9,6 +9,7 @@
 #include "base/buffer.h"
 #include "base/heap.h"
 #include "coordinator/state/instances/activity.h"
+#include "coordinator/state/instances/call_queues.h"
 #include "coordinator/state/instances/ended_attempts.h"
 #include "coordinator/state/machine.h"
 
@@ -67,7 +68,9 @@ struct machine {
 	struct running *instances;
 	struct call *calls; /* of all instances in memory */
 	LIST_HEAD(, call) troubled_calls;
-	struct running *idle_first, *idle_last;
+	TAILQ_HEAD(, running) cache; /* see instances/cache.c */
+	size_t cache_bytes, trimmed_bytes;
+	struct call_queues queues;
 	struct session *sessions;
 	struct lease *leases;
 	struct stored_secret *secrets;
@@ -116,7 +119,7 @@ struct machine {
 	LIST_HEAD(, call) dirty_calls; /* changed since the last pause */
 	LIST_HEAD(, call) kept_calls;  /* changed before it, and open: written by the commit */
 	struct running *dirty_instances;
-	struct running *finished; /* out of the table, released when its calls are written; linked by idle_next */
+	struct running *finished; /* out of the table, released when its calls are written; linked by next_finished */
 	struct code_shared code;
 	struct activity_buffer activity;
 	struct ended_attempts ended_attempts;

@@ -269,6 +269,8 @@ int machine_create(struct catalog *catalog, struct machine **ret_machine, struct
 	struct machine *machine = mem_zero(sizeof *machine);
 	machine->catalog = catalog;
 	machine->settings = default_settings;
+	TAILQ_INIT(&machine->cache);
+	call_queues_init(machine);
 	registry_create(&machine->registry);
 	int code = load_numbers(machine);
 	if (code != 0)
@@ -293,6 +295,8 @@ int machine_create(struct catalog *catalog, struct machine **ret_machine, struct
 		code = jobs_load(machine, error);
 	if (code == 0)
 		code = topics_load(machine, error);
+	if (code == 0)
+		code = call_queues_load(machine, error);
 	catalog_recent_begin(catalog, machine->applied_index);
 	if (code != 0) {
 		machine_destroy(machine);
@@ -316,9 +320,10 @@ void machine_destroy(struct machine *machine)
 	}
 	while (machine->finished != NULL) {
 		running = machine->finished;
-		machine->finished = running->idle_next;
+		machine->finished = running->next_finished;
 		running_destroy(machine, running);
 	}
+	call_queues_release(machine);
 	sessions_release(machine);
 	leases_release(machine);
 	secrets_release(machine);
@@ -446,6 +451,7 @@ int machine_pause(struct machine *machine, struct error *error)
 	assert(machine->open);
 	machine->within = false;
 	int code = machine_flush_closed(machine);
+	call_queues_sort(machine);
 	/* A task that these commands let start has its templates rendered from the catalog. */
 	if (code == 0 && machine->services_dirty)
 		code = jobs_flush(machine);
@@ -464,6 +470,8 @@ int machine_commit_start(struct machine *machine, void (*wait)(void *context), v
 	assert(machine->open);
 	machine->within = false;
 	int code = machine_flush(machine);
+	if (code == 0)
+		code = call_queues_commit(machine);
 	if (code == 0)
 		code = jobs_flush(machine);
 	if (code == 0)

@@ -52,6 +52,17 @@ struct machine_settings {
 
 enum call_state { CALL_READY, CALL_RUNNING, CALL_BACKOFF, CALL_DONE, CALL_FAILED, CALL_CANCELLED };
 
+/* The place of an open call in the index of instances/call_queues.h. */
+struct call_entry {
+	struct call_queue *queue; /* NULL: it is not the call of a step */
+	uint64_t lane;
+	uint64_t written_queue, written_lane; /* 0: it has no row */
+	msec ready_ms;                        /* when it became ready, or was resumed */
+	uint64_t ready_term;                  /* no leader of another term has dispatched it since; 0: unknown */
+	bool changed, unwritten, moved;       /* it is in that list */
+	TAILQ_ENTRY(call) changed_link, unwritten_link, moved_link;
+};
+
 /* An open call. Rows of pi_call are written from it, once a transaction. */
 struct call {
 	struct running *owner;
@@ -81,6 +92,9 @@ struct call {
 	                                     except in a workflow function */
 	bool cleanup;                     /* a function has marked it so; not stored, and only the leader acts on it */
 	bool dirty;
+	bool offered;                     /* it is ready, and this leader has taken it up, so it stays in memory */
+	size_t bytes;                     /* as counted in its instance */
+	struct call_entry entry;
 	LIST_ENTRY(call) dirty_link;
 	LIST_ENTRY(call) trouble_link;    /* see problems.h; all zero while it is not in that list */
 	struct call *prev, *next;         /* in the running instance, by reference */
@@ -138,8 +152,10 @@ struct running {
 	bool dirty;
 	struct call *calls, *last_call; /* open ones, and closed ones until they are written */
 	struct running *next_dirty;
-	struct running *idle_prev, *idle_next; /* those without an open call of an atomic process, oldest first */
-	bool idle;
+	struct running *next_finished;
+	size_t call_bytes, engine_bytes; /* estimates, for instances/cache.c */
+	size_t cached_bytes;             /* 0: it is not in the cache's list */
+	TAILQ_ENTRY(running) cache_link;
 	UT_hash_handle hh;
 };
 
@@ -325,7 +341,9 @@ int machine_retry_obstacle(struct machine *machine, uint64_t id, struct buffer *
 /* Puts idle instances out of memory down to the setting; does nothing while a transaction is open. */
 void machine_trim(struct machine *machine);
 uint32_t machine_loaded_count(const struct machine *machine);
-/* The instances in memory, linked by hh.next. On the leader they include all that have an open step. */
+size_t running_size(const struct running *running); /* roughly, in bytes */
+bool machine_cache_overflows(const struct machine *machine); /* the transaction should end, so that it can be trimmed */
+/* The instances in memory, linked by hh.next. On the leader they include all that have an active or offered call. */
 const struct running *machine_loaded(const struct machine *machine);
 
 /* The state of an instance, running or finished, as it was after step `step` (0: after the last one), made again from its

@@ -8,6 +8,7 @@
 #include "base/json_writer.h"
 #include "base/labels.h"
 #include "coordinator/state/cluster/access.h"
+#include "coordinator/state/instances/call_queues.h"
 #include "coordinator/state/instances/cleanup.h"
 #include "coordinator/state/instances/signals.h"
 #include "wire/start.h"
@@ -17,7 +18,6 @@
 
 #define PRIORITY_MAX 1000
 #define DEBOUNCES_BY_DEFAULT 10
-#define WAITING_FOUND_MAX 1000000
 #define DELAY_MAX_MS (UINT64_C(100) * 365 * 24 * 3600 * 1000) /* 100 years */
 #define TIME_MIN_MS UINT64_C(100000000000)                    /* 1973; a lower number is a time in seconds */
 
@@ -429,31 +429,37 @@ void request_set_queue_limit(const struct request *request)
 
 /* --- explaining --- */
 
+struct viewer {
+	const struct machine *machine;
+	const struct credential *credential;
+};
+
+static bool sees_workflow(const void *context, struct slice workflow)
+{
+	const struct viewer *viewer = context;
+	return scope_has_workflow(viewer->machine, credential_client_scope(viewer->credential), workflow);
+}
+
 void request_find_waiting(const struct request *request)
 {
-	const struct credential *scoped = NULL;
-	struct buffer ids = BUFFER_EMPTY;
-	struct json_writer json = {.out = &ids};
-	size_t count = 0;
-	if (request_is_scoped(request) && (scoped = scope_credential(request)) == NULL)
+	const Clusterd__Wire__FindWaiting *body = request->message->find_waiting;
+	struct node *node = request->node;
+	struct viewer viewer = {node->machine, NULL};
+	struct buffer answer = BUFFER_EMPTY;
+	if (request_is_scoped(request) && (viewer.credential = scope_credential(request)) == NULL)
 		return;
-	json_begin_array(&json, NULL);
-	for (const struct running *running = machine_loaded(request->node->machine);
-	     running != NULL && count <= WAITING_FOUND_MAX; running = running->hh.next) {
-		if ((scoped == NULL || scope_has_workflow(request->node->machine, credential_client_scope(scoped),
-		                                          running->workflow->name)) &&
-		    node_calls_wait_for(request->node, running, request->message->find_waiting->reason)) {
-			json_write_uint(&json, NULL, running->id);
-			count++;
-		}
-	}
-	json_end_array(&json);
-	if (count > WAITING_FOUND_MAX)
+	const struct waiting_request search = {body->reason,
+	                                       body->takes_queues && versions_current(node) >= FEATURE_CALL_INDEX,
+	                                       viewer.credential != NULL ? sees_workflow : NULL, &viewer};
+	if (!call_index_is_complete(node->machine))
+		request_refuse(request, ERR_BUSY,
+		               "the leader is still indexing the workflows of the previous release; try again");
+	else if (!node_calls_find_waiting(node, &search, &answer))
 		request_refuse(request, ERR_LIMIT, "more than %d workflows wait for this reason; use other filters",
 		               WAITING_FOUND_MAX);
-	else
-		respond_text(request, buffer_slice(&ids));
-	buffer_finish(&ids);
+	else if (!node->failed)
+		respond_text(request, buffer_slice(&answer));
+	buffer_finish(&answer);
 }
 
 /* Returns false if the node has failed. */

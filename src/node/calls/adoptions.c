@@ -8,20 +8,13 @@
 
 #define PAGE_SIZE 64 /* instances; a page is also read only while fewer trials are open */
 
-struct page {
-	struct node *node;
-	uint64_t ids[PAGE_SIZE];
-	size_t count;
-};
-
-static void note_instance(void *context, const struct catalog_binding *row)
+static bool is_adoptable(void *context, struct slice workflow, uint32_t version, struct slice job)
 {
-	struct page *page = context;
-	const struct build_name *owner = machine_name_owner(page->node->machine, row->workflow);
-	page->node->calls->builds.adoption.after = row->instance;
-	if (owner != NULL && owner->build->state == BUILD_CURRENT &&
-	    (row->job.data == NULL || !slice_equal(row->job, owner->build->definition->name)))
-		page->ids[page->count++] = row->instance;
+	const struct node *node = context;
+	const struct build_name *owner = machine_name_owner(node->machine, workflow);
+	return owner != NULL && owner->build->state == BUILD_CURRENT &&
+	       !slice_equal(job, owner->build->definition->name) &&
+	       definition_is_function(registry_find(machine_registry(node->machine), workflow, version));
 }
 
 /* An instance that has not begun has no journal, so the state machine moves it if its arguments fit. */
@@ -40,8 +33,10 @@ void adoptions_review(struct node *node)
 {
 	struct adoption *adoption = &node->calls->builds.adoption;
 	for (const struct build *build = machine_builds(node->machine); build != NULL; build = build->hh.next) {
-		if (build->promoted > adoption->promoted)
-			*adoption = (struct adoption){.promoted = build->promoted, .open = true};
+		if (build->promoted <= adoption->promoted)
+			continue;
+		buffer_finish(&adoption->group);
+		*adoption = (struct adoption){.promoted = build->promoted, .open = true};
 	}
 }
 
@@ -54,21 +49,23 @@ bool adoptions_are_due(const struct node *node)
 void adoptions_turn(struct node *node)
 {
 	struct adoption *adoption = &node->calls->builds.adoption;
-	struct page page = {.node = node};
+	uint64_t ids[PAGE_SIZE];
 	struct error error = {0};
 	if (!adoptions_are_due(node))
 		return;
-	int code = catalog_bindings_open(node->catalog, adoption->after, PAGE_SIZE, note_instance, &page);
-	adoption->open = code == PAGE_SIZE;
-	if (code < 0)
-		error_set(&error, code, "cannot read the catalog: %s", catalog_error(node->catalog));
-	for (size_t i = 0; i < page.count && code >= 0; i++) {
+	int count = adoption->after != 0 ? 1
+	                                 : catalog_next_open_group(node->catalog, &adoption->group, is_adoptable, node);
+	adoption->open = count == 1;
+	if (adoption->open)
+		count = catalog_open_in_group(node->catalog, buffer_slice(&adoption->group), adoption->after, ids,
+		                              PAGE_SIZE);
+	adoption->after = count == PAGE_SIZE ? ids[count - 1] : 0;
+	for (int i = 0; calls_catalog_ok(node, count) && i < count; i++) {
 		struct running *running;
-		code = machine_load(node->machine, page.ids[i], &running, &error);
-		if (code == 0 && running != NULL)
+		if (machine_load(node->machine, ids[i], &running, &error) != 0)
+			node_fail(node, &error);
+		else if (running != NULL)
 			adopt(node, running);
 	}
-	if (code < 0)
-		node_fail(node, &error);
 	machine_trim(node->machine);
 }

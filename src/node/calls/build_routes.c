@@ -272,5 +272,6 @@ void builds_clear(struct node *node)
 	trials_clear(node);
 	table_finish(&node->calls->builds.failing);
 	node->calls->builds.reroute = false;
+	buffer_finish(&node->calls->builds.adoption.group);
 	node->calls->builds.adoption = (struct adoption){0};
 }

@@ -12,8 +12,9 @@
 #include "node/calls/sites.h"
 
 struct adoption {
-	uint64_t promoted; /* the log index of the promotion that began it */
-	uint64_t after;    /* instances up to this id have been looked at */
+	uint64_t promoted;   /* the log index of the promotion that began it */
+	struct buffer group; /* see catalog_next_open_group */
+	uint64_t after;      /* its instances up to this id have been looked at */
 	bool open;
 };
 

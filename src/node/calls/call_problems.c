@@ -1,9 +1,8 @@
 /* Collects the facts about calls that are held up, for coordinator/problems/rules.h. It reads only the dispatcher's
- * queues and the calls that have had trouble, so healthy instances cost nothing. */
+ * queues, the active calls that have had trouble, and one call of each troubled queue. */
 #include "node/calls/internal.h"
 
 #include "catalog/tables/problems.h"
-#include "coordinator/problems/notice.h"
 #include "coordinator/problems/rules.h"
 #include "coordinator/state/cluster/problems.h"
 
@@ -19,12 +18,6 @@ struct search {
 	struct buffer why;
 	msec now;
 };
-
-bool call_is_of_notice(const struct call *call)
-{
-	struct slice queue = call->owner->queue != NULL ? text_slice(call->owner->queue) : SLICE("");
-	return slice_is(queue, NOTICE_QUEUE) || slice_is(queue, NOTICE_TEST_QUEUE);
-}
 
 /* The oldest instance stands for its group, so that the cause does not change with every look. */
 static void count_calls(struct search *search, const struct call *call, struct held_calls calls)
@@ -102,15 +95,14 @@ static bool has_last_failed(const struct node *node, const struct call *call)
 
 static bool keeps_failing(const struct node *node, const struct call *call)
 {
-	bool runs = call->state == CALL_RUNNING;
 	msec patience = machine_settings(node->machine)->problem_after;
 	return has_last_failed(node, call) && node_time(node) - call->called_ms >= patience &&
-	       call->attempts >= call->lost + call->earlier + runs + FAILING_ATTEMPTS;
+	       call_has_failed_often(call);
 }
 
-static void take_troubled(struct search *search, const struct call *call)
+static void take_troubled(struct search *search, const struct call *call, size_t count)
 {
-	struct held_calls calls = {.how = HELD_FAILING, .name = name_of(call), .count = 1};
+	struct held_calls calls = {.how = HELD_FAILING, .name = name_of(call), .count = count};
 	if (ref_is_activation(call->ref)) {
 		buffer_clear(&search->why);
 		const char *reason = code_obstacle(call, &search->why);
@@ -138,12 +130,19 @@ void calls_find_problems(struct node *node, struct problem_list *list)
 {
 	struct search search = {.node = node, .list = list, .now = node->host->clock.now(node->context)};
 	msec patience_from = search.now - machine_settings(node->machine)->problem_quiet;
+	backlog_count(node);
 	dispatch_each_unserved(node->calls->dispatch, patience_from, take_unserved, &search);
 	for (const struct call *call = machine_troubled_calls(node->machine); call != NULL;
 	     call = LIST_NEXT(call, trouble_link)) {
 		if (call->kind == INSTANCE_CALL_PROCESS && call->state < CALL_DONE && !call->owner->paused &&
-		    !call->owner->finished)
-			take_troubled(&search, call);
+		    !call->owner->finished && call->entry.queue->state == CALLS_ACTIVE)
+			take_troubled(&search, call, 1);
+	}
+	for (const struct call_queue *queue = machine_call_queues(node->machine); queue != NULL;
+	     queue = queue->hh.next) {
+		const struct call *call = queue->troubled && queue->calls != 0 ? deferred_sample(node, queue) : NULL;
+		if (call != NULL)
+			take_troubled(&search, call, queue->calls);
 	}
 	for (size_t how = 0; how <= HELD_FAILING; how++) {
 		for (const struct group *group = search.groups[how]; group != NULL; group = group->hh.next)

@@ -12,8 +12,7 @@
 #include <assert.h>
 #include <inttypes.h>
 
-#define SCAN_AT_ONCE 200
-#define SCAN_STRETCH_US 5000 /* then the next turn goes on */
+#define FILL_STRETCH_US 5000 /* then the next turn goes on */
 #define ASSIGNED_AT_ONCE 1000 /* of one command too: a server has to be able to read it */
 /* Of one command: an entry has a bounded number of elements, and no more of them once they have so many bytes. */
 #define RESULTS_AT_ONCE 1000
@@ -74,6 +73,7 @@ void node_calls_lead(struct node *node)
 	node->calls->scanning = true;
 	node->calls->scan_after = 0;
 	sites_lead(node);
+	backlog_lead(node);
 	stops_lead(node);
 }
 
@@ -119,9 +119,11 @@ static void give_up(struct node *node, struct call_id call)
 	add_failure(node, call, CAUSE_TIMEOUT, true, "it was lost where it ran, and does not begin again: its workflow has failed");
 }
 
-static void offer_attempt(struct node *node, const struct call *call, struct call_id id, enum offer_cause cause)
+static void offer_attempt(struct node *node, const struct call *call, struct call_id id, enum offer_cause cause, void *ticket)
 {
+	machine_set_offered(node->machine, call, true);
 	if (call_is_unwanted(call)) {
+		assert(ticket == NULL);
 		if (cause == OFFER_READY || !orphan_await_unrecorded(node, call))
 			give_up(node, id);
 		return;
@@ -134,13 +136,22 @@ static void offer_attempt(struct node *node, const struct call *call, struct cal
 	bool paused = route.held || call_is_paused(call) || stops_hold(node, call);
 	struct ready_options options = {sites_before(node, call), call->owner->priority, paused, cause == OFFER_REFUSED,
 	                                affinity.worker,          affinity.turn,         route.build, cause == OFFER_READY,
-	                                call_is_of_notice(call),  crashes_company(call)};
-	dispatch_ready(node->calls->dispatch, node->host->clock.now(node->context), id, call->process, options);
+	                                call_is_of_notice(call),  crashes_company(call), ticket};
+	msec since = ticket != NULL ? deferred_since(node, call->entry.ready_ms) : node->host->clock.now(node->context);
+	dispatch_ready(node->calls->dispatch, since, id, call->process, options);
 }
 
 void node_calls_offer_after(struct node *node, const struct call *call, uint64_t last, enum offer_cause cause)
 {
-	offer_attempt(node, call, (struct call_id){call->owner->id, call->ref, attempt_after(last, raft_term(node->raft))}, cause);
+	offer_attempt(node, call, (struct call_id){call->owner->id, call->ref, attempt_after(last, raft_term(node->raft))}, cause, NULL);
+}
+
+void node_calls_offer_ready(struct node *node, const struct call *call, void *ticket)
+{
+	struct call_id id = {call->owner->id, call->ref, attempt_after(node_calls_last_attempt(node, call), raft_term(node->raft))};
+	offer_attempt(node, call, id, call_became_ready_in_term(node, call) ? OFFER_READY : OFFER_AGAIN, ticket);
+	if (code_run_is_unwanted(call))
+		node_calls_review(node, call);
 }
 
 uint64_t node_calls_last_attempt(const struct node *node, const struct call *call)
@@ -164,6 +175,8 @@ void node_calls_review(struct node *node, const struct call *call)
 	dispatch_regroup(dispatch, id.instance, id.ref, route.build);
 	dispatch_pause(dispatch, node->host->clock.now(node->context), id.instance, id.ref,
 	               route.held || call_is_paused(call) || stops_hold(node, call));
+	if (stops_hold(node, call))
+		backlog_exempt(node, call);
 }
 
 void node_calls_pause_changed(struct node *node, uint64_t instance)
@@ -181,9 +194,8 @@ void node_calls_ready(struct node *node, uint64_t instance, uint32_t ref)
 	const struct call *call = machine_call(node->machine, instance, ref);
 	if (call == NULL || call->state != CALL_READY || call->process->settings.job != NULL)
 		return;
-	node_calls_offer_after(node, call, node_calls_last_attempt(node, call), OFFER_READY);
-	if (code_run_is_unwanted(call))
-		node_calls_review(node, call);
+	machine_set_offered(node->machine, call, false);
+	backlog_admit(node, call);
 }
 
 void node_calls_failing(struct node *node, uint64_t instance)
@@ -209,47 +221,6 @@ void node_calls_failing(struct node *node, uint64_t instance)
 		command.stop_job.job = job->id;
 		node_propose(node, &command, true);
 	}
-}
-
-/* A new leader looks at all open instances, some in each turn. */
-void node_calls_scan(struct node *node)
-{
-	struct calls *calls = node->calls;
-	uint64_t ids[SCAN_AT_ONCE];
-	struct error error = {0};
-	if (!calls->scanning || !node->ready || catalog_committing(node->catalog))
-		return;
-	int count = catalog_instances_open(node->catalog, calls->scan_after, ids, SCAN_AT_ONCE);
-	if (count < 0) {
-		error_set(&error, count, "cannot read the catalog: %s", catalog_error(node->catalog));
-		node_fail(node, &error);
-		return;
-	}
-	long long until = node->host->clock.now_us(node->context) + SCAN_STRETCH_US;
-	int at = 0;
-	/* Those that have run for long take long to load; meanwhile nobody would hear of this leader. */
-	for (; at < count && (at == 0 || node->host->clock.now_us(node->context) < until); at++) {
-		struct running *running;
-		if (machine_load(node->machine, ids[at], &running, &error) != 0) {
-			node_fail(node, &error);
-			return;
-		}
-		for (struct call *call = running != NULL ? running->calls : NULL; call != NULL; call = call->next) {
-			if (call->kind != INSTANCE_CALL_PROCESS || call->process->settings.job != NULL)
-				continue;
-			if (call->state == CALL_READY)
-				node_calls_offer(node, call, false);
-			else if (call->state == CALL_RUNNING)
-				sites_recorded(node, call);
-		}
-		if (running != NULL && (running->failing || running->workflow->scoped))
-			node_calls_failing(node, ids[at]);
-		if (running != NULL)
-			stops_resume(node, running);
-		calls->scan_after = ids[at];
-	}
-	calls->scanning = count == SCAN_AT_ONCE || at < count;
-	machine_trim(node->machine);
 }
 
 void node_calls_note(struct node *node, struct site *site, struct call_id call, bool after_refusal)
@@ -336,8 +307,14 @@ void node_calls_pump(struct node *node)
 	struct assignment assignment;
 	builds_turn(node);
 	dispatch_set_recovering(calls->dispatch, calls->scanning);
-	while (may_dispatch(node) && dispatch_next(calls->dispatch, node->host->clock.now(node->context), &assignment))
+	long long until = node->host->clock.now_us(node->context) + FILL_STRETCH_US;
+	backlog_begin_turn(node);
+	backlog_fill(node, until);
+	while (may_dispatch(node) && dispatch_next(calls->dispatch, node->host->clock.now(node->context), &assignment)) {
 		hand_out(node, &assignment);
+		backlog_fill(node, until);
+	}
+	machine_trim(node->machine);
 }
 
 msec node_calls_next_start(const struct node *node)
@@ -500,7 +477,7 @@ static void take_pool_credit(struct node *node, uint64_t member, const struct ca
 	dispatch_close(dispatch, result->call);
 	const struct call *call = node_calls_open(node, result->call.instance, result->call.ref);
 	if (call != NULL && (call->state == CALL_READY || call->state == CALL_RUNNING))
-		offer_attempt(node, call, result->call, OFFER_REFUSED);
+		offer_attempt(node, call, result->call, OFFER_REFUSED, NULL);
 }
 
 void node_calls_result(struct node *node, uint64_t member, const struct call_result *result)
@@ -664,12 +641,22 @@ static bool repeat_if_stopped(struct node *node, const struct call *call, struct
 	return true;
 }
 
+void node_calls_fail_unstarted(struct node *node, const struct call *call, uint64_t attempt)
+{
+	if (attempt <= call->attempt)
+		attempt = attempt_after(call->attempt, raft_term(node->raft));
+	machine_set_offered(node->machine, call, true);
+	add_failure(node, (struct call_id){call->owner->id, call->ref, attempt}, CAUSE_TIMEOUT, false,
+	            "it was not started within its start_timeout of %lld ms", (long long)call->process->settings.start_timeout);
+}
+
 /* Calls whose time has run out fail, and what runs of them is stopped. */
 void node_calls_expire(struct node *node)
 {
 	struct call_id id;
 	enum expiry expiry;
 	const struct definition *process;
+	deferred_expire(node);
 	while (dispatch_expired(node->calls->dispatch, node->host->clock.now(node->context), &id, &expiry, &process)) {
 		const struct call *call = machine_call(node->machine, id.instance, id.ref);
 		if (ref_is_trial(id.ref)) {
@@ -682,11 +669,7 @@ void node_calls_expire(struct node *node)
 			continue;
 		if (expiry == EXPIRY_START) {
 			dispatch_close(node->calls->dispatch, id);
-			if (id.attempt <= call->attempt)
-				id.attempt = attempt_after(call->attempt, raft_term(node->raft));
-			add_failure(node, id, CAUSE_TIMEOUT, false,
-			            "it was not started within its start_timeout of %lld ms",
-			            (long long)process->settings.start_timeout);
+			node_calls_fail_unstarted(node, call, id.attempt);
 			continue;
 		}
 		stop_expired(node, id);

@@ -36,7 +36,6 @@ void frames_take(struct node *node, uint64_t member, int frame_type, const Proto
 /* This node leads, and has applied all that was committed before; it does not lead any more. */
 void node_calls_lead(struct node *node);
 void node_calls_unlead(struct node *node);
-void node_calls_scan(struct node *node);
 void node_calls_ready(struct node *node, uint64_t instance, uint32_t ref);
 /* A call of it has failed for good: its others that still wait for a place are given up, and their jobs stopped that have not begun. */
 void node_calls_failing(struct node *node, uint64_t instance);
@@ -54,11 +53,13 @@ int node_calls_accept(struct node *node, const struct call *call, struct slice v
 void node_calls_recorded(struct node *node, const struct command *command);
 
 /* call_problems.c, on the leader */
-bool call_is_of_notice(const struct call *call); /* its instance delivers one */
 void calls_find_problems(struct node *node, struct problem_list *list);
 
 /* calls_status.c */
 const struct dispatch *calls_dispatcher(const struct node *node); /* for metrics */
+/* dispatch_backlogs, with the deferred calls. */
+void calls_backlogs(const struct node *node, void (*each)(void *context, const void *group, size_t calls),
+                    void *context);
 void calls_status_queues(const struct node *node, struct buffer *out);
 void calls_status_results(const struct node *node, struct buffer *out);
 void calls_status_unserved(const struct node *node, struct buffer *out);
@@ -78,7 +79,7 @@ void calls_request_received(struct node *node);
 /* Proposes waiting assignments and results, and writes the batch if it is due. */
 void calls_propose(struct node *node);
 bool calls_all_proposed(const struct node *node);
-bool calls_scanning(const struct node *node); /* a new leader is still loading the open instances */
+bool calls_scanning(const struct node *node); /* a new leader is still loading the active instances */
 msec calls_deadline(const struct node *node, msec now);
 
 /* cancellation.c: if the instance is a function that no worker was given, keeps it from them and returns true. The
@@ -93,8 +94,21 @@ void node_calls_start_warning(const struct node *node, const struct definition *
 /* explain.c */
 /* Appends the payload of the response to ExplainInstance. `running` is NULL for a finished instance. */
 void node_calls_explain(const struct node *node, const struct running *running, struct buffer *out);
-/* Whether that would give this reason for one of the steps or for the function. */
-bool node_calls_wait_for(const struct node *node, const struct running *running, const char *reason);
+
+/* find_waiting.c */
+#define WAITING_FOUND_MAX 1000000
+struct waiting_request {
+	const char *reason;
+	bool takes_queues;                                        /* see FindWaiting */
+	bool (*sees)(const void *context, struct slice workflow); /* NULL: the client sees all */
+	const void *context;
+};
+/* Appends the payload of the response. Returns false if that would be too large. The node may fail. */
+bool node_calls_find_waiting(struct node *node, const struct waiting_request *request, struct buffer *out);
+
+/* takeover.c */
+void node_calls_scan(struct node *node);
+bool calls_scan_is_due(const struct node *node);
 
 /* file_gate.c */
 /* Something that waits until files are on a majority of the voters. */

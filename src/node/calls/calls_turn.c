@@ -33,7 +33,8 @@ static bool run_limits_of(void *node, uint64_t instance, uint32_t ref, struct ru
 void calls_registered(struct node *node)
 {
 	runner_definitions(node);
-	dispatch_review_limits(node->calls->dispatch);
+	if (dispatch_review_limits(node->calls->dispatch))
+		backlog_limits_changed(node);
 }
 
 void calls_create(struct node *node, const struct node_config *config)
@@ -43,7 +44,9 @@ void calls_create(struct node *node, const struct node_config *config)
 	calls->sequencer = sequencer_create();
 	calls->dispatch = dispatch_create();
 	dispatch_check_secrets(calls->dispatch, secrets_reach, node);
-	dispatch_set_source(calls->dispatch, (struct dispatch_source){limits_of, arguments_of, node, run_limits_of});
+	dispatch_set_source(calls->dispatch, (struct dispatch_source){limits_of, arguments_of, node, run_limits_of,
+	                                                              backlog_call_left, backlog_limit_released});
+	backlog_prepare(&calls->backlog, config->call_window);
 	calls->next_timer = MSEC_NEVER;
 	runner_init(node, config->exec_slots, config->pool_calls);
 	runner_definitions(node);
@@ -191,6 +194,7 @@ msec calls_deadline(const struct node *node, msec now)
 	msec deadline = msec_earlier(dispatch_deadline(calls->dispatch), runner_deadline(node));
 	deadline = msec_earlier(deadline, msec_earlier(sites_deadline(node), supply_deadline(node)));
 	deadline = msec_earlier(deadline, msec_earlier(node_calls_next_start(node), stops_deadline(node)));
+	deadline = msec_earlier(deadline, backlog_deadline(node));
 	if (calls->assigned_count > 0 && !replica_disk_busy(node))
 		deadline = msec_earlier(deadline, calls->assigned_since + ASSIGNED_DELAY_MS);
 	if (calls->task_results > 0 && !replica_disk_busy(node))

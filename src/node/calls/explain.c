@@ -77,18 +77,37 @@ static const char *explain_hold(const struct call *call, struct buffer *message)
 	return "stopping";
 }
 
-static const char *explain_dispatch(const struct node *node, const struct call *call, struct buffer *message)
+static enum dispatch_obstacle queue_obstacle(const struct node *node, const struct call *call)
+{
+	const struct build *build = call_build(node->machine, call);
+	return dispatch_queue_obstacle(node->calls->dispatch, call->process, build != NULL ? build->definition : NULL);
+}
+
+static enum dispatch_obstacle call_obstacle(const struct node *node, const struct call *call)
+{
+	msec now = node->host->clock.now(node->context);
+	struct run_limits run;
+	if (!call_is_deferred(call))
+		return dispatch_obstacle(node->calls->dispatch, now, call->owner->id, call->ref);
+	enum dispatch_obstacle place = queue_obstacle(node, call);
+	enum dispatch_obstacle limit = dispatch_limit_obstacle(
+		node->calls->dispatch, now, call->process, call_run_limits(call, &run) ? &run : NULL, call->entry.lane);
+	return place == OBSTACLE_CAPACITY && limit != OBSTACLE_NONE ? limit : place;
+}
+
+/* With `for_queue`, it leaves out what holds only for this call or its lane. */
+static const char *explain_dispatch(const struct node *node, const struct call *call, bool for_queue,
+                                    struct buffer *message)
 {
 	const struct process_settings *settings = &machine_limiting_version(node->machine, call->process)->settings;
 	struct run_limits run;
 	if (call_run_limits(call, &run))
 		settings = &run.settings;
-	enum dispatch_obstacle obstacle = dispatch_obstacle(node->calls->dispatch, node->host->clock.now(node->context),
-	                                                    call->owner->id, call->ref);
+	enum dispatch_obstacle obstacle = for_queue ? queue_obstacle(node, call) : call_obstacle(node, call);
 	if (obstacle == OBSTACLE_NONE)
 		return NULL;
 	const struct orphan *orphan = orphan_find(node, call->owner->id, call->ref);
-	if (orphan != NULL && orphan->list != &node->calls->sites.refused) {
+	if (!for_queue && orphan != NULL && orphan->list != &node->calls->sites.refused) {
 		buffer_format(message, "lost contact with %s; waiting for it to return",
 		              call->node != NULL ? call->node->data : "its node");
 		return "unreachable";
@@ -97,11 +116,11 @@ static const char *explain_dispatch(const struct node *node, const struct call *
 		buffer_append_string(message, "the workflow is paused");
 		return "paused";
 	}
-	if (stops_hold_retry(node, call)) {
+	if (!for_queue && stops_hold_retry(node, call)) {
 		buffer_append_string(message, "waiting for the last attempt to end, or for its worker to exit");
 		return "stopping";
 	}
-	if (stops_hold(node, call))
+	if (for_queue ? code_call_awaits_answer(call) : stops_hold(node, call))
 		return explain_hold(call, message);
 	if (node->room == NODE_ROOM_EXHAUSTED) {
 		buffer_append_string(message, "steps are paused until the leader's disk has more space");
@@ -111,7 +130,8 @@ static const char *explain_dispatch(const struct node *node, const struct call *
 		buffer_append_string(message, "the cluster is paused (setting paused)");
 		return "paused";
 	}
-	bool lacks_worker = obstacle == OBSTACLE_NO_PLACE || trial_is_open(node, call->owner->id, TRIAL_REF_MOVE);
+	bool lacks_worker = obstacle == OBSTACLE_NO_PLACE ||
+	                    (!for_queue && trial_is_open(node, call->owner->id, TRIAL_REF_MOVE));
 	const char *build = lacks_worker ? builds_explain(node, call, message) : NULL;
 	if (build != NULL)
 		return build;
@@ -185,7 +205,7 @@ static const char *explain_call(const struct node *node, const struct call *call
 	}
 	const struct job *job = machine_job_of(node->machine, call);
 	if (job == NULL)
-		return explain_dispatch(node, call, message);
+		return explain_dispatch(node, call, false, message);
 	if (call->owner->paused && job->live == 0) {
 		buffer_append_string(message, "the workflow is paused");
 		return "paused";
@@ -199,6 +219,16 @@ static const char *explain_call(const struct node *node, const struct call *call
 		return secrets;
 	buffer_format(message, "job %" PRIu64 " has not started; see clusterctl job status %" PRIu64, job->id, job->id);
 	return "job";
+}
+
+const char *explain_queue(const struct node *node, const struct call *call)
+{
+	struct buffer message = BUFFER_EMPTY;
+	const char *reason = ref_is_activation(call->ref) ? code_obstacle(call, &message) : NULL;
+	if (reason == NULL)
+		reason = call->state == CALL_BACKOFF ? "backoff" : explain_dispatch(node, call, true, &message);
+	buffer_finish(&message);
+	return reason;
 }
 
 bool node_calls_wait_for(const struct node *node, const struct running *running, const char *reason)

@@ -3,6 +3,7 @@
 #define CLUSTERD_NODE_CALLS_INTERNAL_H
 
 #include "coordinator/state/functions/code.h"
+#include "node/calls/backlog.h"
 #include "node/calls/builds.h"
 #include "node/calls/calls.h"
 #include "node/cluster/cluster.h"
@@ -32,6 +33,7 @@ struct reencryption {
 struct calls {
 	struct sequencer *sequencer;
 	struct dispatch *dispatch;
+	struct backlog backlog;
 	struct sites sites;
 	struct stops stops;
 	struct calls_builds builds;
@@ -39,7 +41,7 @@ struct calls {
 	struct unrecorded *unrecorded;
 	size_t assigned_count; /* assignments not yet proposed; each site has its own list */
 	msec assigned_since;
-	uint64_t scan_after; /* open instances up to this id have been looked at */
+	uint64_t scan_after; /* active instances up to this id have been looked at */
 	bool scanning;
 	msec next_timer; /* node_time */
 	bool timers_changed;
@@ -115,7 +117,9 @@ void node_calls_offer(struct node *node, const struct call *call, bool refused);
 /* The same with the attempt that follows `last`. */
 enum offer_cause { OFFER_READY, OFFER_AGAIN, OFFER_REFUSED };
 void node_calls_offer_after(struct node *node, const struct call *call, uint64_t last, enum offer_cause cause);
-uint64_t node_calls_last_attempt(const struct node *node, const struct call *call); /* recorded or not */
+void node_calls_offer_ready(struct node *node, const struct call *call, void *ticket);        /* for backlog.c */
+void node_calls_fail_unstarted(struct node *node, const struct call *call, uint64_t attempt); /* by its start_timeout */
+uint64_t node_calls_last_attempt(const struct node *node, const struct call *call);           /* recorded or not */
 /* Decides again whether a call that the dispatcher has may start, and which build gets it. */
 void node_calls_review(struct node *node, const struct call *call);
 /* Counts an attempt that an earlier leader started, but did not record, against the rate of its process. */
@@ -131,5 +135,9 @@ void rates_load(struct node *node, const struct call *call);
 
 /* explain.c: why no place serves the call. Returns the code of the reason. */
 const char *explain_unserved(const struct node *node, const struct call *call, struct buffer *message);
+/* The code of the reason why the deferred calls of this call's queue wait, if their limits are left aside. */
+const char *explain_queue(const struct node *node, const struct call *call);
+/* Whether node_calls_explain would give this reason for one of the steps or for the function. */
+bool node_calls_wait_for(const struct node *node, const struct running *running, const char *reason);
 
 #endif

@@ -336,6 +336,7 @@ static void take_run(struct node *node, struct site *site, const struct run_repo
 	struct orphan *orphan = orphan_find(node, run->call.instance, run->call.ref);
 	if (orphan != NULL)
 		orphan_remove(node, orphan);
+	machine_set_offered(node->machine, call, true);
 	dispatch_adopt(node->calls->dispatch, node->host->clock.now(node->context), run->call, call->process, place,
 	               elapsed_of(node, call));
 	bool recorded = call->state == CALL_RUNNING && call->attempt == run->call.attempt && call->node != NULL &&
@@ -563,6 +564,7 @@ void sites_unlead(struct node *node)
 	stops_clear(node);
 	builds_clear(node);
 	dispatch_clear(calls->dispatch);
+	backlog_clear(node);
 	HASH_ITER(hh, calls->sites.pools, pool, next_pool) {
 		HASH_DELETE(hh, calls->sites.pools, pool);
 		mem_free(pool);

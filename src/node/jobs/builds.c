@@ -230,7 +230,7 @@ static void update_known(struct node *node)
 		*known = (struct known_build){.definition = build->definition, .ready_since = MSEC_NEVER};
 		HASH_ADD_PTR(placing->builds.known, definition, known);
 	}
-	dispatch_backlogs(calls_dispatcher(node), add_backlog, placing);
+	calls_backlogs(node, add_backlog, placing);
 }
 
 static void review_all(struct node *node, msec now)

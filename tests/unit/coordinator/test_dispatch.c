@@ -588,7 +588,7 @@ static struct slice tenant_of(void *context, uint64_t instance, uint32_t ref)
 static struct fixture *with_tenants(void **state, uint32_t credit)
 {
 	struct fixture *fixture = *state;
-	dispatch_set_source(fixture->dispatch, (struct dispatch_source){newest, tenant_of, fixture, NULL});
+	dispatch_set_source(fixture->dispatch, (struct dispatch_source){.limits = newest, .arguments = tenant_of, .context = fixture});
 	dispatch_place_add(fixture->dispatch, PLACE_EXEC, credit, NULL, NULL, NULL);
 	return fixture;
 }

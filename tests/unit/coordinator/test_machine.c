@@ -341,7 +341,7 @@ static void idle_instances_are_put_out_of_memory_and_come_back(void **state)
 	assert_int_equal(machine_loaded_count(fixture->machine), 0);
 }
 
-static void instances_that_call_stay_in_memory(void **state)
+static void instances_with_ready_calls_leave_memory(void **state)
 {
 	struct machine_fixture *fixture = prepared(state);
 	sets(fixture, "instances_cached", "100");
@@ -349,7 +349,8 @@ static void instances_that_call_stay_in_memory(void **state)
 	for (int i = 0; i < 120; i++)
 		starts(fixture, "One", "{\"x\":1}");
 	machine_fixture_commit(fixture);
-	assert_int_equal(machine_loaded_count(fixture->machine), 120);
+	assert_int_equal(machine_loaded_count(fixture->machine), 100);
+	assert_tells(fixture, "SELECT calls FROM call_queue WHERE state = 'ready'", "120");
 }
 
 static void finished_instances_expire_when_they_are_old(void **state)
@@ -428,7 +429,7 @@ int main(void)
 		MACHINE_TEST(answers_are_kept_in_the_order_they_were_given),
 		MACHINE_TEST(session_opened_and_closed_in_one_transaction_leaves_nothing),
 		MACHINE_TEST(idle_instances_are_put_out_of_memory_and_come_back),
-		cmocka_unit_test_setup_teardown(instances_that_call_stay_in_memory, machine_setup, machine_teardown),
+		cmocka_unit_test_setup_teardown(instances_with_ready_calls_leave_memory, machine_setup, machine_teardown),
 		MACHINE_TEST(finished_instances_expire_when_they_are_old),
 		MACHINE_TEST(oldest_finished_instances_expire_when_there_are_too_many),
 		MACHINE_TEST(instance_that_ends_and_expires_in_one_transaction_leaves_nothing),

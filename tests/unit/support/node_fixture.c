@@ -52,6 +52,7 @@ static void open_node(struct node_fixture *fixture)
 		.seed = fixture->term,
 		.exec_slots = 3,
 		.pool_calls = 2,
+		.call_window = fixture->call_window,
 		.generation = fixture->term + 1,
 		.agent = fixture->voters == 0,
 		.cpu = fixture->cpu,

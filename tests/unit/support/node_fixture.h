@@ -70,6 +70,7 @@ struct node_fixture {
 	struct catalog *catalog;
 	struct node *node;
 	const struct secret *secret; /* for the next start of the node; may be NULL */
+	uint32_t call_window;        /* likewise; 0: the default */
 	uint64_t last_closed;        /* the connection that the node last asked to close */
 	msec now;
 	msec wall_offset;

@@ -93,8 +93,10 @@ static int read_option(struct context *context, size_t index, const char *text, 
 static int ask_waiting(struct context *context, struct selection *selection)
 {
 	struct slice ids;
-	int code = ask_json(context, REQUEST(find_waiting, FindWaiting, .reason = unconst(selection->filter.waiting)),
-	                    &ids);
+	int code = ask_json(
+		context,
+		REQUEST(find_waiting, FindWaiting, .reason = unconst(selection->filter.waiting), .takes_queues = true),
+		&ids);
 	selection->filter.waiting_ids = ids.data;
 	return code;
 }

@@ -7,6 +7,7 @@
 	"SELECT unit FROM process AS p WHERE NOT EXISTS" \
 	" (SELECT 1 FROM released_version AS r WHERE r.name = p.name AND r.version = p.version)"
 #define HASHES_OF_UNITS "SELECT json_extract(a.value, '$.hash') FROM unit AS u, json_each(u.attachments) AS a WHERE u.id IN"
+#define OPEN_WHERE_GROUP " FROM pi_instance INDEXED BY pi_instance_open WHERE finished_ms IS NULL AND " INSTANCE_GROUP
 #define BUILD_STATEMENTS(X) \
 	X(STATEMENT_BUILD_PUT, "INSERT OR REPLACE INTO build" ROW_INSERT(BUILD_COLUMNS)) \
 	X(STATEMENT_BUILDS, \
@@ -18,8 +19,8 @@
 	X(STATEMENT_BINDING_READ, "SELECT worker_job, build, refused_build, move_to FROM pi_instance WHERE id = ?1") \
 	X(STATEMENT_BINDINGS_OPEN, "SELECT id, process, worker_job FROM pi_instance INDEXED BY pi_instance_finished" \
 	  " WHERE finished_ms IS NULL AND id > ?1 ORDER BY id LIMIT ?2") \
-	X(STATEMENT_UNBOUND_WORKFLOWS, "SELECT DISTINCT process, version FROM pi_instance" \
-	  " INDEXED BY pi_instance_finished WHERE finished_ms IS NULL AND build IS NULL") \
+	X(STATEMENT_OPEN_GROUP, "SELECT " INSTANCE_GROUP ", process, version, worker_job" OPEN_WHERE_GROUP " > ?1 ORDER BY 1 LIMIT 1") \
+	X(STATEMENT_OPEN_IN_GROUP, "SELECT id" OPEN_WHERE_GROUP " = ?1 AND id > ?2 ORDER BY id LIMIT ?3") \
 	X(STATEMENT_TASK_BUILD_PUT, "INSERT OR REPLACE INTO task_build VALUES (?1, ?2, ?3, ?4)") \
 	X(STATEMENT_HAS_SIGNALS, "SELECT 1 FROM signal WHERE instance = ?1 AND seq > ?2 LIMIT 1") \
 	X(STATEMENT_VERSION_RELEASE, "INSERT OR IGNORE INTO released_version VALUES (?1, ?2)") \

@@ -82,17 +82,42 @@ int catalog_bindings_open(struct catalog *catalog, uint64_t after, int limit, ca
 	return result < 0 ? result : count;
 }
 
-int catalog_unbound_workflows(struct catalog *catalog, void (*each)(void *context, struct slice name, uint32_t version),
-                              void *context)
+int catalog_next_open_group(struct catalog *catalog, struct buffer *group, catalog_group_wanted *wanted, void *context)
+{
+	struct buffer after = BUFFER_EMPTY;
+	bool found = false;
+	int result = 1;
+	while (result == 1 && !found) {
+		sqlite3_stmt *statement;
+		buffer_clear(&after);
+		buffer_append_slice(&after, buffer_slice(group));
+		result = STATEMENT_BIND(catalog, STATEMENT_OPEN_GROUP, &statement, sql_name(buffer_slice(&after)));
+		if (result != 0)
+			break;
+		if ((result = statement_row(catalog, statement)) == 1) {
+			buffer_clear(group);
+			buffer_append_slice(group, column_text(statement, 0));
+			found = wanted(context, column_text(statement, 1), (uint32_t)column_number(statement, 2),
+			               column_text(statement, 3));
+		}
+		statement_end(statement);
+	}
+	buffer_finish(&after);
+	return result;
+}
+
+int catalog_open_in_group(struct catalog *catalog, struct slice group, uint64_t after, uint64_t *ret_ids, int limit)
 {
 	sqlite3_stmt *statement;
-	int result = statement_get(catalog, STATEMENT_UNBOUND_WORKFLOWS, &statement);
+	int count = 0;
+	int result = STATEMENT_BIND(catalog, STATEMENT_OPEN_IN_GROUP, &statement, sql_name(group), sql_number(after),
+	                            sql_number(limit));
 	if (result != 0)
 		return result;
 	while ((result = statement_row(catalog, statement)) == 1)
-		each(context, column_text(statement, 0), (uint32_t)column_number(statement, 1));
+		ret_ids[count++] = column_number(statement, 0);
 	statement_end(statement);
-	return result;
+	return result < 0 ? result : count;
 }
 
 int catalog_version_release(struct catalog *catalog, struct slice name, uint32_t version)

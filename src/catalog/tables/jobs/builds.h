@@ -53,9 +53,12 @@ int catalog_has_signals(struct catalog *catalog, uint64_t instance, uint64_t aft
 /* Visits up to `limit` unfinished instances after an id, in order. Returns their number. */
 int catalog_bindings_open(struct catalog *catalog, uint64_t after, int limit, catalog_binding_found *found,
                           void *context);
-/* Visits each version of a workflow that has an unfinished instance without a build. */
-int catalog_unbound_workflows(struct catalog *catalog, void (*each)(void *context, struct slice name, uint32_t version),
-                              void *context);
+/* Unfinished instances are grouped by their workflow, its version and their worker job, which may have no data. Advances
+ * `group`, which begins empty, to the next one that is wanted. Returns 1, 0 at the end, or an ERR_. */
+typedef bool catalog_group_wanted(void *context, struct slice workflow, uint32_t version, struct slice job);
+int catalog_next_open_group(struct catalog *catalog, struct buffer *group, catalog_group_wanted *wanted, void *context);
+/* Returns how many ids it has stored, or an ERR_. */
+int catalog_open_in_group(struct catalog *catalog, struct slice group, uint64_t after, uint64_t *ret_ids, int limit);
 
 /* Marks a version as released, and deletes the files that only released versions have. */
 int catalog_version_release(struct catalog *catalog, struct slice name, uint32_t version);

@@ -196,6 +196,7 @@ static int shift_instances(struct machine *machine, const struct time_shift *shi
 			if (!is_earlier_wait(call, shift))
 				code = shift_due(machine, shift, running->id, call->ref, &call->due_ms);
 			shift_event(shift, &call->called_ms);
+			shift_event(shift, &call->entry.ready_ms);
 			shift_event(shift, &call->started_ms);
 			shift_event(shift, &call->returned_ms);
 		}

@@ -67,7 +67,6 @@ struct call *activation_create(struct machine *machine, struct code_state *state
 int activation_offer(struct machine *machine, struct call *activation)
 {
 	code_dirty(machine, activation->owner->code);
-	running_leave_idle(machine, activation->owner);
 	return call_ready(machine, activation);
 }
 
@@ -105,17 +104,6 @@ static bool has_active_run(const struct running *running, bool only_begun)
 	return false;
 }
 
-/* An instance with many open calls stays in memory. Searching them, or loading them again, for each outcome would make
- * a large fan-out quadratic. */
-static void note_idle(struct machine *machine, struct running *running)
-{
-	const struct call *call = running->calls;
-	for (int i = 0; i < MANY_CALLS && call != NULL; i++)
-		call = call->next;
-	if (call == NULL)
-		running_note_idle(machine, running);
-}
-
 static int raise_cancel_in_turn(struct machine *machine, struct code_state *state)
 {
 	int code = messages_deliver(machine, state, messages_seen(state));
@@ -144,10 +132,8 @@ static int continue_function(struct machine *machine, struct running *running, b
 		if (code != 0)
 			return code;
 	}
-	if (state->is.latest == state->is.answered) {
-		note_idle(machine, running);
+	if (state->is.latest == state->is.answered)
 		return 0;
-	}
 	state->is.activations++;
 	state->is.until = state->is.latest;
 	state->inbox_sent = state->inbox.size;
@@ -388,6 +374,7 @@ static int block(struct machine *machine, struct call *activation, uint64_t atte
 	activation->attempt = attempt;
 	activation->state = CALL_BACKOFF;
 	call_note_trouble(machine, activation);
+	call_changed(machine, activation);
 	activation->due_ms = machine->now + delay;
 	effect_add(machine, EFFECT_TIMERS_CHANGED, state->owner->id);
 	int code = catalog_timer_insert(machine->catalog, activation->due_ms, state->owner->id, activation->ref);

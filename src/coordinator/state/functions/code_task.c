@@ -12,7 +12,6 @@ static int begin(struct machine *machine, struct running *running)
 	struct call *call;
 	running->code->is.next_ref++;
 	code_dirty(machine, running->code);
-	running_leave_idle(machine, running);
 	int code = operation_open(machine, running, &command, &call);
 	call->process = running->workflow->step;
 	call->args = text_hold(running->args);

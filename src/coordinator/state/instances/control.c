@@ -36,6 +36,7 @@ static int set_paused(struct machine *machine, struct running *running, bool pau
 	if (code == 0)
 		code = history(machine, running->id, paused ? "paused" : "resumed", 0, SLICE("{}"));
 	for (struct call *call = running->calls; call != NULL && code == 0; call = call->next) {
+		call->entry.ready_ms = machine->now;
 		if (call->state == CALL_READY && call_has_job(call) && !paused)
 			code = job_call_begin(machine, call);
 		else if (call->state == CALL_RUNNING && call_has_job(call))

@@ -290,10 +290,10 @@ int running_finish(struct machine *machine, struct running *running, const char 
 	if (code == 0 && successor != 0)
 		code = running_call_up(machine, successor);
 	/* Out of sight at once; its calls are written, and its memory released, by the flush. */
-	running_leave_idle(machine, running);
+	cache_remove(machine, running);
 	HASH_DELETE(hh, machine->instances, running);
 	running->finished = true;
-	running->idle_next = machine->finished;
+	running->next_finished = machine->finished;
 	machine->finished = running;
 	return code;
 }
@@ -314,6 +314,7 @@ int running_mark_cancelling(struct machine *machine, struct running *running, st
 	if (machine->version < FEATURE_QUEUES)
 		return 0;
 	running->phase = PHASE_CANCELLING;
+	running_calls_changed(machine, running);
 	int code = running_flush(machine, running);
 	return code != 0 ? error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog)) : 0;
 }
@@ -501,7 +502,6 @@ static int go_on_after_retry(struct machine *machine, struct running *running, s
 		return error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));
 	if (posted)
 		return running_reduce(machine, running, error);
-	running_note_idle(machine, running);
 	return 0;
 }
 

@@ -1,5 +1,6 @@
 /* The part of the state machine for instances of workflows. Private to the state machine.
  *   loading.c      instances between catalog and memory
+ *   cache.c        which of them stay in memory; call_queues.c indexes the calls of all
  *   starts.c       starts, delays and queues
  *   signals.c      the keys and values of signals
  *   requests.c     signals with a reply, and traceparents; redelivery.c sends a signal on to the next instance
@@ -20,9 +21,6 @@ struct call *call_create(struct machine *machine, struct running *running, uint3
 void call_dirty(struct machine *machine, struct call *call);
 void running_dirty(struct machine *machine, struct running *running);
 int running_flush(struct machine *machine, const struct running *running);
-/* Keeps the list of idle instances right after calls were opened or closed. */
-void running_note_idle(struct machine *machine, struct running *running);
-void running_leave_idle(struct machine *machine, struct running *running);
 int machine_flush(struct machine *machine);        /* dirty calls and instances into the catalog */
 int machine_flush_calls(struct machine *machine);  /* the same without checkpoints, which memory can stand in for */
 int machine_flush_closed(struct machine *machine); /* those that are over; other calls stay dirty */
@@ -30,6 +28,11 @@ int machine_flush_closed(struct machine *machine); /* those that are over; other
 struct instance_limits machine_limits(const struct machine *machine);
 void limits_print(const struct instance_limits *limits, bool renewed, struct buffer *out);
 bool limits_parse(struct slice text, struct instance_limits *ret_limits, bool *ret_renewed);
+
+/* cache.c */
+void cache_touch(struct machine *machine, struct running *running); /* it was used, or may not have to stay any more */
+void cache_remove(struct machine *machine, struct running *running);
+void cache_count_call(struct machine *machine, struct call *call); /* it has changed or closed */
 
 /* replay.c */
 int running_need_engine(struct machine *machine, struct running *running, struct error *error);

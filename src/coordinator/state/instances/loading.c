@@ -100,6 +100,7 @@ struct running *running_create(struct machine *machine, uint64_t id, const struc
 	running->args = text_hold(args);
 	running->started_ms = machine->now;
 	WORD_HASH_ADD(machine->instances, id, running);
+	cache_touch(machine, running);
 	return running;
 }
 
@@ -107,6 +108,7 @@ static void call_destroy(struct machine *machine, struct call *call)
 {
 	struct running *running = call->owner;
 	HASH_DELETE(hh, machine->calls, call);
+	call_queues_detach(machine, call);
 	if (call->trouble_link.le_prev != NULL)
 		LIST_REMOVE(call, trouble_link);
 	if (call->dirty)
@@ -170,6 +172,7 @@ void call_dirty(struct machine *machine, struct call *call)
 	if (call->dirty)
 		LIST_REMOVE(call, dirty_link);
 	call->dirty = true;
+	call_changed(machine, call);
 	LIST_INSERT_HEAD(&machine->dirty_calls, call, dirty_link);
 }
 
@@ -180,40 +183,6 @@ void running_dirty(struct machine *machine, struct running *running)
 	running->dirty = true;
 	running->next_dirty = machine->dirty_instances;
 	machine->dirty_instances = running;
-}
-
-void running_leave_idle(struct machine *machine, struct running *running)
-{
-	if (!running->idle)
-		return;
-	running->idle = false;
-	if (running->idle_prev != NULL)
-		running->idle_prev->idle_next = running->idle_next;
-	else
-		machine->idle_first = running->idle_next;
-	if (running->idle_next != NULL)
-		running->idle_next->idle_prev = running->idle_prev;
-	else
-		machine->idle_last = running->idle_prev;
-	running->idle_prev = running->idle_next = NULL;
-}
-
-void running_note_idle(struct machine *machine, struct running *running)
-{
-	bool idle = true;
-	const struct call *call;
-	for (call = running->calls; call != NULL && idle; call = call->next)
-		idle = call->kind != INSTANCE_CALL_PROCESS || call->state >= CALL_DONE;
-	running_leave_idle(machine, running);
-	if (!idle)
-		return;
-	running->idle = true;
-	running->idle_prev = machine->idle_last;
-	if (machine->idle_last != NULL)
-		machine->idle_last->idle_next = running;
-	else
-		machine->idle_first = running;
-	machine->idle_last = running;
 }
 
 /* --- writing ------------------------------------------------------------------------------------------------------- */
@@ -281,6 +250,7 @@ static int flush_changed_calls(struct machine *machine)
 		}
 		call->dirty = false;
 		code = call_flush(machine, call);
+		cache_count_call(machine, call);
 		call_destroy(machine, call);
 	}
 	return code;
@@ -310,7 +280,7 @@ int machine_flush_closed(struct machine *machine)
 	}
 	while (machine->finished != NULL && code == 0) {
 		struct running *running = machine->finished;
-		machine->finished = running->idle_next;
+		machine->finished = running->next_finished;
 		running_destroy(machine, running);
 	}
 	return code != 0 ? code : catalog_limit_rows(machine->catalog);
@@ -445,7 +415,7 @@ int machine_load(struct machine *machine, uint64_t id, struct running **ret_runn
 	*ret_running = machine_find(machine, id);
 	if (*ret_running != NULL)
 		return 0;
-	int code = machine_flush_calls(machine);
+	int code = machine_flush_closed(machine);
 	if (code != 0)
 		return error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 	code = running_read(machine, id, ret_running, error);
@@ -458,8 +428,9 @@ int machine_load(struct machine *machine, uint64_t id, struct running **ret_runn
 		code = running_need_engine(machine, *ret_running, error);
 	if (code == 0 && *ret_running != NULL) /* A dispatch that read it later might have to wait for a commit. */
 		running_traceparent(machine, *ret_running);
-	if (code == 0 && *ret_running != NULL)
-		running_note_idle(machine, *ret_running);
+	if (code == 0 && *ret_running != NULL && (code = call_queues_attach(machine, *ret_running)) != 0)
+		return error_set(error, code, "the index of open calls cannot be read for instance %" PRIu64 ": %s", id,
+		                 catalog_error(machine->catalog));
 	return code;
 }
 
@@ -468,20 +439,6 @@ struct running *machine_find(const struct machine *machine, uint64_t id)
 	struct running *running;
 	WORD_HASH_FIND(machine->instances, &id, running);
 	return running;
-}
-
-/* --- putting out of memory ----------------------------------------------------------------------------------------- */
-
-void machine_trim(struct machine *machine)
-{
-	if (machine->open)
-		return; /* their rows may not be written */
-	while (HASH_COUNT(machine->instances) > machine->settings.instances_cached && machine->idle_first != NULL) {
-		struct running *running = machine->idle_first;
-		running_leave_idle(machine, running);
-		HASH_DELETE(hh, machine->instances, running);
-		running_destroy(machine, running);
-	}
 }
 
 const struct running *machine_loaded(const struct machine *machine)

@@ -41,6 +41,7 @@ int call_ready(struct machine *machine, struct call *call)
 	call->state = CALL_READY;
 	call->due_ms = 0;
 	call_dirty(machine, call);
+	call_became_ready(machine, call);
 	effect_add(machine, EFFECT_CALL_READY, call->owner->id)->ref = call->ref;
 	return 0;
 }
@@ -272,8 +273,6 @@ int running_reduce(struct machine *machine, struct running *running, struct erro
 	running->pending = false;
 	reduce(machine, running, &step);
 	int code = take_steps(machine, running, &step);
-	if (code == 0 && machine_find(machine, running->id) == running)
-		running_note_idle(machine, running);
 	return catalog_failed(machine, code, error);
 }
 
@@ -287,10 +286,7 @@ int running_begin(struct machine *machine, struct running *running)
 	struct instance_limits limits = running->limits;
 	limits.no_each_allowance = machine->version < FEATURE_EACH_ALLOWANCE;
 	instance_create(running->workflow, running->args, &limits, &running->engine, &step);
-	int code = take_steps(machine, running, &step);
-	if (code == 0 && !running->finished)
-		running_note_idle(machine, running);
-	return code;
+	return take_steps(machine, running, &step);
 }
 
 /* --- results ------------------------------------------------------------------------------------------------------- */
@@ -323,6 +319,7 @@ int call_return(struct machine *machine, struct call *call, struct text *take_re
 	if (running->engine != NULL) {
 		int posted = instance_post(running->engine, call->ref, take_result);
 		assert(posted == 0);
+		running->engine_bytes += take_result->size;
 	}
 	buffer_clear(detail);
 	buffer_append_slice(detail, SLICE("{\"step\":"));

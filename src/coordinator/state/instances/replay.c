@@ -16,7 +16,8 @@ struct replay {
 	bool post_pending;
 	struct instance *engine;
 	uint32_t steps_made;
-	bool posted; /* since the last step */
+	size_t bytes; /* of the values that the engine was given */
+	bool posted;  /* since the last step */
 	struct error *error;
 };
 
@@ -48,6 +49,7 @@ static int replay_outcome(void *context, const struct catalog_call *row)
 	                                               : instance_drop(replay->engine, row->ref);
 	text_release(result);
 	replay->posted = true;
+	replay->bytes += row->result.size;
 	if (code != 0)
 		return error_set(replay->error, ERR_CORRUPT,
 		                 "instance %" PRIu64
@@ -74,6 +76,7 @@ static int run_replay(struct machine *machine, struct replay *replay, bool *ret_
 	else if ((code = instance_restore(replay->workflow, &replay->limits, buffer_slice(&saved), &replay->engine,
 	                                  replay->error)) != 0)
 		error_prefix(replay->error, "instance %" PRIu64, replay->id);
+	replay->bytes = saved.size;
 	buffer_finish(&saved);
 	if (code != 0)
 		return code;
@@ -110,6 +113,7 @@ int running_need_engine(struct machine *machine, struct running *running, struct
 	int code = run_replay(machine, &replay, &from_checkpoint);
 	running->engine = replay.engine;
 	running->pending = replay.posted;
+	running->engine_bytes = replay.bytes;
 	if (code == 0 && replay.steps_made != running->step)
 		return error_set(error, ERR_CORRUPT, "instance %" PRIu64 " has made %u steps, but its results give %u",
 		                 running->id, running->step, replay.steps_made);
@@ -205,6 +209,7 @@ int running_checkpoint(struct machine *machine, struct running *running, struct 
 	int restored = instance_restore(running->workflow, &running->limits, buffer_slice(&saved), &running->engine,
 	                                NULL);
 	assert(restored == 0);
+	running->engine_bytes = saved.size;
 	buffer_finish(&saved);
 	return code;
 }

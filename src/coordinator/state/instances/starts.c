@@ -57,7 +57,6 @@ bool queue_refuses_child(const struct running *parent, struct slice queue)
 static int stay_queued(struct machine *machine, struct running *running)
 {
 	running->phase = PHASE_QUEUED;
-	running_note_idle(machine, running);
 	return running_flush(machine, running);
 }
 
@@ -153,7 +152,6 @@ int running_wake(struct machine *machine, struct running *running, struct error 
 		code = history(machine, running->id, "begin", 0, SLICE("{}"));
 	if (code != 0 || running_waits(running))
 		return catalog_failed(machine, code, error);
-	running_leave_idle(machine, running);
 	if (running->step != 0) {
 		running->retry_recorded = true;
 		code = catalog_failed(machine, running_flush(machine, running), error);
@@ -230,7 +228,6 @@ int running_begin_or_wait(struct machine *machine, struct running *running)
 		return code != 0 || running_waits(running) ? code : running_begin(machine, running);
 	}
 	running->phase = PHASE_DELAYED;
-	running_note_idle(machine, running);
 	int code = history_format(machine, running->id, "delayed", 0, "{\"due_ms\":%" PRId64 "}", running->due_ms);
 	if (code == 0)
 		code = set_timer(machine, running->id, running->due_ms);

@@ -1,6 +1,6 @@
 /* Finds the callers outside a worker job that still need one of its old builds, because that is the last to have a step in
  * the form in which they call it. They are open calls, and workflows of .flow files, which are bound to a version of each
- * step. The answer depends on which instances are in memory, so only the leader asks, before it proposes a release. */
+ * step. The active calls must be in memory, so only the leader asks, before it proposes a release. */
 #include "coordinator/state/jobs/internal.h"
 
 #include "base/memory.h"
@@ -46,6 +46,11 @@ static bool has_step_of_its_own(const struct search *search)
 
 static bool has_open_call(const struct search *search)
 {
+	for (const struct call_queue *queue = machine_call_queues(search->machine); queue != NULL;
+	     queue = queue->hh.next) {
+		if (queue->calls != 0 && queue->process != NULL && is_last_to_declare(search, queue->process))
+			return true;
+	}
 	for (const struct running *running = search->machine->instances; running != NULL; running = running->hh.next) {
 		for (const struct call *call = running->calls; call != NULL; call = call->next) {
 			if (call->kind == INSTANCE_CALL_PROCESS && call->state < CALL_DONE &&
@@ -86,10 +91,12 @@ static void look_at_versions(void *context, const struct definition *newest)
 	}
 }
 
-static void look_at_running(void *context, struct slice name, uint32_t version)
+static bool look_at_running(void *context, struct slice name, uint32_t version, struct slice job)
 {
 	struct search *search = context;
-	follow(search, registry_find(search->machine->registry, name, version));
+	if (job.data == NULL)
+		follow(search, registry_find(search->machine->registry, name, version));
+	return search->found;
 }
 
 bool build_has_outside_callers(const struct machine *machine, const struct build *build)
@@ -99,8 +106,10 @@ bool build_has_outside_callers(const struct machine *machine, const struct build
 		return false;
 	registry_each_newest(machine->registry, look_at_versions, &search);
 	bool found = search.found || has_open_call(&search);
+	struct buffer group = BUFFER_EMPTY;
 	if (!found && search.found_in_older)
-		found = catalog_unbound_workflows(machine->catalog, look_at_running, &search) != 0 || search.found;
+		found = catalog_next_open_group(machine->catalog, &group, look_at_running, &search) != 0;
+	buffer_finish(&group);
 	table_finish(&search.seen);
 	return found;
 }

@@ -22,6 +22,7 @@ void instance_set_build(struct machine *machine, struct running *running, const 
 	struct builds *builds = &machine->builds;
 	running->build = build;
 	running->refused_build = refused_build;
+	running_calls_changed(machine, running);
 	mem_grow(builds->bindings, builds->binding_capacity, builds->binding_count + 1);
 	builds->bindings[builds->binding_count++] = (struct binding){
 		running->id, build, refused_build, refused_build != 0 ? text_create(refusal) : NULL, running->move_to};
