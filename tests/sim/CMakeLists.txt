@@ -13,6 +13,7 @@ add_executable(clusterd-sim
   schedule.c
   sim_answers.c
   sim_audit.c
+  sim_backlog.c
   sim_bugs.c
   sim_build_tasks.c
   sim_builds.c

@@ -43,12 +43,20 @@ static const char source[] =
 
 static const char *const names[FLOW_COUNT] = {
 	"Pair", "Choice", "Loop", "Each", "Slowly", "Sleep", "Signal", "Letters", "Turns", "Nested", "Brittle", "Jobs", "Versioned",
-	"Saga", "Race", "Rounds", "Function", "Cart",
+	"Saga", "Race", "Rounds", "Task", "Function", "Cart",
 };
 
 const char *flow_name(enum flow flow)
 {
 	return names[flow];
+}
+
+void flow_arguments(enum flow flow, uint64_t x, struct buffer *out)
+{
+	buffer_format(out, "{\"x\":%" PRIu64, x);
+	if (flow == FLOW_TASK)
+		buffer_format(out, ",\"tenant\":%" PRIu64, x % 4);
+	buffer_append_char(out, '}');
 }
 
 uint32_t flow_signal_count(enum flow flow)
@@ -209,6 +217,9 @@ void flow_expected(enum flow flow, uint64_t x, uint32_t depth, struct buffer *ou
 	case FLOW_ROUNDS:
 		buffer_format(out, "%" PRIu64, 2 * (flow == FLOW_RACE ? x : x + 80));
 		break;
+	case FLOW_TASK:
+		buffer_format(out, "%" PRIu64, 2 * x);
+		break;
 	case FLOW_FUNCTION:
 		buffer_format(out, "[%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 "]", x, 2 * x, 2 * x,
 		              2 * x + 1, x, x);
@@ -252,7 +263,7 @@ bool flows_compute(struct slice process, struct slice args, struct buffer *out)
 		buffer_format(out, "{\"right\":\"ground %" PRIu64 "\"}", x);
 	else if (slice_is(process, "List"))
 		append_list(out, x, 1);
-	else if (slice_is(process, "Double"))
+	else if (slice_is(process, "Double") || slice_is(process, "Task"))
 		buffer_format(out, "%" PRIu64, 2 * x);
 	else if (slice_is(process, "Fourfold") || slice_is(process, "Hasty"))
 		buffer_format(out, "%" PRIu64, 4 * x);

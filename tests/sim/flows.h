@@ -25,6 +25,7 @@ enum flow {
 	FLOW_SAGA,    /* a try fails with three bookings in any state */
 	FLOW_RACE,    /* the loser has a booking */
 	FLOW_ROUNDS,  /* a loop in scopes, long enough for checkpoints */
+	FLOW_TASK,    /* a plain task with limits for each tenant, which is declared with the functions */
 	FLOW_FUNCTION, /* a function in a worker, which needs version 4; see sim_code.c */
 	FLOW_CART,     /* a function with signals of two names and a cleanup, which needs version 5; see sim_cart.c */
 	FLOW_COUNT
@@ -38,6 +39,7 @@ static inline bool flow_is_function(enum flow flow)
 }
 
 const char *flow_name(enum flow flow);
+void flow_arguments(enum flow flow, uint64_t x, struct buffer *out);
 uint32_t flow_signal_count(enum flow flow);
 const char *flow_signal_name(enum flow flow, uint32_t number);
 void flow_signal_value(enum flow flow, uint64_t x, uint32_t number, struct buffer *out); /* number: 0, 1, … */

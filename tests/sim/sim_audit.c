@@ -1,4 +1,5 @@
 #include "sim/sim_audit.h"
+#include "sim/sim_backlog.h"
 #include "sim/sim_builds.h"
 #include "sim/sim_projects.h"
 #include "sim/sim_chunks.h"
@@ -197,7 +198,7 @@ static void check_runs(struct sim *sim, sqlite3 *database)
 		" JOIN process AS p ON p.name = i.process AND p.version = i.version WHERE i.args = ?1");
 	for (const struct flow_run *run = sim->runs; run != NULL; run = run->next) {
 		buffer_clear(&sim->scratch);
-		buffer_format(&sim->scratch, "{\"x\":%" PRIu64 "}", run->x);
+		flow_arguments(run->flow, run->x, &sim->scratch);
 		sqlite3_bind_text(statement, 1, sim->scratch.data, (int)sim->scratch.size, SQLITE_STATIC);
 		if (!audit_row(sim, database, statement))
 			sim_fail(sim, "workflow %" PRIu64 " (x %" PRIu64 "), whose start was acknowledged, is not there", run->id, run->x);
@@ -246,6 +247,7 @@ void audit_catalog(struct server *server)
 	if (!server->sim->options.operated)
 		audit_expect_nothing(server->sim, database, with_exact_signals, COUNT(with_exact_signals));
 	check_calls(server->sim, database);
+	backlog_audit(server->sim, database);
 	queues_audit(server->sim, database);
 	chunks_audit(server->sim, database);
 	asks_audit(server->sim, database);

@@ -141,7 +141,7 @@ static void send_start(struct sim *sim, const struct client_request *request, Cl
 	body->process = (char *)(uintptr_t)flow_name(request->run->flow);
 	body->key = request->run->key;
 	body->wait = request->wait;
-	buffer_format(&sim->scratch, "{\"x\":%" PRIu64 "}", request->run->x);
+	flow_arguments(request->run->flow, request->run->x, &sim->scratch);
 }
 
 static void send_register(struct sim *sim, const struct client_request *request, Clusterd__Wire__SourceFile *file)
@@ -339,11 +339,13 @@ static void want_start(struct sim *sim, struct sim_client *client)
 {
 	struct flow_run *run = mem_zero(sizeof *run);
 	do {
-		run->flow = (enum flow)sim_below(sim, sim->has_scoped_flows ? FLOW_FUNCTION : FLOW_SAGA);
+		run->flow = (enum flow)sim_below(sim, sim->has_scoped_flows ? FLOW_TASK : FLOW_SAGA);
 		if (sim->has_functions && sim_chance(sim, 20))
 			run->flow = FLOW_FUNCTION;
 		else if (cart_can_start(sim) && sim_chance(sim, 15))
 			run->flow = FLOW_CART;
+		else if (sim->has_functions && sim_chance(sim, 30))
+			run->flow = FLOW_TASK;
 	} while (sim->sessions_short && flow_signal_count(run->flow) > 0);
 	run->x = 1000 + sim->next_x++;
 	if (client->may_desert || sim->sessions_short || sim_chance(sim, 50))
@@ -398,7 +400,7 @@ static void want(struct sim *sim, struct sim_client *client)
 			request_add(client, REQUEST_REGISTER, NULL)->number = client->prepared;
 		return;
 	}
-	if (!sim->has_functions && wants_flows_of(sim, client, FEATURE_CODE_WORKFLOWS)) {
+	if (!sim->has_functions && wants_flows_of(sim, client, FEATURE_PLAIN_TASKS)) {
 		request_add(client, REQUEST_REGISTER, NULL)->number = CODE_DECLARATION;
 		return;
 	}

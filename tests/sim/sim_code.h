@@ -5,8 +5,10 @@
 #include "sim/sim.h"
 
 #define CODE_DECLARATION 101 /* in place of a depth, in a request to register */
-#define CODE_DECLARATION_TEXT \
-	"{\"workflows\":[{\"name\":\"Function\"},{\"name\":\"Child\"},{\"name\":\"Cart\"},{\"name\":\"Till\"}]}"
+#define CODE_DECLARATION_TEXT                                                                                    \
+	"{\"workflows\":[{\"name\":\"Function\"},{\"name\":\"Child\"},{\"name\":\"Cart\"},{\"name\":\"Till\"}]," \
+	"\"tasks\":[{\"name\":\"Task\",\"settings\":{\"retries\":500,\"backoff_ms\":20,\"backoff_max_ms\":300,"  \
+	"\"timeout_ms\":2000,\"concurrency\":1,\"rate\":\"2/5s\",\"limit_by\":\"tenant\"}}]}"
 
 /* Appends the answer to an activation. `journal` is a response to ReadJournal that came after it. */
 void code_model_answer(struct sim *sim, struct slice workflow, struct slice input, struct slice journal,

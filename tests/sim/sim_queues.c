@@ -31,6 +31,8 @@ void queues_fill(const struct flow_run *run, Clusterd__Wire__Request *message)
 		message->start->queue = names[run->x % 2];
 	if (run->may_wait && run->x % 7 == 0)
 		message->start->delay_ms = 1 + run->x % 500;
+	if (run->may_wait && run->x % 5 == 0)
+		message->start->priority = run->x % 2 == 0 ? 1 : -1;
 	start_attach(message, message->start);
 }
 

@@ -1,3 +1,4 @@
+#include "sim/sim_backlog.h"
 #include "sim/sim_builds.h"
 #include "sim/sim_jobs.h"
 #include "sim/sim_net.h"
@@ -484,6 +485,7 @@ static int open_node(struct server *server, struct log_facts *facts, struct erro
 		.seed = random_next(&sim->random),
 		.exec_slots = SIM_EXEC_SLOTS,
 		.pool_calls = SIM_POOL_CALLS,
+		.call_window = sim_call_window(sim),
 		.cpu = SIM_CPU,
 		.memory = SIM_MEMORY,
 		.port_low = SIM_PORT_LOW,
@@ -630,6 +632,7 @@ void server_turn(struct server *server)
 	if (server->node == NULL)
 		return;
 	checks_turn(server);
+	backlog_shrink_cache(server);
 	disk_turn(server);
 	server->due = applies ? sim->now : world_time(server, node_deadline(server->node));
 	if (server->draining)

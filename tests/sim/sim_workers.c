@@ -40,10 +40,10 @@ struct sim_worker {
 	struct worker_call calls[KEPT_MAX];
 };
 
-static const char *const offered_names[] = {"Right", "Even", "List", "Function", "Child", "Cart", "Till"};
+static const char *const offered_names[] = {"Right", "Even", "List", "Task", "Function", "Child", "Cart", "Till"};
 
-#define OFFERED_COUNT 7
-#define OFFERED_PROCESSES 3 /* the others are workflows */
+#define OFFERED_COUNT 8
+#define OFFERED_PROCESSES 4 /* the others are workflows */
 
 static bool is_of_function(const struct worker_call *call)
 {

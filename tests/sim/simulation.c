@@ -261,6 +261,10 @@ static bool children_done(const struct sim *sim)
 		if (slice_is(one->workflow->name, "Child"))
 			return false;
 	}
+	for (const struct call_queue *queue = machine_call_queues(first_of(sim)->node->machine); queue != NULL; queue = queue->hh.next) {
+		if (queue->calls != 0 && queue->process != NULL && slice_is(queue->process->name, "Child"))
+			return false;
+	}
 	return true;
 }
 
