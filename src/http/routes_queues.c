@@ -25,9 +25,9 @@ static void set_limit(struct exchange *exchange)
 /* The backlog at the end of a period is today's, less what has been added since. The current period always has a row. */
 static const char activity_sql[] =
 	"SELECT * FROM (SELECT time_ms, started, retried, completed, failed, cancelled, mean_ms, longest_ms,"
-	" max(0, (SELECT count(*) FROM pi_instance WHERE finished_ms IS NULL AND ?3 IN ('', +process))"
+	" iif(?5 = '0', 0, max(0, (SELECT count(*) FROM pi_instance WHERE finished_ms IS NULL AND ?3 IN ('', +process))"
 	"  - ifnull(sum(started + retried - completed - failed - cancelled)"
-	"   OVER (ORDER BY time_ms ROWS BETWEEN 1 FOLLOWING AND UNBOUNDED FOLLOWING), 0)) AS backlog"
+	"   OVER (ORDER BY time_ms ROWS BETWEEN 1 FOLLOWING AND UNBOUNDED FOLLOWING), 0))) AS backlog"
 	" FROM (SELECT minute_ms - minute_ms % ?2 AS time_ms, sum(started) AS started, sum(retried) AS retried,"
 	"  sum(completed) AS completed, sum(failed) AS failed, sum(cancelled) AS cancelled,"
 	"  sum(total_ms) / nullif(sum(completed), 0) AS mean_ms,"
@@ -51,6 +51,8 @@ static void list_activity(struct exchange *exchange)
 	query_add_number(exchange, &query, "", step);
 	query_add_text(exchange, &query, "", parameter_text(exchange, "process"));
 	query_add_number(exchange, &query, "", parameter_number(exchange, "after"));
+	const struct parameter_value *backlog = parameter_find(exchange, "backlog");
+	query_add_number(exchange, &query, "", backlog == NULL || backlog->number != 0);
 	query_reply_list(exchange, &query, "ORDER BY time_ms");
 }
 
@@ -72,6 +74,7 @@ const struct route queue_routes[] = {
 	 .response = LIST_OF("Activity{time_ms:integer,started:integer,retried:integer,completed:integer,failed:integer,"
 	                     "cancelled:integer,mean_ms:integer?,longest_ms:integer?,backlog:integer}"),
 	 .parameters = PARAMETERS(QUERY("process", AS_TEXT, "Only this workflow"),
+		QUERY("backlog", AS_BOOL, "With false, `backlog` is 0, which saves counting the unfinished instances"),
 		QUERY("since", AS_NUMBER, "Only periods from this time on, in ms since 1970"),
 		QUERY("step", AS_DURATION, "The length of a period, in whole minutes; default 1m"), PAGE(AS_NUMBER))},
 	{.method = NULL},

@@ -8,7 +8,7 @@
 
 #define PAGE_SIZE_MAX 1000
 #define TOGETHER_MAX 128 /* native requests in progress */
-#define PAGE_MS 2000 /* after which a page ends early, so that the client can show progress */
+#define PAGE_MS 2000     /* after which a page ends early, so that the client can show progress */
 
 /* Returns NULL if it has responded with an error. */
 static const struct instance_action *narrow(struct exchange *exchange, struct instance_filter *filter)
@@ -101,7 +101,7 @@ struct bulk {
 	size_t count, sent, answered, handled;
 	struct native natives[TOGETHER_MAX]; /* for the instances from `handled` to `sent` */
 	bool together;                       /* see action_count_unawaited */
-	bool more; /* after this page */
+	bool more;                           /* after this page */
 	enum action_pass pass;
 };
 

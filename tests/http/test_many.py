@@ -173,6 +173,8 @@ class Many(NodeTest):
         periods = self.node.get("/v1/activity?process=Stalls&step=5m")["items"]
         open_now = self.node.get("/v1/instance-counts?process=Stalls&state=running")["count"]
         self.assertEqual((sum(one["failed"] for one in periods), periods[-1]["backlog"]), (1, open_now))
+        self.begin("Waits")
+        self.assertEqual({one["backlog"] for one in self.node.get("/v1/activity?backlog=false")["items"]}, {0})
 
     def test_queue_limits(self) -> None:
         ids = [self.begin("Waits", queue="wide/a") for _ in range(4)]

@@ -215,4 +215,22 @@ describe("many instances in the web UI", () => {
     await shows('tr:has-text("Nightly.schedule")', "0 4 1 1 *");
     await run("job", "stop", "night");
   });
+
+  it("shows a backlog on the overview without counting its rows", async () => {
+    await run("workflow", "terminate", "--all");
+    await register(`process Unserved() -> () {}  workflow Stalls() -> () { Unserved() }
+      process Nap() -> () { exec = ["sleep", "300"] }  workflow Naps() -> () { Nap() }`);
+    const token = fs.readFileSync(join(cluster.directory, "a", "token"), "utf8").trim();
+    const [headers, body] = [{ Authorization: `Bearer ${token}` }, JSON.stringify(Array(1000).fill({}))];
+    for (let i = 0; i < 11; i++)
+      await (await fetch(`${cluster.url("a")}/v1/workflows/Stalls/starts`, { method: "POST", headers, body })).json();
+    const nap = await start("Naps", {}, {});
+    const statements = [];
+    page.on("request", (request) => statements.push(request.postData()));
+    await open("/");
+    await shows(".tile", "10,000+");
+    await shows(".tile", /Steps running\s*1\s*11,000 waiting/);
+    assert.doesNotMatch(statements.join(), /pi_instance AS i CROSS JOIN/);
+    await run("workflow", "terminate", String(nap));
+  });
 });

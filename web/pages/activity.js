@@ -33,12 +33,12 @@ export const rangeLinks = (view) =>
   );
 
 /** Has a period for each bar, also for those in which nothing happened. @param {View} view @returns {Promise<Activity>} */
-export async function loadActivity(view) {
+export async function loadActivity(view, withBacklog = true) {
   const [minutes, bars] = RANGES.get(view.get("range")) ?? [...RANGES.values()][0];
   const step = minutes * MINUTE;
   const start = (Math.floor(now() / step) + 1 - bars) * step;
   const query = { process: view.get("process"), since: start, step: `${minutes}m`, limit: 1000, ...consistency() };
-  const rows = await getAll("activity", query);
+  const rows = await getAll("activity", { ...query, backlog: String(withBacklog) });
   const byTime = new Map(rows.map((row) => [row.time_ms, row]));
   const [first] = rows;
   let backlog = first

@@ -14,19 +14,28 @@ import { recentKills } from "./usage.js";
 /** @typedef {import("../lib/api.js").Row} Row */
 /** @typedef {import("../lib/view.js").View} View */
 
-const OPEN_CALLS = `FROM pi_instance AS i CROSS JOIN pi_call AS c ON c.instance = i.id
-  WHERE i.finished_ms IS NULL AND c.kind = 'process' AND c.state IN ('ready', 'running', 'backoff')`;
+// Counting reads each row, so it stops here. The page then costs the same beside any backlog.
+const COUNTED_MAX = 10_000;
+const unfinished = (/** @type {string} */ name) =>
+  `(SELECT count(*) FROM (SELECT 1 FROM ${name} WHERE finished_ms IS NULL LIMIT ${COUNTED_MAX + 1}))`;
+const atLeast = (/** @type {number} */ total) => (total > COUNTED_MAX ? `${count(COUNTED_MAX)}+` : count(total));
+
+const BY_NODE = "SELECT c.state, CASE c.state WHEN 'running' THEN c.node END AS node, count(*) AS total";
+const QUEUED_CALLS = `${BY_NODE} FROM call_queue AS q CROSS JOIN call_entry AS e ON e.queue = q.id
+  CROSS JOIN pi_call AS c ON c.instance = e.instance AND c.ref = e.ref
+  WHERE q.state = 'active' AND c.kind IN ('process', 'run') GROUP BY 1, 2
+  UNION ALL SELECT state, NULL, sum(calls) FROM call_queue WHERE state <> 'active' GROUP BY 1`;
+// For a server before release 0.7, which keeps no counts.
+const OPEN_CALLS = `${BY_NODE} FROM pi_instance AS i CROSS JOIN pi_call AS c ON c.instance = i.id
+  WHERE i.finished_ms IS NULL AND c.kind = 'process' AND c.state IN ('ready', 'running', 'backoff') GROUP BY 1, 2`;
 
 async function loadCluster() {
   const [status, members, nodes, calls, [totals]] = await Promise.all([
     getStatus(),
     getAll("members"),
     getAll("nodes", { limit: 1000, ...consistency() }),
-    sql(
-      `SELECT c.state, CASE c.state WHEN 'running' THEN c.node END AS node, count(*) AS total ${OPEN_CALLS} GROUP BY 1, 2`,
-    ),
-    sql(`SELECT (SELECT count(*) FROM pi_instance WHERE finished_ms IS NULL) AS instances,
-      (SELECT count(*) FROM job WHERE finished_ms IS NULL) AS jobs`),
+    optional(sql(QUEUED_CALLS)).then((rows) => rows ?? sql(OPEN_CALLS)),
+    sql(`SELECT ${unfinished("pi_instance")} AS instances, ${unfinished("job")} AS jobs`),
   ]);
   const byId = new Map(nodes.map(({ id, cpu, memory, eligible, tasks }) => [id, { cpu, memory, eligible, tasks }]));
   const steps = new Map(calls.map(({ node, total }) => [node, total]));
@@ -51,6 +60,7 @@ function tiles({ status, members, calls, totals }) {
   const alive = present.filter(({ state }) => state === "alive");
   const running = sum(calls, ({ state, total }) => (state === "running" ? total : 0));
   const waiting = sum(calls, ({ total }) => total) - running;
+  const jobs = `${atLeast(totals.jobs)} active job${totals.jobs === 1 ? "" : "s"}`;
   const cores = sum(alive, ({ cpu }) => cpu ?? 0) / 1000;
   return h(
     "div",
@@ -67,9 +77,9 @@ function tiles({ status, members, calls, totals }) {
       `${bytes(sum(alive, ({ memory }) => memory ?? 0))} of memory`,
       href(["usage"]),
     ),
-    tile("Workflows", count(totals.instances), "in progress", href(["workflows"], { state: "running" })),
+    tile("Workflows", atLeast(totals.instances), "in progress", href(["workflows"], { state: "running" })),
     tile("Steps running", count(running), `${count(waiting)} waiting`),
-    tile("Tasks", count(sum(members, ({ tasks }) => tasks ?? 0)), plural(totals.jobs, "active job"), href(["jobs"])),
+    tile("Tasks", count(sum(members, ({ tasks }) => tasks ?? 0)), jobs, href(["jobs"])),
   );
 }
 
@@ -153,7 +163,7 @@ function problemsCard({ node, ready, problem, machine_version: version }, proble
 
 /** @param {View} view */
 export function overviewPage(view) {
-  const load = () => Promise.all([loadCluster(), optional(loadActivity(view)), optional(sql(PROBLEMS))]);
+  const load = () => Promise.all([loadCluster(), optional(loadActivity(view, false)), optional(sql(PROBLEMS))]);
   return [
     pageHeader("Overview", { actions: changeLink("Start workflow", href(["start"]), "primary") }),
     recentKills(view),
