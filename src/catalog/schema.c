@@ -471,7 +471,9 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	") STRICT, WITHOUT ROWID;",
 
 	/* 9. Nothing new that servers compare is written until the cluster uses state machine version 8. */
-	SCHEMA_9_CALLS,
+	SCHEMA_9_CALLS
+	"ALTER TABLE volume ADD COLUMN moving_to TEXT;" /* coordinator/state/jobs/volume_moves.c */
+	"ALTER TABLE volume ADD COLUMN move_id INTEGER;",
 };
 
 const char *schema_migration(int version)

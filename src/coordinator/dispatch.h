@@ -45,6 +45,7 @@ struct place_site {
 	uint32_t running;         /* calls that its places run; kept by dispatch */
 	uint32_t failures;        /* calls that have failed there since one has not; kept by dispatch */
 	bool last;                /* among equals, others are taken before it */
+	bool drained;             /* it gets only the calls that no other node accepts */
 };
 
 struct offer {
@@ -225,5 +226,10 @@ struct slice dispatch_unserved(const struct dispatch *dispatch);
  * before `patience_from`, with the length of that queue. */
 void dispatch_each_unserved(const struct dispatch *dispatch, msec patience_from,
                             void (*each)(void *context, uint64_t instance, uint32_t ref, size_t count), void *context);
+
+/* Call it for each place of a site whose `drained` has changed. */
+void dispatch_place_review(struct dispatch *dispatch, const struct place *place);
+typedef void dispatch_call_visitor(void *context, struct call_id call, const struct definition *process);
+void dispatch_place_calls(const struct place *place, dispatch_call_visitor *visit, void *context);
 
 #endif

@@ -101,11 +101,29 @@ void dispatch_place_locate(struct place *place, const struct place_site *node)
 	place->node = node;
 }
 
-/* Whether another node accepts such calls, even if it is busy now. */
+void dispatch_place_review(struct dispatch *dispatch, const struct place *place)
+{
+	place_wake(dispatch, place);
+}
+
+void dispatch_place_calls(const struct place *place, dispatch_call_visitor *visit, void *context)
+{
+	const struct work *work;
+	TAILQ_FOREACH (work, &place->works, link)
+		visit(context, (struct call_id){work->key.instance, (uint32_t)work->key.ref, work->attempt},
+		      work->queue->process);
+}
+
+static bool is_drained(const struct place *place)
+{
+	return place->site != NULL && place->site->drained;
+}
+
+/* Whether another node that is not drained accepts such calls, even if it is busy now. */
 static bool queue_goes_elsewhere(const struct waiting *queue, const struct place_site *site)
 {
 	for (size_t i = 0; i < queue->place_count; i++) {
-		if (queue->places[i]->node != site && queue->places[i]->credit > 0)
+		if (queue->places[i]->node != site && queue->places[i]->credit > 0 && !is_drained(queue->places[i]))
 			return true;
 	}
 	return false;
@@ -119,6 +137,8 @@ struct place *best_place(const struct waiting *queue, const struct ready_options
 	struct place *again = NULL;
 	for (size_t i = 0; i < queue->place_count; i++) {
 		struct place *place = queue->places[i];
+		if (is_drained(place) && queue_goes_elsewhere(queue, place->site))
+			continue;
 		struct place **found = elsewhere && place->node == before ? &again : &best;
 		bool reserve = options->urgent && place->kind == PLACE_EXEC && place->credit > 0;
 		if (place->reserved == NULL && place->running < place->credit + reserve &&

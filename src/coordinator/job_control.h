@@ -39,6 +39,11 @@ enum job_action {
 	JOB_ACTION_CREATE_VOLUME, /* since version 6: as JOB_ACTION_ASSIGN_VOLUME */
 	JOB_ACTION_STAMP_VOLUMES, /* since version 7: `node_name`, and as `text` a part of its list of directories */
 	JOB_ACTION_START,         /* since version 7: `job` or `job_name`; `build` is the version, or 0 */
+	/* Since version 8, in the order of the steps of MoveVolumes. `text` lists the volumes, `node_name` is their target,
+	 * `position` is the id of the move, and `task` is 1 if it is forced. */
+	JOB_ACTION_BEGIN_MOVE,
+	JOB_ACTION_FINISH_MOVE,
+	JOB_ACTION_CANCEL_MOVE,
 	JOB_ACTION_END,
 };
 

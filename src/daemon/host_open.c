@@ -84,9 +84,9 @@ static int open_step_services(struct host *host, struct error *error)
 	int code = log_service_create(host->loop, &options, &host->logs, error);
 	if (code == 0)
 		code = usage_service_create(host->loop, host->config, host->allocations, host->gatherer, &host->usage, error);
-	if (code == 0 && !host->config->agent)
-		code = file_keeper_create(host->loop, host->node, host->programs, host->catalog_path, host->config->program_kept,
-		                          &host->file_keeper, error);
+	if (code == 0)
+		code = file_keeper_create(host->loop, host->node, host->programs, host->config->agent ? NULL : host->catalog_path,
+		                          host->config->program_kept, &host->file_keeper, error);
 	if (code == 0 && !host->config->agent)
 		code = local_backups_create(host->loop, host->config, host->node, &host->backups, error);
 	if (code == 0 && log_forwarder_wanted(host->config))

@@ -247,6 +247,11 @@ static void host_replicate(void *context, uint64_t token, const struct file_ids 
 	programs_replicate(((struct host *)context)->programs, token, files, source, voters, voter_count);
 }
 
+static struct file_handover host_hand_over_files(void *context, bool begin)
+{
+	return file_keeper_hand_over(((struct host *)context)->file_keeper, begin);
+}
+
 static void host_task_start(void *context, const Clusterd__Wire__TaskOrder *order, msec deadline)
 {
 	struct host *host = context;
@@ -458,6 +463,7 @@ const struct node_host host_wishes = {
 	.calls.expedite = host_call_expedite,
 	.calls.drop_secret = host_drop_secret,
 	.calls.replicate = host_replicate,
+	.calls.hand_over_files = host_hand_over_files,
 	.calls.not_compiled = host_not_compiled,
 	.images.resolve = host_resolve_image,
 	.images.pull = host_pull_image,

@@ -43,6 +43,7 @@ void extensions_request(struct extensions *extensions, uint64_t connection, uint
                         const Clusterd__Wire__CallService *request, struct slice payload);
 /* Whether one could not be loaded when the node started. Accepts NULL. */
 bool extensions_have_failed(const struct extensions *extensions);
+bool extensions_is_loaded(const struct extensions *extensions, const char *name); /* or has failed to load */
 /* Appends the RPC counters and the extensions' metrics to the JSON object of `status`. */
 void extensions_status(struct extensions *extensions, struct buffer *out);
 

@@ -482,3 +482,8 @@ void extensions_start(struct extensions *extensions, struct slice names, struct 
 			"ignored an extension-option: it must be NAME.KEY=VALUE, where NAME is given with --extension");
 	load_saved(extensions);
 }
+
+bool extensions_is_loaded(const struct extensions *extensions, const char *name)
+{
+	return extensions != NULL && find(extensions, name) != NULL;
+}

@@ -367,6 +367,12 @@ const struct route cluster_routes[] = {
 	             "features?:[{name:string,works:boolean,reason:string?,packages:[string]}],"
 	             "install?:{manager:string?,packages:[string],command:string?}}]}",
 	 .parameters = PARAMETERS(QUERY("node", AS_TEXT, "Only the node with this name or id", .field = "member"))},
+	{"GET", "/v1/members/{name}/holdings", "getHoldings", "Show what a node still holds", handle_native,
+	 .request = BODY(LIST_HOLDINGS), .parameters = PARAMETERS(MEMBER_NAME),
+	 .response = "Holdings{name:string,alive:boolean,drain:string,vote:boolean,stored_files:boolean,store:boolean,"
+	             "tasks:[{job:string,task:integer}],steps_known:boolean,"
+	             "steps:[{process:string,instance:integer,ref:integer,only_here:boolean}],only_here:[string],"
+	             "volumes:[{job:string,name:string,task:integer}]}"},
 	{"POST", "/v1/members/{name}/drain", "drainMember", "Move all tasks off a node, or cancel that", drain,
 	 .request = BODY(DRAIN_NODE),
 	 .parameters = PARAMETERS(MEMBER_NAME,

@@ -27,6 +27,13 @@ static void call_has_changed(struct node *node, const struct effect *effect)
 		node_calls_ready(node, effect->instance, effect->ref);
 }
 
+static void member_has_changed(struct node *node, const struct effect *effect)
+{
+	followers_members_changed(node);
+	sites_review_drain(node, effect->node);
+	placing_effect(node, effect);
+}
+
 static void carry_out(struct node *node, const struct effect *effect)
 {
 	switch (effect->kind) {
@@ -105,8 +112,7 @@ static void carry_out(struct node *node, const struct effect *effect)
 		placing_effect(node, effect);
 		break;
 	case EFFECT_NODE_CHANGED:
-		followers_members_changed(node);
-		placing_effect(node, effect);
+		member_has_changed(node, effect);
 		break;
 	}
 }

@@ -42,7 +42,7 @@ struct node_query {
 struct node_identity {
 	char cluster_id[NODE_CLUSTER_ID_SIZE]; /* that it is of */
 	char pledged_id[NODE_CLUSTER_ID_SIZE]; /* that it has promised to be of */
-	uint32_t founder_count;                /* of either: who begins it, in ascending order; 0: it has begun elsewhere */
+	uint32_t founder_count; /* of either: who begins it, in ascending order; 0: it has begun elsewhere */
 	uint64_t founders[RAFT_VOTERS_MAX];
 };
 
@@ -69,16 +69,33 @@ static inline bool node_tag_is_member(uint64_t tag)
 }
 
 /* The parts of the host that serve requests themselves. A request's row in api/handlers.c names one of them. */
-enum host_service { HOST_NONE, HOST_OUTPUT, HOST_LOGS, HOST_FILES, HOST_EXEC, HOST_EXTENSIONS, HOST_LOGIN,
-                    HOST_VOLUMES, HOST_DOCTOR, HOST_SERVICE_COUNT };
-typedef void host_request_handler(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
-                                  struct slice payload);
+enum host_service {
+	HOST_NONE,
+	HOST_OUTPUT,
+	HOST_LOGS,
+	HOST_FILES,
+	HOST_EXEC,
+	HOST_EXTENSIONS,
+	HOST_LOGIN,
+	HOST_VOLUMES,
+	HOST_DOCTOR,
+	HOST_SERVICE_COUNT
+};
+typedef void host_request_handler(void *context, uint64_t connection, uint32_t stream,
+                                  const Clusterd__Wire__Request *request, struct slice payload);
+
+/* How far a node has copied its stored files to a majority of the other voters. */
+struct file_handover {
+	bool done;
+	size_t files, copied;
+	struct error failure;
+};
 
 struct node_host {
 	struct {
-		msec (*now)(void *context);            /* monotonic */
-		msec (*wall)(void *context);           /* since 1970 */
-		long long (*now_us)(void *context);    /* monotonic, not cached: to bound a stretch of work */
+		msec (*now)(void *context);         /* monotonic */
+		msec (*wall)(void *context);        /* since 1970 */
+		long long (*now_us)(void *context); /* monotonic, not cached: to bound a stretch of work */
 		/* A time zone by its name, good as long as the node; ERR_NOT_FOUND, or it cannot be read. NULL: knows UTC only. */
 		int (*zone)(void *context, struct slice name, struct timetable_zone *ret_zone, struct error *error);
 	} clock;
@@ -109,7 +126,8 @@ struct node_host {
 		/* Appends up to `size` bytes from `offset` on; 0 or ERR_. */
 		int (*read)(void *context, uint64_t offset, size_t size, struct buffer *out);
 		/* Writes at `offset` (0: begin anew, whatever was there), then node_chunk_written. */
-		void (*write_chunk)(void *context, const struct raft_snapshot *snapshot, uint64_t offset, struct slice bytes);
+		void (*write_chunk)(void *context, const struct raft_snapshot *snapshot, uint64_t offset,
+		                    struct slice bytes);
 		/* What was written is whole: the catalog becomes it, the log is emptied so that index + 1 comes next, both durable,
 		 * after an append that is under way; then catalog_accept and node_snapshot_installed, both by the host. The node
 		 * leaves the catalog alone meanwhile. */
@@ -128,8 +146,8 @@ struct node_host {
 		void (*renew)(void *context, uint64_t member);
 		/* A frame to a member, over a connection that is made when there is none. The payload is in parts. `message` may be
 		 * NULL. */
-		void (*send)(void *context, uint64_t member, int frame_type, uint32_t stream, const ProtobufCMessage *message,
-		             const struct slice *payload, size_t payload_count);
+		void (*send)(void *context, uint64_t member, int frame_type, uint32_t stream,
+		             const ProtobufCMessage *message, const struct slice *payload, size_t payload_count);
 		void (*send_datagram)(void *context, const char *address, struct slice bytes);
 		/* Whether the member at this address runs release 0.1, which cannot decrypt datagrams. May be NULL. */
 		void (*released)(void *context, uint64_t member, const char *address, bool released, bool forgotten);
@@ -142,8 +160,8 @@ struct node_host {
 	} peers;
 
 	struct {
-		void (*respond)(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Response *response,
-		                struct slice payload);
+		void (*respond)(void *context, uint64_t connection, uint32_t stream,
+		                const Clusterd__Wire__Response *response, struct slice payload);
 		/* A frame to a connected worker. */
 		void (*send)(void *context, uint64_t connection, int frame_type, const ProtobufCMessage *message,
 		             struct slice payload);
@@ -166,7 +184,8 @@ struct node_host {
 		/* `secrets` is a bundle of wire/crypto/user_secret.h, or empty. */
 		void (*start)(void *context, struct call_id call, const struct definition *process, struct text *args,
 		              enum word_form words, struct slice secrets, struct slice traceparent);
-		void (*abandon)(void *context, struct call_id call); /* followed by node_call_stopped, perhaps at once */
+		void (*abandon)(void *context,
+		                struct call_id call); /* followed by node_call_stopped, perhaps at once */
 		/* After `start`: enforce these limits (node_call_renew, node_call_timed_out). NULL: the leader does. */
 		void (*limit)(void *context, struct call_id call, msec timeout, msec heartbeat);
 		/* After `start`: it may use one slot more than there are. May be NULL. */
@@ -174,8 +193,10 @@ struct node_host {
 		/* End the pool programs that have the value of this secret, once they are idle. May be NULL. */
 		void (*drop_secret)(void *context, struct slice name);
 		/* Copy the files, which `source` probably has, to a majority of the voters; then node_files_replicated. NULL: no files. */
-		void (*replicate)(void *context, uint64_t token, const struct file_ids *files, uint64_t source, const uint64_t *voters,
-		                  size_t voter_count);
+		void (*replicate)(void *context, uint64_t token, const struct file_ids *files, uint64_t source,
+		                  const uint64_t *voters, size_t voter_count);
+		/* With `begin`, starts a handover in place of any earlier one. Returns its state. NULL: no files. */
+		struct file_handover (*hand_over_files)(void *context, bool begin);
 		/* An agent cannot compile a definition from the leader. Called once for each; may be NULL. */
 		void (*not_compiled)(void *context, const struct error *error);
 	} calls;
@@ -185,7 +206,8 @@ struct node_host {
 		/* The order is valid. `deadline` is when a fenced task is killed unless it is extended; 0 for any other. */
 		void (*start)(void *context, const Clusterd__Wire__TaskOrder *order, msec deadline);
 		void (*stop)(void *context, uint64_t allocation);
-		void (*extend)(void *context, uint64_t allocation, msec deadline); /* moves a fenced task's deadline later */
+		void (*extend)(void *context, uint64_t allocation,
+		               msec deadline);                     /* moves a fenced task's deadline later */
 		void (*taken)(void *context, uint64_t allocation); /* its end is written down: it may be forgotten */
 		/* Those of `known`, in ascending order, and no others are to be here. */
 		void (*keep_only)(void *context, const uint64_t *known, size_t count);
@@ -246,12 +268,12 @@ enum isolation_level { ISOLATES_IMAGES, ISOLATES_SANDBOXES, ISOLATES_NOTHING };
 
 struct node_config {
 	const char *name;
-	const char *address;      /* HOST:PORT, as others reach it */
+	const char *address; /* HOST:PORT, as others reach it */
 	const char *datacenter;
-	const char *tags;         /* JSON object */
+	const char *tags;            /* JSON object */
 	const struct secret *secret; /* the cluster secret, which outlives the node; NULL: the node accepts no tokens */
 	uint64_t id;
-	uint64_t term;            /* the last one voted in */
+	uint64_t term; /* the last one voted in */
 	uint64_t voted_for;
 	struct node_identity identity;
 	struct tls_policy tls_policy; /* as the host has kept it */
@@ -268,30 +290,33 @@ struct node_config {
 	bool agent;               /* only runs work: has no log and no catalog that counts */
 	const char *const *seeds; /* HOST:PORT to join by; borrowed for the call */
 	size_t seed_count;
-	uint32_t cpu;             /* what tasks of jobs may have: thousandths of a processor */
-	uint64_t memory;          /* bytes */
+	uint32_t cpu;              /* what tasks of jobs may have: thousandths of a processor */
+	uint64_t memory;           /* bytes */
 	const char *memory_limits; /* how they are enforced: "cgroup" or "polling"; NULL: unknown */
 	enum isolation_level isolation_level;
 	uint16_t port_low, port_high; /* ports, both included; 0: none */
-	uint32_t machine_version; /* the highest of the state machine that it says it knows; 0: what this program knows */
-	msec dead_grace;          /* who has failed or left is forgotten after it; 0: an hour */
-	msec election_timeout;    /* from NODE_ELECTION_MIN_MS to NODE_ELECTION_MAX_MS; 0: the minimum */
-	const char *cluster;      /* joins only this one or its successor (base/cluster_id.h); outlives the node; NULL: any */
-	uint32_t expect;          /* servers that begin a cluster together; 0, and no seeds: this one is a cluster by itself */
+	uint32_t
+		machine_version; /* the highest of the state machine that it says it knows; 0: what this program knows */
+	msec dead_grace;         /* who has failed or left is forgotten after it; 0: an hour */
+	msec election_timeout;   /* from NODE_ELECTION_MIN_MS to NODE_ELECTION_MAX_MS; 0: the minimum */
+	const char
+		*cluster; /* joins only this one or its successor (base/cluster_id.h); outlives the node; NULL: any */
+	uint32_t expect;  /* servers that begin a cluster together; 0, and no seeds: this one is a cluster by itself */
 };
 
 /* The minimum is also Raft's promise_ms, which every release keeps: it can never change. It leaves time for two heartbeats. */
 #define NODE_ELECTION_MIN_MS 250
 #define NODE_ELECTION_MAX_MS 20000
 
-#define NODE_BACKLOG_ENTRIES 100000u   /* proposed, not yet applied: more is answered with `busy` */
+#define NODE_BACKLOG_ENTRIES 100000u /* proposed, not yet applied: more is answered with `busy` */
 #define NODE_BACKLOG_BYTES (64u << 20)
 /* More is answered with `busy`, too. */
-#define NODE_WAITERS_MAX 10000u  /* requests of one connection that wait for their answer */
-#define NODE_WAITERS_MORE 2000u  /* beyond that, of those that wait for nothing to happen: whoever watches much keeps its leases */
+#define NODE_WAITERS_MAX 10000u /* requests of one connection that wait for their answer */
+#define NODE_WAITERS_MORE \
+	2000u /* beyond that, of those that wait for nothing to happen: whoever watches much keeps its leases */
 #define NODE_SESSIONS_MAX 10000u
 #define NODE_LEASES_MAX 100000u
-#define NODE_ANSWERS_MAX 10000u  /* of one session, which its client does not say it has */
+#define NODE_ANSWERS_MAX 10000u /* of one session, which its client does not say it has */
 
 int node_create(const struct node_config *config, struct catalog *catalog, const struct node_host *host, void *context,
                 struct node **ret_node, struct error *error);
@@ -309,13 +334,13 @@ uint64_t node_given_size(const struct node *node);
 void node_compacted(struct node *node, uint64_t index); /* entries up to it are gone from the log */
 void node_identity_saved(struct node *node);
 void node_committed(struct node *node);
-void node_tables_hashed(struct node *node, uint64_t index, uint64_t hash); /* as they were after that entry */
+void node_tables_hashed(struct node *node, uint64_t index, uint64_t hash);        /* as they were after that entry */
 void node_snapshot_made(struct node *node, const struct raft_snapshot *snapshot); /* NULL: it could not be made now */
 void node_chunk_written(struct node *node);
 void node_snapshot_installed(struct node *node);
 
 /* From other nodes, whose identity has been proved. Messages and payloads are borrowed. */
-void node_peer_up(struct node *node, uint64_t member);   /* a connection to it is open: what is sent now goes there */
+void node_peer_up(struct node *node, uint64_t member); /* a connection to it is open: what is sent now goes there */
 /* It is not any more, or could not be made: what was sent may be lost. Also without node_peer_up before. */
 void node_peer_down(struct node *node, uint64_t member);
 void node_peer_path(struct node *node, uint64_t member, struct path_state state); /* it has changed */
@@ -339,7 +364,8 @@ const struct credential *node_cluster_credential(struct node *node); /* that of 
 bool node_credentials_pending(const struct node *node);
 /* The client has proved that it has the key of this identity. Call it before the connection's first frame: a connection without it
  * is trusted like the Unix socket. False: the credential has ended meanwhile; the connection has no rights and should be closed. */
-bool node_connection_authenticated(struct node *node, uint64_t connection, const unsigned char identity[TOKEN_IDENTITY_SIZE]);
+bool node_connection_authenticated(struct node *node, uint64_t connection,
+                                   const unsigned char identity[TOKEN_IDENTITY_SIZE]);
 /* A credential that only this node accepts, limited to one allocation, or to a step if that is 0. Removal closes its connections. */
 void node_add_task_credential(struct node *node, const struct token_key *key, uint64_t allocation);
 void node_add_worker_credential(struct node *node, const struct token_key *key, uint64_t allocation, struct slice job);
@@ -350,8 +376,8 @@ void node_remove_task_credential(struct node *node, const unsigned char identity
 void node_request(struct node *node, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
                   struct slice payload);
 /* For a connection that carries the requests of many clients, in one session of its own. */
-void node_request_as(struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE], uint64_t connection, uint32_t stream,
-                     const Clusterd__Wire__Request *request, struct slice payload);
+void node_request_as(struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE], uint64_t connection,
+                     uint32_t stream, const Clusterd__Wire__Request *request, struct slice payload);
 /* The same for the holder of a link that node_verify_link has accepted. */
 void node_request_by_link(struct node *node, const struct link_claims *link, uint64_t connection, uint32_t stream,
                           const Clusterd__Wire__Request *message, struct slice payload);
@@ -412,7 +438,8 @@ void node_call_heartbeat(struct node *node, struct call_id call);
 /* The cluster's lineage (catalog/tables/lineage.h), which comes with each call. Empty under a leader before 0.5. */
 const char *node_lineage(struct node *node);
 void node_files_replicated(struct node *node, uint64_t token, const struct error *failure); /* NULL: all are */
-void node_image_resolved(struct node *node, uint64_t token, const struct image_record *record, const struct error *failure);
+void node_image_resolved(struct node *node, uint64_t token, const struct image_record *record,
+                         const struct error *failure);
 /* Whether the cluster knows this digest of the image. The record is always set, and is valid until the next call. */
 bool node_image_known(const struct node *node, struct slice name, struct slice digest, struct image_record *ret_record);
 void node_image_remember(struct node *node, struct slice name, const struct image_record *record);
@@ -458,7 +485,7 @@ bool node_return_pages(struct node *node);
 /* The node's tags, a JSON object, are these from now on, for all. ERR_LIMIT, ERR_INVALID: a member cannot have them, and keeps its own. */
 int node_tag(struct node *node, const char *tags, struct error *error);
 void node_set_isolation_level(struct node *node, enum isolation_level level);
-void node_set_faults(struct node *node, unsigned faults);              /* a sum of enum node_fault */
+void node_set_faults(struct node *node, unsigned faults);                         /* a sum of enum node_fault */
 void node_set_fault_detail(struct node *node, const char *key, const char *text); /* a key of base/node_faults.h */
 /* The node has stopped because its data is damaged. Tells a few other members so, who pass it on. */
 void node_announce_damage(struct node *node);
@@ -467,7 +494,7 @@ void node_report_refusal(struct node *node, uint64_t member, const char *what, c
 /* Stops the node, because another one has its place (ERR_EXISTS) or its data directory is an old copy. */
 void node_on_refused(struct node *node, const struct error *error);
 bool node_was_refused(const struct node *node);
-const char *node_cluster_id(const struct node *node); /* "": none yet */
+const char *node_cluster_id(const struct node *node);                  /* "": none yet */
 void node_set_network_obstacle(struct node *node, const char *reason); /* why it cannot run `network`; "": it can */
 /* A few words for `node status`, and the router's ROUTER_ANSWERING_KEY. */
 void node_set_network_state(struct node *node, const char *state, const char *answering);
@@ -482,8 +509,8 @@ void node_machine_shuts_down(struct node *node);
 bool node_quiet(const struct node *node);
 bool node_ready(const struct node *node);
 bool node_requires_tls(const struct node *node); /* the setting require_tls; agents know it too */
-bool node_only_server(const struct node *node); /* of its group */
-uint64_t node_leader(const struct node *node); /* as far as it knows; 0: nobody */
+bool node_only_server(const struct node *node);  /* of its group */
+uint64_t node_leader(const struct node *node);   /* as far as it knows; 0: nobody */
 msec node_clock_offset(const struct node *node); /* the sum of all corrections of the cluster's time */
 uint64_t node_leader_term(const struct node *node);
 const char *node_leader_name(const struct node *node); /* "": nobody, or its name is not known */
@@ -496,11 +523,15 @@ bool node_behind(const struct node *node);
 
 uint64_t node_applied_index(const struct node *node);
 /* Ids of other members that are up, those of these names (or ids) first; how many were written. */
-size_t node_others(const struct node *node, const struct slice *names, size_t name_count, uint64_t *ret_ids, size_t most);
+size_t node_others(const struct node *node, const struct slice *names, size_t name_count, uint64_t *ret_ids,
+                   size_t most);
+size_t node_voters(const struct node *node, bool with_self, uint64_t ret_ids[RAFT_MEMBERS_MAX]); /* their number */
 /* Calls `each` for every member that has not left, this node included. */
-void node_visit_members(const struct node *node, void (*each)(void *context, uint64_t id, const char *name, bool live), void *context);
+void node_visit_members(const struct node *node, void (*each)(void *context, uint64_t id, const char *name, bool live),
+                        void *context);
 /* `each` is called for the program of each job that has not ended and has one: an agent knows of none. */
-void node_programs(const struct node *node, void (*each)(void *context, const struct job_program *program), void *context);
+void node_programs(const struct node *node, void (*each)(void *context, const struct job_program *program),
+                   void *context);
 /* Content of an attachment. */
 int node_file(struct node *node, struct slice hash, struct buffer *ret_content, struct error *error);
 

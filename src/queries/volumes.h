@@ -57,12 +57,11 @@
 	DRAINED_TASKS(" AND EXISTS (SELECT 1 FROM volume AS v WHERE v.job IN (j.name, 'all-jobs') AND " VOLUME_IS_OF_TASK \
 	" AND v.node = (SELECT name FROM node WHERE id = a.node))")
 
-/* A list of the volumes of the node with the name or id ?1. Unless ?2 is 'running', it is empty if a successor runs
- * under the same name. */
+/* The members "volumes" and "alive" of ListHoldings, for the node with the name or id ?1. */
 #define VOLUMES_OF_NODE \
-	"SELECT group_concat(iif(job = 'all-jobs', name, job || '/' || name || '.' || task), ', ') FROM volume" \
-	" WHERE (node = ?1 OR node IN (SELECT name FROM node WHERE CAST(id AS TEXT) = ?1))" \
-	" AND (?2 = 'running' OR node NOT IN (SELECT name FROM node WHERE state = 'alive'))"
+	"SELECT json_object('volumes', json_group_array(json_object('job', job, 'name', name, 'task', task)), 'alive'," \
+	" json(iif(node IN (SELECT name FROM node WHERE state = 'alive'), 'true', 'false'))) FROM volume" \
+	" WHERE node = ?1 OR node IN (SELECT name FROM node WHERE CAST(id AS TEXT) = ?1)"
 
 /* Whether the shared volume `v` can no longer be given another node: it has files, or an active job mounts it. */
 #define VOLUME_IS_SETTLED \

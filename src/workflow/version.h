@@ -148,6 +148,7 @@ enum {
 	/* Release 0.7 */
 	FEATURE_CALL_INDEX = 8, /* every server has the table call_entry */
 	FEATURE_START_KEYS = 8, /* the event `start` records the key of its instance */
+	FEATURE_VOLUME_MOVES = 8,
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

@@ -86,6 +86,8 @@ class Api(NodeTest):
         self.assertEqual(self.node.get("/v1/nodes")["items"][0]["eligible"], 0)
         self.node.post("/v1/members/solo/drain", {"deadline": "1m"})
         self.assertIn(self.node.get("/v1/nodes")["items"][0]["drain"], ("draining", "drained"))
+        self.assertTrue(self.node.get("/v1/members/solo/holdings")["vote"])
+        self.refused(404, "not_found", "GET", "/v1/members/nobody/holdings")
         self.node.post("/v1/members/solo/drain", {"cancel": True})
         self.node.post("/v1/members/solo/eligibility", {"eligible": True})
         self.node.post("/v1/members/solo/promote")

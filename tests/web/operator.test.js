@@ -199,3 +199,18 @@ it("shows a service's problem as its badge, and starts a stopped job again", asy
   const jobs = await cluster.json("a", "sql", "SELECT state FROM job WHERE name = 'api' ORDER BY id");
   assert.deepEqual(jobs, [{ state: "stopped" }, { state: "running" }]);
 });
+
+it("shows what a node holds, and drains it", async () => {
+  const drain = async () => (await cluster.json("a", "node", "holdings", "a")).drain;
+  const confirm = (name) => page.getByRole("dialog").getByRole("button", { name }).click();
+  await link("Overview").click();
+  await page.locator("a.row-link", { hasText: "leader" }).click();
+  await shows("dd", "A vote");
+  await page.getByRole("button", { name: "Drain" }).click();
+  await look("node-drain");
+  await confirm("Drain");
+  await until("the drain", drain);
+  await page.getByRole("button", { name: "Cancel drain" }).click();
+  await confirm("Use again");
+  await until("its end", async () => (await drain()) === "");
+});

@@ -4,9 +4,10 @@ import { h } from "../lib/dom.js";
 import { bytes, capitalize, count, duration, plural, shorten, sum, timestamp } from "../lib/format.js";
 import { href } from "../lib/view.js";
 import { barChart } from "../components/chart.js";
-import { addressed, live } from "../components/live.js";
+import { addressed, dependent, live } from "../components/live.js";
 import { table } from "../components/table.js";
 import * as ui from "../components/widgets.js";
+import { nodeHoldings } from "./node.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
 /** @typedef {import("../lib/view.js").View} View */
@@ -173,5 +174,10 @@ export function usagePage(view) {
     (view.get("job") || view.get("node")) && charts(usage, view.get("job") !== ""),
     !view.get("job") && [peaksCard(view, usage, "job"), peaksCard(view, usage, "node")],
   ];
-  return [addressed(view, header), live(view, () => load(view), content, REFRESH_MS)];
+  const holdings = dependent(
+    view,
+    ["job", "node"],
+    (part) => !view.get("job") && view.get("node") && nodeHoldings(part, view.get("node")),
+  );
+  return [addressed(view, header), holdings, live(view, () => load(view), content, REFRESH_MS)];
 }

@@ -87,6 +87,9 @@ static const struct kind {
 		"Check the disk of $S, and what else uses it."},
 	[PROBLEM_DISK_HUNG] = {"disk_hung", true, false,
 		"Repair the disk or the file system of the data directory or the volumes on $S. Its kernel log may have details."},
+	[PROBLEM_FILES_AT_RISK] = {"files_at_risk", false, false,
+		"Start the servers that are down, and check the free space and --file-max of $S. If no node has the files, "
+		"upload them again."},
 	[PROBLEM_CLOCK_WRONG] = {"clock_wrong", false, false,
 		"Synchronize the clocks, for example with NTP. If they are right, run: clusterctl time correct"},
 	[PROBLEM_CERTIFICATE] = {"certificate", true, true,

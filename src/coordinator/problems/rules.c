@@ -286,6 +286,10 @@ void rule_node(struct problem_list *list, const struct node_facts *node)
 	if (node->faults & FAULT_REPAIRED)
 		problem_add(list, PROBLEM_NODE_REPAIRED, node->name,
 		            "the node found damaged files, and has replaced them");
+	if (node->scarce_file.size != 0)
+		problem_add(list, PROBLEM_FILES_AT_RISK, node->name,
+		            "the server lacks stored files that are not on a majority of the voters, such as %.*s",
+		            SLICE_ARGS(node->scarce_file));
 	if (node->network_fault.size != 0)
 		problem_add(list, PROBLEM_NETWORK_FAILING, node->name, "%.*s", SLICE_ARGS(node->network_fault));
 	if (llabs(node->clock_ahead) > CLOCK_TOLERANCE_MS)

@@ -67,7 +67,7 @@ struct node_facts {
 	bool excused;  /* it was drained, and has not been away for long */
 	bool disk_hangs;
 	unsigned faults;
-	struct slice disk_fault, network_fault;
+	struct slice disk_fault, network_fault, scarce_file;
 	msec sync_ms;     /* 0: its disk is not slow */
 	msec clock_ahead; /* of most servers; 0 if that is not known */
 };

@@ -97,7 +97,8 @@ bool scheduler_next(struct scheduler *scheduler, msec now, struct scheduler_plac
 void scheduler_refused(struct scheduler *scheduler, uint64_t job, uint32_t task);
 /* What was decided last takes the number of the first task from `from` to `to` − 1 that waits for victims, and that one takes its number:
  * tasks are alike, but for those that are PINNED. Returns the number that it has now. */
-uint32_t scheduler_renumber(struct scheduler *scheduler, const struct scheduler_placement *placement, uint32_t from, uint32_t to);
+uint32_t scheduler_renumber(struct scheduler *scheduler, const struct scheduler_placement *placement, uint32_t from,
+                            uint32_t to);
 /* A group is placed whole or not at all: its tasks come one after another from scheduler_next, never a part of them. */
 
 /* When scheduler_next may have something, if nothing else happens; 0: now; MSEC_NEVER. */
@@ -128,18 +129,21 @@ int scheduler_check(struct scheduler *scheduler, const struct job_settings *sett
 size_t scheduler_plan(struct scheduler *scheduler, const struct job_settings *settings, uint32_t tasks,
                       struct scheduler_placement *ret_placements, size_t count, struct buffer *ret_why);
 /* The same for a new version of a job, which has the room of the old one. */
-size_t scheduler_plan_update(struct scheduler *scheduler, uint64_t job, const struct job_settings *settings, uint32_t tasks,
-                             struct scheduler_placement *ret_placements, size_t count, struct buffer *ret_why);
+size_t scheduler_plan_update(struct scheduler *scheduler, uint64_t job, const struct job_settings *settings,
+                             uint32_t tasks, struct scheduler_placement *ret_placements, size_t count,
+                             struct buffer *ret_why);
 
 /* Whether so many tasks of the job find another node now, beside all that it has, and nobody has to go for them. Never those that are
  * PINNED. */
 bool scheduler_can_move(struct scheduler *scheduler, uint64_t job, const struct job_settings *settings, uint32_t tasks);
 /* Appends what each node lacks for one more task of the job. */
-void scheduler_explain_move(struct scheduler *scheduler, uint64_t job, const struct job_settings *settings, struct buffer *out);
+void scheduler_explain_move(struct scheduler *scheduler, uint64_t job, const struct job_settings *settings,
+                            struct buffer *out);
 
 /* Finds a node and ports for a replacement of this allocation that starts while the allocation still runs. Nothing is preempted, and
  * nothing is reserved until scheduler_allocated. False: no node has the capacity. */
-bool scheduler_place_replacement(struct scheduler *scheduler, uint64_t allocation, struct scheduler_placement *ret_placement);
+bool scheduler_place_replacement(struct scheduler *scheduler, uint64_t allocation,
+                                 struct scheduler_placement *ret_placement);
 
 /* The node to which a task returns, if job_has_homes. A required home without a node keeps the task waiting. */
 struct scheduler_home {
@@ -162,18 +166,21 @@ void scheduler_set_failures(struct scheduler *scheduler, scheduler_failure_finde
 void scheduler_job_wake(struct scheduler *scheduler, uint64_t job);
 /* Whether a node with room for a task of the job has at least two fewer of its tasks than another node. */
 bool scheduler_is_uneven(const struct scheduler *scheduler, uint64_t job);
+/* Whether the node suits this task, and has room for it now. max_per_node is not considered. */
+bool scheduler_can_take(struct scheduler *scheduler, uint64_t node, const struct job_settings *settings, uint32_t task);
 /* Whether a task with these settings fits on the allocation's node once the allocation has ended. */
 bool scheduler_can_stay(struct scheduler *scheduler, uint64_t allocation, const struct job_settings *settings);
 /* The nodes that may get a task with these settings once the allocation has ended: the suitable ones that run its job, and those with
  * room. `returns`: the task stays on its node if it fits. Returns their number; the caller frees the list. */
-size_t scheduler_destinations(struct scheduler *scheduler, uint64_t allocation, const struct job_settings *settings, bool returns,
-                              uint64_t **ret_nodes);
+size_t scheduler_destinations(struct scheduler *scheduler, uint64_t allocation, const struct job_settings *settings,
+                              bool returns, uint64_t **ret_nodes);
 
 /* How many waiting tasks are in backoff, and so do not wait for a node. */
 uint32_t scheduler_delayed(const struct scheduler *scheduler, uint64_t job);
 
 /* Whether a new version of the job finds a place for this allocation's task once that has ended, though others may have to go for it. Of
  * a group: for so many tasks, once all that there is of it has ended. A system job may also go from a node that it is not for any more. */
-bool scheduler_can_replace(struct scheduler *scheduler, uint64_t allocation, const struct job_settings *settings, uint32_t tasks);
+bool scheduler_can_replace(struct scheduler *scheduler, uint64_t allocation, const struct job_settings *settings,
+                           uint32_t tasks);
 
 #endif

@@ -57,6 +57,19 @@ void homes_reserve(struct scheduler *scheduler, const struct job *job, int sign)
 	}
 }
 
+bool scheduler_can_take(struct scheduler *scheduler, uint64_t node, const struct job_settings *settings, uint32_t task)
+{
+	uint32_t slot = table_get(&scheduler->node_slots, node, NO_SLOT);
+	if (slot == NO_SLOT ||
+	    (settings->placement == JOB_PINNED &&
+	     (task >= settings->node_count || !node_is_named(scheduler->nodes[slot], settings->nodes[task]))))
+		return false;
+	struct shape *shape = shape_hold(scheduler, settings);
+	bool fits = bit_get(shape->class->bits, slot) && node_fits(scheduler, &shape->key.request, slot);
+	shape_release(scheduler, shape);
+	return fits;
+}
+
 bool scheduler_can_stay(struct scheduler *scheduler, uint64_t allocation, const struct job_settings *settings)
 {
 	uint32_t slot = table_get(&scheduler->allocation_slots, allocation, NO_SLOT);

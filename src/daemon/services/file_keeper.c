@@ -1,16 +1,23 @@
-/* Periodically searches the catalog for the files that it refers to, and passes them to the store. */
+/* Periodically searches the catalog for the files that it refers to, and passes them to the store.
+ *
+ * A file that is below a majority is missing on some server, so it is enough that each one asks the voters about the
+ * files that it has lacked in two searches in a row. */
 #include "daemon/services/file_keeper.h"
 
 #include "base/log.h"
 #include "base/memory.h"
 #include "catalog/tables/file_references.h"
 #include "net/jobs_watch.h"
+#include "node/member_view.h"
+
+#include <stdio.h>
 
 #define FIRST_MS 1000
 #define PERIOD_MS 30000
 #define IDLE_PERIOD_MS 150000
 #define REST_FACTOR 20 /* the pause after a search is at least this many times as long as the search */
 #define COMMIT_POLL_MS 20
+#define NAMED_FILES_MAX 3
 
 struct file_keeper {
 	struct loop *loop;
@@ -26,6 +33,11 @@ struct file_keeper {
 	struct search *next;    /* starts when the catalog has committed its index; NULL: none */
 	uint64_t losses;        /* programs_losses at the last search */
 	bool warned;
+	bool searching;   /* on the thread */
+	bool lacks_files; /* after the last search */
+	struct file_check census, handover;
+	char scarce[FILE_HASH_SIZE];
+	enum { HANDOVER_NONE, HANDOVER_WANTED, HANDOVER_SEARCHING, HANDOVER_STARTED } handover_state;
 };
 
 struct search {
@@ -36,6 +48,8 @@ struct search {
 	msec started;
 	bool current; /* the node had caught up with its leader */
 	struct file_ids files;
+	bool wants_required;
+	struct file_ids required; /* what a backup must have, which includes the programs of jobs */
 	size_t unique_at;
 	int result;
 	struct error error;
@@ -56,7 +70,14 @@ static void add_file(void *context, struct slice hash, uint64_t size)
 static void search_run(struct job *job)
 {
 	struct search *search = (struct search *)job;
-	search->result = catalog_file_references(search->catalog_path, false, add_file, search, &search->error);
+	if (search->wants_required) {
+		search->result = catalog_file_references(search->catalog_path, true, add_file, search, &search->error);
+		file_ids_unique(&search->files);
+		search->required = search->files;
+		search->files = (struct file_ids){0};
+	}
+	if (search->result == 0)
+		search->result = catalog_file_references(search->catalog_path, false, add_file, search, &search->error);
 	file_ids_unique(&search->files);
 }
 
@@ -64,8 +85,27 @@ static void search_drop(struct job *job)
 {
 	struct search *search = (struct search *)job;
 	file_ids_finish(&search->files);
+	file_ids_finish(&search->required);
 	mem_free(search->catalog_path);
 	mem_free(search);
+}
+
+static void start_checks(struct file_keeper *keeper, const struct search *search)
+{
+	uint64_t voters[RAFT_MEMBERS_MAX];
+	if (keeper->handover_state == HANDOVER_SEARCHING) {
+		size_t count = node_voters(keeper->node, false, voters);
+		keeper->handover_state = HANDOVER_STARTED;
+		if (search->result == 0)
+			programs_check(keeper->programs, &keeper->handover, true, &search->required, voters, count);
+		else
+			keeper->handover.failure = search->error;
+	}
+	if (search->result == 0 && search->current && !keeper->census.running) {
+		size_t count = node_voters(keeper->node, true, voters);
+		file_keeper_scarce_file(keeper); /* keeps the last result until there is a new one */
+		programs_check(keeper->programs, &keeper->census, false, &search->required, voters, count);
+	}
 }
 
 static void search_done(struct job *job)
@@ -83,10 +123,14 @@ static void search_done(struct job *job)
 	keeper->warned = search->result < 0;
 	if (search->result == 0 && search->current) {
 		keeper->losses = programs_losses(keeper->programs);
-		keeper->settled_index = programs_referenced(keeper->programs, &search->files) == 0 ? search->index : 0;
+		keeper->lacks_files = programs_referenced(keeper->programs, &search->files) > 0;
+		keeper->settled_index = keeper->lacks_files || keeper->census.running ? 0 : search->index;
 		programs_expire_until(keeper->programs, search->started);
 	}
-	loop_timer_set(keeper->timer, now + (rest > period ? rest : period));
+	start_checks(keeper, search);
+	keeper->searching = false;
+	msec pause = rest > period ? rest : period;
+	loop_timer_set(keeper->timer, keeper->handover_state == HANDOVER_WANTED ? now : now + pause);
 	search_drop(job);
 }
 
@@ -96,6 +140,7 @@ static void start_search(struct file_keeper *keeper)
 		loop_timer_set(keeper->timer, loop_now(keeper->loop) + COMMIT_POLL_MS);
 		return;
 	}
+	keeper->searching = true;
 	jobs_give(keeper->jobs, &keeper->next->job);
 	keeper->next = NULL;
 }
@@ -113,7 +158,9 @@ static void on_timer(void *context)
 	/* A node that is behind may hold files that entries it has not seen refer to. Their grace period starts again. */
 	if (!current)
 		programs_touch_all(keeper->programs);
-	if (index != 0 && index == keeper->settled_index && keeper->losses == programs_losses(keeper->programs)) {
+	bool hands_over = keeper->handover_state == HANDOVER_WANTED;
+	if (!hands_over && index != 0 && index == keeper->settled_index &&
+	    keeper->losses == programs_losses(keeper->programs)) {
 		if (current)
 			programs_expire_until(keeper->programs, now);
 		loop_timer_set(keeper->timer, now + keeper->period);
@@ -127,13 +174,88 @@ static void on_timer(void *context)
 	search->index = index;
 	search->started = now;
 	search->current = current;
+	search->wants_required = hands_over || keeper->lacks_files;
+	if (hands_over)
+		keeper->handover_state = HANDOVER_SEARCHING;
 	keeper->next = search;
 	start_search(keeper);
+}
+
+const char *file_keeper_scarce_file(struct file_keeper *keeper)
+{
+	const struct file_ids *scarce = &keeper->census.scarce;
+	if (!keeper->census.running)
+		snprintf(keeper->scarce, sizeof keeper->scarce, "%s", scarce->count > 0 ? scarce->all[0].hash : "");
+	return keeper->scarce;
+}
+
+static void describe_failure(const struct file_keeper *keeper, struct error *error)
+{
+	const struct file_check *check = &keeper->handover;
+	struct buffer names = BUFFER_EMPTY;
+	struct gossip_member member;
+	for (size_t i = 0; i < check->scarce.count && i < NAMED_FILES_MAX; i++)
+		buffer_format(&names, "%s%s", i == 0 ? ", such as " : ", ", check->scarce.all[i].hash);
+	for (size_t i = 0, named = 0; i < PROGRAM_VOTERS_MAX; i++) {
+		if (gossip_find(node_gossip(keeper->node), check->lacking[i], &member))
+			buffer_format(&names, "%s%s", named++ == 0 ? ", to " : " and ", member.name);
+	}
+	error_set(error, ERR_CONFLICT, "the node stays, because it could not copy %zu of its %zu stored files%s: %s",
+	          check->files - check->confirmed, check->files, buffer_string(&names), check->failure.text);
+	buffer_finish(&names);
+}
+
+/* An agent knows neither the catalog nor the voters. It may have the only copy of an upload that a key refers to. */
+static void hand_over_to_servers(struct file_keeper *keeper)
+{
+	uint64_t servers[PROGRAM_VOTERS_MAX];
+	size_t count = 0;
+	struct file_ids files = {0};
+	struct gossip_member member;
+	struct slice role;
+	for (uint64_t id = 0; gossip_next(node_gossip(keeper->node), id, &member); id = member.id) {
+		if (count < PROGRAM_VOTERS_MAX && gossip_is_live(&member) &&
+		    gossip_value(&member, GOSSIP_KEY_ROLE, &role) && slice_is(role, "server"))
+			servers[count++] = member.id;
+	}
+	programs_list_own(keeper->programs, &files);
+	programs_check(keeper->programs, &keeper->handover, true, &files, servers, count);
+	keeper->handover_state = HANDOVER_STARTED;
+	file_ids_finish(&files);
+}
+
+struct file_handover file_keeper_hand_over(struct file_keeper *keeper, bool begin)
+{
+	const struct file_check *check = &keeper->handover;
+	if (programs_is_empty(keeper->programs))
+		return (struct file_handover){.done = true};
+	if (begin || keeper->handover_state == HANDOVER_NONE) {
+		programs_end_check(keeper->programs, &keeper->handover);
+		keeper->handover_state = HANDOVER_WANTED;
+		if (keeper->catalog_path == NULL)
+			hand_over_to_servers(keeper);
+		else if (!keeper->searching)
+			loop_timer_set(keeper->timer, loop_now(keeper->loop));
+	}
+	struct file_handover state = {.done = keeper->handover_state == HANDOVER_STARTED && !check->running,
+	                              .files = check->files,
+	                              .copied = check->confirmed};
+	if (check->failure.code != 0 && check->files == 0)
+		error_set(&state.failure, ERR_CONFLICT, "the node stays, because it cannot list its stored files: %s",
+		          check->failure.text);
+	else if (check->failure.code != 0)
+		describe_failure(keeper, &state.failure);
+	return state;
 }
 
 int file_keeper_create(struct loop *loop, struct node *node, struct programs *programs, const char *catalog_path,
                        msec grace, struct file_keeper **ret_keeper, struct error *error)
 {
+	if (catalog_path == NULL) {
+		*ret_keeper = mem_zero(sizeof **ret_keeper);
+		**ret_keeper = (struct file_keeper){.node = node, .programs = programs};
+		return 0;
+	}
 	struct jobs *jobs;
 	int code = jobs_create("file-keeper", &jobs);
 	if (code != 0)
@@ -160,9 +282,13 @@ void file_keeper_destroy(struct file_keeper *keeper)
 {
 	if (keeper == NULL)
 		return;
-	loop_timer_destroy(keeper->timer);
-	loop_watch_destroy(keeper->watch);
-	jobs_abandon(keeper->jobs, search_drop);
+	programs_end_check(keeper->programs, &keeper->census);
+	programs_end_check(keeper->programs, &keeper->handover);
+	if (keeper->catalog_path != NULL) {
+		loop_timer_destroy(keeper->timer);
+		loop_watch_destroy(keeper->watch);
+		jobs_abandon(keeper->jobs, search_drop);
+	}
 	if (keeper->next != NULL)
 		search_drop(&keeper->next->job);
 	mem_free(keeper->catalog_path);

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "daemon/services/volume_archive.h"
+#include "daemon/services/volume_moves.h"
 #include "daemon/services/volume_pauses.h"
 #include "executor/tasks/volume_files.h"
 #include "executor/tasks/volume_records.h"
@@ -159,6 +160,12 @@ static int put_back(struct errand *errand)
 	return code;
 }
 
+static int move_step(struct errand *errand)
+{
+	struct move_step step = {errand->path, errand->service->member, errand->stamp.versions[0], errand->in_use};
+	return volume_move_step(errand->action, &step, &errand->data, &errand->error);
+}
+
 static int find_path(struct errand *errand)
 {
 	struct json_writer json = {.out = &errand->data};
@@ -301,7 +308,8 @@ static void errand_done(struct job *job)
 	response.error = errand->code != 0 ? &error : NULL;
 	service->waiting--;
 	if (errand->answers && service->answer != NULL && errand->work != continue_transfer)
-		allocations_volumes_changed(service->allocations, errand->work == adopt);
+		allocations_volumes_changed(service->allocations,
+		                            errand->work == adopt || errand->action == ACTION(ACCEPT));
 	if (errand->answers && service->answer != NULL)
 		service->answer(service->context, errand->connection, errand->stream, &response,
 		                errand->code == 0 ? buffer_slice(&errand->data) : SLICE(""));
@@ -450,16 +458,22 @@ static int prepare(struct errand *errand, const Clusterd__Wire__VolumeFiles *bod
 	if (action == ACTION(PAUSE) || action == ACTION(RESUME))
 		return volume_pauses_change(&service->pauses, service->loop, service->allocations, service->directory,
 		                            body, &errand->data, error);
-	if (action == ACTION(SWAP)) {
-		errand->path = volume_path(service->directory, slice_of(body->job), slice_of(body->name), body->task);
+	errand->action = action;
+	errand->path = volume_path(service->directory, slice_of(body->job), slice_of(body->name), body->task);
+	errand->in_use = allocations_use_volume(service->allocations, slice_of(body->job), slice_of(body->name),
+	                                        body->task);
+	errand->stamp = volume_stamp_parse(slice_of(body->stamp));
+	if (action == ACTION(SWAP))
 		return swap(errand, body);
+	if (action >= ACTION(SURVEY) && action <= ACTION(ACCEPT)) {
+		errand->in_use |= allocations_stray_writer(service->allocations, errand->path, 0) != 0;
+		errand->work = move_step;
+		return 0;
 	}
 	if (action >= sizeof works / sizeof *works)
 		return error_set(error, ERR_INVALID, "unknown volume action %u", action);
-	errand->action = action;
 	errand->live = action == ACTION(EXPORT) && body->live;
 	errand->transfer = service->next_id++;
-	errand->path = volume_path(service->directory, slice_of(body->job), slice_of(body->name), body->task);
 	errand->temporary = mem_format("%s/%s%" PRIu64, service->directory, service->prefix, errand->transfer);
 	errand->part = mem_string(body->other); /* an import with it takes the files of that copy */
 	errand->work = action == ACTION(IMPORT) && volume_name_is_valid(slice_of(body->other)) ? put_back
@@ -474,10 +488,7 @@ static int prepare(struct errand *errand, const Clusterd__Wire__VolumeFiles *bod
 		errand->work = action == ACTION(DELETE) ? delete_missing : report_missing;
 		return 0;
 	}
-	errand->in_use = allocations_use_volume(service->allocations, slice_of(body->job), slice_of(body->name),
-	                                        body->task);
 	errand->judges = body->stamp[0] != '\0';
-	errand->stamp = volume_stamp_parse(slice_of(body->stamp));
 	return action == ACTION(DELETE) || (action == ACTION(EXPORT) && !errand->live) ? take_volume(errand, body) : 0;
 }
 
@@ -571,6 +582,8 @@ int volume_service_request(struct volume_service *service, uint64_t connection, 
 	} else if (request->begin_volume->name[0] == '/') {
 		errand->code = prepare_host_path(errand, request->begin_volume);
 	} else {
+		if (request->begin_volume->action == ACTION(ACCEPT))
+			buffer_append_slice(&errand->data, payload);
 		errand->code = prepare(errand, request->begin_volume, request->begin_volume->action);
 	}
 	jobs_give(service->thread, &errand->job);

@@ -1,5 +1,6 @@
 /* Copies files to a majority of the voters, which the leader requires before it commits a value that refers to them.
- * Every voter is asked to fetch each file and is then polled. Those not needed for the majority finish by themselves. */
+ * Every voter is asked to fetch each file and is then polled. Those not needed for the majority finish by themselves.
+ * The same serves a server that leaves, and one that wants to know who has the files that it lacks. */
 #include "base/memory.h"
 #include "executor/programs/programs_internal.h"
 
@@ -10,10 +11,14 @@
 #define WINDOW 16     /* files of one batch that are in the queue */
 #define POLL_MAX_MS 50
 #define ANSWER_MS 10000
+#define STALL_MS 60000 /* a check fails if it does not advance for so long */
 #define FAILURES_MAX 2 /* of one voter; its first error may be left over from an earlier fetch */
 
 struct batch {
 	uint64_t token;
+	struct file_check *check; /* gets the result instead of the handler; may be NULL */
+	bool only_asks;
+	bool abandoned;
 	struct file_id *files;
 	size_t count;
 	size_t next;   /* to be put into the queue */
@@ -28,6 +33,7 @@ struct poll {
 	uint32_t stream; /* 0: no request is in progress */
 	uint32_t failures;
 	bool stored;
+	uint64_t offset;
 	msec wait;
 	msec due;
 };
@@ -50,11 +56,10 @@ static void enqueue(struct programs *programs, struct batch *batch)
 	}
 }
 
-void programs_replicate(struct programs *programs, uint64_t token, const struct file_ids *files, uint64_t source,
-                        const uint64_t *voters, size_t voter_count)
+static struct batch *add_batch(struct programs *programs, const struct file_ids *files, uint64_t source,
+                               const uint64_t *voters, size_t voter_count)
 {
 	struct batch *batch = mem_zero(sizeof *batch);
-	batch->token = token;
 	batch->files = mem_copy(files->all, files->count * sizeof *files->all);
 	batch->count = files->count;
 	batch->voter_count = voter_count < PROGRAM_VOTERS_MAX ? voter_count : PROGRAM_VOTERS_MAX;
@@ -62,12 +67,55 @@ void programs_replicate(struct programs *programs, uint64_t token, const struct 
 	snprintf(batch->source, sizeof batch->source, "%" PRIu64, source);
 	enqueue(programs, batch);
 	loop_timer_set(programs->copy_timer, loop_now(programs->loop));
+	return batch;
+}
+
+void programs_replicate(struct programs *programs, uint64_t token, const struct file_ids *files, uint64_t source,
+                        const uint64_t *voters, size_t voter_count)
+{
+	add_batch(programs, files, source, voters, voter_count)->token = token;
+}
+
+void programs_check(struct programs *programs, struct file_check *check, bool hand_over, const struct file_ids *files,
+                    const uint64_t *voters, size_t voter_count)
+{
+	struct file_ids chosen = {0};
+	programs_end_check(programs, check);
+	for (size_t i = 0; i < files->count; i++) {
+		bool is_here = program_stored(programs, files->all[i].hash) != NULL;
+		if (hand_over ? is_here : !is_here && files->all[i].size <= programs->file_max)
+			file_ids_add(&chosen, &files->all[i]);
+	}
+	if (chosen.count == 0)
+		return;
+	*check = (struct file_check){.running = true, .files = chosen.count, .advanced = loop_now(programs->loop)};
+	struct batch *batch = add_batch(programs, &chosen, programs->node, voters, voter_count);
+	batch->check = check;
+	batch->only_asks = !hand_over;
+	if (voter_count == 0)
+		error_set(&batch->error, ERR_IO, "no server is reachable");
+	file_ids_finish(&chosen);
+}
+
+void programs_end_check(struct programs *programs, struct file_check *check)
+{
+	const struct copy *copy;
+	TAILQ_FOREACH (copy, &programs->copies, link) {
+		if (copy->batch->check != check)
+			continue;
+		copy->batch->check = NULL;
+		copy->batch->abandoned = true;
+		copy->batch->error.code = ERR_CONFLICT;
+	}
+	file_ids_finish(&check->scarce);
+	*check = (struct file_check){0};
 }
 
 static void ask(struct programs *programs, struct copy *copy, size_t voter)
 {
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__KeepProgram body = CLUSTERD__WIRE__KEEP_PROGRAM__INIT;
+	Clusterd__Wire__ReadProgram empty_piece = CLUSTERD__WIRE__READ_PROGRAM__INIT;
 	char *sources[] = {copy->batch->source};
 	copy->polls[voter].stream = program_next_stream(programs);
 	body.node = copy->batch->voters[voter];
@@ -79,6 +127,12 @@ static void ask(struct programs *programs, struct copy *copy, size_t voter)
 	request.timeout_ms = ANSWER_MS;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_KEEP_PROGRAM;
 	request.keep_program = &body;
+	if (copy->batch->only_asks) {
+		empty_piece.node = body.node;
+		empty_piece.hash = body.hash;
+		request.body_case = CLUSTERD__WIRE__REQUEST__BODY_READ_PROGRAM;
+		request.read_program = &empty_piece;
+	}
 	programs->handler.ask(programs->context, copy->polls[voter].stream, &request);
 }
 
@@ -91,9 +145,16 @@ static void take_answer(struct programs *programs, struct copy *copy, struct pol
 	poll->stored = response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_PROGRAM && response->program->stored;
 	poll->wait = msec_earlier(poll->wait + poll->wait / 2 + 1, POLL_MAX_MS);
 	poll->due = now + poll->wait;
+	if (copy->batch->check != NULL && response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_PROGRAM &&
+	    (poll->stored || response->program->offset > poll->offset)) {
+		poll->offset = response->program->offset;
+		copy->batch->check->advanced = now;
+	}
 	if (error != NULL && error->code != 0 && error->code != ERR_BUSY) {
 		poll->failures++;
-		if (error->code != ERR_NOT_FOUND)
+		if (copy->batch->check != NULL)
+			error_set(&copy->error, ERR_IO, "%s", error->text);
+		else if (error->code != ERR_NOT_FOUND)
 			error_set(&copy->error, error->code < 0 ? error->code : ERR_INVALID,
 			          "cannot copy the file with SHA-256 %s to a majority of the servers: %s",
 			          copy->file->hash, error->text);
@@ -116,9 +177,10 @@ bool copies_answered(struct programs *programs, uint32_t stream, const Clusterd_
 }
 
 /* Whether the file is on a majority, or never will be, which is noted in its batch. */
-static bool is_decided(struct copy *copy)
+static bool is_decided(struct programs *programs, struct copy *copy)
 {
 	struct batch *batch = copy->batch;
+	struct file_check *check = batch->check;
 	size_t needed = batch->voter_count / 2 + 1;
 	size_t stored = 0;
 	size_t possible = 0;
@@ -126,12 +188,25 @@ static bool is_decided(struct copy *copy)
 		stored += copy->polls[i].stored;
 		possible += copy->polls[i].failures < FAILURES_MAX;
 	}
+	/* Only the disk knows the size of every file. One that turns out to be damaged here cannot be handed over. */
+	if (check != NULL &&
+	    (stored >= needed || (!batch->only_asks && !program_size(programs, copy->file->hash, &copy->file->size)))) {
+		check->confirmed++;
+		return true;
+	}
+	if (check != NULL && batch->error.code == 0 && loop_now(programs->loop) - check->advanced >= STALL_MS)
+		error_set(&batch->error, ERR_TIMEOUT, "nothing has arrived for %d s", STALL_MS / 1000);
 	if (possible < needed && batch->error.code == 0 && copy->error.code != 0)
 		batch->error = copy->error;
 	else if (possible < needed && batch->error.code == 0)
 		error_set(&batch->error, ERR_NOT_FOUND,
 		          "no reachable node has a file of %" PRIu64 " bytes with SHA-256 %s; upload it first",
 		          copy->file->size, copy->file->hash);
+	if (check != NULL && batch->error.code != 0) {
+		file_ids_add(&check->scarce, copy->file);
+		for (size_t i = 0; i < batch->voter_count && check->scarce.count == 1; i++)
+			check->lacking[i] = copy->polls[i].stored ? 0 : batch->voters[i];
+	}
 	return stored >= needed || batch->error.code != 0;
 }
 
@@ -145,9 +220,13 @@ static void dequeue(struct programs *programs, struct copy *copy)
 		enqueue(programs, batch);
 	if (batch->queued > 0)
 		return;
-	if (!programs->closing)
+	if (batch->check != NULL) {
+		batch->check->running = false;
+		batch->check->failure = batch->error;
+	} else if (!programs->closing && !batch->abandoned) {
 		programs->handler.replicated(programs->context, batch->token,
 		                             batch->error.code != 0 ? &batch->error : NULL);
+	}
 	mem_free(batch->files);
 	mem_free(batch);
 }
@@ -177,7 +256,7 @@ void copies_due(void *context)
 	int active = 0;
 	for (struct copy *copy = TAILQ_FIRST(&programs->copies); copy != NULL && active++ < ACTIVE_MAX; copy = next) {
 		next = TAILQ_NEXT(copy, link);
-		if (is_decided(copy)) {
+		if (is_decided(programs, copy)) {
 			dequeue(programs, copy);
 			due = now;
 		} else {

@@ -110,8 +110,8 @@ int program_check_file_size(const struct programs *programs, uint64_t size, stru
 {
 	if (size <= programs->file_max)
 		return 0;
-	return error_set(error, ERR_LIMIT, "the file is too large: %" PRIu64 " bytes, limit %" PRIu64 " (--file-max)", size,
-	                 programs->file_max);
+	return error_set(error, ERR_LIMIT, "the file is too large: %" PRIu64 " bytes, limit %" PRIu64 " (--file-max)",
+	                 size, programs->file_max);
 }
 
 int program_check_as(const struct programs *programs, bool file, struct slice hash, uint64_t size, struct error *error)
@@ -130,8 +130,9 @@ int program_check(const struct programs *programs, struct slice hash, uint64_t s
 	if (size == 0)
 		return error_set(error, ERR_INVALID, "the program is empty");
 	if (size > programs->size_max)
-		return error_set(error, ERR_LIMIT, "the program is too large: %" PRIu64 " bytes, limit %" PRIu64 " (--program-max)",
-		                 size, programs->size_max);
+		return error_set(error, ERR_LIMIT,
+		                 "the program is too large: %" PRIu64 " bytes, limit %" PRIu64 " (--program-max)", size,
+		                 programs->size_max);
 	return 0;
 }
 
@@ -205,7 +206,8 @@ static void reading_done(struct job *job)
 		return;
 	}
 	if (reading->code != 0) {
-		program_refuse(programs, reading->connection, reading->stream, reading->code, "%s", reading->error.text);
+		program_refuse(programs, reading->connection, reading->stream, reading->code, "%s",
+		               reading->error.text);
 	} else {
 		Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 		Clusterd__Wire__Program body = CLUSTERD__WIRE__PROGRAM__INIT;
@@ -220,7 +222,8 @@ static void reading_done(struct job *job)
 	reading_drop(job);
 }
 
-static void read_request(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__ReadProgram *body)
+static void read_request(struct programs *programs, uint64_t connection, uint32_t stream,
+                         const Clusterd__Wire__ReadProgram *body)
 {
 	struct stored *program = digest_is_hex(slice_of(body->hash)) ? program_stored(programs, body->hash) : NULL;
 	if (program == NULL) {
@@ -228,7 +231,8 @@ static void read_request(struct programs *programs, uint64_t connection, uint32_
 		return;
 	}
 	if (programs->reading >= PROGRAM_QUEUE_MAX) {
-		program_refuse(programs, connection, stream, ERR_BUSY, "too many concurrent program reads on this node; try again later");
+		program_refuse(programs, connection, stream, ERR_BUSY,
+		               "too many concurrent program reads on this node; try again later");
 		return;
 	}
 	program->used = loop_now(programs->loop);
@@ -386,15 +390,15 @@ void programs_destroy(struct programs *programs)
 
 /* --- the door ------------------------------------------------------------------------------------------------------ */
 
-void programs_request(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
-                      struct slice payload)
+void programs_request(struct programs *programs, uint64_t connection, uint32_t stream,
+                      const Clusterd__Wire__Request *request, struct slice payload)
 {
 	if (!program_hold_request(programs, connection, stream, request, payload))
 		program_serve(programs, connection, stream, request, payload);
 }
 
-void program_serve(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
-                   struct slice payload)
+void program_serve(struct programs *programs, uint64_t connection, uint32_t stream,
+                   const Clusterd__Wire__Request *request, struct slice payload)
 {
 	switch (request->body_case) {
 	case CLUSTERD__WIRE__REQUEST__BODY_UPLOAD_PROGRAM:
@@ -469,4 +473,19 @@ void programs_touch_all(struct programs *programs)
 {
 	for (struct stored *stored = programs->all; stored != NULL; stored = stored->hh.next)
 		stored->used = loop_now(programs->loop);
+}
+
+bool programs_is_empty(const struct programs *programs)
+{
+	return programs->all == NULL;
+}
+
+void programs_list_own(const struct programs *programs, struct file_ids *files)
+{
+	for (const struct stored *stored = programs->all; stored != NULL; stored = stored->hh.next) {
+		struct file_id id = {0};
+		memcpy(id.hash, stored->hash, sizeof id.hash);
+		if (!stored->cached)
+			file_ids_add(files, &id);
+	}
 }

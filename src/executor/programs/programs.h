@@ -15,16 +15,16 @@
 
 struct programs;
 
-#define PROGRAM_PIECE_MAX (1u << 20)     /* bytes in one request or answer */
-#define PROGRAM_SIZE_MAX (UINT64_C(1) << 30) /* default of `size_max` */
+#define PROGRAM_PIECE_MAX (1u << 20)           /* bytes in one request or answer */
+#define PROGRAM_SIZE_MAX (UINT64_C(1) << 30)   /* default of `size_max` */
 #define FILE_SIZE_DEFAULT (UINT64_C(64) << 30) /* default of `file_max` */
 #define PROGRAM_VOTERS_MAX 16u
-#define PROGRAM_UPLOADS_MAX 16u          /* of clients, at once */
-#define PROGRAM_UPLOAD_IDLE_MS 30000     /* one of which nothing comes for so long is forgotten */
-#define PROGRAM_FETCHES_MAX 1024u        /* from other nodes, waiting or under way */
+#define PROGRAM_UPLOADS_MAX 16u      /* of clients, at once */
+#define PROGRAM_UPLOAD_IDLE_MS 30000 /* one of which nothing comes for so long is forgotten */
+#define PROGRAM_FETCHES_MAX 1024u    /* from other nodes, waiting or under way */
 #define PROGRAM_FETCHES_AT_ONCE 4u
-#define PROGRAM_SOURCES_MAX 64u          /* nodes that are asked for one */
-#define PROGRAM_QUEUE_MAX 256u           /* reads for other nodes that wait for the thread */
+#define PROGRAM_SOURCES_MAX 64u                /* nodes that are asked for one */
+#define PROGRAM_QUEUE_MAX 256u                 /* reads for other nodes that wait for the thread */
 #define PROGRAM_KEPT_MS ((msec)10 * 60 * 1000) /* default of `kept` */
 
 /* `answer` and `holders` may be called from inside a call of this door, the others are not. */
@@ -50,19 +50,20 @@ struct programs_options {
 	uint64_t size_max;     /* bytes of one; 0: the default */
 	msec kept;             /* one that nobody needs stays for so long after it was used last; 0: the default */
 	uint64_t seed;
-	uint64_t file_max;     /* bytes of a workflow's file; 0: the default */
-	uint64_t node;         /* the id of this node */
-	bool agent;            /* the servers keep the files of workflows, so inputs that it has fetched are only a cache */
+	uint64_t file_max; /* bytes of a workflow's file; 0: the default */
+	uint64_t node;     /* the id of this node */
+	bool agent;        /* the servers keep the files of workflows, so inputs that it has fetched are only a cache */
 };
 
 int programs_create(struct loop *loop, const struct programs_options *options, const struct programs_handler *handler,
                     void *context, struct programs **ret_programs, struct error *error);
 void programs_destroy(struct programs *programs); /* NULL is fine */
 /* UploadProgram, KeepProgram, ReadProgram, FindFile. It is answered later. */
-void programs_request(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
-                      struct slice payload);
+void programs_request(struct programs *programs, uint64_t connection, uint32_t stream,
+                      const Clusterd__Wire__Request *request, struct slice payload);
 /* What another node has answered; may be called from inside of `ask`. */
-void programs_answered(struct programs *programs, uint32_t stream, const Clusterd__Wire__Response *response, struct slice payload);
+void programs_answered(struct programs *programs, uint32_t stream, const Clusterd__Wire__Response *response,
+                       struct slice payload);
 /* The connection is closed: its uploads are forgotten. */
 void programs_closed(struct programs *programs, uint64_t connection);
 /* `supplied` says where it is, or why it cannot be had. */
@@ -75,6 +76,23 @@ void programs_transfer(struct programs *programs, struct transfer *take_transfer
 /* Has the voters fetch the files, of which there is at least one, preferably from the node `source`. */
 void programs_replicate(struct programs *programs, uint64_t token, const struct file_ids *files, uint64_t source,
                         const uint64_t *voters, size_t voter_count);
+/* Goes through files until one is found that a majority of some voters does not have, and will not get. */
+struct file_check {
+	bool running;
+	size_t files, confirmed;
+	msec advanced;                        /* when a file or a piece of one last arrived */
+	struct error failure;                 /* with this, the following are set */
+	struct file_ids scarce;               /* the files that were in progress and below a majority */
+	uint64_t lacking[PROGRAM_VOTERS_MAX]; /* the voters without the first of those; the other elements are 0 */
+};
+/* With `hand_over`, the voters fetch those of the files that this node has. Otherwise they are only asked, about
+ * those that it lacks. */
+void programs_check(struct programs *programs, struct file_check *check, bool hand_over, const struct file_ids *files,
+                    const uint64_t *voters, size_t voter_count);
+void programs_end_check(struct programs *programs, struct file_check *check); /* it is all zero afterwards */
+bool programs_is_empty(const struct programs *programs);
+void programs_list_own(const struct programs *programs,
+                       struct file_ids *files); /* all but cached inputs, without sizes */
 /* Exactly these files are kept regardless of their age from now on. Returns how many are missing and will be fetched. */
 size_t programs_referenced(struct programs *programs, const struct file_ids *files);
 /* Time after `limit` does not count towards the age of an unused file. MSEC_NEVER, the default: all of it does. */

@@ -143,13 +143,19 @@ static bool is_blank(const char *path)
 	return blank;
 }
 
-enum volume_verdict volume_check(const char *path, struct volume_version expected)
+struct volume_copy volume_copy_at(const char *path)
 {
 	struct volume_record record;
+	volume_record_read(path, &record);
+	return (struct volume_copy){volume_exists(path), record.outdated, stamp_of(path)};
+}
+
+enum volume_verdict volume_check(const char *path, struct volume_version expected)
+{
 	if (expected.id == 0 && is_blank(path))
 		return VOLUME_UNSTAMPED;
-	volume_record_read(path, &record);
-	return volume_judge(expected, &(struct volume_copy){volume_exists(path), record.outdated, stamp_of(path)});
+	const struct volume_copy copy = volume_copy_at(path);
+	return volume_judge(expected, &copy);
 }
 
 static void note(const char *path, struct volume_version expected, enum stamp_change change)

@@ -27,6 +27,7 @@ void volume_record_remove(const char *path);
 bool volume_differs_from_seed(const char *path);
 
 enum volume_verdict volume_check(const char *path, struct volume_version expected);
+struct volume_copy volume_copy_at(const char *path);
 /* If the directory is the volume, raises its counter, or gives it its first stamp. A failure is only logged: the
  * stamp then stays valid. */
 void volume_note_use(const char *path, struct volume_version expected);

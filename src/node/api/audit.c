@@ -48,11 +48,16 @@ static const char *action_of(const Clusterd__Wire__Request *message)
 		               ? schedules[message->control_schedule->action - JOB_ACTION_PAUSE]
 		               : action;
 	case BODY(BEGIN_VOLUME):
+		if (message->begin_volume->action == CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_VACATE ||
+		    message->begin_volume->action == CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_ACCEPT)
+			return "volume move";
 		return message->begin_volume->action < sizeof volumes / sizeof *volumes
 		               ? volumes[message->begin_volume->action]
 		               : action;
 	case BODY(CHANGE_VOLUME):
 		return message->change_volume->move_to[0] != '\0' ? "volume move" : action;
+	case BODY(HAND_OVER_FILES):
+		return message->hand_over_files->begin ? action : NULL;
 	case BODY(DRAIN_NODE):
 		return message->drain_node->cancel ? "node drain cancel" : action;
 	case BODY(SET_ELIGIBLE):

@@ -76,6 +76,10 @@ void request_remove(const struct request *request);
 void request_promote(const struct request *request);
 void request_transfer(const struct request *request);
 void request_leave(const struct request *request);
+void request_hand_over_files(const struct request *request);
+
+/* requests_holdings.c */
+void request_list_holdings(const struct request *request);
 bool request_members_forwarded(const struct request *request);
 void request_members(const struct request *request);
 
@@ -112,6 +116,8 @@ void request_drain_node(const struct request *request);
 void request_scale_job(const struct request *request);
 void request_rollout_job(const struct request *request);
 void request_change_volume(const struct request *request); /* in requests_volumes.c */
+void request_plan_move(const struct request *request);
+void request_move_volumes(const struct request *request);
 void request_create_volume(const struct request *request);
 void request_prepare_volume(const struct request *request);
 void request_control_schedule(const struct request *request); /* in requests_schedules.c */

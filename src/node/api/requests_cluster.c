@@ -2,6 +2,7 @@
 #include "node/api/handlers.h"
 
 #include "base/json.h"
+#include "base/json_writer.h"
 #include "coordinator/state/jobs/jobs.h"
 #include "node/jobs/jobs.h"
 
@@ -268,6 +269,26 @@ void request_leave(const struct request *request)
 	}
 	request_wait(request, WAIT_LEFT, 0, 0, 0);
 	leaving_begin(request->node);
+}
+
+void request_hand_over_files(const struct request *request)
+{
+	struct file_handover handover = {0};
+	if (leaving_allowed(request->node, &handover.failure))
+		handover = leaving_hand_over_files(request->node, request->message->hand_over_files->begin != 0);
+	if (handover.failure.code != 0) {
+		request_refuse(request, handover.failure.code, "%s", handover.failure.text);
+		return;
+	}
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer json = {.out = &text};
+	json_begin_object(&json, NULL);
+	json_write_uint(&json, "files", handover.files);
+	json_write_uint(&json, "copied", handover.copied);
+	json_write_bool(&json, "done", handover.done);
+	json_end_object(&json);
+	respond_text(request, buffer_slice(&text));
+	buffer_finish(&text);
 }
 
 /* An agent knows of no seats and drains. Who is there it can say also when nobody leads. */

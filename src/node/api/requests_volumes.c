@@ -4,6 +4,9 @@
 
 #include "coordinator/state/jobs/jobs.h"
 #include "node/cluster/cluster.h"
+#include "node/jobs/jobs.h"
+
+#define MOVE_SIZE_MAX (1U << 20)
 
 void request_change_volume(const struct request *request)
 {
@@ -52,6 +55,39 @@ void request_create_volume(const struct request *request)
 		                                           .node_name = slice_of(member.name)};
 		request_propose(request, &command);
 	}
+}
+
+void request_plan_move(const struct request *request)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct error error;
+	if (!request_supported(request, FEATURE_VOLUME_MOVES, "volume move") || !request_catalog_free(request))
+		return;
+	if (move_plan_print(request->node, request->message->plan_move, &text, &error) != 0)
+		request_refuse(request, error.code, "%s", error.text);
+	else
+		respond_text(request, buffer_slice(&text));
+	buffer_finish(&text);
+}
+
+void request_move_volumes(const struct request *request)
+{
+	const Clusterd__Wire__MoveVolumes *body = request->message->move_volumes;
+	const uint32_t cancel = CLUSTERD__WIRE__MOVE_VOLUMES__STEP__CANCEL;
+	struct command command = {.kind = COMMAND_JOB_CONTROL};
+	if (!request_supported(request, FEATURE_VOLUME_MOVES, "volume move"))
+		return;
+	if (body->step > cancel || (body->id == 0 && body->step != cancel) || body->id > INT64_MAX ||
+	    strlen(body->to) > GOSSIP_NAME_MAX || request->payload.size > MOVE_SIZE_MAX) {
+		request_refuse(request, ERR_INVALID, "the move has an invalid step, id or node, or too many volumes");
+		return;
+	}
+	command.job_control = (struct job_control){.action = (enum job_action)(JOB_ACTION_BEGIN_MOVE + body->step),
+	                                           .node_name = slice_of(body->to),
+	                                           .position = body->id,
+	                                           .task = body->force != 0,
+	                                           .text = request->payload};
+	request_propose(request, &command);
 }
 
 /* With an empty path, VOLUME_FIND_PATH asks whether the node could run a service of a project. */

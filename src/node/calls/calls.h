@@ -110,6 +110,12 @@ bool node_calls_find_waiting(struct node *node, const struct waiting_request *re
 void node_calls_scan(struct node *node);
 bool calls_scan_is_due(const struct node *node);
 
+/* drained_sites.c */
+struct json_writer;
+void sites_review_drain(struct node *node, uint64_t member);
+/* Writes "steps", "steps_known" and "only_here" of a member's holdings. */
+void sites_write_steps(const struct node *node, uint64_t member, struct json_writer *json);
+
 /* file_gate.c */
 /* Something that waits until files are on a majority of the voters. */
 struct file_wait {

@@ -41,14 +41,9 @@ uint64_t files_add_wait(struct node *node, const struct file_wait *take_wait)
 
 void files_hold(struct node *node, struct file_ids *files, const struct file_wait *take_wait)
 {
-	const struct raft_configuration *configuration = raft_configuration(node->raft);
 	uint64_t voters[RAFT_MEMBERS_MAX];
-	size_t count = 0;
+	size_t count = node_voters(node, true, voters);
 	uint64_t token = files_add_wait(node, take_wait);
-	for (uint32_t i = 0; i < configuration->count; i++) {
-		if (configuration->members[i].voter)
-			voters[count++] = configuration->members[i].id;
-	}
 	file_ids_unique(files);
 	node->host->calls.replicate(node->context, token, files, take_wait->member, voters, count);
 }

@@ -18,7 +18,7 @@ static char *text_of(struct slice slice)
 struct site *site_of(const struct node *node, uint64_t member)
 {
 	struct site *site;
-	TAILQ_FOREACH(site, &node->calls->sites.all, link) {
+	TAILQ_FOREACH (site, &node->calls->sites.all, link) {
 		if (site->member == member)
 			return site;
 	}
@@ -30,7 +30,7 @@ static struct site *site_named(const struct node *node, struct slice name)
 {
 	struct site *site;
 	struct site *found = NULL;
-	TAILQ_FOREACH(site, &node->calls->sites.all, link) {
+	TAILQ_FOREACH (site, &node->calls->sites.all, link) {
 		if ((found == NULL || found->dead) && site->name != NULL && slice_equal(slice_of(site->name), name))
 			found = site;
 	}
@@ -39,7 +39,8 @@ static struct site *site_named(const struct node *node, struct slice name)
 
 const struct place_site *sites_before(const struct node *node, const struct call *call)
 {
-	bool failed = call->state == CALL_READY && call->node != NULL; /* one that was refused or lost is recorded as running */
+	bool failed = call->state == CALL_READY &&
+	              call->node != NULL; /* one that was refused or lost is recorded as running */
 	const struct site *site = failed ? site_named(node, text_slice(call->node)) : NULL;
 	/* One that is known by its name only has no places, and goes when it is known better. */
 	return site != NULL && site->member != 0 ? &site->on : NULL;
@@ -119,7 +120,7 @@ static void site_lose(struct node *node, struct site *site)
 		place_lose(node, pool->place, &site->orphans);
 		mem_free(pool);
 	}
-	HASH_ITER(hh, site->workers, worker, next_worker)
+	HASH_ITER (hh, site->workers, worker, next_worker)
 		worker_lose(node, site, worker);
 	site->reported = site->answering = site->answered = false;
 	while (site->runs != NULL)
@@ -158,8 +159,8 @@ static void site_add_pool(struct node *node, struct site *site, const struct def
 {
 	struct site_pool *pool = mem_zero(sizeof *pool);
 	pool->process = process;
-	pool->place = dispatch_place_add(node->calls->dispatch, PLACE_POOL, site->reported ? site->pool_calls : 0, &site->spot,
-	                                 process, &site->on);
+	pool->place = dispatch_place_add(node->calls->dispatch, PLACE_POOL, site->reported ? site->pool_calls : 0,
+	                                 &site->spot, process, &site->on);
 	pool->next = site->pools;
 	site->pools = pool;
 }
@@ -175,7 +176,7 @@ void sites_need_pool(struct node *node, const struct definition *process)
 	pool = mem_zero(sizeof *pool);
 	pool->process = process;
 	HASH_ADD_PTR(calls->sites.pools, process, pool);
-	TAILQ_FOREACH(site, &calls->sites.all, link) {
+	TAILQ_FOREACH (site, &calls->sites.all, link) {
 		if (site->exec != NULL)
 			site_add_pool(node, site, process);
 	}
@@ -265,7 +266,8 @@ static void take_place(struct node *node, struct site *site, const struct place_
 	                     builds_worker_credit(site, worker));
 }
 
-static struct place *place_of_run(struct node *node, struct site *site, uint64_t number, const struct definition *process)
+static struct place *place_of_run(struct node *node, struct site *site, uint64_t number,
+                                  const struct definition *process)
 {
 	struct site_worker *worker;
 	if (number != 0) {
@@ -307,7 +309,8 @@ static msec elapsed_of(const struct node *node, const struct call *call)
 static bool has_active_worker(const struct place *place, const struct site *except)
 {
 	const struct spot *spot = place != NULL ? dispatch_place_context(place) : NULL;
-	return spot != NULL && spot->place != 0 && spot->site != except && ((const struct site_worker *)spot)->credit > 0;
+	return spot != NULL && spot->place != 0 && spot->site != except &&
+	       ((const struct site_worker *)spot)->credit > 0;
 }
 
 /* A call that the node has: it goes on there, or is of no use. */
@@ -324,7 +327,8 @@ static void take_run(struct node *node, struct site *site, const struct run_repo
 	const struct place *before = dispatch_where(node->calls->dispatch, run->call);
 	if (before == place)
 		return;
-	if (surveyed && has_active_worker(before, site)) { /* the worker has left this node, which has not noticed yet */
+	if (surveyed &&
+	    has_active_worker(before, site)) { /* the worker has left this node, which has not noticed yet */
 		node_calls_stop_at(node, site, run->call);
 		return;
 	}
@@ -353,6 +357,7 @@ static void answer_end(struct node *node, struct site *site)
 	msec now = node->host->clock.now(node->context);
 	site->answering = site->answered = false;
 	site->reported = true;
+	sites_review_drain(node, site->member);
 	give_credit(node, site);
 	for (struct site_worker *worker = site->workers; worker != NULL; worker = worker->hh.next)
 		dispatch_place_credit(node->calls->dispatch, worker->place, builds_worker_credit(site, worker));
@@ -401,7 +406,7 @@ static void take_runs(struct node *node)
 	long long until = node->host->clock.now_us(node->context) + RUNS_STRETCH_US;
 	bool late = false;
 	struct site *site;
-	TAILQ_FOREACH(site, &node->calls->sites.all, link) {
+	TAILQ_FOREACH (site, &node->calls->sites.all, link) {
 		while (site->runs != NULL && !late) {
 			take_told_run(node, site, site->runs);
 			late = node->failed || node->host->clock.now_us(node->context) >= until;
@@ -464,7 +469,8 @@ void sites_peer_down(struct node *node, uint64_t member, bool closed)
 static bool site_may_return(const struct node *node, const struct site *site)
 {
 	struct gossip_member member;
-	bool left = node->gossip != NULL && gossip_find(node->gossip, site->member, &member) && member.state == GOSSIP_LEFT;
+	bool left = node->gossip != NULL && gossip_find(node->gossip, site->member, &member) &&
+	            member.state == GOSSIP_LEFT;
 	return !site->hung_up && !left;
 }
 
@@ -505,7 +511,8 @@ void node_member_alive(struct node *node, uint64_t member, const char *name)
 		site_ask(node, site);
 }
 
-void sites_note_result(struct node *node, uint64_t member, const struct definition *process, const struct call_result *result)
+void sites_note_result(struct node *node, uint64_t member, const struct definition *process,
+                       const struct call_result *result)
 {
 	dispatch_reported(node->calls->dispatch, result->call, result->failed);
 	/* A worker's failures say nothing about the node that it is connected to. */
@@ -524,7 +531,8 @@ void sites_recorded(struct node *node, const struct call *call)
 	struct slice name = call->node != NULL ? text_slice(call->node) : SLICE("");
 	bool worker_has_it = call->process->settings.exec_count == 0 && call->process->settings.pool_count == 0;
 	uint64_t known;
-	if (dispatch_knows(node->calls->dispatch, id.instance, id.ref, &known) || orphan_find(node, id.instance, id.ref) != NULL)
+	if (dispatch_knows(node->calls->dispatch, id.instance, id.ref, &known) ||
+	    orphan_find(node, id.instance, id.ref) != NULL)
 		return;
 	struct site *site = site_named(node, name);
 	if (site == NULL) {
@@ -545,7 +553,7 @@ static void forget_orphans(struct node *node)
 {
 	struct orphan *orphan;
 	struct orphan *next;
-	HASH_ITER(hh, node->calls->sites.orphans, orphan, next)
+	HASH_ITER (hh, node->calls->sites.orphans, orphan, next)
 		orphan_remove(node, orphan);
 }
 
@@ -556,7 +564,7 @@ void sites_unlead(struct node *node)
 	struct known_pool *pool;
 	struct known_pool *next_pool;
 	calls->sites.leading = false;
-	TAILQ_FOREACH(site, &calls->sites.all, link) {
+	TAILQ_FOREACH (site, &calls->sites.all, link) {
 		site_lose(node, site);
 		site->assigned_count = 0;
 	}
@@ -565,7 +573,7 @@ void sites_unlead(struct node *node)
 	builds_clear(node);
 	dispatch_clear(calls->dispatch);
 	backlog_clear(node);
-	HASH_ITER(hh, calls->sites.pools, pool, next_pool) {
+	HASH_ITER (hh, calls->sites.pools, pool, next_pool) {
 		HASH_DELETE(hh, calls->sites.pools, pool);
 		mem_free(pool);
 	}
@@ -574,7 +582,7 @@ void sites_unlead(struct node *node)
 void sites_stepped_down(struct node *node)
 {
 	const struct site *site;
-	TAILQ_FOREACH(site, &node->calls->sites.all, link) {
+	TAILQ_FOREACH (site, &node->calls->sites.all, link) {
 		if (!site->own && !site->dead && site->member != 0)
 			frames_send_survey(node, site->member, raft_term(node->raft), 0);
 	}
@@ -590,7 +598,7 @@ void sites_lead(struct node *node)
 	calls->sites.leading_since = now;
 	calls->sites.settled = false;
 	calls->sites.settle_until = now + SITE_SETTLE_MS;
-	TAILQ_FOREACH(site, &calls->sites.all, link) {
+	TAILQ_FOREACH (site, &calls->sites.all, link) {
 		if (node->failed)
 			return; /* the catalog could not be read for what this node itself has told */
 		if (site->member != 0 && !site->dead)
@@ -606,7 +614,7 @@ void sites_lead(struct node *node)
 static bool all_have_answered(const struct node *node)
 {
 	const struct site *site;
-	TAILQ_FOREACH(site, &node->calls->sites.all, link) {
+	TAILQ_FOREACH (site, &node->calls->sites.all, link) {
 		if (contact_has(node, site->member) && !site->dead && !site->reported)
 			return false;
 	}
@@ -630,7 +638,7 @@ void sites_turn(struct node *node)
 	stops_turn(node, now);
 	if (!sites->settled)
 		sites->settled = (now >= sites->settle_until && sites->run_count == 0) || all_have_answered(node);
-	TAILQ_FOREACH(site, &sites->all, link) {
+	TAILQ_FOREACH (site, &sites->all, link) {
 		if (site->runs != NULL)
 			continue; /* what it has may be among them */
 		if (site->wait_until <= now)
@@ -659,7 +667,7 @@ msec sites_deadline(const struct node *node)
 		deadline = sites->settle_until;
 	if (!TAILQ_EMPTY(&sites->refused.head))
 		deadline = msec_earlier(deadline, TAILQ_FIRST(&sites->refused.head)->until);
-	TAILQ_FOREACH(site, &sites->all, link) {
+	TAILQ_FOREACH (site, &sites->all, link) {
 		if (!TAILQ_EMPTY(&site->orphans.head))
 			deadline = msec_earlier(deadline, site->wait_until);
 		if (!TAILQ_EMPTY(&site->worker_orphans.head))

@@ -6,20 +6,20 @@
 #include "node/cluster/contact.h"
 #include "node/node_internal.h"
 
-#define KEY_EXPECT "expect"   /* gossip: how many servers this one waits for to begin a cluster with */
-#define KEY_PLEDGE "pledge"   /* gossip: the cluster that it has promised to be of */
-#define KEY_FULL "full"       /* gossip: "1": it begins nothing new, for want of room */
-#define KEY_ISOLATES "isolates" /* gossip: its isolation level; absent: it runs images */
+#define KEY_EXPECT "expect"           /* gossip: how many servers this one waits for to begin a cluster with */
+#define KEY_PLEDGE "pledge"           /* gossip: the cluster that it has promised to be of */
+#define KEY_FULL "full"               /* gossip: "1": it begins nothing new, for want of room */
+#define KEY_ISOLATES "isolates"       /* gossip: its isolation level; absent: it runs images */
 #define KEY_NO_NETWORKS "no-networks" /* gossip: why it cannot run a job with `network`; absent or empty: it can */
-#define KEY_BACKUPS "backups" /* gossip: see node_set_backups */
-#define KEY_NETWORK "network" /* gossip: the state of its router, for `node status`; absent or empty: it has none */
+#define KEY_BACKUPS "backups"         /* gossip: see node_set_backups */
+#define KEY_NETWORK "network"     /* gossip: the state of its router, for `node status`; absent or empty: it has none */
 #define KEY_ANSWERING "answering" /* gossip: nodes without a daemon whose routers answer its own (overlay/protocol.h) */
-#define KEY_LEAVING "leaving" /* gossip: "1": it is to leave for good, and waits until it has no vote */
-#define KEY_LIMITS "limits"   /* gossip: how this node enforces memory limits */
-#define KEY_MACHINE "machine" /* gossip: the highest version of the state machine that this node knows */
-#define KEY_RELEASE "release" /* gossip: the version of clusterd that this node runs */
-#define KEY_SECRETS "secrets" /* gossip: the ids of its cluster secrets, the one in use first */
-#define KEY_TABLES "tables"   /* gossip: what its tables were when they were compared last */
+#define KEY_LEAVING "leaving"     /* gossip: "1": it is to leave for good, and waits until it has no vote */
+#define KEY_LIMITS "limits"       /* gossip: how this node enforces memory limits */
+#define KEY_MACHINE "machine"     /* gossip: the highest version of the state machine that this node knows */
+#define KEY_RELEASE "release"     /* gossip: the version of clusterd that this node runs */
+#define KEY_SECRETS "secrets"     /* gossip: the ids of its cluster secrets, the one in use first */
+#define KEY_TABLES "tables"       /* gossip: what its tables were when they were compared last */
 
 /* Who has a vote in the group, and how many of them live. */
 struct cluster_voters {
@@ -46,7 +46,7 @@ void cluster_clock_turn(struct node *node);
 /* correction.c, on the leader. The command of correction_prepare must be the next one that is proposed. */
 void correction_turn(struct node *node);
 int correction_prepare(struct node *node, struct command *ret_command, struct error *error);
-bool correction_pending(const struct node *node); /* one has been proposed, and not applied yet */
+bool correction_pending(const struct node *node);                     /* one has been proposed, and not applied yet */
 void correction_tell(const struct node *node, struct error *problem); /* for node_problem, on any node */
 void cluster_vote_saved(struct node *node);
 bool cluster_entered(const struct node *node); /* this node takes part in its cluster */
@@ -76,7 +76,8 @@ struct work_id {
 	uint32_t number;        /* of the call or the task */
 };
 void failing_nodes_note_success(struct node *node, uint64_t member, struct work_id id);
-void failing_nodes_note_failure(struct node *node, uint64_t member, struct work_id id, struct slice program, struct slice error);
+void failing_nodes_note_failure(struct node *node, uint64_t member, struct work_id id, struct slice program,
+                                struct slice error);
 
 /* forming.c */
 void forming_message(struct node *node, uint64_t member, const Clusterd__Wire__Form *message);
@@ -93,6 +94,7 @@ void isolation_level_print_own_tags(const struct node *node, struct buffer *out)
 bool leaving_allowed(const struct node *node, struct error *error);
 /* It leaves when it leads no more and has no vote. Who waits for that (WAIT_LEFT) is answered then, or when it has to stay. */
 void leaving_begin(struct node *node);
+struct file_handover leaving_hand_over_files(struct node *node, bool begin);
 bool leaving_announced(const struct node *node); /* gossip has been told that this node left */
 
 /* members.c */

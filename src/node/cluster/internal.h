@@ -39,6 +39,8 @@ void isolation_levels_review(struct node *node); /* after members have changed *
 struct leave {
 	bool leaving; /* for good */
 	bool leave_said;
+	bool hands_over;         /* its stored files, to the voters ... */
+	uint64_t handover_index; /* ... of the configuration with this index */
 	msec leave_at;
 };
 

@@ -44,21 +44,50 @@ bool leaving_allowed(const struct node *node, struct error *error)
 void leaving_begin(struct node *node)
 {
 	node->cluster->leave.leaving = true;
-	node->cluster->leave.leave_at = node->host->clock.now(node->context) + (cluster_is_seated(node, node->id) ? LEAVE_HEARD_MS : 0);
+	node->cluster->leave.leave_at = node->host->clock.now(node->context) +
+	                                (cluster_is_seated(node, node->id) ? LEAVE_HEARD_MS : 0);
 	cluster_set(node, KEY_LEAVING, "1");
 }
 
 /* Another has died or left meanwhile, and this one is needed. */
 static void stay(struct node *node, const struct error *error)
 {
-	node->cluster->leave.leaving = false;
+	node->cluster->leave.leaving = node->cluster->leave.hands_over = false;
 	cluster_set(node, KEY_LEAVING, "0");
 	node_on_leave_refused(node, error);
+}
+
+struct file_handover leaving_hand_over_files(struct node *node, bool begin)
+{
+	if (node->host->calls.hand_over_files == NULL)
+		return (struct file_handover){.done = true};
+	if (begin && !node->agent)
+		node_request_commit(node); /* the host reads the catalog's file */
+	return node->host->calls.hand_over_files(node->context, begin);
+}
+
+/* This follows the loss of the vote, so no new file counts on this node. It begins again whenever the voters change:
+ * one that leaves at the same time may have listed its own files before these arrived. */
+static bool files_are_safe(struct node *node)
+{
+	struct leave *leave = &node->cluster->leave;
+	uint64_t index = raft_configuration(node->raft)->index;
+	bool begin = !leave->hands_over || leave->handover_index != index;
+	if (!node->agent && node_applied_index(node) < index)
+		return false;
+	leave->hands_over = true;
+	leave->handover_index = index;
+	const struct file_handover handover = leaving_hand_over_files(node, begin);
+	if (handover.failure.code != 0)
+		stay(node, &handover.failure);
+	return handover.done && handover.failure.code == 0;
 }
 
 static void finish(struct node *node)
 {
 	if (cluster_voters(node).self || raft_configuration(node->raft)->index > raft_commit_index(node->raft))
+		return;
+	if (!files_are_safe(node))
 		return;
 	node->cluster->leave.leave_said = true;
 	node_on_left(node);

@@ -66,6 +66,7 @@ static void look_at_node(const struct node *node, const struct node_use *use, st
 		facts.faults = (unsigned)cluster_number(&member, KEY_FAULTS, UINT32_MAX);
 		gossip_value(&member, KEY_FAULT_DISK, &facts.disk_fault);
 		gossip_value(&member, KEY_FAULT_NETWORK, &facts.network_fault);
+		gossip_value(&member, KEY_FAULT_FILE, &facts.scarce_file);
 		msec away = gossip_is_live(&member) ? 0 : node->host->clock.now(node->context) - member.since;
 		facts.excused = use->drain == DRAIN_DONE && (member.state != GOSSIP_ALIVE || !use->alive) &&
 		                away < machine_settings(node->machine)->problem_quiet;

@@ -185,3 +185,14 @@ void cluster_print_members(struct node *node, uint64_t leader, struct buffer *ou
 	print_unknown(node, leader, &json);
 	json_end_array(&json);
 }
+
+size_t node_voters(const struct node *node, bool with_self, uint64_t ret_ids[RAFT_MEMBERS_MAX])
+{
+	const struct raft_configuration *configuration = raft_configuration(node->raft);
+	size_t count = 0;
+	for (uint32_t i = 0; i < configuration->count; i++) {
+		if (configuration->members[i].voter && (with_self || configuration->members[i].id != node->id))
+			ret_ids[count++] = configuration->members[i].id;
+	}
+	return count;
+}

@@ -44,7 +44,7 @@ struct scheduler_home homes_find(void *context, uint64_t id, uint32_t task)
 		job_order_poll(node, id); /* Nothing else would make the scheduler ask again. */
 		return nowhere;
 	}
-	if (volumes.split)
+	if (volumes.split || volumes.moving != 0)
 		return nowhere;
 	const struct node_use *use = volumes.bound != 0 ? homes_live_node(node, volumes.node) : NULL;
 	const struct allocation *writer = NULL;
@@ -183,7 +183,12 @@ static bool explain_task(const struct node *node, const struct job *job, uint32_
 		return explain_new_volume(node, job, task, &home, why);
 	const struct node_use *use = homes_live_node(node, home.node);
 	const struct allocation *writer = machine_volume_writer(node->machine, definition->name, task, home.node);
-	if (home.split)
+	if (home.moving != 0)
+		buffer_format(why,
+		              "the volume of task %u is being moved; if `clusterctl volume move` was interrupted, "
+		              "repeat it, or run it with --cancel",
+		              task);
+	else if (home.split)
 		buffer_format(why, "the volumes of task %u are on different nodes; move them to one", task);
 	else if (use == NULL)
 		buffer_format(why, "the volume of task %u is on %s, which is away; bring the node back", task,
@@ -192,7 +197,7 @@ static bool explain_task(const struct node *node, const struct job *job, uint32_
 		buffer_format(
 			why,
 			"the volume of task %u is on %s, which is %s; enable the node again, or move the volume with"
-			" `clusterctl volume export` and `import`",
+			" `clusterctl volume move`",
 			task, home.node, use->drain != DRAIN_NONE ? "drained" : "not eligible");
 	else if (writer != NULL)
 		buffer_format(why, "the volume of task %u is in use by job %" PRIu64, task, writer->job->id);

@@ -47,6 +47,10 @@ bool job_has_healthy_task(const struct node *node, const struct job *job);
  * its tasks. Then it appends what is left to `left`, unless that is NULL. */
 bool job_awaits_absent_nodes(const struct node *node, const struct job *job, struct buffer *left);
 
+/* move_plan.c: prints the response to PlanMove. */
+int move_plan_print(const struct node *node, const Clusterd__Wire__PlanMove *request, struct buffer *out,
+                    struct error *error);
+
 /* plan.c */
 /* Prints, as JSON, what running the jobs of a registration would change. */
 int plan_print(const struct node *node, const struct registration *registration, struct slice warnings,

@@ -14,7 +14,7 @@ static const char *why_fixed(const struct job *job)
 	if (job->state == JOB_STOPPING)
 		return "it is stopping";
 	if (settings->volume_count > 0)
-		return "its tasks stay with their volumes; move those with `clusterctl volume export` and `import`";
+		return "its tasks stay with their volumes; move those with `clusterctl volume move`";
 	if (settings->group)
 		return "its tasks form a group; place them all again with `clusterctl job restart`";
 	if (settings->placement != JOB_SPREAD)

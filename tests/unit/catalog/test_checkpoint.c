@@ -245,7 +245,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"UPDATE pi_instance SET key = ''",
 		"UPDATE pi_instance SET args = NULL, result = ''",
 		"INSERT INTO pi_call VALUES (1, 1, 'p', 'ready', NULL, NULL, NULL, 0, NULL, 1, NULL, 'process', 1, 0, "
-	        "0, NULL, NULL, 0, 0, 0)",
+		"0, NULL, NULL, 0, 0, 0)",
 		"INSERT INTO rate_window VALUES ('p', 1, 1)",
 		"INSERT INTO pi_checkpoint VALUES (1, 1, 1, '[]', 1, NULL, x'00')",
 		"INSERT INTO idempotency_key VALUES (1, 'k', 'f', 1, 0, 0, NULL)",
@@ -259,7 +259,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"UPDATE signal SET name = 'nk', key = ''",
 		"INSERT INTO session (id, opened_ms, answered_below, answers) VALUES (1, 1, 1, '')",
 		"INSERT INTO node (id, name, role, state, generation, eligible) VALUES (1, 'n', 'server', 'alive', 1, "
-	        "1)",
+		"1)",
 		"UPDATE node SET eligible = 0",
 		("INSERT INTO job (id, name, version, type, state, count, running, completed, failed, lost, "
 	         "submitted_ms, next_task)"
@@ -268,7 +268,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"UPDATE job SET start_version = 1",
 		"UPDATE job SET start_paused = 1",
 		"INSERT INTO allocation VALUES (1, 1, 0, 1, 1, 'placed', 1, NULL, NULL, NULL, NULL, NULL, 1, NULL, "
-	        "NULL, 0, 0, 0, NULL, 0, NULL)",
+		"NULL, 0, 0, 0, NULL, 0, NULL)",
 		"UPDATE allocation SET window_ms = 1",
 		"UPDATE allocation SET serving = 1",
 		"INSERT INTO job_task VALUES (1, 0, 1, 0, NULL, NULL)",
@@ -294,7 +294,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO instance_fork VALUES (2, 1)",
 		"INSERT INTO workflow_activity VALUES (0, 'p', 1, 0, 0, 0, 0, 0, 0)",
 		"INSERT INTO problem_record VALUES ('k', 's', 'warning', 'c', 'r', 1, NULL, NULL, NULL, 0, NULL, NULL, "
-	        "NULL)",
+		"NULL)",
 		"INSERT INTO network_address VALUES (1, 'task', 1, 'n', 'j')",
 		"INSERT INTO network_tunnel VALUES (1, 1, 'k')",
 		"INSERT INTO request VALUES (1, 1, 1, 'n', 1, 'pending', 0, 1, NULL, NULL, NULL, NULL, '', NULL, NULL)",
@@ -310,7 +310,9 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO schedule VALUES (1, 0, NULL, NULL)",
 		"INSERT INTO schedule_queue VALUES (1, 0, 1)",
 		"INSERT INTO schedule_skip VALUES (1, 1, 1, 1, 1, 'paused', NULL)",
-		"INSERT INTO volume VALUES ('j', 'data', 0, 'n', 1, NULL)",
+		"INSERT INTO volume VALUES ('j', 'data', 0, 'n', 1, NULL, NULL, NULL)",
+		"UPDATE volume SET moving_to = 'm'",
+		"UPDATE volume SET move_id = 7",
 		"UPDATE volume SET stamp = '1'",
 		"INSERT INTO project VALUES ('p', 1, 1, NULL)",
 		"INSERT INTO project_revision VALUES ('p', 1, 'up', 1, '[]', 0)",

@@ -481,7 +481,8 @@ static void deadlines_come_in_order_whatever_the_order_they_were_made_in(void **
 
 /* --- fairness, priorities and limits ------------------------------------------------------------------------------- */
 
-static void ready_many(struct fixture *fixture, uint64_t instance, uint32_t count, const struct definition *process, int32_t priority)
+static void ready_many(struct fixture *fixture, uint64_t instance, uint32_t count, const struct definition *process,
+                       int32_t priority)
 {
 	for (uint32_t ref = 1; ref <= count; ref++)
 		dispatch_ready(fixture->dispatch, 0, (struct call_id){instance, ref, 65537}, process,
@@ -581,14 +582,16 @@ static struct slice tenant_of(void *context, uint64_t instance, uint32_t ref)
 	static char text[40];
 	(void)context;
 	(void)ref;
-	snprintf(text, sizeof text, "{\"tenant\":%s%u}", instance == 2 ? "0.1e" : "", instance <= 3 ? 1 : (unsigned)instance);
+	snprintf(text, sizeof text, "{\"tenant\":%s%u}", instance == 2 ? "0.1e" : "",
+	         instance <= 3 ? 1 : (unsigned)instance);
 	return slice_of(text);
 }
 
 static struct fixture *with_tenants(void **state, uint32_t credit)
 {
 	struct fixture *fixture = *state;
-	dispatch_set_source(fixture->dispatch, (struct dispatch_source){.limits = newest, .arguments = tenant_of, .context = fixture});
+	dispatch_set_source(fixture->dispatch,
+	                    (struct dispatch_source){.limits = newest, .arguments = tenant_of, .context = fixture});
 	dispatch_place_add(fixture->dispatch, PLACE_EXEC, credit, NULL, NULL, NULL);
 	return fixture;
 }
@@ -665,9 +668,28 @@ static void retry_goes_to_a_worker_on_another_node_while_that_has_room(void **st
 	}
 }
 
+static void drained_node_gets_only_what_no_other_accepts(void **state)
+{
+	struct fixture *fixture = *state;
+	struct dispatch *dispatch = fixture->dispatch;
+	fixture->one.drained = true;
+	struct place *drained = dispatch_place_add(dispatch, PLACE_POOL, 9, NULL, &fixture->pooled, &fixture->one);
+	struct place *other = dispatch_place_add(dispatch, PLACE_POOL, 1, NULL, &fixture->pooled, &fixture->other);
+	ready(fixture, 0, 1, &fixture->pooled);
+	ready(fixture, 0, 2, &fixture->pooled);
+	assert_int_equal(next(fixture, 0), 1);
+	assert_ptr_equal(dispatch_where(dispatch, call(1)), other);
+	assert_int_equal(next(fixture, 0), 0); /* a busy node is waited for */
+	fixture->other.drained = true;
+	dispatch_place_review(dispatch, other);
+	assert_int_equal(next(fixture, 0), 2);
+	assert_ptr_equal(dispatch_where(dispatch, call(2)), drained);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(drained_node_gets_only_what_no_other_accepts, setup, teardown),
 		TEST(retry_goes_to_a_worker_on_another_node_while_that_has_room),
 		TEST(calls_are_handed_out_in_order_as_far_as_credit_goes),
 		TEST(definitions_take_turns),

@@ -2,8 +2,6 @@
 #ifndef CLUSTERCTL_COMMANDS_CLUSTER_H
 #define CLUSTERCTL_COMMANDS_CLUSTER_H
 
-#include <stdbool.h>
-
 struct arguments;
 struct context;
 
@@ -17,6 +15,7 @@ int run_member_remove(struct context *context, const struct arguments *arguments
 int run_member_promote(struct context *context, const struct arguments *arguments);
 int run_leader_transfer(struct context *context, const struct arguments *arguments);
 int run_node_drain(struct context *context, const struct arguments *arguments);
+int run_node_holdings(struct context *context, const struct arguments *arguments);
 int run_node_status(struct context *context, const struct arguments *arguments);
 int run_node_eligibility(struct context *context, const struct arguments *arguments);
 int run_cluster_secret_add(struct context *context, const struct arguments *arguments);
@@ -26,9 +25,5 @@ int run_cluster_secret_status(struct context *context, const struct arguments *a
 int run_setting_list(struct context *context, const struct arguments *arguments);
 int run_time_correct(struct context *context, const struct arguments *arguments);
 int run_setting_set(struct context *context, const struct arguments *arguments);
-
-/* member_removal.c: lists the volumes of a node, by its name or id. NULL if the cluster does not say. */
-const char *volumes_of_node(struct context *context, const char *node, bool running);
-void warn_of_volumes(const char *node, const char *volumes);
 
 #endif

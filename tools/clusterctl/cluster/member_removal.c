@@ -1,36 +1,19 @@
-/* `member leave` and `member remove`. Both say which node goes, and which volumes go with it. */
+/* `member leave` and `member remove`. Both say which node goes, and what goes with it. */
 #include "ask.h"
 #include "default_node.h"
 #include "files.h"
+#include "holdings.h"
 
 #include "base/memory.h"
 #include "client/client.h"
 #include "net/address.h"
-#include "queries/volumes.h"
 
-#define VOLUMES_MS 5000
-
-const char *volumes_of_node(struct context *context, const char *node, bool running)
-{
-	const char *parameters[] = {node, running ? "running" : ""};
-	struct reply reply;
-	int code = try_ask_within(context, msec_earlier(context->timeout, VOLUMES_MS),
-	                          QUERY(VOLUMES_OF_NODE, parameters, 2), &reply);
-	if (code != 0)
-		return code == ERR_INVALID ? "" : NULL; /* servers before release 0.3 have no volumes */
-	const char *volumes = json_keep(&context->arena, json_at(json_at(reply.payload, 0), 0));
-	reply_finish(&reply);
-	return volumes;
-}
-
-void warn_of_volumes(const char *node, const char *volumes)
-{
-	if (volumes == NULL)
-		print_error("warning: cannot tell whether %s has volumes; see clusterctl volume list", node);
-	else if (volumes[0] != '\0')
-		print_error("warning: these volumes exist only on %s, so their tasks cannot run elsewhere: %s", node,
-		            volumes);
-}
+#define POLL_MS 50
+#define PROGRESS_MS 1000
+#define LAST_FILES_MS 600000
+#define REFREEZE_MS 20000 /* the store accepts writes again a minute after its handover */
+#define EXIT_MS 10000
+#define SILENCE_MS 300
 
 /* Connects to one address, so that no request fails over to another node. Returns that node's name, or NULL. */
 static const char *connect_only_to(struct context *context, const char *address)
@@ -78,10 +61,69 @@ static int connect_to_member(struct context *context, const char *name)
 	                 name, addresses[last]);
 }
 
+/* The node checks its files again when it leaves. This first round shows progress, and changes nothing if it fails. */
+static int hand_over_files(struct context *context, const char *name, bool *ret_has_files)
+{
+	struct waiting waiting = {.context = context, .interval = POLL_MS, .interval_max = PROGRESS_MS};
+	struct slice state;
+	msec show_at = 0;
+	int code = try_json(context, REQUEST(hand_over_files, HandOverFiles, .begin = true), &state);
+	if (code == ERR_UNSUPPORTED || code == ERR_VERSION) {
+		print_error(
+			"warning: %s is too old to hand over its stored files; keep `programs` from its data directory",
+			name);
+		return 0;
+	}
+	if (code == ERR_INVALID) /* from the last voter, or from release 0.1; the leave tells them apart */
+		return 0;
+	while (code == 0 && !json_get_bool(state, "done")) {
+		if (json_get_number(state, "files") > 0 && waiting_time(&waiting) >= show_at) {
+			show_at = waiting_time(&waiting) + PROGRESS_MS;
+			fprintf(stderr, "%s: %lld of %lld stored files are on a majority of the other voters\n", name,
+			        json_get_number(state, "copied"), json_get_number(state, "files"));
+		}
+		if (wait_more(&waiting, "the node stays, because its stored files are still being copied") != 0)
+			return EXIT_TIME;
+		code = try_json(context, REQUEST(hand_over_files, HandOverFiles, NO_FIELDS), &state);
+	}
+	*ret_has_files = json_get_number(state, "files") > 0;
+	return code != 0 ? report(context) : 0;
+}
+
+static int leave(struct context *context, msec limit)
+{
+	struct waiting waiting = {.context = context};
+	bool frozen = false;
+	int code;
+	do {
+		msec left = limit == MSEC_NEVER ? limit : limit - waiting_time(&waiting);
+		if ((code = store_hand_over(context, &frozen)) != 0)
+			return code;
+		code = try_ask_within(context, frozen ? msec_earlier(left, REFREEZE_MS) : left,
+		                      REQUEST(leave, Leave, NO_FIELDS), NULL);
+	} while (code == ERR_TIMEOUT && frozen && waiting_time(&waiting) + POLL_MS < limit);
+	if (code == 0)
+		return 0;
+	code = report(context);
+	if (frozen)
+		store_resume(context);
+	return code;
+}
+
+/* The daemon exits when it has told the other members. If it were turned off earlier, they could take it for failed. */
+static void await_exit(struct context *context)
+{
+	struct waiting waiting = {.context = context, .interval = POLL_MS};
+	while (waiting_time(&waiting) < EXIT_MS &&
+	       try_ask_within(context, SILENCE_MS, REQUEST(status, Status, NO_FIELDS), NULL) == 0 &&
+	       wait_more(&waiting, NULL) == 0)
+		continue;
+}
+
 int run_member_leave(struct context *context, const struct arguments *arguments)
 {
 	const char *name = arguments->value_count > 0 ? arguments->values[0] : NULL;
-	bool frozen = false;
+	bool has_files = false;
 	int code = need_client(context);
 	if (code != 0)
 		return code;
@@ -93,23 +135,25 @@ int run_member_leave(struct context *context, const struct arguments *arguments)
 		name = connect_only_to(context, arena_string(&context->arena, slice_of(link_address(library->link))));
 	if (code != 0 || name == NULL)
 		return code != 0 ? code : report(context);
-	const char *volumes = volumes_of_node(context, name, true);
-	warn_of_volumes(name, volumes);
-	if (by_chance && (volumes == NULL || volumes[0] != '\0'))
+	struct slice holdings = holdings_of(context, name);
+	holdings_warn_of_volumes(context, name, holdings);
+	if (by_chance && (holdings.size == 0 || holdings_names(context, holdings, "volumes")[0] != '\0'))
 		return FAIL_WITH(EXIT_FAILED,
 		                 "%s stays, because it is only the first node that responded; name one: clusterctl "
 		                 "member leave NAME",
 		                 name);
 	if (by_chance)
 		print_error("warning: no node was named, so this applies to %s, the first that responded", name);
-	code = store_hand_over(context, &frozen);
-	if (code == 0)
-		code = ask_simple(context, REQUEST(leave, Leave, NO_FIELDS), SLICE(""));
-	if (code == 0)
-		fprintf(stderr, "%s has left the cluster\n", name);
-	else if (frozen)
-		store_resume(context);
-	return code;
+	holdings_print(context, holdings, "tasks", "tasks that end when it leaves");
+	holdings_print(context, holdings, "steps", "steps that end when it leaves");
+	holdings_print(context, holdings, "only_here", "steps that no other node can run");
+	code = hand_over_files(context, name, &has_files);
+	if (code != 0 ||
+	    (code = leave(context, has_files ? timeout_or(context, LAST_FILES_MS) : context->timeout)) != 0)
+		return code;
+	await_exit(context);
+	fprintf(stderr, "%s has left the cluster\n", name);
+	return EXIT_DONE;
 }
 
 int run_member_remove(struct context *context, const struct arguments *arguments)
@@ -118,11 +162,19 @@ int run_member_remove(struct context *context, const struct arguments *arguments
 	int code = need_client(context);
 	if (code != 0)
 		return code;
-	const char *volumes = volumes_of_node(context, name, false);
+	struct slice holdings = holdings_of(context, name);
 	code = ask_simple(context, REQUEST(remove, Remove, .member = unconst(name)), SLICE(""));
-	if (code == 0) {
-		fprintf(stderr, "removed the failed member %s\n", name);
-		warn_of_volumes(name, volumes);
-	}
-	return code;
+	if (code != 0)
+		return code;
+	fprintf(stderr, "removed the failed member %s\n", name);
+	if (json_get_bool(holdings, "alive") && json_get_bool(holdings_of(context, name), "alive"))
+		return EXIT_DONE; /* these are the holdings of its successor */
+	holdings_warn_of_volumes(context, name, holdings);
+	holdings_print(context, holdings, "tasks", "it stays listed until these tasks count as lost");
+	if (json_get_bool(holdings, "stored_files"))
+		fprintf(stderr, "%s: it had stored files; `clusterctl problems` will report any that are now scarce\n",
+		        name);
+	if (json_get_bool(holdings, "store"))
+		fprintf(stderr, "%s: it had a replica of the store; see `clusterctl store replicas`\n", name);
+	return EXIT_DONE;
 }

@@ -26,6 +26,23 @@ static const struct command_line commands[] = {
 		.run = run_volume_create,
 	},
 	{
+		.words = "volume move",
+		.usage = "JOB NAME",
+		.summary = "move a volume and its tasks to another node; the tasks are stopped meanwhile",
+		.example = "clusterctl volume move db data --node node2",
+		.values_min = 2,
+		.values_max = 2,
+		.flags =
+			{
+				TASK,
+				{"--node", NULL, "NAME", "the node that gets it"},
+				{"--force", NULL, NULL, "move even if too many replicas of a job would be down"},
+				{"--cancel", NULL, NULL,
+                                 "end an interrupted move, and start the tasks where they were"},
+			},
+		.run = run_volume_move,
+	},
+	{
 		.words = "volume export",
 		.usage = "JOB NAME",
 		.summary = "write a volume to standard output as a tar archive",

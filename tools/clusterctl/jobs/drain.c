@@ -1,6 +1,7 @@
 /* `node drain`: starts or cancels a drain, and follows it until the node is empty and the service tasks that left it
  * are healthy elsewhere. */
 #include "ask.h"
+#include "cluster/holdings.h"
 #include "interrupt.h"
 #include "job_query.h"
 
@@ -108,7 +109,65 @@ static int await_replacements(struct drain *drain)
 	return code;
 }
 
-static int drain_and_wait(struct context *context, Clusterd__Wire__Request *request)
+/* A step that can run only here and has started since `first` does not count, because there may always be one. */
+static size_t count_awaited_steps(struct slice holdings, struct slice first)
+{
+	size_t count = 0;
+	JSON_EACH (step, json_get(holdings, "steps")) {
+		bool awaited = !json_get_bool(step, "only_here");
+		JSON_EACH (old, awaited ? SLICE("") : json_get(first, "steps"))
+			awaited = awaited || (json_get_number(old, "instance") == json_get_number(step, "instance") &&
+			                      json_get_number(old, "ref") == json_get_number(step, "ref"));
+		count += awaited;
+	}
+	return count;
+}
+
+static int await_steps(struct drain *drain)
+{
+	struct context *context = drain->context;
+	struct slice holdings, first = {0};
+	char progress[sizeof drain->shown];
+	int code;
+	while ((code = ask_json(context, REQUEST(list_holdings, ListHoldings, .member = unconst(drain->name)),
+	                        &holdings)) == 0) {
+		bool known = json_get_bool(holdings, "steps_known");
+		first = first.size == 0 && known ? holdings : first;
+		size_t count = count_awaited_steps(holdings, first);
+		if (json_is(json_get(holdings, "drain"), ""))
+			return FAIL_WITH(EXIT_FAILED, "the drain of %s was cancelled", drain->name);
+		if (known && count == 0)
+			break;
+		if (waiting_time(&drain->waiting) >= drain->deadline)
+			return FAIL_WITH(EXIT_TIME, "the deadline has passed, and steps continue on %s: %s",
+			                 drain->name,
+			                 known ? holdings_names(context, holdings, "steps") : "it has not said which");
+		snprintf(progress, sizeof progress, "steps left: %zu", count);
+		if ((code = show_and_wait(drain, known ? progress : "waiting for the node to list its steps")) != 0)
+			break;
+	}
+	return code;
+}
+
+static void name_steps(struct context *context, const char *node)
+{
+	struct slice holdings = holdings_of(context, node);
+	holdings_print(context, holdings, "steps", "steps that are still running");
+	holdings_print(context, holdings, "only_here",
+	               "steps that still start here, because no other node can run them");
+}
+
+static void name_volumes(struct context *context, const char *node)
+{
+	struct slice holdings = holdings_of(context, node);
+	holdings_warn_of_volumes(context, node, holdings);
+	JSON_EACH (volume, json_get(holdings, "volumes"))
+		fprintf(stderr, "To move it: clusterctl volume move %s %s --task %lld --node OTHER\n",
+		        json_keep(&context->arena, json_get(volume, "job")),
+		        json_keep(&context->arena, json_get(volume, "name")), json_get_number(volume, "task"));
+}
+
+static int drain_and_wait(struct context *context, Clusterd__Wire__Request *request, bool awaits_steps)
 {
 	struct drain drain = {
 		.context = context,
@@ -132,6 +191,10 @@ static int drain_and_wait(struct context *context, Clusterd__Wire__Request *requ
 	}
 	if (code == 0)
 		code = await_replacements(&drain);
+	if (code == 0)
+		name_steps(context, drain.name);
+	if (code == 0 && awaits_steps)
+		code = await_steps(&drain);
 	if (code == 0 && drain.shown[0] != '\0')
 		fprintf(stderr, "%s: drained\n", drain.name);
 	return code;
@@ -148,13 +211,19 @@ int run_node_drain(struct context *context, const struct arguments *arguments)
 	body.within_ms = (uint64_t)within;
 	body.cancel = flag_given(arguments, "--cancel");
 	body.force = flag_given(arguments, "--force");
+	bool waits = !body.cancel && !flag_given(arguments, "--detach");
+	if (!waits && flag_given(arguments, "--steps"))
+		return FAIL_WITH(EXIT_USAGE, "--steps waits, so it cannot be combined with --detach or --cancel");
 	Clusterd__Wire__Request *request = REQUEST_WITH(drain_node, &body);
 	int code = need_client(context);
 	if (code != 0)
 		return code;
 	if (!body.cancel)
-		warn_of_volumes(body.member, volumes_of_node(context, body.member, true));
-	if (body.cancel || flag_given(arguments, "--detach"))
-		return ask_simple(context, request, SLICE(""));
-	return drain_and_wait(context, request);
+		name_volumes(context, body.member);
+	if (waits)
+		return drain_and_wait(context, request, flag_given(arguments, "--steps"));
+	code = ask_simple(context, request, SLICE(""));
+	if (code == 0 && !body.cancel)
+		name_steps(context, body.member);
+	return code;
 }

@@ -12,6 +12,7 @@ int volume_name_copies(struct context *context, const char *job, const char *nam
 /* Prints which files a node's response says are set aside from a shared volume, and how to get them back. */
 void volume_name_displaced(struct slice response, const char *volume);
 int run_volume_put_back(struct context *context, const struct arguments *arguments);
+int run_volume_move(struct context *context, const struct arguments *arguments);
 int run_volume_create(struct context *context, const struct arguments *arguments);
 
 #endif

@@ -30,6 +30,10 @@ if [ -n "$snapshot" ]; then
 	say "$saved"
 fi
 
+# Tasks, volumes and files outlast a restart, but steps do not. Releases before 0.7 cannot list them.
+steps=$(ctl node holdings "$(status_of node)" 2>/dev/null | sed -n 's/^steps  *//p')
+[ "${steps:-none}" = none ] || say "the restart interrupts these steps, unless they end within the drain-timeout: $steps"
+
 # The package would restart a running node itself, and wait for it without a limit.
 say "upgrading from $running to $version"
 trap 'systemctl start --no-block clusterd' EXIT

@@ -13,8 +13,11 @@
 	BUILD_STATEMENTS(X) \
 	PROJECT_STATEMENTS(X) \
 	UPLOAD_STATEMENTS(X) \
-	X(STATEMENT_VOLUME_READ, "SELECT node, created, stamp FROM volume WHERE job = ?1 AND name = ?2 AND task = ?3") \
-	X(STATEMENT_VOLUME_PUT, "INSERT OR REPLACE INTO volume VALUES (?1, ?2, ?3, ?4, ?5, NULL)") \
+	X(STATEMENT_VOLUME_READ, "SELECT node, created, stamp, moving_to, move_id FROM volume" \
+	                         " WHERE job = ?1 AND name = ?2 AND task = ?3") \
+	X(STATEMENT_VOLUME_PUT, "INSERT OR REPLACE INTO volume VALUES (?1, ?2, ?3, ?4, ?5, NULL, NULL, NULL)") \
+	X(STATEMENT_VOLUME_MOVE, "UPDATE volume SET moving_to = iif(?5, ?4, NULL), move_id = nullif(?5, 0)" \
+	                         " WHERE job = ?1 AND name = ?2 AND task = ?3") \
 	X(STATEMENT_VOLUME_STAMP, "UPDATE volume SET stamp = ?4 WHERE job = ?1 AND name = ?2 AND task = ?3") \
 	X(STATEMENT_VOLUMES_CREATED, "SELECT job, name, task, node, stamp FROM volume WHERE created ORDER BY 1, 2, 3") \
 	X(STATEMENT_VOLUMES_RENAME, "UPDATE volume SET node = ?2 WHERE node = ?1") \

@@ -15,6 +15,13 @@ struct catalog_volume catalog_volume_of_entry(struct arena *arena, struct slice 
 	                               (uint32_t)json_get_number(entry, "task")};
 }
 
+void catalog_volume_write(struct json_writer *json, const struct catalog_volume *volume)
+{
+	json_write_slice(json, "job", volume->job);
+	json_write_slice(json, "name", volume->name);
+	json_write_uint(json, "task", volume->task);
+}
+
 int catalog_volume_read(struct catalog *catalog, const struct catalog_volume *volume,
                         struct catalog_volume_row *ret_row)
 {
@@ -28,6 +35,9 @@ int catalog_volume_read(struct catalog *catalog, const struct catalog_volume *vo
 		snprintf(ret_row->node, sizeof ret_row->node, "%s", column_text(statement, 0).data);
 		ret_row->created = column_number(statement, 1) != 0;
 		ret_row->stamp = volume_stamp_parse(column_text(statement, 2));
+		ret_row->move_id = column_number(statement, 4);
+		if (ret_row->move_id != 0)
+			snprintf(ret_row->moving_to, sizeof ret_row->moving_to, "%s", column_text(statement, 3).data);
 	}
 	statement_end(statement);
 	return result == 1 ? 0 : result == 0 ? ERR_NOT_FOUND : result;
@@ -39,6 +49,11 @@ int catalog_volume_set_stamp(struct catalog *catalog, const struct catalog_volum
 	char text[VOLUME_STAMP_SIZE];
 	return STATEMENT_RUN(catalog, STATEMENT_VOLUME_STAMP, KEY_OF(volume),
 	                     sql_name(slice_of(volume_stamp_print(stamp, text))));
+}
+
+int catalog_volume_set_move(struct catalog *catalog, const struct catalog_volume *volume, struct slice to, uint64_t id)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_VOLUME_MOVE, KEY_OF(volume), sql_name(to), sql_number(id));
 }
 
 int catalog_volumes_each(struct catalog *catalog, catalog_volume_visitor *visit, void *context)

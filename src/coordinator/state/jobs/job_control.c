@@ -22,6 +22,8 @@ int apply_job_control(struct machine *machine, const struct command *command, st
 		return awaited_nodes_remove(machine, control->node_name);
 	if (control->action == JOB_ACTION_STAMP_VOLUMES)
 		return volumes_stamp(machine, control);
+	if (control->action >= JOB_ACTION_BEGIN_MOVE && control->action <= JOB_ACTION_CANCEL_MOVE)
+		return volume_move_control(machine, control, ret_answer);
 	if (control->action >= JOB_ACTION_FORGET_VOLUME)
 		return volume_control(machine, control, ret_answer);
 	if (control->action != JOB_ACTION_NODE_RESTARTS)

@@ -65,6 +65,14 @@ int volumes_used(struct machine *machine, const struct allocation *allocation); 
 int volumes_follow_name(struct machine *machine, uint64_t node, struct slice name);
 int volumes_stamp(struct machine *machine, const struct job_control *control);
 int volume_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
+struct catalog_volume;
+void volume_wake_jobs(struct machine *machine, const struct catalog_volume *volume);
+/* Binds a volume that no task has to the node `to`. Without a stamp, it has not been created. */
+int volume_switch(struct machine *machine, const struct catalog_volume *volume, const char *from, struct slice to,
+                  struct slice stamp);
+
+/* volume_moves.c */
+int volume_move_control(struct machine *machine, const struct job_control *control, struct answer *ret_answer);
 
 /* job_schedules.c */
 int schedules_load(struct machine *machine);

@@ -16,7 +16,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-static struct catalog_volume volume_of(const struct definition *definition, uint32_t index, uint32_t task)
+struct catalog_volume definition_volume(const struct definition *definition, uint32_t index, uint32_t task)
 {
 	const struct job_volume *volume = &definition->job->volumes[index];
 	return (struct catalog_volume){volume_job_name(volume, definition->name), volume->name,
@@ -30,12 +30,13 @@ int machine_volume_home(const struct machine *machine, const struct definition *
 	int code = 0;
 	*ret_home = (struct volume_home){0};
 	for (uint32_t i = 0; i < definition->job->volume_count && (code == 0 || code == ERR_NOT_FOUND); i++) {
-		const struct catalog_volume volume = volume_of(definition, i, task);
+		const struct catalog_volume volume = definition_volume(definition, i, task);
 		code = catalog_volume_read(machine->catalog, &volume, &row);
 		if (code != 0)
 			continue;
 		ret_home->split = ret_home->split || (ret_home->bound != 0 && strcmp(row.node, ret_home->node) != 0);
 		ret_home->bound |= 1U << i;
+		ret_home->moving |= (uint32_t)(row.move_id != 0) << i;
 		ret_home->created |= (uint32_t)row.created << i;
 		ret_home->versions[i] = row.stamp.versions[0];
 		snprintf(ret_home->node, sizeof ret_home->node, "%s", row.node);
@@ -65,11 +66,12 @@ int volumes_bind(struct machine *machine, const struct job *job, uint32_t task, 
 	const struct definition *definition = job_placed_definition(job);
 	struct volume_home home;
 	int code = machine_volume_home(machine, definition, task, &home);
-	*ret_bound = code == 0 && (definition->job->volume_count == 0 ||
-	                           (!home.split && (home.bound == 0 || strcmp(home.node, use->name) == 0) &&
-	                            machine_volume_writer(machine, definition->name, task, home.node) == NULL));
+	*ret_bound = code == 0 &&
+	             (definition->job->volume_count == 0 ||
+	              (!home.split && home.moving == 0 && (home.bound == 0 || strcmp(home.node, use->name) == 0) &&
+	               machine_volume_writer(machine, definition->name, task, home.node) == NULL));
 	for (uint32_t i = 0; i < definition->job->volume_count && *ret_bound && code == 0; i++) {
-		const struct catalog_volume volume = volume_of(definition, i, task);
+		const struct catalog_volume volume = definition_volume(definition, i, task);
 		if ((home.bound >> i & 1) == 0)
 			code = catalog_volume_put(machine->catalog, &volume, slice_of(use->name), false);
 	}
@@ -118,7 +120,7 @@ int volumes_used(struct machine *machine, const struct allocation *allocation)
 	if (home.split || strcmp(home.node, allocation->use->name) != 0)
 		return code;
 	for (uint32_t i = 0; i < definition->job->volume_count && code == 0; i++) {
-		const struct catalog_volume volume = volume_of(definition, i, allocation->task);
+		const struct catalog_volume volume = definition_volume(definition, i, allocation->task);
 		if (((home.bound & ~home.created) >> i & 1) != 0)
 			code = put_created(machine, &volume, slice_of(home.node), SLICE(""), allocation->node);
 	}
@@ -150,12 +152,17 @@ static bool is_shared(const struct catalog_volume *volume)
 static bool declares(const struct definition *definition, const struct catalog_volume *volume)
 {
 	for (uint32_t i = 0; i < definition->job->volume_count; i++) {
-		const struct catalog_volume own = volume_of(definition, i, volume->task);
+		const struct catalog_volume own = definition_volume(definition, i, volume->task);
 		if (slice_equal(own.job, volume->job) && slice_equal(own.name, volume->name) &&
 		    own.task == volume->task)
 			return true;
 	}
 	return false;
+}
+
+bool task_has_volume(const struct definition *definition, uint32_t task, const struct catalog_volume *volume)
+{
+	return (is_shared(volume) || task == volume->task) && declares(definition, volume);
 }
 
 static bool job_declares(const struct job *job, const struct catalog_volume *volume)
@@ -206,6 +213,22 @@ static void leave_copy(struct machine *machine, const struct catalog_volume *vol
 	buffer_finish(&line);
 }
 
+void volume_wake_jobs(struct machine *machine, const struct catalog_volume *volume)
+{
+	for (struct job *job = machine->jobs; job != NULL; job = job->hh.next) {
+		if (is_shared(volume) ? job_declares(job, volume) : slice_equal(job->definition->name, volume->job))
+			job_changed(machine, job);
+	}
+}
+
+int volume_switch(struct machine *machine, const struct catalog_volume *volume, const char *from, struct slice to,
+                  struct slice stamp)
+{
+	leave_copy(machine, volume, from);
+	return stamp.size != 0 ? put_created(machine, volume, to, stamp, 0)
+	                       : catalog_volume_put(machine->catalog, volume, to, false);
+}
+
 /* A task that waits for the volume, or whose node is away, is stopped so that it is placed again. */
 static int change(struct machine *machine, const struct job_control *control, const struct catalog_volume *volume,
                   const char *node, struct answer *ret_answer)
@@ -228,10 +251,7 @@ static int change(struct machine *machine, const struct job_control *control, co
 		allocation_stop(machine, writer);
 	if (!assigns || !slice_is(control->node_name, node))
 		leave_copy(machine, volume, node);
-	for (struct job *job = machine->jobs; job != NULL; job = job->hh.next) {
-		if (is_shared(volume) ? job_declares(job, volume) : slice_equal(job->definition->name, volume->job))
-			job_changed(machine, job);
-	}
+	volume_wake_jobs(machine, volume);
 	return assigns ? put_created(machine, volume, control->node_name, control->text, 0)
 	               : catalog_volume_delete(machine->catalog, volume);
 }

@@ -137,11 +137,11 @@ struct job {
 	enum job_state state;
 	struct rollout rollout;
 	struct schedule schedule;
-	struct {            /* the call that it was begun by (job_calls.c) */
+	struct {                    /* the call that it was begun by (job_calls.c) */
 		struct call_key of; /* instance 0: none. ref 0: the job is a periodic run, and started this instance */
 		uint64_t attempt;
 		enum stdout_form form; /* how what it prints is read */
-		struct text *output; /* JSON, accepted; or why it is none */
+		struct text *output;   /* JSON, accepted; or why it is none */
 		bool good;
 		enum failure_cause cause;
 	} call;
@@ -188,12 +188,12 @@ struct node_use {
 	bool eligible;
 	enum drain_state drain; /* not NONE: it gets nothing */
 	msec drain_until;       /* so long batch tasks may go on */
-	uint32_t cpu;    /* thousandths of a processor */
-	uint64_t memory; /* bytes */
+	uint32_t cpu;           /* thousandths of a processor */
+	uint64_t memory;        /* bytes */
 	uint16_t port_low, port_high;
 	uint32_t cpu_taken;
 	uint64_t memory_taken;
-	uint32_t fenced; /* how many of its allocations are */
+	uint32_t fenced;      /* how many of its allocations are */
 	unsigned char *ports; /* a bit for each of 65,536; NULL: none is taken */
 	struct allocation_list allocations;
 	UT_hash_handle hh;
@@ -211,17 +211,23 @@ int job_check_build(const struct machine *machine, const struct definition *defi
 uint32_t job_next_count(const struct job *job, const struct definition *definition);
 /* Where the volumes of a task are. Bit i stands for the job's volume i. */
 struct volume_home {
-	char node[256];   /* empty: none is bound to a node */
+	char node[256]; /* empty: none is bound to a node */
 	uint32_t bound;
 	uint32_t created;
 	bool split; /* they are on different nodes */
+	uint32_t moving;
 	struct volume_version versions[JOB_VOLUMES_MAX];
 };
 /* Fails only if the catalog does. */
 int machine_volume_home(const struct machine *machine, const struct definition *definition, uint32_t task,
                         struct volume_home *ret_home);
 /* The unfinished allocation that has the volumes of this task on the node of this name, or on any if that is empty. */
-struct allocation *machine_volume_writer(const struct machine *machine, struct slice job, uint32_t task, const char *node);
+struct allocation *machine_volume_writer(const struct machine *machine, struct slice job, uint32_t task,
+                                         const char *node);
+struct catalog_volume;
+struct catalog_volume definition_volume(const struct definition *definition, uint32_t index, uint32_t task);
+bool task_has_volume(const struct definition *definition, uint32_t task, const struct catalog_volume *volume);
+bool allocation_is_up(const struct allocation *allocation); /* it runs, is wanted, and is healthy if it has a check */
 /* Whether running the same version again is an update. */
 bool job_retries_build(const struct job *job);
 /* Whether a periodic job has a queued time whose run may start now. */
@@ -269,7 +275,8 @@ bool job_same_tasks(const struct machine *machine, const struct job_settings *on
 static inline const struct definition *job_placed_definition(const struct job *job)
 {
 	const struct rollout *rollout = &job->rollout;
-	bool held = rollout->kind == ROLLOUT_KIND_UPDATE && (rollout->state == ROLLOUT_FAILED || rollout->state == ROLLOUT_PAUSED);
+	bool held = rollout->kind == ROLLOUT_KIND_UPDATE &&
+	            (rollout->state == ROLLOUT_FAILED || rollout->state == ROLLOUT_PAUSED);
 	if (!held || rollout->previous == NULL || rollout->previous->job->group || job->definition->job->group)
 		return job->definition;
 	return rollout->previous;
@@ -287,7 +294,8 @@ static inline struct allocation *allocation_next(const struct allocation *alloca
 static inline bool allocation_is_outdated(const struct allocation *allocation)
 {
 	const struct job *job = allocation->job;
-	return allocation->definition != job->definition || (job->rollout.restart && allocation->id < job->rollout.first_allocation);
+	return allocation->definition != job->definition ||
+	       (job->rollout.restart && allocation->id < job->rollout.first_allocation);
 }
 
 /* Whether a replacement may start while this allocation still runs. */
@@ -303,7 +311,7 @@ static inline bool allocation_stops_first(const struct allocation *allocation)
 {
 	const struct job_settings *new = job_placed_definition(allocation->job)->job;
 	return job_stops_first(new) ||
-	       (new->update.stop_first == JOB_STOP_FIRST_UNSET && job_stops_first(allocation->definition->job));
+	       (new->update.stop_first == JOB_STOP_FIRST_UNSET &&job_stops_first(allocation->definition->job));
 }
 
 static inline bool job_is_over(enum job_state state)

@@ -154,7 +154,8 @@ void node_use_give(struct allocation *allocation)
 	allocation->use = NULL;
 }
 
-static struct node_use *node_asked(const struct machine *machine, uint64_t id, struct slice member, struct answer *ret_answer)
+static struct node_use *node_asked(const struct machine *machine, uint64_t id, struct slice member,
+                                   struct answer *ret_answer)
 {
 	struct node_use *use = node_use_find(machine, id);
 	if (use == NULL && id == 0)
@@ -174,12 +175,18 @@ int apply_eligible(struct machine *machine, const struct command *command, struc
 	return catalog_node_eligible(machine->catalog, use->id, use->eligible);
 }
 
-const char *const drain_state_names[] = {
-	[DRAIN_NONE] = "", [DRAIN_UNDER_WAY] = "draining", [DRAIN_DONE] = "drained"};
+const char *const drain_state_names[] = {[DRAIN_NONE] = "", [DRAIN_UNDER_WAY] = "draining", [DRAIN_DONE] = "drained"};
 
 static bool stays_in_use(const struct node_use *use, const struct node_use *drained)
 {
 	return use != drained && use->alive && use->drain == DRAIN_NONE;
+}
+
+bool allocation_is_up(const struct allocation *allocation)
+{
+	return allocation->task < allocation->job->count && allocation->phase == ALLOCATION_RUNS &&
+	       !allocation->stopping && allocation->use->alive &&
+	       (allocation->healthy || allocation->definition->job->check.kind == JOB_CHECK_NONE);
 }
 
 /* How many tasks of a service are down once all drains have ended, including that of `drained`, which may be NULL. */
@@ -190,9 +197,7 @@ static uint32_t replicas_down(const struct machine *machine, const struct job *j
 	uint64_t room = 0;
 	uint32_t up = 0;
 	for (const struct allocation *one = job->allocations; one != NULL; one = one->by_task.next)
-		up += one->task < job->count && one->phase == ALLOCATION_RUNS && !one->stopping && one->use->alive &&
-		      (one->healthy || one->definition->job->check.kind == JOB_CHECK_NONE) &&
-		      (can_move || stays_in_use(one->use, drained));
+		up += allocation_is_up(one) && (can_move || stays_in_use(one->use, drained));
 	for (const struct node_use *use = machine->nodes; use != NULL; use = use->hh.next)
 		room += stays_in_use(use, drained) ? settings->max_per_node : 0;
 	return job->count - (settings->max_per_node != 0 && room < up ? (uint32_t)room : up);
@@ -205,7 +210,8 @@ static bool refuses_drain(const struct machine *machine, const struct node_use *
 	TAILQ_FOREACH (one, &use->allocations, of_node) {
 		const struct job *job = one->job;
 		const struct job_settings *settings = job->definition->job;
-		if (settings->serves.kind == JOB_CHECK_NONE || job_kind(job) != JOB_SERVICE || job->state == JOB_STOPPING)
+		if (settings->serves.kind == JOB_CHECK_NONE || job_kind(job) != JOB_SERVICE ||
+		    job->state == JOB_STOPPING)
 			continue;
 		uint32_t down = replicas_down(machine, job, use);
 		if (down <= settings->update.max_parallel || down == replicas_down(machine, job, NULL))

@@ -1,0 +1,185 @@
+/* The leader's plan for `volume move`. A task needs all its volumes on one node, so the plan has every volume that is
+ * connected to the named one through a task. It says whether the target could run those tasks, and how many of them are
+ * still to stop or to start. Nothing is reserved; coordinator/state/jobs/volume_moves.c keeps the data safe. */
+#include "node/jobs/placing_internal.h"
+
+#include "base/memory.h"
+#include "catalog/tables/jobs/job_volumes.h"
+
+struct planned {
+	struct catalog_volume volume;
+	struct catalog_volume_row row;
+};
+
+struct plan {
+	const struct node *node;
+	const struct node_use *target;
+	struct planned *all;
+	size_t count, capacity;
+	struct arena arena;
+	int code; /* of the catalog */
+	struct error refusal;
+	uint64_t cpu, memory; /* of the tasks that move */
+	uint32_t writers, tasks_down;
+};
+
+static bool is_of_same_task(const struct catalog_volume *a, const struct catalog_volume *b)
+{
+	return slice_equal(a->job, b->job) && a->task == b->task;
+}
+
+static void add(struct plan *plan, struct catalog_volume volume)
+{
+	for (size_t i = 0; i < plan->count; i++) {
+		if (is_of_same_task(&plan->all[i].volume, &volume) &&
+		    slice_equal(plan->all[i].volume.name, volume.name))
+			return;
+	}
+	volume.job = slice_of(arena_string(&plan->arena, volume.job));
+	volume.name = slice_of(arena_string(&plan->arena, volume.name));
+	mem_grow(plan->all, plan->capacity, plan->count + 1);
+	plan->all[plan->count].volume = volume;
+	int code = catalog_volume_read(plan->node->catalog, &volume, &plan->all[plan->count].row);
+	plan->count += code == 0;
+	plan->code = code != 0 && code != ERR_NOT_FOUND ? code : plan->code;
+}
+
+static bool concerns(const struct plan *plan, const struct definition *definition, uint32_t task)
+{
+	for (size_t i = 0; i < plan->count; i++) {
+		if (task_has_volume(definition, task, &plan->all[i].volume))
+			return true;
+	}
+	return false;
+}
+
+static void add_volumes_of(struct plan *plan, const struct definition *definition, uint32_t tasks)
+{
+	for (uint32_t task = 0; definition->job->volume_count > 0 && task < tasks; task++) {
+		for (uint32_t i = 0; i < definition->job->volume_count && concerns(plan, definition, task); i++)
+			add(plan, definition_volume(definition, i, task));
+	}
+}
+
+/* A job that is stopped or scaled down will need its volumes together too. */
+static void add_for_definition(void *context, const struct definition *definition)
+{
+	if (definition->kind == DEFINITION_JOB && definition->job != NULL)
+		add_volumes_of(context, definition, JOB_VOLUME_TASKS_MAX);
+}
+
+static void look_at_job(struct plan *plan, const struct job *job)
+{
+	const struct definition *definition = job_placed_definition(job);
+	const struct job_settings *settings = definition->job;
+	const struct node_use *target = plan->target;
+	bool is_service = job_kind(job) == JOB_SERVICE && job->state != JOB_STOPPING;
+	uint32_t tasks = job_kind(job) == JOB_PERIODIC ? settings->count : job->count;
+	uint32_t moving = 0, there = 0;
+	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
+		bool has_volume = concerns(plan, one->definition, one->task);
+		plan->writers += has_volume && one->use != target;
+		plan->tasks_down += has_volume && is_service && !allocation_is_up(one);
+	}
+	for (const struct job_task *task = job->waiting; is_service && task != NULL; task = task->hh.next)
+		plan->tasks_down += concerns(plan, definition, task->task);
+	if (target == NULL || settings->volume_count == 0 || job->state == JOB_STOPPING)
+		return;
+	bool fits = true;
+	for (uint32_t task = 0; task < tasks && plan->code == 0; task++) {
+		struct volume_home home;
+		plan->code = machine_volume_home(plan->node->machine, definition, task, &home);
+		if (!home.split && strcmp(home.node, target->name) == 0) {
+			there++;
+		} else if (concerns(plan, definition, task)) {
+			moving++;
+			fits = fits && scheduler_can_take(plan->node->placing->scheduler, target->id, settings, task);
+		}
+	}
+	plan->cpu += is_service ? (uint64_t)moving * settings->cpu : 0;
+	plan->memory += is_service ? moving * settings->memory : 0;
+	if (!fits)
+		error_set(&plan->refusal, ERR_CONFLICT,
+		          "%s does not match the settings of job %.*s, or has no room for its task", target->name,
+		          SLICE_ARGS(definition->name));
+	else if (moving > 0 && is_service && settings->max_per_node != 0 && moving + there > settings->max_per_node)
+		error_set(&plan->refusal, ERR_CONFLICT, "%s would have %u tasks of job %.*s, whose max_per_node is %u",
+		          target->name, moving + there, SLICE_ARGS(definition->name), settings->max_per_node);
+}
+
+static void look_at_release(struct plan *plan, const struct node_use *use)
+{
+	if (use != NULL && versions_is_older(plan->node, use->id, FEATURE_VOLUME_MOVES))
+		error_set(&plan->refusal, ERR_UNSUPPORTED,
+		          "%s runs a release before 0.7; upgrade it, or use `clusterctl volume export` and `import`",
+		          use->name);
+}
+
+static void look_at_target(struct plan *plan)
+{
+	const struct node_use *target = plan->target;
+	look_at_release(plan, target);
+	for (size_t i = 0; i < plan->count; i++)
+		look_at_release(plan, homes_live_node(plan->node, plan->all[i].row.node));
+	if (target->drain != DRAIN_NONE || !target->eligible)
+		error_set(&plan->refusal, ERR_CONFLICT, "%s is drained or not eligible", target->name);
+	else if ((plan->cpu > 0 && target->cpu_taken + plan->cpu > target->cpu) ||
+	         (plan->memory > 0 && target->memory_taken + plan->memory > target->memory))
+		error_set(&plan->refusal, ERR_CONFLICT, "%s has too little free CPU or memory for the tasks",
+		          target->name);
+}
+
+static void write_plan(const struct plan *plan, struct json_writer *json)
+{
+	char stamp[VOLUME_STAMP_SIZE];
+	json_begin_object(json, NULL);
+	json_write_uint(json, "target", plan->target != NULL ? plan->target->id : 0);
+	json_write_string(json, "refusal", plan->refusal.text);
+	json_write_uint(json, "writers", plan->writers);
+	json_write_uint(json, "tasks_down", plan->tasks_down);
+	json_begin_array(json, "volumes");
+	for (const struct planned *one = plan->all; one < plan->all + plan->count; one++) {
+		const struct node_use *source = homes_live_node(plan->node, one->row.node);
+		json_begin_object(json, NULL);
+		catalog_volume_write(json, &one->volume);
+		json_write_string(json, "node", one->row.node);
+		json_write_uint(json, "node_id", source != NULL ? source->id : 0);
+		json_write_bool(json, "created", one->row.created);
+		json_write_string(json, "stamp", volume_stamp_print(&one->row.stamp, stamp));
+		json_write_string(json, "moving_to", one->row.moving_to);
+		json_end_object(json);
+	}
+	json_end_array(json);
+	json_end_object(json);
+}
+
+int move_plan_print(const struct node *node, const Clusterd__Wire__PlanMove *request, struct buffer *out,
+                    struct error *error)
+{
+	if (!node->placing->leading)
+		return error_set(error, ERR_BUSY, "the leader is not ready yet; try again");
+	struct plan plan = {.node = node, .target = homes_live_node(node, request->to)};
+	int code = 0;
+	add(&plan, (struct catalog_volume){slice_of(request->job), slice_of(request->name), request->task});
+	for (size_t known = 0; known < plan.count;) {
+		known = plan.count;
+		registry_each_newest(machine_registry(node->machine), add_for_definition, &plan);
+		for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next)
+			add_volumes_of(&plan, job_placed_definition(job), job->count);
+	}
+	for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next)
+		look_at_job(&plan, job);
+	if (plan.target != NULL)
+		look_at_target(&plan);
+	if (plan.code != 0)
+		code = error_set(error, ERR_IO, "the leader cannot read its catalog");
+	else if (plan.count == 0)
+		code = error_set(error, ERR_NOT_FOUND,
+		                 "task %u of job %s has no volume %s; see `clusterctl volume list`", request->task,
+		                 request->job, request->name);
+	else
+		write_plan(&plan, &(struct json_writer){.out = out});
+	mem_free(plan.all);
+	arena_finish(&plan.arena);
+	return code;
+}

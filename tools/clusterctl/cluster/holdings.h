@@ -1,0 +1,15 @@
+/* What a node still holds (ListHoldings in wire.proto), for the commands that take one out of service. */
+#ifndef CLUSTERCTL_CLUSTER_HOLDINGS_H
+#define CLUSTERCTL_CLUSTER_HOLDINGS_H
+
+#include "command.h"
+
+/* By the node's name or id. Empty if the cluster does not respond; before release 0.7, it tells only the volumes. */
+struct slice holdings_of(struct context *context, const char *node);
+/* The names in one of its lists, such as "tasks", separated by commas. */
+const char *holdings_names(struct context *context, struct slice holdings, const char *list);
+/* Prints "NODE: WHAT: NAMES", unless the list is empty. */
+void holdings_print(struct context *context, struct slice holdings, const char *list, const char *what);
+void holdings_warn_of_volumes(struct context *context, const char *node, struct slice holdings);
+
+#endif

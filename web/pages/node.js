@@ -1,0 +1,77 @@
+// What a node still holds, and the button that drains it.
+import { get, hasLeader, isAdmin, optional, path, post } from "../lib/api.js";
+import { h } from "../lib/dom.js";
+import { href } from "../lib/view.js";
+import { confirmAction, field } from "../components/dialog.js";
+import { live } from "../components/live.js";
+import * as ui from "../components/widgets.js";
+
+/** @typedef {import("../lib/api.js").Row} Row */
+/** @typedef {import("../lib/view.js").View} View */
+
+/** @param {any[]} items @param {(item: any) => string | HTMLElement} show */
+const list = (items, show) => (items.length > 0 ? items.map((item, i) => [i > 0 && ", ", show(item)]) : "None");
+
+/** @param {Row} volume */
+const moveCommand = ({ job, name, task }) =>
+  ui.command(`clusterctl volume move ${job} ${name} --task ${task} --node OTHER`);
+
+/** @param {View} view @param {Row} node */
+function askToDrain(view, { name, volumes }) {
+  const deadline = h("input", { value: "1h", required: true });
+  confirmAction(view, {
+    title: `Drain ${name}?`,
+    body: [
+      h("p", {}, "Its tasks move to other nodes, and it gets no step that another node can run."),
+      volumes.length > 0 && [
+        ui.notice("waiting", "Tasks with a volume here stay stopped until you move it, or cancel the drain"),
+        volumes.map(moveCommand),
+      ],
+      field("Deadline", deadline, "The tasks that remain after this time are stopped. Steps may always finish."),
+    ],
+    label: "Drain",
+    danger: true,
+    action: () => post(path`members/${name}/drain`, JSON.stringify({ deadline: deadline.value.trim() })),
+    success: "The drain has begun",
+  });
+}
+
+/** @param {View} view @param {Row} node */
+const askToCancel = (view, { name }) =>
+  confirmAction(view, {
+    title: `Use ${name} again?`,
+    body: h("p", {}, "It gets new tasks and steps. The tasks that have moved stay where they are."),
+    label: "Use again",
+    action: () => post(path`members/${name}/drain`, JSON.stringify({ cancel: true })),
+    success: "The drain is cancelled",
+  });
+
+/** @param {View} view @param {Row} node */
+function holdingsCard(view, node) {
+  const data = [node.vote && "A vote", node.stored_files && "Stored files", node.store && "A replica of the store"];
+  const steps = list(node.steps, ({ process, instance }) => ui.link(href(["workflows", instance]), process));
+  return ui.card(
+    "What this node holds",
+    ui.facts([
+      ["Drain", node.drain ? ui.badge(node.drain) : "None"],
+      ["Tasks", list(node.tasks, ({ job, task }) => ui.link(href(["jobs", job]), `${job}.${task}`))],
+      ["Running steps", node.steps_known ? steps : "Unknown"],
+      ["Steps that run only here", list(node.only_here, String)],
+      ["Volumes", list(node.volumes, ({ job, name, task }) => `${job}/${name}.${task}`)],
+      ["For the cluster", list(data.filter(Boolean), String)],
+    ]),
+    isAdmin() &&
+      ui.button(
+        node.drain ? "Cancel drain" : "Drain",
+        null,
+        () => (node.drain ? askToCancel : askToDrain)(view, node),
+        "small",
+      ),
+  );
+}
+
+/** Only a leader of release 0.7 or later knows this, and only of a member. @param {View} view @param {string} name */
+export function nodeHoldings(view, name) {
+  const load = async () => (hasLeader() ? optional(get(path`members/${name}/holdings`)) : undefined);
+  return live(view, load, (node) => node && holdingsCard(view, node));
+}
