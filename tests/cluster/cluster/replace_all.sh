@@ -21,6 +21,9 @@ any process register "$work/files.flow" >/dev/null || fail "cannot register"
 mkdir "$work/in"
 head -c 30000000 /dev/urandom | split -b 100000 - "$work/in/"
 any workflow start Keep "$work/in" --wait >/dev/null || fail "cannot store the files"
+# Servers keep a file that a key names without its size, but do not fetch it. So only the leaves pass this one on.
+hash=$(sha256sum <"$work/files.flow" | cut -d ' ' -f 1)
+{ of a file put "$work/files.flow" && of a kv put file "{\"sha256\":\"$hash\"}"; } >/dev/null || fail "cannot upload"
 cat >"$work/writer" <<SCRIPT
 while row=\$(date +%s%N); do echo \$row >>data/rows && echo \$row >>$work/written.\$CLUSTERD_TASK; sleep 0.05; done
 SCRIPT
@@ -57,6 +60,7 @@ done
 touch "$work/enough"
 wait $loader
 
+[ "$(find "$work"/[def]/programs -name "$hash" | wc -l)" -ge 2 ] || fail "the file of a key is not on a majority"
 of f workflow wait 1 --output-dir "$work/out" >/dev/null || fail "the stored files cannot be read"
 diff -r "$work/in" "$work/out/in" || fail "stored files have changed"
 while read -r n id; do

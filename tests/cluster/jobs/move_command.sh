@@ -39,7 +39,7 @@ has "an unknown copy is not replaced" "$(move --node b)" "may have data of its o
 rmdir "$new"
 rows_are a a || fail "a refused move has stopped the task"
 
-echo 'printf x. >rows' >"$work/hook"
+echo '[ ! -e rows ] || printf x. >rows' >"$work/hook"
 has "a wrong copy is noticed" "$(move --node b)" "differs from the volume"
 until_true "and the task goes on where it was" rows_are a a.a
 
