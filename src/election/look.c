@@ -105,7 +105,8 @@ bool raft_progress(const struct raft *raft, uint64_t member, struct raft_progres
 	struct progress *peer = raft->role == RAFT_LEADER ? find_peer((struct raft *)raft, member) : NULL;
 	if (peer == NULL)
 		return false;
-	*ret_progress = (struct raft_progress){peer->state, peer->match, peer->next, peer->inflight_count, peer->heard_at};
+	*ret_progress = (struct raft_progress){peer->state, peer->match, peer->next, peer->inflight_count, peer->heard_at,
+	                                       peer->moved_at > peer->advanced_at ? peer->moved_at : peer->advanced_at};
 	return true;
 }
 

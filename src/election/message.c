@@ -83,10 +83,43 @@ static void answer_stale(struct raft *raft, const struct raft_message *message)
 	answer->append_response.rejected = true;
 }
 
+/* Whether a log with this entry must lack one that is committed here. Terms never fall along a log, which decides it also
+ * for entries that are compacted or still to come. A term of 0 is unknown. */
+static bool contradicts_commit(const struct raft *raft, uint64_t index, uint64_t term)
+{
+	uint64_t nearest = index < raft->log.base_index ? raft->log.base_index : index;
+	uint64_t own = 0;
+	nearest = nearest < raft->commit_index ? nearest : raft->commit_index;
+	log_terms_at(&raft->log, nearest, &own);
+	if (term == 0 || own == 0 || own > raft->term) /* a leader need not have the entries of later terms */
+		return false;
+	return (index <= nearest && term > own) || (index >= nearest && term < own);
+}
+
+/* Every leader has all committed entries (§3.6), unless a majority has lost some, as when disks are rolled back. */
+static bool shows_fork(const struct raft *raft, const struct raft_message *message)
+{
+	const struct raft_append_request *request = &message->append_request;
+	if (message->kind == RAFT_SNAPSHOT_CHUNK)
+		return contradicts_commit(raft, message->chunk.snapshot->index, message->chunk.snapshot->term);
+	if (message->kind != RAFT_APPEND_REQUEST)
+		return false;
+	for (uint32_t i = 0; i < request->count && request->prev_index + i < raft->commit_index; i++) {
+		if (contradicts_commit(raft, request->prev_index + 1 + i, request->entries[i].term))
+			return true;
+	}
+	return contradicts_commit(raft, request->prev_index, request->prev_term);
+}
+
 static void step_from_leader(struct raft *raft, const struct raft_message *message)
 {
 	/* There is one leader a term (§3.4): this is not it. */
 	if (raft->role == RAFT_LEADER || (raft->leader != 0 && raft->leader != message->from)) {
+		message_refuse(raft);
+		return;
+	}
+	if (shows_fork(raft, message)) {
+		raft->effects.forked = true;
 		message_refuse(raft);
 		return;
 	}

@@ -4,7 +4,7 @@
 
 void progress_init(struct progress *progress, uint64_t id, uint64_t next, msec now)
 {
-	*progress = (struct progress){.id = id, .next = next, .heard_at = now};
+	*progress = (struct progress){.id = id, .next = next, .heard_at = now, .advanced_at = now};
 }
 
 static void enter(struct progress *progress, enum raft_progress_state state)

@@ -16,6 +16,7 @@ struct progress {
 	uint64_t commit_sent;
 	uint64_t acked_round;
 	msec heard_at;
+	msec advanced_at; /* when it last had all committed entries, or `match` rose */
 	msec moved_at; /* when the snapshot that it gets went on last */
 	bool probe_sent;       /* probe: wait for the answer, or the next heartbeat */
 	bool asked_to_lead;    /* TimeoutNow went out since the last heartbeat */

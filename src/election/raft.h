@@ -266,6 +266,8 @@ struct raft_effects {
 	 * ERR_EXISTS, ERR_NOT_FOUND (no such member); ERR_LIMIT (RAFT_MEMBERS_MAX, RAFT_VOTERS_MAX); ERR_INVALID (member 0, the
 	 * last voter would go). */
 	int result;
+	/* The leader's log contradicts an entry that is committed here, so this member can never follow. The host must stop. */
+	bool forked;
 	/* Make term() and voted_for() durable, then RAFT_VOTE_SAVED. One at a time: the next comes after that at the earliest. */
 	bool save_vote;
 	/* No longer leader: what was appended and is not committed may come to nothing. Reads have been refused (`reads`). */
@@ -345,6 +347,7 @@ struct raft_progress {
 	uint64_t next;
 	uint32_t inflight;
 	msec heard_at; /* when a response of this term came last */
+	msec advanced_at; /* when it last had all committed entries, or stored more of them or of a snapshot */
 };
 
 /* How far the leader has come with a member; false: not leader, or no such other member. */

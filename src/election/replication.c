@@ -79,6 +79,8 @@ static bool prev_is_gone(const struct raft *raft, const struct progress *peer)
 
 static void send_to(struct raft *raft, struct progress *peer, bool heartbeat)
 {
+	if (peer->match >= raft->commit_index)
+		peer->advanced_at = raft->now;
 	if (peer->state != RAFT_SNAPSHOT && prev_is_gone(raft, peer))
 		progress_snapshot(peer);
 	if (peer->state == RAFT_SNAPSHOT) {
@@ -197,9 +199,14 @@ void replication_response(struct raft *raft, struct progress *peer, const struct
 		return;
 	}
 	if (response->accepted > raft->log.last_index || response->match > response->accepted) {
+		/* The member may have committed entries that this log lacks. A probe with the last entry shows it the fork. */
+		if (peer->state == RAFT_PROBE)
+			peer->next = raft->log.last_index + 1;
 		message_refuse(raft);
 		return;
 	}
+	if (response->match > peer->match)
+		peer->advanced_at = raft->now;
 	progress_acked(peer, response->match);
 	bool agreed = peer->state == RAFT_PROBE && response->accepted >= peer->next - 1;
 	bool installed = peer->state == RAFT_SNAPSHOT && response->accepted >= raft->log.base_index;

@@ -307,17 +307,19 @@ static int accept_hello(struct connection *connection, const Clusterd__Wire__Hel
 		                         "protocol version mismatch: the connecting side supports %u to %u, this node %u to %u",
 		                         (unsigned)hello->version_low, (unsigned)hello->version_high,
 		                         (unsigned)config->version_low, (unsigned)config->version_high));
+	bool is_peer = hello->role == CLUSTERD__WIRE__ROLE__ROLE_PEER;
 	int code = check_name(hello->name, "a name", error);
-	if (code == 0)
+	if (code == 0 && !is_peer) /* The guard must also see the nodes of other clusters. */
 		code = check_cluster(connection, hello->cluster_id, "the connecting side expects", error);
 	if (code != 0)
 		return code;
 	if (hello->role != CLUSTERD__WIRE__ROLE__ROLE_CLIENT && hello->role != CLUSTERD__WIRE__ROLE__ROLE_WORKER &&
 	    hello->role != CLUSTERD__WIRE__ROLE__ROLE_PEER)
 		return error_set(error, ERR_INVALID, "unknown role %d in the handshake", (int)hello->role);
-	bool is_peer = hello->role == CLUSTERD__WIRE__ROLE__ROLE_PEER;
 	if (connection->guard != NULL)
 		connection->refusal = connection->guard(connection->guard_context, hello, error);
+	if (is_peer && (code = check_cluster(connection, hello->cluster_id, "the connecting side expects", error)) != 0)
+		return code;
 	if (connection->refusal != REFUSAL_NONE)
 		return error->code;
 	if (is_peer && config->node == NULL)

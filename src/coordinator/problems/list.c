@@ -72,6 +72,12 @@ static const struct kind {
 		"Check the disk and the memory of $S. Then delete the directory `damaged` in its data directory."},
 	[PROBLEM_NODE_REFUSED] = {"node_refused", false, true,
 		"Shut that machine down, or give it an empty data directory and another name."},
+	[PROBLEM_VOTER_STALLED] = {"voter_stalled", true, false,
+		"Stop no other server, because $S does not count towards a quorum. Check its log, disk and network. If "
+		"they work, move its data directory aside, and start it with --join."},
+	[PROBLEM_ANCESTOR_RUNNING] = {"ancestor_running", true, true,
+		"The old cluster may answer clients and run jobs. Stop each of its nodes with `clusterctl node stop`, move "
+		"its data directory aside, and start it with --join. Keep those directories if clients have written to it."},
 	[PROBLEM_SECRETS_UNREADABLE] = {"secrets_unreadable", true, false,
 		"Restart $S with the secret file under which they were stored, or store them again with: "
 		"clusterctl secret put"},

@@ -92,9 +92,14 @@ static enum connection_refusal check_client(struct admission *admission, const c
 
 enum connection_refusal admission_check_hello(void *context, const Clusterd__Wire__Hello *hello, struct error *error)
 {
-	if (hello->role == CLUSTERD__WIRE__ROLE__ROLE_PEER)
-		return check_peer(context, error);
-	return check_client(context, hello->token, error);
+	const struct admission *admission = context;
+	if (hello->role != CLUSTERD__WIRE__ROLE__ROLE_PEER)
+		return check_client(context, hello->token, error);
+	enum connection_refusal refusal = check_peer(admission, error);
+	/* In plain text, the peer has not proved yet that it has the secret. */
+	if (refusal == REFUSAL_NONE && admission->tls != NULL && admission->rules->node != NULL && hello->peer != NULL)
+		node_heard_cluster(admission->rules->node, hello->cluster_id, hello->peer->address);
+	return refusal;
 }
 
 bool admission_is_premature(const struct admission *admission)

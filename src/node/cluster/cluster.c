@@ -127,6 +127,7 @@ static void take_sighting(struct node *node, const struct gossip_sighting *sight
 	struct node_identity *identity = &node->identity;
 	if (identity->cluster_id[0] != '\0' && strcmp(identity->cluster_id, sighting->cluster_id) != 0)
 		cluster->others_heard = node->host->clock.now(node->context);
+	node_heard_cluster(node, sighting->cluster_id, sighting->address);
 	if (identity->cluster_id[0] != '\0' || cluster->saving_identity)
 		return;
 	if (strcmp(identity->pledged_id, sighting->cluster_id) == 0) {

@@ -64,8 +64,10 @@ struct cluster {
 	size_t known_count;
 	const char *wanted; /* the option `cluster`, or NULL */
 	msec refusal_ends;  /* when to stop gossiping of a refused machine; 0: there is none */
+	msec ancestor_ends; /* the same for the address in `ancestor` */
 	bool seeds_due;     /* gossip is to be told of them */
 	msec others_heard;  /* when a node of another cluster was, last; 0: never */
+	char ancestor[GOSSIP_ADDRESS_MAX + 1];
 	struct slow_disk {
 		msec announced;    /* the time of a sync, as told by gossip; 0: not slow */
 		msec hand_over_at; /* a leader tries no earlier */

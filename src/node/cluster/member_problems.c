@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #define KEY_FAULTS "faults" /* gossip: a sum of enum node_fault */
+#define STALLED_MS 10000
 
 void node_set_faults(struct node *node, unsigned faults)
 {
@@ -50,6 +51,17 @@ bool cluster_has_successor(const struct node *node, const struct node_use *use)
 	return gossip_find_name(node->gossip, use->name, &other) && other.id != use->id && gossip_is_live(&other);
 }
 
+/* The time for which a server was away does not count. */
+static void look_at_voter(const struct node *node, const struct gossip_member *member, struct problem_list *list)
+{
+	struct raft_progress progress;
+	msec limit = node->host->clock.now(node->context) - STALLED_MS;
+	if (cluster_has_vote(node, member->id) && raft_progress(node->raft, member->id, &progress) &&
+	    progress.match < raft_commit_index(node->raft) && progress.advanced_at < limit && member->since < limit)
+		problem_add(list, PROBLEM_VOTER_STALLED, slice_of(member->name),
+		            "the server is connected, but stores none of the log entries that it lacks");
+}
+
 static void look_at_node(const struct node *node, const struct node_use *use, struct problem_list *list)
 {
 	struct gossip_member member;
@@ -72,6 +84,8 @@ static void look_at_node(const struct node *node, const struct node_use *use, st
 		                away < machine_settings(node->machine)->problem_quiet;
 		facts.sync_ms = slow_disks_sync_time(&member);
 		facts.clock_ahead = cluster_is_seated(node, use->id) ? clocks_ahead_of_most(node, use->id) : 0;
+		if (use->alive && facts.reached && !facts.disk_hangs)
+			look_at_voter(node, &member, list);
 		if (use->alive) {
 			contacts_find_problems(node, &member, list);
 			failing_nodes_find_problem(node, &member, list);

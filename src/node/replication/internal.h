@@ -64,6 +64,11 @@ struct replica {
 void clocks_heard(struct node *node, uint64_t member, msec wall);
 void clocks_destroy(struct node *node);
 
+/* log_forks.c */
+void log_forks_stop(struct node *node);
+void log_forks_describe_snapshot(struct node *node, Clusterd__Wire__RaftMessage *chunk);
+bool log_forks_snapshot_conflicts(const struct node *node, const Clusterd__Wire__RaftMessage *chunk);
+
 /* reads.c */
 void reads_take(struct node *node, const struct raft_read *read);
 void reads_destroy(struct node *node);

@@ -267,6 +267,8 @@ static int step(struct node *node, const struct raft_event *event, const struct 
 	raft_step(node->raft, node->host->clock.now(node->context), event, &effects);
 	if (effects.install_snapshot != NULL)
 		node_settle(node); /* another one is to write to the catalog */
+	if (effects.forked)
+		log_forks_stop(node);
 	if (node->failed)
 		return effects.result;
 	if (effects.save_vote) {
@@ -379,7 +381,11 @@ void replica_message(struct node *node, uint64_t member, const Clusterd__Wire__R
 	clocks_heard(node, member, packed->wall);
 	if (raft_unpack(packed, member, node->id, payload, &node->arena, &message, &incoming.bodies, &error) == 0) {
 		standing_heard(node, &message, packed->match);
-		step(node, &(struct raft_event){.kind = RAFT_MESSAGE, .message = &message}, &incoming);
+		if (message.kind == RAFT_SNAPSHOT_CHUNK && message.term >= raft_term(node->raft) &&
+		    log_forks_snapshot_conflicts(node, packed))
+			log_forks_stop(node);
+		else
+			step(node, &(struct raft_event){.kind = RAFT_MESSAGE, .message = &message}, &incoming);
 		hear_how_far(node, &message);
 	} else {
 		node->counts.messages_refused++;

@@ -19,6 +19,8 @@ static void send_packed(struct node *node, const struct raft_message *message, c
 	packed->wall = node->host->clock.wall(node->context);
 	if (message->kind == RAFT_APPEND_REQUEST)
 		packed->match = raft_synced_index(node->raft);
+	if (message->kind == RAFT_SNAPSHOT_CHUNK && message->chunk.offset == 0)
+		log_forks_describe_snapshot(node, packed);
 	standing_sign(node, packed);
 	node->host->peers.send(node->context, message->to, FRAME_RAFT, 0, &packed->base, payload, payload_count);
 	arena_reset(&node->encoding);

@@ -232,6 +232,53 @@ static void a_vote_counts_once_and_of_members_only(void **state)
 	raft_destroy(raft);
 }
 
+/* The member has the terms 2, 2, 4, 4, 4. The first two entries are compacted, and the last one is not committed. */
+static void a_leader_without_a_committed_entry_is_a_fork(void **state)
+{
+	static const struct {
+		uint64_t index, term;
+		bool forked;
+	} cases[] = {{1, 2, false}, {1, 6, true}, {2, 0, false}, {3, 2, true}, {3, 4, false}, {4, 4, false},
+	             {4, 6, true},  {5, 6, false}, {9, 3, true}, {9, 6, false}};
+	struct raft_entry entries[] = {{.term = 2}, {.term = 2}, {.term = 4}, {.term = 4}, {.term = 4}};
+	(void)state;
+	for (size_t i = 0; i < 2 * (sizeof cases / sizeof *cases); i++) {
+		const struct raft_snapshot snapshot = {cases[i / 2].index, cases[i / 2].term, 1, 1, three};
+		struct raft_message message = {.kind = RAFT_SNAPSHOT_CHUNK, .from = 3, .term = 6,
+			.chunk = {.length = 1, .snapshot = &snapshot}};
+		struct raft *raft = create(1);
+		hear(raft, 0, (struct raft_message){.kind = RAFT_APPEND_REQUEST, .from = 2, .term = 4,
+			.append_request = {.count = 5, .entries = entries, .commit = 4}});
+		event(raft, 0, (struct raft_event){.kind = RAFT_SYNCED, .index = 5});
+		event(raft, 0, (struct raft_event){.kind = RAFT_COMPACTED, .index = 2});
+		if (i % 2 == 0) {
+			message.kind = RAFT_APPEND_REQUEST;
+			message.append_request = (struct raft_append_request){.prev_index = snapshot.index, .prev_term = snapshot.term};
+		}
+		assert_int_equal(hear(raft, 0, message).forked, cases[i / 2].forked);
+		assert_int_equal(raft_last_index(raft), 5);
+		raft_destroy(raft);
+	}
+}
+
+static void a_member_that_is_ahead_is_probed_with_the_last_entry(void **state)
+{
+	struct raft *raft = lead_three();
+	struct raft_progress progress;
+	(void)state;
+	event(raft, 500, (struct raft_event){.kind = RAFT_APPENDED, .count = 1});
+	hear(raft, 510, (struct raft_message){.kind = RAFT_APPEND_RESPONSE, .from = 2, .term = 1,
+		.append_response = {.accepted = 9, .match = 9}});
+	assert_true(raft_progress(raft, 2, &progress));
+	assert_int_equal(progress.next, raft_last_index(raft) + 1);
+	assert_true(progress.advanced_at < 510);
+	hear(raft, 520, (struct raft_message){.kind = RAFT_APPEND_RESPONSE, .from = 2, .term = 1,
+		.append_response = {.accepted = 1, .match = 1}});
+	assert_true(raft_progress(raft, 2, &progress));
+	assert_int_equal(progress.advanced_at, 520);
+	raft_destroy(raft);
+}
+
 static void answers_that_cannot_be_move_nothing_at_the_leader(void **state)
 {
 	struct raft *raft = lead_three();
@@ -389,6 +436,8 @@ int main(void)
 		cmocka_unit_test(who_is_no_member_moves_no_term_by_answering),
 		cmocka_unit_test(a_tick_shortly_before_a_heartbeat_is_due_sends_it),
 		cmocka_unit_test(a_vote_counts_once_and_of_members_only),
+		cmocka_unit_test(a_leader_without_a_committed_entry_is_a_fork),
+		cmocka_unit_test(a_member_that_is_ahead_is_probed_with_the_last_entry),
 		cmocka_unit_test(answers_that_cannot_be_move_nothing_at_the_leader),
 		cmocka_unit_test(a_snapshot_of_what_the_log_has_is_not_installed),
 		cmocka_unit_test(a_leader_that_nobody_answers_steps_down_and_refuses_reads),
