@@ -26,6 +26,8 @@ static void on_again(void *context)
 	for (task = allocations->tasks; task != NULL; task = task->hh.next) {
 		if (task->state == ALLOCATION_ENDED)
 			task_note(task);
+		else if (task->volumes_elsewhere)
+			task_volumes_check_identity(task);
 	}
 	task_secrets_follow_rotation(allocations);
 	retention_prune(allocations->retention, loop_now(allocations->loop));
@@ -41,6 +43,7 @@ static void take_up(struct allocations *allocations, uint64_t id)
 		log_write(LOG_WARNING, "jobs", "%s/order is incomplete or damaged", task->directory);
 	task->stopping = task_reason_read(task->directory, task->text, sizeof task->text);
 	task->adopted = true;
+	task_volumes_check_identity(task);
 	task->supervised = supervised_adopt(allocations->supervisors, task->directory, &task_supervised_handler, task);
 	if (task->stopping) {
 		task->state = ALLOCATION_STOPPING;

@@ -130,8 +130,14 @@ struct used_volume {
 struct volume_reports;
 void volume_reports_destroy(struct volume_reports *reports); /* NULL is fine */
 
+/* ---- task_volume_identity.c ---- */
+
+void task_volumes_record_identity(const struct task *task);
+void task_volumes_check_identity(struct task *task); /* when it is adopted, and repeatedly with `volumes_elsewhere` */
+
 /* ---- task_volumes.c ---- */
 
+char *task_volume_path(const struct task *task, const Clusterd__Wire__TaskOrder *order, uint32_t index); /* mem_free */
 /* Takes the catalog's stamps from an order, also from one that is repeated. */
 void task_volumes_expect(struct task *task, const Clusterd__Wire__TaskOrder *order);
 void task_volumes_release(const struct task *task); /* its process has exited */
@@ -261,6 +267,7 @@ struct task {
 	pid_t stray;                      /* the process for which it last waited with TASK_WAIT_VOLUME_STRAY */
 	struct used_volume *volumes;      /* after a restart of the daemon, none until its order is repeated */
 	uint32_t volume_count;
+	bool volumes_elsewhere; /* it was found running with other directories than those in the volume-dir */
 	struct task_templates *templates; /* NULL: it has none, or no order has come since the daemon started */
 	struct task_files *files;         /* NULL: it has none from the store */
 	const char *program;              /* where it is, when it has come */

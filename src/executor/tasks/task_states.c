@@ -259,6 +259,8 @@ static void on_ended(void *context, const struct supervised_exit *how)
 	supervised_release(task->supervised);
 	task->supervised = NULL;
 	task_token_announce(task, false);
+	if (task->volumes_elsewhere)
+		task_volumes_check_identity(task);
 	task_volumes_release(task);
 	if (how->refused && task_retry_start(task))
 		return;

@@ -18,7 +18,7 @@
 
 #define RETRY_MS 1000
 
-static char *path_of(const struct task *task, const Clusterd__Wire__TaskOrder *order, uint32_t index)
+char *task_volume_path(const struct task *task, const Clusterd__Wire__TaskOrder *order, uint32_t index)
 {
 	const struct job_volume volume = task_volume(order, index);
 	return volume_path(task->allocations->options.volume_directory,
@@ -75,7 +75,7 @@ void task_volumes_expect(struct task *task, const Clusterd__Wire__TaskOrder *ord
 	if (task->volumes == NULL && order->n_volumes > 0) {
 		task->volumes = arena_alloc(&task->arena, order->n_volumes * sizeof *task->volumes);
 		for (; task->volume_count < order->n_volumes; task->volume_count++) {
-			char *path = path_of(task, order, task->volume_count);
+			char *path = task_volume_path(task, order, task->volume_count);
 			task->volumes[task->volume_count].path = arena_string(&task->arena, slice_of(path));
 			mem_free(path);
 		}
@@ -280,6 +280,8 @@ int task_volumes_install(const struct task *task, const char *work, struct error
 		if (code == 0 && !task->record.sandbox)
 			code = link_volume(path, work, volume.path, error);
 	}
+	if (code == 0)
+		task_volumes_record_identity(task);
 	return code;
 }
 

@@ -84,11 +84,22 @@ keep running
 of a volume export live d --live >/dev/null
 until_true "an export raises the stamp" is_recorded live
 kill_member b
-mount_disk running
+cp {"$work/running","$disk"}/live/.d.0.stamp # such a rollback keeps the inodes
 join_b
 until_true "a task that runs on an earlier state is stopped" is a 1 "SELECT count(*) AS n FROM allocation WHERE error LIKE '%rolled back%'"
 of a volume adopt live d
 until_true "and runs again once that is chosen" running_are a "$live" 1
+
+# The disk is copied while only the daemon is stopped.
+stop_member b
+mv "$disk" "$work/small" && cp -a "$work/small" "$disk"
+join_b
+until_true "a copy that the task does not use is not the volume" problem_has "on b is an outdated copy"
+running_are a "$live" 1 || fail "the task was stopped"
+of b node stop 2>/dev/null || fail "cannot stop the node"
+mount_disk small
+join_b
+until_true "a copy from after the task's end is" eval '! problem_has . && of a volume export live d --live >/dev/null 2>&1'
 of a job stop live --wait >/dev/null
 
 # After the backup, one volume gets a new id, and the other is moved without b's knowledge.
