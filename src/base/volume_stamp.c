@@ -59,6 +59,37 @@ static void add_version(struct volume_stamp *stamp, struct volume_version versio
 		stamp->versions[i] = version;
 }
 
+/* A replaced copy was given up with the recorded counter. The current one is also written to between two counts. */
+bool volume_may_be_newer(const struct volume_stamp *catalog, const struct volume_copy *copy)
+{
+	struct volume_version found = copy->stamp.versions[0];
+	if (!copy->exists || copy->outdated || found.id == 0)
+		return false;
+	for (size_t i = 0; i < VOLUME_STAMP_VERSIONS; i++) {
+		uint64_t known = catalog->versions[i].counter;
+		if (catalog->versions[i].id == found.id)
+			return i == 0 ? found.counter >= known : found.counter > known;
+	}
+	return true;
+}
+
+struct volume_stamp volume_stamp_with(const struct volume_stamp *catalog, struct volume_version other)
+{
+	struct volume_stamp stamp = {catalog->used_ms, {catalog->versions[0]}};
+	add_version(&stamp, other);
+	for (size_t i = 1; i < VOLUME_STAMP_VERSIONS; i++)
+		add_version(&stamp, catalog->versions[i]);
+	return stamp;
+}
+
+struct volume_stamp volume_stamp_of_backup(const struct volume_stamp *catalog)
+{
+	struct volume_stamp stamp = {0};
+	for (size_t i = 1; i < VOLUME_STAMP_VERSIONS; i++)
+		stamp.versions[i - 1] = catalog->versions[i];
+	return stamp;
+}
+
 struct volume_stamp volume_stamp_renew(const struct volume_stamp *disk, const struct volume_stamp *catalog, uint64_t id)
 {
 	struct volume_stamp stamp = {.versions = {{id, 0}}};

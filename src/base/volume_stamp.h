@@ -50,6 +50,12 @@ enum volume_verdict volume_judge(struct volume_version expected, const struct vo
 const char *volume_verdict_text(enum volume_verdict verdict); /* follows "the directory"; "" for VOLUME_CURRENT */
 /* Whether the catalog takes over the stamp of a copy that the volume's node, or another, has reported. */
 bool volume_stamp_advances(struct volume_version expected, const struct volume_copy *copy, bool on_its_node);
+/* Whether a copy on another node than the catalog's may have writes that the volume lacks. */
+bool volume_may_be_newer(const struct volume_stamp *catalog, const struct volume_copy *copy);
+/* The catalog's stamp for volume_stamp_renew, if the new copy also replaces this one on another node. */
+struct volume_stamp volume_stamp_with(const struct volume_stamp *catalog, struct volume_version other);
+/* The same if the new copy is from a backup, which lacks the later writes to the catalog's own copy. */
+struct volume_stamp volume_stamp_of_backup(const struct volume_stamp *catalog);
 /* The stamp of an unused copy with a new id, which replaces the catalog's and what was on the disk. */
 struct volume_stamp volume_stamp_renew(const struct volume_stamp *disk, const struct volume_stamp *catalog,
                                        uint64_t id);

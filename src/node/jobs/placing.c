@@ -31,9 +31,11 @@ static void clear(struct placing *placing)
 		HASH_DELETE(hh, placing->jobs, job);
 		mem_free(job);
 	}
+	placing->claims_index = 0;
 	for (struct tenant *tenant = placing->tenants; tenant != NULL; tenant = tenant->hh.next) {
 		tenant_clear(tenant);
 		volume_stamps_clear(&tenant->copies);
+		buffer_finish(&tenant->used_volumes);
 		tenant->absent = tenant->stop_announced = tenant->tasks_end = tenant->volumes_listed = false;
 		tenant->stop_entry = 0;
 		tenant->asked = tenant->confirmed = tenant->granted = (struct fence_request){0};

@@ -66,6 +66,7 @@ struct tenant {
 	struct ids stops;
 	struct ids taken;
 	struct listed_copies copies;
+	struct buffer used_volumes; /* lines that wait for `copies`; see volume_copies.c */
 	uint64_t network_hash; /* of the map that it was sent last; 0: none */
 	struct known_pull *pulls;
 	size_t pull_count;
@@ -153,6 +154,7 @@ struct placing {
 	struct table serving;      /* by allocation: what was last proposed about its check `serves` */
 	struct check_cause *check_causes; /* by allocation (reports.c) */
 	struct buffer volume_claims; /* see volume_copies.c */
+	uint64_t claims_index; /* of the last claim that was proposed */
 	bool volumes_listed;         /* a tenant has that flag */
 	bool stamps_due;             /* volume_stamps_turn may have work */
 	bool volumes_assigned;       /* a volume has got another copy since its last turn */
@@ -230,6 +232,9 @@ void volume_claims_turn(struct node *node);
 void volume_stamps_take(struct listed_copies *copies, struct slice list);
 void volume_stamps_clear(struct listed_copies *copies);
 void volume_stamps_turn(struct node *node);
+/* Whether the node has listed this version of the volume, or a later one. */
+struct catalog_volume;
+bool volume_stamps_has_successor(const struct node *node, const struct node_use *use, const struct catalog_volume *volume, struct volume_version expected);
 /* Appends the command that adopts each copy of the task's volumes on a live node other than `except`. */
 void volume_stamps_offer_copies(const struct node *node, const struct definition *definition, uint32_t task,
                                 const char *except, struct buffer *why);

@@ -83,13 +83,15 @@ void volume_copies_retire(struct node *node, uint64_t member, struct slice lines
 		tenant_send(node, tenant, &message);
 }
 
-/* A home that is not the name of any node may be this member's former name, and then its copy is the current one. */
-static bool is_left_behind(const struct node *node, const char *member, const struct catalog_volume *volume)
+/* A home that is not the name of any node may be this member's former name, and then its copy is the current one.
+ * A successor of the catalog's copy shows that the servers were rolled back to before a move. */
+static bool is_left_behind(const struct node *node, const struct node_use *member, const struct catalog_volume *volume)
 {
 	struct catalog_volume_row row;
 	int code = catalog_volume_read(node->catalog, volume, &row);
 	bool left = code == ERR_NOT_FOUND;
-	if (code == 0 && strcmp(row.node, member) != 0) {
+	if (code == 0 && strcmp(row.node, member->name) != 0 &&
+	    !volume_stamps_has_successor(node, member, volume, row.stamp.versions[0])) {
 		for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next)
 			left = left || strcmp(use->name, row.node) == 0;
 	}
@@ -103,7 +105,7 @@ static void review_used(struct node *node, uint64_t id, struct slice lines)
 	struct catalog_volume volume;
 	while (lines.size != 0 && member != NULL) {
 		struct slice line = take_until(&lines, '\n');
-		if (parse_line(line, &volume) && is_left_behind(node, member->name, &volume))
+		if (parse_line(line, &volume) && is_left_behind(node, member, &volume))
 			buffer_format(&outdated, "%.*s\n", SLICE_ARGS(line));
 	}
 	volume_copies_retire(node, id, buffer_slice(&outdated));
@@ -129,8 +131,17 @@ void volume_copies_take(struct node *node, uint64_t member, const Clusterd__Wire
 		volume_stamps_take(&tenant_of(node->placing, member)->copies, to_slice(reports->volume_directories));
 		node->placing->stamps_due = true;
 	}
-	if (reports->used_volumes.len != 0)
-		review_used(node, member, to_slice(reports->used_volumes));
+	struct tenant *tenant = tenant_of(node->placing, member);
+	if (reports->inherited_volumes.len + reports->used_volumes.len != 0) {
+		buffer_clear(&tenant->used_volumes);
+		buffer_append_slice(&tenant->used_volumes, to_slice(reports->used_volumes));
+	}
+	/* A node that has just started sends its stamps later, and one before release 0.6 sends none. */
+	bool lacks_stamps = reports->used_volumes.len != 0 && reports->volume_directories.len == 0;
+	if (tenant->used_volumes.size != 0 && (tenant->copies.current || lacks_stamps)) {
+		review_used(node, member, buffer_slice(&tenant->used_volumes));
+		buffer_finish(&tenant->used_volumes);
+	}
 }
 
 static void claim(struct node *node, uint64_t id, struct slice line)
@@ -148,22 +159,29 @@ static void claim(struct node *node, uint64_t id, struct slice line)
 		.task = volume.task,
 		.node_name = slice_of(member.name),
 	};
-	if (catalog_volume_read(node->catalog, &volume, &row) == ERR_NOT_FOUND)
-		node_propose(node, &command, true);
+	if (catalog_volume_read(node->catalog, &volume, &row) != ERR_NOT_FOUND)
+		return;
+	node_propose(node, &command, true);
+	node->placing->claims_index = raft_last_index(node->raft);
 }
 
+/* A node's claims wait until those of the previous node are applied. A second claim of one volume would move it, and mark
+ * the first copy as outdated although that may be the newer one. */
 static void propose_claims(struct node *node)
 {
 	struct buffer claims = node->placing->volume_claims;
 	if (claims.size == 0 || versions_current(node) < FEATURE_VOLUMES)
 		return;
 	node->placing->volume_claims = (struct buffer){0};
-	for (struct slice rest = buffer_slice(&claims); rest.size != 0 && !node->failed;) {
-		uint64_t member;
+	struct slice rest = buffer_slice(&claims);
+	for (uint64_t member, previous = 0; rest.size != 0 && !node->failed; previous = member) {
 		memcpy(&member, rest.data, sizeof member);
+		if (member != previous && node->placing->claims_index > machine_applied_index(node->machine))
+			break;
 		rest = (struct slice){rest.data + sizeof member, rest.size - sizeof member};
 		claim(node, member, take_until(&rest, '\n'));
 	}
+	buffer_append_slice(&node->placing->volume_claims, rest);
 	buffer_finish(&claims);
 }
 
@@ -183,7 +201,8 @@ void volume_claims_turn(struct node *node)
 	struct placing *placing = node->placing;
 	struct gossip_member member;
 	propose_claims(node);
-	if (!placing->volumes_listed || versions_current(node) < FEATURE_AWAITED_NODES)
+	if (!placing->volumes_listed || placing->volume_claims.size != 0 ||
+	    versions_current(node) < FEATURE_AWAITED_NODES)
 		return;
 	placing->volumes_listed = false;
 	for (struct tenant *tenant = placing->tenants; tenant != NULL && !node->failed; tenant = tenant->hh.next) {

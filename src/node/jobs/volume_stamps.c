@@ -1,5 +1,6 @@
 /* The leader's part in the stamps of volumes (base/volume_stamp.h). It keeps each node's latest list of directories,
- * records their newer stamps in one log entry for each node, and reports the volumes whose node has something else. */
+ * records their newer stamps in one log entry for each node, and reports the volumes whose node has something else,
+ * or of which another node may have a newer copy. */
 #include "node/jobs/placing_internal.h"
 
 #include "base/json_reader.h"
@@ -151,17 +152,42 @@ static void append_last_use(struct buffer *text, const struct volume_stamp *stam
 		              date.day, minute / 60 % 24, minute % 60);
 }
 
+bool volume_stamps_has_successor(const struct node *node, const struct node_use *use,
+                                 const struct catalog_volume *volume, struct volume_version expected)
+{
+	char text[LABEL_SIZE];
+	return expected.id != 0 && volume_judge(expected, copy_on(node, use, label_of(volume, text))) == VOLUME_CURRENT;
+}
+
+static bool has_current_list(const struct node *node, const struct node_use *use)
+{
+	return use != NULL && use->alive && tenant_of(node->placing, use->id)->copies.current;
+}
+
+/* The name of another node than `own` whose copy may be newer, or NULL. */
+static const char *find_newer_copy(const struct node *node, struct slice label, const char *own,
+                                   const struct volume_stamp *stamp)
+{
+	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
+		if (has_current_list(node, use) && strcmp(use->name, own) != 0 &&
+		    volume_may_be_newer(stamp, copy_on(node, use, label)))
+			return use->name;
+	}
+	return NULL;
+}
+
 static void look_at_volume(void *context, const struct catalog_volume *volume, const char *name,
                            const struct volume_stamp *stamp)
 {
 	const struct search *search = context;
 	const struct node_use *use = homes_live_node(search->node, name);
 	char text[LABEL_SIZE];
-	if (use == NULL || !tenant_of(search->node->placing, use->id)->copies.current)
-		return;
 	struct slice label = label_of(volume, text);
-	enum volume_verdict verdict = volume_judge(stamp->versions[0], copy_on(search->node, use, label));
-	if (verdict == VOLUME_CURRENT)
+	const char *newer = find_newer_copy(search->node, label, name, stamp);
+	enum volume_verdict verdict = VOLUME_CURRENT;
+	if (has_current_list(search->node, use))
+		verdict = volume_judge(stamp->versions[0], copy_on(search->node, use, label));
+	if (verdict == VOLUME_CURRENT && newer == NULL)
 		return;
 	struct buffer uses = BUFFER_EMPTY;
 	append_last_use(&uses, stamp);
@@ -172,12 +198,19 @@ static void look_at_volume(void *context, const struct catalog_volume *volume, c
 		buffer_format(&uses, "; of the copy on %s%s: ", use->name, use->alive ? "" : " (away)");
 		append_last_use(&uses, &copy->stamp);
 	}
-	struct problem *problem = problem_add(search->list, PROBLEM_VOLUME_IN_DOUBT, label,
-	                                      "the directory on %s %s. Last use of the volume: %s", name,
-	                                      volume_verdict_text(verdict), buffer_string(&uses));
+	struct problem *problem = problem_add(
+		search->list, PROBLEM_VOLUME_IN_DOUBT, label, "the directory on %s %s. Last use of the volume: %s",
+		name, verdict != VOLUME_CURRENT ? volume_verdict_text(verdict) : "may be older than another copy",
+		buffer_string(&uses));
 	char *words = mem_format("%.*s %.*s --task %u", SLICE_ARGS(volume->job), SLICE_ARGS(volume->name),
 	                         volume->task);
-	if (verdict != VOLUME_MISSING)
+	if (newer != NULL)
+		problem_remedy(
+			search->list, problem,
+			"Compare the copies with `clusterctl volume export` and --node. To use the one on %s, stop the "
+			"job, and choose it with `clusterctl volume adopt %s --node %s`. To give it up, adopt another.",
+			newer, words, newer);
+	else if (verdict != VOLUME_MISSING)
 		problem_remedy(
 			search->list, problem,
 			"Put the right disk back, or choose a copy with `clusterctl volume adopt %s` and --node. If a "

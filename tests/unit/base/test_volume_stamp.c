@@ -1,6 +1,7 @@
 /* Runs the rule of stamps through seeded histories of one volume on three nodes. The model that checks it knows no ids
  * or counters: it gives every write a bit, and knows the set of writes that each directory derives from. A directory is
- * superseded if it lacks a write that the catalog has been told of. */
+ * superseded if it lacks a write that the catalog has been told of. One on another node must be reported if it has a
+ * write that the catalog neither knows nor has given up. */
 #include "base/random.h"
 #include "base/volume_stamp.h"
 
@@ -17,8 +18,18 @@
 #define BACKUPS 3
 #define WRITES 64
 
-enum bug { NO_BUG, COUNTER_IGNORED, REPORTED_FIRST, REPLACED_FORGOTTEN, REPLACED_COUNTER_IGNORED, FAILED_MOVE_TRUSTED };
-enum outcome { CORRECT, SUPERSEDED_COPY_USED, TRUE_COPY_REFUSED };
+enum bug {
+	NO_BUG,
+	COUNTER_IGNORED,
+	REPORTED_FIRST,
+	REPLACED_FORGOTTEN,
+	REPLACED_COUNTER_IGNORED,
+	FAILED_MOVE_TRUSTED,
+	ONLY_SUCCESSORS_REPORTED,
+	BACKUP_REPLACES_ALL,
+	CHOICE_FORGOTTEN
+};
+enum outcome { CORRECT, SUPERSEDED_COPY_USED, TRUE_COPY_REFUSED, NEWER_COPY_IGNORED, OLDER_COPY_REPORTED };
 
 struct disk {
 	struct volume_copy copy;
@@ -236,8 +247,15 @@ static struct world run(uint64_t seed, enum bug bug)
 		import(&world, 0);
 	for (unsigned i = 0; i < BACKUPS; i++)
 		world.backups[i] = world.catalog;
-	for (unsigned i = 0; i < STEPS && world.write_count + 2 < WRITES && world.outcome == CORRECT; i++)
+	for (unsigned i = 0; i < STEPS && world.write_count + 2 < WRITES && world.outcome == CORRECT; i++) {
 		step(&world);
+		for (unsigned node = 0; node < NODES && bug == NO_BUG; node++) {
+			const struct disk *disk = &world.disks[node];
+			if (disk->copy.exists && !includes(world.catalog.writes, disk->writes) &&
+			    !volume_may_be_newer(&world.catalog.stamp, &disk->copy))
+				world.outcome = NEWER_COPY_IGNORED;
+		}
+	}
 	return world;
 }
 
@@ -272,6 +290,113 @@ static void injected_bugs_are_found(void **state)
 	assert_true(is_found(REPORTED_FIRST, TRUE_COPY_REFUSED));
 	assert_true(is_found(REPLACED_FORGOTTEN, TRUE_COPY_REFUSED));
 	assert_true(is_found(FAILED_MOVE_TRUSTED, TRUE_COPY_REFUSED));
+}
+
+/* --- After a disaster. Every copy stays on its node, and `writes` is what it has or what an operator has given up for it. --- */
+
+static void write_and_report(struct world *world)
+{
+	struct disk *disk = &world->disks[world->catalog.node];
+	for (unsigned left = pick(world, 3); left > 0; left--) {
+		disk->copy.stamp.versions[0].counter++;
+		add_write(world, disk);
+	}
+	world->catalog.stamp = disk->copy.stamp;
+	world->catalog.writes = disk->writes;
+}
+
+static void make_copy(struct world *world, unsigned node, struct volume_stamp replaced, uint64_t writes)
+{
+	struct disk *disk = &world->disks[node];
+	*disk = (struct disk){.copy.exists = true, .writes = writes};
+	disk->copy.stamp = volume_stamp_renew(&disk->copy.stamp, &replaced, random_next(&world->random) | 1);
+	world->catalog.node = node;
+	write_and_report(world);
+}
+
+static void move_around(struct world *world)
+{
+	for (unsigned left = pick(world, 3); left > 0; left--)
+		make_copy(world, pick(world, NODES), world->catalog.stamp, world->catalog.writes);
+	write_and_report(world);
+}
+
+static bool is_reported(const struct world *world, unsigned node)
+{
+	const struct volume_copy *copy = &world->disks[node].copy;
+	if (world->bug == ONLY_SUCCESSORS_REPORTED)
+		return volume_stamp_advances(world->catalog.stamp.versions[0], copy, false);
+	return node != world->catalog.node && volume_may_be_newer(&world->catalog.stamp, copy);
+}
+
+/* No lost write goes unreported, and nothing is reported once an operator has chosen a copy. */
+static enum outcome review_copies(struct world *world)
+{
+	struct volume_stamp all = world->catalog.stamp;
+	uint64_t known = world->catalog.writes;
+	uint64_t existing = 0;
+	for (unsigned node = 0; node < NODES; node++) {
+		existing |= world->disks[node].writes;
+		if (!is_reported(world, node))
+			continue;
+		known |= world->disks[node].writes;
+		if (world->bug != CHOICE_FORGOTTEN)
+			all = volume_stamp_with(&all, world->disks[node].copy.stamp.versions[0]);
+	}
+	if (!includes(known, existing))
+		return NEWER_COPY_IGNORED;
+	make_copy(world, pick(world, NODES), all, known);
+	for (unsigned node = 0; node < NODES; node++) {
+		if (is_reported(world, node))
+			return OLDER_COPY_REPORTED;
+	}
+	return CORRECT;
+}
+
+/* `job_is_newer`: the backup lacks the job, which is run again and gets an empty volume. */
+static enum outcome run_disaster(uint64_t seed, enum bug bug, bool job_is_newer)
+{
+	struct world world = {.random = {seed}, .bug = bug};
+	make_copy(&world, 0, world.catalog.stamp, 0);
+	move_around(&world);
+	const struct catalog backup = job_is_newer ? (struct catalog){0} : world.catalog;
+	move_around(&world);
+	world.catalog = backup;
+	unsigned heir = pick(&world, NODES);
+	for (unsigned node = 0; node < NODES; node++) { /* Some nodes join before the volume is restored. */
+		const struct volume_copy *copy = &world.disks[node].copy;
+		if (node != heir && pick(&world, 2) == 0 &&
+		    volume_stamp_advances(world.catalog.stamp.versions[0], copy, false))
+			world.catalog.stamp = copy->stamp;
+	}
+	make_copy(&world, heir,
+	          bug == BACKUP_REPLACES_ALL ? world.catalog.stamp : volume_stamp_of_backup(&world.catalog.stamp),
+	          backup.writes);
+	return review_copies(&world);
+}
+
+static unsigned count_disasters(enum bug bug, bool job_is_newer, enum outcome outcome)
+{
+	unsigned count = 0;
+	for (unsigned seed = 0; seed < SEEDS; seed++)
+		count += run_disaster(seed, bug, job_is_newer) == outcome;
+	return count;
+}
+
+static void moves_after_the_last_backup_are_reported(void **state)
+{
+	(void)state;
+	assert_int_equal(count_disasters(NO_BUG, false, CORRECT), SEEDS);
+	assert_true(count_disasters(ONLY_SUCCESSORS_REPORTED, false, NEWER_COPY_IGNORED) > 0);
+	assert_true(count_disasters(BACKUP_REPLACES_ALL, false, NEWER_COPY_IGNORED) > 0);
+	assert_true(count_disasters(CHOICE_FORGOTTEN, false, OLDER_COPY_REPORTED) > 0);
+}
+
+static void volumes_of_jobs_newer_than_the_catalog_are_reported(void **state)
+{
+	(void)state;
+	assert_int_equal(count_disasters(NO_BUG, true, CORRECT), SEEDS);
+	assert_true(count_disasters(ONLY_SUCCESSORS_REPORTED, true, NEWER_COPY_IGNORED) > 0);
 }
 
 static void volume_of_an_older_release_takes_the_stamp_of_its_own_node(void **state)
@@ -316,6 +441,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(no_superseded_copy_is_used_and_no_true_one_is_refused),
 		cmocka_unit_test(injected_bugs_are_found),
+		cmocka_unit_test(moves_after_the_last_backup_are_reported),
+		cmocka_unit_test(volumes_of_jobs_newer_than_the_catalog_are_reported),
 		cmocka_unit_test(volume_of_an_older_release_takes_the_stamp_of_its_own_node),
 		cmocka_unit_test(full_stamp_drops_the_oldest_copy),
 		cmocka_unit_test(damaged_text_is_no_stamp),

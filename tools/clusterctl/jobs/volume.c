@@ -407,9 +407,28 @@ int run_volume_import(struct context *context, const struct arguments *arguments
 	return with_volume(context, arguments, flag_or(arguments, "--node", ""), import_volume);
 }
 
+/* Unlike an import, this is a choice among all copies. */
+static int choose_copy(struct context *context, struct volume *volume, const struct arguments *arguments)
+{
+	Clusterd__Wire__VolumeFiles *files = &volume->files;
+	struct slice others;
+	int code = volume_find_newer_copies(context, files->job, files->name, files->task, volume->node, volume->stamp,
+	                                    &others);
+	files->stamp = volume_replace_copies(context, volume->stamp, others);
+	if (code != 0 || (code = adopt_volume(context, volume, arguments)) != 0)
+		return code;
+	JSON_EACH (other, others) {
+		const char *node = json_keep(&context->arena, json_get(other, "node"));
+		if (strcmp(node, volume->home) != 0 && json_kind(json_get(other, "stamp")) == JSON_STRING)
+			offer("Another copy may be newer, and is no longer reported. You can still choose it", "adopt",
+			      files, node);
+	}
+	return EXIT_DONE;
+}
+
 int run_volume_adopt(struct context *context, const struct arguments *arguments)
 {
-	return with_volume(context, arguments, flag_or(arguments, "--node", ""), adopt_volume);
+	return with_volume(context, arguments, flag_or(arguments, "--node", ""), choose_copy);
 }
 
 int run_volume_delete(struct context *context, const struct arguments *arguments)
