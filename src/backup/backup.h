@@ -26,6 +26,11 @@
 	"backups and their pruning are paused since the restore; when the cluster has all its data back, run " \
 	"`clusterctl backup resume`"
 
+#define BACKUP_TAKE_OVER_TEXT                                                                                       \
+	"The backups of the cluster that this one was restored from do not expire. If that cluster is permanently " \
+	"gone, "                                                                                                    \
+	"and this is no drill, run `clusterctl backup take-over`.\n"
+
 #define BACKUP_DIRECTORY "cluster" /* in the last snapshot; it has the following files */
 #define BACKUP_CATALOG BACKUP_DIRECTORY "/catalog.db"
 #define BACKUP_STORE BACKUP_DIRECTORY "/store.db"
@@ -40,6 +45,10 @@
  * BACKUP_ATTENDED, unless the client is of release 0.4, which cannot answer and cannot replace a volume. */
 #define BACKUP_KEY_QUESTION "cluster_backup/question/"
 #define BACKUP_ATTENDED "attended-restore-"
+
+/* Followed by the name of a cluster in the repository. The value is the time of `backup take-over`, or BACKUP_NO_TAKE_OVER. */
+#define BACKUP_KEY_TAKE_OVER "cluster_backup/take_over/"
+#define BACKUP_NO_TAKE_OVER "none"
 
 #define BACKUP_POLL_MS 100
 #define BACKUP_STALL_MS 300000 /* for which the repository may take no data */
@@ -58,8 +67,9 @@ struct backup {
 	struct clusterd_reply *reply;
 	struct arena arena;
 	const char *stage;   /* a temporary directory; NULL until backup_need_stage */
-	const char *cluster; /* its id; these two are set by backup_load_history */
+	const char *cluster; /* its id; these three are set by backup_load_history */
 	const char *history;
+	const char *restored; /* when it was restored or found rolled back, in the form of an id; "": never */
 
 	/* The rest is only set in the task of a job. */
 	const char *socket;
@@ -158,12 +168,13 @@ struct backup_snapshot {
 	const char *snapshot; /* restic's id */
 	const char *id;       /* of the backup: the time of its start, as in 20260301T020000Z */
 	const char *origin;
-	const char *cluster; /* that took it */
-	const char *history; /* of that cluster; only in the last one */
-	const char *content; /* the tag that names its volume or host path; "" in the last one */
-	const char *path;    /* NODE:PATH as in its tag, if it has a host path; otherwise NULL */
-	bool by_root;        /* a root daemon has read it, so only root can keep its owners */
-	bool is_last;        /* of its backup; only then are the following set */
+	const char *cluster;  /* that took it */
+	const char *history;  /* of that cluster; only in the last one */
+	const char *restored; /* as in struct backup; only in the last one, and "" before release 0.7 */
+	const char *content;  /* the tag that names its volume or host path; "" in the last one */
+	const char *path;     /* NODE:PATH as in its tag, if it has a host path; otherwise NULL */
+	bool by_root;         /* a root daemon has read it, so only root can keep its owners */
+	bool is_last;         /* of its backup; only then are the following set */
 	bool complete;
 	unsigned volumes;
 	unsigned inconsistent; /* volumes that were copied live */
@@ -185,9 +196,10 @@ int backup_choose(const struct backup_snapshots *snapshots, const char *id, cons
 int backup_read_manifest(struct backup *backup, const struct backup_snapshot *last, struct slice *ret_manifest);
 int backup_open_repository(struct backup *backup); /* creates it if there is none */
 int backup_try_writing(struct backup *backup);     /* fails soon if the repository takes no data */
-/* `keep` has restic's options. Only backups in the cluster's history are removed, and no part of one that is newer than `id`. */
+/* `keep` has restic's options. Only the cluster's backups are removed, with `ancestors` all in its history, and no part
+ * of one that is newer than `id`. */
 int backup_prune(struct backup *backup, const struct backup_snapshots *own, const char *origin, const char *id,
-                 const char *const *keep);
+                 const char *const *keep, bool ancestors);
 /* Writes the members of a row of `backup list`, and leaves the object open. */
 struct json_writer;
 void backup_describe(struct json_writer *json, const struct backup_snapshot *last);
@@ -205,6 +217,20 @@ struct backup_snapshots backup_select(struct backup *backup, const struct backup
 /* Leaves only the backup `last`, and the earlier ones in its history. */
 void backup_narrow(struct backup *backup, struct backup_snapshots *snapshots, const struct backup_snapshot **last);
 void backup_warn_of_others(const struct backup_snapshots *snapshots, const char *origin, const char *history);
+bool backup_is_in_history(const struct backup_snapshot *one, const char *history);
+
+/* ---- branches.c ---- */
+
+/* A backup that an ancestor of the cluster of `child` has taken after the time `since`, or NULL. */
+const struct backup_snapshot *backup_of_live_ancestor(const struct backup_snapshots *snapshots,
+                                                      const struct backup_snapshot *child, const char *since);
+/* Fails if both a cluster and its ancestor have taken backups since the restore. */
+int backup_need_one_branch(const struct backup_snapshots *snapshots);
+int backup_take_over(struct backup *backup);
+/* Whether the cluster may remove the backups of its ancestors. If it has to keep any, this prints why. */
+int backup_may_expire_ancestors(struct backup *backup, const struct backup_snapshots *snapshots, const char *origin,
+                                bool *ret_may);
+void backup_describe_branch(struct json_writer *json, const struct backup_snapshot *last);
 
 /* ---- retention.c ---- */
 

@@ -2,6 +2,10 @@
  * a history, "CLUSTER:ID/...": the cluster that took it and its ancestors, each with the last of its runs that counts. */
 #include "backup/backup.h"
 
+#include "catalog/file/copy.h"
+
+#include <inttypes.h>
+
 #define KEY_HISTORY "cluster_backup/history" /* that of the newest run */
 
 /* Puts the cluster first, in place of its earlier entry. */
@@ -37,8 +41,25 @@ static int load_name(struct backup *backup, const char *last_id, const char *new
 			continue;
 		fprintf(stderr, "warning: this cluster has been rolled back to a time before its backup %s\n",
 		        snapshots.all[i].id);
-		return backup_put(backup, key, backup->cluster = backup_format(backup, "%.8s-%s", cluster, new_id));
+		backup->cluster = backup_format(backup, "%.8s-%s", cluster, new_id);
+		return backup_put(backup, backup_format(backup, BACKUP_KEY_TAKE_OVER "%s", backup->cluster),
+		                  BACKUP_NO_TAKE_OVER) ||
+		       backup_put(backup, key, backup->cluster);
 	}
+	return EXIT_SUCCESS;
+}
+
+/* In every release, a restore derives the next job id from the time (catalog/file/copy.c). */
+static int load_restore_time(struct backup *backup)
+{
+	static const char sql[] =
+		"SELECT strftime('%Y%m%dT%H%M%SZ', '2025-01-01', (value / CAST(?1 AS INTEGER)) || ' seconds')"
+		" FROM meta WHERE key = 'restored_jobs'";
+	const char *rollback = strchr(backup->cluster, '-');
+	if (rollback == NULL)
+		return backup_query(backup, sql, backup_format(backup, "%" PRIu64, CATALOG_IDS_PER_SECOND),
+		                    &backup->restored);
+	backup->restored = rollback + 1;
 	return EXIT_SUCCESS;
 }
 
@@ -46,7 +67,7 @@ int backup_load_history(struct backup *backup, const char *new_id)
 {
 	const char *history, *current;
 	if (backup_get(backup, KEY_HISTORY, &history) || backup_get(backup, BACKUP_KEY_CURRENT, &current) ||
-	    load_name(backup, current, new_id))
+	    load_name(backup, current, new_id) || load_restore_time(backup))
 		return EXIT_FAILURE;
 	if (!reaches(history, current)) /* an earlier release has made the last run, or there was none */
 		history = with_run(backup, history, BACKUP_UNKNOWN_CLUSTER,
@@ -57,7 +78,7 @@ int backup_load_history(struct backup *backup, const char *new_id)
 	return backup_put(backup, KEY_HISTORY, with_run(backup, history, backup->cluster, new_id));
 }
 
-static bool is_in_history(const struct backup_snapshot *one, const char *history)
+bool backup_is_in_history(const struct backup_snapshot *one, const char *history)
 {
 	return reaches(strstr(history, one->cluster), one->id);
 }
@@ -67,7 +88,7 @@ struct backup_snapshots backup_select(struct backup *backup, const struct backup
 {
 	struct backup_snapshots own = {arena_alloc(&backup->arena, (snapshots->count + 1) * sizeof *own.all), 0};
 	for (const struct backup_snapshot *one = snapshots->all; one < snapshots->all + snapshots->count; one++) {
-		if (strcmp(one->origin, origin) == 0 && is_in_history(one, history))
+		if (strcmp(one->origin, origin) == 0 && backup_is_in_history(one, history))
 			own.all[own.count++] = *one;
 	}
 	return own;
@@ -84,11 +105,11 @@ void backup_narrow(struct backup *backup, struct backup_snapshots *snapshots, co
 void backup_warn_of_others(const struct backup_snapshots *snapshots, const char *origin, const char *history)
 {
 	for (const struct backup_snapshot *one = snapshots->all; one < snapshots->all + snapshots->count; one++) {
-		if (!one->is_last || strcmp(one->origin, origin) != 0 || is_in_history(one, history))
+		if (!one->is_last || strcmp(one->origin, origin) != 0 || backup_is_in_history(one, history))
 			continue;
 		fprintf(stderr,
 		        "warning: a later state or another copy of this cluster has taken backups, most recently %s; "
-		        "they are not removed, and are restored only by their id (see docs/operations/recovery.md)\n",
+		        "they are not removed, and are restored only by their id (see docs/reference/recovery.md)\n",
 		        one->id);
 		return;
 	}

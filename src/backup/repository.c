@@ -35,6 +35,7 @@ static struct backup_snapshot read_snapshot(struct backup *backup, struct slice 
 	                                   .origin = backup_member(backup, object, "hostname"),
 	                                   .cluster = BACKUP_UNKNOWN_CLUSTER,
 	                                   .history = BACKUP_UNKNOWN_CLUSTER ":" BACKUP_ANY_ID,
+	                                   .restored = "",
 	                                   .content = ""};
 	/* Before release 0.6, only the user of the node that ran restic was recorded. */
 	snapshot.by_root = json_is(json_get(object, "username"), "root");
@@ -48,6 +49,8 @@ static struct backup_snapshot read_snapshot(struct backup *backup, struct slice 
 			snapshot.cluster = after(tag, "cluster=");
 		if (after(tag, "history=") != NULL)
 			snapshot.history = after(tag, "history=");
+		if (after(tag, "restored=") != NULL)
+			snapshot.restored = after(tag, "restored=");
 		if (after(tag, "path=") != NULL)
 			snapshot.path = after(tag, "path=");
 		if (after(tag, "path=") != NULL || after(tag, "volume=") != NULL)
@@ -218,11 +221,15 @@ int backup_publish_list(struct backup *backup, const struct backup_snapshots *sn
 {
 	struct buffer list = BUFFER_EMPTY;
 	struct json_writer json = {.out = &list};
+	const char *previous = "";
 	json_begin_array(&json, NULL);
 	for (size_t i = 0, count = 0; i < snapshots->count && count < PUBLISHED_MAX; i++) {
 		if (!snapshots->all[i].is_last || strcmp(snapshots->all[i].origin, origin) != 0)
 			continue;
 		backup_describe(&json, &snapshots->all[i]);
+		if (strcmp(previous, snapshots->all[i].cluster) != 0) /* once for each branch, to save space */
+			backup_describe_branch(&json, &snapshots->all[i]);
+		previous = snapshots->all[i].cluster;
 		json_end_object(&json);
 		count++;
 	}
@@ -239,7 +246,8 @@ static int remove_by(struct backup *backup, const char *const *words)
 }
 
 /* Forgets the incomplete backups that have expired, and the parts of those that were interrupted or have expired. */
-static int forget_leftovers(struct backup *backup, const char *origin, const char *id, const char *const *keep)
+static int forget_leftovers(struct backup *backup, const char *origin, const char *id, const char *const *keep,
+                            bool ancestors)
 {
 	const char *words[FORGET_MAX + 2] = {"forget"};
 	const struct backup_snapshot *kept = NULL;
@@ -252,6 +260,7 @@ static int forget_leftovers(struct backup *backup, const char *origin, const cha
 		if (one->complete || (one->is_last && backup_is_retained(&snapshots, one, keep)))
 			kept = one;
 		if (strcmp(one->id, id) < 0 && (kept == NULL || !backup_is_same(one, kept)) &&
+		    (ancestors || strcmp(one->cluster, backup->cluster) == 0) &&
 		    !backup_is_newest_of_path(&snapshots, one)) {
 			words[1 + count++] = one->snapshot;
 			one->is_last = false;
@@ -267,7 +276,7 @@ static int forget_leftovers(struct backup *backup, const char *origin, const cha
 
 /* restic applies the retention to the snapshots that match any --tag. */
 int backup_prune(struct backup *backup, const struct backup_snapshots *own, const char *origin, const char *id,
-                 const char *const *keep)
+                 const char *const *keep, bool ancestors)
 {
 	const char *start[32] = {"forget", "--host", origin, "--group-by=host",
 	                         backup_format(backup, "--tag=complete,cluster=%s", backup->cluster)};
@@ -276,7 +285,7 @@ int backup_prune(struct backup *backup, const struct backup_snapshots *own, cons
 	size_t count = 5;
 	for (size_t i = 0; keep[i] != NULL && count + 1 < sizeof start / sizeof *start; i++)
 		words[count++] = keep[i];
-	for (const struct backup_snapshot *one = own->all; one < own->all + own->count; one++) {
+	for (const struct backup_snapshot *one = own->all; ancestors && one < own->all + own->count; one++) {
 		if (one->complete && strcmp(one->cluster, BACKUP_UNKNOWN_CLUSTER) == 0)
 			words[count++] = backup_format(backup, "--tag=complete,backup=%s", one->id);
 		else if (one->complete && strcmp(one->cluster, backup->cluster) != 0)
@@ -285,6 +294,6 @@ int backup_prune(struct backup *backup, const struct backup_snapshots *own, cons
 	}
 	int code = remove_by(backup, words);
 	if (code == EXIT_SUCCESS)
-		code = forget_leftovers(backup, origin, id, keep);
+		code = forget_leftovers(backup, origin, id, keep, ancestors);
 	return code != EXIT_SUCCESS ? code : remove_by(backup, WORDS("prune"));
 }

@@ -134,6 +134,19 @@ static int swap(struct backup *backup, const struct backup_volume *volume, const
 	return code;
 }
 
+/* Nobody has given up the copy that a restored catalog names, so it must count as newer if its machine returns. */
+static int prepare_stamp(struct backup *backup, struct backup_volume *volume)
+{
+	bool just_restored = false;
+	int code = backup_is_paused(backup, &just_restored);
+	if (just_restored && volume->stamp != NULL) {
+		struct volume_stamp stamp = volume_stamp_parse(slice_of(volume->stamp));
+		stamp = volume_stamp_of_backup(&stamp);
+		volume->stamp = volume_stamp_print(&stamp, arena_alloc(&backup->arena, VOLUME_STAMP_SIZE));
+	}
+	return code;
+}
+
 /* Does what `volume import` does, with the archive of one of restic's snapshots. */
 static int import_snapshot(struct backup *backup, const struct backup_volume *volume, const char *node,
                            const char *snapshot, bool replace)
@@ -144,7 +157,7 @@ static int import_snapshot(struct backup *backup, const struct backup_volume *vo
 	Clusterd__Wire__ChangeVolume change = CLUSTERD__WIRE__CHANGE_VOLUME__INIT;
 	struct slice adopted = SLICE("");
 	const char *id;
-	if (backup_query(backup, sql, node, &id) != EXIT_SUCCESS)
+	if (backup_query(backup, sql, node, &id) || prepare_stamp(backup, &import.volume))
 		return EXIT_FAILURE;
 	if (id[0] == '\0')
 		return backup_fail("cannot restore %s: there is no live node named %s; see `clusterctl node status`",
@@ -162,6 +175,12 @@ static int import_snapshot(struct backup *backup, const struct backup_volume *vo
 	                                                  .context = &import});
 	if (code == 0 && !replace)
 		code = confirm_client(backup);
+	/* If the volume's node has returned meanwhile, going on would mark its newer copy as outdated. */
+	if (code == 0 && volume->node != NULL && volume->node_id == 0 &&
+	    backup_query(backup, sql, volume->node, &id) == EXIT_SUCCESS && id[0] != '\0' &&
+	    strcmp(node, volume->node) != 0)
+		code = error_set(&backup->error, ERR_CONFLICT, "its node %s has returned; repeat this command",
+		                 volume->node);
 	if (code == 0)
 		code = backup_ask_patiently(backup, BACKUP_REQUEST(CONTINUE_VOLUME, continue_volume, &import.next),
 		                            SLICE(""));

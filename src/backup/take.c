@@ -13,8 +13,9 @@ static int commit(struct backup *backup, const char *origin, const char *id, str
 	if (file == NULL || fclose(file) != 0 || !written)
 		return backup_fail("cannot write %s: %s", path, strerror(errno));
 	const char *tags = backup_format(
-		backup, "clusterd,backup=%s,cluster=%s,history=%s,%s,volumes=%u,inconsistent=%u", id, backup->cluster,
-		backup->history, tally->failed == 0 ? "complete" : "incomplete", tally->saved, tally->inconsistent);
+		backup, "clusterd,backup=%s,cluster=%s,history=%s,restored=%s,%s,volumes=%u,inconsistent=%u", id,
+		backup->cluster, backup->history, backup->restored, tally->failed == 0 ? "complete" : "incomplete",
+		tally->saved, tally->inconsistent);
 	return backup_restic(backup, (struct restic_call){.words = WORDS("backup", "--quiet", "--host", origin, "--tag",
 	                                                                 tags, BACKUP_DIRECTORY),
 	                                                  .directory = backup->stage,
@@ -66,6 +67,7 @@ static int maintain(struct backup *backup, const char *origin, const char *id, b
 {
 	struct backup_snapshots snapshots;
 	bool damaged = false;
+	bool ancestors = false;
 	int code = backup_read_snapshots(backup, &snapshots);
 	struct backup_snapshots own = backup_select(backup, &snapshots, origin, backup->history);
 	backup_warn_of_others(&snapshots, origin, backup->history);
@@ -78,6 +80,8 @@ static int maintain(struct backup *backup, const char *origin, const char *id, b
 	}
 	if (code == EXIT_SUCCESS)
 		code = backup_publish_list(backup, &own, origin);
+	if (code == EXIT_SUCCESS && *keep != NULL)
+		code = backup_may_expire_ancestors(backup, &snapshots, origin, &ancestors);
 	if (code == EXIT_SUCCESS)
 		code = backup_verify_part(backup, &snapshots, &damaged);
 	if (damaged)
@@ -85,7 +89,7 @@ static int maintain(struct backup *backup, const char *origin, const char *id, b
 		                "removed; see `clusterctl problems`\n");
 	return code != EXIT_SUCCESS || damaged || !complete || *keep == NULL
 	               ? code
-	               : backup_prune(backup, &own, origin, id, keep);
+	               : backup_prune(backup, &own, origin, id, keep, ancestors);
 }
 
 int backup_take(struct backup *backup, const char *const *keep)

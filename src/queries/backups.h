@@ -21,9 +21,13 @@
 
 /* A JSON array with the repository's backups. */
 #define BACKUP_OBJECTS \
+	"WITH branch AS MATERIALIZED (SELECT e.key, e.value FROM kv, json_each(iif(json_valid(kv.value), kv.value, '[]')) AS e" \
+	" WHERE kv.key = '" BACKUP_KEY_LIST "' AND e.type = 'object' AND e.value ->> 'taken_by' IS NOT NULL) " \
 	"SELECT json_group_array(json_object('id', id, 'time_ms', time_ms, 'location', 'repository'," \
 	" 'state', state, 'volumes', volumes, 'possibly_inconsistent', possibly_inconsistent," \
-	" 'bytes', NULL)) FROM (" BACKUP_LIST_SQL ")"
+	" 'bytes', NULL, 'taken_by', entry ->> 'taken_by', 'parent', entry ->> 'parent'," \
+	" 'restored_from', entry ->> 'restored_from')) FROM (SELECT *," \
+	" (SELECT value FROM branch WHERE key < position ORDER BY key DESC) AS entry FROM (" BACKUP_LIST_SQL "))"
 
 /* A line for each volume whose backup is only a dump. */
 #define BACKUP_DUMP_NOTES \

@@ -354,6 +354,8 @@ static const char begin_cluster[] =
 	" '{\"index\":' || value || ',\"members\":[{\"id\":' || ?3 || ',\"voter\":true}]}' FROM meta WHERE key = 'applied_index';"
 	/* See catalog/tables/lineage.h. */
 	"INSERT OR IGNORE INTO meta (key, value) SELECT 'lineage_id', value FROM meta WHERE key = 'cluster_id';"
+	/* See backup/branches.c. */
+	"INSERT OR REPLACE INTO meta (key, value) SELECT 'parent_id', value FROM meta WHERE key = 'cluster_id';"
 	"INSERT OR REPLACE INTO meta (key, value) VALUES ('cluster_id', ?4);"
 	"INSERT OR REPLACE INTO meta (key, value) SELECT 'kv_compacted', value FROM meta WHERE key = 'applied_index';"
 	/* See coordinator/state/jobs/awaited_nodes.h. The copy may be of a cluster that was still waiting itself. */

@@ -64,8 +64,13 @@ succeeds "with a volume" "restored volume" of copy backup restore --volumes
 succeeds "it keeps one backup" "" of copy backup configure "${direct[@]:0:2}" --password-secret password --schedule @yearly --keep-last 1
 echo original >a-volumes/notes/data.0/note
 succeeds "the original takes a backup" "saved the backup" backup run
-succeeds "the copy notices that" "another copy of this cluster" of copy backup run
-same "and removes only the backup that it came from" "$(backup list "${direct[@]}" | grep -c complete)" 2
+output=$(of copy backup run 2>&1) || fail "the copy takes no backup: $output"
+has "the copy notices that" "$output" "another copy of this cluster"
+has "and names the command" "$output" "backup take-over"
+same "it removes no backup of the original" "$(backup list "${direct[@]}" | grep -c complete)" 3
+has "the branch is listed" "$(of copy backup list -o json)" "\"parent\":\"$(of a kv get cluster_backup/origin)"
+same "but not in a pipe" "$(of copy backup list | head -n 1 | xargs)" "id time location state volumes possibly_inconsistent"
+succeeds "the copy takes over" "retention also applies" of copy backup take-over
 succeeds "the original restores a volume" "another copy of this cluster" backup restore --volume notes/data --replace
 same "from its own backup" "$(cat a-volumes/notes/data.0/note)" original
 
@@ -75,6 +80,7 @@ stop_member copy
 mkdir image && cp -a copy copy-volumes image
 boot
 succeeds "a later backup is taken" "saved the backup" of copy backup run
+same "now the backup that the copy came from expires" "$(backup list "${direct[@]}" | grep -c complete)" 2
 stop_member copy
 rm -r copy copy-volumes && mv image/* .
 boot

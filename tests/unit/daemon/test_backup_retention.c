@@ -1,4 +1,4 @@
-/* Which incomplete backups the retention keeps. */
+/* Which incomplete backups the retention keeps, and when a repository has two live branches. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -75,9 +75,41 @@ static void the_copies_of_a_deleted_volume_expire(void **state)
 	assert_string_equal(kept(WORDS("--keep-daily=2"), backups), "n");
 }
 
+/* The child was restored from the parent's backup of time 1, and has taken one at time 6. */
+static bool needs_id(const char *restored, const char *cluster, const char *id)
+{
+	const struct backup_snapshot child = {.id = "6",
+	                                      .origin = "parent",
+	                                      .cluster = "child",
+	                                      .history = "child:9/parent:1/",
+	                                      .restored = restored,
+	                                      .is_last = true};
+	const struct backup_snapshot other = {.id = id,
+	                                      .origin = "parent",
+	                                      .cluster = cluster,
+	                                      .history = "parent:9/",
+	                                      .restored = "",
+	                                      .is_last = true};
+	struct backup_snapshot all[] = {other, child, other};
+	return backup_need_one_branch(&(struct backup_snapshots){all + (id[0] < '6'), 2}) != EXIT_SUCCESS;
+}
+
+static void an_id_is_needed_if_the_parent_has_outlived_the_restore(void **state)
+{
+	(void)state;
+	assert_false(needs_id("4", "parent", "1"));
+	assert_false(needs_id("4", "parent", "3"));
+	assert_true(needs_id("4", "parent", "5"));
+	assert_true(needs_id("4", "parent", "7"));
+	assert_false(needs_id("4", "sibling", "5"));
+	assert_false(needs_id("", "parent", "3"));
+	assert_true(needs_id("", "parent", "7"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(an_id_is_needed_if_the_parent_has_outlived_the_restore),
 		cmocka_unit_test(each_volume_has_its_own_count),
 		cmocka_unit_test(a_period_keeps_its_newest_copy),
 		cmocka_unit_test(only_backups_of_the_cluster_count),

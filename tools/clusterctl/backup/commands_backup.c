@@ -75,9 +75,16 @@ static const struct command_line commands[] = {
 	{
 		.words = "backup resume",
 		.usage = "",
-		.summary = "let a restored cluster take backups and remove old ones again",
+		.summary = "let a restored cluster take backups again, and remove its own old ones",
 		.example = "clusterctl backup resume",
 		.run = run_backup_resume,
+	},
+	{
+		.words = "backup take-over",
+		.usage = "",
+		.summary = "declare that the cluster that this one was restored from is gone, so that its backups expire too",
+		.example = "clusterctl backup take-over",
+		.run = run_backup_take_over,
 	},
 	{
 		.words = "backup forget-store",

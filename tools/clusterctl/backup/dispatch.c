@@ -162,6 +162,7 @@ static int resume(struct backup *backup)
 	return code;
 }
 BACKUP_HANDLER(backup_resume, resume)
+BACKUP_HANDLER(backup_take_over, backup_take_over)
 
 static int forget_store(struct backup *backup)
 {

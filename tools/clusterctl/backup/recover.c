@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "dev/local_node.h"
 #include "files.h"
+#include "jobs/recovered_volume.h"
 #include "store/lock.h"
 #include "queries/cluster.h"
 #include "queries/backups.h"
@@ -31,7 +32,7 @@ struct recovery {
 	const char *directory;
 	struct buffer list; /* what is paused or missing, a line each */
 	bool missing;
-	bool in_doubt; /* a volume has a directory that was not restored, or its node is away and may have one */
+	bool in_doubt; /* a volume has or may have a directory that was not restored */
 };
 
 #define NOTE_PAUSED(recovery, ...) buffer_format(&(recovery)->list, "  " __VA_ARGS__)
@@ -195,6 +196,29 @@ static int note_existing(struct recovery *recovery, const struct backup_volume *
 	return code;
 }
 
+static int note_newer_copies(struct recovery *recovery, const struct backup_volume *volume, bool *ret_found)
+{
+	struct backup *backup = recovery->backup;
+	struct slice copies;
+	int code = volume_find_newer_copies(context_of(backup), volume->job, volume->name,
+	                                    (unsigned)strtoul(volume->task, NULL, 10), volume->node, volume->stamp,
+	                                    &copies);
+	JSON_EACH (copy, copies) {
+		const char *node = backup_member(backup, copy, "node");
+		if (*backup_member(backup, copy, "stamp") == '\0')
+			NOTE_MISSING(recovery, "%s: %s does not answer, and may have a newer copy; repeat this\n",
+			             volume->label, node);
+		else
+			NOTE_MISSING(recovery,
+			             "%s: the copy on %s may be newer than that on %s. Choose it with `clusterctl "
+			             "volume adopt %s %s --task %s --node %s`, or give it up by adopting the other; "
+			             "then repeat this\n",
+			             volume->label, node, volume->node, volume->job, volume->name, volume->task, node);
+	}
+	*ret_found = json_count(copies) > 0;
+	return code;
+}
+
 static int note_volumes(struct recovery *recovery)
 {
 	struct backup *backup = recovery->backup;
@@ -204,7 +228,11 @@ static int note_volumes(struct recovery *recovery)
 	int code = backup_list_volumes(backup, &volumes, &count);
 	for (size_t i = 0; code == EXIT_DONE && i < count; i++) {
 		const struct backup_volume *volume = &volumes[i];
-		recovery->in_doubt |= volume->node_id == 0;
+		bool has_newer;
+		code = note_newer_copies(recovery, volume, &has_newer);
+		recovery->in_doubt |= has_newer || volume->node_id == 0;
+		if (code != EXIT_DONE || has_newer)
+			continue;
 		if (volume->node_id == 0)
 			NOTE_MISSING(recovery,
 			             "%s: its node %s is away; repeat this with that node, or with --repository and "
@@ -334,8 +362,10 @@ static int note_cluster(struct recovery *recovery)
 	if (code == EXIT_DONE && (code = backup_query(backup, BACKUP_SCHEDULE_SQL, NULL, &text)) == EXIT_DONE &&
 	    text[0] != '\0')
 		code = backup_is_paused(backup, &paused);
-	if (paused)
+	if (paused) {
 		NOTE_PAUSED(recovery, "backups: when all data is back, run `clusterctl backup resume`\n");
+		fputs(BACKUP_TAKE_OVER_TEXT, stderr);
+	}
 	return code;
 }
 
@@ -373,6 +403,16 @@ static int check_running_node(struct backup *backup, const char *directory)
 		"that node is not part of a working, recovered cluster; to replace its cluster, stop all nodes first");
 }
 
+/* A catalog from the repository names its own backup. That of a survivor does not know which one the user has chosen. */
+static int keep_choice(struct backup *backup, const char **id)
+{
+	const char *cluster;
+	if (backup_status(backup, "cluster", &cluster))
+		return EXIT_FAILED;
+	const char *key = backup_format(backup, "cluster_backup/chosen/%s", cluster);
+	return **id != '\0' ? backup_put(backup, key, *id) : backup_get(backup, key, id);
+}
+
 static int recover(struct backup *backup)
 {
 	struct context *context = context_of(backup);
@@ -402,6 +442,8 @@ static int recover(struct backup *backup)
 		                                       : make_cluster(&recovery, selection.id, environment);
 	if (code == EXIT_DONE)
 		code = await_listing(backup);
+	if (code == EXIT_DONE && has_repository && flag_given(arguments, "--from"))
+		code = keep_choice(backup, &selection.id);
 	if (code == EXIT_DONE && has_repository)
 		recovery.missing |= backup_restore_volumes(backup, &selection) != EXIT_DONE;
 	if (code == EXIT_DONE)

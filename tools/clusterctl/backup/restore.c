@@ -79,6 +79,7 @@ static void print_next_steps(struct backup *backup, struct slice manifest)
 			        backup_member(backup, entry, "task"), node);
 	}
 	fprintf(stderr, "Backups and their pruning are paused until you run `clusterctl backup resume`.\n");
+	fputs(BACKUP_TAKE_OVER_TEXT, stderr);
 }
 
 /* A damaged backup is never replaced by an older one unasked, because that loses data. */
@@ -113,6 +114,8 @@ int backup_restore_cluster(struct backup *backup, const char *id, struct slice *
 	int code = backup_read_snapshots(backup, &snapshots);
 	if (code == EXIT_DONE)
 		code = backup_choose(&snapshots, id, "", &last);
+	if (code == EXIT_DONE && id[0] == '\0')
+		code = backup_need_one_branch(&snapshots);
 	if (code == EXIT_DONE)
 		code = backup_need_stage(backup, getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/var/tmp");
 	if (code != EXIT_DONE)
@@ -121,6 +124,8 @@ int backup_restore_cluster(struct backup *backup, const char *id, struct slice *
 		backup_warn_of_others(&snapshots, last->origin, last->history);
 	backup_narrow(backup, &snapshots, &last);
 	fprintf(stderr, "restoring the backup %s%s\n", last->id, last->complete ? "" : ", which is incomplete");
+	if (last->restored[0] != '\0')
+		fprintf(stderr, "It is of a cluster that was itself restored at %s.\n", last->restored);
 	code = backup_restic(
 		backup,
 		(struct restic_call){.words = WORDS("restore", "--no-lock", last->snapshot, "--target", backup->stage),

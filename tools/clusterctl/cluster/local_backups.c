@@ -27,6 +27,9 @@ static void write_snapshot(struct json_writer *json, struct slice row)
 	json_write_uint(json, "volumes", 0);
 	json_write_uint(json, "possibly_inconsistent", 0);
 	json_write_raw(json, "bytes", bytes);
+	json_write_null(json, "taken_by");
+	json_write_null(json, "parent");
+	json_write_null(json, "restored_from");
 	json_end_object(json);
 	buffer_finish(&location);
 }

@@ -1,0 +1,2 @@
+clusterd_cluster_test(recover_newer_copies 500)
+set_tests_properties(cluster/recover_newer_copies PROPERTIES LABELS long)

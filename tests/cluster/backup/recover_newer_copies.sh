@@ -1,0 +1,67 @@
+#!/bin/bash
+# After the last backup, one volume moves to a node that survives the disaster, and another is created there.
+CLUSTERD=$1 CLUSTERCTL=$2
+# shellcheck source=tests/cluster/backup/backup_lib.sh
+. "$(dirname "$0")/backup_lib.sh"
+installed restic || exit 77
+direct=(--repository "$work/repository" --password-file "$work/password.txt")
+join_b() { start b --role agent --join "$(address_of a)"; }
+write() { # JOB NODE WORD
+	job_file "$1" "job $1 { volumes = {d: \"d\"} nodes = [\"$2\"] exec = [\"sh\", \"-c\", \"echo $3 >>d/rows\"] }"
+	of a job run "jobs/$1.flow" --wait >/dev/null 2>&1 || fail "cannot write $3"
+}
+
+start a
+of a status --wait >/dev/null
+join_b
+of a setting set problem_after 100ms
+write moved a saved
+of a secret put password <password.txt >/dev/null
+succeeds "backups are configured" created backup configure "${direct[@]:0:2}" --password-secret password --schedule @yearly --no-prune
+succeeds "a backup is taken" "with 1 volume" backup run
+fails "only a restored cluster takes over" "was not restored" backup take-over
+of a volume export moved d | of a volume import moved d --node b 2>/dev/null
+write moved b newer
+write late b original
+kill_member a
+kill_member b
+rm -r a a-volumes b
+mv b-volumes/late late # It appears after its job has run again.
+
+fails "the catalog is restored" "has not started" of a recover "${direct[@]}" -- false
+start a
+join_b
+until_true "the moved volume is a problem" has_problem "volume adopt moved d --task 0 --node b"
+fails "recover names the newer copy" "volume adopt moved d --task 0 --node b" of a recover "${direct[@]}"
+is a true "SELECT value FROM setting WHERE name = 'paused'" || fail "the cluster is not paused"
+until_true "restoring the backup does not end the problem" has_problem "on a may be older than another copy"
+succeeds "the copy is chosen" "" of a volume adopt moved d --task 0 --node b
+succeeds "recover then completes" "backup take-over" of a recover "${direct[@]}"
+write moved b last
+same "no write is lost" "$(xargs <b-volumes/moved/d.0/rows)" "saved newer last"
+
+write late a again
+stop_member b
+mv late b-volumes
+join_b
+until_true "the volume of a job that the backup lacks is a problem" has_problem "volume adopt late d --task 0 --node b"
+succeeds "it can be given up" "no longer reported" of a volume adopt late d
+until_true "which ends the problem" eval '! has_problem volume_in_doubt'
+same "and deletes nothing" "$(cat b-volumes/late/d.0/rows)" original
+
+# A drill wrongly takes over, and its parent then takes another backup.
+for job in moved late; do of a volume forget $job d 2>/dev/null; done
+backup resume >/dev/null
+succeeds "the recovered cluster takes a backup" "saved the backup" backup run
+succeeds "a drill is restored" "" of drill backup restore "${direct[@]}"
+start drill --name a
+until_true "its node is listed" is drill 1 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
+succeeds "it takes over" "" of drill backup take-over
+succeeds "and keeps one backup" "" of drill backup configure "${direct[@]:0:2}" --password-secret password --schedule @yearly --keep-last 1
+of drill backup resume >/dev/null
+sleep 1 # Times in the repository are whole seconds.
+succeeds "the parent takes another" "saved the backup" backup run
+succeeds "the drill notices" "was still running" of drill backup run
+same "and removes none" "$(backup list "${direct[@]}" | grep -c complete)" 4
+fails "recover does not choose a branch" "Add the id" of third recover "${direct[@]}"
+finish
