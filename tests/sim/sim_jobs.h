@@ -8,6 +8,7 @@
 #ifndef CLUSTERD_SIM_SIM_JOBS_H
 #define CLUSTERD_SIM_SIM_JOBS_H
 
+#include "base/volume_stamp.h"
 #include "executor/tasks/allocations.h"
 #include "sim/sim.h"
 #include "workflow/job.h"
@@ -59,6 +60,9 @@ struct sim_task {
 	uint32_t task;
 	char kind[8];
 	struct sim_ran *ran;
+	struct sim_volume *volume;   /* NULL: it has none */
+	struct volume_version expected;
+	bool volume_is_new;
 	enum allocation_state state; /* as the daemon has it */
 	bool alive;                  /* there is a process */
 	bool waits;                  /* for forgotten ones to end; there is nothing of it on the disk */
@@ -147,6 +151,15 @@ void task_dies_after(struct server *server, struct sim_task *task, msec delay, i
 uint64_t task_event(const struct server *server, const struct sim_task *task);
 /* NULL: nothing of it is left. */
 struct sim_task *task_of_event(struct sim *sim, uint64_t event, struct server **ret_server);
+
+/* sim_volumes.c. A context is the server. */
+void sim_volumes_expect(struct server *server, struct sim_task *task, const Clusterd__Wire__TaskOrder *order);
+bool sim_volumes_wait(struct server *server, const struct sim_task *task);
+void sim_volumes_use(struct server *server, const struct sim_task *task, bool starts);
+void sim_volumes_list(void *context, struct buffer *inherited, struct buffer *used, struct buffer *all);
+void sim_volumes_retire(void *context, struct slice job, struct slice name, uint32_t task);
+void sim_volumes_gone(const struct server *server);
+bool sim_volumes_recorded(const struct sim *sim); /* the catalog has the stamps of all that are in use */
 
 /* sim_groups.c */
 bool group_kind(const char *kind);

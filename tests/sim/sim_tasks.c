@@ -172,6 +172,7 @@ static void end(struct server *server, struct sim_task *task, int code, int sign
 	task->signal = signal;
 	set_running(server->sim, task->ran, false);
 	task->ran->completed += code == 0;
+	sim_volumes_use(server, task, false);
 	if (daemon_knows(server))
 		set_ended(server, task);
 }
@@ -305,7 +306,14 @@ static void begins(void *subject, uint64_t event, uint64_t number)
 			set_ended(server, task);
 		return;
 	}
-	task->waits = task->waits && forgotten_run(server);
+	task->waits = (task->waits && forgotten_run(server)) || sim_volumes_wait(server, task);
+	if (task->waits && (task->stopping || !daemon_knows(server))) {
+		task->exited = task->never = task->lost = true;
+		task->text = "it ended while it waited for its volume";
+		if (daemon_knows(server))
+			set_ended(server, task);
+		return;
+	}
 	if (task->waits) {
 		sim_after(sim, 1 + (msec)sim_below(sim, 20), begins, event, number);
 		return;
@@ -319,6 +327,7 @@ static void begins(void *subject, uint64_t event, uint64_t number)
 	}
 	if (task->deadline != 0)
 		sim_after(sim, task->deadline - sim->now, check_deadline, event, number);
+	sim_volumes_use(server, task, true);
 	task->alive = true;
 	jobs_check_start(server, task->ran);
 	set_running(server->sim, task->ran, true);
@@ -397,6 +406,7 @@ void tasks_start(struct server *server, const Clusterd__Wire__TaskOrder *order, 
 	struct sim_task *task = task_of(server, order->id);
 	if (task != NULL) {
 		task->forgotten = task->kept = false;
+		sim_volumes_expect(server, task, order);
 		if (sim_planted != PLANT_REPORT_ONCE)
 			note(server, task);
 		if (sim_planted == PLANT_TASK_AGAIN && task->alive)
@@ -413,6 +423,7 @@ void tasks_start(struct server *server, const Clusterd__Wire__TaskOrder *order, 
 		return;
 	}
 	take_order(server, task, order, deadline);
+	sim_volumes_expect(server, task, order);
 	task->state = ALLOCATION_STARTING;
 	task->waits = forgotten_run(server);
 	note(server, task);
@@ -548,6 +559,7 @@ void tasks_down(struct server *server, enum sim_down how)
 /* The machine is no more. */
 void tasks_gone(struct server *server)
 {
+	sim_volumes_gone(server);
 	while (server->tasks != NULL) {
 		struct sim_task *task = server->tasks;
 		if (task->ran != NULL && task->alive) {

@@ -50,7 +50,7 @@ const char *const sim_plant_names[PLANT_COUNT] = {
 	"token-again", "timer-unsaved", "loss-unnoticed", "promise-broken",
 	"report-once", "stop-untold", "tasks-kept", "task-again", "code-lost",
 	"group-unknown", "barrier-early", "group-alone", "late-group-kept", "drain-forgotten", "due-twice", "overlap-ignored",
-	"min-healthy-ignored", "lost-at-once", "fence-forgotten", "volume-shared", "build-released",
+	"min-healthy-ignored", "lost-at-once", "fence-forgotten", "volume-shared", "stamp-uncounted", "stamp-unrecorded", "build-released",
 	"project-partial", "old-version-ready",
 	"equals-put-out", "room-twice", "share-ignored", "room-unnoticed", "wait-forgotten",
 	"session-cut-short", "owned-kept", "secret-not-asked", "lookup-old", "watch-gap", "keeper-stays", "list-unsettled",
@@ -326,6 +326,7 @@ static void finish_run(struct sim *sim)
 	jobs_audit(first_of(sim));
 	topics_audit(first_of(sim));
 	keys_check(sim);
+	run_steps(sim, sim_volumes_recorded, CALM_LIMIT_MS, "the recording of the volumes' stamps");
 	clocks_jump(sim, run_steps);
 	/* What runs all the time is stopped. */
 	sim->closing = true;

@@ -103,6 +103,8 @@ enum sim_plant {
 	PLANT_LOST_AT_ONCE,       /* the tasks of a failed node are lost without waiting for lost_after */
 	PLANT_FENCE_FORGOTTEN,    /* a fenced task of a failed node is replaced before its lease has ended */
 	PLANT_VOLUME_SHARED,      /* a task with a volume is replaced before it has stopped */
+	PLANT_STAMP_UNCOUNTED,    /* an order lacks the counter of its volume's stamp */
+	PLANT_STAMP_UNRECORDED,   /* the catalog does not store the stamps that nodes report */
 	PLANT_BUILD_RELEASED,     /* a build is released although an instance needs it */
 	PLANT_PROJECT_PARTIAL,    /* a change to a project is stored without one of its services */
 	PLANT_OLD_VERSION_READY,  /* a migration starts because the outgoing database is healthy */
