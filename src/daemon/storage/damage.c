@@ -18,7 +18,7 @@
 #define HASHED_BYTES_MAX (256 << 20)
 #define CHECKED_BYTES_MAX (32 << 20)
 
-#define MANUAL "See docs/operations/recovery.md"
+#define MANUAL "See docs/reference/recovery.md"
 
 static off_t size_of(const char *path, const char *suffix)
 {

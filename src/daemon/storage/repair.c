@@ -218,7 +218,7 @@ int repair_catalog(const struct config *config, struct data_dir *data, const cha
 	}
 	if (code == ERR_BUSY)
 		error_set(error, code,
-		          "%s; waiting for a snapshot from another server, see docs/operations/recovery.md (%s)", cause,
+		          "%s; waiting for a snapshot from another server, see docs/reference/recovery.md (%s)", cause,
 		          failure.text);
 	buffer_finish(&servers);
 	return code;
