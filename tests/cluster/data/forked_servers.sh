@@ -25,7 +25,7 @@ for name in a b; do kill_member $name; done
 for name in a b; do rm -r $name && mv $name.image $name && restart $name --log-tail 0; done
 until_true "the restored servers elect a leader" agree a b
 fills_log() {
-	for _ in {1..20}; do of a kv put large "$(printf %060000d 0)" >/dev/null; done
+	for _ in {1..20}; do printf %0800000d 0 | of a kv put large >/dev/null; done
 	[ "$(status_field "$leader" log_first_index)" -gt "$((last + 20))" ]
 }
 [ $# = 2 ] || patience=300 until_true "the leader's log begins after the end of c's" fills_log
