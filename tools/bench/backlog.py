@@ -164,7 +164,7 @@ def cluster(build: Path, count: int) -> Iterator[list[Node]]:
 
 
 def leader_of(nodes: list[Node]) -> Node:
-    return next(node for node in nodes if node.status()["role"] == "leader")
+    return next(node for node in nodes if node.status()["leader"] == node.data.name)
 
 
 def take_over(nodes: list[Node]) -> float:
@@ -200,7 +200,7 @@ def measure(build: Path, count: int, tasks: int) -> dict[str, float]:
         figures["longest turn in a scrape, ms"] = leader.longest_turn_ms(lambda: leader.get("/metrics"))
         figures["longest turn in a filter, ms"] = leader.longest_turn_ms(lambda: leader.ctl("workflow", "list", "--waiting", "no_worker"))
         before = leader.seconds()
-        leader.ctl("workflow", "cancel", "--label", "use=cancel", "--yes")
+        leader.ctl("workflow", "cancel", "--all", "--label", "use=cancel", "--yes")
         cancel = (leader.seconds() - before) / SAMPLE
         before, waiting = leader.seconds(), leader.status()["calls_waiting"]
         with leader.worker():
