@@ -65,7 +65,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_INSTANCE_SAVE] = "UPDATE pi_instance SET state = iif(state = 'paused', state, ?2), result = ?3, error = ?4,"
 				    " step = ?5, failing = ?6, phase = ?9 WHERE id = ?1 AND finished_ms IS NULL",
 	[STATEMENT_INSTANCE_PAUSE] = "UPDATE pi_instance SET state = iif(?2, 'paused', 'running') WHERE id = ?1",
-	[STATEMENT_INSTANCE_UPDATE] = "UPDATE pi_instance SET state = ?2, result = ?3, error = ?4, step = ?5, failing = ?6,"
+	[STATEMENT_INSTANCE_UPDATE] = "UPDATE OR FAIL pi_instance SET state = ?2, result = ?3, error = ?4, step = ?5, failing = ?6,"
 				      " finished_ms = ?7, limits = coalesce(?8, limits), phase = ?9 WHERE id = ?1",
 	[STATEMENT_INSTANCE_READ] = "SELECT " INSTANCE_COLUMNS " FROM pi_instance WHERE id = ?1",
 	[STATEMENT_INSTANCE_BY_KEY] = "SELECT id, process = ?2 FROM pi_instance WHERE key = ?1",
@@ -107,6 +107,8 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_CALLS_BY_REF] = CALLS_SINCE_CHECKPOINT " ORDER BY ref",
 	[STATEMENT_CALLS_BY_STEP] = "SELECT * FROM (" CALLS_SINCE_CHECKPOINT ") WHERE step > 0 ORDER BY step, ref",
 	[STATEMENT_CALLS_ALL_BY_STEP] = "SELECT " CALL_COLUMNS " FROM pi_call WHERE instance = ?1 AND step > 0 ORDER BY step, ref",
+	[STATEMENT_CALLS_ALL_BY_REF] = "SELECT " CALL_COLUMNS " FROM pi_call WHERE instance = ?1 ORDER BY ref",
+	[STATEMENT_CHECKPOINT_OMITS] = "SELECT 1 FROM pi_checkpoint WHERE instance = ?1 AND last_ref > json_array_length(open_refs)",
 	[STATEMENT_CALLS_DELETE] = "DELETE FROM pi_call WHERE instance = ?1 AND ref <= (SELECT max(ref) FROM"
 				   " (SELECT ref FROM pi_call WHERE instance = ?1 ORDER BY ref LIMIT ?2))",
 	[STATEMENT_HISTORY_APPEND] = "INSERT OR FAIL INTO pi_history (seq, instance, time_ms, kind, ref, detail)"
@@ -393,7 +395,10 @@ static enum rows_needed rows_needed(enum statement_id id)
 	case STATEMENT_INSTANCE_SAVE:
 	case STATEMENT_INSTANCE_UPDATE:
 	case STATEMENT_INSTANCE_BY_KEY:
-	case STATEMENT_CHECKPOINT_EXPIRED: /* reads only pi_checkpoint */
+	case STATEMENT_CHECKPOINT_EXPIRED: /* these use only pi_checkpoint */
+	case STATEMENT_CHECKPOINT_READ:
+	case STATEMENT_CHECKPOINT_OMITS:
+	case STATEMENT_CHECKPOINT_DELETE:
 		return ROWS_NONE;
 	case STATEMENT_INSTANCES_EXPIRED:
 	case STATEMENT_RANGE_COUNT:

@@ -51,7 +51,11 @@ int catalog_calls(struct catalog *catalog, uint64_t instance, enum catalog_call_
 {
 	sqlite3_stmt *statement;
 	enum statement_id id = (enum statement_id)(STATEMENT_CALLS_BY_REF + (int)order);
-	int result = statement_get(catalog, id, &statement);
+	/* Selecting by the checkpoint costs several times as much as reading the calls of a small instance. */
+	int omits = STATEMENT_HAS_ROW(catalog, STATEMENT_CHECKPOINT_OMITS, sql_number(instance));
+	if (omits == 0)
+		id = order == CATALOG_CALLS_BY_REF ? STATEMENT_CALLS_ALL_BY_REF : STATEMENT_CALLS_ALL_BY_STEP;
+	int result = omits < 0 ? omits : statement_get(catalog, id, &statement);
 	if (result != 0)
 		return result;
 	bind_number(statement, 1, instance);

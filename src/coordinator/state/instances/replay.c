@@ -64,7 +64,7 @@ static int run_replay(struct machine *machine, struct replay *replay, bool *ret_
 	struct buffer saved = BUFFER_EMPTY;
 	struct instance_step step;
 	uint32_t saved_step = 0;
-	int code = machine_flush(machine);
+	int code = machine_flush_calls(machine);
 	if (code == 0)
 		code = catalog_saved_state_read(machine->catalog, replay->id, &saved_step, &saved);
 	*ret_from_checkpoint = saved_step <= replay->steps_wanted;
