@@ -2,7 +2,7 @@
 
     python3 tools/bench/backlog.py build/release [--nodes 3] [--tasks 100000 1000000] [--baseline BUILD] [--redis]
 
-Times are CPU time unless they say otherwise, so other load on the machine matters little. With --baseline, another build
+Times are CPU time unless they say otherwise, so other load matters little. With --baseline, another build
 drains the same backlog and runs the same workflows. With --redis, Celery puts the same tasks into a redis-server.
 """
 
@@ -79,12 +79,14 @@ class Node:
 
     def start(self) -> None:
         command = [str(self.build / "src/daemon/clusterd"), "--data-dir", str(self.data), "--name", self.data.name]
-        command += ["--listen", self.address, "--http", "127.0.0.1:0", "--election-timeout", "5s", "--backup-count", "0"]
+        command += ["--listen", self.address, "--http", "127.0.0.1:0", "--election-timeout", "5s"]
+        command += ["--backup-count", "0"]
         self.process = self.stack.enter_context(running(command + self.options))
         wait_until(lambda: self.ctl("status", "--wait", check=False))
 
     def ctl(self, *arguments: str, text: str = "", check: bool = True) -> str:
-        command = [str(self.build / "tools/clusterctl/clusterctl"), "--data-dir", str(self.data), "--timeout", "10m", *arguments]
+        command = [str(self.build / "tools/clusterctl/clusterctl"), "--data-dir", str(self.data)]
+        command += ["--timeout", "10m", *arguments]
         done = subprocess.run(command, cwd=self.data.parent / "app", input=text, capture_output=True, text=True)
         if check and done.returncode != 0:
             raise RuntimeError(done.stderr)
@@ -95,7 +97,8 @@ class Node:
 
     def get(self, path: str) -> None:
         connection = http.client.HTTPConnection((self.data / "http-endpoint").read_text().split()[0].split("//")[1])
-        connection.request("GET", path, headers={"Authorization": "Bearer " + (self.data / "token").read_text().strip()})
+        token = (self.data / "token").read_text().strip()
+        connection.request("GET", path, headers={"Authorization": f"Bearer {token}"})
         response = connection.getresponse()
         body = response.read()
         connection.close()
@@ -198,14 +201,16 @@ def measure(build: Path, count: int, tasks: int) -> dict[str, float]:
         finally:
             leader.ctl("job", "stop", "other", check=False)
         figures["longest turn in a scrape, ms"] = leader.longest_turn_ms(lambda: leader.get("/metrics"))
-        figures["longest turn in a filter, ms"] = leader.longest_turn_ms(lambda: leader.ctl("workflow", "list", "--waiting", "no_worker"))
+        listing = ["workflow", "list", "--waiting", "no_worker"]
+        figures["longest turn in a filter, ms"] = leader.longest_turn_ms(lambda: leader.ctl(*listing))
         before = leader.seconds()
         leader.ctl("workflow", "cancel", "--all", "--label", "use=cancel", "--yes")
         cancel = (leader.seconds() - before) / SAMPLE
         before, waiting = leader.seconds(), leader.status()["calls_waiting"]
         with leader.worker():
             leader.ctl("workflow", "wait", first_ids[-1])
-        figures["cancelling a task, against running it"] = cancel * (waiting - leader.status()["calls_waiting"]) / (leader.seconds() - before)
+        run = (leader.seconds() - before) / (waiting - leader.status()["calls_waiting"])
+        figures["cancelling a task, against running it"] = cancel / run
         return figures
 
 
@@ -215,8 +220,9 @@ def rates(build: Path, count: int) -> dict[str, float]:
     with cluster(build, count) as nodes:
         node = nodes[0]
         backlog = iter(list(node.fill(100000))[-1:])
+        chains = node.fill(WORKFLOWS, workflow="Chain", batch=500)
         with node.worker():
-            for name, items, ids in ("draining", 100000, backlog), ("workflows", WORKFLOWS, node.fill(WORKFLOWS, workflow="Chain", batch=500)):
+            for name, items, ids in ("draining", 100000, backlog), ("workflows", WORKFLOWS, chains):
                 began, before = time.monotonic(), sum(each.seconds() for each in nodes)
                 for last in ids:
                     node.ctl("workflow", "wait", last)

@@ -49,7 +49,7 @@ bool adoptions_are_due(const struct node *node)
 void adoptions_turn(struct node *node)
 {
 	struct adoption *adoption = &node->calls->builds.adoption;
-	uint64_t ids[PAGE_SIZE];
+	uint64_t ids[PAGE_SIZE] = {0};
 	struct error error = {0};
 	if (!adoptions_are_due(node))
 		return;
