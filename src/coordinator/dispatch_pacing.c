@@ -3,7 +3,8 @@
  * Activations need no credit, so in a burst every instance would begin at once and then wait for a slot. The workers'
  * caches would overflow, and each function would be replayed for its run and again for the run's outcome. New instances
  * therefore wait while many others of their workflow wait for a slot. If those wait for long, the steps are slow, replays
- * cost little beside them, and new instances begin so that they can set their timers and take their signals. */
+ * cost little beside them, and new instances begin so that they can set their timers and take their signals.
+ * One run of a higher priority counts as many, because a function that begins may take a free slot for its first run. */
 #include "coordinator/dispatch_internal.h"
 
 #define BACKLOG_INSTANCES 64
@@ -22,7 +23,7 @@ bool pacing_holds(struct dispatch *dispatch, const struct work *work, msec now)
 	const struct waiting *runs = dispatch_queue_find(dispatch, run, work->queue->group);
 	const struct lane *lane = runs != NULL ? heap_top(&runs->lanes) : NULL;
 	if (lane == NULL || lane->priority < work->options.priority ||
-	    fair_queue_owner_count(&lane->works) < BACKLOG_INSTANCES)
+	    (lane->priority == work->options.priority && fair_queue_owner_count(&lane->works) < BACKLOG_INSTANCES))
 		return false;
 	msec until = ((const struct work *)fair_queue_first(&lane->works))->since + BACKLOG_AGE_MS;
 	if (until <= now)

@@ -170,6 +170,17 @@ def leader_of(nodes: list[Node]) -> Node:
     return next(node for node in nodes if node.status()["leader"] == node.data.name)
 
 
+def total_seconds(nodes: list[Node]) -> float:
+    return sum(node.seconds() for node in nodes)
+
+
+def leader_turn_ms(nodes: list[Node], action: Callable[[Node], object]) -> float:
+    """Not a number if the leader has changed meanwhile, as it does when its disk is slow."""
+    leader = leader_of(nodes)
+    longest = leader.longest_turn_ms(lambda: action(leader))
+    return longest if leader_of(nodes) is leader else float("nan")
+
+
 def take_over(nodes: list[Node]) -> float:
     """Stops the leader. Returns the time of its successor until a limited step has run."""
     old = leader_of(nodes)
@@ -194,23 +205,23 @@ def measure(build: Path, count: int, tasks: int) -> dict[str, float]:
         figures: dict[str, float] = {"peak memory of a server, MiB": max(node.peak_mib() for node in nodes)}
         figures["catalog, MiB"] = max(path.stat().st_size for path in nodes[0].data.glob("catalog*")) >> 20
         figures["new leader until a limited step, s"] = take_over(nodes)
-        leader = leader_of(nodes)
+        node = nodes[0]
         deploy = ["deploy", "--name", "other", "--env", f"PYTHONPATH={SDK}", "--", sys.executable, "-B", "other.py"]
-        try:
-            figures["longest turn in a deployment, ms"] = leader.longest_turn_ms(lambda: leader.ctl(*deploy))
-        finally:
-            leader.ctl("job", "stop", "other", check=False)
-        figures["longest turn in a scrape, ms"] = leader.longest_turn_ms(lambda: leader.get("/metrics"))
         listing = ["workflow", "list", "--waiting", "no_worker"]
-        figures["longest turn in a filter, ms"] = leader.longest_turn_ms(lambda: leader.ctl(*listing))
-        before = leader.seconds()
-        leader.ctl("workflow", "cancel", "--all", "--label", "use=cancel", "--yes")
-        cancel = (leader.seconds() - before) / SAMPLE
-        before, waiting = leader.seconds(), leader.status()["calls_waiting"]
-        with leader.worker():
-            leader.ctl("workflow", "wait", first_ids[-1])
-        run = (leader.seconds() - before) / (waiting - leader.status()["calls_waiting"])
-        figures["cancelling a task, against running it"] = cancel / run
+        try:
+            figures["longest turn in a deployment, ms"] = leader_turn_ms(nodes, lambda at: at.ctl(*deploy))
+        finally:
+            node.ctl("job", "stop", "other", check=False)
+        figures["longest turn in a scrape, ms"] = leader_turn_ms(nodes, lambda at: at.get("/metrics"))
+        figures["longest turn in a filter, ms"] = leader_turn_ms(nodes, lambda at: at.ctl(*listing))
+        before = total_seconds(nodes)
+        node.ctl("workflow", "cancel", "--all", "--label", "use=cancel", "--yes")
+        cancelled = total_seconds(nodes)
+        with node.worker():
+            node.ctl("workflow", "wait", first_ids[-1])
+        spent = total_seconds(nodes) - cancelled
+        run = tasks - SAMPLE - int(node.ctl("sql", "SELECT sum(calls) FROM call_queue").split()[-1])
+        figures["cancelling a task, against running it"] = (cancelled - before) / SAMPLE / (spent / run)
         return figures
 
 
@@ -223,11 +234,11 @@ def rates(build: Path, count: int) -> dict[str, float]:
         chains = node.fill(WORKFLOWS, workflow="Chain", batch=500)
         with node.worker():
             for name, items, ids in ("draining", 100000, backlog), ("workflows", WORKFLOWS, chains):
-                began, before = time.monotonic(), sum(each.seconds() for each in nodes)
+                began, before = time.monotonic(), total_seconds(nodes)
                 for last in ids:
                     node.ctl("workflow", "wait", last)
                 figures[f"{name}, by the clock"] = items / (time.monotonic() - began)
-                figures[f"{name}, by CPU time"] = items / (sum(each.seconds() for each in nodes) - before)
+                figures[f"{name}, by CPU time"] = items / (total_seconds(nodes) - before)
     return figures
 
 

@@ -270,16 +270,23 @@ static void end_visit(struct node *node, struct visit *visit)
 	}
 }
 
-/* Rule 2 for instances. When a call is served, the dispatcher has finished its changes. */
+/* Rule 2. When a call is served, the dispatcher has finished its changes. */
 void backlog_call_left(void *context, void *take_ticket, bool served)
 {
 	struct node *node = context;
 	struct visit *visit = ((struct ticket *)take_ticket)->visit;
-	bool others_wait = has_more(&visit->lane->pass) || has_lanes_outside(visit->lane->window);
-	visit->starts += served;
-	bool ends_turn = served && others_wait && visit->calls > 1 && visit->starts * CALLS_PER_START >= visit->calls;
+	struct window_lane *lane = visit->lane;
+	bool turn_is_over = served && ++visit->starts * CALLS_PER_START >= visit->calls;
+	bool lane_leaves = turn_is_over && has_lanes_outside(lane->window);
+	bool visit_leaves = visit->calls > 1 && (lane_leaves || (turn_is_over && has_more(&lane->pass)));
+	struct visit *next;
+	for (struct visit *other = lane_leaves ? TAILQ_FIRST(&lane->visits) : NULL; other != NULL; other = next) {
+		next = TAILQ_NEXT(other, link);
+		if (other != visit)
+			end_visit(node, other);
+	}
 	release_ticket(&node->calls->backlog, take_ticket);
-	if (ends_turn)
+	if (visit_leaves)
 		end_visit(node, visit);
 }
 
@@ -516,7 +523,7 @@ static bool fill_window(struct node *node, struct window *window, long long unti
 {
 	for (;;) {
 		struct window_lane *lane = TAILQ_FIRST(&window->empty);
-		if (lane != NULL && has_lanes_outside(window)) { /* rule 2 for lanes */
+		if (lane != NULL && has_lanes_outside(window)) { /* rule 2 */
 			window->pass.again = true;
 			remove_lane(&node->calls->backlog, lane);
 			continue;

@@ -21,6 +21,7 @@
 static const char source[] =
 	FLOW("Plain", "retries = 0")
 	FLOW("Single", "concurrency = 1  limit_by = who")
+	FLOW("Loose", "concurrency = 9  limit_by = who")
 	FLOW("Hourly", "rate = \"1/1h\"  limit_by = who")
 	FLOW("Hasty", "retries = 0  start_timeout = 10s")
 	"workflow Fan" PARAMETERS " -> [()] { each _ in range(5) { Plain(n, who) } }\n";
@@ -170,11 +171,13 @@ static void instances_take_turns(void **state)
 static void values_take_turns(void **state)
 {
 	(void)state;
-	for (int n = 0; n < 60; n++)
-		start("DoSingle", n, n / 6, 0);
-	serve("Single", 1);
-	for (int i = 0; i < 60; i++)
-		assert_int_equal(finish_first(), i % 10 * 6 + i / 10);
+	for (int loose = 0; loose < 2; loose++) {
+		for (int n = 0; n < 60; n++)
+			start(loose ? "DoLoose" : "DoSingle", n, n / 6, 0);
+		serve(loose ? "Loose" : "Single", 1);
+		for (int i = 0; i < 60; i++)
+			assert_int_equal(finish_first(), i % 10 * 6 + i / 10);
+	}
 }
 
 static void values_at_their_concurrency_hide_no_other(void **state)
