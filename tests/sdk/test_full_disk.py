@@ -46,7 +46,7 @@ def test_a_backlog_that_fills_the_disk(node: Node) -> None:
     client, impatient = node.client, clusterd.Client(data_dir=node.directory, retry_for=0)
     worker.register()
     ids: list[int] = []
-    with pytest.raises(clusterd.UnavailableError, match="disk is nearly full.*retention_count"):
+    with pytest.raises(clusterd.UnavailableError, match="disk is nearly full.*retention_count.*no node is available"):
         for _ in range(1000):
             ids += impatient.start_many(render, [{"text": "a" * 20_000}] * 20)
     for instance in ids[:110]:

@@ -596,6 +596,8 @@ class Outage:
         if left <= (0 if self._failures >= nodes else -GRACE_SECONDS):
             raise UnavailableInTime(f"no node responded in time; the last one tried was {node.url}: {error}") from error
         if time.monotonic() >= self._deadline and self._failures >= nodes:
+            if isinstance(error, APIError):
+                raise UnavailableError(f"{error} (no node is available; the last one tried was {node.url})") from error
             raise UnavailableError(f"no node is available; the last one tried was {node.url}: {error}") from error
         return min(backoff(self._failures // nodes), max(left, 0))
 

@@ -449,7 +449,11 @@ export class Transport {
         const isLate = now >= deadline + (triedAll ? 0 : GRACE_MS);
         if (isLate || (now >= patience && triedAll)) {
           const last = `the last one tried was ${node.url.origin}: ${error.message}`;
-          const cause = new UnavailableError(`no node is available; ${last}`, { cause: error });
+          const message =
+            error instanceof ApiError
+              ? `${error.message} (no node is available; the last one tried was ${node.url.origin})`
+              : `no node is available; ${last}`;
+          const cause = new UnavailableError(message, { cause: error });
           throw isLate ? new TimeoutError(`no node responded in time; ${last}`, { cause }) : cause;
         }
         await sleep(Math.min(backoff(Math.floor(failures / this.#nodes.length)), Math.max(deadline - now, 0)));
