@@ -362,6 +362,7 @@ void dispatch_pause(struct dispatch *dispatch, msec now, uint64_t instance, uint
 	if (work == NULL || work->place != NULL || work->options.paused == paused)
 		return;
 	work->options.paused = paused;
+	work->options.waited = 0;
 	if (paused) {
 		work_clear_deadline(dispatch, work);
 		work_dequeue(dispatch, work);
@@ -467,7 +468,8 @@ bool dispatch_next(struct dispatch *dispatch, msec now, struct assignment *ret_a
 	dispatch->waiting_count--;
 	work->since = now;
 	watch_over(dispatch, work, now, 0);
-	*ret_assignment = (struct assignment){work_id(work), queue->process, place, work->options.refused};
+	*ret_assignment = (struct assignment){work_id(work), queue->process, place, work->options.refused,
+	                                      pacing_queues_runs(dispatch, work, now)};
 	work_return_ticket(dispatch, work, true);
 	return true;
 }
@@ -639,7 +641,7 @@ msec dispatch_oldest_queued(const struct dispatch *dispatch)
 	msec oldest = MSEC_NEVER;
 	for (const struct work *work = dispatch->works; work != NULL; work = work->hh.next) {
 		if (work->entry.owner != NULL)
-			oldest = msec_earlier(oldest, work->since);
+			oldest = msec_earlier(oldest, work->since - work->options.waited);
 	}
 	return oldest;
 }

@@ -114,6 +114,7 @@ struct ready_options {
 	bool urgent;                     /* it may use one slot for `exec` more than a node has */
 	enum company company;
 	void *ticket;                    /* the caller's, or NULL; see dispatch_source */
+	msec waited;                     /* under earlier leaders; only for dispatch_oldest_queued */
 };
 /* A call is ready. `attempt` is the number its next attempt will have. Known ones are ignored. */
 void dispatch_ready(struct dispatch *dispatch, msec now, struct call_id call, const struct definition *process,
@@ -126,6 +127,7 @@ struct assignment {
 	const struct definition *process;
 	struct place *place;
 	bool after_refusal;
+	bool queue_runs; /* an activation must leave the worker's free slots to calls that wait */
 };
 bool dispatch_next(struct dispatch *dispatch, msec now, struct assignment *ret_assignment);
 /* When a rate limit next lets a waiting call start, or MSEC_NEVER. */

@@ -162,6 +162,7 @@ enum dispatch_obstacle lane_obstacle(const struct lane *lane, msec now);
 /* dispatch_pacing.c */
 bool work_begins_instance(const struct work *work); /* it is the first activation of a function */
 bool pacing_holds(struct dispatch *dispatch, const struct work *work, msec now);
+bool pacing_queues_runs(const struct dispatch *dispatch, const struct work *work, msec now); /* it has its place */
 void pacing_wake(struct dispatch *dispatch, msec now);
 
 /* dispatch_duties.c */

@@ -4,7 +4,9 @@
  * caches would overflow, and each function would be replayed for its run and again for the run's outcome. New instances
  * therefore wait while many others of their workflow wait for a slot. If those wait for long, the steps are slow, replays
  * cost little beside them, and new instances begin so that they can set their timers and take their signals.
- * One run of a higher priority counts as many, because a function that begins may take a free slot for its first run. */
+ *
+ * A worker starts a function's runs by itself if it has a free slot, which saves two round trips. It is told not to while
+ * calls of a higher priority wait for its slots, or calls of the same priority have waited for long. */
 #include "coordinator/dispatch_internal.h"
 
 #define BACKLOG_INSTANCES 64
@@ -23,13 +25,61 @@ bool pacing_holds(struct dispatch *dispatch, const struct work *work, msec now)
 	const struct waiting *runs = dispatch_queue_find(dispatch, run, work->queue->group);
 	const struct lane *lane = runs != NULL ? heap_top(&runs->lanes) : NULL;
 	if (lane == NULL || lane->priority < work->options.priority ||
-	    (lane->priority == work->options.priority && fair_queue_owner_count(&lane->works) < BACKLOG_INSTANCES))
+	    fair_queue_owner_count(&lane->works) < BACKLOG_INSTANCES)
 		return false;
 	msec until = ((const struct work *)fair_queue_first(&lane->works))->since + BACKLOG_AGE_MS;
 	if (until <= now)
 		return false;
 	dispatch->paced_until = msec_earlier(dispatch->paced_until, until);
 	return true;
+}
+
+static bool is_activation_queue(const struct waiting *queue)
+{
+	return queue->process->duty == DUTY_ACTIVATION || queue->process->duty == DUTY_SUSPECT;
+}
+
+static bool needs_slot_first(const struct waiting *queue, const struct work *activation, msec now)
+{
+	const struct lane *lane = heap_top(&queue->lanes);
+	if (is_activation_queue(queue) || queue->process->duty == DUTY_STARTED ||
+	    lane->priority < activation->options.priority)
+		return false;
+	const struct work *first = (const struct work *)fair_queue_first(&lane->works);
+	if (lane->priority == activation->options.priority && now < first->since + BACKLOG_AGE_MS)
+		return false;
+	for (size_t i = 0; i < queue->place_count; i++) {
+		if (queue->places[i] == activation->place)
+			return lane_obstacle(lane, now) == OBSTACLE_NONE;
+	}
+	return false;
+}
+
+/* The runs of unanswered activations wait in the worker, where the leader does not see them yet. */
+static bool higher_activations_fill_slots(const struct work *activation)
+{
+	const struct place *place = activation->place;
+	const struct work *other;
+	uint32_t higher = 0;
+	TAILQ_FOREACH (other, &place->works, link)
+		higher += other->options.priority > activation->options.priority && is_activation_queue(other->queue);
+	return higher > 0 && place->running + higher >= place->credit;
+}
+
+bool pacing_queues_runs(const struct dispatch *dispatch, const struct work *work, msec now)
+{
+	const struct waiting *queue;
+	if (!is_activation_queue(work->queue))
+		return false;
+	TAILQ_FOREACH (queue, &dispatch->blocked, link) {
+		if (needs_slot_first(queue, work, now))
+			return true;
+	}
+	for (size_t i = 0; i < dispatch->runnable.size; i++) {
+		if (needs_slot_first(dispatch->runnable.items[i], work, now))
+			return true;
+	}
+	return higher_activations_fill_slots(work);
 }
 
 /* A worker that gets a free slot wakes the queue earlier, like every queue that it serves. */

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import re
 import unittest
+from typing import Any
 
-from harness import NodeTest, until
+from harness import NodeTest, stop, until
 
 MANY = 11000
 FLOWS = """
@@ -32,6 +34,36 @@ class Backlogs(NodeTest):
         node.post("/v1/workers/poll", {"worker": "w", "processes": ["Remote"], "concurrency": 1, "wait": "30s"})
         until(lambda: count("rate") == 999)
         self.assertEqual([count("capacity"), count("no_worker")], [MANY - 1000, 0])
+
+    def test_the_oldest_wait_outlasts_a_leader(self) -> None:
+        def oldest() -> float:
+            metrics = node.request("GET", "/metrics").body
+            return float(re.findall(rb"\nclusterd_calls_oldest_wait_seconds (.*)", metrics)[0])
+
+        node = self.start("b")
+        node.await_ready()
+        node.post("/v1/definitions", FLOWS)
+        node.post("/v1/workflows/Ask/starts", [{"args": {"who": 1}}])
+        until(lambda: oldest() > 1)
+        stop(node)
+        (node.directory / "http-endpoint").unlink()
+        node = self.start("b")
+        node.await_ready()
+        self.assertGreater(until(oldest), 1)
+
+    def test_an_activation_leaves_slots_to_a_higher_priority(self) -> None:
+        node = self.start("c")
+        node.await_ready()
+        node.post("/v1/definitions", FLOWS)
+        node.post("/v1/declarations", {"workflows": [{"name": "Low"}]})
+        node.post("/v1/workflows/Ask/starts?priority=1", [{"args": {"who": who}} for who in (1, 2)])
+        node.post("/v1/workflows/Low/starts", [{"args": {}}])
+        poll = {"worker": "w", "processes": ["Remote", {"name": "Low", "workflow": True}], "concurrency": 1}
+        calls: list[Any] = []
+        while len(calls) < 2:
+            held = [call["call"] for call in calls]
+            calls += node.post("/v1/workers/poll", {**poll, "wait": "30s", "held": held})["calls"]
+        self.assertIs(calls[1]["input"]["activation"].get("queue_runs"), True)
 
 
 if __name__ == "__main__":

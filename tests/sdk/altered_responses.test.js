@@ -120,3 +120,16 @@ test("a page is not taken for a node of an older release", async (t) => {
   const [{ transport }] = await proxied(t, "/health", page);
   await assert.rejects(transport.identify(transport.node, 60_000), /is not JSON/);
 });
+
+test("a worker leaves its runs to the cluster when told to", async (t) => {
+  let assigned = false;
+  const [client] = await proxied(t, "/poll", (headers, body) => {
+    assigned ||= body.includes('"run":{');
+    const marked = `${body}`.replaceAll('"activation":{', '"activation":{"queue_runs":true,');
+    return [{ ...headers, "content-length": Buffer.byteLength(marked) }, marked];
+  });
+  const worker = new Worker({ client });
+  worker.workflow("Queues", (ctx) => ctx.run("look", () => assigned));
+  await worker.declare();
+  await serving(worker, async () => assert.equal(await node.client.run("Queues"), true));
+});

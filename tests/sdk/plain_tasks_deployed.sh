@@ -74,4 +74,14 @@ has "a check covers tasks" "$(of a deploy --check --name tasks --env "PYTHONPATH
 	"1, such as instance 6: signature"
 deploy 4 ', size: int'
 has "a task does not move to code that refuses it" "$(refused workflow move moved)" "do not take its arguments"
+
+sed -i 's/retries=0/rate="1\/h", limit_by="name"/; s/greet/rare/' tasks.py
+quietly of a deploy --name rare --count 0..1 --idle 1s --env "PYTHONPATH=$root/sdk/python" -- python3 -B tasks.py
+quietly of a workflow start Rare ann 1 --wait
+quietly of a workflow start Rare ann 2
+has_no_worker() { ! of a worker list | grep -q Rare; }
+until_true "a job scales to zero while its calls wait for a rate" has_no_worker
+same "and the rate remains their reason" "$(of a workflow count --waiting rate)" 1
+quietly of a job stop rare
+same "unless the job is stopped" "$(of a workflow count --waiting rate)" 0
 finish

@@ -153,3 +153,23 @@ def test_a_page_is_not_followed_as_a_stream(node):
         for read in lambda: asyncio.run(first(client)), lambda: next(client.events()):
             with pytest.raises(clusterd.UnavailableError, match="not an event stream"):
                 read()
+
+
+def test_a_worker_leaves_its_runs_to_the_cluster_when_told_to(node):
+    assigned = threading.Event()
+
+    def mark(headers, body):
+        if b'"run":{' in body:
+            assigned.set()
+        body = body.replace(b'"activation":{', b'"activation":{"queue_runs":true,')
+        return {**headers, "content-length": str(len(body))}, body
+
+    async def queues(ctx):
+        return await ctx.run("look", assigned.is_set)
+
+    with proxied(node, "/poll", mark) as (client, _):
+        worker = clusterd.Worker(client)
+        worker.workflow(queues)
+        worker.register()
+        with serving(worker):
+            assert node.client.run("Queues") is True

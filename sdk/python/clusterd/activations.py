@@ -224,7 +224,9 @@ class Workflows:
                 await self._send_chunks(execution.chunks, assignment["call"])
             commands = execution.commands[:ANSWER_COMMANDS]
             if execution.open or self.unclaimed:
-                await self._start_runs(job, execution, commands, call.attempt)
+                # A run may have crashed an earlier attempt's worker. Recording it first lets its retries limit that.
+                may_start = call.attempt == 1 and execution.may_start and not activation.get("queue_runs")
+                await self._start_runs(job, execution, commands, may_start)
             answer = self._answer(execution, commands, assignment["call"])
             if execution.on_recorded_end and execution.ending and not execution.commands:
                 self.endings[assignment["call"]] = execution.ending, execution.on_recorded_end
@@ -274,9 +276,7 @@ class Workflows:
     async def _journal(self, assignment: Mapping[str, Any], after: int) -> tuple[list[Entry], int]:
         return await in_thread(functools.partial(self._read_journal, assignment, after))
 
-    async def _start_runs(self, job: _Turns, execution: Execution, commands: list[Command], attempt: int) -> None:
-        """A run may have crashed the worker of an earlier attempt. Recording it first lets its retries limit that."""
-        may_start = attempt == 1 and execution.may_start
+    async def _start_runs(self, job: _Turns, execution: Execution, commands: list[Command], may_start: bool) -> None:
         for command in commands:
             key = execution.instance, command.ref
             if command.op == "cancel":

@@ -5,11 +5,25 @@
 #include "base/json.h"
 #include "workflow/code/answer.h"
 
+#include <assert.h>
+
 #define EXCEPTION_METADATA_MAX (112u << 10) /* with details, a cause, and every byte of the traceback escaped */
 
 static bool is_object(const struct text *json)
 {
 	return json != NULL && json_check(text_slice(json), NULL) == 0 && json_kind(text_slice(json)) == JSON_OBJECT;
+}
+
+struct text *activation_input_queuing_runs(const struct call *call)
+{
+	struct slice args = text_slice(call->args);
+	struct buffer text = BUFFER_EMPTY;
+	assert(args.size > 2 && memcmp(args.data + args.size - 2, "}}", 2) == 0);
+	buffer_append_slice(&text, (struct slice){args.data, args.size - 2});
+	buffer_append_string(&text, ",\"queue_runs\":true}}");
+	struct text *input = text_create(buffer_slice(&text));
+	buffer_finish(&text);
+	return input;
 }
 
 void activation_add_answer(struct node *node, const struct call *call, struct call_id id, struct text *answer,

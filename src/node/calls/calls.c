@@ -136,7 +136,7 @@ static void offer_attempt(struct node *node, const struct call *call, struct cal
 	bool paused = route.held || call_is_paused(call) || stops_hold(node, call);
 	struct ready_options options = {sites_before(node, call), call->owner->priority, paused, cause == OFFER_REFUSED,
 	                                affinity.worker,          affinity.turn,         route.build, cause == OFFER_READY,
-	                                call_is_of_notice(call),  crashes_company(call), ticket};
+	                                call_is_of_notice(call),  crashes_company(call), ticket,      deferred_earlier_wait(node, call)};
 	msec since = ticket != NULL ? deferred_since(node, call->entry.ready_ms) : node->host->clock.now(node->context);
 	dispatch_ready(node->calls->dispatch, since, id, call->process, options);
 }
@@ -272,7 +272,8 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 		.timeout_ms = (uint64_t)process->settings.timeout,
 		.heartbeat_ms = (uint64_t)process->settings.heartbeat,
 		.definition = process,
-		.args = is_trial ? trial_input(node, assignment->call) : code_call_input(call),
+		.args = is_trial ? trial_input(node, assignment->call)
+		        : assignment->queue_runs ? activation_input_queuing_runs(call) : code_call_input(call),
 		.words = is_trial ? WORDS_NORMAL : running_word_form(call->owner),
 		.traceparent = is_trial ? SLICE("") : running_traceparent(node->machine, call->owner),
 		.started_ms = is_trial ? 0 : call->owner->started_ms,

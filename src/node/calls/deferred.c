@@ -31,12 +31,21 @@ uint64_t deferred_count(const struct node *node)
 	return count;
 }
 
-/* A new leader begins the wait again. */
+/* A new leader begins the start_timeout again. */
 msec deferred_since(const struct node *node, msec ready_ms)
 {
 	msec now = node->host->clock.now(node->context);
 	msec waited = msec_earlier(node_time(node) - ready_ms, now - node->calls->sites.leading_since);
 	return waited > 0 ? now - waited : now;
+}
+
+msec deferred_earlier_wait(const struct node *node, const struct call *call)
+{
+	if (call->state != CALL_READY || call->entry.ready_ms == 0 || call_became_ready_in_term(node, call))
+		return 0;
+	msec led = node->host->clock.now(node->context) - node->calls->sites.leading_since;
+	msec waited = node_time(node) - call->entry.ready_ms;
+	return waited > led ? waited - led : 0;
 }
 
 struct search {

@@ -3,6 +3,7 @@
 #include "node/calls/internal.h"
 
 #include "base/json_writer.h"
+#include "coordinator/limit_value.h"
 #include "coordinator/state/instances/call_limits.h"
 #include "coordinator/state/jobs/jobs.h"
 
@@ -83,16 +84,44 @@ static enum dispatch_obstacle queue_obstacle(const struct node *node, const stru
 	return dispatch_queue_obstacle(node->calls->dispatch, call->process, build != NULL ? build->definition : NULL);
 }
 
+/* Whether the call's build has no task only because none is needed. */
+static bool is_scaled_to_zero(const struct node *node, const struct call *call)
+{
+	const struct build *build = call_build(node->machine, call);
+	if (build == NULL || build_worker_job(node->machine, build) == NULL ||
+	    build_is_failing(node, build->definition))
+		return false;
+	const struct job *child = build_child_job(node->machine, build);
+	struct buffer message = BUFFER_EMPTY;
+	bool is_idle = (child == NULL || child->count == 0) &&
+	               secrets_obstacle(node, build->definition->job->secrets, node->id, &message) == NULL;
+	buffer_finish(&message);
+	return is_idle;
+}
+
+bool explain_prefers_limit(const struct node *node, const struct call *call, const char *reason)
+{
+	return strcmp(reason, "capacity") == 0 || (strcmp(reason, "no_worker") == 0 && is_scaled_to_zero(node, call));
+}
+
 static enum dispatch_obstacle call_obstacle(const struct node *node, const struct call *call)
 {
 	msec now = node->host->clock.now(node->context);
 	struct run_limits run;
-	if (!call_is_deferred(call))
-		return dispatch_obstacle(node->calls->dispatch, now, call->owner->id, call->ref);
-	enum dispatch_obstacle place = queue_obstacle(node, call);
-	enum dispatch_obstacle limit = dispatch_limit_obstacle(
-		node->calls->dispatch, now, call->process, call_run_limits(call, &run) ? &run : NULL, call->entry.lane);
-	return place == OBSTACLE_CAPACITY && limit != OBSTACLE_NONE ? limit : place;
+	bool deferred = call_is_deferred(call);
+	enum dispatch_obstacle place = deferred ? queue_obstacle(node, call)
+	                                        : dispatch_obstacle(node->calls->dispatch, now, call->owner->id,
+	                                                            call->ref);
+	if (!(place == OBSTACLE_CAPACITY && deferred) && !(place == OBSTACLE_NO_PLACE && is_scaled_to_zero(node, call)))
+		return place;
+	const struct process_settings *settings = &machine_limiting_version(node->machine, call->process)->settings;
+	bool is_run = call_run_limits(call, &run);
+	uint64_t value = deferred ? call->entry.lane
+	                 : is_run ? run.value
+	                          : limit_value(settings, text_slice(call->args));
+	enum dispatch_obstacle limit = dispatch_limit_obstacle(node->calls->dispatch, now, call->process,
+	                                                       is_run ? &run : NULL, value);
+	return limit != OBSTACLE_NONE ? limit : place;
 }
 
 /* With `for_queue`, it leaves out what holds only for this call or its lane. */

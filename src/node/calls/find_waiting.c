@@ -83,7 +83,7 @@ static void search_queues(struct search *search)
 		search->queue = queue;
 		search->matches = strcmp(reason, search->request->reason) == 0;
 		search->exception_count = 0;
-		if (strcmp(reason, "capacity") == 0)
+		if (explain_prefers_limit(node, call, reason))
 			dispatch_each_limited(node->calls->dispatch, node->host->clock.now(node->context),
 			                      call->process, call_run_limits(call, &run) ? &run : NULL, note_lane,
 			                      search);

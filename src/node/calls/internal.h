@@ -80,6 +80,7 @@ bool node_calls_holds_unseen_run(const struct node *node, const struct call *cal
 bool node_calls_only_unseen_runs(const struct node *node, const struct running *running);
 
 /* activations.c */
+struct text *activation_input_queuing_runs(const struct call *call); /* the caller releases it */
 void activation_add_answer(struct node *node, const struct call *call, struct call_id id, struct text *answer,
                            struct text *metadata);
 /* The part of a failure's metadata that the state machine needs, as a new reference, or NULL. */
@@ -137,6 +138,8 @@ void rates_load(struct node *node, const struct call *call);
 const char *explain_unserved(const struct node *node, const struct call *call, struct buffer *message);
 /* The code of the reason why the deferred calls of this call's queue wait, if their limits are left aside. */
 const char *explain_queue(const struct node *node, const struct call *call);
+/* Whether a call of that queue that is at a limit reports the limit instead of this reason. */
+bool explain_prefers_limit(const struct node *node, const struct call *call, const char *reason);
 /* Whether node_calls_explain would give this reason for one of the steps or for the function. */
 bool node_calls_wait_for(const struct node *node, const struct running *running, const char *reason);
 

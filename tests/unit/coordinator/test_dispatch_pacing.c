@@ -96,6 +96,31 @@ static void many_runs_of_one_instance_hold_nothing_back(void **state)
 	assert_int_equal(next(0), NEW);
 }
 
+static bool queues_runs(uint64_t instance, int32_t priority, msec now)
+{
+	struct assignment assignment;
+	ready(instance, FIRST_ACTIVATION, priority);
+	assert_true(dispatch_next(dispatch, now, &assignment));
+	assert_int_equal(assignment.call.instance, instance);
+	return assignment.queue_runs;
+}
+
+static void free_slots_are_left_to_urgent_and_old_calls(void **state)
+{
+	(void)state;
+	static const struct definition of_other_workers = {.name = {"Other", 5}};
+	dispatch_ready(dispatch, 0, (struct call_id){3, 1, 1}, &of_other_workers,
+	               (struct ready_options){.priority = 9});
+	assert_false(queues_runs(NEW, 0, 0));
+	ready(2, 1, 1);
+	assert_true(queues_runs(NEW + 1, 0, 0));
+	assert_false(queues_runs(NEW + 2, 1, 4999));
+	assert_true(queues_runs(NEW + 3, 1, 5000));
+	assert_false(queues_runs(NEW + 4, 2, 5000));
+	dispatch_withdraw(dispatch, 2, 1);
+	assert_true(queues_runs(NEW + 5, 1, 5000)); /* The last activation has not been answered. */
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -104,6 +129,7 @@ int main(void)
 		TEST(an_instance_begins_when_the_backlog_shrinks),
 		TEST(slow_runs_hold_it_back_for_five_seconds),
 		TEST(begun_and_urgent_instances_pass),
+		TEST(free_slots_are_left_to_urgent_and_old_calls),
 		TEST(many_runs_of_one_instance_hold_nothing_back),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -39,6 +39,8 @@ interface Activation {
   /** Set in a trial after a retry or a forced move. */
   forced?: boolean;
   retried?: number;
+  /** Set if the free slots are for calls that wait in the cluster. */
+  queue_runs?: boolean;
 }
 
 // The records of a call are classes. V8 may decide to create all objects of a literal in the old generation, from where
@@ -318,7 +320,8 @@ export class Host {
     if (released) return false;
     // It has begun already if an earlier answer was not recorded. It may also have crashed the worker of an earlier
     // attempt, and recording it first lets its retries limit that.
-    const early = this.#early.get(`${instance}/${run.ref}`) ?? (attempt === 1 && this.#begin(assignment, run));
+    const mayBegin = attempt === 1 && !(assignment.input as { activation: Activation }).activation.queue_runs;
+    const early = this.#early.get(`${instance}/${run.ref}`) ?? (mayBegin && this.#begin(assignment, run));
     if (!early) return false;
     clearTimeout(early.expiry);
     begun.set(run.ref, early);
