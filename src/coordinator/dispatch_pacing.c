@@ -17,6 +17,13 @@ bool work_begins_instance(const struct work *work)
 	return work->queue->process->duty == DUTY_ACTIVATION && (work->key.ref & INT32_MAX) == 1;
 }
 
+static bool is_long(const struct dispatch *dispatch, const struct lane *lane)
+{
+	const void *ticket = ((const struct work *)fair_queue_first(&lane->works))->options.ticket;
+	return fair_queue_owner_count(&lane->works) >= BACKLOG_INSTANCES ||
+	       (ticket != NULL && dispatch->source.has_deferred(ticket));
+}
+
 bool pacing_holds(struct dispatch *dispatch, const struct work *work, msec now)
 {
 	if (!work_begins_instance(work))
@@ -24,8 +31,7 @@ bool pacing_holds(struct dispatch *dispatch, const struct work *work, msec now)
 	const struct definition *run = work->queue->process - DUTY_ACTIVATION + DUTY_RUN;
 	const struct waiting *runs = dispatch_queue_find(dispatch, run, work->queue->group);
 	const struct lane *lane = runs != NULL ? heap_top(&runs->lanes) : NULL;
-	if (lane == NULL || lane->priority < work->options.priority ||
-	    fair_queue_owner_count(&lane->works) < BACKLOG_INSTANCES)
+	if (lane == NULL || lane->priority < work->options.priority || !is_long(dispatch, lane))
 		return false;
 	msec until = ((const struct work *)fair_queue_first(&lane->works))->since + BACKLOG_AGE_MS;
 	if (until <= now)

@@ -290,6 +290,11 @@ void backlog_call_left(void *context, void *take_ticket, bool served)
 		end_visit(node, visit);
 }
 
+bool backlog_has_deferred(const void *ticket)
+{
+	return has_more(&((const struct ticket *)ticket)->visit->lane->pass);
+}
+
 void backlog_exempt(struct node *node, const struct call *call)
 {
 	if (call->entry.queue != NULL && call->entry.queue->state == CALLS_READY)

@@ -48,6 +48,7 @@ void backlog_limits_changed(struct node *node);
 void backlog_count(const struct node *node); /* tells the dispatcher how many calls are deferred */
 /* For struct dispatch_source. */
 void backlog_call_left(void *node, void *ticket, bool served);
+bool backlog_has_deferred(const void *ticket);
 void backlog_limit_released(void *node, uint64_t value);
 
 /* deferred.c */

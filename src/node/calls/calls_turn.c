@@ -44,8 +44,9 @@ void calls_create(struct node *node, const struct node_config *config)
 	calls->sequencer = sequencer_create();
 	calls->dispatch = dispatch_create();
 	dispatch_check_secrets(calls->dispatch, secrets_reach, node);
-	dispatch_set_source(calls->dispatch, (struct dispatch_source){limits_of, arguments_of, node, run_limits_of,
-	                                                              backlog_call_left, backlog_limit_released});
+	dispatch_set_source(calls->dispatch,
+	                    (struct dispatch_source){limits_of, arguments_of, node, run_limits_of, backlog_call_left,
+	                                             backlog_limit_released, backlog_has_deferred});
 	backlog_prepare(&calls->backlog, config->call_window);
 	calls->next_timer = MSEC_NEVER;
 	runner_init(node, config->exec_slots, config->pool_calls);
