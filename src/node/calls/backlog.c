@@ -50,19 +50,20 @@ struct window_lane {
 	UT_hash_handle hh;
 };
 
+struct ticket {
+	struct visit *visit;
+	uint32_t ref;
+	LIST_ENTRY(ticket) link;
+};
+
 struct visit {
 	uint64_t key[3]; /* queue, value, instance */
 	struct window_lane *lane;
 	size_t weight, calls, starts;
 	LIST_HEAD(, ticket) tickets;
+	struct ticket first; /* most visits need no other */
 	TAILQ_ENTRY(visit) link;
 	UT_hash_handle hh;
-};
-
-struct ticket {
-	struct visit *visit;
-	uint32_t ref;
-	LIST_ENTRY(ticket) link;
 };
 
 static bool has_more(const struct pass *pass)
@@ -218,7 +219,7 @@ static void enter(struct node *node, struct window_lane *lane, const struct call
 		TAILQ_INSERT_TAIL(&lane->visits, visit, link);
 		WORD_HASH_ADD(backlog->visits, key, visit);
 	}
-	struct ticket *ticket = mem_alloc(sizeof *ticket);
+	struct ticket *ticket = visit->calls == 0 ? &visit->first : mem_alloc(sizeof *ticket);
 	*ticket = (struct ticket){.visit = visit, .ref = call->ref};
 	LIST_INSERT_HEAD(&visit->tickets, ticket, link);
 	visit->calls++;
@@ -230,7 +231,8 @@ static void release_ticket(struct backlog *backlog, struct ticket *ticket)
 	struct visit *visit = ticket->visit;
 	struct window_lane *lane = visit->lane;
 	LIST_REMOVE(ticket, link);
-	mem_free(ticket);
+	if (ticket != &visit->first)
+		mem_free(ticket);
 	if (--visit->calls != 0)
 		return;
 	lane->window->weight -= visit->weight;

@@ -37,7 +37,8 @@ void cache_count_call(struct machine *machine, struct call *call)
 	owner->call_bytes -= call->bytes;
 	call->bytes = call->state < CALL_DONE ? sizeof *call + (call->args != NULL ? call->args->size : 0) : 0;
 	owner->call_bytes += call->bytes;
-	cache_touch(machine, owner);
+	if (owner->cached_bytes != running_size(owner))
+		cache_touch(machine, owner);
 }
 
 /* Loading a function with many open calls again for each outcome would make a large fan-out quadratic. */

@@ -118,7 +118,9 @@ void call_queues_release(struct machine *machine)
 
 bool call_is_of_notice(const struct call *call)
 {
-	struct slice queue = call->owner->queue != NULL ? text_slice(call->owner->queue) : SLICE("");
+	if (call->owner->queue == NULL)
+		return false;
+	struct slice queue = text_slice(call->owner->queue);
 	return slice_is(queue, NOTICE_QUEUE) || slice_is(queue, NOTICE_TEST_QUEUE);
 }
 
@@ -167,8 +169,10 @@ static uint64_t trouble_of(const struct call *call)
 
 static struct call_queue *need_queue(struct machine *machine, const struct catalog_call_queue *row)
 {
-	if (find_queue(machine, row->id) == NULL)
-		add_queue(machine, row);
+	struct call_queue *queue = find_queue(machine, row->id);
+	if (queue != NULL)
+		return queue;
+	add_queue(machine, row);
 	return find_queue(machine, row->id);
 }
 
