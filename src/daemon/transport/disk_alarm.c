@@ -10,9 +10,11 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 #define WAITS_MAX 64
@@ -32,13 +34,12 @@ struct server {
 };
 
 struct disk_alarm {
-	struct job job; /* runs until `stopping` */
+	struct job job; /* runs until `stop` is readable */
+	int stop;
 	struct jobs *thread;
 	struct datagram_socket *socket;
 	uint64_t id, sender;
 	pthread_mutex_t lock; /* of all that follows */
-	pthread_cond_t wake;
-	bool stopping;
 	struct secret *secret;
 	uint64_t revision;
 	struct sealer *sealer;
@@ -102,17 +103,13 @@ static void watch(struct job *job)
 {
 	struct disk_alarm *alarm = (struct disk_alarm *)job;
 	struct waits waits = {0};
-	for (bool stopping = false; !stopping;) {
-		bool hangs = wait_lasts(&waits);
-		struct timespec until;
-		clock_gettime(CLOCK_MONOTONIC, &until);
-		until.tv_sec += DISK_ALARM_SECONDS;
-		pthread_mutex_lock(&alarm->lock);
-		if (hangs)
-			tell_servers(alarm);
-		while (!alarm->stopping && pthread_cond_timedwait(&alarm->wake, &alarm->lock, &until) == 0)
+	struct pollfd stop = {.fd = alarm->stop, .events = POLLIN};
+	/* A relative timeout, because one at an absolute time ends at once under libfaketime. */
+	for (int woken = 0; woken <= 0; woken = poll(&stop, 1, DISK_ALARM_SECONDS * 1000)) {
+		if (woken < 0 || !wait_lasts(&waits))
 			continue;
-		stopping = alarm->stopping;
+		pthread_mutex_lock(&alarm->lock);
+		tell_servers(alarm);
 		pthread_mutex_unlock(&alarm->lock);
 	}
 }
@@ -153,21 +150,18 @@ void disk_alarm_update(struct disk_alarm *alarm, struct peers *peers)
 		alarm->sealer = sealer_create(alarm->secret, alarm->sender++, "");
 	}
 	pthread_mutex_unlock(&alarm->lock);
-	if (is_needed && alarm->thread == NULL && jobs_create("disk-alarm", &alarm->thread) == 0)
+	if (is_needed && alarm->stop < 0)
+		alarm->stop = eventfd(0, EFD_CLOEXEC);
+	if (alarm->stop >= 0 && alarm->thread == NULL && jobs_create("disk-alarm", &alarm->thread) == 0)
 		jobs_give(alarm->thread, &alarm->job);
 }
 
 struct disk_alarm *disk_alarm_create(struct datagram_socket *socket, uint64_t id, uint64_t sender)
 {
 	struct disk_alarm *alarm = mem_alloc(sizeof *alarm);
-	pthread_condattr_t monotonic;
 	*alarm = (struct disk_alarm){
-		.job = {.run = watch, .done = watch_done}, .socket = socket, .id = id, .sender = sender};
+		.job = {.run = watch, .done = watch_done}, .socket = socket, .id = id, .sender = sender, .stop = -1};
 	pthread_mutex_init(&alarm->lock, NULL);
-	pthread_condattr_init(&monotonic);
-	pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-	pthread_cond_init(&alarm->wake, &monotonic);
-	pthread_condattr_destroy(&monotonic);
 	return alarm;
 }
 
@@ -175,12 +169,11 @@ void disk_alarm_destroy(struct disk_alarm *alarm)
 {
 	if (alarm == NULL)
 		return;
-	pthread_mutex_lock(&alarm->lock);
-	alarm->stopping = true;
-	pthread_cond_signal(&alarm->wake);
-	pthread_mutex_unlock(&alarm->lock);
-	jobs_destroy(alarm->thread);
-	pthread_cond_destroy(&alarm->wake);
+	if (alarm->stop >= 0) {
+		eventfd_write(alarm->stop, 1);
+		jobs_destroy(alarm->thread);
+		close(alarm->stop);
+	}
 	pthread_mutex_destroy(&alarm->lock);
 	sealer_destroy(alarm->sealer);
 	secret_destroy(alarm->secret);
