@@ -19,6 +19,8 @@ start third --http off --join "$(address_of old)"
 until_true "all servers vote" voters_are 3 new
 
 leads() { of new leader transfer "$1" >/dev/null 2>&1; [ "$(status_field new leader)" = "$1" ]; }
+until_true "old leads" leads old
+has "a request that the leader lacks names it" "$(of new node holdings new 2>&1)" "the leader old runs an older version"
 for leader in old new; do
 	until_true "$leader leads" leads "$leader"
 	CLUSTERD_DATA_DIR=$work/new PYTHONPATH=$sdk python3 -B -c "import clusterd

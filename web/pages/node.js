@@ -50,6 +50,7 @@ const askToCancel = (view, { name }) =>
 function holdingsCard(view, node) {
   const data = [node.vote && "A vote", node.stored_files && "Stored files", node.store && "A replica of the store"];
   const steps = list(node.steps, ({ process, instance }) => ui.link(href(["workflows", instance]), process));
+  const copies = list(node.copies, ({ job, name, task, state }) => `${job}/${name}.${task} (${state})`);
   return ui.card(
     "What this node holds",
     ui.facts([
@@ -58,6 +59,8 @@ function holdingsCard(view, node) {
       ["Running steps", node.steps_known ? steps : "Unknown"],
       ["Steps that run only here", list(node.only_here, String)],
       ["Volumes", list(node.volumes, ({ job, name, task }) => `${job}/${name}.${task}`)],
+      ["Other copies of volumes", node.copies_known || node.copies.length > 0 ? copies : "Unknown"],
+      ["Jobs that run only here", list(node.bound_jobs, String)],
       ["For the cluster", list(data.filter(Boolean), String)],
     ]),
     isAdmin() &&

@@ -1,12 +1,14 @@
 /* Finds the stored files that a catalog refers to. */
 #include "catalog/tables/file_references.h"
 
+#include "base/json.h"
 #include "base/memory.h"
 #include "catalog/statement.h"
 
 #include <stdlib.h>
 
 #define HASH_DIGITS 64
+#define FILE_VALUE_MAX 2048 /* bytes, with the longest name, all of it escaped */
 #define BUSY_TIMEOUT_MS 5000
 
 /* A new table is searched unless it is listed here, because missing a reference would lose a file. */
@@ -77,6 +79,7 @@ struct search {
 	file_reference_found *found;
 	void *context;
 	bool hides_sizes;
+	bool for_backup;
 };
 
 static size_t count_hex(const char *at, const char *end)
@@ -116,6 +119,27 @@ static uint64_t size_after(const char *at, const char *end)
 	return at > digits ? size : FILE_SIZE_UNKNOWN;
 }
 
+/* Whether the object around `word` has the members of a File and no others. `start` need not be JSON. */
+static bool is_file_value(const char *start, const char *word, const char *end)
+{
+	const char *open = word - 1, *close = word - 1;
+	for (bool quoted = false; open > start && (*--open != '{' || quoted) && word - open < FILE_VALUE_MAX;)
+		quoted ^= *open == '"' && (!quoted || open == start || open[-1] != '\\');
+	for (bool quoted = false; close < end - 1 && (*close != '}' || quoted) && close - word < FILE_VALUE_MAX;
+	     close++) {
+		quoted ^= *close == '"';
+		close += *close == '\\' && close < end - 2;
+	}
+	struct slice object = {open, (size_t)(close + 1 - open)}, key, value;
+	struct json_iterator members;
+	int count = 0;
+	if (*open != '{' || json_check(object, NULL) != 0)
+		return false;
+	for (json_iterate(&members, object); json_next(&members, &key, &value);)
+		count += !json_key_equal(key, SLICE("mode"));
+	return count == 3 && json_member(object, SLICE("name"), &value) && json_kind(value) == JSON_STRING;
+}
+
 static void search_value(const struct search *search, const char *start, const char *end)
 {
 	const char *at = start;
@@ -128,6 +152,9 @@ static void search_value(const struct search *search, const char *start, const c
 		uint64_t size = size_before(start, word);
 		if (size == FILE_SIZE_UNKNOWN)
 			size = size_after(at + HASH_DIGITS, end);
+		if (search->for_backup && size != FILE_SIZE_UNKNOWN &&
+		    (word == start || !is_file_value(start, word, end)))
+			size = FILE_SIZE_UNKNOWN;
 		search->found(search->context, (struct slice){at, HASH_DIGITS},
 		              search->hides_sizes ? FILE_SIZE_UNKNOWN : size);
 	}
@@ -215,7 +242,7 @@ static int search_attachments(const struct search *search)
 int catalog_file_references(const char *path, bool for_backup, file_reference_found *found, void *context,
                             struct error *error)
 {
-	struct search search = {.found = found, .context = context};
+	struct search search = {.found = found, .context = context, .for_backup = for_backup};
 	int result = sqlite_open_file(path, SQLITE_OPEN_READONLY, NULL, &search.database, error);
 	if (result != 0)
 		return result;

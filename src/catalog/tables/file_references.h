@@ -17,7 +17,7 @@ typedef void file_reference_found(void *context, struct slice hash, uint64_t siz
 
 /* Reads the catalog or backup at `path` on a connection of its own; any thread may call it. A key may name a file that
  * the cluster does not have, which must not fail every backup. With `for_backup`, the files of keys therefore have no size.
- * Nor do the programs of active jobs, which only `for_backup` adds. */
+ * Nor do objects with other members than a File, or the programs of active jobs, which only `for_backup` adds. */
 int catalog_file_references(const char *path, bool for_backup, file_reference_found *found, void *context,
                             struct error *error);
 

@@ -70,6 +70,18 @@ bool scheduler_can_take(struct scheduler *scheduler, uint64_t node, const struct
 	return fits;
 }
 
+bool scheduler_needs_node(struct scheduler *scheduler, uint64_t node, const struct job_settings *settings)
+{
+	uint32_t own = table_get(&scheduler->node_slots, node, NO_SLOT), end = scheduler->slot_count;
+	struct shape *shape = shape_hold(scheduler, settings);
+	const uint64_t *bits = shape->class->bits;
+	bool needs = own != NO_SLOT && bit_get(bits, own);
+	for (uint32_t slot = bits_next(bits, 0, end); needs && slot < end; slot = bits_next(bits, slot + 1, end))
+		needs = slot == own || settings->placement == JOB_PINNED || !node_is_usable(scheduler->nodes[slot]);
+	shape_release(scheduler, shape);
+	return needs;
+}
+
 bool scheduler_can_stay(struct scheduler *scheduler, uint64_t allocation, const struct job_settings *settings)
 {
 	uint32_t slot = table_get(&scheduler->allocation_slots, allocation, NO_SLOT);

@@ -117,6 +117,8 @@ static void search_done(struct job *job)
 	keeper->settled_index = 0;
 	bool uses_files = search->result != 0 || !search->current || search->files.count > 0;
 	msec period = uses_files ? keeper->period : keeper->idle_period;
+	if (!search->current) /* a new server fetches its files as soon as it has caught up */
+		period = msec_earlier(period, FIRST_MS);
 	if (search->result < 0 && !keeper->warned)
 		log_write(LOG_WARNING, "programs", "cannot find out which files are in use, so none is deleted: %s",
 		          search->error.text);

@@ -48,7 +48,8 @@ struct copy {
 
 static void enqueue(struct programs *programs, struct batch *batch)
 {
-	for (; batch->error.code == 0 && batch->next < batch->count && batch->queued < WINDOW; batch->queued++) {
+	size_t window = batch->check != NULL ? 2 * WINDOW : WINDOW;
+	for (; batch->error.code == 0 && batch->next < batch->count && batch->queued < window; batch->queued++) {
 		struct copy *copy = mem_zero(sizeof *copy);
 		copy->batch = batch;
 		copy->file = &batch->files[batch->next++];
@@ -83,7 +84,7 @@ void programs_check(struct programs *programs, struct file_check *check, bool ha
 	programs_end_check(programs, check);
 	for (size_t i = 0; i < files->count; i++) {
 		bool is_here = program_stored(programs, files->all[i].hash) != NULL;
-		if (hand_over ? is_here : !is_here && files->all[i].size <= programs->file_max)
+		if (hand_over ? is_here : !is_here && files->all[i].size != UINT64_MAX)
 			file_ids_add(&chosen, &files->all[i]);
 	}
 	if (chosen.count == 0)
@@ -144,7 +145,7 @@ static void take_answer(struct programs *programs, struct copy *copy, struct pol
 	poll->stream = 0;
 	poll->stored = response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_PROGRAM && response->program->stored;
 	poll->wait = msec_earlier(poll->wait + poll->wait / 2 + 1, POLL_MAX_MS);
-	poll->due = now + poll->wait;
+	poll->due = now + (copy->batch->check != NULL ? POLL_MAX_MS : poll->wait); /* no commit waits for a check */
 	if (copy->batch->check != NULL && response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_PROGRAM &&
 	    (poll->stored || response->program->offset > poll->offset)) {
 		poll->offset = response->program->offset;

@@ -43,8 +43,8 @@ struct fetch {
 	enum fetch_state state;
 	bool wanted; /* somebody is to be told */
 	bool told;
-	bool corrupt;  /* a node has sent other bytes */
-	bool checking; /* it waits for the check of the copy that is here */
+	bool corrupt;     /* a node has sent other bytes */
+	bool checking;    /* it waits for the check of the copy that is here */
 	struct slice *at; /* names, in the arena */
 	size_t at_count;
 	struct arena arena;
@@ -52,8 +52,8 @@ struct fetch {
 	size_t source_count;
 	size_t source;
 	uint32_t round;
-	uint32_t stream; /* of the request in progress; 0: none */
-	uint64_t offset; /* that it asks for */
+	uint32_t stream;     /* of the request in progress; 0: none */
+	uint64_t offset;     /* that it asks for */
 	struct buffer ahead; /* the next piece, if it has arrived while the thread is still writing */
 	struct part *part;
 	msec due;
@@ -86,6 +86,14 @@ static void fetch_free(struct fetch *fetch)
 static bool is_active(const struct fetch *fetch)
 {
 	return fetch->state > FETCH_WAITS && fetch->state < FETCH_THERE;
+}
+
+/* The limit on concurrent fetches is in pieces. Small files mostly wait for round trips, so more of them run at once. */
+static uint64_t bytes_in_flight(const struct fetch *fetch)
+{
+	if (!is_active(fetch))
+		return 0;
+	return fetch->size <= PROGRAM_PIECE_MAX / 4 ? PROGRAM_PIECE_MAX / 4 : PROGRAM_PIECE_MAX;
 }
 
 static void ends(struct fetch *fetch, enum fetch_state how)
@@ -176,7 +184,8 @@ static void ask_or_open(struct fetch *fetch)
 
 static void give_up(struct fetch *fetch)
 {
-	if (fetch->error.code == ERR_NOT_FOUND && (fetch->corrupt || program_has_damaged_copy(fetch->programs, fetch->hash)))
+	if (fetch->error.code == ERR_NOT_FOUND &&
+	    (fetch->corrupt || program_has_damaged_copy(fetch->programs, fetch->hash)))
 		error_set(&fetch->error, ERR_CORRUPT,
 		          "the stored copy is damaged, and no reachable node has an intact one; upload it again");
 	ends(fetch, FETCH_FAILED);
@@ -198,8 +207,8 @@ static void begin_round(struct fetch *fetch)
 		return;
 	}
 	fetch->source = 0;
-	fetch->source_count =
-		programs->handler.holders(programs->context, fetch->at, fetch->at_count, fetch->sources, PROGRAM_SOURCES_MAX);
+	fetch->source_count = programs->handler.holders(programs->context, fetch->at, fetch->at_count, fetch->sources,
+	                                                PROGRAM_SOURCES_MAX);
 	if (fetch->source_count > 0) {
 		ask_or_open(fetch);
 		return;
@@ -217,7 +226,8 @@ static void next_source(struct fetch *fetch)
 		end_round(fetch);
 }
 
-void programs_answered(struct programs *programs, uint32_t stream, const Clusterd__Wire__Response *response, struct slice payload)
+void programs_answered(struct programs *programs, uint32_t stream, const Clusterd__Wire__Response *response,
+                       struct slice payload)
 {
 	struct fetch *fetch;
 	if (copies_answered(programs, stream, response) || finds_answered(programs, stream, response))
@@ -228,8 +238,9 @@ void programs_answered(struct programs *programs, uint32_t stream, const Cluster
 	}
 	if (fetch == NULL)
 		return;
-	const Clusterd__Wire__Program *body =
-		response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_PROGRAM ? response->program : NULL;
+	const Clusterd__Wire__Program *body = response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_PROGRAM
+	                                              ? response->program
+	                                              : NULL;
 	bool fits = body != NULL && body->size == fetch->size && body->offset == fetch->offset && payload.size > 0 &&
 	            payload.size <= fetch->size - fetch->offset;
 	fetch->stream = 0;
@@ -247,7 +258,8 @@ void programs_answered(struct programs *programs, uint32_t stream, const Cluster
 		error_set(&fetch->error, response->error->code < 0 ? response->error->code : ERR_INVALID, "%s",
 		          response->error->text);
 	else
-		error_set(&fetch->error, ERR_INVALID, "unexpected response from a node (expected a chunk of the program)");
+		error_set(&fetch->error, ERR_INVALID,
+		          "unexpected response from a node (expected a chunk of the program)");
 	move(fetch, FETCH_NEXT, 0);
 }
 
@@ -259,8 +271,8 @@ static void tell(struct fetch *fetch)
 	struct programs *programs = fetch->programs;
 	char *path = program_path(programs, fetch->hash);
 	char why[ERROR_TEXT_SIZE];
-	snprintf(why, sizeof why, "cannot fetch program %.12s… from any of %zu nodes: %.300s", fetch->hash, fetch->source_count,
-	         fetch->error.text);
+	snprintf(why, sizeof why, "cannot fetch program %.12s… from any of %zu nodes: %.300s", fetch->hash,
+	         fetch->source_count, fetch->error.text);
 	fetch->told = true;
 	moves_fetched(programs, fetch->hash, fetch->state == FETCH_THERE ? NULL : &fetch->error);
 	programs->handler.supplied(programs->context, fetch->hash, fetch->state == FETCH_THERE ? path : NULL, why);
@@ -322,7 +334,7 @@ static void fetch_missing(struct programs *programs)
 void fetches_due(struct programs *programs)
 {
 	struct fetch *fetch;
-	uint32_t active = 0;
+	uint64_t active = 0;
 	msec now = loop_now(programs->loop);
 	programs->due = MSEC_NEVER;
 	for (fetch = TAILQ_FIRST(&programs->fetches); fetch != NULL;) {
@@ -331,11 +343,12 @@ void fetches_due(struct programs *programs)
 	}
 	fetch_missing(programs);
 	TAILQ_FOREACH (fetch, &programs->fetches, link)
-		active += is_active(fetch);
+		active += bytes_in_flight(fetch);
 	TAILQ_FOREACH (fetch, &programs->fetches, link) {
-		if (fetch->state == FETCH_WAITS && !fetch->checking && active < PROGRAM_FETCHES_AT_ONCE) {
+		if (fetch->state == FETCH_WAITS && !fetch->checking &&
+		    active / PROGRAM_PIECE_MAX < PROGRAM_FETCHES_AT_ONCE) {
 			begin_round(fetch);
-			active += is_active(fetch);
+			active += bytes_in_flight(fetch);
 		}
 		if (fetch->state != FETCH_WAITS)
 			programs->due = fetch->due < programs->due ? fetch->due : programs->due;
@@ -448,7 +461,8 @@ void fetch_spare(struct programs *programs, const struct job_program *program)
 		fetch_program(programs, program);
 }
 
-static void answer(struct programs *programs, uint64_t connection, uint32_t stream, uint64_t offset, uint64_t size, bool stored)
+static void answer(struct programs *programs, uint64_t connection, uint32_t stream, uint64_t offset, uint64_t size,
+                   bool stored)
 {
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	Clusterd__Wire__Program body = CLUSTERD__WIRE__PROGRAM__INIT;
@@ -460,7 +474,8 @@ static void answer(struct programs *programs, uint64_t connection, uint32_t stre
 	programs->handler.answer(programs->context, connection, stream, &response, SLICE(""));
 }
 
-void fetch_request(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__KeepProgram *body)
+void fetch_request(struct programs *programs, uint64_t connection, uint32_t stream,
+                   const Clusterd__Wire__KeepProgram *body)
 {
 	struct error error = {0};
 	struct fetch *fetch = find(programs, body->hash);

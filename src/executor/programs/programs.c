@@ -444,6 +444,7 @@ size_t programs_referenced(struct programs *programs, const struct file_ids *fil
 		stored->used = stored->referenced ? now : stored->used;
 		stored->referenced = false;
 	}
+	size_t too_large = 0;
 	programs->missing.count = 0;
 	for (size_t i = 0; i < files->count; i++) {
 		struct stored *stored = program_stored(programs, files->all[i].hash);
@@ -451,12 +452,14 @@ size_t programs_referenced(struct programs *programs, const struct file_ids *fil
 			stored->referenced = true;
 		else if (files->all[i].size <= programs->file_max)
 			file_ids_add(&programs->missing, &files->all[i]);
+		else
+			too_large += files->all[i].size != UINT64_MAX; /* a hash without a size may be of anything */
 	}
 	if (programs->missing.count > 0) {
 		programs->due = now;
 		loop_timer_set(programs->soon, now);
 	}
-	return programs->missing.count;
+	return programs->missing.count + too_large;
 }
 
 void programs_expire_until(struct programs *programs, msec limit)

@@ -93,7 +93,7 @@ void programs_end_check(struct programs *programs, struct file_check *check); /*
 bool programs_is_empty(const struct programs *programs);
 void programs_list_own(const struct programs *programs,
                        struct file_ids *files); /* all but cached inputs, without sizes */
-/* Exactly these files are kept regardless of their age from now on. Returns how many are missing and will be fetched. */
+/* Keeps exactly these files regardless of their age. Returns how many are missing, and fetches those that fit. */
 size_t programs_referenced(struct programs *programs, const struct file_ids *files);
 /* Time after `limit` does not count towards the age of an unused file. MSEC_NEVER, the default: all of it does. */
 void programs_expire_until(struct programs *programs, msec limit);

@@ -8,9 +8,9 @@
 #include <assert.h>
 #include <inttypes.h>
 
-#define TAKEN_AT_ONCE 256 /* of what has waited for a leader, in one turn */
-#define REACH_MS 5000      /* a member that a request is for is reached within, or it is refused */
-#define KNOCK_MS 500       /* between attempts to reach it */
+#define TAKEN_AT_ONCE 256    /* of what has waited for a leader, in one turn */
+#define REACH_MS 5000        /* a member that a request is for is reached within, or it is refused */
+#define KNOCK_MS 500         /* between attempts to reach it */
 #define ANSWER_MARGIN_MS 100 /* so long before this node gives up, whoever has the request is to answer */
 
 /* A write whose handler is running while committed entries are not applied yet. */
@@ -27,8 +27,8 @@ struct forwarding {
 	uint64_t term;
 	bool serves;
 	msec sure_until;
-	bool changed; /* one of these has differed since */
-	bool again; /* not all could be looked at */
+	bool changed;     /* one of these has differed since */
+	bool again;       /* not all could be looked at */
 	uint64_t awaited; /* the lowest index that a parked request waits for; 0: none */
 	struct tentative *tentative;
 	struct arena arena;
@@ -79,7 +79,8 @@ static bool has_changed(const struct node *node)
 	const struct forwarding *forwarding = node->api->forwarding;
 	if (forwarding->changed)
 		return true;
-	if (!forwarding->serves && forwarding->parking.count > 0 && raft_sure_until(node->raft) != forwarding->sure_until)
+	if (!forwarding->serves && forwarding->parking.count > 0 &&
+	    raft_sure_until(node->raft) != forwarding->sure_until)
 		return true;
 	return node_leader(node) != forwarding->leader || node_leader_term(node) != forwarding->term ||
 	       forward_serves(node) != forwarding->serves;
@@ -256,7 +257,8 @@ static void give(struct node *node, struct parked *parked, const Clusterd__Wire_
 static const Clusterd__Wire__Request *unpack(struct node *node, const struct parked *parked, struct slice *ret_payload)
 {
 	struct error error = {0};
-	const Clusterd__Wire__Request *message = parked_read(parked, &node->api->forwarding->arena, ret_payload, &error);
+	const Clusterd__Wire__Request *message = parked_read(parked, &node->api->forwarding->arena, ret_payload,
+	                                                     &error);
 	assert(message != NULL);
 	/* What one leader has done another must not do once more. */
 	if (message->body_case == CLUSTERD__WIRE__REQUEST__BODY_TRANSFER && message->transfer->from == 0)
@@ -357,7 +359,8 @@ static void look_at_all(struct node *node)
 	forwarding->awaited = 0;
 	HASH_ITER (hh, forwarding->parking.items, parked, next) {
 		/* Those for members stay: to look at them costs nothing, and they would be looked at again without end. */
-		if (parked->target == 0 && !awaits_entry(node, parked) && ++taken > TAKEN_AT_ONCE && forwarding->serves) {
+		if (parked->target == 0 && !awaits_entry(node, parked) && ++taken > TAKEN_AT_ONCE &&
+		    forwarding->serves) {
 			forwarding->again = true;
 			return;
 		}
@@ -556,6 +559,22 @@ static bool is_news(struct parked *parked, const Clusterd__Wire__Grown *grown)
 	return true;
 }
 
+/* That refusal speaks of "this node", which a client takes for the one that it is connected to. */
+static bool names_older_member(struct node *node, struct parked *parked, const Clusterd__Wire__Error *error)
+{
+	struct gossip_member member;
+	struct error named;
+	if (error == NULL ||
+	    strcmp(error->text, "unknown request type; this node may run an older version of clusterd") != 0 ||
+	    !gossip_find(node->gossip, parked->member, &member))
+		return false;
+	error_set(&named, ERR_UNSUPPORTED,
+	          "unknown request type; the %s %s runs an older version of clusterd; upgrade it",
+	          parked->target != 0 ? "node" : "leader", member.name);
+	refuse(node, parked, error->code, named.text);
+	return true;
+}
+
 static void forwarded(struct node *node, uint64_t member, uint32_t stream, const Clusterd__Wire__Response *response,
                       struct slice payload)
 {
@@ -578,6 +597,8 @@ static void forwarded(struct node *node, uint64_t member, uint32_t stream, const
 		       "the session expired before a response arrived; the request may have been executed");
 		return;
 	}
+	if (names_older_member(node, parked, response->error))
+		return;
 	take_out(node, parked);
 	node_respond(node, parked->connection, parked->stream, response, payload);
 	parked_destroy(parked);

@@ -7,10 +7,12 @@
 #include "catalog/tables/jobs/job_volumes.h"
 #include "coordinator/state/jobs/jobs.h"
 #include "node/calls/calls.h"
+#include "node/jobs/jobs.h"
 
 struct listing {
 	const char *name;
 	struct json_writer json;
+	struct catalog *catalog;
 };
 
 static void write_volume(void *context, const struct catalog_volume *volume, const char *node,
@@ -22,6 +24,21 @@ static void write_volume(void *context, const struct catalog_volume *volume, con
 		return;
 	json_begin_object(&listing->json, NULL);
 	catalog_volume_write(&listing->json, volume);
+	json_end_object(&listing->json);
+}
+
+static void write_incoming(void *context, const struct catalog_volume *volume, const char *node,
+                           const struct volume_stamp *stamp)
+{
+	struct listing *listing = context;
+	struct catalog_volume_row row;
+	(void)node;
+	(void)stamp;
+	if (catalog_volume_read(listing->catalog, volume, &row) != 0 || strcmp(row.moving_to, listing->name) != 0)
+		return;
+	json_begin_object(&listing->json, NULL);
+	catalog_volume_write(&listing->json, volume);
+	json_write_string(&listing->json, "state", "incoming");
 	json_end_object(&listing->json);
 }
 
@@ -57,7 +74,7 @@ void request_list_holdings(const struct request *request)
 	if (use == NULL || !request_catalog_free(request))
 		return;
 	struct buffer text = BUFFER_EMPTY;
-	struct listing listing = {use->name, {.out = &text}};
+	struct listing listing = {use->name, {.out = &text}, node->catalog};
 	struct json_writer *json = &listing.json;
 	json_begin_object(json, NULL);
 	json_write_string(json, "name", use->name);
@@ -75,10 +92,22 @@ void request_list_holdings(const struct request *request)
 	}
 	json_end_array(json);
 	sites_write_steps(node, use->id, json);
+	json_begin_array(json, "bound_jobs");
+	for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next) {
+		if (drains_job_needs(node, job, use->id))
+			json_write_slice(json, NULL, job->definition->name);
+	}
+	json_end_array(json);
 	json_begin_array(json, "volumes");
 	bool replaced = !use->alive && find_node(node, use->name)->alive; /* volumes go with the name */
 	int code = replaced ? 0 : catalog_volumes_each(node->catalog, write_volume, &listing);
 	json_end_array(json);
+	json_begin_array(json, "copies");
+	if (code == 0 && !replaced)
+		code = catalog_volumes_each(node->catalog, write_incoming, &listing);
+	bool known = volume_stamps_write_copies(node, use, json);
+	json_end_array(json);
+	json_write_bool(json, "copies_known", known);
 	json_end_object(json);
 	if (code != 0)
 		request_catalog_fails(request);

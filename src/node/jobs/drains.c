@@ -130,3 +130,9 @@ void drains_turn(struct node *node)
 			drain(node, use);
 	}
 }
+
+bool drains_job_needs(const struct node *node, const struct job *job, uint64_t member)
+{
+	return node->placing->leading && job->parent == 0 && job->state != JOB_STOPPING &&
+	       scheduler_needs_node(node->placing->scheduler, member, job_placed_definition(job)->job);
+}

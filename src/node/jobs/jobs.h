@@ -51,6 +51,12 @@ bool job_awaits_absent_nodes(const struct node *node, const struct job *job, str
 int move_plan_print(const struct node *node, const Clusterd__Wire__PlanMove *request, struct buffer *out,
                     struct error *error);
 
+/* For ListHoldings. drains.c says whether a job can run only on the member. volume_stamps.c writes an object for each
+ * directory of the member that the catalog does not name, and returns whether the member's list is current. */
+struct json_writer;
+bool drains_job_needs(const struct node *node, const struct job *job, uint64_t member);
+bool volume_stamps_write_copies(const struct node *node, const struct node_use *use, struct json_writer *json);
+
 /* plan.c */
 /* Prints, as JSON, what running the jobs of a registration would change. */
 int plan_print(const struct node *node, const struct registration *registration, struct slice warnings,

@@ -105,6 +105,25 @@ void volume_stamps_turn(struct node *node)
 	}
 }
 
+bool volume_stamps_write_copies(const struct node *node, const struct node_use *use, struct json_writer *json)
+{
+	const struct listed_copies *copies = &tenant_of(node->placing, use->id)->copies;
+	for (const struct listed_copy *one = copies->all; one != NULL; one = one->hh.next) {
+		struct catalog_volume_row row;
+		bool known = catalog_volume_read(node->catalog, &one->volume, &row) == 0 && row.created;
+		const char *state = one->copy.outdated ? "outdated" : "unused";
+		if (known && (strcmp(row.node, use->name) == 0 || strcmp(row.moving_to, use->name) == 0))
+			continue;
+		if (known && volume_may_be_newer(&row.stamp, &one->copy))
+			state = "may be newer";
+		json_begin_object(json, NULL);
+		catalog_volume_write(json, &one->volume);
+		json_write_string(json, "state", state);
+		json_end_object(json);
+	}
+	return copies->current;
+}
+
 /* --- problems ----------------------------------------------------------------------------------------------------- */
 
 struct search {

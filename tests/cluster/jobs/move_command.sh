@@ -12,6 +12,7 @@ patience=90 timeout=90s
 mkdir "$work/bin"
 cat >"$work/bin/tar" <<SCRIPT
 #!/bin/bash
+[ "\$1" != --create ] || find "$work/b-volumes/db" -maxdepth 1 -type f ! -exec flock -w 1 {} true ';' -print >>"$work/locked"
 $(command -v tar) "\$@" || exit
 [ "\$1" != --extract ] || [ ! -e "$work/hook" ] || { cd "\${*: -1}" && sh "$work/hook"; }
 SCRIPT
@@ -53,6 +54,7 @@ interrupt() { # when the first volume is verified, and the second is being copie
 }
 interrupt
 has "the job says why it waits" "$(of a job status db)" "is being moved"
+has "the target holds what it receives" "$(of a node holdings b)" "db/data.0 (incoming), db/log.0 (incoming)"
 has "the move can be cancelled" "$(move --cancel)" "exit 0"
 until_true "which starts the task again" rows_are a a.a.a
 
@@ -69,7 +71,11 @@ same "another repetition does nothing" "$(move --node b)" $'The volume data is o
 
 has "a drain names the command" "$(of a node drain b 2>&1)" "clusterctl volume move db data --task 0"
 has "the volume moves back" "$(move --node a)" "exit 0"
+same "its export takes no lock, which would outlast a cancellation" "$(cat "$work/locked" 2>&1)" ""
 until_true "with the newest data" rows_are a a.a.a.b.a
 same "the old copy is set aside" "$(cat "$work"/a-volumes/db/data-old-*.0/rows)" a.a.a.
 has "a drained node is no target" "$(move --node b)" "b is drained"
+b_holds() { of a node holdings b | grep -qF "$1"; }
+until_true "a node holds its old copies" b_holds "db/data.0 (outdated)"
+has "which a leave names" "$(of a member leave b 2>&1)" "db/data.0 (outdated)"
 finish

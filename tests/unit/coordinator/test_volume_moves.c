@@ -70,6 +70,17 @@ static void only_the_latest_move_can_finish(void **state)
 	assert_int_equal(step(fixture, JOB_ACTION_FINISH_MOVE, 2, false), 0);
 }
 
+static void drained_target_gets_no_volume(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	run_on_a(fixture, SERVICE "}");
+	assert_int_equal(step(fixture, JOB_ACTION_BEGIN_MOVE, 1, false), 0);
+	end_task(fixture);
+	asks(fixture, &(struct command){.kind = COMMAND_DRAIN,
+	                                .drain = {.node = NODE_B, .state = DRAIN_UNDER_WAY, .within = 1000}});
+	assert_int_equal(step(fixture, JOB_ACTION_FINISH_MOVE, 1, false), ERR_CONFLICT);
+}
+
 static void last_replica_stops_only_by_force(void **state)
 {
 	struct machine_fixture *fixture = *state;
@@ -83,6 +94,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		MACHINE_TEST(no_task_has_a_moving_volume),
 		MACHINE_TEST(only_the_latest_move_can_finish),
+		MACHINE_TEST(drained_target_gets_no_volume),
 		MACHINE_TEST(last_replica_stops_only_by_force),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -37,6 +37,8 @@ const char *holdings_names(struct context *context, struct slice holdings, const
 		else
 			buffer_format(&names, "%s%s%s.%lld", job, name[0] != '\0' ? "/" : "", name,
 			              json_get_number(item, "task"));
+		if (strcmp(list, "copies") == 0)
+			buffer_format(&names, " (%s)", json_keep(arena, json_get(item, "state")));
 	}
 	const char *text = arena_string(arena, buffer_slice(&names));
 	buffer_finish(&names);
@@ -50,7 +52,7 @@ void holdings_print(struct context *context, struct slice holdings, const char *
 		fprintf(stderr, "%s: %s: %s\n", json_keep(&context->arena, json_get(holdings, "name")), what, names);
 }
 
-void holdings_warn_of_volumes(struct context *context, const char *node, struct slice holdings)
+void holdings_warn(struct context *context, const char *node, struct slice holdings)
 {
 	const char *volumes = holdings_names(context, holdings, "volumes");
 	if (holdings.size == 0)
@@ -58,12 +60,14 @@ void holdings_warn_of_volumes(struct context *context, const char *node, struct 
 	else if (volumes[0] != '\0')
 		print_error("warning: these volumes exist only on %s, so their tasks cannot run elsewhere: %s", node,
 		            volumes);
+	holdings_print(context, holdings, "copies", "other copies of volumes on its disk");
+	holdings_print(context, holdings, "bound_jobs", "jobs whose settings allow no other available node");
 }
 
 int run_node_holdings(struct context *context, const struct arguments *arguments)
 {
 	static const char *const flags[] = {"vote", "stored_files", "store"};
-	static const char *const lists[] = {"tasks", "steps", "only_here", "volumes"};
+	static const char *const lists[] = {"tasks", "steps", "only_here", "bound_jobs", "volumes", "copies"};
 	struct slice json;
 	if (!check_text(arguments->values[0], "the node name"))
 		return EXIT_USAGE;
@@ -81,5 +85,7 @@ int run_node_holdings(struct context *context, const struct arguments *arguments
 	}
 	if (!json_get_bool(json, "steps_known"))
 		print_error("warning: the node has not told the leader which steps it runs");
+	if (!json_get_bool(json, "copies_known"))
+		print_error("warning: the node has not told the leader which copies of volumes it has");
 	return EXIT_DONE;
 }

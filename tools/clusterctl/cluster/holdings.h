@@ -10,6 +10,6 @@ struct slice holdings_of(struct context *context, const char *node);
 const char *holdings_names(struct context *context, struct slice holdings, const char *list);
 /* Prints "NODE: WHAT: NAMES", unless the list is empty. */
 void holdings_print(struct context *context, struct slice holdings, const char *list, const char *what);
-void holdings_warn_of_volumes(struct context *context, const char *node, struct slice holdings);
+void holdings_warn(struct context *context, const char *node, struct slice holdings);
 
 #endif

@@ -90,14 +90,14 @@ static int hand_over_files(struct context *context, const char *name, bool *ret_
 	return code != 0 ? report(context) : 0;
 }
 
-static int leave(struct context *context, msec limit)
+static int leave(struct context *context, const char *name, msec limit)
 {
 	struct waiting waiting = {.context = context};
 	bool frozen = false;
 	int code;
 	do {
 		msec left = limit == MSEC_NEVER ? limit : limit - waiting_time(&waiting);
-		if ((code = store_hand_over(context, &frozen)) != 0)
+		if ((code = store_hand_over(context, name, &frozen)) != 0)
 			return code;
 		code = try_ask_within(context, frozen ? msec_earlier(left, REFREEZE_MS) : left,
 		                      REQUEST(leave, Leave, NO_FIELDS), NULL);
@@ -136,7 +136,7 @@ int run_member_leave(struct context *context, const struct arguments *arguments)
 	if (code != 0 || name == NULL)
 		return code != 0 ? code : report(context);
 	struct slice holdings = holdings_of(context, name);
-	holdings_warn_of_volumes(context, name, holdings);
+	holdings_warn(context, name, holdings);
 	if (by_chance && (holdings.size == 0 || holdings_names(context, holdings, "volumes")[0] != '\0'))
 		return FAIL_WITH(EXIT_FAILED,
 		                 "%s stays, because it is only the first node that responded; name one: clusterctl "
@@ -149,7 +149,7 @@ int run_member_leave(struct context *context, const struct arguments *arguments)
 	holdings_print(context, holdings, "only_here", "steps that no other node can run");
 	code = hand_over_files(context, name, &has_files);
 	if (code != 0 ||
-	    (code = leave(context, has_files ? timeout_or(context, LAST_FILES_MS) : context->timeout)) != 0)
+	    (code = leave(context, name, has_files ? timeout_or(context, LAST_FILES_MS) : context->timeout)) != 0)
 		return code;
 	await_exit(context);
 	fprintf(stderr, "%s has left the cluster\n", name);
@@ -169,7 +169,7 @@ int run_member_remove(struct context *context, const struct arguments *arguments
 	fprintf(stderr, "removed the failed member %s\n", name);
 	if (json_get_bool(holdings, "alive") && json_get_bool(holdings_of(context, name), "alive"))
 		return EXIT_DONE; /* these are the holdings of its successor */
-	holdings_warn_of_volumes(context, name, holdings);
+	holdings_warn(context, name, holdings);
 	holdings_print(context, holdings, "tasks", "it stays listed until these tasks count as lost");
 	if (json_get_bool(holdings, "stored_files"))
 		fprintf(stderr, "%s: it had stored files; `clusterctl problems` will report any that are now scarce\n",

@@ -228,7 +228,7 @@ int run_store_backup(struct context *context, const struct arguments *arguments)
 	return code;
 }
 
-int store_hand_over(struct context *context, bool *ret_frozen)
+int store_hand_over(struct context *context, const char *name, bool *ret_frozen)
 {
 	bool answered;
 	int code = need_client(context);
@@ -244,9 +244,11 @@ int store_hand_over(struct context *context, bool *ret_frozen)
 		print_error("warning: this node's store is too old to hand over its latest writes; keep "
 		            "extensions/store/store.db from its data directory");
 	} else if (code != 0 && code != ERR_NOT_FOUND) {
-		print_error("the node stays, because it may have the only copy of writes to the store: %s\nTo leave "
-		            "anyway, run `clusterctl store backup FILE` and `clusterctl extension unload store`.",
-		            context->error.text);
+		print_error(
+			"the node stays, because it may have the only copy of writes to the store: %s\n"
+			"Run `clusterctl extension load store --node OTHER`, and try again. To leave anyway, run "
+			"`clusterctl store backup FILE --node %s` and `clusterctl extension unload store --node %s`.",
+			context->error.text, name, name);
 		return code == ERR_TIMEOUT ? EXIT_TIME : EXIT_FAILED;
 	}
 	return 0;

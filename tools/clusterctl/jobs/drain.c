@@ -160,7 +160,7 @@ static void name_steps(struct context *context, const char *node)
 static void name_volumes(struct context *context, const char *node)
 {
 	struct slice holdings = holdings_of(context, node);
-	holdings_warn_of_volumes(context, node, holdings);
+	holdings_warn(context, node, holdings);
 	JSON_EACH (volume, json_get(holdings, "volumes"))
 		fprintf(stderr, "To move it: clusterctl volume move %s %s --task %lld --node OTHER\n",
 		        json_keep(&context->arena, json_get(volume, "job")),

@@ -161,6 +161,8 @@ static int copy_files(struct context *context, struct moved *one)
 	Clusterd__Wire__ContinueVolume ends[] = {{.node = one->source.node}, {.node = one->target.node}};
 	struct slice json;
 	struct reply piece;
+	/* The catalog keeps tasks away. An export that locked the volume too would delay them after a cancellation. */
+	one->source.live = true;
 	int code = ask_node(context, &one->source, VOLUME_ACTION(EXPORT), &json);
 	ends[0].transfer = (uint64_t)json_get_number(json, "transfer");
 	if (code == 0 && (code = ask_node(context, &one->target, VOLUME_ACTION(IMPORT), &json)) == 0)
@@ -181,7 +183,7 @@ static int copy_files(struct context *context, struct moved *one)
 		}
 	}
 	for (size_t i = 0; code != 0 && i < 2 && ends[i].transfer != 0; i++) {
-		ends[i].offset = UINT64_MAX; /* A wrong offset ends the transfer, for which a task would wait. */
+		ends[i].offset = UINT64_MAX; /* A wrong offset ends the transfer. */
 		try_ask_within(context, ABORT_MS, REQUEST_WITH(continue_volume, &ends[i]), NULL);
 	}
 	return code;
@@ -276,6 +278,17 @@ static int cancel_interrupted(struct move *move)
 	return cancel(move);
 }
 
+/* The target or the jobs may have changed during the copy. */
+static int finish(struct move *move)
+{
+	struct slice plan;
+	client_set_timeout(move->context->client, move->context->timeout);
+	int code = ask_json(move->context, REQUEST_WITH(plan_move, &move->wanted), &plan);
+	if (code == 0 && !json_is(json_get(plan, "refusal"), ""))
+		return FAIL_WITH(EXIT_FAILED, "%s", text_of(move->context, plan, "refusal"));
+	return code != 0 ? code : send_step(move, STEP(FINISH));
+}
+
 static int move_all(struct move *move, const char *refusal)
 {
 	long long needed = 0;
@@ -292,7 +305,7 @@ static int move_all(struct move *move, const char *refusal)
 	for (size_t i = 0; i < move->count && code == 0; i++)
 		code = move_files(move->context, &move->all[i]);
 	if (code == 0)
-		code = send_step(move, STEP(FINISH));
+		code = finish(move);
 	if (code != 0)
 		return FAIL_WITH(code, "%s",
 		                 cancel(move) == 0

@@ -80,7 +80,8 @@ static const char *find_conflict(const struct machine *machine, const struct mov
 	}
 	for (const struct node_use *use = machine->nodes; use != NULL; use = use->hh.next) {
 		if (use->alive && slice_is(control->node_name, use->name))
-			return NULL;
+			return use->drain == DRAIN_NONE && use->eligible ? NULL
+			                                                 : "the target is drained or not eligible";
 	}
 	return "the target node is down";
 }
