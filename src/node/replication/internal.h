@@ -48,6 +48,7 @@ struct replica {
 	struct standing *standings;     /* likewise */
 	struct other_clock *clocks;     /* likewise */
 	uint64_t born_term, born_index; /* of vote and log when this life began */
+	uint64_t process;               /* random for each start */
 	struct pending_read *reads;     /* in the order in which they were asked */
 	uint64_t
 		caught_up_at; /* who follows has caught up once this is applied; UINT64_MAX: it has not heard how far the leader is */

@@ -1,6 +1,7 @@
 #include "node/replication/internal.h"
 
 #include "base/memory.h"
+#include "base/random.h"
 #include "wire/commands/command.h"
 #include "wire/crypto/link.h"
 #include "wire/raft.h"
@@ -536,6 +537,7 @@ int replica_create(struct node *node, const struct node_config *config, struct e
 		node->replica = NULL;
 		return code;
 	}
+	replica->process = random_next(&(struct random){config->seed});
 	replica->born_term = config->term;
 	replica->born_index = raft_last_index(node->raft);
 	replica->caught_up_at = UINT64_MAX;

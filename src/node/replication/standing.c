@@ -4,19 +4,23 @@
 #include "wire/frame.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 /* What the other members were promised: a node that begins a new life with less than it had said to be durable has an old copy of its
  * directory, and would vote, and count towards what is committed, as if it had never said so. Raft has no cure for that. So each message
  * says with what its sender began; members compare that with what they have heard of its former lives since they began themselves, and
  * from one that lacks some of it they take nothing any more. */
 
+/* One start of a member. Two starts from the same disk image differ only in `process`. */
+struct start {
+	uint64_t generation, process, born_term, born_index;
+};
+
 struct standing {
 	uint64_t member;
-	uint64_t generation;
-	uint64_t born_term, born_index; /* with what it began this life */
-	uint64_t term;  /* of its durable vote, or durable entries */
-	uint64_t index; /* up to here its log was durable and as the leader's of that term */
-	bool set_back;  /* in this life it has less */
+	struct start accepted, refused; /* the latest of each */
+	uint64_t term;                  /* of its durable vote, or durable entries */
+	uint64_t index;                 /* up to here its log was durable and as the leader's of that term */
 	UT_hash_handle hh;
 };
 
@@ -35,6 +39,7 @@ static struct standing *standing_of(struct node *node, uint64_t member)
 void standing_sign(const struct node *node, Clusterd__Wire__RaftMessage *packed)
 {
 	packed->generation = node->generation;
+	packed->process = node->replica->process;
 	packed->born_term = node->replica->born_term;
 	packed->born_index = node->replica->born_index;
 }
@@ -49,19 +54,18 @@ static bool lacks(const Clusterd__Wire__RaftMessage *packed, const struct standi
 bool standing_allows(struct node *node, uint64_t member, const Clusterd__Wire__RaftMessage *packed)
 {
 	struct standing *standing = standing_of(node, member);
-	/* Lives of two directories, a copy and what it was made of, may have one number. */
-	bool is_other = packed->generation == standing->generation &&
-	                (packed->born_term != standing->born_term || packed->born_index != standing->born_index);
-	if (packed->generation > standing->generation || is_other) {
-		standing->generation = packed->generation;
-		standing->born_term = packed->born_term;
-		standing->born_index = packed->born_index;
-		standing->set_back = lacks(packed, standing);
-		node->counts.set_back += standing->set_back;
+	const struct start start = {packed->generation, packed->process, packed->born_term, packed->born_index};
+	if (start.generation < standing->accepted.generation)
+		return false;
+	if (memcmp(&start, &standing->accepted, sizeof start) == 0 || !lacks(packed, standing)) {
+		standing->accepted = start;
+		return true;
 	}
-	if (standing->set_back && packed->generation == standing->generation)
-		node->host->peers.send(node->context, member, FRAME_SET_BACK, 0, NULL, NULL, 0);
-	return packed->generation == standing->generation && !standing->set_back;
+	/* The accepted process stays so, because it may still run, and has stored more since its own start. */
+	node->counts.set_back += memcmp(&start, &standing->refused, sizeof start) != 0;
+	standing->refused = start;
+	node->host->peers.send(node->context, member, FRAME_SET_BACK, 0, NULL, NULL, 0);
+	return false;
 }
 
 static void raise(struct standing *standing, uint64_t term, uint64_t index)

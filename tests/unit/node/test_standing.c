@@ -15,6 +15,7 @@ enum { ALICE = 8, BOB = 9 }; /* the other members */
 struct world {
 	struct node_fixture fixture;
 	uint64_t term;
+	uint64_t process; /* ALICE's */
 };
 
 static int setup(void **state)
@@ -45,6 +46,7 @@ static void hear(struct world *world, struct life life, const struct raft_messag
 	packed->generation = life.generation;
 	packed->born_term = life.term;
 	packed->born_index = life.index;
+	packed->process = world->process;
 	node_fixture_hear(&world->fixture, ALICE, FRAME_RAFT, 0, &packed->base, SLICE(""));
 	arena_finish(&arena);
 }
@@ -119,6 +121,22 @@ static void copy_with_the_number_of_the_life_before_is_told_from_it(void **state
 	assert_false(is_refused(world));
 }
 
+static void second_start_from_one_disk_image_is_refused(void **state)
+{
+	struct world *world = *state;
+	uint64_t last = raft_last_index(world->fixture.node->raft);
+	const struct life image = {3, world->term, last};
+	world->process = 71;
+	acknowledge(world, image, last + 1);
+	assert_false(is_refused(world));
+	world->process = 72;
+	acknowledge(world, image, 0);
+	assert_true(is_refused(world));
+	world->process = 71; /* it may still be running */
+	acknowledge(world, image, last + 1);
+	assert_false(is_refused(world));
+}
+
 static void what_a_former_life_said_comes_too_late(void **state)
 {
 	struct world *world = *state;
@@ -140,6 +158,7 @@ int main(void)
 		TEST(member_with_an_older_vote_than_it_gave_is_refused),
 		TEST(member_with_all_that_it_had_is_heard),
 		TEST(copy_with_the_number_of_the_life_before_is_told_from_it),
+		TEST(second_start_from_one_disk_image_is_refused),
 		TEST(what_a_former_life_said_comes_too_late),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
