@@ -17,6 +17,7 @@ enum node_fault {
 	FAULT_DAMAGED = 1024,  /* it has stopped, because its log or catalog is damaged */
 	FAULT_REPAIRED = 2048, /* it has the directory `damaged`, which a repair leaves */
 	FAULT_EXTENSION_FAILED = 4096,
+	FAULT_LOG_CONFLICT = 8192, /* it has stopped, because its committed log conflicts with the leader's */
 };
 
 #define DISK_LOW_MIB 1024

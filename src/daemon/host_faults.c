@@ -59,5 +59,5 @@ void host_announce_damage(struct host *host)
 {
 	if (host->failure.code == ERR_CORRUPT || patrol_has_condemned(host->upkeep.patrol) ||
 	    (host->failure.code != 0 && catalog_foreign_write(host->catalog)))
-		node_announce_damage(host->node);
+		node_announce_stop(host->node, FAULT_DAMAGED);
 }

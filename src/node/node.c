@@ -3,6 +3,7 @@
 #include "node/apply.h"
 
 #include "base/memory.h"
+#include "base/node_faults.h"
 #include "node/api/api.h"
 #include "node/calls/calls.h"
 #include "node/cluster/cluster.h"
@@ -23,6 +24,12 @@ void node_fail(struct node *node, const struct error *error)
 		return;
 	node->failed = true;
 	node->host->process.fail(node->context, error);
+}
+
+void node_on_log_conflict(struct node *node, const struct error *error)
+{
+	node_announce_stop(node, FAULT_LOG_CONFLICT);
+	node_on_refused(node, error);
 }
 
 void node_on_refused(struct node *node, const struct error *error)

@@ -487,8 +487,8 @@ int node_tag(struct node *node, const char *tags, struct error *error);
 void node_set_isolation_level(struct node *node, enum isolation_level level);
 void node_set_faults(struct node *node, unsigned faults);                         /* a sum of enum node_fault */
 void node_set_fault_detail(struct node *node, const char *key, const char *text); /* a key of base/node_faults.h */
-/* The node has stopped because its data is damaged. Tells a few other members so, who pass it on. */
-void node_announce_damage(struct node *node);
+/* The node has stopped because of this enum node_fault. Tells a few other members so, who pass it on. */
+void node_announce_stop(struct node *node, unsigned fault);
 /* Makes it a problem of `member` that another machine, which `what` describes, has tried to take its place. */
 void node_report_refusal(struct node *node, uint64_t member, const char *what, const char *address);
 /* A node with the cluster secret has made contact. It is a problem if this cluster was restored from that node's. */

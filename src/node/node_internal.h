@@ -95,6 +95,7 @@ void node_on_member_updated(struct node *node, uint64_t member); /* it joined, o
 void node_on_member_alive(struct node *node, uint64_t member, const char *name);
 void node_on_member_dead(struct node *node, uint64_t member, const char *name); /* it failed or left */
 void node_on_members_changed(struct node *node);                                /* in any way */
+void node_on_log_conflict(struct node *node, const struct error *error); /* stops the node */
 void node_on_tags_changed(struct node *node);                                   /* of this node */
 void node_on_voter_replaced(struct node *node, uint64_t member);
 void node_on_left(struct node *node); /* this node leaves the cluster now */

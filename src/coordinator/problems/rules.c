@@ -266,6 +266,12 @@ void rule_node(struct problem_list *list, const struct node_facts *node)
 	if (node->faults & FAULT_DAMAGED)
 		problem_add(list, PROBLEM_NODE_DAMAGED, node->name,
 		            "the node has stopped, because it found its catalog or its log damaged or changed");
+	else if (node->faults & FAULT_LOG_CONFLICT)
+		problem_remedy(list,
+		               problem_add(list, PROBLEM_NODE_UNREACHABLE, node->name,
+		                           "the server has stopped, because its log conflicts with the leader's"),
+		               "Keep its data directory, which may have the only copy of acknowledged changes. Save "
+		               "them there with `clusterd --salvage FILE`, and see docs/reference/recovery.md.");
 	else if (node->responds && node->one_way && !node->excused)
 		problem_add(
 			list, PROBLEM_NODE_UNREACHABLE, node->name,

@@ -38,10 +38,10 @@ void node_set_fault_detail(struct node *node, const char *key, const char *text)
 		cluster_change(node, detail.size != 0 ? GOSSIP_SET : GOSSIP_DELETE, slice_of(key), detail);
 }
 
-void node_announce_damage(struct node *node)
+void node_announce_stop(struct node *node, unsigned fault)
 {
 	char text[12];
-	snprintf(text, sizeof text, "%u", FAULT_DAMAGED);
+	snprintf(text, sizeof text, "%u", fault);
 	cluster_say_last(node, KEY_FAULTS, text);
 }
 

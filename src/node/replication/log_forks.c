@@ -17,7 +17,7 @@ void log_forks_stop(struct node *node)
 	          "`clusterd --salvage FILE`, and then join with an empty data directory. See "
 	          "docs/reference/recovery.md",
 	          raft_commit_index(node->raft));
-	node_on_refused(node, &error);
+	node_on_log_conflict(node, &error);
 }
 
 void log_forks_describe_snapshot(struct node *node, Clusterd__Wire__RaftMessage *chunk)

@@ -33,6 +33,9 @@ restart c
 until_true "the newer server says why it stops" grep -q "conflicts with the leader's" c.log
 wait "${pid_of[c]}" && fail "its exit code is 0"
 unset 'pid_of[c]'
+of a setting set problem_after 100ms
+advises_salvage() { of a problems | grep -qF "clusterd --salvage"; }
+until_true "its problem says to keep the data" advises_salvage
 has "it stays out" "$("$CLUSTERD" --data-dir c --listen 127.0.0.1:0 --secret-file "$secret" 2>&1)" "has refused this node"
 "$CLUSTERD" --data-dir c --salvage c.db >/dev/null 2>&1 || fail "its data cannot be saved"
 of new snapshot restore c.db >/dev/null 2>&1 || fail "its data cannot be restored"
