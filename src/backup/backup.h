@@ -67,9 +67,10 @@ struct backup {
 	struct clusterd_reply *reply;
 	struct arena arena;
 	const char *stage;   /* a temporary directory; NULL until backup_need_stage */
-	const char *cluster; /* its id; these three are set by backup_load_history */
+	const char *cluster; /* its id; these four are set by backup_load_history */
 	const char *history;
-	const char *restored; /* when it was restored or found rolled back, in the form of an id; "": never */
+	const char *restored;   /* when it was restored or found rolled back, in the form of an id; "": never */
+	const char *taken_over; /* the value of its BACKUP_KEY_TAKE_OVER, or "" */
 
 	/* The rest is only set in the task of a job. */
 	const char *socket;
@@ -168,13 +169,14 @@ struct backup_snapshot {
 	const char *snapshot; /* restic's id */
 	const char *id;       /* of the backup: the time of its start, as in 20260301T020000Z */
 	const char *origin;
-	const char *cluster;  /* that took it */
-	const char *history;  /* of that cluster; only in the last one */
-	const char *restored; /* as in struct backup; only in the last one, and "" before release 0.7 */
-	const char *content;  /* the tag that names its volume or host path; "" in the last one */
-	const char *path;     /* NODE:PATH as in its tag, if it has a host path; otherwise NULL */
-	bool by_root;         /* a root daemon has read it, so only root can keep its owners */
-	bool is_last;         /* of its backup; only then are the following set */
+	const char *cluster;    /* that took it */
+	const char *history;    /* of that cluster; only in the last one */
+	const char *restored;   /* as in struct backup; only in the last one, and "" before release 0.7 */
+	const char *taken_over; /* as in struct backup */
+	const char *content;    /* the tag that names its volume or host path; "" in the last one */
+	const char *path;       /* NODE:PATH as in its tag, if it has a host path; otherwise NULL */
+	bool by_root;           /* a root daemon has read it, so only root can keep its owners */
+	bool is_last;           /* of its backup; only then are the following set */
 	bool complete;
 	unsigned volumes;
 	unsigned inconsistent; /* volumes that were copied live */
@@ -224,12 +226,13 @@ bool backup_is_in_history(const struct backup_snapshot *one, const char *history
 /* A backup that an ancestor of the cluster of `child` has taken after the time `since`, or NULL. */
 const struct backup_snapshot *backup_of_live_ancestor(const struct backup_snapshots *snapshots,
                                                       const struct backup_snapshot *child, const char *since);
-/* Fails if both a cluster and its ancestor have taken backups since the restore. */
+/* Fails if both a cluster and its ancestor have taken backups since the restore, or if the newest may be a drill's. */
 int backup_need_one_branch(const struct backup_snapshots *snapshots);
 int backup_take_over(struct backup *backup);
-/* Whether the cluster may remove the backups of its ancestors. If it has to keep any, this prints why. */
+/* Whether the cluster may remove the backups of its ancestors. If it has to keep any, and `prunes`, this prints why.
+ * An ancestor's backup since a take-over becomes a problem. */
 int backup_may_expire_ancestors(struct backup *backup, const struct backup_snapshots *snapshots, const char *origin,
-                                bool *ret_may);
+                                bool prunes, bool *ret_may);
 void backup_describe_branch(struct json_writer *json, const struct backup_snapshot *last);
 
 /* ---- retention.c ---- */

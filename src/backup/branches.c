@@ -24,8 +24,23 @@ const struct backup_snapshot *backup_of_live_ancestor(const struct backup_snapsh
 	return NULL;
 }
 
+static bool is_time(const char *taken_over)
+{
+	return taken_over[0] != '\0' && strcmp(taken_over, BACKUP_NO_TAKE_OVER) != 0;
+}
+
+/* Of two restored clusters, either may be a drill. Only a take-over tells, unless the other has one too and has gone on. */
+static bool is_rival(const struct backup_snapshot *newest, const struct backup_snapshot *one)
+{
+	if (is_original(one) || strcmp(newest->cluster, BACKUP_UNKNOWN_CLUSTER) == 0 ||
+	    strstr(newest->history, one->cluster) != NULL)
+		return false;
+	return !is_time(newest->taken_over) || (is_time(one->taken_over) && strcmp(one->id, newest->taken_over) >= 0);
+}
+
 int backup_need_one_branch(const struct backup_snapshots *snapshots)
 {
+	const struct backup_snapshot *newest = NULL;
 	for (const struct backup_snapshot *one = snapshots->all; one < snapshots->all + snapshots->count; one++) {
 		/* A backup of release 0.6 shows only that the restore was earlier than itself. */
 		const char *since = one->restored[0] != '\0' ? one->restored : one->id;
@@ -37,8 +52,24 @@ int backup_need_one_branch(const struct backup_snapshots *snapshots)
 				"restore: %s is of the original, and %s of the restored one, which may be a drill. Add "
 				"the id of a backup to the command; see `clusterctl backup list --repository …`",
 				other->id, one->id);
+		newest = newest == NULL && one->is_last ? one : newest;
+		if (one->is_last && is_rival(newest, one))
+			return backup_fail(
+				"the backups %s and %s are of different copies of the cluster, and the newer one may "
+				"be "
+				"a drill's. Add the id of a backup to the command; see `clusterctl backup list "
+				"--repository …`",
+				one->id, newest->id);
 	}
 	return EXIT_SUCCESS;
+}
+
+/* Raises the problem ancestor_running, or ends it if `id` is NULL. */
+static int report_ancestor(struct backup *backup, const char *id)
+{
+	const char *cluster;
+	return backup_status(backup, "cluster", &cluster) ||
+	       backup_put(backup, backup_format(backup, BACKUP_KEY_ANCESTOR "%s", cluster), id);
 }
 
 int backup_take_over(struct backup *backup)
@@ -48,7 +79,8 @@ int backup_take_over(struct backup *backup)
 	if (backup->restored[0] == '\0')
 		return backup_fail("this cluster was not restored, so there are no backups to take over");
 	if (backup_put(backup, backup_format(backup, BACKUP_KEY_TAKE_OVER "%s", backup->cluster),
-	               backup_time_name(backup)))
+	               backup_time_name(backup)) ||
+	    report_ancestor(backup, NULL))
 		return EXIT_FAILURE;
 	fputs("From the next run on, the retention also applies to the backups up to the one that was restored.\n",
 	      stderr);
@@ -56,13 +88,14 @@ int backup_take_over(struct backup *backup)
 }
 
 int backup_may_expire_ancestors(struct backup *backup, const struct backup_snapshots *snapshots, const char *origin,
-                                bool *ret_may)
+                                bool prunes, bool *ret_may)
 {
 	const struct backup_snapshot self = {.origin = origin, .cluster = backup->cluster, .history = backup->history};
 	const char *since, *parent;
 	if (backup_get(backup, backup_format(backup, BACKUP_KEY_TAKE_OVER "%s", backup->cluster), &since) ||
 	    backup_query(backup, "SELECT value FROM meta WHERE key = 'parent_id'", NULL, &parent))
 		return EXIT_FAILURE;
+	bool declared = is_time(since);
 	if (since[0] == '\0')
 		since = parent[0] != '\0' ? BACKUP_NO_TAKE_OVER : backup->restored;
 	bool taken_over = strcmp(since, BACKUP_NO_TAKE_OVER) != 0;
@@ -71,13 +104,13 @@ int backup_may_expire_ancestors(struct backup *backup, const struct backup_snaps
 	const struct backup_snapshots history = backup_select(backup, snapshots, origin, backup->history);
 	bool keeps_any = false;
 	*ret_may = taken_over && later == NULL;
-	for (size_t i = 0; i < history.count && !*ret_may; i++)
+	for (size_t i = 0; i < history.count && prunes && !*ret_may; i++)
 		keeps_any |= strcmp(history.all[i].cluster, backup->cluster) != 0;
 	if (keeps_any)
 		fputs(BACKUP_TAKE_OVER_TEXT, stderr);
 	if (keeps_any && later != NULL)
 		fprintf(stderr, "warning: that cluster was still running when it took the backup %s\n", later->id);
-	return EXIT_SUCCESS;
+	return declared && later != NULL ? report_ancestor(backup, later->id) : EXIT_SUCCESS;
 }
 
 /* The parent is the second entry of the history. */

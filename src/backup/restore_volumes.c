@@ -134,14 +134,16 @@ static int swap(struct backup *backup, const struct backup_volume *volume, const
 	return code;
 }
 
-/* Nobody has given up the copy that a restored catalog names, so it must count as newer if its machine returns. */
+/* Nobody has given up the copy that a restored catalog names, so it must count as newer if its machine returns. Neither
+ * does a backup replace the writes on a node that is away, so that copy is recorded as of before its first use. */
 static int prepare_stamp(struct backup *backup, struct backup_volume *volume)
 {
 	bool just_restored = false;
 	int code = backup_is_paused(backup, &just_restored);
-	if (just_restored && volume->stamp != NULL) {
+	if ((just_restored || volume->node_id == 0) && volume->stamp != NULL) {
 		struct volume_stamp stamp = volume_stamp_parse(slice_of(volume->stamp));
-		stamp = volume_stamp_of_backup(&stamp);
+		stamp.versions[0].counter = 0;
+		stamp = just_restored ? volume_stamp_of_backup(&stamp) : stamp;
 		volume->stamp = volume_stamp_print(&stamp, arena_alloc(&backup->arena, VOLUME_STAMP_SIZE));
 	}
 	return code;

@@ -13,6 +13,8 @@
 #define BACKUP_KEY_STORE "cluster_backup/store"       /* the node whose replica of the store was saved last */
 #define BACKUP_KEY_VERIFIED "cluster_backup/verified" /* {time_ms, part} of the last verification that has passed */
 #define BACKUP_KEY_DAMAGE "cluster_backup/damage"     /* what a verification has found, until a full one passes */
+/* Followed by the cluster's id. The value is a backup that an ancestor has taken since `backup take-over`. */
+#define BACKUP_KEY_ANCESTOR "cluster_backup/ancestor/"
 
 /* The digests of the jobs that an administrator has configured. A strict node runs no other. */
 #define BACKUP_APPROVAL_SETTING "backup_approval"

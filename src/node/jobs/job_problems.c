@@ -1,6 +1,7 @@
 /* Collects the facts about jobs, for coordinator/problems/rules.h. */
 #include "node/jobs/placing_internal.h"
 
+#include "base/memory.h"
 #include "catalog/tables/backups.h"
 #include "catalog/tables/jobs/job_history.h"
 #include "catalog/tables/jobs/services.h"
@@ -101,6 +102,24 @@ static int backups_are_paused(const struct node *node, const struct job *job)
 	return code < 0 ? code : restored || job->schedule.paused;
 }
 
+static int look_at_ancestor(const struct node *node, struct problem_list *list)
+{
+	struct buffer id = BUFFER_EMPTY;
+	struct catalog_key key;
+	char *name = mem_format(BACKUP_KEY_ANCESTOR "%s", node->identity.cluster_id);
+	int code = catalog_key_read(node->catalog, slice_of(name), &key, &id);
+	if (id.size != 0)
+		problem_remedy(list,
+		               problem_add(list, PROBLEM_ANCESTOR_RUNNING, SLICE("repository"),
+		                           "the old cluster has taken the backup %s since this one took over",
+		                           buffer_string(&id)),
+		               "Both may answer clients and run jobs. Stop the nodes of one, and keep their data. If "
+		               "this cluster remains, then run: clusterctl backup take-over");
+	mem_free(name);
+	buffer_finish(&id);
+	return code < 0 ? code : 0;
+}
+
 /* A success that is older than `retention` has been deleted, so the count begins no earlier. */
 static int look_at_backups(const struct node *node, const struct job *job, struct problem_list *list)
 {
@@ -112,7 +131,7 @@ static int look_at_backups(const struct node *node, const struct job *job, struc
 	if (time == 0)
 		time = job->completed > 0 && kept_from > job->submitted_ms ? kept_from : job->submitted_ms;
 	rule_backup(list, job->id, paused == 1, second_time_after(node, job, time), node_time(node));
-	return code;
+	return code != 0 ? code : look_at_ancestor(node, list);
 }
 
 static uint32_t count_unplaced(const struct node *node, const struct job *job)

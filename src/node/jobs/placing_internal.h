@@ -232,10 +232,10 @@ void volume_claims_turn(struct node *node);
 void volume_stamps_take(struct listed_copies *copies, struct slice list);
 void volume_stamps_clear(struct listed_copies *copies);
 void volume_stamps_turn(struct node *node);
-/* Whether the node has listed this version of the volume, or a later one. */
+/* Whether the node has listed this version of the volume, a later one, or a replaced one with further writes. */
 struct catalog_volume;
-bool volume_stamps_has_successor(const struct node *node, const struct node_use *use,
-                                 const struct catalog_volume *volume, struct volume_version expected);
+bool volume_stamps_is_ahead(const struct node *node, const struct node_use *use,
+                            const struct catalog_volume *volume, const struct volume_stamp *stamp);
 /* Appends the command that adopts each copy of the task's volumes on a live node other than `except`. */
 void volume_stamps_offer_copies(const struct node *node, const struct definition *definition, uint32_t task,
                                 const char *except, struct buffer *why);

@@ -84,14 +84,15 @@ void volume_copies_retire(struct node *node, uint64_t member, struct slice lines
 }
 
 /* A home that is not the name of any node may be this member's former name, and then its copy is the current one.
- * A successor of the catalog's copy shows that the servers were rolled back to before a move. */
+ * A successor of the catalog's copy shows that the servers were rolled back to before a move. A predecessor with
+ * a higher counter than the catalog records has writes that nobody has given up. */
 static bool is_left_behind(const struct node *node, const struct node_use *member, const struct catalog_volume *volume)
 {
 	struct catalog_volume_row row;
 	int code = catalog_volume_read(node->catalog, volume, &row);
 	bool left = code == ERR_NOT_FOUND;
 	if (code == 0 && strcmp(row.node, member->name) != 0 &&
-	    !volume_stamps_has_successor(node, member, volume, row.stamp.versions[0])) {
+	    !volume_stamps_is_ahead(node, member, volume, &row.stamp)) {
 		for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next)
 			left = left || strcmp(use->name, row.node) == 0;
 	}

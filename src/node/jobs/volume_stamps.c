@@ -171,11 +171,16 @@ static void append_last_use(struct buffer *text, const struct volume_stamp *stam
 		              date.day, minute / 60 % 24, minute % 60);
 }
 
-bool volume_stamps_has_successor(const struct node *node, const struct node_use *use,
-                                 const struct catalog_volume *volume, struct volume_version expected)
+bool volume_stamps_is_ahead(const struct node *node, const struct node_use *use, const struct catalog_volume *volume,
+                            const struct volume_stamp *stamp)
 {
 	char text[LABEL_SIZE];
-	return expected.id != 0 && volume_judge(expected, copy_on(node, use, label_of(volume, text))) == VOLUME_CURRENT;
+	const struct volume_copy *copy = copy_on(node, use, label_of(volume, text));
+	for (size_t i = 1; i < VOLUME_STAMP_VERSIONS; i++) {
+		if (stamp->versions[i].id == copy->stamp.versions[0].id && volume_may_be_newer(stamp, copy))
+			return true;
+	}
+	return stamp->versions[0].id != 0 && volume_judge(stamp->versions[0], copy) == VOLUME_CURRENT;
 }
 
 static bool has_current_list(const struct node *node, const struct node_use *use)
@@ -212,7 +217,7 @@ static void look_at_volume(void *context, const struct catalog_volume *volume, c
 	append_last_use(&uses, stamp);
 	for (use = machine_nodes(search->node->machine); use != NULL; use = use->hh.next) {
 		const struct volume_copy *copy = copy_on(search->node, use, label);
-		if (!copy->exists)
+		if (!copy->exists || (!use->alive && homes_live_node(search->node, use->name) != NULL))
 			continue;
 		buffer_format(&uses, "; of the copy on %s%s: ", use->name, use->alive ? "" : " (away)");
 		append_last_use(&uses, &copy->stamp);

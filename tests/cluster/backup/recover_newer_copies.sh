@@ -49,13 +49,25 @@ succeeds "it can be given up" "no longer reported" of a volume adopt late d
 until_true "which ends the problem" eval '! has_problem volume_in_doubt'
 same "and deletes nothing" "$(cat b-volumes/late/d.0/rows)" original
 
-# A drill wrongly takes over, and its parent then takes another backup.
-for job in moved late; do of a volume forget $job d 2>/dev/null; done
 backup resume >/dev/null
 succeeds "the recovered cluster takes a backup" "saved the backup" backup run
+stop_member b
+until_true "a node is away" is a 1 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
+rm -r a-volumes/moved
+succeeds "its volume is restored elsewhere" "restored volume" backup restore --volume moved/d --node a
+join_b
+until_true "its copy is a problem when it returns" has_problem "volume adopt moved d --task 0 --node b"
+stop_member b
+rm -r b
+join_b
+names_b_once() { has_problem "copy on b:" && ! has_problem "b (away)"; }
+until_true "and is listed once after a rebuild" names_b_once
+
+# A drill wrongly takes over, and its parent then takes another backup.
 succeeds "a drill is restored" "" of drill backup restore "${direct[@]}"
 start drill --name a
 until_true "its node is listed" is drill 1 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
+for job in moved late; do for name in a drill; do of $name volume forget $job d 2>/dev/null; done; done
 succeeds "it takes over" "" of drill backup take-over
 succeeds "and keeps one backup" "" of drill backup configure "${direct[@]:0:2}" --password-secret password --schedule @yearly --keep-last 1
 of drill backup resume >/dev/null
@@ -64,4 +76,8 @@ succeeds "the parent takes another" "saved the backup" backup run
 succeeds "the drill notices" "was still running" of drill backup run
 same "and removes none" "$(backup list "${direct[@]}" | grep -c complete)" 4
 fails "recover does not choose a branch" "Add the id" of third recover "${direct[@]}"
+sees_ancestor() { of drill problems | grep -qF "ancestor_running repository"; }
+until_true "the parent's backup is a problem" sees_ancestor
+succeeds "another take-over" "" of drill backup take-over
+until_true "ends it" eval '! sees_ancestor'
 finish
