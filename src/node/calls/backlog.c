@@ -8,13 +8,17 @@
 
 #include <assert.h>
 
+/* The size of a window is a weight. An instance weighs 1, plus 1 for each WEIGHT_BYTES. Its weight is capped so that
+ * LARGE_VISITS instances always fit. */
 #define CACHE_PER_WINDOW 10 /* instances_cached, divided by the size of a window */
-#define FULL_WINDOWS 4      /* when all together have the weight of so many, */
-#define SMALL_WINDOW 32     /* each shrinks by this factor */
-#define WEIGHT_BYTES 4096   /* an instance counts once more for so many bytes, */
-#define LARGE_VISITS 16     /* but a full window has room for so many of any size */
+#define WEIGHT_BYTES 4096
+#define LARGE_VISITS 16
+/* When the total weight reaches that of FULL_WINDOWS windows, each window shrinks by the factor SMALL_WINDOW. */
+#define FULL_WINDOWS 4
+#define SMALL_WINDOW 32
 #define REFILL_VISITS 64
-#define CALLS_PER_START 32 /* Loading an instance costs with its calls, so its turn has one start for so many. */
+/* The cost of loading an instance grows with its calls, so a larger one gets a longer turn. */
+#define CALLS_PER_START 32
 
 struct pass {
 	uint64_t after, until; /* positions in the index; it is over when they meet */

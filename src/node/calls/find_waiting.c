@@ -23,7 +23,7 @@ struct search {
 	struct json_writer *ids, *queues, *lanes;
 	bool has_exceptions;
 
-	/* Of the current queue. */
+	/* The queue that is being searched. */
 	const struct call_queue *queue;
 	bool matches;
 	struct table exceptions; /* its lanes for which the opposite holds */
