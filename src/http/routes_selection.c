@@ -100,7 +100,7 @@ struct bulk {
 	struct outcome *page;
 	size_t count, sent, answered, handled;
 	struct native natives[TOGETHER_MAX]; /* for the instances from `handled` to `sent` */
-	bool together;                       /* see action_count_unawaited */
+	bool together;                       /* see action_count_awaited */
 	bool more;                           /* after this page */
 	enum action_pass pass;
 };
@@ -176,8 +176,12 @@ static void checked_again(struct exchange *exchange, const Clusterd__Wire__Respo
 	(void)response;
 	struct bulk *bulk = exchange->state;
 	struct slice row;
-	bool still_matches = row_first(payload, &row);
-	bulk->page[bulk->handled++].kind = still_matches ? REFUSED : bulk->action->reaches_children ? DONE : SKIPPED;
+	uint64_t next_match = row_first(payload, &row) ? (uint64_t)row_number(row, 0) : UINT64_MAX;
+	for (; bulk->handled < bulk->sent && bulk->page[bulk->handled].id <= next_match; bulk->handled++) {
+		struct outcome *one = &bulk->page[bulk->handled];
+		if (one->error != NULL)
+			one->kind = one->id == next_match ? REFUSED : bulk->action->reaches_children ? DONE : SKIPPED;
+	}
 	exchange_defer(exchange, act_on_next);
 }
 
@@ -187,7 +191,7 @@ static void check_again(struct exchange *exchange)
 	const struct bulk *bulk = exchange->state;
 	struct instance_filter filter = bulk->filter;
 	filter.after_id = bulk->page[bulk->handled].id - 1;
-	filter.before_id = bulk->page[bulk->handled].id + 1;
+	filter.before_id = bulk->page[bulk->sent - 1].id + 1;
 	struct query query = filter_query(exchange, &filter, "id");
 	query_send(exchange, &query, 1, checked_again);
 }
@@ -229,13 +233,22 @@ static void act_on_next(struct exchange *exchange)
 	}
 }
 
-static void unawaited_counted(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+static void awaited_counted(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
 {
 	(void)response;
 	struct bulk *bulk = exchange->state;
 	struct slice row;
-	bulk->together = row_first(payload, &row) && (size_t)row_number(row, 0) == bulk->count - bulk->handled;
+	bulk->together = row_first(payload, &row) && row_number(row, 0) == 0;
 	act_on_next(exchange);
+}
+
+/* See ONLY_AWAITED. */
+static bool count_refused(struct exchange *exchange, const Clusterd__Wire__Error *error)
+{
+	(void)error;
+	((struct bulk *)exchange->state)->together = false;
+	exchange_defer(exchange, act_on_next);
+	return true;
 }
 
 static void page_read(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
@@ -256,9 +269,10 @@ static void page_read(struct exchange *exchange, const Clusterd__Wire__Response 
 		return;
 	}
 	struct instance_filter filter = action_filter_of_pass(&bulk->filter, bulk->pass);
-	filter = action_count_unawaited(&filter, bulk->page[bulk->count - 1].id);
+	filter = action_count_awaited(&filter, bulk->page[bulk->count - 1].id);
 	struct query query = filter_query(exchange, &filter, "");
-	query_send(exchange, &query, 1, unawaited_counted);
+	query_send(exchange, &query, 1, awaited_counted);
+	exchange->native.failed = count_refused;
 }
 
 static void read_page(struct exchange *exchange)

@@ -112,11 +112,11 @@ struct instance_filter action_filter_of_pass(const struct instance_filter *filte
 	return narrowed;
 }
 
-struct instance_filter action_count_unawaited(const struct instance_filter *page, uint64_t last_id)
+struct instance_filter action_count_awaited(const struct instance_filter *page, uint64_t last_id)
 {
 	struct instance_filter narrowed = *page;
 	narrowed.form = COUNT_ALL;
-	narrowed.only |= ONLY_UNAWAITED;
+	narrowed.only |= ONLY_AWAITED;
 	narrowed.before_id = last_id + 1;
 	return narrowed;
 }

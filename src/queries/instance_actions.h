@@ -47,9 +47,9 @@ int action_find(const char *name, const struct instance_action **ret_action, str
 int action_narrow(const struct instance_action *action, struct instance_filter *filter, struct error *error);
 enum action_pass action_first_pass(const struct instance_action *action, const struct instance_filter *filter);
 struct instance_filter action_filter_of_pass(const struct instance_filter *filter, enum action_pass pass);
-/* Counts the instances of a page that nobody awaits. If that is all of them, they can end in any order, so their requests
+/* Counts the instances of a page that a parent awaits. If there are none, all can end in any order, so their requests
  * can be in progress together and share the writes of the log. */
-struct instance_filter action_count_unawaited(const struct instance_filter *page, uint64_t last_id);
+struct instance_filter action_count_awaited(const struct instance_filter *page, uint64_t last_id);
 /* Fills in the request for one instance. It points into the arena and the options. Its payload is `options->value`. */
 void action_prepare(const struct instance_action *action, const struct action_options *options, uint64_t id,
                     struct arena *arena, Clusterd__Wire__Request *request);

@@ -335,9 +335,12 @@ static void add_action_conditions(struct buffer *sql, unsigned only)
 		                     " FROM (SELECT 1" NEWER_BUILD_COLUMN(
 					     "task_versions") " FROM build AS listed"
 		                                              " WHERE state = 'old'), json_each(task_versions) AS e))");
+	const char *awaited = "EXISTS (SELECT 1 FROM instance_parent AS link"
+			      " WHERE link.instance = pi_instance.id AND link.ref <> 0)";
 	if ((only & ONLY_UNAWAITED) != 0)
-		buffer_append_string(sql, " AND NOT EXISTS (SELECT 1 FROM instance_parent AS link"
-		                          " WHERE link.instance = pi_instance.id AND link.ref <> 0)");
+		buffer_format(sql, " AND NOT %s", awaited);
+	if ((only & ONLY_AWAITED) != 0)
+		buffer_format(sql, " AND %s", awaited);
 	if ((only & ONLY_BEHIND_QUEUE) != 0)
 		buffer_append_string(sql, " AND EXISTS (WITH RECURSIVE below(id) AS (SELECT pi_instance.id UNION"
 		                          " SELECT link.instance FROM below CROSS JOIN instance_parent AS link"

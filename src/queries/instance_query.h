@@ -51,6 +51,7 @@ enum {
 	ONLY_UNAWAITED = 32,            /* no parent would see their end */
 	ONLY_BEHIND_QUEUE = 64,         /* they are queued, or await a descendant that is */
 	ONLY_OLD_BUILDS_OR_TASKS = 128, /* also the plain tasks that an old build will run */
+	ONLY_AWAITED = 256,             /* servers before 0.7 refuse it to a token with a scope */
 };
 
 /* NULL and 0 mean "any". */

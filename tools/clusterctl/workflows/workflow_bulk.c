@@ -19,6 +19,8 @@ struct run {
 	char state[16]; /* as a word before "workflows", with its space */
 	char key[17];   /* an idempotency key, if the user has given none */
 	uint64_t total, done, skipped, refused;
+	uint64_t last_sent;
+	uint64_t next_match; /* the instances of this page before it are known to match no longer */
 	msec reported;
 	bool shows_progress; /* the cursor is behind a line of progress */
 };
@@ -51,6 +53,7 @@ static struct sent_request *send_action(struct run *run, uint64_t id)
 	action_prepare(run->action, &run->options, id, &arena, &request);
 	struct sent_request *sent = client_send(run->context->client, &request, run->options.value);
 	arena_finish(&arena);
+	run->last_sent = id;
 	return sent;
 }
 
@@ -188,12 +191,18 @@ static int check_refusal(struct run *run, uint64_t id, bool *ret_still_matches)
 	struct reply reply;
 	if (!action_error_is_local(refusal.code))
 		return report(run->context);
+	if (id < run->next_match)
+		return 0;
+	filter.form = LIST_OLDEST_FIRST;
+	filter.limit = 1;
 	filter.after_id = id - 1;
-	filter.before_id = id + 1;
+	filter.before_id = run->last_sent + 1;
 	int code = ask_instances(run->context, &filter, "id", &reply);
 	if (code != 0)
 		return code;
-	*ret_still_matches = json_count(reply.payload) > 0;
+	bool found = json_count(reply.payload) > 0;
+	run->next_match = found ? (uint64_t)cell_number(json_at(reply.payload, 0), 0) : filter.before_id;
+	*ret_still_matches = run->next_match == id;
 	reply_finish(&reply);
 	if (*ret_still_matches)
 		print_error("%" PRIu64 ": %s", id, refusal.text);
@@ -232,23 +241,29 @@ static int await_match(struct run *run, uint64_t id, struct sent_request *take_s
 	return 0;
 }
 
+/* Also false if the server does not tell; see ONLY_AWAITED. */
+static bool none_is_awaited(struct context *context, const struct instance_filter *page, uint64_t last_id)
+{
+	const struct instance_filter awaited = action_count_awaited(page, last_id);
+	struct instance_query query;
+	struct slice row;
+	if (instance_query_build(&awaited, "", &query, &context->error) != 0)
+		return false;
+	int code = try_row(context, QUERY(query.sql, query.parameters, query.parameter_count), &row);
+	instance_query_finish(&query);
+	return code == 0 && cell_number(row, 0) == 0;
+}
+
 static int act_on_page(struct run *run, struct instance_filter *page, struct slice rows)
 {
 	uint64_t ids[PAGE_SIZE];
 	struct sent_request *sent[PAGE_SIZE];
 	size_t size = 0;
-	bool together = false;
 	int code = 0;
 	for (struct slice row = {0}; size < PAGE_SIZE && json_step(rows, &row);)
 		ids[size++] = (uint64_t)cell_number(row, 0);
-	if (run->action->ends && size > 1) {
-		struct instance_filter unawaited = action_count_unawaited(page, ids[size - 1]);
-		struct reply reply;
-		if ((code = ask_instances(run->context, &unawaited, "", &reply)) != 0)
-			return code;
-		together = (size_t)json_number(json_at(json_at(reply.payload, 0), 0)) == size;
-		reply_finish(&reply);
-	}
+	bool together = run->action->ends && size > 1 && none_is_awaited(run->context, page, ids[size - 1]);
+	run->next_match = 0;
 	for (size_t i = 0; i < size && together; i++)
 		sent[i] = send_action(run, ids[i]);
 	for (size_t i = 0; i < size; i++) {
