@@ -84,12 +84,17 @@
 /* A JSON array of sentences on what has changed since ?2, an earlier result of BUILD_WORKFLOWS. */
 #define BUILD_CHANGES \
 	"WITH old AS MATERIALIZED (SELECT key, value FROM json_each(?2))," \
-	" new AS MATERIALIZED (SELECT key, value FROM json_each((" BUILD_WORKFLOWS ")))" \
+	" new AS MATERIALIZED (SELECT key, value FROM json_each((" BUILD_WORKFLOWS ")))," \
+	" behind AS MATERIALIZED (SELECT build, instances, (SELECT count(*) FROM pi_instance AS i WHERE worker_job = ?1" \
+	"  AND i.build = b.build AND finished_ms IS NULL AND process IN (SELECT key FROM new)" \
+	"  AND NOT EXISTS (SELECT 1 FROM pi_call WHERE instance = i.id)) AS unbegun" \
+	"  FROM worker_build AS b WHERE job = ?1 AND state = 'old')" \
 	" SELECT json_group_array(line) FROM (SELECT line FROM (" BUILD_DIFFERENCE("0", "removed", "old", "new") \
 	" UNION ALL " BUILD_DIFFERENCE("1", "added", "new", "old") \
-	" UNION ALL SELECT 4, build, printf('%d unfinished instance%s on build %d', instances," \
-	"  iif(instances = 1, ' stays', 's stay'), build) FROM worker_build" \
-	"  WHERE job = ?1 AND state = 'old' AND instances > 0" \
+	" UNION ALL SELECT 4, build, printf('%d unfinished instance%s on build %d', instances - unbegun," \
+	"  iif(instances - unbegun = 1, ' stays', 's stay'), build) FROM behind WHERE instances > unbegun" \
+	" UNION ALL SELECT 4, build, printf('%d unfinished instance%s not begun, and will move from build %d if possible'," \
+	"  unbegun, iif(unbegun = 1, ' has', 's have'), build) FROM behind WHERE unbegun > 0" \
 	" UNION ALL SELECT 5, key, printf('warning: it takes over %s from the stopped job %s, whose unfinished instances" \
 	" may now move to this code', key, job) FROM (SELECT DISTINCT new.key, b.job" \
 	"  FROM new, build AS b, json_each(b.declaration, '$.workflows') AS w" \

@@ -76,6 +76,12 @@ class Deployments(NodeTest):
         self.assertIn("added the schedule of Order (0 4 * * *)", self.changes("shop", second))
         self.assertEqual(self.schedules(), ["Order.schedule"])
 
+    def test_an_instance_that_has_not_begun_is_not_said_to_stay(self) -> None:
+        self.changes("late", waiting("late"))
+        self.node.post("/v1/workflows/Late/start?delay=1h")
+        self.assertEqual(self.changes("late", waiting("late") + "# changed\n"),
+                         ["1 unfinished instance has not begun, and will move from build 1 if possible"])
+
     def test_a_failure_shows_the_error_above_a_long_trace(self) -> None:
         done = self.deploy("broken", "raise SystemExit('no DATABASE_URL' + '\\n    at somewhere' * 200)\n")
         self.assertEqual(done.returncode, 1)

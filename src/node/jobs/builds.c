@@ -56,6 +56,14 @@ static void control(struct node *node, const struct build *build, struct job_con
 
 /* --- scaling --- */
 
+/* Such a build expects no further call, so the backoff of its tasks is not worth keeping. */
+static bool is_abandoned(const struct node *node, const struct build *build)
+{
+	return build->state == BUILD_OLD && !catalog_committing(node->catalog) &&
+	       catalog_build_is_used(node->catalog, build->definition->name, build->definition->version) == 0 &&
+	       !build_has_outside_callers(node->machine, build);
+}
+
 /* `job scale` sets the least number of tasks, and also the greatest if `count` is not a range. */
 static struct scaling_policy policy_of(const struct review *review, bool on_trial)
 {
@@ -71,6 +79,8 @@ static struct scaling_policy policy_of(const struct review *review, bool on_tria
 		policy.min = 0;
 		policy.idle = policy.idle < OLD_IDLE_MS ? policy.idle : OLD_IDLE_MS;
 	}
+	if (review->load.crashing && is_abandoned(review->node, review->build))
+		policy.backoff_max = 0;
 	if (review->build->state == BUILD_CANDIDATE)
 		policy.max = 0;
 	if (on_trial) {
