@@ -354,6 +354,9 @@ static bool retry(struct native *native, int code)
 		native->message.session = 0;
 	} else if (code == ERR_NOT_LEADER && (native->expired != NULL || at < native->sent + LEADER_MS)) {
 		native->may_be_done = true;
+	} else if (code == ERR_BUSY && native->message.body_case == BODY(FIND_WAITING)) {
+		if (at >= native->sent + LEADER_MS)
+			return false;
 	} else if (code != ERR_VERSION || !native->is_write || at > native->sent + UPGRADE_MS) {
 		return false;
 	}

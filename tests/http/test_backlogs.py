@@ -35,6 +35,17 @@ class Backlogs(NodeTest):
         until(lambda: count("rate") == 999)
         self.assertEqual([count("capacity"), count("no_worker")], [MANY - 1000, 0])
 
+    def test_a_draining_backlog_keeps_its_reason_and_can_be_ended(self) -> None:
+        node = self.start("d")
+        node.await_ready()
+        node.post("/v1/definitions", 'process One() -> () { exec = ["true"]  concurrency = 1 }\n'
+                                     "workflow Drain() -> () { One() }")
+        node.post("/v1/workflows/Drain/starts", [{"args": {}}] * 200)
+        self.assertEqual({node.get("/v1/instance-counts?waiting=capacity")["count"] for _ in range(50)}, {0})
+        ended = [[int(line)] for line in node.ctl("workflow", "cancel", "--all").stdout.split()]
+        until(lambda: not node.sql("SELECT 1 FROM pi_instance WHERE finished_ms IS NULL"))
+        self.assertEqual(ended, node.sql("SELECT id FROM pi_instance WHERE state = 'cancelled' ORDER BY id"))
+
     def test_the_oldest_wait_outlasts_a_leader(self) -> None:
         def oldest() -> float:
             metrics = node.request("GET", "/metrics").body

@@ -454,6 +454,8 @@ void request_find_waiting(const struct request *request)
 	if (!call_index_is_complete(node->machine))
 		request_refuse(request, ERR_BUSY,
 		               "the leader is still indexing the workflows of the previous release; try again");
+	else if (!node_calls_catch_up(node))
+		request_refuse(request, ERR_BUSY, "the leader is still loading the waiting steps; try again");
 	else if (!node_calls_find_waiting(node, &search, &answer))
 		request_refuse(request, ERR_LIMIT, "more than %d workflows wait for this reason; use other filters",
 		               WAITING_FOUND_MAX);

@@ -103,6 +103,9 @@ struct waiting_request {
 	bool (*sees)(const void *context, struct slice workflow); /* NULL: the client sees all */
 	const void *context;
 };
+/* Dispatches what can start, because a limit that an attempt has just left would not show as the reason of the calls behind
+ * it. Returns false if the reasons are not known yet. */
+bool node_calls_catch_up(struct node *node);
 /* Appends the payload of the response. Returns false if that would be too large. The node may fail. */
 bool node_calls_find_waiting(struct node *node, const struct waiting_request *request, struct buffer *out);
 

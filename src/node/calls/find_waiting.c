@@ -140,6 +140,14 @@ static void write_queues(struct search *search, struct json_writer *json)
 	json_end_object(json);
 }
 
+bool node_calls_catch_up(struct node *node)
+{
+	if (node->calls->scanning || !node->calls->sites.settled)
+		return false;
+	node_calls_pump(node);
+	return !node->failed && !node->calls->backlog.has_work;
+}
+
 bool node_calls_find_waiting(struct node *node, const struct waiting_request *request, struct buffer *out)
 {
 	struct search search = {.node = node, .request = request};

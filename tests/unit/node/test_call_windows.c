@@ -257,6 +257,18 @@ static void start_timeout_applies_outside_the_window(void **state)
 	assert_int_equal(node_fixture_status(&fixture, "calls_waiting"), 0);
 }
 
+static void reasons_are_unknown_until_a_new_leader_has_taken_over(void **state)
+{
+	(void)state;
+	start_many("DoPlain", 1);
+	node_calls_unlead(fixture.node);
+	node_calls_lead(fixture.node);
+	assert_false(node_calls_catch_up(fixture.node));
+	node_fixture_pass(&fixture, 100);
+	assert_true(node_calls_catch_up(fixture.node));
+	assert_int_equal(waiting_for("no_worker"), MANY);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -264,6 +276,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(a_backlog_leaves_memory_and_drains_in_order),
 		TEST(a_higher_priority_drains_first),
+		TEST(reasons_are_unknown_until_a_new_leader_has_taken_over),
 		TEST(instances_take_turns),
 		TEST(values_take_turns),
 		TEST(values_at_their_concurrency_hide_no_other),
