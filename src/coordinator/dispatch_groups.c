@@ -15,13 +15,13 @@ uint32_t dispatch_place_take_peak(struct place *place)
 	return peak;
 }
 
-/* More tasks would not start more calls than the step's `concurrency` allows. */
+/* More tasks would not start more calls than the step's `concurrency` allows for each value that is below it. */
 static size_t startable(const struct dispatch *dispatch, const struct waiting *queue)
 {
 	const struct definition *process = queue->process;
 	if (dispatch->source.limits != NULL)
 		process = dispatch->source.limits(dispatch->source.context, process);
-	uint32_t limit = process->settings.limit_by.size == 0 ? process->settings.concurrency : 0;
+	size_t limit = process->settings.concurrency * queue->lanes.size;
 	size_t count = queue->count + queue->deferred;
 	return limit != 0 && limit < count ? limit : count;
 }

@@ -605,6 +605,24 @@ static void values_take_turns_whatever_their_number_of_instances(void **state)
 	assert_order(fixture, 0, "14243123");
 }
 
+static void add_calls(void *total, const void *group, size_t calls)
+{
+	(void)group;
+	*(size_t *)total += calls;
+}
+
+static void scaling_counts_what_each_value_may_start(void **state)
+{
+	struct fixture *fixture = with_tenants(state, 100);
+	size_t total = 0;
+	fixture->alpha.settings.limit_by = SLICE("tenant");
+	fixture->alpha.settings.concurrency = 1;
+	for (uint64_t instance = 1; instance <= 5; instance++)
+		dispatch_ready(fixture->dispatch, 0, call(instance), &fixture->alpha, (struct ready_options){.group = fixture});
+	dispatch_backlogs(fixture->dispatch, add_calls, &total);
+	assert_int_equal(total, 3);
+}
+
 static void each_value_has_its_own_limits(void **state)
 {
 	struct fixture *fixture = with_tenants(state, 100);
@@ -699,6 +717,7 @@ int main(void)
 		TEST(rate_is_a_sliding_window),
 		TEST(limited_process_waits_until_the_leader_has_recovered),
 		TEST(values_take_turns_whatever_their_number_of_instances),
+		TEST(scaling_counts_what_each_value_may_start),
 		TEST(each_value_has_its_own_limits),
 		TEST(new_limits_apply_to_calls_of_the_old_version),
 		TEST(paused_call_neither_starts_nor_times_out),
