@@ -30,7 +30,19 @@ has "a node without volumes leaves with a warning" "$(first d member leave)" "no
 until_true "only these two have left" alive_are ab
 
 has "a drain names the volume" "$(of a node drain b 2>&1)" "$warning"
-same "a named node leaves despite it" "$(of a member leave b 2>&1)" "clusterctl: warning: these volumes exist $warning"$'\nb has left the cluster'
+same "a named node leaves despite it" "$(of a member leave b 2>&1)" "clusterctl: warning: these volumes exist $warning"$'\nb: jobs whose settings allow no other available node: db\nb has left the cluster'
 until_true "it is gone" alive_are a
 has "removing it names the volume too" "$(of a member remove b 2>&1)" "$warning"
+
+of a setting set voters 1
+learners_are() { [ "$(of a member list -o json | grep -o '"seat":"learner"' | wc -l)" = "$1" ]; }
+for count in 1 2; do
+	start e --join "$(address_of a)"
+	until_true "a server joins as e" learners_are $count
+	kill_member e
+	rm -r "$work/e"
+	until_true "and fails" all_see $count failed a
+done
+of a member remove e || fail "cannot remove e"
+learners_are 0 || fail "a failed member of that name has kept its seat"
 finish

@@ -156,6 +156,24 @@ int run_member_leave(struct context *context, const struct arguments *arguments)
 	return EXIT_DONE;
 }
 
+/* A request removes one member, but a node that was rebuilt shares its name with its predecessors. */
+static int remove_all_named(struct context *context, const char *name)
+{
+	struct slice members = {0};
+	int code = ask_simple(context, REQUEST(remove, Remove, .member = unconst(name)), SLICE(""));
+	if (code == 0)
+		code = ask_json(context, REQUEST(members, Members, NO_FIELDS), &members);
+	JSON_EACH (member, members) {
+		if (code != 0 || !json_is(json_get(member, "name"), name) ||
+		    !json_is(json_get(member, "state"), "failed"))
+			continue;
+		char *id = unconst(arena_string(&context->arena, json_get(member, "id")));
+		int removed = try_ask(context, REQUEST(remove, Remove, .member = id), NULL);
+		code = removed != 0 && removed != ERR_NOT_FOUND ? report(context) : 0;
+	}
+	return code;
+}
+
 int run_member_remove(struct context *context, const struct arguments *arguments)
 {
 	const char *name = arguments->values[0];
@@ -163,7 +181,7 @@ int run_member_remove(struct context *context, const struct arguments *arguments
 	if (code != 0)
 		return code;
 	struct slice holdings = holdings_of(context, name);
-	code = ask_simple(context, REQUEST(remove, Remove, .member = unconst(name)), SLICE(""));
+	code = remove_all_named(context, name);
 	if (code != 0)
 		return code;
 	fprintf(stderr, "removed the failed member %s\n", name);
