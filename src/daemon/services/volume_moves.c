@@ -134,6 +134,7 @@ static int survey(const struct move_step *step, struct json_writer *json, struct
 	glob(text, GLOB_BRACE | GLOB_NOESCAPE, NULL, &uploads);
 	json_write_string(json, "upload", uploads.gl_pathc > 0 ? uploads.gl_pathv[0] : "");
 	json_write_bool(json, "exists", copy.exists);
+	json_write_string(json, "mount", copy.exists && volume_is_mount_point(step->path) ? step->path : "");
 	json_write_bool(json, "outdated", copy.outdated);
 	json_write_string(json, "stamp", volume_stamp_print(&copy.stamp, text));
 	json_write_string(json, "doubt", volume_verdict_text(volume_check(step->path, step->expected)));

@@ -69,6 +69,7 @@ struct errand {
 	uint64_t connection;                /* with `answers` */
 	uint32_t stream;
 	bool answers;
+	bool continues; /* its transfer has more pieces */
 	msec now;
 	char *path;
 	int hold; /* as in struct volume_transfer */
@@ -250,11 +251,11 @@ static int continue_transfer(struct errand *errand)
 		    transfer->is_upload != (errand->action == ACTION(UPLOAD)))
 			continue;
 		int code = volume_archive_step(transfer->archive, errand->offset, &errand->data, &errand->error);
-		bool over = code != 0 || errand->data.size == 0;
+		errand->continues = code == 0 && errand->data.size != 0;
 		transfer->used = errand->now;
 		if (volume_archive_imports(transfer->archive))
 			buffer_clear(&errand->data);
-		if (over)
+		if (!errand->continues)
 			end_transfer(transfer);
 		return code;
 	}
@@ -307,7 +308,7 @@ static void errand_done(struct job *job)
 	error.text = errand->error.text;
 	response.error = errand->code != 0 ? &error : NULL;
 	service->waiting--;
-	if (errand->answers && service->answer != NULL && errand->work != continue_transfer)
+	if (errand->answers && service->answer != NULL && !errand->continues)
 		allocations_volumes_changed(service->allocations,
 		                            errand->work == adopt || errand->action == ACTION(ACCEPT));
 	if (errand->answers && service->answer != NULL)

@@ -438,6 +438,15 @@ void forward_forget(struct node *node, uint64_t id)
 
 /* --- time ---------------------------------------------------------------------------------------------------------- */
 
+static void refuse_unreachable(struct node *node, struct parked *parked)
+{
+	const char *name = cluster_member_name(node, parked->target);
+	char *text = mem_format("%s cannot reach %s%sthe target node of this request", node->name, name,
+	                        name[0] != '\0' ? ", " : "");
+	refuse(node, parked, ERR_TIMEOUT, text);
+	mem_free(text);
+}
+
 static void expire(struct node *node, msec now)
 {
 	struct parking *parking = &node->api->forwarding->parking;
@@ -445,7 +454,7 @@ static void expire(struct node *node, msec now)
 	struct parked *next;
 	HASH_ITER (hh, parking->items, parked, next) {
 		if (parked->until <= now && parked->target != 0)
-			refuse(node, parked, ERR_TIMEOUT, "cannot reach the target node from this node");
+			refuse_unreachable(node, parked);
 		else if (parked->until <= now)
 			refuse(node, parked, ERR_NOT_LEADER,
 			       "no leader accepted the request in time: the cluster has none, or this node cannot "

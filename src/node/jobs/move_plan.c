@@ -127,6 +127,10 @@ static void look_at_target(struct plan *plan)
 	         (plan->memory > 0 && target->memory_taken + plan->memory > target->memory))
 		error_set(&plan->refusal, ERR_CONFLICT, "%s has too little free CPU or memory for the tasks",
 		          target->name);
+	else if (plan->writers > 0 && machine_settings(plan->node->machine)->paused)
+		error_set(&plan->refusal, ERR_CONFLICT,
+		          "the cluster is paused, so the tasks would not start again; resume it with `clusterctl "
+		          "setting set paused false`");
 }
 
 static void write_plan(const struct plan *plan, struct json_writer *json)

@@ -38,6 +38,9 @@ has "and exist" "$(move --node d)" "no live node named d"
 mkdir -p "$new"
 has "an unknown copy is not replaced" "$(move --node b)" "may have data of its own"
 rmdir "$new"
+of a setting set paused true
+has "a paused cluster would not start the task again" "$(move --node b)" "the cluster is paused"
+of a setting set paused false
 rows_are a a || fail "a refused move has stopped the task"
 
 echo '[ ! -e rows ] || printf x. >rows' >"$work/hook"

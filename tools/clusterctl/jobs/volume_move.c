@@ -125,6 +125,9 @@ static int check_nodes(struct move *move, struct moved *one, long long *needed)
 		                 "%s has a copy of %s that may have data of its own; inspect it with `clusterctl "
 		                 "volume export --node`, and adopt or delete it",
 		                 to, name);
+	if (text_of(context, target, "mount")[0] != '\0')
+		return FAIL_WITH(EXIT_FAILED, "a move cannot replace the mount point %s on %s; unmount it first",
+		                 text_of(context, target, "mount"), to);
 	if (one->exists &&
 	    (json_get_bool(target, "root") ? !json_get_bool(source, "root") : json_get_bool(source, "other_owners")))
 		return FAIL_WITH(EXIT_FAILED,
@@ -289,6 +292,20 @@ static int finish(struct move *move)
 	return code != 0 ? code : send_step(move, STEP(FINISH));
 }
 
+/* A node that refuses a step sees only the effect of a cancellation, such as a task that runs again. */
+static void report_if_cancelled(struct move *move)
+{
+	struct slice plan = {0};
+	bool cancelled = false;
+	client_set_timeout(move->context->client, ABORT_MS);
+	try_json(move->context, REQUEST_WITH(plan_move, &move->wanted), &plan);
+	JSON_EACH (entry, json_get(plan, "volumes"))
+		cancelled |= !json_is(json_get(entry, "node"), move->wanted.to) &&
+		             !json_is(json_get(entry, "moving_to"), move->wanted.to);
+	if (cancelled)
+		print_error("another command has cancelled the move, or has taken it over");
+}
+
 static int move_all(struct move *move, const char *refusal)
 {
 	long long needed = 0;
@@ -306,6 +323,8 @@ static int move_all(struct move *move, const char *refusal)
 		code = move_files(move->context, &move->all[i]);
 	if (code == 0)
 		code = finish(move);
+	else
+		report_if_cancelled(move);
 	if (code != 0)
 		return FAIL_WITH(code, "%s",
 		                 cancel(move) == 0
