@@ -189,7 +189,7 @@ def test_a_cancelled_wait_of_an_async_client_ends_its_polls(client, monkeypatch)
 
     def is_waiting():
         stacks = map(traceback.walk_stack, sys._current_frames().values())
-        return any(frame.f_code is clusterd.Client.wait.__code__ for stack in stacks for frame, _ in stack)
+        return any(frame.f_code.co_filename == clusterd.waits.__file__ for stack in stacks for frame, _ in stack)
 
     async def wait_briefly(instance):
         async with clusterd.AsyncClient(client.transport.node.url, client.transport.token) as other:
