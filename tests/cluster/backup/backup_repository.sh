@@ -84,6 +84,10 @@ of a extension load store >/dev/null
 has "and the store" "$(of a store get things roof)" dry
 succeeds "backups are resumed" "" backup resume
 succeeds "and work" "with 5 volumes" backup run
+same "the parent's backup is kept" "$(snapshots)" 14
+succeeds "the cluster takes over" "retention also applies" backup take-over
+succeeds "and runs again" "with 5 volumes" backup run
+same "which expires the parent's backup" "$(snapshots)" 7
 
 printf another | of a secret put other >/dev/null
 said=$(backup configure --repository "$work/repository" --password-secret other 2>&1) && fail "a wrong password is accepted"
