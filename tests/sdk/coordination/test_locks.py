@@ -140,6 +140,7 @@ class Contest:
 
     def pause(self):
         self.program.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.program.pid, os.WSTOPPED)  # Its threads run on until one of them takes the signal.
 
     def resume(self):
         self.program.send_signal(signal.SIGCONT)
