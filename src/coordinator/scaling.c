@@ -16,11 +16,28 @@ static uint64_t tasks_needed(const struct scaling_load *load)
 	return needed > load->tasks && !may_grow ? load->tasks : needed;
 }
 
+/* The number of tasks that are needed besides the retiring ones. */
+static uint64_t successors_needed(const struct scaling_policy *policy, const struct scaling_load *load)
+{
+	struct scaling_load others = *load;
+	assert(load->retiring <= load->ready);
+	others.ready -= load->retiring;
+	others.tasks = load->tasks > load->retiring ? load->tasks - load->retiring : 0;
+	uint64_t needed = tasks_needed(&others);
+	uint64_t least = policy->min > 0 ? policy->min : 1;
+	return needed > least ? needed : least;
+}
+
+bool scaling_has_successors(const struct scaling_policy *policy, const struct scaling_load *load)
+{
+	return load->ready - load->retiring >= successors_needed(policy, load);
+}
+
 uint32_t scaling_decide(struct scaling *scaling, const struct scaling_policy *policy, const struct scaling_load *load,
                         msec now)
 {
 	assert(policy->min <= policy->max);
-	uint64_t unbounded = tasks_needed(load);
+	uint64_t unbounded = load->retiring > 0 ? load->retiring + successors_needed(policy, load) : tasks_needed(load);
 	uint32_t needed = unbounded < policy->min   ? policy->min
 	                  : unbounded > policy->max ? policy->max
 	                                            : (uint32_t)unbounded;

@@ -16,12 +16,13 @@ struct scaling_policy {
 
 /* Tasks that are stopping do not count in any of these. */
 struct scaling_load {
-	uint32_t tasks;   /* that it is to have now */
-	uint32_t ready;   /* those that poll */
-	uint64_t slots;   /* the sum of their concurrency */
-	uint64_t running; /* the most calls that they have had since the last decision */
-	uint64_t waiting; /* calls that only lack a free slot */
-	bool crashing;    /* a task has failed, and has not been healthy since */
+	uint32_t tasks;    /* that it is to have now */
+	uint32_t ready;    /* those that poll */
+	uint32_t retiring; /* the ready ones that are going to exit; the next two members leave them out */
+	uint64_t slots;    /* the total concurrency of the ready tasks */
+	uint64_t running;  /* the most calls that they have had since the last decision */
+	uint64_t waiting;  /* calls that only lack a free slot */
+	bool crashing;     /* a task has failed, and has not been healthy since */
 };
 
 /* What one decision passes on to the next. Start with zeros. */
@@ -34,5 +35,7 @@ struct scaling {
 /* Returns the number of tasks, which is between `min` and `max`. `now` is on any monotonic clock. */
 uint32_t scaling_decide(struct scaling *scaling, const struct scaling_policy *policy, const struct scaling_load *load,
                         msec now);
+/* Whether enough other tasks are ready, so that the retiring ones need not take calls. */
+bool scaling_has_successors(const struct scaling_policy *policy, const struct scaling_load *load);
 
 #endif

@@ -256,7 +256,9 @@ void reply_error(struct exchange *exchange, int code, const char *text)
 	size_t i = 0;
 	while (errors[i].code != code && errors[i].code != 0)
 		i++;
-	problem_begin(&exchange->json, errors[i].status, errors[i].name, text);
+	char *of_part = exchange->part != NULL ? mem_format("%s (in %s)", text, exchange->part) : NULL;
+	problem_begin(&exchange->json, errors[i].status, errors[i].name, of_part != NULL ? of_part : text);
+	mem_free(of_part);
 	problem_send(exchange, errors[i].status);
 }
 

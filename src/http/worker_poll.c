@@ -1,9 +1,11 @@
 /* Parses and checks a worker's poll, before workers.c lets any of it take effect. */
 #include "http/worker_poll.h"
 
+#include "base/utf8.h"
 #include "wire/message.h"
 #include "workflow/code/answer.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define NAME_MAX_BYTES 64
@@ -77,7 +79,7 @@ static void read_exception(struct exchange *exchange, const struct parameter_val
 	buffer_finish(&text);
 }
 
-static void *read_result(struct exchange *exchange, struct slice object)
+static struct result *parse_result(struct exchange *exchange, struct slice object)
 {
 	struct parameter_value members[RESULT_MEMBERS] = {0};
 	if (!parameters_of_object(exchange, result_members, object, members))
@@ -112,6 +114,20 @@ static void *read_result(struct exchange *exchange, struct slice object)
 		return result;
 	reply_error(exchange, ERR_LIMIT, "a result is too large to be passed between nodes");
 	return NULL;
+}
+
+/* A poll can have many results, so an error says which one is at fault. */
+static void *read_result(struct exchange *exchange, struct slice object)
+{
+	char part[128];
+	struct slice call;
+	if (json_kind(object) == JSON_OBJECT && json_member(object, SLICE("call"), &call)) {
+		snprintf(part, sizeof part, "the result of call %.*s", SLICE_ARGS(utf8_cut(call, 100)));
+		exchange->part = part;
+	}
+	struct result *result = parse_result(exchange, object);
+	exchange->part = NULL;
+	return result;
 }
 
 static const struct parameter *const log_members = PARAMETERS(MEMBER("call", AS_JSON, "", .required = true),

@@ -43,6 +43,7 @@ struct worker {
 	struct buffer timed_out; /* a part of `cancel` */
 	bool broken;             /* it has no poll, and its connection has closed */
 	bool offered_broken;     /* its last offer said so */
+	bool retiring;           /* one of its polls has said so */
 	bool is_new;
 	bool reports_stops; /* its polls have `stopping` */
 	bool changed;       /* it is in the list of changed workers */
@@ -176,6 +177,7 @@ static void respond(struct worker *worker)
 		json_write_uint(json, "protocol", node_worker_protocol(worker->http->node));
 	if (node_has_retry_times(worker->http->node))
 		json_write_bool(json, "retry_times", true);
+	json_write_bool(json, "successors", true);
 	offers_write_advice(&worker->offers, json);
 	json_end_object(json);
 	worker->is_new = false;
@@ -222,6 +224,7 @@ static int send_offer(struct worker *worker, Clusterd__Wire__Offer *message, str
 	message->host = worker->host;
 	message->pid = worker->pid;
 	message->allocation = worker->allocation;
+	message->retiring = worker->retiring;
 	message->disconnected = worker->offered_broken = worker->broken;
 	return node_worker_offer(worker->http->node, worker->connection, message, error);
 }
@@ -251,11 +254,13 @@ static void review(void *context)
 		worker->concurrency = 0; /* New calls go to other workers, until its next poll. */
 		send_offer(worker, &(Clusterd__Wire__Offer)CLUSTERD__WIRE__OFFER__INIT, &ignored);
 	}
-	if (worker->poll == NULL && worker->gone_at <= now)
+	if (worker->poll == NULL && worker->gone_at <= now) {
+		if (!worker->broken && worker->pid != 0)
+			node_worker_is_silent(worker->http->node, worker->connection);
 		worker_destroy(worker);
-	else
-		loop_timer_set(worker->timer,
-		               worker->poll != NULL ? msec_earlier(due, worker->review_at) : worker->gone_at);
+		return;
+	}
+	loop_timer_set(worker->timer, worker->poll != NULL ? msec_earlier(due, worker->review_at) : worker->gone_at);
 }
 
 static void mark_changed(struct worker *worker)
@@ -303,6 +308,8 @@ static void assign(struct worker *worker, const Clusterd__Wire__Assignment *assi
 		json_write_uint(&json, "retries_left", assignment->attempts_left - 1);
 	if (assignment->crashes != 0)
 		json_write_uint(&json, "crashes", assignment->crashes);
+	if (assignment->no_function)
+		json_write_bool(&json, "no_function", true);
 	if (assignment->lineage[0] != '\0')
 		json_write_string(&json, "lineage", assignment->lineage);
 	if (assignment->traceparent[0] != '\0')
@@ -396,8 +403,10 @@ static bool offer(struct exchange *exchange, struct worker *worker, const struct
 	int64_t concurrency = parameter_number(exchange, "concurrency");
 	bool same = slice_equal(parameter_find(exchange, "processes")->text, buffer_slice(&worker->offers.json));
 	uint64_t allocation = (uint64_t)parameter_number(exchange, "allocation");
+	bool retires = !worker->retiring && parameter_number(exchange, "retiring");
 	worker->broken = false;
-	if (same && !worker->offered_broken && concurrency == worker->concurrency && allocation == worker->allocation)
+	if (same && !retires && !worker->offered_broken && concurrency == worker->concurrency &&
+	    allocation == worker->allocation)
 		return true;
 	if (!same && !offers_read(exchange, &worker->offers))
 		return false;
@@ -405,6 +414,7 @@ static bool offer(struct exchange *exchange, struct worker *worker, const struct
 		worker->notify_at = 0;
 	worker->concurrency = concurrency;
 	worker->allocation = allocation;
+	worker->retiring = worker->retiring || retires;
 	mem_free(worker->host);
 	worker->host = mem_format("%.*s", SLICE_ARGS(utf8_cut(slice_of(parameter_text(exchange, "host")), 255)));
 	worker->pid = (uint32_t)parameter_number(exchange, "pid");
@@ -607,9 +617,9 @@ const struct route worker_routes[] = {
 	 .permission = PERMISSION_WORK,
 	 .response = "{calls:[Assignment{call:string,process:string,version:integer,input:object,instance:integer,ref:integer,"
 	             "attempt:integer,timeout_ms:integer,heartbeat_ms:integer,started_ms?:integer,traceparent?:string,"
-	             "lineage?:string,retries_left?:integer,crashes?:integer}],cancel:[string],"
+	             "lineage?:string,retries_left?:integer,crashes?:integer,no_function?:boolean}],cancel:[string],"
 	             "timed_out?:[string],taken:[string],reset:boolean,"
-	             "protocol?:integer,retry_times?:boolean,"
+	             "protocol?:integer,retry_times?:boolean,successors?:boolean,"
 	             "warnings?:[{process:string,message:string}],signatures?:[{process:string,signature:string}]}",
 	 .parameters = PARAMETERS(
 		MEMBER("worker", AS_TEXT, "A random id that the worker keeps for its lifetime", .required = true),
@@ -628,6 +638,7 @@ const struct route worker_routes[] = {
 		MEMBER("host", AS_TEXT, "Where it runs, for the list of workers"),
 		MEMBER("pid", AS_NUMBER, "Its process id there"),
 		MEMBER("allocation", AS_NUMBER, "CLUSTERD_ALLOCATION, if it runs in a task"),
+		MEMBER("retiring", AS_BOOL, "It is going to exit, and its job should start a successor"),
 		MEMBER("leave", AS_BOOL, "This is the worker's last poll"))},
 	{.method = NULL},
 };

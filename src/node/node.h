@@ -401,6 +401,8 @@ int node_worker_result(struct node *node, uint64_t connection, const Clusterd__W
 void node_worker_heartbeat(struct node *node, uint64_t connection, const Clusterd__Wire__Heartbeat *heartbeat);
 /* The worker ends its connection on purpose, so the calls that it still has do not count as crashed. */
 void node_worker_leaves(struct node *node, uint64_t connection);
+/* The connection is about to be closed because the worker has stopped polling. The errors of its calls will say so. */
+void node_worker_is_silent(struct node *node, uint64_t connection);
 /* The worker never received this call, so the attempt does not count. */
 void node_worker_missed(struct node *node, uint64_t connection, struct call_id call);
 /* The worker is stopping a call, of which this node may not know. */

@@ -1,14 +1,18 @@
 /* Reads the memory counters of /proc; see resident.h. */
 #include "process/resident.h"
 
+#include "base/table.h"
 #include "sandbox/isolation.h"
 
+#include <limits.h>
 #include <linux/kcmp.h>
 #include <linux/magic.h>
+#include <mntent.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -60,6 +64,47 @@ uint64_t resident_of_root(pid_t started)
 	if (statfs(path, &system) != 0 || system.f_type != OVERLAYFS_SUPER_MAGIC)
 		return 0;
 	return (uint64_t)(system.f_blocks - system.f_bfree) * (uint64_t)system.f_bsize;
+}
+
+/* Returns the bytes in the tmpfs directories that a process has mounted. It skips the devices in `seen`, and adds the
+ * others to it. */
+static uint64_t sum_new_mounts(pid_t pid, struct table *seen)
+{
+	char path[PATH_MAX];
+	char line[PATH_MAX];
+	struct mntent mount;
+	uint64_t bytes = 0;
+	snprintf(path, sizeof path, "/proc/%d/mounts", (int)pid);
+	FILE *mounts = setmntent(path, "re");
+	if (mounts == NULL)
+		return 0;
+	while (getmntent_r(mounts, &mount, line, sizeof line) != NULL) {
+		struct stat status;
+		struct statfs system;
+		snprintf(path, sizeof path, "/proc/%d/root%s", (int)pid, mount.mnt_dir);
+		if (strcmp(mount.mnt_type, "tmpfs") != 0 || stat(path, &status) != 0 || !S_ISDIR(status.st_mode) ||
+		    table_get(seen, status.st_dev, 0) != 0)
+			continue;
+		table_add(seen, status.st_dev, 1);
+		if (statfs(path, &system) == 0 && system.f_type == TMPFS_MAGIC)
+			bytes += (uint64_t)(system.f_blocks - system.f_bfree) * (uint64_t)system.f_bsize;
+	}
+	endmntent(mounts);
+	return bytes;
+}
+
+uint64_t resident_of_mounts(pid_t started)
+{
+	char path[64];
+	struct table seen = {0};
+	pid_t command = isolation_sandbox_command(started);
+	snprintf(path, sizeof path, "/proc/%d/root" SANDBOX_MARK, (int)command);
+	if (access(path, F_OK) != 0)
+		return 0;
+	sum_new_mounts(getpid(), &seen); /* What the node has mounted too does not belong to the task. */
+	uint64_t bytes = sum_new_mounts(command, &seen);
+	table_finish(&seen);
+	return bytes;
 }
 
 uint64_t resident_total(const struct resident *resident)

@@ -404,6 +404,11 @@ class Api(NodeTest):
         for members in ({"held": ["1-2"]}, {"results": [{"call": call["call"]}]}, {"processes": ["Twice"]}):
             body = {"worker": "bad", "processes": [], "concurrency": 1, **members}
             self.refused(400, "invalid", "POST", "/v1/workers/poll", body)
+        for fault in ({}, {"error": 5}, {"outptu": 1}, {"error": "x", "retry_after_ms": -1}):
+            results = [{"call": "1-1-1-1", "output": 1}, {"call": call["call"], **fault}]
+            body = {"worker": "bad", "processes": [], "concurrency": 1, "results": results}
+            self.assertIn(call["call"], self.node.request("POST", "/v1/workers/poll", body).json["detail"])
+        self.assertTrue(call["no_function"])
 
     def test_keys(self) -> None:
         version = self.node.ok("PUT", "/v1/kv/dir/a%20b", b"\xff\0", {"If-None-Match": "*"})["version"]

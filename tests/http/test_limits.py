@@ -143,6 +143,8 @@ class Limits(NodeTest):
         silent = {"worker": "silent", "processes": ["Remote"], "concurrency": 1, "wait": "30s"}
         first = self.node.post("/v1/workflows/Ask/start")["id"]
         self.assertEqual(self.node.post("/v1/workers/poll", silent)["calls"][0]["instance"], first)
+        kept_open = self.node.send("POST", "/v1/workers/poll", {**silent, "concurrency": 0, "pid": 1, "wait": "0s"})
+        self.addCleanup(kept_open.close)
         crashed = {**silent, "worker": "crashed"}
         second = self.node.post("/v1/workflows/Ask/start")["id"]
         self.assertEqual(self.node.post("/v1/workers/poll", crashed)["calls"][0]["instance"], second)
@@ -168,6 +170,8 @@ class Limits(NodeTest):
         self.assert_memory_grew_less(before, 64 * MIB)
         for instance in (first, second):
             self.assertIn("worker was lost", self.node.get(f"/v1/instances/{instance}?wait=30s")["error"])
+        self.assertIn("Worker(processes=N)", self.node.get(f"/v1/instances/{first}")["error"])
+        self.assertNotIn("Worker(processes=N)", self.node.get(f"/v1/instances/{second}")["error"])
 
 
 if __name__ == "__main__":

@@ -7,7 +7,7 @@ import sys
 import unittest
 from typing import Any
 
-from harness import Node, NodeTest, until
+from harness import Node, NodeTest, can_sandbox, until
 
 MIB = 1 << 20
 JOBS = """
@@ -84,6 +84,19 @@ class Usage(NodeTest):
             self.assertEqual(a.request("GET", f"/v1/usage?{query}").status, status, query)
         for words, code in (("--since 8d", 2), ("--until 1h", 2), ("--since soon", 2), ("--node c", 1), ("none", 1)):
             self.assertEqual(a.ctl("top", *words.split()).returncode, code, words)
+
+    def test_the_files_that_a_sandbox_keeps_in_memory_count(self) -> None:
+        if not can_sandbox():
+            self.skipTest("this machine cannot start a sandbox")
+        self.a = self.start("files")
+        self.a.await_ready()
+        fill = "head -c 20M /dev/zero | tee /tmp/f >/dev/shm/f; sleep 200"
+        flow = self.root / "cache.flow"
+        flow.write_text(f'job cache {{ type = service  sandbox = true  exec = ["sh", "-c", "{fill}"] }}')
+        self.assertEqual(self.a.ctl("job", "run", str(flow)).returncode, 0)
+        self.addCleanup(self.a.ctl, "job", "stop", "cache")
+        until(lambda: self.jobs().get("cache", {}).get("memory", 0) >= 40 * MIB, 60, 0.25)
+        self.assertLess(self.jobs()["cache"]["memory"], 50 * MIB)
 
 
 if __name__ == "__main__":

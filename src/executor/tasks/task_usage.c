@@ -75,7 +75,9 @@ static void sample(struct task_usage *all, size_t count, bool with_memory)
 		const struct process *command = processes_find(&processes, all[i].pid);
 		all[i].supervisor = command != NULL ? command->parent : 0;
 		all[i].cpu_ms = 0;
-		all[i].memory.files = command != NULL && with_memory ? resident_of_root(all[i].pid) : 0;
+		all[i].memory.files = command != NULL && with_memory
+		                              ? resident_of_root(all[i].pid) + resident_of_mounts(all[i].pid)
+		                              : 0;
 	}
 	qsort(all, count, sizeof *all, by_supervisor);
 	for (size_t i = 0; i < processes.count; i++) {

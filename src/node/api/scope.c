@@ -149,12 +149,31 @@ static bool may_fork(const struct request *request, const struct credential *cre
 	return code == 0;
 }
 
-/* Only a server knows what a job declares. */
+/* A build owned all the names that it declares when it became current. */
+static bool build_has_owned(const struct request *request, struct slice name)
+{
+	const struct machine *machine = request->node->machine;
+	const struct allocation *task = machine_allocation(machine, request->message->caller->allocation);
+	const struct build *build = task != NULL ? machine_build(machine, task->definition) : NULL;
+	return build != NULL && build->promoted != 0 && build_name(build, name) != NULL;
+}
+
+/* Only a server knows what a job declares. An old build can still start a name that has passed to another job. Its
+ * scope does not grow, so the state machine refuses the key of any instance of that job. */
 static bool job_may_start(const struct request *request, const struct credential *credential)
 {
-	struct slice name = slice_of(request->message->start->process);
-	if (scope_has_workflow(request->node->machine, credential_client_scope(credential), name))
+	const Clusterd__Wire__Start *start = request->message->start;
+	struct slice name = slice_of(start->process);
+	if (scope_has_workflow(request->node->machine, credential_client_scope(credential), name) ||
+	    (!start->wait && !start->ask && build_has_owned(request, name)))
 		return request_supported(request, FEATURE_JOB_CLIENTS, "a start with the token of a worker job");
+	if (build_has_owned(request, name)) {
+		request_refuse(request, ERR_DENIED,
+		               "permission denied: %.*s now belongs to another job; this build can start it, but "
+		               "cannot wait for its result or for a reply",
+		               SLICE_ARGS(name));
+		return false;
+	}
 	request_refuse(request, ERR_DENIED,
 	               "permission denied: %.*s is not among the workflows and tasks that job %s has deployed; for "
 	               "those of others, deploy it with --workflows and --token-env, and use that token",

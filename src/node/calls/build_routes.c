@@ -150,7 +150,7 @@ void builds_worker_reported(struct node *node, const struct site *site, struct s
 /* A worker in a plain service only claims its allocation, and stops taking calls by itself. */
 uint32_t builds_worker_credit(const struct site *site, const struct site_worker *worker)
 {
-	return site->reported && !(worker->origin.is_task && worker->stopped) ? worker->credit : 0;
+	return site->reported && !worker->relieved && !(worker->origin.is_task && worker->stopped) ? worker->credit : 0;
 }
 
 static void review_workers(struct node *node)
@@ -227,6 +227,7 @@ struct task_load calls_task_load(const struct node *node, const struct allocatio
 	for (const struct site_worker *worker = site->workers; worker != NULL; worker = worker->hh.next) {
 		if (!worker->origin.is_task || worker->origin.allocation != allocation->id)
 			continue;
+		load.retiring = worker->origin.retiring && (load.retiring || !load.polls);
 		load.polls = true;
 		load.slots += worker->credit;
 		load.busy = load.busy ||
@@ -235,6 +236,19 @@ struct task_load calls_task_load(const struct node *node, const struct allocatio
 			load.peak += dispatch_place_take_peak(worker->place);
 	}
 	return load;
+}
+
+void calls_relieve_task(struct node *node, const struct allocation *allocation, bool relieved)
+{
+	const struct site *site = site_of(node, allocation->node);
+	struct site_worker *worker = site != NULL ? site->workers : NULL;
+	for (; worker != NULL; worker = worker->hh.next) {
+		const struct worker_origin *origin = &worker->origin;
+		if (!origin->is_task || origin->allocation != allocation->id || !origin->retiring)
+			continue;
+		worker->relieved = relieved;
+		dispatch_place_credit(node->calls->dispatch, worker->place, builds_worker_credit(site, worker));
+	}
 }
 
 bool calls_take_build_news(struct node *node)

@@ -40,6 +40,7 @@ void frames_send_order(struct node *node, uint64_t member, const struct call_ord
 	message.urgent = order->urgent;
 	message.attempts_left = order->attempts_left;
 	message.crashes = order->crashes;
+	message.no_function = order->no_function;
 	message.started_ms = (uint64_t)order->started_ms;
 	message.lineage = (char *)(uintptr_t)node_lineage(node);
 	message.secrets = (ProtobufCBinaryData){order->secrets.size, (uint8_t *)(uintptr_t)order->secrets.data};
@@ -140,6 +141,7 @@ static Clusterd__Wire__Place *pack_place(struct arena *arena, const struct place
 	place->allocation = report->origin.allocation;
 	place->is_task = report->origin.is_task;
 	place->disconnected = report->origin.disconnected;
+	place->retiring = report->origin.retiring;
 	return place;
 }
 
@@ -228,6 +230,7 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		places[i].origin.allocation = place->allocation;
 		places[i].origin.is_task = place->is_task != 0;
 		places[i].origin.disconnected = place->disconnected != 0;
+		places[i].origin.retiring = place->retiring != 0;
 	}
 	for (size_t i = 0; i < message->n_runs; i++) {
 		const Clusterd__Wire__Run *run = message->runs[i];
@@ -297,6 +300,7 @@ static void take_order(struct node *node, uint64_t member, const Clusterd__Wire_
 		.urgent = message->urgent,
 		.attempts_left = message->attempts_left,
 		.crashes = message->crashes,
+		.no_function = message->no_function != 0,
 		.secrets = {(const char *)message->secrets.data, message->secrets.len},
 	});
 	text_release(args);

@@ -23,8 +23,9 @@ struct call_order {
 	msec started_ms;          /* of the instance */
 	struct slice secrets;    /* a bundle of wire/crypto/user_secret.h; empty: none */
 	bool urgent;             /* see ready_options */
-	uint64_t attempts_left;  /* these two are as in an Assignment */
+	uint64_t attempts_left;  /* these three are as in an Assignment */
 	uint32_t crashes;
+	bool no_function;
 };
 
 /* Runner to leader: what became of it. */
@@ -49,6 +50,7 @@ struct worker_origin {
 	uint64_t allocation; /* of the task in which it runs; 0: none */
 	bool is_task;        /* it has the token of that task, which belongs to a worker job */
 	bool disconnected;   /* its connection has closed, so it has probably died */
+	bool retiring;       /* it is going to exit, and asks for a successor */
 };
 
 /* A connected worker of a node. */

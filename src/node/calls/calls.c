@@ -282,6 +282,7 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 	if (!is_trial && !ref_is_activation(call->ref) && spot->place != 0) {
 		order.attempts_left = (uint64_t)call_retries_left(call) + 1;
 		order.crashes = call->crashes;
+		order.no_function = !definition_is_function(call->owner->workflow);
 	}
 	struct buffer secrets = BUFFER_EMPTY;
 	if (process->settings.secrets.count > 0) {
@@ -675,8 +676,8 @@ void node_calls_expire(struct node *node)
 		}
 		stop_expired(node, id);
 		if (expiry == EXPIRY_HEARTBEAT)
-			add_failure(node, id, CAUSE_TIMEOUT, false, "no heartbeat came for %lld ms",
-			            (long long)process->settings.heartbeat);
+			add_failure(node, id, CAUSE_TIMEOUT, false, "no heartbeat came for %lld ms%s",
+			            (long long)process->settings.heartbeat, process->declared ? SILENCE_ADVICE : "");
 		else
 			add_failure(node, id, CAUSE_TIMEOUT, false, "it did not finish within its timeout of %lld ms",
 			            (long long)process->settings.timeout);

@@ -15,11 +15,14 @@ struct build;
 struct task_load {
 	bool known; /* Its node has reported. If not, the rest is zero. */
 	bool polls;
-	bool busy; /* it has calls, or may have */
+	bool retiring; /* all of its workers are */
+	bool busy;     /* it has calls, or may have */
 	uint64_t slots;
 	uint64_t peak; /* the most slots in use since the peak was last taken */
 };
 struct task_load calls_task_load(const struct node *node, const struct allocation *allocation, bool take_peak);
+/* Stops or resumes giving calls to the retiring workers of a task. */
+void calls_relieve_task(struct node *node, const struct allocation *allocation, bool relieved);
 void calls_tasks_changed(struct node *node); /* an allocation may have become unwanted */
 /* Whether a build without tasks has got work, or a task has begun to poll, since the last call. */
 bool calls_take_build_news(struct node *node);

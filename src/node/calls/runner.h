@@ -16,6 +16,8 @@
 
 /* A worker that has told its id is waited for so long after its connection was lost; then its calls have failed. */
 #define WORKER_BACK_MS 3000
+/* Ends the error of a call whose worker has gone silent. */
+#define SILENCE_ADVICE ". A call may have blocked the whole worker; in Python, Worker(processes=N) prevents that"
 /* A definition that was not applied here so far is waited for so long; then the call is refused. */
 #define DEFINITION_WAIT_MS 5000
 #define SUPPLY_WAIT_MS 60000 /* the same where it has to be fetched, with its files */
@@ -75,6 +77,7 @@ struct worker {
 	uint32_t credit;
 	uint32_t running;      /* calls that it has, and that are not done */
 	bool changed;          /* the leader does not know */
+	bool is_silent; /* it has stopped polling, although its connection is open */
 	bool has_left;         /* it has announced the end of its last connection */
 	bool reports_stops;    /* it says when an abandoned call has ended */
 	uint32_t stop_count;   /* of those that have not */

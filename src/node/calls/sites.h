@@ -56,6 +56,7 @@ struct site_worker {
 	struct worker_origin origin;
 	struct place *place;
 	uint32_t credit;
+	bool relieved; /* it is retiring, and other tasks of its build can take the calls */
 	bool stopped; /* the cluster has asked its task to end */
 	UT_hash_handle hh;
 };

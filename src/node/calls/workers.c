@@ -20,6 +20,7 @@
 #define OFFERS_MAX 1000
 #define HELD_MAX 5000
 #define CREDIT_MAX 100000u
+#define WORKER_LOST "the connection to its worker was lost"
 
 struct worker *worker_of(const struct runner *runner, uint64_t connection)
 {
@@ -77,6 +78,7 @@ static void worker_connect(struct runner *runner, struct worker *worker, uint64_
 {
 	worker->connection = connection;
 	worker->has_left = false;
+	worker->is_silent = false;
 	HASH_ADD(by_connection, runner->connected, connection, sizeof worker->connection, worker);
 }
 
@@ -169,6 +171,7 @@ void worker_send_order(struct node *node, const struct worker *worker, const str
 	message.started_ms = (uint64_t)order->started_ms;
 	message.attempts_left = order->attempts_left;
 	message.crashes = order->crashes;
+	message.no_function = order->no_function;
 	message.lineage = (char *)(uintptr_t)node_lineage(node);
 	if (node->failed)
 		return;
@@ -329,6 +332,7 @@ int worker_offer(struct node *node, uint64_t connection, const Clusterd__Wire__O
 	worker->origin.allocation = task != 0 ? task : offer->allocation;
 	worker->origin.is_task = task != 0;
 	worker->origin.disconnected = offer->disconnected;
+	worker->origin.retiring = offer->retiring;
 	worker_changed(runner, worker);
 	return 0;
 }
@@ -404,6 +408,7 @@ void node_worker_heartbeat(struct node *node, uint64_t connection, const Cluster
 static void worker_end(struct node *node, struct worker *worker)
 {
 	struct runner *runner = &node->calls->runner;
+	const char *why = worker->is_silent ? WORKER_LOST ", because it stopped polling" SILENCE_ADVICE : WORKER_LOST;
 	struct run *run;
 	while ((run = TAILQ_FIRST(&worker->runs)) != NULL) {
 		TAILQ_REMOVE(&worker->runs, run, link);
@@ -411,7 +416,7 @@ static void worker_end(struct node *node, struct worker *worker)
 		run->lost = run->state != RUN_DONE;
 		run->left = worker->has_left;
 		if (run->state != RUN_DONE)
-			run_done(node, run, true, false, SLICE("the connection to its worker was lost"), SLICE(""));
+			run_done(node, run, true, false, slice_of(why), SLICE(""));
 	}
 	runner_end_stops(node, worker);
 	mem_grow(runner->gone, runner->gone_capacity, runner->gone_count + 1);
@@ -428,6 +433,13 @@ void node_worker_leaves(struct node *node, uint64_t connection)
 	struct worker *worker = worker_of(&node->calls->runner, connection);
 	if (worker != NULL)
 		worker->has_left = true;
+}
+
+void node_worker_is_silent(struct node *node, uint64_t connection)
+{
+	struct worker *worker = worker_of(&node->calls->runner, connection);
+	if (worker != NULL)
+		worker->is_silent = true;
 }
 
 void worker_gone(struct node *node, uint64_t connection)

@@ -96,8 +96,9 @@ struct scaling_load build_tasks_review(struct node *node, const struct build *bu
 		bool passes = one->definition->job->check.kind == JOB_CHECK_NONE || one->healthy;
 		bool ready = load.polls && passes && build->declaration != NULL;
 		total.ready += ready;
-		total.slots += ready ? load.slots : 0;
-		total.running += load.peak;
+		total.retiring += ready && load.retiring;
+		total.slots += ready && !load.retiring ? load.slots : 0;
+		total.running += ready && load.retiring ? 0 : load.peak;
 		total.crashing = total.crashing || (one->failures > 0 && !one->checked);
 	}
 	return total;

@@ -96,6 +96,9 @@ static void scale(const struct review *review, bool on_trial)
 	uint32_t tasks = scaling_decide(&review->known->scaling, &policy, &review->load, review->now);
 	uint32_t before = review->child != NULL ? review->child->count : 0;
 	uint32_t count = tasks != 0 ? before - review->load.tasks + tasks : 0;
+	const struct allocation *one = review->child != NULL ? review->child->allocations : NULL;
+	for (; one != NULL && review->load.retiring > 0; one = allocation_next(one))
+		calls_relieve_task(review->node, one, scaling_has_successors(&policy, &review->load));
 	if (count != before)
 		control(review->node, review->build,
 		        (struct job_control){.action = JOB_ACTION_SCALE_BUILD, .task = count});

@@ -24,7 +24,7 @@ static int begin(void **state)
 
 static struct scaling_load load_of(uint32_t tasks, uint32_t ready, uint64_t running, uint64_t waiting)
 {
-	return (struct scaling_load){tasks, ready, 10 * (uint64_t)ready, running, waiting, false};
+	return (struct scaling_load){tasks, ready, 0, 10 * (uint64_t)ready, running, waiting, false};
 }
 
 static uint32_t decide(struct scaling_load load, msec now)
@@ -82,6 +82,26 @@ static void a_crashing_build_does_not_grow_and_keeps_its_backoff(void **state)
 	assert_int_equal(decide(idle, BACKOFF_MAX_MS), 0);
 }
 
+static void a_retiring_task_gets_one_successor_within_the_maximum(void **state)
+{
+	(void)state;
+	struct scaling_load load = {.tasks = 1, .ready = 1, .retiring = 1};
+	assert_int_equal(decide(load, 0), 2);
+	load.tasks = 2;
+	load.waiting = 5;
+	assert_int_equal(decide(load, 1), 2);
+	assert_false(scaling_has_successors(&policy, &load));
+	load.ready = 2;
+	load.slots = 10;
+	assert_int_equal(decide(load, 10 * IDLE_MS), 2);
+	assert_true(scaling_has_successors(&policy, &load));
+	policy.min = 2;
+	assert_int_equal(decide(load, 10 * IDLE_MS), 3);
+	policy.max = 2;
+	assert_int_equal(decide(load, 10 * IDLE_MS), 2);
+	assert_false(scaling_has_successors(&policy, &load));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -90,6 +110,7 @@ int main(void)
 		cmocka_unit_test_setup(bursts_that_come_within_idle_do_not_make_it_flap, begin),
 		cmocka_unit_test_setup(the_bounds_apply_at_once, begin),
 		cmocka_unit_test_setup(a_crashing_build_does_not_grow_and_keeps_its_backoff, begin),
+		cmocka_unit_test_setup(a_retiring_task_gets_one_successor_within_the_maximum, begin),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
