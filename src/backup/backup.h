@@ -70,7 +70,6 @@ struct backup {
 	const char *cluster; /* its id; these four are set by backup_load_history */
 	const char *history;
 	const char *restored;   /* when it was restored or found rolled back, in the form of an id; "": never */
-	const char *taken_over; /* the value of its BACKUP_KEY_TAKE_OVER, or "" */
 
 	/* The rest is only set in the task of a job. */
 	const char *socket;
@@ -172,7 +171,6 @@ struct backup_snapshot {
 	const char *cluster;    /* that took it */
 	const char *history;    /* of that cluster; only in the last one */
 	const char *restored;   /* as in struct backup; only in the last one, and "" before release 0.7 */
-	const char *taken_over; /* as in struct backup */
 	const char *content;    /* the tag that names its volume or host path; "" in the last one */
 	const char *path;       /* NODE:PATH as in its tag, if it has a host path; otherwise NULL */
 	bool by_root;           /* a root daemon has read it, so only root can keep its owners */
@@ -226,7 +224,7 @@ bool backup_is_in_history(const struct backup_snapshot *one, const char *history
 /* A backup that an ancestor of the cluster of `child` has taken after the time `since`, or NULL. */
 const struct backup_snapshot *backup_of_live_ancestor(const struct backup_snapshots *snapshots,
                                                       const struct backup_snapshot *child, const char *since);
-/* Fails if both a cluster and its ancestor have taken backups since the restore, or if the newest may be a drill's. */
+/* Fails if both a cluster and its ancestor have taken backups since the restore. */
 int backup_need_one_branch(const struct backup_snapshots *snapshots);
 int backup_take_over(struct backup *backup);
 /* Whether the cluster may remove the backups of its ancestors. If it has to keep any, and `prunes`, this prints why.

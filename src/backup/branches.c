@@ -29,18 +29,8 @@ static bool is_time(const char *taken_over)
 	return taken_over[0] != '\0' && strcmp(taken_over, BACKUP_NO_TAKE_OVER) != 0;
 }
 
-/* Of two restored clusters, either may be a drill. Only a take-over tells, unless the other has one too and has gone on. */
-static bool is_rival(const struct backup_snapshot *newest, const struct backup_snapshot *one)
-{
-	if (is_original(one) || strcmp(newest->cluster, BACKUP_UNKNOWN_CLUSTER) == 0 ||
-	    strstr(newest->history, one->cluster) != NULL)
-		return false;
-	return !is_time(newest->taken_over) || (is_time(one->taken_over) && strcmp(one->id, newest->taken_over) >= 0);
-}
-
 int backup_need_one_branch(const struct backup_snapshots *snapshots)
 {
-	const struct backup_snapshot *newest = NULL;
 	for (const struct backup_snapshot *one = snapshots->all; one < snapshots->all + snapshots->count; one++) {
 		/* A backup of release 0.6 shows only that the restore was earlier than itself. */
 		const char *since = one->restored[0] != '\0' ? one->restored : one->id;
@@ -52,14 +42,6 @@ int backup_need_one_branch(const struct backup_snapshots *snapshots)
 				"restore: %s is of the original, and %s of the restored one, which may be a drill. Add "
 				"the id of a backup to the command; see `clusterctl backup list --repository …`",
 				other->id, one->id);
-		newest = newest == NULL && one->is_last ? one : newest;
-		if (one->is_last && is_rival(newest, one))
-			return backup_fail(
-				"the backups %s and %s are of different copies of the cluster, and the newer one may "
-				"be "
-				"a drill's. Add the id of a backup to the command; see `clusterctl backup list "
-				"--repository …`",
-				one->id, newest->id);
 	}
 	return EXIT_SUCCESS;
 }

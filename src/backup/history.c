@@ -67,8 +67,7 @@ int backup_load_history(struct backup *backup, const char *new_id)
 {
 	const char *history, *current;
 	if (backup_get(backup, KEY_HISTORY, &history) || backup_get(backup, BACKUP_KEY_CURRENT, &current) ||
-	    load_name(backup, current, new_id) || load_restore_time(backup) ||
-	    backup_get(backup, backup_format(backup, BACKUP_KEY_TAKE_OVER "%s", backup->cluster), &backup->taken_over))
+	    load_name(backup, current, new_id) || load_restore_time(backup))
 		return EXIT_FAILURE;
 	if (!reaches(history, current)) /* an earlier release has made the last run, or there was none */
 		history = with_run(backup, history, BACKUP_UNKNOWN_CLUSTER,

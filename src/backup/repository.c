@@ -36,7 +36,6 @@ static struct backup_snapshot read_snapshot(struct backup *backup, struct slice 
 	                                   .cluster = BACKUP_UNKNOWN_CLUSTER,
 	                                   .history = BACKUP_UNKNOWN_CLUSTER ":" BACKUP_ANY_ID,
 	                                   .restored = "",
-	                                   .taken_over = "",
 	                                   .content = ""};
 	/* Before release 0.6, only the user of the node that ran restic was recorded. */
 	snapshot.by_root = json_is(json_get(object, "username"), "root");
@@ -52,8 +51,6 @@ static struct backup_snapshot read_snapshot(struct backup *backup, struct slice 
 			snapshot.history = after(tag, "history=");
 		if (after(tag, "restored=") != NULL)
 			snapshot.restored = after(tag, "restored=");
-		if (after(tag, "taken_over=") != NULL)
-			snapshot.taken_over = after(tag, "taken_over=");
 		if (after(tag, "path=") != NULL)
 			snapshot.path = after(tag, "path=");
 		if (after(tag, "path=") != NULL || after(tag, "volume=") != NULL)

@@ -13,10 +13,9 @@ static int commit(struct backup *backup, const char *origin, const char *id, str
 	if (file == NULL || fclose(file) != 0 || !written)
 		return backup_fail("cannot write %s: %s", path, strerror(errno));
 	const char *tags = backup_format(
-		backup,
-		"clusterd,backup=%s,cluster=%s,history=%s,restored=%s,taken_over=%s,%s,volumes=%u,inconsistent=%u", id,
-		backup->cluster, backup->history, backup->restored, backup->taken_over,
-		tally->failed == 0 ? "complete" : "incomplete", tally->saved, tally->inconsistent);
+		backup, "clusterd,backup=%s,cluster=%s,history=%s,restored=%s,%s,volumes=%u,inconsistent=%u", id,
+		backup->cluster, backup->history, backup->restored, tally->failed == 0 ? "complete" : "incomplete",
+		tally->saved, tally->inconsistent);
 	return backup_restic(backup, (struct restic_call){.words = WORDS("backup", "--quiet", "--host", origin, "--tag",
 	                                                                 tags, BACKUP_DIRECTORY),
 	                                                  .directory = backup->stage,

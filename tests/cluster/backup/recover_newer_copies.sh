@@ -6,6 +6,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 installed restic || exit 77
 direct=(--repository "$work/repository" --password-file "$work/password.txt")
 join_b() { start b --role agent --join "$(address_of a)"; }
+newest_id() { backup list "$@" -o json | grep -o '"id":"[^"]*' | cut -d '"' -f 4 | sort | tail -n 1; }
 write() { # JOB NODE WORD
 	job_file "$1" "job $1 { volumes = {d: \"d\"} nodes = [\"$2\"] exec = [\"sh\", \"-c\", \"echo $3 >>d/rows\"] }"
 	of a job run "jobs/$1.flow" --wait >/dev/null 2>&1 || fail "cannot write $3"
@@ -19,6 +20,7 @@ write moved a saved
 of a secret put password <password.txt >/dev/null
 succeeds "backups are configured" created backup configure "${direct[@]:0:2}" --password-secret password --schedule @yearly --no-prune
 succeeds "a backup is taken" "with 1 volume" backup run
+first=$(newest_id "${direct[@]}")
 fails "only a restored cluster takes over" "was not restored" backup take-over
 of a volume export moved d | of a volume import moved d --node b 2>/dev/null
 write moved b newer
@@ -62,6 +64,21 @@ rm -r b
 join_b
 names_b_once() { has_problem "copy on b:" && ! has_problem "b (away)"; }
 until_true "and is listed once after a rebuild" names_b_once
+
+# Two clusters are restored from one backup, in a copy of the repository.
+cp -r repository shared
+succeeds "a sibling is restored" "" of sibling backup restore "${direct[@]}" "$first"
+start sibling --name a
+until_true "its node is listed" is sibling 1 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
+of sibling volume forget moved d 2>/dev/null
+succeeds "it uses the copy" "" of sibling backup configure --repository "$work/shared" --password-secret password --schedule @yearly --no-prune
+of sibling backup resume >/dev/null
+succeeds "and takes a backup" "saved the backup" of sibling backup run
+stop_member sibling
+copy=(--repository "$work/shared" "${direct[@]:2}")
+said=$(of fourth recover "${copy[@]}" -- false 2>&1)
+has "recover takes the newest backup of two siblings" "$said" "restoring the backup $(newest_id "${copy[@]}")"
+has "and warns of the other" "$said" "has taken backups, most recently $(newest_id "${direct[@]}")"
 
 # A drill wrongly takes over, and its parent then takes another backup.
 succeeds "a drill is restored" "" of drill backup restore "${direct[@]}"

@@ -101,41 +101,15 @@ static void an_id_is_needed_if_the_parent_has_outlived_the_restore(void **state)
 	assert_false(needs_id("4", "parent", "3"));
 	assert_true(needs_id("4", "parent", "5"));
 	assert_true(needs_id("4", "parent", "7"));
+	assert_false(needs_id("4", "sibling", "5"));
 	assert_false(needs_id("", "parent", "3"));
 	assert_true(needs_id("", "parent", "7"));
-}
-
-/* Two children of a dead parent have taken backups at the times 7 and 5. The arguments say when they took over. */
-static bool siblings_need_id(const char *newer, const char *older)
-{
-	struct backup_snapshot all[] = {
-		{.id = "7", .cluster = "one", .history = "one:9/parent:1/", .taken_over = newer},
-		{.id = "5", .cluster = "two", .history = "two:9/parent:1/", .taken_over = older},
-	};
-	for (size_t i = 0; i < 2; i++) {
-		all[i].origin = "parent";
-		all[i].restored = "2";
-		all[i].is_last = true;
-	}
-	return backup_need_one_branch(&(struct backup_snapshots){all, 2}) != EXIT_SUCCESS;
-}
-
-static void only_a_take_over_tells_a_recovery_from_a_drill(void **state)
-{
-	(void)state;
-	assert_true(siblings_need_id("", ""));
-	assert_true(siblings_need_id(BACKUP_NO_TAKE_OVER, ""));
-	assert_true(siblings_need_id("", "3"));
-	assert_true(siblings_need_id("4", "3"));
-	assert_false(siblings_need_id("3", ""));
-	assert_false(siblings_need_id("6", "3"));
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_id_is_needed_if_the_parent_has_outlived_the_restore),
-		cmocka_unit_test(only_a_take_over_tells_a_recovery_from_a_drill),
 		cmocka_unit_test(each_volume_has_its_own_count),
 		cmocka_unit_test(a_period_keeps_its_newest_copy),
 		cmocka_unit_test(only_backups_of_the_cluster_count),
