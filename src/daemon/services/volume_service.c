@@ -606,6 +606,11 @@ void volume_service_retire(const struct volume_service *service, struct slice jo
 	struct error error;
 	char *path = volume_path(service->directory, job, name, task);
 	volume_record_read(path, &record);
+	if (!record.outdated && volume_exists(path))
+		log_write(LOG_WARNING, "jobs",
+		          "marking %s as outdated, because its volume was moved or forgotten; if it has writes that "
+		          "you need, use `clusterctl volume adopt %.*s %.*s --task %u` with --node",
+		          path, SLICE_ARGS(job), SLICE_ARGS(name), task);
 	record.outdated = true;
 	if (volume_exists(path) && volume_record_write(path, &record, &error) != 0)
 		log_write(LOG_WARNING, "jobs", "cannot mark an outdated copy of a volume: %s", error.text);

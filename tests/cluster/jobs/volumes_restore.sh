@@ -36,10 +36,12 @@ run moved '' 0 --wait
 
 stop_member b
 until_true "a node is away" listed away b unreachable
-of a volume forget away d 2>/dev/null || fail "a volume of an absent node cannot be forgotten"
+said=$(of a volume forget away d 2>&1) || fail "a volume of an absent node cannot be forgotten"
+has "the command says what becomes of the copy" "$said" "outdated, even if it has the newest data"
 run away '' 0 --wait
 restart b --role agent --join "$(address_of a)"
 until_true "a node that returns marks its old copy" listed away b outdated
+has "and says how to get it back" "$(cat "$work/b.log")" "volume adopt away d --task 0"
 listed late b unused || fail "it has also marked a current one"
 
 # The export is stalled until something reads the pipe.

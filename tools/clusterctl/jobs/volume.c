@@ -361,9 +361,12 @@ static int forget_volume(struct context *context, struct volume *volume, const s
 	/* The question comes first, because the task may start with a new volume on the same node at once. */
 	bool has_copy = !volume->in_use && home_may_have_copy(context, volume);
 	int code = change(context, volume, false, "");
-	if (code == 0 && has_copy)
-		name_previous_copy(volume);
-	return code;
+	if (code != 0 || !has_copy)
+		return code;
+	name_previous_copy(volume);
+	fputs("It will be marked as outdated, even if it has the newest data. ", stderr);
+	offer("Use it again", "adopt", &volume->files, volume->home);
+	return 0;
 }
 
 uint64_t volume_own_node(struct context *context)
