@@ -76,6 +76,7 @@ void request_remove(const struct request *request);
 void request_promote(const struct request *request);
 void request_transfer(const struct request *request);
 void request_leave(const struct request *request);
+bool request_resumes_store_too_late(const struct request *request);
 void request_hand_over_files(const struct request *request);
 
 /* requests_holdings.c */

@@ -3,6 +3,7 @@
 #include "node/api/forward.h"
 #include "node/api/handlers.h"
 #include "node/calls/calls.h"
+#include "node/cluster/cluster.h"
 #include "wire/probe.h"
 #include "wire/request.h"
 
@@ -121,6 +122,8 @@ static void forget(struct node *node, const struct waiter *waiter)
 		forward_forget(node, waiter->first);
 	else if (waiter->kind == WAIT_READ)
 		consistency_forget(node, waiter->first);
+	else if (waiter->kind == WAIT_LEFT)
+		leaving_cancel(node);
 	text_release(waiter->text);
 }
 

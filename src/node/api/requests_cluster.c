@@ -268,7 +268,18 @@ void request_leave(const struct request *request)
 		return;
 	}
 	request_wait(request, WAIT_LEFT, 0, 0, 0);
-	leaving_begin(request->node);
+	leaving_begin(request->node, request->message->timeout_ms);
+}
+
+/* A client that has missed the answer to its Leave tries to open the store again, but nobody would get the writes. */
+bool request_resumes_store_too_late(const struct request *request)
+{
+	const Clusterd__Wire__CallService *call = request->message->call_service;
+	if (!leaving_announced(request->node) || strcmp(call->service, "store") != 0 ||
+	    strcmp(call->method, "resume") != 0)
+		return false;
+	request_refuse(request, ERR_CONFLICT, "%s has left the cluster", request->node->name);
+	return true;
 }
 
 void request_hand_over_files(const struct request *request)

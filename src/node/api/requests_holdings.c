@@ -42,7 +42,7 @@ static void write_incoming(void *context, const struct catalog_volume *volume, c
 	json_end_object(&listing->json);
 }
 
-/* Of several nodes with one name, the live one. */
+/* If several nodes have the name, this returns the one that is alive. */
 static const struct node_use *find_node(const struct node *node, const char *name_or_id)
 {
 	const struct node_use *found = NULL;

@@ -14,7 +14,7 @@
 #define KEY_BACKUPS "backups"         /* gossip: see node_set_backups */
 #define KEY_NETWORK "network"     /* gossip: the state of its router, for `node status`; absent or empty: it has none */
 #define KEY_ANSWERING "answering" /* gossip: nodes without a daemon whose routers answer its own (overlay/protocol.h) */
-#define KEY_LEAVING "leaving"     /* gossip: "1": it is to leave for good, and waits until it has no vote */
+#define KEY_LEAVING "leaving"     /* gossip: "1" asks the leader to take this node's vote, so that it can leave */
 #define KEY_LIMITS "limits"       /* gossip: how this node enforces memory limits */
 #define KEY_MACHINE "machine"     /* gossip: the highest version of the state machine that this node knows */
 #define KEY_RELEASE "release"     /* gossip: the version of clusterd that this node runs */
@@ -93,7 +93,9 @@ void isolation_level_print_own_tags(const struct node *node, struct buffer *out)
 /* Whether this node can leave for good without taking the quorum along; else it is said why not. */
 bool leaving_allowed(const struct node *node, struct error *error);
 /* It leaves when it leads no more and has no vote. Who waits for that (WAIT_LEFT) is answered then, or when it has to stay. */
-void leaving_begin(struct node *node);
+void leaving_begin(struct node *node, msec timeout); /* a timeout of 0 means none */
+/* Fails all pending requests to leave. The node stays unless it gets another one. */
+void leaving_cancel(struct node *node);
 struct file_handover leaving_hand_over_files(struct node *node, bool begin);
 bool leaving_announced(const struct node *node); /* gossip has been told that this node left */
 

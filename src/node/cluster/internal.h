@@ -39,6 +39,9 @@ void isolation_levels_review(struct node *node); /* after members have changed *
 struct leave {
 	bool leaving; /* for good */
 	bool leave_said;
+	bool requested; /* a client is waiting for the node to leave */
+	msec requested_at;
+	msec expires_at;         /* when the request fails; without a request, when the node stops leaving */
 	bool hands_over;         /* its stored files, to the voters ... */
 	uint64_t handover_index; /* ... of the configuration with this index */
 	msec leave_at;

@@ -1,13 +1,20 @@
 #include "node/cluster/internal.h"
 
+#include "base/node_faults.h"
+
 /* A node that is about to go, for good or to be started again, hands over first what it leads.
  *
  * Several that leave for good at once must not take the quorum along (INVARIANTS, 37b): who has a vote says by gossip that it is to leave,
  * and goes once the leader has taken its vote, one after another (roster.c). It is still told the log then, and so hears that this is
- * committed. */
+ * committed.
+ *
+ * The client closes the node's store for a minute before it asks, and opens it again if the request fails. So the node
+ * leaves only while the request is pending. Otherwise it would take the store's later writes with it. */
 
 #define LEAVE_AGAIN_MS 100
 #define LEAVE_HEARD_MS 300 /* after this the leader knows who leaves, and gives it no vote */
+#define LEAVE_REPEAT_MS 3000 /* a request that is repeated within this time continues the handover */
+#define LEAVE_STORE_MS 45000 /* less than FROZEN_MS in extensions/store/handover.c */
 
 static bool can_hand_over(const struct node *node)
 {
@@ -41,18 +48,43 @@ bool leaving_allowed(const struct node *node, struct error *error)
 	return false;
 }
 
-void leaving_begin(struct node *node)
+void leaving_begin(struct node *node, msec timeout)
 {
-	node->cluster->leave.leaving = true;
-	node->cluster->leave.leave_at = node->host->clock.now(node->context) +
-	                                (cluster_is_seated(node, node->id) ? LEAVE_HEARD_MS : 0);
+	struct leave *leave = &node->cluster->leave;
+	msec now = node->host->clock.now(node->context);
+	if (!leave->requested) {
+		leave->requested_at = now;
+		leave->expires_at = MSEC_NEVER;
+	}
+	if (timeout != 0)
+		leave->expires_at = msec_earlier(leave->expires_at, now + timeout);
+	leave->leaving = leave->requested = true;
+	leave->leave_at = now + (cluster_is_seated(node, node->id) ? LEAVE_HEARD_MS : 0);
 	cluster_set(node, KEY_LEAVING, "1");
 }
 
-/* Another has died or left meanwhile, and this one is needed. */
+void leaving_cancel(struct node *node)
+{
+	struct leave *leave = &node->cluster->leave;
+	struct error error;
+	error_set(&error, ERR_TIMEOUT, "%s stays, because it has not handed over its %s in time; repeat the command",
+	          node->name, leave->hands_over ? "stored files" : "vote");
+	leave->requested = false;
+	leave->expires_at = node->host->clock.now(node->context) + LEAVE_REPEAT_MS;
+	node_on_leave_refused(node, &error);
+}
+
+static bool request_has_expired(const struct node *node, msec now)
+{
+	const struct leave *leave = &node->cluster->leave;
+	struct gossip_member self;
+	bool has_store = gossip_find(node->gossip, node->id, &self) && cluster_number(&self, KEY_HAS_STORE, 1) == 1;
+	return now >= leave->expires_at || (has_store && now >= leave->requested_at + LEAVE_STORE_MS);
+}
+
 static void stay(struct node *node, const struct error *error)
 {
-	node->cluster->leave.leaving = node->cluster->leave.hands_over = false;
+	node->cluster->leave.leaving = node->cluster->leave.requested = node->cluster->leave.hands_over = false;
 	cluster_set(node, KEY_LEAVING, "0");
 	node_on_leave_refused(node, error);
 }
@@ -101,11 +133,13 @@ void leaving_turn(struct node *node, msec now)
 	if ((!leave->leaving && !node->draining) || leave->leave_said || now < leave->leave_at)
 		return;
 	leave->leave_at = now + LEAVE_AGAIN_MS;
-	if (leave->leaving && !leaving_allowed(node, &error))
+	if (leave->requested && request_has_expired(node, now))
+		leaving_cancel(node);
+	if (leave->leaving && (now >= leave->expires_at || !leaving_allowed(node, &error)))
 		stay(node, &error);
 	else if (can_hand_over(node))
 		hand_over(node);
-	else if (leave->leaving)
+	else if (leave->requested)
 		finish(node);
 }
 

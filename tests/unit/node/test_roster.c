@@ -6,6 +6,7 @@
 
 #include "placing_world.h"
 
+#include "base/node_faults.h"
 #include "node/cluster/cluster.h"
 #include "node/cluster/internal.h"
 #include "node/replication/internal.h"
@@ -335,6 +336,43 @@ static void who_has_a_vote_waits_until_it_is_taken(void **state)
 	assert_false(world->fixture.node->cluster->leave.leave_said);
 }
 
+static void a_leave_ends_with_its_connection(void **state)
+{
+	struct placing_world *world = *state;
+	who_has_a_vote_waits_until_it_is_taken(state);
+	assert_true(world->fixture.node->cluster->leave.requested);
+	node_connection_closed(world->fixture.node, PLACING_CLIENT);
+	assert_false(world->fixture.node->cluster->leave.requested);
+}
+
+static void a_leave_ends_before_the_store_opens_again(void **state)
+{
+	struct placing_world *world = *state;
+	struct leave *leave = &world->fixture.node->cluster->leave;
+	who_has_a_vote_waits_until_it_is_taken(state);
+	leave->requested_at -= 50000;
+	node_fixture_pass(&world->fixture, 200);
+	assert_true(leave->requested);
+	cluster_set(world->fixture.node, KEY_HAS_STORE, "1");
+	node_fixture_pass(&world->fixture, 200);
+	assert_false(leave->requested);
+	assert_int_equal(world->fixture.answered.code, ERR_TIMEOUT);
+}
+
+static void the_store_stays_closed_after_a_leave(void **state)
+{
+	struct placing_world *world = *state;
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	Clusterd__Wire__CallService body = CLUSTERD__WIRE__CALL_SERVICE__INIT;
+	body.service = (char[]){"store"};
+	body.method = (char[]){"resume"};
+	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_CALL_SERVICE;
+	request.call_service = &body;
+	world->fixture.node->cluster->leave.leave_said = true;
+	node_fixture_ask(&world->fixture, PLACING_CLIENT, &request, SLICE(""));
+	assert_int_equal(world->fixture.answered.code, ERR_CONFLICT);
+}
+
 /* ALICE and BOB are not heard of any more. */
 static void who_leaves_stays_when_it_is_needed_after_all(void **state)
 {
@@ -516,6 +554,9 @@ int main(void)
 		TEST(operator_cannot_remove_the_only_other_one_that_answers),
 		TEST(who_has_a_vote_waits_until_it_is_taken),
 		TEST(who_leaves_stays_when_it_is_needed_after_all),
+		TEST(a_leave_ends_with_its_connection),
+		TEST(a_leave_ends_before_the_store_opens_again),
+		TEST(the_store_stays_closed_after_a_leave),
 		TEST(rows_of_those_that_nobody_knows_any_more_go),
 		TEST(row_of_a_failed_node_stays_until_it_is_removed),
 		TEST(dead_one_without_a_seat_is_removed_and_who_watches_hears_of_it),

@@ -94,14 +94,15 @@ static int leave(struct context *context, const char *name, msec limit)
 {
 	struct waiting waiting = {.context = context};
 	bool frozen = false;
+	msec left;
 	int code;
 	do {
-		msec left = limit == MSEC_NEVER ? limit : limit - waiting_time(&waiting);
+		left = limit == MSEC_NEVER ? limit : limit - waiting_time(&waiting);
 		if ((code = store_hand_over(context, name, &frozen)) != 0)
 			return code;
 		code = try_ask_within(context, frozen ? msec_earlier(left, REFREEZE_MS) : left,
 		                      REQUEST(leave, Leave, NO_FIELDS), NULL);
-	} while (code == ERR_TIMEOUT && frozen && waiting_time(&waiting) + POLL_MS < limit);
+	} while (code == ERR_TIMEOUT && frozen && left > REFREEZE_MS && waiting_time(&waiting) + POLL_MS < limit);
 	if (code == 0)
 		return 0;
 	code = report(context);
