@@ -18,6 +18,11 @@ enum node_fault {
 	FAULT_REPAIRED = 2048, /* it has the directory `damaged`, which a repair leaves */
 	FAULT_EXTENSION_FAILED = 4096,
 	FAULT_LOG_CONFLICT = 8192, /* it has stopped, because its committed log conflicts with the leader's */
+	/* These say why the node rejects new work. */
+	FAULT_BELOW_RESERVE = 16384,
+	FAULT_NO_NEW_FILES = 32768,
+	FAULT_CATALOG_LOCKED = 65536,
+	FAULT_CATALOG_READER = 131072,
 };
 
 #define DISK_LOW_MIB 1024

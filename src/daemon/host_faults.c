@@ -29,7 +29,7 @@ void host_review_faults(struct host *host)
 	}
 	host->disks = other_disks_review(host->other_disks, loop_now(host->loop));
 	int64_t room = disk_free_space(host->disk);
-	unsigned faults = host->disks.faults | local_backups_faults(host->backups) |
+	unsigned faults = host->disks.faults | host->upkeep.fault | local_backups_faults(host->backups) |
 	                  log_forwarder_faults(host->forwarder);
 	if (room >= 0 && room < (int64_t)DISK_LOW_MIB << 20)
 		faults |= FAULT_DISK_LOW;

@@ -28,6 +28,7 @@
 #define ENTRIES_PER_PLACEMENT 32
 #define COMMIT_BYTES (16u << 20)
 #define TIGHT_DIVISOR 64 /* of both limits, when the disk has little room */
+#define SCARCE_DIVISOR 1024
 #define LOCK_RETRY_MS 10 /* while another program holds the write lock of the catalog */
 
 struct apply {
@@ -106,7 +107,7 @@ static bool sqlite_unavailable(const struct node *node)
 static bool transaction_full(const struct node *node)
 {
 	const struct apply *apply = node->apply;
-	unsigned divisor = node->room == NODE_ROOM_AMPLE ? 1 : TIGHT_DIVISOR;
+	unsigned divisor = node->room == NODE_ROOM_AMPLE ? 1 : node->room == NODE_ROOM_TIGHT ? TIGHT_DIVISOR : SCARCE_DIVISOR;
 	return machine_is_open(node->machine) &&
 	       (apply->open_entries * divisor >= COMMIT_ENTRIES || apply->open_bytes * divisor >= COMMIT_BYTES ||
 	        catalog_keys_full(node->catalog) || machine_cache_overflows(node->machine));

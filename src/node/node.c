@@ -330,9 +330,12 @@ void node_refuse(struct node *node, const char *reason)
 	cluster_set(node, KEY_FULL, refused ? "0" : "1");
 }
 
-void node_set_room(struct node *node, enum node_room room)
+void node_set_room(struct node *node, enum node_room room, uint64_t spare_bytes)
 {
 	node->room = room;
+	node->spare_bytes = spare_bytes;
+	if (node->refusal == NULL)
+		node->largest_value = 0;
 }
 
 void node_drain(struct node *node)

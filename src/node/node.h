@@ -312,8 +312,8 @@ struct node_config {
 #define NODE_BACKLOG_BYTES (64u << 20)
 /* More is answered with `busy`, too. */
 #define NODE_WAITERS_MAX 10000u /* requests of one connection that wait for their answer */
-#define NODE_WAITERS_MORE \
-	2000u /* beyond that, of those that wait for nothing to happen: whoever watches much keeps its leases */
+/* Non-blocking requests may exceed that limit by this many, so a client with many watches can still renew its leases. */
+#define NODE_WAITERS_MORE 2000u
 #define NODE_SESSIONS_MAX 10000u
 #define NODE_LEASES_MAX 100000u
 #define NODE_ANSWERS_MAX 10000u /* of one session, which its client does not say it has */
@@ -478,9 +478,10 @@ void node_refuse(struct node *node, const char *reason);
 enum node_room {
 	NODE_ROOM_AMPLE,
 	NODE_ROOM_TIGHT,     /* transactions are kept small, because a large one might not fit on the disk */
+	NODE_ROOM_SCARCE,    /* they are smaller still, and a step starts only if its result should fit in `spare_bytes` */
 	NODE_ROOM_EXHAUSTED, /* and no step starts, so that the rest of the disk remains for deleting data */
 };
-void node_set_room(struct node *node, enum node_room room);
+void node_set_room(struct node *node, enum node_room room, uint64_t spare_bytes);
 /* Some of the catalog's pages that hold nothing go back to the disk, with the next checkpoint; false: there are none, or not now. */
 bool node_return_pages(struct node *node);
 

@@ -69,6 +69,7 @@ struct node {
 	bool failed;
 	bool refused; /* see node_on_refused */
 	enum node_room room;
+	uint64_t spare_bytes, largest_value; /* see calls/result_room.c */
 	char *refusal; /* why nothing new is begun; NULL: it is */
 	msec next_housekeeping;
 

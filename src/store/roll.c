@@ -86,10 +86,19 @@ static bool draft_recycle(struct wal *wal, struct draft *ret_draft)
 	return false;
 }
 
+/* Whether a new segment of the usual size would take most of the free space, which the catalog needs too. */
+static bool lacks_room(const struct wal *wal)
+{
+	if (wal->spare_count > 0 || wal->next.size >= wal->options.segment_size)
+		return false;
+	int64_t room = wal->fs->operations->free_space(wal->fs);
+	return room > 0 && (uint64_t)room + wal->next.size < 2 * wal->options.segment_size;
+}
+
 static int draft_acquire(struct wal *wal, const struct roll *roll, struct draft *ret_draft, struct error *error)
 {
 	struct draft draft = {0};
-	uint64_t size = roll->small ? wal->options.first_segment_size : wal->options.segment_size;
+	uint64_t size = roll->small || lacks_room(wal) ? wal->options.first_segment_size : wal->options.segment_size;
 	uint64_t needed = SEGMENT_HEADER_SIZE + roll->needed;
 	if (size < needed)
 		size = (needed + FILE_ALIGNMENT - 1) & ~(uint64_t)(FILE_ALIGNMENT - 1);
@@ -234,7 +243,7 @@ bool wal_wants_prepare(const struct wal *wal)
 {
 	if (wal->failed || wal->spare_count > 0 || wal->next.size >= wal->options.segment_size)
 		return false;
-	return wal->position >= wal_current(wal)->header.size / 2;
+	return wal->position >= wal_current(wal)->header.size / 2 && !lacks_room(wal);
 }
 
 int wal_prepare(struct wal *wal, struct error *error)

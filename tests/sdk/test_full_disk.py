@@ -14,7 +14,7 @@ import clusterd
 from clusterd.testing import Node
 from clusterd.transport import encode
 
-worker = clusterd.Worker(concurrency=8)
+worker = clusterd.Worker(concurrency=64)
 
 
 @worker.task
@@ -27,6 +27,12 @@ def until(condition: Callable[[], bool]) -> None:
     while not condition():
         assert time.monotonic() < deadline
         time.sleep(0.05)
+
+
+def fill(node: Node, free: int) -> None:
+    node.client.count()  # A query makes the node write its catalog first.
+    (node.directory.parent / "filler").write_bytes(bytes(shutil.disk_usage(node.directory).free - free))
+    until(lambda: "rejecting new work" in (node.directory.parent / "log").read_text())
 
 
 @pytest.fixture
@@ -48,15 +54,49 @@ def test_a_backlog_that_fills_the_disk(node: Node) -> None:
     ids: list[int] = []
     with pytest.raises(clusterd.UnavailableError, match="disk is nearly full.*retention_count.*no node is available"):
         for _ in range(1000):
-            ids += impatient.start_many(render, [{"text": "a" * 20_000}] * 20)
+            ids += impatient.start_many(render, [{"text": "a" * 100_000}] * 4)
     for instance in ids[:110]:
         client.cancel(instance)
 
     node.serve(worker)  # Its results need more space than is left.
     until(lambda: "disk" in client.waiting(ids[-1])[0]["message"])
-    assert shutil.disk_usage(node.directory).free > 0
-    with pytest.raises(clusterd.UnavailableError, match="retention_count"):
-        impatient.cancel(ids[-1])
+    until(lambda: shutil.disk_usage(node.directory).free < 2 << 20)
+    impatient.cancel(ids[-1])
     client.transport.write("PUT", "/v1/settings/retention_count", encode({"value": "10"}))
     until(lambda: client.count(state="running") == 0)
     assert client.run(render, "again") == "again"
+
+
+@pytest.mark.parametrize("free_mib", [24, 3])
+def test_work_that_fits_goes_on(node: Node, free_mib: int) -> None:
+    client, impatient = node.client, clusterd.Client(data_dir=node.directory, retry_for=0)
+    worker.register()
+    client.transport.write("PUT", "/v1/settings/problem_after", encode({"value": "100ms"}))
+    ids = client.start_many(render, [{"text": "a"}] * 400)
+    fill(node, free_mib << 20)
+    for instance in ids[:200]:
+        impatient.cancel(instance)
+    node.serve(worker)
+    until(lambda: client.count(state="completed") == 200)
+    until(lambda: "data directory is nearly full" in str(client.sql("SELECT cause FROM problem")))
+
+
+@pytest.mark.parametrize("size", [500, 20_000])
+def test_a_backlog_that_fills_the_disk_can_be_cancelled(node: Node, size: int) -> None:
+    impatient = clusterd.Client(data_dir=node.directory, retry_for=0)
+    worker.register()
+    ids = [each for _ in range(40) for each in node.client.start_many(render, [{"text": "a" * size}] * 20)]
+    fill(node, 16 << 20)
+    for instance in ids:
+        impatient.cancel(instance)
+    until(lambda: node.client.count(state="cancelled") == len(ids))
+
+
+def test_the_last_space_is_kept_for_deleting(node: Node) -> None:
+    worker.register()
+    ids = node.client.start_many(render, [{"text": "a"}] * 111)
+    for instance in ids[:110]:
+        node.client.cancel(instance)
+    fill(node, 300 << 10)
+    with pytest.raises(clusterd.UnavailableError, match="retention_count"):
+        clusterd.Client(data_dir=node.directory, retry_for=0).cancel(ids[-1])

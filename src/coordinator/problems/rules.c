@@ -236,12 +236,25 @@ static void rule_snapshots_and_logs(struct problem_list *list, const struct node
 		            "within the last ten minutes, output was deleted before it could be forwarded");
 }
 
+static const char *refusal_cause(unsigned faults)
+{
+	if (faults & FAULT_BELOW_RESERVE)
+		return "the disk of its data directory is nearly full";
+	if (faults & FAULT_NO_NEW_FILES)
+		return "the disk of its data directory has no inodes or space for new files";
+	if (faults & FAULT_CATALOG_LOCKED)
+		return "another program holds a write lock on its catalog.db";
+	if (faults & FAULT_CATALOG_READER)
+		return "a long-running reader of its catalog.db blocks checkpoints";
+	return "its disk is full or another program holds its catalog"; /* a node before release 0.7 gives no cause */
+}
+
 static void rule_disks(struct problem_list *list, const struct node_facts *node)
 {
 	struct slice other = node->disk_fault.size != 0 ? node->disk_fault : SLICE("a disk of the node lacks room");
 	if (node->refuses)
-		problem_add(list, PROBLEM_DISK_FULL, node->name,
-		            "the node rejects new work, because its disk is full or another program holds its catalog");
+		problem_add(list, PROBLEM_DISK_FULL, node->name, "the node rejects new work, because %s",
+		            refusal_cause(node->faults));
 	else if (node->faults & FAULT_DISK_LOW)
 		problem_add(list, PROBLEM_DISK_LOW, node->name, "less than %d MiB are free for the data directory",
 		            DISK_LOW_MIB);

@@ -1,6 +1,7 @@
 #include "daemon/storage/upkeep.h"
 
 #include "base/log.h"
+#include "base/node_faults.h"
 #include "store/room.h"
 
 #include <inttypes.h>
@@ -12,7 +13,7 @@
 #define WAL_HOLD_BYTES (96u << 20)       /* above this, commits would outrun a checkpoint that runs beside them */
 #define WAL_WARNING_BYTES (256u << 20)
 #define WAL_BUSY_BYTES (1024u << 20)
-#define DISK_RETURN_BYTES (8u << 20) /* to give room back takes some first */
+#define DISK_RETURN_BYTES (3u << 19) /* to give room back takes some first */
 #define SHRINK_FROM_BYTES (8u << 20) /* of free pages, which must also be a quarter of the file */
 #define SHRINK_SHARE 4
 #define SHRINK_TO_BYTES (1u << 20)
@@ -20,7 +21,9 @@
  * at once, so the WAL may grow only by a share of what is free. */
 #define TIGHT_BYTES (512u << 20)
 #define TIGHT_WAL_SHARE 16
-#define EXHAUSTED_BYTES (ROOM_RESERVE_BYTES / 2)
+#define SCARCE_BYTES (ROOM_RESERVE_BYTES / 2)
+#define CANCEL_BYTES (1u << 20)      /* results leave this much, so that a backlog can still be cancelled */
+#define EXHAUSTED_BYTES (512u << 10) /* kept for the transactions that delete data */
 #define MEASURE_BYTES (1u << 20)
 #define LOCK_PATIENCE_MS 1000
 
@@ -111,24 +114,31 @@ void upkeep_checkpointed(struct upkeep *upkeep, bool complete)
 }
 
 /* A full disk, or a reader of the catalog that does not end and so keeps the WAL from beginning anew (INVARIANTS, 28). */
-static void find_refusal(const struct upkeep *upkeep, int64_t room, uint64_t wal, char *ret_refusal)
+static unsigned find_refusal(const struct upkeep *upkeep, int64_t room, uint64_t wal, char *ret_refusal)
 {
 	size_t size = sizeof upkeep->refusal;
 	ret_refusal[0] = '\0';
-	if (upkeep->locked)
+	if (upkeep->locked) {
 		snprintf(ret_refusal, size, "another program holds a write lock on catalog.db; end its transaction");
-	else if (room == 0)
+		return FAULT_CATALOG_LOCKED;
+	}
+	if (room == 0) {
 		snprintf(ret_refusal, size, "the disk is nearly full: no space or inodes are left for new files");
-	else if (room > 0 && room < ROOM_RESERVE_BYTES)
+		return FAULT_NO_NEW_FILES;
+	}
+	if (room > 0 && room < ROOM_RESERVE_BYTES) {
 		snprintf(ret_refusal, size,
 		         "the disk is nearly full: %lld MiB free, below the reserve of %u MiB; add space, or lower the setting "
 		         "retention_count to delete finished workflows",
 		         (long long)room >> 20, ROOM_RESERVE_BYTES >> 20);
-	else if (wal > WAL_BUSY_BYTES)
-		snprintf(ret_refusal, size,
-		         "catalog.db-wal has grown to %" PRIu64
-		         " MiB: a long-running reader of the catalog blocks checkpoints",
-		         wal >> 20);
+		return FAULT_BELOW_RESERVE;
+	}
+	if (wal <= WAL_BUSY_BYTES)
+		return 0;
+	snprintf(ret_refusal, size,
+	         "catalog.db-wal has grown to %" PRIu64 " MiB: a long-running reader of the catalog blocks checkpoints",
+	         wal >> 20);
+	return FAULT_CATALOG_READER;
 }
 
 /* What was deleted leaves room in the catalog's file. A full disk needs all of it; a checkpoint then cuts the file. Otherwise a small
@@ -139,18 +149,31 @@ static void return_room(struct upkeep *upkeep, int64_t room)
 	if (room < 0 || room >= ROOM_RESERVE_BYTES)
 		upkeep->shrinking |= upkeep->shrink_paused ||
 		                     (space.unused >= SHRINK_FROM_BYTES && space.unused >= space.total / SHRINK_SHARE);
-	if (room >= DISK_RETURN_BYTES && room < ROOM_RESERVE_BYTES && !disk_checkpointing(upkeep->disk) &&
+	bool fits = room > 0 && (uint64_t)room + upkeep->wal_peak - upkeep->wal_measured >= DISK_RETURN_BYTES;
+	if (fits && room < ROOM_RESERVE_BYTES && !disk_checkpointing(upkeep->disk) &&
 	    node_return_pages(upkeep->node))
 		disk_checkpoint(upkeep->disk);
 }
 
+/* A room of 0 stands for a lack of inodes, and the existing files can then still grow. */
+static enum node_room classify_room(int64_t room)
+{
+	if (room < 0 || room >= TIGHT_BYTES)
+		return NODE_ROOM_AMPLE;
+	if (room == 0 || room >= SCARCE_BYTES)
+		return NODE_ROOM_TIGHT;
+	return room >= EXHAUSTED_BYTES ? NODE_ROOM_SCARCE : NODE_ROOM_EXHAUSTED;
+}
+
 static void adapt_to_room(struct upkeep *upkeep, int64_t room, uint64_t wal)
 {
-	bool is_tight = room >= 0 && room < TIGHT_BYTES;
+	enum node_room level = classify_room(room);
+	uint64_t least = level == NODE_ROOM_TIGHT ? MEASURE_BYTES : 1;
 	upkeep->room_due = false;
 	upkeep->wal_measured = wal;
-	upkeep->wal_allowed = is_tight ? MEASURE_BYTES + (uint64_t)room / TIGHT_WAL_SHARE : 0;
-	node_set_room(upkeep->node, !is_tight ? NODE_ROOM_AMPLE : room < EXHAUSTED_BYTES ? NODE_ROOM_EXHAUSTED : NODE_ROOM_TIGHT);
+	upkeep->wal_peak = wal > upkeep->wal_peak ? wal : upkeep->wal_peak;
+	upkeep->wal_allowed = level != NODE_ROOM_AMPLE ? least + (uint64_t)room / TIGHT_WAL_SHARE : 0;
+	node_set_room(upkeep->node, level, room > CANCEL_BYTES ? (uint64_t)room - CANCEL_BYTES : 0);
 }
 
 void upkeep_room(struct upkeep *upkeep)
@@ -160,7 +183,7 @@ void upkeep_room(struct upkeep *upkeep)
 	bool was_locked = upkeep->locked;
 	bool was_full = upkeep_refuses(upkeep) && !was_locked;
 	upkeep->locked = is_locked(upkeep);
-	find_refusal(upkeep, room, wal, upkeep->refusal);
+	upkeep->fault = find_refusal(upkeep, room, wal, upkeep->refusal);
 	if (upkeep->locked && !was_locked)
 		log_write(LOG_WARNING, "catalog", "%s", upkeep->refusal);
 	if (!upkeep->locked && was_locked)

@@ -13,6 +13,7 @@ struct upkeep {
 	uint64_t wal_from, log_from; /* size of the catalog's WAL and of the log when the last checkpoint began, or less since */
 	uint64_t wal_measured;       /* size of the WAL when the free space was last measured */
 	uint64_t wal_allowed;        /* its growth between checkpoints on a disk with little room; 0: there is enough */
+	uint64_t wal_peak;           /* the WAL's file keeps its size, so it can grow this far without new space */
 	bool room_due;               /* a checkpoint has changed the free space of such a disk */
 	bool holding;                /* no transaction begins until the checkpoint is over */
 	bool second_due;             /* that checkpoint starts when the open transaction is committed */
@@ -21,6 +22,7 @@ struct upkeep {
 	bool shrinking;              /* free pages are being returned, some before each checkpoint */
 	bool shrink_paused;          /* that was interrupted, for example by a reader */
 	bool held_back;              /* the last checkpoint was incomplete */
+	unsigned fault;              /* the enum node_fault that causes the refusal, or 0 */
 	char refusal[160];           /* why nothing new is begun; empty: it is */
 };
 

@@ -293,6 +293,8 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 		runner_order(node, &order);
 	else
 		frames_send_order(node, spot->site->member, &order);
+	if (!is_trial && !ref_is_activation(call->ref))
+		result_room_note(node, text_slice(order.args).size);
 	text_release(order.args);
 	buffer_finish(&secrets);
 }
@@ -300,7 +302,7 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 static bool may_dispatch(const struct node *node)
 {
 	return node->ready && node->calls->sites.settled && node->calls->assigned_count < ASSIGNED_AT_ONCE &&
-	       !node->failed && !machine_settings(node->machine)->paused && node->room != NODE_ROOM_EXHAUSTED;
+	       !node->failed && !machine_settings(node->machine)->paused && result_room_allows_step(node);
 }
 
 void node_calls_pump(struct node *node)
@@ -381,6 +383,7 @@ static void take_output(struct node *node, const struct call *call, struct call_
 {
 	struct error error = {0};
 	struct buffer *accepted = &node->scratch;
+	result_room_note(node, text_slice(value).size);
 	if (ref_is_activation(id.ref)) {
 		activation_add_answer(node, call, id, value, metadata);
 		return;
@@ -423,6 +426,11 @@ static struct text *message_text(struct slice message)
 	buffer_finish(&quoted);
 	buffer_finish(&plain);
 	return text;
+}
+
+uint32_t node_calls_unrecorded_results(const struct node *node)
+{
+	return HASH_COUNT(node->calls->reports);
 }
 
 static struct report *report_find(const struct node *node, struct call_id call)

@@ -151,7 +151,7 @@ static const char *explain_dispatch(const struct node *node, const struct call *
 	}
 	if (for_queue ? code_call_awaits_answer(call) : stops_hold(node, call))
 		return explain_hold(call, message);
-	if (node->room == NODE_ROOM_EXHAUSTED) {
+	if (result_room_is_short(node)) {
 		buffer_append_string(message, "steps are paused until the leader's disk has more space");
 		return "paused";
 	}

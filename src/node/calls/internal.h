@@ -119,6 +119,7 @@ void node_calls_offer(struct node *node, const struct call *call, bool refused);
 enum offer_cause { OFFER_READY, OFFER_AGAIN, OFFER_REFUSED };
 void node_calls_offer_after(struct node *node, const struct call *call, uint64_t last, enum offer_cause cause);
 void node_calls_offer_ready(struct node *node, const struct call *call, void *ticket);        /* for backlog.c */
+uint32_t node_calls_unrecorded_results(const struct node *node);
 void node_calls_fail_unstarted(struct node *node, const struct call *call, uint64_t attempt); /* by its start_timeout */
 uint64_t node_calls_last_attempt(const struct node *node, const struct call *call);           /* recorded or not */
 /* Decides again whether a call that the dispatcher has may start, and which build gets it. */
@@ -142,5 +143,10 @@ const char *explain_queue(const struct node *node, const struct call *call);
 bool explain_prefers_limit(const struct node *node, const struct call *call, const char *reason);
 /* Whether node_calls_explain would give this reason for one of the steps or for the function. */
 bool node_calls_wait_for(const struct node *node, const struct running *running, const char *reason);
+
+/* result_room.c */
+void result_room_note(struct node *node, size_t size); /* takes the size of a step's arguments or result */
+bool result_room_is_short(const struct node *node);
+bool result_room_allows_step(const struct node *node);
 
 #endif

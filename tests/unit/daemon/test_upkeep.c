@@ -1,4 +1,5 @@
 /* Upkeep alone: the disk, the catalog and the node are what is said here, in place of the daemon's. */
+#include "base/node_faults.h"
 #include "daemon/storage/upkeep.h"
 
 #include <stdarg.h>
@@ -111,9 +112,10 @@ void node_refuse(struct node *node, const char *reason)
 	snprintf(world.refusal, sizeof world.refusal, "%s", reason);
 }
 
-void node_set_room(struct node *node, enum node_room room)
+void node_set_room(struct node *node, enum node_room room, uint64_t spare_bytes)
 {
 	(void)node;
+	(void)spare_bytes;
 	world.room = room;
 }
 
@@ -210,7 +212,7 @@ static void full_disk_gets_back_what_the_catalog_does_not_need(void **state)
 	assert_false(upkeep_refuses(&upkeep));
 	assert_int_equal(world.free_pages, 6 * MIB); /* what is left will be used again */
 	turn(&upkeep, true);
-	world.used = 95 * MIB; /* too little is left to write what that takes */
+	world.used = 99 * MIB; /* too little is left to write what that takes */
 	upkeep_room(&upkeep);
 	assert_int_equal(world.free_pages, 6 * MIB);
 	world.used = 0;
@@ -267,7 +269,13 @@ static void wal_stays_within_a_share_of_little_room(void **state)
 	assert_true(world.wal == 0 && world.room == NODE_ROOM_TIGHT && !upkeep_refuses(&upkeep));
 	world.used = 70 * MIB; /* by that checkpoint */
 	turn(&upkeep, true);
-	assert_true(world.room == NODE_ROOM_EXHAUSTED && upkeep_refuses(&upkeep));
+	assert_true(world.room == NODE_ROOM_SCARCE && upkeep_refuses(&upkeep));
+	world.used = 100 * MIB - MIB / 4;
+	upkeep_room(&upkeep);
+	assert_true(world.room == NODE_ROOM_EXHAUSTED && upkeep.fault == FAULT_BELOW_RESERVE);
+	world.used = 100 * MIB; /* which is how a lack of inodes is reported */
+	upkeep_room(&upkeep);
+	assert_true(world.room == NODE_ROOM_TIGHT && upkeep.fault == FAULT_NO_NEW_FILES);
 	world.used = 0;
 }
 
