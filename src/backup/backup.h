@@ -69,7 +69,7 @@ struct backup {
 	const char *stage;   /* a temporary directory; NULL until backup_need_stage */
 	const char *cluster; /* its id; these four are set by backup_load_history */
 	const char *history;
-	const char *restored;   /* when it was restored or found rolled back, in the form of an id; "": never */
+	const char *restored; /* when it was restored or found rolled back, in the form of an id; "": never */
 
 	/* The rest is only set in the task of a job. */
 	const char *socket;
@@ -168,13 +168,13 @@ struct backup_snapshot {
 	const char *snapshot; /* restic's id */
 	const char *id;       /* of the backup: the time of its start, as in 20260301T020000Z */
 	const char *origin;
-	const char *cluster;    /* that took it */
-	const char *history;    /* of that cluster; only in the last one */
-	const char *restored;   /* as in struct backup; only in the last one, and "" before release 0.7 */
-	const char *content;    /* the tag that names its volume or host path; "" in the last one */
-	const char *path;       /* NODE:PATH as in its tag, if it has a host path; otherwise NULL */
-	bool by_root;           /* a root daemon has read it, so only root can keep its owners */
-	bool is_last;           /* of its backup; only then are the following set */
+	const char *cluster;  /* that took it */
+	const char *history;  /* of that cluster; only in the last one */
+	const char *restored; /* as in struct backup; only in the last one, and "" before release 0.7 */
+	const char *content;  /* the tag that names its volume or host path; "" in the last one */
+	const char *path;     /* NODE:PATH as in its tag, if it has a host path; otherwise NULL */
+	bool by_root;         /* a root daemon has read it, so only root can keep its owners */
+	bool is_last;         /* of its backup; only then are the following set */
 	bool complete;
 	unsigned volumes;
 	unsigned inconsistent; /* volumes that were copied live */

@@ -107,7 +107,9 @@ static bool sqlite_unavailable(const struct node *node)
 static bool transaction_full(const struct node *node)
 {
 	const struct apply *apply = node->apply;
-	unsigned divisor = node->room == NODE_ROOM_AMPLE ? 1 : node->room == NODE_ROOM_TIGHT ? TIGHT_DIVISOR : SCARCE_DIVISOR;
+	unsigned divisor = node->room == NODE_ROOM_AMPLE   ? 1
+	                   : node->room == NODE_ROOM_TIGHT ? TIGHT_DIVISOR
+	                                                   : SCARCE_DIVISOR;
 	return machine_is_open(node->machine) &&
 	       (apply->open_entries * divisor >= COMMIT_ENTRIES || apply->open_bytes * divisor >= COMMIT_BYTES ||
 	        catalog_keys_full(node->catalog) || machine_cache_overflows(node->machine));

@@ -608,9 +608,7 @@ void volume_service_retire(const struct volume_service *service, struct slice jo
 	volume_record_read(path, &record);
 	if (!record.outdated && volume_exists(path))
 		log_write(LOG_WARNING, "jobs",
-		          "marking %s as outdated, because its volume was moved or forgotten; if it has writes that "
-		          "you need, use `clusterctl volume adopt %.*s %.*s --task %u` with --node",
-		          path, SLICE_ARGS(job), SLICE_ARGS(name), task);
+		          "%s is now outdated: its volume was moved or forgotten; `volume adopt` takes it back", path);
 	record.outdated = true;
 	if (volume_exists(path) && volume_record_write(path, &record, &error) != 0)
 		log_write(LOG_WARNING, "jobs", "cannot mark an outdated copy of a volume: %s", error.text);

@@ -118,7 +118,7 @@ void node_calls_offer(struct node *node, const struct call *call, bool refused);
 /* The same with the attempt that follows `last`. */
 enum offer_cause { OFFER_READY, OFFER_AGAIN, OFFER_REFUSED };
 void node_calls_offer_after(struct node *node, const struct call *call, uint64_t last, enum offer_cause cause);
-void node_calls_offer_ready(struct node *node, const struct call *call, void *ticket);        /* for backlog.c */
+void node_calls_offer_ready(struct node *node, const struct call *call, void *ticket); /* for backlog.c */
 uint32_t node_calls_unrecorded_results(const struct node *node);
 void node_calls_fail_unstarted(struct node *node, const struct call *call, uint64_t attempt); /* by its start_timeout */
 uint64_t node_calls_last_attempt(const struct node *node, const struct call *call);           /* recorded or not */

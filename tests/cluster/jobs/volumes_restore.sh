@@ -41,7 +41,7 @@ has "the command says what becomes of the copy" "$said" "outdated, even if it ha
 run away '' 0 --wait
 restart b --role agent --join "$(address_of a)"
 until_true "a node that returns marks its old copy" listed away b outdated
-has "and says how to get it back" "$(cat "$work/b.log")" "volume adopt away d --task 0"
+has "and warns of that" "$(cat "$work/b.log")" "away/d.0 is now outdated"
 listed late b unused || fail "it has also marked a current one"
 
 # The export is stalled until something reads the pipe.
