@@ -127,3 +127,13 @@ struct slice buffer_slice(const struct buffer *buffer)
 {
 	return (struct slice){buffer->data != NULL ? buffer->data : "", buffer->size};
 }
+
+void buffer_append_in_one_line(struct buffer *buffer, struct slice text)
+{
+	for (size_t i = 0; i < text.size; i++) {
+		if (text.data[i] != '\n')
+			buffer_append_char(buffer, text.data[i]);
+		else if (i + 1 < text.size)
+			buffer_append_string(buffer, i > 0 && strchr(".:", text.data[i - 1]) != NULL ? " " : "; ");
+	}
+}

@@ -35,4 +35,7 @@ void buffer_consume(struct buffer *buffer, size_t size);
 const char *buffer_string(struct buffer *buffer);
 struct slice buffer_slice(const struct buffer *buffer);
 
+/* Appends the lines of a message, joined by semicolons. */
+void buffer_append_in_one_line(struct buffer *buffer, struct slice text);
+
 #endif

@@ -55,6 +55,8 @@ static const char *const tables[] = {
 	"SELECT * FROM allocation ORDER BY id",
 	"SELECT * FROM job_task ORDER BY job, task",
 	"SELECT * FROM rollout ORDER BY job",
+	"SELECT * FROM verdict ORDER BY job",
+	"SELECT * FROM awaited_service ORDER BY job_name",
 	"SELECT * FROM build ORDER BY job, build",
 	"SELECT * FROM task_build ORDER BY process, version",
 	"SELECT * FROM released_version ORDER BY name, version",

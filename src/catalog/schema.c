@@ -24,6 +24,7 @@
 #include "catalog/schema7/streams.h"
 #include "catalog/schema8/builds.h"
 #include "catalog/schema9/calls.h"
+#include "catalog/schema9/verdicts.h"
 
 #include <assert.h>
 
@@ -472,6 +473,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 
 	/* 9. Nothing new that servers compare is written until the cluster uses state machine version 8. */
 	SCHEMA_9_CALLS
+	SCHEMA_9_VERDICTS
 	"ALTER TABLE volume ADD COLUMN moving_to TEXT;" /* coordinator/state/jobs/volume_moves.c */
 	"ALTER TABLE volume ADD COLUMN move_id INTEGER;",
 };

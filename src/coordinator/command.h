@@ -191,6 +191,8 @@ enum rollout_action {
 	ROLLOUT_COMPLETE,
 	ROLLOUT_FAIL,
 	ROLLOUT_RESUME, /* a canary has to be replaced; since version 4 */
+	ROLLOUT_UNDO,   /* as ROLLOUT_FAIL, and stops the new tasks that are not healthy; since version 8 */
+	ROLLOUT_JUDGE,  /* `version` is the verdict's cause, and `revision` its `entry`; since version 8 */
 	ROLLOUT_ACTION_END,
 };
 

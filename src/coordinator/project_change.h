@@ -46,6 +46,7 @@ struct project_change {
 	struct project_names recreate;
 	bool remove_orphans;
 	struct slice volumes; /* a JSON array */
+	struct slice awaited; /* a JSON object, or empty */
 	const struct project_item *items;
 	size_t item_count;
 };

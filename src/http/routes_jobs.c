@@ -153,6 +153,16 @@ static void get_job(struct exchange *exchange)
 	find_job(exchange, parameter_number(exchange, "wait") > 0 ? await_and_show : show_job);
 }
 
+static void reply_warning(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+{
+	(void)payload;
+	json_begin_object(&exchange->json, NULL);
+	if (response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED && response->started->warning[0] != '\0')
+		json_write_string(&exchange->json, "warning", response->started->warning);
+	json_end_object(&exchange->json);
+	reply_json(exchange);
+}
+
 static void send_rollout(struct exchange *exchange)
 {
 	static const char *const actions[] = {"/promote", "/revert", "/restart"}; /* as RolloutJob numbers them */
@@ -160,7 +170,7 @@ static void send_rollout(struct exchange *exchange)
 	body->job = exchange->id;
 	while (strcmp(strrchr(exchange->route->path, '/'), actions[body->action]) != 0)
 		body->action++;
-	native_send(&exchange->native, SLICE(""), reply_payload);
+	native_send(&exchange->native, SLICE(""), reply_warning);
 }
 
 static void change_rollout(struct exchange *exchange)
@@ -425,7 +435,7 @@ const struct route job_routes[] = {
 	{"POST", "/v1/jobs/{job}/promote", "promoteJob", "Promote the canaries of a rollout", change_rollout,
 	 .request = BODY(ROLLOUT_JOB), .parameters = PARAMETERS(JOB)},
 	{"POST", "/v1/jobs/{job}/revert", "revertJob", "Return to an earlier version", change_rollout,
-	 .request = BODY(ROLLOUT_JOB),
+	 .request = BODY(ROLLOUT_JOB), .response = "{warning?:string}",
 	 .parameters = PARAMETERS(JOB, MEMBER("version", AS_NUMBER, "Default: the last good one", .field = "version"))},
 	{"POST", "/v1/jobs/{job}/restart", "restartJob", "Replace all tasks in a rollout", change_rollout,
 	 .request = BODY(ROLLOUT_JOB), .parameters = PARAMETERS(JOB)},

@@ -165,8 +165,11 @@
 	" LEFT JOIN allocation AS a ON a.job = j.id WHERE j.id = CAST(?2 AS INTEGER)" \
 	" ORDER BY a.id DESC LIMIT 1"
 
-/* How far the jobs in ?2, between blanks, have come. clusterctl's compose/progress.c names the columns. */
-#define PROJECT_PROGRESS \
+/* How far the jobs in ?2, between blanks, have come. clusterctl's compose/progress.c names the columns. A server
+ * without FEATURE_VERDICTS lacks the last three. */
+#define PROJECT_PROGRESS PROJECT_PROGRESS_WITH("v.verdict, v.cause, v.reason", " LEFT JOIN verdict AS v ON v.job = j.id")
+#define PROJECT_PROGRESS_OF_0_6 PROJECT_PROGRESS_WITH("NULL, NULL, NULL", "")
+#define PROJECT_PROGRESS_WITH(verdict, join) \
 	"SELECT j.id, s.service, j.type, j.state, j.error, r.state, r.previous_version > 0" \
 	" AND r.kind = 'update', coalesce(nullif(r.reason, ''), (SELECT 'task ' || task || ' has '" \
 	"  || coalesce('failed: ' || nullif(error, ''), 'exited with code ' || exit_code) FROM allocation" \
@@ -187,8 +190,8 @@
 	" coalesce(r.kind, 'start') = 'start' AND max(j.count, 1) <= (SELECT count(DISTINCT task) FROM allocation AS a" \
 	"  WHERE job = j.id AND (started_ms OR exit_code >= 0 OR exit_signal) AND task NOT IN" \
 	"  (SELECT task FROM job_task WHERE job = j.id AND attempts = 0) AND id = (SELECT max(id) FROM allocation" \
-	" WHERE job = j.id AND task = a.task))" \
-	" FROM project_service AS s LEFT JOIN job AS j ON j.id = s.job LEFT JOIN rollout AS r ON r.job = j.id" \
+	" WHERE job = j.id AND task = a.task)), " verdict \
+	" FROM project_service AS s LEFT JOIN job AS j ON j.id = s.job LEFT JOIN rollout AS r ON r.job = j.id" join \
 	" WHERE instr(?2, ' ' || s.job_name || ' ') ORDER BY j.finished_ms NULLS LAST, j.id"
 
 #define PROJECT_SERVICES "SELECT service FROM project_service WHERE project = ?1 UNION SELECT s.value FROM " PROJECT_JOBS

@@ -148,6 +148,7 @@ enum {
 	/* Release 0.7 */
 	FEATURE_CALL_INDEX = 8, /* every server has the table call_entry */
 	FEATURE_START_KEYS = 8, /* the event `start` records the key of its instance */
+	FEATURE_VERDICTS = 8,   /* the table verdict; a revert names what it skips */
 	FEATURE_VOLUME_MOVES = 8,
 };
 

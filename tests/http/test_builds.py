@@ -179,6 +179,18 @@ class Builds(NodeTest):
         shop.ctl(*said.rpartition("clusterctl ")[2].split())
         self.assertEqual(shop.finish(left), ["build 7", "build 7", "build 2"])
 
+    def test_a_revert_skips_a_build_that_kept_crashing(self) -> None:
+        shop = self.shop("skips", "backoff = 50ms  backoff_max = 50ms")
+        shop.deploy("good")
+        shop.deploy("crashing")
+        shop.ctl("job", "env", "skips", "2", "NEEDS=/missing")
+        shop.ctl("job", "scale", "skips", "2")
+        until(lambda: self.node.get("/v1/jobs/skips")["failed"] >= 3, PATIENCE)
+        shop.deploy("good again")
+        said = self.node.post("/v1/jobs/skips/revert", {})
+        self.assertEqual(said, {"warning": "skipping version 2, which keeps crashing"})
+        shop.await_column("state", {1: "current", 2: "released", 3: "old"})
+
     def test_a_crashing_build_shows_its_error_and_can_be_corrected(self) -> None:
         shop = self.shop("repairs", SLEEPY + '  backoff = 1h  backoff_max = 1h  secrets = {KEY: "key"}')
         self.node.ok("PUT", "/v1/secrets/key", "a value")

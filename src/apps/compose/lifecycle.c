@@ -302,6 +302,7 @@ static void translate_update(struct service *service, msec patience)
 	            (long long)msec_earlier(PROGRESS_MS + patience + healthy, JOB_DELAY_MAX));
 	if (parallel != 1)
 		setting_put(service, "update", "max_parallel", "%lld", parallel > 0 ? parallel : service->count);
+	service->job->keeps_unhealthy = action->kind != JSON_NULL && !is(action->text, "rollback");
 	if (is(action->text, "rollback"))
 		setting_put(service, "update", "auto_revert", "true");
 	else if (action->kind != JSON_NULL && !is(action->text, "pause"))

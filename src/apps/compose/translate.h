@@ -150,6 +150,7 @@ struct compose_job {
 	const char *files;                  /* that setting, as JSON */
 	const struct setting *settings;     /* all of them; NULL if the service has no replica */
 	struct compose_check check;
+	bool keeps_unhealthy;         /* the file asks that an unhealthy update is not undone */
 	const char *count;            /* of its tasks, if the file fixes that; otherwise NULL */
 	long long max_per_node;       /* from max_replicas_per_node; 0: none */
 	unsigned depth;               /* greater than that of the services that it needs */

@@ -1,5 +1,6 @@
 /* See rules.h. */
 #include "coordinator/problems/rules.h"
+#include "coordinator/verdict.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -67,12 +68,7 @@ void rule_calls(struct problem_list *list, const struct held_calls *calls)
 static const char *in_one_line(struct problem_list *list, struct slice text)
 {
 	struct buffer line = BUFFER_EMPTY;
-	for (size_t i = 0; i < text.size; i++) {
-		if (text.data[i] != '\n')
-			buffer_append_char(&line, text.data[i]);
-		else if (i + 1 < text.size)
-			buffer_append_string(&line, i > 0 && strchr(".:", text.data[i - 1]) != NULL ? " " : "; ");
-	}
+	buffer_append_in_one_line(&line, text);
 	const char *kept = arena_string(&list->arena, slice_of(buffer_string(&line)));
 	buffer_finish(&line);
 	return kept;
@@ -138,10 +134,8 @@ void rule_blocked_project(struct problem_list *list, const struct catalog_failur
 void rule_crashes(struct problem_list *list, const struct job_facts *job, const msec times[CRASHES_COUNTED],
                   struct slice last, msec quiet, msec now)
 {
-	for (size_t i = 0; i < CRASHES_COUNTED; i++) {
-		if (times[i] == 0 || (i == 0 ? now : times[i - 1]) - times[i] >= quiet)
-			return;
-	}
+	if (!verdict_crashes_repeat(times, CRASHES_COUNTED, quiet, now))
+		return;
 	problem_add(list, PROBLEM_SERVICE_CRASHING, job->name,
 	            "its tasks have failed %d times or more, most recently: %s", CRASHES_COUNTED,
 	            in_one_line(list, last))

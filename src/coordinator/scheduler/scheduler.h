@@ -170,6 +170,8 @@ bool scheduler_is_uneven(const struct scheduler *scheduler, uint64_t job);
 bool scheduler_can_take(struct scheduler *scheduler, uint64_t node, const struct job_settings *settings, uint32_t task);
 /* Whether the settings allow a task on this node, and on no other that is up and eligible. Room is not considered. */
 bool scheduler_needs_node(struct scheduler *scheduler, uint64_t node, const struct job_settings *settings);
+/* Whether the node meets the constraints of these settings, whatever its state and its free capacity. */
+bool scheduler_node_matches(struct scheduler *scheduler, uint64_t node, const struct job_settings *settings);
 /* Whether a task with these settings fits on the allocation's node once the allocation has ended. */
 bool scheduler_can_stay(struct scheduler *scheduler, uint64_t allocation, const struct job_settings *settings);
 /* The nodes that may get a task with these settings once the allocation has ended: the suitable ones that run its job, and those with

@@ -131,3 +131,12 @@ size_t scheduler_destinations(struct scheduler *scheduler, uint64_t allocation, 
 	mem_free(runs_job);
 	return count;
 }
+
+bool scheduler_node_matches(struct scheduler *scheduler, uint64_t node, const struct job_settings *settings)
+{
+	uint32_t slot = table_get(&scheduler->node_slots, node, NO_SLOT);
+	struct shape *shape = shape_hold(scheduler, settings);
+	bool matches = slot != NO_SLOT && bit_get(shape->class->bits, slot);
+	shape_release(scheduler, shape);
+	return matches;
+}

@@ -4,6 +4,7 @@
 #include "node/api/handlers.h"
 #include "workflow/job.h"
 
+#define AWAITED_SIZE_MAX 65536
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 
 static struct slice keep(struct arena *arena, struct buffer *text)
@@ -103,6 +104,13 @@ void request_project(const struct request *request)
 		               PROJECT_TEXT_SIZE_MAX);
 		return;
 	}
+	struct slice awaited = slice_of(versions_current(request->node) >= FEATURE_VERDICTS ? body->awaited : "");
+	if (awaited.size > AWAITED_SIZE_MAX ||
+	    (awaited.size != 0 && (json_check(awaited, &(struct error){0}) != 0 || awaited.data[0] != '{'))) {
+		request_refuse(request, ERR_INVALID, "`awaited` must be a JSON object of at most %d bytes",
+		               AWAITED_SIZE_MAX);
+		return;
+	}
 	json_begin_array(&json, NULL);
 	for (size_t i = 0; i < body->n_volumes; i++)
 		json_write_string(&json, NULL, body->volumes[i]);
@@ -118,6 +126,7 @@ void request_project(const struct request *request)
 		.recreate = names_of(&arena, body->recreate, body->n_recreate),
 		.remove_orphans = body->remove_orphans,
 		.volumes = keep(&arena, &volumes),
+		.awaited = awaited,
 	};
 	struct command command = {
 		.kind = COMMAND_PROJECT, .registering = {.project = &change}, .audit.object = change.name};

@@ -1,6 +1,7 @@
 #include "node/jobs/placing_internal.h"
 
 #include "base/memory.h"
+#include "node/jobs/verdicts.h"
 
 #include <assert.h>
 
@@ -53,6 +54,7 @@ static void clear(struct placing *placing)
 	placing_clear_check_causes(placing);
 	buffer_finish(&placing->volume_claims);
 	templates_clear(placing);
+	verdicts_clear(placing);
 	placing->groups.count = placing->awaiting.count = 0;
 	placing->order_at = MSEC_NEVER;
 	placing->periodic_at = placing->groups_at = placing->drains_at = placing->losses_at = 0;
@@ -427,6 +429,7 @@ void placing_effect(struct node *node, const struct effect *effect)
 		return;
 	worker_jobs_effect(node, effect);
 	networks_effect(node, effect);
+	verdicts_effect(node, effect);
 	switch (effect->kind) {
 	case EFFECT_JOB_CHANGED:
 		job_effect(node, effect->job);
@@ -552,6 +555,7 @@ void placing_turn(struct node *node)
 		decisions_turn(node);
 		updates_turn(node); /* what still waits has no room */
 	}
+	verdicts_turn(node);
 	networks_turn(node);
 	for (struct tenant *tenant = placing->tenants; tenant != NULL; tenant = tenant->hh.next)
 		tenant_serve(node, tenant);
@@ -568,8 +572,9 @@ msec placing_deadline(const struct node *node)
 		return 0;
 	if (placing->volume_claims.size != 0 && versions_current(node) >= FEATURE_VOLUMES)
 		return 0;
+	msec watches = msec_earlier(placing->templates_at, verdicts_deadline(node));
 	if (machine_settings(node->machine)->paused)
-		return msec_earlier(msec_earlier(placing->templates_at, networks_deadline(&placing->networks)),
+		return msec_earlier(msec_earlier(watches, networks_deadline(&placing->networks)),
 		                    msec_earlier(placing->losses_at, fences_deadline(placing)));
 	msec known = msec_earlier(placing->drains_at, msec_earlier(placing->periodic_at, placing->groups_at));
 	known = msec_earlier(known,
@@ -577,5 +582,5 @@ msec placing_deadline(const struct node *node)
 	known = msec_earlier(known, msec_earlier(placing->losses_at, fences_deadline(placing)));
 	known = msec_earlier(known, worker_jobs_deadline(node));
 	known = msec_earlier(known, networks_deadline(&placing->networks));
-	return msec_earlier(msec_earlier(known, placing->templates_at), decisions_deadline(placing));
+	return msec_earlier(msec_earlier(known, watches), decisions_deadline(placing));
 }

@@ -105,6 +105,7 @@ struct known_job {
 	bool updating;      /* it may have a rollout, or tasks to replace */
 	msec update_at;     /* when to examine it next */
 	uint64_t passed;    /* the last allocation for whose replacement there was no capacity */
+	bool lacks_room;    /* the last replacement that was tried could not start */
 	uint64_t awaited;   /* the stamp of the last command proposed for it by updates.c */
 	msec retry_at;      /* a task failed: no replacement starts before this */
 	struct {
@@ -123,6 +124,10 @@ struct placing {
 	struct tenant *tenants;
 	struct pending *pending;
 	struct known_job *jobs;
+	struct judged_job *judged; /* see verdicts.c */
+	bool knows_verdicts;       /* false: every job is to be judged again */
+	msec verdicts_at;          /* when one of them is due */
+	msec verdicts_rest;        /* none is judged before this time */
 	bool updating;        /* one of them may be */
 	msec updates_at;      /* when to look at those that had no place */
 	uint64_t last_update; /* the stamp of the last command that updates.c proposed for any job */

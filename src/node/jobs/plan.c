@@ -3,6 +3,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "lang/parser.h"
+#include "node/jobs/verdicts.h"
 
 #include <inttypes.h>
 
@@ -238,6 +239,18 @@ static bool explain_drain(const struct node *node, const struct job *job, struct
 	return true;
 }
 
+/* An old task is stopped only if its replacement will fit. */
+static bool explain_update(const struct node *node, const struct job *job, struct buffer *why)
+{
+	const struct known_job *known = job_known(node->placing, job->id);
+	struct scheduler_placement place;
+	if (known == NULL || !known->lacks_room || job->rollout.state != ROLLOUT_RUNNING)
+		return false;
+	buffer_format(why, "no node has room for another task of version %u\n", job->definition->version);
+	scheduler_plan_update(node->placing->scheduler, job->id, job->definition->job, 1, &place, 1, why);
+	return true;
+}
+
 const char *plan_why(const struct node *node, const struct job *job, struct buffer *why)
 {
 	uint32_t waiting = scheduler_waiting(node->placing->scheduler, job->id);
@@ -263,8 +276,10 @@ const char *plan_why(const struct node *node, const struct job *job, struct buff
 		reason = "pulling";
 	if (reason == NULL && waiting == 0 && explain_drain(node, job, why))
 		reason = "drain";
-	if (reason == NULL)
+	if (reason == NULL && (waiting > 0 || !explain_update(node, job, why)))
 		scheduler_explain(node->placing->scheduler, job->id, why);
+	if (why->size != 0 && (reason == NULL || strcmp(reason, "volume") == 0))
+		ports_name_holders(node, job, why);
 	return reason == NULL && waiting == 0 && why->size != 0 ? "no_node" : reason; /* a system job */
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/memory.h"
 #include "catalog/tables/jobs/projects.h"
+#include "coordinator/state/jobs/job_verdicts.h"
 #include "node/jobs/placing_internal.h"
 #include "node/jobs/template_readers.h"
 
@@ -26,6 +27,7 @@ struct templated {
 	msec restart_at;
 	uint64_t awaited;        /* the stamp of the last restart that was proposed */
 	uint64_t restarted_with; /* `sent` at that time */
+	msec restart_seen;       /* when the last restart for a secret began, whoever asked for it */
 	UT_hash_handle hh;
 };
 
@@ -152,6 +154,19 @@ static bool may_restart(const struct templated *entry, const struct job *job)
 	return job_placed_definition(job) == job->definition && entry->restarted_with != entry->sent;
 }
 
+/* A project or an earlier leader may have begun the restart. Repeating it with the same secrets would stop another task
+ * that works. */
+static void note_restart(const struct node *node, struct templated *entry, const struct job *job)
+{
+	struct buffer newer = BUFFER_EMPTY;
+	if (job->verdict.secrets == NULL || entry->restart_seen == job->rollout.started_ms)
+		return;
+	entry->restart_seen = job->rollout.started_ms;
+	if (job_new_secrets(node->machine, job, job->rollout.started_ms, &newer) == 0 && newer.size == 0)
+		entry->restarted_with = entry->sent;
+	buffer_finish(&newer);
+}
+
 /* A project that changes a secret restarts its services in their order. */
 static bool awaits_project(const struct node *node, const struct job *job)
 {
@@ -213,6 +228,7 @@ void templates_turn(struct node *node)
 		}
 		if (current_inputs(node, entry, job) != entry->sent || entry->mixed)
 			send_again(node, entry, job);
+		note_restart(node, entry, job);
 		restart_if_due(node, entry, job, now);
 	}
 }

@@ -9,13 +9,15 @@
  * last decision about it has been applied. */
 #include "node/jobs/placing_internal.h"
 
+#include "node/jobs/verdicts.h"
+
 #include <stdio.h>
 
 #define POLL_MS 100       /* for capacity, health and time */
 #define SLOW_POLL_MS 1000 /* when no rollout is making progress */
 
 /* Tasks are replaced in this order. */
-enum turn { TURN_UNHEALTHY, TURN_HEALTHY, TURN_SERVING, TURNS };
+enum turn { TURN_UNHEALTHY, TURN_UNSTABLE, TURN_HEALTHY, TURN_SERVING, TURNS };
 
 /* One pass over the tasks of a job. */
 struct review {
@@ -46,10 +48,7 @@ struct review {
 
 bool updates_is_healthy(const struct node *node, const struct allocation *allocation)
 {
-	const struct job_settings *settings = allocation->definition->job;
-	bool passes = (settings->check.kind == JOB_CHECK_NONE && !settings->worker.enabled) ||
-	              (allocation->checked && allocation->healthy);
-	return passes && placing_stays(node->placing, allocation) && allocation->use->alive &&
+	return allocation_passes(allocation) && placing_stays(node->placing, allocation) && allocation->use->alive &&
 	       contact_has(node, allocation->node);
 }
 
@@ -57,13 +56,10 @@ static bool is_proven(const struct node *node, const struct review *review, cons
 {
 	msec since = allocation->checked ? allocation->checked_ms : allocation->started_ms;
 	bool joined = !allocation->definition->job->group || allocation->registered;
-	const struct job_settings *settings = allocation->definition->job;
 	const struct rollout *rollout = &review->job->rollout;
-	bool is_monitored = settings->project.size != 0 && settings->check.kind == JOB_CHECK_NONE &&
-	                    rollout->kind == ROLLOUT_KIND_UPDATE && allocation->id >= rollout->first_allocation;
-	msec least = review->policy->min_healthy;
-	if (least == 0 && is_monitored && review->policy->deadline > JOB_MONITOR_MS)
-		least = JOB_MONITOR_MS;
+	bool replaces = allocation->id >= rollout->first_allocation &&
+	                (rollout->kind == ROLLOUT_KIND_UPDATE || review->job->verdict.secrets != NULL || review->outdated > 0);
+	msec least = verdict_proof_time(allocation->definition->job, review->policy, replaces);
 	return joined && updates_is_healthy(node, allocation) && (least == 0 || review->time - since >= least);
 }
 
@@ -136,7 +132,8 @@ static void review_pair(struct review *review, const struct allocation *old, con
 
 static void note_candidate(struct review *review, const struct allocation *allocation, bool healthy)
 {
-	enum turn turn = allocation->serving ? TURN_SERVING : healthy ? TURN_HEALTHY : TURN_UNHEALTHY;
+	bool is_unstable = verdict_is_unstable(allocation->failures, review->time - allocation->started_ms);
+	enum turn turn = allocation->serving ? TURN_SERVING : !healthy ? TURN_UNHEALTHY : is_unstable ? TURN_UNSTABLE : TURN_HEALTHY;
 	review->any_candidate[turn] = true;
 	if (review->candidate[turn] == NULL && allocation->id > review->known->passed)
 		review->candidate[turn] = allocation;
@@ -254,6 +251,8 @@ static void replace_next(const struct review *review)
 	if (trial && review->canary_phase && review->fresh + review->leaving >= review->policy->canary)
 		return;
 	review->known->passed = next == NULL || replace(review, next) ? 0 : next->id;
+	if (next != NULL)
+		review->known->lacks_room = review->known->passed != 0;
 }
 
 static bool is_complete(const struct review *review)
@@ -374,7 +373,8 @@ static bool judge(const struct review *review)
 		         job->definition->version,
 		         review->fresh > review->proven ? "became healthy" : "could be placed",
 		         (long long)review->policy->deadline);
-		decide(review, ROLLOUT_FAIL, reason);
+		const struct verdict_facts facts = verdicts_rollout_facts(review->node, job);
+		decide(review, verdict_undoes(&facts) ? ROLLOUT_UNDO : ROLLOUT_FAIL, reason);
 	}
 	return active || may_recover || state == ROLLOUT_PAUSED;
 }
@@ -410,6 +410,7 @@ static void update_job(struct node *node, struct known_job *known, const struct 
 		else
 			review_single(&review, one);
 	}
+	known->lacks_room = known->lacks_room && review.outdated > 0;
 	bool watched = judge(&review);
 	if (known->awaited == awaited && !lacks_tasks(review.placing, known, job))
 		replace_next(&review);

@@ -7,14 +7,15 @@
 
 #include "base/memory.h"
 #include "catalog/tables/jobs/job_history.h"
+#include "coordinator/state/jobs/job_verdicts.h"
 #include "coordinator/state/projects/projects.h"
 #include "node/jobs/jobs.h"
 #include "node/replication/replication.h"
 
 #define POLL_MS 100
 
-/* In rising order: a step gets the highest verdict of all that it waits for. */
-enum verdict { READY, AWAITS_STEP, AWAITS_JOB, FAILED };
+/* In rising order: a step gets the highest status of all that it waits for. */
+enum step_status { READY, AWAITS_STEP, AWAITS_JOB, FAILED };
 
 static bool has_outdated_task(const struct job *job)
 {
@@ -36,7 +37,7 @@ static bool has_running_task(const struct job *job)
 }
 
 /* Whether the job of a service whose step is done has started, or with `ready` is healthy or has completed. */
-static enum verdict judge_job(const struct node *node, const struct project_service *service, bool ready)
+static enum step_status judge_job(const struct node *node, const struct project_service *service, bool ready)
 {
 	const struct job *job = machine_job(node->machine, service->job);
 	struct catalog_job_outcome last;
@@ -52,7 +53,7 @@ static enum verdict judge_job(const struct node *node, const struct project_serv
 		return !ready || job->completed > 0 ? READY : AWAITS_JOB;
 	if (is_changed &&
 	    (job_placed_definition(job) != job->definition || job->rollout.version != job->definition->version ||
-	     job_retries_build(job)) &&
+	     job_retries_build(job) || job_secret_has_failed(job)) &&
 	    rollout >= ROLLOUT_FAILED)
 		return ready ? FAILED : READY;
 	if (job_kind(job) == JOB_WORKER)
@@ -65,7 +66,8 @@ static enum verdict judge_job(const struct node *node, const struct project_serv
 	return job_has_healthy_task(node, job) ? READY : AWAITS_JOB;
 }
 
-static enum verdict judge_need(const struct node *node, const struct project_service *needed, bool ready, bool updates)
+static enum step_status judge_need(const struct node *node, const struct project_service *needed, bool ready,
+                                   bool updates)
 {
 	if (needed->state == STEP_WAITING)
 		return AWAITS_STEP;
@@ -80,9 +82,9 @@ static enum verdict judge_need(const struct node *node, const struct project_ser
 /* A service that is removed goes on serving until the batch jobs that it needs have completed, as it would for an update. */
 struct hold {
 	bool is_held;
-	enum verdict verdict; /* of those jobs */
-	struct slice cause;   /* the one with that verdict */
-	bool goes_first;      /* it is such a job, or one of them needs it */
+	enum step_status status; /* of those jobs */
+	struct slice cause;      /* the one with that status */
+	bool goes_first;         /* it is such a job, or one of them needs it */
 };
 
 static void mark_needs(const struct node *node, const struct project *project, const struct project_service *service,
@@ -114,9 +116,9 @@ static struct hold *find_holds(const struct node *node, struct project *project)
 			if (!needed[k] || batch->target == 0 || batch->entry < removed->entry || definition == NULL ||
 			    definition->job->type != JOB_BATCH || (job != NULL && job_kind(job) != JOB_BATCH))
 				continue;
-			enum verdict verdict = judge_need(node, batch, true, true);
-			if (verdict >= holds[i].verdict)
-				holds[i] = (struct hold){true, verdict, batch->name, false};
+			enum step_status status = judge_need(node, batch, true, true);
+			if (status >= holds[i].status)
+				holds[i] = (struct hold){true, status, batch->name, false};
 			mark_needs(node, project, batch, first);
 		}
 	}
@@ -127,12 +129,12 @@ static struct hold *find_holds(const struct node *node, struct project *project)
 
 /* Only a new version is kept from starting by a failure. The services that a command removes end first, because those
  * that replace them may have the same ports and volumes. */
-static enum verdict judge_start(const struct node *node, const struct project *project, const struct hold *holds,
-                                const struct project_service *service, struct slice *ret_failed)
+static enum step_status judge_start(const struct node *node, const struct project *project, const struct hold *holds,
+                                    const struct project_service *service, struct slice *ret_failed)
 {
 	const struct definition *definition = project_step_definition(node->machine, service);
 	const struct job *earlier = machine_job(node->machine, service->job);
-	enum verdict verdict = earlier != NULL && earlier->state == JOB_STOPPING ? AWAITS_JOB : READY;
+	enum step_status status = earlier != NULL && earlier->state == JOB_STOPPING ? AWAITS_JOB : READY;
 	for (const struct project_service *other = project->services; other < project->services + project->count;
 	     other++) {
 		const struct hold *hold = &holds[other - project->services];
@@ -140,7 +142,7 @@ static enum verdict judge_start(const struct node *node, const struct project *p
 		              other->state != STEP_CANCELLED && machine_job(node->machine, other->job) != NULL &&
 		              !(hold->is_held && holds[service - project->services].goes_first);
 		if (yields && other->state != STEP_BLOCKED)
-			verdict = AWAITS_JOB;
+			status = AWAITS_JOB;
 		if (yields && other->state == STEP_BLOCKED && earlier == NULL) { /* It may be the replacement. */
 			*ret_failed = hold->is_held ? hold->cause : other->name;
 			return FAILED;
@@ -148,19 +150,19 @@ static enum verdict judge_start(const struct node *node, const struct project *p
 		/* Nothing is updated under a migration of an earlier command. */
 		if (other->entry == service->entry && other->step == STEP_RECREATE && other->state == STEP_WAITING &&
 		    project_batch_is_busy(node->machine, other))
-			verdict = AWAITS_JOB;
+			status = AWAITS_JOB;
 	}
-	for (uint32_t i = 0; definition != NULL && i < definition->job->need_count && verdict != FAILED; i++) {
+	for (uint32_t i = 0; definition != NULL && i < definition->job->need_count && status != FAILED; i++) {
 		const struct project_service *needed = project_service_of(project, definition->job->needs[i]);
 		if (needed == NULL || needed->entry < service->entry)
 			continue;
-		enum verdict one = judge_need(node, needed, (definition->job->started_needs >> i & 1) == 0,
-		                              project_step_updates(service));
-		if (one > verdict && (one != FAILED || project_step_updates(service)))
-			verdict = one;
+		enum step_status one = judge_need(node, needed, (definition->job->started_needs >> i & 1) == 0,
+		                                  project_step_updates(service));
+		if (one > status && (one != FAILED || project_step_updates(service)))
+			status = one;
 		*ret_failed = needed->name;
 	}
-	return verdict;
+	return status;
 }
 
 static bool needs(const struct definition *definition, struct slice job_name)
@@ -172,26 +174,26 @@ static bool needs(const struct definition *definition, struct slice job_name)
 	return false;
 }
 
-static enum verdict judge_stop(const struct node *node, const struct project *project, const struct hold *holds,
-                               const struct project_service *service, struct slice *ret_failed)
+static enum step_status judge_stop(const struct node *node, const struct project *project, const struct hold *holds,
+                                   const struct project_service *service, struct slice *ret_failed)
 {
 	const struct hold *hold = &holds[service - project->services];
-	enum verdict verdict = READY;
+	enum step_status status = READY;
 	*ret_failed = hold->cause;
-	if (hold->verdict != READY)
-		return hold->verdict;
+	if (hold->status != READY)
+		return hold->status;
 	for (const struct project_service *other = project->services; other < project->services + project->count;
 	     other++) {
 		if (other->entry < service->entry || !project_step_stops(other) ||
-		    (holds[other - project->services].verdict != READY && !hold->is_held) ||
+		    (holds[other - project->services].status != READY && !hold->is_held) ||
 		    !needs(project_step_definition(node->machine, other), service->job_name))
 			continue;
 		if (other->state == STEP_WAITING)
-			verdict = AWAITS_STEP;
+			status = AWAITS_STEP;
 		else if (other->state == STEP_DONE && machine_job(node->machine, other->job) != NULL)
 			return AWAITS_JOB;
 	}
-	return verdict;
+	return status;
 }
 
 static bool is_stopping_one_off(const struct node *node, struct slice project)
@@ -219,18 +221,18 @@ static void advance(struct node *node, struct project *project)
 		struct slice failed = SLICE("");
 		if (service->state != STEP_WAITING)
 			continue;
-		enum verdict verdict = !project_step_stops(service)
-		                               ? judge_start(node, project, holds, service, &failed)
-		                       : awaits_one_off ? AWAITS_JOB
-		                                        : judge_stop(node, project, holds, service, &failed);
+		enum step_status status = !project_step_stops(service)
+		                                  ? judge_start(node, project, holds, service, &failed)
+		                          : awaits_one_off ? AWAITS_JOB
+		                                           : judge_stop(node, project, holds, service, &failed);
 		first = first != NULL ? first : service;
-		awaits_job = awaits_job || verdict == AWAITS_JOB;
-		if (verdict == FAILED) {
+		awaits_job = awaits_job || status == AWAITS_JOB;
+		if (status == FAILED) {
 			char *reason = mem_format(PROJECT_NEEDS_FAILED, SLICE_ARGS(failed));
 			items[change.item_count].value = slice_of(arena_string(&project->arena, slice_of(reason)));
 			mem_free(reason);
 		}
-		if (verdict == READY || verdict == FAILED)
+		if (status == READY || status == FAILED)
 			items[change.item_count++].name = service->job_name;
 	}
 	/* Versions from different files can need each other. Such a cycle has no order, and must not wait forever. */

@@ -1,6 +1,7 @@
 /* See command_register.h. */
 #include "wire/commands/command_register.h"
 
+#include "base/json.h"
 #include "wire/bytes.h"
 
 static ProtobufCBinaryData *encode_names(struct project_names names, struct arena *arena, size_t *ret_count)
@@ -26,6 +27,7 @@ static Clusterd__Log__ProjectChange *encode_project(const struct project_change 
 	to->recreate = encode_names(from->recreate, arena, &to->n_recreate);
 	to->remove_orphans = from->remove_orphans;
 	to->volumes = to_bytes(from->volumes);
+	to->awaited = to_bytes(from->awaited);
 	to->n_items = from->item_count;
 	to->items = arena_alloc(arena, to->n_items * sizeof *to->items);
 	for (size_t i = 0; i < to->n_items; i++) {
@@ -52,6 +54,8 @@ static int decode_project(const Clusterd__Log__ProjectChange *from, struct arena
 	struct project_item *items = arena_alloc(arena, from->n_items * sizeof *items);
 	if (from->action >= PROJECT_ACTION_END)
 		return error_set(error, ERR_VERSION, "a log entry has unknown project action %u", from->action);
+	if (from->awaited.len != 0 && json_check(to_slice(from->awaited), error) != 0)
+		return error_set(error, ERR_CORRUPT, "a log entry has an invalid list of awaited services");
 	for (size_t i = 0; i < from->n_items; i++)
 		items[i] = (struct project_item){to_slice(from->items[i]->name), to_slice(from->items[i]->value),
 		                                 to_slice(from->items[i]->equal)};
@@ -66,6 +70,7 @@ static int decode_project(const Clusterd__Log__ProjectChange *from, struct arena
 		.recreate = decode_names(from->recreate, from->n_recreate, arena),
 		.remove_orphans = from->remove_orphans != 0,
 		.volumes = to_slice(from->volumes),
+		.awaited = to_slice(from->awaited),
 		.items = items,
 		.item_count = from->n_items,
 	};

@@ -190,6 +190,22 @@ same "the next up tries it again" "$(in_service gated 'echo $V')" 2
 of a job scale small_gated 0
 has "up returns to the file's count" "$(version=2 compose up gated)" "gated: scaling from 0 to 1"
 same "and waits for the task" "$(in_service gated 'echo $V')" 2
+judged_project() {
+	cat <<END
+{"name": "small", "secrets": {"key": {"file": "$PWD/key"}}, "services": {
+ "checked": {"image": "box", "restart": "always", "healthcheck": {"test": ["CMD", "$probe"], "interval": "200ms", "timeout": "10m"}},
+ "keyed": {"image": "box", "restart": "always", "deploy": {"replicas": 2}, "secrets": [{"source": "key"}],
+  "command": ["sh", "-c", "grep -q right /run/secrets/key && sleep 1000"]}}}
+END
+}
+kind=judged probe=true
+echo 'the right key' >key
+up
+echo 'the wrong key' >key
+has "a restart for a secret fails with its name" "$(compose up)" "(changed secrets: small.key)"
+has "an unhealthy update fails" "$(probe=false compose up checked)" "checked: unhealthy"
+until_true "and the old version returns" has_tasks small_checked 1 "healthy"
+has_tasks small_keyed 1 "attempt = 1" || fail "the second replica has been restarted with the wrong secret"
 worker_project() {
 	cat <<END
 {"name": "small", "secrets": {"pw": {"file": "$PWD/site/password"}},

@@ -240,6 +240,8 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"UPDATE pi_instance SET build = 1",
 		"INSERT INTO build (job, build, state, created_ms) VALUES ('j', 1, 'current', 1)",
 		"INSERT INTO task_build VALUES ('p', 1, 'j', 1)",
+		"INSERT INTO verdict VALUES (1, 1, 'ready', 'complete', NULL, 1, NULL, 1)",
+		"INSERT INTO awaited_service VALUES ('j', 1, 1, 1, 1, 1)",
 		"INSERT INTO released_version VALUES ('j', 1)",
 		"INSERT INTO image VALUES ('i', '{}', '{}', 1)",
 		"UPDATE pi_instance SET key = ''",
@@ -315,7 +317,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"UPDATE volume SET move_id = 7",
 		"UPDATE volume SET stamp = '1'",
 		"INSERT INTO project VALUES ('p', 1, 1, NULL)",
-		"INSERT INTO project_revision VALUES ('p', 1, 'up', 1, '[]', 0)",
+		"INSERT INTO project_revision VALUES ('p', 1, 'up', 1, '[]', 0, NULL)",
 		"INSERT INTO project_service VALUES ('j', 'p', 's', 1, 1, 1, NULL, 1, 'up', 'done', NULL)",
 		"INSERT INTO definition_reference VALUES ('j', 1, 'secret', 's', 0)",
 		"INSERT INTO job_setting VALUES ('j', 1, 'image', 'i')",
@@ -333,7 +335,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	/* A table that is added needs a line above. */
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'"
 	                     " AND name NOT IN ('call_queue', 'call_lane', 'call_entry', 'call_indexing')"; /* each server's own */
-	assert_int_equal(outside_number(fixture, tables), 66);
+	assert_int_equal(outside_number(fixture, tables), 68);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)

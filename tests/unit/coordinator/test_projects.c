@@ -257,6 +257,36 @@ static void revert_skips_a_revision_that_has_kept_crashing(void **state)
 	assert_tells(fixture, "SELECT target FROM project_service", "1");
 }
 
+static void reverts_beside_a_crashing_service(struct machine_fixture *fixture)
+{
+	static const char *const releases[] = {WEB("1"), WEB("2") DB, WEB("3") DB, WEB("4") DB};
+	struct command complete = {.kind = COMMAND_ROLLOUT, .rollout = {.job = 1, .action = ROLLOUT_COMPLETE}};
+	has_nodes(fixture);
+	for (uint64_t i = 0; i < 4; i++) {
+		ups(fixture, releases[i]);
+		advances(fixture);
+		complete.rollout.revision = machine_job(fixture->machine, 1)->rollout.revision;
+		machine_fixture_apply(fixture, &complete);
+		for (uint64_t id = 1; id <= 2 && i == 1; id++) {
+			places(fixture, 2, 0, NODE_A);
+			exits(fixture, id, 1);
+		}
+	}
+	controls(fixture, PROJECT_REVERT);
+}
+
+static void revert_overlooks_only_the_crashes_that_it_would_not_change(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	reverts_beside_a_crashing_service(fixture);
+	assert_tells(fixture, "SELECT target FROM project_service WHERE service = 'web'", "3");
+	ups(fixture, WEB("5") JOB("db", "type = service exec = [\"repaired\"]"));
+	controls(fixture, PROJECT_DOWN);
+	controls(fixture, PROJECT_REVERT);
+	assert_non_null(strstr(buffer_string(&fixture->text), "revision 3, because version 1 of db keeps crashing"));
+	assert_tells(fixture, "SELECT target FROM project_service WHERE service = 'web'", "1");
+}
+
 static void ten_revisions_are_kept(void **state)
 {
 	struct machine_fixture *fixture = *state;
@@ -355,6 +385,7 @@ int main(void)
 		MACHINE_TEST(up_warns_of_the_routes_that_it_will_duplicate),
 		MACHINE_TEST(a_name_that_another_network_hides_is_warned_of),
 		MACHINE_TEST(revert_skips_a_revision_that_has_kept_crashing),
+		MACHINE_TEST(revert_overlooks_only_the_crashes_that_it_would_not_change),
 		MACHINE_TEST(ten_revisions_are_kept),
 		MACHINE_TEST(jobs_of_an_earlier_release_are_adopted),
 	};

@@ -113,6 +113,7 @@ int compose_change(struct compose *compose, enum project_action action, struct c
 			return EXIT_USAGE;
 	}
 	change.action = action;
+	change.awaited = compose_awaited(compose);
 	change.revert_to = revert_to;
 	change.services = compose_names(services, &change.n_services);
 	int code = compose_read_revision(compose);

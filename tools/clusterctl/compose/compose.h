@@ -153,6 +153,8 @@ int compose_apply(struct compose *compose, bool waits);
 
 /* ---- progress.c ---- */
 
+/* The value of `awaited` in a ProjectChange. */
+char *compose_awaited(struct compose *compose);
 /* Shows how services start and stop, until all have or one has failed. `changes` has pairs of a job name and its `change`. */
 int compose_follow(struct compose *compose, const struct compose_words *changes);
 

@@ -3,10 +3,13 @@
 
 #include "interrupt.h"
 #include "jobs/job_query.h"
+#include "workflows/registration.h"
+
+#include "base/json_writer.h"
+#include "coordinator/verdict.h"
+#include "workflow/version.h"
 
 #include <stdlib.h>
-
-#define RECOVERY_MS 60000 /* for a new service that has crashed, as many do until their database answers */
 
 enum column {
 	ID,
@@ -29,19 +32,20 @@ enum column {
 	REVISION,
 	AWAITS_PROMOTION,
 	HAS_STARTED,
+	VERDICT,
+	CAUSE,
+	VERDICT_REASON,
 	COLUMNS
 };
 
-enum verdict { WAITING, READY, FAILED };
+enum outcome { WAITING, READY, FAILED };
 
 struct watched {
 	struct buffer shown;
+	bool is_judged_here; /* The servers store no verdicts. The next three members are only for that case. */
+	struct catalog_awaited awaited;
+	struct verdict_watch watch;
 	struct buffer obstacle;
-	msec failed_at;
-	struct compose_check check;
-	msec since;         /* from when a task of this version may have run */
-	uint64_t unhealthy; /* the oldest allocation that runs but is not healthy; 0: there is none */
-	msec unhealthy_at;  /* when it was first seen */
 	bool is_dependency; /* this command does not change it, so a failed update is no failure of the command */
 	bool stops;
 	bool only_starts;
@@ -54,33 +58,60 @@ static bool is(const char *const *row, enum column column, const char *text)
 	return strcmp(row[column], text) == 0;
 }
 
-static enum verdict say(struct buffer *out, enum verdict verdict, const char *text, const char *reason)
+static enum outcome say(struct buffer *out, enum outcome outcome, const char *text, const char *reason)
 {
 	buffer_format(out, "%s%s", text, reason[0] != '\0' ? ": " : "");
 	if (reason[0] != '\0')
 		output_word(out, slice_of(reason), ' ');
-	return verdict;
+	return outcome;
 }
 
-/* A task counts as unhealthy from its first failed check. That one cannot have taken longer than this version had
- * run by then, without its grace period, and the others are given as much time. */
-static bool stays_unhealthy(const char *const *row, struct watched *watched, msec now)
+/* Applies the leader's rules to the facts that a server of release 0.5 or 0.6 has. */
+static enum verdict_cause judge_here(const char *const *row, struct watched *watched, msec now, struct buffer *out)
 {
-	uint64_t unhealthy = strtoull(row[UNHEALTHY], NULL, 10);
-	watched->since = is(row, BEGUN, "1") ? watched->since : now;
-	watched->unhealthy_at = unhealthy == watched->unhealthy ? watched->unhealthy_at : now;
-	watched->unhealthy = unhealthy;
-	const struct compose_check *check = &watched->check;
-	msec begun = watched->since + check->grace;
-	msec took = watched->unhealthy_at > begun ? watched->unhealthy_at - begun : 0;
-	msec round = check->interval + (took < check->timeout ? took : check->timeout);
-	return unhealthy != 0 && check->retries > 0 && now > watched->unhealthy_at + check->retries * round;
+	struct verdict_facts facts = {
+		.rollout = ROLLOUT_REVERTED,
+		.falls_back = is(row, FALLS_BACK, "1") || is(row, TYPE, "worker"),
+		.is_complete = !is(row, TYPE, "service") ||
+	                       strtol(row[HEALTHY], NULL, 10) >= strtol(row[COUNT], NULL, 10),
+		.runs = !is(row, RUNNING, "0"),
+		.has_begun = is(row, BEGUN, "1"),
+		.unhealthy = strtoull(row[UNHEALTHY], NULL, 10),
+		.awaited = watched->awaited,
+		.failure = slice_of(row[REASON]),
+	};
+	while (facts.rollout > ROLLOUT_RUNNING && !is(row, ROLLOUT, rollout_state_names[facts.rollout]))
+		facts.rollout--;
+	verdict_judge(&facts, &watched->watch, now, out);
+	return watched->watch.cause;
 }
 
-static enum verdict judge(const char *const *row, struct watched *watched, msec now, struct buffer *out)
+static enum outcome read_verdict(const char *const *row, struct watched *watched, msec now, struct buffer *out)
+{
+	struct buffer reason = BUFFER_EMPTY;
+	buffer_append_string(&reason, row[VERDICT_REASON]);
+	enum verdict_cause cause = watched->is_judged_here ? judge_here(row, watched, now, &reason)
+	                                                   : verdict_cause_named(slice_of(row[CAUSE]));
+	/* A newer server may have further causes. */
+	struct slice verdict = slice_of(watched->is_judged_here ? verdict_name(verdict_of(cause)) : row[VERDICT]);
+	enum outcome outcome = slice_is(verdict, "ready") ? READY : slice_is(verdict, "failed") ? FAILED : WAITING;
+	watched->is_left = cause == BECAUSE_ABSENT_NODES;
+	if (watched->is_left)
+		fprintf(stderr, "warning: %s %s\n", row[SERVICE], buffer_string(&reason));
+	else if (watched->is_dependency && cause == BECAUSE_REVERTING)
+		outcome = say(out, WAITING, "reverting", "");
+	else if (watched->is_dependency && cause == BECAUSE_FELL_BACK)
+		outcome = say(out, READY, "ready, although its last update has failed", "");
+	else if (reason.size > 0)
+		output_word(out, buffer_slice(&reason), ' ');
+	buffer_finish(&reason);
+	return outcome;
+}
+
+/* A job that has ended, a batch job and a schedule have a state instead of a verdict. */
+static enum outcome judge(const char *const *row, struct watched *watched, msec now, struct buffer *out)
 {
 	bool serves = is(row, TYPE, "service");
-	bool complete = !serves || strtol(row[HEALTHY], NULL, 10) >= strtol(row[COUNT], NULL, 10);
 	if (watched->only_starts && is(row, HAS_STARTED, "1"))
 		return say(out, READY, is(row, ERROR, "") ? "started" : "exited", row[ERROR]);
 	if (is(row, STATE, "failed") || (is(row, STATE, "stopping") && !is(row, ERROR, "")))
@@ -90,34 +121,12 @@ static enum verdict judge(const char *const *row, struct watched *watched, msec 
 		           serves ? "exited" : row[STATE], "");
 	if (is(row, TYPE, "periodic"))
 		return say(out, READY, "scheduled", "");
-	if (watched->is_dependency && is(row, ROLLOUT, "reverting"))
-		return say(out, WAITING, "reverting", "");
-	if (watched->is_dependency && complete && !is(row, RUNNING, "0") &&
-	    (is(row, ROLLOUT, "reverted") || (is(row, ROLLOUT, "failed") && is(row, FALLS_BACK, "1"))))
-		return say(out, READY, "ready, although its last update has failed", "");
-	if (is(row, ROLLOUT, "reverting") || is(row, ROLLOUT, "reverted") ||
-	    (is(row, ROLLOUT, "failed") && (is(row, FALLS_BACK, "1") || is(row, TYPE, "worker"))))
-		return say(out, FAILED, "the update has failed", row[REASON]);
-	if (is(row, ROLLOUT, "paused"))
-		return say(out, READY, "its canaries wait for `clusterctl job promote`", "");
-	if (is(row, ROLLOUT, "completed") && complete)
-		return say(out, READY, "ready", "");
-	if (stays_unhealthy(row, watched, now))
-		return say(out, FAILED, "unhealthy", "its healthcheck has not passed within its retries");
-	bool troubled = is(row, ROLLOUT, "failed") || is(row, ROLLOUT, "completed");
-	watched->failed_at = watched->failed_at == 0 && troubled ? now : watched->failed_at;
-	if (troubled && now >= watched->failed_at + RECOVERY_MS)
-		return say(out, FAILED, "not ready after a minute", row[REASON]);
-	if (troubled)
-		return say(out, WAITING, "recovering", row[REASON]);
-	return say(out, WAITING,
-	           is(row, RUNNING, "0") ? ""
-	           : complete            ? "running"
-	                                 : "running, but not healthy yet",
-	           "");
+	if (is(row, TYPE, "batch"))
+		return say(out, WAITING, is(row, RUNNING, "0") ? "" : "running", "");
+	return read_verdict(row, watched, now, out);
 }
 
-static enum verdict judge_step(const char *const *row, struct watched *watched, msec now, struct buffer *out)
+static enum outcome judge_step(const char *const *row, struct watched *watched, msec now, struct buffer *out)
 {
 	bool stops = is(row, STEP, "stop") || is(row, STEP, "remove");
 	bool is_over = is(row, STATE, "") || is(row, STATE, "completed") || is(row, STATE, "failed") ||
@@ -132,7 +141,7 @@ static enum verdict judge_step(const char *const *row, struct watched *watched, 
 	if (is(row, STEP_STATE, "blocked"))
 		return say(out, FAILED, is_over ? "not started" : "not updated", row[STEP_REASON]);
 	if (is(row, STEP_STATE, "waiting")) {
-		watched->since = now;
+		watched->watch.since = now;
 		if (is(row, STEP, "recreate") && is(row, TYPE, "batch") && is(row, STATE, "running"))
 			return say(out, WAITING, "the update waits for its earlier run, which only `stop` interrupts",
 			           "");
@@ -147,27 +156,30 @@ static enum verdict judge_step(const char *const *row, struct watched *watched, 
 	                          : judge(row, watched, now, out); /* it may have expired */
 }
 
-static enum verdict show(struct compose *compose, const char *const *row, struct watched *watched, bool explains)
+static enum outcome show(struct compose *compose, const char *const *row, struct watched *watched, bool explains)
 {
 	struct buffer line = BUFFER_EMPTY;
 	const struct compose_job *job = compose_job_of(&compose->project, row[SERVICE]);
-	watched->check = job != NULL ? job->check : (struct compose_check){0};
+	if (job != NULL)
+		watched->awaited = (struct catalog_awaited){job->check.grace, job->check.interval, job->check.timeout,
+		                                            (uint32_t)job->check.retries, false};
 	watched->only_starts = compose->only_starts && !(job != NULL && job->is_awaited);
-	enum verdict verdict = judge_step(row, watched, client_clock(compose->context->client), &line);
+	enum outcome outcome = judge_step(row, watched, client_clock(compose->context->client), &line);
 	if (line.size > 0 && !slice_equal(buffer_slice(&line), buffer_slice(&watched->shown))) {
 		fprintf(stderr, "%s: %s\n", row[SERVICE], buffer_string(&line));
 		buffer_clear(&watched->shown);
 		buffer_append_slice(&watched->shown, buffer_slice(&line));
 	}
-	if (verdict == FAILED && is(row, STEP_STATE, "done"))
+	if (outcome == FAILED && is(row, STEP_STATE, "done"))
 		fprintf(stderr, "See: clusterctl compose -p %s logs %s\n", compose->name, row[SERVICE]);
-	if (verdict == FAILED && is(row, HAS_STARTED, "1") && GIVEN(compose, "--detach"))
+	if (outcome == FAILED && is(row, HAS_STARTED, "1") && GIVEN(compose, "--detach"))
 		compose_note(compose, "`up --detach` waits until the services are ready");
-	if (verdict == WAITING && explains && is(row, STEP_STATE, "done") && !watched->stops)
+	if (outcome == WAITING && explains && is(row, STEP_STATE, "done") && !watched->stops &&
+	    (watched->is_judged_here || is(row, TYPE, "batch")))
 		watched->is_left = tell_any_obstacle(compose->context, strtoull(row[ID], NULL, 10), row[SERVICE],
 		                                     &watched->obstacle);
 	buffer_finish(&line);
-	return verdict;
+	return outcome;
 }
 
 static int show_all(struct compose *compose, const struct compose_words *changes, struct watched *watched,
@@ -181,11 +193,34 @@ static int show_all(struct compose *compose, const struct compose_words *changes
 		if (strtoull(row[REVISION], NULL, 10) != compose->revision && compose->input.one_off == NULL)
 			return FAIL_WITH(EXIT_FAILED, "another command has replaced this change with revision %s",
 			                 row[REVISION]);
-		enum verdict verdict = watched[at / 2].is_left ? READY : show(compose, row, &watched[at / 2], explains);
-		*ret_waits = *ret_waits || verdict == WAITING;
-		code = verdict == FAILED ? EXIT_FAILED : code;
+		enum outcome outcome = watched[at / 2].is_left ? READY : show(compose, row, &watched[at / 2], explains);
+		*ret_waits = *ret_waits || outcome == WAITING;
+		code = outcome == FAILED ? EXIT_FAILED : code;
 	}
 	return code;
+}
+
+char *compose_awaited(struct compose *compose)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer json = {.out = &text};
+	json_begin_object(&json, NULL);
+	for (size_t i = 0; i < compose->project.job_count; i++) {
+		const struct compose_job *job = &compose->project.jobs[i];
+		json_begin_object(&json, job->name);
+		json_write_bool(&json, "undo", !job->keeps_unhealthy);
+		if (job->check.retries > 0 && !GIVEN(compose, "--no-wait")) {
+			json_write_int(&json, "grace_ms", job->check.grace);
+			json_write_int(&json, "interval_ms", job->check.interval);
+			json_write_int(&json, "timeout_ms", job->check.timeout);
+			json_write_int(&json, "retries", job->check.retries);
+		}
+		json_end_object(&json);
+	}
+	json_end_object(&json);
+	char *kept = arena_string(&compose->arena, buffer_slice(&text));
+	buffer_finish(&text);
+	return kept;
 }
 
 int compose_follow(struct compose *compose, const struct compose_words *changes)
@@ -194,10 +229,12 @@ int compose_follow(struct compose *compose, const struct compose_words *changes)
 	struct watched *watched = arena_alloc(&compose->arena, (count + 1) * sizeof *watched);
 	struct compose_words names = {0};
 	struct waiting waiting = COMPOSE_WAITING(compose);
-	int code = EXIT_DONE;
+	int has_verdicts = cluster_has_feature(compose->context, FEATURE_VERDICTS);
+	int code = has_verdicts < 0 ? report(compose->context) : EXIT_DONE;
 	for (size_t i = 0; i < count; i++) {
 		compose_words_add(&names, &compose->arena, changes->all[2 * i]);
-		watched[i].since = client_clock(compose->context->client);
+		watched[i].is_judged_here = has_verdicts == 0;
+		watched[i].watch.since = client_clock(compose->context->client);
 		watched[i].is_dependency = strcmp(changes->all[2 * i + 1], "kept") == 0;
 		watched[i].stops = strcmp(changes->all[2 * i + 1], "stopped") == 0;
 	}
@@ -207,7 +244,8 @@ int compose_follow(struct compose *compose, const struct compose_words *changes)
 		struct compose_words cells;
 		bool explains = waiting_should_explain(&waiting);
 		waits = false;
-		code = compose_query(&round, PROJECT_PROGRESS, compose_join(&round, names), &cells);
+		code = compose_query(&round, has_verdicts ? PROJECT_PROGRESS : PROJECT_PROGRESS_OF_0_6,
+		                     compose_join(&round, names), &cells);
 		if (code == EXIT_DONE && cells.count > 0)
 			code = show_all(compose, changes, watched, &cells, explains, &waits);
 		arena_finish(&round.arena);

@@ -268,6 +268,7 @@ static int send_project(struct compose *compose, struct buffer *ret_json)
 		compose_words_add(&running, &compose->arena, PROJECT_FOR_RUN);
 	compose_print(compose, &text);
 	change.name = unconst(compose->name);
+	change.awaited = compose_awaited(compose);
 	change.conditional = is_up;
 	change.expected = compose->revision;
 	change.services = compose_names(running, &change.n_services);

@@ -4,6 +4,7 @@
 #include "job_query.h"
 
 #include "base/json_writer.h"
+#include "coordinator/verdict.h"
 #include "queries/jobs.h"
 #include "queries/builds.h"
 
@@ -30,12 +31,16 @@ enum column {
 	REASON
 };
 
-/* A rollout with nothing to fall back to completes after a failure, once its tasks have stayed healthy. */
+/* These commands show the rollout itself, also that of an older server, so they apply the rule to its row. */
 static bool is_recovering(struct slice row)
 {
-	return cell_is(row, STATE, "failed") && (!cell_is(row, KIND, "update") || cell_number(row, PREVIOUS) == 0) &&
-	       cell_number(row, OUTDATED) == 0 && cell_number(row, HEALTHY) > 0 &&
-	       cell_number(row, HEALTHY) >= cell_number(row, DESIRED);
+	const struct verdict_facts facts = {
+		.rollout = cell_is(row, STATE, "failed") ? ROLLOUT_FAILED : ROLLOUT_NONE,
+		.falls_back = cell_is(row, KIND, "update") && cell_number(row, PREVIOUS) != 0,
+		.is_complete = cell_number(row, HEALTHY) >= cell_number(row, DESIRED),
+		.runs = cell_number(row, HEALTHY) > 0,
+	};
+	return verdict_is_recovering(&facts, cell_number(row, OUTDATED) > 0);
 }
 
 static void describe_state(struct slice row, struct buffer *out)
@@ -190,7 +195,15 @@ static int ask_rollout(struct context *context, uint64_t job, enum action action
 {
 	Clusterd__Wire__Request *request = REQUEST(rollout_job, RolloutJob, .job = job, .action = action,
 	                                           .version = version, .env = unconst(env));
-	return try_ask(context, request, NULL);
+	struct reply reply;
+	int code = try_ask(context, request, &reply);
+	if (code != 0)
+		return code;
+	if (reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED &&
+	    reply.response->started->warning[0] != '\0')
+		fprintf(stderr, "warning: %s\n", reply.response->started->warning);
+	reply_finish(&reply);
+	return 0;
 }
 
 int restart_job(struct context *context, const struct job_ref *job)

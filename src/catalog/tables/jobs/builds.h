@@ -22,7 +22,8 @@
 	NEXT(struct slice, author, text) \
 	NEXT(struct slice, move, text) \
 	NEXT(struct slice, env, text) \
-	NEXT(bool, reverted, number)
+	NEXT(bool, reverted, number) \
+	NEXT(bool, crashed, optional)
 struct catalog_build { ROW_MEMBERS(BUILD_COLUMNS) };
 /* clang-format on */
 

@@ -6,6 +6,7 @@
 #include "catalog/tables/jobs/build_statements.h"
 #include "catalog/tables/jobs/projects.h"
 #include "catalog/tables/jobs/upload_statements.h"
+#include "catalog/tables/jobs/verdicts.h"
 
 /* clang-format off */
 #define NEWEST_SKIP "(SELECT max(seq) FROM schedule_skip WHERE job = ?1)"
@@ -13,6 +14,7 @@
 	BUILD_STATEMENTS(X) \
 	PROJECT_STATEMENTS(X) \
 	UPLOAD_STATEMENTS(X) \
+	VERDICT_STATEMENTS(X) \
 	X(STATEMENT_VOLUME_READ, "SELECT node, created, stamp, moving_to, move_id FROM volume" \
 	                         " WHERE job = ?1 AND name = ?2 AND task = ?3") \
 	X(STATEMENT_VOLUME_PUT, "INSERT OR REPLACE INTO volume VALUES (?1, ?2, ?3, ?4, ?5, NULL, NULL, NULL)") \

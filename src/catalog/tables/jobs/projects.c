@@ -117,37 +117,34 @@ int catalog_project_next_waiting(struct catalog *catalog, struct arena *arena, s
 	return end(row, result);
 }
 
-int catalog_version_crashes(struct catalog *catalog, struct slice job_name, uint32_t version, msec now)
+static int read_of_revision(struct catalog *catalog, enum statement_id id, struct project *project, uint64_t revision,
+                            struct slice *ret_text)
 {
-	uint64_t crashes = 0;
-	int result = STATEMENT_NUMBER(catalog, STATEMENT_VERSION_CRASHES, &crashes, sql_name(job_name),
-	                              sql_number(version), sql_number(now));
-	return result != 0 ? result : crashes != 0;
+	sqlite3_stmt *row;
+	int result = STATEMENT_BIND(catalog, id, &row, sql_name(project->name), sql_number(revision));
+	if (result != 0)
+		return result;
+	result = statement_row(catalog, row);
+	*ret_text = result == 1 ? keep(&project->arena, row, 0) : (struct slice){0};
+	return end(row, result);
 }
 
 int catalog_project_revision_read(struct catalog *catalog, struct project *project, uint64_t revision,
                                   struct slice *ret_services)
 {
-	sqlite3_stmt *row;
-	int result = STATEMENT_BIND(catalog, STATEMENT_PROJECT_REVISION_READ, &row, sql_name(project->name),
-	                            sql_number(revision));
-	if (result != 0)
-		return result;
-	result = statement_row(catalog, row);
-	*ret_services = result == 1 ? keep(&project->arena, row, 0) : (struct slice){0};
-	return end(row, result);
+	return read_of_revision(catalog, STATEMENT_PROJECT_REVISION_READ, project, revision, ret_services);
 }
 
-int catalog_project_mark_rolled_out(struct catalog *catalog, const struct project *project)
+int catalog_project_mark_rolled_out(struct catalog *catalog, const struct project *project, struct slice crashing)
 {
 	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_ROLLED_OUT, sql_name(project->name),
-	                     sql_number(project->revision));
+	                     sql_number(project->revision), sql_name(crashing));
 }
 
-int catalog_project_last_rolled_out(struct catalog *catalog, const struct project *project, uint64_t *ret_revision)
+int catalog_project_read_mark(struct catalog *catalog, struct project *project, uint64_t revision,
+                              struct slice *ret_crashing)
 {
-	return STATEMENT_NUMBER(catalog, STATEMENT_PROJECT_LAST_ROLLED_OUT, ret_revision, sql_name(project->name),
-	                        sql_number(project->revision));
+	return read_of_revision(catalog, STATEMENT_PROJECT_REVISION_MARK, project, revision, ret_crashing);
 }
 
 int catalog_project_revision_put(struct catalog *catalog, const struct project *project, const char *action, msec now,

@@ -14,11 +14,6 @@
 
 /* clang-format off */
 #define PROJECT_STATEMENTS(X) \
-	X(STATEMENT_VERSION_CRASHES, "SELECT max(failures) >= 2 AND max(longest) < 60000 FROM (SELECT" \
-	  " sum(a.state = 'failed' AND a.exit_code IS NOT 0 AND a.backup_stop IS NOT 1) * iif(j.state = 'failed', 2, 1)" \
-	  " AS failures, max(coalesce(coalesce(a.finished_ms, ?3) - a.started_ms, 0)) AS longest" \
-	  " FROM job AS j CROSS JOIN allocation AS a ON a.job = j.id WHERE j.name = ?1 AND j.parent IS NULL" \
-	  " AND j.type <> 'batch' AND a.version = ?2 GROUP BY j.id, a.task)") \
 	X(STATEMENT_PROJECT_READ, "SELECT revision, entry, volumes FROM project WHERE name = ?1") \
 	X(STATEMENT_PROJECT_PUT, "INSERT OR REPLACE INTO project VALUES (?1, ?2, ?3, ?4)") \
 	X(STATEMENT_PROJECT_SERVICES, "SELECT * FROM project_service WHERE project = ?1 ORDER BY job_name") \
@@ -29,13 +24,14 @@
 	  " reason = NULL WHERE job_name = ?1") \
 	X(STATEMENT_PROJECT_NEXT_WAITING, "SELECT min(project) FROM project_service WHERE state = 'waiting' AND project > ?1") \
 	X(STATEMENT_PROJECT_REVISION_READ, "SELECT services FROM project_revision WHERE project = ?1 AND revision = ?2") \
-	X(STATEMENT_PROJECT_REVISION_PUT, "INSERT INTO project_revision VALUES (?1, ?2, ?3, ?4, ?5, ?3 = 'adopt')") \
-	X(STATEMENT_PROJECT_ROLLED_OUT, "UPDATE project_revision SET rolled_out = 1 WHERE project = ?1 AND revision = ?2" \
+	X(STATEMENT_PROJECT_REVISION_PUT, "INSERT INTO project_revision VALUES (?1, ?2, ?3, ?4, ?5, ?3 = 'adopt', NULL)") \
+	X(STATEMENT_PROJECT_ROLLED_OUT, "UPDATE project_revision SET rolled_out = ?3 = '[]', crashing = nullif(?3, '[]')" \
+	  " WHERE project = ?1 AND revision = ?2 AND NOT rolled_out" \
 	  " AND NOT EXISTS (SELECT 1 FROM project_service AS s CROSS JOIN job AS j ON j.id = s.job" \
 	  "  CROSS JOIN rollout AS r ON r.job = j.id WHERE s.project = ?1 AND s.target > 0 AND j.finished_ms IS NOT NULL" \
 	  "  AND j.state <> 'completed' AND r.kind <> 'restart' AND r.state <> 'completed')") \
-	X(STATEMENT_PROJECT_LAST_ROLLED_OUT, \
-	  "SELECT max(revision) FROM project_revision WHERE project = ?1 AND revision < ?2 AND rolled_out") \
+	X(STATEMENT_PROJECT_REVISION_MARK, \
+	  "SELECT iif(rolled_out, '[]', crashing) FROM project_revision WHERE project = ?1 AND revision = ?2") \
 	X(STATEMENT_PROJECT_REVISIONS_PRUNE, "DELETE FROM project_revision WHERE project = ?1 AND revision <= ?2 - ?3")
 /* clang-format on */
 
@@ -97,17 +93,15 @@ int catalog_project_service_cancel(struct catalog *catalog, struct slice job_nam
 /* Replaces `name` by that of the next project with a waiting step, in the arena. After the last, its data is NULL. */
 int catalog_project_next_waiting(struct catalog *catalog, struct arena *arena, struct slice *name);
 
-/* Whether a version of a job keeps crashing: one of its tasks has failed twice or for good, and none has ever run for a
- * minute. Neither a job nor a project returns to such a version by default. Returns 1, 0 or an error. */
-int catalog_version_crashes(struct catalog *catalog, struct slice job_name, uint32_t version, msec now);
-
 /* `services` is a JSON array of {service, job, version}. Its data is NULL if the revision is not kept. */
 int catalog_project_revision_read(struct catalog *catalog, struct project *project, uint64_t revision,
                                   struct slice *ret_services);
-/* Marks the newest revision, unless one of its stored services has ended without completing its rollout. */
-int catalog_project_mark_rolled_out(struct catalog *catalog, const struct project *project);
-/* The last revision before the newest that has that mark; 0: there is none. */
-int catalog_project_last_rolled_out(struct catalog *catalog, const struct project *project, uint64_t *ret_revision);
+/* Marks the newest revision as rolled out, except for the jobs in the JSON array `crashing`. It does nothing if one of
+ * its stored services has ended without completing its rollout. */
+int catalog_project_mark_rolled_out(struct catalog *catalog, const struct project *project, struct slice crashing);
+/* Reads that array. Its data is NULL if the revision has no mark. */
+int catalog_project_read_mark(struct catalog *catalog, struct project *project, uint64_t revision,
+                              struct slice *ret_crashing);
 /* Adds the revision `project->revision`, and deletes those that are too old. */
 int catalog_project_revision_put(struct catalog *catalog, const struct project *project, const char *action, msec now,
                                  struct slice services);

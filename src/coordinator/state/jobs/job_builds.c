@@ -5,6 +5,7 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "catalog/tables/jobs/builds.h"
+#include "coordinator/state/jobs/good_versions.h"
 
 #include <assert.h>
 
@@ -77,36 +78,15 @@ bool build_is_rolling_out(const struct machine *machine, const struct build *bui
 	return job->rollout.state != ROLLOUT_FAILED || machine_current_build(machine, build->definition->name) == NULL;
 }
 
-/* A good build has been current, and was replaced by a deployment and not by a revert. Returns how many of the job's
- * old ones were promoted later than this one, or BUILDS_KEPT if it is not a good old build. */
+/* How many of the job's good builds were promoted later than this one, or BUILDS_KEPT if it is not good itself. */
 static uint32_t rank_among_good(const struct machine *machine, const struct build *build)
 {
-	uint32_t rank = build->state == BUILD_OLD && !build->reverted ? 0 : BUILDS_KEPT;
+	uint32_t rank = build_is_good(build) ? 0 : BUILDS_KEPT;
 	for (const struct build *other = machine->builds.all; other != NULL && rank < BUILDS_KEPT;
 	     other = other->hh.next)
-		rank += other->state == BUILD_OLD && !other->reverted && other->promoted > build->promoted &&
+		rank += build_is_good(other) && other->promoted > build->promoted &&
 		        slice_equal(other->definition->name, build->definition->name);
 	return rank;
-}
-
-/* Without a good build, a second revert undoes the first. */
-static const struct build *previous_build(const struct machine *machine, struct slice job)
-{
-	const struct build *good = NULL;
-	for (const struct build *build = machine->builds.all; build != NULL; build = build->hh.next) {
-		if (build->state == BUILD_OLD && !build->reverted && slice_equal(build->definition->name, job) &&
-		    (good == NULL || build->promoted > good->promoted))
-			good = build;
-	}
-	return good != NULL ? good : latest_build(machine, job, BUILD_OLD);
-}
-
-const struct definition *builds_revert_target(const struct machine *machine, const struct job *job)
-{
-	const struct build *build = machine_current_build(machine, job->definition->name);
-	if (build != NULL && build->definition == job->definition)
-		build = previous_build(machine, job->definition->name);
-	return build != NULL ? build->definition : NULL;
 }
 
 /* The child of a stopped job may still be stopping when the job is run again, so there can be several. */
@@ -192,6 +172,7 @@ int build_save(struct machine *machine, const struct build *build)
 		.move = build->move != JOB_MOVE_UNSTATED ? slice_of(move_names[build->move]) : none,
 		.env = build->state != BUILD_RELEASED ? column_of(build->env) : none,
 		.reverted = build->reverted,
+		.crashed = build->crashed,
 	};
 	struct job *job = job_named(machine, build->definition->name);
 	if (job != NULL)
@@ -225,6 +206,7 @@ static int build_loaded(void *context, const struct catalog_build *row)
 	build->env = text_of(row->env);
 	build->move = (enum job_move)move;
 	build->reverted = row->reverted;
+	build->crashed = row->crashed;
 	if (row->declaration.data == NULL)
 		return build->promoted == 0 ? 0 : ERR_CORRUPT;
 	if (build_declaration_read(build, MACHINE_VERSION, row->declaration, &build->declaration, &ignored) != 0)
@@ -297,7 +279,7 @@ static void take_over(const struct job *job, struct build *build, struct build *
 	bool deployed = rollout->kind <= ROLLOUT_KIND_UPDATE && rollout->version == job->definition->version;
 	enum job_move stated = deployed ? build->definition->job->worker.move : JOB_MOVE_UNSTATED;
 	build->move = stated != JOB_MOVE_UNSTATED ? stated : before != NULL ? before->move : JOB_MOVE_NEVER;
-	build->reverted = false;
+	build->reverted = build->crashed = false;
 	if (before != NULL && before != build)
 		before->reverted = rollout->kind == ROLLOUT_KIND_REVERT;
 }
@@ -346,7 +328,8 @@ int build_promote(struct machine *machine, struct job *job, struct error *refusa
 	machine->builds.revision++;
 	if (before != NULL && before != build) {
 		before->state = BUILD_OLD;
-		code = build_save(machine, before);
+		code = build_note_crashes(machine, before);
+		code = code != 0 ? code : build_save(machine, before);
 		if (code == 0)
 			code = stop_dropped_schedules(machine, before, build);
 	}

@@ -79,6 +79,7 @@ struct build {
 	struct text *env;    /* a JSON object of strings that override its variables; NULL: none */
 	enum job_move move;  /* the job's policy while it is current. Unstated: automatic, as it was in release 0.4 */
 	bool reverted;       /* a revert has replaced it, so it is not a good build */
+	bool crashed;        /* it kept crashing until it was replaced, so it is not a good build */
 	struct build_declaration *declaration; /* NULL: no task has declared yet */
 	uint64_t child;                        /* the id of the job that has had its tasks last */
 	UT_hash_handle hh;

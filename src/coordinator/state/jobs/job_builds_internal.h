@@ -15,8 +15,6 @@ int build_save(struct machine *machine, const struct build *build);
 int build_open(struct machine *machine, const struct definition *definition); /* creates it unless it exists */
 /* Makes the job's version the current build. Sets `refusal` if its declaration can no longer be registered. */
 int build_promote(struct machine *machine, struct job *job, struct error *refusal);
-/* The default target of `job revert`, or NULL. */
-const struct definition *builds_revert_target(const struct machine *machine, const struct job *job);
 int build_task_failed(struct machine *machine, const struct allocation *ended, struct slice reason);
 int build_begin_check(struct machine *machine, const struct definition *definition);
 /* For each job that a command has run or begun to check: records its origin, and appends warnings for the user. */

@@ -5,7 +5,8 @@
 
 #include "catalog/tables/jobs/builds.h"
 #include "catalog/tables/jobs/job_rollouts.h"
-#include "catalog/tables/jobs/projects.h"
+#include "coordinator/state/jobs/good_versions.h"
+#include "coordinator/state/jobs/job_verdicts.h"
 #include "coordinator/state/jobs/task_ends.h"
 
 #include <inttypes.h>
@@ -17,7 +18,7 @@ static const char *const kind_names[] = {
 	[ROLLOUT_KIND_REVERT] = "revert",
 };
 
-static const char *const state_names[] = {
+const char *const rollout_state_names[] = {
 	[ROLLOUT_NONE] = "",
 	[ROLLOUT_RUNNING] = "running",
 	[ROLLOUT_PAUSED] = "paused",
@@ -32,7 +33,7 @@ static int load_row(void *context, const struct catalog_rollout *row)
 	struct machine *machine = context;
 	struct job *job = job_find(machine, row->job);
 	int kind = job_name_index(kind_names, ROLLOUT_KIND_REVERT + 1, row->kind);
-	int state = job_name_index(state_names, ROLLOUT_REVERTED + 1, row->state);
+	int state = job_name_index(rollout_state_names, ROLLOUT_REVERTED + 1, row->state);
 	const struct definition *previous = NULL;
 	if (job == NULL || kind < 0 || state <= ROLLOUT_NONE)
 		return ERR_CORRUPT;
@@ -59,7 +60,8 @@ static int load_row(void *context, const struct catalog_rollout *row)
 
 int rollouts_load(struct machine *machine)
 {
-	return catalog_rollouts(machine->catalog, load_row, machine);
+	int code = catalog_rollouts(machine->catalog, load_row, machine);
+	return code != 0 ? code : verdicts_load(machine);
 }
 
 static int save(struct machine *machine, struct job *job)
@@ -69,7 +71,7 @@ static int save(struct machine *machine, struct job *job)
 	const struct catalog_rollout row = {
 		.job = job->id,
 		.kind = slice_of(kind_names[rollout->kind]),
-		.state = slice_of(state_names[rollout->state]),
+		.state = slice_of(rollout_state_names[rollout->state]),
 		.version = rollout->version,
 		.previous_version = rollout->previous != NULL ? rollout->previous->version : 0,
 		.reason = rollout->reason != NULL ? text_slice(rollout->reason) : (struct slice){0},
@@ -82,6 +84,12 @@ static int save(struct machine *machine, struct job *job)
 	};
 	job_changed(machine, job);
 	return catalog_rollout_put(machine->catalog, &row);
+}
+
+static int save_and_judge_anew(struct machine *machine, struct job *job)
+{
+	int code = save(machine, job);
+	return code != 0 ? code : verdict_reset(machine, job);
 }
 
 static int set_state(struct machine *machine, struct job *job, enum rollout_state state)
@@ -102,6 +110,9 @@ static void set_reason(struct rollout *rollout, struct slice reason)
 static int start(struct machine *machine, struct job *job, enum rollout_kind kind, const struct definition *previous,
                  bool restart)
 {
+	int code = verdict_note_secrets(machine, job);
+	if (code != 0)
+		return code;
 	text_release(job->rollout.reason);
 	job->rollout = (struct rollout){
 		.kind = kind,
@@ -112,8 +123,8 @@ static int start(struct machine *machine, struct job *job, enum rollout_kind kin
 		.restart = restart,
 		.first_allocation = machine->next_allocation,
 	};
-	int code = job_kind(job) == JOB_WORKER ? build_open(machine, job->definition) : tasks_revive(machine, job);
-	return code != 0 ? code : save(machine, job);
+	code = job_kind(job) == JOB_WORKER ? build_open(machine, job->definition) : tasks_revive(machine, job);
+	return code != 0 ? code : save_and_judge_anew(machine, job);
 }
 
 int rollout_revive_tasks(struct machine *machine, struct job *job)
@@ -121,44 +132,12 @@ int rollout_revive_tasks(struct machine *machine, struct job *job)
 	if (!job_has_ended_tasks(machine, job))
 		return 0;
 	int code = tasks_revive(machine, job);
-	return code != 0 ? code : save(machine, job);
+	return code != 0 ? code : save_and_judge_anew(machine, job);
 }
 
 static bool has_rollouts(const struct machine *machine, const struct job *job)
 {
 	return machine->version >= FEATURE_ROLLOUTS && job_kind(job) != JOB_BATCH && job_kind(job) != JOB_PERIODIC;
-}
-
-static bool is_unfinished_update(const struct rollout *rollout)
-{
-	return rollout->kind == ROLLOUT_KIND_UPDATE && rollout->state != ROLLOUT_COMPLETED && rollout->previous != NULL;
-}
-
-/* The version to which the next update can fall back. NULL: the job has never worked. */
-static const struct definition *last_good_version(const struct machine *machine, const struct job *job)
-{
-	const struct rollout *rollout = &job->rollout;
-	if (job_kind(job) == JOB_WORKER) {
-		const struct build *current = machine_current_build(machine, job->definition->name);
-		return current != NULL ? current->definition : NULL;
-	}
-	if (is_unfinished_update(rollout))
-		return rollout->previous;
-	return rollout->state == ROLLOUT_FAILED && rollout->kind <= ROLLOUT_KIND_UPDATE ? NULL : job->definition;
-}
-
-/* The same, but a version that has passed its rollout may have kept crashing since. */
-static int find_fallback(struct machine *machine, const struct job *job, const struct definition **ret_version)
-{
-	*ret_version = last_good_version(machine, job);
-	if (machine->version < FEATURE_GOOD_VERSIONS || !has_rollouts(machine, job) || *ret_version != job->definition)
-		return 0;
-	int code = jobs_flush(machine);
-	if (code == 0)
-		code = catalog_version_crashes(machine->catalog, job->definition->name, job->definition->version,
-		                               machine->now);
-	*ret_version = code == 1 ? job->rollout.previous : *ret_version;
-	return code < 0 ? code : 0;
 }
 
 int rollout_start(struct machine *machine, struct job *job)
@@ -173,27 +152,42 @@ int rollout_update(struct machine *machine, struct job *job, const struct defini
 	const struct definition *previous;
 	bool continues = rollout->state >= ROLLOUT_RUNNING && rollout->state <= ROLLOUT_COMPLETED &&
 	                 job_kind(job) != JOB_WORKER && job_same_tasks(machine, definition->job, job->definition->job);
-	int code = find_fallback(machine, job, &previous);
+	int code = job_find_fallback(machine, job, &previous);
 	code = code != 0 ? code : job_set_version(machine, job, definition);
 	if (code != 0 || !has_rollouts(machine, job))
 		return code;
 	if (!continues)
 		return start(machine, job, ROLLOUT_KIND_UPDATE, previous, false);
 	rollout->version = definition->version;
-	return save(machine, job);
+	return save_and_judge_anew(machine, job);
 }
 
 static int fail(struct machine *machine, struct job *job, struct slice reason)
 {
 	struct rollout *rollout = &job->rollout;
-	bool reverts = job->definition->job->update.auto_revert && is_unfinished_update(rollout) &&
+	bool reverts = job->definition->job->update.auto_revert && rollout_is_unfinished_update(rollout) &&
 	               rollout->state != ROLLOUT_REVERTING;
-	set_reason(rollout, reason);
+	struct buffer text = BUFFER_EMPTY;
+	buffer_append_slice(&text, reason);
+	if (job->verdict.secrets != NULL)
+		buffer_format(&text, " (changed secrets: %s)", job->verdict.secrets->data);
+	set_reason(rollout, buffer_slice(&text));
+	buffer_finish(&text);
 	if (!reverts)
 		return set_state(machine, job, ROLLOUT_FAILED);
 	rollout->restart = false;
 	int code = job_set_version(machine, job, rollout->previous);
 	return code == 0 ? set_state(machine, job, ROLLOUT_REVERTING) : code;
+}
+
+/* The tasks that are stopped here start again with the previous version, as crashed ones do. */
+static int undo(struct machine *machine, struct job *job, struct slice reason)
+{
+	for (struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
+		if (one->definition == job->definition && !allocation_passes(one))
+			allocation_stop(machine, one);
+	}
+	return fail(machine, job, reason);
 }
 
 /* Such a job would keep trying, and would take over the names and instances of the other job when that is stopped. */
@@ -284,8 +278,8 @@ static bool has_healthy_canary(const struct job *job)
 static int promote(struct machine *machine, struct job *job, struct answer *ret_answer)
 {
 	struct rollout *rollout = &job->rollout;
-	bool starting = rollout->state == ROLLOUT_RUNNING && is_unfinished_update(rollout) && !rollout->promoted &&
-	                job->definition->job->update.canary > 0;
+	bool starting = rollout->state == ROLLOUT_RUNNING && rollout_is_unfinished_update(rollout) &&
+	                !rollout->promoted && job->definition->job->update.canary > 0;
 	if (rollout->state == ROLLOUT_PAUSED && machine->version >= FEATURE_STOP_FIRST)
 		starting = !has_healthy_canary(job);
 	if (rollout->state != ROLLOUT_PAUSED || starting) {
@@ -296,16 +290,15 @@ static int promote(struct machine *machine, struct job *job, struct answer *ret_
 		return 0;
 	}
 	rollout->promoted = true;
-	return set_state(machine, job, ROLLOUT_RUNNING);
+	int code = set_state(machine, job, ROLLOUT_RUNNING);
+	return code != 0 ? code : verdict_reset(machine, job);
 }
 
-static int revert(struct machine *machine, struct job *job, uint32_t version, struct answer *ret_answer)
+static int revert_to(struct machine *machine, struct job *job, const struct definition *target, uint32_t version,
+                     struct answer *ret_answer)
 {
 	struct slice name = job->definition->name;
 	const struct definition *previous;
-	const struct definition *target = version != 0 ? registry_find(machine->registry, name, version)
-	                                  : job_kind(job) == JOB_WORKER ? builds_revert_target(machine, job)
-	                                                                : job->rollout.previous;
 	int released = target != NULL ? catalog_version_is_released(machine->catalog, name, target->version) : 0;
 	if (released < 0)
 		return released;
@@ -327,11 +320,23 @@ static int revert(struct machine *machine, struct job *job, uint32_t version, st
 		*ret_answer = answer_error(ERR_CONFLICT, "job %.*s is already at version %u", SLICE_ARGS(name),
 		                           target->version);
 	else {
-		int code = find_fallback(machine, job, &previous);
+		int code = job_find_fallback(machine, job, &previous);
 		code = code != 0 ? code : job_set_version(machine, job, target);
 		return code == 0 ? start(machine, job, ROLLOUT_KIND_REVERT, previous, false) : code;
 	}
 	return 0;
+}
+
+static int revert(struct machine *machine, struct job *job, uint32_t version, struct answer *ret_answer)
+{
+	struct buffer skipped = BUFFER_EMPTY;
+	const struct definition *target = registry_find(machine->registry, job->definition->name, version);
+	int code = version == 0 ? job_find_revert_target(machine, job, &target, &skipped) : 0;
+	code = code != 0 ? code : revert_to(machine, job, target, version, ret_answer);
+	if (ret_answer->code == 0 && skipped.size > 0)
+		ret_answer->text = text_create(buffer_slice(&skipped));
+	buffer_finish(&skipped);
+	return code;
 }
 
 int rollout_restart_tasks(struct machine *machine, struct job *child)
@@ -342,7 +347,8 @@ int rollout_restart_tasks(struct machine *machine, struct job *child)
 /* A candidate is tried again. One that has failed and been released is given up, and the current build is restarted. */
 static int restart_builds(struct machine *machine, struct job *job)
 {
-	const struct definition *current = last_good_version(machine, job);
+	const struct build *build = machine_current_build(machine, job->definition->name);
+	const struct definition *current = build != NULL ? build->definition : NULL;
 	if (job->definition != current && machine_build(machine, job->definition) != NULL)
 		return start(machine, job, ROLLOUT_KIND_UPDATE, current, false);
 	int code = job->definition != current ? job_set_version(machine, job, current) : 0;
@@ -360,7 +366,7 @@ static int restart(struct machine *machine, struct job *job)
 	const struct rollout *rollout = &job->rollout;
 	if (job_kind(job) == JOB_WORKER)
 		return restart_builds(machine, job);
-	bool updating = is_unfinished_update(rollout) && rollout->previous != job->definition;
+	bool updating = rollout_is_unfinished_update(rollout) && rollout->previous != job->definition;
 	return start(machine, job, updating ? ROLLOUT_KIND_UPDATE : ROLLOUT_KIND_RESTART, rollout->previous, true);
 }
 
@@ -374,6 +380,8 @@ static int apply_decision(struct machine *machine, const struct command *command
 		return set_state(machine, job, ROLLOUT_PAUSED);
 	if (command->rollout.action == ROLLOUT_RESUME)
 		return set_state(machine, job, ROLLOUT_RUNNING);
+	if (command->rollout.action == ROLLOUT_UNDO)
+		return undo(machine, job, command->rollout.reason);
 	if (command->rollout.action == ROLLOUT_FAIL && job_kind(job) == JOB_WORKER)
 		return fail_worker(machine, job, command->rollout.reason);
 	if (command->rollout.action == ROLLOUT_FAIL)
@@ -392,6 +400,8 @@ static int apply_decision(struct machine *machine, const struct command *command
 
 int apply_rollout(struct machine *machine, const struct command *command, struct answer *ret_answer)
 {
+	if (command->rollout.action == ROLLOUT_JUDGE)
+		return verdict_record(machine, command);
 	if (command->rollout.action > ROLLOUT_RESTART)
 		return apply_decision(machine, command);
 	struct job *job = job_asked(machine, command->rollout.job, false, ret_answer);

@@ -71,6 +71,8 @@ static void job_destroy(struct job *job)
 	text_release(job->args);
 	text_release(job->error);
 	text_release(job->rollout.reason);
+	text_release(job->verdict.reason);
+	text_release(job->verdict.secrets);
 	text_release(job->call.output);
 	mem_free(job);
 }

@@ -2,6 +2,7 @@
 
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/jobs/internal.h"
+#include "coordinator/state/jobs/job_verdicts.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "catalog/tables/problems.h"
@@ -454,6 +455,7 @@ int job_stop(struct machine *machine, struct job *job, struct text *take_reason)
 {
 	assert(!job_is_over(job->state));
 	int code = declared_schedules_stop(machine, job);
+	code = code != 0 ? code : verdict_forget(machine, job);
 	if (code == 0 && job->state != JOB_STOPPING)
 		code = images_job_stops(machine, job);
 	if (job_kind(job) == JOB_PERIODIC && job->state != JOB_STOPPING) { /* a problem with its schedule is no failure */
@@ -598,7 +600,8 @@ int apply_scale_job(struct machine *machine, const struct command *command, stru
 	}
 	warn_if_none_will_serve(job, count, ret_answer);
 	job_changed(machine, job);
-	return job_resize(machine, job, count);
+	int code = job_resize(machine, job, count);
+	return code != 0 ? code : verdict_reset(machine, job);
 }
 
 /* --- reading ------------------------------------------------------------------------------------------------------- */

@@ -19,6 +19,7 @@
 
 #include "base/volume_stamp.h"
 #include "base/text.h"
+#include "coordinator/rollout_state.h"
 #include "coordinator/state/machine.h"
 #include "workflow/job.h"
 
@@ -88,24 +89,6 @@ struct allocation {
 };
 TAILQ_HEAD(allocation_list, allocation);
 
-enum rollout_kind { ROLLOUT_KIND_START, ROLLOUT_KIND_UPDATE, ROLLOUT_KIND_RESTART, ROLLOUT_KIND_REVERT };
-
-/*   running → paused → running     its canaries are healthy, and are promoted
- *   paused → running               also when a canary is gone and has to be replaced
- *   running → completed
- *   running, paused → failed       a new task failed, or the deadline passed
- *   running, paused → reverting    the same with auto_revert; then → reverted, or failed
- *   failed → completed             only if there is no earlier version to fall back to, and all tasks recover */
-enum rollout_state {
-	ROLLOUT_NONE, /* not a service or system job, or not changed since before state machine version 3 */
-	ROLLOUT_RUNNING,
-	ROLLOUT_PAUSED,
-	ROLLOUT_COMPLETED,
-	ROLLOUT_FAILED,
-	ROLLOUT_REVERTING,
-	ROLLOUT_REVERTED,
-};
-
 /* The latest rollout of a job: a row of the table rollout. */
 struct rollout {
 	enum rollout_kind kind;
@@ -136,6 +119,13 @@ struct job {
 	const struct definition *definition; /* the version that is to run */
 	enum job_state state;
 	struct rollout rollout;
+	struct { /* its row of the table verdict (job_verdicts.h) */
+		bool is_stored;
+		unsigned cause; /* enum verdict_cause */
+		struct text *reason;
+		struct text *secrets;
+		uint64_t entry;
+	} verdict;
 	struct schedule schedule;
 	struct {                    /* the call that it was begun by (job_calls.c) */
 		struct call_key of; /* instance 0: none. ref 0: the job is a periodic run, and started this instance */
@@ -288,6 +278,14 @@ static inline struct allocation *allocation_next(const struct allocation *alloca
 	if (allocation->replacement != NULL)
 		return allocation->replacement;
 	return (allocation->replaces != NULL ? allocation->replaces : allocation)->by_task.next;
+}
+
+/* Whether it passes its health check, or has none. A worker's polls count as one. */
+static inline bool allocation_passes(const struct allocation *allocation)
+{
+	const struct job_settings *settings = allocation->definition->job;
+	return (settings->check.kind == JOB_CHECK_NONE && !settings->worker.enabled) ||
+	       (allocation->checked && allocation->healthy);
 }
 
 /* Whether a rollout has to replace it. */

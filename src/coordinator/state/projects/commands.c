@@ -7,6 +7,7 @@
 #include "catalog/tables/jobs/job_history.h"
 #include "coordinator/state/cluster/secrets.h"
 #include "coordinator/state/jobs/conflicts.h"
+#include "coordinator/state/jobs/job_verdicts.h"
 #include "coordinator/state/jobs/task_ends.h"
 
 #include <assert.h>
@@ -135,6 +136,7 @@ static bool plan_service(struct plan *plan, struct project_service *service, con
 	        : differs                                 ? "updated"
 	        : job_update_has_failed(job)              ? "retried"
 	        : for_secret                              ? "secret"
+	        : job_secret_has_failed(job)              ? "restarted"
 	        : recreates                               ? "restarted"
 	        : job_has_ended_tasks(plan->machine, job) ? "started"
 	                                                  : "unchanged");
@@ -374,17 +376,18 @@ static int revert(struct plan *plan, struct slice adopted, struct buffer *diagno
 {
 	struct project *project = plan->project;
 	uint64_t revision = plan->change->revert_to;
-	int code = revision == 0 ? project_way_back(plan->machine, project, &revision) : 0;
+	int code = revision == 0 ? project_way_back(plan->machine, project, &revision, diagnostics) : 0;
 	struct slice services = revision == 1 ? adopted : (struct slice){0};
 	if (code == 0 && services.data == NULL)
 		code = catalog_project_revision_read(plan->machine->catalog, project, revision, &services);
 	if (code == 0 && services.data == NULL)
 		error_set(&plan->refusal, revision == 0 ? ERR_CONFLICT : ERR_NOT_FOUND,
-		          "the project %.*s is at revision %" PRIu64 ", and has no %s; the last %d are kept",
+		          "the project %.*s is at revision %" PRIu64 ", and has no %s; the last %d are kept%s%.*s",
 		          SLICE_ARGS(project->name), project->revision,
 		          plan->change->revert_to != 0 ? "such revision"
 		                                       : "earlier revision that was rolled out with other versions",
-		          PROJECT_REVISIONS_KEPT);
+		          PROJECT_REVISIONS_KEPT, diagnostics->size > 0 ? "\n" : "",
+		          (int)diagnostics->size - (diagnostics->size > 0), buffer_string(diagnostics));
 	if (code != 0 || services.data == NULL)
 		return code;
 	struct registered *versions = arena_alloc(&project->arena, (project->count + 1) * sizeof *versions);
@@ -571,8 +574,10 @@ static int change_project(struct plan *plan, struct buffer *diagnostics)
 	struct slice newest = before; /* They differ once `run` has changed a version. */
 	if (code == 0 && project->revision > 0 && adopted.size == 0)
 		code = catalog_project_revision_read(plan->machine->catalog, project, project->revision, &newest);
-	int is_rolled_out = code != 0 || !slice_equal(newest, before) ? code
-	                                                              : project_is_rolled_out(plan->machine, project);
+	struct slice crashing = {0};
+	int is_rolled_out = code != 0 || !slice_equal(newest, before)
+	                            ? code
+	                            : project_is_rolled_out(plan->machine, project, &crashing);
 	if (is_rolled_out < 0)
 		return is_rolled_out;
 	if (change->action == PROJECT_UP)
@@ -586,7 +591,8 @@ static int change_project(struct plan *plan, struct buffer *diagnostics)
 	if (code != 0 || plan->refusal.code != 0)
 		return code;
 	warn_of_conflicts(plan, diagnostics);
-	code = is_rolled_out ? catalog_project_mark_rolled_out(plan->machine->catalog, project) : 0;
+	code = is_rolled_out ? catalog_project_mark_rolled_out(plan->machine->catalog, project, crashing) : 0;
+	code = code != 0 ? code : project_note_awaited(plan->machine, project, change);
 	return code != 0 ? code : save(plan, adopted, before, newest);
 }
 

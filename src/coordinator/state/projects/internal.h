@@ -17,14 +17,17 @@
 struct project_service *project_service_add(struct project *project, const struct definition *definition);
 /* Brings the services up to date with their jobs, in memory. */
 int project_adopt(struct machine *machine, struct project *project);
-/* Whether every service of the newest revision has run in its version, or has ended. Returns 1, 0 or an error. */
-int project_is_rolled_out(const struct machine *machine, struct project *project);
+/* Whether every service of the newest revision has run in its version, or has ended. Returns 1, 0 or an error.
+ * `ret_crashing` is a JSON array of the jobs that were left out because they keep crashing. */
+int project_is_rolled_out(const struct machine *machine, struct project *project, struct slice *ret_crashing);
 /* The services with their `target`, as a revision stores them; in the project's arena. */
 struct slice project_print_targets(struct project *project);
 /* Sets `target` of all services from such a text. */
 void project_set_targets(struct project *project, struct slice services);
 
 /* steps.c */
+/* Stores `awaited` of the change for the services to which it has given a step. */
+int project_note_awaited(struct machine *machine, struct project *project, const struct project_change *change);
 int project_advance(struct machine *machine, struct project *project, const struct project_change *change);
 /* Sets `refusal` if this version cannot be run now. */
 int project_check_version(const struct machine *machine, const struct definition *definition, struct error *refusal);

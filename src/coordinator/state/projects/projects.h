@@ -30,8 +30,10 @@ bool project_is_one_off(const struct definition *definition);
 const struct definition *job_serving_definition(const struct job *job);
 bool job_update_has_failed(const struct job *job);
 
-/* The last revision that was rolled out, does not keep crashing, and differs from the present one; 0: there is none. */
-int project_way_back(const struct machine *machine, struct project *project, uint64_t *ret_revision);
+/* The last revision that was rolled out, does not keep crashing, and differs from the present one; 0: there is none.
+ * Appends a warning for each one that it skips, unless `skipped` is NULL. */
+int project_way_back(const struct machine *machine, struct project *project, uint64_t *ret_revision,
+                     struct buffer *skipped);
 
 /* Whether the service is a batch job with a task under way. An update waits for that, and never interrupts it. */
 bool project_batch_is_busy(const struct machine *machine, const struct project_service *service);

@@ -5,6 +5,9 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "catalog/tables/jobs/job_history.h"
+#include "coordinator/state/jobs/good_versions.h"
+
+#include <inttypes.h>
 
 #define ONE_OFF_SUFFIX " (run)"
 
@@ -108,20 +111,7 @@ int project_adopt(struct machine *machine, struct project *project)
 	return adoption.code;
 }
 
-/* Whether a version in a revision's list keeps crashing. Returns 1, 0 or an error. */
-static int crashes(const struct machine *machine, struct project *project, struct slice services)
-{
-	int code = 0;
-	JSON_EACH (item, services) {
-		struct slice name = slice_of(json_keep(&project->arena, json_get(item, "job")));
-		uint32_t version = (uint32_t)json_get_number(item, "version");
-		if (code == 0 && machine->version >= FEATURE_GOOD_VERSIONS)
-			code = catalog_version_crashes(machine->catalog, name, version, machine->now);
-	}
-	return code;
-}
-
-int project_is_rolled_out(const struct machine *machine, struct project *project)
+static int is_rolled_out(const struct machine *machine, const struct project *project, struct json_writer *crashing)
 {
 	EACH_SERVICE (service, project) {
 		const struct job *job = machine_job(machine, service->job);
@@ -138,11 +128,25 @@ int project_is_rolled_out(const struct machine *machine, struct project *project
 		               job->rollout.state == ROLLOUT_COMPLETED || job->rollout.kind == ROLLOUT_KIND_RESTART;
 		if (registry_find(machine->registry, service->job_name, service->target)->job->type == JOB_BATCH)
 			has_run = last.completed || (job != NULL && job_kind(job) == JOB_PERIODIC);
-		if (!has_run)
-			return 0;
+		int crashes = version_keeps_crashing(machine, service->job_name, service->target);
+		if (crashes == 1 && revert_overlooks_unchanged(machine))
+			json_write_slice(crashing, NULL, service->job_name);
+		else if (crashes != 0 || !has_run)
+			return crashes < 0 ? crashes : 0;
 	}
-	int code = crashes(machine, project, project_print_targets(project));
-	return code < 0 ? code : !code;
+	return 1;
+}
+
+int project_is_rolled_out(const struct machine *machine, struct project *project, struct slice *ret_crashing)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer json = {.out = &text};
+	json_begin_array(&json, NULL);
+	int result = is_rolled_out(machine, project, &json);
+	json_end_array(&json);
+	*ret_crashing = slice_of(arena_string(&project->arena, buffer_slice(&text)));
+	buffer_finish(&text);
+	return result;
 }
 
 struct slice project_print_targets(struct project *project)
@@ -165,25 +169,57 @@ struct slice project_print_targets(struct project *project)
 	return kept;
 }
 
-int project_way_back(const struct machine *machine, struct project *project, uint64_t *ret_revision)
+/* Appends why a revert without a number must skip this revision, if it must. */
+static int find_flaw(const struct machine *machine, struct project *project, uint64_t revision, struct slice services,
+                     struct buffer *why)
 {
-	struct catalog *catalog = machine->catalog;
+	struct slice crashing = {0};
+	int code = catalog_project_read_mark(machine->catalog, project, revision, &crashing);
+	if (crashing.data == NULL)
+		buffer_append_string(why, "it was not rolled out completely");
+	JSON_EACH (item, services) {
+		const char *name = json_keep(&project->arena, json_get(item, "job"));
+		const struct project_service *service = project_service_of(project, slice_of(name));
+		uint32_t version = (uint32_t)json_get_number(item, "version");
+		bool stays = service != NULL && service->target == version;
+		if (code != 0 || why->size > 0 || (stays && revert_overlooks_unchanged(machine)))
+			continue;
+		code = version_keeps_crashing(machine, slice_of(name), version);
+		JSON_EACH (marked, crashing)
+			code = code == 0 ? json_is(marked, name) : code;
+		if (code == 1)
+			buffer_format(why, "version %u of %s keeps crashing", version,
+			              json_keep(&project->arena, json_get(item, "service")));
+	}
+	return code < 0 ? code : 0;
+}
+
+int project_way_back(const struct machine *machine, struct project *project, uint64_t *ret_revision,
+                     struct buffer *skipped)
+{
 	struct slice present = project_print_targets(project);
 	struct slice services = present;
-	struct project later = {.name = project->name, .revision = project->revision + 1};
+	struct buffer why = BUFFER_EMPTY;
 	int code = 0;
-	while (code == 0 && later.revision != 0 && slice_equal(services, present)) {
-		code = catalog_project_last_rolled_out(catalog, &later, &later.revision);
-		if (code == 0)
-			code = catalog_project_revision_read(catalog, project, later.revision, &services);
-		if (code == 0 && slice_is(services, "[]") && machine->version >= FEATURE_GOOD_VERSIONS)
-			services = present; /* a `down` is no release */
-		else if (code == 0 && later.revision != 0 && (code = crashes(machine, project, services)) == 1) {
-			services = present;
-			code = 0;
-		}
+	*ret_revision = 0;
+	for (uint64_t revision = project->revision; revision > 0 && *ret_revision == 0 && code == 0; revision--) {
+		code = catalog_project_revision_read(machine->catalog, project, revision, &services);
+		if (code != 0 || services.data == NULL)
+			break;
+		buffer_clear(&why);
+		if (slice_equal(services, present))
+			buffer_append_string(&why, "it has the present versions, and a revert restores no secret");
+		else if (slice_is(services, "[]") && machine->version >= FEATURE_GOOD_VERSIONS)
+			buffer_append_string(&why, "it has no services");
+		else
+			code = find_flaw(machine, project, revision, services, &why);
+		if (why.size == 0)
+			*ret_revision = revision;
+		else if (skipped != NULL && revision < project->revision && machine->version >= FEATURE_VERDICTS)
+			buffer_format(skipped, "warning: skipping revision %" PRIu64 ", because %s\n", revision,
+			              buffer_string(&why));
 	}
-	*ret_revision = later.revision;
+	buffer_finish(&why);
 	return code;
 }
 

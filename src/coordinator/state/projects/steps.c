@@ -1,16 +1,48 @@
 /* Carries out the steps whose turn it is, with the same functions as `job run`, `job restart`, `job scale` and `job stop`. */
 #include "coordinator/state/projects/internal.h"
 
+#include "base/json_reader.h"
 #include "base/memory.h"
 #include "catalog/tables/jobs/builds.h"
 #include "catalog/tables/jobs/job_volumes.h"
+#include "catalog/tables/jobs/verdicts.h"
+#include "coordinator/state/jobs/job_verdicts.h"
 #include "coordinator/state/jobs/task_ends.h"
 
 int project_cancel_step(struct machine *machine, const struct definition *definition)
 {
 	if (machine->version < FEATURE_PROJECTS || definition->job->project.size == 0)
 		return 0;
-	return catalog_project_service_cancel(machine->catalog, definition->name);
+	int code = catalog_awaited_put(machine->catalog, definition->name, NULL);
+	return code != 0 ? code : catalog_project_service_cancel(machine->catalog, definition->name);
+}
+
+static msec bounded(struct slice object, const char *name)
+{
+	return msec_earlier(json_get_number(object, name), JOB_DELAY_MAX);
+}
+
+/* A command that only awaits a service must not change what another has asked for its update. */
+int project_note_awaited(struct machine *machine, struct project *project, const struct project_change *change)
+{
+	int code = 0;
+	EACH_SERVICE (service, project) {
+		struct catalog_awaited row = {0};
+		if (code != 0 || service->entry != machine->applied_index || service->state != STEP_WAITING ||
+		    machine->version < FEATURE_VERDICTS)
+			continue;
+		if (service->step == STEP_KEEP &&
+		    ((code = catalog_awaited_read(machine->catalog, service->job_name, service->job, &row)) != 0 ||
+		     row.undo))
+			continue;
+		struct slice asked = json_get(change->awaited, arena_string(&project->arena, service->job_name));
+		row = (struct catalog_awaited){bounded(asked, "grace_ms"), bounded(asked, "interval_ms"),
+		                               bounded(asked, "timeout_ms"), (uint32_t)bounded(asked, "retries"),
+		                               json_get_bool(asked, "undo") && project_step_updates(service)};
+		bool is_asked = (row.retries > 0 || row.undo) && !project_step_stops(service);
+		code = catalog_awaited_put(machine->catalog, service->job_name, is_asked ? &row : NULL);
+	}
+	return code;
 }
 
 const struct definition *project_step_definition(const struct machine *machine, const struct project_service *service)
@@ -102,7 +134,8 @@ static int run(struct machine *machine, struct project *project, struct project_
 	if (job != NULL && job_kind(job) == JOB_WORKER)
 		restarts = service->step != STEP_UP && job->definition == definition && !job_retries_build(job);
 	else if (job != NULL)
-		restarts = (job->definition == definition && job_update_has_failed(job)) ||
+		restarts = (job->definition == definition &&
+		            (job_update_has_failed(job) || job_secret_has_failed(job))) ||
 		           (service->step != STEP_UP &&
 		            job_same_tasks(machine, job_placed_definition(job)->job, definition->job));
 	int code = job_run(machine, definition, &job);
@@ -200,6 +233,8 @@ int project_advance(struct machine *machine, struct project *project, const stru
 		service->step = restarts ? STEP_RESTART : service->step;
 		if (item->value.size == 0 || restarts)
 			code = take_step(machine, project, service);
+		if (code == 0 && service->state == STEP_DONE)
+			code = verdict_reset(machine, job_find(machine, service->job));
 		if (code == 0 && service->job != earlier)
 			code = excuse(machine, project, service);
 		if (code == 0)

@@ -1,0 +1,178 @@
+/* See verdict.h. */
+#include "coordinator/verdict.h"
+
+#include <string.h>
+
+static const struct {
+	const char *name;
+	enum verdict verdict;
+	const char *words;
+} causes[] = {
+#define ROW(id, name, verdict, words) {name, VERDICT_##verdict, words},
+	VERDICT_CAUSES(ROW)};
+
+enum verdict verdict_of(enum verdict_cause cause)
+{
+	return causes[cause].verdict;
+}
+
+const char *verdict_name(enum verdict verdict)
+{
+	static const char *const names[] = {"waiting", "starting", "ready", "failed"};
+	return names[verdict];
+}
+
+const char *verdict_cause_name(enum verdict_cause cause)
+{
+	return causes[cause].name;
+}
+
+enum verdict_cause verdict_cause_named(struct slice name)
+{
+	enum verdict_cause cause = BECAUSE_PENDING;
+	while (cause < BECAUSE_END && !slice_is(name, causes[cause].name))
+		cause++;
+	return cause;
+}
+
+/* A task counts as unhealthy from its first failed check. That one cannot have taken longer than this version had
+ * run by then, without its grace period, and the retries are given as much time. */
+static bool stays_unhealthy(const struct verdict_facts *facts, struct verdict_watch *watch, msec now)
+{
+	const struct catalog_awaited *check = &facts->awaited;
+	watch->since = facts->has_begun ? watch->since : now;
+	watch->unhealthy_at = facts->unhealthy == watch->unhealthy ? watch->unhealthy_at : now;
+	watch->unhealthy = facts->unhealthy;
+	msec begun = watch->since + check->grace_ms;
+	msec took = watch->unhealthy_at > begun ? watch->unhealthy_at - begun : 0;
+	msec round = check->interval_ms + msec_earlier(took, check->timeout_ms);
+	return facts->unhealthy != 0 && (watch->cause == BECAUSE_UNHEALTHY ||
+	                                 (check->retries > 0 && now > watch->unhealthy_at + check->retries * round));
+}
+
+/* The first rule that applies decides. */
+static enum verdict_cause find_cause(const struct verdict_facts *facts, struct verdict_watch *watch, msec now)
+{
+	bool has_failed = facts->rollout == ROLLOUT_FAILED;
+	bool has_completed = facts->rollout == ROLLOUT_COMPLETED || facts->rollout == ROLLOUT_NONE;
+	bool is_unhealthy = stays_unhealthy(facts, watch, now);
+	watch->troubled_at = watch->is_troubled ? watch->troubled_at : now;
+	watch->is_troubled = has_failed || (has_completed && !facts->is_complete && facts->absent.size == 0);
+	if (facts->rollout == ROLLOUT_REVERTING)
+		return BECAUSE_REVERTING;
+	if (facts->rollout == ROLLOUT_REVERTED || (has_failed && facts->falls_back))
+		return facts->is_complete && facts->runs ? BECAUSE_FELL_BACK : BECAUSE_UPDATE_FAILED;
+	if (has_failed && facts->has_new_secret)
+		return BECAUSE_SECRET;
+	if (facts->rollout == ROLLOUT_PAUSED)
+		return BECAUSE_CANARIES;
+	if (has_completed && facts->is_complete)
+		return BECAUSE_COMPLETE;
+	if (facts->absent.size != 0)
+		return BECAUSE_ABSENT_NODES;
+	if (is_unhealthy)
+		return BECAUSE_UNHEALTHY;
+	if (facts->is_locked_out)
+		return BECAUSE_PORT_TAKEN;
+	if (watch->is_troubled &&
+	    (watch->cause == BECAUSE_NOT_RECOVERED || now >= watch->troubled_at + VERDICT_RECOVERY_MS))
+		return BECAUSE_NOT_RECOVERED;
+	if (facts->obstacle.size != 0)
+		return BECAUSE_BLOCKED;
+	if (watch->is_troubled)
+		return BECAUSE_RECOVERING;
+	return !facts->runs ? BECAUSE_PENDING : facts->is_complete ? BECAUSE_RUNNING : BECAUSE_UNCHECKED;
+}
+
+static struct slice detail_of(const struct verdict_facts *facts, enum verdict_cause cause)
+{
+	switch (cause) {
+	case BECAUSE_PENDING:
+	case BECAUSE_COMPLETE:
+	case BECAUSE_CANARIES:
+		return SLICE("");
+	case BECAUSE_ABSENT_NODES:
+		return facts->absent;
+	case BECAUSE_RUNNING:
+	case BECAUSE_UNCHECKED:
+	case BECAUSE_UNHEALTHY:
+		return facts->check;
+	case BECAUSE_UPDATE_FAILED:
+	case BECAUSE_REVERTING:
+	case BECAUSE_FELL_BACK:
+	case BECAUSE_SECRET:
+		return facts->failure;
+	default:
+		return facts->obstacle.size != 0 ? facts->obstacle
+		       : facts->check.size != 0  ? facts->check
+		                                 : facts->failure;
+	}
+}
+
+void verdict_judge(const struct verdict_facts *facts, struct verdict_watch *watch, msec now, struct buffer *reason)
+{
+	const char *unhealthy = causes[BECAUSE_UNHEALTHY].words;
+	watch->cause = find_cause(facts, watch, now);
+	struct slice detail = detail_of(facts, watch->cause);
+	/* An update that is undone keeps the reason that it had, so that every client sees the same one. */
+	if (detail.size < strlen(unhealthy) || memcmp(detail.data, unhealthy, strlen(unhealthy)) != 0)
+		buffer_format(reason, "%s%s", causes[watch->cause].words, detail.size != 0 ? ": " : "");
+	size_t size = detail.size < VERDICT_REASON_MAX ? detail.size : VERDICT_REASON_MAX;
+	while (size > 0 && size < detail.size && ((unsigned char)detail.data[size] & 0xC0) == 0x80)
+		size--;
+	buffer_append_in_one_line(reason, (struct slice){detail.data, size});
+	if (watch->cause == BECAUSE_PORT_TAKEN)
+		buffer_append_string(reason, "; it starts when the port is free");
+	if (watch->cause == BECAUSE_UNHEALTHY && facts->falls_back && !verdict_undoes(facts))
+		buffer_format(reason, "; the update continues%s, and `clusterctl compose revert` undoes it",
+		              facts->has_data ? ", because it may be migrating its data" : "");
+}
+
+bool verdict_undoes(const struct verdict_facts *facts)
+{
+	return facts->rollout == ROLLOUT_RUNNING && facts->falls_back && facts->awaited.undo && !facts->has_data;
+}
+
+bool verdict_has_data(const struct job_settings *settings)
+{
+	const struct container_settings *container = &settings->isolation.container;
+	bool writes = settings->isolation.writable_count > 0;
+	for (uint32_t i = 0; i < settings->volume_count; i++)
+		writes = writes || !settings->volumes[i].read_only;
+	for (uint32_t i = 0; i < container->mount_count; i++)
+		writes = writes || (!container->mounts[i].read_only && container->mounts[i].from != MOUNT_FROM_MEMORY);
+	return writes;
+}
+
+bool verdict_is_recovering(const struct verdict_facts *facts, bool has_outdated)
+{
+	return facts->rollout == ROLLOUT_FAILED && !facts->falls_back && facts->is_complete && facts->runs &&
+	       !has_outdated;
+}
+
+/* Compose gives a service without a health check a min_healthy of 0, so that a first start is not delayed. */
+msec verdict_proof_time(const struct job_settings *settings, const struct job_update *policy, bool replaces)
+{
+	bool is_monitored = replaces && settings->project.size != 0 && settings->check.kind == JOB_CHECK_NONE;
+	return is_monitored && policy->min_healthy == 0 && policy->deadline > JOB_MONITOR_MS ? JOB_MONITOR_MS
+	                                                                                     : policy->min_healthy;
+}
+
+bool verdict_keeps_crashing(struct catalog_crash_history history)
+{
+	return (history.failures >= VERDICT_CRASHES || history.gave_up) && history.longest < VERDICT_STABLE_MS;
+}
+
+bool verdict_is_unstable(uint32_t failures, msec uptime)
+{
+	return failures > 0 && uptime < VERDICT_STABLE_MS;
+}
+
+bool verdict_crashes_repeat(const msec *times, size_t count, msec quiet, msec now)
+{
+	for (size_t i = 0; i < count; i++) {
+		if (times[i] == 0 || (i == 0 ? now : times[i - 1]) - times[i] >= quiet)
+			return false;
+	}
+	return true;
+}

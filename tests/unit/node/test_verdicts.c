@@ -1,0 +1,210 @@
+/* The verdicts that the leader records, and what it does about them. The test plays the nodes. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "coordinator/project_change.h"
+#include "coordinator/verdict.h"
+#include "placing_world.h"
+
+#define SERVICE(project, program, more)                                                                               \
+	"job " project "_web { type = service project = {name: \"" project "\", service: \"web\"} exec = [\"" program \
+	"\"] cpu = 10 update = {min_healthy: 0s, stop_first: true, drain: 0s, deadline: 100s} " more " }"
+#define WEB(program, more) SERVICE("shop", program, more)
+#define CHECKED "health = {exec: [\"check\"], restart: false} "
+#define WAITS(undo) "{\"shop_web\":{\"interval_ms\":1000,\"timeout_ms\":1000,\"retries\":3,\"undo\":" undo "}}"
+#define STEP_MS 100
+
+/* The allocations of these versions fail their check, or exit after two seconds. So do those from `crashing_from` on. */
+struct faults {
+	uint32_t unhealthy, crashing;
+	uint64_t crashing_from;
+};
+
+static const struct job *web(const struct placing_world *world)
+{
+	return machine_job_named(world->fixture.node->machine, SLICE("shop_web"));
+}
+
+static void pass(struct placing_world *world, msec time, struct faults faults)
+{
+	struct node *node = world->fixture.node;
+	for (; time > 0; time -= STEP_MS) {
+		for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next) {
+			for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
+				bool healthy = one->definition->version != faults.unhealthy;
+				bool is_bad = one->definition->version == faults.crashing ||
+				              (faults.crashing_from != 0 && one->id >= faults.crashing_from);
+				bool ends = allocation_is_unwanted(one) || (is_bad && one->started_ms != 0 &&
+				                                            node_time(node) - one->started_ms >= 2000);
+				report_checked(world, one, ends ? TASK_ENDED : TASK_RUNNING,
+				               one->definition->job->check.kind != JOB_CHECK_NONE ? &healthy : NULL);
+			}
+		}
+		node_fixture_pass(&world->fixture, STEP_MS);
+	}
+}
+#define PASS(world, time, ...) pass(world, time, (struct faults){__VA_ARGS__})
+
+static void change(struct placing_world *world, const char *source, struct project_change change)
+{
+	struct command_file file = {SLICE("test.flow"), slice_of(source)};
+	struct command command = {.kind = COMMAND_PROJECT,
+	                          .registering = {.files = &file, .file_count = source[0] != '\0', .project = &change}};
+	node_propose(world->fixture.node, &command, true);
+	node_fixture_settle(&world->fixture);
+}
+
+static void up(struct placing_world *world, const char *source, const char *awaited)
+{
+	change(world, source, (struct project_change){.name = SLICE("shop"), .awaited = slice_of(awaited)});
+}
+
+#define assert_verdict(world, name, words)                                                                    \
+	do {                                                                                                  \
+		assert_string_equal(verdict_cause_name((enum verdict_cause)web(world)->verdict.cause), name); \
+		if (strstr(web(world)->verdict.reason->data, words) == NULL)                                  \
+			fail_msg("the reason is: %s", web(world)->verdict.reason->data);                      \
+	} while (0)
+
+static struct placing_world *serve(void **state, const char *source)
+{
+	node_comes(*state, ALICE, "alice", "{}");
+	up(*state, source, "");
+	PASS(*state, 1000, 0);
+	assert_verdict(*state, "complete", "ready");
+	return *state;
+}
+
+static uint32_t running_version(const struct placing_world *world)
+{
+	return web(world)->allocations->definition->version;
+}
+
+static void an_awaited_unhealthy_update_is_undone(void **state)
+{
+	struct placing_world *world = serve(state, WEB("old", CHECKED));
+	up(world, WEB("new", CHECKED), WAITS("true"));
+	PASS(world, 3000, .unhealthy = 2);
+	assert_verdict(world, "not_healthy_yet", "not healthy");
+	PASS(world, 4000, .unhealthy = 2);
+	assert_verdict(world, "fell_back", "unhealthy: its healthcheck");
+	assert_int_equal(running_version(world), 1);
+}
+
+static void another_update_has_until_its_deadline(void **state)
+{
+	struct placing_world *world = serve(state, WEB("old", CHECKED));
+	up(world, WEB("new", CHECKED), "{\"shop_web\":{\"undo\":true}}");
+	PASS(world, 99000, .unhealthy = 2);
+	assert_verdict(world, "not_healthy_yet", "task 0 on alice");
+	PASS(world, 3000, .unhealthy = 2);
+	assert_verdict(world, "fell_back", "deadline");
+	assert_int_equal(running_version(world), 1);
+}
+
+static void an_unhealthy_update_that_is_kept_can_still_succeed(void **state)
+{
+	struct placing_world *world = serve(state, WEB("old", CHECKED));
+	up(world, WEB("new", CHECKED), WAITS("false"));
+	PASS(world, 20000, .unhealthy = 2);
+	assert_verdict(world, "unhealthy", "compose revert");
+	PASS(world, 1000, 0);
+	assert_verdict(world, "complete", "ready");
+	assert_int_equal(running_version(world), 2);
+}
+
+static void only_a_writable_mount_that_outlives_a_task_prevents_an_undo(void **state)
+{
+	(void)state;
+	struct job_volume volume = {.read_only = true};
+	struct container_mount mount = {.from = MOUNT_FROM_MEMORY};
+	const struct job_settings settings = {
+		.volumes = &volume, .volume_count = 1, .isolation.container = {.mounts = &mount, .mount_count = 1}};
+	assert_false(verdict_has_data(&settings));
+	mount.from = MOUNT_FROM_HOST;
+	assert_true(verdict_has_data(&settings));
+	mount.read_only = true;
+	volume.read_only = false;
+	assert_true(verdict_has_data(&settings));
+	assert_false(verdict_undoes(&(struct verdict_facts){
+		.rollout = ROLLOUT_RUNNING, .falls_back = true, .awaited.undo = true, .has_data = true}));
+}
+
+static void a_new_service_has_a_minute_after_each_command(void **state)
+{
+	struct placing_world *world = *state;
+	node_comes(world, ALICE, "alice", "{}");
+	for (int i = 0; i < 2; i++) {
+		up(world, WEB("x", CHECKED), "");
+		PASS(world, 59000, .unhealthy = 1, .crashing = 1);
+		assert_verdict(world, "recovering", "task 0");
+		PASS(world, 5000, .unhealthy = 1, .crashing = 1);
+		assert_verdict(world, "not_recovered", "after a minute");
+	}
+	PASS(world, 61000, 0);
+	assert_verdict(world, "complete", "ready");
+}
+
+static void a_restart_stops_at_its_first_failure_and_then_begins_with_that_task(void **state)
+{
+	struct placing_world *world = serve(state, WEB("x", "count = 3"));
+	for (int i = 0; i < 3; i++) {
+		change(world, "", (struct project_change){.name = SLICE("shop"), .action = PROJECT_RESTART});
+		PASS(world, 8000, .crashing_from = 4);
+		while (web(world)->live < 3)
+			PASS(world, 500, .crashing_from = 4);
+		PASS(world, 200, 0);
+	}
+	assert_int_equal(web(world)->rollout.state, ROLLOUT_FAILED);
+	assert_non_null(machine_allocation(world->fixture.node->machine, 2));
+	assert_non_null(machine_allocation(world->fixture.node->machine, 3));
+}
+
+static void a_port_of_another_project_fails_an_update_until_it_is_free(void **state)
+{
+	struct placing_world *world = serve(state, WEB("x", ""));
+	change(world, SERVICE("blog", "x", "ports = {http: 8080}"), (struct project_change){.name = SLICE("blog")});
+	PASS(world, 1000, 0);
+	up(world, WEB("x", "ports = {http: 8080}"), "");
+	PASS(world, 1000, 0);
+	assert_verdict(world, "port_taken", "port 8080 on alice is held by job blog_web of the project blog");
+	change(world, "", (struct project_change){.name = SLICE("blog"), .action = PROJECT_DOWN});
+	node_fixture_pass(&world->fixture, 1000);
+	assert_verdict(world, "blocked", "blog_web");
+	PASS(world, 7000, 0);
+	assert_verdict(world, "complete", "ready");
+}
+
+static void a_verdict_from_before_a_command_is_ignored(void **state)
+{
+	struct placing_world *world = serve(state, WEB("x", ""));
+	struct command late = {.kind = COMMAND_ROLLOUT,
+	                       .rollout = {web(world)->id, ROLLOUT_JUDGE, BECAUSE_COMPLETE, web(world)->verdict.entry,
+	                                   SLICE("ready")}};
+	world->job = web(world)->id;
+	scale_job(world, 2);
+	node_propose(world->fixture.node, &late, true);
+	node_fixture_settle(&world->fixture);
+	assert_int_not_equal(web(world)->verdict.cause, BECAUSE_COMPLETE);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, placing_world_setup_upgraded, placing_world_teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(an_awaited_unhealthy_update_is_undone),
+		TEST(another_update_has_until_its_deadline),
+		TEST(an_unhealthy_update_that_is_kept_can_still_succeed),
+		cmocka_unit_test(only_a_writable_mount_that_outlives_a_task_prevents_an_undo),
+		TEST(a_new_service_has_a_minute_after_each_command),
+		TEST(a_restart_stops_at_its_first_failure_and_then_begins_with_that_task),
+		TEST(a_port_of_another_project_fails_an_update_until_it_is_free),
+		TEST(a_verdict_from_before_a_command_is_ignored),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
