@@ -93,3 +93,14 @@ test("anything that is thrown gets a description", () => {
   const hostile = Object.defineProperty(new Error(), "message", { get: assert.fail });
   assert.match(describe(hostile).message, /throws when it is inspected/);
 });
+
+test("a description has the codes and details of errors, and none of their other properties", () => {
+  const config = { headers: { authorization: "private" } };
+  const failure = Object.assign(new Error("status 503"), { code: "E_BAD", config, key: "private", details: { n: 1 } });
+  failure.cause = failure;
+  const wrapped = [new Error("outer", { cause: failure }), new AggregateError([failure, { config }])];
+  for (const thrown of [failure, ...wrapped, { failure, config }, [config], new Error("outer", { cause: { config } })])
+    assert.doesNotMatch(JSON.stringify(describe(thrown)), /private/);
+  for (const thrown of [failure, ...wrapped]) assert.match(describe(thrown).traceback, /status 503\n +at .*E_BAD/s);
+  assert.match(describe(failure).extras, /^,"details":{"n":1}/);
+});

@@ -8,6 +8,7 @@ const TRACEBACK_CHARACTERS = 12000;
 const DETAILS_BYTES = 16 << 10;
 const RETRY_AFTER_MS = 3650 * 86_400_000;
 const CAUSES_MAX = 8;
+const STACKS_MAX = 32;
 const CAUSE_CHARACTERS = 1000;
 const INHERITED_NAMES = /^(|Type|Range|Syntax|Reference|Eval|URI|Aggregate|NonRetryable|Retryable)Error$/;
 
@@ -231,10 +232,25 @@ function isError(thrown: unknown): thrown is Error {
   return thrown instanceof Error || types.isNativeError(thrown);
 }
 
+/** Replaces the objects inside a value with their names, because a request or a client there may hold credentials. */
+function outline(value: unknown, depth: number): unknown {
+  if (Object(value) !== value || types.isDate(value) || types.isRegExp(value)) return value;
+  if (Array.isArray(value) && depth < 4) return value.map((one) => outline(one, depth + 1));
+  const name = isError(value) ? `${typeOf(value)}: ${value.message}` : (value as object).constructor?.name;
+  const members =
+    depth > 0 || ArrayBuffer.isView(value) ? [] : Object.entries(value as object).filter(([key]) => key[0] !== "_");
+  if (members.length === 0) return { [inspect.custom]: () => `[${name ?? "Object"}]` };
+  return Object.fromEntries(members.map(([key, member]) => [key, outline(member, depth + 1)]));
+}
+
+function show(value: unknown): string {
+  return inspect(outline(value, 0), { depth: 4, breakLength: Infinity });
+}
+
 /** The AggregateError of a refused connection has no message of its own. */
 function messageOf(error: Error): unknown {
   if (error.message !== "" || !(error instanceof AggregateError)) return error.message;
-  return error.errors.map((one) => (isError(one) ? one.message : inspect(one))).join("; ");
+  return error.errors.map((one) => (isError(one) ? one.message : show(one))).join("; ");
 }
 
 function typeOf(thrown: unknown): string {
@@ -246,7 +262,7 @@ function typeOf(thrown: unknown): string {
 
 function textOf(thrown: unknown, charactersMax: number): string {
   const message = isError(thrown) ? messageOf(thrown) : thrown;
-  const text = typeof message === "string" ? message : inspect(message, { depth: 4, breakLength: Infinity });
+  const text = typeof message === "string" ? message : show(message);
   return sendableText(text, charactersMax);
 }
 
@@ -293,12 +309,27 @@ function causesMember(thrown: unknown, notes: string[]): string {
   return text + ends;
 }
 
-/** Describes an error with its stack, properties and causes, and any other value with its content. */
+/** The stack and code of an error and of those behind it. Other properties may hold the headers of a request. */
+function stackOf(error: unknown, seen: Set<unknown>): string {
+  if (!isError(error)) return show(error);
+  const head = `${typeOf(error)}: ${textOf(error, MESSAGE_CHARACTERS)}`;
+  if (seen.has(error) || seen.size >= STACKS_MAX) return head;
+  seen.add(error);
+  const { stack, code, cause, errors } = error as Error & { code?: unknown; errors?: unknown };
+  const lines = [typeof stack === "string" && stack ? stack.replace(/^\w*Error\b/, () => typeOf(error)) : head];
+  if (!lines[0]!.includes(error.message)) lines.unshift(head);
+  if (typeof code === "string" || typeof code === "number") lines.push(`    code: ${inspect(code)}`);
+  for (const one of Array.isArray(errors) ? errors.filter(isError) : []) lines.push(`Includes ${stackOf(one, seen)}`);
+  if (cause !== undefined) lines.push(`Caused by ${stackOf(cause, seen)}`);
+  return lines.join("\n");
+}
+
+/** Describes an error with its stack, code, details and causes, and any other value with its simple members. */
 export function describe(thrown: unknown): Description {
   try {
     const notes: string[] = [];
     const extras = detailsMember(thrown, DETAILS_BYTES, notes) + causesMember(thrown, notes);
-    const stack = isError(thrown) ? sendableText(inspect(thrown, { depth: 6 }), TRACEBACK_CHARACTERS) : "";
+    const stack = isError(thrown) ? sendableText(stackOf(thrown, new Set()), TRACEBACK_CHARACTERS) : "";
     const warnings = [...new Set(notes)].map((note) => `\nwarning: ${sendableText(note, CAUSE_CHARACTERS)}`);
     return {
       type: typeOf(thrown),
