@@ -5,9 +5,11 @@
 . "$(dirname "$0")/../sdk/typescript_lib.sh"
 ln -s "$4"/{ai,ai6,@ai-sdk,compatible6} node_modules/
 ln -sfn "$4/zod" node_modules/zod
-cp "$root"/tests/agents/{worker.mjs,types.mts} .
+cp "$root"/tests/agents/{worker.mjs,results.test.mjs,types.mts} .
 compile --noEmit types.mts
 ok "durable() keeps the types of generateText"
+node --test results.test.mjs || fail "node --test"
+ok "the model is not told that a successful tool has failed"
 
 # The same workers with the SDKs of release 0.5 write the journals that today's must replay.
 export RELEASED_SDK=$work/released

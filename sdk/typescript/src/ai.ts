@@ -5,7 +5,7 @@ import type { Context } from "./code/context.js";
 import type { RunOptions } from "./code/handles.js";
 import { checkOptions, type Schema } from "./definitions.js";
 import { CancelledError, NonRetryableError, RetryableError, StepError } from "./errors.js";
-import { Tools } from "./tools.js";
+import { Tools, UNRECORDED } from "./tools.js";
 
 /** A call of a tool that needs an approval. */
 export interface Approval {
@@ -45,8 +45,8 @@ const BOOLEAN: Schema<unknown, boolean> = {
 
 /**
  * Returns a `generateText` for this workflow function, in which each call of the model and of a tool is a step.
- * It throws StepError when the last attempt of a model call has failed, CancelledError after a cancellation, and
- * TypeError if an approval would be skipped.
+ * It throws StepError when the last attempt of a model call has failed or a tool's result cannot be recorded,
+ * CancelledError after a cancellation, and TypeError if an approval would be skipped.
  * @example const { text } = await durable(ctx, generateText, { stream: "tokens" })({ model, tools, prompt });
  */
 export function durable<Generate extends (settings: never) => Promise<unknown>>(
@@ -73,6 +73,7 @@ export function durable<Generate extends (settings: never) => Promise<unknown>>(
         return await ctx.run(name, work, { ...defaults, ...steps[name] });
       } catch (error) {
         if (error instanceof CancelledError) fatal = error;
+        else if (error instanceof StepError && name !== "model" && hasLostResult(ctx, error)) fatal ??= error;
         throw error;
       }
     };
@@ -96,6 +97,11 @@ export function durable<Generate extends (settings: never) => Promise<unknown>>(
     return result;
   };
   return generate as unknown as Generate;
+}
+
+/** Whether a tool has succeeded although its step has failed. In a journal of release 0.6, the agent went on after that. */
+function hasLostResult(ctx: Context<never>, { type, reason }: StepError): boolean {
+  return type === UNRECORDED || (reason === "limit" && ctx.changed("clusterd:unrecorded"));
 }
 
 /** False for a step that release 0.5 has recorded, which refused nothing. */

@@ -4,7 +4,8 @@
 import { createHash } from "node:crypto";
 import { inspect } from "node:util";
 import type { Call } from "./calls.js";
-import { decode, encodeExact, unpackExact } from "./values.js";
+import { describe, NonRetryableError } from "./errors.js";
+import { decode, encodeExact, packExact, unpackExact } from "./values.js";
 
 type Members = Record<string, unknown>;
 type Work = (call: Call) => Promise<unknown>;
@@ -14,6 +15,8 @@ type Snapshot = Map<string, Member>;
 type Change = [string, string, string | undefined, boolean];
 
 const CHANGES = "clusterd:context"; // Marks the result of a tool that has changed its context.
+/** The type of a step's error if its tool has succeeded, but the result cannot be recorded. */
+export const UNRECORDED = "UnrecordedResultError";
 const ABSENT: Member = { value: undefined, digest: "" };
 
 function textOf(value: unknown): string | undefined {
@@ -64,6 +67,18 @@ function write(context: Members, [name, , text, isSameObject]: Change): void {
     old.clear();
     (fresh as typeof old).forEach((one, key) => (old instanceof Map ? old.set(key, one) : old.add(one)));
   } else context[name] = fresh;
+}
+
+/** If a replay could not rebuild the output of a tool, this returns its JSON, which is what the model gets anyway. */
+function recordable(output: unknown, call: Call): unknown {
+  try {
+    encodeExact(output, "the result");
+    return output;
+  } catch (error) {
+    const json: unknown = JSON.parse(JSON.stringify(output) ?? "null");
+    call.log(`warning: the tool's result is recorded as JSON, because ${describe(error).message}`);
+    return json;
+  }
 }
 
 /** Runs the tools of one agent run as steps. */
@@ -123,13 +138,21 @@ class Attempts {
     const before = (this.#before ??= readContext(this.#context));
     const lose = (name: string, how = "in a way that cannot be recorded") =>
       call.log(`warning: the tool ${this.tool} changed ${name} in the context ${how}, so a restart may lose that`);
-    const output = await this.#work(call).catch((error: unknown) => {
+    const returned = await this.#work(call).catch((error: unknown) => {
       for (const [name] of changesOf(this.#context, before, lose)) lose(name, "and failed");
       throw error;
     });
-    const changes = changesOf(this.#context, before, lose);
-    this.#made = JSON.stringify(changes);
-    return changes.length > 0 ? { [CHANGES]: changes, output } : output;
+    try {
+      const output = recordable(returned, call);
+      const changes = changesOf(this.#context, before, lose);
+      this.#made = JSON.stringify(changes);
+      const result = changes.length > 0 ? { [CHANGES]: changes, output } : output;
+      packExact(result, "the result");
+      return result;
+    } catch (error) {
+      const message = `the tool has succeeded, but its result cannot be recorded: ${describe(error).message}`;
+      throw Object.assign(new NonRetryableError(message), { name: UNRECORDED });
+    }
   }
 
   /** Whether the recorded changes were made to this very context. */
