@@ -76,6 +76,11 @@ def test_a_key_is_used_once_in_an_attempt(system):
     assert system.column("SELECT count(*) FROM ledger") == [2]
 
 
+@pytest.mark.parametrize("cluster", ["typescript"], indirect=True)
+def test_orms(system):
+    subprocess.run(["node", "orms.js"], env={**os.environ, **system.server}, check=True, timeout=300)
+
+
 def test_isolation(system):
     system.start_worker()
     assert case(system, "isolation", key="serializable") == {"transaction_isolation": "serializable"}

@@ -8,6 +8,8 @@ import { Coder, type Codec } from "./coding.js";
 import type { Arguments, NoInference, Workflow } from "./definitions.js";
 import { ApiError, ClusterdError, NonRetryableError } from "./errors.js";
 import { idempotency, type InstanceId, type SignalWithStartOptions, type StartOptions } from "./options.js";
+import { beginIn, kindOf, queryableOf } from "./orms.js";
+import type { Orm, OrmTransaction, Queryable, TransactionOf } from "./orms.js";
 import { sleep } from "./timers.js";
 import type { Request } from "./transport.js";
 import { decode, packExact, unpackExact } from "./values.js";
@@ -53,6 +55,8 @@ const BEGIN_STEP = `INSERT INTO clusterd_step AS s (workflow, step, key, lineage
     updated_at = now(), result = coalesce(s.result, '') RETURNING result, pg_current_xact_id()::text`;
 const END_STEP = `UPDATE clusterd_step SET result = $1 WHERE (workflow, step, key) = ($2, $3, $4)
     AND pg_current_xact_id()::text = $5 AND result IS DISTINCT FROM '' RETURNING ${DURABLE}`;
+const CONFIRM_STEP = `UPDATE clusterd_step SET updated_at = now() WHERE (workflow, step, key) = ($1, $2, $3)
+    RETURNING ${DURABLE}`;
 // Rows with an error are tried again in turn, and have their own limit, so that they cannot crowd out new rows.
 const OPEN_ROWS = `WITH open AS NOT MATERIALIZED (SELECT * FROM clusterd_outbox WHERE state IN ('pending', 'sending'))
     (SELECT id, path FROM open WHERE error IS NULL ORDER BY id LIMIT 100) UNION ALL
@@ -90,10 +94,7 @@ const GONE = `SELECT value FROM json_each(?1) WHERE CASE WHEN value LIKE 'key:%'
     THEN NOT EXISTS (SELECT 1 FROM pi_instance i WHERE i.key = substr(value, 5))
     ELSE NOT EXISTS (SELECT 1 FROM pi_instance i WHERE i.id = CAST(value AS INTEGER)) END`;
 
-/** A `Client` or `PoolClient` of `pg`. */
-export interface Queryable {
-  query(text: string, values?: unknown[]): Promise<{ rows: unknown[] }>;
-}
+export type { Queryable };
 
 /** A `PoolClient` of `pg`. */
 export interface Connection extends Queryable {
@@ -135,6 +136,10 @@ export class Database<C extends Connection = Connection> {
 
   /** It recognizes the warning about replication by its source, because the text may be translated. */
   async #transaction<T>(work: (connection: C) => Promise<T>): Promise<T> {
+    if (typeof this.pool?.connect !== "function")
+      throw new TypeError(
+        `a Database needs a Pool of pg, not ${kindOf(this.pool)}; pass an ORM to transact() as \`orm\``,
+      );
     const connection = await this.pool.connect();
     let warning: string | undefined;
     let isBroken = false;
@@ -160,6 +165,21 @@ export class Database<C extends Connection = Connection> {
     throw new UnknownOutcomeError(`no standby has confirmed the commit, so its outcome is unknown: ${warning}`);
   }
 
+  /**
+   * An ORM hides the warning about replication, so a second commit on the pool waits for a standby. A standby that has the
+   * second commit also has the first.
+   */
+  async #ormTransaction<T>(orm: Orm, step: string[], work: (transaction: unknown) => Promise<T>): Promise<T> {
+    const committed = beginIn(orm, work);
+    if (!committed)
+      throw new NonRetryableError(`orm must be the database object of Drizzle, Kysely or Prisma, not ${kindOf(orm)}`);
+    const result = await committed;
+    if ((await this.#execute(CONFIRM_STEP, ...step)).length > 0) return result;
+    throw new UnknownOutcomeError(
+      "the pool does not see the ORM's commit: a failover has lost it, or they use different databases",
+    );
+  }
+
   #execute(text: string, ...values: unknown[]): Promise<Row[]> {
     return this.#transaction((connection) => rowsOf(connection, text, ...values));
   }
@@ -173,10 +193,20 @@ export class Database<C extends Connection = Connection> {
    * Inside a step, calls `work` in a transaction that also records its result. If an attempt has already committed, it
    * returns that result instead. An exception rolls everything back.
    * @param options With `key`, it commits once among the workflow's steps with this name and key. The default is
-   * the step's idempotency key. The default `isolation` is that of the connection.
+   * the step's idempotency key. The default `isolation` is that of the connection. With `orm`, a database object of
+   * Drizzle, Kysely or Prisma for the same database, `work` gets a transaction of that ORM.
    * @throws UnknownOutcomeError, which should fail the attempt. The next one waits for a standby.
    */
-  async transact<T>(work: (connection: C) => T | Promise<T>, { key, isolation }: TransactOptions = {}): Promise<T> {
+  transact<T, O extends Orm | undefined = undefined>(
+    work: (connection: O extends Orm ? TransactionOf<O> : C) => T | Promise<T>,
+    options?: TransactOptions & { orm?: O },
+  ): Promise<T>;
+  async transact<T>(
+    work: (connection: never) => T | Promise<T>,
+    options: TransactOptions & { orm?: Orm } = {},
+  ): Promise<T> {
+    const { isolation, orm } = options;
+    let { key } = options;
     const call = currentCall() as Attempt;
     if (key !== undefined && (typeof key !== "string" || key === ""))
       throw new NonRetryableError("the key of a transaction must be a string, and cannot be empty");
@@ -189,15 +219,17 @@ export class Database<C extends Connection = Connection> {
     const name = [call.run?.execution.workflow ?? "", call.process, key];
     usedKeys.set(call, used.add(key));
     try {
-      return await this.#transaction(async (connection) => {
+      const record = async (transaction: unknown) => {
+        const connection = queryableOf(transaction)!;
         if (isolation) await connection.query(`SET TRANSACTION ISOLATION LEVEL ${isolation}`);
-        const [row] = await rowsOf(connection, BEGIN_STEP, ...name, call.origin.lineage ?? "", call.instance);
+        const [row] = await rowsOf(connection, BEGIN_STEP, ...name, call.origin.lineage ?? "", `${call.instance}`);
         const [coder, warn] = [call.coder ?? new Coder(), call.warnOnce.bind(call)];
-        const result = row!.result ?? coder.wrapText(packExact(await work(connection), "the result", warn));
+        const result = row!.result ?? coder.wrapText(packExact(await work(transaction as never), "the result", warn));
         if ((await rowsOf(connection, END_STEP, result, ...name, row!.pg_current_xact_id)).length === 0)
           throw new NonRetryableError("the function has ended its transaction; it must not commit or roll back");
         return unpackExact(await coder.unwrap(decode(result))) as T;
-      });
+      };
+      return await (orm === undefined ? this.#transaction(record) : this.#ormTransaction(orm, name, record));
     } catch (error) {
       used.delete(key); // The step may try again.
       throw error;
@@ -388,11 +420,17 @@ export class Outbox {
   readonly #recorder = new Client({ urls: "outbox.invalid", token: "none" }); // It never connects.
 
   /**
-   * @param connection The one on which the transaction has begun.
+   * @param transaction A transaction of Drizzle, Kysely or Prisma, or the connection of `pg` on which one has begun.
    * @param options `codec` encrypts the values in the row, so that the relay needs no key.
    */
-  constructor(connection: Queryable, { codec }: { codec?: Codec } = {}) {
+  constructor(transaction: Queryable | OrmTransaction, { codec }: { codec?: Codec } = {}) {
     const coder = new Coder(codec); // The relay stores large values.
+    const connection = queryableOf(transaction);
+    if (!connection)
+      throw new TypeError(
+        `an Outbox needs a transaction of pg, Drizzle, Kysely or Prisma, not ${kindOf(transaction)}; ` +
+          "for another library, pass an object whose query(text, values) runs a statement in your transaction",
+      );
     if ("idleCount" in connection) throw new TypeError("an Outbox needs the connection of a transaction, not a pool");
     this.#recorder.transport.write = async <T>({ path, body, headers = {} }: Request) => {
       if (Object.keys(headers).length > 0)
