@@ -123,3 +123,10 @@ test("a test node takes the place of the cluster, and check covers waiting tasks
   }
   assert.equal(await client.count(), 0);
 });
+
+test("a client keeps a token of the test node, and drops one of another cluster", async () => {
+  const body = JSON.stringify({ name: "viewer", role: "read" });
+  const { token } = await real.client.transport.write({ method: "POST", path: "/v1/tokens", body });
+  await assert.rejects(new Client({ token }).put("price", "0"), { code: "forbidden" });
+  await new Client({ token: "of-production" }).put("price", "1");
+});

@@ -6,7 +6,7 @@ import { sendBundle, type RegisterOptions } from "./bundle.js";
 import { Coder, type Codec } from "./coding.js";
 import { Coordination } from "./coordination.js";
 import { checkOptions, integerIn, nameOf, type Arguments, type NoInference, type Workflow } from "./definitions.js";
-import { findCluster } from "./discovery.js";
+import { findCluster, findTestNode } from "./discovery.js";
 import { ApiError, ClusterdError, TimeoutError, WorkflowError } from "./errors.js";
 import { download, upload, type FileValue } from "./files.js";
 import { follow } from "./follow.js";
@@ -118,7 +118,7 @@ export class Client extends Coordination {
     super();
     this.#middleware = checkMiddleware(options.middleware ?? []);
     const fixed = { ...options, dataDir: options.dataDir && resolve(options.dataDir) };
-    const find = (dataDir?: string) => findCluster(dataDir ? { dataDir } : fixed, warnOnce);
+    const find = (dataDir?: string) => (dataDir ? findTestNode(dataDir, fixed.token) : findCluster(fixed, warnOnce));
     const hasAddress = Boolean(options.urls || options.dataDir);
     this.transport = new Transport(find, options.retryForMs ?? 30000, options.tls, hasAddress);
     this.#coder = this.transport.coder = new Coder(options.codec, this.transport);

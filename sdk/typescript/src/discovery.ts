@@ -51,3 +51,10 @@ export function findCluster(
   const addresses = (typeof urls === "string" ? urls.split(",") : urls).map((url) => url.trim()).filter(Boolean);
   return { urls: addresses, token: token.trim(), directory: local, ca: saved?.ca, id: saved?.id };
 }
+
+/** The program's token may be one of the test node, or one of the real cluster. Only the node can tell. */
+export function findTestNode(dataDir: string, token: string | undefined): Cluster {
+  const node = findCluster({ dataDir }, () => {});
+  const given = (token || process.env.CLUSTERD_TOKEN)?.trim();
+  return given ? { ...node, token: given, fallbackToken: node.token } : node;
+}

@@ -50,6 +50,8 @@ export type Query = Record<string, string | number | undefined>;
 export interface Cluster {
   urls: string[];
   token: string;
+  /** It replaces `token` if the node does not know that at the first request. */
+  fallbackToken?: string;
   directory?: string; // The data directory in which each new connection looks up the address.
   ca?: string; // The certificates to trust, unless the options name others.
   id?: string; // Nodes of other clusters refuse the requests.
@@ -169,6 +171,7 @@ export class Transport {
   #nodes: Node[] = [];
   #headers: Record<string, string> = {};
   #directory?: string;
+  #fallbackToken?: string;
   #surroundings?: Surroundings; // Those that #node belongs to.
   readonly #find: (dataDir?: string) => Cluster;
   #tls: https.AgentOptions;
@@ -209,7 +212,7 @@ export class Transport {
   #connect(): Node {
     const test = this.#test;
     if (test?.serve) throw new ClusterdError(UNSUPPORTED_IN_TEST);
-    const { urls, token, directory, ca, id } = this.#find(test?.dataDir);
+    const { urls, token, directory, ca, id, fallbackToken } = this.#find(test?.dataDir);
     this.close();
     [this.#surroundings, this.leader] = [test, undefined];
     if (ca) this.#tls = { ...this.#tls, ca: this.#tls.ca ?? ca };
@@ -218,6 +221,7 @@ export class Transport {
     if (urls.length > 1) for (const node of this.#nodes) node.monitor = new Monitor(this, node, this.#copy(node));
     this.#headers = { authorization: `Bearer ${token}`, ...(id && { "clusterd-cluster": id }) };
     this.#directory = directory;
+    this.#fallbackToken = fallbackToken;
     return (this.#node = this.#nodes[0]);
   }
 
@@ -342,6 +346,7 @@ export class Transport {
     this.#used = true;
     node.monitor?.noteUse();
     if (this.#nodes.length > 1 && !this.#denied && !this.#check) this.#scheduleCheck();
+    if (this.#fallbackToken) await this.#chooseToken(node, request, signal);
     const response = await this.#send(node, request, signal);
     if (response.statusCode === 200) return response;
     if (response.statusCode === 421) {
@@ -354,6 +359,14 @@ export class Transport {
     if (problem && release && /^0\.[1-3]\./.test(release))
       problem.detail = `this needs release 0.4 or later, but the node runs ${release}; upgrade the cluster (${problem.detail})`;
     throw new ApiError(response.statusCode ?? 0, problem ?? {});
+  }
+
+  async #chooseToken(node: Node, { deadline }: Request, signal?: AbortSignal): Promise<void> {
+    const response = await this.#send(node, { method: "GET", path: "/v1/status", deadline }, signal);
+    response.resume();
+    if (node !== this.#node || !this.#fallbackToken) return;
+    if (response.statusCode === 401) this.#headers.authorization = `Bearer ${this.#fallbackToken}`;
+    this.#fallbackToken = undefined;
   }
 
   /** Returns undefined if the node does not respond, or the token may not ask. */
