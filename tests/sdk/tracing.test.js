@@ -50,6 +50,7 @@ const program = (file) => `
     await child.catch(() => {});
     await ctx.call("Charge");
   });
+  worker.task("Mail", () => {});
   worker.workflow("Alone", (ctx) => ctx.run("only", () => {}));
   worker.workflow("Counter", async (ctx) => {
     for (const count of [1, 2, 3]) {
@@ -176,4 +177,14 @@ test("without the private members of a tracer, spans are still reported, with a 
   assert.equal(await node.client.run("Plain"), 1);
   await until(() => exporter.getFinishedSpans().length === 2);
   assert.match(mock.calls.map((call) => call.arguments).join(), /gives a workflow's span another id/);
+});
+
+test("the span of a plain task is below its caller's, or has no parent", async (t) => {
+  const { node, named, startWorker, exporter, client } = await setUp(t);
+  await startWorker().connected;
+  await node.client.wait(await client.start("Mail"));
+  await node.client.run("Mail");
+  await until(() => named("step Mail").length === 2);
+  const parents = named("step Mail").map(({ parent }) => parent);
+  assert.deepEqual(parents, [exporter.getFinishedSpans()[0].spanContext().spanId, undefined]);
 });

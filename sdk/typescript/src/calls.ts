@@ -184,7 +184,8 @@ export class Attempt implements Call {
     private writeLog?: (text: string) => void,
   ) {
     ({ process: this.process, instance: this.instance, ref: this.ref, attempt: this.attempt } = place);
-    this.origin = { traceparent: place.traceparent, started_ms: place.started_ms, lineage: place.lineage };
+    const { traceparent, started_ms, lineage, no_function } = place;
+    this.origin = { traceparent, started_ms, lineage, no_function };
     this.traceparent = place.traceparent;
     this.#directory = place.directory;
     this.#client = client;
@@ -385,8 +386,10 @@ export class Slots {
   onFreed?: () => void;
   /** Whether an attempt has timed out, so that its function may never end. */
   hasTimedOut = false;
-  /** Called with the reason when the process has to be replaced. */
-  retire?: (reason: string) => void;
+  /** Called with the reason when the process has to be replaced. The worker serves on if `drains` is false. */
+  retire?: (reason: string, drains: boolean) => void;
+  /** Once an attempt is stuck, this has the others that were running then and have not ended. */
+  #awaited?: Set<Attempt>;
   /** Called for a failure of an attempt that was not cancelled before. */
   onFailure?: (attempt: Attempt, result: Failed) => void;
   #ended = 0;
@@ -445,9 +448,14 @@ export class Slots {
     const result = attempt.start(work, this.middleware);
     if (!(result instanceof Promise)) return this.#leave(attempt, result);
     this.#running.add(attempt);
-    if (exitsWhenStuck(this.limits))
-      attempt.onStuck = () => this.retire?.(`${attempt.process} in workflow ${attempt.instance} is stuck`);
+    if (exitsWhenStuck(this.limits)) attempt.onStuck = () => this.#noteStuck(attempt);
     return result.then((ended) => this.#leave(attempt, ended));
+  }
+
+  /** The process cannot exit before its other attempts have ended, so it takes new calls until then. */
+  #noteStuck({ process, instance }: Attempt): void {
+    this.#awaited ??= new Set(this.#running);
+    this.retire?.(`${process} in workflow ${instance} is stuck`, this.#awaited.size === 0);
   }
 
   #leave(attempt: Attempt, result: Result): Result {
@@ -459,7 +467,8 @@ export class Slots {
       );
     if (typeof result !== "string" && (result.timedOut || !attempt.cancelled)) this.onFailure?.(attempt, result);
     const reason = limitReached(this.limits, ++this.#ended);
-    if (reason) this.retire?.(reason);
+    if (reason) this.retire?.(reason, true);
+    if (this.#awaited?.delete(attempt) && this.#awaited.size === 0) this.retire?.("a step is stuck", true);
     if (typeof result !== "string" && result.timedOut) this.hasTimedOut = true;
     if (this.#running.delete(attempt) && attempt.cancelled) this.onFreed?.();
     this.#used--;

@@ -78,6 +78,7 @@ interface PollResponse {
   reset: boolean;
   protocol?: number;
   retry_times?: boolean;
+  successors?: boolean;
   warnings?: { process: string; message: string }[];
   signatures?: { process: string; signature: string }[];
 }
@@ -114,6 +115,8 @@ export class Poller {
   readonly #lateCalls = new Set<CallId>(); // Likewise, even after their timeouts. That holds back their retries.
   protocol = 1; // What the node has said, or 0 before release 0.3. A node refuses the members of later protocols.
   #takesRetryTimes = false;
+  #takesRetiring?: Pinned; // The node that has said that it accepts `retiring`.
+  #wantsSuccessor = false;
   #responded?: Pinned; // The node of the last response, which the watchdog would poll.
   #giveUpAt?: number;
   #uploading = false; // The poll with a large result is open. It does not count in #open.
@@ -237,9 +240,11 @@ export class Poller {
     this.offerAgain();
   }
 
-  retire = (reason: string): void => {
+  retire = (reason: string, drains: boolean): void => {
     if (this.stopping) return;
-    console.error(`warning: this worker finishes its calls and exits, because ${reason}`);
+    if (!this.#wantsSuccessor) console.error(`warning: this worker finishes its calls and exits, because ${reason}`);
+    this.#wantsSuccessor = true;
+    if (!drains) return this.offerAgain();
     this.stop();
     this.isRetiring = true;
   };
@@ -405,6 +410,7 @@ export class Poller {
       ...this.#introduction(),
       concurrency: this.#target || this.stopping ? 0 : this.#service.concurrency(),
       wait: duration(waitMs),
+      retiring: (this.#wantsSuccessor && this.#takesRetiring === this.#pinned) || undefined,
       held: [...this.#held.keys()].filter((call) => !batch.has(call)), // A result says so too.
       stopping: this.protocol >= 2 ? [...new Set([...this.#stoppingCalls, ...this.#lateCalls])] : undefined,
       heartbeats: large ? undefined : this.#heartbeats.splice(0).filter((call) => this.#held.has(call)),
@@ -482,6 +488,8 @@ export class Poller {
     if (this.#allocation && this.protocol === 1 && (response.protocol ?? 1) >= 2) this.offerAgain();
     if (!this.#plain) this.protocol = response.protocol ?? 1;
     this.#takesRetryTimes = response.retry_times ?? false;
+    if (response.successors && this.#wantsSuccessor && this.#takesRetiring !== this.#pinned) this.offerAgain();
+    this.#takesRetiring = response.successors ? this.#pinned : undefined;
     if (response.reset) this.#sendResultsAgain();
     for (const call of response.taken) this.#forget(call, true);
     for (const held of response.timed_out?.map((call) => this.#held.get(call)) ?? [])

@@ -3,7 +3,7 @@
 //
 // An instance may run in many workers, so its span cannot stay open in one. Every worker derives the id of that span, and
 // the worker whose answer ends the instance reports it afterwards. A replay therefore repeats no span.
-import { createHash } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { context, ROOT_CONTEXT, SpanKind, SpanStatusCode, trace, TraceFlags } from "@opentelemetry/api";
 import type { Context, Span, SpanContext, Tracer, TracerProvider } from "@opentelemetry/api";
 import type { Attempt } from "./calls.js";
@@ -103,9 +103,13 @@ export function tracing(provider: TracerProvider = trace.getTracerProvider()): M
 
     step(call, proceed) {
       const { instance, ref, attempt, origin } = call as Attempt;
-      const parent = trace.setSpanContext(context.active(), spanOf(instance, origin));
+      const own = spanOf(instance, origin);
+      // Nobody reports the span of an instance without a function, so its steps go directly below its caller.
+      const above = origin.no_function ? parse(origin.traceparent) : own;
+      const parent = above ? trace.setSpanContext(context.active(), above) : trace.deleteSpan(context.active());
+      const source = above ? tracer : withIds(sdkTracer(), { ...own, spanId: randomBytes(8).toString("hex") });
       const attributes = { "clusterd.instance": instance, "clusterd.ref": ref, "clusterd.attempt": attempt };
-      return within(parent, tracer.startSpan(`step ${call.process}`, { attributes }, parent), proceed);
+      return within(parent, source.startSpan(`step ${call.process}`, { attributes }, parent), proceed);
     },
 
     [RECEIVED]({ instance, origin }, name, traceparent) {

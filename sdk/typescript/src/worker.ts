@@ -27,12 +27,13 @@ import type { Definition } from "./records.js";
 import { Reporter } from "./reporting.js";
 import { checkLimits, exitSoon, type Limits } from "./retirement.js";
 import { catchStrayErrors } from "./strays.js";
-import { setTimeout, sleep } from "./timers.js";
+import { setTimeout, sleep, steadyNow } from "./timers.js";
 import { backoff, readJson } from "./transport.js";
 import { encode } from "./values.js";
 import { watch } from "./watchdog.js";
 
 const UPGRADE_CHECK_MS = 2000;
+const SAME_SIGTERM_MS = 1000; // A wrapper such as npm forwards the signal that the whole process group has got.
 const EXIT_MS = 5000; // For the program's own clean-up after `run`.
 const STEP_SETTINGS = {
   retries: "retries",
@@ -367,11 +368,21 @@ export class Worker {
     if (process.env.CLUSTERD_POOL === "1") return this.serve();
     let signalled = false;
     const stop = () => ((signalled = true), this.stop());
-    process.on("SIGTERM", stop).on("SIGINT", stop);
+    let terminatedAt = -Infinity;
+    const terminate = () => {
+      if (steadyNow() - terminatedAt < SAME_SIGTERM_MS) return;
+      terminatedAt = steadyNow();
+      stop();
+    };
+    process.on("SIGTERM", terminate).on("SIGINT", stop);
     try {
       await this.serve();
     } finally {
-      process.off("SIGTERM", stop).off("SIGINT", stop);
+      process.off("SIGINT", stop);
+      // A forwarded signal may still come, and must not end the program during its own clean-up.
+      const remainingMs = terminatedAt + SAME_SIGTERM_MS - steadyNow();
+      if (remainingMs > 0) setTimeout(() => process.off("SIGTERM", terminate), remainingMs).unref();
+      else process.off("SIGTERM", terminate);
       // A function that has timed out may keep the program alive for ever.
       if (signalled && this.#leavesFunctions) setTimeout(() => process.exit(), EXIT_MS).unref();
     }

@@ -10,6 +10,8 @@ export interface Origin {
   traceparent?: string;
   started_ms?: number;
   lineage?: string;
+  /** Set if the instance is a plain task or a .flow workflow. */
+  no_function?: boolean;
   /** How often the instance has been retried. Only an activation says it. */
   retried?: number;
 }
