@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Generator, Iterator, Mapping, Union
 
 from . import failures
+from .attempt_context import separate
 from .client import Client, File, StrPath
 from .coding import has_encoded
 from .definitions import Definition
@@ -73,6 +74,7 @@ class Call:
     _scratch: tempfile.TemporaryDirectory[str] | None = None
     _is_cancelled = False
     _has_timed_out = False  # The cluster has cancelled it for that reason.
+    _has_crashed = False  # Its child process has died.
     _is_reported = False  # The middleware has been told of its failure.
     _chunks = Output(None)
     # Only a run has these:
@@ -217,6 +219,20 @@ def encode_step_result(definition: Definition | None, output: Any) -> bytes:
     return encode(to_checked_json(output, hint, "the result") if is_simple else to_checked_result(output, hint))
 
 
+def prepare_step(definition: Definition, call: Call) -> tuple[Callable[[], Any], Callable[[Any], bytes]]:
+    """Returns the function with its arguments and middleware, and the function that encodes its result."""
+    function = functools.partial(definition.function, **definition.decode(call._assignment["input"]))
+    convert: Callable[[Any], bytes] = functools.partial(encode_step_result, definition)
+    return around_step(definition.middleware, call, function), encode if definition.kind == "process" else convert
+
+
+def failure_of_arguments(error: Exception, call: Call) -> Result:
+    if isinstance(error, UnreadableValueError):  # The cluster counts no retry for this type.
+        return {**failure(str(error)), "type": type(error).__name__}
+    call.log.raised = error
+    return {**failure_of(error), "retry": False}
+
+
 @types.coroutine
 def resumption() -> Generator[None, Any, Any]:
     """Suspends a Job until its `resume` is called, and returns the argument of that."""
@@ -285,18 +301,55 @@ class Job(Work):
             self.finish(failure(CANCELLED))
 
 
-class Attempt(Work):
+class Code:
+    """The function of an attempt. `work` and `work_async` run it in the caller's context, which they change."""
+
+    awaitable: Awaitable[Any] | None = None  # What the function has returned in a thread.
+
+    def __init__(self, call: Call, function: Callable[[], Any], convert: Callable[[Any], bytes], keeps_error: bool):
+        self.call, self.function, self.convert, self._keeps_error = call, function, convert, keeps_error
+
+    def work(self) -> Any:
+        """Returns the result, or what the function has returned if that must be awaited."""
+        self.call.enter()
+        try:
+            separate()
+            output = self.function()
+            is_awaitable = type(output) not in PLAIN and inspect.isawaitable(output)
+            return output if is_awaitable else convert_output(self.convert, output)
+        except BaseException as error:
+            return self._failed(error)
+
+    async def work_async(self) -> Result:
+        self.call.enter()
+        try:
+            separate()
+            return convert_output(self.convert, await (self.function() if self.awaitable is None else self.awaitable))
+        except (asyncio.CancelledError, GeneratorExit):
+            raise
+        except BaseException as error:
+            if isinstance(error, KeyboardInterrupt) and may_be_ctrl_c(error):
+                raise
+            return self._failed(error)
+
+    def _failed(self, error: BaseException) -> Result:
+        if not isinstance(error, (NonRetryableError, RetryableError)):
+            log.error("%s failed in workflow %d", Public(self.call.process), self.call.instance, exc_info=error)
+        if self._keeps_error:  # Otherwise the error would only keep the variables of the step alive.
+            self.call.log.raised = error
+        return failure_of(error, self.call)
+
+
+class Attempt(Work, Code):
     """Runs a step. It begins with `Runner.begin`, or else with `outcome`, which waits for a slot.
 
     Cancelling it gives a failure at once, and the code keeps its slot until it returns.
     """
 
-    awaitable: Awaitable[Any] | None = None  # What the function has returned in a thread.
-
     def __init__(self, runner: Runner, call: Call, function: Callable[[], Any], convert: Callable[[Any], bytes]):
         Work.__init__(self, call)
-        self.runner, self.function, self.convert = runner, function, convert
-        self.has_slot = False
+        Code.__init__(self, call, function, convert, bool(runner.reporter.hooks))
+        self.runner, self.has_slot = runner, False
         call._worker, call._chunks = runner.worker, Output(runner.sender, call._assignment.get("call"))
         if runner.reporter.hooks:
             runner.report_failure(self)
@@ -310,34 +363,6 @@ class Attempt(Work):
 
     def resume(self, output: Any) -> None:
         self.runner.end(self, output)
-
-    def work(self) -> Any:
-        """Returns the result, or what the function has returned if that must be awaited."""
-        self.call.enter()
-        try:
-            output = self.function()
-            is_awaitable = type(output) not in PLAIN and inspect.isawaitable(output)
-            return output if is_awaitable else convert_output(self.convert, output)
-        except BaseException as error:
-            return self._failed(error)
-
-    async def work_async(self) -> Result:
-        self.call.enter()
-        try:
-            return convert_output(self.convert, await (self.function() if self.awaitable is None else self.awaitable))
-        except (asyncio.CancelledError, GeneratorExit):
-            raise
-        except BaseException as error:
-            if isinstance(error, KeyboardInterrupt) and may_be_ctrl_c(error):
-                raise
-            return self._failed(error)
-
-    def _failed(self, error: BaseException) -> Result:
-        if not isinstance(error, (NonRetryableError, RetryableError)):
-            log.error("%s failed in workflow %d", Public(self.call.process), self.call.instance, exc_info=error)
-        if self.runner.reporter.hooks:  # Otherwise the error would only keep the variables of the step alive.
-            self.call.log.raised = error
-        return failure_of(error, self.call)
 
     async def outcome(self) -> Result:
         """Returns the result when the cluster has the chunks."""
@@ -363,7 +388,7 @@ class Runner:
         deadlines: The attempts whose code is running, with the time at which each times out.
         abandoned: Those of them that were cancelled or have timed out. They keep their slots until their code ends.
         on_change: Is called when the code of an abandoned attempt has ended, or a slot was added.
-        retire: Is called with the reason when the process has to be replaced.
+        retire: Is called when the process has to be replaced, with the reason and whether that is a stuck step.
     """
 
     serve_workflow: Callable[[Definition, Mapping[str, Any], Call], Job]
@@ -372,7 +397,7 @@ class Runner:
         self, definitions: Mapping[str, Definition], concurrency: int, client: Client | None,
         finished: Callable[[Any, Result], None], steps: StepLoop, worker: str = "", limits: Limits = Limits(),
     ) -> None:
-        self.retire: Callable[[str], None] = lambda reason: None
+        self.retire: Callable[[str, bool], None] = lambda reason, is_stuck: None
         self.reporter = Reporter(next((each.middleware for each in definitions.values()), ()))
         self._limits = limits
         self._is_limited = bool(limits.max_calls or limits.max_memory)
@@ -436,20 +461,18 @@ class Runner:
         try:
             if definition.kind != "process" and has_encoded(message := {"args": call._assignment["input"]}):
                 await self.decode(message)
-            function = functools.partial(definition.function, **definition.decode(call._assignment["input"]))
-        except UnreadableValueError as error:  # The cluster counts no retry for this type.
-            return {**failure(str(error)), "type": type(error).__name__}
+            attempt = self._prepare(definition, call)
         except Exception as error:
-            call.log.raised = error
-            return {**failure_of(error), "retry": False}
-        convert: Callable[[Any], bytes] = functools.partial(encode_step_result, definition)
-        wrapped = around_step(definition.middleware, call, function)
-        result = await Attempt(self, call, wrapped, encode if definition.kind == "process" else convert).outcome()
+            return failure_of_arguments(error, call)
+        result = await attempt.outcome()
         if definition.kind == "process" and isinstance(result, dict) and result.get("type") == "NonRetryableError":
             del result["type"]  # A .flow workflow sees the message as it was given.
         if definition.kind == "process" and isinstance(result, bytes) and len(result) > INLINE_BYTES:
             return failure(f"the result has {len(result)} bytes, more than any value_max allows; return a file", False)
         return result
+
+    def _prepare(self, definition: Definition, call: Call) -> Attempt:
+        return Attempt(self, call, *prepare_step(definition, call))
 
     async def decode(self, message: dict[str, Any]) -> None:
         if self._client:
@@ -499,6 +522,10 @@ class Runner:
         slots = self._concurrency + self._spare - len(self.abandoned)
         return max(min(slots, self._limits.max_calls - self._ended) if self._limits.max_calls else slots, 0)
 
+    def is_at_work(self, call: Call) -> bool:
+        """Whether the attempt's code runs, and is not stuck."""
+        return call in self.deadlines and call not in self._stuck
+
     def begin(self, attempt: Attempt) -> None:
         """The caller has taken a slot for it."""
         call, attempt.has_slot = attempt.call, True
@@ -506,6 +533,9 @@ class Runner:
         self.deadlines[call] = until = time.monotonic() + seconds
         if call._run:  # The cluster times the other steps.
             self._timeouts.add(attempt, until)
+        self._execute(attempt)
+
+    def _execute(self, attempt: Attempt) -> None:
         if _is_async(attempt.function):
             self._steps.start(attempt)
         else:
@@ -552,7 +582,7 @@ class Runner:
         if self.deadlines.pop(call, None) is not None:
             self._ended += 1
             if self._is_limited and (reason := self._limits.reached(self._ended)):
-                self.retire(reason)
+                self.retire(reason, False)
         if call in self.abandoned:
             self._stuck.discard(call)
             self.abandoned.remove(call)
@@ -580,7 +610,7 @@ class Runner:
 
     def _check_overdue(self, call: Call) -> None:
         if call in self.abandoned:
-            self.retire(f"{call._describe()} still runs after its timeout")
+            self.retire(f"{call._describe()} still runs after its timeout", True)
 
 
 def _is_async(function: Any) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import collections
 import contextlib
 import contextvars
@@ -58,6 +59,13 @@ def keep_private(names: Iterable[str]) -> None:
     """For a worker with a codec, whose functions have these names."""
     privacy.is_on |= bool(os.environ.get("CLUSTERD_BUILD") or os.environ.get("CLUSTERD_ALLOCATION"))
     privacy.names.update(names)
+
+
+def log_stray_error(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+    if privacy.is_on:
+        log.error("nothing has caught an exception on the event loop", exc_info=context.get("exception"))
+    else:
+        loop.default_exception_handler(context)
 
 
 def print_logs(logs: Iterable[dict[str, Any]]) -> None:

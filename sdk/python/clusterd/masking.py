@@ -29,6 +29,15 @@ def forms_of(environment: Mapping[str, str]) -> frozenset[str]:
 _forms = forms_of(os.environ)  # The program may remove the variables once it has read them.
 
 
+def known_forms() -> frozenset[str]:
+    return _forms
+
+
+def add_forms(forms: frozenset[str]) -> None:
+    global _forms
+    _forms |= forms
+
+
 def mask(text: str) -> str:
     """Overlapping occurrences become one replacement."""
     spans = []

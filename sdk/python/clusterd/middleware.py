@@ -37,8 +37,8 @@ class Failure:
     """What `Middleware.failed` gets.
 
     Attributes:
-        cause: "error", "timeout", "crash" if the attempt was lost with its worker, or "blocked" if a workflow function
-            cannot continue with this code.
+        cause: "error", "timeout", "crash" if the attempt was lost with its worker or child process, or "blocked" if a
+            workflow function cannot continue with this code.
         error: The exception, or one that describes the failure if nothing was raised.
         name: The name of the step or workflow.
         attempt: The number of the step's attempt, or None for a workflow function.

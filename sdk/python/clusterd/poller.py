@@ -82,15 +82,16 @@ class _Poll:
 class Poller:
     def __init__(
         self, definitions: Mapping[str, Definition], concurrency: int, cache: int, client: Client, steps: StepLoop,
-        limits: Limits = Limits(),
+        limits: Limits = Limits(), runner: type[Runner] = Runner,
     ) -> None:
         self.is_retiring = False  # It stops of its own accord, so that a new process can take over.
+        self.group = [self]  # The pollers of this process, which retire together.
+        self._wants_successor = False
+        self._awaited: list[tuple[Runner, Call]] | None = None  # With a stuck step, it serves until these have ended.
         self._client, self._steps = client, steps
-        self._pauses = Pauses()
         self._worker = uuid.uuid4().hex
-        self._runner = Runner(definitions, concurrency, client, self._finished, steps, self._worker, limits)
+        self._runner = runner(definitions, concurrency, client, self._finished, steps, self._worker, limits)
         self._runner.retire = self._retire
-        self._runner.pauses = self._pauses
         self._workflows = Workflows(self._runner, client, self._read_journal, cache)
         self._runner.serve_workflow = self._workflows.serve
         self._transport, self._coder = client.transport, client._coder
@@ -124,7 +125,7 @@ class Poller:
         self._backoff_until = 0.0
         self._runner.on_change = self._wake
         self._protocol: int | None = None  # That of its node, once the node has responded.
-        self._takes_retry_times = False  # Likewise.
+        self._takes_retry_times = self._takes_retiring = False  # Likewise.
         self._stopping: dict[str, tuple[int, int]] = {}  # The steps of ended calls, whose code may still run.
         self._lists_overdue = limits.exits_when_stuck  # That holds back their retries, until this process exits.
         self._reported: tuple[int, list[str]] = concurrency, []  # What _capacity gave for the last poll.
@@ -145,11 +146,25 @@ class Poller:
         self._offer_changed = True
         self._wake()
 
-    def _retire(self, reason: str) -> None:
-        if not self._stops:
+    def _retire(self, reason: str, is_stuck: bool) -> None:
+        if self._stops:
+            return
+        if not self._wants_successor:
             log.warning("this worker finishes its calls and exits, because %s", Public(reason))
-            self.stop()
-            self.is_retiring = True
+            self._awaited = [(each._runner, call) for each in self.group for call in each._runner.deadlines]
+            for each in self.group:
+                each._wants_successor = each._offer_changed = True
+                each._wake()
+        if not is_stuck:
+            self._awaited = []
+        self._drain_if_due()
+
+    def _drain_if_due(self) -> None:
+        if self._awaited is None or self._stops or any(runner.is_at_work(call) for runner, call in self._awaited):
+            return
+        for each in self.group:
+            each.stop()
+            each.is_retiring = True
 
     def _finished(self, call_id: str, result: Result) -> None:
         if call_id not in self._held:
@@ -212,6 +227,7 @@ class Poller:
         return 0 if self._stops else self._runner.slots, list(self._stopping)
 
     async def serve(self) -> None:
+        self._pauses = self._runner.pauses = Pauses()
         try:
             self._advance()
             await self._ended
@@ -236,6 +252,7 @@ class Poller:
                 return
             while self._responses:
                 self._handle(*self._responses.popleft())
+            self._drain_if_due()
             if self._stops > 1 or (self._stops == 1 and not self._has_work()):
                 return self._ended.set_result(None)
             now = time.monotonic()
@@ -331,6 +348,8 @@ class Poller:
         self._reported = members["concurrency"], stopping if self._protocol == 2 else []
         if self._protocol == 2:
             members.update(self._task, stopping=stopping)
+        if self._wants_successor and self._takes_retiring and self._protocol is not None:
+            members["retiring"] = True
         if logs:
             members["logs"] = logs
         if self._target:
@@ -406,6 +425,7 @@ class Poller:
         if poll.node is self._pinned.node:
             self._protocol = min(response.get("protocol", 1), 2)
             self._takes_retry_times = response.get("retry_times", False)
+            self._takes_retiring = response.get("successors", False)
             self._workflows.takes_details = self._protocol == 2
         for warning in response.get("warnings", []):
             log.warning("%s: %s", warning["process"], Public(warning["message"]))

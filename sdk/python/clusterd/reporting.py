@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import contextvars
 import functools
+import threading
 from typing import TYPE_CHECKING, Any, Sequence
 
+from .attempt_context import separate
 from .django_connections import released
 from .errors import Error, WorkflowError
 from .logs import log
@@ -39,18 +42,8 @@ class Reporter:
             self._report(Failure("crash", error, call.process, call.instance, call.attempt - 1, True))
 
     def attempt_ended(self, call: Call, result: Result) -> None:
-        timed_out = call._has_timed_out or (isinstance(result, dict) and result.get("timed_out"))
-        if isinstance(result, bytes) or call._is_reported or (call._is_cancelled and not timed_out):
-            return
-        call._is_reported = True
-        # A run that has no call yet is a first attempt with retries.
-        left = call._assignment.get("retries_left", None if "call" in call._assignment else 1)
-        is_free = result.get("type") == "UnreadableValueError"
-        will_retry = result["retry"] and (is_free or (None if left is None else left > 0))
-        error = TimeoutError(f"{call.process} has timed out") if timed_out else call.log.raised
-        cause = "timeout" if timed_out else "error"
-        error = error or Error(result["error"])
-        self._report(Failure(cause, error, call.process, call.instance, call.attempt, will_retry))
+        if failure := failure_of_attempt(call, result):
+            self._report(failure)
 
     def answer_taken(self, call: Call, answer: bytes) -> None:
         if call._assignment["input"]["activation"].get("check"):  # A trial.
@@ -63,8 +56,33 @@ class Reporter:
             self._report(Failure("error", raised, call.process, call.instance, None, False))
 
 
+def failure_of_attempt(call: Call, result: Result) -> Failure | None:
+    """Returns what the hooks must be told, at most once for each call."""
+    timed_out = call._has_timed_out or (isinstance(result, dict) and result.get("timed_out"))
+    if isinstance(result, bytes) or call._is_reported or (call._is_cancelled and not timed_out):
+        return None
+    call._is_reported = True
+    # A run that has no call yet is a first attempt with retries.
+    left = call._assignment.get("retries_left", None if "call" in call._assignment else 1)
+    is_free = result.get("type") == "UnreadableValueError"
+    will_retry = result["retry"] and (is_free or (None if left is None else left > 0))
+    error = TimeoutError(f"{call.process} has timed out") if timed_out else call.log.raised
+    cause = "timeout" if timed_out else "crash" if call._has_crashed else "error"
+    error = error or Error(result["error"])
+    return Failure(cause, error, call.process, call.instance, call.attempt, will_retry)
+
+
+def report_and_wait(hooks: Sequence[Middleware], failure: Failure) -> None:
+    """For a child process, whose next attempt could end it before the hooks have finished."""
+    for hook in hooks:
+        thread = threading.Thread(target=contextvars.copy_context().run, args=(_call, hook, failure), daemon=True)
+        thread.start()
+        thread.join(PATIENCE_SECONDS)
+
+
 def _call(hook: Middleware, failure: Failure) -> None:
     try:
+        separate()
         with released():
             hook.failed(failure)
     except BaseException:

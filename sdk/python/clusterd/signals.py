@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 import signal
 import sys
 import threading
+import time
 import traceback
 from typing import Any, Callable, Iterator
 
 EXIT_SECONDS = 5.0
+REPEAT_SECONDS = 1.0
 STOPPING = (signal.SIGTERM, signal.SIGINT)
 _replaced: dict[int, Any] = {}
 _forking = threading.local()
@@ -27,10 +30,16 @@ def stopping(stop: Callable[[], None]) -> Iterator[Callable[[], None]]:
         yield lambda: None
         return
     received: list[int] = []
+    terminated_at = -math.inf
     timer = threading.Timer(EXIT_SECONDS, _exit)
     timer.daemon = True
 
     def handle(number: int, _: object) -> None:
+        nonlocal terminated_at
+        if number == signal.SIGTERM:  # A wrapper may forward the signal that its whole process group has received.
+            if time.monotonic() - terminated_at < REPEAT_SECONDS:
+                return
+            terminated_at = time.monotonic()
         received.append(number)
         stop()
 

@@ -21,6 +21,7 @@ from .failures import NO_RETRY_TIMES
 from .middleware import Middleware, checked
 from .poller import Poller
 from .pool import PoolServer
+from .processes.program import Loader, loader_of
 from .step_loop import StepLoop, serve_beside
 from .threads import in_thread, notify
 from .transport import Seconds, encode
@@ -75,24 +76,31 @@ class Worker:
         max_memory: The same, if its resident memory is above this many bytes at the end of an attempt.
         exit_when_stuck: The same, if a step still runs 2 s after its timeout. Default: true in a worker job, and with
             one of those limits.
+        processes: Runs tasks and named steps in this many child processes, one at a time in each. A timeout, a
+            cancellation, a crash or a limit then ends only that child. Each child imports the program again. Workflow
+            functions and `ctx.run` stay in this process, and `concurrency` applies only to them.
     """
 
     def __init__(
         self, client: Client | None = None, *, concurrency: int = 16, cache: int = 1000,
         middleware: Sequence[Middleware] = (), max_calls: int | None = None, max_memory: int | None = None,
-        exit_when_stuck: bool | None = None,
+        exit_when_stuck: bool | None = None, processes: int | None = None,
     ) -> None:
-        for name, limit in ("max_calls", max_calls), ("max_memory", max_memory):
+        for name, limit in ("max_calls", max_calls), ("max_memory", max_memory), ("processes", processes):
             if limit is not None and (type(limit) is not int or limit < 1):
                 raise ValueError(f"{name} must be a whole number of at least 1, but is {limit!r:.100}")
         if concurrency < 1:
             raise ValueError("concurrency must be at least 1")
+        if processes and os.name != "posix":
+            raise ValueError("processes needs Linux or another Unix system")
         if cache < 0:
             raise ValueError("cache must not be negative")
         self.definitions: dict[str, Definition] = {}
         self._client = client
         self._concurrency = concurrency
         self._cache = cache
+        self._processes = processes
+        self._loader: Loader | None = None  # A framework may have its own way to load the program in a child.
         self._middleware = checked(middleware)
         self._stop: Callable[[], object] | None = None
         self._limits = retirement.Limits(max_calls, max_memory, exit_when_stuck)
@@ -298,9 +306,10 @@ class Worker:
         Raises:
             APIError: The token is invalid or may not work, or a declaration was refused.
             TypeError: An annotation or a default has no JSON form.
+            Error: With `processes`, a child cannot load the program.
             SystemExit: It has reached a limit or has a stuck step. The process ends within 5 s in any case.
         """
-        if getattr(multiprocessing.current_process(), "_inheriting", False):
+        if _is_importing_in_child():
             return
         self._is_idle = False
         if _in_pool():
@@ -310,7 +319,7 @@ class Worker:
 
     async def _run(self, stopped: Callable[[], object]) -> None:
         # From Python 3.12, a handler runs in the failed task's context, so its error reaches the step's log.
-        asyncio.get_running_loop().set_exception_handler(_log_stray_error)
+        asyncio.get_running_loop().set_exception_handler(logs.log_stray_error)
         await self._serve(stopped)
 
     async def serve(self) -> None:
@@ -320,6 +329,8 @@ class Worker:
     async def _serve(self, stopped: Callable[[], object]) -> None:
         if Loaded.expected:
             raise Loaded(self)
+        if self._processes and _is_importing_in_child():
+            return
         if not self.definitions:
             raise Error("the worker has no functions; add one with @worker.workflow, @worker.step or @worker.process")
         if _in_pool() and any(each.kind == "workflow" for each in self.definitions.values()):
@@ -336,18 +347,46 @@ class Worker:
         if _in_pool():
             if any(self._limits):
                 logs.log.warning("max_calls, max_memory and exit_when_stuck have no effect in a pool program")
+            if self._processes:
+                logs.log.warning("processes has no effect in a pool program")
             return await PoolServer(self.definitions, self._concurrency, steps).serve()
+        async with contextlib.AsyncExitStack() as stack:
+            await self._poll(await self._create_pollers(steps, stack))
+
+    async def _create_pollers(self, steps: StepLoop, stack: contextlib.AsyncExitStack) -> list[Poller]:
+        """The cluster knows one number of slots for each worker, so the children poll as a worker of their own."""
+        here = {name: each for name, each in self.definitions.items() if each.kind == "workflow" or not self._processes}
+        apart = {name: each for name, each in self.definitions.items() if name not in here}
+        pollers = [Poller(here, self._concurrency, self._cache, self._connect(), steps, self._limits)] if here else []
+        if self._processes and apart:
+            from .processes.runner import ProcessRunner  # It needs modules that only Unix has.
+
+            limits = retirement.Limits(exit_when_stuck=True)  # A retry then waits until the killed child has ended.
+            pollers.append(Poller(apart, self._processes, 0, self._connect(), steps, limits, ProcessRunner))
+            runner, load = pollers[-1]._runner, self._loader or loader_of(self, apart)
+            assert isinstance(runner, ProcessRunner)
+            await stack.enter_async_context(runner.children(load, self._limits, lambda: self._stopped))
+        elif self._processes:
+            logs.log.warning("processes has no effect, because this worker has no task or named step")
+        for each in pollers:
+            each.group = pollers
+        return pollers
+
+    async def _poll(self, pollers: Sequence[Poller]) -> None:
+        def stop() -> None:
+            for each in pollers:
+                each.stop()
+
         declared = await self._declare(warn=True)
         if self._connect()._coder.codec:
             logs.keep_private(self.definitions)
-        poller = Poller(self.definitions, self._concurrency, self._cache, self._connect(), steps, self._limits)
-        self._stop = functools.partial(notify, asyncio.get_running_loop(), poller.stop)
-        declaring = asyncio.ensure_future(self._declare_after_upgrade(declared, poller))
+        self._stop = functools.partial(notify, asyncio.get_running_loop(), stop)
+        declaring = asyncio.ensure_future(self._declare_after_upgrade(declared, stop))
         try:
             if not self._stopped:
                 with logs.collecting():
-                    await poller.serve()
-            if poller.is_retiring:
+                    await _serve_all(pollers)
+            if pollers[0].is_retiring:
                 self._has_retired = True
                 retirement.exit_soon()
         finally:
@@ -355,13 +394,13 @@ class Worker:
             if not declaring.cancel():
                 declaring.result()
 
-    async def _declare_after_upgrade(self, declared: bool, poller: Poller) -> None:
+    async def _declare_after_upgrade(self, declared: bool, stop: Callable[[], None]) -> None:
         try:
             while not declared:
                 await asyncio.sleep(UPGRADE_CHECK_SECONDS)
                 declared = await self._declare(warn=False)
         except Exception:
-            poller.stop()
+            stop()
             raise
 
     async def _declare(self, warn: bool) -> bool:
@@ -397,11 +436,16 @@ class Worker:
             stop()
 
 
-def _log_stray_error(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-    if logs.privacy.is_on:
-        logs.log.error("nothing has caught an exception on the event loop", exc_info=context.get("exception"))
-    else:
-        loop.default_exception_handler(context)
+async def _serve_all(pollers: Sequence[Poller]) -> None:
+    """If one of them fails, the others end too."""
+    tasks = [asyncio.ensure_future(each.serve()) for each in pollers]
+    try:
+        await asyncio.wait(tasks, return_when=asyncio.FIRST_EXCEPTION)
+    finally:
+        ended = [task for task in tasks if not task.cancel()]
+        await asyncio.gather(*tasks, return_exceptions=True)
+    for task in ended:
+        task.result()
 
 
 def _send_declarations(client: Client, body: dict[str, Any]) -> Any:
@@ -433,6 +477,10 @@ def _step_settings(
         "backoff_ms": optional_ms(backoff), "backoff_max_ms": optional_ms(backoff_max), "limit_by": limit_by,
         "jitter": bool(jitter) or None,
     }
+
+
+def _is_importing_in_child() -> bool:
+    return getattr(multiprocessing.current_process(), "_inheriting", False)
 
 
 def _in_pool() -> bool:

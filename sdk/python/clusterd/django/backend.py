@@ -22,7 +22,7 @@ from django.utils.json import normalize_json
 from ..calls import current_call
 from ..errors import APIError
 from ..values import from_tagged
-from .project import after_commit, discover, get_client, name_of, setting
+from .project import after_commit, discover, get_client, modules, name_of, setting
 from .tasks import Task, final, task
 
 PREFIX = 16  # An id begins with this many digits of a hash of its task's name, which may be too long for an id.
@@ -83,6 +83,7 @@ class Backend(BaseTaskBackend):
         super().validate_task(original)
         if _prefix(original) not in _known:
             name, queue = name_of(original.func, None), original.queue_name
+            modules[original.func.__module__] = None
             ours = task(_run, name=name, bind=True, queue=queue, autoretry_for=(), **self.options)
             _known[_prefix(original)] = original, ours
 

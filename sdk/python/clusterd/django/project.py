@@ -6,9 +6,12 @@ import functools
 import importlib
 import os
 import re
+import sys
 from collections import Counter
 from typing import Any, Callable, Collection
 
+import django
+from django.apps import apps
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.core.signals import setting_changed
@@ -20,6 +23,7 @@ from ..client import Client
 from ..definitions import ATTRIBUTE, Definition
 from ..errors import APIError
 from ..logs import log
+from ..processes.program import Program
 from ..worker import Worker
 
 DEFAULTS = {"CLIENT": {}, "WORKER": {}, "TASK": {}, "IMPORTS": (), "ON_COMMIT": True, "EAGER": False}
@@ -27,6 +31,7 @@ DEFAULT_QUEUE = "default"
 VALID_NAME = re.compile(r"[A-Z]\w{0,127}", re.ASCII)
 
 _declared: dict[str, tuple[Definition, str]] = {}  # With the queue of each.
+modules: dict[str, None] = {}  # Those that define tasks, in the order of their import.
 
 
 def setting(name: str) -> Any:
@@ -72,8 +77,11 @@ def _forget(setting: str, **_: Any) -> None:
 setting_changed.connect(_forget)
 
 
-def get_worker(queues: Collection[str] = ()) -> Worker:
-    """Returns a new Worker with the tasks and workflows of all apps, or only with those in `queues`."""
+def get_worker(queues: Collection[str] = (), processes: int | None = None) -> Worker:
+    """Returns a new Worker with the tasks and workflows of all apps, or only with those in `queues`.
+
+    `processes` overrides that of the setting WORKER.
+    """
     discover()
     for unknown in set(queues) - {queue for _, queue in _declared.values()}:
         raise ImproperlyConfigured(f"no task has the queue {unknown!r}")
@@ -81,11 +89,22 @@ def get_worker(queues: Collection[str] = ()) -> Worker:
     if os.environ.get("CLUSTERD_BUILD"):  # Only the token from its node lets a deployed worker serve its job.
         given = arguments_of("CLIENT")
         client = Client(**{name: given[name] for name in given.keys() - {"urls", "token", "data_dir"}})
-    worker = Worker(client, **arguments_of("WORKER"))
+    worker = Worker(client, **{**arguments_of("WORKER"), **({} if processes is None else {"processes": processes})})
+    imported = [name for name in (getattr(settings, "ROOT_URLCONF", ""), *modules) if name in sys.modules]
+    worker._loader = functools.partial(_load_in_child, imported)
     for name, (definition, queue) in _declared.items():
         if queue in queues or not queues:
             definition.middleware, worker.definitions[name] = worker._middleware, definition
     return worker
+
+
+def _load_in_child(imported: list[str]) -> Program:
+    if not apps.ready:
+        django.setup()
+    for module in imported:
+        importlib.import_module(module)
+    worker = get_worker()
+    return worker.definitions, worker._connect()
 
 
 def unknown_names(client: Client) -> Counter[str]:

@@ -33,7 +33,7 @@ from ..testing import Simulation
 from ..transport import Seconds
 from ..values import from_tagged
 from ..worker import _scheduled, _step_settings
-from .project import DEFAULT_QUEUE, after_commit, arguments_of, declare, get_client, name_of, setting
+from .project import DEFAULT_QUEUE, after_commit, arguments_of, declare, get_client, modules, name_of, setting
 
 POSITIONAL, ID = "*", "#id"  # Among the arguments. No parameter can have these names.
 UNLIMITED = 1_000_000
@@ -147,6 +147,7 @@ class Task:
         if schedule:
             self.__clusterd__.bind((), {})
         declare(self.__clusterd__, self.queue)
+        modules[self.__module__] = None
 
     def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
         return self.run(*args, **kwargs)

@@ -73,7 +73,10 @@ class Node:
             self._stack = stack.pop_all()
 
     def serve(self, worker: Worker) -> None:
-        """Declares the functions of `worker`, and serves them in a thread until the node is closed."""
+        """Declares the functions of `worker`, and serves them in a thread until the node is closed.
+
+        Its `processes` and limits do not apply, so that the steps see what the test has patched.
+        """
         copy = Worker(self.client, concurrency=worker._concurrency, cache=worker._cache)
         copy.definitions = dict(worker.definitions)
         copy.register()

@@ -28,14 +28,19 @@ class Command(BaseCommand):
     def add_arguments(self, parser: Any) -> None:
         parser.add_argument("action", choices=["worker", "list", "register", "check"])
         parser.add_argument("--queue", action="append", default=[], help="only the tasks of this queue; repeatable")
+        parser.add_argument("--processes", type=int, metavar="N", help="for worker: run tasks in N child processes")
         parser.add_argument(
             "--ignore", action="append", default=[], metavar="PATTERN",
             help="for check: names that this project does not have to serve, such as 'Billing*'; repeatable",
         )
 
-    def handle(self, action: str, queue: list[str], ignore: list[str], **_: Any) -> None:
+    def handle(self, action: str, queue: list[str], ignore: list[str], processes: int | None = None, **_: Any) -> None:
+        if processes is not None and (processes < 1 or action != "worker"):
+            raise CommandError("--processes needs the action worker, and a number of at least 1", returncode=2)
+        if ignore and action != "check":
+            self.stderr.write(f"warning: --ignore has no effect on {action}")
         try:
-            worker = get_worker(queue)
+            worker = get_worker(queue, processes)
             if action == "worker":
                 worker.run()
             elif action == "list":

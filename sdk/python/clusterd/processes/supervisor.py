@@ -1,0 +1,119 @@
+"""Starts a child process, reads its messages, and ends it together with its descendants."""
+
+from __future__ import annotations
+
+import contextlib
+import multiprocessing
+import os
+import select
+import shutil
+import signal
+import socket
+import threading
+import time
+from pathlib import Path
+from typing import Any, Iterator
+
+from ..calls import Attempt
+from ..errors import Error, NonRetryableError, message_of
+from ..retirement import EXIT_SECONDS
+from .child import main
+
+CHECK_MS = 500
+REAP_SECONDS = 0.005
+
+_spawning = multiprocessing.get_context("spawn")
+_reaping = threading.Lock()  # Starting a process also reaps the others, which is not thread-safe.
+
+
+class Child:
+    """A thread of its own creates it, reads its `messages` and calls `finish`. Any thread may use the other methods."""
+
+    attempt: Attempt | None = None
+    is_killed = False
+    _directory: str | None = None
+    _has_ended = False
+
+    def __init__(self) -> None:
+        self._connection, theirs = _spawning.Pipe()
+        watched, self._alive = _spawning.Pipe(duplex=False)
+        self._process = _spawning.Process(target=main, args=(theirs, watched), name="clusterd-child")
+        self._closing = threading.Lock()
+        with theirs, watched, _reaping:
+            self._process.start()
+
+    def send(self, pickled: bytes) -> None:
+        with self._closing, contextlib.suppress(OSError):  # If the child has died, its messages end too.
+            self._connection.send_bytes(pickled)
+
+    def messages(self) -> Iterator[tuple[str, Any]]:
+        """Handles what the attempt writes, and yields the other messages until the child closes or dies."""
+        readable = select.poll()
+        readable.register(self._connection, select.POLLIN)
+        with contextlib.suppress(EOFError, OSError):
+            while True:
+                while not readable.poll(CHECK_MS):
+                    if self._exit_code() is not None:  # One of its descendants keeps the connection open.
+                        return
+                kind, value = self._connection.recv()
+                if kind == "line" and self.attempt:
+                    self.attempt.call.log.write(value)
+                elif kind == "chunk" and self.attempt:
+                    self._connection.send(_write_chunk(self.attempt, *value))
+                elif kind == "directory":
+                    self._directory = value
+                else:
+                    self._directory = None
+                    yield kind, value
+
+    def stop(self) -> None:
+        """Lets an idle child exit in order, so that it can flush its traces."""
+        with self._closing, contextlib.suppress(OSError):
+            with socket.socket(fileno=os.dup(self._connection.fileno())) as copy:
+                copy.shutdown(socket.SHUT_RDWR)
+
+    def kill(self) -> None:
+        self.is_killed = True
+        if (pid := self._process.pid) and not self._has_ended:
+            # The tree has those that have left the process group, and the group has those whose parent has exited.
+            for target in [*(_tree(pid) if self._exit_code() is None else ()), -pid]:
+                with contextlib.suppress(ProcessLookupError, PermissionError):
+                    os.kill(target, signal.SIGKILL)
+
+    def finish(self) -> str:
+        """Waits until the process has ended, and says how."""
+        until = time.monotonic() + EXIT_SECONDS
+        while self._exit_code() is None and time.monotonic() < until:
+            time.sleep(REAP_SECONDS)
+        self.kill()
+        while (code := self._exit_code()) is None:
+            time.sleep(REAP_SECONDS)
+        self._has_ended = True
+        with self._closing:
+            self._connection.close()
+        self._alive.close()
+        if self._directory:
+            shutil.rmtree(self._directory, ignore_errors=True)
+        return f"exited with code {code}" if code >= 0 else f"was killed by signal {-code} ({signal.strsignal(-code)})"
+
+    def _exit_code(self) -> int | None:
+        with _reaping:
+            return self._process.exitcode
+
+
+def _write_chunk(attempt: Attempt, stream: str, text: bytes) -> Exception | None:
+    try:
+        attempt.call._chunks.write(stream, text)
+    except Exception as error:  # The exception of a codec may not be picklable.
+        return (NonRetryableError if isinstance(error, NonRetryableError) else Error)(message_of(error))
+    return None
+
+
+def _tree(root: int) -> list[int]:
+    """Returns a process and, on Linux, its descendants."""
+    found = [root]
+    for pid in found:
+        with contextlib.suppress(OSError):
+            for children in Path(f"/proc/{pid}/task").glob("*/children"):
+                found.extend(map(int, children.read_text().split()))
+    return found

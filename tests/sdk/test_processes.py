@@ -1,0 +1,160 @@
+"""Worker(processes=N), with a real node. LONG=1 adds 2,000 tasks beside faults."""
+
+import base64
+import collections
+import contextlib
+import json
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import clusterd
+import pytest
+from clusterd.encryption import Encryption
+from clusterd.testing import Node
+from support import until
+
+PROGRAM = Path(__file__).with_name("processes_worker.py")
+
+
+class Cluster:
+    def __init__(self, directory, stack):
+        self.node, self.stack, self.file = stack.enter_context(Node()), stack, directory / "events"
+        self.client = self.node.client
+        self.file.touch()
+
+    def start(self, program=PROGRAM, variables=(), **options):
+        process = subprocess.Popen([sys.executable, program], env={
+            **os.environ, "EVENTS": str(self.file), "OPTIONS": json.dumps(options), "TMPDIR": str(self.file.parent),
+            "CLUSTERD_DATA_DIR": str(self.node.directory), **dict(variables),
+        })
+        self.stack.callback(process.wait)
+        self.stack.callback(process.kill)
+        until(lambda: self.client.workers() or process.poll() is not None)
+        return process
+
+    def events(self, kind):
+        return [event[1:] for event in map(json.loads, self.file.read_text().splitlines()) if event[0] == kind]
+
+    def event(self, kind, instance):
+        found, = until(lambda: [event[1:] for event in self.events(kind) if event[0] == instance])
+        return found
+
+    def open(self, gate):
+        Path(f"{self.file}.{gate}").touch()
+
+    def error(self, instance):
+        with pytest.raises(clusterd.WorkflowError) as raised:
+            self.client.wait(instance, 300)
+        return str(raised.value)
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    with contextlib.ExitStack() as stack:
+        yield Cluster(tmp_path, stack)
+
+
+def is_alive(pid):
+    with contextlib.suppress(OSError):
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] != "Z"
+
+
+def test_a_fault_ends_only_its_child_with_the_descendants(cluster):
+    client, worker = cluster.client, cluster.start(processes=2)
+    neighbour = client.start("Work", {"gate": "later"})
+    pid, = cluster.event("began", neighbour)
+
+    crashed = client.start("Misbehave", {"how": "crash"})
+    assert "its child process was killed by signal 11" in cluster.error(crashed)
+    assert "about to crash" in str(list(client.logs(crashed)))
+    assert cluster.event("failed", crashed)[0] == "crash"
+
+    late = client.start("Limited", {"how": "lock"})
+    assert cluster.event("failed", late)[0] == "timeout"
+
+    cancelled = client.start("Misbehave", {"how": "lock", "detach": True})
+    cluster.event("has", cancelled)
+    client.cancel(cancelled)
+    for _, pids, directory in cluster.events("has"):
+        until(lambda: not any(map(is_alive, pids)) and not os.path.exists(directory))
+
+    failed = client.start("Parse", {"text": "x"})
+    assert "ValueError" in cluster.error(failed)
+    assert client.run("Parse", {"text": "7"}) == 7
+    assert cluster.event("failed", failed) == ["error", "ValueError", True]
+
+    for each in worker.pid, pid:  # As systemd does.
+        os.kill(each, signal.SIGTERM)
+    until(lambda: not any(each["concurrency"] for each in client.workers()))
+    cluster.open("later")
+    assert (client.wait(neighbour), worker.wait(), len(cluster.events("failed"))) == (pid, 0, 3)
+    assert not is_alive(pid)
+
+
+def test_a_child_has_the_codec_streams_clients_and_limits_and_dies_with_its_parent(cluster):
+    key, text = base64.b64encode(bytes(32)).decode(), "large" * 300_000
+    worker = cluster.start(variables={"KEY": key}, processes=1, max_calls=2)
+    client = clusterd.Client(codec=Encryption(key))
+    instance = client.start("Both", {"text": text})
+    parent, echoed, child, precision, started = client.wait(instance, 300)
+    assert (parent, echoed == text, precision) == (worker.pid, True, 7)
+    assert [chunk.value for chunk in client.stream(instance, "out")] == ["large"]
+    assert client.wait(started) == child != parent
+    pids, _ = cluster.event("has", client.start("Misbehave", {"how": "lock"}))
+    assert child not in pids
+    worker.kill()
+    until(lambda: not any(map(is_alive, pids)))
+
+
+def test_a_parent_with_a_stuck_run_serves_until_the_tasks_of_its_children_have_ended(cluster, capfd):
+    client, worker = cluster.client, cluster.start(processes=2, exit_when_stuck=True)
+    neighbour = client.start("Work", {"gate": "later"})
+    cluster.event("began", neighbour)
+    client.start("Stuck")
+    until(lambda: "finishes its calls and exits" in capfd.readouterr().err)
+    assert client.run("Work", timeout=60) and client.run("Work", timeout=60)
+    cluster.open("later")
+    assert client.wait(neighbour) and worker.wait() == 79
+
+
+def test_a_worker_that_a_function_creates_is_pickled_or_refused(cluster, tmp_path, capfd):
+    program, text = tmp_path / "local.py", """
+import clusterd, os
+def parent(): return os.getppid()
+def main():
+    worker = clusterd.Worker(processes=1)
+    worker.task("Parent")(%s)
+    worker.run()
+if __name__ == "__main__": main()
+"""
+    program.write_text(text % "lambda: 1")
+    assert cluster.start(program).wait() == 1
+    assert "at the top level of a module" in capfd.readouterr().err
+    assert not cluster.client.sql("SELECT 1 FROM process WHERE name = 'Parent'")
+    program.write_text(text % "parent")
+    assert cluster.start(program).pid == cluster.client.run("Parent")
+
+
+@pytest.mark.parametrize("count", [0, True, "2"])
+def test_the_number_is_checked(count):
+    with pytest.raises(ValueError, match="processes must be a whole number"):
+        clusterd.Worker(processes=count)
+
+
+if os.environ.get("LONG"):
+    def test_2000_tasks_run_once_beside_hangs_crashes_and_native_calls(cluster):
+        client, worker = cluster.client, cluster.start(processes=5)
+        good = client.start_many("Misbehave", [{"how": "lock", "seconds": 60}] * 2)
+        bad = []
+        for number in range(20):
+            bad.append(client.start("Limited", {"how": "lock" if number % 2 else "hang"}))
+            bad.append(client.start("Misbehave", {"how": "crash"}))
+            good += client.start_many("Work", [{}] * 100)
+        until(lambda: not client.count(state="running"), 600)
+        assert {each["id"] for each in client.instances(state="completed")} == set(good)
+        assert {each["id"] for each in client.instances(state="failed")} == set(bad)
+        runs = collections.Counter(instance for instance, _ in cluster.events("began"))
+        assert {runs[each] for each in good} == {1} and worker.poll() is None
