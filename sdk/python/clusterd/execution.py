@@ -28,11 +28,12 @@ from .definitions import Definition
 from .errors import NondeterminismError, SignalTimeout, describe, leaves, storable
 from .logs import Log, current_log
 from .loop import HANDLED, Loop, Task, handling, is_unnoticed, nondeterminism, note_handling
+from .messages import checked_message
 from .middleware import around_workflow
 from .operations import Operation, Wait, encode_command
 from .records import ATOMS
 from .requests import Request
-from .roundtrip import is_plain, to_checked_json, to_checked_message
+from .roundtrip import is_plain, to_checked_json
 from .settings import InitialDecimals
 from .streams import Written
 from .transport import encode, encode_value, milliseconds
@@ -526,12 +527,8 @@ class Execution:
         """Whether a value that would change is refused. Release 0.3 sent it, and its instances must replay."""
         return not self.ended and self.changed("clusterd:refused")
 
-    def refuses_model(self) -> bool:
-        """The same for a model in a signal or a request, which release 0.5 sent."""
-        return not self.ended and self.changed("clusterd:refused-model")
-
     def signal_value(self, name: str, value: Any) -> Any:
-        return to_checked_message(value, f"the signal {name}", self.refuses, self.refuses_model)
+        return checked_message(self, value, f"the signal {name}", self.refuses)
 
     def issue(
         self, op: str, name: str, members: Mapping[str, Any], kind: type[Operation[Any]] = Operation
@@ -633,18 +630,22 @@ class Execution:
             self.end("restart", {"args": arguments})
         return self.loop.create_future()
 
+    def _position_of_change(self, name: str) -> int:
+        ref = self.next_ref
+        while ref in self._recorded and ref in self._optional and self._recorded[ref]["name"] != name:
+            ref += 1
+        return ref
+
+    def has_change(self, name: str) -> bool:
+        """Whether the journal has this change here or earlier. Unlike `changed`, it never records one."""
+        return self._changes.get(name, self._recorded.get(self._position_of_change(name), {}).get("name") == name)
+
     def changed(self, name: str) -> bool:
         if name not in self._changes:
             self.check_caller()
-            ref = self.next_ref
-            while ref in self._recorded and ref in self._optional:
-                if self._recorded[ref]["name"] == name:
-                    break
-                ref += 1
-            if ref in self._recorded:
-                self._changes[name] = self._recorded[ref]["op"] == "changed"
-            else:
-                self._changes[name] = self.seq > self.after
+            ref = self._position_of_change(name)
+            recorded = self._recorded.get(ref)
+            self._changes[name] = recorded["op"] == "changed" if recorded else self.seq > self.after
             if self._changes[name]:
                 for skipped in range(self.next_ref, ref):
                     del self._recorded[skipped]

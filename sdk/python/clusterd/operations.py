@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generator, Mapping, 
 from .asyncio_private import GATHER, is_relay
 from .closures import Capture
 from .loop import Future, Task
-from .roundtrip import to_checked_message
+from .messages import checked_message
 from .transport import Seconds, encode_value, milliseconds
 from .values import from_json, to_json
 
@@ -195,7 +195,7 @@ class Child(Pending[T]):
 def ask(
     execution: Execution, target: Mapping[str, Any], name: str, value: Any, key: Any, timeout: Seconds | None, hint: Any
 ) -> Pending[Any]:
-    data = to_checked_message(value, f"the request {name}", refuses_model=execution.refuses_model)
+    data = checked_message(execution, value, f"the request {name}")
     members = {**target, "value": data, "key": to_json(key)}
     if timeout is not None:
         members["timeout_ms"] = milliseconds(timeout)

@@ -9,6 +9,7 @@ import contextlib
 import dataclasses
 import functools
 import sys
+import typing
 from typing import Any, Iterator, Mapping, Tuple
 
 Path = Tuple[Any, ...]  # The attribute names and positions that lead from a value to one of its parts.
@@ -68,8 +69,50 @@ def validates(kind: type) -> bool:
     found = [getattr(kind, name, None) for name in LISTS], [getattr(decorators, name, None) for name in DECORATORS]
     if any(map(any, found)) or (is_model(kind) and all(None in each for each in found)):
         return True
+    return _has_hooks(kind)
+
+
+def _has_hooks(kind: type) -> bool:
     hooks = [getattr(kind, name, None) for name in (*HOOKS, *["__init__"] * is_model(kind))]
     return any(not (getattr(hook, "__module__", None) or "pydantic").startswith("pydantic") for hook in hooks)
+
+
+def _annotations(kind: Any, name: str) -> list[type]:
+    """The classes of the types and the metadata in a field's annotation, except for nested models."""
+    field = model_fields(kind).get(name)
+    parts = [field_hint(field), *getattr(field, "metadata", ())]
+    for part in parts:
+        inner = [*typing.get_args(part), getattr(part, "__value__", None)]
+        parts += [each for each in inner if not any(each is seen for seen in parts)]
+    return [part if isinstance(part, type) else type(part) for part in parts if not is_model(part)]
+
+
+def _is_decorated(kind: Any, name: str, groups: tuple[str, ...]) -> bool:
+    """A decorator without fields applies to the whole model."""
+    decorators = getattr(kind, "__pydantic_decorators__", None)
+    found = [each for group in groups for each in getattr(decorators, group, {}).values()]
+    return any({name, "*"} & set(getattr(each.info, "fields", "*")) for each in found)
+
+
+def serializes_field(kind: Any, name: str) -> bool:
+    """Whether a model declares a serializer, a JSON encoder or a serialization alias for this field."""
+    field, parts = model_fields(kind).get(name), _annotations(kind, name)
+    is_new = hasattr(kind, "model_construct")
+    encoders = kind.model_config.get("json_encoders") if is_new else kind.__config__.json_encoders
+    return (
+        getattr(field, "serialization_alias", None) not in (None, getattr(field, "alias", None))
+        or _is_decorated(kind, name, ("field_serializers",))
+        or any(each.__name__ in ("PlainSerializer", "WrapSerializer") or each in (encoders or ()) for each in parts)
+    )
+
+
+def validates_field(kind: Any, name: str) -> bool:
+    """Whether a validator of the field or of its whole model may change it when it is read."""
+    return bool(
+        _is_decorated(kind, name, DECORATORS) or any(map(validates, _annotations(kind, name))) or _has_hooks(kind)
+        or getattr(model_fields(kind).get(name), "class_validators", None)
+        or any(getattr(kind, each, None) for each in LISTS if "root" in each)
+    )
 
 
 def given_fields(model: Any) -> set[str]:

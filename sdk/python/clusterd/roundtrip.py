@@ -32,6 +32,8 @@ class Difference(NamedTuple):
     path: Path
     text: str
     loses_data: bool
+    # True if a field's own serialization explains it, and False if a validator or a secret rules that out.
+    is_declared: bool | None = None
 
     def describe(self, where: str) -> str:
         return where + "".join(f".{key}" if isinstance(key, str) else f"[{key[0]}]" for key in self.path) + self.text
@@ -76,12 +78,16 @@ def to_checked_json(value: Any, hint: Any, where: str, refuses: Callable[[], boo
 
 
 def to_checked_message(
-    value: Any, where: str, refuses: Callable[[], bool] = always, refuses_model: Callable[[], bool] = always
+    value: Any, where: str, refuses: Callable[[], bool] = always, refuses_model: Callable[[], bool] = always,
+    refuses_declared: Callable[[], bool] = lambda: False,
 ) -> Any:
-    """For a signal, a request or a reply. Its receiver's type is unknown, so each record is read as its own class."""
+    """For a signal, a request or a reply. Its receiver's type is unknown, so each record is read as its own class.
+
+    `refuses_declared` replaces `refuses_model` if the serialization that the fields declare explains all changes.
+    """
     data = to_checked_json(value, Any, where, refuses)
-    if found := next(_record_changes(value, ()), None):
-        _report(found, where, refuses_model, warn)
+    if found := min(_record_changes(value, ()), key=lambda each: bool(each.is_declared), default=None):
+        _report(found, where, refuses_declared if found.is_declared else refuses_model, warn)
     return data
 
 
@@ -210,7 +216,7 @@ def _unequal(sent: Any, got: Any) -> bool:
 
 def _secret(path: Path) -> Difference:
     advice = "pass its name and read it inside the step, or send get_secret_value() to store it in the cluster"
-    return Difference(path, f" is a secret, which would arrive masked; {advice}", True)
+    return Difference(path, f" is a secret, which would arrive masked; {advice}", True, False)
 
 
 def _masked(sent: Any, got: Any, path: Path) -> Iterator[Difference]:
@@ -289,7 +295,8 @@ def _compare_records(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Dif
         if name not in arrived:
             yield Difference((*path, name), " would be lost", True)
         elif type(value) not in ATOMS or type(arrived[name]) not in ATOMS or value != arrived[name]:
-            yield from _compare(value, arrived[name], _field_hint(type(got), name, hint), (*path, name), True)
+            found = _compare(value, arrived[name], _field_hint(type(got), name, hint), (*path, name), True)
+            yield from (_explained(each, type(sent), name) for each in found)
     if hint is not SAME and records.is_model(type(sent)) and records.is_model(type(got)):
         for name in sorted((records.given_fields(got) ^ records.given_fields(sent)) & fields.keys()):
             yield Difference((*path, name), " would change between set and unset", False)
@@ -300,6 +307,14 @@ def _compare_records(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Dif
                 yield Difference((*path, name), " is not a field, and would be lost", False)
             elif _has_json_form(value) and not is_same(value, rebuilt[name]):
                 yield Difference((*path, name), " is not a field, and would change", not name.startswith("_"))
+
+
+def _explained(found: Difference, kind: Any, field: str) -> Difference:
+    if not found.loses_data or found.is_declared is False or not records.is_model(kind):
+        return found
+    if records.validates_field(kind, field):
+        return found._replace(is_declared=False)
+    return found._replace(is_declared=True) if records.serializes_field(kind, field) else found
 
 
 def _compare_items(sent: Any, got: Any, hint: Any, path: Path) -> Iterator[Difference]:
