@@ -146,3 +146,16 @@ def test_check_covers_waiting_tasks():
         newer.task("Sweep")(changed)
         assert worker.check() == []
         assert [(each.instance, "size" in each.message) for each in newer.check()] == [(waiting, True)]
+
+
+def test_a_client_keeps_only_a_token_that_the_node_of_the_test_has_issued(caplog):
+    with Node() as node:
+        token = node.client.transport.write("POST", "/v1/tokens", b'{"name": "viewer", "role": "read"}')["token"]
+        clusterd.Client(token="for-production").put("price", "1")
+        assert "has all rights" in caplog.text
+        for status in 403, 401:
+            with pytest.raises(clusterd.APIError) as raised:
+                clusterd.Client(token=token).put("price", "0")
+            assert raised.value.status == status
+            if status == 403:
+                node.client.transport.write("DELETE", "/v1/tokens/viewer", None)

@@ -68,6 +68,7 @@ class Client(Starts, Instances, Applications, Groups, Jobs, Coordination):
     with an `ssl_context` cannot be pickled.
 
     Without `urls` or `data_dir`, it uses the Simulation or Node of a test while there is one, whenever it was created.
+    It keeps its token there only if that Node has issued it.
 
     Args:
         urls: The addresses of some nodes. Default: those of the context that CLUSTERD_CONTEXT names, CLUSTERD_URL
@@ -89,6 +90,7 @@ class Client(Starts, Instances, Applications, Groups, Jobs, Coordination):
         directory = Path(data_dir).absolute() if data_dir else None
         find = functools.partial(_find_cluster, urls, token, directory, retry_for, ssl_context)
         self._has_address = bool(urls or data_dir)
+        self._token = (token or os.environ.get("CLUSTERD_TOKEN") or "").strip()
         try:
             self._own_transport = find()
         except Error:  # A module that has a client must be importable without a cluster.

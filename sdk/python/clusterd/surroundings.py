@@ -8,13 +8,19 @@ from __future__ import annotations
 
 import contextlib
 import contextvars
+import copy
+import weakref
 from typing import TYPE_CHECKING, Iterator
+
+from .errors import APIError
+from .logs import log
 
 if TYPE_CHECKING:
     from .transport import Transport
 
 _entered: list[Transport] = []
 _own: contextvars.ContextVar[Transport | None] = contextvars.ContextVar("clusterd_surroundings", default=None)
+_by_token: weakref.WeakKeyDictionary[Transport, dict[str, Transport | None]] = weakref.WeakKeyDictionary()
 
 
 def current() -> Transport | None:
@@ -22,6 +28,29 @@ def current() -> Transport | None:
     if not entered:
         return None
     return own if (own := _own.get()) in entered else entered[-1]
+
+
+def with_token(test: Transport, token: str | None) -> Transport:
+    """A client keeps a token that the test's node has issued. Any other token is meant for a real cluster."""
+    if not token or test.is_simulated or token == test.token:
+        return test
+    known = _by_token.setdefault(test, {})
+    if token not in known:  # The answer is kept, so that a token which the test revokes later is refused.
+        known[token] = _try_token(test, token)
+    return known[token] or test
+
+
+def _try_token(test: Transport, token: str) -> Transport | None:
+    own = copy.copy(test)
+    own.token = token
+    weakref.finalize(test, own.close)
+    try:
+        own.request("GET", "/v1/status")
+    except (APIError, ValueError) as error:  # A placeholder may not even be valid in a header.
+        if getattr(error, "status", None) != 403:
+            log.warning("the test's node does not know the token of a client, so that client has all rights there")
+            return None
+    return own
 
 
 @contextlib.contextmanager

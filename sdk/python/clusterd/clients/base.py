@@ -72,6 +72,7 @@ class Base:
     _middleware: Sequence[Middleware]
     _codec: Codec | None = None
     _has_address = False
+    _token: str | None = None
 
     @functools.cached_property
     def _own_transport(self) -> Transport:
@@ -79,7 +80,8 @@ class Base:
 
     @property
     def transport(self) -> Transport:
-        return (not self._has_address and surroundings.current()) or self._own_transport
+        test = None if self._has_address else surroundings.current()
+        return surroundings.with_token(test, self._token) if test else self._own_transport
 
     @transport.setter
     def transport(self, transport: Transport) -> None:
