@@ -183,6 +183,17 @@ def test_the_model_gets_the_error_of_a_tool_and_its_own_fails_the_instance(setup
     assert "worked" not in setup.model.results[0]
 
 
+@pytest.mark.parametrize("started", ["openai-responses"], indirect=True)
+def test_the_model_hears_of_a_failure_only_if_the_tool_has_not_succeeded(setup):
+    with pytest.raises(clusterd.WorkflowError, match="cannot be sent"):
+        setup.run("Awkward", "opaque")
+    assert not setup.model.results
+    instance = setup.client.start("Awkward", {"script": "slow"})
+    setup.client.wait(instance, 180)
+    assert "timed out" in setup.model.results[0]
+    assert ("slow", "done") in setup.steps(instance)  # The step itself has stopped the tool.
+
+
 def test_what_cannot_be_replayed_is_refused(setup):
     with pytest.raises(clusterd.WorkflowError, match="cannot be a step|cannot repeat"):
         setup.client.wait(setup.client.start("Unsupported"), 180)

@@ -1,5 +1,6 @@
 """The agent of test_agents.py, with the OpenAI Agents SDK. MODEL_ROUTE is "chat" or "responses"."""
 
+import asyncio
 import dataclasses
 import os
 import signal
@@ -52,6 +53,20 @@ async def assist(ctx, script, stream="tokens", turns=10):
 @worker.workflow
 async def unsupported(ctx):
     await run_agent(ctx, front.clone(tools=[agents.LocalShellTool(executor=print)]), "search")
+
+
+@worker.workflow
+async def awkward(ctx, script):
+    @agents.function_tool(timeout=0.5)
+    async def slow() -> str:
+        await asyncio.sleep(600)
+
+    @agents.function_tool
+    def opaque() -> object:
+        return Bank()
+
+    agent = front.clone(tools=[slow, opaque])
+    await run_agent(ctx, agent, script, run_config=agents.RunConfig(model_provider=provider))
 
 
 class Bank:

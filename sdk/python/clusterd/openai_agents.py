@@ -18,6 +18,7 @@ import time
 from typing import Any, Awaitable, Callable, Iterator, Mapping, NamedTuple
 
 import agents  # type: ignore[import]
+from agents.tool import invoke_function_tool  # type: ignore[import]
 from openai.types.responses import Response  # type: ignore[import]
 
 from .agent_context import AgentContext, Change, Snapshot
@@ -177,8 +178,12 @@ class _Run:
         if not isinstance(tool, agents.FunctionTool):
             raise TypeError(f"a {type(tool).__name__} cannot be a step; use a function tool instead")
 
+        # A timer in the function, as release 0.6 had it, would report a timeout while the step goes on and succeeds.
+        reports_timeout = tool.timeout_seconds is not None and tool.timeout_behavior != "raise_exception"
+        is_timed = reports_timeout and self.ctx.changed("clusterd:tool-timeout")
+
         async def invoke(context: Any, arguments: str) -> Any:
-            return await self._invoke(tool, context, arguments)
+            return await self._invoke(tool, context, arguments, is_timed)
 
         def needs_approval(context: Any, arguments: Any, call_id: str) -> Any:
             """Newer versions ask if validation changes the arguments that a rule sees, but only for their own tools."""
@@ -188,11 +193,13 @@ class _Run:
 
         durable = copy.copy(tool)
         durable.on_invoke_tool = invoke
+        if is_timed:
+            durable.timeout_seconds = None
         if callable(tool.needs_approval) and hasattr(tool.on_invoke_tool, "prepare_arguments"):
             durable.needs_approval = needs_approval
         return durable
 
-    async def _invoke(self, tool: Any, context: Any, arguments: str) -> Any:
+    async def _invoke(self, tool: Any, context: Any, arguments: str, is_timed: bool) -> Any:
         """`before` and `done` stay empty unless an attempt runs with this very context."""
         tracker, since = self._context, self._context.applied
         before: list[Snapshot] = []
@@ -208,7 +215,10 @@ class _Run:
                 (own := copy.copy(context)).usage = usage
             before.append(before.pop() if before else tracker.read(context.context))
             try:
-                output = await tool.on_invoke_tool(own, arguments)
+                if is_timed:
+                    output = await invoke_function_tool(function_tool=tool, context=own, arguments=arguments)
+                else:
+                    output = await tool.on_invoke_tool(own, arguments)
             except Exception:
                 for name, *_ in tracker.changes(context.context, before[0], lose):
                     warn(f"the tool {tool.name} changed {name} in the context and failed, so a restart may lose that")
