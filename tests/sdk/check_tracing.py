@@ -20,7 +20,8 @@ from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import ConsoleSpanExporter, SimpleSpanProcessor
 from support import until
 
-worker = clusterd.Worker(middleware=[Tracing()], cache=int(os.environ.get("CACHE", 1000)))
+PROCESSES = int(os.environ.get("PROCESSES", 0)) or None
+worker = clusterd.Worker(middleware=[Tracing()], cache=int(os.environ.get("CACHE", 1000)), processes=PROCESSES)
 
 
 def provider_for(file):
@@ -33,6 +34,11 @@ def provider_for(file):
 async def query():
     with trace.get_tracer("shop").start_as_current_span("query"):
         pass
+
+
+@worker.task
+async def mail():
+    await query()
 
 
 @worker.step(backoff=0.01)
@@ -118,6 +124,16 @@ def count(path, name):
     return [span["name"] for span in spans_in(path)].count(name)
 
 
+def test_a_plain_task_in_a_child_process_is_below_its_start_or_has_no_parent(node, tmp_path):
+    path = tmp_path / "spans"
+    with open(path, "a") as file, running(node, path, PROCESSES="1"):
+        node.client.run(mail)
+        assert tree(path) == [("query", "step Mail", False), ("step Mail", "", False)]
+        file.truncate(0)
+        clusterd.Client(middleware=[Tracing(provider_for(file))]).run(mail)
+    assert tree(path) == [("query", "step Mail", False), ("start Mail", "", False), ("step Mail", "start Mail", False)]
+
+
 def test_one_trace_without_repeats_although_the_worker_is_killed(node, tmp_path):
     path = tmp_path / "spans"
     with open(path, "a") as file, running(node, path):
@@ -195,7 +211,7 @@ def test_a_span_has_no_usable_link(node, tmp_path):
     assert set("".join(signatures)) == {"*"}
 
 
-if __name__ == "__main__":
+if __name__ in ("__main__", "__mp_main__"):
     trace.set_tracer_provider(provider_for(open(os.environ["SPANS"], "a")))
     worker.run()
 

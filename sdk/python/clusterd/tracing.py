@@ -16,6 +16,7 @@ import copy
 import functools
 import hashlib
 import re
+import secrets
 from typing import Any, Awaitable, Callable, Iterator, Mapping, NamedTuple
 
 from opentelemetry import context, trace  # type: ignore[import]
@@ -52,6 +53,13 @@ class _Place(NamedTuple):
 
     def is_trace_id_random(self) -> bool:
         return False
+
+
+class _Root(_Place):
+    """The IdGenerator for a step without a parent. All attempts of an instance are in one trace."""
+
+    def generate_span_id(self) -> int:
+        return secrets.randbits(64) or 1
 
 
 class _FunctionSpan(trace.NonRecordingSpan):  # type: ignore[misc]
@@ -110,10 +118,10 @@ class Tracing(Middleware):
         return trace.TraceFlags(trace.TraceFlags.SAMPLED if is_kept else trace.TraceFlags.DEFAULT)
 
     @contextlib.contextmanager
-    def _span(self, name: str, **options: Any) -> Iterator[Any]:
+    def _span(self, tracer: Any, name: str, **options: Any) -> Iterator[Any]:
         """Records an error as the cluster gets it, with the job's secrets masked."""
         options.update(record_exception=False, set_status_on_exception=False)
-        with self._tracer.start_as_current_span(name, **options) as span:
+        with tracer.start_as_current_span(name, **options) as span:
             try:
                 yield span
             except BaseException as error:
@@ -122,15 +130,21 @@ class Tracing(Middleware):
 
     @contextlib.contextmanager
     def client(self, call: ClientCall) -> Iterator[None]:
-        with self._span(f"{call.operation} {call.name}", kind=trace.SpanKind.CLIENT):
+        with self._span(self._tracer, f"{call.operation} {call.name}", kind=trace.SpanKind.CLIENT):
             _W3C.inject(call.headers)
             yield
 
     @contextlib.contextmanager
     def step(self, call: Call) -> Iterator[None]:
-        parent = trace.set_span_in_context(self._place(call.instance, call._assignment).span)
+        place, tracer = self._place(call.instance, call._assignment), self._tracer
+        parent = trace.set_span_in_context(place.span)
+        if call._assignment.get("no_function"):  # No worker emits a span for a plain task or a .flow workflow.
+            parent = place.parent
+            if not trace.get_current_span(parent).get_span_context().is_valid:
+                tracer = copy.copy(trace.get_tracer("clusterd", tracer_provider=self._provider))
+                tracer.id_generator = _Root(*place)
         attributes = {"clusterd.instance": call.instance, "clusterd.ref": call.ref, "clusterd.attempt": call.attempt}
-        with self._span(f"step {call.process}", context=parent, attributes=attributes):
+        with self._span(tracer, f"step {call.process}", context=parent, attributes=attributes):
             yield
 
     async def workflow(self, ctx: Context, proceed: Callable[[], Awaitable[Any]]) -> Any:
