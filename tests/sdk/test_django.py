@@ -209,6 +209,35 @@ def test_retry_ends_with_its_exception(anywhere):
         again(False)
 
 
+def test_a_base_class_gives_its_retry_options_and_the_others_warn(caplog):
+    class Patient(Task):
+        autoretry_for, max_retries, default_retry_delay, time_limit = (KeyError,), 5, 7, 1
+
+    patient = task(base=Patient, name="Patient", max_retries=2)(lambda: {}[0])
+    patient.max_retries = 9
+    assert "time_limit has no effect" in caplog.text and "assigning max_retries has no effect" in caplog.text
+    with Simulation() as test:
+        failure_of(patient.delay())
+        assert test.elapsed.total_seconds() == 14
+
+
+def test_a_caught_retry_retries_and_does_not_show_the_attributes_of_its_cause():
+    class Refusal(Exception):
+        def __repr__(self):
+            return "Refusal(headers='secret')"
+
+    @task(bind=True, max_retries=1)
+    def catches(self):
+        try:
+            self.retry(exc=Refusal("busy"))
+        except Exception as error:
+            seen.append(str(error))
+
+    with Simulation():
+        catches.delay().get()
+    assert seen == ["Refusal: busy", "busy"]
+
+
 def test_a_task_has_celerys_exceptions(anywhere):
     assert gives_up.delay().get() == 1
 

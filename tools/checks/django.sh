@@ -1,14 +1,15 @@
 #!/bin/bash
-# clusterd.django with Django 4.2, 5.2, 6.0 and 6.1, and examples/django deployed with PostgreSQL, under faults.
+# clusterd.django with Django 4.2, 5.2, 6.0 and 6.1, against Celery, and deployed with PostgreSQL under faults.
 . "$(dirname "$0")/../build_lib.sh"
 
-hash micromamba 2>/dev/null || { echo "this step needs micromamba, to install Python 3.12 and PostgreSQL" >&2 && exit 1; }
+hash micromamba 2>/dev/null || { echo "this step needs micromamba, to install Python 3.12 and servers" >&2 && exit 1; }
 work=$(mktemp -d) # not in the source tree, which the database's user may be unable to read
 trap 'rm -rf "$work"' EXIT
 chmod 755 "$work"
-quietly build/django.log micromamba create -y -p "$work/env" -c conda-forge python=3.12 pip postgresql
+quietly build/django.log micromamba create -y -p "$work/env" -c conda-forge python=3.12 pip postgresql redis-server
 cp -r sdk/python "$work/sdk"
-quietly build/django.log "$work/env/bin/pip" install "$work/sdk[encryption]" pytest-django 'psycopg[binary]'
+quietly build/django.log "$work/env/bin/pip" install "$work/sdk[encryption]" pytest-django 'psycopg[binary]' \
+	'celery[redis]~=5.7.0' sentry-sdk pydantic
 
 if [ -z "${CLUSTERD_PROGRAM:-}" ]; then
 	build dev clusterd clusterctl
@@ -24,4 +25,13 @@ for version in 4.2 5.2 6.0 6.1; do
 	run_pytest tests/django/test_project.py -k "not faults"
 done
 run_pytest tests/django/test_backend.py
+run_pytest tests/django/test_immediate.py
+run_pytest tests/django/test_celery.py
+run_pytest tests/sdk/test_model_signals.py # with pydantic 2
 run_pytest tests/django/test_project.py -k faults -s
+
+# These versions of asgiref keep Django's per-thread objects in different ways.
+for version in 3.14 3.11 3.8; do
+	quietly build/django.log pip install "django~=5.2.0" "asgiref~=$version.0"
+	run_pytest tests/sdk/test_attempt_context.py
+done

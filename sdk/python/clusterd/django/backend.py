@@ -62,7 +62,9 @@ def _run(self: Task, args: Any, kwargs: Any, using: Any) -> Any:
     signals.task_started.send(sender, task_result=result)
     try:
         value = normalize_json(result.task.call(*context, *args, **kwargs))
-    except (Exception, SystemExit) as error:
+    except KeyboardInterrupt:
+        raise
+    except BaseException as error:
         path = f"{type(error).__module__}.{type(error).__qualname__}"
         result.errors.append(TaskError(exception_class_path=path, traceback=traceback.format_exc()))
         _set(result, status=TaskResultStatus.FAILED, finished_at=timezone.now())

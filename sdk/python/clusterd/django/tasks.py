@@ -39,6 +39,19 @@ POSITIONAL, ID = "*", "#id"  # Among the arguments. No parameter can have these 
 UNLIMITED = 1_000_000
 SHORTEST_INTERVAL_MS = 100  # Faster rates start several tasks together, so that rounding and timers cost little.
 CELERY_HOOKS = ("before_start", "on_success", "on_failure", "on_retry", "after_return")
+RETRY_OPTIONS = (
+    "autoretry_for", "max_retries", "default_retry_delay", "retry_backoff", "retry_backoff_max", "retry_jitter",
+    "retry_kwargs",
+)
+RETRY_KWARGS = {"max_retries", "countdown"}
+DECORATOR_OPTIONS = ("name", "queue", "time_limit", "expires", "rate_limit", "ignore_result", "concurrency", "schedule")
+# The other attributes to which Celery gives a meaning on a task's class.
+CELERY_ATTRIBUTES = (
+    "acks_late", "acks_on_failure", "acks_on_failure_or_timeout", "acks_on_timeout", "backend", "compression",
+    "delivery_mode", "exchange", "on_bound", "on_replace", "priority", "reject_on_worker_lost", "retry_on_worker_lost",
+    "routing_key", "send_events", "serializer", "shadow_name", "soft_time_limit", "store_eager_result",
+    "store_errors_even_if_ignored", "throws", "track_started", "trail", "typing", "Request", "Strategy",
+)
 
 
 class Retry(RetryableError):
@@ -115,6 +128,7 @@ class Task:
     """What `task` returns. Calling it runs the function here. A worker calls it too, so a `base` can wrap that."""
 
     Retry, MaxRetriesExceededError = Retry, MaxRetriesExceededError
+    dont_autoretry_for: Sequence[type[BaseException]] = ()
 
     def __init__(
         self, function: Callable[..., Any], *, name: str | None = None, bind: bool = False, queue: str | None = None,
@@ -128,7 +142,7 @@ class Task:
         self.name = name or f"{function.__module__}.{function.__name__}"
         self.cluster_name, self.queue = name_of(function, name), queue or DEFAULT_QUEUE
         self.retry_backoff, self.retry_kwargs = retry_backoff, dict(retry_kwargs or {})
-        refused = [*unknown, *self.retry_kwargs.keys() - {"max_retries", "countdown"}]
+        refused = [*unknown, *self.retry_kwargs.keys() - RETRY_KWARGS]
         for each in refused + [hook for hook in CELERY_HOOKS if hasattr(self, hook)] + ["acks_late"] * (not acks_late):
             raise TypeError(f"{each} is not supported, in the task {self.name}; the Django guide has alternatives")
         self.max_retries: int | None = self.retry_kwargs.get("max_retries", max_retries)
@@ -148,6 +162,13 @@ class Task:
             self.__clusterd__.bind((), {})
         declare(self.__clusterd__, self.queue)
         modules[self.__module__] = None
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        is_option = name in (*RETRY_OPTIONS, *DECORATOR_OPTIONS, *CELERY_ATTRIBUTES, *CELERY_HOOKS)
+        # `retry` reads default_retry_delay each time.
+        if is_option and "__clusterd__" in vars(self) and name != "default_retry_delay":
+            warn(f"assigning {name} has no effect on the task {self.name}; its decorator sets its options")
+        super().__setattr__(name, value)
 
     def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
         return self.run(*args, **kwargs)
@@ -169,15 +190,26 @@ class Task:
         try:
             result = async_to_sync(call_async)() if inspect.iscoroutinefunction(self.run) else self(*args, **kwargs)
         except (Exception, SystemExit) as error:
-            is_retried = isinstance(error, self._autoretry_for) and not hasattr(self.request, "is_exhausted")
+            if not isinstance(error, (RetryableError, NonRetryableError)):
+                self._raise_caught_retry(error)
+            is_listed = isinstance(error, self._autoretry_for) and not isinstance(error, tuple(self.dont_autoretry_for))
+            is_retried = is_listed and not hasattr(self.request, "is_exhausted")
             if is_retried or isinstance(error, (RetryableError, NonRetryableError)):
                 raise
             log.error("%s failed in workflow %d", self.name, call.instance, exc_info=error)
             raise final(error) from error
+        self._raise_caught_retry()
         try:
             return None if self._ignore_result else to_checked_tags(result, {}, "the result")
         except TypeError as error:
             raise final(error) from error
+
+    def _raise_caught_retry(self, error: BaseException | None = None) -> None:
+        """In Celery, `retry` has sent the next attempt before it raises, so catching its exception changes nothing."""
+        if retry := vars(self.request).pop("_retry", None):
+            if error:
+                log.error("%s failed after it had asked for a retry", self.name, exc_info=error)
+            raise retry
 
     def retry(
         self, *, exc: BaseException | None = None, countdown: Seconds | None = None,
@@ -192,8 +224,12 @@ class Task:
         if request.retries >= min(self._retries, UNLIMITED if max_retries is None else max_retries):
             request.is_exhausted = True
             raise exc or MaxRetriesExceededError(f"{self.name} has been retried {request.retries} times")
+        if eta and countdown is not None:
+            warn(f"the countdown of a retry of {self.name} has no effect, because it also has an eta")
         after = eta - datetime.datetime.now(eta.tzinfo) if eta else countdown
-        raise Retry(repr(exc) if exc else "retry", after=self.default_retry_delay if after is None else after) from exc
+        reason = f"{type(exc).__name__}: {message_of(exc)}" if exc else "retry"  # Its repr may show credentials.
+        request._retry = Retry(reason, after=self.default_retry_delay if after is None else after)
+        raise request._retry from exc
 
     def delay(self, /, *args: Any, **kwargs: Any) -> Result:
         """Starts the task with these arguments. In a transaction, that happens when it commits."""
@@ -229,9 +265,28 @@ class Task:
         return Result(task_id, Key(f"{self.cluster_name}-{task_id}"))
 
 
+def _options_of(base: Any, given: Arguments) -> dict[str, Any]:
+    """Returns the retry options of a base class that the decorator has not `given`, and warns about its others."""
+    options = {}
+    for name in (*RETRY_OPTIONS, *DECORATOR_OPTIONS, *CELERY_ATTRIBUTES):
+        if name in given or not hasattr(base, name) or (name == "acks_late" and base.acks_late):
+            continue
+        if name in RETRY_OPTIONS and not hasattr(getattr(base, name), "__get__"):
+            options[name] = getattr(base, name)
+        else:
+            advice = "the Django guide has alternatives" if name in CELERY_ATTRIBUTES else "give it to the decorator"
+            warn(f"{name} has no effect on the base class {base.__name__}; {advice}")
+    if arguments := options.get("retry_kwargs"):
+        for name in sorted(arguments.keys() - RETRY_KWARGS):
+            warn(f"{name} has no effect in the retry_kwargs of the base class {base.__name__}")
+        options["retry_kwargs"] = {name: arguments[name] for name in arguments.keys() & RETRY_KWARGS}
+    return options
+
+
 def task(function: Any = None, /, **options: Any) -> Any:
     """A decorator that makes a function a Task. It takes the options of that class, and a subclass of it as `base`."""
     if function is None:
         return functools.partial(task, **options)
-    options = {**setting("TASK"), **options}
+    defaults = setting("TASK")
+    options = {**defaults, **_options_of(options.get("base", defaults.get("base", Task)), options), **options}
     return options.pop("base", Task)(function, **options)
