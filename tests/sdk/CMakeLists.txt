@@ -31,6 +31,8 @@ sdk_test(waits_10000_python ${CMAKE_CURRENT_SOURCE_DIR}/one_file.sh test_waits.p
 sdk_test(waits_10000_typescript ${CMAKE_CURRENT_SOURCE_DIR}/one_file.sh waits.test.js)
 set_tests_properties(sdk/waits_10000_python sdk/waits_10000_typescript PROPERTIES LABELS long ENVIRONMENT WAITS=10000)
 set_tests_properties(sdk/test_full_disk.py PROPERTIES LABELS long)
+sdk_test(processes_long ${CMAKE_CURRENT_SOURCE_DIR}/one_file.sh test_processes.py)
+set_tests_properties(sdk/processes_long PROPERTIES LABELS long ENVIRONMENT LONG=1)
 sdk_test(encoded_values_long ${CMAKE_CURRENT_SOURCE_DIR}/encoded_values.sh)
 set_tests_properties(sdk/encoded_values_long PROPERTIES LABELS long ENVIRONMENT LONG=1)
 set_tests_properties(sdk/chat_page sdk/generated_python sdk/generated_typescript sdk/generated_closures.test.js

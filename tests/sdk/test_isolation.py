@@ -304,3 +304,12 @@ def test_an_exit_in_a_task_of_a_step_fails_only_that_step(client):
         with pytest.raises(clusterd.WorkflowError, match=r"sys.exit\(2\)"):
             client.run(exits, timeout=60)
         assert client.run(healthy, timeout=60) == 2
+
+
+def test_sigterms_within_a_second_count_once(monkeypatch):
+    stops, now = [], 0.0
+    monkeypatch.setattr(clusterd.signals, "time", type("Clock", (), {"monotonic": lambda: now}))
+    with clusterd.signals.stopping(lambda: stops.append(now)):
+        for now, name in (0, "SIGTERM"), (0.1, "SIGINT"), (0.9, "SIGTERM"), (1.1, "SIGTERM"):
+            signal.raise_signal(signal.Signals[name])
+    assert stops == [0, 0.1, 1.1]

@@ -5,6 +5,7 @@ import collections
 import contextlib
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -49,6 +50,16 @@ class Cluster:
         with pytest.raises(clusterd.WorkflowError) as raised:
             self.client.wait(instance, 300)
         return str(raised.value)
+
+
+@pytest.fixture(scope="module", autouse=True)
+def compiled_sdk(tmp_path_factory):
+    """The source tree gets no bytecode, and compiling the SDK in every child would take most of the time."""
+    copy = shutil.copytree(Path(clusterd.__file__).parent, tmp_path_factory.mktemp("sdk") / "clusterd")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("PYTHONPATH", str(copy.parent))
+        patch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)
+        yield
 
 
 @pytest.fixture

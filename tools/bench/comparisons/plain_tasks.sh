@@ -19,12 +19,31 @@ measure_plain_tasks() { # py|mjs clusterd|sdk-0.5|celery|bullmq CLIENTS|bulk [du
 		wait_for "Redis responds" redis-cli ping 2>/dev/null
 	fi
 	"${program[@]}" worker >>node.log 2>&1 &
-	local worker_pid=$!
+	worker_pid=$!
 	timeout "$patience" "${program[@]}" 0 >/dev/null || fail "the warm-up fails"
 	all=$(servers_cpu_us) worker=$(cpu_us "$worker_pid")
 	loaded=$(timeout $((seconds + 2 * patience)) "${program[@]}" "$seconds") || fail "the load fails"
 	all=$(($(servers_cpu_us) - all)) worker=$(($(cpu_us "$worker_pid") - worker))
 	echo "$loaded" | awk -v all=$all -v worker=$worker '{ print $1, $2, (all - worker) / $4, worker / $4, $3 }'
+}
+
+# Both sides have two child processes, and one client.
+measure_processes() { # clusterd|celery empty|computing [default|tuned]
+	export PROCESSES=2 ROUNDS=0
+	[ "$2" = empty ] || ROUNDS=500000
+	measure_plain_tasks py "$1" 1 durable "${3:-}"
+}
+
+tree_memory() { # PID: prints the proportional set size of the process and of each descendant
+	local child children
+	grep '^Pss:' "/proc/$1/smaps_rollup"
+	children=$(cat /proc/"$1"/task/*/children)
+	for child in $children; do tree_memory "$child"; done
+}
+
+measure_processes_memory() { # clusterd|celery [default|tuned]
+	measure_processes "$1" empty "${2:-}" >/dev/null
+	tree_memory "$worker_pid" | awk '{ sum += $2 } END { print 0, 0, 0, 0, 0, sum / 1024 }'
 }
 
 peer_series() { # py|mjs CLIENTS|bulk durable|volatile
@@ -58,6 +77,17 @@ has_bullmq() {
 
 plan_celery() { has_celery && for clients in 1 16; do single_start_ratios Celery py "$clients" durable; done; }
 plan_bullmq() { has_bullmq && for clients in 1 16; do single_start_ratios BullMQ mjs "$clients" durable; done; }
+
+plan_processes() {
+	local load
+	has_celery || return
+	for load in empty computing; do
+		ratio "Celery, durable, 2 processes, $load: tasks/s" rate "processes clusterd $load" \
+			"$(with_settings "processes celery $load" tuned default)"
+	done
+	ratio "Celery, durable, 2 processes: MiB of the worker" memory "processes_memory clusterd" \
+		"$(with_settings "processes_memory celery" tuned default)"
+}
 
 plan_volatile() {
 	has_celery && single_start_ratios Celery py 1 volatile

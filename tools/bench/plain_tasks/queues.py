@@ -3,6 +3,7 @@
 STARTS is `bulk`, or the number of clients that start tasks singly. Each is a process, and sends a request after
 the previous one was answered. Each client keeps two batches in flight, and checks the last result of each. The load
 prints the tasks per second, the median and the 99th percentile of a start in milliseconds, and the number of tasks.
+PROCESSES is the number of the worker's child processes, and each task first computes ROUNDS squares.
 """
 
 from __future__ import annotations
@@ -16,7 +17,8 @@ from typing import Any, Callable
 
 IS_BULK = os.environ["STARTS"] == "bulk"
 CLIENTS = 1 if IS_BULK else int(os.environ["STARTS"])
-BATCH = 500 // CLIENTS
+PROCESSES, ROUNDS = int(os.environ.get("PROCESSES", 0)), int(os.environ.get("ROUNDS", 0))
+BATCH = (50 if ROUNDS else 500) // CLIENTS
 Start = Callable[[], Callable[[], Any]]  # Starts a batch, and returns a function that waits for its last result.
 latencies: list[float] = []
 all_ready = multiprocessing.get_context("fork").Barrier(CLIENTS)
@@ -30,13 +32,16 @@ def timed(start: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
 
 
 def add(n: int) -> int:
+    for each in range(ROUNDS):
+        each *= each
     return n + 1
 
 
 def with_clusterd(is_worker: bool) -> Start:
     import clusterd
 
-    worker, client = clusterd.Worker(concurrency=256), clusterd.Client()
+    worker = clusterd.Worker(processes=PROCESSES) if PROCESSES else clusterd.Worker(concurrency=256)
+    client = clusterd.Client()
     task = worker.task(add)
     if is_worker:
         worker.run()
@@ -63,6 +68,8 @@ def with_celery(is_worker: bool) -> Start:
         app.conf.update(worker_prefetch_multiplier=0)
     if os.environ["SETTINGS"] == "wide":
         app.conf.update(worker_concurrency=8)  # The default is one process for each core.
+    if PROCESSES:
+        app.conf.update(worker_concurrency=PROCESSES)
     task = app.task(name="add")(add)
     if is_worker:
         app.worker_main(["worker", "--loglevel=ERROR"])
@@ -103,4 +110,5 @@ def main(name: str, mode: str) -> None:
     print(rate, ms[len(ms) // 2], ms[len(ms) * 99 // 100], sum(counts) + CLIENTS * BATCH)
 
 
-main(*sys.argv[1:])
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -105,7 +105,8 @@ def _write_chunk(attempt: Attempt, stream: str, text: bytes) -> Exception | None
     try:
         attempt.call._chunks.write(stream, text)
     except Exception as error:  # The exception of a codec may not be picklable.
-        return (NonRetryableError if isinstance(error, NonRetryableError) else Error)(message_of(error))
+        text = message_of(error)
+        return NonRetryableError(text) if isinstance(error, NonRetryableError) else Error(text)
     return None
 
 
