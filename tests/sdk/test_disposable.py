@@ -197,3 +197,15 @@ def test_a_deployed_worker_with_a_codec_prints_no_value(cluster):
     assert "private-" not in printed and "987654321" not in printed
     assert f"Parse failed in workflow {each}: " in printed and "Error (withheld because of the codec)" in printed
     until(lambda: any("private-3" in event[-1] for event in cluster.events("failed")))
+
+
+def test_a_stuck_worker_gets_a_successor_while_its_other_call_runs(cluster):
+    client = cluster.client
+    cluster.deploy({}, count="{min: 1, max: 2}")
+    neighbour = client.start("Once", {"name": "neighbour", "gate": "later"})
+    until(cluster.began)
+    client.start("Hang", {"name": "stuck", "gate": "never"})
+    until(lambda: client.sql("SELECT healthy FROM worker_build") == [{"healthy": 2}])
+    successor = client.run("Once", {"name": "next"})
+    cluster.open("later")
+    assert client.wait(neighbour) != successor

@@ -349,7 +349,7 @@ class Attempt(Work, Code):
     def __init__(self, runner: Runner, call: Call, function: Callable[[], Any], convert: Callable[[Any], bytes]):
         Work.__init__(self, call)
         Code.__init__(self, call, function, convert, bool(runner.reporter.hooks))
-        self.runner = runner
+        self.runner: Runner = runner
         self.has_slot = False
         call._worker, call._chunks = runner.worker, Output(runner.sender, call._assignment.get("call"))
         if runner.reporter.hooks:

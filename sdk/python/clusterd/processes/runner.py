@@ -35,7 +35,7 @@ class ProcessRunner(Runner):
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
         self._mailbox = Mailbox(self.loop)
-        self._children: set[Child] = set()
+        self._living: set[Child] = set()
         self._offered: set[Child] = set()
         self._idle: list[Child] = []
         self._waiting: collections.deque[Attempt] = collections.deque()
@@ -59,7 +59,7 @@ class ProcessRunner(Runner):
         finally:
             self._started.cancel()
             self._closed.set()
-            for child in self._children.copy():
+            for child in self._living.copy():
                 if child.attempt:
                     child.kill()
                 child.stop()
@@ -79,7 +79,7 @@ class ProcessRunner(Runner):
     def _run_child(self, setup: bytes) -> str | None:
         """Returns the reason if the child never became ready."""
         child, problem, was_ready = Child(), None, False
-        self._children.add(child)
+        self._living.add(child)
         try:
             if self._closed.is_set():
                 child.stop()
@@ -130,7 +130,7 @@ class ProcessRunner(Runner):
             self.end(attempt, result)
 
     def _take_exit(self, child: Child, ending: str) -> None:
-        self._children.remove(child)
+        self._living.remove(child)
         if attempt := child.attempt:
             if attempt.result is None:
                 log.error("the child process that ran %s %s", attempt.call._describe(), Public(ending))
@@ -153,7 +153,7 @@ class ProcessRunner(Runner):
                 in_thread(functools.partial(child.send, pickled))
 
     def _child_of(self, attempt: Attempt) -> Child | None:
-        return next((each for each in self._children.copy() if each.attempt is attempt), None)
+        return next((each for each in self._living.copy() if each.attempt is attempt), None)
 
     @property
     def slots(self) -> int:

@@ -105,8 +105,8 @@ def _write_chunk(attempt: Attempt, stream: str, text: bytes) -> Exception | None
     try:
         attempt.call._chunks.write(stream, text)
     except Exception as error:  # The exception of a codec may not be picklable.
-        text = message_of(error)
-        return NonRetryableError(text) if isinstance(error, NonRetryableError) else Error(text)
+        why = message_of(error)
+        return NonRetryableError(why) if isinstance(error, NonRetryableError) else Error(why)
     return None
 
 
