@@ -4,6 +4,7 @@
 #include "queries/health.h"
 #include "queries/jobs.h"
 #include "queries/builds.h"
+#include "workflow/version.h"
 
 #define JOB_SHAPE                                                                                                    \
 	"Job{id:integer,key:string?,name:string,version:integer,type:" JOB_TYPE_SHAPE ",state:" JOB_STATE_SHAPE      \
@@ -11,7 +12,7 @@
 	"count:integer,running:integer,completed:integer,failed:integer,lost:integer,submitted_ms:integer,"          \
 	"started_ms:integer?,finished_ms:integer?,parent:integer?,priority:integer?,next_ms:integer?,"               \
 	"next_task:integer,instance:integer?,ref:integer?,attempt:integer?,output:any,rollout?:" ROLLOUT_STATE_SHAPE \
-	"?,health?:string,problem?:string?,start_version?:integer?,start_paused?:integer?}"
+	"?,health?:string,problem?:string?,start_version?:integer?,start_paused?:integer?," VERDICT_MEMBERS "}"
 #define ALLOCATION_SHAPE                                                                                              \
 	"Allocation{id:integer,job:integer,name:string?,task:integer,version:integer,node:integer,node_name:string?," \
 	"state:" ALLOCATION_STATE_SHAPE                                                                               \
@@ -102,19 +103,21 @@ static void dispatch(struct exchange *exchange)
 	native_send(&exchange->native, exchange->body, dispatched);
 }
 
-static struct query select_jobs(const struct exchange *exchange)
+struct query query_begin_jobs(const struct exchange *exchange, const char *sql)
 {
-	return query_begin(node_has_problems(exchange->http->node)
-	                           ? "SELECT *, " JOB_HEALTH("job") " AS health, " JOB_PROBLEM("job") " AS problem"
-	                           : "SELECT *");
+	const struct node *node = exchange->http->node;
+	struct query query = query_begin(
+		WITH_LISTED_JOBS(node_has_feature(node, FEATURE_PROBLEMS), node_has_feature(node, FEATURE_VERDICTS)));
+	buffer_append_string(&query.sql, sql);
+	return query;
 }
 
 static void list_jobs(struct exchange *exchange)
 {
-	struct query query = select_jobs(exchange);
+	struct query query = query_begin_jobs(exchange, "SELECT *");
 	if (parameter_number(exchange, "rollout"))
 		buffer_append_string(&query.sql, ", (SELECT state FROM rollout WHERE job = job.id) AS rollout");
-	buffer_append_string(&query.sql, " FROM job WHERE 1");
+	buffer_append_string(&query.sql, " FROM listed_job AS job WHERE 1");
 	if (parameter_find(exchange, "active") != NULL)
 		buffer_format(&query.sql, " AND finished_ms IS %sNULL",
 		              parameter_number(exchange, "active") ? "" : "NOT ");
@@ -131,8 +134,8 @@ static void list_jobs(struct exchange *exchange)
 
 static void show_job(struct exchange *exchange)
 {
-	struct query query = select_jobs(exchange);
-	query_add_number(exchange, &query, "FROM job WHERE id = ?", (int64_t)exchange->id);
+	struct query query = query_begin_jobs(exchange, "SELECT *");
+	query_add_number(exchange, &query, "FROM listed_job WHERE id = ?", (int64_t)exchange->id);
 	query_reply_row(exchange, &query, "job", parameter_text(exchange, "job"));
 }
 
@@ -254,8 +257,8 @@ static void get_schedule(struct exchange *exchange)
 
 static void show_skipped(struct exchange *exchange)
 {
-	struct query query = query_begin("SELECT seq, first_ms, last_ms, count, reason FROM schedule_skip");
-	query_add_number(exchange, &query, "WHERE job = ?", (int64_t)exchange->id);
+	struct query query = query_begin("");
+	query_add_number(exchange, &query, SKIP_LISTING, (int64_t)exchange->id);
 	query_filter(exchange, &query, "AND seq < ?", "after");
 	query_reply_list(exchange, &query, "ORDER BY seq DESC");
 }

@@ -5,7 +5,7 @@
 
 #define PROJECT_SHAPE                                                                                          \
 	"Project{name:string,revision:integer,services:[{service:string,name:string,id:integer?,type:string?," \
-	"state:string?,health:string?,problem:string?,"                                                        \
+	"state:string?,health:string?,problem:string?," VERDICT_MEMBERS ","                                    \
 	"version:integer?,running:integer,step:(done|waiting|blocked|cancelled)?,reason:string?}],"            \
 	"revisions:[{revision:integer,action:(adopt|up|down|revert),time_ms:integer,"                          \
 	"services:[{service:string,job:string,version:integer}]}]}"
@@ -19,7 +19,7 @@
 /* A project that is down is not listed, but can still be shown. */
 static void list_projects(struct exchange *exchange)
 {
-	struct query query = query_begin(PROJECT_LISTING);
+	struct query query = query_begin_jobs(exchange, PROJECT_LISTING);
 	buffer_append_string(&query.sql, " GROUP BY 1) AS p");
 	query_filter(exchange, &query, "WHERE name > ?", "after");
 	query_reply_list(exchange, &query, "ORDER BY name");
@@ -27,7 +27,7 @@ static void list_projects(struct exchange *exchange)
 
 static void get_project(struct exchange *exchange)
 {
-	struct query query = query_begin(PROJECT_LISTING);
+	struct query query = query_begin_jobs(exchange, PROJECT_LISTING);
 	query_add_text(exchange, &query, "UNION SELECT name FROM project) AS p WHERE name = ?",
 	               parameter_text(exchange, "name"));
 	query_reply_row(exchange, &query, "project", parameter_text(exchange, "name"));

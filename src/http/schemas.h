@@ -13,6 +13,8 @@
 #define JOB_STATE_SHAPE "JobState(pending|running|stopping|completed|failed|stopped)"
 #define JOB_TYPE_SHAPE "JobType(batch|service|system|periodic|worker|build)"
 #define ALLOCATION_STATE_SHAPE "AllocationState(placed|running|completed|failed|stopped|lost)"
+#define VERDICT_MEMBERS \
+	"verdict?:Verdict(waiting|starting|ready|failed)?,verdict_cause?:string?,verdict_reason?:string?"
 #define ROLLOUT_STATE_SHAPE "RolloutState(running|paused|completed|failed|reverting|reverted)"
 #define DEFINITION_KIND_SHAPE "DefinitionKind(process|workflow|job)"
 #define ROLE_SHAPE "Role(read|work|write|admin|app)"

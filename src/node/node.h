@@ -413,8 +413,8 @@ bool node_worker_still_runs(struct node *node, uint64_t connection, const struct
 bool node_worker_may_log(struct node *node, uint64_t connection, struct call_id call, uint64_t receipt);
 /* The version of the protocol for workers that the whole cluster supports. */
 uint32_t node_worker_protocol(const struct node *node);
-/* Whether the cluster keeps a list of problems. */
-bool node_has_problems(const struct node *node);
+/* Whether the cluster uses this feature of workflow/version.h. */
+bool node_has_feature(const struct node *node, unsigned feature);
 /* Whether every server honors `retry_after_ms` and `jitter`. */
 bool node_has_retry_times(const struct node *node);
 /* Whether this node knows of a step or workflow that a worker has declared. */

@@ -258,7 +258,7 @@ bool node_visit_problems(const struct node *node, void (*each)(void *context, co
 	return catalog_problems(node->catalog, each, context) == 0;
 }
 
-bool node_has_problems(const struct node *node)
+bool node_has_feature(const struct node *node, unsigned feature)
 {
-	return versions_in_use(node, FEATURE_PROBLEMS);
+	return versions_in_use(node, feature);
 }

@@ -10,6 +10,7 @@
 #define CLUSTERD_QUERIES_JOBS_H
 
 #include "catalog/endpoint_query.h"
+#include "queries/health.h"
 
 /* clang-format off */
 
@@ -157,8 +158,8 @@
 	" JOIN job AS j ON j.id = a.job WHERE a.finished_ms IS NULL AND a.node = CAST(?1 AS INTEGER) AND j.type = 'service'"
 
 /* The times that the periodic job ?1 has skipped. */
-#define SKIPPED_TIMES \
-	"SELECT first_ms, last_ms, count, reason FROM schedule_skip WHERE job = CAST(?1 AS INTEGER) ORDER BY seq DESC"
+#define SKIP_LISTING "SELECT seq, first_ms, last_ms, count, reason FROM schedule_skip WHERE job = CAST(?1 AS INTEGER)"
+#define SKIPPED_TIMES "SELECT first_ms, last_ms, count, reason FROM (" SKIP_LISTING ") ORDER BY seq DESC"
 
 #define SCHEDULE_BACKLOG "SELECT paused, queued FROM (" SCHEDULE_OF_JOB ")"
 #define ROLLOUT_SUMMARY \
@@ -210,13 +211,14 @@
 	" ORDER BY a.finished_ms DESC, a.id DESC LIMIT 1)"
 
 /* The parts of `job status` for the job ?1. The allocations of a periodic job are those of its runs. */
-#define JOB_RECORD \
+#define JOB_RECORD(more_columns) \
 	"SELECT id, name, version, type, state, " EXIT_OF_JOB \
 	" AS exit_code, priority, count, running, completed, failed," \
 	" lost, submitted_ms, started_ms, next_ms," \
 	" CASE type WHEN 'periodic' THEN (SELECT count(*) FROM job AS r WHERE r.parent = job.id) END AS runs," \
 	" (SELECT max(id) FROM job AS r WHERE r.parent = job.id AND r.type <> 'build') AS last_run, finished_ms, error" \
-	" FROM job WHERE id = CAST(?1 AS INTEGER)"
+	more_columns " FROM listed_job AS job WHERE id = CAST(?1 AS INTEGER)"
+#define JOB_VERDICT "SELECT " VERDICT_OF_LISTED_JOB " FROM listed_job WHERE id = CAST(?1 AS INTEGER)"
 
 #define OF_JOB_OR_RUN "a.job IN " JOB_AND_RUNS
 
@@ -232,9 +234,9 @@
 
 /* Those that have something to say come first. */
 #define NEWEST_ATTEMPTS \
-	"SELECT a.id, a.job, a.task, a.attempt, coalesce(n.name, a.node) AS node, a.state, a.healthy, a.exit_code," \
-	" a.exit_signal, a.ports, a.placed_ms, a.started_ms, a.finished_ms, a.error FROM allocation AS a" \
-	" LEFT JOIN node AS n ON n.id = a.node WHERE a.id IN" \
+	"SELECT a.id, a.job, a.task, a.attempt, coalesce(a.node_name, a.node) AS node, a.state, a.healthy, a.exit_code," \
+	" a.exit_signal, a.ports, a.placed_ms, a.started_ms, a.finished_ms, a.error" \
+	" FROM (" ALLOCATION_LISTING ") AS a WHERE a.id IN" \
 	" (SELECT max(a.id) FROM allocation AS a WHERE " OF_JOB_OR_RUN " GROUP BY a.job, a.task)" \
 	" ORDER BY a.state = 'completed', a.job DESC, a.task LIMIT 40"
 
@@ -263,9 +265,9 @@
 	" AND type <> 'build'"
 
 #define JOB_HISTORY \
-	"SELECT a.id, a.job, a.task, a.attempt, a.version, coalesce(n.name, a.node) AS node, a.state, a.exit_code," \
-	" a.exit_signal, a.placed_ms, a.started_ms, a.finished_ms, a.error FROM allocation AS a" \
-	" LEFT JOIN node AS n ON n.id = a.node WHERE " OF_JOB_OR_RUN " ORDER BY a.id"
+	"SELECT a.id, a.job, a.task, a.attempt, a.version, coalesce(a.node_name, a.node) AS node, a.state, a.exit_code," \
+	" a.exit_signal, a.placed_ms, a.started_ms, a.finished_ms, a.error" \
+	" FROM (" ALLOCATION_LISTING ") AS a WHERE " OF_JOB_OR_RUN " ORDER BY a.id"
 
 #define ALLOCATIONS_WHERE \
 	"SELECT a.id, a.job, a.name, a.task, a.attempt, a.version, coalesce(a.node_name, a.node) AS node, a.state, a.healthy," \
@@ -279,18 +281,18 @@
 	ALLOCATIONS_WHERE "(?1 = '' OR a.job IN " JOB_AND_BUILDS ") AND (?2 = '' OR a.node_name = ?2 OR a.node = ?2)" \
 	" AND (?3 = '1' OR a.finished_ms IS NULL) ORDER BY a.id DESC"
 
-/* The formats of `job list`, in which each %s is about health. ?1 is a part of the name, ?2 the type, ?3 the state or
+/* The forms of `job list`, after WITH_LISTED_JOBS. ?1 is a part of the name, ?2 the type, ?3 the state or
  * the health, and ?4 whether the job must be active. */
 #define JOB_FILTERS \
-	" FROM job AS j WHERE type <> 'build' AND instr(lower(name), lower(?1)) AND ?2 IN ('', type)" \
-	" AND (?3 = '' OR ?3 IN (state, %s)) AND (?4 = '' OR finished_ms IS NULL)"
+	" FROM listed_job AS j WHERE type <> 'build' AND instr(lower(name), lower(?1)) AND ?2 IN ('', type)" \
+	" AND (?3 = '' OR ?3 IN (state, health)) AND (?4 = '' OR finished_ms IS NULL)"
 
-#define JOBS_FOR_PROGRAMS \
+#define JOBS_FOR_PROGRAMS(more_columns) \
 	"SELECT id, name, version, type, state, priority, count, running, completed, failed, submitted_ms, next_ms," \
-	" finished_ms%s" JOB_FILTERS " ORDER BY id DESC"
+	" finished_ms" more_columns JOB_FILTERS " ORDER BY id DESC"
 
 #define JOBS_FOR_PEOPLE \
-	"SELECT id, name, version, type, %s AS state, iif(type = 'periodic', NULL, running || iif(type = 'system', ''," \
+	"SELECT id, name, version, type, health AS state, iif(type = 'periodic', NULL, running || iif(type = 'system', ''," \
 	" '/' || count)) AS tasks, iif(type = 'periodic', (SELECT count(*) FROM job WHERE parent = j.id), NULL) AS runs," \
 	" iif(type = 'periodic', (SELECT state FROM job WHERE parent = j.id ORDER BY id DESC LIMIT 1), NULL) AS last_run," \
 	" next_ms, submitted_ms" JOB_FILTERS " AND parent IS NULL AND (finished_ms IS NULL OR type = 'batch'" \

@@ -8,11 +8,11 @@
 
 /* clang-format off */
 
-/* The start of a list of projects, which has no parameter. The services are the active jobs, which need not have been
+/* A list of projects, after WITH_LISTED_JOBS. The services are the active jobs, which need not have been
  * adopted, and what else the newest revision has. The tasks of a worker job belong to its builds, which are its
  * children. */
 #define PROJECT_LISTING \
-	"WITH service AS MATERIALIZED (SELECT p.value AS project, s.value AS service, j.name, j.id FROM job AS j" \
+	", service AS MATERIALIZED (SELECT p.value AS project, s.value AS service, j.name, j.id FROM job AS j" \
 	" CROSS JOIN job_setting AS p ON p.name = j.name AND p.version = j.version AND p.setting = 'project.name'" \
 	" CROSS JOIN job_setting AS s ON s.name = j.name AND s.version = j.version AND s.setting = 'project.service'" \
 	" WHERE j.finished_ms IS NULL AND j.parent IS NULL" \
@@ -21,10 +21,11 @@
 	" SELECT name, coalesce((SELECT revision FROM project WHERE name = p.name), 0) AS revision," \
 	" (SELECT json_group_array(json(item)) FROM (SELECT json_object('service', s.service, 'name', s.name," \
 	"  'id', j.id, 'type', j.type, 'state', j.state, 'version', j.version, 'step', t.state," \
-	"  'health', " JOB_HEALTH("j") ", 'problem', " JOB_PROBLEM("j") "," \
+	"  'health', j.health, 'problem', j.problem," \
+	"  'verdict', j.verdict, 'verdict_cause', j.verdict_cause, 'verdict_reason', j.verdict_reason," \
 	"  'reason', iif(t.state = 'blocked', t.reason, NULL), 'running', (SELECT count(*) FROM allocation" \
 	"   WHERE state = 'running' AND job IN (SELECT j.id UNION ALL SELECT id FROM job WHERE parent = j.id))) AS item" \
-	"  FROM service AS s LEFT JOIN job AS j ON j.id = s.id LEFT JOIN project_service AS t ON t.job_name = s.name" \
+	"  FROM service AS s LEFT JOIN listed_job AS j ON j.id = s.id LEFT JOIN project_service AS t ON t.job_name = s.name" \
 	"  WHERE s.project = p.name ORDER BY s.service, s.id)) AS \"$services\"," \
 	" (SELECT json_group_array(json_object('revision', revision, 'action', action, 'time_ms', time_ms," \
 	"  'services', json(services))) FROM project_revision WHERE project = p.name) AS \"$revisions\"" \
@@ -257,6 +258,11 @@
 	" ELSE 'its update is unfinished: ' || reason END FROM project_service WHERE project = ?1" \
 	" AND (state IN ('waiting', 'blocked')" \
 	" OR reason IS NOT NULL AND step NOT IN ('up', 'recreate')) ORDER BY 1"
+
+/* After WITH_LISTED_JOBS: each service that has failed or cannot start, and why. ?2 is as in IS_NAMED. */
+#define PROJECT_BAD_VERDICTS \
+	"SELECT service, verdict_reason FROM project_service AS s JOIN listed_job AS j ON j.id = s.job WHERE project = ?1" \
+	" AND (?2 = '' OR instr(?2, ' ' || service || ' ')) AND (verdict = 'failed' OR verdict_cause = 'blocked') ORDER BY 1"
 
 /* A format for `compose ls`, without a parameter: the columns, and whether stopped projects are listed. */
 #define LS_FORMAT \

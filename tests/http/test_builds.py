@@ -187,6 +187,7 @@ class Builds(NodeTest):
         shop.ctl("job", "scale", "skips", "2")
         until(lambda: self.node.get("/v1/jobs/skips")["failed"] >= 3, PATIENCE)
         shop.deploy("good again")
+        until(lambda: self.node.get("/v1/jobs/skips")["verdict"] == "ready")
         said = self.node.post("/v1/jobs/skips/revert", {})
         self.assertEqual(said, {"warning": "skipping version 2, which keeps crashing"})
         shop.await_column("state", {1: "current", 2: "released", 3: "old"})

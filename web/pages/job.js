@@ -186,6 +186,7 @@ function summary(view, data) {
     ui.facts([
       ["Definition", ui.link(href(["definitions", name], { version }), `${name}@${version}`)],
       ["Type", capitalize(type)],
+      ["Verdict", job.verdict && capitalize(job.verdict)],
       ["Schedule", periodic && [h("code", {}, settings.get("schedule")), ` ${settings.get("timezone") ?? "UTC"}`]],
       ["Next run", job.next_ms !== null && finished_ms === null && !schedule?.paused && ui.time(job.next_ms)],
       ["Queued runs", schedule?.queued > 0 && count(schedule?.queued)],
@@ -204,6 +205,9 @@ function summary(view, data) {
         state === "failed" ? "The job failed" : "The job has a problem",
         h("code", {}, shorten(error, 2000)),
       ),
+    job.verdict_reason &&
+      job.verdict_cause !== "complete" &&
+      ui.notice(job.verdict === "failed" ? "bad" : "waiting", `Verdict: ${job.verdict}`, job.verdict_reason),
     problems.length > 0 && ui.card(null, problems.map(problemRow)),
     buildNotices(view, buildRows),
     waiting?.waiting > 0 &&

@@ -85,7 +85,10 @@ function projectActions(view, { name, revision, revisions, services }) {
       body: field("Revision", select, `It is at revision ${revision} now. Secrets and volumes stay as they are.`),
       label: "Revert project",
       success: `Reverting ${name}`,
-      action: () => send("revert", select.value ? { revision: Number(select.value) } : {}),
+      action: async () => {
+        const { diagnostics } = await send("revert", select.value ? { revision: Number(select.value) } : {});
+        return { warning: diagnostics.map((/** @type {Row} */ { message }) => message).join("; ") };
+      },
     });
   };
   const down = () =>
@@ -111,6 +114,10 @@ function projectActions(view, { name, revision, revisions, services }) {
 const healthOf = ({ health, problem, step }) =>
   !problem && ["waiting", "blocked"].includes(step) ? step : (health ?? "expired");
 
+/** Why its step is blocked, or else the leader's verdict, unless all is well. @param {Row} service */
+const noteOf = ({ reason, verdict, verdict_cause, verdict_reason }) =>
+  reason ?? (verdict_cause !== "complete" && verdict_reason && `${verdict} (${verdict_reason})`);
+
 /** A project has the badge of each problem that one of its services has. @param {Row[]} services */
 const projectBadges = (services) =>
   [...new Set(services.filter(({ problem }) => problem).map(healthOf))].flatMap((word) => [" ", ui.badge(word)]);
@@ -123,7 +130,11 @@ const servicesTable = (services) =>
       ["Service", ({ service }) => ui.clip(service), "narrow"],
       ["State", (service) => ui.badge(healthOf(service))],
       ["Type", ({ type }) => type && h("span", { class: "chip" }, type), "optional"],
-      ["Job", ({ name, reason }) => ui.muted(ui.clip(reason ? `${name}: ${reason}` : name)), "fill optional"],
+      [
+        "Job",
+        (service) => ui.muted(ui.clip([service.name, noteOf(service)].filter(Boolean).join(": "))),
+        "fill optional",
+      ],
       ["Tasks", ({ running }) => count(running), "number"],
     ],
     { key: ({ id, name }) => id ?? name, address: ({ id }) => (id === null ? "" : href(["jobs", id])) },

@@ -193,7 +193,8 @@ same "and waits for the task" "$(in_service gated 'echo $V')" 2
 judged_project() {
 	cat <<END
 {"name": "small", "secrets": {"key": {"file": "$PWD/key"}}, "services": {
- "checked": {"image": "box", "restart": "always", "healthcheck": {"test": ["CMD", "$probe"], "interval": "200ms", "timeout": "10m"}},
+ "checked": {"image": "box", "restart": "always", "tmpfs": ["/state"],
+  "healthcheck": {"test": ["CMD", "$probe"], "interval": "200ms", "timeout": "10m"}},
  "keyed": {"image": "box", "restart": "always", "deploy": {"replicas": 2}, "secrets": [{"source": "key"}],
   "command": ["sh", "-c", "grep -q right /run/secrets/key && sleep 1000"]}}}
 END
@@ -205,6 +206,9 @@ echo 'the wrong key' >key
 has "a restart for a secret fails with its name" "$(compose up)" "(changed secrets: small.key)"
 has "an unhealthy update fails" "$(probe=false compose up checked)" "checked: unhealthy"
 until_true "and the old version returns" has_tasks small_checked 1 "healthy"
+reason=$(value_of a "SELECT reason FROM verdict JOIN job ON id = job WHERE name = 'small_keyed'")
+has "ps shows the stored verdict" "$(compose ps)" "keyed: ${reason:?}"
+has "and so does the job's status" "$(of a job status small_keyed)" "Verdict: failed ($reason)"
 has_tasks small_keyed 1 "attempt = 1" || fail "the second replica has been restarted with the wrong secret"
 worker_project() {
 	cat <<END

@@ -21,6 +21,13 @@ static int report_steps(struct compose *compose)
 	                   : EXIT_DONE;
 	for (size_t i = 0; i < cells.count; i += 2)
 		fprintf(stderr, "%s: %s\n", cells.all[i], cells.all[i + 1]);
+	if (code != EXIT_DONE || cluster_has_feature(compose->context, FEATURE_VERDICTS) != 1)
+		return code;
+	code = compose_query(compose,
+	                     compose_format(&compose->arena, "%s" PROJECT_BAD_VERDICTS, WITH_LISTED_JOBS(true, true)),
+	                     compose_join(compose, compose->named), &cells);
+	for (size_t i = 0; i < cells.count; i += 2)
+		fprintf(stderr, "%s: %s\n", cells.all[i], cells.all[i + 1]);
 	return code;
 }
 

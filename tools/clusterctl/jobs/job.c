@@ -333,7 +333,10 @@ int run_job_status(struct context *context, const struct arguments *arguments)
 	int code = find_job(context, arguments->values[0], &job);
 	if (code != 0)
 		return code;
-	code = print_record(context, "job", parameters[0], JOB_RECORD);
+	struct buffer sql = BUFFER_EMPTY;
+	code = with_listed_jobs(context, context->form == OUTPUT_TABLE ? JOB_RECORD("") : JOB_RECORD(", " VERDICT_OF_LISTED_JOB), &sql);
+	code = code != 0 ? code : print_record(context, "job", parameters[0], buffer_string(&sql));
+	buffer_finish(&sql);
 	if (code != EXIT_DONE || context->form != OUTPUT_TABLE)
 		return code;
 	print_problems_of_job(context, job.text);

@@ -5,7 +5,6 @@
 #include "job_query.h"
 #include "workflows/registration.h"
 
-#include "base/memory.h"
 #include "queries/health.h"
 #include "workflow/version.h"
 #include "queries/jobs.h"
@@ -20,12 +19,13 @@ static bool check_choice(const struct arguments *arguments, const char *name, co
 	return valid;
 }
 
-int job_health_sql(struct context *context, const char **ret_sql)
+int with_listed_jobs(struct context *context, const char *sql, struct buffer *out)
 {
 	int code = need_client(context);
-	int known = code == EXIT_DONE ? cluster_has_feature(context, FEATURE_PROBLEMS) : 0;
-	*ret_sql = known == 1 ? JOB_HEALTH("j") : "j.state";
-	return known < 0 ? report(context) : code;
+	int verdicts = code == EXIT_DONE ? cluster_has_feature(context, FEATURE_VERDICTS) : 1;
+	int problems = verdicts == 0 ? cluster_has_feature(context, FEATURE_PROBLEMS) : verdicts;
+	buffer_format(out, "%s%s", WITH_LISTED_JOBS(problems == 1, verdicts == 1), sql);
+	return problems < 0 ? report(context) : code;
 }
 
 int run_job_list(struct context *context, const struct arguments *arguments)
@@ -34,22 +34,21 @@ int run_job_list(struct context *context, const struct arguments *arguments)
 	                            flag_or(arguments, "--state", ""), flag_given(arguments, "--active") ? "1" : ""};
 	bool is_table = context->form == OUTPUT_TABLE;
 	bool on_terminal = is_table && isatty(STDOUT_FILENO);
-	const char *health;
+	struct buffer sql = BUFFER_EMPTY;
 	if (!check_choice(arguments, "--type", "service,batch,periodic,system,worker") ||
 	    !check_choice(arguments, "--state",
 	                  "pending,running,stopping,completed,failed,stopped," JOB_HEALTH_WORDS) ||
 	    !check_text(parameters[0], "the name"))
 		return EXIT_USAGE;
-	int code = job_health_sql(context, &health);
-	if (code != EXIT_DONE)
-		return code;
 	bool folds = on_terminal && !flag_given(arguments, "--all");
-	bool adds_health = on_terminal || !is_table || flag_given(arguments, "--state"); /* scripts count columns */
-	char *column = mem_format(", %s AS health", health);
-	char *sql = folds ? mem_format(JOBS_FOR_PEOPLE, health, health)
-	                  : mem_format(JOBS_FOR_PROGRAMS, adds_health ? column : "", health);
-	code = print_query(context, sql, parameters, 4);
-	mem_free(sql);
-	mem_free(column);
+	bool adds_health = on_terminal || flag_given(arguments, "--state"); /* scripts count columns */
+	int code = with_listed_jobs(context,
+	                            folds         ? JOBS_FOR_PEOPLE
+	                            : !is_table   ? JOBS_FOR_PROGRAMS(", health, " VERDICT_OF_LISTED_JOB)
+	                            : adds_health ? JOBS_FOR_PROGRAMS(", health")
+	                                          : JOBS_FOR_PROGRAMS(""),
+	                            &sql);
+	code = code != EXIT_DONE ? code : print_query(context, buffer_string(&sql), parameters, 4);
+	buffer_finish(&sql);
 	return code;
 }

@@ -14,8 +14,8 @@ struct job_ref {
  * looked up. */
 int find_job(struct context *context, const char *word, struct job_ref *ret_job);
 
-/* job_list.c: the SQL for the health of the job `j`, as far as the servers know it. Returns an exit code. */
-int job_health_sql(struct context *context, const char **ret_sql);
+/* Appends WITH_LISTED_JOBS for this cluster, and then `sql`. Returns an exit code. */
+int with_listed_jobs(struct context *context, const char *sql, struct buffer *out);
 /* job.c: prints a titled table, unless it is empty. The query has one parameter. Returns an exit code. */
 int print_part(struct context *context, const char *title, const char *sql, const char *const *parameters);
 #define OBSTACLE_MS 2000 /* of waiting, before a command asks why */

@@ -108,6 +108,37 @@ static void print_described(struct slice row)
 	buffer_finish(&text);
 }
 
+/* The columns of JOB_VERDICT, which are null if the job or its server has no verdict. */
+static struct slice read_verdict(struct context *context, const struct job_ref *job)
+{
+	struct buffer sql = BUFFER_EMPTY;
+	struct slice row = {0};
+	if (with_listed_jobs(context, JOB_VERDICT, &sql) == 0)
+		try_row(context, SQL(buffer_string(&sql), job->text), &row);
+	buffer_finish(&sql);
+	return row;
+}
+
+static void print_verdict(struct context *context, struct slice row)
+{
+	const char *verdict = cell_text(context, row, 0);
+	const char *reason = cell_text(context, row, 2);
+	if (reason[0] != '\0' && strcmp(reason, verdict) != 0)
+		printf("Verdict: %s (%s)\n", verdict, reason);
+	else if (verdict[0] != '\0')
+		printf("Verdict: %s\n", verdict);
+}
+
+/* Without verdicts, wait_more asks the leader for the obstacle. */
+static void describe_obstacle(struct waiting *waiting, const struct job_ref *job, struct buffer *out)
+{
+	struct slice row = read_verdict(waiting->context, job);
+	const char *obstacle = strstr(cell_text(waiting->context, row, 2), ": ");
+	waiting->job = cell_text(waiting->context, row, 0)[0] == '\0' ? job->id : 0;
+	if (obstacle != NULL && (cell_is(row, 1, "blocked") || cell_is(row, 1, "port_taken")))
+		buffer_format(out, "Waiting%s\n", obstacle);
+}
+
 /* A server of the previous release has no table rollout, so an error is not reported. */
 void print_rollout_summary(struct context *context, const struct job_ref *job)
 {
@@ -115,6 +146,7 @@ void print_rollout_summary(struct context *context, const struct job_ref *job)
 	if (try_row(context, SQL(ROLLOUT_SUMMARY, job->text), &row) == 0 && row.size != 0) {
 		puts("\nRollout");
 		print_described(row);
+		print_verdict(context, read_verdict(context, job));
 	}
 }
 
@@ -142,7 +174,7 @@ static int follow(struct context *context, const struct job_ref *job, struct sli
 {
 	struct buffer line = BUFFER_EMPTY;
 	struct buffer shown = BUFFER_EMPTY;
-	struct waiting waiting = {.context = context, .interval = POLL_MS, .job = job->id};
+	struct waiting waiting = {.context = context, .interval = POLL_MS};
 	long long started = cell_number(*row, STARTED);
 	int code = 0;
 	interrupt_say("clusterctl: the rollout continues in the background\nSee: clusterctl job rollout %s\n",
@@ -150,6 +182,7 @@ static int follow(struct context *context, const struct job_ref *job, struct sli
 	while (code == 0 && is_in_progress(*row)) {
 		buffer_clear(&line);
 		describe_state(*row, &line);
+		describe_obstacle(&waiting, job, &line);
 		if (strcmp(buffer_string(&line), buffer_string(&shown)) != 0)
 			fputs(buffer_string(&line), stderr);
 		buffer_clear(&shown);
