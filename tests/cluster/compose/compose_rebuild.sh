@@ -27,6 +27,17 @@ compose() { clusterctl --timeout 2m compose "$@" >"$work/said" 2>&1 </dev/null |
 up() { compose up --builder podman "$@"; }
 stamp() { clusterctl compose exec web cat /stamp </dev/null; }
 
+# The build fails unless the secret has the value that only .env gives it.
+check_build_secret() (
+	mkdir "$work/keyed" && cd "$work/keyed" || exit 1
+	echo BUILD_KEY=sesame >.env
+	printf 'FROM %s\nRUN --mount=type=secret,id=key grep -x sesame /run/secrets/key\n' $base >Dockerfile
+	echo '{services: {web: {build: {context: ., secrets: [key]}}}, secrets: {key: {environment: BUILD_KEY}}}' >compose.yaml
+	compose build --builder podman
+)
+
 new_base
+check_build_secret || exit 1
+ok "a build secret is read from .env"
 check_rebuilds
 finish

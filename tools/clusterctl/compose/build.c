@@ -186,6 +186,23 @@ static void remove_if_untagged(struct builder *builder, struct slice image)
 		output_of(builder->compose, PROGRAM_ARGV(builder->program, "image", "rm", id));
 }
 
+/* A builder reads a secret's variable only from its environment, while Compose also reads .env. */
+static void export_secrets(struct compose *compose, const struct compose_job *job)
+{
+	struct slice secrets = json_get(json_trim(compose->input.json), "secrets");
+	JSON_EACH (item, json_get(key_of(compose, job, "build"), "secrets")) {
+		const char *source = json_keep(&compose->arena, json_get(item, "source"));
+		const char *name = json_keep(&compose->arena, json_get(json_get(secrets, source), "environment"));
+		struct buffer value = BUFFER_EMPTY;
+		if (name[0] != '\0' && compose->input.world.variable(compose, name, &value))
+			setenv(name, buffer_string(&value), 0);
+		else if (name[0] != '\0')
+			fprintf(stderr, "warning: %s: the build secret %s has no value, because %s is not set\n",
+			        job->service, source, name);
+		buffer_finish(&value);
+	}
+}
+
 static int build_directly(struct builder *builder, const struct compose_job *job)
 {
 	struct compose *compose = builder->compose;
@@ -205,6 +222,7 @@ static int build_directly(struct builder *builder, const struct compose_job *job
 		        job->service, job->build_ignored.all[i]);
 	bool renews = compose_words_have(&builder->options, "--no-cache") && strcmp(builder->kind, "docker") != 0;
 	struct slice earlier = renews ? inspect_named(builder, tag_of(builder, job)) : SLICE("");
+	export_secrets(compose, job);
 	int code = run_step(builder, words.all);
 	if (code == EXIT_DONE && earlier.size != 0)
 		remove_if_untagged(builder, earlier);
