@@ -56,6 +56,7 @@ static const char *const tables[] = {
 	"SELECT * FROM job_task ORDER BY job, task",
 	"SELECT * FROM rollout ORDER BY job",
 	"SELECT * FROM verdict ORDER BY job",
+	"SELECT * FROM waiting_part ORDER BY seq",
 	"SELECT * FROM awaited_service ORDER BY job_name",
 	"SELECT * FROM build ORDER BY job, build",
 	"SELECT * FROM task_build ORDER BY process, version",

@@ -474,6 +474,10 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	/* 9. Nothing new that servers compare is written until the cluster uses state machine version 8. */
 	SCHEMA_9_CALLS
 	SCHEMA_9_VERDICTS
+	"CREATE TABLE waiting_part (" /* tables/jobs/parts.h */
+	"  seq INTEGER PRIMARY KEY, job INTEGER NOT NULL, version INTEGER NOT NULL, kind INTEGER NOT NULL,"
+	"  time INTEGER NOT NULL, name TEXT NOT NULL, value BLOB, author TEXT NOT NULL"
+	") STRICT;"
 	"ALTER TABLE volume ADD COLUMN moving_to TEXT;" /* coordinator/state/jobs/volume_moves.c */
 	"ALTER TABLE volume ADD COLUMN move_id INTEGER;",
 };

@@ -259,6 +259,8 @@ struct command {
 	struct slice scope; /* the workflows of the token that starts or retries; empty: all */
 	struct command_audit audit;
 	struct command_envelope envelope;
+	const struct part *parts; /* see base/part.h */
+	size_t part_count;
 	union {
 		struct {
 			struct slice name;

@@ -147,6 +147,7 @@ enum {
 
 	/* Release 0.7 */
 	FEATURE_CALL_INDEX = 8, /* every server has the table call_entry */
+	FEATURE_PARTS = 8,      /* writes that travel with another command; see base/part.h */
 	FEATURE_START_KEYS = 8, /* the event `start` records the key of its instance */
 	FEATURE_VERDICTS = 8,   /* the table verdict; a revert names what it skips */
 	FEATURE_VOLUME_MOVES = 8,

@@ -113,6 +113,8 @@ struct machine {
 			compared_ms, last_old_job, last_old_unit, first_new_unit;
 	} saved; /* what meta holds */
 
+	bool no_part_waits; /* The table waiting_part is known to be empty. */
+
 	/* Of the transaction that is open. */
 	bool open;
 	bool within; /* a command was applied that neither machine_pause nor machine_commit has followed */
@@ -171,6 +173,13 @@ int register_unit(struct machine *machine, const struct command *command, struct
 /* registry_register_at with the command's files. It stores nothing in the catalog. */
 int register_command(struct machine *machine, const struct command *command, bool dry_run,
                      struct registration *ret_registration, struct buffer *diagnostics, struct error *error);
+
+/* parts.c */
+/* As command_execute, with the command's parts. */
+int parts_execute(struct machine *machine, const struct command *command, struct answer *ret_answer,
+                  struct error *error);
+/* Applies or drops the waiting parts whose job has an outcome. */
+int parts_settle(struct machine *machine, struct error *error);
 
 /* events.c */
 /* `detail`: the inside of a JSON object, or "". */

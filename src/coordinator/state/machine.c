@@ -501,11 +501,12 @@ static int execute(struct machine *machine, const struct command *command, struc
 		return error_set(error, known, "the catalog cannot be read: %s", catalog_error(machine->catalog));
 	if (known == 1)
 		return 0;
-	int code = command_execute(machine, command, ret_answer, error);
+	int code = (command->part_count > 0 ? parts_execute : command_execute)(machine, command, ret_answer, error);
 	if (code == 0 && ((code = idempotency_record(machine, command, ret_answer)) != 0 ||
 	                  (code = audit_record(machine, command, ret_answer)) != 0))
 		return error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
-	return code == 0 ? code_settle(machine, error) : code;
+	code = code == 0 ? code_settle(machine, error) : code;
+	return code == 0 && !machine->no_part_waits ? parts_settle(machine, error) : code;
 }
 
 int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const struct command *command,

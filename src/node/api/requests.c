@@ -2,6 +2,7 @@
 #include "node/api/consistency.h"
 #include "node/api/forward.h"
 #include "node/api/handlers.h"
+#include "node/api/parts.h"
 #include "node/calls/calls.h"
 #include "node/cluster/cluster.h"
 #include "wire/probe.h"
@@ -69,7 +70,7 @@ void request_resume(const struct request *request)
 	const Clusterd__Wire__Request *message = request->message;
 	uint32_t most = NODE_WAITERS_MAX + (request_type_of(message)->blocks(message) ? 0 : NODE_WAITERS_MORE);
 	calls_request_received(node);
-	if (!access_check(request))
+	if (!access_check(request) || (message->n_parts > 0 && parts_intercept(request)))
 		return;
 	if (waiters_count_connection(node->waiters, request->connection) >= most) {
 		node->counts.busy++;

@@ -1,6 +1,7 @@
 #include "node/api/access.h"
 #include "node/api/consistency.h"
 #include "node/api/handlers.h"
+#include "node/api/parts.h"
 
 #include "base/json.h"
 #include "base/memory.h"
@@ -33,7 +34,7 @@ static enum answer_form form_of(const Clusterd__Wire__Request *message)
 	return wait ? ANSWER_AWAITED : request_handler_of(message)->form;
 }
 
-void request_propose(const struct request *request, struct command *command)
+static void propose(const struct request *request, struct command *command)
 {
 	struct buffer object = BUFFER_EMPTY;
 	if (request_is_scoped(request) && (command->kind == COMMAND_START || command->kind == COMMAND_RETRY)) {
@@ -59,6 +60,14 @@ void request_propose(const struct request *request, struct command *command)
 	if (command->kind == COMMAND_START && !command->start.many && form == ANSWER_PLAIN && !is_forwarded)
 		calls_start_proposed(request->node);
 	buffer_finish(&object);
+}
+
+void request_propose(const struct request *request, struct command *command)
+{
+	struct arena arena = {0};
+	if (request->message->n_parts == 0 || parts_add(request, &arena, command))
+		propose(request, command);
+	arena_finish(&arena);
 }
 
 static void respond_checked(const struct request *request, const struct buffer *warnings)

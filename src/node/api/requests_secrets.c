@@ -27,11 +27,10 @@ static bool is_supported(const struct request *request, struct slice name)
 	return supported;
 }
 
-/* A project brings secrets too, but does not need the role `admin`, so it cannot write those of the ingress. */
+/* A project brings secrets too, but must not write those of the ingress. */
 static int check_name(const struct request *request, struct slice name, struct error *error)
 {
-	bool by_admin = request->message->body_case == CLUSTERD__WIRE__REQUEST__BODY_PUT_SECRET ||
-	                request->message->body_case == CLUSTERD__WIRE__REQUEST__BODY_DELETE_SECRET;
+	bool by_admin = request->message->body_case != CLUSTERD__WIRE__REQUEST__BODY_APPLY_PROJECT;
 	return by_admin && is_ingress_secret(name) ? 0 : user_secret_check_name(name, error);
 }
 

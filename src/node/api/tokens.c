@@ -12,6 +12,7 @@
 #include "coordinator/state/cluster/access.h"
 #include "node/api/credentials.h"
 #include "node/api/handlers.h"
+#include "node/api/parts.h"
 #include "wire/bytes.h"
 #include "wire/crypto/envelope.h"
 #include "wire/frame.h"
@@ -436,6 +437,27 @@ void request_create_token(const struct request *request)
 		request_propose(request, &command);
 	}
 	buffer_finish(&envelope);
+}
+
+bool token_seal_part(const struct request *request, const Clusterd__Wire__Part *part, struct buffer *out)
+{
+	struct slice value = to_slice(part->value);
+	struct buffer envelope = BUFFER_EMPTY;
+	struct error error = {ERR_INVALID, .text = "the part of a token needs an identity and a key"};
+	if (!may_change(request, part->name))
+		return false;
+	if (value.size != TOKEN_IDENTITY_SIZE + TOKEN_KEY_SIZE ||
+	    token_scope_parse(slice_of(token_role_wire_name(TOKEN_ROLE_APP)), slice_of(part->scope), SLICE(""),
+	                      &(enum token_role){0}, &(struct token_scope){0}, &error) != 0) {
+		request_refuse(request, error.code, "%s", error.text);
+		return false;
+	}
+	envelope_seal(request->node->secret, PURPOSE, slice_of(part->name), (uint64_t)node_time(request->node),
+	              (struct slice){value.data + TOKEN_IDENTITY_SIZE, TOKEN_KEY_SIZE}, &envelope);
+	buffer_append_slice(out, (struct slice){value.data, TOKEN_IDENTITY_SIZE});
+	buffer_append_slice(out, buffer_slice(&envelope));
+	buffer_finish(&envelope);
+	return true;
 }
 
 void request_revoke_token(const struct request *request)

@@ -1,5 +1,6 @@
 #include "wire/commands/command.h"
 
+#include "base/part.h"
 #include "proto/log.pb-c.h"
 #include "wire/bytes.h"
 #include "wire/commands/command_access.h"
@@ -13,6 +14,7 @@
 #include "wire/commands/command_register.h"
 #include "wire/commands/command_secrets.h"
 #include "wire/commands/command_topics.h"
+#include "wire/crypto/token.h"
 #include "wire/message.h"
 
 #include <assert.h>
@@ -223,10 +225,23 @@ static const Clusterd__Log__Entry__CommandCase cases[] = {
 	[COMMAND_COMPARE] = CLUSTERD__LOG__ENTRY__COMMAND_COMPARE,
 };
 
+static void encode_parts(const struct command *command, struct arena *arena, Clusterd__Log__Entry *entry)
+{
+	entry->n_parts = command->part_count;
+	entry->parts = entry->n_parts > 0 ? arena_alloc(arena, entry->n_parts * sizeof *entry->parts) : NULL;
+	for (size_t i = 0; i < entry->n_parts; i++) {
+		const struct part *from = &command->parts[i];
+		entry->parts[i] = arena_alloc(arena, sizeof *entry->parts[i]);
+		*entry->parts[i] = (Clusterd__Log__Part){PROTOBUF_C_MESSAGE_INIT(&clusterd__log__part__descriptor),
+		                                         from->kind, from->time, to_bytes(from->name), to_bytes(from->value),
+		                                         to_bytes(from->scope), to_bytes(from->author)};
+	}
+}
+
 void command_encode(const struct command *command, struct arena *scratch, struct buffer *out)
 {
-	struct encoder encoder = {.arena = scratch};
-	clusterd__log__entry__init(&encoder.entry);
+	struct encoder encoder = {.arena = scratch, .entry = CLUSTERD__LOG__ENTRY__INIT};
+	encode_parts(command, scratch, &encoder.entry);
 	encoder.entry.machine_version = command->machine_version;
 	encoder.entry.stamp = command->stamp;
 	encoder.entry.session = command->session;
@@ -486,6 +501,23 @@ static int decode_body(const Clusterd__Log__Entry *entry, struct arena *arena, s
 	}
 }
 
+static int decode_parts(const Clusterd__Log__Entry *entry, struct arena *arena, struct command *command, struct error *error)
+{
+	struct part *parts = arena_alloc(arena, entry->n_parts * sizeof *parts);
+	for (size_t i = 0; i < entry->n_parts; i++) {
+		const Clusterd__Log__Part *from = entry->parts[i];
+		if (from->kind >= PART_KIND_END || from->time >= PART_TIME_END)
+			return error_set(error, ERR_VERSION, "a log entry has a part of an unknown kind or time");
+		if (from->name.len == 0 || (from->kind == PART_TOKEN && from->value.len <= TOKEN_IDENTITY_SIZE))
+			return error_set(error, ERR_CORRUPT, "a log entry has an incomplete part");
+		parts[i] = (struct part){from->kind, from->time, to_slice(from->name), to_slice(from->value),
+		                         to_slice(from->scope), to_slice(from->author)};
+	}
+	command->parts = parts;
+	command->part_count = entry->n_parts;
+	return 0;
+}
+
 int command_decode(struct slice body, struct arena *arena, struct command *ret_command, struct error *error)
 {
 	ProtobufCMessage *message;
@@ -513,6 +545,8 @@ int command_decode(struct slice body, struct arena *arena, struct command *ret_c
 		.scope = to_slice(entry->scope),
 	};
 	int code = decode_body(entry, arena, &command, error);
+	if (code == 0 && entry->n_parts > 0)
+		code = decode_parts(entry, arena, &command, error);
 	if (code == 0 && entry->audit != NULL)
 		code = command_audit_decode(entry->audit, &command.audit, error);
 	if (code == 0)

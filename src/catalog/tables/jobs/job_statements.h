@@ -4,6 +4,7 @@
 #define CLUSTERD_CATALOG_JOB_STATEMENTS_H
 
 #include "catalog/tables/jobs/build_statements.h"
+#include "catalog/tables/jobs/parts.h"
 #include "catalog/tables/jobs/projects.h"
 #include "catalog/tables/jobs/upload_statements.h"
 #include "catalog/tables/jobs/verdicts.h"
@@ -12,6 +13,7 @@
 #define NEWEST_SKIP "(SELECT max(seq) FROM schedule_skip WHERE job = ?1)"
 #define JOB_STATEMENTS(X) \
 	BUILD_STATEMENTS(X) \
+	PART_STATEMENTS(X) \
 	PROJECT_STATEMENTS(X) \
 	UPLOAD_STATEMENTS(X) \
 	VERDICT_STATEMENTS(X) \
