@@ -59,6 +59,7 @@ struct context {
 	struct error error;
 	struct slice last_json;       /* of try_json */
 	struct reply last_reply;      /* of try_send */
+	struct parts *parts;          /* see parts.h; NULL: each write is a request of its own */
 };
 
 struct command_line {

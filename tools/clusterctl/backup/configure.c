@@ -189,7 +189,7 @@ static int create_keys(struct backup *backup)
 	for (size_t i = 0; i < 2 && code == EXIT_DONE; i++) {
 		code = backup_get(backup, keys[i], &value);
 		if (code == EXIT_DONE && value[0] == '\0')
-			code = backup_put(backup, keys[i], cluster);
+			code = parts_write_key(context_of(backup), keys[i], cluster);
 	}
 	if (code == EXIT_DONE)
 		code = backup_is_paused(backup, &paused);
@@ -199,11 +199,31 @@ static int create_keys(struct backup *backup)
 }
 
 /* Only `admin` can, and only once all servers run release 0.5. Nodes that are not strict need no approval. */
-static void approve(struct backup *backup, const char *digests)
+static void approve(struct backup *backup, const char *digests, enum part_time time)
 {
-	try_ask(context_of(backup),
-	        REQUEST(set_setting, SetSetting, .name = unconst(BACKUP_APPROVAL_SETTING), .value = unconst(digests)),
-	        NULL);
+	if (context_of(backup)->parts != NULL)
+		parts_append(context_of(backup), PART_BACKUP_APPROVAL, time, BACKUP_APPROVAL_SETTING, slice_of(digests))
+			->if_permitted = true;
+	else if (time == PART_NOW)
+		try_ask(context_of(backup),
+		        REQUEST(set_setting, SetSetting, .name = unconst(BACKUP_APPROVAL_SETTING),
+		                .value = unconst(digests)),
+		        NULL);
+}
+
+static int switch_jobs(struct backup *backup, const struct buffer *tool, const struct buffer *schedule,
+                       const char *digests)
+{
+	struct context *context = context_of(backup);
+	int code = create_keys(backup);
+	if (context->parts != NULL) {
+		parts_append(context, PART_BACKUP_TOOL, PART_NOW, "backup.flow", buffer_slice(tool));
+		approve(backup, digests, PART_NOW);
+		attach_options(context, BACKUP_JOB, "", PART_NOW);
+	} else if (code == EXIT_DONE) {
+		code = submit(backup, tool, REGISTRATION_ONLY);
+	}
+	return code == EXIT_DONE ? submit(backup, schedule, REGISTRATION_RUN) : code;
 }
 
 /* The configuration in force is only replaced once the new one has opened its repository. */
@@ -224,17 +244,17 @@ static int install_jobs(struct backup *backup, const char *node)
 	if (code == EXIT_DONE)
 		code = submit(backup, &setup, REGISTRATION_ONLY);
 	if (code == EXIT_DONE) {
-		approve(backup, backup_format(backup, "%s %s %s", before, after,
-		                              backup_approval_of(backup, buffer_slice(&setup))));
+		approve(backup,
+		        backup_format(backup, "%s %s %s", before, after,
+		                      backup_approval_of(backup, buffer_slice(&setup))),
+		        PART_NOW);
+		approve(backup, before, PART_OTHERWISE);
 		if ((code = backup_dispatch(backup, BACKUP_SETUP_JOB, WORDS("open"))) != EXIT_DONE)
 			fprintf(stderr, "The configuration is unchanged.\n");
 		if (code == EXIT_DONE)
-			code = create_keys(backup);
-		if (code == EXIT_DONE)
-			code = submit(backup, &tool, REGISTRATION_ONLY);
-		if (code == EXIT_DONE)
-			code = submit(backup, &schedule, REGISTRATION_RUN);
-		approve(backup, code == EXIT_DONE ? after : before);
+			code = switch_jobs(backup, &tool, &schedule, after);
+		if (context_of(backup)->parts == NULL)
+			approve(backup, code == EXIT_DONE ? after : before, PART_NOW);
 	}
 	buffer_finish(&schedule);
 	buffer_finish(&tool);
@@ -273,7 +293,7 @@ static int configure(struct backup *backup)
 		code = backup_refuse_paused_cluster(backup, BACKUP_SETUP_JOB);
 	if (code == EXIT_DONE && !flag_given(arguments, "--node") && flag_or(arguments, "--repository", "")[0] == '/')
 		code = backup_status(backup, "node", &node);
-	if (code != EXIT_DONE)
+	if (code != EXIT_DONE || (code = parts_begin(context_of(backup))) != EXIT_DONE)
 		return code;
 	warn_of_dropped_options(context_of(backup), BACKUP_JOB);
 	if ((code = install_jobs(backup, node)) != EXIT_DONE)

@@ -2,6 +2,7 @@
 #include "support.h"
 
 #include "ask.h"
+#include "parts.h"
 #include "base/json_writer.h"
 #include "queries/cluster.h"
 #include "queries/backups.h"
@@ -108,11 +109,12 @@ int backup_dispatch(struct backup *backup, const char *job, const char *const *r
 		return backup_fail("no repository is configured; see `clusterctl backup configure --help`");
 	if (code == EXIT_DONE)
 		code = backup_refuse_paused_cluster(backup, job);
-	if (code == EXIT_DONE)
-		code = ask(context_of(backup),
-		           REQUEST(dispatch_job, DispatchJob, .name = unconst(job), .words = unconst(words),
-		                   .n_words = request != NULL, .key = unconst(key)),
-		           &reply);
+	if (code == EXIT_DONE &&
+	    parts_send(context_of(backup),
+	               REQUEST(dispatch_job, DispatchJob, .name = unconst(job), .words = unconst(words),
+	                       .n_words = request != NULL, .key = unconst(key)),
+	               &reply) != 0)
+		code = report(context_of(backup));
 	if (code != EXIT_DONE)
 		return code;
 	const char *id = backup_format(backup, "%llu", (unsigned long long)started_id(reply.response->started));

@@ -3,6 +3,7 @@
 #include "compose.h"
 
 #include "ask.h"
+#include "parts.h"
 #include "workflows/registration.h"
 
 #include "queries/references.h"
@@ -50,9 +51,8 @@ int compose_send(struct compose *compose, Clusterd__Wire__ProjectChange *change,
 {
 	struct reply reply;
 	change->name = unconst(compose->name);
-	int code = ask(compose->context, REQUEST_WITH(change_project, change), &reply);
-	if (code != EXIT_DONE)
-		return code;
+	if (parts_send(compose->context, REQUEST_WITH(change_project, change), &reply) != 0)
+		return report(compose->context);
 	buffer_append_slice(ret_json, reply.payload);
 	reply_finish(&reply);
 	return json_check(buffer_slice(ret_json), &compose->context->error) == 0 ? EXIT_DONE : report(compose->context);

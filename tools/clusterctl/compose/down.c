@@ -2,6 +2,7 @@
 #include "compose.h"
 
 #include "ask.h"
+#include "parts.h"
 #include "jobs/volume.h"
 
 #include <stdlib.h>
@@ -129,9 +130,13 @@ static int down(struct compose *compose)
 		code = find_own_volumes(compose);
 	if (code == EXIT_DONE && deletes && (code = compose_read_revision(compose)) == EXIT_DONE)
 		code = delete_volumes(compose, true);
+	bool renews_with_it = code == EXIT_DONE && !deletes && compose->project.like_docker &&
+	                      (code = parts_begin(compose->context)) == EXIT_DONE && compose->context->parts != NULL;
+	if (renews_with_it)
+		code = compose_renew(compose, compose->named, false);
 	if (code == EXIT_DONE && (code = name_one_offs(compose)) == EXIT_DONE)
 		code = compose_change(compose, PROJECT_DOWN, compose->named, 0);
-	if (code == EXIT_DONE && !deletes)
+	if (code == EXIT_DONE && !deletes && !renews_with_it)
 		code = compose_renew(compose, compose->named, !compose->project.like_docker);
 	if (code == EXIT_DONE)
 		code = await_one_offs(compose);

@@ -3,6 +3,7 @@
 #include "storage.h"
 
 #include "ask.h"
+#include "parts.h"
 
 #include "base/memory.h"
 #include "queries/volumes.h"
@@ -382,18 +383,22 @@ static int name_displaced(struct compose *compose, struct plan *plan)
 static int carry_out(struct compose *compose, const struct compose_words *homes, struct plan *plans, size_t count)
 {
 	int code = EXIT_DONE;
-	for (size_t i = 0; i < homes->count && code == EXIT_DONE; i += 2)
-		code = ask(compose->context,
-		           REQUEST(create_volume, ChangeVolume, .name = unconst(homes->all[i]),
-		                   .move_to = unconst(homes->all[i + 1])),
-		           NULL);
+	for (size_t i = 0; i < homes->count && code == EXIT_DONE; i += 2) {
+		if (compose->context->parts != NULL)
+			parts_append(compose->context, PART_VOLUME, PART_NOW, homes->all[i],
+			             slice_of(homes->all[i + 1]));
+		else
+			code = ask(compose->context,
+			           REQUEST(create_volume, ChangeVolume, .name = unconst(homes->all[i]),
+			                   .move_to = unconst(homes->all[i + 1])),
+			           NULL);
+	}
 	for (struct plan *plan = plans; plan < plans + count && code == EXIT_DONE; plan++) {
 		compose_add_pair(compose, &compose->input.import_names, plan->files.name, plan->files.import);
 		for (size_t i = 0; i < plan->new_keys.count && code == EXIT_DONE; i++)
-			code = ask(compose->context, REQUEST(put, Put, .key = unconst(plan->new_keys.all[i])), NULL);
+			code = parts_write_key(compose->context, plan->new_keys.all[i], "");
 		for (size_t i = 0; i < plan->old_keys.count && code == EXIT_DONE; i++)
-			code = ask(compose->context,
-			           REQUEST(delete_key, DeleteKey, .key = unconst(plan->old_keys.all[i])), NULL);
+			code = parts_write_key(compose->context, plan->old_keys.all[i], NULL);
 		if (!plan->uploads || code != EXIT_DONE)
 			continue;
 		pack_print_remarks(&plan->pack);

@@ -3,6 +3,7 @@
 #include "storage.h"
 
 #include "ask.h"
+#include "parts.h"
 #include "workflows/registration.h"
 
 #include "catalog/tables/jobs/projects.h"
@@ -320,6 +321,17 @@ int compose_apply(struct compose *compose, bool waits)
 	return code;
 }
 
+/* The jobs' text needs the key's version before the key is written, so the client chooses one that no key has yet. */
+static int add_renewal(struct compose *compose, const char *key)
+{
+	struct slice row;
+	int code = ask_row(compose->context, SQL(META_VALUE, "applied_index"), &row);
+	const char *version = compose_format(&compose->arena, "%lld", cell_number(row, 0) + 1);
+	parts_append(compose->context, PART_RENEWAL, PART_NOW, key, slice_of(version));
+	compose_add_pair(compose, &compose->input.renewals, key + strlen(RENEWAL_KEY), version);
+	return code;
+}
+
 int compose_renew(struct compose *compose, struct compose_words services, bool only_notes)
 {
 	struct compose_words cells;
@@ -329,9 +341,10 @@ int compose_renew(struct compose *compose, struct compose_words services, bool o
 	for (size_t i = 0; i < cells.count && !only_notes && code == EXIT_DONE; i += 2) {
 		fprintf(stderr, "%s: gets new anonymous volumes; `clusterctl volume list` has the old ones\n",
 		        cells.all[i + 1]);
-		code = ask(compose->context, REQUEST(put, Put, .key = unconst(cells.all[i])), NULL);
+		code = compose->context->parts != NULL ? add_renewal(compose, cells.all[i])
+		                                       : parts_write_key(compose->context, cells.all[i], "");
 	}
-	return code == EXIT_DONE ? compose_learn_renewals(compose) : code;
+	return code == EXIT_DONE && compose->context->parts == NULL ? compose_learn_renewals(compose) : code;
 }
 
 int compose_learn_renewals(struct compose *compose)
@@ -354,8 +367,7 @@ static int apply_option(struct compose *compose)
 	int code = compose_cells(compose, SQL(KEY_EXISTS, key), &rows);
 	if (code != EXIT_DONE || compose->project.like_docker == (rows.count > 0))
 		return code;
-	return ask(compose->context,
-	           rows.count > 0 ? REQUEST(delete_key, DeleteKey, .key = key) : REQUEST(put, Put, .key = key), NULL);
+	return parts_write_key(compose->context, key, rows.count > 0 ? NULL : "");
 }
 
 /* Takes SERVICE=COUNT, and returns the service. */
@@ -378,7 +390,9 @@ static int start_services(struct compose *compose)
 	                GIVEN(compose, "--exit-code-from") || GIVEN(compose, "--attach-dependencies");
 	if (attaches && detaches)
 		return FAIL_WITH(EXIT_USAGE, "an `up` that watches its services cannot have --detach or --wait");
-	int code = apply_option(compose);
+	int code = compose->selected.count > 0 ? parts_begin(compose->context) : EXIT_DONE;
+	if (code == EXIT_DONE)
+		code = apply_option(compose);
 	if (code == EXIT_DONE && GIVEN(compose, "--renew-anon-volumes"))
 		code = compose_renew(compose, named_or_all(compose), false);
 	compose->only_starts = attaches || (compose->project.like_docker && !waits);

@@ -24,6 +24,7 @@
 
 #define SOURCE_PATH "deploy.flow" /* for messages; the paths in `files` are relative to its directory */
 #define POLL_MS 200
+#define PASSING_OPTIONS "--name,--move,--commit"
 
 /* --- files --- */
 
@@ -206,22 +207,27 @@ static int send_job(struct context *context, const struct arguments *arguments, 
 	const struct project_files files = {
 		.chosen = pack, .archive = options_archive(arguments), .commit = find_commit(arguments, &head)};
 	int code = need_client(context);
-	if (code == EXIT_DONE)
+	bool creates_token = false;
+	if (code == EXIT_DONE && (code = parts_begin(context)) == EXIT_DONE)
 		warn_of_dropped_options(context, name);
+	if (code == EXIT_DONE && !check)
+		attach_options(context, name, PASSING_OPTIONS, PART_IF_ROLLED_OUT);
 	if (code == EXIT_DONE && flag_given(arguments, "--token-env"))
-		code = steps_token_provide(context, name, flag_value(arguments, "--workflows"));
+		code = steps_token_provide(context, name, flag_value(arguments, "--workflows"), !check, &creates_token);
 	const char *before = code == EXIT_DONE && !check ? outcome_read_workflows(context, name) : "";
 	if (code == EXIT_DONE && register_project(context, SOURCE_PATH, text, files,
 	                                          check ? REGISTRATION_CHECK_BUILD : REGISTRATION_RUN, &json) != 0)
 		code = report(context);
+	if (creates_token && (code == EXIT_DONE || context->parts == NULL))
+		steps_token_announce(name, flag_value(arguments, "--workflows"));
 	if (code == EXIT_DONE) {
 		print_warnings(buffer_slice(&json));
 		struct slice job = json_at(json_get(buffer_slice(&json), "jobs"), 0);
 		code = check ? follow_check(context, name, job) : follow_rollout(context, name, job, before);
 	}
 	if (code == EXIT_DONE && !check)
-		remember_options(context, name, "--name,--move,--commit");
-	if (code == EXIT_DONE && !check && flag_given(arguments, "--token-env"))
+		remember_options(context, name, PASSING_OPTIONS);
+	if (code == EXIT_DONE && !check && flag_given(arguments, "--token-env") && context->parts == NULL)
 		code = steps_token_deliver(context, name, flag_value(arguments, "--workflows"));
 	buffer_finish(&head);
 	buffer_finish(&json);

@@ -1,8 +1,9 @@
 /* An ordinary token with the role app, stored as an ordinary secret. Only the first deployment with a scope needs the
- * role admin. The token is created last, so an interrupted attempt is repeated by the next deployment. */
+ * role admin. Without parts the token is created last, so the next deployment repeats an interrupted attempt. */
 #include "steps_token.h"
 
 #include "ask.h"
+#include "parts.h"
 
 #include "base/memory.h"
 #include "client/client.h"
@@ -12,6 +13,7 @@
 #include "workflow/version.h"
 #include "queries/builds.h"
 #include "queries/cluster.h"
+#include "queries/steps_token.h"
 #include "workflows/registration.h"
 
 #include <errno.h>
@@ -56,6 +58,10 @@ static int put_secret(struct context *context, char *name, const char *token)
 	if (client_library(context->client)->base.plaintext)
 		return error_set(&context->error, ERR_INVALID,
 		                 "a secret is never sent without TLS; omit --plaintext and CLUSTERD_PLAINTEXT");
+	if (context->parts != NULL) {
+		parts_append(context, PART_SECRET, PART_NOW, name, slice_of(token));
+		return 0;
+	}
 	return client_ask(context->client, REQUEST(put_secret, PutSecret, .name = name), slice_of(token), NULL,
 	                  &context->error);
 }
@@ -74,26 +80,46 @@ static int create_token(struct context *context, char *name, const char *pattern
 		.workflows = unconst(patterns), .identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, key.identity},
 		.key = (ProtobufCBinaryData){TOKEN_KEY_SIZE, key.key});
 	int code = put_secret(context, name, token);
-	return code != 0 ? code : try_ask(context, request, NULL);
+	if (code != 0 || context->parts == NULL)
+		return code != 0 ? code : try_ask(context, request, NULL);
+	char value[TOKEN_IDENTITY_SIZE + TOKEN_KEY_SIZE];
+	memcpy(mempcpy(value, key.identity, TOKEN_IDENTITY_SIZE), key.key, TOKEN_KEY_SIZE);
+	parts_append(context, PART_TOKEN, PART_NOW, name, (struct slice){value, sizeof value})->scope = unconst(
+		patterns);
+	return 0;
 }
 
-int steps_token_provide(struct context *context, const char *job, const char *patterns)
+int steps_token_provide(struct context *context, const char *job, const char *patterns, bool delivers,
+                        bool *ret_creates)
 {
 	char name[TOKEN_NAME_MAX + 1];
+	struct slice row = {0};
 	bool exists = false;
 	bool works = false;
 	steps_token_name(job, patterns, name);
 	int code = find_token(context, name, &exists, &works);
-	if (code == 0 && works)
-		return EXIT_DONE;
-	if (code == 0 && exists)
+	if (code == 0 && exists && !works && context->parts == NULL)
 		code = revoke_token(context, name);
-	if (code != 0 || create_token(context, name, patterns) != 0) {
+	if (code != 0 || (!works && create_token(context, name, patterns) != 0)) {
 		error_prefix(&context->error, "--token-env: cannot create the token %s", name);
 		return report(context);
 	}
+	*ret_creates = !works;
+	if (delivers && context->parts != NULL)
+		code = ask_row(context, SQL(works ? TASK_HAS_OLD_SECRET : TASK_HAS_SECRET, job, name), &row);
+	if (row.size != 0) {
+		fprintf(stderr, "%s: restarting its tasks, which have an earlier token %s, after the rollout\n", job,
+		        name);
+		parts_append(context, PART_RESTART, PART_IF_ROLLED_OUT, job, SLICE(""));
+	}
+	return code;
+}
+
+void steps_token_announce(const char *job, const char *patterns)
+{
+	char name[TOKEN_NAME_MAX + 1];
+	steps_token_name(job, patterns, name);
 	fprintf(stderr, "%s: created the token %s for %s, and a secret of that name\n", job, name, patterns);
-	return EXIT_DONE;
 }
 
 int steps_token_deliver(struct context *context, const char *job, const char *patterns)

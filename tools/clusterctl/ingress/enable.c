@@ -27,6 +27,7 @@
 #define ALPHANUMERIC "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 #define WORD_SIZE_MAX 1024
 #define POLL_MS 100
+#define PASSING_OPTIONS "--node,--all-nodes,--local"
 
 struct enabling {
 	struct context *context;
@@ -198,6 +199,16 @@ static void write_settings(struct enabling *enabling)
 	json_end_object(&json);
 }
 
+static int store(struct enabling *enabling, const char *kind, const char *host, struct slice value)
+{
+	if (enabling->context->parts == NULL)
+		return secret_store(enabling->node, kind, host, value);
+	char *name = mem_format(INGRESS_SECRET_PREFIX "%s%s", kind, host);
+	parts_append(enabling->context, PART_SECRET, PART_NOW, name, value);
+	mem_free(name);
+	return 0;
+}
+
 static int store_secrets(struct enabling *enabling)
 {
 	struct ingress_node *node = enabling->node;
@@ -209,15 +220,15 @@ static int store_secrets(struct enabling *enabling)
 	if (code == 0)
 		code = table_query(node, table);
 	if (code == 0 && table_value(table, AUTHORITY, "").size == 0 && keys_sign(SLICE(""), NULL, &value))
-		code = secret_store(node, AUTHORITY, "", buffer_slice(&value));
+		code = store(enabling, AUTHORITY, "", buffer_slice(&value));
 	buffer_clear(&value);
 	keys_create_account(&value);
 	if (code == 0 && enabling->email != NULL &&
 	    table_value(table, ACCOUNT, json_get_text(settings, "account", &account)).size == 0)
-		code = secret_store(node, ACCOUNT, buffer_string(&account), buffer_slice(&value));
+		code = store(enabling, ACCOUNT, buffer_string(&account), buffer_slice(&value));
 	buffer_finish(&value);
 	buffer_finish(&account);
-	return code != 0 ? code : secret_store(node, SETTINGS, "", settings);
+	return code != 0 ? code : store(enabling, SETTINGS, "", settings);
 }
 
 /* --- the jobs --- */
@@ -253,8 +264,8 @@ static int approve(struct enabling *enabling, struct slice text, struct slice re
 		                   SQL(REGISTERED_WITH_SOURCE, arena_string(arena, json_get(registered, "processes")),
 		                       arena_string(arena, span_text(syntax.files[0].declarations[i].span))));
 		if (code == 0 && json_count(node->response) != 0)
-			code = secret_store(node, INGRESS_APPROVAL, json_keep(arena, ingress_cell(node, 0)),
-			                    SLICE("approved"));
+			code = store(enabling, INGRESS_APPROVAL, json_keep(arena, ingress_cell(node, 0)),
+			             SLICE("approved"));
 	}
 	syntax_finish(&syntax);
 	diagnostics_finish(&diagnostics);
@@ -351,13 +362,20 @@ static int enable(struct enabling *enabling)
 		return report(context);
 	warn_of_dropped_options(context, INGRESS_JOB);
 	write_settings(enabling);
-	if (store_secrets(enabling) != 0)
-		return report(context);
-	int code = run_jobs(enabling);
-	if (code == EXIT_DONE)
-		remember_options(context, INGRESS_JOB, "--node,--all-nodes,--local");
+	int code = parts_begin(context);
+	if (code != EXIT_DONE || store_secrets(enabling) != 0)
+		return code != EXIT_DONE ? code : report(context);
 	struct slice before = table_value(&enabling->table, SETTINGS, "");
-	if (code == EXIT_FAILED && before.size != 0 && secret_store(enabling->node, SETTINGS, "", before) != 0)
+	attach_options(context, INGRESS_JOB, PASSING_OPTIONS, PART_IF_ROLLED_OUT);
+	if (context->parts != NULL && before.size != 0)
+		parts_append(context, PART_SECRET, PART_OTHERWISE, INGRESS_SECRET_PREFIX SETTINGS, before);
+	if (context->parts != NULL && enabling->email == NULL)
+		parts_append(context, PART_STOP, PART_IF_ROLLED_OUT, ISSUER_JOB, SLICE(""));
+	code = run_jobs(enabling);
+	if (code == EXIT_DONE)
+		remember_options(context, INGRESS_JOB, PASSING_OPTIONS);
+	if (code == EXIT_FAILED && context->parts == NULL && before.size != 0 &&
+	    secret_store(enabling->node, SETTINGS, "", before) != 0)
 		report(context); /* A failed update is reverted, and so are its settings. */
 	return code == EXIT_DONE && enabling->email == NULL ? stop_job(context, ISSUER_JOB, "service") : code;
 }

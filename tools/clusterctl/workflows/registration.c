@@ -1,6 +1,7 @@
 #include "registration.h"
 
 #include "ask.h"
+#include "parts.h"
 #include "files.h"
 
 #include "base/memory.h"
@@ -318,8 +319,9 @@ static int send_parcel(struct context *context, struct parcel *parcel, struct bu
 		client_set_timeout(context->client, MSEC_NEVER);
 	else if (!context->timeout_given && has_token(parcel, "image", UINT32_MAX))
 		client_set_timeout(context->client, REGISTRY_TIMEOUT_MS);
-	int code = try_ask(context, parcel->message.project != NULL ? REQUEST_WITH(apply_project, &parcel->message)
-	                                                            : REQUEST_WITH(register_, &parcel->message), &reply);
+	Clusterd__Wire__Request *request = parcel->message.project != NULL ? REQUEST_WITH(apply_project, &parcel->message)
+	                                                                   : REQUEST_WITH(register_, &parcel->message);
+	int code = parcel->message.run_jobs ? parts_send(context, request, &reply) : try_ask(context, request, &reply);
 	const char *text = client_whole_text(context->client, &context->error);
 	if (code != 0 && strchr(text, '\n') != NULL)
 		return refuse_sources(text, code, &context->error);
