@@ -607,10 +607,7 @@ void volume_service_retire(const struct volume_service *service, struct slice jo
 	char *path = volume_path(service->directory, job, name, task);
 	volume_record_read(path, &record);
 	if (!record.outdated && volume_exists(path))
-		log_write(LOG_WARNING, "jobs",
-		          "%s is now outdated: its volume was moved, forgotten or deleted; while the directory exists, "
-		          "`volume adopt` takes it back",
-		          path);
+		log_write(LOG_WARNING, "jobs", "%s is now outdated: its volume was moved, forgotten or deleted", path);
 	record.outdated = true;
 	if (volume_exists(path) && volume_record_write(path, &record, &error) != 0)
 		log_write(LOG_WARNING, "jobs", "cannot mark an outdated copy of a volume: %s", error.text);
