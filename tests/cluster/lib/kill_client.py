@@ -14,13 +14,15 @@ import tempfile
 
 HEADER = struct.Struct("<IHHIII")  # src/wire/frame.h
 REQUEST, RESPONSE = 3, 4
+OPEN_INGRESS_SECRET = b"\xa2\x24"  # the tag of field 580
 
 
 def body_of(message: bytes) -> bytes:
     """Drops the numbers before the body, such as the timeout, which differ between two equal requests."""
     while message[0] in (8, 16, 24, 32, 40):
         message = message[1:].lstrip(bytes(range(128, 256)))[1:]
-    return message
+    # Each `ingress enable` adds secrets that the next one reads, so these reads count once, or a test would never end.
+    return OPEN_INGRESS_SECRET if message.startswith(OPEN_INGRESS_SECRET) else message
 
 
 def relay(listener: socket.socket, target: str, number: int, client: "subprocess.Popen[bytes]") -> str:
