@@ -20,14 +20,16 @@ struct templated {
 	uint64_t sent;    /* the hash of the inputs with which all tasks were ordered */
 	bool mixed;       /* some were ordered with other inputs since */
 	uint64_t current; /* the hash of the inputs as they were last read */
+	uint64_t wanted;  /* the same for only those inputs that a new task would get */
 	struct template_reader reader;
 	bool reads_services;
 	uint64_t services_version; /* machine_services_version at that time */
 	uint64_t outdated;         /* the newest allocation that was reported as such; 0: none */
 	msec restart_at;
 	uint64_t awaited;        /* the stamp of the last restart that was proposed */
-	uint64_t restarted_with; /* `sent` at that time */
+	uint64_t restarted_with; /* `wanted` at that time */
 	msec restart_seen;       /* when the last restart for a secret began, whoever asked for it */
+	uint32_t version_seen;   /* the job's version then, which auto_revert changes */
 	UT_hash_handle hh;
 };
 
@@ -38,19 +40,23 @@ static struct templated *find(const struct placing *placing, uint64_t id)
 	return entry;
 }
 
-static uint64_t read_inputs(const struct node *node, struct templated *entry, const struct definition *definition)
+static uint64_t read_inputs(const struct node *node, struct templated *entry, const struct definition *definition,
+                            uint32_t tasks)
 {
+	bool reads_count = false;
 	const struct job_templates *templates = &definition->job->templates;
 	for (uint32_t i = 0; i < templates->count; i++) {
 		for (uint32_t k = 0; k < templates->all[i].input_count; k++) {
 			const struct template_input *input = &templates->all[i].inputs[k];
 			if (input->kind == TEMPLATE_KEY)
 				template_reader_add(&node->placing->read_keys, &entry->reader, input->name);
-			else if (input->kind != TEMPLATE_SECRET && input->kind != TEMPLATE_ENV)
+			else if (input->kind == TEMPLATE_ENV)
+				reads_count = reads_count || slice_is(input->name, "CLUSTERD_TASKS");
+			else if (input->kind != TEMPLATE_SECRET)
 				entry->reads_services = true;
 		}
 	}
-	return templates_hash_inputs(node, definition);
+	return templates_hash_inputs(node, definition) + (reads_count ? tasks : 0);
 }
 
 static uint64_t current_inputs(const struct node *node, struct templated *entry, const struct job *job)
@@ -63,7 +69,8 @@ static uint64_t current_inputs(const struct node *node, struct templated *entry,
 	entry->reader.up_to_date = true;
 	entry->reads_services = false;
 	entry->services_version = services_version;
-	entry->current = read_inputs(node, entry, last) + job->count;
+	entry->wanted = read_inputs(node, entry, last, job->count);
+	entry->current = entry->wanted + job->count;
 	struct ids seen = {0};
 	ids_add(&seen, last->version);
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
@@ -73,7 +80,7 @@ static uint64_t current_inputs(const struct node *node, struct templated *entry,
 		if (at < seen.count)
 			continue;
 		ids_add(&seen, one->definition->version);
-		entry->current += read_inputs(node, entry, one->definition);
+		entry->current += read_inputs(node, entry, one->definition, job->count);
 	}
 	ids_finish(&seen);
 	return entry->current;
@@ -151,7 +158,7 @@ static bool may_restart(const struct templated *entry, const struct job *job)
 	const struct rollout *rollout = &job->rollout;
 	if (rollout->state != ROLLOUT_FAILED)
 		return rollout->state == ROLLOUT_COMPLETED || rollout->state == ROLLOUT_REVERTED;
-	return job_placed_definition(job) == job->definition && entry->restarted_with != entry->sent;
+	return job_placed_definition(job) == job->definition && entry->restarted_with != entry->wanted;
 }
 
 /* A project or an earlier leader may have begun the restart. Repeating it with the same secrets would stop another task
@@ -159,11 +166,13 @@ static bool may_restart(const struct templated *entry, const struct job *job)
 static void note_restart(const struct node *node, struct templated *entry, const struct job *job)
 {
 	struct buffer newer = BUFFER_EMPTY;
-	if (job->verdict.secrets == NULL || entry->restart_seen == job->rollout.started_ms)
+	if (job->verdict.secrets == NULL ||
+	    (entry->restart_seen == job->rollout.started_ms && entry->version_seen == job->definition->version))
 		return;
+	entry->version_seen = job->definition->version;
 	entry->restart_seen = job->rollout.started_ms;
 	if (job_new_secrets(node->machine, job, job->rollout.started_ms, &newer) == 0 && newer.size == 0)
-		entry->restarted_with = entry->sent;
+		entry->restarted_with = entry->wanted;
 	buffer_finish(&newer);
 }
 
@@ -196,7 +205,7 @@ static void restart_if_due(struct node *node, struct templated *entry, const str
 	command.rollout.action = ROLLOUT_RESTART;
 	node_propose(node, &command, true);
 	entry->awaited = command.stamp;
-	entry->restarted_with = entry->sent;
+	entry->restarted_with = entry->wanted;
 }
 
 static void forget(struct placing *placing, struct templated *entry)

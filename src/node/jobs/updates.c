@@ -42,6 +42,7 @@ struct review {
 	bool in_flux;                          /* a task has two allocations, or one on a draining node */
 	bool moving;                           /* an allocation is stopping, or is about to leave a draining node */
 	bool any_new;                          /* this rollout has started an allocation that has not ended */
+	bool is_failing;                       /* the exit of such an allocation is proposed, and may fail the rollout */
 	bool any_candidate[TURNS];             /* to be replaced */
 	const struct allocation *candidate[TURNS]; /* the first of each after known->passed */
 };
@@ -88,7 +89,8 @@ static void stop(const struct review *review, const struct allocation *allocatio
 
 static void stop_old(const struct review *review, const struct allocation *old)
 {
-	stop(review, old, is_draining(old) ? STOPPED_BY_DRAIN : "");
+	if (!review->is_failing)
+		stop(review, old, is_draining(old) ? STOPPED_BY_DRAIN : "");
 }
 
 static void decide(const struct review *review, enum rollout_action action, const char *reason)
@@ -398,6 +400,8 @@ static void update_job(struct node *node, struct known_job *known, const struct 
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
 		review.moving = review.moving || one->stopping || is_draining(one);
 		review.any_new = review.any_new || one->id >= rollout->first_allocation;
+		review.is_failing = review.is_failing || (undecided && one->id >= rollout->first_allocation &&
+		                                          placing_is_ending(node->placing, one->id));
 		review.outdated += allocation_is_outdated(one);
 		review.shutting_down = review.shutting_down || (allocation_is_outdated(one) && one->stopping);
 	}

@@ -3,6 +3,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "catalog/tables/jobs/projects.h"
 #include "coordinator/state/jobs/job_verdicts.h"
 #include "node/jobs/placing_internal.h"
 
@@ -104,6 +105,17 @@ static bool find_obstacle(const struct node *node, const struct job *job, struct
 	return is_locked_out;
 }
 
+/* A restart after a revert is a new rollout. Its success must not hide that the project's version does not run. */
+static void describe_revert(const struct node *node, const struct job *job, struct buffer *out)
+{
+	struct project_service service;
+	if (job->definition->job->project.size != 0 && job->rollout.kind == ROLLOUT_KIND_RESTART &&
+	    catalog_project_service_read(node->catalog, job->definition->name, &service) == 0 &&
+	    service.job == job->id && service.version != job->definition->version)
+		buffer_format(out, "it runs version %u instead of the project's version %u", job->definition->version,
+		              service.version);
+}
+
 static struct verdict_facts collect(const struct node *node, const struct job *job, struct texts *texts)
 {
 	struct verdict_facts facts = verdicts_rollout_facts(node, job);
@@ -118,6 +130,8 @@ static struct verdict_facts collect(const struct node *node, const struct job *j
 		buffer_append_slice(&texts->failure, text_slice(job->rollout.reason));
 	else if (tasks != NULL && !facts.is_complete)
 		catalog_last_failure(node->catalog, tasks->id, job->rollout.started_ms, &texts->failure);
+	else
+		describe_revert(node, job, &texts->failure);
 	if (tasks != NULL && (!facts.is_complete || facts.rollout != ROLLOUT_COMPLETED) &&
 	    !job_awaits_absent_nodes(node, job, &texts->absent))
 		facts.is_locked_out = find_obstacle(node, tasks, &texts->obstacle);
@@ -152,6 +166,9 @@ static void judge(struct node *node, const struct job *job, struct judged_job *j
 		node_propose(node, &command, true);
 		judged->awaited = command.stamp;
 		judged->recorded_at = now;
+		struct known_job *known = job_known(node->placing, job->id);
+		if (command.rollout.action == ROLLOUT_UNDO && known != NULL)
+			known->awaited = command.stamp; /* No further task may be replaced in the meantime. */
 	}
 	judged->due = cause == BECAUSE_COMPLETE ? MSEC_NEVER : now + POLL_MS;
 	buffer_finish(&reason);
