@@ -26,11 +26,13 @@ add_executable(clusterd-sim
   sim_clock.c
   sim_code.c
   sim_deadlines.c
+  sim_deployments.c
   sim_disk.c
   sim_due.c
   sim_faults.c
   sim_forks.c
   sim_groups.c
+  sim_health.c
   sim_job_checks.c
   sim_jobs.c
   sim_keepers.c
@@ -64,6 +66,8 @@ add_executable(clusterd-sim
   sim_topic_checks.c
   sim_topic_watch.c
   sim_topics.c
+  sim_verdict_bugs.c
+  sim_verdicts.c
   sim_volumes.c
   sim_workers.c
   simulation.c)
@@ -84,6 +88,7 @@ foreach(function raft_step configuration_quorum cluster_number replica_applicabl
     apply_start apply_starts running_is_ending instance_key_check_retry schedule_adopt_retry
     requests_end request_reply redelivery_describe catalog_build_is_used
     apply_project catalog_project_put catalog_project_read projects_turn job_run
+    apply_rollout verdict_note_secrets verdict_reset verdict_judge verdict_undoes verdict_proof_time job_new_secrets
     machine_time_before machine_jumped_since apply_correct_clock catalog_writer_put
     stop_if_unwanted placing_lead placing_effect scheduler_allocated node_use_has_room groups_turn drains_turn periodic_turn
     updates_turn losses_turn placing_lose fences_expiry apply_stop_allocations node_use_set
@@ -122,6 +127,11 @@ add_test(NAME sim/liveness_five COMMAND clusterd-sim --liveness --nodes 5 --seed
 add_test(NAME sim/liveness_bites COMMAND clusterd-sim --liveness --bite 40)
 set_tests_properties(sim/liveness sim/liveness_five sim/liveness_bites PROPERTIES TIMEOUT ${long_limit} LABELS long)
 set_tests_properties(sim/cluster_short sim/operated sim/liveness_short PROPERTIES TIMEOUT ${limit})
+add_test(NAME sim/deployments_short COMMAND clusterd-sim --deployments --seed 1)
+add_test(NAME sim/deployments COMMAND clusterd-sim --deployments --seconds 20 --seeds 200)
+add_test(NAME sim/deployments_bites COMMAND clusterd-sim --deployments --bite 40)
+set_tests_properties(sim/deployments_short PROPERTIES TIMEOUT ${limit})
+set_tests_properties(sim/deployments sim/deployments_bites PROPERTIES TIMEOUT ${long_limit} LABELS long)
 add_test(NAME sim/seeds_short COMMAND clusterd-sim --nodes 1 --seed 61 --seeds 4)
 set_tests_properties(sim/cluster_short sim/seeds_short PROPERTIES COST 100) # the longest of tools/test start first
 add_test(NAME sim/says_how_to_replay COMMAND clusterd-sim --seeds 3 --restless --plant quorum-small --tail 0)

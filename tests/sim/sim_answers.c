@@ -1,4 +1,5 @@
 #include "sim/sim_builds.h"
+#include "sim/sim_deployments.h"
 #include "sim/sim_projects.h"
 #include "sim/sim_client.h"
 #include "sim/sim_code.h"
@@ -161,6 +162,9 @@ static void take_answer(struct sim *sim, struct sim_client *client, struct clien
 	case REQUEST_PROJECTS:
 		projects_answer(sim, response, payload);
 		break;
+	case REQUEST_DEPLOYMENTS:
+		deployments_answer(sim, request, response, payload);
+		break;
 	case REQUEST_OPERATOR:
 		operator_answer(sim, request, response);
 		break;
@@ -221,7 +225,9 @@ static void request_answered(struct sim *sim, struct sim_client *client, uint64_
 		return;
 	}
 	if (code == ERR_EXPIRED) {
-		if (!client->deserted && !sim->sessions_short)
+		/* An agent renews a session only for the requests that it forwards, and rounds of deployments are minutes apart. */
+		bool was_idle = verdicts_have_rested() && client->server->agent;
+		if (!client->deserted && !sim->sessions_short && !was_idle)
 			sim_fail(sim, "a session expired whose client was there: %s", response->error->text);
 		sim_trace(sim, "client %" PRIu64 ": its session %" PRIu64 " has expired", client->number, client->session);
 		client_session_lost(sim, client);

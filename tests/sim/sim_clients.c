@@ -1,4 +1,5 @@
 #include "sim/sim_builds.h"
+#include "sim/sim_deployments.h"
 #include "sim/sim_projects.h"
 #include "sim/sim_client.h"
 #include "sim/sim_code.h"
@@ -235,6 +236,9 @@ static void fill(struct sim *sim, const struct client_request *request, struct r
 	case REQUEST_PROJECTS:
 		projects_fill(request, message);
 		break;
+	case REQUEST_DEPLOYMENTS:
+		deployments_fill(sim, request, message);
+		break;
 	case REQUEST_OPERATOR:
 		operator_fill(sim, request, message);
 		break;
@@ -253,7 +257,7 @@ static void fill(struct sim *sim, const struct client_request *request, struct r
 static void send_request(struct sim *sim, struct sim_client *client, struct client_request *request)
 {
 	static const char *const words[] = {"start", "signal", "cancel", "retry", "register", "setting", "retries", "asks",
-	                                    "builds", "project", "operator", "register job",
+	                                    "builds", "project", "deploy", "operator", "register job",
 	                                    "run job", "dispatch job", "stop job", "scale job", "rollout", "eligibility", "drain"};
 	_Static_assert(sizeof words / sizeof words[0] == REQUEST_DRAIN + 1, "each kind of request needs a word");
 	Clusterd__Wire__Request message = CLUSTERD__WIRE__REQUEST__INIT;
@@ -395,6 +399,10 @@ static bool want_about(struct sim *sim, struct sim_client *client, struct flow_r
 
 static void want(struct sim *sim, struct sim_client *client)
 {
+	if (sim->options.deployments) {
+		deployments_want(sim, client);
+		return;
+	}
 	if (client->prepared < 2) {
 		if (open_requests(client) == 0)
 			request_add(client, REQUEST_REGISTER, NULL)->number = client->prepared;
@@ -647,20 +655,21 @@ static void act(void *subject, uint64_t which, uint64_t unused)
 
 void clients_init(struct sim *sim)
 {
-	sim->sessions_short = !sim->options.operated && sim->founder_count > 1 && sim_chance(sim, 25);
+	bool is_special = sim->options.operated || sim->options.deployments;
+	sim->sessions_short = !is_special && sim->founder_count > 1 && sim_chance(sim, 25);
 	sim->restless = sim_chance(sim, 10) || sim->options.restless;
 	sim->rate = (uint32_t[]){5, 10, 20, 60}[sim_below(sim, 4)];
-	sim->client_count = sim->options.liveness ? 0 : sim->founder_count > 1 ? 5 : 3;
+	sim->client_count = sim->options.liveness ? 0 : sim->options.deployments ? 1 : sim->founder_count > 1 ? 5 : 3;
 	sim->clients = mem_array(sim->client_count, sizeof *sim->clients);
 	for (uint64_t i = 0; i < sim->client_count; i++) {
 		struct sim_client *client = &sim->clients[i];
 		client->number = i;
 		client->next_sequence = client->answered_below = 1;
-		client->runs_wanted = sim->options.operated ? 0 : RUNS_PER_CLIENT;
-		client->jobs_wanted = sim->options.operated ? 0 : JOBS_PER_CLIENT;
+		client->runs_wanted = is_special ? 0 : RUNS_PER_CLIENT;
+		client->jobs_wanted = is_special ? 0 : JOBS_PER_CLIENT;
 		client->registrations_wanted = REGISTRATIONS;
 		client->settings_wanted = 4;
-		client->may_desert = !sim->options.operated && i == 0 && sim_chance(sim, 30);
+		client->may_desert = !is_special && i == 0 && sim_chance(sim, 30);
 		client->patience = sim->founder_count > 1 ? 500 + (msec)sim_below(sim, 4000) : MSEC_NEVER;
 		TAILQ_INIT(&client->requests);
 		TAILQ_INIT(&client->pending);

@@ -270,6 +270,8 @@ void faults_init(struct sim *sim)
 {
 	uint64_t choices = sim->options.operated ? 2 : 4; /* an operated run is short */
 	sim->trouble_pause = sim->founder_count == 1 ? 1500 : (msec[]){1000, 3000, 10000, 30000}[sim_below(sim, choices)];
+	if (sim->options.deployments) /* A rollout needs several seconds to make progress. */
+		sim->trouble_pause = 6000;
 	for (uint32_t i = 0; i < sim->server_count && sim->founder_count > 1 && (sim->options.faults & SIM_CLOCK) != 0; i++) {
 		struct server *server = sim->servers[i];
 		if (sim_chance(sim, 30)) {

@@ -25,6 +25,18 @@ struct sim_client;
 #define SIM_PORT_LOW 20000
 #define SIM_PORT_HIGH 20015
 
+/* The health check and secret of a process (sim_health.c). */
+struct sim_health {
+	uint32_t edition; /* the second word of its command */
+	uint32_t secret;  /* the value that it started with; 0: none */
+	bool is_outdated; /* its template has changed since */
+	bool crashes, never_passes;
+	msec interval;    /* 0: it has no check */
+	msec steady_at;   /* the check passes from then on */
+	bool is_checked, passes;
+	uint32_t failures, failures_max;
+};
+
 /* An allocation as it has really gone. */
 struct sim_ran {
 	uint64_t id;
@@ -45,6 +57,7 @@ struct sim_ran {
 	uint32_t cpu;
 	uint32_t port_count;
 	uint16_t ports[JOB_PORTS_MAX];
+	struct sim_health health;
 	struct sim_ran *prev, *next; /* of those that run */
 	UT_hash_handle hh;
 };
@@ -146,6 +159,7 @@ void tasks_gone(struct server *server);
 bool tasks_run(const struct server *server, uint64_t id);
 struct sim_ran *ran_of(struct sim *sim, uint64_t id); /* NULL: it has never been begun */
 
+void task_report_soon(struct server *server, struct sim_task *task);
 void task_ends_after(struct server *server, struct sim_task *task, msec delay, int code);
 void task_dies_after(struct server *server, struct sim_task *task, msec delay, int signal);
 uint64_t task_event(const struct server *server, const struct sim_task *task);

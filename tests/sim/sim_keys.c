@@ -815,7 +815,7 @@ void keys_init(struct sim *sim)
 {
 	struct sim_keys *keyed = sim->keyed = mem_zero(sizeof *sim->keyed);
 	keyed->history = linear_create();
-	keyed->count = sim->options.operated || sim->options.liveness ? 0 : sim->founder_count > 1 ? KEY_CLIENTS : 2;
+	keyed->count = !sim_has_usual_load(&sim->options) ? 0 : sim->founder_count > 1 ? KEY_CLIENTS : 2;
 	keyed->pause = (msec[]){1000, 2000, 3000}[sim_below(sim, 3)];
 	for (uint32_t i = 0; i < keyed->count; i++) {
 		struct key_client *client = &keyed->clients[i];

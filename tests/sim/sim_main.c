@@ -18,7 +18,8 @@
 
 static const char usage[] =
 	"usage: clusterd-sim [--seed N] [--seeds COUNT] [--nodes N] [--seconds N | --ticks N] [--operations N]\n"
-	"                    [--faults LIST] [--restless | --operated | --liveness] [--plant NAME] [--trace | --tail N]\n"
+	"                    [--faults LIST] [--restless | --operated | --liveness | --deployments]\n"
+	"                    [--plant NAME] [--trace | --tail N]\n"
 	"       clusterd-sim --bite COUNT [--seed N]\n"
 	"\n"
 	"  --seed N        the first seed (1)\n"
@@ -34,11 +35,12 @@ static const char usage[] =
 	"  --operated      in place of the usual load: queue limits, deadlines and forks, and then the same in a new cluster that is\n"
 	"                  restored from a backup. Seeds 7, 15, 23 and so on choose this by themselves\n"
 	"  --liveness      in place of the usual load and faults: one fault that does not heal, on at least 3 servers\n"
+	"  --deployments   in place of the usual load: random projects with health checks and secrets, and their verdicts\n"
 	"  --plant NAME    a mistake to be made, to see that it is found\n"
 	"  --trace         tell on stderr what happens\n"
 	"  --tail N        of what happened before a failure, tell so much (40)\n"
 	"  --bite COUNT    make each mistake in up to COUNT seeds: each must be found. With --nodes: those of several servers.\n"
-	"                  With --liveness: those of that mode. With --plant: that one\n"
+	"                  With --liveness or --deployments: those of that mode. With --plant: that one\n"
 	"\n"
 	"Exit code 0: all that must hold held. 1: it did not; the seed says where. 2: wrong usage.\n"
 	"\n"
@@ -132,6 +134,10 @@ static void parse(int count, char **words, struct arguments *ret)
 			ret->options.liveness = ret->several = true;
 			continue;
 		}
+		if (strcmp(word, "--deployments") == 0) {
+			ret->options.deployments = ret->several = true;
+			continue;
+		}
 		i++;
 		if (strcmp(word, "--seed") == 0)
 			ret->options.seed = number(value);
@@ -156,6 +162,8 @@ static void parse(int count, char **words, struct arguments *ret)
 		else
 			refuse("an unknown option");
 	}
+	if (ret->options.deployments && (ret->options.liveness || ret->options.operated || ret->options.ticks != 0))
+		refuse("--deployments cannot be combined with --liveness, --operated or --ticks");
 	if (ret->options.liveness && ret->options.nodes < 3)
 		refuse("--liveness needs 3 to 7 nodes");
 }
@@ -205,10 +213,12 @@ static void tell_again(const struct arguments *arguments)
 }
 
 /* Those of one server and those of several, and of the former those that several servers could hide. */
-static bool concerns(enum sim_plant plant, bool several, bool liveness)
+static bool concerns(enum sim_plant plant, bool several, const struct sim_options *options)
 {
-	if (liveness || plant >= PLANT_FIRST_OF_LIVENESS)
-		return liveness && plant >= PLANT_FIRST_OF_LIVENESS;
+	if (options->deployments || plant >= PLANT_FIRST_OF_DEPLOYMENTS)
+		return options->deployments && plant >= PLANT_FIRST_OF_DEPLOYMENTS;
+	if (options->liveness || plant >= PLANT_FIRST_OF_LIVENESS)
+		return options->liveness && plant >= PLANT_FIRST_OF_LIVENESS;
 	bool both = plant == PLANT_SYNCED_EARLY || plant == PLANT_SYNC_IGNORED || plant == PLANT_VOTE_LOST ||
 	            plant == PLANT_SEQUENCE_RENEWED;
 	return both || (plant >= PLANT_FIRST_OF_SEVERAL) == several;
@@ -233,7 +243,7 @@ static int bite(const struct arguments *arguments)
 	for (int plant = PLANT_NONE + 1; plant < PLANT_COUNT; plant++) {
 		bool named = arguments->options.plant == (enum sim_plant)plant;
 		if (!named && (arguments->options.plant != PLANT_NONE ||
-		               !concerns((enum sim_plant)plant, arguments->several, arguments->options.liveness)))
+		               !concerns((enum sim_plant)plant, arguments->several, &arguments->options)))
 			continue;
 		struct sim_options options = arguments->options;
 		uint64_t tried = 0;

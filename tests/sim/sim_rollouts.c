@@ -1,6 +1,7 @@
 /* Checks the leader's decisions about rollouts and lost tasks when they are applied, and injects a bug into each. That a
  * fenced task never runs twice is checked against the simulated processes, in sim_job_checks.c. */
 #include "sim/sim_bugs.h"
+#include "sim/sim_deployments.h"
 #include "sim/sim_jobs.h"
 #include "sim/sim_net.h"
 
@@ -22,6 +23,7 @@ void __wrap_apply_stop_allocations(struct machine *machine, const struct command
 	for (size_t i = 0; i < command->stop_allocations.count && command->stop_allocations.reason.size == 0; i++) {
 		const struct allocation *old = allocation_find(machine, command->stop_allocations.ids[i]);
 		const struct allocation *new = old != NULL && !old->stopping ? old->replacement : NULL;
+		verdicts_check_stop(machine, old);
 		if (new == NULL || old->job->definition->job->group)
 			continue;
 		msec ran = new->phase == ALLOCATION_RUNS ? machine->now - new->started_ms : 0;
@@ -49,7 +51,7 @@ void __wrap_updates_turn(struct node *node)
 	job = sim_planted == PLANT_MIN_HEALTHY_IGNORED ? machine_jobs_named(node->machine) : NULL;
 	for (; job != NULL; job = job->by_name.next) {
 		for (struct allocation *one = job->allocations; one != NULL; one = allocation_next(one))
-			one->checked = false; /* simulated tasks have no health checks */
+			one->checked = false; /* the tasks of the usual load have no health checks */
 	}
 }
 

@@ -1,4 +1,5 @@
 #include "sim/sim_backlog.h"
+#include "sim/sim_deployments.h"
 #include "sim/sim_builds.h"
 #include "sim/sim_jobs.h"
 #include "sim/sim_net.h"
@@ -484,6 +485,7 @@ static int open_node(struct server *server, struct log_facts *facts, struct erro
 		.first_index = recovery.first_index,
 		.last_index = recovery.last_index,
 		.facts = facts,
+		.secret = sim->options.deployments ? sim_cluster_secret() : NULL,
 		.seed = random_next(&sim->random),
 		.exec_slots = SIM_EXEC_SLOTS,
 		.pool_calls = SIM_POOL_CALLS,

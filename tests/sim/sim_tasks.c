@@ -1,4 +1,5 @@
 #include "sim/sim_bugs.h"
+#include "sim/sim_deployments.h"
 #include "wire/bytes.h"
 #include "sim/sim_builds.h"
 #include "sim/sim_jobs.h"
@@ -80,6 +81,9 @@ static void report(struct server *server, const struct sim_task *task)
 		.job = task->job,
 		.task = task->task,
 		.state = task->state,
+		.checked = task->alive && task->ran->health.is_checked,
+		.healthy = task->alive && task->ran->health.passes,
+		.outdated = task->alive && task->ran->health.is_outdated,
 		.lost = task->lost,
 		.exit_code = sim_planted == PLANT_CODE_LOST && !task->lost ? 0 : task->code,
 		.exit_signal = task->signal,
@@ -106,7 +110,7 @@ static void report_dirty(void *subject, uint64_t unused1, uint64_t unused2)
 	}
 }
 
-static void note(struct server *server, struct sim_task *task)
+void task_report_soon(struct server *server, struct sim_task *task)
 {
 	task->dirty = true;
 	if (server->reports_due)
@@ -122,7 +126,7 @@ static void report_again(void *subject, uint64_t unused1, uint64_t unused2)
 	(void)unused2;
 	for (struct sim_task *task = server->tasks; task != NULL; task = task->hh.next) {
 		if (task->state == ALLOCATION_ENDED && !task->kept && sim_planted != PLANT_REPORT_ONCE)
-			note(server, task);
+			task_report_soon(server, task);
 	}
 	server_after(server, REPORT_AGAIN_MS, report_again, 0, 0);
 }
@@ -133,7 +137,7 @@ static void set_ended(struct server *server, struct sim_task *task)
 	if (task->forgotten)
 		task->kept = true;
 	else
-		note(server, task);
+		task_report_soon(server, task);
 }
 
 static void end_unknown(struct server *server, struct sim_task *task, const char *text)
@@ -335,13 +339,14 @@ static void begins(void *subject, uint64_t event, uint64_t number)
 	server_trace(server, "task %u of job %" PRIu64 " (allocation %" PRIu64 ") begins: %s", task->task, task->job, task->id,
 	             task->kind);
 	plan(server, task);
+	health_begin(server, task);
 	if (task->stopping)
 		tell_stop(server, task); /* which waits for its supervisor, also when the daemon is gone */
 	if (!daemon_knows(server))
 		return;
 	if (!task->stopping)
 		task->state = ALLOCATION_RUNNING;
-	note(server, task);
+	task_report_soon(server, task);
 }
 
 /* --- what the node wishes ------------------------------------------------------------------------------------------ */
@@ -406,9 +411,10 @@ void tasks_start(struct server *server, const Clusterd__Wire__TaskOrder *order, 
 	struct sim_task *task = task_of(server, order->id);
 	if (task != NULL) {
 		task->forgotten = task->kept = false;
+		health_take_order(server, task, order);
 		sim_volumes_expect(server, task, order);
 		if (sim_planted != PLANT_REPORT_ONCE)
-			note(server, task);
+			task_report_soon(server, task);
 		if (sim_planted == PLANT_TASK_AGAIN && task->alive)
 			sim_after(server->sim, 1, begins, task_event(server, task), task->number);
 		return;
@@ -423,10 +429,11 @@ void tasks_start(struct server *server, const Clusterd__Wire__TaskOrder *order, 
 		return;
 	}
 	take_order(server, task, order, deadline);
+	health_take_order(server, task, order);
 	sim_volumes_expect(server, task, order);
 	task->state = ALLOCATION_STARTING;
 	task->waits = forgotten_run(server);
-	note(server, task);
+	task_report_soon(server, task);
 	sim_after(server->sim, 1 + (msec)sim_below(server->sim, 40), begins, task_event(server, task), task->number);
 }
 
@@ -437,7 +444,7 @@ static void stop(struct server *server, struct sim_task *task)
 	server_trace(server, "task %u of job %" PRIu64 " (allocation %" PRIu64 ") is stopped", task->task, task->job, task->id);
 	task->stopping = true;
 	task->state = ALLOCATION_STOPPING;
-	note(server, task);
+	task_report_soon(server, task);
 	tell_stop(server, task);
 	if (task->waits) {
 		task->exited = task->never = true;
@@ -455,7 +462,7 @@ void tasks_stop(struct server *server, uint64_t id)
 	}
 	task->kept = false;
 	if (task->state == ALLOCATION_ENDED)
-		note(server, task);
+		task_report_soon(server, task);
 	stop(server, task);
 }
 
@@ -496,7 +503,7 @@ void tasks_report_all(struct server *server)
 {
 	for (struct sim_task *task = server->tasks; task != NULL && sim_planted != PLANT_REPORT_ONCE; task = task->hh.next) {
 		if (!task->kept)
-			note(server, task);
+			task_report_soon(server, task);
 	}
 }
 
@@ -515,7 +522,7 @@ void tasks_up(struct server *server)
 			continue;
 		}
 		task->state = task->exited ? ALLOCATION_ENDED : task->alive ? ALLOCATION_RUNNING : ALLOCATION_STARTING;
-		note(server, task);
+		task_report_soon(server, task);
 	}
 	server_after(server, REPORT_AGAIN_MS, report_again, 0, 0);
 }

@@ -579,7 +579,7 @@ void topics_audit(struct server *server)
 void topics_init(struct sim *sim)
 {
 	struct sim_topics *topics = sim->topics = mem_zero(sizeof *sim->topics);
-	if (sim->options.operated || sim->options.liveness)
+	if (!sim_has_usual_load(&sim->options))
 		return;
 	topics->count = sim->founder_count > 1 ? TOPIC_CLIENTS : 2;
 	topics->pause = (msec[]){1000, 2000, 3000}[sim_below(sim, 3)];

@@ -1,4 +1,5 @@
 #include "sim/sim_builds.h"
+#include "sim/sim_deployments.h"
 #include "sim/sim_projects.h"
 #include "sim/sim_jobs.h"
 #include "sim/pages.h"
@@ -29,6 +30,8 @@
 #define DRAIN_MS 3000
 #define SMALL_PAGE 1024
 #define OPERATED_MS 60000            /* of faults in each cluster of an operated run, at most */
+#define DEPLOYMENTS_MS 40000         /* of faults in a run with --deployments, at most */
+#define DEPLOYMENT_ROUNDS 3          /* after those faults */
 #define EPOCH_2023 1700000000000ll
 #define EPOCH_2026 1780000000000ll   /* a restore takes a clock that is before 2025 for a wrong one */
 
@@ -56,6 +59,7 @@ const char *const sim_plant_names[PLANT_COUNT] = {
 	"session-cut-short", "owned-kept", "secret-not-asked", "lookup-old", "watch-gap", "keeper-stays", "list-unsettled",
 	"version-early", "jump-ages-history", "time-stays-ahead", "tables-changed",
 	"socket-believed", "probe-small", "one-way-ignored", "no-redial", "no-relay", "relay-kept",
+	"verdict-kept", "one-task-suffices", "recovery-endless", "undo-skipped", "crash-unwatched", "secret-retried",
 };
 
 /* --- what is to happen --------------------------------------------------------------------------------------------- */
@@ -166,6 +170,8 @@ static void step(struct sim *sim)
 static void explain(struct sim *sim)
 {
 	machines_explain(sim);
+	if (sim->options.deployments)
+		verdicts_explain(sim);
 	if (sim->options.operated) {
 		operator_explain(sim);
 		jobs_explain(sim);
@@ -379,6 +385,35 @@ static void run_operated(struct sim *sim)
 	operator_check_end(sim, reference_now(sim));
 }
 
+/* --- deployments --------------------------------------------------------------------------------------------------- */
+
+static bool deployments_trouble_over(const struct sim *sim)
+{
+	return sim->now >= msec_earlier(sim->options.duration_ms, DEPLOYMENTS_MS);
+}
+
+static bool deployments_done(const struct sim *sim)
+{
+	return deployments_sent() && verdicts_at_rest() && converged(sim) && machines_spread(sim) && jobs_done(sim);
+}
+
+static void run_deployments(struct sim *sim)
+{
+	deployments_allow(24);
+	run_steps(sim, deployments_trouble_over, MSEC_NEVER, "the faults");
+	sim->calm = true;
+	faults_end(sim);
+	sim_trace(sim, "--- nothing fails any more");
+	verdict_checks_begin(sim);
+	for (int round = 0; round <= DEPLOYMENT_ROUNDS; round++) {
+		deployments_allow(round == 0 ? 0 : 1 + (uint32_t)sim_below(sim, 6));
+		run_steps(sim, deployments_done, CALM_LIMIT_MS, "a round of deployments");
+		verdicts_note_rest(sim);
+	}
+	compare_all(sim, "when all is done");
+	audit_catalog(first_of(sim));
+}
+
 /* --- the whole ----------------------------------------------------------------------------------------------------- */
 
 static void tell_summary(const struct sim *sim)
@@ -405,7 +440,7 @@ static bool is_operated(const struct sim_options *options)
 static void prepare(struct sim *sim, const struct sim_options *options)
 {
 	sim->options = *options;
-	sim->options.operated = !options->liveness && is_operated(options);
+	sim->options.operated = !options->liveness && !options->deployments && is_operated(options);
 	if (options->liveness)
 		sim->options.faults = 0;
 	sim->random.state = options->seed * 0x9E3779B97F4A7C15u + 1;
@@ -418,13 +453,13 @@ static void prepare(struct sim *sim, const struct sim_options *options)
 		if (options->operations == 0 && sim->founder_count > 1)
 			sim->options.operations = DEFAULT_OPERATIONS;
 	}
-	if (sim->options.operated)
+	if (sim->options.operated || options->deployments)
 		sim->options.operations = 0;
 	sim_planted = options->plant;
 	/* Small pages, but for some seeds, and for one node, whose catalog is the matter. */
 	pages_set_size(sim->founder_count > 1 && options->seed % 8 != 0 ? SMALL_PAGE : 0);
 	sim->forms = sim->founder_count > 1 && sim_chance(sim, 50);
-	sim->upgraded = sim_chance(sim, 30) && !options->liveness;
+	sim->upgraded = sim_chance(sim, 30) && !options->liveness && !options->deployments;
 	sim->remote = options->seed % 8 == 5;
 	if (!sim->forms)
 		memcpy(sim->cluster_id, SIM_CLUSTER_ID, sizeof SIM_CLUSTER_ID);
@@ -515,6 +550,8 @@ void simulation_run(const struct sim_options *options)
 	if (sim->options.liveness) {
 		liveness_init(sim);
 		run_steps(sim, liveness_done, MSEC_NEVER, "the run");
+	} else if (sim->options.deployments) {
+		run_deployments(sim);
 	} else if (sim->options.operated) {
 		run_operated(sim);
 		sim = run_restored(sim);

@@ -134,6 +134,14 @@ enum sim_plant {
 	PLANT_NO_REDIAL,          /* a silent connection is not dialed again */
 	PLANT_NO_RELAY,           /* no relay is tried */
 	PLANT_RELAY_KEPT,         /* a relayed connection never returns to the direct path */
+	/* Found by --deployments. */
+	PLANT_FIRST_OF_DEPLOYMENTS,
+	PLANT_VERDICT_KEPT = PLANT_FIRST_OF_DEPLOYMENTS, /* a command does not reset the verdict */
+	PLANT_ONE_TASK_SUFFICES,  /* a job counts as healthy if any of its tasks runs */
+	PLANT_RECOVERY_ENDLESS,   /* a job that does not recover is never called failed */
+	PLANT_UNDO_SKIPPED,       /* an unhealthy update is not undone */
+	PLANT_CRASH_UNWATCHED,    /* a new task without a health check counts as soon as it runs */
+	PLANT_SECRET_RETRIED,     /* a failed restart is repeated with the same secret */
 	PLANT_COUNT
 };
 
@@ -149,10 +157,16 @@ struct sim_options {
 	bool restless;         /* most jobs are services that change again and again */
 	bool operated;         /* the run of sim_operator.h, in place of the usual load */
 	bool liveness;         /* the run of sim_liveness.c, in place of the usual load and faults */
+	bool deployments;      /* the run of sim_deployments.h, in place of the usual load */
 	enum sim_plant plant;
 	bool trace;            /* tell on stderr what happens */
 	uint32_t tail;         /* when it fails, tell the last things that happened, so many */
 };
+
+static inline bool sim_has_usual_load(const struct sim_options *options)
+{
+	return !options->operated && !options->liveness && !options->deployments;
+}
 
 extern const char *const sim_fault_names[]; /* in the order of their bits; ends with NULL */
 extern const char *const sim_plant_names[PLANT_COUNT];
