@@ -14,7 +14,6 @@ import tempfile
 
 HEADER = struct.Struct("<IHHIII")  # src/wire/frame.h
 REQUEST, RESPONSE = 3, 4
-OPEN_INGRESS_SECRET = b"\xa2\x24"  # the tag of field 580
 
 
 def body_of(message: bytes) -> bytes:
@@ -22,7 +21,7 @@ def body_of(message: bytes) -> bytes:
     while message[0] in (8, 16, 24, 32, 40):
         message = message[1:].lstrip(bytes(range(128, 256)))[1:]
     # Each `ingress enable` adds secrets that the next one reads, so these reads count once, or a test would never end.
-    return OPEN_INGRESS_SECRET if message.startswith(OPEN_INGRESS_SECRET) else message
+    return b"approval" if b"approved:" in message and b"ingress.flow" not in message else message
 
 
 def relay(listener: socket.socket, target: str, number: int, client: "subprocess.Popen[bytes]") -> str:
