@@ -225,9 +225,7 @@ static void request_answered(struct sim *sim, struct sim_client *client, uint64_
 		return;
 	}
 	if (code == ERR_EXPIRED) {
-		/* An agent renews a session only for the requests that it forwards, and rounds of deployments are minutes apart. */
-		bool was_idle = verdicts_have_rested() && client->server->agent;
-		if (!client->deserted && !sim->sessions_short && !was_idle)
+		if (!client->deserted && !sim->sessions_short)
 			sim_fail(sim, "a session expired whose client was there: %s", response->error->text);
 		sim_trace(sim, "client %" PRIu64 ": its session %" PRIu64 " has expired", client->number, client->session);
 		client_session_lost(sim, client);

@@ -125,7 +125,11 @@ static void forget_unknown(struct node *node, msec now)
 	struct session_seen *seen;
 	struct session_seen *next;
 	msec ttl = machine_settings(node->machine)->session_ttl;
+	/* An agent cannot tell which sessions exist. It keeps those of connected clients, unless there are more than can exist. */
+	bool keeps_connected = node->agent && HASH_COUNT(node->api->sessions) <= NODE_SESSIONS_MAX;
 	HASH_ITER (hh, node->api->sessions, seen, next) {
+		if (keeps_connected && seen->connection != 0)
+			continue;
 		if (seen->seen + ttl < now && !is_known(node, seen->session))
 			seen_drop(node, seen);
 	}

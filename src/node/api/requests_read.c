@@ -190,6 +190,8 @@ void request_read(const struct request *request)
 		if (!request_shows_secret(request))
 			return;
 		session_touch(request->node, session, request->connection);
+	} else if (session != 0 && request->node->agent) {
+		session_touch(request->node, session, request->connection); /* as for a request that it forwards */
 	}
 	if (request_catalog_free(request))
 		audit_handle(request);
