@@ -320,7 +320,7 @@ function stackOf(error: unknown, seen: Set<unknown>): string {
   if (!lines[0]!.includes(error.message)) lines.unshift(head);
   if (typeof code === "string" || typeof code === "number") lines.push(`    code: ${inspect(code)}`);
   for (const one of Array.isArray(errors) ? errors.filter(isError) : []) lines.push(`Includes ${stackOf(one, seen)}`);
-  if (cause !== undefined) lines.push(`Caused by ${stackOf(cause, seen)}`);
+  if (cause !== undefined) lines.push(`[cause]: ${stackOf(cause, seen)}`);
   return lines.join("\n");
 }
 
