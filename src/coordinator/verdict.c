@@ -87,9 +87,8 @@ static enum verdict_cause find_cause(const struct verdict_facts *facts, struct v
 static struct slice detail_of(const struct verdict_facts *facts, enum verdict_cause cause)
 {
 	switch (cause) {
-	case BECAUSE_COMPLETE:
-		return facts->failure;
 	case BECAUSE_PENDING:
+	case BECAUSE_COMPLETE:
 	case BECAUSE_CANARIES:
 		return SLICE("");
 	case BECAUSE_ABSENT_NODES:

@@ -246,7 +246,7 @@ static void sample_project(struct sim *sim, const struct machine *machine, const
 		if (project_step_stops(service) != (machine_job(machine, service->job) == NULL))
 			object(service->job_name, "has not been started or stopped", job);
 		if (job != NULL && project_step_updates(service) && job->definition->version != service->target &&
-		    !says_why_not(job) && !reason_has(job, "instead of the project's version"))
+		    !says_why_not(job))
 			object(service->job_name, "does not have the wanted version", job);
 	}
 }

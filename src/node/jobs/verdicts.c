@@ -106,14 +106,15 @@ static bool find_obstacle(const struct node *node, const struct job *job, struct
 }
 
 /* A restart after a revert is a new rollout. Its success must not hide that the project's version does not run. */
-static void describe_revert(const struct node *node, const struct job *job, struct buffer *out)
+static bool describe_revert(const struct node *node, const struct job *job, struct buffer *out)
 {
 	struct project_service service;
 	if (job->definition->job->project.size != 0 && job->rollout.kind == ROLLOUT_KIND_RESTART &&
 	    catalog_project_service_read(node->catalog, job->definition->name, &service) == 0 &&
-	    service.job == job->id && service.version != job->definition->version)
+	    service.job == job->id && service.version != 0 && service.version != job->definition->version)
 		buffer_format(out, "it runs version %u instead of the project's version %u", job->definition->version,
 		              service.version);
+	return out->size != 0;
 }
 
 static struct verdict_facts collect(const struct node *node, const struct job *job, struct texts *texts)
@@ -130,8 +131,8 @@ static struct verdict_facts collect(const struct node *node, const struct job *j
 		buffer_append_slice(&texts->failure, text_slice(job->rollout.reason));
 	else if (tasks != NULL && !facts.is_complete)
 		catalog_last_failure(node->catalog, tasks->id, job->rollout.started_ms, &texts->failure);
-	else
-		describe_revert(node, job, &texts->failure);
+	else if (facts.rollout == ROLLOUT_COMPLETED && describe_revert(node, job, &texts->failure))
+		facts.rollout = ROLLOUT_REVERTED;
 	if (tasks != NULL && (!facts.is_complete || facts.rollout != ROLLOUT_COMPLETED) &&
 	    !job_awaits_absent_nodes(node, job, &texts->absent))
 		facts.is_locked_out = find_obstacle(node, tasks, &texts->obstacle);

@@ -125,6 +125,7 @@ static void task_is_placed_again_when_it_has_ended_and_its_job_has_grown_meanwhi
 	struct world *world = *state;
 	uint64_t old = given(world, 1)->id;
 	scale(world, 2);
+	node_fixture_pass(&world->fixture, 50); /* The leader records its verdict. */
 	size_t entries = world->fixture.entry_count;
 	node_fixture_pass(&world->fixture, 50);
 	assert_int_equal(world->fixture.entry_count, entries);
