@@ -27,6 +27,7 @@ done
 run_pytest tests/django/test_backend.py
 run_pytest tests/django/test_immediate.py
 run_pytest tests/django/test_celery.py
+run_pytest tests/postgres/test_django_orm.py
 run_pytest tests/sdk/test_model_signals.py # with pydantic 2
 run_pytest tests/django/test_project.py -k faults -s
 

@@ -25,6 +25,12 @@ def _is_in_use() -> bool:
     return "django.db" in sys.modules and bool(sys.modules["django.conf"].settings.configured)
 
 
+def is_marked_for_rollback(raw: object) -> bool:
+    """Whether this connection of a driver is Django's, in an atomic block that Django will not commit."""
+    wrappers = sys.modules["django.db"].connections.all() if _is_in_use() else ()
+    return any(each.connection is raw and each.needs_rollback for each in wrappers)
+
+
 def _release(kept: Container[str] | None = None) -> set[str]:
     """`kept` is None before an attempt. Returns the aliases of the connections that it has left alone."""
     connections, untouched = sys.modules["django.db"].connections, set()

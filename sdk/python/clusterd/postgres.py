@@ -19,6 +19,7 @@ from .calls import Call, current_call
 from .client import Client
 from .clients.base import as_text, once, pass_on_warning
 from .coding import Codec, Coder
+from .django_connections import is_marked_for_rollback
 from .errors import APIError, Error, NonRetryableError
 from .logs import log
 from .roundtrip import to_checked_tags
@@ -109,6 +110,10 @@ STAMP_JOB_ROWS = "UPDATE clusterd_outbox SET receipt = %s, job = %s WHERE id = A
 LOST = """the cluster has been restored to a time before %d rows of clusterd_outbox were delivered.
 Their workflows will run again, and a transact without a key will commit again. To send them again:
     UPDATE clusterd_outbox SET state = 'pending' WHERE state = 'lost'"""
+MARKED_FOR_ROLLBACK = (
+    "the transaction was rolled back, because its function caught an error of Django's ORM or called set_rollback; "
+    "put a statement that may fail in its own transaction.atomic()"
+)
 UNDELIVERED = "SELECT count(*) FROM clusterd_outbox WHERE state IN ('lost', 'unknown')"
 LINEAGE = "SELECT value FROM meta WHERE key IN ('lineage_id', 'cluster_id') ORDER BY key DESC LIMIT 1"
 GONE = """SELECT value FROM json_each(?1) WHERE CASE WHEN value LIKE 'key:%'
@@ -127,11 +132,10 @@ def _cursor(connection: Any) -> Any:
 
 
 @contextlib.contextmanager
-def _confirmed(connection: Any) -> Iterator[None]:
+def _listening(connection: Any, warnings: list[str]) -> Iterator[None]:
     """Surrounds a transaction. It recognizes the warning by its source, because the text may be translated."""
     if connection.info.transaction_status != 0:
         raise NonRetryableError("the connection is already in a transaction; `connect` must give an idle one")
-    warnings: list[str] = []
 
     def note(notice: Any) -> None:
         if notice.source_function == "SyncRepWaitForLSN":
@@ -142,13 +146,20 @@ def _confirmed(connection: Any) -> Iterator[None]:
         yield
     finally:
         connection.remove_notice_handler(note)
+
+
+@contextlib.contextmanager
+def _confirming() -> Iterator[list[str]]:
+    """Raises at its end if `_listening` has added a warning to the list."""
+    warnings: list[str] = []
+    yield warnings
     if warnings:
         raise UnknownOutcomeError(f"no standby has confirmed the commit, so its outcome is unknown: {warnings[0]}")
 
 
 def _execute(connection: Any, statement: str, *parameters: object) -> list[Any]:
     """Runs a statement in a transaction of its own."""
-    with _confirmed(connection), connection.transaction():
+    with _confirming() as warnings, _listening(connection, warnings), connection.transaction():
         cursor = _cursor(connection).execute(statement, parameters or None)
         return list(cursor) if cursor.description else []
 
@@ -208,7 +219,7 @@ class AsyncDatabase:
         with _Step(work, key, isolation) as step:
             opened = self._connect()
             async with await opened if inspect.isawaitable(opened) else opened as connection:
-                with _confirmed(connection):
+                with _confirming() as warnings, _listening(connection, warnings):
                     async with connection.transaction():
                         cursor = _cursor(connection)
                         if step.setting:
@@ -247,14 +258,18 @@ class Database:
             UnknownOutcomeError: Let it fail the attempt. The next one waits for a standby.
         """
         step = _Step(work, key, isolation)
-        with step, self._connect() as connection, _confirmed(connection), connection.transaction():
-            cursor = _cursor(connection)
-            if step.setting:
-                cursor.execute(step.setting)
-            result, transaction = cursor.execute(BEGIN_STEP, step.row).fetchone()
-            result = step.encode(work(connection)) if result is None else result
-            if cursor.execute(END_STEP, (result, *step.name, transaction)).rowcount:
-                step.result = result
+        # The block of `connect` must end normally exactly if the rows commit, because Django then runs its on_commit.
+        with step, _confirming() as warnings, self._connect() as connection:
+            with _listening(connection, warnings), connection.transaction():
+                cursor = _cursor(connection)
+                if step.setting:
+                    cursor.execute(step.setting)
+                result, transaction = cursor.execute(BEGIN_STEP, step.row).fetchone()
+                result = step.encode(work(connection)) if result is None else result
+                if cursor.execute(END_STEP, (result, *step.name, transaction)).rowcount:
+                    step.result = result
+                if is_marked_for_rollback(connection):
+                    raise Error(MARKED_FOR_ROLLBACK)
         return cast(T, step.value())
 
     def relay(self, client: Client, stop: threading.Event | None = None) -> None:

@@ -1,0 +1,59 @@
+"""With Django's connection, a transactional step runs its on_commit callbacks exactly if its rows commit.
+
+It needs Django 4.2, so `tools/check django` runs it.
+"""
+
+import contextlib
+
+import clusterd
+import django
+import psycopg
+import pytest
+from clusterd.postgres import Database
+from clusterd.testing import Simulation
+from django.conf import settings
+from django.db import connection, transaction
+
+
+@contextlib.contextmanager
+def connect():
+    with transaction.atomic():
+        yield connection.connection
+
+
+@pytest.fixture(scope="module")
+def database(server):
+    with psycopg.connect(host=server["PGHOST"], user="app", dbname="postgres", autocommit=True) as admin:
+        admin.execute("CREATE DATABASE orm")
+    settings.configure(DATABASES={"default": {
+        "ENGINE": "django.db.backends.postgresql", "HOST": server["PGHOST"], "USER": "app", "NAME": "orm",
+    }})
+    django.setup()
+    Database(connect).create_tables()
+    connection.cursor().execute("CREATE TABLE payment (has_savepoint boolean)")
+    yield Database(connect)
+    connection.close()
+
+
+@pytest.mark.parametrize("has_savepoint", [False, True])
+def test_rows_and_callbacks_agree_after_a_caught_error(database, has_savepoint):
+    worker, called = clusterd.Worker(), []
+
+    def work(_):
+        connection.cursor().execute("INSERT INTO payment VALUES (%s)", [has_savepoint])
+        transaction.on_commit(lambda: called.append(True))
+        with contextlib.suppress(ValueError), transaction.atomic(savepoint=has_savepoint):  # The ORM makes none.
+            raise ValueError
+
+    @worker.task(retries=0)
+    def pay() -> str:
+        try:
+            database.transact(work, key=str(has_savepoint))
+        except clusterd.Error as error:
+            return str(error)
+        return "committed"
+
+    assert ("committed" if has_savepoint else "rolled back") in Simulation(worker).run(pay)
+    with connection.cursor() as cursor:
+        cursor.execute("SELECT count(*) FROM payment WHERE has_savepoint = %s", [has_savepoint])
+        assert cursor.fetchone()[0] == len(called) == has_savepoint
