@@ -85,3 +85,16 @@ def test_a_new_journal_replays(counts, names):
 def test_a_journal_that_went_on_after_a_refusal_replays(counts):
     journal = Journal({"counts": counts}).operation("changed", "clusterd:refused-model").operation("run", "next")
     assert [each["op"] for each in journal.result(2, 0).replay(sends)] == ["return"]
+
+
+def test_a_model_that_its_class_cannot_decode_warns_and_records_nothing_new(caplog):
+    value = model(int, 1, pydantic.Field(exclude=True))
+    assert to_checked_message([value, Quote()], "the signal")
+    assert "the signal[0] cannot be read back as Model" in caplog.text
+    with pytest.raises(TypeError, match="would arrive"):
+        to_checked_message([value, Quote(count=2)], "the signal")
+
+    async def send(ctx):
+        await ctx.send(2, "quote", value)
+
+    assert Journal({}).replay(send)[0]["name"] == "quote"

@@ -86,16 +86,24 @@ def to_checked_message(
     `refuses_declared` replaces `refuses_model` if the serialization that the fields declare explains all changes.
     """
     data = to_checked_json(value, Any, where, refuses)
-    if found := min(_record_changes(value, ()), key=lambda each: bool(each.is_declared), default=None):
+    changes = sorted(_record_changes(value, ()), key=lambda each: bool(each.is_declared))
+    if found := next((each for each in changes if each.loses_data), None):
         _report(found, where, refuses_declared if found.is_declared else refuses_model, warn)
+    if unreadable := next((each for each in changes if not each.loses_data), None):
+        warn(unreadable.describe(where))
     return data
 
 
 def _record_changes(value: Any, path: Path) -> Iterator[Difference]:
-    """A record that cannot be read back is not among them, because a receiver with its class refuses it."""
+    """A record that cannot be read back is not a loss, because a receiver with another type may accept it."""
     if is_record(value):
-        with contextlib.suppress(Exception):
+        try:
             got = from_json(unset.mark(value, to_json(value)), type(value))
+        except Exception as error:
+            text = f" cannot be read back as {type(value).__name__}, so a receiver with that type will not get it"
+            yield Difference(path, f"{text}: {error}", False)
+            return
+        with contextlib.suppress(Exception):
             yield from [each for each in _compare(value, got, type(value), path, True) if each.loses_data]
     elif isinstance(value, CONTAINERS) and not converter_for(type(value)):
         for key, item in value.items() if isinstance(value, collections.abc.Mapping) else enumerate(value):
