@@ -45,6 +45,29 @@ describe("a worker", { concurrency: true, timeout: 120000 }, () => {
     });
   }
 
+  test("survives errors of a step's abort listener, child process and microtask", async (t) => {
+    const node = await nodeFor(t);
+    const code = `
+      const { spawn } = await import("node:child_process");
+      worker.task("Good", () => "done");
+      worker.task("Bad", async (_, { signal }) => {
+        signal.addEventListener("abort", () => { throw new Error("listener"); });
+        spawn("sleep", ["60"], { signal });
+        queueMicrotask(() => { throw new Error("microtask"); });
+        await sleep(60000, 0, { signal });
+      });`;
+    const child = spawnWorker(t, node, code);
+    const warned = (count) =>
+      until(() => child.exitCode !== null || child.printed.match(/in workflow.*no attempt fails/g)?.length === count);
+    await child.connected;
+    const id = await node.client.start("Bad");
+    await warned(1);
+    await node.client.cancel(id);
+    await warned(3);
+    assert.equal(child.exitCode, null);
+    assert.equal(await node.client.run("Good"), "done");
+  });
+
   test("still ends for a stray error of the rest of the program", async (t) => {
     const code = `${BYSTANDER} process.on("SIGUSR2", () => Promise.reject(new Error("stray")));`;
     const child = spawnWorker(t, await nodeFor(t), code);

@@ -214,7 +214,8 @@ export class Attempt implements Call {
     if (!this.cancelled) this.cancelledAt = steadyNow();
     this.cancelled = true;
     this.#timer?.unref();
-    this.#controller?.abort();
+    // Listeners run in the caller's scope, and an error that they throw must count as this attempt's.
+    if (this.#controller) scopes.run({ call: this }, () => this.#controller!.abort());
     this.onCall?.();
   }
 

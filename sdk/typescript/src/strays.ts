@@ -1,11 +1,12 @@
 // Keeps an error that a step or a workflow function leaves uncaught from ending the worker and its other calls. The errors
-// of other code are left to the runtime.
+// of other code are left to the runtime. No attempt fails for such an error: a callback has the scope of the attempt that
+// created its source, such as a pooled connection, and another attempt may be using that by now.
 import { inspect } from "node:util";
 import { scopes } from "./ambient.js";
 import { isInSlice, noteHandled, OWN_LISTENER, refusals, runningFunction, hasRejectionListener } from "./code/turns.js";
 import { describe } from "./errors.js";
 import { printDetail } from "./output.js";
-import { setImmediate } from "./timers.js";
+import { nextTick, setImmediate } from "./timers.js";
 
 const DENO_WARNING =
   "warning: an uncaught error ends this worker, and its calls will run again. Deno does not tell which step " +
@@ -20,7 +21,10 @@ function report(error: unknown): boolean {
   const player = refusals.get(error as object) ?? scope?.player ?? runningFunction();
   if (!call && !player) return false;
   const { type, message, traceback } = describe(error);
-  const summary = `nothing has caught an error of ${call?.process ?? player!.workflow}`;
+  const summary = call
+    ? `nothing has caught an error of ${call.process}, or of other code that uses a connection or timer that it created; ` +
+      "no attempt fails for it"
+    : `nothing has caught an error of ${player!.workflow}`;
   const warning = `${summary}: ${traceback || message}`;
   printDetail(`warning: in workflow ${(call ?? player!).instance}, ${summary}`, traceback || message, type);
   if (call) call.log(`warning: ${warning}`);
@@ -47,9 +51,27 @@ function onRejection(error: unknown, promise: Promise<unknown>): void {
   setImmediate(() => process.on("unhandledRejection", onRejection));
 }
 
+/** Node.js leaves the scope of a microtask before it reports its error, so a step's is thrown again from a tick. */
+function keepScopeOfMicrotasks(): void {
+  const enqueue = globalThis.queueMicrotask;
+  globalThis.queueMicrotask = function queueMicrotask(callback) {
+    if (typeof callback !== "function" || !scopes.getStore()?.call) return enqueue(callback);
+    enqueue(() => {
+      try {
+        callback();
+      } catch (error) {
+        nextTick(() => {
+          throw error;
+        });
+      }
+    });
+  };
+}
+
 export function catchStrayErrors(): void {
   if (isListening) return;
   isListening = true;
+  keepScopeOfMicrotasks();
   process.on("uncaughtExceptionMonitor", onUncaught).on("rejectionHandled", noteHandled);
   process.on("unhandledRejection", Object.assign(onRejection, { [OWN_LISTENER]: true }));
 }
