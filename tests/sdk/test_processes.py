@@ -78,7 +78,7 @@ def test_a_fault_ends_only_its_child_with_the_descendants(cluster):
     neighbour = client.start("Work", {"gate": "later"})
     pid, = cluster.event("began", neighbour)
 
-    crashed = client.start("Misbehave", {"how": "crash"})
+    crashed = client.start("Misbehave", {"how": "crash", "detach": True})
     assert "its child process was killed by signal 11" in cluster.error(crashed)
     assert "about to crash" in str(list(client.logs(crashed)))
     assert cluster.event("failed", crashed)[0] == "crash"

@@ -11,12 +11,12 @@ import signal
 import socket
 import threading
 import time
-from pathlib import Path
 from typing import Any, Iterator
 
 from ..calls import Attempt
 from ..errors import Error, NonRetryableError, message_of
 from ..retirement import EXIT_SECONDS
+from . import descendants
 from .child import main
 
 CHECK_MS = 500
@@ -41,6 +41,8 @@ class Child:
         self._closing = threading.Lock()
         with theirs, watched, _reaping:
             self._process.start()
+            assert self._process.pid
+            self._mark = descendants.mark(self._process.pid)
 
     def send(self, pickled: bytes) -> None:
         with self._closing, contextlib.suppress(OSError):  # If the child has died, its messages end too.
@@ -76,9 +78,7 @@ class Child:
         self.is_killed = True
         if (pid := self._process.pid) and not self._has_ended:
             # The tree has those that have left the process group, and the group has those whose parent has exited.
-            for target in [*(_tree(pid) if self._exit_code() is None else ()), -pid]:
-                with contextlib.suppress(ProcessLookupError, PermissionError):
-                    os.kill(target, signal.SIGKILL)
+            descendants.kill([*(descendants.tree(pid) if self._exit_code() is None else ()), -pid])
 
     def finish(self) -> str:
         """Waits until the process has ended, and says how."""
@@ -89,6 +89,8 @@ class Child:
         while (code := self._exit_code()) is None:
             time.sleep(REAP_SECONDS)
         self._has_ended = True
+        if self._mark:
+            descendants.kill_marked(self._mark)
         with self._closing:
             self._connection.close()
         self._alive.close()
@@ -108,13 +110,3 @@ def _write_chunk(attempt: Attempt, stream: str, text: bytes) -> Exception | None
         why = message_of(error)
         return NonRetryableError(why) if isinstance(error, NonRetryableError) else Error(why)
     return None
-
-
-def _tree(root: int) -> list[int]:
-    """Returns a process and, on Linux, its descendants."""
-    found = [root]
-    for pid in found:
-        with contextlib.suppress(OSError):
-            for children in Path(f"/proc/{pid}/task").glob("*/children"):
-                found.extend(map(int, children.read_text().split()))
-    return found
