@@ -4,7 +4,10 @@ import asyncio
 import threading
 import time
 
+import clusterd
 import pytest
+import support
+from clusterd.testing import Node
 from clusterd.threads import ParallelThreads, SerialThread
 from clusterd.timeouts import Timeouts
 from clusterd.worker_loop import WorkerLoop
@@ -66,3 +69,27 @@ def test_timeouts_share_a_timer_and_none_ends_early_or_after_its_removal():
         assert ended == [("first", True), ("postponed", True)]
 
     on_a_worker_loop(main())
+
+
+def test_an_attempt_that_hangs_in_to_thread_starves_no_other_and_counts_as_stuck(caplog):
+    worker, began, release = clusterd.Worker(concurrency=2), threading.Event(), threading.Event()
+
+    @worker.task
+    async def hang() -> None:
+        await asyncio.gather(*[asyncio.to_thread(lambda: began.set() or release.wait()) for _ in range(40)])
+
+    @worker.task
+    async def quick() -> int:
+        return await asyncio.to_thread(int, "7")
+
+    with Node() as node:
+        node.serve(worker)
+        try:
+            hanging = node.client.start(hang)
+            support.until(began.is_set)
+            assert node.client.run(quick, timeout=60) == 7
+            node.client.cancel(hanging)
+            support.until(lambda: "its code still runs" in caplog.text and node.client.workers()[0]["concurrency"] == 1)
+        finally:
+            release.set()
+        support.until(lambda: node.client.workers()[0]["concurrency"] == 2)

@@ -78,3 +78,11 @@ def as_completed_argument(frame: FrameType | None) -> Any:
             return frame.f_locals.get("fs")
         frame = frame.f_back
     return None
+
+
+def default_executor(loop: asyncio.AbstractEventLoop) -> Any:
+    return getattr(loop, "_default_executor", None)
+
+
+def is_made_by_asyncio(executor: object) -> bool:
+    return getattr(executor, "_thread_name_prefix", None) == "asyncio"

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Callable, Coroutine, Iterator, TypeVar
 from .asyncio_private import running_loop
 from .logs import Public, log
 from .signals import may_be_ctrl_c
+from .step_threads import StepThreads, separate_threads
 from .threads import Mailbox, in_thread, notify
 from .worker_loop import WorkerLoop
 
@@ -90,6 +91,7 @@ class StepLoop:
     def __init__(self, worker_loop: asyncio.AbstractEventLoop) -> None:
         self.blocked_by: str | None = None
         self._loop = asyncio.get_running_loop()
+        separate_threads(self._loop, is_new=False)
         self._to_program, self._to_worker = Mailbox(self._loop), Mailbox(worker_loop)
         self._thread = threading.get_ident()
         self._tasks: dict[Call, asyncio.Task[Any] | None] = {}
@@ -108,7 +110,7 @@ class StepLoop:
         attempt.runner.context.copy().run(create, self._run(attempt))
 
     async def _run(self, attempt: Attempt) -> None:
-        call, loop, result = attempt.call, self._loop, None
+        call, loop, result, threads = attempt.call, self._loop, None, StepThreads()
         try:
             self._tasks[call] = asyncio.current_task(loop)
             self.starting.remove(call)
@@ -117,13 +119,17 @@ class StepLoop:
                 self._factory = _TaskFactory.use(loop)
             _in_step.set(True)
             if not call._is_cancelled:
-                result = await attempt.work_async()
+                with threads:
+                    result = await attempt.work_async()
         finally:
             del self._tasks[call]
-            if self._tasks:
+            if not self._tasks:
+                self._release_factory()
+            if call._is_cancelled and threads.running:
+                threads.when_done(lambda: self._to_worker.send(attempt.resume, result))
+            elif self._tasks:
                 self._to_worker.send(attempt.resume, result)
             else:
-                self._release_factory()
                 self._to_worker.post((attempt.resume, result))
                 self._to_worker.flush()
 

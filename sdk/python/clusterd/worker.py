@@ -23,6 +23,7 @@ from .poller import Poller
 from .pool import PoolServer
 from .processes.program import Loader, loader_of
 from .step_loop import StepLoop, serve_beside
+from .step_threads import separate_threads
 from .threads import in_thread, notify
 from .transport import Seconds, encode
 
@@ -320,6 +321,7 @@ class Worker:
     async def _run(self, stopped: Callable[[], object]) -> None:
         # From Python 3.12, a handler runs in the failed task's context, so its error reaches the step's log.
         asyncio.get_running_loop().set_exception_handler(logs.log_stray_error)
+        separate_threads(asyncio.get_running_loop(), is_new=True)
         await self._serve(stopped)
 
     async def serve(self) -> None:

@@ -39,6 +39,7 @@ from ..middleware import with_failure_hook
 from ..reporting import failure_of_attempt, report_and_wait
 from ..retirement import Limits
 from ..step_loop import containing_exits
+from ..step_threads import StepThreads, separate_threads
 from ..streams import Stream
 from ..transport import Transport
 from .program import Loader
@@ -116,6 +117,7 @@ class _Server:
         """All async steps use one loop, because the program's connection pools are bound to it."""
         loop = asyncio.new_event_loop()
         loop.set_exception_handler(logs.log_stray_error)
+        separate_threads(loop, is_new=True)
         return loop
 
     def serve(self) -> None:
@@ -156,7 +158,7 @@ class _Server:
 
 async def _finish(code: Code) -> Result:
     try:
-        with containing_exits():
+        with containing_exits(), StepThreads():
             return await code.work_async()
     except asyncio.CancelledError:
         return failure(CANCELLED)
