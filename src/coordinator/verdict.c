@@ -58,12 +58,12 @@ static enum verdict_cause find_cause(const struct verdict_facts *facts, struct v
 	bool is_unhealthy = stays_unhealthy(facts, watch, now);
 	watch->troubled_at = watch->is_troubled ? watch->troubled_at : now;
 	watch->is_troubled = has_failed || (has_completed && !facts->is_complete && facts->absent.size == 0);
+	if (has_failed && facts->has_new_secret)
+		return BECAUSE_SECRET;
 	if (facts->rollout == ROLLOUT_REVERTING)
 		return BECAUSE_REVERTING;
 	if (facts->rollout == ROLLOUT_REVERTED || (has_failed && facts->falls_back))
 		return facts->is_complete && facts->runs ? BECAUSE_FELL_BACK : BECAUSE_UPDATE_FAILED;
-	if (has_failed && facts->has_new_secret)
-		return BECAUSE_SECRET;
 	if (facts->rollout == ROLLOUT_PAUSED)
 		return BECAUSE_CANARIES;
 	if (has_completed && facts->is_complete)
@@ -121,6 +121,9 @@ void verdict_judge(const struct verdict_facts *facts, struct verdict_watch *watc
 	while (size > 0 && size < detail.size && ((unsigned char)detail.data[size] & 0xC0) == 0x80)
 		size--;
 	buffer_append_in_one_line(reason, (struct slice){detail.data, size});
+	if (watch->cause == BECAUSE_UNHEALTHY && facts->rollout == ROLLOUT_RUNNING && facts->secrets.size != 0 &&
+	    !verdict_undoes(facts))
+		buffer_format(reason, VERDICT_SECRETS, SLICE_ARGS(facts->secrets));
 	if (watch->cause == BECAUSE_PORT_TAKEN)
 		buffer_append_string(reason, "; it starts when the port is free");
 	if (watch->cause == BECAUSE_UNHEALTHY && facts->falls_back && !verdict_undoes(facts))
@@ -142,6 +145,11 @@ bool verdict_has_data(const struct job_settings *settings)
 	for (uint32_t i = 0; i < container->mount_count; i++)
 		writes = writes || (!container->mounts[i].read_only && container->mounts[i].from != MOUNT_FROM_MEMORY);
 	return writes;
+}
+
+bool verdict_accepts_late(const struct job_settings *settings, bool is_promoted)
+{
+	return verdict_has_data(settings) && (settings->update.canary == 0 || is_promoted);
 }
 
 bool verdict_is_recovering(const struct verdict_facts *facts, bool has_outdated)

@@ -1,5 +1,5 @@
 /* The rules that say whether a version of a job is ready, and whether it keeps crashing. They are pure functions, and
- * this file has all of their thresholds.
+ * this file has their thresholds, except JOB_MONITOR_MS, which the translation of Compose files needs too.
  *
  * The leader collects the facts (node/jobs/verdicts.c) and records each change of a verdict in the table `verdict`
  * (state/jobs/job_verdicts.c), which clients read. docs/reference/deployments.md describes the result for users. */
@@ -15,6 +15,7 @@
 #define VERDICT_STABLE_MS 60000   /* A task that has run for this long shows that its version works. */
 #define VERDICT_CRASHES 2         /* Otherwise, this many failures of one task show that it does not. */
 #define VERDICT_REASON_MAX 1500   /* bytes */
+#define VERDICT_SECRETS " (changed secrets: %.*s)" /* It follows the reason for a failure. */
 
 enum verdict { VERDICT_WAITING, VERDICT_STARTING, VERDICT_READY, VERDICT_FAILED };
 
@@ -48,7 +49,7 @@ enum verdict_cause verdict_cause_named(struct slice name); /* BECAUSE_END if the
 struct verdict_facts {
 	enum rollout_state rollout;
 	bool falls_back;                /* If the rollout fails, this version is not tried again. */
-	bool has_new_secret;            /* The rollout gives the tasks a secret that has changed. */
+	bool has_new_secret;            /* The rollout is a restart for a changed secret. */
 	bool has_data;                  /* A task has a writable mount. */
 	bool is_complete;               /* Every task that the job should have is healthy. */
 	bool runs;                      /* A task of any version runs. */
@@ -57,6 +58,7 @@ struct verdict_facts {
 	uint64_t unhealthy;             /* The oldest allocation of this version that fails its health check, or 0. */
 	struct catalog_awaited awaited; /* All of it is 0 unless a command of its project has asked for it. */
 	struct slice failure;           /* Why the rollout has failed, or else the last task. */
+	struct slice secrets;           /* The names of the changed secrets. */
 	struct slice check;             /* Why the health check fails. */
 	struct slice obstacle;          /* Why a task cannot start. */
 	struct slice absent;            /* What waits for absent nodes, if everything else is done. */
@@ -77,6 +79,9 @@ void verdict_judge(const struct verdict_facts *facts, struct verdict_watch *watc
 /* Whether an update that does not become healthy is undone, so that the previous version returns. */
 bool verdict_undoes(const struct verdict_facts *facts);
 bool verdict_has_data(const struct job_settings *settings);
+/* Whether a failed update still completes if all tasks have the new version and become healthy. They may have migrated
+ * their data, which the previous version could then not read. */
+bool verdict_accepts_late(const struct job_settings *settings, bool is_promoted);
 /* Whether a failed rollout is about to complete after all, because every task is new and healthy. */
 bool verdict_is_recovering(const struct verdict_facts *facts, bool has_outdated);
 

@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "catalog/tables/jobs/builds.h"
+#include "node/jobs/verdicts.h"
 
 #define REVIEW_MS 500
 #define ROLLOUT_REVIEW_MS 100
@@ -150,7 +151,7 @@ static void judge_candidate(const struct review *review)
 	if (rollout->state == ROLLOUT_PAUSED || review->now < review->known->retry_at)
 		return;
 	if (rollout->state != ROLLOUT_FAILED && is_late(review, &why))
-		decide(review->node, review->job, ROLLOUT_FAIL, why.text);
+		review->node->placing->builds.awaited = verdicts_fail_late(review->node, review->job, why.text);
 	else if (proven)
 		decide(review->node, review->job, pauses ? ROLLOUT_PAUSE : ROLLOUT_COMPLETE, "");
 	if (proven && rollout->state == ROLLOUT_FAILED)

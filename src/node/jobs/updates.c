@@ -357,7 +357,9 @@ static bool judge(const struct review *review)
 	const struct job *job = review->job;
 	enum rollout_state state = job->rollout.state;
 	bool active = state == ROLLOUT_RUNNING || state == ROLLOUT_REVERTING;
-	bool may_recover = state == ROLLOUT_FAILED && job_placed_definition(job) == job->definition;
+	bool is_all_new = review->outdated == 0 && review->fresh > 0 && job_missing(job) == 0;
+	bool may_recover = state == ROLLOUT_FAILED && (job_placed_definition(job) == job->definition ||
+	    (is_all_new && verdict_accepts_late(job->definition->job, job->rollout.promoted)));
 	struct slice failed = blocks_restart(review);
 	char reason[256];
 	if ((active || may_recover) && is_complete(review)) {
@@ -375,8 +377,7 @@ static bool judge(const struct review *review)
 		         job->definition->version,
 		         review->fresh > review->proven ? "became healthy" : "could be placed",
 		         (long long)review->policy->deadline);
-		const struct verdict_facts facts = verdicts_rollout_facts(review->node, job);
-		decide(review, verdict_undoes(&facts) ? ROLLOUT_UNDO : ROLLOUT_FAIL, reason);
+		review->known->awaited = review->placing->last_update = verdicts_fail_late(review->node, job, reason);
 	}
 	return active || may_recover || state == ROLLOUT_PAUSED;
 }

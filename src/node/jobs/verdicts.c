@@ -26,7 +26,7 @@ struct texts {
 	struct buffer failure, check, obstacle, absent;
 };
 
-struct verdict_facts verdicts_rollout_facts(const struct node *node, const struct job *job)
+static struct verdict_facts rollout_facts(const struct node *node, const struct job *job)
 {
 	const struct rollout *rollout = &job->rollout;
 	struct verdict_facts facts = {
@@ -34,6 +34,7 @@ struct verdict_facts verdicts_rollout_facts(const struct node *node, const struc
 		.falls_back = job_kind(job) == JOB_WORKER ||
 	                      (rollout->kind == ROLLOUT_KIND_UPDATE && rollout->previous != NULL),
 		.has_new_secret = job_secret_has_failed(job),
+		.secrets = job->verdict.secrets != NULL ? text_slice(job->verdict.secrets) : SLICE(""),
 		.has_data = verdict_has_data(job->definition->job),
 	};
 	if (job->definition->job->project.size != 0 && job_kind(job) != JOB_WORKER)
@@ -119,12 +120,15 @@ static bool describe_revert(const struct node *node, const struct job *job, stru
 
 static struct verdict_facts collect(const struct node *node, const struct job *job, struct texts *texts)
 {
-	struct verdict_facts facts = verdicts_rollout_facts(node, job);
-	const struct build *build = machine_build(node->machine, job->definition);
+	struct verdict_facts facts = rollout_facts(node, job);
+	bool has_failed = facts.rollout >= ROLLOUT_FAILED; /* The current build of a worker job then keeps the work. */
+	const struct build *build = has_failed ? machine_current_build(node->machine, job->definition->name)
+	                                       : machine_build(node->machine, job->definition);
 	const struct job *tasks = job_kind(job) != JOB_WORKER ? job
 	                          : build != NULL             ? build_child_job(node->machine, build)
 	                                                      : NULL;
 	facts.is_complete = true;
+	facts.runs = has_failed && build != NULL && job->state == JOB_RUNNING;
 	if (tasks != NULL)
 		count_tasks(node, tasks, &facts, texts);
 	if (job->rollout.reason != NULL)
@@ -141,6 +145,31 @@ static struct verdict_facts collect(const struct node *node, const struct job *j
 	facts.obstacle = buffer_slice(&texts->obstacle);
 	facts.absent = buffer_slice(&texts->absent);
 	return facts;
+}
+
+static void texts_finish(struct texts *texts)
+{
+	buffer_finish(&texts->failure);
+	buffer_finish(&texts->check);
+	buffer_finish(&texts->obstacle);
+	buffer_finish(&texts->absent);
+}
+
+uint64_t verdicts_fail_late(struct node *node, const struct job *job, const char *what)
+{
+	struct texts texts = {0};
+	struct buffer reason = BUFFER_EMPTY;
+	const struct verdict_facts facts = collect(node, job, &texts);
+	struct slice cause = facts.obstacle.size != 0 ? facts.obstacle : facts.check;
+	buffer_format(&reason, "%s%s", what, cause.size != 0 ? ": " : "");
+	buffer_append_in_one_line(&reason, cause);
+	struct command command = {.kind = COMMAND_ROLLOUT,
+	                          .rollout = {job->id, verdict_undoes(&facts) ? ROLLOUT_UNDO : ROLLOUT_FAIL, 0,
+	                                      job->rollout.revision, buffer_slice(&reason)}};
+	node_propose(node, &command, true);
+	buffer_finish(&reason);
+	texts_finish(&texts);
+	return command.stamp;
 }
 
 static void judge(struct node *node, const struct job *job, struct judged_job *judged, msec now)
@@ -173,10 +202,7 @@ static void judge(struct node *node, const struct job *job, struct judged_job *j
 	}
 	judged->due = cause == BECAUSE_COMPLETE ? MSEC_NEVER : now + POLL_MS;
 	buffer_finish(&reason);
-	buffer_finish(&texts.failure);
-	buffer_finish(&texts.check);
-	buffer_finish(&texts.obstacle);
-	buffer_finish(&texts.absent);
+	texts_finish(&texts);
 }
 
 static struct judged_job *find(const struct placing *placing, uint64_t id)

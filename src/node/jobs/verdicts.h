@@ -15,8 +15,8 @@ void verdicts_turn(struct node *node);
 msec verdicts_deadline(const struct node *node);
 void verdicts_clear(struct placing *placing);
 
-/* The facts that follow from the job's rollout and settings, without those about its tasks. */
-struct verdict_facts verdicts_rollout_facts(const struct node *node, const struct job *job);
+/* Proposes that a rollout fails at its deadline, with `what` and its cause as the reason. Returns the command's stamp. */
+uint64_t verdicts_fail_late(struct node *node, const struct job *job, const char *what);
 
 /* port_holders.c: appends who holds the job's fixed ports. Returns whether services of other projects will keep one on
  * every node that could run the job. */

@@ -102,7 +102,7 @@ static void another_update_has_until_its_deadline(void **state)
 	PASS(world, 99000, .unhealthy = 2);
 	assert_verdict(world, "not_healthy_yet", "task 0 on alice");
 	PASS(world, 3000, .unhealthy = 2);
-	assert_verdict(world, "fell_back", "deadline");
+	assert_verdict(world, "fell_back", "deadline of 100000 ms: task 0 on alice");
 	assert_int_equal(running_version(world), 1);
 }
 
@@ -115,6 +115,19 @@ static void an_unhealthy_update_that_is_kept_can_still_succeed(void **state)
 	PASS(world, 1000, 0);
 	assert_verdict(world, "complete", "ready");
 	assert_int_equal(running_version(world), 2);
+}
+
+static void an_update_with_data_completes_even_after_its_deadline(void **state)
+{
+	struct placing_world *world = serve(state, WEB("old", CHECKED "writable = [\"/data\"]"));
+	up(world, WEB("new", CHECKED "writable = [\"/data\"]"), WAITS("true"));
+	PASS(world, 20000, .unhealthy = 2);
+	assert_verdict(world, "unhealthy", "migrating");
+	PASS(world, 85000, .unhealthy = 2);
+	assert_verdict(world, "update_failed", "deadline");
+	PASS(world, 2000, 0);
+	assert_verdict(world, "complete", "ready");
+	assert_int_equal(job_placed_definition(web(world))->version, 2);
 }
 
 static void only_a_writable_mount_that_outlives_a_task_prevents_an_undo(void **state)
@@ -200,6 +213,7 @@ int main(void)
 		TEST(an_awaited_unhealthy_update_is_undone),
 		TEST(another_update_has_until_its_deadline),
 		TEST(an_unhealthy_update_that_is_kept_can_still_succeed),
+		TEST(an_update_with_data_completes_even_after_its_deadline),
 		cmocka_unit_test(only_a_writable_mount_that_outlives_a_task_prevents_an_undo),
 		TEST(a_new_service_has_a_minute_after_each_command),
 		TEST(a_restart_stops_at_its_first_failure_and_then_begins_with_that_task),

@@ -102,8 +102,8 @@ static enum outcome read_verdict(const char *const *row, struct watched *watched
 		outcome = say(out, WAITING, "reverting", "");
 	else if (watched->is_dependency && cause == BECAUSE_FELL_BACK)
 		outcome = say(out, READY, "ready, although its last update has failed", "");
-	else if (reason.size > 0)
-		output_word(out, buffer_slice(&reason), ' ');
+	else
+		buffer_append_string(out, buffer_string(&reason));
 	buffer_finish(&reason);
 	return outcome;
 }

@@ -105,11 +105,14 @@ static int find_good_build(struct machine *machine, struct slice job, const stru
 	return 0;
 }
 
-static int name_skipped(struct machine *machine, const struct job *job, struct buffer *skipped)
+static int name_skipped(struct machine *machine, const struct job *job, const struct definition *target,
+                        struct buffer *skipped)
 {
-	const struct definition *one = job->rollout.previous != NULL ? job->rollout.previous->newer : NULL;
+	const struct definition *one = target->newer;
 	for (; one != NULL && one->version < job->definition->version; one = one->newer) {
-		if (one->kind != DEFINITION_JOB || job->definition->version - one->version > SKIPS_NAMED)
+		const struct build *build = machine_build(machine, one); /* An old one has been considered already. */
+		if ((build != NULL && build->state == BUILD_OLD) || one->kind != DEFINITION_JOB ||
+		    job->definition->version - one->version > SKIPS_NAMED)
 			continue;
 		int crashes = keeps_crashing(machine, one);
 		if (crashes < 0)
@@ -134,7 +137,7 @@ int job_find_revert_target(struct machine *machine, const struct job *job, const
 		code = find_good_build(machine, job->definition->name, ret_target, skipped);
 	if (machine->version < FEATURE_VERDICTS)
 		buffer_clear(skipped); /* The response is stored, and had no such text. */
-	else if (!is_worker)
-		code = name_skipped(machine, job, skipped);
+	else if (code == 0 && *ret_target != NULL)
+		code = name_skipped(machine, job, *ret_target, skipped);
 	return code;
 }

@@ -8,6 +8,7 @@
 #include "coordinator/state/jobs/good_versions.h"
 #include "coordinator/state/jobs/job_verdicts.h"
 #include "coordinator/state/jobs/task_ends.h"
+#include "coordinator/verdict.h"
 
 #include <inttypes.h>
 
@@ -170,7 +171,7 @@ static int fail(struct machine *machine, struct job *job, struct slice reason)
 	struct buffer text = BUFFER_EMPTY;
 	buffer_append_slice(&text, reason);
 	if (job->verdict.secrets != NULL)
-		buffer_format(&text, " (changed secrets: %s)", job->verdict.secrets->data);
+		buffer_format(&text, VERDICT_SECRETS, SLICE_ARGS(text_slice(job->verdict.secrets)));
 	set_reason(rollout, buffer_slice(&text));
 	buffer_finish(&text);
 	if (!reverts)
