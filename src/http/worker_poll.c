@@ -51,6 +51,7 @@ enum {
 	RESULT_DETAILS,
 	RESULT_CAUSED_BY,
 	RESULT_RETRY_AFTER,
+	RESULT_UNSTARTED,
 	RESULT_MEMBERS,
 };
 
@@ -58,7 +59,7 @@ static const struct parameter *const result_members = PARAMETERS(
 	MEMBER("call", AS_JSON, "", .required = true), MEMBER("output", AS_JSON, ""), MEMBER("error", AS_TEXT, ""),
 	MEMBER("retry", AS_BOOL, ""), MEMBER("metadata", AS_JSON, ""), MEMBER("type", AS_TEXT, ""),
 	MEMBER("traceback", AS_TEXT, ""), MEMBER("timed_out", AS_BOOL, ""), MEMBER("details", AS_JSON, ""),
-	MEMBER("caused_by", AS_JSON, ""), MEMBER("retry_after_ms", AS_JSON, ""));
+	MEMBER("caused_by", AS_JSON, ""), MEMBER("retry_after_ms", AS_JSON, ""), MEMBER("unstarted", AS_BOOL, ""));
 
 /* The message begins with the type. The other parts travel as the metadata, for a workflow function. */
 static void read_exception(struct exchange *exchange, const struct parameter_value *members, struct result *result)
@@ -104,6 +105,7 @@ static struct result *parse_result(struct exchange *exchange, struct slice objec
 	result->message.attempt = name->attempt;
 	result->message.receipt = name->receipt;
 	result->message.failed = members[RESULT_ERROR].given;
+	result->unstarted = result->message.failed && members[RESULT_UNSTARTED].number != 0;
 	result->message.final = result->message.failed && members[RESULT_RETRY].given && !members[RESULT_RETRY].number;
 	if (!slice_is(metadata, "null"))
 		result->message.metadata = (ProtobufCBinaryData){metadata.size, (uint8_t *)(uintptr_t)metadata.data};

@@ -9,6 +9,7 @@ struct result {
 	Clusterd__Wire__Result message;
 	struct slice payload;
 	struct slice traceback;
+	bool unstarted; /* The worker gives the call back. */
 };
 
 struct log_text {

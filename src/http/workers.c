@@ -178,6 +178,7 @@ static void respond(struct worker *worker)
 	if (node_has_retry_times(worker->http->node))
 		json_write_bool(json, "retry_times", true);
 	json_write_bool(json, "successors", true);
+	json_write_bool(json, "takes_unstarted", true);
 	offers_write_advice(&worker->offers, json);
 	json_end_object(json);
 	worker->is_new = false;
@@ -481,6 +482,13 @@ static void take_reports(struct worker *worker, const struct poll *poll)
 	}
 	for (size_t i = 0; i < poll->result_count; i++) {
 		const struct result *result = poll->results[i];
+		if (result->unstarted) {
+			struct call_id id = {result->name.instance, (uint32_t)result->name.ref, result->name.attempt};
+			call_confirm(call_add(worker, &result->name));
+			end_call(worker, &worker->taken, result->name, 0);
+			node_worker_missed(node, worker->connection, id);
+			continue;
+		}
 		struct worker_call *known = call_find(worker, &result->name);
 		if (known != NULL && may_log(worker, &result->name))
 			log_result(worker, known, result);
@@ -619,7 +627,7 @@ const struct route worker_routes[] = {
 	             "attempt:integer,timeout_ms:integer,heartbeat_ms:integer,started_ms?:integer,traceparent?:string,"
 	             "lineage?:string,retries_left?:integer,crashes?:integer,no_function?:boolean}],cancel:[string],"
 	             "timed_out?:[string],taken:[string],reset:boolean,"
-	             "protocol?:integer,retry_times?:boolean,successors?:boolean,"
+	             "protocol?:integer,retry_times?:boolean,successors?:boolean,takes_unstarted?:boolean,"
 	             "warnings?:[{process:string,message:string}],signatures?:[{process:string,signature:string}]}",
 	 .parameters = PARAMETERS(
 		MEMBER("worker", AS_TEXT, "A random id that the worker keeps for its lifetime", .required = true),
@@ -633,7 +641,8 @@ const struct route worker_routes[] = {
 		MEMBER("heartbeats", AS_ARRAY, "The calls that are making progress", .shape = "[string]"),
 		MEMBER("results", AS_ARRAY, "The calls that have finished",
 		       .shape = "[Result{call:string,output?:any,metadata?:object,error?:string,retry?:boolean,type?:string,"
-		                "traceback?:string,timed_out?:boolean,details?:any,caused_by?:any,retry_after_ms?:integer}]"),
+		                "traceback?:string,timed_out?:boolean,details?:any,caused_by?:any,retry_after_ms?:integer,"
+		                "unstarted?:boolean}]"),
 		MEMBER("logs", AS_ARRAY, "What its calls have logged", .shape = "[{call:string,ref?:integer,text:string}]"),
 		MEMBER("host", AS_TEXT, "Where it runs, for the list of workers"),
 		MEMBER("pid", AS_NUMBER, "Its process id there"),

@@ -17,6 +17,8 @@ import clusterd
 from clusterd.encryption import Encryption
 
 resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+while os.path.exists(f"{os.environ['EVENTS']}.slow-import"):
+    time.sleep(0.01)
 
 
 def note(*event):
@@ -45,6 +47,11 @@ def work(gate: str = "") -> int:
     while gate and not os.path.exists(f"{os.environ['EVENTS']}.{gate}"):
         time.sleep(0.01)
     return os.getpid()
+
+
+@worker.task(retries=0, timeout=5)
+def short() -> str:
+    return "done"
 
 
 def misbehave(how: str, seconds: int = 600, detach: bool = False) -> None:

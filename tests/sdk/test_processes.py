@@ -9,6 +9,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import clusterd
@@ -103,6 +104,18 @@ def test_a_fault_ends_only_its_child_with_the_descendants(cluster):
     cluster.open("later")
     assert (client.wait(neighbour), worker.wait(), len(cluster.events("failed"))) == (pid, 0, 3)
     assert not is_alive(pid)
+
+
+def test_the_call_after_a_cancelled_one_keeps_its_timeout_while_the_new_child_starts(cluster):
+    cluster.start(processes=1)
+    cancelled = cluster.client.start("Work", {"gate": "never"})
+    cluster.event("began", cancelled)
+    following = cluster.client.start("Short")
+    cluster.open("slow-import")
+    cluster.client.cancel(cancelled)
+    time.sleep(6)
+    os.remove(f"{cluster.file}.slow-import")
+    assert cluster.client.wait(following, 300) == "done" and not cluster.events("failed")
 
 
 def test_a_child_has_the_codec_streams_clients_and_limits_and_dies_with_its_parent(cluster):

@@ -369,6 +369,10 @@ class Attempt(Work, Code):
         """Returns the result when the cluster has the chunks."""
         try:
             if not self.has_slot:
+                if self.runner.refuses_calls:
+                    self.call._is_reported = True
+                    self.runner.end(self, {**failure("no child process was ready"), "unstarted": True})
+                    return await self
                 if not self.runner.take_slot():
                     await self.runner.wait_for_slot(briefly=False)
                 self.runner.begin(self)
@@ -393,6 +397,7 @@ class Runner:
     """
 
     serve_workflow: Callable[[Definition, Mapping[str, Any], Call], Job]
+    may_give_back = False  # The node takes back a call that has not started, and counts no retry.
 
     def __init__(
         self, definitions: Mapping[str, Definition], concurrency: int, client: Client | None,
@@ -471,6 +476,10 @@ class Runner:
         if definition.kind == "process" and isinstance(result, bytes) and len(result) > INLINE_BYTES:
             return failure(f"the result has {len(result)} bytes, more than any value_max allows; return a file", False)
         return result
+
+    @property
+    def refuses_calls(self) -> bool:
+        return False
 
     def _prepare(self, definition: Definition, call: Call) -> Attempt:
         return Attempt(self, call, *prepare_step(definition, call))

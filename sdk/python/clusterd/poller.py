@@ -292,7 +292,8 @@ class Poller:
             if (length > BATCH_BYTES) != large or call_id in self._logging:
                 continue
             if self._protocol is None and (
-                isinstance(result, dict) and result.keys() & failures.MEMBERS or failures.may_have_retry_times(result)
+                isinstance(result, dict) and result.keys() & {*failures.MEMBERS, "unstarted"}
+                or failures.may_have_retry_times(result)
             ):
                 continue  # The first response will tell whether this node takes them.
             size, alone = size + length, self._held[call_id].alone
@@ -385,6 +386,8 @@ class Poller:
         held = self._held[call_id]
         if isinstance(held.result, dict) and self._protocol != 2:
             held.result = failures.for_old_cluster(held.result, Log(self._runner.outbox, {"call": call_id}).write)
+        if isinstance(held.result, dict) and not self._runner.may_give_back:
+            held.result.pop("unstarted", None)
         if not self._takes_retry_times and held.result and failures.may_have_retry_times(held.result):
             if held.kind == "activation" or isinstance(held.result, dict):
                 held.result = failures.without_retry_times(held.result)
@@ -426,6 +429,7 @@ class Poller:
             self._protocol = min(response.get("protocol", 1), 2)
             self._takes_retry_times = response.get("retry_times", False)
             self._takes_retiring = response.get("successors", False)
+            self._runner.may_give_back = response.get("takes_unstarted", False)
             self._workflows.takes_details = self._protocol == 2
         for warning in response.get("warnings", []):
             log.warning("%s: %s", warning["process"], Public(warning["message"]))
