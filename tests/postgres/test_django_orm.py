@@ -57,3 +57,18 @@ def test_rows_and_callbacks_agree_after_a_caught_error(database, has_savepoint):
     with connection.cursor() as cursor:
         cursor.execute("SELECT count(*) FROM payment WHERE has_savepoint = %s", [has_savepoint])
         assert cursor.fetchone()[0] == len(called) == has_savepoint
+
+
+def test_a_transaction_that_a_task_leaves_open_does_not_take_in_later_writes(database, monkeypatch):
+    worker = clusterd.Worker()
+    connection.close()
+    monkeypatch.setitem(connection.settings_dict, "CONN_MAX_AGE", None)
+
+    @worker.task(retries=0)
+    def execute(statement: str) -> None:
+        connection.cursor().execute(statement)
+
+    for statement in "BEGIN; CREATE TABLE abandoned ()", "CREATE TABLE saved ()":
+        Simulation(worker).run(execute, statement)
+    connection.close()
+    assert {"abandoned", "saved"} & set(connection.introspection.table_names()) == {"saved"}

@@ -9,6 +9,7 @@ import logging
 import multiprocessing
 import os
 import resource
+import signal
 import subprocess
 import threading
 import time
@@ -52,6 +53,11 @@ def work(gate: str = "") -> int:
 @worker.task(retries=0, timeout=5)
 def short() -> str:
     return "done"
+
+
+@worker.task(retries=0)
+def set_timers() -> list:
+    return [signal.setitimer(each, 600)[0] for each in (signal.ITIMER_REAL, signal.ITIMER_VIRTUAL, signal.ITIMER_PROF)]
 
 
 def misbehave(how: str, seconds: int = 600, detach: bool = False) -> None:

@@ -1,6 +1,7 @@
 """A worker releases Django's database connections around each attempt, except those of a test's transaction."""
 
 import asyncio
+import contextlib
 
 import clusterd
 import pytest
@@ -49,6 +50,19 @@ async def outlast_another() -> bool:
     return is_open(mine)
 
 
+@worker.task(retries=0)
+def begin(fails: bool) -> None:
+    query("kept")
+    connections["kept"].cursor().execute("BEGIN")
+    if fails:
+        raise ValueError("before the commit")
+
+
+@worker.task(retries=0)
+async def begin_async(fails: bool) -> None:
+    await sync_to_async(begin)(fails)
+
+
 def is_open(connection):
     try:
         return connection.total_changes >= 0
@@ -93,3 +107,26 @@ def test_the_transaction_of_a_test_stays(client):
     with transaction.atomic():
         Simulation(worker).run(query, "default")
         assert used[-1] is connections["default"].connection and is_open(used[-1])
+
+
+@pytest.mark.parametrize("fails", [False, True])
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_raw_transaction_is_rolled_back_with_a_warning(client, is_async, fails):
+    instance = client.start(begin_async if is_async else begin, fails)
+    with pytest.raises(clusterd.WorkflowError, match="before the commit") if fails else contextlib.nullcontext():
+        client.wait(instance)
+    assert not is_open(used[-1])
+    assert "left a transaction open" in str(list(client.logs(instance)))
+
+
+def test_a_driver_that_does_not_report_transactions_is_rolled_back_too(client, monkeypatch):
+    monkeypatch.setattr("clusterd.django_connections._is_in_transaction", lambda _: None)
+    Simulation(worker).run(begin, False)
+    assert not used[-1].in_transaction
+
+
+def test_the_raw_transaction_of_a_test_stays(client):
+    begin(False)
+    Simulation(worker).run(query, "kept")
+    assert used[-1].in_transaction
+    used[-1].rollback()

@@ -106,6 +106,11 @@ def test_a_fault_ends_only_its_child_with_the_descendants(cluster):
     assert not is_alive(pid)
 
 
+def test_the_timers_of_an_attempt_end_with_it(cluster):
+    cluster.start(processes=1)
+    assert [cluster.client.run("SetTimers") for _ in range(2)] == [[0, 0, 0]] * 2
+
+
 def test_the_call_after_a_cancelled_one_keeps_its_timeout_while_the_new_child_starts(cluster):
     cluster.start(processes=1)
     cancelled = cluster.client.start("Work", {"gate": "never"})

@@ -35,4 +35,5 @@ run_pytest tests/django/test_project.py -k faults -s
 for version in 3.14 3.11 3.8; do
 	quietly build/django.log pip install "django~=5.2.0" "asgiref~=$version.0"
 	run_pytest tests/sdk/test_attempt_context.py
+	run_pytest tests/sdk/test_django_connections.py
 done

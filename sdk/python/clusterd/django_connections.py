@@ -1,7 +1,8 @@
 """Releases Django's database connections around each attempt, as Django does around a request.
 
 It has an effect only in a program that has imported django.db. A connection that is already in an atomic block belongs
-to a test, and is left alone.
+to a test, and is left alone. A transaction that an attempt leaves open is rolled back, because the writes of later
+attempts would join it and never commit.
 """
 
 from __future__ import annotations
@@ -11,14 +12,11 @@ import inspect
 import sys
 from typing import Any, Awaitable, Callable, Container, Iterator
 
-from .logs import log
+from .logs import log, warn
 
-
-class _Thread:
-    """asgiref keeps a thread for `sync_to_async` for each such object, and that thread has its own connections."""
-
-
-_idle: list[_Thread] = []
+# asgiref keeps a thread for `sync_to_async` for each ThreadSensitiveContext, and that thread has its own connections.
+# They are reused without `async with`, whose end would discard the thread with its persistent connections.
+_idle: list[Any] = []
 
 
 def _is_in_use() -> bool:
@@ -31,15 +29,49 @@ def is_marked_for_rollback(raw: object) -> bool:
     return any(each.connection is raw and each.needs_rollback for each in wrappers)
 
 
+def _is_in_transaction(raw: Any) -> bool | None:
+    """Asks the driver, because Django does not notice a BEGIN in SQL. Returns None if the driver does not tell."""
+    if raw is None:
+        return False
+    with contextlib.suppress(Exception):  # A closed connection may raise.
+        if isinstance(status := getattr(getattr(raw, "info", None), "transaction_status", None), int):
+            return status in (1, 2, 3)  # For PostgreSQL, 0 is idle and 4 is broken.
+        for name in "in_transaction", "transaction_in_progress":  # The second is Oracle's.
+            if isinstance(answer := getattr(raw, name, None), bool):
+                return answer
+    return None
+
+
+def _end_transaction(connection: Any) -> None:
+    is_open = connection.settings_dict["AUTOCOMMIT"] and _is_in_transaction(connection.connection)
+    if is_open or connection.in_atomic_block:
+        warn(f"the step left a transaction open in the database {connection.alias!r}, so its writes are rolled back")
+        with contextlib.suppress(Exception):  # Django never closes an SQLite database that is in memory.
+            connection.connection.rollback()
+        connection.close()
+    elif is_open is None:
+        try:
+            connection.rollback()
+        except Exception:
+            connection.close()
+
+
 def _release(kept: Container[str] | None = None) -> set[str]:
-    """`kept` is None before an attempt. Returns the aliases of the connections that it has left alone."""
+    """`kept` is None before an attempt. Returns the aliases of the connections that are in the caller's transaction."""
     connections, untouched = sys.modules["django.db"].connections, set()
     for connection in connections.all():
-        if connection.in_atomic_block and (kept is None or connection.alias in kept):
+        is_callers = kept is None or connection.alias in kept
+        if connection.in_atomic_block and is_callers:
             untouched.add(connection.alias)
             continue
         try:
-            connection.close_if_unusable_or_obsolete()
+            if not is_callers:
+                _end_transaction(connection)
+            if not connection.in_atomic_block:
+                connection.close_if_unusable_or_obsolete()
+            if kept is None and connection.settings_dict["AUTOCOMMIT"] and _is_in_transaction(connection.connection):
+                untouched.add(connection.alias)
+                warn(f"the database {connection.alias!r} is already in a transaction, which the step's writes join")
         except Exception as error:  # The step may have had its effect, so this must not fail it.
             log.warning("cannot release a database connection: %s", error)
         if connection.in_atomic_block:  # The attempt has left it open, and the next one would take it for a test's.
@@ -65,7 +97,7 @@ def releasing(function: Callable[[], Any]) -> Callable[[], Any]:
 
     async def run_async(begun: Awaitable[Any] | None = None) -> Any:
         asgiref = sys.modules["asgiref.sync"]
-        release, thread = asgiref.sync_to_async(_release), _idle.pop() if _idle else _Thread()
+        release, thread = asgiref.sync_to_async(_release), _idle.pop() if _idle else asgiref.ThreadSensitiveContext()
         asgiref.SyncToAsync.thread_sensitive_context.set(thread)
         kept = await release()
         try:

@@ -29,7 +29,7 @@ import threading
 import traceback
 from multiprocessing.connection import Connection
 from pathlib import Path
-from typing import Any, Mapping, NamedTuple
+from typing import Any, Iterator, Mapping, NamedTuple
 
 from .. import logs, masking, signals, surroundings
 from ..calls import CANCELLED, Call, Code, Result, failure, failure_of_arguments, prepare_step
@@ -130,7 +130,8 @@ class _Server:
         """Returns False if this process has reached a limit."""
         channel = _Channel(self._connection)
         call = _Call(assignment, self._client, channel)
-        result = self._run(call)
+        with _ending_timers(channel):
+            result = self._run(call)
         call.close()
         self._attempts += 1
         limit = self._limits.reached(self._attempts)
@@ -154,6 +155,19 @@ class _Server:
             return output
         code.awaitable = output
         return self._loop.run_until_complete(_finish(code))
+
+
+@contextlib.contextmanager
+def _ending_timers(log: _Channel) -> Iterator[None]:
+    """Cancels the timers that would interrupt a later attempt. One that was already repeating is the program's."""
+    timers = signal.ITIMER_REAL, signal.ITIMER_VIRTUAL, signal.ITIMER_PROF
+    intervals = {timer: signal.getitimer(timer)[1] for timer in timers}
+    yield
+    faulthandler.cancel_dump_traceback_later()
+    for timer, interval in intervals.items():
+        is_programs = interval and signal.getitimer(timer)[1] == interval
+        if not is_programs and signal.setitimer(timer, interval, interval)[0]:
+            log.warn("an alarm or interval timer was still set at the end of the step, and is cancelled")
 
 
 async def _finish(code: Code) -> Result:
