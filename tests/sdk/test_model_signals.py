@@ -2,7 +2,7 @@
 
 import contextlib
 import decimal
-from typing import Annotated, List
+from typing import Annotated, Any, Dict, List
 
 import pydantic
 import pytest
@@ -98,3 +98,11 @@ def test_a_model_that_its_class_cannot_decode_warns_and_records_nothing_new(capl
         await ctx.send(2, "quote", value)
 
     assert Journal({}).replay(send)[0]["name"] == "quote"
+
+
+def test_a_value_that_changes_its_class_in_an_untyped_field_warns(caplog):
+    kind = pydantic.create_model("Untyped", meta=(Dict[str, Any], ...))
+    to_checked_message(kind(meta={"x": [1, "a"]}), "the signal")
+    assert not caplog.text
+    to_checked_message(kind(meta={"x": decimal.Decimal("1.5")}), "the signal")
+    assert "the signal.meta['x'] would arrive as" in caplog.text

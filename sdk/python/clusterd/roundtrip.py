@@ -25,6 +25,7 @@ MASK = "*" * 10  # What pydantic writes for a secret.
 SAME: Any = object()  # In place of an annotation: the value is recorded with its classes.
 UNCHANGING = (str, int, float, bool, Any)  # Plain JSON with such an annotation arrives as it is, or is refused.
 EXACT_ATOMS = ATOMS - {float}  # Each of their values has a JSON form.
+WARNINGS_PER_MESSAGE = 5
 CONTAINERS = (list, tuple, set, frozenset, collections.abc.Mapping)
 
 
@@ -89,8 +90,8 @@ def to_checked_message(
     changes = sorted(_record_changes(value, ()), key=lambda each: bool(each.is_declared))
     if found := next((each for each in changes if each.loses_data), None):
         _report(found, where, refuses_declared if found.is_declared else refuses_model, warn)
-    if unreadable := next((each for each in changes if not each.loses_data), None):
-        warn(unreadable.describe(where))
+    for each in [each for each in changes if not each.loses_data][:WARNINGS_PER_MESSAGE]:
+        warn(each.describe(where))
     return data
 
 
@@ -104,7 +105,7 @@ def _record_changes(value: Any, path: Path) -> Iterator[Difference]:
             yield Difference(path, f"{text}: {error}", False)
             return
         with contextlib.suppress(Exception):
-            yield from [each for each in _compare(value, got, type(value), path, True) if each.loses_data]
+            yield from list(_compare(value, got, type(value), path, True))
     elif isinstance(value, CONTAINERS) and not converter_for(type(value)):
         for key, item in value.items() if isinstance(value, collections.abc.Mapping) else enumerate(value):
             if type(item) not in ATOMS:
