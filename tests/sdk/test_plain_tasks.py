@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import threading
 from typing import Any, Iterator
 
 import clusterd
 import pytest
+from clusterd.postgres import Database, Outbox
 from clusterd.testing import Node, Simulation
 from support import until
 
@@ -217,3 +219,37 @@ def test_a_bulk_cancellation_takes_no_queued_child_before_its_parent() -> None:
         done = [one["id"] for page in pages for one in page["done"]]
         # The parent's cancellation may reach the child first.
         assert done in ([queued, parent, holder], [queued, parent, parent + 1, holder])
+
+
+@pytest.mark.parametrize("kind", ["task", "step", "workflow", "process"])
+def test_a_decorator_takes_the_name_as_a_keyword(kind: str) -> None:
+    async def send(ctx: Any) -> None:
+        pass
+
+    decorator = getattr(own := clusterd.Worker(), kind)
+    decorator(name="Mail")(send)
+    decorator(send, name="Post")
+    assert list(own.definitions) == ["Mail", "Post"]
+    with pytest.raises(TypeError, match="two names"):
+        decorator("One", name="Other")
+
+
+def test_an_unknown_setting_is_reported_for_the_decorator() -> None:
+    with pytest.raises(TypeError, match="a task has no setting 'retry'; it takes .*retries"):
+        clusterd.Worker().task(retry=1)
+
+
+@pytest.mark.parametrize("module", ["sqlalchemy.orm.session", "asyncpg.connection", "unknown"])
+def test_a_connection_of_another_library_is_refused_with_advice(module: str) -> None:
+    other, own = type("Other", (), {"__module__": module, "execute": lambda self: None})(), clusterd.Worker()
+    for each in other, object():
+        with pytest.raises(TypeError, match="psycopg.*driver_connection"):
+            Outbox(each).start("Pay", {})
+
+    @own.task(retries=0)
+    def pay(index: int) -> None:
+        Database([other, lambda: other, lambda: contextlib.nullcontext(other)][index]).transact(print)
+
+    for index in range(3):
+        with pytest.raises(clusterd.WorkflowError, match=f"psycopg.*{module}.Other"):
+            Simulation(own).run(pay, index)

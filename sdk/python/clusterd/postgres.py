@@ -9,6 +9,7 @@ import contextlib
 import inspect
 import itertools
 import os
+import sys
 import threading
 import urllib.parse
 import uuid
@@ -127,6 +128,32 @@ class UnknownOutcomeError(Error):
     """PostgreSQL has committed a transaction, but no standby has confirmed it, so a failover may lose it."""
 
 
+def _unsuitable(need: str, given: object) -> str:
+    return (
+        f"{need}, but got {type(given).__module__}.{type(given).__name__}. Under a Connection of SQLAlchemy, psycopg's "
+        "is `connection.connection.driver_connection`, and a Session has `session.connection()`. With Django, give "
+        "`connection.cursor()` to Outbox, and `connection.connection` in `connect`"
+    )
+
+
+def _having(given: Any, *attributes: str) -> Any:
+    """Checks `connect` or what it gives. The class does not matter, so that wrappers of psycopg work."""
+    if not all(hasattr(given, name) for name in attributes):
+        need = "`connect` must be a function that gives a connection of psycopg 3 in a `with` block"
+        raise NonRetryableError(_unsuitable(f"{need} (`async with` for AsyncDatabase)", given))
+    return given
+
+
+def _takes_other_statements(connection: object) -> bool:
+    """Whether its `execute` is known to refuse SQL text with %s. A Connection of SQLAlchemy 1 accepts that."""
+    modules: tuple[str, ...] = ("sqlalchemy.orm.", "sqlalchemy.ext.asyncio.", "asyncpg.")
+    if not getattr(sys.modules.get("sqlalchemy"), "__version__", "").startswith("1."):
+        modules += ("sqlalchemy.engine.base",)
+    return type(connection).__module__ == "sqlite3" or any(
+        kind.__module__.startswith(modules) for kind in type(connection).__mro__
+    )
+
+
 def _cursor(connection: Any) -> Any:
     return connection.cursor(row_factory=lambda _: tuple)
 
@@ -134,7 +161,7 @@ def _cursor(connection: Any) -> Any:
 @contextlib.contextmanager
 def _listening(connection: Any, warnings: list[str]) -> Iterator[None]:
     """Surrounds a transaction. It recognizes the warning by its source, because the text may be translated."""
-    if connection.info.transaction_status != 0:
+    if _having(connection, "info", "transaction", "add_notice_handler").info.transaction_status != 0:
         raise NonRetryableError("the connection is already in a transaction; `connect` must give an idle one")
 
     def note(notice: Any) -> None:
@@ -217,8 +244,8 @@ class AsyncDatabase:
     ) -> T:
         """The same as Database.transact."""
         with _Step(work, key, isolation) as step:
-            opened = self._connect()
-            async with await opened if inspect.isawaitable(opened) else opened as connection:
+            opened = _having(self._connect, "__call__")()
+            async with _having(await opened if inspect.isawaitable(opened) else opened, "__aenter__") as connection:
                 with _confirming() as warnings, _listening(connection, warnings):
                     async with connection.transaction():
                         cursor = _cursor(connection)
@@ -240,9 +267,12 @@ class Database:
     def __init__(self, connect: Callable[[], ContextManager[Any]]) -> None:
         self._connect = connect
 
+    def _open(self) -> Any:
+        return _having(_having(self._connect, "__call__")(), "__enter__")
+
     def create_tables(self) -> None:
         """Creates the tables clusterd_step and clusterd_outbox, unless they exist."""
-        with self._connect() as connection:
+        with self._open() as connection:
             _execute(connection, TABLES)
 
     def transact(self, work: Callable[[Any], T], *, key: str | None = None, isolation: str | None = None) -> T:
@@ -259,7 +289,7 @@ class Database:
         """
         step = _Step(work, key, isolation)
         # The block of `connect` must end normally exactly if the rows commit, because Django then runs its on_commit.
-        with step, _confirming() as warnings, self._connect() as connection:
+        with step, _confirming() as warnings, self._open() as connection:
             with _listening(connection, warnings), connection.transaction():
                 cursor = _cursor(connection)
                 if step.setting:
@@ -283,7 +313,7 @@ class Database:
         stop, turns = stop or threading.Event(), itertools.count()
         while not stop.is_set():
             try:
-                with self._connect() as connection:
+                with self._open() as connection:
                     if _job_of(client):
                         _execute(connection, f"DO $$ BEGIN {LOCK_TABLES} {JOB_COLUMN} END $$")
                     _report_undelivered(connection, client, True)
@@ -309,7 +339,7 @@ class Database:
             The number of deleted rows.
         """
         lineage, count = client.sql(LINEAGE)[0]["value"], 0
-        with self._connect() as connection:
+        with self._open() as connection:
             for table, column, value, users in (
                 ("step", "lineage", lineage, "unnest(instances)"),
                 ("outbox", "state", "delivered", "unnest(ARRAY[instance])"),
@@ -481,7 +511,13 @@ class Outbox(Generic[T]):
 
     def _write(self, send: Callable[[Any], object]) -> T:
         send(recorder := _Recorder(self._codec))
-        return self._connection.execute("INSERT INTO clusterd_outbox (path, body) VALUES (%s, %s)", recorder.row)
+        need = "Outbox needs a connection or cursor with the `execute` of psycopg"
+        if _takes_other_statements(self._connection):
+            raise TypeError(_unsuitable(need, self._connection))
+        try:
+            return self._connection.execute("INSERT INTO clusterd_outbox (path, body) VALUES (%s, %s)", recorder.row)
+        except (TypeError, AttributeError) as error:
+            raise TypeError(_unsuitable(need, self._connection)) from error
 
     def start(self, workflow: str | Callable[..., Any], /, *args: Any, **options: Any) -> T:
         """Takes the arguments of Client.start. Give the instance a `key` to find it later."""

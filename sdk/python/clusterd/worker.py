@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import functools
+import inspect
 import multiprocessing
 import os
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Literal, NamedTuple, Sequence, TypeVar, overload
@@ -112,9 +113,16 @@ class Worker:
     def __getstate__(self) -> dict[str, Any]:
         return {**self.__dict__, "_stop": None}
 
-    def _decorate(self, kind: str, target: Any, settings: dict[str, Any] | None = None) -> Any:
+    def _decorate(self, kind: str, target: Any, given: str | None, settings: dict[str, Any] | None = None) -> Any:
+        if isinstance(target, str):
+            if given is not None:
+                raise TypeError(f"the {kind} has two names, {target!r} and {given!r}")
+            given = target
+        elif not isinstance(given, (str, type(None))):
+            raise TypeError(f"the name of a {kind} must be a string, but is {given!r:.100}")
+
         def register(function: Any) -> Any:
-            name = target if isinstance(target, str) else derive_name(function)
+            name = derive_name(function) if given is None else given
             if name in self.definitions:
                 raise ValueError(f"{name} already has a function")
             self.definitions[name] = Definition(kind, name, function, settings, self._middleware)
@@ -125,19 +133,20 @@ class Worker:
         return register(target) if callable(target) else register
 
     @overload
-    def workflow(self, function: Workflow, /) -> Workflow:
+    def workflow(self, function: Workflow, /, *, name: str | None = ...) -> Workflow:
         ...
 
     @overload
     def workflow(
-        self, name: str | None = None, /, *, schedule: str | Schedule | None = ..., pinned: bool = ...,
+        self, target: str | None = None, /, *, name: str | None = ...,
+        schedule: str | Schedule | None = ..., pinned: bool = ...,
         move: Literal["automatic", "never"] | None = ...,
     ) -> Callable[[Workflow], Workflow]:
         ...
 
     def workflow(
         self, target: Any = None, /, *, schedule: str | Schedule | None = None, pinned: bool = False,
-        move: Literal["automatic", "never"] | None = None,
+        move: Literal["automatic", "never"] | None = None, name: str | None = None,
     ) -> Any:
         """A decorator that makes an async function a workflow. Its first parameter is the Context.
 
@@ -162,15 +171,17 @@ class Worker:
         """
         if move not in (None, "automatic", "never") or (pinned and move == "automatic"):
             raise ValueError(f'move must be "never", or "automatic" for a workflow that is not pinned, not {move!r}')
-        return self._decorate("workflow", target, {**_scheduled(schedule), "pinned": pinned or None, "move": move})
+        settings = {**_scheduled(schedule), "pinned": pinned or None, "move": move}
+        return self._decorate("workflow", target, name, settings)
 
     @overload
-    def step(self, function: Function, /) -> Function:
+    def step(self, function: Function, /, *, name: str | None = ...) -> Function:
         ...
 
     @overload
     def step(
-        self, name: str | None = None, /, *, retries: int | None = ..., timeout: Seconds | None = ...,
+        self, target: str | None = None, /, *, name: str | None = ...,
+        retries: int | None = ..., timeout: Seconds | None = ...,
         start_timeout: Seconds | None = ..., heartbeat: Seconds | None = ..., backoff: Seconds | None = ...,
         backoff_max: Seconds | None = ..., concurrency: int | None = ..., rate: str | None = ...,
         limit_by: str | None = ..., jitter: bool = ...,
@@ -181,7 +192,7 @@ class Worker:
         self, target: Any = None, /, *, retries: int | None = None, timeout: Seconds | None = None,
         start_timeout: Seconds | None = None, heartbeat: Seconds | None = None, backoff: Seconds | None = None,
         backoff_max: Seconds | None = None, concurrency: int | None = None, rate: str | None = None,
-        limit_by: str | None = None, jitter: bool = False,
+        limit_by: str | None = None, jitter: bool = False, name: str | None = None,
     ) -> Any:
         """A decorator that declares a function as a process, for `ctx.call`. It is named like a workflow.
 
@@ -200,7 +211,7 @@ class Worker:
             TypeError: The function has parameters without names.
             ValueError: The name is invalid or in use.
         """
-        return self._decorate("step", target, _step_settings(
+        return self._decorate("step", target, name, _step_settings(
             retries=retries, timeout=timeout, start_timeout=start_timeout, heartbeat=heartbeat, backoff=backoff,
             backoff_max=backoff_max, concurrency=concurrency, rate=rate, limit_by=limit_by, jitter=jitter,
         ))
@@ -211,31 +222,37 @@ class Worker:
 
     @overload
     def task(
-        self, name: str | None = None, /, *, schedule: str | Schedule | None = ..., **settings: Any
+        self, target: str | None = None, /, *, name: str | None = ...,
+        schedule: str | Schedule | None = ..., **settings: Any
     ) -> Callable[[Callable[P, R]], Task[P, R]]:
         ...
 
-    def task(self, target: Any = None, /, *, schedule: str | Schedule | None = None, **settings: Any) -> Any:
+    def task(
+        self, target: Any = None, /, *, schedule: str | Schedule | None = None, name: str | None = None, **settings: Any
+    ) -> Any:
         """A decorator for a step that can also be started like a workflow: `client.start(send_mail, user)`.
 
         It takes the settings of `step`, and a `schedule` as `workflow` does.
         """
-        return self._decorate("task", target, {**_step_settings(**settings), **_scheduled(schedule)})
+        known = inspect.signature(_step_settings).parameters
+        if unknown := [each for each in settings if each not in known]:
+            raise TypeError(f"a task has no setting {unknown[0]!r}; it takes name, schedule, {', '.join(known)}")
+        return self._decorate("task", target, name, {**_step_settings(**settings), **_scheduled(schedule)})
 
     @overload
-    def process(self, name: str, /) -> Callable[[Function], Function]:
+    def process(self, target: str | None = None, /, *, name: str | None = ...) -> Callable[[Function], Function]:
         ...
 
     @overload
-    def process(self, function: Function, /) -> Function:
+    def process(self, function: Function, /, *, name: str | None = ...) -> Function:
         ...
 
-    def process(self, target: Any, /) -> Any:
+    def process(self, target: Any = None, /, *, name: str | None = None) -> Any:
         """A decorator for a function that serves a process of a .flow file, with plain JSON as keyword arguments.
 
         Without a name, `resize_photo` serves `ResizePhoto`. Raises ValueError if the name is in use.
         """
-        return self._decorate("process", target)
+        return self._decorate("process", target, name)
 
     def _connect(self) -> Client:
         self._client = self._client or Client()
