@@ -30,7 +30,7 @@ has "a node without volumes leaves with a warning" "$(first d member leave)" "no
 until_true "only these two have left" alive_are ab
 
 has "a drain names the volume" "$(of a node drain b 2>&1)" "$warning"
-same "a named node leaves despite it" "$(of a member leave b 2>&1)" "clusterctl: warning: these volumes exist $warning"$'\nb: jobs whose settings allow no other available node: db\nb has left the cluster'
+same "a named node leaves despite it" "$(of a member leave b 2>&1)" "clusterctl: warning: these volumes exist $warning"$'\nb has left the cluster'
 until_true "it is gone" alive_are a
 has "removing it names the volume too" "$(of a member remove b 2>&1)" "$warning"
 

@@ -52,6 +52,19 @@ void holdings_print(struct context *context, struct slice holdings, const char *
 		fprintf(stderr, "%s: %s: %s\n", json_keep(&context->arena, json_get(holdings, "name")), what, names);
 }
 
+/* The warning about volumes has already said that their jobs cannot run elsewhere. */
+static bool binds_other_jobs(struct slice holdings)
+{
+	JSON_EACH (job, json_get(holdings, "bound_jobs")) {
+		bool has_volume = false;
+		JSON_EACH (volume, json_get(holdings, "volumes"))
+			has_volume = has_volume || slice_equal(json_get(volume, "job"), job);
+		if (!has_volume)
+			return true;
+	}
+	return false;
+}
+
 void holdings_warn(struct context *context, const char *node, struct slice holdings)
 {
 	const char *volumes = holdings_names(context, holdings, "volumes");
@@ -61,7 +74,8 @@ void holdings_warn(struct context *context, const char *node, struct slice holdi
 		print_error("warning: these volumes exist only on %s, so their tasks cannot run elsewhere: %s", node,
 		            volumes);
 	holdings_print(context, holdings, "copies", "other copies of volumes on its disk");
-	holdings_print(context, holdings, "bound_jobs", "jobs whose settings allow no other available node");
+	if (binds_other_jobs(holdings))
+		holdings_print(context, holdings, "bound_jobs", "jobs whose settings allow no other available node");
 }
 
 int run_node_holdings(struct context *context, const struct arguments *arguments)
