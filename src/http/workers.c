@@ -178,7 +178,6 @@ static void respond(struct worker *worker)
 	if (node_has_retry_times(worker->http->node))
 		json_write_bool(json, "retry_times", true);
 	json_write_bool(json, "successors", true);
-	json_write_bool(json, "takes_unstarted", true);
 	offers_write_advice(&worker->offers, json);
 	json_end_object(json);
 	worker->is_new = false;
@@ -627,7 +626,7 @@ const struct route worker_routes[] = {
 	             "attempt:integer,timeout_ms:integer,heartbeat_ms:integer,started_ms?:integer,traceparent?:string,"
 	             "lineage?:string,retries_left?:integer,crashes?:integer,no_function?:boolean}],cancel:[string],"
 	             "timed_out?:[string],taken:[string],reset:boolean,"
-	             "protocol?:integer,retry_times?:boolean,successors?:boolean,takes_unstarted?:boolean,"
+	             "protocol?:integer,retry_times?:boolean,successors?:boolean,"
 	             "warnings?:[{process:string,message:string}],signatures?:[{process:string,signature:string}]}",
 	 .parameters = PARAMETERS(
 		MEMBER("worker", AS_TEXT, "A random id that the worker keeps for its lifetime", .required = true),

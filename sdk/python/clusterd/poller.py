@@ -428,8 +428,7 @@ class Poller:
         if poll.node is self._pinned.node:
             self._protocol = min(response.get("protocol", 1), 2)
             self._takes_retry_times = response.get("retry_times", False)
-            self._takes_retiring = response.get("successors", False)
-            self._runner.may_give_back = response.get("takes_unstarted", False)
+            self._takes_retiring = self._runner.may_give_back = response.get("successors", False)
             self._workflows.takes_details = self._protocol == 2
         for warning in response.get("warnings", []):
             log.warning("%s: %s", warning["process"], Public(warning["message"]))
