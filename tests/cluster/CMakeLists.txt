@@ -114,3 +114,13 @@ foreach(script ${scripts})
     clusterd_cluster_test(${name} 200)
   endif()
 endforeach()
+
+# CI runs these with runc as root, and cluster/images with every runtime.
+set_tests_properties(cluster/image_layers_unprivileged cluster/container_settings_bubblewrap
+  cluster/container_settings_unprivileged cluster/image_volumes_unprivileged cluster/image_network_unprivileged
+  cluster/own_network_unprivileged PROPERTIES LABELS long)
+# These take too much processor time for CI, which has other tests of the same parts.
+set_tests_properties(cluster/image_logins cluster/image_requests cluster/image_registry cluster/doctor cluster/network_one_node
+  cluster/network_faults cluster/namespaces cluster/node_identity cluster/lost_quorum cluster/keys_failover cluster/forward
+  cluster/watch_replay cluster/streams cluster/submit cluster/storage cluster/restore cluster/store_faults cluster/standby_example
+  cluster/library_leader cluster/lost_files_three_short PROPERTIES LABELS long)

@@ -24,3 +24,5 @@ add_test(NAME http/generated_deployments_50
   COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
           SEEDS=4-53 ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_generated_deployments.py)
 set_tests_properties(http/generated_deployments_50 PROPERTIES TIMEOUT 1200 LABELS long)
+# Even the smaller runs of these three take too much processor time for CI.
+set_tests_properties(http/requests_failover http/worker_failover http/generated_deployments PROPERTIES LABELS long)
