@@ -202,7 +202,7 @@ static void sample_job(struct sim *sim, const struct machine *machine, const str
 	struct slice name = job->definition->name;
 	struct processes real = count_processes(sim, machine, job);
 	bool is_complete = job->verdict.cause == BECAUSE_COMPLETE;
-	bool has_template = job->definition->job->templates.count > 0 && step != STEP_WAITING;
+	bool has_template = job->definition->job->templates.count > 0 && step != STEP_WAITING && step != STEP_BLOCKED;
 	if (is_complete && job->rollout.state != ROLLOUT_COMPLETED)
 		sim_fail(sim, "%.*s is called ready before its rollout has completed", SLICE_ARGS(name));
 	if ((!is_complete && !says_why_not(job)) || job->verdict.cause == BECAUSE_REVERTING)

@@ -7,8 +7,8 @@
 #include "node/jobs/templates.h"
 
 #include "base/memory.h"
-#include "catalog/tables/jobs/projects.h"
 #include "coordinator/state/jobs/job_verdicts.h"
+#include "coordinator/state/projects/projects.h"
 #include "node/jobs/placing_internal.h"
 #include "node/jobs/template_readers.h"
 
@@ -176,13 +176,19 @@ static void note_restart(const struct node *node, struct templated *entry, const
 	buffer_finish(&newer);
 }
 
-/* A project that changes a secret restarts its services in their order. */
+/* A project that changes a secret restarts its services in their order. If a failed dependency has blocked that, the
+ * secret may be the cause, so the old tasks serve until the next command. */
 static bool awaits_project(const struct node *node, const struct job *job)
 {
-	struct project_service service;
-	return job->definition->job->project.size != 0 &&
-	       catalog_project_service_read(node->catalog, job->definition->name, &service) == 0 &&
-	       service.state == STEP_WAITING;
+	struct project project;
+	if (job->definition->job->project.size == 0)
+		return false;
+	catalog_project_read(node->catalog, job->definition->job->project, &project);
+	const struct project_service *service = project_service_of(&project, job->definition->name);
+	bool awaits = service != NULL && (service->state == STEP_WAITING ||
+	                                  (service->state == STEP_BLOCKED && service->step == STEP_RECREATE));
+	project_finish(&project);
+	return awaits;
 }
 
 static void restart_if_due(struct node *node, struct templated *entry, const struct job *job, msec now)

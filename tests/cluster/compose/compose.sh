@@ -195,6 +195,9 @@ judged_project() {
 {"name": "small", "secrets": {"key": {"file": "$PWD/key"}}, "services": {
  "checked": {"image": "box", "restart": "always", "tmpfs": ["/state"],
   "healthcheck": {"test": ["CMD", "$probe"], "interval": "200ms", "timeout": "10m"}},
+ "setup": {"image": "box", "secrets": [{"source": "key"}], "command": ["grep", "-q", "right", "/run/secrets/key"]},
+ "later": {"image": "box", "restart": "always", "secrets": [{"source": "key"}],
+  "depends_on": {"setup": {"condition": "service_completed_successfully"}}},
  "keyed": {"image": "box", "restart": "always", "deploy": {"replicas": 2}, "secrets": [{"source": "key"}],
   "command": ["sh", "-c", "grep -q right /run/secrets/key && sleep 1000"]}}}
 END
@@ -203,13 +206,15 @@ kind=judged probe=true
 echo 'the right key' >key
 up
 echo 'the wrong key' >key
-has "a restart for a secret fails with its name" "$(compose up)" "(changed secrets: small.key)"
+compose up --no-wait >/dev/null
+has "a restart for a secret fails with its name" "$(compose up keyed)" "(changed secrets: small.key)"
 has "an unhealthy update fails" "$(probe=false compose up checked)" "checked: unhealthy"
 until_true "and the old version returns" has_tasks small_checked 1 "healthy"
 reason=$(value_of a "SELECT reason FROM verdict JOIN job ON id = job WHERE name = 'small_keyed'")
 has "ps shows the stored verdict" "$(compose ps)" "keyed: ${reason:?}"
 has "and so does the job's status" "$(of a job status small_keyed)" "Verdict: failed ($reason)"
 has_tasks small_keyed 1 "attempt = 1" || fail "the second replica has been restarted with the wrong secret"
+has_tasks small_later 1 "attempt = 1" || fail "a service has got the secret with which its dependency failed"
 worker_project() {
 	cat <<END
 {"name": "small", "secrets": {"pw": {"file": "$PWD/site/password"}},

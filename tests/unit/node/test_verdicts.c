@@ -177,6 +177,16 @@ static void a_restart_stops_at_its_first_failure_and_then_begins_with_that_task(
 	assert_non_null(machine_allocation(world->fixture.node->machine, 3));
 }
 
+static void a_restart_does_not_wait_for_a_backoff(void **state)
+{
+	struct placing_world *world = serve(state, WEB("x", "backoff = 1h backoff_max = 1h"));
+	PASS(world, 3000, .crashing = 1);
+	assert_verdict(world, "recovering", "task 0");
+	change(world, "", (struct project_change){.name = SLICE("shop"), .action = PROJECT_RESTART});
+	PASS(world, 1000, 0);
+	assert_verdict(world, "complete", "ready");
+}
+
 static void a_port_of_another_project_fails_an_update_until_it_is_free(void **state)
 {
 	struct placing_world *world = serve(state, WEB("x", ""));
@@ -217,6 +227,7 @@ int main(void)
 		cmocka_unit_test(only_a_writable_mount_that_outlives_a_task_prevents_an_undo),
 		TEST(a_new_service_has_a_minute_after_each_command),
 		TEST(a_restart_stops_at_its_first_failure_and_then_begins_with_that_task),
+		TEST(a_restart_does_not_wait_for_a_backoff),
 		TEST(a_port_of_another_project_fails_an_update_until_it_is_free),
 		TEST(a_verdict_from_before_a_command_is_ignored),
 	};

@@ -169,7 +169,7 @@ int compose_check_secrets(struct compose *compose, bool keeps)
 		code = keeps ? is_in_use(compose, files.secrets[i]->name, &stays) : EXIT_DONE;
 		if (stays)
 			fprintf(stderr,
-			        "warning: the secret %s %s, but `%s` keeps the value that running services have; "
+			        "warning: the secret %s %s, but `%s` uses the value that the cluster has stored; "
 			        "`compose up` stores a new one\n",
 			        files.secrets[i]->name, result == 0 ? "has changed" : "may have changed",
 			        compose->arguments->command->words + strlen("compose "));
