@@ -213,8 +213,8 @@ until_true "and the old version returns" has_tasks small_checked 1 "healthy"
 reason=$(value_of a "SELECT reason FROM verdict JOIN job ON id = job WHERE name = 'small_keyed'")
 has "ps shows the stored verdict" "$(compose ps)" "keyed: ${reason:?}"
 has "and so does the job's status" "$(of a job status small_keyed)" "Verdict: failed ($reason)"
-has_tasks small_keyed 1 "attempt = 1" || fail "the second replica has been restarted with the wrong secret"
-has_tasks small_later 1 "attempt = 1" || fail "a service has got the secret with which its dependency failed"
+has_tasks small_keyed 1 "a.attempt = 1" || fail "the second replica has been restarted with the wrong secret"
+has_tasks small_later 1 "a.attempt = 1" || fail "a service has got the secret with which its dependency failed"
 worker_project() {
 	cat <<END
 {"name": "small", "secrets": {"pw": {"file": "$PWD/site/password"}},
