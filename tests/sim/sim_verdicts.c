@@ -215,11 +215,12 @@ static void sample_job(struct sim *sim, const struct machine *machine, const str
 		object(name, "is not restarted with the corrected secret", job);
 	if (real.to_undo > 0 && job->rollout.kind == ROLLOUT_KIND_UPDATE && job->rollout.previous != NULL)
 		object(name, "keeps an unhealthy update that was to be undone", job);
+	uint64_t rollout = job->id << 32 | job->rollout.first_allocation; /* Each has to watch its own new tasks. */
 	if (verdict_is_true(machine, job, real)) {
-		table_remove(&checks.wrong_for, job->id);
+		table_remove(&checks.wrong_for, rollout);
 		return;
 	}
-	uint32_t wrong_for = table_add(&checks.wrong_for, job->id, SAMPLE_MS);
+	uint32_t wrong_for = table_add(&checks.wrong_for, rollout, SAMPLE_MS);
 	if (wrong_for > REST_MS / 2)
 		object(name, "has a wrong verdict", job);
 	if (verdicts_have_rested() && wrong_for > LAG_MS)
