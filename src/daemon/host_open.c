@@ -247,6 +247,7 @@ static int open_all(struct host *host, struct error *error)
 		return code;
 	service_set_node(network_service(host->network), host->node);
 	host->upkeep = (struct upkeep){.disk = host->disk, .catalog = host->catalog, .node = host->node};
+	host->upkeep.fills_disk = host->config->fill_disk;
 	host_open_extensions(host, &node);
 	code = host_open_http(host, node.id, error);
 	if (code == 0)

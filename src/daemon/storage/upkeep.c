@@ -173,7 +173,10 @@ static void adapt_to_room(struct upkeep *upkeep, int64_t room, uint64_t wal)
 	upkeep->wal_measured = wal;
 	upkeep->wal_peak = wal > upkeep->wal_peak ? wal : upkeep->wal_peak;
 	upkeep->wal_allowed = level != NODE_ROOM_AMPLE ? least + (uint64_t)room / TIGHT_WAL_SHARE : 0;
-	node_set_room(upkeep->node, level, room > CANCEL_BYTES ? (uint64_t)room - CANCEL_BYTES : 0);
+	if (upkeep->fills_disk)
+		node_set_room(upkeep->node, level == NODE_ROOM_EXHAUSTED ? NODE_ROOM_SCARCE : level, UINT64_MAX);
+	else
+		node_set_room(upkeep->node, level, room > CANCEL_BYTES ? (uint64_t)room - CANCEL_BYTES : 0);
 }
 
 void upkeep_room(struct upkeep *upkeep)

@@ -273,6 +273,9 @@ static void wal_stays_within_a_share_of_little_room(void **state)
 	world.used = 100 * MIB - MIB / 4;
 	upkeep_room(&upkeep);
 	assert_true(world.room == NODE_ROOM_EXHAUSTED && upkeep.fault == FAULT_BELOW_RESERVE);
+	upkeep.fills_disk = true;
+	upkeep_room(&upkeep);
+	assert_true(world.room == NODE_ROOM_SCARCE && upkeep_refuses(&upkeep));
 	world.used = 100 * MIB; /* which is how a lack of inodes is reported */
 	upkeep_room(&upkeep);
 	assert_true(world.room == NODE_ROOM_TIGHT && upkeep.fault == FAULT_NO_NEW_FILES);
