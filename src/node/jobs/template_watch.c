@@ -28,7 +28,7 @@ struct templated {
 	msec restart_at;
 	uint64_t awaited;        /* the stamp of the last restart that was proposed */
 	uint64_t restarted_with; /* `wanted` at that time */
-	msec restart_seen;       /* when the last restart for a secret began, whoever asked for it */
+	msec restart_seen;       /* The start time of the last restart for a changed secret. */
 	uint32_t version_seen;   /* the job's version then, which auto_revert changes */
 	UT_hash_handle hh;
 };

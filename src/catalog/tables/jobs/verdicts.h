@@ -8,7 +8,7 @@
 
 /* clang-format off */
 /* One row for each active service, system job and worker job. `secrets` names those that its rollout renews, and `entry`
- * is the log index of the last command that made the leader judge it anew. */
+ * is the log index of the last command that made the leader judge it again. */
 #define VERDICT_COLUMNS(FIRST, NEXT) \
 	FIRST(uint64_t, job, number) \
 	NEXT(uint32_t, version, number) \

@@ -87,7 +87,7 @@ static int save(struct machine *machine, struct job *job)
 	return catalog_rollout_put(machine->catalog, &row);
 }
 
-static int save_and_judge_anew(struct machine *machine, struct job *job)
+static int save_and_reset_verdict(struct machine *machine, struct job *job)
 {
 	int code = save(machine, job);
 	return code != 0 ? code : verdict_reset(machine, job);
@@ -125,7 +125,7 @@ static int start(struct machine *machine, struct job *job, enum rollout_kind kin
 		.first_allocation = machine->next_allocation,
 	};
 	code = job_kind(job) == JOB_WORKER ? build_open(machine, job->definition) : tasks_revive(machine, job);
-	return code != 0 ? code : save_and_judge_anew(machine, job);
+	return code != 0 ? code : save_and_reset_verdict(machine, job);
 }
 
 int rollout_revive_tasks(struct machine *machine, struct job *job)
@@ -133,7 +133,7 @@ int rollout_revive_tasks(struct machine *machine, struct job *job)
 	if (!job_has_ended_tasks(machine, job))
 		return 0;
 	int code = tasks_revive(machine, job);
-	return code != 0 ? code : save_and_judge_anew(machine, job);
+	return code != 0 ? code : save_and_reset_verdict(machine, job);
 }
 
 static bool has_rollouts(const struct machine *machine, const struct job *job)
@@ -160,7 +160,7 @@ int rollout_update(struct machine *machine, struct job *job, const struct defini
 	if (!continues)
 		return start(machine, job, ROLLOUT_KIND_UPDATE, previous, false);
 	rollout->version = definition->version;
-	return save_and_judge_anew(machine, job);
+	return save_and_reset_verdict(machine, job);
 }
 
 static int fail(struct machine *machine, struct job *job, struct slice reason)
