@@ -143,6 +143,7 @@ int catalog_instances_expire(struct catalog *catalog, msec before, int count);
 int catalog_return_pages(struct catalog *catalog);
 struct catalog_space {
 	uint64_t total, unused; /* bytes of all pages, and of the free ones */
+	uint64_t growth;        /* bytes by which a checkpoint would extend the file */
 };
 int catalog_space(struct catalog *catalog, struct catalog_space *ret_space);
 

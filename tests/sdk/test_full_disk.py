@@ -36,12 +36,12 @@ def fill(node: Node, free: int) -> None:
 
 
 @pytest.fixture
-def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Node]:
+def node(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Node]:
     if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=200m", "none", tmp_path], capture_output=True).returncode:
         pytest.skip("no right to mount a small disk")
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     try:
-        with Node("--election-timeout", "2s") as started:
+        with Node("--election-timeout", "2s", *getattr(request, "param", ())) as started:
             yield started
             assert "the node is down" not in (started.directory.parent / "log").read_text()
     finally:
@@ -100,3 +100,14 @@ def test_the_last_space_is_kept_for_deleting(node: Node) -> None:
     fill(node, 300 << 10)
     with pytest.raises(clusterd.UnavailableError, match="retention_count"):
         clusterd.Client(data_dir=node.directory, retry_for=0).cancel(ids[-1])
+
+
+@pytest.mark.parametrize("node", [["--fill-disk=true"]], indirect=True)
+def test_an_option_gives_up_the_last_space(node: Node) -> None:
+    worker.register()
+    ids = node.client.start_many(render, [{"text": "a"}] * 111)
+    for instance in ids[:110]:
+        node.client.cancel(instance)
+    fill(node, 300 << 10)
+    clusterd.Client(data_dir=node.directory, retry_for=0).cancel(ids[-1])
+    assert node.client.count(state="cancelled") == 111

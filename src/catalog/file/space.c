@@ -19,5 +19,10 @@ int catalog_space(struct catalog *catalog, struct catalog_space *ret_space)
 			return result;
 	}
 	*ret_space = (struct catalog_space){.total = bytes[0], .unused = bytes[1]};
+	sqlite3_file *file = NULL;
+	sqlite3_int64 size = 0;
+	if (sqlite3_file_control(catalog->database, "main", SQLITE_FCNTL_FILE_POINTER, &file) == SQLITE_OK &&
+	    file->pMethods != NULL && file->pMethods->xFileSize(file, &size) == SQLITE_OK && bytes[0] > (uint64_t)size)
+		ret_space->growth = bytes[0] - (uint64_t)size;
 	return 0;
 }

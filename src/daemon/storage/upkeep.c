@@ -48,6 +48,16 @@ static struct catalog_space find_space(const struct upkeep *upkeep)
 	return space;
 }
 
+/* Another program can fill the disk at once. An early checkpoint that does not fit would then stop the node. */
+static bool checkpoint_fits(const struct upkeep *upkeep)
+{
+	int64_t room = disk_free_space(upkeep->disk);
+	if (room < 0 || catalog_wal_size(upkeep->catalog) <= (uint64_t)room)
+		return true;
+	struct catalog_space space = find_space(upkeep);
+	return space.total != 0 && space.growth <= (uint64_t)room;
+}
+
 /* One bounded step for each checkpoint, which truncates the file. Entries are applied in between. */
 static void shrink(struct upkeep *upkeep)
 {
@@ -91,6 +101,8 @@ void upkeep_turn(struct upkeep *upkeep)
 	bool wal_has_grown = has_grown(wal, &upkeep->wal_from, is_tight ? upkeep->wal_allowed : CHECKPOINT_WAL_BYTES);
 	bool log_has_grown = has_grown(log, &upkeep->log_from, CHECKPOINT_LOG_BYTES);
 	if (upkeep->holding || disk_checkpointing(upkeep->disk) || !(wal_has_grown || log_has_grown))
+		return;
+	if (!log_has_grown && wal < upkeep->wal_from + CHECKPOINT_WAL_BYTES && !checkpoint_fits(upkeep))
 		return;
 	upkeep->wal_from = wal;
 	upkeep->log_from = log;
@@ -151,7 +163,7 @@ static void return_room(struct upkeep *upkeep, int64_t room)
 		                     (space.unused >= SHRINK_FROM_BYTES && space.unused >= space.total / SHRINK_SHARE);
 	bool fits = room > 0 && (uint64_t)room + upkeep->wal_peak - upkeep->wal_measured >= DISK_RETURN_BYTES;
 	if (fits && room < ROOM_RESERVE_BYTES && !disk_checkpointing(upkeep->disk) &&
-	    node_return_pages(upkeep->node))
+	    node_return_pages(upkeep->node) && checkpoint_fits(upkeep))
 		disk_checkpoint(upkeep->disk);
 }
 
