@@ -11,6 +11,7 @@ import os
 import resource
 import signal
 import subprocess
+import sys
 import threading
 import time
 
@@ -58,6 +59,14 @@ def short() -> str:
 @worker.task(retries=0)
 def set_timers() -> list:
     return [signal.setitimer(each, 600)[0] for each in (signal.ITIMER_REAL, signal.ITIMER_VIRTUAL, signal.ITIMER_PROF)]
+
+
+@worker.task(retries=0)
+def close_output() -> None:
+    print("still open")
+    sys.stdout.close()
+    sys.stderr.close()
+    raise KeyError("its own error")
 
 
 def misbehave(how: str, seconds: int = 600, detach: bool = False) -> None:

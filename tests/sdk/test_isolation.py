@@ -306,6 +306,41 @@ def test_an_exit_in_a_task_of_a_step_fails_only_that_step(client):
         assert client.run(healthy, timeout=60) == 2
 
 
+def test_a_cancelled_error_of_the_step_itself_has_a_traceback(client):
+    async def step():
+        future = asyncio.Future()
+        future.cancel()
+        await future
+
+    async def awaits_cancelled(ctx):
+        try:
+            await ctx.run("await", step, retries=0)
+        except clusterd.StepError as error:
+            return [error.type, error.traceback]
+
+    with serving(worker_of(client, None, awaits_cancelled)):
+        kind, traceback = client.run(awaits_cancelled, timeout=60)
+    assert kind == "CancelledError" and "await future" in traceback
+
+
+def test_a_worker_names_the_callback_that_ends_it(client, caplog):
+    def leave():
+        sys.exit(3)
+
+    async def step():
+        asyncio.get_running_loop().call_soon(leave)
+
+    async def exits_in_callback(ctx):
+        await ctx.run("exit", step, retries=0)
+
+    worker = worker_of(client, None, exits_in_callback)
+    worker.register()
+    client.start(exits_in_callback)
+    with pytest.raises(SystemExit, match="3"):
+        worker.run()
+    assert "has called sys.exit" in caplog.text and "in leave" in caplog.text
+
+
 def test_sigterms_within_a_second_count_once(monkeypatch):
     stops, now = [], 0.0
     monkeypatch.setattr(clusterd.signals, "time", type("Clock", (), {"monotonic": lambda: now}))

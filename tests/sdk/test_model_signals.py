@@ -2,11 +2,12 @@
 
 import contextlib
 import decimal
-from typing import Annotated, Any, Dict, List
+from typing import Annotated, Any, Dict, List, Optional
 
 import pydantic
 import pytest
-from clusterd.roundtrip import to_checked_message
+from clusterd.roundtrip import to_checked_json, to_checked_message, to_checked_tags
+from clusterd.transport import encode
 from support import Journal
 
 V2 = hasattr(pydantic, "field_serializer")
@@ -98,6 +99,25 @@ def test_a_model_that_its_class_cannot_decode_warns_and_records_nothing_new(capl
         await ctx.send(2, "quote", value)
 
     assert Journal({}).replay(send)[0]["name"] == "quote"
+
+
+class Reading(pydantic.BaseModel):
+    level: Optional[float]
+
+
+@pytest.mark.parametrize("number", ["inf", "-inf", "nan"])
+def test_a_number_that_json_lacks_is_refused_or_warns(caplog, number):
+    value = [Reading(level=float(number))]
+    for send in (
+        lambda: to_checked_json(value, List[Reading], "it"), lambda: to_checked_message(value, "it"),
+        lambda: to_checked_tags(value, globals(), "it"),
+    ):
+        with pytest.raises((TypeError, ValueError)):
+            encode(send())
+    for hint in Any, object:
+        with contextlib.nullcontext() if V2 else pytest.raises((TypeError, ValueError)):
+            assert encode(to_checked_json(value, hint, str(hint))) == b'[{"level":null}]'
+            assert f"{hint}[0]['level'] is {number}," in caplog.text
 
 
 def test_a_value_that_changes_its_class_in_an_untyped_field_warns(caplog):

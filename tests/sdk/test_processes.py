@@ -106,6 +106,12 @@ def test_a_fault_ends_only_its_child_with_the_descendants(cluster):
     assert not is_alive(pid)
 
 
+def test_closing_the_output_hides_no_error_and_does_not_affect_the_next_attempt(cluster):
+    cluster.start(processes=1)
+    for _ in range(2):
+        assert "KeyError: 'its own error'" in cluster.error(cluster.client.start("CloseOutput"))
+
+
 def test_the_timers_of_an_attempt_end_with_it(cluster):
     cluster.start(processes=1)
     assert [cluster.client.run("SetTimers") for _ in range(2)] == [[0, 0, 0]] * 2

@@ -325,8 +325,12 @@ class Code:
         try:
             separate()
             return convert_output(self.convert, await (self.function() if self.awaitable is None else self.awaitable))
-        except (asyncio.CancelledError, GeneratorExit):
+        except GeneratorExit:
             raise
+        except asyncio.CancelledError as error:
+            if self.call._is_cancelled or getattr(asyncio.current_task(), "cancelling", bool)():  # From Python 3.11.
+                raise
+            return self._failed(error)
         except BaseException as error:
             if isinstance(error, KeyboardInterrupt) and may_be_ctrl_c(error):
                 raise
@@ -334,7 +338,8 @@ class Code:
 
     def _failed(self, error: BaseException) -> Result:
         if not isinstance(error, (NonRetryableError, RetryableError)):
-            log.error("%s failed in workflow %d", Public(self.call.process), self.call.instance, exc_info=error)
+            with contextlib.suppress(ValueError):  # Logging raises it if a step has closed sys.stderr.
+                log.error("%s failed in workflow %d", Public(self.call.process), self.call.instance, exc_info=error)
         if self._keeps_error:  # Otherwise the error would only keep the variables of the step alive.
             self.call.log.raised = error
         return failure_of(error, self.call)

@@ -11,6 +11,7 @@ import collections.abc
 import contextlib
 import datetime
 import json
+import math
 import operator
 import typing
 from typing import Any, Callable, Iterator, Mapping, NamedTuple
@@ -73,9 +74,36 @@ def to_checked_json(value: Any, hint: Any, where: str, refuses: Callable[[], boo
             found = Difference((), f" cannot be read back: {error}", True)
         if found and (found.loses_data or hint is not Any):
             _report(found, where, refuses, warn)
+        if not (found and found.loses_data):
+            _warn_of_lost_number(value, data, where)
     elif found := next(_plain_changes(data, hint, ()), None):
         warn(found.describe(where))
     return data
+
+
+def _warn_of_lost_number(value: Any, data: Any, where: str) -> None:
+    """Pydantic 2 writes null for inf and nan, which no comparison finds if the receiver gets plain JSON.
+
+    This is not refused, because journals that have sent such a value must replay.
+    """
+    with contextlib.suppress(Exception):  # Some models can be dumped only as JSON.
+        if "null" in json.dumps(data) and (found := next(_non_finite(value, ()), None)):
+            warn(found.describe(where))
+
+
+def _non_finite(value: Any, path: Path) -> Iterator[Difference]:
+    if converter_for(type(value)):
+        return
+    if isinstance(value, float) and not math.isfinite(value):
+        yield Difference(path, f" is {value}, which is not a JSON number; by default, pydantic sends null for it", True)
+    elif records.is_model(type(value)) and hasattr(value, "model_dump"):
+        yield from _non_finite(value.model_dump(warnings=False), path)
+    elif is_record(value):
+        yield from _non_finite(records.field_values(value), path)
+    elif isinstance(value, CONTAINERS):
+        for key, item in value.items() if isinstance(value, collections.abc.Mapping) else enumerate(value):
+            if type(item) not in EXACT_ATOMS:
+                yield from _non_finite(item, (*path, [repr(key)]))
 
 
 def to_checked_message(

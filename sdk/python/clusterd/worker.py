@@ -333,7 +333,12 @@ class Worker:
         if _in_pool():
             return asyncio.run(self.serve())
         with signals.stopping(self.stop) as stopped:
-            asyncio.run(self._run(stopped))
+            try:
+                asyncio.run(self._run(stopped))
+            except SystemExit:
+                if not self._has_retired:
+                    logs.log.exception("the worker ends, because code on its event loop has called sys.exit")
+                raise
 
     async def _run(self, stopped: Callable[[], object]) -> None:
         # From Python 3.12, a handler runs in the failed task's context, so its error reaches the step's log.

@@ -127,14 +127,18 @@ class _Server:
                 pass
 
     def _serve_one(self, assignment: Mapping[str, Any]) -> bool:
-        """Returns False if this process has reached a limit."""
+        """Returns False if this process has reached a limit, or the attempt has closed its output."""
         channel = _Channel(self._connection)
         call = _Call(assignment, self._client, channel)
+        had_output = _has_output()
         with _ending_timers(channel):
             result = self._run(call)
         call.close()
         self._attempts += 1
         limit = self._limits.reached(self._attempts)
+        if had_output and not _has_output():
+            limit = "a step has closed sys.stdout or sys.stderr"
+            channel.warn(f"{limit}, so its child process is replaced")
         failed = failure_of_attempt(call, result) if self._hooks else None
         channel.send("result", (result, not limit and not failed))
         if failed:  # Only this process has the exception with its traceback.
@@ -142,7 +146,8 @@ class _Server:
             if not limit:
                 self._connection.send(("ready", None))
         if limit:
-            logs.log.warning("a child process of this worker is replaced, because %s", logs.Public(limit))
+            with contextlib.suppress(ValueError):  # Logging raises it if sys.stderr is closed.
+                logs.log.warning("a child process of this worker is replaced, because %s", logs.Public(limit))
         return not limit
 
     def _run(self, call: Call) -> Result:
@@ -155,6 +160,13 @@ class _Server:
             return output
         code.awaitable = output
         return self._loop.run_until_complete(_finish(code))
+
+
+def _has_output() -> bool:
+    try:
+        return not any(getattr(each, "closed", False) for each in (sys.stdout, sys.stderr))
+    except ValueError:  # Its buffer was detached.
+        return False
 
 
 @contextlib.contextmanager
