@@ -6,6 +6,7 @@ from typing import Annotated, Any, Dict, List, Optional
 
 import pydantic
 import pytest
+from clusterd.calls import encode_process_result
 from clusterd.roundtrip import to_checked_json, to_checked_message, to_checked_tags
 from clusterd.transport import encode
 from support import Journal
@@ -118,6 +119,8 @@ def test_a_number_that_json_lacks_is_refused_or_warns(caplog, number):
         with contextlib.nullcontext() if V2 else pytest.raises((TypeError, ValueError)):
             assert encode(to_checked_json(value, hint, str(hint))) == b'[{"level":null}]'
             assert f"{hint}[0]['level'] is {number}," in caplog.text
+            assert encode_process_result(value) == b'[{"level":null}]'
+            assert f"the result[0]['level'] is {number}," in caplog.text
 
 
 def test_a_value_that_changes_its_class_in_an_untyped_field_warns(caplog):

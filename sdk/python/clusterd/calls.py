@@ -34,7 +34,7 @@ from .pauses import Pauses
 from .records import ATOMS
 from .reporting import Reporter
 from .retirement import Limits
-from .roundtrip import to_checked_json, to_checked_result
+from .roundtrip import to_checked_json, to_checked_result, warn_of_lost_number
 from .settings import is_initial
 from .signals import may_be_ctrl_c
 from .step_loop import StepLoop
@@ -219,11 +219,20 @@ def encode_step_result(definition: Definition | None, output: Any) -> bytes:
     return encode(to_checked_json(output, hint, "the result") if is_simple else to_checked_result(output, hint))
 
 
+def encode_process_result(output: Any) -> bytes:
+    """The cluster checks it against the type in the .flow file."""
+    text = encode(output)
+    warn_of_lost_number(output, lambda: b"null" in text, "the result")
+    return text
+
+
 def prepare_step(definition: Definition, call: Call) -> tuple[Callable[[], Any], Callable[[Any], bytes]]:
     """Returns the function with its arguments and middleware, and the function that encodes its result."""
     function = functools.partial(definition.function, **definition.decode(call._assignment["input"]))
     convert: Callable[[Any], bytes] = functools.partial(encode_step_result, definition)
-    return around_step(definition.middleware, call, function), encode if definition.kind == "process" else convert
+    if definition.kind == "process":
+        convert = encode_process_result
+    return around_step(definition.middleware, call, function), convert
 
 
 def failure_of_arguments(error: Exception, call: Call) -> Result:

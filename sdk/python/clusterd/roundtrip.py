@@ -75,19 +75,19 @@ def to_checked_json(value: Any, hint: Any, where: str, refuses: Callable[[], boo
         if found and (found.loses_data or hint is not Any):
             _report(found, where, refuses, warn)
         if not (found and found.loses_data):
-            _warn_of_lost_number(value, data, where)
+            warn_of_lost_number(value, lambda: "null" in json.dumps(data), where)
     elif found := next(_plain_changes(data, hint, ()), None):
         warn(found.describe(where))
     return data
 
 
-def _warn_of_lost_number(value: Any, data: Any, where: str) -> None:
+def warn_of_lost_number(value: Any, has_null: Callable[[], bool], where: str) -> None:
     """Pydantic 2 writes null for inf and nan, which no comparison finds if the receiver gets plain JSON.
 
     This is not refused, because journals that have sent such a value must replay.
     """
     with contextlib.suppress(Exception):  # Some models can be dumped only as JSON.
-        if "null" in json.dumps(data) and (found := next(_non_finite(value, ()), None)):
+        if has_null() and (found := next(_non_finite(value, ()), None)):
             warn(found.describe(where))
 
 
