@@ -45,6 +45,7 @@ struct image_query {
 	struct slice name;
 	struct slice digest; /* empty: the one that the tag has now */
 	bool describes;
+	bool dry_run; /* the cluster does not remember the result */
 };
 
 /* When a tag is looked up in its registry. Sent in a DescribeImage message. */

@@ -41,6 +41,7 @@ struct pull {
 	struct secret_values *logins; /* a pull: the leader's answer */
 	bool is_lookup;
 	bool describes;
+	bool dry_run;
 	bool is_known;      /* a lookup: the cluster knows the digest, but not all that is wanted */
 	bool is_answered;   /* a lookup: another one has filled in `found` */
 	unsigned questions; /* a pull: how often the leader may still be asked */
@@ -186,7 +187,7 @@ static bool wants_the_same(const struct pull *one, const struct pull *other)
 {
 	return one != other && one->is_lookup && other->is_lookup && one->image.pin.size != 0 &&
 	       slice_equal(one->image.pin, other->image.pin) && slice_equal(one->image.name, other->image.name) &&
-	       one->describes == other->describes;
+	       one->describes == other->describes && one->dry_run == other->dry_run;
 }
 
 static void end_step(struct pull *pull)
@@ -201,7 +202,8 @@ static void end_step(struct pull *pull)
 		loop_timer_set(images->turn, loop_now(images->loop));
 	} else {
 		struct pull *other;
-		images->options.remember(images->options.context, pull->image.name, found);
+		if (!pull->dry_run)
+			images->options.remember(images->options.context, pull->image.name, found);
 		TAILQ_FOREACH (other, &images->pulls, link) {
 			if (!wants_the_same(other, pull) || other->started)
 				continue;
@@ -559,6 +561,7 @@ void images_resolve(struct images *images, uint64_t token, const struct image_qu
 	pull->is_lookup = true;
 	pull->token = token;
 	pull->describes = query->describes;
+	pull->dry_run = query->dry_run;
 }
 
 static void on_review(void *context)

@@ -200,7 +200,7 @@ static void resolve(const struct request *request, const struct image_settings *
 	} else {
 		image_name_parse(image->name, &name);
 		const struct image_query query = {
-			image->name, name.digest[0] != '\0' ? slice_of(name.digest) : image->pin, describe};
+			image->name, name.digest[0] != '\0' ? slice_of(name.digest) : image->pin, .describes = describe};
 		secrets_bundle_for_image(node, image, &text);
 		uint64_t token = describe ? hold_for_description(request) : hold(request, image->name);
 		node->host->images.resolve(node->context, token, &query, buffer_slice(&text));
