@@ -36,7 +36,7 @@ def database(server):
 
 
 @pytest.mark.parametrize("has_savepoint", [False, True])
-def test_rows_and_callbacks_agree_after_a_caught_error(database, has_savepoint):
+def test_rows_and_callbacks_agree_after_a_caught_error(database, has_savepoint, caplog):
     worker, called = clusterd.Worker(), []
 
     def work(_):
@@ -46,17 +46,48 @@ def test_rows_and_callbacks_agree_after_a_caught_error(database, has_savepoint):
             raise ValueError
 
     @worker.task(retries=0)
-    def pay() -> str:
-        try:
-            database.transact(work, key=str(has_savepoint))
-        except clusterd.Error as error:
-            return str(error)
-        return "committed"
+    def pay() -> None:
+        database.transact(work, key=str(has_savepoint))
 
-    assert ("committed" if has_savepoint else "rolled back") in Simulation(worker).run(pay)
+    for _ in range(2):
+        Simulation(worker).run(pay)
     with connection.cursor() as cursor:
         cursor.execute("SELECT count(*) FROM payment WHERE has_savepoint = %s", [has_savepoint])
-        assert cursor.fetchone()[0] == len(called) == has_savepoint
+        assert cursor.fetchone()[0] == len(called) == 1
+    assert ("marked for rollback" in caplog.text) != has_savepoint
+
+
+def test_a_caught_error_of_the_server_commits_nothing_and_runs_no_callback(database):
+    worker, called = clusterd.Worker(), []
+
+    def work(_):
+        connection.cursor().execute("CREATE TABLE failed ()")
+        transaction.on_commit(lambda: called.append(True))
+        with contextlib.suppress(django.db.DataError), transaction.atomic(savepoint=False):
+            connection.cursor().execute("SELECT 1 / 0")
+
+    @worker.task(retries=0)
+    def divide() -> None:
+        with pytest.raises(psycopg.errors.InFailedSqlTransaction):
+            database.transact(work, key="divide")
+
+    Simulation(worker).run(divide)
+    assert not called and "failed" not in connection.introspection.table_names()
+
+
+def test_a_mark_of_the_caller_stays_and_refuses_only_a_callback(database):
+    worker = clusterd.Worker()
+
+    @worker.task(retries=0)
+    def marked() -> bool:
+        with transaction.atomic():
+            transaction.set_rollback(True)
+            assert database.transact(lambda _: 1, key="plain") == 1
+            with pytest.raises(clusterd.Error, match="would drop"):
+                database.transact(lambda _: transaction.on_commit(print), key="callback")
+            return transaction.get_rollback()
+
+    assert Simulation(worker).run(marked)
 
 
 def test_a_transaction_that_a_task_leaves_open_does_not_take_in_later_writes(database, monkeypatch):

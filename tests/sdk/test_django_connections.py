@@ -119,10 +119,15 @@ def test_a_raw_transaction_is_rolled_back_with_a_warning(client, is_async, fails
     assert "left a transaction open" in str(list(client.logs(instance)))
 
 
-def test_a_driver_that_does_not_report_transactions_is_rolled_back_too(client, monkeypatch):
-    monkeypatch.setattr("clusterd.django_connections._is_in_transaction", lambda _: None)
+@pytest.mark.parametrize("vendor", ["mysql", "unknown"])
+def test_a_transaction_that_the_driver_does_not_report_stays(client, monkeypatch, caplog, vendor):
+    monkeypatch.setattr("clusterd.django_connections._is_in_transaction", lambda _: None, raising=False)
+    monkeypatch.setattr(connections["kept"], "vendor", vendor)
     Simulation(worker).run(begin, False)
-    assert not used[-1].in_transaction
+    Simulation(worker).run(query, "kept")
+    assert used[-1].in_transaction
+    used[-1].rollback()
+    assert ("still in a transaction" in caplog.text) == (vendor == "mysql")
 
 
 def test_the_raw_transaction_of_a_test_stays(client):

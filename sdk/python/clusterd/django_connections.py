@@ -2,7 +2,7 @@
 
 It has an effect only in a program that has imported django.db. A connection that is already in an atomic block belongs
 to a test, and is left alone. A transaction that an attempt leaves open is rolled back, because the writes of later
-attempts would join it and never commit.
+attempts would join it and never commit. One that the driver does not report stays, because it may be the caller's.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import inspect
 import sys
 from typing import Any, Awaitable, Callable, Container, Iterator
 
+from .errors import Error
 from .logs import log, warn
 
 # asgiref keeps a thread for `sync_to_async` for each ThreadSensitiveContext, and that thread has its own connections.
@@ -23,10 +24,27 @@ def _is_in_use() -> bool:
     return "django.db" in sys.modules and bool(sys.modules["django.conf"].settings.configured)
 
 
-def is_marked_for_rollback(raw: object) -> bool:
-    """Whether this connection of a driver is Django's, in an atomic block that Django will not commit."""
+@contextlib.contextmanager
+def keeping_callbacks(raw: object) -> Iterator[None]:
+    """Surrounds work that the driver's connection then commits, even if Django has marked its block for rollback.
+
+    Django would drop the on_commit callbacks of such a block, so this clears a mark that the work has set.
+    """
     wrappers = sys.modules["django.db"].connections.all() if _is_in_use() else ()
-    return any(each.connection is raw and each.needs_rollback for each in wrappers)
+    before = [(each, each.needs_rollback, len(each.run_on_commit)) for each in wrappers if each.connection is raw]
+    yield
+    for connection, was_marked, callbacks in before:
+        if connection.needs_rollback and not was_marked:
+            connection.needs_rollback = False
+            warn(
+                "transact commits a block that Django has marked for rollback, after a caught error or set_rollback; "
+                "to undo writes, raise an exception or put them in their own transaction.atomic()"
+            )
+        elif connection.needs_rollback and len(connection.run_on_commit) > callbacks:
+            raise Error(
+                "the transaction was rolled back, because Django would drop its on_commit callbacks; "
+                "call transact outside the atomic block that is marked for rollback"
+            )
 
 
 def _is_in_transaction(raw: Any) -> bool | None:
@@ -42,6 +60,15 @@ def _is_in_transaction(raw: Any) -> bool | None:
     return None
 
 
+def _keeps_savepoint(raw: Any) -> bool:
+    """MySQL keeps a savepoint until the next statement only in a transaction."""
+    with contextlib.suppress(Exception), contextlib.closing(raw.cursor()) as cursor:
+        cursor.execute("SAVEPOINT clusterd_probe")
+        cursor.execute("RELEASE SAVEPOINT clusterd_probe")
+        return True
+    return False
+
+
 def _end_transaction(connection: Any) -> None:
     is_open = connection.settings_dict["AUTOCOMMIT"] and _is_in_transaction(connection.connection)
     if is_open or connection.in_atomic_block:
@@ -49,11 +76,11 @@ def _end_transaction(connection: Any) -> None:
         with contextlib.suppress(Exception):  # Django never closes an SQLite database that is in memory.
             connection.connection.rollback()
         connection.close()
-    elif is_open is None:
-        try:
-            connection.rollback()
-        except Exception:
-            connection.close()
+    elif is_open is None and connection.vendor == "mysql" and _keeps_savepoint(connection.connection):
+        warn(
+            f"the database {connection.alias!r} is still in a transaction after the step, "
+            "whose writes are lost unless that commits before the connection closes"
+        )
 
 
 def _release(kept: Container[str] | None = None) -> set[str]:

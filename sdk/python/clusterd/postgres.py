@@ -20,7 +20,7 @@ from .calls import Call, current_call
 from .client import Client
 from .clients.base import as_text, once, pass_on_warning
 from .coding import Codec, Coder
-from .django_connections import is_marked_for_rollback
+from .django_connections import keeping_callbacks
 from .errors import APIError, Error, NonRetryableError
 from .logs import log
 from .roundtrip import to_checked_tags
@@ -111,10 +111,6 @@ STAMP_JOB_ROWS = "UPDATE clusterd_outbox SET receipt = %s, job = %s WHERE id = A
 LOST = """the cluster has been restored to a time before %d rows of clusterd_outbox were delivered.
 Their workflows will run again, and a transact without a key will commit again. To send them again:
     UPDATE clusterd_outbox SET state = 'pending' WHERE state = 'lost'"""
-MARKED_FOR_ROLLBACK = (
-    "the transaction was rolled back, because its function caught an error of Django's ORM or called set_rollback; "
-    "put a statement that may fail in its own transaction.atomic()"
-)
 UNDELIVERED = "SELECT count(*) FROM clusterd_outbox WHERE state IN ('lost', 'unknown')"
 LINEAGE = "SELECT value FROM meta WHERE key IN ('lineage_id', 'cluster_id') ORDER BY key DESC LIMIT 1"
 GONE = """SELECT value FROM json_each(?1) WHERE CASE WHEN value LIKE 'key:%'
@@ -290,7 +286,7 @@ class Database:
         step = _Step(work, key, isolation)
         # The block of `connect` must end normally exactly if the rows commit, because Django then runs its on_commit.
         with step, _confirming() as warnings, self._open() as connection:
-            with _listening(connection, warnings), connection.transaction():
+            with _listening(connection, warnings), connection.transaction(), keeping_callbacks(connection):
                 cursor = _cursor(connection)
                 if step.setting:
                     cursor.execute(step.setting)
@@ -298,8 +294,6 @@ class Database:
                 result = step.encode(work(connection)) if result is None else result
                 if cursor.execute(END_STEP, (result, *step.name, transaction)).rowcount:
                     step.result = result
-                if is_marked_for_rollback(connection):
-                    raise Error(MARKED_FOR_ROLLBACK)
         return cast(T, step.value())
 
     def relay(self, client: Client, stop: threading.Event | None = None) -> None:
