@@ -323,16 +323,46 @@ def test_a_cancelled_error_of_the_step_itself_has_a_traceback(client):
     assert kind == "CancelledError" and "await future" in traceback
 
 
-def test_a_worker_names_the_callback_that_ends_it(client, caplog):
-    def leave():
+def test_an_exit_in_a_callback_of_a_step_is_logged_and_the_worker_goes_on(client):
+    async def step():
+        loop, future = asyncio.get_running_loop(), asyncio.Future()
+        loop.call_soon(sys.exit, 3)
+        loop.call_later(0, sys.exit, 4)
+        future.add_done_callback(lambda _: sys.exit(5))
+        loop.call_later(0.01, future.set_result, "done")
+        await future
+        worker.stop()
+
+    async def survives_exits(ctx):
+        await ctx.run("exit", step, retries=0)
+
+    worker = worker_of(client, None, survives_exits)
+    worker.register()
+    instance = client.start(survives_exits)
+    worker.run()
+    until(lambda: all(f"sys.exit({code})" in str(list(client.logs(instance))) for code in (3, 4, 5)))
+
+
+@pytest.mark.parametrize("source", ["program", "signal", "loop_signal"])
+def test_an_exit_of_the_program_or_a_signal_handler_ends_the_worker(client, caplog, request, source):
+    def leave(*_):
         sys.exit(3)
 
     async def step():
-        asyncio.get_running_loop().call_soon(leave)
+        loop = asyncio.get_running_loop()
+        if source == "loop_signal":
+            loop.add_signal_handler(signal.SIGUSR2, leave)
+        if source == "program":
+            loop.call_soon(leave, context=contextvars.Context())
+        else:
+            loop.call_soon(signal.raise_signal, signal.SIGUSR2)
 
     async def exits_in_callback(ctx):
         await ctx.run("exit", step, retries=0)
 
+    previous = signal.signal(signal.SIGUSR2, leave)
+    request.addfinalizer(lambda: signal.signal(signal.SIGUSR2, previous))
+    exits_in_callback.__name__ = f"exits_in_{source}"
     worker = worker_of(client, None, exits_in_callback)
     worker.register()
     client.start(exits_in_callback)

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import contextvars
+import traceback
 from types import FrameType
 from typing import Any, Callable, Optional, Sequence
 
@@ -38,6 +40,25 @@ def run_as(loop: Any, function: Callable[[], None]) -> None:
         asyncio._set_running_loop(outer)
         if task:
             asyncio._enter_task(task.get_loop(), task)
+
+
+def catch_exits(loop: Any, handles: Callable[[SystemExit], bool]) -> None:
+    """Calls `handles` in the context of a callback that has raised SystemExit. If it returns True, the loop goes on.
+
+    It has no effect on the callbacks of `add_signal_handler`, or on a loop of another library.
+    """
+    def run_once() -> None:
+        try:
+            type(loop)._run_once(loop)
+        except SystemExit as error:
+            owners = (frame.f_locals.get("self") for frame, _ in traceback.walk_tb(error.__traceback__))
+            handle = next((each for each in owners if isinstance(each, asyncio.Handle)), None)
+            context = getattr(handle, "_context", contextvars.Context())
+            if handle in getattr(loop, "_signal_handlers", {}).values() or not context.run(handles, error):
+                raise
+
+    if hasattr(type(loop), "_run_once"):
+        vars(loop).setdefault("_run_once", run_once)
 
 
 def silence_destruction(task: Any) -> None:

@@ -61,6 +61,13 @@ def may_be_ctrl_c(error: KeyboardInterrupt) -> bool:
     return code is None or any(frame.f_code is code for frame, _ in traceback.walk_tb(error.__traceback__))
 
 
+def is_from_handler(error: BaseException) -> bool:
+    """Whether an installed signal handler has raised it, instead of the code that the signal interrupted."""
+    handlers: list[Any] = [getattr(each, "func", each) for each in map(signal.getsignal, signal.valid_signals())]
+    codes = [getattr(part, "__code__", None) for each in handlers if callable(each) for part in (each, each.__call__)]
+    return any(frame.f_code in codes for frame, _ in traceback.walk_tb(error.__traceback__))
+
+
 def _exit() -> None:
     with contextlib.suppress(Exception):
         os.write(2, b"clusterd: exiting without waiting for steps that have timed out or were cancelled\n")

@@ -15,9 +15,9 @@ import threading
 import traceback
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, Iterator, TypeVar
 
-from .asyncio_private import running_loop
-from .logs import Public, log
-from .signals import may_be_ctrl_c
+from .asyncio_private import catch_exits, running_loop
+from .logs import Public, log, warn
+from .signals import is_from_handler, may_be_ctrl_c
 from .step_threads import StepThreads, separate_threads
 from .threads import Mailbox, in_thread, notify
 from .worker_loop import WorkerLoop
@@ -42,6 +42,15 @@ async def _without_exit(coroutine: Coroutine[Any, Any, T]) -> T:
         if may_be_ctrl_c(error):
             raise
         raise RuntimeError("a task of the step raised KeyboardInterrupt") from error
+
+
+def _log_exit_of_step(error: SystemExit) -> bool:
+    """No attempt fails, because the callback may belong to a connection that another attempt is using by now."""
+    if not _in_step.get() or is_from_handler(error):
+        return False
+    warn(f"a callback of the step called sys.exit({error.code!r}), which ends only that callback")
+    log.error("a callback of a step called sys.exit, and the worker goes on", exc_info=error)
+    return True
 
 
 class _TaskFactory:
@@ -92,6 +101,7 @@ class StepLoop:
         self.blocked_by: str | None = None
         self._loop = asyncio.get_running_loop()
         separate_threads(self._loop, is_new=False)
+        catch_exits(self._loop, _log_exit_of_step)
         self._to_program, self._to_worker = Mailbox(self._loop), Mailbox(worker_loop)
         self._thread = threading.get_ident()
         self._tasks: dict[Call, asyncio.Task[Any] | None] = {}
