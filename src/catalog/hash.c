@@ -73,6 +73,8 @@ static const char *const tables[] = {
 	"SELECT * FROM project ORDER BY name",
 	"SELECT * FROM project_revision ORDER BY project, revision",
 	"SELECT * FROM project_service ORDER BY job_name",
+	"SELECT * FROM project_source ORDER BY project, revision",
+	"SELECT * FROM project_definition ORDER BY name",
 	"SELECT * FROM network_address ORDER BY address",
 	"SELECT * FROM network_tunnel ORDER BY node",
 	"SELECT * FROM topic ORDER BY id",

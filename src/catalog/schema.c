@@ -478,6 +478,13 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	"  seq INTEGER PRIMARY KEY, job INTEGER NOT NULL, version INTEGER NOT NULL, kind INTEGER NOT NULL,"
 	"  time INTEGER NOT NULL, name TEXT NOT NULL, value BLOB, author TEXT NOT NULL"
 	") STRICT;"
+	"CREATE TABLE project_source (" /* tables/jobs/projects.h */
+	"  project TEXT NOT NULL, revision INTEGER NOT NULL, summary TEXT NOT NULL, files TEXT NOT NULL,"
+	"  attachments TEXT NOT NULL, PRIMARY KEY (project, revision)"
+	") STRICT;"
+	"CREATE TABLE project_definition ("
+	"  name TEXT PRIMARY KEY, project TEXT NOT NULL, version INTEGER NOT NULL, pruned INTEGER NOT NULL"
+	") STRICT, WITHOUT ROWID;"
 	"ALTER TABLE volume ADD COLUMN moving_to TEXT;" /* coordinator/state/jobs/volume_moves.c */
 	"ALTER TABLE volume ADD COLUMN move_id INTEGER;",
 };

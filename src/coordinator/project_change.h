@@ -18,6 +18,7 @@ enum project_action {
 	PROJECT_RESTART,
 	PROJECT_REVERT,
 	PROJECT_ADVANCE, /* only by the leader: `items` are the steps whose turn it is */
+	PROJECT_APPLY,   /* since version 8; with `revert_to`, the leader has taken the files from that revision */
 	PROJECT_ACTION_END,
 };
 
@@ -45,6 +46,9 @@ struct project_change {
 	struct project_names remove;
 	struct project_names recreate;
 	bool remove_orphans;
+	bool strict;
+	bool adopt;
+	bool release;
 	struct slice volumes; /* a JSON array */
 	struct slice awaited; /* a JSON object, or empty */
 	const struct project_item *items;

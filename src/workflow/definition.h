@@ -153,6 +153,10 @@ struct definition {
 	const struct definition *schedule; /* declared workflows: the periodic job that they ask for, or NULL */
 	bool decides;                     /* workflows: it, or one that it calls, has a fail, signal or sleep of its own */
 	const struct definition *newer;   /* the next version, once that is registered */
+	struct slice path;                /* of its .flow file, as the user named it; empty if a worker declared it */
+	/* These two count only in the newest version. See owners.h. */
+	struct slice project;             /* that has applied it; empty: none */
+	bool pruned;                      /* that project has removed it, and no longer owns the name */
 };
 
 /* A process with the settings of a `with` has the number of those in the upper bits of its version, so that every node

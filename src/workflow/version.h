@@ -146,6 +146,7 @@ enum {
 	FEATURE_DROPPED_SIGNALS = 7, /* a cancellation drops a signal at which its function is blocked */
 
 	/* Release 0.7 */
+	FEATURE_APPLY = 8,      /* projects of .flow files, and plans */
 	FEATURE_CALL_INDEX = 8, /* every server has the table call_entry */
 	FEATURE_PARTS = 8,      /* writes that travel with another command; see base/part.h */
 	FEATURE_START_KEYS = 8, /* the event `start` records the key of its instance */

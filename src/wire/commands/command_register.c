@@ -26,6 +26,9 @@ static Clusterd__Log__ProjectChange *encode_project(const struct project_change 
 	to->remove = encode_names(from->remove, arena, &to->n_remove);
 	to->recreate = encode_names(from->recreate, arena, &to->n_recreate);
 	to->remove_orphans = from->remove_orphans;
+	to->strict = from->strict;
+	to->adopt = from->adopt;
+	to->release = from->release;
 	to->volumes = to_bytes(from->volumes);
 	to->awaited = to_bytes(from->awaited);
 	to->n_items = from->item_count;
@@ -69,6 +72,9 @@ static int decode_project(const Clusterd__Log__ProjectChange *from, struct arena
 		.remove = decode_names(from->remove, from->n_remove, arena),
 		.recreate = decode_names(from->recreate, from->n_recreate, arena),
 		.remove_orphans = from->remove_orphans != 0,
+		.strict = from->strict != 0,
+		.adopt = from->adopt != 0,
+		.release = from->release != 0,
 		.volumes = to_slice(from->volumes),
 		.awaited = to_slice(from->awaited),
 		.items = items,

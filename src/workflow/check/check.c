@@ -56,6 +56,7 @@ static void declare(struct checker *checker, const struct syntax_declaration *sy
 	struct declared *declared = &checker->declared[checker->declared_count];
 	struct definition *definition = unit_add_definition(checker->unit, kind_of(syntax), name);
 	definition->source = span_text(syntax->span);
+	definition->path = syntax->span.source->path;
 	declared->syntax = syntax;
 	declared->index = checker->declared_count++;
 	declared->definition = definition;

@@ -241,6 +241,8 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO build (job, build, state, created_ms) VALUES ('j', 1, 'current', 1)",
 		"INSERT INTO task_build VALUES ('p', 1, 'j', 1)",
 		"INSERT INTO verdict VALUES (1, 1, 'ready', 'complete', NULL, 1, NULL, 1)",
+		"INSERT INTO project_source VALUES ('p', 1, '', '[]', '[]')",
+		"INSERT INTO project_definition VALUES ('n', 'p', 1, 0)",
 		"INSERT INTO waiting_part VALUES (1, 1, 1, 1, 1, 'n', NULL, 't')",
 		"INSERT INTO awaited_service VALUES ('j', 1, 1, 1, 1, 1)",
 		"INSERT INTO released_version VALUES ('j', 1)",
@@ -336,7 +338,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	/* A table that is added needs a line above. */
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'"
 	                     " AND name NOT IN ('call_queue', 'call_lane', 'call_entry', 'call_indexing')"; /* each server's own */
-	assert_int_equal(outside_number(fixture, tables), 69);
+	assert_int_equal(outside_number(fixture, tables), 71);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)

@@ -39,6 +39,7 @@ int catalog_project_read(struct catalog *catalog, struct slice name, struct proj
 		project->revision = column_number(row, 0);
 		project->entry = column_number(row, 1);
 		project->volumes = keep(&project->arena, row, 2);
+		project->is_applied = column_number(row, 3) != 0;
 	}
 	if ((result = end(row, result)) != 0 ||
 	    (result = STATEMENT_BIND(catalog, STATEMENT_PROJECT_SERVICES, &row, sql_name(name))) != 0)
@@ -157,4 +158,68 @@ int catalog_project_revision_put(struct catalog *catalog, const struct project *
 		return result;
 	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_REVISIONS_PRUNE, sql_name(project->name),
 	                     sql_number(project->revision), sql_number(PROJECT_REVISIONS_KEPT));
+}
+
+int catalog_project_source_read(struct catalog *catalog, struct project *project, uint64_t revision,
+                                struct project_source *ret_source)
+{
+	sqlite3_stmt *row;
+	*ret_source = (struct project_source){0};
+	int result = STATEMENT_BIND(catalog, STATEMENT_PROJECT_SOURCE_READ, &row, sql_name(project->name),
+	                            sql_number(revision));
+	if (result != 0)
+		return result;
+	if ((result = statement_row(catalog, row)) == 1) {
+		ret_source->files = keep(&project->arena, row, 0);
+		ret_source->attachments = keep(&project->arena, row, 1);
+	}
+	return end(row, result);
+}
+
+int catalog_project_source_put(struct catalog *catalog, const struct project *project,
+                               const struct project_source *source)
+{
+	int result = STATEMENT_RUN(catalog, STATEMENT_PROJECT_SOURCE_PUT, sql_name(project->name),
+	                           sql_number(project->revision), sql_name(source->summary), sql_name(source->files),
+	                           sql_name(source->attachments));
+	if (result != 0)
+		return result;
+	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_SOURCES_PRUNE, sql_name(project->name),
+	                     sql_number(project->revision), sql_number(PROJECT_REVISIONS_KEPT));
+}
+
+int catalog_project_definition_put(struct catalog *catalog, const struct project_definition *row)
+{
+	if (row->project.size == 0)
+		return STATEMENT_RUN(catalog, STATEMENT_PROJECT_DEFINITION_DELETE, sql_name(row->name));
+	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_DEFINITION_PUT, sql_name(row->name), sql_name(row->project),
+	                     sql_number(row->version), sql_number(row->pruned));
+}
+
+int catalog_project_definitions(struct catalog *catalog,
+                                int (*each)(void *context, const struct project_definition *row), void *context)
+{
+	sqlite3_stmt *row;
+	int result = statement_get(catalog, STATEMENT_PROJECT_DEFINITIONS, &row);
+	if (result != 0)
+		return result;
+	while (result == 0 && (result = statement_row(catalog, row)) == 1) {
+		const struct project_definition read = {column_text(row, 0), column_text(row, 1),
+		                                        (uint32_t)column_number(row, 2), column_number(row, 3) != 0};
+		result = each(context, &read);
+	}
+	return end(row, result);
+}
+
+int catalog_instances_to_continue(struct catalog *catalog, struct slice workflow, uint32_t limit, struct arena *arena,
+                                  struct slice *ret_ids)
+{
+	sqlite3_stmt *row;
+	int result = STATEMENT_BIND(catalog, STATEMENT_INSTANCES_TO_CONTINUE, &row, sql_name(workflow),
+	                            sql_number(limit));
+	if (result != 0)
+		return result;
+	result = statement_row(catalog, row);
+	*ret_ids = result == 1 ? keep(arena, row, 0) : (struct slice){0};
+	return end(row, result);
 }

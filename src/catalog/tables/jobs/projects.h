@@ -1,4 +1,5 @@
-/* The tables project, project_revision and project_service. coordinator/state/projects/projects.h has the design. */
+/* The tables project, project_revision, project_service, project_source and project_definition.
+ * coordinator/state/projects/projects.h has the design. */
 #ifndef CLUSTERD_CATALOG_PROJECTS_H
 #define CLUSTERD_CATALOG_PROJECTS_H
 
@@ -14,7 +15,19 @@
 
 /* clang-format off */
 #define PROJECT_STATEMENTS(X) \
-	X(STATEMENT_PROJECT_READ, "SELECT revision, entry, volumes FROM project WHERE name = ?1") \
+	X(STATEMENT_PROJECT_READ, "SELECT revision, entry, volumes, EXISTS (SELECT 1 FROM project_source WHERE project = ?1)" \
+	  " FROM project WHERE name = ?1") \
+	X(STATEMENT_PROJECT_SOURCE_READ, \
+	  "SELECT files, attachments FROM project_source WHERE project = ?1 AND revision = ?2") \
+	X(STATEMENT_PROJECT_SOURCE_PUT, "INSERT INTO project_source VALUES (?1, ?2, ?3, ?4, ?5)") \
+	X(STATEMENT_PROJECT_SOURCES_PRUNE, "DELETE FROM project_source WHERE project = ?1 AND revision <= ?2 - ?3") \
+	X(STATEMENT_PROJECT_DEFINITIONS, "SELECT * FROM project_definition") \
+	X(STATEMENT_PROJECT_DEFINITION_PUT, "INSERT OR REPLACE INTO project_definition VALUES (?1, ?2, ?3, ?4)") \
+	X(STATEMENT_PROJECT_DEFINITION_DELETE, "DELETE FROM project_definition WHERE name = ?1") \
+	X(STATEMENT_INSTANCES_TO_CONTINUE, "SELECT group_concat(id, ', ') FROM (" \
+	  "SELECT id" OPEN_WHERE_GROUP " BETWEEN ?1 || ' ' AND ?1 || '!' UNION ALL SELECT id FROM pi_instance" \
+	  " INDEXED BY pi_instance_failed WHERE process = ?1 AND (state = 'failed' OR state = 'stuck')" \
+	  " AND finished_ms IS NOT NULL LIMIT ?2)") \
 	X(STATEMENT_PROJECT_PUT, "INSERT OR REPLACE INTO project VALUES (?1, ?2, ?3, ?4)") \
 	X(STATEMENT_PROJECT_SERVICES, "SELECT * FROM project_service WHERE project = ?1 ORDER BY job_name") \
 	X(STATEMENT_PROJECT_SERVICE_PUT, \
@@ -75,6 +88,7 @@ struct project {
 	uint64_t revision;    /* 0: it has none yet */
 	uint64_t entry;       /* the log index of its last command */
 	struct slice volumes; /* a JSON array of the shared volumes that it owns; data NULL: not known */
+	bool is_applied;      /* It consists of .flow files. Otherwise it is Compose's. */
 	struct project_service *services;
 	size_t count;
 	size_t capacity;
@@ -105,5 +119,32 @@ int catalog_project_read_mark(struct catalog *catalog, struct project *project, 
 /* Adds the revision `project->revision`, and deletes those that are too old. */
 int catalog_project_revision_put(struct catalog *catalog, const struct project *project, const char *action, msec now,
                                  struct slice services);
+
+/* What a revision of an applied project was made of. The first two are as in the table `unit`. */
+struct project_source {
+	struct slice files, attachments;
+	struct slice summary; /* of its changes; only written */
+};
+
+/* The data of `files` is NULL if the revision is not kept. */
+int catalog_project_source_read(struct catalog *catalog, struct project *project, uint64_t revision,
+                                struct project_source *ret_source);
+/* Adds that of `project->revision`, and deletes those that are too old. */
+int catalog_project_source_put(struct catalog *catalog, const struct project *project,
+                               const struct project_source *source);
+
+struct project_definition {
+	struct slice name, project;
+	uint32_t version;
+	bool pruned;
+};
+
+/* An empty `project` deletes the row. */
+int catalog_project_definition_put(struct catalog *catalog, const struct project_definition *row);
+int catalog_project_definitions(struct catalog *catalog,
+                                int (*each)(void *context, const struct project_definition *row), void *context);
+/* Lists the ids of up to `limit` instances of a workflow that are running or can be retried. */
+int catalog_instances_to_continue(struct catalog *catalog, struct slice workflow, uint32_t limit, struct arena *arena,
+                                  struct slice *ret_ids);
 
 #endif
