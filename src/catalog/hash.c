@@ -67,6 +67,7 @@ static const char *const tables[] = {
 	"SELECT * FROM schedule ORDER BY job",
 	"SELECT * FROM schedule_queue ORDER BY job, backfill, due_ms",
 	"SELECT * FROM schedule_skip ORDER BY job, seq",
+	"SELECT * FROM route_order ORDER BY job_name",
 	"SELECT * FROM job_port ORDER BY job, version, position",
 	"SELECT * FROM job_setting ORDER BY name, version, setting",
 	"SELECT * FROM definition_reference ORDER BY name, version, kind, target, target_version",

@@ -474,6 +474,9 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	/* 9. Nothing new that servers compare is written until the cluster uses state machine version 8. */
 	SCHEMA_9_CALLS
 	SCHEMA_9_VERDICTS
+	"CREATE TABLE route_order (" /* tables/jobs/services.h */
+	"  job_name TEXT PRIMARY KEY, job INTEGER NOT NULL, first_job INTEGER NOT NULL"
+	") STRICT, WITHOUT ROWID;"
 	"CREATE TABLE waiting_part (" /* tables/jobs/parts.h */
 	"  seq INTEGER PRIMARY KEY, job INTEGER NOT NULL, version INTEGER NOT NULL, kind INTEGER NOT NULL,"
 	"  time INTEGER NOT NULL, name TEXT NOT NULL, value BLOB, author TEXT NOT NULL"

@@ -1,4 +1,5 @@
 /* Commands to projects, and their steps. The order in which the leader takes steps is in cluster/compose_project. */
+#include "catalog/tables/jobs/ingress_table.h"
 #include "catalog/tables/jobs/projects.h"
 #include "coordinator/state/cluster/secrets.h"
 #include "job_fixture.h"
@@ -346,6 +347,31 @@ static void up_warns_of_the_routes_that_it_will_duplicate(void **state)
 	assert_true(warns(fixture, "the route /a of job shop_b is also that of shop_a"));
 }
 
+static void start_gives_a_route_its_earlier_place(void **state)
+{
+	static const char served[] = "SELECT (" INGRESS_TABLE_SQL ") ->> '$.routes[0][3]'";
+	struct machine_fixture *fixture = *state;
+	ups(fixture, JOB("web", ROUTED("/web")));
+	advances(fixture);
+	runs(fixture, "job other { " ROUTED("/web") " }");
+	for (int round = 0; round < 2; round++) {
+		controls(fixture, PROJECT_STOP);
+		advances(fixture);
+		assert_tells(fixture, served, "other");
+		controls(fixture, PROJECT_START);
+		assert_true(warns(fixture, "the older job shop_web has it"));
+		advances(fixture);
+		assert_tells(fixture, served, "shop_web");
+	}
+	ups(fixture, JOB("web", ROUTED("/web")));
+	assert_true(warns(fixture, "the older job shop_web has it"));
+	controls(fixture, PROJECT_DOWN);
+	advances(fixture);
+	ups(fixture, JOB("web", ROUTED("/web")));
+	advances(fixture);
+	assert_tells(fixture, served, "other");
+}
+
 #define IN(networks) "type = service exec = [\"x\"] network = " networks
 
 static void a_name_that_another_network_hides_is_warned_of(void **state)
@@ -383,6 +409,7 @@ int main(void)
 		MACHINE_TEST(revert_skips_a_revision_with_the_same_versions),
 		MACHINE_TEST(a_blocked_update_keeps_a_restart_and_blames_only_a_failure),
 		MACHINE_TEST(up_warns_of_the_routes_that_it_will_duplicate),
+		MACHINE_TEST(start_gives_a_route_its_earlier_place),
 		MACHINE_TEST(a_name_that_another_network_hides_is_warned_of),
 		MACHINE_TEST(revert_skips_a_revision_that_has_kept_crashing),
 		MACHINE_TEST(revert_overlooks_only_the_crashes_that_it_would_not_change),

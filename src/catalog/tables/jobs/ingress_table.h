@@ -17,6 +17,10 @@
 	"(SELECT value FROM job_setting WHERE name = p.name AND version = p.version" \
 	" AND setting = rtrim(p.setting, 'portedic') || '" part "')"
 
+/* The id by which a job's routes count as older or newer; see catalog_route_order_pass. */
+#define ROUTE_ORDER(name, id) \
+	"coalesce((SELECT first_job FROM route_order AS o WHERE o.job_name = " name " AND o.job = " id "), " id ")"
+
 #define INGRESS_TABLE_SQL \
 	"SELECT (WITH active AS (SELECT id, name, version FROM job WHERE finished_ms IS NULL AND type IN ('service', 'system'))," \
 	" listed AS (SELECT id, name, version, min(rank) > min(min(rank)) OVER (PARTITION BY id) AS idle FROM (" \
@@ -29,7 +33,7 @@
 	"  FROM listed AS v CROSS JOIN job_setting AS p ON p.name = v.name AND p.version = v.version" \
 	"  AND p.setting GLOB 'route.*' AND (p.setting GLOB '*.port' OR p.setting GLOB '*.redirect'))" \
 	" SELECT json_object('routes', (SELECT json_group_array(json_array(host, path, redirect, name, target, idle))" \
-	"  FROM (SELECT * FROM declared ORDER BY id, idle, version DESC, host, path))," \
+	"  FROM (SELECT * FROM declared ORDER BY " ROUTE_ORDER("name", "id") ", idle, version DESC, host, path))," \
 	" 'upstreams', (SELECT json_group_array(json_array(name, json(list))) FROM (SELECT name, json_group_array(" \
 	"  printf(iif(instr(address, ':'), '[%s]:%d', '%s:%d'), address, port)) AS list FROM (" \
 	"  SELECT job_id || '/' || version || '/' || port_name AS name, port, coalesce((SELECT printf('%d.%d.%d.%d'," \

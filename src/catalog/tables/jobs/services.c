@@ -15,6 +15,17 @@ int catalog_reference_put(struct catalog *catalog, const struct catalog_referenc
 	return STATEMENT_RUN(catalog, STATEMENT_REFERENCE_PUT, ROW_VALUES(REFERENCE_COLUMNS));
 }
 
+int catalog_route_order_pass(struct catalog *catalog, struct slice name, uint64_t stopped_job, uint64_t job)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_ROUTE_ORDER_PASS, sql_name(name), sql_number(stopped_job),
+	                     sql_number(job));
+}
+
+int catalog_route_order(struct catalog *catalog, struct slice name, uint64_t job, uint64_t *ret_order)
+{
+	return STATEMENT_NUMBER(catalog, STATEMENT_ROUTE_ORDER, ret_order, sql_name(name), sql_number(job));
+}
+
 int catalog_last_runs(struct catalog *catalog, uint64_t job, bool *ret_failed, msec *ret_success_ms)
 {
 	sqlite3_stmt *statement;

@@ -19,7 +19,10 @@
 	X(STATEMENT_ENDPOINTS, "SELECT address, port, node, task FROM endpoint WHERE job = ?1 AND port_name = ?2" \
 	  " ORDER BY address, port, node, task") \
 	X(STATEMENT_ROUTES, "SELECT coalesce(host, ''), coalesce(path, ''), job, port_name FROM route" \
-	  " WHERE redirect IS NULL AND host GLOB '[*]*' IS NOT 1 ORDER BY host, length(path) DESC, path, job_id") \
+	  " WHERE redirect IS NULL AND host GLOB '[*]*' IS NOT 1 ORDER BY host, length(path) DESC, path, " \
+	  ROUTE_ORDER("route.job", "job_id")) \
+	X(STATEMENT_ROUTE_ORDER, "SELECT " ROUTE_ORDER("?1", "?2")) \
+	X(STATEMENT_ROUTE_ORDER_PASS, "INSERT OR REPLACE INTO route_order VALUES (?1, ?3, " ROUTE_ORDER("?1", "?2") ")") \
 	X(STATEMENT_INGRESS_TABLE, INGRESS_TABLE_SQL)
 
 #define REFERENCE_COLUMNS(FIRST, NEXT) \
@@ -36,6 +39,11 @@ struct catalog;
 int catalog_job_setting_put(struct catalog *catalog, struct slice name, uint32_t version, const char *setting,
                             struct slice value);
 int catalog_reference_put(struct catalog *catalog, const struct catalog_reference *row);
+
+/* Of two jobs with the same route, the one with the lower order is served. That order is the job's id, unless the job
+ * continues a stopped one, which passes its own order on. */
+int catalog_route_order_pass(struct catalog *catalog, struct slice name, uint64_t stopped_job, uint64_t job);
+int catalog_route_order(struct catalog *catalog, struct slice name, uint64_t job, uint64_t *ret_order);
 
 /* Summarizes the retained runs of a periodic job. `ret_success_ms` is 0 if none has completed. */
 int catalog_last_runs(struct catalog *catalog, uint64_t job, bool *ret_failed, msec *ret_success_ms);

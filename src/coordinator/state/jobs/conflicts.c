@@ -1,6 +1,8 @@
 /* See conflicts.h. */
 #include "coordinator/state/jobs/conflicts.h"
 
+#include "catalog/tables/jobs/services.h"
+#include "coordinator/state/internal.h"
 #include "overlay/names.h"
 #include "workflow/route.h"
 
@@ -126,20 +128,31 @@ static bool warn_of_name(struct survey *survey, const struct definition *client,
 	return false;
 }
 
+/* The id by which the job's routes count as older or newer. A catalog that fails stops the node after this command. */
+static uint64_t order_of(const struct machine *machine, const struct definition *definition, uint64_t id)
+{
+	if (id != 0 && definition->job->route_count > 0)
+		catalog_route_order(machine->catalog, definition->name, id, &id);
+	return id != 0 ? id : NEW_JOB;
+}
+
 void jobs_warn_of_conflicts(const struct machine *machine, const struct job_intent *intents, size_t count,
                             struct buffer *warnings)
 {
 	struct survey survey = {.warnings = warnings};
 	for (size_t i = 0; i < count; i++) {
 		const struct job *job = machine_job_named(machine, intents[i].definition->name);
-		uint64_t id = job != NULL ? job->id : NEW_JOB;
+		uint64_t id = order_of(machine, intents[i].definition, job != NULL ? job->id : intents[i].continued);
 		add_job(&survey, (struct claim){.definition = intents[i].definition, .id = id, .changes = true},
 		        intents[i].stops);
 	}
 	bool has_claims = survey.routes != NULL || survey.names != NULL;
 	for (const struct job *job = machine_jobs(machine); has_claims && job != NULL; job = job->hh.next) {
 		if (job->state != JOB_STOPPING)
-			add_job(&survey, (struct claim){.definition = job->definition, .id = job->id}, false);
+			add_job(&survey,
+			        (struct claim){.definition = job->definition,
+			                       .id = order_of(machine, job->definition, job->id)},
+			        false);
 	}
 	for (const struct claim *client = survey.jobs; client != NULL; client = client->hh.next) {
 		const struct claim *one = client->definition->job->networks.count > 1 ? survey.names : NULL;

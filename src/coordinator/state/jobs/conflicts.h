@@ -8,6 +8,7 @@
 struct job_intent {
 	const struct definition *definition; /* that the job of this name is to have; the job may not exist yet */
 	bool stops;
+	uint64_t continued; /* the stopped job whose routes a new one takes over, or 0 */
 };
 
 void jobs_warn_of_conflicts(const struct machine *machine, const struct job_intent *intents, size_t count,

@@ -88,7 +88,7 @@ static int start(struct machine *machine, const struct definition *definition, c
 		                        &(struct answer){0});
 	if (code == 0)
 		code = build_deployed(machine, definition, &(struct command){0}, warnings);
-	jobs_warn_of_conflicts(machine, &(struct job_intent){definition, false}, 1, warnings);
+	jobs_warn_of_conflicts(machine, &(struct job_intent){.definition = definition}, 1, warnings);
 	return code;
 }
 

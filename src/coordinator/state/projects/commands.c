@@ -551,7 +551,8 @@ static void warn_of_conflicts(const struct plan *plan, struct buffer *diagnostic
 	EACH_SERVICE (service, plan->project) {
 		const struct definition *definition = project_step_definition(plan->machine, service);
 		if (definition != NULL && (has_step(plan, service) || service->state == STEP_WAITING))
-			intents[count++] = (struct job_intent){definition, project_step_stops(service)};
+			intents[count++] = (struct job_intent){definition, project_step_stops(service),
+			                                       project_continued_job(plan->machine, service)};
 	}
 	jobs_warn_of_conflicts(plan->machine, intents, count, diagnostics);
 }

@@ -28,6 +28,8 @@ void project_set_targets(struct project *project, struct slice services);
 /* steps.c */
 /* Stores `awaited` of the change for the services to which it has given a step. */
 int project_note_awaited(struct machine *machine, struct project *project, const struct project_change *change);
+/* The job whose routes the service takes over if its step starts a new one, or 0. */
+uint64_t project_continued_job(const struct machine *machine, const struct project_service *service);
 int project_advance(struct machine *machine, struct project *project, const struct project_change *change);
 /* Sets `refusal` if this version cannot be run now. */
 int project_check_version(const struct machine *machine, const struct definition *definition, struct error *refusal);

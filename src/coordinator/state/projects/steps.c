@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "catalog/tables/jobs/builds.h"
 #include "catalog/tables/jobs/job_volumes.h"
+#include "catalog/tables/jobs/services.h"
 #include "catalog/tables/jobs/verdicts.h"
 #include "coordinator/state/jobs/job_verdicts.h"
 #include "coordinator/state/jobs/task_ends.h"
@@ -52,6 +53,12 @@ const struct definition *project_step_definition(const struct machine *machine, 
 	if (job != NULL && project_step_stops(service))
 		return job->definition;
 	return version != 0 ? registry_find(machine->registry, service->job_name, version) : NULL;
+}
+
+uint64_t project_continued_job(const struct machine *machine, const struct project_service *service)
+{
+	bool continues = service->step == STEP_START || service->step == STEP_RESTART;
+	return continues && machine->version >= FEATURE_APPLY ? service->job : 0;
 }
 
 bool project_batch_is_busy(const struct machine *machine, const struct project_service *service)
@@ -150,6 +157,9 @@ static int run(struct machine *machine, struct project *project, struct project_
 		code = restart(machine, job);
 	if (code == 0)
 		code = rollout_revive_tasks(machine, job);
+	uint64_t stopped = project_continued_job(machine, service);
+	if (code == 0 && stopped != 0 && stopped != job->id && definition->job->route_count > 0)
+		code = catalog_route_order_pass(machine->catalog, service->job_name, stopped, job->id);
 	service->job = job->id;
 	service->version = definition->version;
 	service->count = project_step_updates(service) ? definition->job->count : service->count;
