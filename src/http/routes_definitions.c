@@ -40,18 +40,23 @@ static bool take_number(struct slice *text, long long *ret_number)
 	return json_integer(digits, 1, UINT32_MAX, ret_number) == 0;
 }
 
-/* The node sends diagnostics as text, in which each begins with a line "PATH:LINE:COLUMN: SEVERITY: MESSAGE". */
+/* The node sends diagnostics as text, in which each begins with a line "PATH:LINE:COLUMN: SEVERITY: MESSAGE".
+ * One that is about no place begins with its severity, and gets an empty path and the line 0. */
 static void write_diagnostic(struct json_writer *json, struct slice line, const char *severity, const char *marker)
 {
 	const char *found = memmem(line.data, line.size, marker, strlen(marker));
-	long long number;
-	long long column;
-	if (found == NULL || line.data[0] == ' ')
-		return;
-	struct slice path = {line.data, (size_t)(found - line.data)};
-	size_t message_at = path.size + strlen(marker);
-	if (!take_number(&path, &column) || !take_number(&path, &number))
-		return;
+	long long number = 0;
+	long long column = 0;
+	struct slice path = SLICE("");
+	size_t message_at = strlen(marker + 2);
+	if (strncmp(line.data, marker + 2, message_at) != 0) {
+		if (found == NULL || line.data[0] == ' ')
+			return;
+		path = (struct slice){line.data, (size_t)(found - line.data)};
+		message_at = path.size + strlen(marker);
+		if (!take_number(&path, &column) || !take_number(&path, &number))
+			return;
+	}
 	json_begin_object(json, NULL);
 	json_write_slice(json, "path", path);
 	json_write_int(json, "line", number);
@@ -359,7 +364,7 @@ const struct route definition_routes[] = {
 	 .request = BODY(INSPECT), .permission = PERMISSION_READ_OR_WORK, .response = "{value_max:integer}"},
 	{"POST", "/v1/jobs", "runJobs", "Register jobs and run them" BUNDLE_HELP, run_jobs,
 	 .request = BODY(REGISTER), .body = "text/plain", .other_body = BUNDLE_SHAPE,
-	 .response = "{jobs:[" JOB_CHANGE_SHAPE "]," DIAGNOSTICS "}",
+	 .response = "{jobs:[" JOB_CHANGE_SHAPE "]," DIAGNOSTICS "," PLAN_MEMBERS "}",
 	 .parameters = PARAMETERS(QUERY("plan", AS_BOOL, "Only show what would change", .field = "plan"),
 		QUERY("check_build", AS_BOOL, "Only check the new build of a worker job against its instances", .field = "check_build"),
 		QUERY("commit", AS_TEXT, "What the new build of a worker job records as its commit", .field = "commit"),

@@ -3,31 +3,40 @@
 #include "queries/projects.h"
 #include "http/internal.h"
 
-#define PROJECT_SHAPE                                                                                          \
-	"Project{name:string,revision:integer,services:[{service:string,name:string,id:integer?,type:string?," \
-	"state:string?,health:string?,problem:string?," VERDICT_MEMBERS ","                                    \
-	"version:integer?,running:integer,step:(done|waiting|blocked|cancelled)?,reason:string?}],"            \
-	"revisions:[{revision:integer,action:(adopt|up|down|revert),time_ms:integer,"                          \
+#define PROJECT_SHAPE                                                                                       \
+	"Project{name:string,kind:(compose|apply),definitions:[{name:string,kind:string,version:integer}]," \
+	"revision:integer,services:[{service:string,name:string,id:integer?,type:string?,"                  \
+	"state:string?,health:string?,problem:string?," VERDICT_MEMBERS ","                                 \
+	"version:integer?,running:integer,step:(done|waiting|blocked|cancelled)?,reason:string?}],"         \
+	"revisions:[{revision:integer,action:(adopt|up|down|revert|apply),time_ms:integer,"                 \
 	"services:[{service:string,job:string,version:integer}]}]}"
 #define CHANGE_MEMBERS                                                                                              \
 	"revision:integer,reverted_to?:integer,"                                                                    \
 	"services:[ServiceChange{service:string,job:string,previous_count?:integer,count?:integer,"                 \
 	"change:(started|updated|retried|secret|restarted|unchanged|kept|stopped)}],diagnostics:[" DIAGNOSTIC_SHAPE \
 	"]"
-#define CHANGE_SHAPE "ProjectChange{" CHANGE_MEMBERS "}"
+#define CHANGE_SHAPE "ProjectChange{" CHANGE_MEMBERS "," PLAN_MEMBERS "}"
+
+static struct query begin_listing(const struct exchange *exchange)
+{
+	bool has_table = node_has_feature(exchange->http->node, FEATURE_APPLY);
+	struct query query = query_begin_jobs(exchange, has_table ? PROJECT_OWNED : PROJECT_OWNED_OF_0_6);
+	buffer_append_string(&query.sql, PROJECT_LISTING);
+	return query;
+}
 
 /* A project that is down is not listed, but can still be shown. */
 static void list_projects(struct exchange *exchange)
 {
-	struct query query = query_begin_jobs(exchange, PROJECT_LISTING);
-	buffer_append_string(&query.sql, " GROUP BY 1) AS p");
+	struct query query = begin_listing(exchange);
+	buffer_append_string(&query.sql, " UNION SELECT project FROM owned WHERE NOT pruned) AS p");
 	query_filter(exchange, &query, "WHERE name > ?", "after");
 	query_reply_list(exchange, &query, "ORDER BY name");
 }
 
 static void get_project(struct exchange *exchange)
 {
-	struct query query = query_begin_jobs(exchange, PROJECT_LISTING);
+	struct query query = begin_listing(exchange);
 	query_add_text(exchange, &query, "UNION SELECT name FROM project) AS p WHERE name = ?",
 	               parameter_text(exchange, "name"));
 	query_reply_row(exchange, &query, "project", parameter_text(exchange, "name"));
@@ -72,12 +81,37 @@ static bool read_secrets(struct exchange *exchange, Clusterd__Wire__Register *bo
 	return valid && (body->n_secrets == 0 || secret_check_transport(exchange));
 }
 
-static void up(struct exchange *exchange)
+static Clusterd__Wire__Register *begin_change(struct exchange *exchange, enum project_action action)
 {
 	Clusterd__Wire__Register *body = native_bind(exchange);
-	struct slice secrets = SLICE("{}");
 	clusterd__wire__project_change__init(body->project = arena_alloc(&exchange->arena, sizeof *body->project));
-	fill_change(exchange, body->project, PROJECT_UP);
+	fill_change(exchange, body->project, action);
+	body->plan = body->project->dry_run = parameter_number(exchange, "dry_run") != 0;
+	return body;
+}
+
+static void apply(struct exchange *exchange)
+{
+	Clusterd__Wire__Register *body = begin_change(exchange, PROJECT_APPLY);
+	body->project->remove_orphans = parameter_number(exchange, "prune") != 0;
+	body->project->release = parameter_number(exchange, "release") != 0;
+	body->project->adopt = parameter_number(exchange, "adopt") != 0;
+	if (sources_read(exchange, body, NULL))
+		sources_send(exchange);
+}
+
+static void revert_applied(struct exchange *exchange)
+{
+	Clusterd__Wire__Register *body = begin_change(exchange, PROJECT_REVERT);
+	body->project->revert_to = (uint64_t)parameter_number(exchange, "revision");
+	body->project->adopt = parameter_number(exchange, "adopt") != 0;
+	sources_send(exchange);
+}
+
+static void up(struct exchange *exchange)
+{
+	Clusterd__Wire__Register *body = begin_change(exchange, PROJECT_UP);
+	struct slice secrets = SLICE("{}");
 	body->project->remove_orphans = parameter_number(exchange, "remove_orphans") != 0;
 	body->private_files = true;
 	if (sources_read(exchange, body, &secrets) && read_secrets(exchange, body, secrets))
@@ -105,11 +139,13 @@ static void control(struct exchange *exchange)
 #define NAME PATH("name", AS_TEXT, "The name of the project")
 #define EXPECTED \
 	QUERY("expected", AS_NUMBER, "Refuse it unless the project is at this revision; 0 is a project without one")
+#define DRY_RUN QUERY("dry_run", AS_BOOL, "Only return the plan")
+#define ADOPT QUERY("adopt", AS_BOOL, "Also take names without an owner whose definitions differ")
 #define SERVICES MEMBER("services", AS_ARRAY, "The names of the services; default: all", .shape = "[string]")
 
 /* clang-format off */
 const struct route project_routes[] = {
-	{"GET", "/v1/projects", "listProjects", "List the projects that have services", list_projects,
+	{"GET", "/v1/projects", "listProjects", "List the projects that have services or definitions", list_projects,
 	 .request = BODY(QUERY), .response = LIST_OF(PROJECT_SHAPE), .parameters = PARAMETERS(PAGE(AS_TEXT))},
 	{"GET", "/v1/projects/{name}", "getProject", "Show a project with its services and revisions", get_project,
 	 .request = BODY(QUERY), .response = PROJECT_SHAPE, .parameters = PARAMETERS(NAME, CONSISTENCY)},
@@ -118,7 +154,19 @@ const struct route project_routes[] = {
 	 .request = BODY(APPLY_PROJECT), .body = "text/plain", .response = CHANGE_SHAPE,
 	 .other_body = "{files:" FILES_SHAPE ",attachments?:" FILES_SHAPE ",secrets?:{*:string}}",
 	 .parameters = PARAMETERS(NAME, EXPECTED, QUERY("remove_orphans", AS_BOOL, "Stop the services that the body lacks"),
+		DRY_RUN, QUERY("path", AS_TEXT, "The file name to use in diagnostics"))},
+	{"POST", "/v1/projects/{name}/apply", "applyProject",
+	 "Make definitions a project; the body is a .flow file, or a JSON object with files and attachments", apply,
+	 .request = BODY(APPLY_PROJECT), .body = "text/plain", .response = CHANGE_SHAPE,
+	 .other_body = "{files:" FILES_SHAPE ",attachments?:" FILES_SHAPE "}",
+	 .parameters = PARAMETERS(NAME, EXPECTED, DRY_RUN, ADOPT,
+		QUERY("prune", AS_BOOL, "Remove the definitions that the body lacks"),
+		QUERY("release", AS_BOOL, "Instead leave them without an owner"),
 		QUERY("path", AS_TEXT, "The file name to use in diagnostics"))},
+	{"POST", "/v1/projects/{name}/apply/revert", "revertAppliedProject", "Apply the files of an earlier revision again",
+	 revert_applied, .request = BODY(APPLY_PROJECT), .response = CHANGE_SHAPE,
+	 .parameters = PARAMETERS(NAME, EXPECTED, DRY_RUN, ADOPT,
+		MEMBER("revision", AS_NUMBER, "The revision; default: the last good one"))},
 	{"POST", "/v1/projects/{name}/down", "downProject", "Stop and remove all services; volumes are kept", control,
 	 .request = BODY(CHANGE_PROJECT), .response = CHANGE_SHAPE, .parameters = PARAMETERS(NAME, EXPECTED)},
 	{"POST", "/v1/projects/{name}/stop", "stopProject", "Stop services", control,

@@ -21,5 +21,15 @@
 #define NODE_ROLE_SHAPE "NodeRole(server|agent)"
 #define NODE_STATE_SHAPE "NodeState(primary|secondary|inactive)"
 #define DIAGNOSTIC_SHAPE "Diagnostic{path:string,line:integer,column:integer,severity:(error|warning),message:string}"
+#define PLAN_CHANGE "name:string,version:integer,previous_version?:integer,change:"
+#define PLAN_CLAIMS "[PlannedClaim{name:string,job:string,change:(added|removed),conflicts_with?:string}]"
+#define PLAN_MEMBERS                                                                                        \
+	"changes?:boolean,plan?:Plan{definitions:[{kind:" DEFINITION_KIND_SHAPE "," PLAN_CHANGE             \
+	"(added|changed|adopted|restored|pruned|released|removed),diff?:string,uses_changed?:[string],"     \
+	"attachments?:[{path:string,change:(added|changed|removed)}]}],jobs:[{type:string," PLAN_CHANGE     \
+	"(started|updated|retried|secret|restarted|scaled|stopped),count?:integer,previous_count?:integer," \
+	"replaced_tasks?:integer,keeps_scale?:boolean,paused?:boolean}],"                                   \
+	"volumes:[{name:string,job:string,change:(empty|filled|left),count:integer}],"                      \
+	"routes:" PLAN_CLAIMS ",ports:" PLAN_CLAIMS ",secrets:[string],refusals:[string]}"
 
 #endif

@@ -1,4 +1,4 @@
-/* The SQL about Compose projects. ?1 is the name of a project. See jobs.h for the conventions. */
+/* The SQL about projects. ?1 is the name of a project. See jobs.h for the conventions. */
 #ifndef CLUSTERD_QUERIES_PROJECTS_H
 #define CLUSTERD_QUERIES_PROJECTS_H
 
@@ -8,7 +8,33 @@
 
 /* clang-format off */
 
-/* A list of projects, after WITH_LISTED_JOBS. The services are the active jobs, which need not have been
+#define APPLIED_REVISION "SELECT max(revision) FROM project_source WHERE project = ?1"
+#define APPLIED_PROJECTS \
+	"SELECT p.name, revision, count(*) AS definitions, time_ms AS applied_ms FROM project AS p" \
+	" JOIN project_revision AS r USING (revision) JOIN project_definition USING (project)" \
+	" WHERE r.project = p.name AND NOT pruned GROUP BY 1 ORDER BY 1"
+#define APPLIED_REVISIONS \
+	"SELECT revision, action, time_ms, summary AS changes FROM project_revision" \
+	" JOIN project_source USING (project, revision) WHERE project = ?1 ORDER BY 1"
+/* After WITH_LISTED_JOBS. */
+#define APPLIED_DEFINITIONS \
+	"SELECT d.name, kind, d.version, j.id AS job, j.version AS job_version," \
+	" iif(s.state IN ('waiting', 'blocked'), s.state, j.health) AS state," \
+	" iif(s.state = 'blocked', s.reason, iif(verdict_cause <> 'complete', verdict_reason, NULL)) AS reason" \
+	" FROM project_definition AS d JOIN process USING (name, version)" \
+	" LEFT JOIN project_service AS s ON job_name = d.name AND target > 0 LEFT JOIN listed_job AS j" \
+	" ON j.id = " CURRENT_JOB " WHERE d.project = ?1 AND NOT pruned ORDER BY kind, d.name"
+/* The job of a row of project_service. `job start` makes one that the row does not know. */
+#define CURRENT_JOB \
+	"coalesce((SELECT max(id) FROM job WHERE name = job_name AND finished_ms IS NULL AND parent IS NULL), s.job)"
+
+#define PROJECT_OWNED \
+	", owned AS (SELECT * FROM project_definition), applied AS (SELECT project FROM project_source)"
+#define PROJECT_OWNED_OF_0_6 \
+	", owned (name, project, version, pruned) AS (SELECT 0, 0, 0, 0 WHERE 0), applied AS (SELECT 0 WHERE 0)"
+
+/* A list of projects, after WITH_LISTED_JOBS and PROJECT_OWNED.
+ * The services are the active jobs, which need not have been
  * adopted, and what else the newest revision has. The tasks of a worker job belong to its builds, which are its
  * children. */
 #define PROJECT_LISTING \
@@ -16,8 +42,8 @@
 	" CROSS JOIN job_setting AS p ON p.name = j.name AND p.version = j.version AND p.setting = 'project.name'" \
 	" CROSS JOIN job_setting AS s ON s.name = j.name AND s.version = j.version AND s.setting = 'project.service'" \
 	" WHERE j.finished_ms IS NULL AND j.parent IS NULL" \
-	" UNION ALL SELECT project, service, job_name, job FROM project_service WHERE target > 0" \
-	" AND NOT EXISTS (SELECT 1 FROM job WHERE name = job_name AND finished_ms IS NULL))" \
+	" UNION ALL SELECT project, service, job_name, " CURRENT_JOB " FROM project_service AS s WHERE target > 0" \
+	" AND (project IN applied OR NOT EXISTS (SELECT 1 FROM job WHERE name = job_name AND finished_ms IS NULL)))" \
 	" SELECT name, coalesce((SELECT revision FROM project WHERE name = p.name), 0) AS revision," \
 	" (SELECT json_group_array(json(item)) FROM (SELECT json_object('service', s.service, 'name', s.name," \
 	"  'id', j.id, 'type', j.type, 'state', j.state, 'version', j.version, 'step', t.state," \
@@ -28,7 +54,10 @@
 	"  FROM service AS s LEFT JOIN listed_job AS j ON j.id = s.id LEFT JOIN project_service AS t ON t.job_name = s.name" \
 	"  WHERE s.project = p.name ORDER BY s.service, s.id)) AS \"$services\"," \
 	" (SELECT json_group_array(json_object('revision', revision, 'action', action, 'time_ms', time_ms," \
-	"  'services', json(services))) FROM project_revision WHERE project = p.name) AS \"$revisions\"" \
+	"  'services', json(services))) FROM project_revision WHERE project = p.name) AS \"$revisions\"," \
+	" iif(name IN applied, 'apply', 'compose') AS kind," \
+	" (SELECT json_group_array(json_object('name', name, 'kind', kind, 'version', version))" \
+	"  FROM owned JOIN process USING (name, version) WHERE project = p.name AND NOT pruned) AS \"$definitions\"" \
 	" FROM (SELECT project AS name FROM service"
 
 /* The jobs of the project ?1 as `j`, with their service as `s.value`. */
@@ -268,6 +297,7 @@
 #define LS_FORMAT \
 	"SELECT %s FROM (SELECT project AS name, iif(sum(running), 'running(' || sum(running), 'exited(' || count(*))" \
 	" || ')' AS status FROM project_service AS s LEFT JOIN job AS j ON j.id = s.job WHERE target > 0" \
+	" AND EXISTS (SELECT 1 FROM job_setting WHERE name = job_name AND version = target AND setting = 'project.name')" \
 	" GROUP BY project HAVING %d OR max(j.id AND j.finished_ms IS NULL) ORDER BY 1)"
 
 #define PS_IS_NOT_REMOVED "j.id NOT IN (SELECT job FROM project_service WHERE step = 'remove' AND job > 0)"

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "lang/parser.h"
+#include "workflow/attachment_paths.h"
 #include "workflow/check/check.h"
 #include "workflow/code/declaration.h"
 #include "workflow/code/schedule.h"
@@ -13,6 +14,7 @@
 #include "workflow/latest.h"
 #include "base/suggest.h"
 #include "workflow/overrides.h"
+#include "workflow/owners.h"
 #include "workflow/released.h"
 #include "workflow/unit.h"
 
@@ -45,7 +47,7 @@ struct derived {
 struct registry {
 	struct named *names;
 	struct unit *units; /* the last one first */
-	struct unit *released; /* owns the released builds, and nothing else */
+	struct unit *released; /* owns the released builds, and the names of projects */
 	struct unit *to_free; /* the rest of their units, until registry_free_released */
 	uint32_t since;
 };
@@ -434,6 +436,9 @@ static const struct definition *find_declared(const struct registry *registry, c
 
 static int refuse_name(const struct definition *owner, struct error *error)
 {
+	struct error owned;
+	if (definition_check_unowned(owner, &owned) != 0)
+		return error_set(error, ERR_INVALID, "%s", owned.text);
 	const char *origin = !owner->declared ? " of a .flow file" : owner->kind != DEFINITION_JOB ? " of a worker" : "";
 	return error_set(error, ERR_INVALID, "%.*s is a %s%s; choose another name", SLICE_ARGS(owner->name),
 	                 definition_kind_name(owner->kind), origin);
@@ -589,6 +594,22 @@ int registry_register_at(struct registry *registry, uint64_t version, const stru
                          const struct attachment *attachments, size_t attachment_count, bool dry_run,
                          struct registration *ret_registration, struct buffer *diagnostics, struct error *error)
 {
+	return registry_register_as(registry, version, false, files, file_count, attachments, attachment_count, dry_run,
+	                            ret_registration, diagnostics, error);
+}
+
+void registry_set_project(struct registry *registry, const struct definition *newest, struct slice project, bool pruned)
+{
+	struct definition *definition = (struct definition *)(uintptr_t)newest;
+	assert(newest->newer == NULL);
+	definition->project = unit_keep(registry->released, project);
+	definition->pruned = pruned;
+}
+
+int registry_register_as(struct registry *registry, uint64_t version, bool is_applied, const struct source_file *files,
+                         size_t file_count, const struct attachment *attachments, size_t attachment_count, bool dry_run,
+                         struct registration *ret_registration, struct buffer *diagnostics, struct error *error)
+{
 	struct registration registration = {.count = 0};
 	int result = check_size(files, file_count, error);
 	if (result < 0)
@@ -597,12 +618,17 @@ int registry_register_at(struct registry *registry, uint64_t version, const stru
 		return error_set(error, ERR_INVALID, "the name " RELEASED_PATH " is reserved; give the file another one");
 	struct unit *unit = unit_create(files, file_count);
 	/* No .flow file starts with a brace, so this does not change what older versions accepted. */
-	if (file_count == 1 && slice_is(files[0].path, DECLARATION_PATH) && is_object(files[0].text))
+	if (!is_applied && file_count == 1 && slice_is(files[0].path, DECLARATION_PATH) && is_object(files[0].text))
 		result = declare_unit(registry, version, unit, &registration, error);
-	else if (file_count == 1 && slice_is(files[0].path, SCHEDULE_PATH) && is_object(files[0].text))
+	else if (!is_applied && file_count == 1 && slice_is(files[0].path, SCHEDULE_PATH) && is_object(files[0].text))
 		result = schedule_unit(registry, version, unit, &registration, error);
 	else
 		result = check_unit(registry, version, unit, attachments, attachment_count, &registration, diagnostics, error);
+	if (result == 0 && !is_applied && (result = registration_check_owners(registry, &registration, error)) != 0) {
+		mem_free(registration.entries);
+		if (diagnostics != NULL)
+			buffer_clear(diagnostics); /* It has only warnings, which callers would show in place of the error. */
+	}
 	if (result < 0) {
 		unit_destroy(unit);
 		return result;
@@ -621,71 +647,22 @@ void registration_finish(struct registration *registration)
 
 /* Attachments. */
 
-/* One that is listed already; the key is its text. */
-struct path {
-	UT_hash_handle hh;
-};
-
-/* Paths that would be refused are left to registry_register, which says so. */
-static void add_path(struct slice path, struct arena *arena, struct path **paths, struct buffer *out)
-{
-	struct path *there;
-	path = check_attachment_path(path);
-	HASH_FIND(hh, *paths, path.data, path.size, there);
-	if (there != NULL || check_path_fault(path) != NULL || memchr(path.data, '\0', path.size) != NULL)
-		return;
-	struct path *added = arena_alloc(arena, sizeof *added);
-	HASH_ADD_KEYPTR(hh, *paths, path.data, path.size, added);
-	buffer_append_slice(out, path);
-	buffer_append_char(out, '\0');
-}
-
-static void add_paths(const struct syntax_declaration *declaration, struct arena *arena, struct path **paths,
-                      struct buffer *out)
-{
-	bool runs = declaration->kind == SYNTAX_PROCESS || declaration->kind == SYNTAX_VARIANT ||
-	            declaration->kind == SYNTAX_JOB;
-	if (!runs || declaration->settings == NULL)
-		return;
-	for (uint32_t i = 0; i < declaration->settings->count; i++) {
-		const struct syntax_setting *setting = &declaration->settings->entries[i];
-		if (slice_is(setting->key.text, "image") && setting->value->kind == SYNTAX_VALUE_STRING) {
-			struct slice name = parser_unquote(setting->value->text, arena);
-			if (image_archive_path(name).data != NULL && image_name_is_valid(name))
-				add_path(name, arena, paths, out);
-		}
-		bool templates = slice_is(setting->key.text, "templates") && setting->value->kind == SYNTAX_VALUE_OBJECT;
-		for (uint32_t j = 0; templates && j < setting->value->entry_count; j++)
-			if (setting->value->entries[j].value->kind == SYNTAX_VALUE_STRING)
-				add_path(parser_unquote(setting->value->entries[j].value->text, arena), arena, paths, out);
-		if (!slice_is(setting->key.text, "files") || setting->value->kind != SYNTAX_VALUE_LIST)
-			continue;
-		for (uint32_t j = 0; j < setting->value->item_count; j++)
-			if (setting->value->items[j]->kind == SYNTAX_VALUE_STRING)
-				add_path(parser_unquote(setting->value->items[j]->text, arena), arena, paths, out);
-	}
-}
-
 int registry_attachments(const struct source_file *files, size_t file_count, struct buffer *ret_paths,
                          struct buffer *diagnostics, struct error *error)
 {
 	struct syntax syntax;
 	struct diagnostics found = {.count = 0};
-	struct path *paths = NULL;
 	int result = check_size(files, file_count, error);
 	if (result < 0)
 		return result;
 	struct unit *unit = unit_create(files, file_count);
 	result = parser_parse(unit->sources, unit->source_count, &syntax, &found, error);
 	if (result == 0)
-		for (size_t i = 0; i < syntax.file_count; i++)
-			for (uint32_t j = 0; j < syntax.files[i].declaration_count; j++)
-				add_paths(&syntax.files[i].declarations[j], &unit->arena, &paths, ret_paths);
+		attachment_paths_list(&syntax, ret_paths);
 	if (result != ERR_LIMIT) {
 		result = report(&found, diagnostics, error);
 		syntax_finish(&syntax);
 	}
-	HASH_CLEAR(hh, paths);
 	diagnostics_finish(&found);
 	unit_destroy(unit);
 	return result;

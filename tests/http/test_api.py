@@ -585,6 +585,8 @@ class Api(NodeTest):
         self.assertEqual([row["action"] for row in project["revisions"]], ["up", "up", "revert"])
         changes("down")
         until(lambda: self.node.get("/v1/projects")["items"] == [])
+        self.node.post("/v1/projects/flows/apply", "process Applied() -> ()")
+        self.assertEqual(self.node.post("/v1/projects/flows/apply/revert", {"revision": 1})["reverted_to"], 1)
         self.node.ok("DELETE", "/v1/secrets/shop.pw")
 
     def test_volumes(self) -> None:

@@ -3,7 +3,7 @@
  * The database changes with only some files, and some migrations fail.
  *
  * The load runs for every fourth seed. Once faults have stopped, it applies a good file, waits until that runs, takes
- * the project down, and waits for its jobs to end. */
+ * the project down, and waits for its jobs to end. Half of those seeds use `apply` in place of Compose's commands. */
 #include "sim/sim_projects.h"
 
 #include "base/json_reader.h"
@@ -23,6 +23,7 @@
 static struct {
 	const struct sim_client *client; /* NULL: the load has not begun */
 	bool asking, done;
+	bool applies;
 	bool is_final; /* the last file has been applied */
 	enum project_action action;
 	uint32_t changes;
@@ -53,10 +54,15 @@ static bool ask_up(struct sim *sim, struct sim_client *client)
 	return ask(client, PROJECT_UP);
 }
 
+static bool is_in_project(const struct job *job)
+{
+	return job->definition->job->project.size != 0 || job->definition->project.size != 0;
+}
+
 static bool has_jobs(const struct machine *machine)
 {
 	const struct job *job = machine_jobs(machine);
-	while (job != NULL && job->definition->job->project.size == 0)
+	while (job != NULL && !is_in_project(job))
 		job = job->hh.next;
 	return job != NULL;
 }
@@ -74,7 +80,7 @@ static bool runs_last_file(const struct machine *machine)
 static bool has_failed_update(const struct machine *machine)
 {
 	for (const struct job *job = machine_jobs_named(machine); job != NULL; job = job->by_name.next) {
-		if (job->definition->job->project.size != 0 && job_placed_definition(job) != job->definition)
+		if (is_in_project(job) && job_placed_definition(job) != job->definition)
 			return true;
 	}
 	return false;
@@ -86,8 +92,10 @@ bool projects_want(struct sim *sim, struct sim_client *client)
 	                                             PROJECT_STOP,   PROJECT_START,  PROJECT_DOWN};
 	const struct machine *machine = newest_machine(sim);
 	if (machine != NULL && load.client == NULL && sim->options.seed % 4 == 3 && !sim->calm &&
-	    !sim->sessions_short && !client->may_desert && machine_version(machine) >= FEATURE_PROJECTS)
+	    !sim->sessions_short && !client->may_desert && machine_version(machine) >= FEATURE_PROJECTS) {
 		load.client = client;
+		load.applies = sim->options.seed % 8 == 7 && machine_version(machine) >= FEATURE_APPLY;
+	}
 	if (machine == NULL || !projects_busy(client) || load.asking || sim->now < load.next_at)
 		return false;
 	load.next_at = sim->now + (msec)sim_below(sim, sim_chance(sim, 50) ? PAUSE_MS : 500);
@@ -128,6 +136,15 @@ void projects_fill(const struct client_request *request, Clusterd__Wire__Request
 	message->body_case = CLUSTERD__WIRE__REQUEST__BODY_CHANGE_PROJECT;
 	change.name = name;
 	change.action = request->number;
+	clusterd__wire__register__init(&body);
+	body.project = &change;
+	if (change.action == PROJECT_UP ||
+	    (load.applies && (change.action == PROJECT_REVERT || change.action == PROJECT_DOWN))) {
+		message->apply_project = &body;
+		message->body_case = CLUSTERD__WIRE__REQUEST__BODY_APPLY_PROJECT;
+		change.action = load.applies && change.action != PROJECT_REVERT ? PROJECT_APPLY : change.action;
+		change.remove_orphans = load.applies;
+	}
 	if (request->number != PROJECT_UP)
 		return;
 	change.conditional = true;
@@ -139,14 +156,13 @@ void projects_fill(const struct client_request *request, Clusterd__Wire__Request
 		JOB("web", SERVICE "exec = [\"serves\", \"file-%04u\"] needs = \"app_migrate\""),
 		load.database, load.is_broken ? "fails" : "quick", load.file, load.database, load.is_broken ? 0U : 500U, load.file);
 	/* clang-format on */
+	for (char *setting; load.applies && (setting = strstr(text, "project =")) != NULL;)
+		memset(setting, ' ', strcspn(setting, "}") + 1);
 	clusterd__wire__source_file__init(&file);
 	file.path = name;
 	file.text = (ProtobufCBinaryData){(size_t)size, (uint8_t *)text};
-	clusterd__wire__register__init(message->apply_project = &body);
-	message->body_case = CLUSTERD__WIRE__REQUEST__BODY_APPLY_PROJECT;
 	body.files = files;
 	body.n_files = 1;
-	body.project = &change;
 }
 
 void projects_answer(struct sim *sim, const Clusterd__Wire__Response *response, struct slice payload)
@@ -188,13 +204,16 @@ void projects_audit(struct sim *sim, sqlite3 *database)
 		/* Whole or not at all */
 		(VERSIONS "SELECT 'the project has ' || count(*) || ' services' FROM t HAVING count(*) NOT IN (0, 3)"),
 		(VERSIONS "SELECT 'the project mixes ' || m.file || ' with other files' FROM t AS d, t AS m, t AS w"
-	                  " WHERE (d.service, m.service, w.service) = ('db', 'migrate', 'web')"
+	                  " WHERE (d.name, m.name, w.name) = ('app_db', 'app_migrate', 'app_web')"
 	                  " AND (m.file <> w.file OR m.base <> d.base)"),
 		("SELECT 'revision ' || revision || ' is not what ' || service || ' is to run' FROM project"
 	         " JOIN project_revision USING (revision), project_service WHERE target <> coalesce("
 	         "(SELECT value ->> 'version' FROM json_each(services) WHERE value ->> 'job' = job_name), 0)"),
 		("SELECT 'the project keeps ' || count(*) || ' revisions' FROM project_revision"
 	         " HAVING count(*) <> coalesce((SELECT min(revision, 10) FROM project), 0)"),
+		("SELECT 'the project does not own the version of ' || name || ' that it runs' FROM project_definition "
+	         "AS d"
+	         " JOIN project_service ON job_name = name WHERE target <> iif(pruned, 0, d.version)"),
 		/* In order */
 		(VERSIONS
 	         "SELECT 'the web service of ' || file || ' was placed before its migration had completed'"

@@ -118,12 +118,16 @@ void rule_job(struct problem_list *list, const struct job_facts *job)
 			->job = job->id;
 }
 
-void rule_blocked_project(struct problem_list *list, const struct catalog_failures *project, uint64_t way_back)
+void rule_blocked_project(struct problem_list *list, const struct catalog_failures *project, bool is_applied,
+                          uint64_t way_back)
 {
 	struct problem *problem = problem_add(list, PROBLEM_PROJECT_BLOCKED, project->name,
 	                                      "services that were not started or updated: %" PRIu64 "; %.*s",
 	                                      project->failed, SLICE_ARGS(project->error));
-	if (way_back != 0)
+	if (is_applied)
+		problem_remedy(list, problem, "Correct the job that has failed. Then run `clusterctl apply` again%s.",
+		               way_back != 0 ? ", or `clusterctl project revert`" : "");
+	else if (way_back != 0)
 		problem_remedy(list, problem,
 		               "Correct any service that has failed. Then run `clusterctl compose up` again, or "
 		               "`clusterctl compose -p %.*s revert %" PRIu64 "`.",

@@ -47,7 +47,8 @@ struct job_facts {
 };
 void rule_job(struct problem_list *list, const struct job_facts *job);
 /* `way_back`: the revision to go back to; 0: none. */
-void rule_blocked_project(struct problem_list *list, const struct catalog_failures *project, uint64_t way_back);
+void rule_blocked_project(struct problem_list *list, const struct catalog_failures *project, bool is_applied,
+                          uint64_t way_back);
 /* `times`: of the last crashes, the newest first; 0: there was none. */
 void rule_crashes(struct problem_list *list, const struct job_facts *job, const msec times[CRASHES_COUNTED],
                   struct slice last, msec quiet, msec now);

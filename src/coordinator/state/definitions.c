@@ -5,6 +5,8 @@
 #include "base/memory.h"
 #include "coordinator/state/jobs/job_files.h"
 #include "coordinator/state/jobs/service_settings.h"
+#include "coordinator/state/owners.h"
+#include "coordinator/state/projects/projects.h"
 #include "workflow/released.h"
 
 #include <inttypes.h>
@@ -46,6 +48,12 @@ static void attachments_print(const struct command *command, const struct regist
 		buffer_append_char(out, '}');
 	}
 	buffer_append_char(out, ']');
+}
+
+void command_print_sources(const struct command *command, struct buffer *files, struct buffer *attachments)
+{
+	files_print(command, files);
+	attachments_print(command, &(struct registration){0}, attachments);
 }
 
 static void registration_print(const struct registration *registration, struct slice warnings, struct buffer *out)
@@ -112,8 +120,8 @@ int register_command(struct machine *machine, const struct command *command, boo
 		attachments[i] = (struct attachment){command->registering.attachments[i].path,
 		                                     command->registering.attachments[i].hash,
 		                                     command->registering.attachments[i].content};
-	int code = registry_register_at(machine->registry, machine->version, files, file_count, attachments, attachment_count,
-	                                dry_run, ret_registration, diagnostics, error);
+	int code = registry_register_as(machine->registry, machine->version, command_is_apply(command), files, file_count,
+	                                attachments, attachment_count, dry_run, ret_registration, diagnostics, error);
 	mem_free(attachments);
 	mem_free(files);
 	return code;
@@ -133,7 +141,14 @@ int register_unit(struct machine *machine, const struct command *command, struct
 		if (code != 0)
 			registration_finish(ret_registration);
 	}
-	if (code == 0 && ret_answer->code == 0 && (code = versions_restore_files(machine, command, ret_registration)) != 0)
+	if (code != 0 || ret_answer->code != 0)
+		return code;
+	code = versions_restore_files(machine, command, ret_registration);
+	if (code == 0)
+		code = names_restore(machine, ret_registration);
+	if (code == 0 && command->kind != COMMAND_PROJECT)
+		code = registration_warn(machine, ret_registration, command->kind == COMMAND_RUN_JOBS, ret_diagnostics);
+	if (code != 0)
 		registration_finish(ret_registration);
 	return code;
 }
@@ -228,6 +243,8 @@ int definitions_load(struct machine *machine, struct error *error)
 	struct error first = {0};
 	loading.error = &first;
 	int code = catalog_units(machine->catalog, unit_loaded, &loading);
+	if (code == 0)
+		code = name_owners_load(machine);
 	if (code != 0)
 		return error_set(error, code, "%s", first.code != 0 ? first.text : catalog_error(machine->catalog));
 	return 0;

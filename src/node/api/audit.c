@@ -36,6 +36,10 @@ static const char *action_of(const Clusterd__Wire__Request *message)
 	switch (message->body_case) {
 	case BODY(REGISTER):
 		return message->register_->run_jobs ? "job run" : action;
+	case BODY(APPLY_PROJECT):
+		if (message->apply_project->project == NULL || message->apply_project->project->action == PROJECT_UP)
+			return action;
+		return message->apply_project->project->revert_to != 0 ? "project revert" : "apply";
 	case BODY(CHANGE_PROJECT):
 		return message->change_project->action <= PROJECT_REVERT ? projects[message->change_project->action]
 		                                                         : action;

@@ -1,4 +1,5 @@
 #include "node/api/access.h"
+#include "coordinator/state/owners.h"
 #include "node/api/consistency.h"
 #include "node/api/handlers.h"
 #include "node/api/parts.h"
@@ -9,6 +10,7 @@
 #include "coordinator/network_aliases.h"
 #include "coordinator/problems/notice.h"
 #include "coordinator/state/jobs/job_builds.h"
+#include "node/api/requests_projects.h"
 #include "node/calls/calls.h"
 #include "wire/content.h"
 #include "workflow/arguments.h"
@@ -81,13 +83,13 @@ static void respond_checked(const struct request *request, const struct buffer *
 }
 
 /* Jobs that are to run, and cannot, are told before their files are registered: who begins them by name gets the newest version. */
-static int check_jobs(const struct node *node, const struct registration *registration, bool check_build,
+static int check_jobs(const struct node *node, const struct registration *registration, bool check_build, bool is_applied,
                       struct error *error)
 {
 	int code = 0;
 	for (uint32_t i = 0; i < registration->count && code == 0; i++) {
 		const struct definition *definition = registration->entries[i].definition;
-		if (definition->kind != DEFINITION_JOB)
+		if (definition->kind != DEFINITION_JOB || (is_applied && definition->job->type == JOB_BATCH))
 			continue;
 		code = job_check_run(node->machine, definition, error);
 		if (code == 0 && check_build)
@@ -133,11 +135,10 @@ static bool check_registration(const struct request *request, const struct comma
 		attachments[i] = (struct attachment){command->registering.attachments[i].path,
 		                                     command->registering.attachments[i].hash,
 		                                     command->registering.attachments[i].content};
-	int code = registry_register_at(machine_registry(node->machine), versions_current(node), files, file_count,
-	                                attachments, attachment_count, true, &registration, &diagnostics, &error);
+	int code = registry_register_as(machine_registry(node->machine), versions_current(node), command_is_apply(command), files,
+	                                file_count, attachments, attachment_count, true, &registration, &diagnostics, &error);
 	/* Apply refuses this too, but the checks below compare each service with all others. */
-	if (code == 0 && command->kind == COMMAND_PROJECT && registration.count > PROJECT_SERVICES_MAX) {
-		code = error_set(&error, ERR_LIMIT, "a project can have at most %u services", PROJECT_SERVICES_MAX);
+	if (code == 0 && command->kind == COMMAND_PROJECT && (code = project_check_size(command, &registration, &error)) != 0) {
 		registration_finish(&registration);
 		buffer_clear(&diagnostics);
 	}
@@ -152,10 +153,15 @@ static bool check_registration(const struct request *request, const struct comma
 			code = node_check_zones(node, &registration, &error);
 		if (code == 0)
 			code = builds_check_registration(node->machine, &registration, &error);
-		if (code == 0 && request->message->register_->plan)
+		bool plans_project = command->kind == COMMAND_PROJECT && body->project->dry_run;
+		if (code == 0 && command->kind != COMMAND_PROJECT && (body->plan || body->check_only))
+			registration_warn(node->machine, &registration, true, &diagnostics);
+		if (code == 0 && body->plan && !plans_project)
 			plan_answer(request, &registration, buffer_slice(&diagnostics));
 		else if (code == 0 && (body->run_jobs || command->kind == COMMAND_PROJECT))
-			code = check_jobs(node, &registration, body->check_build, &error);
+			code = check_jobs(node, &registration, body->check_build, command_is_apply(command), &error);
+		if (code == 0 && plans_project)
+			respond_project_plan(request, command, &registration, &diagnostics);
 		if (code != 0)
 			buffer_clear(&diagnostics); /* warnings only */
 		for (uint32_t i = 0; i < registration.count; i++)

@@ -1,7 +1,9 @@
 /* The requests that change a project. `apply_project` is a registration, so it takes the same checks, and waits for
  * images and files in the same way (requests_change.c). Its secrets are encrypted like those of `put_secret`. */
+#include "node/api/requests_projects.h"
+
 #include "base/json_writer.h"
-#include "node/api/handlers.h"
+#include "coordinator/state/projects/projects.h"
 #include "workflow/job.h"
 
 #define AWAITED_SIZE_MAX 65536
@@ -88,6 +90,34 @@ static void compare_secrets(const struct request *request, struct arena *arena, 
 	respond_text(request, keep(arena, &text));
 }
 
+void respond_project_plan(const struct request *request, const struct command *command,
+                          const struct registration *trial, struct buffer *diagnostics)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct error error;
+	if (project_plan(request->node->machine, command, trial, diagnostics, &text, &error) != 0)
+		request_refuse(request, error.code, "%s", error.text);
+	else
+		respond_text(request, buffer_slice(&text));
+	buffer_finish(&text);
+}
+
+/* What is wrong with the fields of release 0.7, or NULL. `files` is NULL for `change_project`. */
+static const char *find_fault(const Clusterd__Wire__ProjectChange *body, const Clusterd__Wire__Register *files)
+{
+	static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.";
+	if (body->dry_run && (files != NULL ? !files->plan : body->action != PROJECT_UP))
+		return "a dry run is possible only for `up` and `apply`, and needs `plan`";
+	if (files == NULL || body->action == PROJECT_UP)
+		return NULL;
+	if (body->name[strspn(body->name, allowed)] != '\0' || strchr("-.", body->name[0]) != NULL)
+		return "the name of a project consists of ASCII letters, digits, _, - and ., and cannot begin with - "
+		       "or .";
+	if (body->release && body->remove_orphans)
+		return "missing definitions can be pruned or released, but not both";
+	return files->n_secrets > 0 || body->n_recreate > 0 ? "`apply` cannot set secrets or recreate tasks" : NULL;
+}
+
 void request_project(const struct request *request)
 {
 	bool applies = request->message->body_case == BODY(APPLY_PROJECT);
@@ -98,10 +128,23 @@ void request_project(const struct request *request)
 	struct json_writer json = {.out = &volumes};
 	if (!request_supported(request, FEATURE_PROJECTS, "a project"))
 		return;
+	bool has_sources = applies && body != NULL && (body->action == PROJECT_APPLY || body->action == PROJECT_REVERT);
 	if (body == NULL || body->name[0] == '\0' || strlen(body->name) > PROJECT_TEXT_SIZE_MAX ||
-	    body->action > (applies ? PROJECT_UP : PROJECT_REVERT)) {
+	    (!has_sources && body->action > (applies ? PROJECT_UP : PROJECT_REVERT))) {
 		request_refuse(request, ERR_INVALID, "a project needs a name of 1 to %d bytes and a known action",
 		               PROJECT_TEXT_SIZE_MAX);
+		return;
+	}
+	if ((has_sources || body->dry_run || body->strict) &&
+	    !request_supported(request, FEATURE_APPLY, has_sources ? "`apply`" : "this option of a project"))
+		return;
+	const char *fault = find_fault(body, applies ? request->message->apply_project : NULL);
+	if (fault != NULL) {
+		request_refuse(request, ERR_INVALID, "%s", fault);
+		return;
+	}
+	if (has_sources && body->action == PROJECT_REVERT) {
+		request_revert_applied(request);
 		return;
 	}
 	struct slice awaited = slice_of(versions_current(request->node) >= FEATURE_VERDICTS ? body->awaited : "");
@@ -125,16 +168,23 @@ void request_project(const struct request *request)
 		.remove = names_of(&arena, body->remove, body->n_remove),
 		.recreate = names_of(&arena, body->recreate, body->n_recreate),
 		.remove_orphans = body->remove_orphans,
+		.strict = body->strict,
+		.adopt = has_sources && body->adopt,
+		.release = has_sources && body->release,
 		.volumes = keep(&arena, &volumes),
 		.awaited = awaited,
 	};
 	struct command command = {
 		.kind = COMMAND_PROJECT, .registering = {.project = &change}, .audit.object = change.name};
-	if (!applies)
+	struct buffer warnings = BUFFER_EMPTY;
+	if (!applies && body->dry_run)
+		respond_project_plan(request, &command, &(struct registration){0}, &warnings);
+	else if (!applies)
 		request_propose(request, &command);
 	else if (request->message->apply_project->check_only && request->message->apply_project->n_files == 0)
 		compare_secrets(request, &arena, &change);
 	else if (add_secrets(request, &arena, &change))
 		request_register_as(request, command);
+	buffer_finish(&warnings);
 	arena_finish(&arena);
 }

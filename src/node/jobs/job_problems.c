@@ -37,7 +37,7 @@ static void take_blocked_project(void *context, const struct catalog_failures *b
 	int code = catalog_project_read(search->node->catalog, blocked->name, &project);
 	if (code == 0)
 		code = project_way_back(search->node->machine, &project, &revision, NULL);
-	rule_blocked_project(search->list, blocked, code == 0 ? revision : 0);
+	rule_blocked_project(search->list, blocked, project.is_applied, code == 0 ? revision : 0);
 	project_finish(&project);
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "coordinator/state/projects/changes.h"
 #include "lang/parser.h"
 #include "node/jobs/verdicts.h"
 
@@ -163,16 +164,14 @@ static void print_job(const struct node *node, const struct definition *definiti
 {
 	const struct job *job = definition->job->type != JOB_BATCH ? machine_job_named(node->machine, definition->name)
 	                                                           : NULL;
-	bool same = job != NULL && job->definition->version == definition->version && !job_retries_build(job);
+	const char *change = job_run_change(node->machine, definition);
+	bool same = strcmp(change, "unchanged") == 0;
 	buffer_append_string(out, "{\"name\":");
 	json_quote(out, definition->name);
 	buffer_format(out,
 	              ",\"version\":%u,\"type\":\"%s\",\"id\":%" PRIu64 ",\"running_version\":%u,\"change\":\"%s\"",
 	              definition->version, job_type_name(job_declared_type(definition->job)), job != NULL ? job->id : 0,
-	              job != NULL ? job->definition->version : 0,
-	              job == NULL ? "started"
-	              : same      ? "unchanged"
-	                          : "updated");
+	              job != NULL ? job->definition->version : 0, change);
 	if (job != NULL && job_kind(job) == JOB_SERVICE && job_next_count(job, definition) != definition->job->count)
 		buffer_format(out, ",\"scaled_to\":%u", job->count);
 	buffer_append_string(out, ",\"settings\":[");
@@ -187,19 +186,25 @@ static void print_job(const struct node *node, const struct definition *definiti
 int plan_print(const struct node *node, const struct registration *registration, struct slice warnings,
                struct buffer *out, struct error *error)
 {
+	struct changes changes = {.has_details = true};
 	uint32_t count = 0;
 	int code = 0;
 	buffer_append_string(out, "{\"jobs\":[");
 	for (uint32_t i = 0; i < registration->count && code == 0; i++) {
 		const struct definition *definition = registration->entries[i].definition;
+		const struct definition *before = definition_in_effect(node->machine, definition->name);
+		changes_add_version(&changes, before, definition);
 		if (definition->kind != DEFINITION_JOB)
 			continue;
+		changes_add(&changes.jobs, before, definition, job_run_change(node->machine, definition));
 		buffer_append_string(out, count++ > 0 ? "," : "");
 		print_job(node, definition, out);
 		code = job_check_run(node->machine, definition, error);
 	}
 	buffer_append_string(out, "],\"diagnostics\":");
 	json_quote(out, warnings);
+	changes_write(node->machine, &changes, &(struct json_writer){.out = out, .comma = true});
+	changes_finish(&changes);
 	buffer_append_char(out, '}');
 	if (code == 0 && count == 0)
 		return error_set(error, ERR_NOT_FOUND, "the given files define no job");

@@ -2,6 +2,7 @@
 #include "node/jobs/verdicts.h"
 
 #include "catalog/tables/jobs/projects.h"
+#include "coordinator/state/owners.h"
 #include "node/jobs/placing_internal.h"
 
 #define HOLDERS_NAMED 3
@@ -23,15 +24,22 @@ static const struct allocation *find_holder(const struct node_use *use, const st
 	return NULL;
 }
 
+static struct slice project_of(const struct node *node, const struct definition *job)
+{
+	struct name_owner owner = owner_of_name(node->machine, job->name);
+	return owner.kind == OWNED_BY_APPLY ? owner.name : job->job->project;
+}
+
 /* A holder may release the port if it is stopping, is about to be changed, or can be preempted. */
-static bool keeps_port(const struct node *node, const struct allocation *holder, const struct job_settings *wanted)
+static bool keeps_port(const struct node *node, const struct allocation *holder, const struct definition *wanted)
 {
 	const struct job_settings *settings = holder->definition->job;
 	struct project_service service;
-	return settings->project.size != 0 && !slice_equal(settings->project, wanted->project) &&
+	struct slice project = project_of(node, holder->definition);
+	return project.size != 0 && !slice_equal(project, project_of(node, wanted)) &&
 	       job_kind(holder->job) != JOB_BATCH && !allocation_is_unwanted(holder) &&
 	       (!allocation_is_outdated(holder) || holder->job->rollout.state == ROLLOUT_FAILED) &&
-	       settings->priority >= wanted->priority &&
+	       settings->priority >= wanted->job->priority &&
 	       catalog_project_service_read(node->catalog, holder->definition->name, &service) == 0 &&
 	       service.state != STEP_WAITING;
 }
@@ -52,14 +60,14 @@ bool ports_name_holders(const struct node *node, const struct job *job, struct b
 		    !scheduler_node_matches(node->placing->scheduler, use->id, definition->job))
 			continue;
 		const struct allocation *holder = find_holder(use, job, &port);
-		are_all_kept = are_all_kept && holder != NULL && keeps_port(node, holder, definition->job);
+		are_all_kept = are_all_kept && holder != NULL && keeps_port(node, holder, definition);
 		if (holder == NULL || holders++ >= HOLDERS_NAMED)
 			continue;
 		buffer_format(out, "%sport %u on %s is held by job %.*s",
 		              out->size > 0 && out->data[out->size - 1] != '\n' ? "\n" : "", port, use->name,
 		              SLICE_ARGS(holder->definition->name));
-		if (holder->definition->job->project.size != 0)
-			buffer_format(out, " of the project %.*s", SLICE_ARGS(holder->definition->job->project));
+		if (project_of(node, holder->definition).size != 0)
+			buffer_format(out, " of the project %.*s", SLICE_ARGS(project_of(node, holder->definition)));
 		buffer_append_char(out, '\n');
 	}
 	return holders > 0 && are_all_kept;

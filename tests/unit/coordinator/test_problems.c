@@ -126,7 +126,7 @@ static void a_remedy_reverts_only_to_a_named_version(void **state)
 		for (facts.rolling = ROLLING_PAUSED; facts.rolling <= ROLLING_FAILED; facts.rolling++)
 			rule_job(&list, &facts);
 		rule_blocked_project(&list, &(struct catalog_failures){.name = SLICE("shop"), .error = SLICE("")},
-		                     way_back);
+		                     false, way_back);
 		for (enum problem_kind kind = PROBLEM_ROLLOUT_FAILED; kind <= PROBLEM_PROJECT_BLOCKED; kind++) {
 			const char *command = kind == PROBLEM_PROJECT_BLOCKED ? "-p shop revert 3" : "job revert 12 3";
 			if (way_back == 0)

@@ -25,6 +25,7 @@
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/signals.h"
 #include "coordinator/state/instances/start_warning.h"
+#include "workflow/owners.h"
 
 #include <inttypes.h>
 
@@ -289,6 +290,11 @@ static int start_new(struct machine *machine, const struct command *command, uin
 		origin.due_ms = machine->now + command->start.debounce;
 	if (origin.workflow == NULL) {
 		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no workflow %.*s", SLICE_ARGS(name));
+		return 0;
+	}
+	struct error pruned;
+	if (definition_check_unpruned(registry_find(machine->registry, name, 0), &pruned) != 0) {
+		*ret_answer = answer_error(pruned.code, "%s", pruned.text);
 		return 0;
 	}
 	if (origin.workflow->kind != DEFINITION_WORKFLOW) {

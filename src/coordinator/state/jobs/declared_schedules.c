@@ -34,20 +34,21 @@ static bool release_runs(struct job *job)
 	return found;
 }
 
-/* Unlike `job stop`, this cancels no instance, since the workflow itself is still wanted. */
+int schedule_retire(struct machine *machine, struct job *job)
+{
+	int code = 0;
+	while (code == 0 && release_runs(job))
+		code = schedule_resume_next(machine, job);
+	return code != 0 ? code : job_stop(machine, job, NULL);
+}
+
 static int retire(struct machine *machine, struct slice workflow)
 {
 	struct buffer name = BUFFER_EMPTY;
 	buffer_format(&name, "%.*s" SCHEDULE_SUFFIX, SLICE_ARGS(workflow));
 	const struct job *found = machine_job_named(machine, buffer_slice(&name));
 	buffer_finish(&name);
-	if (found == NULL)
-		return 0;
-	struct job *job = job_find(machine, found->id);
-	int code = 0;
-	while (code == 0 && release_runs(job))
-		code = schedule_resume_next(machine, job);
-	return code != 0 ? code : job_stop(machine, job, NULL);
+	return found != NULL ? schedule_retire(machine, job_find(machine, found->id)) : 0;
 }
 
 int declared_schedules_follow(struct machine *machine, const struct registration *registration, struct buffer *warnings)

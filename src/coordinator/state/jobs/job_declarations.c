@@ -9,6 +9,7 @@
 #include "base/name_patterns.h"
 #include "base/utf8.h"
 #include "coordinator/problems/notice.h"
+#include "coordinator/state/owners.h"
 #include "workflow/code/declaration.h"
 
 #include <assert.h>
@@ -318,13 +319,13 @@ int builds_check_registration(const struct machine *machine, const struct regist
 {
 	for (uint32_t i = 0; i < registration->count; i++) {
 		const struct definition *definition = registration->entries[i].definition;
-		const struct build_name *owner = machine_name_owner(machine, definition->name);
-		if (owner != NULL && registration->entries[i].is_new)
+		struct name_owner owner = owner_of_name(machine, definition->name);
+		if (owner.kind == OWNED_BY_WORKER && registration->entries[i].is_new)
 			return error_set(
 				error, ERR_CONFLICT,
 				"%.*s belongs to the worker job %.*s; deploy the change as a new build, choose "
 				"another name, or stop that job",
-				SLICE_ARGS(definition->name), SLICE_ARGS(owner->build->definition->name));
+				SLICE_ARGS(definition->name), SLICE_ARGS(owner.name));
 	}
 	return 0;
 }

@@ -1,5 +1,6 @@
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/jobs/internal.h"
+#include "workflow/owners.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -71,6 +72,7 @@ static int start_workflow_run(struct machine *machine, struct job *periodic, con
 	bool fits = workflow != NULL && workflow->kind == DEFINITION_WORKFLOW
 	                    ? job_workflow_args(machine->version, definition->job, workflow, due, &args, &error) == 0
 	                    : error_set(&error, ERR_NOT_FOUND, "it is no longer a workflow") == 0;
+	fits = fits && definition_check_unpruned(workflow, &error) == 0;
 	struct job_origin origin = {.key = key, .parent = periodic->id};
 	if (fits) {
 		origin.args = buffer_slice(&args);

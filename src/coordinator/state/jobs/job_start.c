@@ -10,6 +10,7 @@
 #include "coordinator/state/jobs/job_builds_internal.h"
 #include "coordinator/state/jobs/task_ends.h"
 #include "coordinator/state/projects/projects.h"
+#include "workflow/owners.h"
 
 #include <inttypes.h>
 
@@ -57,6 +58,8 @@ static int check(struct machine *machine, const struct definition *definition, c
                  struct error *refusal)
 {
 	const struct job_settings *settings = definition->job;
+	if (definition_check_unpruned(registry_find(machine->registry, definition->name, 0), refusal) != 0)
+		return 0;
 	int released = catalog_version_is_released(machine->catalog, definition->name, definition->version);
 	if (released == 1)
 		error_set(refusal, ERR_CONFLICT,

@@ -9,8 +9,10 @@
 #include "catalog/tables/jobs/builds.h"
 #include "coordinator/state/jobs/conflicts.h"
 #include "coordinator/state/jobs/job_files.h"
+#include "coordinator/state/projects/changes.h"
 #include "coordinator/state/projects/projects.h"
 #include "coordinator/state/jobs/images.h"
+#include "workflow/owners.h"
 #include "workflow/types/file_value.h"
 #include "coordinator/state/keys/internal.h"
 #include "catalog/tables/jobs/job_history.h"
@@ -220,21 +222,32 @@ bool job_retries_build(const struct job *job)
 	return job_kind(job) == JOB_WORKER && job->rollout.state == ROLLOUT_FAILED;
 }
 
+static enum change change_of(const struct machine *machine, const struct definition *definition)
+{
+	const struct job *job = definition->job->type == JOB_BATCH ? NULL : job_named(machine, definition->name);
+	if (job == NULL)
+		return CHANGE_STARTED;
+	return job->definition == definition && !job_retries_build(job) ? CHANGE_NONE : CHANGE_UPDATED;
+}
+
+const char *job_run_change(const struct machine *machine, const struct definition *definition)
+{
+	return change_names[change_of(machine, definition)];
+}
+
 static int run_job(struct machine *machine, const struct definition *definition, struct job **ret_job,
                    enum change *ret_change)
 {
-	struct job *job = definition->job->type == JOB_BATCH ? NULL : job_named(machine, definition->name);
-	if (job == NULL) {
+	*ret_change = change_of(machine, definition);
+	if (*ret_change == CHANGE_STARTED) {
 		struct buffer args = BUFFER_EMPTY;
-		*ret_change = CHANGE_STARTED;
 		job_default_args(definition, &args, NULL);
 		int code = job_create(machine, definition, &(struct job_origin){.args = buffer_slice(&args)}, ret_job);
 		buffer_finish(&args);
 		return code;
 	}
-	*ret_job = job;
-	*ret_change = job->definition == definition && !job_retries_build(job) ? CHANGE_NONE : CHANGE_UPDATED;
-	return *ret_change == CHANGE_UPDATED ? rollout_update(machine, job, definition) : 0;
+	*ret_job = job_named(machine, definition->name);
+	return *ret_change == CHANGE_UPDATED ? rollout_update(machine, *ret_job, definition) : 0;
 }
 
 int job_run(struct machine *machine, const struct definition *definition, struct job **ret_job)
@@ -395,6 +408,8 @@ int apply_dispatch_job(struct machine *machine, const struct command *command, s
 		code = released;
 	else if (definition == NULL || definition->kind != DEFINITION_JOB)
 		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no job %.*s", SLICE_ARGS(name));
+	else if (definition_check_unpruned(registry_find(machine->registry, name, 0), &refused) != 0)
+		*ret_answer = answer_error(refused.code, "%s", refused.text);
 	else if (released)
 		*ret_answer = answer_error(ERR_CONFLICT, "the files of version %u of job %.*s have been released by `job prune`",
 		                           definition->version, SLICE_ARGS(name));

@@ -3,6 +3,7 @@
 #define CLUSTERD_COORDINATOR_STATE_PROJECTS_INTERNAL_H
 
 #include "coordinator/state/jobs/internal.h"
+#include "coordinator/state/projects/changes.h"
 #include "coordinator/state/projects/projects.h"
 
 #define EACH_SERVICE(service, project)                                                                  \
@@ -11,6 +12,36 @@
 
 /* The `reason` of a waiting update which also stands for a later `restart`. */
 #define RESTART_IF_BLOCKED "it is restarted even if its update is blocked"
+
+/* A command while it is being decided. */
+struct plan {
+	struct machine *machine;
+	const struct command *command;
+	const struct project_change *change;
+	struct project *project;
+	const struct registration *trial; /* not NULL: this is a dry run, with these definitions */
+	uint64_t entry;                   /* marks the services to which it has given a step */
+	struct error refusal;
+	bool secrets_change;
+	uint64_t reverted_to;
+	struct changes changes;
+	struct buffer summary;   /* of the definitions that `apply` has changed */
+	struct json_writer json; /* the response, within its array `services` */
+};
+
+/* compose.c */
+int plan_up(struct plan *plan, struct buffer *diagnostics);
+int plan_revert(struct plan *plan, struct slice adopted, struct buffer *diagnostics);
+int plan_control(struct plan *plan);
+bool plan_is_for_run(const struct plan *plan);
+bool plan_has_step(const struct plan *plan, const struct project_service *service);
+bool plan_service(struct plan *plan, struct project_service *service, const struct definition *definition);
+void plan_batch(struct plan *plan, struct project_service *service, const struct definition *definition, bool runs);
+void plan_stop(struct plan *plan, struct project_service *service, enum project_step step);
+
+/* apply.c */
+int plan_apply(struct plan *plan, struct buffer *diagnostics);
+int plan_save_apply(struct plan *plan);
 
 /* revisions.c */
 /* Finds the service of this job, or adds it, which moves the others. */

@@ -1,4 +1,5 @@
-/* Projects: the jobs that have the same `project` setting, changed together.
+/* Projects: definitions that are changed together. Those of Compose are the jobs with the same `project` setting
+ * (compose.c), and applied ones own the names of some .flow files (apply.c).
  *
  * A command (commands.c) records what is wanted, in one log entry: definitions, secrets, a revision, and a step for each
  * service that it concerns. The leader (node/projects) decides when it is a step's turn, and the step then starts,
@@ -13,7 +14,17 @@
 #include "catalog/tables/jobs/projects.h"
 #include "coordinator/state/jobs/jobs.h"
 
-#define PROJECT_SERVICES_MAX 200U /* in one command */
+#define PROJECT_SERVICES_MAX 200U /* in one command of Compose */
+#define PROJECT_DEFINITIONS_MAX 1000U
+
+bool command_is_apply(const struct command *command);
+/* definitions.c: its sources as the table `unit` has them, without the texts of templates. */
+void command_print_sources(const struct command *command, struct buffer *files, struct buffer *attachments);
+/* Refuses more definitions than the project of this command may have. */
+int project_check_size(const struct command *command, const struct registration *trial, struct error *error);
+/* The response to a dry run of `up` or `apply`, whose files were compiled into `trial`. It changes nothing. */
+int project_plan(struct machine *machine, const struct command *command, const struct registration *trial,
+                 struct buffer *diagnostics, struct buffer *out, struct error *error);
 
 int apply_project(struct machine *machine, const struct command *command, struct answer *ret_answer);
 /* The job has been run or stopped by another command, which a step that still waits must not undo. */

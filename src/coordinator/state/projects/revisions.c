@@ -8,6 +8,7 @@
 #include "coordinator/state/jobs/good_versions.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #define ONE_OFF_SUFFIX " (run)"
 
@@ -18,13 +19,16 @@ bool project_is_one_off(const struct definition *definition)
 	return service.size > size && memcmp(service.data + service.size - size, ONE_OFF_SUFFIX, size) == 0;
 }
 
+static int compare_job_name(const void *name, const void *service)
+{
+	return slice_compare(*(const struct slice *)name, ((const struct project_service *)service)->job_name);
+}
+
 struct project_service *project_service_of(const struct project *project, struct slice job_name)
 {
-	EACH_SERVICE (service, project) {
-		if (slice_equal(service->job_name, job_name))
-			return service;
-	}
-	return NULL;
+	if (project->count == 0)
+		return NULL;
+	return bsearch(&job_name, project->services, project->count, sizeof *project->services, compare_job_name);
 }
 
 /* The services stay in the order of their job names, so that equal revisions have equal texts. */
@@ -39,7 +43,7 @@ struct project_service *project_service_add(struct project *project, const struc
 			*service = service[-1];
 		*service = (struct project_service){.job_name = definition->name};
 	}
-	service->name = definition->job->project_service;
+	service->name = project->is_applied ? definition->name : definition->job->project_service;
 	return service;
 }
 
@@ -102,9 +106,25 @@ static bool add_needed(const struct machine *machine, struct project *project)
 	return added;
 }
 
+/* The jobs of an applied project may have been started or reverted by the `job` commands. */
+static void follow_jobs(const struct machine *machine, struct project *project)
+{
+	EACH_SERVICE (service, project) {
+		const struct job *job = job_named(machine, service->job_name);
+		if (job == NULL || service->target == 0)
+			continue;
+		service->job = job->id;
+		service->version = job->definition->version;
+	}
+}
+
 int project_adopt(struct machine *machine, struct project *project)
 {
-	struct adoption adoption = {machine, project, jobs_flush(machine)};
+	struct adoption adoption = {machine, project, 0};
+	if (project->is_applied) {
+		follow_jobs(machine, project);
+		return 0;
+	}
 	registry_each_newest(machine->registry, adopt_job, &adoption);
 	while (project->revision == 0 && add_needed(machine, project))
 		continue;
@@ -199,17 +219,22 @@ int project_way_back(const struct machine *machine, struct project *project, uin
 {
 	struct slice present = project_print_targets(project);
 	struct slice services = present;
+	struct project_source source = {0};
 	struct buffer why = BUFFER_EMPTY;
 	int code = 0;
 	*ret_revision = 0;
 	for (uint64_t revision = project->revision; revision > 0 && *ret_revision == 0 && code == 0; revision--) {
 		code = catalog_project_revision_read(machine->catalog, project, revision, &services);
+		if (code == 0 && project->is_applied)
+			code = catalog_project_source_read(machine->catalog, project, revision, &source);
 		if (code != 0 || services.data == NULL)
 			break;
 		buffer_clear(&why);
-		if (slice_equal(services, present))
+		if (project->is_applied ? revision == project->revision : slice_equal(services, present))
 			buffer_append_string(&why, "it has the present versions, and a revert restores no secret");
-		else if (slice_is(services, "[]") && machine->version >= FEATURE_GOOD_VERSIONS)
+		else if (project->is_applied && slice_is(source.files, "[]"))
+			buffer_append_string(&why, "it has no files");
+		else if (!project->is_applied && slice_is(services, "[]") && machine->version >= FEATURE_GOOD_VERSIONS)
 			buffer_append_string(&why, "it has no services");
 		else
 			code = find_flaw(machine, project, revision, services, &why);

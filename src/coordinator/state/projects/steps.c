@@ -7,12 +7,14 @@
 #include "catalog/tables/jobs/job_volumes.h"
 #include "catalog/tables/jobs/services.h"
 #include "catalog/tables/jobs/verdicts.h"
+#include "coordinator/state/jobs/job_files.h"
 #include "coordinator/state/jobs/job_verdicts.h"
 #include "coordinator/state/jobs/task_ends.h"
 
 int project_cancel_step(struct machine *machine, const struct definition *definition)
 {
-	if (machine->version < FEATURE_PROJECTS || definition->job->project.size == 0)
+	if (machine->version < FEATURE_PROJECTS ||
+	    (definition->job->project.size == 0 && machine->version < FEATURE_APPLY))
 		return 0;
 	int code = catalog_awaited_put(machine->catalog, definition->name, NULL);
 	return code != 0 ? code : catalog_project_service_cancel(machine->catalog, definition->name);
@@ -101,8 +103,20 @@ int project_check_version(const struct machine *machine, const struct definition
 	return released < 0 ? released : refusal->code == 0 ? check_imports(machine, definition, refusal) : 0;
 }
 
+/* The runs of a schedule finish, and so do the batch jobs of workflows. */
+static int stop_applied_job(struct machine *machine, const struct project_service *service)
+{
+	struct job *job = job_named(machine, service->job_name);
+	job = job != NULL ? job : job_find(machine, service->job);
+	if (job == NULL || job->state == JOB_STOPPING || job->call.of.instance != 0)
+		return 0;
+	return job_kind(job) == JOB_PERIODIC ? schedule_retire(machine, job) : job_stop(machine, job, NULL);
+}
+
 int project_stop_jobs(struct machine *machine, const struct project *project, struct slice job_name)
 {
+	if (project->is_applied)
+		return stop_applied_job(machine, project_service_of(project, job_name));
 	int code = 0;
 	for (struct job *job = machine->jobs; job != NULL && code == 0;) {
 		const struct definition *definition = job->definition;
@@ -163,7 +177,7 @@ static int run(struct machine *machine, struct project *project, struct project_
 	service->job = job->id;
 	service->version = definition->version;
 	service->count = project_step_updates(service) ? definition->job->count : service->count;
-	if (code == 0 && job_kind(job) == JOB_SERVICE && job->count != service->count)
+	if (code == 0 && job_kind(job) == JOB_SERVICE && job->count != service->count && !project->is_applied)
 		code = change_job(machine,
 		                  &(struct command){.kind = COMMAND_SCALE_JOB, .scale_job = {job->id, service->count}});
 	return code;
@@ -245,7 +259,7 @@ int project_advance(struct machine *machine, struct project *project, const stru
 			code = take_step(machine, project, service);
 		if (code == 0 && service->state == STEP_DONE)
 			code = verdict_reset(machine, job_find(machine, service->job));
-		if (code == 0 && service->job != earlier)
+		if (code == 0 && service->job != earlier && !project->is_applied)
 			code = excuse(machine, project, service);
 		if (code == 0)
 			code = catalog_project_service_put(machine->catalog, project->name, service);
