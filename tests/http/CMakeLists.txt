@@ -26,3 +26,7 @@ add_test(NAME http/generated_deployments_50
 set_tests_properties(http/generated_deployments_50 PROPERTIES TIMEOUT 1200 LABELS long)
 # Even the smaller runs of these three take too much processor time for CI.
 set_tests_properties(http/requests_failover http/worker_failover http/generated_deployments PROPERTIES LABELS long)
+add_test(NAME http/apply_generated_50
+  COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
+          SEEDS=2-51 ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_apply_generated.py)
+set_tests_properties(http/apply_generated_50 PROPERTIES TIMEOUT 1200 LABELS long)

@@ -1,5 +1,7 @@
 #include "command.h"
 
+#include "projects/commands_projects.h"
+
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,6 +29,7 @@ const struct command_topic *const command_topics[] = {
 	&commands_dev,
 	&commands_workflows,
 	&commands_jobs,
+	&commands_projects,
 	&commands_compose,
 	&commands_volumes,
 	&commands_ingress,

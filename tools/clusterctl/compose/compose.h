@@ -32,6 +32,7 @@ struct compose {
 	struct compose_words named;    /* the services that the command is about; none: all */
 	bool only_starts;              /* a new service is awaited until it has started, whatever becomes of it */
 	msec wait_limit;               /* 0: none */
+	bool is_applied;               /* it only follows the jobs of `apply` */
 	bool all_profiles;
 	const char *stage; /* the directory that stands for the project's; NULL: there is none yet */
 	bool keeps_stage;

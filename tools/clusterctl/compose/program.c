@@ -88,5 +88,7 @@ int compose_pause(struct compose *compose, struct waiting *waiting)
 {
 	if (compose->wait_limit > 0 && waiting_time(waiting) >= compose->wait_limit)
 		return FAIL_WITH(EXIT_FAILED, "the services are not ready within --wait-timeout; see `compose ps`");
-	return wait_more(waiting, "the cluster continues in the background\nSee: clusterctl compose ps");
+	return wait_more(waiting, compose->is_applied
+	                                  ? "the cluster continues in the background"
+	                                  : "the cluster continues in the background\nSee: clusterctl compose ps");
 }

@@ -170,7 +170,9 @@ static enum outcome show(struct compose *compose, const char *const *row, struct
 		buffer_clear(&watched->shown);
 		buffer_append_slice(&watched->shown, buffer_slice(&line));
 	}
-	if (outcome == FAILED && is(row, STEP_STATE, "done"))
+	if (outcome == FAILED && is(row, STEP_STATE, "done") && compose->is_applied)
+		fprintf(stderr, "See: clusterctl job logs %s\n", row[SERVICE]);
+	else if (outcome == FAILED && is(row, STEP_STATE, "done"))
 		fprintf(stderr, "See: clusterctl compose -p %s logs %s\n", compose->name, row[SERVICE]);
 	if (outcome == FAILED && is(row, HAS_STARTED, "1") && GIVEN(compose, "--detach"))
 		compose_note(compose, "`up --detach` waits until the services are ready");
@@ -238,7 +240,8 @@ int compose_follow(struct compose *compose, const struct compose_words *changes)
 		watched[i].is_dependency = strcmp(changes->all[2 * i + 1], "kept") == 0;
 		watched[i].stops = strcmp(changes->all[2 * i + 1], "stopped") == 0;
 	}
-	interrupt_say("clusterctl: the cluster continues in the background\nSee: clusterctl compose ps\n");
+	interrupt_say("clusterctl: the cluster continues in the background\nSee: clusterctl %s%s\n",
+	              compose->is_applied ? "project show " : "compose ps", compose->is_applied ? compose->name : "");
 	for (bool waits = true; waits && code == EXIT_DONE;) {
 		struct compose round = {.context = compose->context, .name = compose->name};
 		struct compose_words cells;

@@ -8,6 +8,7 @@
 
 #include "interrupt.h"
 #include "jobs/job_query.h"
+#include "projects/plan.h"
 #include "workflows/registration.h"
 
 #include "base/memory.h"
@@ -234,6 +235,21 @@ static int send_job(struct context *context, const struct arguments *arguments, 
 	return code;
 }
 
+static int plan_job(struct context *context, const struct arguments *arguments, const char *name, struct slice text,
+                    const struct pack *pack)
+{
+	const struct project_files files = {.chosen = pack, .archive = options_archive(arguments)};
+	struct buffer json = BUFFER_EMPTY;
+	int code = need_plans(context);
+	if (code == EXIT_DONE)
+		warn_of_dropped_options(context, name);
+	if (code == EXIT_DONE && register_project(context, SOURCE_PATH, text, files, REGISTRATION_PLAN, &json) != 0)
+		code = report(context);
+	code = code == EXIT_DONE ? print_plan(context, buffer_slice(&json)) : plan_exit(code);
+	buffer_finish(&json);
+	return code;
+}
+
 static const char *usage_fault(const struct arguments *arguments, bool sends_files)
 {
 	if (arguments->rest_count == 0 && !flag_given(arguments, "--image"))
@@ -245,6 +261,9 @@ static const char *usage_fault(const struct arguments *arguments, bool sends_fil
 		return "--exclude has no effect with --no-files, or without a command";
 	if (flag_given(arguments, "--check") && flag_given(arguments, "--print"))
 		return "--check and --print cannot be combined";
+	if (flag_given(arguments, "--dry-run") &&
+	    (flag_given(arguments, "--check") || flag_given(arguments, "--print")))
+		return "--dry-run cannot be combined with --check or --print";
 	return NULL;
 }
 
@@ -264,7 +283,11 @@ int run_deploy(struct context *context, const struct arguments *arguments)
 		code = EXIT_USAGE;
 	if (code == EXIT_DONE && sends_files && flag_given(arguments, "--print"))
 		fputs("warning: once `job run` has sent them, the role read can read these files\n", stderr);
-	if (code == EXIT_DONE && flag_given(arguments, "--print"))
+	if (flag_given(arguments, "--dry-run"))
+		code = code == EXIT_DONE
+		               ? plan_job(context, arguments, buffer_string(&name), buffer_slice(&text), &pack)
+		               : plan_exit(code);
+	else if (code == EXIT_DONE && flag_given(arguments, "--print"))
 		fputs(buffer_string(&text), stdout);
 	else if (code == EXIT_DONE)
 		code = send_job(context, arguments, buffer_string(&name), buffer_slice(&text), &pack);

@@ -49,6 +49,8 @@ static const struct command_line commands[] = {
 				{"--no-files", NULL, NULL, "send no files, as for code that is in the image"},
 				{"--check", NULL, NULL,
                                  "start the build without giving it work, and report which instances could move to it"},
+				{"--dry-run", NULL, NULL,
+                                 "only print the plan; exits 1 if there are changes, and 2 if it would be refused"},
 				{"--print", NULL, NULL, "print the job as a .flow file instead of running it"},
 				{"--move", NULL, "automatic|never",
                                  "whether instances of old builds move to the new one (default: as before, or never)"},

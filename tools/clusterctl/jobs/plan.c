@@ -1,6 +1,7 @@
 #include "command.h"
 
 #include "base/json_reader.h"
+#include "projects/plan.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -110,6 +111,10 @@ int run_job_plan(struct context *context, const struct arguments *arguments)
 		else
 			changes = changes || strcmp(json_get_text(row, "change", &kind), "unchanged") != 0;
 		buffer_finish(&kind);
+	}
+	if (context->form == OUTPUT_TABLE && json_get_bool(buffer_slice(&json), "changes")) {
+		puts("\nIn detail:");
+		print_plan_lines(json_get(buffer_slice(&json), "plan"));
 	}
 	buffer_finish(&json);
 	return changes ? EXIT_FAILED : EXIT_DONE;

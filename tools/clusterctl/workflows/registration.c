@@ -5,6 +5,7 @@
 #include "files.h"
 
 #include "base/memory.h"
+#include "base/name_map.h"
 #include "wire/content.h"
 #include "workflow/registry.h"
 #include "queries/cluster.h"
@@ -44,6 +45,9 @@ struct parcel {
 	struct pack_rules rules;
 	struct item *items; /* by name, in the order in which they were found */
 	bool uploaded;
+	size_t first, end; /* the sources whose attachments are being chosen */
+	bool is_applied;   /* Then that is one source at a time. */
+	struct name_map places; /* of `apply`: the first path that each attachment stands for */
 	Clusterd__Wire__Register message;
 };
 
@@ -210,8 +214,8 @@ static int select_files(struct parcel *parcel, const char *name, const char *pat
 static char *find_file(const struct parcel *parcel, const char *file, struct stat *ret_status)
 {
 	char *path = NULL;
-	assert(parcel->message.n_files > 0);
-	for (size_t i = 0; i < parcel->message.n_files; i++) {
+	assert(parcel->first < parcel->end);
+	for (size_t i = parcel->first; i < parcel->end; i++) {
 		const char *source = parcel->message.files[i]->path;
 		const char *slash = strrchr(source, '/');
 		mem_free(path);
@@ -220,6 +224,41 @@ static char *find_file(const struct parcel *parcel, const char *file, struct sta
 			break;
 	}
 	return path;
+}
+
+/* The path on this machine of an attachment of the current source. */
+static const char *place_of(struct parcel *parcel, const char *name)
+{
+	struct stat status;
+	const char *archive = image_archive_path(slice_of(name)).data;
+	char *path = find_file(parcel, archive != NULL ? archive : name, &status);
+	char *real = realpath(path, NULL);
+	const char *kept = arena_string(&parcel->arena, slice_of(real != NULL ? real : path));
+	free(real);
+	mem_free(path);
+	return kept;
+}
+
+static int note_place(struct parcel *parcel, const char *name)
+{
+	name_map_add(&parcel->places, slice_of(name), place_of(parcel, name));
+	return 0;
+}
+
+/* The sources of a unit share their attachments, and an entry of `files` takes all that are below it. So neither a name
+ * nor a directory above it may stand for something else in another source. */
+static int check_place(struct parcel *parcel, const char *name)
+{
+	char *part = arena_string(&parcel->arena, slice_of(name));
+	for (char *end = part + strlen(part); end != NULL; end = strrchr(part, '/')) {
+		*end = '\0';
+		const char *other = name_map_get(&parcel->places, slice_of(part));
+		if (other != NULL && strcmp(other, place_of(parcel, part)) != 0)
+			return error_set(&parcel->context->error, ERR_CONFLICT,
+			                 "the attachment %s stands for both %s and %s; rename one, or apply them as two projects",
+			                 part, other, place_of(parcel, part));
+	}
+	return 0;
 }
 
 /* `name` is an entry of `files`, a template or the archive of an image. */
@@ -265,6 +304,30 @@ static int refuse_sources(const char *diagnostics, int code, struct error *error
 	return error_set(error, code, "nothing was registered");
 }
 
+/* Each source gets the attachments, and with them the versions, that it would get if it were registered alone. */
+static int visit_by_source(struct parcel *parcel, int (*visit)(struct parcel *parcel, const char *name))
+{
+	int code = 0;
+	for (parcel->first = 0; parcel->first < parcel->message.n_files && code == 0; parcel->first++) {
+		struct buffer names = BUFFER_EMPTY;
+		parcel->end = parcel->first + 1;
+		parcel->members = 0;
+		code = registry_attachments(&parcel->sources[parcel->first], 1, &names, NULL, &parcel->context->error);
+		for (size_t at = 0; code == 0 && at < names.size; at += strlen(names.data + at) + 1)
+			code = visit(parcel, names.data + at);
+		buffer_finish(&names);
+	}
+	return code;
+}
+
+static int choose_by_source(struct parcel *parcel)
+{
+	int code = visit_by_source(parcel, note_place);
+	code = code != 0 ? code : visit_by_source(parcel, check_place);
+	name_map_finish(&parcel->places);
+	return code != 0 ? code : visit_by_source(parcel, choose);
+}
+
 static int add_attachments(struct parcel *parcel, struct error *error)
 {
 	struct buffer names = BUFFER_EMPTY;
@@ -277,7 +340,9 @@ static int add_attachments(struct parcel *parcel, struct error *error)
 	parcel->rules = (struct pack_rules){.context = parcel->context, .named = &named};
 	for (size_t at = 0; at < names.size; at += strlen(names.data + at) + 1)
 		pack_paths_add(&named, slice_of(names.data + at));
-	for (size_t at = 0; code == 0 && at < names.size; at += strlen(names.data + at) + 1)
+	if (code == 0 && parcel->is_applied)
+		code = choose_by_source(parcel);
+	for (size_t at = 0; code == 0 && !parcel->is_applied && at < names.size; at += strlen(names.data + at) + 1)
 		code = choose(parcel, names.data + at);
 	if (code == 0 && parcel->message.private_files && parcel->message.run_jobs && parcel->items != NULL &&
 	    cluster_has_feature(parcel->context, FEATURE_PRIVATE_FILES) == 0)
@@ -336,7 +401,7 @@ static int send_parcel(struct context *context, struct parcel *parcel, struct bu
 
 static void parcel_init(struct parcel *parcel, struct context *context, size_t count, enum registration_mode mode)
 {
-	*parcel = (struct parcel){.context = context};
+	*parcel = (struct parcel){.context = context, .end = count};
 	clusterd__wire__register__init(&parcel->message);
 	parcel->message.check_only = mode == REGISTRATION_CHECK;
 	parcel->message.run_jobs = mode == REGISTRATION_RUN || mode == REGISTRATION_CHECK_BUILD;
@@ -346,13 +411,15 @@ static void parcel_init(struct parcel *parcel, struct context *context, size_t c
 	parcel->message.files = arena_alloc(&parcel->arena, count * sizeof *parcel->message.files);
 }
 
-int register_files(struct context *context, const char *const *paths, int count, enum registration_mode mode,
-                   struct buffer *ret_json)
+static int register_paths(struct context *context, const char *const *paths, size_t count, enum registration_mode mode,
+                          Clusterd__Wire__ProjectChange *change, struct buffer *ret_json)
 {
 	struct parcel parcel;
 	int code = 0;
-	parcel_init(&parcel, context, (size_t)count, mode);
-	for (int i = 0; i < count && code == 0; i++)
+	parcel_init(&parcel, context, count, mode);
+	parcel.message.project = change;
+	parcel.is_applied = change != NULL;
+	for (size_t i = 0; i < count && code == 0; i++)
 		code = add_source(&parcel, paths[i], &context->error);
 	if (code == 0)
 		code = add_attachments(&parcel, &context->error);
@@ -360,6 +427,18 @@ int register_files(struct context *context, const char *const *paths, int count,
 		code = send_parcel(context, &parcel, ret_json);
 	arena_finish(&parcel.arena);
 	return code;
+}
+
+int register_files(struct context *context, const char *const *paths, int count, enum registration_mode mode,
+                   struct buffer *ret_json)
+{
+	return register_paths(context, paths, (size_t)count, mode, NULL, ret_json);
+}
+
+int register_applied(struct context *context, const char *const *paths, size_t count, Clusterd__Wire__ProjectChange *change,
+                     struct buffer *ret_json)
+{
+	return register_paths(context, paths, count, change->dry_run ? REGISTRATION_PLAN : REGISTRATION_ONLY, change, ret_json);
 }
 
 static int add_pins(struct parcel *parcel, struct error *error)

@@ -19,6 +19,9 @@ struct project_files {
 /* As register_text, but the files stay out of the table `file`, and the role `read` cannot download them. */
 int register_project(struct context *context, const char *path, struct slice text, struct project_files files,
                      enum registration_mode mode, struct buffer *ret_json);
+/* Sends the files of `apply`. The attachments of each are relative to its own directory. */
+int register_applied(struct context *context, const char *const *paths, size_t count,
+                     Clusterd__Wire__ProjectChange *change, struct buffer *ret_json);
 /* Whether all servers are new enough for a feature of workflow/version.h. Returns 1, 0, or an ERR_ code. */
 int cluster_has_feature(struct context *context, int feature);
 

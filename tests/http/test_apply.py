@@ -1,0 +1,171 @@
+"""Projects of .flow files: their owners, plans, pruning and reverts. test_apply_generated.py edits random ones."""
+
+import json
+import subprocess
+import unittest
+
+from harness import CLUSTERCTL, NodeTest, until
+
+SERVES = 'type = service  exec = ["sleep", "300"]  cpu = 0.01  update = {min_healthy: 0s, drain: 0s}'
+RARELY = 'type = periodic  schedule = "0 2 29 2 *"'
+
+
+class Apply(NodeTest):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.node = cls.start("a")
+        cls.node.await_ready()
+
+    def ctl(self, *words, code=0):
+        done = subprocess.run(
+            [CLUSTERCTL, "--data-dir", self.node.directory, *words],
+            cwd=self.root, capture_output=True, text=True, timeout=100, check=False,
+        )
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stdout if "json" in words else done.stdout + done.stderr
+
+    def write(self, path, text):
+        (self.root / path).parent.mkdir(parents=True, exist_ok=True)
+        (self.root / path).write_text(text)
+        return path
+
+    def apply(self, project, text, *options, code=0):
+        self.write(f"{project}/all.flow", text)
+        return self.ctl("apply", "-p", project, project, *options, code=code)
+
+    def plan(self, project, text, *options, code=1):
+        return json.loads(self.apply(project, text, "--dry-run", "-o", "json", *options, code=code))["plan"]
+
+    def jobs(self, name, columns="version, state"):
+        return self.node.sql(f"SELECT {columns} FROM job WHERE name = '{name}' ORDER BY id")
+
+    def test_a_name_has_one_owner_even_after_a_restart(self):
+        text = "workflow Owned() -> Number { 1 }"
+        self.apply("first", text)
+        self.node.kill()
+        (self.node.directory / "http-endpoint").unlink()
+        type(self).node = self.start("a")
+        self.node.await_ready()
+        other = self.write("other.flow", text.replace("1", "2") + ' job unowned { exec = ["true"] }')
+        for command in "run", "process register", "job run", "job plan", "apply -p second --adopt":
+            self.assertIn("project first", self.ctl(*command.split(), other, code=1))
+        declared = self.node.request("POST", "/v1/declarations", {"workflows": [{"name": "Owned"}]})
+        self.assertIn(b"project first", declared.body)
+        self.assertIn("project first", self.apply("second", text, code=1))
+        self.assertEqual(self.ctl("run", "first/all.flow"), "1\n")
+        self.ctl("project", "remove", "first", "--release")
+        self.assertIn("--adopt", self.ctl("apply", "-p", "second", other, code=1))
+        self.assertIn("Owned@1: adopted", self.apply("second", text))
+        self.assertIn("another command", self.apply("second", text, "--expected", "0", code=1))
+
+    def test_the_two_kinds_refuse_each_other(self):
+        service = f'job stack_web {{ {SERVES}  project = {{name: "stack", service: "web"}} }}'
+        self.assertTrue(self.node.post("/v1/projects/stack/up?dry_run=true", service)["changes"])
+        self.assertEqual(self.node.request("GET", "/v1/projects/stack").status, 404)
+        self.node.post("/v1/projects/stack/up", service)
+        self.assertIn("Compose", self.apply("stack", "workflow Stacked() -> Number { 1 }", code=1))
+        self.assertIn("project stack", self.apply("kinds", f"job stack_web {{ {SERVES} }}", "--adopt", code=1))
+        self.apply("kinds", f"job kind {{ {SERVES} }}")
+        for action in "down", "stop", "revert":
+            self.assertIn("clusterctl apply", self.ctl("compose", "-p", "kinds", action, code=1))
+        self.assertNotIn("kinds", self.ctl("compose", "ls"))
+        self.assertRegex(self.ctl("project", "list"), r"kinds +1 +1")
+        self.assertRegex(self.ctl("project", "show", "kinds"), r"kind +job +1 .*running")
+        listed = {project["name"]: project for project in self.node.get("/v1/projects")["items"]}
+        self.assertEqual([listed["stack"]["kind"], listed["kinds"]["kind"]], ["compose", "apply"])
+        self.assertEqual([service["running"] for service in listed["kinds"]["services"]], [1])
+
+    def test_only_a_needed_batch_job_runs_and_only_once(self):
+        def text(migration, release):
+            return f"""job purge {{ parameters = {{day: Text}}  exec = ["true", day] }}
+                job migrate {{ exec = ["{migration}"]  retries = 0 }}
+                job site {{ {SERVES}  needs = "migrate"  env = {{RELEASE: "{release}"}} }}"""
+
+        self.apply("batch", text("true", 1))
+        self.ctl("job", "scale", "site", "2")
+        self.assertIn("job scale", self.apply("batch", text("true", 2)))
+        self.assertEqual(self.jobs("migrate") + self.jobs("purge"), [[1, "completed"]])
+        self.apply("batch", text("false", 3), code=1)
+        self.assertEqual(self.jobs("site", "version, count"), [[2, 2]])
+        self.apply("batch", text("false", 4), code=1)
+        self.assertIn("skipping revision 3", self.ctl("project", "revert", "batch"))
+        self.assertIn("no changes", self.apply("batch", text("true", 2), "--dry-run"))
+
+    def test_pruning_keeps_runs_and_retries(self):
+        step = f'process Gate() -> () {{ exec = ["test", "-e", "{self.root}/gate"]  retries = 0 }}'
+        rest = f"""workflow Gated() -> () {{ Gate() }}  workflow Waits() -> Bool {{ signal("go") as Bool }}
+            job waits {{ {RARELY}  workflow = Waits }}  job tool {{ exec = ["true"] }}"""
+        self.apply("pruned", step + rest)
+        self.ctl("workflow", "start", "Gated", "--key", "gated", "--wait", code=1)
+        self.ctl("job", "dispatch", "waits")
+        self.assertIn("Gated uses Gate", self.apply("pruned", rest, "--prune", code=1))
+        user = "workflow User() -> () { Gate() }"
+        self.apply("user", user)
+        self.assertIn("User of the project user", self.ctl("project", "remove", "pruned", code=1))
+        self.ctl("project", "remove", "user")
+        self.ctl("project", "remove", "pruned")
+        for command in "workflow start Gated@1", "job dispatch tool", "job start waits", "apply -p user user":
+            self.assertIn("was pruned", self.ctl(*command.split(), code=1))
+        self.write("gate", "")
+        self.ctl("workflow", "retry", "gated")
+        self.ctl("workflow", "wait", "gated")
+        self.ctl("workflow", "signal", str(self.jobs("waits", "instance")[1][0]), "go", "true")
+        until(lambda: self.jobs("waits") == [[1, "stopped"], [1, "completed"]])
+        self.ctl("run", self.write("again.flow", step + rest), "-p", "Gated")
+
+    def test_volumes_and_routes(self):
+        def text(name, volume):
+            return f"""job {name} {{ {SERVES}  volumes = {{{volume}: "data"}}  ports = ["http"]
+                route = {{host: "shop.test", port: "http"}} }}"""
+
+        self.apply("live", text("live", "old"))
+        until(lambda: self.node.sql("SELECT 1 FROM volume WHERE job = 'live' AND created"))
+        self.assertEqual(self.plan("copy", text("copy", "old"), code=2)["routes"][0]["conflicts_with"], "live")
+        self.assertIn("project live", self.apply("copy", text("copy", "old"), code=1))
+        self.assertIn("volume old", self.apply("live", text("live", "new"), code=1))
+        plan = self.plan("live", text("renamed", "old"), "--prune")
+        self.assertEqual([(row["job"], row["change"]) for row in plan["volumes"]],
+                         [("renamed", "empty"), ("live", "left")])
+
+    def test_attachments_are_relative_to_their_file_and_revert(self):
+        text = """process Read{0}() -> Text {{ exec = ["cat", "note"]  files = ["note"]  stdout = text }}
+            workflow Note{0}() -> Text {{ Read{0}() }}"""
+        self.write("notes/note", "not this one")
+        self.write("notes/.hidden/broken.flow", "{")
+        self.write("notes/below/note", "first")
+        self.write("notes/below/read.flow", text.format(""))
+        self.apply("notes", "", "notes/below")
+        self.assertIn("stands for both", self.apply("notes", text.format("Other"), code=1))
+        self.write("notes/below/note", "private")
+        plan = self.plan("notes", "")
+        self.assertEqual(plan["definitions"][0]["attachments"], [{"path": "note", "change": "changed"}])
+        self.assertNotIn("private", str(plan))
+        self.apply("notes", "")
+        self.ctl("project", "revert", "notes")
+        self.assertEqual(self.ctl("workflow", "start", "Note", "--wait"), '"first"\n')
+
+    def test_files_without_a_project_are_warned_of(self):
+        self.assertIn("the step Sweep", self.ctl("job", "run", self.write("loose.flow", f"""
+            job sweep {{ exec = ["true"] }}  process Sweep() -> () {{ job = sweep }}  process Load() -> Number
+            workflow Loose() -> Number {{ Load() }}  job loose {{ {RARELY}  workflow = Loose }}""")))
+        instance = self.ctl("workflow", "start", "Loose").split()[0]
+        warnings = self.node.post("/v1/definitions?path=new.flow", "process Load() -> Text")["diagnostics"]
+        self.assertRegex(str(warnings), f"from loose.flow.*of Loose, such as {instance}; the schedule loose")
+        self.assertEqual(self.node.post("/v1/definitions?path=ci/new.flow", "process Load() -> ()")["diagnostics"], [])
+
+    def test_other_plans(self):
+        self.assertIn("+ worker planned: started",
+                      self.ctl("deploy", "--name", "planned", "--no-files", "--dry-run", "--", "true", code=1))
+        self.assertIn("+ workflow Planned@1: added", self.ctl("job", "plan", self.write(
+            "planned.flow", f"workflow Planned() -> Number {{ 1 }}  job planned {{ {SERVES} }}"), code=1))
+        self.assertEqual(self.node.sql("SELECT name FROM process WHERE name LIKE 'planned'"), [])
+
+    def test_limits(self):
+        many = "".join(f"process Many{n}() -> ()\n" for n in range(1001))
+        self.assertIn("at most 1000", self.apply("many", many, "--dry-run", code=2))
+        self.assertIn("declare nothing", self.apply("many", "", code=1))
+
+
+if __name__ == "__main__":
+    unittest.main()

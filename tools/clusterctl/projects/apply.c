@@ -1,0 +1,205 @@
+/* `apply` and the `project` commands. Each change is one request, after which this only watches, as `compose up` does. */
+#include "projects/commands_projects.h"
+
+#include "compose/compose.h"
+#include "projects/plan.h"
+#include "workflows/registration.h"
+
+#include "base/memory.h"
+#include "base/name_map.h"
+
+#include <errno.h>
+#include <fts.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+/* --- finding the files --- */
+
+struct sources {
+	struct compose_words paths;
+	struct name_map seen; /* by device and inode, because paths may overlap */
+};
+
+static int compare_entries(const FTSENT **left, const FTSENT **right)
+{
+	return strcmp((*left)->fts_name, (*right)->fts_name);
+}
+
+static bool is_source(const FTSENT *entry)
+{
+	const char *suffix = strrchr(entry->fts_name, '.');
+	return entry->fts_level == FTS_ROOTLEVEL || (suffix != NULL && strcmp(suffix, ".flow") == 0);
+}
+
+/* What cannot be read is an error, because its definitions would otherwise be pruned. */
+static int find_sources(const char *path, struct sources *sources)
+{
+	struct arena *arena = &sources->seen.arena;
+	FTS *tree = fts_open((char *[]){unconst(path), NULL}, FTS_LOGICAL, compare_entries);
+	int code = EXIT_DONE;
+	bool found = false;
+	if (tree == NULL)
+		return FAIL_WITH(EXIT_FAILED, "cannot read \"%s\": %s", path, strerror(errno));
+	for (FTSENT *entry; code == EXIT_DONE && (entry = fts_read(tree)) != NULL;) {
+		int kind = entry->fts_info;
+		if (entry->fts_level != FTS_ROOTLEVEL &&
+		    (entry->fts_name[0] == '.' || strcmp(entry->fts_name, "node_modules") == 0)) {
+			fts_set(tree, entry, FTS_SKIP);
+		} else if (kind == FTS_DNR || kind == FTS_ERR || kind == FTS_NS) {
+			code = FAIL_WITH(EXIT_FAILED, "cannot read %s: %s", entry->fts_path,
+			                 strerror(entry->fts_errno));
+		} else if (!S_ISDIR(entry->fts_statp->st_mode) && is_source(entry)) {
+			const uint64_t id[] = {entry->fts_statp->st_dev, entry->fts_statp->st_ino};
+			found = true;
+			if (name_map_add(&sources->seen, (struct slice){(const char *)id, sizeof id}, path))
+				compose_words_add(&sources->paths, arena,
+				                  arena_string(arena, slice_of(entry->fts_path)));
+		}
+	}
+	fts_close(tree);
+	return code != EXIT_DONE || found ? code : FAIL_WITH(EXIT_FAILED, "there is no .flow file in %s", path);
+}
+
+/* --- changing a project --- */
+
+static int read_revision(struct context *context, const char *name, bool must_exist, uint64_t *ret_revision)
+{
+	struct slice row = {0};
+	int code = check_text(name, "the project") ? need_plans(context) : EXIT_USAGE;
+	if (code != EXIT_DONE || (code = ask_row(context, SQL(APPLIED_REVISION, name), &row)) != EXIT_DONE)
+		return code;
+	*ret_revision = (uint64_t)cell_number(row, 0);
+	if (must_exist && *ret_revision == 0)
+		return FAIL_WITH(EXIT_FAILED,
+		                 "there is no applied project %s; see `clusterctl project list`, or for Compose "
+		                 "`clusterctl compose ls`",
+		                 name);
+	return EXIT_DONE;
+}
+
+static int follow(struct context *context, const char *name, struct slice json)
+{
+	struct compose watcher = {.context = context,
+	                          .arguments = context->arguments,
+	                          .name = name,
+	                          .is_applied = true,
+	                          .revision = (uint64_t)json_get_number(json, "revision")};
+	struct compose_words changes = {0};
+	JSON_EACH (item, json_get(json, "services")) {
+		compose_words_add(&changes, &watcher.arena, json_keep(&watcher.arena, json_get(item, "job")));
+		compose_words_add(&changes, &watcher.arena, json_keep(&watcher.arena, json_get(item, "change")));
+	}
+	int code = compose_follow(&watcher, &changes);
+	arena_finish(&watcher.arena);
+	return code;
+}
+
+static int show(struct context *context, const Clusterd__Wire__ProjectChange *change, struct slice json)
+{
+	if (json_get_number(json, "reverted_to") != 0)
+		fprintf(stderr, "using the files of revision %lld\n", json_get_number(json, "reverted_to"));
+	int code = print_plan(context, json);
+	fprintf(stderr, "%s %s at revision %lld\n", change->name, change->dry_run ? "stays" : "is",
+	        json_get_number(json, "revision"));
+	if (change->dry_run)
+		return code;
+	return flag_given(context->arguments, "--no-wait") ? EXIT_DONE : follow(context, change->name, json);
+}
+
+static int send_change(struct context *context, Clusterd__Wire__ProjectChange *change, const char *const *paths,
+                       int count)
+{
+	struct sources sources = {0};
+	struct buffer json = BUFFER_EMPTY;
+	int code = EXIT_DONE;
+	change->conditional = true;
+	change->dry_run = flag_given(context->arguments, "--dry-run");
+	for (int i = 0; i < count && code == EXIT_DONE; i++) {
+		if (strcmp(paths[i], "-") == 0)
+			compose_words_add(&sources.paths, &sources.seen.arena, paths[i]);
+		else
+			code = find_sources(paths[i], &sources);
+	}
+	code = code != EXIT_DONE ? code : read_revision(context, change->name, count == 0, &change->expected);
+	if (code == EXIT_DONE && !flag_number(context->arguments, "--expected", &change->expected))
+		code = EXIT_USAGE;
+	if (code == EXIT_DONE && register_applied(context, sources.paths.all, sources.paths.count, change, &json) != 0)
+		code = report(context);
+	code = code == EXIT_DONE ? show(context, change, buffer_slice(&json))
+	       : change->dry_run ? plan_exit(code)
+	                         : code;
+	buffer_finish(&json);
+	name_map_finish(&sources.seen);
+	return code;
+}
+
+int run_apply(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__ProjectChange change = CLUSTERD__WIRE__PROJECT_CHANGE__INIT;
+	change.action = PROJECT_APPLY;
+	change.name = unconst(flag_value(arguments, "--project"));
+	change.remove_orphans = flag_given(arguments, "--prune");
+	change.release = flag_given(arguments, "--release");
+	change.adopt = flag_given(arguments, "--adopt");
+	if (change.name == NULL)
+		return FAIL_WITH(EXIT_USAGE, "name the project, as in `clusterctl apply --project sales .`");
+	return send_change(context, &change, arguments->values, arguments->value_count);
+}
+
+int run_project_revert(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__ProjectChange change = CLUSTERD__WIRE__PROJECT_CHANGE__INIT;
+	long long revision = 0;
+	if (arguments->value_count > 1 && json_integer(slice_of(arguments->values[1]), 1, INT64_MAX, &revision) != 0)
+		return FAIL_WITH(EXIT_USAGE,
+		                 "give the number of a revision; `clusterctl project revisions` lists them");
+	change.action = PROJECT_REVERT;
+	change.name = unconst(arguments->values[0]);
+	change.revert_to = (uint64_t)revision;
+	change.adopt = flag_given(arguments, "--adopt");
+	return send_change(context, &change, NULL, 0);
+}
+
+int run_project_remove(struct context *context, const struct arguments *arguments)
+{
+	Clusterd__Wire__ProjectChange change = CLUSTERD__WIRE__PROJECT_CHANGE__INIT;
+	change.action = PROJECT_APPLY;
+	change.name = unconst(arguments->values[0]);
+	change.release = flag_given(arguments, "--release");
+	change.remove_orphans = !change.release;
+	return send_change(context, &change, NULL, 0);
+}
+
+/* --- listing --- */
+
+static int list(struct context *context, const struct arguments *arguments, const char *sql)
+{
+	struct reply reply;
+	uint64_t revision;
+	int code = arguments->value_count > 0 ? read_revision(context, arguments->values[0], true, &revision)
+	                                      : need_plans(context);
+	if (code != EXIT_DONE ||
+	    (code = ask_query(context, sql, arguments->values, (size_t)arguments->value_count, &reply)) != EXIT_DONE)
+		return code;
+	output_report(context->form, &reply, stdout);
+	reply_finish(&reply);
+	return EXIT_DONE;
+}
+
+int run_project_list(struct context *context, const struct arguments *arguments)
+{
+	return list(context, arguments, APPLIED_PROJECTS);
+}
+
+int run_project_show(struct context *context, const struct arguments *arguments)
+{
+	char *sql = mem_format("%s " APPLIED_DEFINITIONS, WITH_LISTED_JOBS(true, true));
+	int code = list(context, arguments, sql);
+	mem_free(sql);
+	return code;
+}
+
+int run_project_revisions(struct context *context, const struct arguments *arguments)
+{
+	return list(context, arguments, APPLIED_REVISIONS);
+}
