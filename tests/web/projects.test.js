@@ -82,6 +82,20 @@ it("restarts, reverts and takes down a project", async () => {
   await blog.waitFor({ state: "detached" });
 });
 
+it("shows the definitions of an applied project, and the plan of its revert", async () => {
+  for (const text of ["<b>old</b>", "new"]) {
+    cluster.write("sales.flow", `workflow Report() -> Text { "${text}" }`);
+    await run("apply", "--project", "sales", "sales.flow");
+  }
+  const sales = page.locator("section", { has: page.locator("h2", { hasText: "sales" }) });
+  await sales.getByRole("button", { name: "Revert" }).click();
+  await page.getByText('+workflow Report() -> Text { "<b>old</b>" }').waitFor();
+  await page.getByRole("button", { name: "Revert project" }).click();
+  await shows("sales", "Report workflow 3", "shop", ".*", ".*");
+  await open("Report");
+  await page.locator("h1", { hasText: "Report" }).waitFor();
+});
+
 it("shows the members of a network", async () => {
   await open("Networks");
   const [{ address }] = await cluster.json("a", "sql", "SELECT address FROM network_service");

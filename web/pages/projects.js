@@ -1,4 +1,4 @@
-// The services of each Compose project with its actions, and the routes and networks that lead to jobs.
+// The services of each project with its actions, and the routes and networks that lead to jobs.
 import { getAll, path, post, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { count, timestamp } from "../lib/format.js";
@@ -48,14 +48,26 @@ const listPage = (title, statement, content, none) => (/** @type {View} */ view)
   ),
 ];
 
+/** @param {Row} response */
+function planText({ plan }) {
+  const lines = ["definition", "job", "volume", "route", "port"].flatMap((kind) =>
+    plan[`${kind}s`].map((/** @type {Row} */ row) =>
+      `${row.kind ?? row.type ?? kind} ${row.name}: ${row.change}\n${row.diff ?? ""}`.trimEnd(),
+    ),
+  );
+  return [...plan.refusals, ...lines].join("\n") || "No changes";
+}
+
 /**
  * Each request names the revision that was shown, so it cannot act on a later one.
  * @param {View} view @param {Row} project
  */
-function projectActions(view, { name, revision, revisions, services }) {
+function projectActions(view, { name, kind, revision, revisions, services }) {
+  const isApplied = kind === "apply";
+  const base = isApplied ? path`projects/${name}/apply` : path`projects/${name}`;
   /** @param {string} action @param {object} [body] */
-  const send = (action, body = {}) =>
-    post(path`projects/${name}/${action}`, JSON.stringify(body), { expected: revision });
+  const send = (action, body = {}, query = {}) =>
+    post(`${base}/${action}`, JSON.stringify(body), { expected: revision, ...query });
   /** @type {Row[]} */
   const earlier = revisions.filter((/** @type {Row} */ row) => row.revision < revision).reverse();
   const restart = () =>
@@ -80,13 +92,25 @@ function projectActions(view, { name, revision, revisions, services }) {
       h("option", { value: row.revision }, `${row.revision}: ${row.action}, ${timestamp(row.time_ms)}`),
     );
     const select = h("select", {}, h("option", { value: "" }, "The last good one"), options);
+    const choice = () => (select.value ? { revision: Number(select.value) } : {});
+    const preview = h("pre", { role: "status", tabindex: 0 });
+    const showPlan = async () => {
+      const asked = select.value;
+      const text = await send("revert", choice(), { dry_run: true }).then(planText, (error) => error.message);
+      if (select.value === asked) preview.textContent = text;
+    };
+    if (isApplied) {
+      select.addEventListener("change", showPlan);
+      showPlan();
+    }
+    const hint = `It is at revision ${revision} now. Secrets and volumes stay as they are.`;
     confirmAction(view, {
       title: `Revert ${name}`,
-      body: field("Revision", select, `It is at revision ${revision} now. Secrets and volumes stay as they are.`),
+      body: h("div", {}, field("Revision", select, hint), isApplied && preview),
       label: "Revert project",
       success: `Reverting ${name}`,
       action: async () => {
-        const { diagnostics } = await send("revert", select.value ? { revision: Number(select.value) } : {});
+        const { diagnostics } = await send("revert", choice());
         return { warning: diagnostics.map((/** @type {Row} */ { message }) => message).join("; ") };
       },
     });
@@ -103,10 +127,10 @@ function projectActions(view, { name, revision, revisions, services }) {
   return h(
     "div",
     { class: "actions" },
-    hasStopped && ui.changeButton("Start", "play", start, "small"),
-    ui.changeButton("Restart", "retry", restart, "small"),
+    !isApplied && hasStopped && ui.changeButton("Start", "play", start, "small"),
+    !isApplied && ui.changeButton("Restart", "retry", restart, "small"),
     earlier.length > 0 && ui.changeButton("Revert", "revert", revert, "small"),
-    ui.changeButton("Down", "stop", down, "small danger"),
+    !isApplied && ui.changeButton("Down", "stop", down, "small danger"),
   );
 }
 
@@ -140,6 +164,18 @@ const servicesTable = (services) =>
     { key: ({ id, name }) => id ?? name, address: ({ id }) => (id === null ? "" : href(["jobs", id])) },
   );
 
+/** @param {Row[]} definitions */
+const definitionsTable = (definitions) =>
+  table(
+    definitions,
+    [
+      ["Definition", ({ name }) => ui.clip(name), "fill"],
+      ["Kind", ({ kind }) => h("span", { class: "chip" }, kind)],
+      ["Version", ({ version }) => count(version), "number"],
+    ],
+    { key: ({ name }) => name, address: ({ name }) => href(["definitions", name]) },
+  );
+
 /** @param {View} view */
 export const projectsPage = (view) => [
   ui.pageHeader("Projects"),
@@ -151,7 +187,10 @@ export const projectsPage = (view) => [
         ? projects.map((project) =>
             ui.card(
               [project.name, projectBadges(project.services)],
-              servicesTable(project.services),
+              [
+                project.services.length > 0 && servicesTable(project.services),
+                project.definitions.length > 0 && definitionsTable(project.definitions),
+              ],
               projectActions(view, project),
             ),
           )
