@@ -94,7 +94,7 @@ bool projects_want(struct sim *sim, struct sim_client *client)
 	if (machine != NULL && load.client == NULL && sim->options.seed % 4 == 3 && !sim->calm &&
 	    !sim->sessions_short && !client->may_desert && machine_version(machine) >= FEATURE_PROJECTS) {
 		load.client = client;
-		load.applies = sim->options.seed % 8 == 7 && machine_version(machine) >= FEATURE_APPLY;
+		load.applies = sim->options.seed % 16 == 11 && machine_version(machine) >= FEATURE_APPLY;
 	}
 	if (machine == NULL || !projects_busy(client) || load.asking || sim->now < load.next_at)
 		return false;

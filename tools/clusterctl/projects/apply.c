@@ -1,8 +1,8 @@
 /* `apply` and the `project` commands. Each change is one request, after which this only watches, as `compose up` does. */
-#include "projects/commands_projects.h"
+#include "commands_projects.h"
 
 #include "compose/compose.h"
-#include "projects/plan.h"
+#include "plan.h"
 #include "workflows/registration.h"
 
 #include "base/memory.h"

@@ -1,5 +1,5 @@
 /* The commands listed under "Projects". Help, completion, the manual page and the reference are generated from this table. */
-#include "projects/commands_projects.h"
+#include "commands_projects.h"
 
 #include "pack/exclude_flag.h"
 

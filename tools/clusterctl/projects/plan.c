@@ -1,5 +1,5 @@
 /* See plan.h. coordinator/state/projects/changes.c writes the JSON. */
-#include "projects/plan.h"
+#include "plan.h"
 
 #include "workflows/registration.h"
 
