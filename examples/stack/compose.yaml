@@ -1,6 +1,6 @@
 # A shop that survives the loss of any one of three machines. docs/guides/stack.md explains it.
 name: shop
-x-clusterd: {like_docker: true}
+x-clusterd: {like_docker: true, strict: true}
 
 include: [../postgres/compose.yaml]
 

@@ -168,7 +168,42 @@
 	"SELECT name FROM volume AS v WHERE " IS_BIND_VOLUME \
 	" AND " VOLUME_HAS_SETTING("shared_volume.") " AND NOT " VOLUME_HAS_SETTING("import.")
 
-/* Each such volume with the name of an import, oldest first. */
+#define SOURCE_KEY "clusterd/sources/" /* and such a volume; the value is the absolute path that it last stood for */
+#define PROJECT_VOLUME_SOURCES \
+	"SELECT v.name, CAST(k.value AS TEXT) FROM volume AS v CROSS JOIN kv AS k ON k.key = '" SOURCE_KEY "' || v.name" \
+	" WHERE " IS_BIND_VOLUME
+
+/* Each job name of the project with the version that it last ran, or with its newest if those jobs have expired. */
+#define WITH_DEPLOYED \
+	"WITH deployed AS MATERIALIZED (SELECT d.name, d.version, s.value AS service, source, registered_ms FROM" \
+	" (SELECT name, coalesce((SELECT version FROM job WHERE name = p.name AND parent IS NULL ORDER BY id DESC)," \
+	"  max(version)) AS version FROM job_setting AS p WHERE setting = 'project.name' AND value = ?1 GROUP BY name) AS d" \
+	" JOIN process USING (name, version) JOIN job_setting AS s USING (name, version) WHERE s.setting = 'project.service') "
+
+/* Each service and its declaration. The last row of a service counts, so those of `compose run` come first. */
+#define PROJECT_DEPLOYED_TEXTS \
+	WITH_DEPLOYED "SELECT replace(service, ' (run)', ''), source FROM deployed" \
+	" ORDER BY service NOT LIKE '% (run)', registered_ms"
+
+/* For each volume of each service: its job, name and task; its node's id if that is alive; the service; the target; the
+ * text by which the declaration names it; whether the service runs; and whether the last `up` or `revert` had it. */
+#define PROJECT_DEPLOYED_VOLUMES \
+	WITH_DEPLOYED "SELECT v.job, v.name, v.task, (SELECT max(id) FROM node WHERE name = v.node AND state = 'alive')," \
+	" service, m.value, iif(instr(source, 'volume: \"' || v.name || '\"'), 'volume: \"' || v.name || '\"', v.name)," \
+	" EXISTS (SELECT 1 FROM job WHERE name = d.name AND finished_ms IS NULL AND state <> 'stopping')," \
+	" d.name IN (SELECT value ->> 'job' FROM json_each((SELECT services FROM project_revision" \
+	"  WHERE project = ?1 AND action <> 'down' ORDER BY revision DESC)))" \
+	" FROM deployed AS d CROSS JOIN job_setting AS s ON s.name = d.name AND s.version = d.version AND s.setting = 'volumes'" \
+	" CROSS JOIN json_each(s.value) AS m CROSS JOIN volume AS v ON v.name = m.key AND v.job = iif(EXISTS (SELECT 1" \
+	"  FROM job_setting WHERE name = d.name AND version = d.version AND setting = 'shared_volume.' || m.key)," \
+	"  'all-jobs', d.name) WHERE v.created AND service NOT LIKE '% (run)' AND m.value <> '/.compose-node' ORDER BY 1, 2, 3, 5"
+
+/* The services that do not mount the shared volume ?2. */
+#define PROJECT_SERVICES_WITHOUT_VOLUME \
+	"SELECT service FROM project_service AS s WHERE project = ?1 AND target > 0 AND NOT EXISTS (SELECT 1 FROM job_setting" \
+	" WHERE name = job_name AND version = s.target AND setting = 'shared_volume.' || ?2) ORDER BY 1"
+
+/* Each volume of a relative path with the name of an import, oldest first. */
 #define PROJECT_IMPORTS \
 	"SELECT v.name, s.value FROM job_setting AS s JOIN process AS p USING (name, version)" \
 	" JOIN volume AS v ON v.name = substr(s.setting, 8) WHERE s.setting GLOB 'import.*'" \

@@ -176,6 +176,14 @@ static void add_import(struct translator *translator, const struct bind *bind)
 {
 	const char *root = import_root(translator, bind->source);
 	struct compose_import *import = root != NULL ? import_of(translator, root) : NULL;
+	for (const struct compose_import *other = translator->project->imports; import != NULL && other != import;
+	     other = other->next) {
+		if (is(other->volume, import->volume))
+			refuse(translator, bind->mount,
+			       "%s and %s would have the same volume, because the project was deployed from "
+			       "another directory; write both in the same way, or rename one",
+			       other->source, root);
+	}
 	if (import != NULL && import->seed[0] == '\0' && !has_writer(translator, root))
 		import->seed = bind->seed;
 	if (bind->seed[0] != '\0' && import == NULL && !bind->writes)
@@ -219,6 +227,10 @@ static bool restore_text(const char *text, char *at, unsigned hash, int depth)
 /* The inverse of bind_volume_name. NULL if the name has lost too much of the path. */
 static const char *source_of_volume(struct translator *translator, const char *name)
 {
+	for (size_t i = 0; i < translator->recalled.count; i += 2) {
+		if (is(translator->recalled.all[i + 1], name))
+			return translator->recalled.all[i];
+	}
 	size_t start = strlen(translator->project->name) + strlen("_bind");
 	if (strlen(name) <= start + HASH_SIZE)
 		return NULL;

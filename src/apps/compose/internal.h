@@ -70,6 +70,7 @@ struct translator {
 	size_t count;
 	struct bind *binds;
 	size_t bind_count;
+	struct compose_words recalled;     /* pairs of a path and the volume that it got from another directory */
 	struct compose_words secret_paths; /* files that hold the values of secrets */
 	struct compose_words aliases;      /* triples of a network, a name in it, and its service */
 	size_t declared_secrets;           /* the first of the project's; the others are variables that contain them */
@@ -131,14 +132,22 @@ const char *mount_ship(struct service *service, struct value *from, const char *
 void translate_modes(struct service *service, struct value *from, const struct compose_file *file, const char *name);
 const char *path_clean(struct translator *translator, const char *path); /* absolute, without `.` and `..` */
 
-/* What mounts.c shares with imports.c */
+/* What mounts.c shares with imports.c and deployed.c */
 const char *target_of(struct translator *translator, const char *target);
 const char *bind_volume_name(struct translator *translator, const char *source);
+const char *bind_volume_name_in(struct translator *translator, const char *directory, const char *source);
+bool mount_is_written_relative(struct translator *translator, const struct value *mount);
 bool mount_is_relative(struct translator *translator, const struct value *mount);
 void mount_shared(struct service *service, struct value *from, const char *target, const char *name, const char *more);
 void mount_find_omitted(struct translator *translator, struct value *mount, const char *source,
                         struct compose_words *omitted);
 bool service_can_have_volume(const struct service *service);
+
+/* ---- deployed.c ---- */
+
+void deployed_recall_volumes(struct translator *translator); /* sets `recalled`, before translate_binds */
+bool deployed_as_volume(const struct translator *translator, const char *source); /* it lies in one of those */
+bool deployed_as_host_path(struct translator *translator, const struct value *mount, const char *source);
 
 /* ---- imports.c ---- */
 

@@ -180,19 +180,27 @@ static const char *source_of(struct translator *translator, const struct value *
 	return path_clean(translator, value_peek(mount, "source")->text);
 }
 
-/* Whether the source is on the client. Compose makes every path absolute, so `../x` is found in the other JSON. */
-bool mount_is_relative(struct translator *translator, const struct value *mount)
+/* Compose makes every path absolute, so `../x` is found in the other JSON. */
+bool mount_is_written_relative(struct translator *translator, const struct value *mount)
 {
 	const struct value *service = value_peek(value_peek(translator->unresolved, "services"),
 	                                         mount->parent->parent->key);
-	const char *directory = translator->input->directory;
 	EACH (written, value_peek(service, "volumes")) {
 		if (strcmp(value_peek(written, "target")->text, value_peek(mount, "target")->text) == 0 &&
 		    value_peek(written, "source")->text[0] == '.')
 			return true;
 	}
-	return value_peek(mount, "source")->text[0] != '/' ||
-	       (strcmp(directory, "/") != 0 && compose_path_within(source_of(translator, mount), directory));
+	return value_peek(mount, "source")->text[0] != '/';
+}
+
+/* Whether the source is on the client. */
+bool mount_is_relative(struct translator *translator, const struct value *mount)
+{
+	const char *directory = translator->input->directory;
+	const char *source = source_of(translator, mount);
+	bool is_inside = strcmp(directory, "/") != 0 && compose_path_within(source, directory);
+	return mount_is_written_relative(translator, mount) || ((is_inside || deployed_as_volume(translator, source)) &&
+	                                                        !deployed_as_host_path(translator, mount, source));
 }
 
 static bool is_writer(const struct value *mount)
@@ -296,9 +304,8 @@ const char *mount_ship(struct service *service, struct value *from, const char *
 }
 
 /* The name depends on where the source lies in the project, but not on where the project lies. */
-const char *bind_volume_name(struct translator *translator, const char *source)
+const char *bind_volume_name_in(struct translator *translator, const char *directory, const char *source)
 {
-	const char *directory = translator->input->directory;
 	const char *up = "";
 	while (!compose_path_within(source, directory)) {
 		directory = path_clean(translator, compose_format(translator->arena, "%s/..", directory));
@@ -309,6 +316,12 @@ const char *bind_volume_name(struct translator *translator, const char *source)
 	                 compose_format(translator->arena, "%s_bind%s%s", translator->project->name, up,
 	                                inner[0] != '\0' ? inner : "/"),
 	                 "-_", VOLUME_NAME_SIZE_MAX);
+}
+
+const char *bind_volume_name(struct translator *translator, const char *source)
+{
+	const char *name = compose_pair_value(&translator->recalled, source);
+	return name != NULL ? name : bind_volume_name_in(translator, translator->input->directory, source);
 }
 
 static bool has_source(struct translator *translator, const struct value *mounts, const char *source)
@@ -411,7 +424,7 @@ static void translate_relative(struct service *service, struct value *mount, con
 	if (kind == PATH_OTHER) {
 		refuse(translator, mount,
 		       "%s is not a file or directory, so it cannot be sent; use an absolute path of the node", source);
-	} else if (kind == PATH_MISSING && !may_create(translator, mount)) {
+	} else if (kind == PATH_MISSING && !deployed_as_volume(translator, source) && !may_create(translator, mount)) {
 		refuse(translator, mount, "%s does not exist, and create_host_path is false", source);
 	} else if ((is_written || service_can_have_volume(service)) && import_root(translator, source) != NULL) {
 		mount_import(service, mount, target, import_root(translator, source), source, access);
@@ -583,6 +596,7 @@ void translate_mounts(struct service *service)
 	EACH (mount, value_get(service->value, "volumes")) {
 		const char *type = value_string(mount, "type");
 		const char *access = value_get(mount, "read_only")->kind == JSON_TRUE ? ", read_only: true" : "";
+		translator->project->has_binds |= is_bind(mount);
 		value_get(mount, "source");
 		value_get(mount, "consistency"); /* it only ever mattered on macOS */
 		value_get(value_get(mount, "bind"), "create_host_path");

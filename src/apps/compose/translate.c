@@ -110,6 +110,7 @@ static void translate_services(struct translator *translator)
 	struct service *services = translator->services;
 	translate_secret_values(translator);
 	translate_volume_names(translator);
+	deployed_recall_volumes(translator);
 	translate_binds(translator);
 	translator->project->secret_paths = translator->secret_paths;
 	for (size_t i = 0; i < translator->count; i++) {
@@ -138,16 +139,22 @@ static void translate_services(struct translator *translator)
 	report_leftovers(translator);
 }
 
+static bool read_switch(struct translator *translator, struct value *option)
+{
+	bool is_set = strcmp(option->text, "true") == 0;
+	if (option->kind != JSON_NULL && !is_set && strcmp(option->text, "false") != 0)
+		refuse(translator, option, "it must be true or false");
+	return is_set;
+}
+
 static void read_options(struct translator *translator)
 {
 	struct value *options = value_get(translator->root, "x-clusterd");
-	struct value *option = value_get(options, "like_docker");
-	translator->project->like_docker = strcmp(option->text, "true") == 0;
-	translator->project->has_chosen = option->kind != JSON_NULL;
 	if (options->kind != JSON_NULL && options->kind != JSON_OBJECT)
 		refuse(translator, options, "it must be a mapping, such as {like_docker: true}");
-	if (option->kind != JSON_NULL && !translator->project->like_docker && strcmp(option->text, "false") != 0)
-		refuse(translator, option, "it must be true or false");
+	translator->project->like_docker = read_switch(translator, value_get(options, "like_docker"));
+	translator->project->has_chosen = value_peek(options, "like_docker")->kind != JSON_NULL;
+	translator->project->strict = read_switch(translator, value_get(options, "strict"));
 }
 
 int compose_translate(const struct compose_input *input, struct compose_project *ret_project, struct error *error)

@@ -90,6 +90,9 @@ struct compose_input {
 	struct compose_words unlimited;  /* pairs of a service and why its max_replicas_per_node cannot be met */
 	struct compose_words scales;     /* pairs of a service and the count that replaces the file's */
 	struct compose_words renewals;   /* pairs of a job name and the suffix of its anonymous volumes */
+	struct compose_words deployed;   /* pairs of a service and the declaration that it last ran with */
+	struct compose_words volume_sources; /* pairs of a volume and the absolute path that it last stood for */
+	struct compose_words abandoned;      /* volumes that the user gives up */
 };
 
 struct compose_secret {
@@ -167,6 +170,8 @@ struct compose_project {
 	const char *name;
 	bool like_docker; /* where our default differs from Docker's behaviour, the file asks for Docker's */
 	bool has_chosen;  /* the file has that option, with either value */
+	bool strict;      /* `up` refuses to leave a written volume behind, or to declare another job's route */
+	bool has_binds;
 	struct compose_job *jobs;
 	size_t job_count;
 	struct compose_job one_off;

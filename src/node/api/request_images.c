@@ -88,7 +88,8 @@ static void resume_registration(const struct request *request, const struct file
 		respond_failure(request->node, wait, failure, name, NULL);
 		return;
 	}
-	remember_tag(request->node, name, wait->image->digest);
+	if (!body->plan)
+		remember_tag(request->node, name, wait->image->digest);
 	pin->path = mem_format("%s%.*s", start, SLICE_ARGS(wait->image->digest));
 	request_resume(request);
 	mem_free(pin->path);
@@ -103,10 +104,11 @@ static void send_description(const struct request *request, const struct file_wa
 		respond_failure(request->node, wait, failure, slice_of(body->name), body);
 		return;
 	}
-	if (body->policy == PULL_ALWAYS ||
-	    machine_image_in_use(request->node->machine, slice_of(body->name), body->jobs, body->n_jobs).size == 0)
+	if (!body->dry_run &&
+	    (body->policy == PULL_ALWAYS ||
+	     machine_image_in_use(request->node->machine, slice_of(body->name), body->jobs, body->n_jobs).size == 0))
 		remember_tag(request->node, slice_of(body->name), wait->image->digest);
-	if (body->policy == PULL_ALWAYS)
+	if (!body->dry_run && body->policy == PULL_ALWAYS)
 		choose_for_jobs(request->node, body, wait->image->digest);
 	struct json_writer json = {.out = &text, .comma = json_count(wait->image->description) > 0};
 	buffer_append(&text, wait->image->description.data, wait->image->description.size - 1);
@@ -199,8 +201,9 @@ static void resolve(const struct request *request, const struct image_settings *
 		               buffer_string(&text));
 	} else {
 		image_name_parse(image->name, &name);
+		bool dry_run = describe ? request->message->describe_image->dry_run : request->message->register_->plan;
 		const struct image_query query = {
-			image->name, name.digest[0] != '\0' ? slice_of(name.digest) : image->pin, .describes = describe};
+			image->name, name.digest[0] != '\0' ? slice_of(name.digest) : image->pin, describe, dry_run};
 		secrets_bundle_for_image(node, image, &text);
 		uint64_t token = describe ? hold_for_description(request) : hold(request, image->name);
 		node->host->images.resolve(node->context, token, &query, buffer_slice(&text));

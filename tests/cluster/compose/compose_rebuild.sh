@@ -40,4 +40,8 @@ new_base
 check_build_secret || exit 1
 ok "a build secret is read from .env"
 check_rebuilds
+stored() { clusterctl sql "SELECT key, version FROM kv UNION ALL SELECT hash, 0 FROM file_upload"; }
+before=$(stored)
+has "a dry run names a new image" "$(clusterctl compose up --dry-run --builder podman 2>/dev/null)" "web: its build gives a new image"
+same "and neither uploads nor records it" "$(comm -13 <(sort <<<"$before") <(stored | sort))" ""
 finish

@@ -22,7 +22,9 @@ check_rebuilds() {
 	is_updated yes "the first build is deployed"
 	cp -r ../first ../second && cd ../second || exit 1
 	touch web/unused web/files/ignored
-	cold no "another checkout without a cache updates nothing"
+	forget_builds
+	up --dry-run
+	is_updated no "another checkout without a cache updates nothing, as its dry run has said"
 	is_updated no "nor does its next up"
 	compose build --no-cache
 	is_updated yes "an image of build --no-cache is deployed"

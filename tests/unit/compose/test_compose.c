@@ -15,6 +15,10 @@ static struct arena arena;
 static const char *image_config;
 static struct compose_words shared_volumes;
 static struct compose_words adopted;
+static struct compose_words deployed;
+static struct compose_words volume_sources;
+static struct compose_words abandoned;
+static const char *directory = "/p";
 static bool imports;
 static const struct compose_one_off *one_off;
 static const char *sample = "";
@@ -84,6 +88,8 @@ static int finish(void **state)
 	image_config = NULL;
 	shared_volumes = (struct compose_words){0};
 	adopted = (struct compose_words){0};
+	deployed = volume_sources = abandoned = (struct compose_words){0};
+	directory = "/p";
 	imports = false;
 	one_off = NULL;
 	sample = "";
@@ -109,11 +115,15 @@ static void translate(const char *keys, const char *others)
 	const struct compose_input input = {.json = slice_of(with_quotes(json)),
 	                                    .sample = slice_of(with_quotes(sample)),
 	                                    .literal = slice_of(literal),
-	                                    .directory = "/p",
+	                                    .directory = directory,
+	                                    .deployed = deployed,
+	                                    .volume_sources = volume_sources,
+	                                    .abandoned = abandoned,
 	                                    .one_off = one_off,
 	                                    .adopted = adopted,
 	                                    .shared_volumes = shared_volumes,
-	                                    .old_volumes = shared_volumes,
+	                                    .old_volumes = deployed.count > 0 ? (struct compose_words){0}
+	                                                                      : shared_volumes,
 	                                    .imports = imports,
 	                                    .world = world};
 	arena_finish(&project.arena);
@@ -553,10 +563,73 @@ static void a_container_has_its_default_name(void **state)
 	assert_false(has(0, "aliases"));
 }
 
+#define AT(source, target) "{'type': 'bind', 'source': '" source "', 'target': '" target "'}"
+#define DATA(source) "'volumes': [" AT(source, "/d") "]"
+
+/* Returns the declaration. Without `records`, it is deployed as by release 0.6. */
+static const char *deploy(const char *from, const char *keys, bool records)
+{
+	imports = true;
+	directory = from;
+	translate(keys, "");
+	compose_words_add(&deployed, &arena, "a");
+	compose_words_add(&deployed, &arena, arena_string(&arena, slice_of(project.jobs[0].text)));
+	for (const struct compose_import *import = project.imports; import != NULL; import = import->next) {
+		compose_words_add(&shared_volumes, &arena, with_quotes(import->volume));
+		if (records) {
+			compose_words_add(&volume_sources, &arena, with_quotes(import->volume));
+			compose_words_add(&volume_sources, &arena, with_quotes(import->source));
+		}
+	}
+	assert_int_equal(project.refusals.count, 0);
+	return deployed.all[deployed.count - 1];
+}
+
+static void a_mount_is_the_same_from_any_directory(void **state)
+{
+	static const char *const places[] = {"/srv/app", "/srv", "/srv/app/data", "/srv/app/ci", "/ci"};
+	static const char keys[] = "'volumes': [" AT("/srv/app/data", "/d") ", " AT("/srv/app/data/inner", "/i") "]";
+	for (size_t i = 0; i < 50; i++) {
+		const char *first = deploy(places[i % 5], keys, i < 25);
+		assert_string_equal(deploy(places[i / 5 % 5], keys, true), first);
+		finish(state);
+	}
+}
+
+static void an_edited_source_is_another_mount(void **state)
+{
+	deploy("/p", DATA("/p/data"), true);
+	translate(DATA("/disk/data"), "");
+	assert_true(has(0, "host: '/disk/data'"));
+	volume_sources = (struct compose_words){0};
+	translate(DATA("/disk/data"), "");
+	assert_true(has(0, "volume: 'p_bind-data"));
+	assert_non_null(strstr(project.warnings.all[0], "--abandon-volume p_bind-data"));
+	abandoned = shared_volumes;
+	translate(DATA("/disk/data"), "");
+	assert_true(has(0, "host: '/disk/data'"));
+	finish(state);
+	deploy("/p", DATA("../data"), true);
+	assert_non_null(strstr(deploy("/p", DATA("/data"), true), "host: "));
+	assert_null(strstr(deploy("/p", DATA("../data"), true), "host: "));
+}
+
+static void two_paths_never_get_one_volume(void **state)
+{
+	(void)state;
+	deploy("/p", DATA("/p/data"), true);
+	directory = "/ci";
+	translate(DATA("/p/data"), ", 'b': {'image': 'i', " DATA("./data") "}");
+	assert_int_equal(project.refusals.count, 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_teardown(keys_become_settings, finish),
+		cmocka_unit_test_teardown(a_mount_is_the_same_from_any_directory, finish),
+		cmocka_unit_test_teardown(an_edited_source_is_another_mount, finish),
+		cmocka_unit_test_teardown(two_paths_never_get_one_volume, finish),
 		cmocka_unit_test_teardown(no_key_is_ignored, finish),
 		cmocka_unit_test_teardown(an_image_adds_its_volumes_and_check, finish),
 		cmocka_unit_test_teardown(a_secret_stays_out_of_texts_and_files, finish),

@@ -21,7 +21,9 @@ struct builder {
 	struct compose_words options; /* of `compose build` */
 	struct compose_words saved;   /* pairs of an identity and its archive */
 	struct compose_words before;  /* pairs of a service that is built and the identity that its image had */
-	struct timespec start;        /* of the first build */
+	struct compose_words
+		tags;          /* in a dry run, pairs of a tag that is built and the id of its earlier image, or "" */
+	struct timespec start; /* of the first build */
 };
 
 /* The output of a program, or NULL if it has failed. */
@@ -307,9 +309,12 @@ static int stage_image(struct builder *builder, const struct compose_job *job)
 		               : error_set(&compose->context->error, ERR_IO, "cannot create %s", archive);
 	}
 	add_all(compose, &builder->saved, PROGRAM_ARGV(identity, archive));
+	if (compose->dry_run)
+		compose_words_add(&compose->planned_images, arena, arena_string(arena, slice_of(job->service)));
 	fprintf(stderr, "%s: exporting a new image\n", job->service);
 	int code = id[0] != '\0' ? save_unsynced(builder, id, archive) : EXIT_DONE;
-	return code == EXIT_DONE && !compose->keeps_stage ? upload(compose->context, archive) : code;
+	return code == EXIT_DONE && !compose->keeps_stage && !compose->dry_run ? upload(compose->context, archive)
+	                                                                       : code;
 }
 
 /* By Docker's grammar. Compose derives a name that breaks it from a service such as `Web`, or a project such as `shop_`. */
@@ -337,6 +342,25 @@ static bool compose_can_build(struct compose *compose)
 	return program_run(&call, &(struct error){0}) == 0;
 }
 
+static void remember_tag(struct builder *builder, const char *tag)
+{
+	const char *id = json_keep(&builder->compose->arena, json_get(inspect_named(builder, tag), "id"));
+	compose_add_pair(builder->compose, &builder->tags, tag, id);
+}
+
+/* The next `up` would take an image that a dry run has built for one that the user has built, and deploy it. A tag whose
+ * earlier image is gone is removed, so that `up` builds it again. */
+static void restore_tags(struct builder *builder)
+{
+	for (size_t i = builder->tags.count; i > 0; i -= 2) {
+		const char *tag = builder->tags.all[i - 2];
+		const char *id = builder->tags.all[i - 1];
+		if (id[0] == '\0' ||
+		    output_of(builder->compose, PROGRAM_ARGV(builder->program, "tag", id, tag)) == NULL)
+			output_of(builder->compose, PROGRAM_ARGV(builder->program, "image", "rm", "--no-prune", tag));
+	}
+}
+
 static int build_batch(struct builder *builder, const struct compose_job **jobs, size_t count)
 {
 	struct compose *compose = builder->compose;
@@ -356,6 +380,8 @@ static int build_batch(struct builder *builder, const struct compose_job **jobs,
 		if (builds && !only_builds(compose))
 			add_all(compose, &builder->before,
 			        PROGRAM_ARGV(jobs[i]->service, local_identity(builder, tag_of(builder, jobs[i]))));
+		if (builds && compose->dry_run)
+			remember_tag(builder, tag_of(builder, jobs[i]));
 		if (!only_builds(compose))
 			fprintf(stderr,
 			        builds ? "%s: building with %s\n" : "%s: %s has its image; --build builds it again\n",
@@ -415,7 +441,9 @@ int compose_build_images(struct compose *compose)
 {
 	struct builder builder = {.compose = compose};
 	clock_gettime(CLOCK_REALTIME_COARSE, &builder.start); /* the clock of files */
-	return build_selected(&builder);
+	int code = build_selected(&builder);
+	restore_tags(&builder);
+	return code;
 }
 
 /* In the command's table, the options after --with-dependencies are for the builder. */

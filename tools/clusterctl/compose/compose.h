@@ -34,7 +34,12 @@ struct compose {
 	msec wait_limit;               /* 0: none */
 	bool is_applied;               /* it only follows the jobs of `apply` */
 	bool all_profiles;
-	const char *stage; /* the directory that stands for the project's; NULL: there is none yet */
+	bool knows_mounts; /* compose_learn_mounts has run */
+	bool dry_run;
+	bool has_plan;                        /* a dry run has printed its plan, which has decided the exit code */
+	struct compose_words planned_images;  /* in a dry run, the services whose images the cluster lacks */
+	struct compose_words planned_imports; /* in a dry run, pairs of a source and its volume */
+	const char *stage;                    /* the directory that stands for the project's; NULL: there is none yet */
 	bool keeps_stage;
 };
 
@@ -86,6 +91,8 @@ int compose_find_name(struct compose *compose);
 int compose_find_named(struct compose *compose); /* the same, and fails if one of `named` does not exist */
 /* Loads the project, and selects the named services with those that they need; without names, all. */
 int compose_select(struct compose *compose, const char *const *services, int count);
+/* Connects without a message, unless --offline is given. Returns whether there is a connection. */
+bool compose_try_cluster(struct compose *compose);
 /* Prints the refusals, if there are any, and otherwise the warnings if `with_warnings`. */
 int compose_judge(struct compose *compose, bool with_warnings);
 bool compose_is_selected(const struct compose *compose, const struct compose_job *job);
@@ -151,6 +158,20 @@ int compose_put_secrets(struct compose *compose);
 int compose_find_running(struct compose *compose, const struct compose_job *job, const char **ret_id);
 /* Starts or updates the selected services. For `compose run`, it updates none that is running. */
 int compose_apply(struct compose *compose, bool waits);
+
+/* ---- deployed.c ---- */
+
+/* Tells the translator what the project's mounts are in the cluster, and translates again if that can matter. */
+int compose_learn_mounts(struct compose *compose);
+int compose_record_source(struct compose *compose, const char *volume, const char *source);
+/* Names the written volumes that no service would mount any longer. In a strict project, that is an error. */
+int compose_check_abandoned(struct compose *compose);
+/* Warns of the services that have only a copy of a path to which the one-off job can write. */
+int compose_name_readers(struct compose *compose);
+
+/* ---- dry_run.c ---- */
+
+int compose_print_plan(struct compose *compose, struct slice plan);
 
 /* ---- progress.c ---- */
 

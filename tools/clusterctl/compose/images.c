@@ -33,6 +33,7 @@ static int add_policy(struct compose *compose, Clusterd__Wire__DescribeImage *bo
 	const struct compose_project *project = &compose->project;
 	const char *running = NULL;
 	int code = EXIT_DONE;
+	body->dry_run = compose->dry_run;
 	body->policy = PULL_NEVER;
 	body->jobs = arena_alloc(&compose->arena, project->job_count * sizeof *body->jobs);
 	for (const struct compose_job *job = project->jobs; job < project->jobs + project->job_count; job++) {

@@ -500,9 +500,21 @@ bool compose_is_selected(const struct compose *compose, const struct compose_job
 	return compose_words_have(&compose->selected, job->service);
 }
 
+bool compose_try_cluster(struct compose *compose)
+{
+	struct context *context = compose->context;
+	struct client_options options = client_options_of(context);
+	return context->client != NULL ||
+	       (!GIVEN(compose, "--offline") && client_open(&options, &context->client, &context->error) == 0);
+}
+
 int compose_judge(struct compose *compose, bool with_warnings)
 {
 	const struct compose_project *project = &compose->project;
+	/* A key such as `seed` is valid only for a volume, and only the cluster may know that a path is one. */
+	if (project->refusals.count > 0 && project->has_binds && compose_try_cluster(compose) &&
+	    compose_learn_mounts(compose) != EXIT_DONE)
+		return EXIT_FAILED;
 	for (size_t i = 0; i < project->refusals.count; i++)
 		fprintf(stderr, "error: %s\n", project->refusals.all[i]);
 	if (project->refusals.count > 0)

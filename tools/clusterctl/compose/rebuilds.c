@@ -27,7 +27,8 @@ static struct compose_words read_record(struct compose *compose, const char *key
 static void write_record(struct compose *compose, char *key, const char *value)
 {
 	struct context *context = compose->context;
-	if (client_ask(context->client, REQUEST(put, Put, .key = key), slice_of(value), NULL, &context->error) != 0)
+	if (!compose->dry_run &&
+	    client_ask(context->client, REQUEST(put, Put, .key = key), slice_of(value), NULL, &context->error) != 0)
 		fprintf(stderr, "warning: cannot store %s, so the next build may update the service: %s\n", key,
 		        context->error.text);
 }

@@ -274,7 +274,8 @@ static int run_once(struct compose *compose)
 	if (one_off->detached)
 		fprintf(stderr, "note: the input of a detached command is closed, so a shell exits at once\n");
 	compose->selected = (struct compose_words){compose->selected.all + 1, compose->selected.count - 1, 0};
-	code = compose_apply(compose, true);
+	if ((code = compose_apply(compose, true)) == EXIT_DONE)
+		code = compose_name_readers(compose);
 	return code == EXIT_DONE ? start(&run, one_off) : code;
 }
 

@@ -61,9 +61,8 @@ static int learn_placement(struct compose *compose, const struct compose_job *jo
 int compose_learn_storage(struct compose *compose)
 {
 	struct compose_input *input = &compose->input;
-	int code = compose_query(compose, PROJECT_BIND_VOLUMES, NULL, &input->shared_volumes);
-	if (code == EXIT_DONE &&
-	    (code = compose_query(compose, PROJECT_OLD_BIND_VOLUMES, NULL, &input->old_volumes)) == EXIT_DONE)
+	int code = compose_learn_mounts(compose);
+	if (code == EXIT_DONE)
 		code = compose_query(compose, PROJECT_IMPORTS, NULL, &input->import_names);
 	for (size_t i = 0; i < compose->project.job_count && code == EXIT_DONE; i++) {
 		if (compose->project.jobs[i].needs_node)
@@ -395,6 +394,7 @@ static int carry_out(struct compose *compose, const struct compose_words *homes,
 	}
 	for (struct plan *plan = plans; plan < plans + count && code == EXIT_DONE; plan++) {
 		compose_add_pair(compose, &compose->input.import_names, plan->files.name, plan->files.import);
+		code = compose_record_source(compose, plan->files.name, plan->import->source);
 		for (size_t i = 0; i < plan->new_keys.count && code == EXIT_DONE; i++)
 			code = parts_write_key(compose->context, plan->new_keys.all[i], "");
 		for (size_t i = 0; i < plan->old_keys.count && code == EXIT_DONE; i++)
@@ -402,6 +402,10 @@ static int carry_out(struct compose *compose, const struct compose_words *homes,
 		if (!plan->uploads || code != EXIT_DONE)
 			continue;
 		pack_print_remarks(&plan->pack);
+		if (compose->dry_run) {
+			compose_add_pair(compose, &compose->planned_imports, plan->import->source, plan->files.name);
+			continue;
+		}
 		fprintf(stderr, "importing %s to %s: %zu file%s, %llu KiB; nothing is copied back\n",
 		        plan->import->source, plan->node, plan->pack.file_count, plan->pack.file_count == 1 ? "" : "s",
 		        (unsigned long long)(plan->pack.bytes + 1023) / 1024);
@@ -409,7 +413,7 @@ static int carry_out(struct compose *compose, const struct compose_words *homes,
 		code = archive_upload(compose, &plan->pack, &plan->files);
 	}
 	for (size_t i = 0; i < count && code == EXIT_DONE; i++)
-		code = plans[i].displaces ? name_displaced(compose, &plans[i]) : EXIT_DONE;
+		code = plans[i].displaces && !compose->dry_run ? name_displaced(compose, &plans[i]) : EXIT_DONE;
 	return code;
 }
 
@@ -480,9 +484,11 @@ int compose_prepare_storage(struct compose *compose)
 		if (compose_will_run(compose, job) && (code = check_externals(compose, job)) == EXIT_DONE)
 			code = compose_check_sharing(compose, job);
 	}
+	if (code == EXIT_DONE)
+		code = compose_check_abandoned(compose);
 	if (code == EXIT_DONE && (code = compose_choose_nodes(compose, &homes)) == EXIT_DONE)
 		code = import_all(compose, &homes);
-	if (code == EXIT_DONE && (code = compose_retranslate(compose)) == EXIT_DONE)
+	if (code == EXIT_DONE && (code = compose_retranslate(compose)) == EXIT_DONE && !compose->dry_run)
 		name_new_volumes(compose);
 	if (code == EXIT_DONE)
 		warn_of_new_networks(compose);

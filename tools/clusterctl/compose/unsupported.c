@@ -44,7 +44,7 @@ static const struct row {
 	{"up", "--no-start", "`compose pull` and `compose build` prepare the images without starting them"},
 	{"up", "--timeout -t", "set `stop_grace_period`, or run `compose stop -t` first"},
 	{NULL, "watch --watch -w", "run `compose up` after each change"},
-	{NULL, "--dry-run", "`compose convert` prints what would run, and `clusterctl job plan` what that changes"},
+	{NULL, "--dry-run", "only `up` has a dry run: `compose up --dry-run`"},
 	{NULL, "--ansi --progress --verbose --quiet -q --quiet-build", "progress is plain text on stderr; redirect that"},
 	{NULL, "--all-resources --compatibility --parallel", "leave it out, because the cluster decides this"},
 	{NULL, "--insecure-registry", "name the registry in /etc/containers/registries.conf on the nodes"},

@@ -4,6 +4,7 @@
 
 #include "ask.h"
 #include "parts.h"
+#include "projects/plan.h"
 #include "workflows/registration.h"
 
 #include "catalog/tables/jobs/projects.h"
@@ -270,6 +271,10 @@ static int send_project(struct compose *compose, struct buffer *ret_json)
 	compose_print(compose, &text);
 	change.name = unconst(compose->name);
 	change.awaited = compose_awaited(compose);
+	change.strict = compose->project.strict;
+	change.dry_run = compose->dry_run;
+	if (compose->dry_run) /* The other writes of this command have only been collected, and are dropped here. */
+		compose->context->parts = NULL;
 	change.conditional = is_up;
 	change.expected = compose->revision;
 	change.services = compose_names(running, &change.n_services);
@@ -280,7 +285,8 @@ static int send_project(struct compose *compose, struct buffer *ret_json)
 	if (code == EXIT_DONE)
 		code = find_secrets(compose, OF_SELECTED, !is_up, &files);
 	if (code == EXIT_DONE)
-		code = text.size > 0 ? send_text(compose, buffer_slice(&text), files, REGISTRATION_RUN, ret_json)
+		code = text.size > 0 ? send_text(compose, buffer_slice(&text), files,
+		                                 compose->dry_run ? REGISTRATION_PLAN : REGISTRATION_RUN, ret_json)
 		                     : compose_send(compose, &change, ret_json);
 	buffer_finish(&text);
 	return code;
@@ -311,7 +317,9 @@ int compose_apply(struct compose *compose, bool waits)
 		continue;
 	if (compose->input.one_off == NULL)
 		compose_unstage(compose); /* a signal may end the wait */
-	if (code == EXIT_DONE) {
+	if (code == EXIT_DONE && compose->dry_run) {
+		code = compose_print_plan(compose, buffer_slice(&json));
+	} else if (code == EXIT_DONE) {
 		code = compose_show(compose, buffer_slice(&json), waits);
 		delete_old_variables(compose);
 		if (waits && compose_report_storage(compose, code != EXIT_DONE) != EXIT_DONE)
@@ -395,6 +403,8 @@ static int start_services(struct compose *compose)
 		code = apply_option(compose);
 	if (code == EXIT_DONE && GIVEN(compose, "--renew-anon-volumes"))
 		code = compose_renew(compose, named_or_all(compose), false);
+	if (code == EXIT_DONE && compose->dry_run)
+		return compose_apply(compose, false);
 	compose->only_starts = attaches || (compose->project.like_docker && !waits);
 	if (code != EXIT_DONE || (compose->only_starts && !detaches))
 		return code != EXIT_DONE ? code : compose_attach(compose);
@@ -403,13 +413,29 @@ static int start_services(struct compose *compose)
 	return compose_apply(compose, !returns);
 }
 
+/* An older server would ignore these two, and make the change. */
+static int check_release(struct compose *compose)
+{
+	int supported = compose->dry_run || compose->project.strict
+	                        ? cluster_has_feature(compose->context, FEATURE_APPLY)
+	                        : 1;
+	if (supported != 0)
+		return supported < 0 ? report(compose->context) : EXIT_DONE;
+	return FAIL_WITH(EXIT_FAILED,
+	                 "%s needs release 0.7 on every server, so nothing has changed; upgrade the servers",
+	                 compose->dry_run ? "--dry-run" : "`strict` in x-clusterd");
+}
+
 static int up(struct compose *compose)
 {
 	const struct arguments *arguments = compose->arguments;
 	for (int i = 0; i < arguments->given_count; i++) {
 		if (strcmp(arguments->given[i].flag->name, "--scale") == 0)
 			add_scale(compose, arguments->given[i].value);
+		if (strcmp(arguments->given[i].flag->name, "--abandon-volume") == 0)
+			compose_words_add(&compose->input.abandoned, &compose->arena, arguments->given[i].value);
 	}
+	compose->dry_run = GIVEN(compose, "--dry-run");
 	int code = GIVEN(compose, "--pull") ? compose_read_pull_option(compose) : EXIT_DONE;
 	if (code == EXIT_DONE &&
 	    (code = compose_select(compose, compose->named.all, (int)compose->named.count)) == EXIT_DONE)
@@ -422,13 +448,17 @@ static int up(struct compose *compose)
 	}
 	if (code == EXIT_DONE)
 		code = compose_read_revision(compose); /* before anything else is read from the cluster */
+	if (code == EXIT_DONE)
+		code = check_release(compose);
 	if (code == EXIT_DONE && (code = compose_learn_renewals(compose)) == EXIT_DONE)
 		code = compose_stage(compose, NULL);
 	if (code == EXIT_DONE)
 		code = compose_learn_images(compose, true, true);
 	if (code == EXIT_DONE)
 		code = compose_judge(compose, true);
-	return code == EXIT_DONE ? start_services(compose) : code;
+	if (code == EXIT_DONE)
+		code = start_services(compose);
+	return compose->dry_run && !compose->has_plan ? plan_exit(code) : code;
 }
 COMPOSE_HANDLER(up)
 
@@ -475,15 +505,12 @@ static void tell_what_is_missing(struct compose *compose, bool online, bool stag
 
 static int convert(struct compose *compose)
 {
-	struct context *context = compose->context;
-	struct client_options options = client_options_of(context);
 	struct buffer text = BUFFER_EMPTY;
 	const char *directory = flag_value(compose->arguments, "--dir");
 	int code = compose_select(compose, NULL, 0);
 	if (code == EXIT_DONE)
 		code = compose_judge(compose, false);
-	bool online = code == EXIT_DONE && flag_value(compose->arguments, "--offline") == NULL &&
-	              client_open(&options, &context->client, &context->error) == 0;
+	bool online = code == EXIT_DONE && compose_try_cluster(compose);
 	code = online ? compose_learn_renewals(compose) : code;
 	if (code == EXIT_DONE && directory != NULL)
 		code = compose_stage(compose, directory);
