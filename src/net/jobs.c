@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <stdint.h>
 #include <string.h>
@@ -20,7 +21,7 @@ struct job_list {
 struct jobs {
 	pthread_t thread;
 	pthread_mutex_t mutex;
-	pthread_cond_t given_changed;
+	sem_t wakeups; /* one for each job that is given, and one that ends the thread */
 	pthread_cond_t done_changed;
 	int descriptor;     /* eventfd; counts above 0 while `done` is not empty */
 	/* The loop's thread alone looks at these. */
@@ -31,7 +32,6 @@ struct jobs {
 	/* Under the mutex. */
 	struct job_list given;
 	struct job_list done;
-	bool ending;
 	bool running;                   /* the thread is at a job */
 	void (*drop)(struct job *job);  /* abandoned: the thread cleans up when its job has run */
 };
@@ -69,7 +69,7 @@ static void announce(struct jobs *jobs)
 static void clean_up(struct jobs *jobs)
 {
 	pthread_cond_destroy(&jobs->done_changed);
-	pthread_cond_destroy(&jobs->given_changed);
+	sem_destroy(&jobs->wakeups);
 	pthread_mutex_destroy(&jobs->mutex);
 	close(jobs->descriptor);
 	mem_free(jobs);
@@ -78,10 +78,10 @@ static void clean_up(struct jobs *jobs)
 static void *run_jobs(void *argument)
 {
 	struct jobs *jobs = argument;
-	pthread_mutex_lock(&jobs->mutex);
 	for (;;) {
-		while (jobs->given.first == NULL && !jobs->ending)
-			pthread_cond_wait(&jobs->given_changed, &jobs->mutex);
+		if (sem_wait(&jobs->wakeups) != 0)
+			continue; /* interrupted */
+		pthread_mutex_lock(&jobs->mutex);
 		if (jobs->given.first == NULL)
 			break;
 		struct job *job = list_take_first(&jobs->given);
@@ -100,6 +100,7 @@ static void *run_jobs(void *argument)
 			announce(jobs);
 		list_add(&jobs->done, job);
 		pthread_cond_signal(&jobs->done_changed);
+		pthread_mutex_unlock(&jobs->mutex);
 	}
 	pthread_mutex_unlock(&jobs->mutex);
 	return NULL;
@@ -131,7 +132,7 @@ int jobs_create(const char *name, struct jobs **ret_jobs)
 		return ERR_IO;
 	}
 	pthread_mutex_init(&jobs->mutex, NULL);
-	pthread_cond_init(&jobs->given_changed, NULL);
+	sem_init(&jobs->wakeups, 0, 0);
 	pthread_cond_init(&jobs->done_changed, NULL);
 	if (start_thread(jobs, name) != 0) {
 		clean_up(jobs);
@@ -147,10 +148,12 @@ void jobs_give(struct jobs *jobs, struct job *job)
 	pthread_mutex_lock(&jobs->mutex);
 	if (jobs->put_by != NULL)
 		list_add(&jobs->given, jobs->put_by);
-	jobs->put_by = NULL;
 	list_add(&jobs->given, job);
 	pthread_mutex_unlock(&jobs->mutex);
-	pthread_cond_signal(&jobs->given_changed); /* behind the unlocking, or who wakes up would wait for it at once */
+	if (jobs->put_by != NULL)
+		sem_post(&jobs->wakeups);
+	jobs->put_by = NULL;
+	sem_post(&jobs->wakeups); /* behind the unlocking, or who wakes up would wait for it at once */
 }
 
 /* Only beside an idle thread: all that it has done was taken from under the mutex, and what it will do is given under it. So what
@@ -231,10 +234,7 @@ void jobs_destroy(struct jobs *jobs)
 		jobs_wait(jobs);
 		jobs_collect(jobs);
 	}
-	pthread_mutex_lock(&jobs->mutex);
-	jobs->ending = true;
-	pthread_cond_signal(&jobs->given_changed);
-	pthread_mutex_unlock(&jobs->mutex);
+	sem_post(&jobs->wakeups);
 	pthread_join(jobs->thread, NULL);
 	clean_up(jobs);
 }
@@ -260,10 +260,9 @@ void jobs_abandon(struct jobs *jobs, void (*drop)(struct job *job))
 	bool running = jobs->running;
 	list_init(&jobs->given);
 	list_init(&jobs->done);
-	jobs->ending = true;
 	if (running)
 		jobs->drop = drop;
-	pthread_cond_signal(&jobs->given_changed);
+	sem_post(&jobs->wakeups);
 	pthread_mutex_unlock(&jobs->mutex);
 	if (running) { /* what is there belongs to the thread now */
 		pthread_detach(thread);

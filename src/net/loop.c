@@ -1,6 +1,7 @@
 #include "net/loop.h"
 
 #include "base/error.h"
+#include "base/heap.h"
 #include "base/memory.h"
 #include "net/turn.h"
 #include "os/clock.h"
@@ -14,7 +15,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/timerfd.h>
 #include <time.h>
+#include <unistd.h>
 
 struct turn_end {
 	void (*call)(void *context);
@@ -28,6 +31,11 @@ struct loop {
 	struct event_base *base;
 	struct task_queue tasks[LOOP_PHASES];
 	struct watch_list watches;
+	struct heap timers;
+	uint64_t timers_set; /* how often a timer has been set */
+	struct event *alarm; /* a timerfd that expires no later than the first timer */
+	msec alarm_at;
+	bool alarm_expired;
 	struct turn_end *turn_ends;
 	size_t turn_end_count;
 	size_t turn_end_capacity;
@@ -46,10 +54,12 @@ struct loop {
 
 struct loop_timer {
 	struct loop *loop;
-	struct event *event;
 	loop_call *call;
 	void *context;
 	msec deadline;
+	msec due;       /* the deadline, or the time at which it was set if that is later */
+	uint64_t order; /* the value of timers_set at that time */
+	size_t index;   /* in the heap, unless the deadline is MSEC_NEVER */
 };
 
 struct loop_watch {
@@ -86,22 +96,48 @@ static void must(bool done, const char *what)
 	}
 }
 
+static bool timer_before(const void *left, const void *right)
+{
+	const struct loop_timer *a = left, *b = right;
+	return a->due != b->due ? a->due < b->due : a->order < b->order;
+}
+
+static void timer_moved(void *timer, size_t index)
+{
+	((struct loop_timer *)timer)->index = index;
+}
+
+static void alarm_fired(evutil_socket_t descriptor, short what, void *loop)
+{
+	(void)descriptor;
+	(void)what;
+	((struct loop *)loop)->alarm_expired = true;
+}
+
 int loop_create(struct loop **ret_loop)
 {
 	struct event_config *config = event_config_new();
 	must(config != NULL, "be configured");
-	/* Deadlines are to the millisecond. */
-	event_config_set_flag(config,
-	                      EVENT_BASE_FLAG_PRECISE_TIMER | EVENT_BASE_FLAG_NO_CACHE_TIME | EVENT_BASE_FLAG_NOLOCK);
+	event_config_set_flag(config, EVENT_BASE_FLAG_NO_CACHE_TIME | EVENT_BASE_FLAG_NOLOCK);
 	struct event_base *base = event_base_new_with_config(config);
 	event_config_free(config);
 	if (base == NULL)
 		return ERR_IO;
+	/* The timers of libevent are either several milliseconds off, or cost a system call before every wait. */
+	int alarm = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
+	if (alarm < 0) {
+		event_base_free(base);
+		return ERR_IO;
+	}
 	/* A peer that has gone is an error of the write, on pipes too, where no flag can prevent the signal. */
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGXFSZ, SIG_IGN); /* a file that may not grow any more, likewise */
 	struct loop *loop = mem_zero(sizeof *loop);
 	loop->base = base;
+	loop->timers = (struct heap){.before = timer_before, .moved = timer_moved};
+	loop->alarm_at = MSEC_NEVER;
+	loop->alarm = event_new(base, alarm, EV_READ | EV_PERSIST, alarm_fired, loop);
+	must(loop->alarm != NULL && event_add(loop->alarm, NULL) == 0, "create a timer");
 	TAILQ_INIT(&loop->watches);
 	for (int i = 0; i < LOOP_PHASES; i++)
 		TAILQ_INIT(&loop->tasks[i]);
@@ -115,6 +151,10 @@ void loop_destroy(struct loop *loop)
 		return;
 	assert(!loop->running);
 	assert(loop->object_count == 0);
+	int alarm = event_get_fd(loop->alarm);
+	event_free(loop->alarm);
+	close(alarm);
+	heap_finish(&loop->timers);
 	event_base_free(loop->base);
 	buffer_finish(&loop->scratch);
 	mem_free(loop->turn_ends);
@@ -124,7 +164,7 @@ void loop_destroy(struct loop *loop)
 /* --- time --------------------------------------------------------------------------------------------------------- */
 
 /* Called before anything that is ready is told so. CLOCK_BOOTTIME goes on while the machine sleeps, as the other nodes do: a leader that
- * wakes up must know that its time is over. The waits of libevent stand still meanwhile: a timer may come late then, by what was left. */
+ * wakes up must know that its time is over. */
 static void turn_begin(struct loop *loop)
 {
 	if (loop->in_turn)
@@ -246,6 +286,8 @@ static void run_pauses(struct loop *loop)
 }
 
 static void serve_watches(struct loop *loop);
+static bool set_alarm(struct loop *loop);
+static void run_timers(struct loop *loop, uint64_t set_before);
 
 void loop_run(struct loop *loop)
 {
@@ -255,12 +297,14 @@ void loop_run(struct loop *loop)
 		bool waiting = false; /* for something that was queued outside a turn */
 		for (int i = 0; i < LOOP_PHASES; i++)
 			waiting = waiting || !TAILQ_EMPTY(&loop->tasks[i]);
-		int flags = EVLOOP_ONCE | EVLOOP_NO_EXIT_ON_EMPTY | (waiting ? EVLOOP_NONBLOCK : 0);
+		uint64_t timers_set = loop->timers_set;
+		int flags = EVLOOP_ONCE | (waiting || !set_alarm(loop) ? EVLOOP_NONBLOCK : 0);
 		must(event_base_loop(loop->base, flags) >= 0, "wait");
 		if (loop->yielded)
 			serve_watches(loop);
 		if (waiting)
 			turn_begin(loop);
+		run_timers(loop, timers_set);
 		run_ready_tasks(loop);
 		if (loop->in_turn)
 			turn_finish(loop);
@@ -293,37 +337,41 @@ struct event_base *loop_base(struct loop *loop)
 
 /* --- timers ------------------------------------------------------------------------------------------------------- */
 
-static void timer_arm(struct loop_timer *timer)
+/* Prepares for a wait, or returns false if a timer is due already. Most timers are postponed or cancelled before they are
+ * due, so an alarm that is too early stays as it is. Setting the timerfd also resets its expiry. */
+static bool set_alarm(struct loop *loop)
 {
 	const msec farthest = 3600 * 1000;
+	const struct loop_timer *first = heap_top(&loop->timers);
 	long long now_us = clock_us(CLOCK_BOOTTIME);
 	/* A far deadline is reached in steps, so that no sum can overflow. */
-	msec deadline = msec_earlier(timer->deadline, now_us / 1000 + farthest);
-	long long wait_us = deadline > now_us / 1000 ? deadline * 1000 - now_us : 0;
-	struct timeval wait = {.tv_sec = wait_us / 1000000, .tv_usec = wait_us % 1000000};
-	must(event_add(timer->event, &wait) == 0, "arm a timer");
+	msec due = msec_earlier(first != NULL ? first->due : MSEC_NEVER, now_us / 1000 + farthest);
+	long long wait_us = due * 1000 - now_us;
+	if (wait_us > 0 && (loop->alarm_expired || due < loop->alarm_at)) {
+		struct itimerspec wait = {.it_value = {.tv_sec = wait_us / 1000000, .tv_nsec = wait_us % 1000000 * 1000}};
+		must(timerfd_settime(event_get_fd(loop->alarm), 0, &wait, NULL) == 0, "arm a timer");
+		loop->alarm_at = due;
+		loop->alarm_expired = false;
+	}
+	return wait_us > 0;
 }
 
-static void timer_fired(evutil_socket_t descriptor, short what, void *context)
+/* A timer that was set during this turn waits for the next one, or descriptors would starve. `set_before` is the value of
+ * timers_set before the turn. Such a timer sorts behind all the others that are due. */
+static void run_timers(struct loop *loop, uint64_t set_before)
 {
-	(void)descriptor;
-	(void)what;
-	struct loop_timer *timer = context;
-	turn_begin(timer->loop);
-	if (timer->loop->now < timer->deadline) {
-		timer_arm(timer);
-		return;
+	struct loop_timer *timer;
+	while ((timer = heap_top(&loop->timers)) != NULL && timer->order < set_before && timer->due <= loop_now(loop)) {
+		turn_begin(loop);
+		loop_timer_set(timer, MSEC_NEVER);
+		timer->call(timer->context);
 	}
-	timer->deadline = MSEC_NEVER;
-	timer->call(timer->context);
 }
 
 struct loop_timer *loop_timer_create(struct loop *loop, loop_call *call, void *context)
 {
 	struct loop_timer *timer = mem_zero(sizeof *timer);
 	*timer = (struct loop_timer){.loop = loop, .call = call, .context = context, .deadline = MSEC_NEVER};
-	timer->event = event_new(loop->base, -1, 0, timer_fired, timer);
-	must(timer->event != NULL, "create a timer");
 	loop->object_count++;
 	return timer;
 }
@@ -333,7 +381,7 @@ void loop_timer_destroy(struct loop_timer *timer)
 	if (timer == NULL)
 		return;
 	timer->loop->object_count--;
-	event_free(timer->event);
+	loop_timer_set(timer, MSEC_NEVER);
 	mem_free(timer);
 }
 
@@ -341,11 +389,15 @@ void loop_timer_set(struct loop_timer *timer, msec deadline)
 {
 	if (timer->deadline == deadline)
 		return;
+	if (timer->deadline != MSEC_NEVER)
+		heap_remove(&timer->loop->timers, timer->index);
 	timer->deadline = deadline;
 	if (deadline == MSEC_NEVER)
-		event_del(timer->event);
-	else
-		timer_arm(timer);
+		return;
+	msec now = loop_now(timer->loop);
+	timer->due = deadline > now ? deadline : now;
+	timer->order = timer->loop->timers_set++;
+	heap_insert(&timer->loop->timers, timer);
 }
 
 /* --- descriptors -------------------------------------------------------------------------------------------------- */

@@ -148,6 +148,24 @@ static void deadline_far_beyond_any_clock_is_accepted(void **state)
 	loop_timer_destroy(past);
 }
 
+static void set_again(void *timer)
+{
+	loop_timer_set(*(struct loop_timer **)timer, 0);
+}
+
+static void timer_that_is_always_due_does_not_starve_others(void **state)
+{
+	(void)state;
+	struct loop_timer *eager = loop_timer_create(trace.loop, set_again, &eager);
+	struct loop_timer *end = loop_timer_create(trace.loop, stop, NULL);
+	set_again(&eager);
+	loop_timer_set(end, loop_now(trace.loop) + 3);
+	run();
+	assert_string_equal(trace.text, "s");
+	loop_timer_destroy(eager);
+	loop_timer_destroy(end);
+}
+
 static void stop_before_run_makes_run_return_at_once(void **state)
 {
 	(void)state;
@@ -455,6 +473,7 @@ int main(void)
 		TEST(timer_never_fires_before_its_deadline),
 		TEST(timer_that_is_disarmed_or_destroyed_does_not_fire),
 		TEST(deadline_far_beyond_any_clock_is_accepted),
+		TEST(timer_that_is_always_due_does_not_starve_others),
 		TEST(stop_before_run_makes_run_return_at_once),
 		TEST(turn_end_comes_once_after_all_that_is_ready_and_before_the_flush),
 		TEST(task_that_queues_itself_does_not_keep_timers_from_firing),
