@@ -2,6 +2,7 @@
  * each, but libevent 2.1 has no other limits and no callback for a new connection. This file therefore supplies each
  * connection's bufferevent, and watches the bytes that pass through its buffers. */
 #include "http/internal.h"
+#include "http/socket.h"
 #include "http/tls.h"
 #include "net/address.h"
 
@@ -42,6 +43,7 @@ enum connection_state {
 struct http_connection {
 	struct http_listener *listener;
 	struct bufferevent *bufferevent;
+	struct http_socket *socket;       /* NULL with TLS, where the bufferevent reads and writes */
 	struct evhttp_connection *evhttp; /* NULL before it is adopted, and while it lingers */
 	struct event *event;              /* runs `inspect` after the current libevent callback, or `discard` */
 	struct exchange *exchange;
@@ -53,6 +55,7 @@ struct http_connection {
 	size_t unsent;
 	bool watches_close;
 	bool waits;
+	bool has_tls;
 	uint64_t worker; /* the last one that has polled here; 0: none */
 	TAILQ_ENTRY(http_connection) link;
 	UT_hash_handle hh;
@@ -68,6 +71,7 @@ struct http_listener {
 	struct http_tls *tls;
 	struct loop_timer *sweep;
 	TAILQ_HEAD(, http_connection) connections; /* the least recently used first */
+	struct http_socket_queue to_flush;
 	struct http_connection *by_evhttp;
 	uint32_t count;
 	uint32_t waiting;   /* how many of them wait for something to happen */
@@ -105,6 +109,19 @@ static bool share_the_loop(struct http_listener *listener)
 	return is_over;
 }
 
+static void flush_soon(struct http_connection *connection)
+{
+	if (connection->socket == NULL)
+		return;
+	http_socket_enqueue(connection->socket, &connection->listener->to_flush);
+	http_wake(connection->listener->http);
+}
+
+void listener_flush(struct http *http)
+{
+	http_socket_flush(&http->listener->to_flush);
+}
+
 /* --- closing ------------------------------------------------------------------------------------------------------ */
 
 static void on_input(struct evbuffer *buffer, const struct evbuffer_cb_info *change, void *context);
@@ -119,6 +136,8 @@ static void drop_buffers(struct http_connection *connection)
 	connection->evhttp = NULL;
 	evbuffer_remove_cb(bufferevent_get_input(connection->bufferevent), on_input, connection);
 	evbuffer_remove_cb(bufferevent_get_output(connection->bufferevent), on_output, connection);
+	http_socket_destroy(connection->socket);
+	connection->socket = NULL;
 	bufferevent_decref(connection->bufferevent);
 	connection->bufferevent = NULL;
 	set_received(connection, 0, 0);
@@ -200,6 +219,8 @@ static void linger(struct bufferevent *bufferevent, void *context)
 {
 	struct http_connection *connection = context;
 	share_the_loop(connection->listener);
+	http_socket_destroy(connection->socket);
+	connection->socket = NULL;
 	int descriptor = fcntl(bufferevent_getfd(bufferevent), F_DUPFD_CLOEXEC, 0);
 	if (descriptor < 0) {
 		connection_abort(connection);
@@ -258,12 +279,7 @@ static int take_error_page(struct http_connection *connection)
 	int status = (int)strtol(line + strlen("HTTP/1.1 "), NULL, 10);
 	if (status < 400)
 		return 0;
-	/* Without TLS, the front of the buffer is frozen between writes. */
-	if (evbuffer_drain(output, evbuffer_get_length(output)) != 0) {
-		evbuffer_unfreeze(output, 1);
-		evbuffer_drain(output, evbuffer_get_length(output));
-		evbuffer_freeze(output, 1);
-	}
+	evbuffer_drain(output, evbuffer_get_length(output));
 	return status;
 }
 
@@ -332,6 +348,8 @@ static void adopt(struct http_connection *connection)
 		return;
 	}
 	connection->evhttp = argument;
+	if (!connection->has_tls)
+		connection->socket = http_socket_create(connection->bufferevent);
 	HASH_ADD_PTR(listener->by_evhttp, evhttp, connection);
 	evhttp_connection_set_closecb(connection->evhttp, on_close, connection);
 	if (has_too_many(listener))
@@ -347,6 +365,7 @@ static void inspect(evutil_socket_t descriptor, short what, void *context)
 		adopt(connection);
 		return;
 	}
+	flush_soon(connection);
 	if (connection->state != STATE_READING) {
 		/* Only more requests behind the one in progress can make it grow. */
 		if (evbuffer_get_length(bufferevent_get_input(connection->bufferevent)) > SMALL_REQUEST)
@@ -389,7 +408,9 @@ static void on_output(struct evbuffer *buffer, const struct evbuffer_cb_info *ch
 	connection->listener->unsent += unsent - connection->unsent;
 	connection->unsent = unsent;
 	if (change->n_added != 0 && connection->state == STATE_READING)
-		event_active(connection->event, 0, 0);
+		event_active(connection->event, 0, 0); /* `inspect` replaces an error page before it is sent. */
+	else if (change->n_added != 0)
+		flush_soon(connection);
 }
 
 /* evhttp does not read while a request is being handled, so it would not notice that the client has gone. Most requests
@@ -403,6 +424,7 @@ static void watch_for_close(struct http_connection *connection)
 	bufferevent_getcb(connection->bufferevent, NULL, &written, &failed, &argument);
 	bufferevent_setcb(connection->bufferevent, NULL, written, failed, argument);
 	bufferevent_enable(connection->bufferevent, EV_READ);
+	http_socket_resume(connection->socket);
 }
 
 static void check_times(struct http_connection *connection, msec now)
@@ -443,6 +465,7 @@ static void on_response_sent(struct evhttp_request *request, void *context)
 	struct http_connection *connection = context;
 	set_received(connection, evbuffer_get_length(bufferevent_get_input(connection->bufferevent)), 0);
 	set_state(connection, connection->received != 0 ? STATE_READING : STATE_IDLE);
+	http_socket_resume(connection->socket);
 	TAILQ_REMOVE(&connection->listener->connections, connection, link);
 	TAILQ_INSERT_TAIL(&connection->listener->connections, connection, link);
 }
@@ -472,6 +495,7 @@ static struct bufferevent *accept_on(struct http_listener *listener, struct evco
 {
 	struct http_connection *connection = mem_zero(sizeof *connection);
 	connection->listener = listener;
+	connection->has_tls = tls != NULL;
 	connection->bufferevent = tls != NULL ? http_tls_accept(tls, base)
 	                                      : bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
 	connection->event = event_new(base, -1, 0, inspect, connection);
@@ -580,6 +604,7 @@ int listener_open(struct http *http, struct error *error)
 	listener->count_max = connections_allowed();
 	listener->sweep = loop_timer_create(http->loop, sweep, listener);
 	TAILQ_INIT(&listener->connections);
+	TAILQ_INIT(&listener->to_flush);
 	listener->evhttp = create_evhttp(listener, on_accept);
 	int code = 0;
 	if (http->options.tls_cert != NULL)

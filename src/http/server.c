@@ -1,5 +1,6 @@
 /* Creates and destroys the HTTP server, and runs the work that its callbacks have queued. */
 #include "http/internal.h"
+#include "http/socket.h"
 #include "os/clock.h"
 
 #include <string.h>
@@ -8,10 +9,8 @@
 
 #define SLICE_US 5000 /* Raft's heartbeats are sent between slices. */
 
-static void run(void *context)
+static void run_queued(struct http *http)
 {
-	struct http *http = context;
-	http->slice_started_us = 0;
 	if (http->credential_ended) {
 		http->credential_ended = false;
 		listener_check_tokens(http);
@@ -20,6 +19,19 @@ static void run(void *context)
 	client_run(http);
 	exchanges_run(http);
 	workers_run(http);
+	listener_flush(http);
+}
+
+static void run(void *context)
+{
+	struct http *http = context;
+	http->slice_started_us = 0;
+	run_queued(http);
+	/* Each response queues its own cleanup. A second pass costs less than another turn of the loop. */
+	if (http->task.queued && !http_slice_is_over(http)) {
+		loop_task_cancel(http->loop, LOOP_READY, &http->task);
+		run_queued(http);
+	}
 	http->slice_started_us = 0;
 }
 

@@ -99,6 +99,14 @@ class Limits(NodeTest):
             text = file.read()
         self.assertEqual((text.count(b"200 OK"), text.count(b'{"ready":true}')), (4, 3))
 
+    def test_a_request_that_arrives_during_another_is_read_afterwards(self) -> None:
+        poll = json.dumps({"worker": "w", "processes": ["Remote"], "concurrency": 0, "wait": "200ms"}).encode()
+        connection = self.connect(self.head("POST /v1/workers/poll", f"Content-Length: {len(poll)}") + poll)
+        self.node.get("/v1/health")
+        connection.sendall(self.head("GET /v1/health", "Connection: close"))
+        with connection.makefile("rb") as file:
+            self.assertEqual(file.read().count(b"200 OK"), 2)
+
     def test_idle_connections(self) -> None:
         before = self.metric("process_resident_memory_bytes")
         allowed = min(2048, resource.getrlimit(resource.RLIMIT_NOFILE)[1] // 8)
