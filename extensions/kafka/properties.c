@@ -158,6 +158,10 @@ const char *properties_censor(const struct options *options, const char *text)
 
 static int read_property(struct options *options, char *line, int number, struct clusterd_error *error)
 {
+	if (strchr(line, '\r') != NULL)
+		return clusterd_error_set(error, CLUSTERD_ERR_INVALID,
+		                          "line %d of the properties file ends in CR alone; save it with LF or CRLF",
+		                          number);
 	if (line[0] == '\0' || line[0] == '#')
 		return 0;
 	char *value = strchr(line, '=');
@@ -180,7 +184,7 @@ static int read_property(struct options *options, char *line, int number, struct
 		                          "value; see its CONFIGURATION.md",
 		                          number, rd_kafka_version_str(), name);
 	/* Such a value would be quoted in later errors, and sent to the broker. */
-	if (strchr(value, '\r') != NULL || (!names_secret(name) && names_secret(value) && strchr(value, '=') != NULL))
+	if (!names_secret(name) && names_secret(value) && strchr(value, '=') != NULL)
 		return clusterd_error_set(
 			error, CLUSTERD_ERR_INVALID,
 			"line %d of the properties file seems to have several properties; put each on "

@@ -3,6 +3,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "lang/hidden_lines.h"
 #include "workflow/arguments.h"
 #include "workflow/types/type_example.h"
 
@@ -53,8 +54,12 @@ static int register_with(struct simulation *simulation, const struct simulation_
 	struct registry *registry = machine_registry(simulation->machine);
 	struct registration registration;
 	struct buffer name = BUFFER_EMPTY;
-	int code = registry_register(registry, options->files, options->file_count, attachments, count, true,
-	                             &registration, diagnostics, simulation->error);
+	int code = 0;
+	for (size_t i = 0; i < options->file_count && code == 0; i++)
+		code = hidden_lines_check(files[i].path, files[i].text, simulation->error);
+	if (code == 0)
+		code = registry_register(registry, options->files, options->file_count, attachments, count, true,
+		                         &registration, diagnostics, simulation->error);
 	if (code == 0) {
 		code = choose_workflow(simulation, &registration, options->workflow, &name);
 		registration_finish(&registration);

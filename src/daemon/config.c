@@ -2,6 +2,7 @@
 
 #include "base/arena.h"
 #include "base/json.h"
+#include "base/line_ends.h"
 #include "base/memory.h"
 #include "daemon/backups/space.h"
 #include "daemon/config_options.h"
@@ -424,9 +425,10 @@ static int config_file(struct config *config, struct error *error)
 	struct syntax_settings settings;
 	int code = read_file(config->config_file, &text, error);
 	if (code == 0) {
-		if (text.size > 0 && memchr(text.data, '\r', text.size) != NULL && memchr(text.data, '\n', text.size) == NULL)
-			log_write(LOG_WARNING, "config", "%s has CR line endings, so a comment hides all lines after it; use LF or CRLF",
-			          config->config_file);
+		for (size_t i = 0; i < text.size; i++) {
+			if (line_ends_in_lone_cr(buffer_slice(&text), i))
+				text.data[i] = '\n';
+		}
 		add_missing_quotes(&text);
 		struct source source = {slice_of(config->config_file), buffer_slice(&text), 0};
 		code = parser_parse_settings(&source, &arena, &settings, &diagnostics, error);

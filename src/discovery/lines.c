@@ -1,5 +1,7 @@
 #include "discovery/lines.h"
 
+#include "base/line_ends.h"
+
 #include <stdio.h>
 
 static struct slice trimmed(struct slice line)
@@ -7,7 +9,7 @@ static struct slice trimmed(struct slice line)
 	const char *comment = memchr(line.data, '#', line.size);
 	if (comment != NULL)
 		line.size = (size_t)(comment - line.data);
-	while (line.size > 0 && strchr(" \t\r", line.data[line.size - 1]) != NULL && line.data[line.size - 1] != '\0')
+	while (line.size > 0 && strchr(" \t", line.data[line.size - 1]) != NULL && line.data[line.size - 1] != '\0')
 		line.size--;
 	while (line.size > 0 && (*line.data == ' ' || *line.data == '\t')) {
 		line.data++;
@@ -36,13 +38,8 @@ int lines_read(struct slice text, struct places *ret_places, struct error *error
 	struct places places = {0};
 	size_t number = 0;
 	int code = 0;
-	while (text.size > 0 && code == 0) {
-		const char *end = memchr(text.data, '\n', text.size);
-		size_t size = end != NULL ? (size_t)(end - text.data) : text.size;
-		code = read_line(trimmed((struct slice){text.data, size}), ++number, &places, error);
-		size += end != NULL;
-		text = (struct slice){text.data + size, text.size - size};
-	}
+	while (text.size > 0 && code == 0)
+		code = read_line(trimmed(line_take(&text)), ++number, &places, error);
 	if (code == 0)
 		*ret_places = places;
 	return code;

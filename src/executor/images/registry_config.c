@@ -4,6 +4,7 @@
 #include "executor/images/pull.h"
 
 #include "base/json.h"
+#include "base/line_ends.h"
 
 #include <glob.h>
 #include <stdlib.h>
@@ -120,11 +121,17 @@ static const char *take_word(struct reader *reader, const char *at)
 
 static void read_file(struct reader *reader, const char *path)
 {
-	const char *at = pull_read_file(path).data;
+	struct slice text = pull_read_file(path);
+	const char *at = text.data;
 	unsigned depth = 0; /* of arrays */
 	char previous = '\n';
 	reader->table = AT_TOP;
 	reader->key = "";
+	/* TOML does not allow CR alone, and a comment would hide the lines after it. skopeo reports the error. */
+	for (size_t i = 0; i < text.size; i++) {
+		if (line_ends_in_lone_cr(text, i))
+			reader->config->needs_skopeo = true;
+	}
 	while (at != NULL && *(at += strspn(at, " \t\r\n,")) != '\0') {
 		const char first = *at;
 		if (first == '#') {

@@ -12,6 +12,7 @@
 #include "coordinator/state/jobs/job_builds.h"
 #include "node/api/requests_projects.h"
 #include "node/calls/calls.h"
+#include "lang/hidden_lines.h"
 #include "wire/content.h"
 #include "workflow/arguments.h"
 #include "workflow/code/declaration.h"
@@ -204,6 +205,18 @@ static bool check_contents(const struct request *request)
 	return true;
 }
 
+static bool check_line_ends(const struct request *request, const struct command_file *files, size_t count)
+{
+	struct error error;
+	for (size_t i = 0; i < count; i++) {
+		if (hidden_lines_check(files[i].path, files[i].text, &error) != 0) {
+			request_refuse(request, ERR_INVALID, "%s", error.text);
+			return false;
+		}
+	}
+	return true;
+}
+
 static bool check_commit(const struct request *request)
 {
 	const char *commit = request->message->register_->commit;
@@ -252,7 +265,8 @@ void request_register_as(const struct request *request, struct command command)
 		command.registering.commit = slice_of(body->commit);
 	command.registering.private_files = body->private_files && versions_current(request->node) >= FEATURE_PRIVATE_FILES;
 	struct buffer names = BUFFER_EMPTY;
-	if (check_commit(request) && check_contents(request) && check_registration(request, &command, &names) &&
+	if (check_commit(request) && check_contents(request) &&
+	    check_line_ends(request, files, body->n_files) && check_registration(request, &command, &names) &&
 	    !body->check_only && !body->plan && request_attachments_ready(request)) {
 		if (command.audit.object.data == NULL)
 			command.audit.object = slice_of(buffer_string(&names));

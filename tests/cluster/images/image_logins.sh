@@ -119,6 +119,8 @@ ctl registry logout "$proxy"
 # --- What only skopeo implements still holds
 configure '[[registry]]' "location = \"$proxy\"" 'blocked = true'
 has "a registry can be blocked" "$(in_image "$app")" "is blocked"
+configure $'# a comment\r[[registry]]\rblocked = true'
+has "a comment that ends in CR hides no settings" "$(in_image "$app")" "registries.conf"
 configure 'garbage ['
 has "doctor names a file that skopeo cannot read" "$(ctl doctor 2>&1 | grep -E ' images +no')" "registries.conf"
 configure ''

@@ -68,6 +68,7 @@ for line in 'sasl.password hunter2=' 'hunter2==' 'hunter2' 'security.protocol=sa
 	'sasl.mechanism=PLAIN sasl.password=hunter2' 'client.id=x\rhunter2' 'sasl.jaas.config=x password="hunter2";'; do
 	has "a malformed line is named by its number" "$(with "$line" | tee -a "$work/said")" "line 1 of the properties file"
 done
+has "a comment cannot hide properties" "$(with '# TLS\rsecurity.protocol=ssl')" "ends in CR alone"
 has "brokers take no password" "$(ctl extension load kafka brokers=me:hunter2@127.0.0.1:1 2>&1 | tee -a "$work/said")" "only HOST:PORT"
 has "a stray word is not quoted" "$(load hunter2 | tee -a "$work/said")" "KEY=VALUE"
 same "harmless values are accepted" "$(with 'acks=all\nsecurity.protocol=sasl_plaintext\nsasl.mechanism=hunter2\nsasl.password=hunter2')" ""

@@ -126,6 +126,15 @@ static void names_need_no_quotes_in_the_file(void **state)
 	config_finish(&config);
 }
 
+static void lines_may_end_in_cr_alone(void **state)
+{
+	(void)state;
+	assert_int_equal(read_file_of("# a node\rname = web-1 # its name\rdatacenter = east\r\n"), 0);
+	assert_string_equal(config.name, "web-1");
+	assert_string_equal(config.datacenter, "east");
+	config_finish(&config);
+}
+
 static void paths_addresses_and_lists_need_no_quotes_in_the_file(void **state)
 {
 	(void)state;
@@ -319,6 +328,7 @@ int main(void)
 		cmocka_unit_test(everything_may_stand_in_environment_and_file),
 		cmocka_unit_test(environment_has_several_tags_with_commas),
 		cmocka_unit_test(names_need_no_quotes_in_the_file),
+		cmocka_unit_test(lines_may_end_in_cr_alone),
 		cmocka_unit_test(paths_addresses_and_lists_need_no_quotes_in_the_file),
 		cmocka_unit_test(ambiguous_bare_values_are_refused),
 		cmocka_unit_test(each_wrong_setting_of_the_file_is_told_where_it_stands),

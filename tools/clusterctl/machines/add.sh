@@ -56,7 +56,7 @@ name_firewall_rules() {
 }
 
 recover() ( # [-- COMMAND...]
-	printf '%s\n' "$variables" | sed '/^[[:space:]]*\(#\|$\)/d' >variables
+	printf '%s\n' "$variables" | tr '\r' '\n' | sed '/^[[:space:]]*\(#\|$\)/d' >variables
 	while IFS= read -r line; do export "${line?}"; done <variables
 	printf %s "$password" >password
 	ctl recover ${backup:+"$backup"} --repository "$repository" --password-file password --host-paths --timeout "$patience" \
