@@ -357,6 +357,8 @@ static int read_globals(const struct typed *typed, struct context *context)
 			context->form = OUTPUT_JSONL;
 		else {
 			fprintf(stderr, "clusterctl: -o must be table, json or jsonl, not \"%s\"\n", form);
+			if (strcmp(form, "csv") == 0)
+				fprintf(stderr, "`sql` and `workflow metrics` write CSV with --format csv\n");
 			return EXIT_USAGE;
 		}
 	}

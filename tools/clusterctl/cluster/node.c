@@ -239,31 +239,6 @@ int run_leader_transfer(struct context *context, const struct arguments *argumen
 	return ask_simple(context, REQUEST_WITH(transfer, &body), SLICE(""));
 }
 
-int run_sql(struct context *context, const struct arguments *arguments)
-{
-	struct reply reply;
-	long long limit = 0;
-	if (flag_given(arguments, "--limit") && json_integer(slice_of(flag_value(arguments, "--limit")), 1, 10000000, &limit) != 0) {
-		fprintf(stderr, "clusterctl: --limit must be a number from 1 to 10000000\n");
-		return EXIT_USAGE;
-	}
-	int code = need_client(context);
-	if (code != 0)
-		return code;
-	Clusterd__Wire__Request *request = REQUEST(query, Query, .sql = unconst(arguments->values[0]), .row_limit = (uint32_t)limit,
-	                                           .time_limit_ms = context->timeout > UINT32_MAX ? UINT32_MAX
-	                                                                                          : (uint32_t)context->timeout);
-	client_set_timeout(context->client, context->timeout + 1000);
-	if (try_ask(context, request, &reply) != 0)
-		return report(context);
-	output_rows(context->form, &reply, stdout);
-	bool cut = reply.response->rows->truncated && limit == 0;
-	reply_finish(&reply);
-	if (cut) /* whoever reads it may think that this is all */
-		fprintf(stderr, "Raise the limit with --limit, or select fewer rows or columns\n");
-	return cut ? EXIT_FAILED : EXIT_DONE;
-}
-
 int run_setting_list(struct context *context, const struct arguments *arguments)
 {
 	(void)arguments;

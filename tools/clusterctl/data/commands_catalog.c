@@ -5,14 +5,16 @@
 static const struct command_line commands[] = {
 	{
 		.words = "sql",
-		.usage = "STATEMENT",
-		.summary = "run a read-only SQL query on the catalog",
+		.usage = "[STATEMENT]",
+		.summary = "run a read-only SQL query on the catalog, by default from standard input",
 		.example = "clusterctl sql \"SELECT state, count(*) FROM pi_instance GROUP BY state\"",
-		.values_min = 1,
 		.values_max = 1,
 		.flags =
 			{
 				{"--limit", NULL, "N", "maximum number of rows"},
+				{"--tables", NULL, NULL, "list the tables and views with their columns"},
+				{"--format", NULL, "FORMAT",
+                                 "csv, or spreadsheet for CSV in which a spreadsheet converts no text"},
 			},
 		.run = run_sql,
 	},

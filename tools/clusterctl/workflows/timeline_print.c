@@ -1,5 +1,6 @@
 /* Prints a timeline as a table, JSON or CSV, and implements `workflow metrics`. */
 #include "ask.h"
+#include "csv.h"
 #include "timeline.h"
 
 #include "base/memory.h"
@@ -211,21 +212,10 @@ static void print_json(const struct timeline *timeline)
 	buffer_finish(&text);
 }
 
-/* Prints a comma and an RFC 4180 field. An apostrophe keeps a spreadsheet from evaluating the text as a formula. */
 static void print_csv_text(const char *text)
 {
-	text = text != NULL ? text : "";
-	char first = text[strspn(text, " \t\r\n")];
-	bool formula = (first != '\0' && strchr("=+-@", first) != NULL) || text[0] == '\t' || text[0] == '\r';
-	bool quoted = formula || strpbrk(text, "\",;\t\r\n") != NULL;
-	printf(",%s%s", quoted ? "\"" : "", formula ? "'" : "");
-	for (; *text != '\0'; text++) {
-		if (*text == '"')
-			putchar('"');
-		putchar(*text);
-	}
-	if (quoted)
-		putchar('"');
+	putchar(',');
+	csv_print_text(slice_of(text != NULL ? text : ""), false);
 }
 
 static void print_csv_rows(const struct timeline *timeline)

@@ -1,0 +1,45 @@
+#!/bin/bash
+# The input and the CSV of `clusterctl sql`, and .flow files whose lines end in CR alone.
+# Usage: sql.sh CLUSTERD CLUSTERCTL
+# shellcheck disable=SC2034,SC2119,SC2154 # variables and optional arguments of node.sh
+CLUSTERD=$1 CLUSTERCTL=$2
+# shellcheck source=../lib/node.sh
+. "$(dirname "$0")/../lib/node.sh"
+start_node
+
+piped() { printf %b "$1" | ctl sql "${@:2}" 2>&1 || echo "exit $?"; } # INPUT ARGUMENT...
+for end in '\n' '\r\n' '\r'; do
+	same "a statement with a byte order mark and $end is read" \
+		"$(piped "\xef\xbb\xbf-- it's a sum${end}SELECT /* ' */ 1 -- one$end + 2 AS n;$end" -o jsonl)" '{"n":3}'
+done
+same "a literal keeps its CR" "$(piped "SELECT hex('--\r') AS n" - -o jsonl)" '{"n":"2D2D0D"}'
+same "an argument leaves the input unread" "$(echo rest | { ctl sql 'SELECT 1' >/dev/null && cat; })" rest
+has "empty input is a usage error" "$(piped ' \n')" "exit 2"
+has "UTF-16 is refused" "$(piped '\xff\xfeS\0')" "save the file as UTF-8"
+has "NUL does not cut a statement short" "$(piped 'SELECT 1\0 + 2')" "not UTF-8 text"
+has "two statements are refused" "$(piped 'SELECT 1; SELECT 2')" "more than one statement"
+
+has "tables are listed with their columns" "$(ctl sql --tables | tr -s ' ')" "timer table due_ms, instance, ref"
+has "views are listed" "$(ctl sql --tables -o jsonl)" '{"name":"pi_event","type":"view"'
+for options in '--tables x' '--format xml' '--format csv -o json'; do
+	# shellcheck disable=SC2086 # several words
+	has "$options is a usage error" "$(piped 'SELECT 1' $options)" "exit 2"
+done
+
+values="SELECT NULL, '', '007', -7, 1.5, 9007199254740993, ' =1+1', '=\"é\",' || char(10)"
+same "CSV tells NULL, text and numbers apart" "$(piped "$values" --format csv | tail -n +2)" \
+	$',"","007",-7,1.5,9007199254740993,"\' =1+1","\'=""é"",\n"'
+same "a spreadsheet gets text and long integers as constants" "$(piped "$values" --format spreadsheet | tail -n +2)" \
+	$',"=""""","=""007""",-7,1.5,"=""9007199254740993""","="" =1+1""","\'=""é"",\n"'
+same "an empty result has a header" "$(piped 'SELECT 1 AS "=a", 2 AS b WHERE 0' --format spreadsheet)" \
+	$'\xef\xbb\xbf"\'=a","b"'
+has "truncated CSV has a warning" "$(piped 'VALUES (1), (2)' --format csv --limit 1)" "there are more rows"
+
+flow() { printf %b "$1" >"$work/a.flow" && ctl "${@:2}" 2>&1 || echo "exit $?"; } # TEXT ARGUMENT...
+hidden='workflow A() -> Number { 1 }\r# the second\r\rworkflow B() -> Number { 2 }\r\n'
+has "a comment may not hide code" "$(flow "$hidden" run "$work/a.flow")" "a.flow:4: a comment that ends in CR alone"
+has "nor in a simulation" "$(flow "$hidden" workflow simulate "$work/a.flow")" "a.flow:4: a comment that ends in CR alone"
+same "a CR that hides nothing is accepted" \
+	"$(flow '# a\r\r\nworkflow A() -> Text {\r"#"\r}\r# b\r # c\r' run "$work/a.flow")" '"#"'
+stop_node
+finish
