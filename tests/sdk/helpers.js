@@ -48,7 +48,7 @@ export async function logOf(client, id) {
 }
 
 /** The command for a program. WORKER_RUNTIME is that of another runtime, such as "deno run -A". */
-function commandFor(program) {
+export function commandFor(program) {
   if (!process.env.WORKER_RUNTIME) return [process.execPath, "--input-type=module", "-e", program];
   const file = `worker-${randomUUID()}.mjs`;
   writeFileSync(file, program);

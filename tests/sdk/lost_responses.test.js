@@ -40,7 +40,7 @@ test("a wait stays with the instance that had the key", async () => {
 
 test("a repeated page of a bulk action does not fork the forks", async () => {
   await client.start("Broken");
-  const app = await application(/bulk/, async (send) => ((await send()).destroy(), send()));
+  const app = await application(/bulk/, async (send) => (await send(), send()));
   await app.bulk("fork", { workflow: "Broken" });
   assert.equal(await client.count({ workflow: "Broken" }), 2);
 });

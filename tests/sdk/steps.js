@@ -8,7 +8,7 @@ import { Client, NonRetryableError, Worker } from "clusterd";
 // Breaks the connections to the leader, and creates a file when the client has found the leader again.
 const client = process.env.RETURNED_FILE ? new Client() : undefined;
 process.on("SIGUSR2", async () => {
-  client.transport.node.agent.destroy();
+  client.transport.node.connections.close();
   while (client.transport.leader) await sleep(5);
   while (!client.transport.leader) await sleep(5);
   await writeFile(process.env.RETURNED_FILE, "");

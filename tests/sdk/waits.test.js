@@ -7,7 +7,6 @@ import { until } from "./helpers.js";
 
 const COUNT = Number(process.env.WAITS ?? 300);
 const numbers = (length) => Array.from({ length }, (_, n) => n);
-const count = (sockets) => Object.values(sockets).flat().length;
 const release = (client) => client.bulk("signal", { workflow: "Held" }, { signal: { name: "go" } });
 
 async function setUp(t) {
@@ -23,13 +22,13 @@ async function setUp(t) {
     await until(async () => (await node.client.count({ state: "running" })) === length);
     return runs;
   };
-  return { node, client, hold, agent: client.transport.node.agent };
+  return { node, client, hold, connections: client.transport.node.connections };
 }
 
 test("waits share connections and end independently", async (t) => {
-  const { node, client, hold, agent } = await setUp(t);
+  const { node, client, hold, connections } = await setUp(t);
   const runs = await hold(COUNT);
-  assert.ok(count(agent.sockets) + count(agent.freeSockets) <= 129);
+  assert.ok(connections.busy + connections.idle(true) + connections.idle(false) <= 129);
   for (const value of ["short", "short", "long".repeat(1000)])
     assert.equal(await client.run("Same", { value }, { key: `Same:${value.slice(0, 4)}` }), value);
   const worker = new Worker();
@@ -51,22 +50,22 @@ test("waits share connections and end independently", async (t) => {
 });
 
 test("aborting ends the waits but no instance", async (t) => {
-  const { client, hold, agent } = await setUp(t);
+  const { client, hold, connections } = await setUp(t);
   const stop = new AbortController();
   const runs = await hold(100, { signal: stop.signal, timeoutMs: 60000 });
   stop.abort(new Error("enough"));
   runs.push(client.run("Held", { n: 0 }, { signal: stop.signal }));
   await Promise.all(runs.map((run) => assert.rejects(run, /enough/)));
-  await until(() => count(agent.sockets) === 0);
+  await until(() => connections.busy === 0);
   assert.equal(await client.count({ state: "running" }), 100);
 });
 
 test("a node without the route gets a request for each wait", async (t) => {
-  const { client, hold, agent } = await setUp(t);
+  const { client, hold, connections } = await setUp(t);
   const send = client.transport.request.bind(client.transport);
   client.transport.request = (request) => send({ ...request, path: request.path.replace("/finished/", "/unknown/") });
   const runs = await hold(140);
-  await until(() => count(agent.sockets) >= 140);
+  await until(() => connections.busy >= 140);
   await release(client);
   assert.deepEqual(await Promise.all(runs), numbers(140));
 });

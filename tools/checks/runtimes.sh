@@ -1,5 +1,5 @@
 #!/bin/bash
-# The TypeScript worker on Node.js 18 and 24 and Deno, which come from conda-forge, and on Bun from npm.
+# The TypeScript SDK on Node.js 18 and 24 and Deno, which come from conda-forge, and on Bun from npm.
 . "$(dirname "$0")/../build_lib.sh"
 
 export DENO_NO_UPDATE_CHECK=1 DO_NOT_TRACK=1 SEEDS=${SEEDS:-1-3}
@@ -22,13 +22,13 @@ build dev clusterd clusterctl
 for version in 18 24; do
 	echo "Node.js $version"
 	install "node$version" "nodejs=$version"
-	PATH=$runtimes/node$version/bin:$PATH run runtimes generated_closures closures isolation
+	PATH=$runtimes/node$version/bin:$PATH run runtimes connections generated_closures closures isolation bundle http_messages
 done
 echo Deno
 install deno deno
-WORKER_RUNTIME="$runtimes/deno/bin/deno run -A" run runtimes generated_closures
+WORKER_RUNTIME="$runtimes/deno/bin/deno run -A" run runtimes connections generated_closures
 
 echo Bun
 bun=$runtimes/bun/node_modules/.bin/bun
 [ -x "$bun" ] || quietly build/runtimes.log npm install --prefix "$runtimes/bun" --no-audit --no-fund bun@1.5.0
-WORKER_RUNTIME=$bun run runtimes generated_closures
+WORKER_RUNTIME=$bun run runtimes connections generated_closures

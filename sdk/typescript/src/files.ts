@@ -44,7 +44,9 @@ export function fetchBytes(transport: Transport, { sha256 }: FileValue, limit: n
   return transport.retry(async (node) => {
     const parts: Buffer[] = [];
     let size = 0;
-    for await (const chunk of chunks(await transport.open(node, { method: "GET", path: route`/v1/files/${sha256}` }))) {
+    for await (const chunk of chunks(
+      await transport.stream(node, { method: "GET", path: route`/v1/files/${sha256}` }),
+    )) {
       if ((size += chunk.length) > limit) throw new ClusterdError(`the file ${sha256} has more than ${limit} bytes`);
       parts.push(chunk);
     }
@@ -78,7 +80,7 @@ export async function download(transport: Transport, file: FileValue, path: stri
   const partial = join(dirname(path), `.${randomUUID()}.partial`);
   try {
     await transport.retry(async (node) => {
-      const response = await transport.open(node, { method: "GET", path: route`/v1/files/${file.sha256}` });
+      const response = await transport.stream(node, { method: "GET", path: route`/v1/files/${file.sha256}` });
       const digest = createHash("sha256");
       await pipeline(async function* () {
         for await (const chunk of chunks(response)) {

@@ -1,12 +1,12 @@
 // Reads the entries of the key-value store from responses.
-import type { IncomingMessage } from "node:http";
+import type { Response } from "./http/connections.js";
 import type { Entry } from "./records.js";
 import { readBytes } from "./transport.js";
 
 export type StoredKey = { key: string; version: number; value?: string; base64?: string };
 
 /** Returns undefined unless the headers give the version, and prove that the body is the whole value. */
-export async function readEntry(key: string, response: IncomingMessage): Promise<Entry | undefined> {
+export async function readEntry(key: string, response: Response): Promise<Entry | undefined> {
   const { etag = "", "content-length": length, "content-type": type } = response.headers;
   const value = await readBytes(response);
   const version = /^(?:W\/)?"(\d+)"$/.exec(etag)?.[1];

@@ -35,7 +35,7 @@ export class Monitor {
 
   close(): void {
     this.#used = false;
-    this.probes.agent.destroy();
+    this.probes.connections.close();
   }
 
   async #run(): Promise<void> {

@@ -1,11 +1,12 @@
 // Sends HTTP requests to a cluster. It reuses connections, prefers the leader, and retries when a node fails.
 import { randomUUID } from "node:crypto";
-import http from "node:http";
-import https from "node:https";
-import { urlToHttpOptions } from "node:url";
+import type http from "node:http";
+import type https from "node:https";
 import { runningFunction } from "./code/turns.js";
 import type { Coder } from "./coding.js";
 import { ApiError, ClusterdError, TimeoutError, UnavailableError } from "./errors.js";
+import { Connections, type Response } from "./http/connections.js";
+import { BufferedResponse } from "./http/messages.js";
 import { currentUrl } from "./local.js";
 import { Monitor } from "./monitor.js";
 import { surroundings, type Surroundings } from "./surroundings.js";
@@ -41,6 +42,7 @@ export interface Request {
   deadline?: number; // When the timeout of the whole call ends, as a time of `steadyNow()`.
   signal?: AbortSignal; // Aborting it ends `request` with its reason.
   isProbe?: boolean; // Set if it must not keep the program alive.
+  isStreamed?: boolean; // Set if its response is read while it arrives.
   isWrapped?: boolean; // Set if its values have been through an Outbox.
   isNew?: boolean; // Set if a node from before release 0.4 does not know its route or one of its parameters.
 }
@@ -59,9 +61,9 @@ export interface Cluster {
 
 export interface Node {
   url: URL;
-  agent: http.Agent;
+  connections: Connections;
   monitor?: Monitor; // Only if the client has other addresses.
-  target: http.RequestOptions; // The parts of `url`, which Node.js would otherwise convert for each request.
+  prefix: string; // The path of `url`, without a final slash.
 }
 
 /** A template tag that percent-encodes the values of a path. */
@@ -125,7 +127,9 @@ export async function* chunks(response: http.IncomingMessage): AsyncGenerator<Bu
   }
 }
 
-export function readBytes(response: http.IncomingMessage): Promise<Buffer> {
+export function readBytes(response: Response): Promise<Buffer> {
+  if (response instanceof BufferedResponse)
+    return response.failure ? Promise.reject(cutShort(response.failure)) : Promise.resolve(response.body);
   return new Promise((resolve, reject) => {
     const parts: Buffer[] = [];
     response.on("data", (part: Buffer) => parts.push(part));
@@ -135,7 +139,7 @@ export function readBytes(response: http.IncomingMessage): Promise<Buffer> {
 }
 
 /** A proxy may cut a body short or send a page of its own. Such a response counts as lost. */
-export async function readJson<T>(response: http.IncomingMessage): Promise<T> {
+export async function readJson<T>(response: Response): Promise<T> {
   const text = (await readBytes(response)).toString();
   try {
     return decode(text) as T;
@@ -145,18 +149,17 @@ export async function readJson<T>(response: http.IncomingMessage): Promise<T> {
   }
 }
 
-function createNode(address: string, tls: https.AgentOptions | undefined): Node {
+function createNode(address: string, tls: https.AgentOptions): Node {
   const url = new URL(address.includes("://") ? address : `http://${address}`);
   if (url.protocol !== "http:" && url.protocol !== "https:")
     throw new TypeError(`${address} is not an http or https URL`);
-  const options = { keepAlive: true, noDelay: true, timeout: 30000 }; // A node closes idle connections after 60 s.
-  const agent = url.protocol === "https:" ? new https.Agent({ ...options, ...tls }) : new http.Agent(options);
-  const { protocol, hostname, port } = urlToHttpOptions(url);
-  return { url, agent, target: { protocol, hostname, port, path: url.pathname.replace(/\/$/, "") } };
+  return { url, connections: new Connections(url, tls), prefix: url.pathname.replace(/\/$/, "") };
 }
 
-function hasIdleConnection(node: Node): boolean {
-  return Object.values(node.agent.freeSockets).some((sockets) => sockets?.some((socket) => !socket.destroyed));
+/** A problem with a certificate keeps its class, so that the request is not repeated. */
+function failureOf(error: NodeJS.ErrnoException): Error {
+  if (error instanceof NetworkError || CERTIFICATE_PROBLEM.test(error.code ?? "")) return error;
+  return new NetworkError(error.message, { cause: error });
 }
 
 /** Requests go to one node until it fails, its monitor finds that it cannot serve, or another is found to lead. */
@@ -236,7 +239,7 @@ export class Transport {
     clearTimeout(this.#check);
     this.#check = undefined;
     for (const node of this.#nodes) {
-      node.agent.destroy();
+      node.connections.close();
       node.monitor?.close();
     }
   }
@@ -270,13 +273,13 @@ export class Transport {
   /** The same as `serves`, on a new connection. */
   isCandidate(node: Node): Promise<boolean> {
     const copy = this.#copy(node);
-    return this.serves(copy).finally(() => copy.agent.destroy());
+    return this.serves(copy).finally(() => copy.connections.close());
   }
 
   /** Repeats the requests of a node at the target, which may be itself. Idle connections may be silent too. */
   move(failed: Node, target: Node): void {
-    for (const { agent, monitor } of this.#nodes) {
-      for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy();
+    for (const { connections, monitor } of this.#nodes) {
+      connections.closeIdle();
       if (monitor?.requests.size === 0) monitor.close();
     }
     if (this.leader === failed) this.leader = undefined;
@@ -293,7 +296,7 @@ export class Transport {
   /** Checks run in the background while the client is in use, so that no request waits for one. */
   #scheduleCheck(): void {
     const check = setTimeout(async () => {
-      const busy = this.#nodes.some((node) => Object.keys(node.agent.sockets).length > 0);
+      const busy = this.#nodes.some((node) => node.connections.busy > 0);
       const active = !this.#denied && (this.#used || busy);
       this.#used = false;
       if (active) await this.#followLeader(() => this.#check === check);
@@ -315,7 +318,7 @@ export class Transport {
     const leader = leads ? current : await Promise.any(others.map(ask)).catch(() => undefined);
     if (!leader) return;
     this.#node = this.leader = leader;
-    if (leads === undefined) current.agent.destroy(); // Its requests fail, and are repeated on the leader.
+    if (leads === undefined) current.connections.close(); // Its requests fail, and are repeated on the leader.
   }
 
   /** Returns undefined if the node does not respond. */
@@ -341,7 +344,7 @@ export class Transport {
   }
 
   /** Makes one attempt, and returns a successful response. */
-  async open(node: Node, request: Request, signal?: AbortSignal): Promise<http.IncomingMessage> {
+  async open(node: Node, request: Request, signal?: AbortSignal): Promise<Response> {
     runningFunction()?.warn("the function uses a Client outside ctx.run(), so every replay repeats the request");
     this.#used = true;
     node.monitor?.noteUse();
@@ -350,7 +353,7 @@ export class Transport {
     const response = await this.#send(node, request, signal);
     if (response.statusCode === 200) return response;
     if (response.statusCode === 421) {
-      response.destroy(); // A new connection may lead to another node.
+      if ("destroy" in response) response.destroy(); // A new connection may lead to another node.
       throw new ApiError(421, { code: "misdirected", detail: "the request reached another node at this address" });
     }
     const problem = await readJson<Record<string, unknown> | null>(response).catch(() => null);
@@ -361,9 +364,14 @@ export class Transport {
     throw new ApiError(response.statusCode ?? 0, problem ?? {});
   }
 
+  /** The same as `open`, for a body that is large or endless. */
+  stream(node: Node, request: Request, signal?: AbortSignal): Promise<http.IncomingMessage> {
+    return this.open(node, { ...request, isStreamed: true }, signal) as Promise<http.IncomingMessage>;
+  }
+
   async #chooseToken(node: Node, { deadline }: Request, signal?: AbortSignal): Promise<void> {
     const response = await this.#send(node, { method: "GET", path: "/v1/status", deadline }, signal);
-    response.resume();
+    readBytes(response).catch(() => {});
     if (node !== this.#node || !this.#fallbackToken) return;
     if (response.statusCode === 401) this.#headers.authorization = `Bearer ${this.#fallbackToken}`;
     this.#fallbackToken = undefined;
@@ -384,65 +392,36 @@ export class Transport {
         `no node is running in ${directory}; start one there, or set CLUSTERD_URL and CLUSTERD_TOKEN`,
       );
     if (new URL(url).href === node.url.href) return;
-    node.agent.destroy();
+    node.connections.close();
     Object.assign(node, createNode(url, this.#tls));
   }
 
-  async #send(node: Node, request: Request, signal?: AbortSignal): Promise<http.IncomingMessage> {
-    const isConnected = hasIdleConnection(node);
-    if (this.#directory && !isConnected) await this.#locate(node, this.#directory);
-    if (signal?.aborted) throw new NetworkError(ABORTED, { cause: signal.reason });
-    const timeoutMs = request.timeoutMs ?? (request.waitMs ?? 0) + RESPONSE_MS;
-    return new Promise((resolve, reject) => {
-      const { protocol, hostname, port, path } = node.target;
-      const outgoing = (protocol === "https:" ? https : http).request({
-        protocol,
-        hostname,
-        port,
-        agent: node.agent,
-        method: request.method,
-        path: path + protectPath(request.path),
-        headers: { ...this.#headers, ...request.headers },
-        timeout: isConnected ? timeoutMs : Math.min(timeoutMs, CONNECT_MS),
-      });
-      if (!isConnected) outgoing.setTimeout(timeoutMs); // Takes effect when the connection is open.
-      // Bun reports no error for a request that is destroyed, so the promise and the body get theirs from here.
-      let response: http.IncomingMessage | undefined;
-      const giveUp = (message = "the node did not respond") => {
-        const error = new NetworkError(message);
-        reject(error);
-        if (!response?.complete) response?.destroy(error);
-        outgoing.destroy(error);
+  #send(node: Node, request: Request, signal?: AbortSignal, directory = this.#directory): Promise<Response> {
+    return new Promise((respond, reject) => {
+      const { connections, monitor } = node;
+      const { method, body, isProbe } = request;
+      const headers = Object.assign({}, this.#headers, request.headers);
+      const message = { method, path: node.prefix + protectPath(request.path), headers, body };
+      const head = request.isStreamed ? undefined : connections.directHead(message);
+      if (directory && connections.idle(head !== undefined) === 0)
+        return respond(this.#locate(node, directory).then(() => this.#send(node, request, signal, "")));
+      if (signal?.aborted) throw new NetworkError(ABORTED, { cause: signal.reason });
+      const timeoutMs = request.timeoutMs ?? (request.waitMs ?? 0) + RESPONSE_MS;
+      const connectMs = Math.min(timeoutMs, CONNECT_MS);
+      const fail = (error: Error) => reject(failureOf(error));
+      const giveUp = () => cancel(new NetworkError("the node did not respond"));
+      const abort = () => cancel(new NetworkError(ABORTED));
+      const end = () => {
+        clearTimeout(timer);
+        signal?.removeEventListener("abort", abort);
+        monitor?.requests.delete(giveUp);
       };
-      // If the event loop was blocked, the response may be waiting to be read.
-      outgoing.on("timeout", () => {
-        const { socket } = outgoing;
-        const read = socket?.bytesRead;
-        setImmediate(() => {
-          if (socket?.bytesRead === read) giveUp();
-          else socket?.once("timeout", () => outgoing.emit("timeout"));
-        });
-      });
-      const leftMs = (request.deadline ?? Infinity) + GRACE_MS - steadyNow();
-      const timer = leftMs < 2 ** 31 ? setTimeout(() => setImmediate(giveUp), Math.max(leftMs, 0)).unref() : undefined;
-      const abort = () => giveUp(ABORTED);
-      signal?.addEventListener("abort", abort); // Cheaper than the option `signal`.
-      node.monitor?.requests.add(giveUp);
-      if (request.isProbe) outgoing.on("socket", (socket) => socket.unref());
-      if (timer || signal || node.monitor) {
-        const clear = () => {
-          clearTimeout(timer);
-          signal?.removeEventListener("abort", abort);
-          node.monitor?.requests.delete(giveUp);
-        };
-        // Bun closes the request before the body has come.
-        outgoing.on("close", () => (response?.complete === false ? response.on("close", clear) : clear()));
-      }
-      outgoing.on("response", (incoming) => resolve((response = incoming)));
-      outgoing.on("error", (error: NodeJS.ErrnoException) => {
-        reject(CERTIFICATE_PROBLEM.test(error.code ?? "") ? error : new NetworkError(error.message, { cause: error }));
-      });
-      outgoing.end(request.body);
+      let timer: NodeJS.Timeout | undefined;
+      const cancel = connections.send(head, { message, timeoutMs, connectMs, isProbe, respond, fail, giveUp, end });
+      const leftMs = request.deadline === undefined ? Infinity : request.deadline + GRACE_MS - steadyNow();
+      if (leftMs < 2 ** 31) timer = setTimeout(() => setImmediate(giveUp), Math.max(leftMs, 0)).unref();
+      signal?.addEventListener("abort", abort);
+      monitor?.requests.add(giveUp);
     });
   }
 
