@@ -155,13 +155,14 @@ export class Client extends Coordination {
   /** With limits, the request may also wait for the end of the instance. */
   #start(workflow: string | Workflow<never>, args: unknown, options: StartOptions, limits?: Limits): Promise<Progress> {
     warnOfUnknown(options, limits ? ["reuseKey", "timeoutMs", "signal"] : ["reuseKey"]);
-    const query = { ...startQuery(options), reuse_key: options.reuseKey ? "true" : undefined };
+    const query = startQuery(options);
+    if (options.reuseKey) query.reuse_key = "true";
     const path = route`/v1/workflows/${nameOf(workflow)}/start`;
     const request = { method: "POST", body: pack(args, "the arguments", warnOnce), isNew: hasNewParameter(query) };
     return this.#wrap("start", nameOf(workflow), (headers) =>
       limits
-        ? this.transport.waits.write<Progress>({ ...request, path, headers }, query, limits).then(showWarning)
-        : this.#write({ ...request, path: withQuery(path, query), headers }),
+        ? this.transport.waits.write<Progress>({ path, headers, ...request }, query, limits).then(showWarning)
+        : this.#write({ path: withQuery(path, query), headers, ...request }),
     );
   }
 

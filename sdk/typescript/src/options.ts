@@ -193,7 +193,14 @@ export function startQuery(options: StartOptions): Query {
   const delay = delayMs === undefined ? undefined : duration(delayMs);
   const deadline = optionalDuration("deadlineMs", deadlineMs);
   return {
-    ...{ key, version, priority, queue, at: at?.valueOf(), delay, labels: labelsParameter(labels), deadline },
+    key,
+    version,
+    priority,
+    queue,
+    at: at?.valueOf(),
+    delay,
+    labels: labelsParameter(labels),
+    deadline,
     debounce: optionalDuration("debounceMs", options.debounceMs),
     debounce_max: optionalDuration("debounceMaxMs", options.debounceMaxMs),
   };

@@ -406,8 +406,8 @@ export class Poller {
 
   #takeBody(batch: Map<CallId, Held>, logs: LogText[], waitMs: number, large: boolean): string {
     const plain = this.#plain;
-    const head = JSON.stringify({
-      ...this.#introduction(),
+    const head = JSON.stringify(this.#introduction());
+    const state = JSON.stringify({
       concurrency: this.#target || this.stopping ? 0 : this.#service.concurrency(),
       wait: duration(waitMs),
       retiring: (this.#wantsSuccessor && this.#takesRetiring === this.#pinned) || undefined,
@@ -423,7 +423,7 @@ export class Poller {
     const results = [...batch].map(
       ([call, held]) => `{"call":${JSON.stringify(call)},${resultMembers(held.result!, this.protocol)}}`,
     );
-    return `${head.slice(0, -1)},"results":[${results.join(",")}]}`;
+    return `${head.slice(0, -1)},${state.slice(1, -1)},"results":[${results.join(",")}]}`;
   }
 
   async #poll(batch: Map<CallId, Held>, large: boolean): Promise<void> {

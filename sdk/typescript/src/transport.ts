@@ -66,16 +66,24 @@ export interface Node {
   prefix: string; // The path of `url`, without a final slash.
 }
 
+function quote(value: string | number): string {
+  if (value?.toString === Object.prototype.toString)
+    throw new TypeError(`a key or a name must be a string, but is ${JSON.stringify(value)}`);
+  return encodeURIComponent(value);
+}
+
 /** A template tag that percent-encodes the values of a path. */
 export function route(parts: TemplateStringsArray, ...values: (string | number)[]): string {
-  const object = values.find((value) => value?.toString === Object.prototype.toString);
-  if (object) throw new TypeError(`a key or a name must be a string, but is ${JSON.stringify(object)}`);
-  return String.raw(parts, ...values.map((value) => encodeURIComponent(value)));
+  return values.reduce<string>((path, value, index) => path + quote(value) + parts[index + 1], parts[0]!);
 }
 
 export function withQuery(path: string, parameters: Query): string {
-  const given = Object.entries(parameters).filter(([, value]) => value !== undefined);
-  return given.length === 0 ? path : `${path}?${given.map(([name, value]) => route`${name}=${value!}`).join("&")}`;
+  let query = "";
+  for (const name of Object.keys(parameters)) {
+    const value = parameters[name];
+    if (value !== undefined) query += `${query ? "&" : "?"}${quote(name)}=${quote(value)}`;
+  }
+  return path + query;
 }
 
 /** Moves the values that a proxy could change from the path to `segment` parameters. */
