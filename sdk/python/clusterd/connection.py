@@ -53,6 +53,26 @@ def request_head(method: str, host: str, target: str, body: bytes | None, header
     return f"{method} {target} HTTP/1.1\r\n".encode("ascii") + lines.encode("latin-1") + b"\r\n"
 
 
+@functools.lru_cache(maxsize=64)
+def _parse_head(head: bytes) -> tuple[int, Mapping[str, str], bool, bool, int | None]:
+    """Returns the status, the headers, whether the connection stays open, whether chunks follow, and the length.
+
+    The results are cached, because most responses to one kind of request have the same head.
+    """
+    first, *lines = head.decode("latin-1").split("\n")
+    found = _STATUS.match(first)
+    if not found:
+        raise http.client.BadStatusLine(repr(first[:100]))
+    headers: dict[str, str] = {}
+    for line in lines:
+        name, _, value = line.partition(":")
+        headers[name.lower()] = value
+    keeps_open = found[1] != "0" and "close" not in headers.get("connection", "").lower()
+    has_chunks = headers.get("transfer-encoding", "").strip().lower() == "chunked"
+    length = "0" if has_chunks else headers.get("content-length", "").strip()
+    return int(found[2]), headers, keeps_open, has_chunks, int(length) if length.isdecimal() else None
+
+
 class Connection:
     def __init__(self, host: str, context: ssl.SSLContext | None, timeout: float) -> None:
         opener: http.client.HTTPConnection
@@ -112,25 +132,11 @@ class Response:
         self._buffer = b""
         self.status = 100
         while self.status < 200:
-            first, *lines = self._read_until(_END_OF_HEAD).decode("latin-1").split("\n")
-            found = _STATUS.match(first)
-            if not found:
-                raise http.client.BadStatusLine(repr(first[:100]))
-            minor_version, self.status = found[1], int(found[2])
-        headers: dict[str, str] = {}
-        for line in lines:
-            name, _, value = line.partition(":")
-            headers[name.lower()] = value
-        self._headers = headers
-        self._keeps_open = minor_version != "0" and "close" not in headers.get("connection", "").lower()
-        self._has_chunks = headers.get("transfer-encoding", "").strip().lower() == "chunked"  # More of them follow.
-        self._left: int | None = None  # The bytes that remain of the body or of its chunk, if that is known.
+            self.status, self._headers, self._keeps_open, has_chunks, left = _parse_head(self._read_until(_END_OF_HEAD))
+        self._has_chunks = has_chunks  # More of them follow.
+        self._left = left  # The bytes that remain of the body or of its chunk, if that is known.
         if method == "HEAD" or self.status in (204, 304):
             self._has_chunks, self._left = False, 0
-        elif self._has_chunks:
-            self._left = 0
-        elif (length := headers.get("content-length", "").strip()).isdecimal():
-            self._left = int(length)
 
     def getheader(self, name: str, default: str = "") -> str:
         return self._headers[name.lower()].strip() if name.lower() in self._headers else default
@@ -180,7 +186,7 @@ class Response:
         return self._read_until(_END_OF_LINE).strip()
 
     def _read_until(self, end: re.Pattern[bytes]) -> bytes:
-        while not (found := end.search(self._buffer)):
+        while not (self._buffer and (found := end.search(self._buffer))):
             if len(self._buffer) > HEAD_BYTES:
                 raise http.client.LineTooLong("the headers of the response")
             data = self._receive(READ_BYTES)

@@ -42,6 +42,8 @@ def pass_on_warning(response: Any) -> Any:
 
 def as_text(name: str, value: Any) -> Any:
     """Takes a Key, a number, an object with a `__str__` such as a UUID, or a tuple of those, and refuses the rest."""
+    if value is None or type(value) is str:
+        return value
     value = value.key if isinstance(value, Key) else value
     if isinstance(value, tuple):
         for item in value:
@@ -89,7 +91,8 @@ class Base:
 
     @property
     def _coder(self) -> Coder:
-        return Coder(None) if self.transport.is_simulated else Coder(self._codec, self.transport)
+        transport = self.transport
+        return Coder(None) if transport.is_simulated else Coder(self._codec, transport)
 
     def _shown(self, row: dict[str, Any]) -> dict[str, Any]:
         """A row keeps the values that are in files, or that this client cannot decrypt, in their encoded form."""
