@@ -49,7 +49,7 @@ static void write_diagnostic(struct json_writer *json, struct slice line, const 
 	long long column = 0;
 	struct slice path = SLICE("");
 	size_t message_at = strlen(marker + 2);
-	if (strncmp(line.data, marker + 2, message_at) != 0) {
+	if (line.size < message_at || !slice_is((struct slice){line.data, message_at}, marker + 2)) {
 		if (found == NULL || line.data[0] == ' ')
 			return;
 		path = (struct slice){line.data, (size_t)(found - line.data)};

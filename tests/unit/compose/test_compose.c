@@ -20,6 +20,7 @@ static struct compose_words volume_sources;
 static struct compose_words abandoned;
 static const char *directory = "/p";
 static bool imports;
+static bool strict;
 static const struct compose_one_off *one_off;
 static const char *sample = "";
 static const char *literal = "";
@@ -90,7 +91,7 @@ static int finish(void **state)
 	adopted = (struct compose_words){0};
 	deployed = volume_sources = abandoned = (struct compose_words){0};
 	directory = "/p";
-	imports = false;
+	imports = strict = false;
 	one_off = NULL;
 	sample = "";
 	secret_value = PASSWORD "\n";
@@ -110,8 +111,8 @@ static void translate(const char *keys, const char *others)
 	const char *json = compose_format(&arena,
 	                                  "{'name': 'p', 'volumes': {'u': {}, 'v': {}, 'e': {'external': true}},"
 	                                  " 'secrets': {'s': {'file': '/p/src/pw.txt'}},"
-	                                  " 'services': {'a': {'image': 'i', %s}%s}}",
-	                                  keys, others);
+	                                  " 'services': {'a': {'image': 'i', %s}%s}%s}",
+	                                  keys, others, strict ? ", 'x-clusterd': {'strict': true}" : "");
 	const struct compose_input input = {.json = slice_of(with_quotes(json)),
 	                                    .sample = slice_of(with_quotes(sample)),
 	                                    .literal = slice_of(literal),
@@ -591,6 +592,7 @@ static void a_mount_is_the_same_from_any_directory(void **state)
 	static const char keys[] = "'volumes': [" AT("/srv/app/data", "/d") ", " AT("/srv/app/data/inner", "/i") "]";
 	for (size_t i = 0; i < 50; i++) {
 		const char *first = deploy(places[i % 5], keys, i < 25);
+		strict = i >= 25;
 		assert_string_equal(deploy(places[i / 5 % 5], keys, true), first);
 		finish(state);
 	}
@@ -602,6 +604,9 @@ static void an_edited_source_is_another_mount(void **state)
 	translate(DATA("/disk/data"), "");
 	assert_true(has(0, "host: '/disk/data'"));
 	volume_sources = (struct compose_words){0};
+	translate(DATA("/disk/data"), "");
+	assert_true(has(0, "host: '/disk/data'"));
+	strict = true;
 	translate(DATA("/disk/data"), "");
 	assert_true(has(0, "volume: 'p_bind-data"));
 	assert_non_null(strstr(project.warnings.all[0], "--abandon-volume p_bind-data"));
