@@ -481,6 +481,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	"  seq INTEGER PRIMARY KEY, job INTEGER NOT NULL, version INTEGER NOT NULL, kind INTEGER NOT NULL,"
 	"  time INTEGER NOT NULL, name TEXT NOT NULL, value BLOB, author TEXT NOT NULL"
 	") STRICT;"
+	"ALTER TABLE project ADD COLUMN strict INTEGER;"
 	"CREATE TABLE project_source (" /* tables/jobs/projects.h */
 	"  project TEXT NOT NULL, revision INTEGER NOT NULL, summary TEXT NOT NULL, files TEXT NOT NULL,"
 	"  attachments TEXT NOT NULL, PRIMARY KEY (project, revision)"

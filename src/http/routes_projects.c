@@ -87,6 +87,13 @@ static Clusterd__Wire__Register *begin_change(struct exchange *exchange, enum pr
 	clusterd__wire__project_change__init(body->project = arena_alloc(&exchange->arena, sizeof *body->project));
 	fill_change(exchange, body->project, action);
 	body->plan = body->project->dry_run = parameter_number(exchange, "dry_run") != 0;
+	if (action == PROJECT_UP)
+		return body;
+	char *list = arena_string(&exchange->arena, slice_of(parameter_text(exchange, "abandon_volumes")));
+	body->project->adopt = parameter_number(exchange, "adopt") != 0;
+	body->project->remove = arena_alloc(&exchange->arena, (strlen(list) + 1) * sizeof list);
+	while (list != NULL && *list != '\0')
+		body->project->remove[body->project->n_remove++] = strsep(&list, ",");
 	return body;
 }
 
@@ -95,7 +102,6 @@ static void apply(struct exchange *exchange)
 	Clusterd__Wire__Register *body = begin_change(exchange, PROJECT_APPLY);
 	body->project->remove_orphans = parameter_number(exchange, "prune") != 0;
 	body->project->release = parameter_number(exchange, "release") != 0;
-	body->project->adopt = parameter_number(exchange, "adopt") != 0;
 	if (sources_read(exchange, body, NULL))
 		sources_send(exchange);
 }
@@ -104,7 +110,6 @@ static void revert_applied(struct exchange *exchange)
 {
 	Clusterd__Wire__Register *body = begin_change(exchange, PROJECT_REVERT);
 	body->project->revert_to = (uint64_t)parameter_number(exchange, "revision");
-	body->project->adopt = parameter_number(exchange, "adopt") != 0;
 	sources_send(exchange);
 }
 
@@ -141,6 +146,7 @@ static void control(struct exchange *exchange)
 	QUERY("expected", AS_NUMBER, "Refuse it unless the project is at this revision; 0 is a project without one")
 #define DRY_RUN QUERY("dry_run", AS_BOOL, "Only return the plan")
 #define ADOPT QUERY("adopt", AS_BOOL, "Also take names without an owner whose definitions differ")
+#define ABANDON QUERY("abandon_volumes", AS_TEXT, "The volumes that jobs may leave behind, separated by commas")
 #define SERVICES MEMBER("services", AS_ARRAY, "The names of the services; default: all", .shape = "[string]")
 
 /* clang-format off */
@@ -159,13 +165,13 @@ const struct route project_routes[] = {
 	 "Make definitions a project; the body is a .flow file, or a JSON object with files and attachments", apply,
 	 .request = BODY(APPLY_PROJECT), .body = "text/plain", .response = CHANGE_SHAPE,
 	 .other_body = "{files:" FILES_SHAPE ",attachments?:" FILES_SHAPE "}",
-	 .parameters = PARAMETERS(NAME, EXPECTED, DRY_RUN, ADOPT,
+	 .parameters = PARAMETERS(NAME, EXPECTED, DRY_RUN, ADOPT, ABANDON,
 		QUERY("prune", AS_BOOL, "Remove the definitions that the body lacks"),
 		QUERY("release", AS_BOOL, "Instead leave them without an owner"),
 		QUERY("path", AS_TEXT, "The file name to use in diagnostics"))},
 	{"POST", "/v1/projects/{name}/apply/revert", "revertAppliedProject", "Apply the files of an earlier revision again",
 	 revert_applied, .request = BODY(APPLY_PROJECT), .response = CHANGE_SHAPE,
-	 .parameters = PARAMETERS(NAME, EXPECTED, DRY_RUN, ADOPT,
+	 .parameters = PARAMETERS(NAME, EXPECTED, DRY_RUN, ADOPT, ABANDON,
 		MEMBER("revision", AS_NUMBER, "The revision; default: the last good one"))},
 	{"POST", "/v1/projects/{name}/down", "downProject", "Stop and remove all services; volumes are kept", control,
 	 .request = BODY(CHANGE_PROJECT), .response = CHANGE_SHAPE, .parameters = PARAMETERS(NAME, EXPECTED)},

@@ -123,7 +123,8 @@ class Apply(NodeTest):
         until(lambda: self.node.sql("SELECT 1 FROM volume WHERE job = 'live' AND created"))
         self.assertEqual(self.plan("copy", text("copy", "old"), code=2)["routes"][0]["conflicts_with"], "live")
         self.assertIn("project live", self.apply("copy", text("copy", "old"), code=1))
-        self.assertIn("volume old", self.apply("live", text("live", "new"), code=1))
+        self.assertIn("volume old", self.apply("live", text("live", "new"), "--prune", code=1))
+        self.assertEqual(self.plan("live", text("live", "new"), "--abandon-volume", "old")["refusals"], [])
         plan = self.plan("live", text("renamed", "old"), "--prune")
         self.assertEqual([(row["job"], row["change"]) for row in plan["volumes"]],
                          [("renamed", "empty"), ("live", "left")])
@@ -135,7 +136,9 @@ class Apply(NodeTest):
         self.write("notes/.hidden/broken.flow", "{")
         self.write("notes/below/note", "first")
         self.write("notes/below/read.flow", text.format(""))
-        self.apply("notes", "", "notes/below")
+        self.write("notes/draft/broken.flow", "{")
+        self.apply("notes", "", "notes/below", "--exclude", "/draft")
+        self.write("notes/draft/broken.flow", "")
         self.assertIn("stands for both", self.apply("notes", text.format("Other"), code=1))
         self.write("notes/below/note", "private")
         plan = self.plan("notes", "")
@@ -160,6 +163,10 @@ class Apply(NodeTest):
         self.assertIn("+ workflow Planned@1: added", self.ctl("job", "plan", self.write(
             "planned.flow", f"workflow Planned() -> Number {{ 1 }}  job planned {{ {SERVES} }}"), code=1))
         self.assertEqual(self.node.sql("SELECT name FROM process WHERE name LIKE 'planned'"), [])
+
+    def test_a_plan_warns_of_what_cannot_start(self):
+        said = self.apply("stuck", f'job stuck {{ {SERVES}  on = "gpu"  secrets = {{A: "key"}} }}', "--dry-run", code=1)
+        self.assertRegex(said, "stuck cannot run yet.*key.*\n.*stuck cannot be placed.*gpu")
 
     def test_limits(self):
         many = "".join(f"process Many{n}() -> ()\n" for n in range(1001))

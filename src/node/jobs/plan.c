@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "coordinator/state/projects/changes.h"
 #include "lang/parser.h"
+#include "node/calls/calls.h"
 #include "node/jobs/verdicts.h"
 
 #include <inttypes.h>
@@ -209,6 +210,42 @@ int plan_print(const struct node *node, const struct registration *registration,
 	if (code == 0 && count == 0)
 		return error_set(error, ERR_NOT_FOUND, "the given files define no job");
 	return code;
+}
+
+static void warn_if_unplaced(const struct node *node, const struct definition *definition, struct scheduler_placement *places,
+                             struct buffer *out)
+{
+	const struct job *job = machine_job_named(node->machine, definition->name);
+	struct buffer why = BUFFER_EMPTY;
+	uint32_t count = job != NULL ? job_next_count(job, definition) : definition->job->count;
+	count = count < TASKS_PLANNED_MAX ? count : TASKS_PLANNED_MAX;
+	if (homes_plan(node, job != NULL ? job->id : 0, definition, count, places, TASKS_PLANNED_MAX, &why) < count) {
+		buffer_format(out, "warning: beside what runs now, job %.*s cannot be placed", SLICE_ARGS(definition->name));
+		for (const char *line = buffer_string(&why); *(line += strspn(line, "\n ")) != '\0'; line += strcspn(line, "\n"))
+			buffer_format(out, "; %.*s", (int)strcspn(line, "\n"), line);
+		buffer_append_char(out, '\n');
+	}
+	buffer_finish(&why);
+}
+
+void plan_warn_of_obstacles(const struct node *node, const struct registration *registration, bool has_own_secrets,
+                            struct buffer *out)
+{
+	struct scheduler_placement *places = mem_array(TASKS_PLANNED_MAX, sizeof *places);
+	struct buffer why = BUFFER_EMPTY;
+	for (uint32_t i = 0; i < registration->count; i++) {
+		const struct definition *definition = registration->entries[i].definition;
+		bool is_job = definition->kind == DEFINITION_JOB;
+		struct secret_uses secrets = is_job ? definition->job->secrets : definition->settings.secrets;
+		buffer_clear(&why);
+		if (!has_own_secrets && secrets_obstacle(node, secrets, node->id, &why) != NULL)
+			buffer_format(out, "warning: %.*s cannot run yet: %s\n", SLICE_ARGS(definition->name), buffer_string(&why));
+		if (is_job && job_declared_type(definition->job) == JOB_SERVICE && node->placing->scheduler != NULL &&
+		    strcmp(job_run_change(node->machine, definition), "unchanged") != 0)
+			warn_if_unplaced(node, definition, places, out);
+	}
+	buffer_finish(&why);
+	mem_free(places);
 }
 
 /* A worker job is explained by the newest of its builds that lacks a task. */

@@ -372,6 +372,32 @@ static void start_gives_a_route_its_earlier_place(void **state)
 	assert_tells(fixture, served, "other");
 }
 
+static void a_strict_project_reverts_to_no_route_of_another_job(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	const struct project_change revert = {.action = PROJECT_REVERT, .revert_to = 1};
+	ups(fixture, JOB("web", ROUTED("/web")));
+	assert_int_equal(changes(fixture, JOB("web", ROUTED("/test")), (struct project_change){.strict = true}), 0);
+	advances(fixture);
+	runs(fixture, "job other { " ROUTED("/web") " }");
+	assert_int_equal(changes(fixture, NULL, revert), ERR_CONFLICT);
+	ups(fixture, JOB("web", ROUTED("/test")));
+	assert_int_equal(changes(fixture, NULL, revert), 0);
+}
+
+static void a_revert_names_the_volume_that_it_leaves(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	has_nodes(fixture);
+	ups(fixture, DB);
+	ups(fixture, JOB("db", "type = service exec = [\"db\"] volumes = {rows: \"data\"}"));
+	advances(fixture);
+	places(fixture, 1, 0, NODE_A);
+	begins(fixture, 1);
+	assert_int_equal(changes(fixture, NULL, (struct project_change){.action = PROJECT_REVERT, .revert_to = 1}), 0);
+	assert_true(warns(fixture, "shop_db leaves its volume rows behind"));
+}
+
 #define IN(networks) "type = service exec = [\"x\"] network = " networks
 
 static void a_name_that_another_network_hides_is_warned_of(void **state)
@@ -413,6 +439,8 @@ int main(void)
 		MACHINE_TEST(a_name_that_another_network_hides_is_warned_of),
 		MACHINE_TEST(revert_skips_a_revision_that_has_kept_crashing),
 		MACHINE_TEST(revert_overlooks_only_the_crashes_that_it_would_not_change),
+		MACHINE_TEST(a_strict_project_reverts_to_no_route_of_another_job),
+		MACHINE_TEST(a_revert_names_the_volume_that_it_leaves),
 		MACHINE_TEST(ten_revisions_are_kept),
 		MACHINE_TEST(jobs_of_an_earlier_release_are_adopted),
 	};

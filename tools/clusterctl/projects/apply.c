@@ -2,6 +2,7 @@
 #include "commands_projects.h"
 
 #include "compose/compose.h"
+#include "pack/exclude.h"
 #include "plan.h"
 #include "workflows/registration.h"
 
@@ -31,8 +32,17 @@ static bool is_source(const FTSENT *entry)
 	return entry->fts_level == FTS_ROOTLEVEL || (suffix != NULL && strcmp(suffix, ".flow") == 0);
 }
 
+/* A pattern of --exclude can be relative to the given directory, or to the working directory. */
+static bool is_left_out(const struct context *context, const FTSENT *entry, const char *directory)
+{
+	const char *below = entry->fts_path + strlen(directory);
+	return entry->fts_name[0] == '.' || strcmp(entry->fts_name, "node_modules") == 0 ||
+	       exclude_matches(context, below + strspn(below, "/")) ||
+	       exclude_matches(context, pack_trim(entry->fts_path).data);
+}
+
 /* What cannot be read is an error, because its definitions would otherwise be pruned. */
-static int find_sources(const char *path, struct sources *sources)
+static int find_sources(const struct context *context, const char *path, struct sources *sources)
 {
 	struct arena *arena = &sources->seen.arena;
 	FTS *tree = fts_open((char *[]){unconst(path), NULL}, FTS_LOGICAL, compare_entries);
@@ -42,8 +52,7 @@ static int find_sources(const char *path, struct sources *sources)
 		return FAIL_WITH(EXIT_FAILED, "cannot read \"%s\": %s", path, strerror(errno));
 	for (FTSENT *entry; code == EXIT_DONE && (entry = fts_read(tree)) != NULL;) {
 		int kind = entry->fts_info;
-		if (entry->fts_level != FTS_ROOTLEVEL &&
-		    (entry->fts_name[0] == '.' || strcmp(entry->fts_name, "node_modules") == 0)) {
+		if (entry->fts_level != FTS_ROOTLEVEL && is_left_out(context, entry, path)) {
 			fts_set(tree, entry, FTS_SKIP);
 		} else if (kind == FTS_DNR || kind == FTS_ERR || kind == FTS_NS) {
 			code = FAIL_WITH(EXIT_FAILED, "cannot read %s: %s", entry->fts_path,
@@ -118,7 +127,7 @@ static int send_change(struct context *context, Clusterd__Wire__ProjectChange *c
 		if (strcmp(paths[i], "-") == 0)
 			compose_words_add(&sources.paths, &sources.seen.arena, paths[i]);
 		else
-			code = find_sources(paths[i], &sources);
+			code = find_sources(context, paths[i], &sources);
 	}
 	code = code != EXIT_DONE ? code : read_revision(context, change->name, count == 0, &change->expected);
 	if (code == EXIT_DONE && !flag_number(context->arguments, "--expected", &change->expected))
@@ -133,6 +142,15 @@ static int send_change(struct context *context, Clusterd__Wire__ProjectChange *c
 	return code;
 }
 
+static void read_consent(struct context *context, Clusterd__Wire__ProjectChange *change)
+{
+	struct compose_words volumes = {0};
+	FLAG_EACH (given, context->arguments, "--abandon-volume")
+		compose_words_add(&volumes, &context->arena, given->value);
+	change->remove = compose_names(volumes, &change->n_remove);
+	change->adopt = flag_given(context->arguments, "--adopt");
+}
+
 int run_apply(struct context *context, const struct arguments *arguments)
 {
 	Clusterd__Wire__ProjectChange change = CLUSTERD__WIRE__PROJECT_CHANGE__INIT;
@@ -140,7 +158,7 @@ int run_apply(struct context *context, const struct arguments *arguments)
 	change.name = unconst(flag_value(arguments, "--project"));
 	change.remove_orphans = flag_given(arguments, "--prune");
 	change.release = flag_given(arguments, "--release");
-	change.adopt = flag_given(arguments, "--adopt");
+	read_consent(context, &change);
 	if (change.name == NULL)
 		return FAIL_WITH(EXIT_USAGE, "name the project, as in `clusterctl apply --project sales .`");
 	return send_change(context, &change, arguments->values, arguments->value_count);
@@ -156,7 +174,7 @@ int run_project_revert(struct context *context, const struct arguments *argument
 	change.action = PROJECT_REVERT;
 	change.name = unconst(arguments->values[0]);
 	change.revert_to = (uint64_t)revision;
-	change.adopt = flag_given(arguments, "--adopt");
+	read_consent(context, &change);
 	return send_change(context, &change, NULL, 0);
 }
 

@@ -8,7 +8,9 @@
 	{"--dry-run", NULL, NULL, "only print the plan; exits 1 if there are changes, and 2 if it would be refused"}, \
 	{"--expected", NULL, "REVISION", "refuse unless the project is at this revision; 0 is a new project"}, \
 	{"--no-wait", NULL, NULL, "do not wait until the services are ready"}
-#define ADOPT_FLAG {"--adopt", NULL, NULL, "also take names without an owner whose definitions differ"}
+#define CONSENT_FLAGS \
+	{"--abandon-volume", NULL, "NAME", "let a job stop mounting this volume; may be repeated"}, \
+	{"--adopt", NULL, NULL, "also take names without an owner whose definitions differ"}
 /* clang-format on */
 
 static const struct command_line commands[] = {
@@ -26,7 +28,7 @@ static const struct command_line commands[] = {
                                  "remove what the files no longer have; instances, volumes and secrets remain"},
 				{"--release", NULL, NULL,
                                  "instead leave it running without an owner, so that another project can adopt it"},
-				ADOPT_FLAG,
+				CONSENT_FLAGS,
 				CHANGE_FLAGS,
 				EXCLUDE_FLAG,
 			},
@@ -64,7 +66,7 @@ static const struct command_line commands[] = {
 		.example = "clusterctl project revert sales",
 		.values_min = 1,
 		.values_max = 2,
-		.flags = {ADOPT_FLAG, CHANGE_FLAGS},
+		.flags = {CONSENT_FLAGS, CHANGE_FLAGS},
 		.run = run_project_revert,
 	},
 	{

@@ -40,6 +40,7 @@ int catalog_project_read(struct catalog *catalog, struct slice name, struct proj
 		project->entry = column_number(row, 1);
 		project->volumes = keep(&project->arena, row, 2);
 		project->is_applied = column_number(row, 3) != 0;
+		project->is_strict = column_number(row, 4) != 0;
 	}
 	if ((result = end(row, result)) != 0 ||
 	    (result = STATEMENT_BIND(catalog, STATEMENT_PROJECT_SERVICES, &row, sql_name(name))) != 0)
@@ -72,7 +73,7 @@ int catalog_project_put(struct catalog *catalog, const struct project *project)
 {
 	int result = STATEMENT_RUN(catalog, STATEMENT_PROJECT_PUT, sql_name(project->name),
 	                           sql_number(project->revision), sql_number(project->entry),
-	                           sql_text(project->volumes));
+	                           sql_text(project->volumes), sql_optional(project->is_strict));
 	for (size_t i = 0; i < project->count && result == 0; i++)
 		result = catalog_project_service_put(catalog, project->name, &project->services[i]);
 	return result;

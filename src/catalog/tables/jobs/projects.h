@@ -16,7 +16,7 @@
 /* clang-format off */
 #define PROJECT_STATEMENTS(X) \
 	X(STATEMENT_PROJECT_READ, "SELECT revision, entry, volumes, EXISTS (SELECT 1 FROM project_source WHERE project = ?1)" \
-	  " FROM project WHERE name = ?1") \
+	  ", strict FROM project WHERE name = ?1") \
 	X(STATEMENT_PROJECT_SOURCE_READ, \
 	  "SELECT files, attachments FROM project_source WHERE project = ?1 AND revision = ?2") \
 	X(STATEMENT_PROJECT_SOURCE_PUT, "INSERT INTO project_source VALUES (?1, ?2, ?3, ?4, ?5)") \
@@ -28,7 +28,7 @@
 	  "SELECT id" OPEN_WHERE_GROUP " BETWEEN ?1 || ' ' AND ?1 || '!' UNION ALL SELECT id FROM pi_instance" \
 	  " INDEXED BY pi_instance_failed WHERE process = ?1 AND (state = 'failed' OR state = 'stuck')" \
 	  " AND finished_ms IS NOT NULL LIMIT ?2)") \
-	X(STATEMENT_PROJECT_PUT, "INSERT OR REPLACE INTO project VALUES (?1, ?2, ?3, ?4)") \
+	X(STATEMENT_PROJECT_PUT, "INSERT OR REPLACE INTO project VALUES (?1, ?2, ?3, ?4, ?5)") \
 	X(STATEMENT_PROJECT_SERVICES, "SELECT * FROM project_service WHERE project = ?1 ORDER BY job_name") \
 	X(STATEMENT_PROJECT_SERVICE_PUT, \
 	  "INSERT OR REPLACE INTO project_service VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)") \
@@ -88,6 +88,7 @@ struct project {
 	uint64_t revision;    /* 0: it has none yet */
 	uint64_t entry;       /* the log index of its last command */
 	struct slice volumes; /* a JSON array of the shared volumes that it owns; data NULL: not known */
+	bool is_strict;       /* as its last `up` was */
 	bool is_applied;      /* It consists of .flow files. Otherwise it is Compose's. */
 	struct project_service *services;
 	size_t count;

@@ -279,12 +279,8 @@ static void write_left_volumes(struct writer *writer, const struct planned *chan
 		if (!name_map_add(used, buffer_slice(&writer->key), before)) {
 			if (job != NULL && change->after != NULL && !before->job->volumes[i].shared)
 				write_volume(writer, before, i, next_count(writer, change->after), job->count, true);
-		} else if (write_volume(writer, before, i, 0, end, true) && writer->changes->refuses_volumes &&
-		           change->after != NULL) {
-			changes_refuse(writer->changes,
-			               "job %.*s would no longer mount its volume %.*s, which has data; keep that "
-			               "name, or add --prune to leave it behind",
-			               SLICE_ARGS(before->name), SLICE_ARGS(before->job->volumes[i].name));
+		} else if (write_volume(writer, before, i, 0, end, true) && writer->changes->leaves_volume != NULL) {
+			writer->changes->leaves_volume(writer->changes->context, change, before->job->volumes[i].name);
 		}
 	}
 }

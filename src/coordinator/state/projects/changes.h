@@ -24,9 +24,11 @@ struct changes {
 	struct buffer refusals;         /* one on each line */
 	unsigned refusal_count;
 	bool resets_scales;
-	bool refuses_routes;  /* that other jobs have */
-	bool refuses_volumes; /* that are left behind */
-	bool has_details;     /* diffs and attachments */
+	bool refuses_routes; /* that other jobs have */
+	/* If not NULL, this is told of each volume that a job leaves behind. It may add a refusal. */
+	void (*leaves_volume)(void *context, const struct planned *job, struct slice volume);
+	void *context;
+	bool has_details; /* diffs and attachments */
 };
 
 /* The version that is in effect: that of the active job of this name, or else the newest. NULL: there is none. */

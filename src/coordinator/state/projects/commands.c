@@ -128,9 +128,9 @@ static int run(struct plan *plan, struct buffer *diagnostics)
 	plan->project = &project;
 	plan->entry = plan->trial != NULL ? UINT64_MAX : plan->machine->applied_index;
 	plan->changes.resets_scales = change->action != PROJECT_APPLY;
-	plan->changes.refuses_routes = change->action == PROJECT_APPLY || change->strict;
-	plan->changes.refuses_volumes = change->action == PROJECT_APPLY && !change->remove_orphans;
 	int code = catalog_project_read(plan->machine->catalog, change->name, &project);
+	plan->is_strict = change->action == PROJECT_REVERT ? project.is_strict : change->strict;
+	plan->changes.refuses_routes = change->action == PROJECT_APPLY || plan->is_strict;
 	json_begin_object(&plan->json, NULL);
 	json_begin_array(&plan->json, "services");
 	if (code == 0)
@@ -153,12 +153,42 @@ static void end_response(struct plan *plan, const struct buffer *diagnostics)
 	changes_finish(&plan->changes);
 }
 
+/* The client of `up` checks this itself, because it can ask the nodes whether a volume has only imported files. */
+static void judge_left_volume(void *context, const struct planned *job, struct slice volume)
+{
+	struct plan *plan = context;
+	const struct project_change *change = plan->change;
+	char *fact = mem_format("job %.*s leaves its volume %.*s behind, with its data", SLICE_ARGS(job->before->name),
+	                        SLICE_ARGS(volume));
+	if (change->action == PROJECT_REVERT && plan->is_strict && change->revert_to == 0)
+		changes_refuse(&plan->changes, "in that revision, %s; to go on, run `revert %" PRIu64 "`", fact,
+		               plan->reverted_to);
+	else if (change->action == PROJECT_REVERT)
+		buffer_format(plan->volume_warnings, "warning: %s\n", fact);
+	else if (change->action == PROJECT_APPLY && project_names_have(change->remove, volume))
+		plan->abandoned++;
+	else if (change->action == PROJECT_APPLY && job->after != NULL)
+		changes_refuse(&plan->changes, "%s; keep that name, or add --abandon-volume %.*s", fact,
+		               SLICE_ARGS(volume));
+	mem_free(fact);
+}
+
+static void write_plan(struct plan *plan, struct buffer *diagnostics, struct json_writer *json)
+{
+	plan->volume_warnings = diagnostics;
+	plan->changes.leaves_volume = judge_left_volume;
+	plan->changes.context = plan;
+	changes_write(plan->machine, &plan->changes, json);
+	if (command_is_apply(plan->command) && plan->abandoned < plan->command->registering.project->remove.count)
+		buffer_append_string(diagnostics, "warning: --abandon-volume names a volume that is not left behind\n");
+}
+
 int project_plan(struct machine *machine, const struct command *command, const struct registration *trial,
                  struct buffer *diagnostics, struct buffer *out, struct error *error)
 {
 	struct plan plan = {machine, command, .trial = trial, .changes.has_details = true, .json.out = out};
 	int code = run(&plan, diagnostics);
-	changes_write(machine, &plan.changes, &plan.json);
+	write_plan(&plan, diagnostics, &plan.json);
 	end_response(&plan, diagnostics);
 	*error = plan.refusal;
 	return code != 0 ? error_set(error, code, "%s", catalog_error(machine->catalog)) : error->code;
@@ -175,7 +205,9 @@ static int plan_first(struct machine *machine, const struct command *command, st
 	if (code == 0 && register_command(machine, command, true, &trial, NULL, &plan.refusal) == 0 &&
 	    project_check_size(command, &trial, &plan.refusal) == 0)
 		code = run(&plan, diagnostics);
-	changes_write(machine, &plan.changes, &(struct json_writer){.out = members, .comma = true});
+	if (!command_is_apply(command))
+		buffer_clear(diagnostics); /* The real run repeats these. */
+	write_plan(&plan, diagnostics, &(struct json_writer){.out = members, .comma = true});
 	if (plan.refusal.code != 0)
 		*ret_answer = answer_error(plan.refusal.code, "%s", plan.refusal.text);
 	else if (plan.changes.refusal_count > 0)
@@ -196,7 +228,8 @@ int apply_project(struct machine *machine, const struct command *command, struct
 	struct plan plan = {machine, command, .json.out = &response};
 	int code = 0;
 	*ret_answer = (struct answer){0};
-	if (change->action == PROJECT_APPLY || (change->action == PROJECT_UP && change->strict))
+	if (change->action == PROJECT_APPLY || (change->action == PROJECT_UP && change->strict) ||
+	    (change->action == PROJECT_REVERT && machine->version >= FEATURE_APPLY))
 		code = plan_first(machine, command, &diagnostics, &planned, ret_answer);
 	if (code == 0 && ret_answer->code == 0) {
 		code = run(&plan, &diagnostics);

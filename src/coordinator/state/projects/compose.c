@@ -12,7 +12,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-static bool is_listed(struct project_names names, struct slice name)
+bool project_names_have(struct project_names names, struct slice name)
 {
 	for (size_t i = 0; i < names.count; i++) {
 		if (slice_equal(names.all[i], name))
@@ -23,7 +23,7 @@ static bool is_listed(struct project_names names, struct slice name)
 
 bool plan_is_for_run(const struct plan *plan)
 {
-	return plan->change->action == PROJECT_UP && is_listed(plan->change->services, SLICE(PROJECT_FOR_RUN));
+	return plan->change->action == PROJECT_UP && project_names_have(plan->change->services, SLICE(PROJECT_FOR_RUN));
 }
 
 bool plan_has_step(const struct plan *plan, const struct project_service *service)
@@ -142,7 +142,7 @@ bool plan_service(struct plan *plan, struct project_service *service, const stru
 	const struct job *job = job_named(plan->machine, service->job_name);
 	bool is_under_way = service->state == STEP_WAITING && project_step_updates(service) &&
 	                    service->target == definition->version;
-	bool is_forced = is_listed(plan->change->recreate, service->name);
+	bool is_forced = project_names_have(plan->change->recreate, service->name);
 	bool for_secret = restarts_for_secret(plan, definition->job) &&
 	                  (job == NULL || restarts_for_secret(plan, job->definition->job));
 	bool recreates = is_forced || for_secret || (service->step == STEP_RECREATE && service->state != STEP_DONE);
@@ -192,7 +192,7 @@ static int plan_versions(struct plan *plan, const struct registered *versions, s
 		                       : !plan_service(plan, service, definition);
 		if (current < 0)
 			return current;
-		changes = changes || !current || is_listed(plan->change->recreate, service->name);
+		changes = changes || !current || project_names_have(plan->change->recreate, service->name);
 		has_service = has_service || !is_batch;
 	}
 	int code = 0;
@@ -378,13 +378,14 @@ int plan_up(struct plan *plan, struct buffer *diagnostics)
 	EACH_SERVICE (service, plan->project) {
 		if (plan_has_step(plan, service))
 			continue;
-		if (is_listed(plan->change->services, service->name)) {
+		if (project_names_have(plan->change->services, service->name)) {
 			plan_keep(plan, service);
 			respond(plan, service, "kept");
-		} else if (plan->change->remove_orphans || is_listed(plan->change->remove, service->name)) {
+		} else if (plan->change->remove_orphans || project_names_have(plan->change->remove, service->name)) {
 			plan_stop(plan, service, STEP_REMOVE);
 		}
 	}
+	plan->project->is_strict = plan->change->strict;
 	plan->project->volumes = plan->change->volumes;
 	return code != 0 || plan->trial != NULL ? code : put_secrets(plan);
 }
@@ -529,7 +530,7 @@ int plan_control(struct plan *plan)
 		else if (change->action == PROJECT_STOP)
 			plan_stop(plan, service, STEP_STOP);
 		else
-			plan_start(plan, service, is_listed(change->services, service->name));
+			plan_start(plan, service, project_names_have(change->services, service->name));
 		any = true;
 	}
 	if (!any && change->action != PROJECT_DOWN)

@@ -25,6 +25,9 @@ struct plan {
 	bool secrets_change;
 	uint64_t reverted_to;
 	struct changes changes;
+	bool is_strict;
+	struct buffer *volume_warnings;
+	size_t abandoned;        /* how many of the volumes that `apply` may leave behind it does */
 	struct buffer summary;   /* of the definitions that `apply` has changed */
 	struct json_writer json; /* the response, within its array `services` */
 };
@@ -33,6 +36,7 @@ struct plan {
 int plan_up(struct plan *plan, struct buffer *diagnostics);
 int plan_revert(struct plan *plan, struct slice adopted, struct buffer *diagnostics);
 int plan_control(struct plan *plan);
+bool project_names_have(struct project_names names, struct slice name);
 bool plan_is_for_run(const struct plan *plan);
 bool plan_has_step(const struct plan *plan, const struct project_service *service);
 bool plan_service(struct plan *plan, struct project_service *service, const struct definition *definition);
