@@ -90,6 +90,7 @@ static Clusterd__Wire__Register *begin_change(struct exchange *exchange, enum pr
 	if (action == PROJECT_UP)
 		return body;
 	char *list = arena_string(&exchange->arena, slice_of(parameter_text(exchange, "abandon_volumes")));
+	body->project->release = parameter_number(exchange, "release") != 0;
 	body->project->adopt = parameter_number(exchange, "adopt") != 0;
 	body->project->remove = arena_alloc(&exchange->arena, (strlen(list) + 1) * sizeof list);
 	while (list != NULL && *list != '\0')
@@ -101,7 +102,6 @@ static void apply(struct exchange *exchange)
 {
 	Clusterd__Wire__Register *body = begin_change(exchange, PROJECT_APPLY);
 	body->project->remove_orphans = parameter_number(exchange, "prune") != 0;
-	body->project->release = parameter_number(exchange, "release") != 0;
 	if (sources_read(exchange, body, NULL))
 		sources_send(exchange);
 }
@@ -172,6 +172,7 @@ const struct route project_routes[] = {
 	{"POST", "/v1/projects/{name}/apply/revert", "revertAppliedProject", "Apply the files of an earlier revision again",
 	 revert_applied, .request = BODY(APPLY_PROJECT), .response = CHANGE_SHAPE,
 	 .parameters = PARAMETERS(NAME, EXPECTED, DRY_RUN, ADOPT, ABANDON,
+		QUERY("release", AS_BOOL, "Leave the definitions that it lacks without an owner, instead of pruning them"),
 		MEMBER("revision", AS_NUMBER, "The revision; default: the last good one"))},
 	{"POST", "/v1/projects/{name}/down", "downProject", "Stop and remove all services; volumes are kept", control,
 	 .request = BODY(CHANGE_PROJECT), .response = CHANGE_SHAPE, .parameters = PARAMETERS(NAME, EXPECTED)},

@@ -2,7 +2,9 @@
 
 import json
 import subprocess
+import sys
 import unittest
+from pathlib import Path
 
 from harness import CLUSTERCTL, NodeTest, until
 
@@ -114,6 +116,17 @@ class Apply(NodeTest):
         until(lambda: self.jobs("waits") == [[1, "stopped"], [1, "completed"]])
         self.ctl("run", self.write("again.flow", step + rest), "-p", "Gated")
 
+    def test_a_worker_is_not_pruned_under_its_instances(self):
+        self.write("code/nap.py", "import clusterd\nworker = clusterd.Worker()\n@worker.workflow\n"
+                   "async def nap(ctx): await ctx.sleep(3600)\nworker.run()")
+        self.apply("code", f"""job code {{ type = worker  exec = ["{sys.executable}", "nap.py"]  files = ["nap.py"]
+            env = {{PYTHONPATH: "{Path(__file__).parents[2]}/sdk/python"}}  update = {{min_healthy: 0s}} }}""")
+        self.ctl("workflow", "start", "Nap", "--key", "nap")
+        self.assertIn("unfinished instances", self.ctl("project", "remove", "code", code=1))
+        self.ctl("workflow", "cancel", "nap")
+        self.ctl("workflow", "wait", "nap", code=1)
+        self.ctl("project", "remove", "code")
+
     def test_volumes_and_routes(self):
         def text(name, volume):
             return f"""job {name} {{ {SERVES}  volumes = {{{volume}: "data"}}  ports = ["http"]
@@ -125,6 +138,8 @@ class Apply(NodeTest):
         self.assertIn("project live", self.apply("copy", text("copy", "old"), code=1))
         self.assertIn("volume old", self.apply("live", text("live", "new"), "--prune", code=1))
         self.assertEqual(self.plan("live", text("live", "new"), "--abandon-volume", "old")["refusals"], [])
+        large = text("live", "old").replace("ports", "memory = 900G  ports")
+        self.assertRegex(self.apply("live", large, "--dry-run", code=1), "stays with its volume.*memory")
         plan = self.plan("live", text("renamed", "old"), "--prune")
         self.assertEqual([(row["job"], row["change"]) for row in plan["volumes"]],
                          [("renamed", "empty"), ("live", "left")])

@@ -86,7 +86,8 @@ void request_revert_applied(const struct request *request)
 		add_sources(request->node, &project.arena, &source, &body, &error);
 	change.action = PROJECT_APPLY;
 	change.expected = change.conditional ? change.expected : project.revision;
-	change.conditional = change.remove_orphans = true;
+	change.conditional = true;
+	change.remove_orphans = !change.release;
 	body.project = &change;
 	message.apply_project = &body;
 	applying.message = &message;

@@ -157,6 +157,8 @@ static bool check_registration(const struct request *request, const struct comma
 		bool plans_project = command->kind == COMMAND_PROJECT && body->project->dry_run;
 		if (code == 0 && command->kind != COMMAND_PROJECT && (body->plan || body->check_only))
 			registration_warn(node->machine, &registration, true, &diagnostics);
+		if (code == 0 && body->plan && body->n_secrets == 0)
+			plan_warn_of_secrets(node, &registration, &diagnostics);
 		if (code == 0 && body->plan && !plans_project)
 			plan_answer(request, &registration, buffer_slice(&diagnostics));
 		else if (code == 0 && (body->run_jobs || command->kind == COMMAND_PROJECT))

@@ -95,7 +95,7 @@ void respond_project_plan(const struct request *request, const struct command *c
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct error error;
-	plan_warn_of_obstacles(request->node, trial, command->registering.project->item_count > 0, diagnostics);
+	plan_warn_of_placement(request->node, trial, diagnostics);
 	if (project_plan(request->node->machine, command, trial, diagnostics, &text, &error) != 0)
 		request_refuse(request, error.code, "%s", error.text);
 	else

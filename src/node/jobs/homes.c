@@ -244,6 +244,19 @@ static struct scheduler_home find_planned(void *context, uint64_t id, uint32_t t
 	return (struct scheduler_home){.node = use != NULL ? use->id : 0, .required = true};
 }
 
+/* Appends the scheduler's reasons if no node at all could run a task of this version. */
+static void explain_without_home(const struct node *node, uint64_t job, const struct definition *definition,
+                                 struct buffer *why)
+{
+	struct job_settings anywhere = *definition->job;
+	struct scheduler_placement place;
+	struct buffer reasons = BUFFER_EMPTY;
+	anywhere.volume_count = 0;
+	if (scheduler_plan_update(node->placing->scheduler, job, &anywhere, 1, &place, 1, &reasons) == 0)
+		buffer_append_slice(why, buffer_slice(&reasons));
+	buffer_finish(&reasons);
+}
+
 size_t homes_plan(const struct node *node, uint64_t job, const struct definition *definition, uint32_t tasks,
                   struct scheduler_placement *ret_placements, size_t count, struct buffer *ret_why)
 {
@@ -261,6 +274,7 @@ size_t homes_plan(const struct node *node, uint64_t job, const struct definition
 		buffer_clear(ret_why);
 		buffer_format(ret_why, "task %u stays with its volume on %s, which cannot run it now\n", task,
 		              home.node);
+		explain_without_home(node, job, definition, ret_why);
 		break;
 	}
 	return placed;

@@ -61,9 +61,9 @@ bool volume_stamps_write_copies(const struct node *node, const struct node_use *
 /* Prints, as JSON, what running the jobs of a registration would change. */
 int plan_print(const struct node *node, const struct registration *registration, struct slice warnings,
                struct buffer *out, struct error *error);
-/* Warns of missing secrets, and of changed services that do not fit beside what runs now. */
-void plan_warn_of_obstacles(const struct node *node, const struct registration *registration, bool has_own_secrets,
-                            struct buffer *out);
+/* These warn of missing secrets, and of changed services that do not fit beside what runs now. */
+void plan_warn_of_secrets(const struct node *node, const struct registration *registration, struct buffer *out);
+void plan_warn_of_placement(const struct node *node, const struct registration *registration, struct buffer *out);
 /* Prints, as JSON, why tasks of a job are waiting. */
 void plan_explain(const struct node *node, uint64_t id, struct buffer *out);
 

@@ -228,24 +228,29 @@ static void warn_if_unplaced(const struct node *node, const struct definition *d
 	buffer_finish(&why);
 }
 
-void plan_warn_of_obstacles(const struct node *node, const struct registration *registration, bool has_own_secrets,
-                            struct buffer *out)
+void plan_warn_of_placement(const struct node *node, const struct registration *registration, struct buffer *out)
 {
 	struct scheduler_placement *places = mem_array(TASKS_PLANNED_MAX, sizeof *places);
+	for (uint32_t i = 0; i < registration->count && node->placing->scheduler != NULL; i++) {
+		const struct definition *definition = registration->entries[i].definition;
+		if (definition->kind == DEFINITION_JOB && job_declared_type(definition->job) == JOB_SERVICE &&
+		    strcmp(job_run_change(node->machine, definition), "unchanged") != 0)
+			warn_if_unplaced(node, definition, places, out);
+	}
+	mem_free(places);
+}
+
+void plan_warn_of_secrets(const struct node *node, const struct registration *registration, struct buffer *out)
+{
 	struct buffer why = BUFFER_EMPTY;
 	for (uint32_t i = 0; i < registration->count; i++) {
 		const struct definition *definition = registration->entries[i].definition;
 		bool is_job = definition->kind == DEFINITION_JOB;
-		struct secret_uses secrets = is_job ? definition->job->secrets : definition->settings.secrets;
 		buffer_clear(&why);
-		if (!has_own_secrets && secrets_obstacle(node, secrets, node->id, &why) != NULL)
+		if (secrets_obstacle(node, is_job ? definition->job->secrets : definition->settings.secrets, node->id, &why) != NULL)
 			buffer_format(out, "warning: %.*s cannot run yet: %s\n", SLICE_ARGS(definition->name), buffer_string(&why));
-		if (is_job && job_declared_type(definition->job) == JOB_SERVICE && node->placing->scheduler != NULL &&
-		    strcmp(job_run_change(node->machine, definition), "unchanged") != 0)
-			warn_if_unplaced(node, definition, places, out);
 	}
 	buffer_finish(&why);
-	mem_free(places);
 }
 
 /* A worker job is explained by the newest of its builds that lacks a task. */

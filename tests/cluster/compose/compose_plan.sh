@@ -73,6 +73,9 @@ has "and an anonymous volume" "$refusal" "--abandon-volume own"
 same "but not an unwritten one" "$(grep -c spare <<<"$refusal")" 0
 same "a dry run tells a refusal from a change" "$(said up --dry-run | tail -n 1)" "[2]"
 same "the service still has its data" "$(compose exec db cat /data/rows)" new
+has "its plan has the refusal" "$(said up --dry-run --output json)" '"refusals":["the project is strict'
+project "$web" "$moved" "$(service backup "$(bind data /backup)")"
+has "it does not help that another service has the volume" "$(said up)" "--abandon-volume app_bind-data"
 project "$web"
 has "a removed service counts too" "$(said up --remove-orphans)" "the project is strict"
 strict=false project "$web" "$moved"

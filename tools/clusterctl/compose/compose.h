@@ -33,6 +33,7 @@ struct compose {
 	bool only_starts;              /* a new service is awaited until it has started, whatever becomes of it */
 	msec wait_limit;               /* 0: none */
 	bool is_applied;               /* it only follows the jobs of `apply` */
+	const char *refusal;           /* that the client has found in a dry run, or NULL */
 	bool all_profiles;
 	bool knows_mounts; /* compose_learn_mounts has run */
 	bool dry_run;

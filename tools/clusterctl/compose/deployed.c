@@ -60,6 +60,15 @@ static bool is_renewed(struct compose *compose, const struct compose_job *job, c
 	return false;
 }
 
+/* Whether the service gets other data at the same path. It then misses the volume, whoever else still mounts that. */
+static bool is_displaced(struct compose *compose, const char *const *row)
+{
+	const struct compose_job *job = compose_job_of(&compose->project, row[SERVICE]);
+	const char *target = compose_format(&compose->arena, "\"%s\": {", row[TARGET]);
+	return job != NULL && strstr(job->text, target) != NULL && !is_renewed(compose, job, row) &&
+	       strstr(job->text, compose_format(&compose->arena, "%svolume: \"%s\"", target, row[VOLUME])) == NULL;
+}
+
 static bool stays_mounted(struct compose *compose, const struct compose_words *rows, const char *const *row)
 {
 	const struct compose_project *project = &compose->project;
@@ -107,8 +116,8 @@ int compose_check_abandoned(struct compose *compose)
 	for (size_t i = 0; i < rows.count; i += COLUMNS) {
 		const char *const *row = rows.all + i;
 		const char *volume = compose_format(&compose->arena, "%s %s", row[OWNER], row[VOLUME]);
-		if (compose_words_have(&named, volume) || stays_mounted(compose, &rows, row) ||
-		    !is_replaced(compose, row))
+		if (compose_words_have(&named, volume) ||
+		    (stays_mounted(compose, &rows, row) && !is_displaced(compose, row)) || !is_replaced(compose, row))
 			continue;
 		compose_words_add(&left, &compose->arena, row[VOLUME]);
 		if (compose_words_have(allowed, row[VOLUME]) || !is_written(compose, row))
@@ -132,6 +141,11 @@ int compose_check_abandoned(struct compose *compose)
 	}
 	if (named.count == 0 || !compose->project.strict)
 		return code;
+	if (compose->dry_run) {
+		compose->refusal = compose_format(&compose->arena,
+		                                  "the project is strict; to leave that data behind, add%s", options);
+		return code;
+	}
 	return FAIL_WITH(EXIT_FAILED,
 	                 "the project is strict, so nothing has changed; to go on without that data, run `up%s`",
 	                 options);

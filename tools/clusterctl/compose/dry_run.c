@@ -12,6 +12,13 @@ int compose_print_plan(struct compose *compose, struct slice plan)
 	struct json_writer json = {.out = &text, .comma = true};
 	bool as_json = compose->context->form != OUTPUT_TABLE;
 	plan = json_trim(plan);
+	if (compose->refusal != NULL) {
+		struct slice refusals = json_get(json_get(plan, "plan"), "refusals");
+		size_t before = (size_t)(refusals.data - plan.data) + refusals.size - 1;
+		buffer_append(&text, plan.data, before);
+		json_write_string(&(struct json_writer){&text, json_count(refusals) > 0}, NULL, compose->refusal);
+		plan = (struct slice){plan.data + before, plan.size - before};
+	}
 	buffer_append(&text, plan.data, plan.size - 1);
 	json_begin_array(&json, "new_images");
 	for (size_t i = 0; i < compose->planned_images.count; i++) {

@@ -173,6 +173,7 @@ int run_project_revert(struct context *context, const struct arguments *argument
 		                 "give the number of a revision; `clusterctl project revisions` lists them");
 	change.action = PROJECT_REVERT;
 	change.name = unconst(arguments->values[0]);
+	change.release = flag_given(arguments, "--release");
 	change.revert_to = (uint64_t)revision;
 	read_consent(context, &change);
 	return send_change(context, &change, NULL, 0);

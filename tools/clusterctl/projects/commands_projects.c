@@ -66,7 +66,9 @@ static const struct command_line commands[] = {
 		.example = "clusterctl project revert sales",
 		.values_min = 1,
 		.values_max = 2,
-		.flags = {CONSENT_FLAGS, CHANGE_FLAGS},
+		.flags = {{"--release", NULL, NULL, "leave what those files lack running, without an owner"},
+                          CONSENT_FLAGS,
+                          CHANGE_FLAGS},
 		.run = run_project_revert,
 	},
 	{

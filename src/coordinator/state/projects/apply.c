@@ -3,6 +3,7 @@
 #include "coordinator/state/projects/internal.h"
 
 #include "base/memory.h"
+#include "catalog/tables/jobs/builds.h"
 #include "catalog/tables/jobs/job_history.h"
 #include "coordinator/state/owners.h"
 
@@ -108,9 +109,39 @@ static void check_user(void *context, const struct definition *newest)
 	}
 }
 
-static void plan_definitions(struct applying *applying)
+struct worker_search {
+	const struct machine *machine;
+	struct slice job;
+};
+
+static bool is_of_worker(void *context, struct slice workflow, uint32_t version, struct slice job)
+{
+	const struct worker_search *search = context;
+	struct name_owner owner = owner_of_name(search->machine, workflow);
+	(void)version;
+	(void)job;
+	return owner.kind == OWNED_BY_WORKER && slice_equal(owner.name, search->job);
+}
+
+/* The instances of a worker's functions cannot finish without it. */
+static int check_worker(struct plan *plan, const struct definition *job)
+{
+	struct buffer group = BUFFER_EMPTY;
+	int found = catalog_next_open_group(plan->machine->catalog, &group, is_of_worker,
+	                                    &(struct worker_search){plan->machine, job->name});
+	buffer_finish(&group);
+	if (found == 1)
+		changes_refuse(&plan->changes,
+		               "the worker job %.*s has unfinished instances; let them finish, or stop it first with "
+		               "`clusterctl job stop`",
+		               SLICE_ARGS(job->name));
+	return found < 0 ? found : 0;
+}
+
+static int plan_definitions(struct applying *applying)
 {
 	struct plan *plan = applying->plan;
+	int code = 0;
 	for (uint32_t i = 0; i < applying->registration->count; i++) {
 		plan_name(plan, applying->registration->entries[i].definition);
 		check_definition(applying, applying->registration->entries[i].definition);
@@ -122,13 +153,13 @@ static void plan_definitions(struct applying *applying)
 			changes_refuse(&plan->changes,
 			               "the %s %.*s is missing from the files; add --prune to remove it",
 			               definition_kind_name(gone->kind), SLICE_ARGS(gone->name));
-		else if (!plan->change->release && gone->kind == DEFINITION_JOB && gone->job->worker.enabled)
-			buffer_format(applying->warnings,
-			              "warning: without the worker job %.*s, the instances of its workflows wait\n",
-			              SLICE_ARGS(gone->name));
+		else if (!plan->change->release && gone->kind == DEFINITION_JOB && gone->job->worker.enabled &&
+		         code == 0)
+			code = check_worker(plan, gone);
 	}
 	if (applying->missing.count > 0)
 		registry_each_newest(plan->machine->registry, check_user, applying);
+	return code;
 }
 
 /* --- jobs --- */
@@ -312,8 +343,8 @@ int plan_apply(struct plan *plan, struct buffer *diagnostics)
 		error_set(&plan->refusal, ERR_NOT_FOUND, "the files declare nothing, and there is no project %.*s",
 		          SLICE_ARGS(plan->project->name));
 	if (plan->trial != NULL)
-		plan_definitions(&applying);
-	code = plan_jobs(&applying);
+		code = plan_definitions(&applying);
+	code = code != 0 ? code : plan_jobs(&applying);
 	if (code == 0 && plan->trial == NULL)
 		code = save_owners(&applying);
 	mem_free(applying.missing.all);

@@ -203,9 +203,12 @@ static void write_conflict(struct writer *writer, item_key *key, const struct de
 	if (key == route_key && writer->changes->refuses_routes)
 		changes_refuse(writer->changes,
 		               "the route %s of job %.*s is also that of job %.*s%s%.*s; give one of them another host "
-		               "or path",
+		               "or path%s",
 		               buffer_string(&writer->key), SLICE_ARGS(job->name), SLICE_ARGS(holder->name),
-		               project.size != 0 ? " in the project " : "", SLICE_ARGS(project));
+		               project.size != 0 ? " in the project " : "", SLICE_ARGS(project),
+		               job->job->project.size != 0
+		                       ? ". After `compose stop`, `compose start` gives a service its route back"
+		                       : "");
 }
 
 /* Writes what `job` has and `other` lacks: as added if there are `holders`, and otherwise as removed. */

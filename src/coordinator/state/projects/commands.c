@@ -77,6 +77,12 @@ static int change_project(struct plan *plan, struct buffer *diagnostics)
 	struct project *project = plan->project;
 	if (has_other_kind(plan))
 		return 0;
+	if (change->conditional && change->expected > project->revision && plan->machine->version >= FEATURE_APPLY) {
+		error_set(&plan->refusal, ERR_CONFLICT,
+		          "the project %.*s is only at revision %" PRIu64 ", and not at the expected %" PRIu64,
+		          SLICE_ARGS(project->name), project->revision, change->expected);
+		return 0;
+	}
 	if (change->conditional && change->expected != project->revision) {
 		error_set(&plan->refusal, ERR_CONFLICT,
 		          "another command has changed the project %.*s from revision %" PRIu64 " to %" PRIu64
