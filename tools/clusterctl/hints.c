@@ -33,7 +33,9 @@ static const struct {
 	{"service scale,scale", "use \"job scale JOB COUNT\", or \"compose scale SERVICE=N\""},
 	{"service rm,service remove,job delete,job rm,job remove,job purge,rm,delete",
          "use \"job stop JOB\" or \"compose down\"; a stopped job expires by itself"},
-	{"apply,create,service create,service update,job apply,job update,job deploy,update,set,edit,stack "
+	{"apply -f,apply --filename",
+         "give .flow files or directories as arguments; without a project, use \"job run FILE\""},
+	{"create,service create,service update,job apply,job update,job deploy,update,set,edit,stack "
          "deploy,up",
          "use \"job run FILE\" for a .flow file, \"compose up\" for a Compose file, or \"deploy\" for a worker"},
 	{"run -d,run --detach,run --name,run --rm,run -p,run -e,run -it,run --image", IMAGE},

@@ -24,6 +24,7 @@ struct search {
 	struct buffer users;
 	unsigned named;
 	bool has_grown;
+	bool has_schedule;
 	int code;
 };
 
@@ -50,6 +51,7 @@ static void name_user(void *context, const struct definition *newest)
 		                                             &search->affected.arena, &ids);
 	if (ids.size == 0 && (job == NULL || job_kind(job) != JOB_PERIODIC))
 		return;
+	search->has_schedule = search->has_schedule || ids.size == 0;
 	buffer_append_string(&search->users, search->named > 0 ? "; " : "");
 	if (search->named++ == NAMED_MAX)
 		buffer_append_string(&search->users, "and more");
@@ -64,7 +66,9 @@ static int warn_of_replacements(const struct machine *machine, const struct regi
                                 struct buffer *out)
 {
 	struct search search = {.machine = machine};
+	size_t start = out->size;
 	unsigned count = 0;
+	bool is_main = false;
 	for (uint32_t i = 0; i < registration->count; i++) {
 		const struct definition *new = registration->entries[i].definition;
 		if (!registration->entries[i].is_new || new->version == 1 || new->path.size == 0)
@@ -73,6 +77,7 @@ static int warn_of_replacements(const struct machine *machine, const struct regi
 		if (old->path.size == 0 || is_same_file(old->path, new->path))
 			continue;
 		search.has_grown = name_map_add(&search.affected, new->name, new);
+		is_main = slice_is(new->name, "Main");
 		if (count++ < NAMED_MAX)
 			buffer_format(out, "warning: %.*s of %.*s replaces the %s from %.*s\n", SLICE_ARGS(new->name),
 			              SLICE_ARGS(new->path), definition_kind_name(old->kind), SLICE_ARGS(old->path));
@@ -88,6 +93,9 @@ static int warn_of_replacements(const struct machine *machine, const struct regi
 	if (search.users.size > 0)
 		buffer_format(out, "warning: that affects %s. `clusterctl apply` protects the names of a project\n",
 		              buffer_string(&search.users));
+	/* `run` looks for Main in any file, so it is meant to be replaced. Its instances keep their version. */
+	if (count == 1 && is_main && !search.has_schedule)
+		out->size = start;
 	buffer_finish(&search.users);
 	name_map_finish(&search.affected);
 	return search.code;
